@@ -36,7 +36,7 @@ func newFilter(entries []entry) Filter {
 	for _, e := range entries {
 		block := f.block(e.hi)
 		for word := range filterWords {
-			at := block[8*word:]
+			at := block[8*word : 8*word+8]
 			binary.LittleEndian.PutUint64(at, binary.LittleEndian.Uint64(at)|filterBit(e.lo, word))
 		}
 	}
@@ -59,14 +59,14 @@ func (f Filter) MayHold(d Digest) bool {
 }
 
 // block is the block of digests that begin with hi.
-func (f Filter) block(hi uint64) []byte {
+func (f Filter) block(hi uint64) *[filterBlockBytes]byte {
 	n, _ := bits.Mul64(hi, uint64(len(f)/filterBlockBytes))
-	return f[n*filterBlockBytes:][:filterBlockBytes]
+	return (*[filterBlockBytes]byte)(f[n*filterBlockBytes:])
 }
 
 // filterBit is the bit that digests ending in lo have in a word of their block:
 // six bits of lo number it, the lowest ones that of word 0.
-func filterBit(lo uint64, word int) uint64 { return 1 << (lo >> (6 * word) & 63) }
+func filterBit(lo uint64, word int) uint64 { return 1 << (lo >> (6 * word & 63) & 63) }
 
 // FilterBytes is the size of the filter, 0 where the key index has none.
 func (f *File) FilterBytes() int64 { return f.head.Filter.Bytes }

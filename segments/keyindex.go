@@ -7,7 +7,11 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"math/bits"
 	"slices"
+	"sync"
+
+	"github.com/RoaringBitmap/roaring/v2"
 )
 
 // A page is pageEntries entries, the last one maybe less. An entry is stored
@@ -34,13 +38,6 @@ func (e entry) digest() (d Digest) {
 	return d
 }
 
-// append appends e as it is stored.
-func (e entry) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, e.hi)
-	b = binary.BigEndian.AppendUint64(b, e.lo)
-	return binary.LittleEndian.AppendUint32(b, e.row)
-}
-
 // storedEntry is the entry that b begins with.
 func storedEntry(b []byte) IndexEntry {
 	return IndexEntry{Digest: Digest(b[:16]), Row: binary.LittleEndian.Uint32(b[16:])}
@@ -56,46 +53,87 @@ func compareEntries(a, b entry) int {
 	return cmp.Compare(a.row, b.row)
 }
 
-// sortEntries returns the entries in order. Digests are spread evenly, so a first pass puts
-// them into small buckets, which are sorted faster than all of them together.
-func sortEntries(entries []entry) []entry {
-	const bits = 10
-	var ends [1<<bits + 1]int // of the buckets; the first one is empty
-	for i := range entries {
-		ends[entries[i].hi>>(64-bits)+1]++
+// indexPart is what a key index has of some neighbouring rows, such as those of a
+// record batch. The parts of a segment can be filled at the same time.
+type indexPart struct {
+	entries    []entry // in order of row
+	tombstones []uint32
+}
+
+// add notes a row of the segment. Its key is nil if it has none.
+func (p *indexPart) add(h *Hasher, key []byte, kind Kind, row uint32) {
+	if key != nil {
+		p.entries = append(p.entries, newEntry(h.Digest(key), row))
 	}
-	for b := range 1 << bits {
+	if kind == KindTombstone {
+		p.tombstones = append(p.tombstones, row)
+	}
+}
+
+// sorter is the memory in which the entries of a segment are sorted.
+type sorter struct {
+	entries []entry
+	ends    []uint32 // of the buckets
+}
+
+var sorters = sync.Pool{New: func() any { return new(sorter) }}
+
+// sort returns the entries of parts in order, until its next call. Digests are spread evenly,
+// so a counting sort by their first bits leaves one or two keys in each bucket.
+func (s *sorter) sort(parts []indexPart) []entry {
+	n := 0
+	for _, p := range parts {
+		n += len(p.entries)
+	}
+	width := bits.Len(uint(n / 2))
+	buckets, shift := 1<<width, 64-width
+	s.entries, s.ends = slices.Grow(s.entries[:0], n), slices.Grow(s.ends[:0], buckets+1)
+	sorted, ends := s.entries[:n], s.ends[:buckets+1]
+	clear(ends)
+	for _, p := range parts {
+		for i := range p.entries {
+			ends[p.entries[i].hi>>shift+1]++
+		}
+	}
+	for b := range buckets {
 		ends[b+1] += ends[b]
 	}
-	sorted := make([]entry, len(entries))
-	for _, e := range entries {
-		b := e.hi >> (64 - bits)
-		sorted[ends[b]] = e
-		ends[b]++
+	for _, p := range parts {
+		for _, e := range p.entries {
+			b := e.hi >> shift
+			sorted[ends[b]] = e
+			ends[b]++
+		}
 	}
-	begin := 0
-	for _, end := range ends[:1<<bits] {
-		slices.SortFunc(sorted[begin:end], compareEntries)
-		begin = end
+	// The rows of a key have kept their order, so only digests can be out of place.
+	for i := 1; i < n; i++ {
+		if a, b := &sorted[i-1], &sorted[i]; a.hi < b.hi || a.hi == b.hi && a.lo <= b.lo {
+			continue
+		}
+		bucket, begin := sorted[i].hi>>shift, uint32(0)
+		if bucket > 0 {
+			begin = ends[bucket-1]
+		}
+		slices.SortFunc(sorted[begin:ends[bucket]], compareEntries)
+		i = int(ends[bucket])
 	}
 	return sorted
 }
 
-// writeIndex writes the key index of s. The head goes first, and has the checksums of the
-// pages, so these are made twice rather than kept.
-func (w *Writer) writeIndex(s *Sealed, blocks []headBlock) error {
-	w.entries = sortEntries(w.entries)
-	h := head{
-		Format:  FormatVersion,
-		Rows:    int64(w.rows),
-		Blocks:  blocks,
-		Entries: int64(len(w.entries)),
-		Fences:  []fence{},
+// writeIndex makes the key index of a segment from its parts, which are in order of row. The head
+// goes first, and has the checksums of the pages, so these are made twice rather than kept.
+func writeIndex(parts []indexPart, blocks []headBlock) (*Buffer, IndexInfo, error) {
+	memory := sorters.Get().(*sorter)
+	defer sorters.Put(memory)
+	sorted := memory.sort(parts)
+	h := head{Format: FormatVersion, Blocks: blocks, Entries: int64(len(sorted)), Fences: []fence{}}
+	for i := range blocks {
+		h.Rows += int64(blocks[i].Rows)
 	}
 	var end int64
 	var page []byte
-	for entries := range slices.Chunk(w.entries, pageEntries) {
-		page = appendPage(page[:0], entries)
+	for entries := range slices.Chunk(sorted, pageEntries) {
+		page = storePage(page, entries)
 		h.Fences = append(h.Fences, fence{
 			Digest: entries[0].digest(),
 			Offset: end,
@@ -104,49 +142,57 @@ func (w *Writer) writeIndex(s *Sealed, blocks []headBlock) error {
 		})
 		end += int64(len(page))
 	}
+	rows := roaring.New()
+	for _, p := range parts {
+		rows.AddMany(p.tombstones)
+	}
 	var tombstones bytes.Buffer
-	if !w.tombstones.IsEmpty() {
-		w.tombstones.RunOptimize()
-		if _, err := w.tombstones.WriteTo(&tombstones); err != nil {
-			return fmt.Errorf("write tombstones: %w", err)
+	if !rows.IsEmpty() {
+		rows.RunOptimize()
+		if _, err := rows.WriteTo(&tombstones); err != nil {
+			return nil, IndexInfo{}, fmt.Errorf("write tombstones: %w", err)
 		}
 	}
 	h.Tombstones = headTombstones{Offset: end, Bytes: int64(tombstones.Len()), CRC: crc32c(tombstones.Bytes())}
 
 	end += int64(tombstones.Len())
 	var filter Filter
-	if len(w.entries) > 0 {
-		filter = newFilter(w.entries)
+	if len(sorted) > 0 {
+		filter = newFilter(sorted)
 		h.Filter = headFilter{Offset: end, Bytes: int64(len(filter)), CRC: crc32c(filter)}
 	}
 
 	text, err := h.marshal()
 	if err != nil {
-		return err
+		return nil, IndexInfo{}, err
 	}
-	s.Index = new(Buffer)
-	s.Index.Write(text)
-	for entries := range slices.Chunk(w.entries, pageEntries) {
-		page = appendPage(page[:0], entries)
-		s.Index.Write(page)
+	index := new(Buffer)
+	index.Write(text)
+	for entries := range slices.Chunk(sorted, pageEntries) {
+		page = storePage(page, entries)
+		index.Write(page)
 	}
-	s.Index.Write(tombstones.Bytes())
-	s.Index.Write(filter)
+	index.Write(tombstones.Bytes())
+	index.Write(filter)
 
 	sum := sha256.Sum256(text)
-	s.Info.Index = IndexInfo{
+	return index, IndexInfo{
 		Bytes:      int64(len(text)) + end,
 		HeadBytes:  int64(len(text)),
 		HeadSHA256: hex.EncodeToString(sum[:]),
 
 		FilterBytes: int64(len(filter)),
-	}
-	return nil
+	}, nil
 }
 
-func appendPage(b []byte, entries []entry) []byte {
-	for _, e := range entries {
-		b = e.append(b)
+// storePage returns entries as they are stored, in the memory of page if that is large enough.
+func storePage(page []byte, entries []entry) []byte {
+	page = slices.Grow(page[:0], len(entries)*entryBytes)[:len(entries)*entryBytes]
+	for i, e := range entries {
+		b := (*[entryBytes]byte)(page[i*entryBytes:])
+		binary.BigEndian.PutUint64(b[:], e.hi)
+		binary.BigEndian.PutUint64(b[8:], e.lo)
+		binary.LittleEndian.PutUint32(b[16:], e.row)
 	}
-	return b
+	return page
 }

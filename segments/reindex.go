@@ -13,7 +13,7 @@ import (
 // segment and holds it in memory. A segment whose own bytes are damaged is a
 // CorruptError that names object; nothing of it is decoded.
 func Reindex(ctx context.Context, object string, data Source, info Info, h Hasher) (*Buffer, error) {
-	r := reindexer{info: info, data: new(Buffer), writer: NewWriter(WriterSettings{}, h)}
+	r := reindexer{info: info, data: new(Buffer), hasher: h}
 	if err := r.read(ctx, object, data); err != nil {
 		return nil, fmt.Errorf("reindex %s: %w", object, err)
 	}
@@ -21,23 +21,25 @@ func Reindex(ctx context.Context, object string, data Source, info Info, h Hashe
 	if err != nil {
 		return nil, fmt.Errorf("reindex %s: %w", object, err)
 	}
-	var s Sealed
-	if err := r.writer.writeIndex(&s, blocks); err != nil {
+	index, made, err := writeIndex([]indexPart{r.index}, blocks)
+	if err != nil {
 		return nil, fmt.Errorf("reindex %s: %w", object, err)
 	}
 	if info.Index.FilterBytes == 0 { // manifests of release 7f1263a do not have it
-		s.Info.Index.FilterBytes = 0
+		made.FilterBytes = 0
 	}
-	if s.Info.Index != info.Index {
+	if made != info.Index {
 		return nil, fmt.Errorf("reindex %s: this program makes another index of it than its writer did", object)
 	}
-	return s.Index, nil
+	return index, nil
 }
 
 type reindexer struct {
 	info   Info
 	data   *Buffer
-	writer *Writer // of the index
+	hasher Hasher
+	index  indexPart
+	rows   uint32 // so far
 }
 
 // read reads the segment, and holds it to its digest.
@@ -59,7 +61,7 @@ func (r *reindexer) read(ctx context.Context, object string, data Source) error 
 }
 
 // blocks goes through the record batches, tells where they lie, and gives
-// their keys to the writer.
+// their keys to the index.
 func (r *reindexer) blocks() ([]headBlock, error) {
 	const magic = 8
 	length := func(off int64) int64 { return int64(binary.LittleEndian.Uint32(r.data.copyAt(off+4, 4))) }
@@ -77,7 +79,7 @@ func (r *reindexer) blocks() ([]headBlock, error) {
 		if err != nil {
 			return nil, err
 		}
-		rows.first = r.writer.rows
+		rows.first = r.rows
 		b.describe(r.note(rows))
 		blocks = append(blocks, b)
 		off += b.Metadata + b.Body
@@ -85,19 +87,13 @@ func (r *reindexer) blocks() ([]headBlock, error) {
 	return blocks, nil
 }
 
-// note gives the rows of a batch to the writer.
+// note gives the rows of a batch to the index.
 func (r *reindexer) note(rows *Rows) Block {
-	w := r.writer
-	b := Block{FirstRow: w.rows, Rows: uint32(rows.Len()), First: rows.Position(0), Last: rows.Position(rows.Len() - 1), MaxPublish: rows.PublishTime(0)}
+	b := Block{FirstRow: r.rows, Rows: uint32(rows.Len()), First: rows.Position(0), Last: rows.Position(rows.Len() - 1), MaxPublish: rows.PublishTime(0)}
 	for i := range rows.Len() {
-		if key := rows.Key(i); key != nil {
-			w.entries = append(w.entries, newEntry(w.hasher.Digest(key), w.rows))
-		}
-		if rows.Kind(i) == KindTombstone {
-			w.tombstones.Add(w.rows)
-		}
+		r.index.add(&r.hasher, rows.Key(i), rows.Kind(i), r.rows)
 		b.MaxPublish = max(b.MaxPublish, rows.PublishTime(i))
-		w.rows++
+		r.rows++
 	}
 	return b
 }

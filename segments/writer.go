@@ -7,7 +7,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
@@ -41,12 +40,11 @@ type Writer struct {
 	filling batch
 	batches []batch
 
-	tally      tally
-	last       Position
-	rows       uint32
-	bytes      int64
-	entries    []entry
-	tombstones *roaring.Bitmap
+	tally tally
+	last  Position
+	rows  uint32
+	bytes int64
+	index indexPart
 }
 
 // batch is one record batch on its way into the file. Its record is nil while
@@ -66,7 +64,7 @@ func NewWriter(s WriterSettings, h Hasher) *Writer {
 	if s.Compression == "" {
 		s.Compression = CompressionNone
 	}
-	return &Writer{settings: s, hasher: h, columns: newColumns(), last: None, tombstones: roaring.New()}
+	return &Writer{settings: s, hasher: h, columns: newColumns(), last: None}
 }
 
 // Append adds a row, whose memory stays the caller's. It fails if m does not
@@ -89,12 +87,7 @@ func (w *Writer) Append(m *Message) error {
 	w.filling.MaxPublish = max(w.filling.MaxPublish, m.PublishTime)
 	w.filling.bytes += size
 
-	if m.Key != nil {
-		w.entries = append(w.entries, newEntry(w.hasher.Digest(m.Key), w.rows))
-	}
-	if m.Kind == KindTombstone {
-		w.tombstones.Add(w.rows)
-	}
+	w.index.add(&w.hasher, m.Key, m.Kind, w.rows)
 	w.tally.add(m)
 	w.last = m.Position
 	w.rows++
@@ -164,7 +157,7 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
 	}
-	if err := w.writeIndex(sealed, blocks); err != nil {
+	if sealed.Index, sealed.Info.Index, err = writeIndex([]indexPart{w.index}, blocks); err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
 	}
 	return sealed, nil

@@ -1,0 +1,49 @@
+package segments
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestEntriesAreSortedByDigestAndRow(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	var s sorter
+	for name, digest := range map[string]func() (hi, lo uint64){
+		"even":           func() (uint64, uint64) { return r.Uint64(), r.Uint64() },
+		"hot keys":       func() (uint64, uint64) { return r.Uint64N(5)<<61 | r.Uint64N(3), 0 },
+		"one first word": func() (uint64, uint64) { return 1<<64 - 1, r.Uint64N(9) },
+	} {
+		for _, n := range []int{5000, 0, 1, 2, 3, 64} {
+			var all []entry
+			for row := range n {
+				hi, lo := digest()
+				all = append(all, entry{hi, lo, uint32(row)})
+			}
+			got := s.sort([]indexPart{{entries: all[:n/3]}, {}, {entries: all[n/3:]}})
+			if slices.SortFunc(all, compareEntries); !slices.Equal(got, all) {
+				t.Errorf("%s: %d entries are out of order", name, n)
+			}
+		}
+	}
+}
+
+func BenchmarkKeyIndex(b *testing.B) {
+	keys := make([][]byte, 200_000)
+	for i := range keys {
+		keys[i] = fmt.Appendf(nil, "order-%d", rand.N(1_000_000))
+	}
+	var h Hasher
+	var part indexPart
+	for b.Loop() {
+		part.entries = part.entries[:0]
+		for row, key := range keys {
+			part.add(&h, key, KindMessage, uint32(row))
+		}
+		if _, _, err := writeIndex([]indexPart{part}, nil); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(keys)), "ns/row")
+}
