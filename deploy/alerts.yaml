@@ -1,5 +1,5 @@
-# One alarm for all faults of Ledgerfold, for Prometheus (rule_files). docs/operations.md lists the
-# faults, and what to do. The metrics are those of --metrics-file and --metrics-push.
+# One alarm for all faults of Ledgerfold, and one for stuck sources, for Prometheus (rule_files).
+# docs/operations.md lists the faults, and what to do. The metrics are those of --metrics-file and --metrics-push.
 groups:
   - name: ledgerfold
     rules:
@@ -8,14 +8,21 @@ groups:
           # A command failed, and the same command will fail again.
           ledgerfold_exit_code > 0 < 4 or ledgerfold_exit_code == 6
           # A topic has not been compacted for an hour.
-          or time() - ledgerfold_last_success_timestamp_seconds{command="run"} > 3600
+          or time() - ledgerfold_last_success_timestamp_seconds{command=~"run|sync"} > 3600
           # It has never been compacted.
-          or ledgerfold_exit_code{command="run"} > 0 unless ledgerfold_last_success_timestamp_seconds
+          or ledgerfold_exit_code{command=~"run|sync"} > 0 unless ledgerfold_last_success_timestamp_seconds
           # Nothing writes metrics, for example because the store has no topics.
-          or absent(ledgerfold_exit_code{command="run"})
+          or absent(ledgerfold_exit_code{command=~"run|sync"})
         annotations:
           summary: compact {{ $labels.command }} {{ $labels.topic }} does not succeed
           description: >-
             {{ if $labels.topic }}`compact status {{ $labels.topic }}` shows whether the topic can be
             read, and what to do.{{ else }}No topic was compacted. Check the schedule and the address
             of the store.{{ end }}
+      - alert: LedgerfoldSourceStuck
+        # An idle source makes progress each time that it is read. One that is unreachable, has a record that
+        # stops the import, waits for an open transaction, or is no longer read makes none.
+        expr: time() - ledgerfold_source_progress_timestamp_seconds > 3600
+        annotations:
+          summary: topic {{ $labels.topic }} gets nothing from {{ $labels.source }}
+          description: "`compact status {{ $labels.topic }}` shows the lag and its cause."

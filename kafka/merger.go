@@ -163,11 +163,16 @@ func (m *merger) Source(stored manifest.Merged) (_ manifest.Merged, isNews bool)
 
 // lagOf is how many offsets a source lacks.
 func (m *merger) lagOf(s manifest.Merged) manifest.Lag {
-	lag := manifest.Lag{At: m.now.UTC()}
-	for p, end := range m.ends {
-		if lag.Records += end.Log; int(p) < len(s.Partitions) {
-			lag.Records -= min(end.Log, s.Partitions[p].Next)
+	return manifest.Lag{At: m.now.UTC(), Records: OffsetsBeyond(s, m.ends)}
+}
+
+// OffsetsBeyond counts the offsets below some Ends that a source lacks. Markers of transactions and records that
+// Kafka has deleted count too, as in the lag of a consumer group.
+func OffsetsBeyond(s manifest.Merged, ends map[int32]End) (n int64) {
+	for p, end := range ends {
+		if n += end.Log; int(p) < len(s.Partitions) {
+			n -= min(end.Log, s.Partitions[p].Next)
 		}
 	}
-	return lag
+	return n
 }

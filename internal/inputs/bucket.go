@@ -56,7 +56,7 @@ func (j *job) findObjects(ctx context.Context, address string) (found, error) {
 		if err != nil {
 			return found{}, err
 		}
-		f := &file{name: bucket + e.Key, id: bucket + e.Key, store: store, key: e.Key, size: e.Bytes, stamp: uint64(e.Modified.UnixNano())}
+		f := &file{name: bucket + e.Key, id: bucket + e.Key, store: store, key: e.Key, size: e.Bytes, modified: e.Modified, stamp: uint64(e.Modified.UnixNano())}
 		if e.Tag != "" {
 			f.stamp = xxhash.Sum64String(e.Tag)
 		}

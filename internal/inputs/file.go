@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -27,6 +28,8 @@ type file struct {
 	stamp   uint64 // differs after it was written: its modification time, or a digest of its ETag
 	changed uint64 // time of the last change of its inode, which programs cannot set; 0: unknown
 
+	modified time.Time // zero for a stream
+
 	store  objstore.Store // of an object
 	key    string
 	data   []byte                        // all of an object that was read ahead
@@ -42,6 +45,7 @@ func localFile(name string, info fs.FileInfo) *file {
 	f := &file{name: name, id: filepath.ToSlash(id)}
 	if info.Mode().IsRegular() {
 		f.size, f.stamp, f.changed = info.Size(), uint64(info.ModTime().UnixNano()), changeTime(name)
+		f.modified = info.ModTime()
 	} else {
 		f.stream = func() (io.ReadCloser, error) { return os.Open(name) } // of a named pipe this waits for a writer
 	}

@@ -30,18 +30,23 @@ func (j *job) fromFiles(ctx context.Context, topic string) error {
 	for _, f := range in.files {
 		size += f.size
 	}
-	return j.into(ctx, []string{topic}, size, func(t *target) error {
+	return j.into(ctx, []string{topic}, size, func(t *target) (err error) {
 		working, stop := j.env.Grace(ctx) // reading ends with ctx, and the commits with this one
 		defer stop()
 		switch {
 		case j.Snapshot:
-			return t.addSnapshot(ctx, working, in)
+			err = t.addSnapshot(ctx, working, in)
 		case j.Format.Name == format.KafkaLog:
-			return t.addPartition(ctx, working, in)
+			err = t.addPartition(ctx, working, in)
 		case j.Format.Name == format.PulsarOffload:
-			return t.addLedgers(ctx, working, in.files)
+			err = t.addLedgers(ctx, working, in.files)
+		default:
+			err = t.addFiles(ctx, working, in)
 		}
-		return t.addFiles(ctx, working, in)
+		if err != nil && j.From != "" {
+			t.result.Lag = t.leftInFiles(working, in.files)
+		}
+		return err
 	})
 }
 

@@ -90,6 +90,7 @@ func (j *job) mergePartitions(ctx context.Context, client *kafka.Client, topic s
 			if client.IsMerged(ctx, t.latest, s.Source, ends) {
 				return t.nothing(ingest.AlreadyIngested), nil
 			}
+			defer func() { t.result.Lag = t.leftInTopic(ctx, ends) }()
 			return client.Merge(ctx, t.topic, s, j.env.Merge)
 		})
 	})
@@ -135,6 +136,7 @@ func (j *job) eachPartition(ctx context.Context, client *kafka.Client, topic str
 		err = t.addLive(ctx, func(s ingest.Settings) (ingest.Result, error) {
 			return client.Import(ctx, t.topic, partition, ends[partition], s)
 		})
+		t.result.Lag = t.leftInPartition(ctx, ends[partition], err)
 		if errors.Is(err, kafka.ErrUnreachable) {
 			unreachable = err
 		}

@@ -45,7 +45,9 @@ func (j *job) fromOffload(ctx context.Context, topic string) error {
 		working, stop := j.env.Grace(ctx)
 		defer stop()
 		result, err := found.ingest(ctx, working, t)
-		t.add(&result)
+		if t.add(&result); err != nil {
+			t.result.Lag = t.leftInLedgers(working, found)
+		}
 		return err
 	})
 }

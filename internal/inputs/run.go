@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -67,6 +68,7 @@ type Result struct {
 	ingest.Result
 	Topic   string
 	Deleted int64        // keys that a snapshot lacks
+	Lag     lag.Backlog  // what it has left in the input, also after an error
 	Files   []FileResult // if the input is a set of files
 }
 

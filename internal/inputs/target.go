@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -34,8 +35,10 @@ func (j *job) into(ctx context.Context, topics []string, size int64, add func(*t
 		}
 		var stop func()
 		t.progress, stop = j.env.Progress(topic.Name(), size)
+		t.result.Lag = lag.None // unless add says otherwise
 		err = add(t)
 		stop()
+		t.result.Lag.HasMoved = t.result.State == ingest.Ingested
 		if err == nil {
 			err = t.keepReading(ctx)
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -43,6 +44,7 @@ type figures struct {
 	used    compactor.Cost
 	success time.Time // when the command ended; zero if it failed
 	rows    outcomes  // nil if it failed
+	sources []lag.Source
 }
 
 // outcomes count rows by what happened to them.
@@ -87,6 +89,18 @@ func (f *figures) registerAs(r prometheus.Registerer, rename func(name, help str
 	}
 	for outcome, n := range f.rows {
 		set("rows", "Rows that the command last processed, by outcome.", float64(n), prometheus.Labels{"outcome": outcome})
+	}
+	var published int64
+	for _, s := range f.sources {
+		source := prometheus.Labels{"source": strings.ToValidUTF8(s.From, "\uFFFD")}
+		set("source_lag_records", "Records of the source that the topic lacks, without those in files.", float64(s.Records.V), source)
+		set("source_lag_files", "Files of the source that the topic lacks.", float64(s.Files), source)
+		set("source_lag_seconds", "Age of the oldest data of the source that the topic may lack.", float64(s.Seconds), source)
+		set("source_progress_timestamp_seconds", "When an import last added something, or found nothing to add.", float64(s.Progress.Unix()), source)
+		published = max(published, s.Published.Unix())
+	}
+	if published > 0 {
+		set("table_published_timestamp_seconds", "When the table of the topic got its last version.", float64(published), nil)
 	}
 }
 
@@ -133,6 +147,18 @@ func (m *metrics) add(f figures) {
 		}
 	}
 	m.latest[f.topic] = f
+}
+
+// addSources gives the pending figures the lag of their topics.
+func (m *metrics) addSources(sources []lag.Source) {
+	byTopic := make(map[string][]lag.Source)
+	for _, s := range sources {
+		byTopic[s.Topic] = append(byTopic[s.Topic], s)
+	}
+	for _, f := range slices.Clone(m.pending) {
+		f.sources = byTopic[f.topic]
+		m.add(f)
+	}
 }
 
 // ServeHTTP answers with the latest figures of each topic.
@@ -197,10 +223,10 @@ func (m *metrics) write(name string, list []figures) error {
 	for _, f := range families {
 		isNew := map[string]bool{}
 		for _, series := range f.Metric {
-			isNew[fmt.Sprint(series.Label)] = true
+			isNew[identity(series)] = true
 		}
 		for _, series := range old[f.GetName()].GetMetric() {
-			if !isNew[fmt.Sprint(series.Label)] {
+			if !isNew[identity(series)] {
 				f.Metric = append(f.Metric, series)
 			}
 		}
@@ -209,6 +235,12 @@ func (m *metrics) write(name string, list []figures) error {
 	families = slices.AppendSeq(families, maps.Values(old))
 	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return prometheus.WriteToTextfile(name, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return families, nil }))
+}
+
+// identity is the same for a series and those that it replaces. The sources of a topic replace all that it had: one
+// that was taken out of the file would look stuck forever.
+func identity(series *dto.Metric) string {
+	return fmt.Sprint(slices.DeleteFunc(slices.Clone(series.Label), func(l *dto.LabelPair) bool { return l.GetName() == "source" }))
 }
 
 func readMetrics(name string) (map[string]*dto.MetricFamily, error) {

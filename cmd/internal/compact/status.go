@@ -7,14 +7,16 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// topicStatus is the answer of status. All but the health comes from the manifest.
+// topicStatus is the answer of status. All but the health and the lag comes from the manifest.
 type topicStatus struct {
 	Topic string `json:"topic"`
 	jobs.Health
+	lag.Status
 	Folder           manifest.TopicID       `json:"folder"` // of the topic's objects in the store
 	Version          manifest.Version       `json:"version,string"`
 	Time             string                 `json:"time"`
@@ -72,9 +74,11 @@ func tierOf(sum manifest.Totals) tierStatus {
 func status() program.Command {
 	return program.Command{
 		Name:  "status",
-		Usage: "show whether a topic can be read, and what it has",
+		Usage: "show whether a topic can be read, what it has, and its lag",
 		Args:  "TOPIC",
-		Detail: `HEALTH is one of:
+		Detail: `SOURCES says how many records and seconds the topic is behind each source, and TABLE how old its table is.
+
+HEALTH is one of:
 ` + healthHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
 			t, m, err := s.Latest(ctx)
@@ -83,6 +87,14 @@ func status() program.Command {
 			}
 			st, err := statusOf(ctx, t, m)
 			if err != nil {
+				return err
+			}
+			reports, err := lag.Read(ctx, t.Objects())
+			if err != nil {
+				return err
+			}
+			st.Status = reports.StatusOf(m, s.Now())
+			if err := st.FindTable(ctx, t); err != nil {
 				return err
 			}
 			return s.Answer(st)

@@ -105,7 +105,7 @@ func (c *Console) answers() http.Handler {
 		return c.describe(ctx, m)
 	})
 	about("/api/health", func(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (any, error) {
-		return c.healthOf(ctx, t, m)
+		return c.healthAndTableOf(ctx, t, m, c.lagReports(ctx))
 	})
 	about("/api/activity", func(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (any, error) {
 		return c.activityOf(ctx, t, m)
@@ -234,8 +234,9 @@ type line struct {
 
 // lines yields the line of each topic. It leaves out those that were deleted meanwhile.
 func (c *Console) lines(ctx context.Context, names []string) iter.Seq[line] {
+	reports := c.lagReports(ctx)
 	reads := ahead.Reader[string, line]{MaxJobs: maxOpen, Do: func(ctx context.Context, name string) line {
-		l, err := c.lineOf(ctx, name)
+		l, err := c.lineOf(ctx, name, reports)
 		switch {
 		case errors.Is(err, manifest.ErrTopicNotFound):
 			return line{}
@@ -253,7 +254,7 @@ func (c *Console) lines(ctx context.Context, names []string) iter.Seq[line] {
 	}
 }
 
-func (c *Console) lineOf(ctx context.Context, name string) (l line, err error) {
+func (c *Console) lineOf(ctx context.Context, name string, reports lagReports) (l line, err error) {
 	t, m, err := c.latest(ctx, name)
 	if err != nil {
 		return l, err
@@ -266,7 +267,7 @@ func (c *Console) lineOf(ctx context.Context, name string) (l line, err error) {
 	if err != nil {
 		return l, err
 	}
-	health, err := c.healthOf(ctx, t, m)
+	health, err := c.healthOf(ctx, t, m, reports)
 	return line{Topic: name, Summary: &summary, Health: health}, err
 }
 

@@ -5,14 +5,16 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Health says what is wrong with a topic, and what to type.
 type Health struct {
-	State string `json:"health"` // as compact topics shows it
+	State string `json:"health"` // as compact topics shows it, or the state of a source that is worse
 	Notes []Note `json:"notes,omitempty"`
+	lag.Status
 
 	// IsUnknown says that there may be missing objects, since it would take too long to look for them.
 	IsUnknown bool `json:"is_unknown,omitempty"`
@@ -27,12 +29,16 @@ type Note struct {
 }
 
 // healthOf returns the health of m, the latest version of t. The worst comes first.
-func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (*Health, error) {
+func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lagReports) (*Health, error) {
 	state, hasLooked, err := c.State(ctx, t, m)
 	if err != nil {
 		return nil, err
 	}
-	h := &Health{State: state, IsUnknown: !hasLooked}
+	all, err := reports()
+	if err != nil {
+		return nil, err
+	}
+	h := &Health{State: state, IsUnknown: !hasLooked, Status: all.StatusOf(m, c.Now())}
 	for _, q := range m.Quarantined {
 		h.Notes = append(h.Notes, Note{
 			"bad", "A segment is missing or damaged, and compaction stops",
@@ -45,6 +51,7 @@ func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.M
 			"bad", "Objects are missing, so some messages cannot be read", "To see which ones, and what to do:", c.command("compact status", m.Name),
 		})
 	}
+	c.noteSources(h, m.Name)
 	open, err := m.OpenTransactions(ctx)
 	if err != nil {
 		return nil, err

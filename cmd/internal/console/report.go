@@ -34,6 +34,7 @@ func (c *Console) Report(ctx context.Context, names []string) ([]byte, error) {
 		activity *Activity
 		err      error
 	}
+	reports := c.lagReports(ctx)
 	reads := ahead.Reader[string, result]{MaxJobs: maxRequests, Do: func(ctx context.Context, name string) result {
 		r := result{name: name}
 		t, m, err := c.latest(ctx, name)
@@ -41,7 +42,7 @@ func (c *Console) Report(ctx context.Context, names []string) ([]byte, error) {
 			r.detail, err = c.describe(ctx, m)
 		}
 		if err == nil {
-			r.health, err = c.healthOf(ctx, t, m)
+			r.health, err = c.healthAndTableOf(ctx, t, m, reports)
 		}
 		if err == nil {
 			r.activity, err = c.activityOf(ctx, t, m)

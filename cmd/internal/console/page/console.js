@@ -138,6 +138,7 @@ const healths = {
 	ok: {rank: 3, level: "ok", text: "ok"},
 	new: {rank: 2, level: "new", text: "new"},
 	waiting: {rank: 1, level: "wait", text: "waiting"},
+	behind: {rank: 1, level: "wait", text: "behind"},
 };
 const healthOf = word => healths[word] || {rank: 0, level: "bad", text: word};
 const pill = word => h("span", {class: "pill " + healthOf(word).level}, plain(healthOf(word).text));
@@ -234,6 +235,18 @@ function totals() {
 		h("p", {class: "facts"}, h("b", null, short(sum("messages"))), " messages, ", h("b", null, bytes(sum("stored"))), ", growing by ", h("b", null, bytes(sum("day_bytes"))),
 			" a day, for about ", h("b", null, dollars(sum("dollars"))), " a month"),
 	];
+}
+
+// sourcesTable shows how far a topic is behind its sources, and the age of its table.
+function sourcesTable({sources, table}) {
+	if (!sources && !table) return null;
+	const head = (name, right = true) => h("th", {scope: "col", class: right && "right"}, name);
+	const left = from => from.lag_files ? `${plural(from.lag_files, "file")}, ${bytes(from.lag_bytes || 0)}` : from.lag_records === null ? "not known" : plural(from.lag_records, "record");
+	return h("section", {class: "card section"},
+		h("header", null, h("h2", null, sources ? "Sources" : "Table"), table && h("span", {class: "soft"}, "The table got its last version ", time(Date.parse(table.published_at)))),
+		sources && h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("Source", false), head("State", false), head("Behind"), head("Seconds behind"), head("Read"))),
+			h("tbody", null, sources.map(from => h("tr", null, h("td", null, plain(from.source)), h("td", null, pill(from.state)),
+				h("td", {class: "right even"}, left(from)), h("td", {class: "right"}, count(from.lag_seconds)), h("td", {class: "right even"}, time(Date.parse(from.checked_at)))))))));
 }
 
 async function showTopics() {
@@ -500,7 +513,7 @@ async function showTopic(name) {
 		const activity = await get("api/activity", {topic: name});
 		mark(activity);
 		const letters = activity.groups.filter(g => g.letters).map(g => noteBox({level: "wait", title: `The group ${g.name} has ${plural(g.letters, "dead letter")}`, text: "Its workers could not process these messages. To list them:", command: g.command}));
-		later.replaceChildren(...[...letters, ...all.filter(n => n.level === "new").map(noteBox), groupsTable(activity), runsTable(activity)].filter(Boolean),
+		later.replaceChildren(...[...letters, ...all.filter(n => n.level === "new").map(noteBox), sourcesTable(state), groupsTable(activity), runsTable(activity)].filter(Boolean),
 			h("section", {class: "card section"}, h("header", null, h("h2", null, "Settings"), h("span", {class: "soft"}, "Change them with ", h("code", null, "compact set"))),
 				h("div", {class: "settings"}, d.settings.map(text => h("code", null, plain(text))))));
 	} catch (error) {

@@ -1,0 +1,140 @@
+package lag
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+const (
+	heartbeat   = 10 * time.Minute    // how often a report without news is written
+	forgetAfter = 30 * 24 * time.Hour // for sources and reports that no cycle has touched
+)
+
+// Board collects what one cycle sees. It costs a LIST and a GET, and with news a PUT and a DELETE, for any number of
+// topics. It is safe for concurrent use.
+type Board struct {
+	store  objstore.Store
+	writer string
+	listed []object
+	err    error // of Open
+
+	last    report  // of the writer
+	earlier Reports // of other writers, if this one is new
+
+	mu      sync.Mutex
+	sources map[pair]Source
+	hasNews bool
+}
+
+type pair struct{ topic, from string }
+
+// Open begins a cycle. Cycles with the same sources and topics must have the same id, and others another one.
+// Save returns its error.
+func Open(ctx context.Context, store objstore.Store, id string) *Board {
+	b := &Board{store: store, writer: fmt.Sprintf("%.8x", sha256.Sum256([]byte(id))), sources: make(map[pair]Source)}
+	b.listed, b.earlier, b.err = load(ctx, store, b.writer)
+	if own, ok := b.earlier[b.writer]; ok {
+		b.last, b.earlier = own, nil
+	}
+	for _, s := range b.last.Sources {
+		b.sources[pair{s.Topic, s.From}] = s
+	}
+	return b
+}
+
+// Imported notes what an import has left, and its error. from is stored, so it must have no secrets.
+func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.note(pair{topic, from}, now, left, err)
+}
+
+func (b *Board) note(p pair, now time.Time, left Backlog, err error) {
+	was, isKnown := b.sources[p]
+	if !isKnown {
+		was = Source{Topic: p.topic, From: p.from}
+		for _, s := range b.earlier.of(p.topic, now) {
+			if s.From == p.from {
+				was = s
+			}
+		}
+	}
+	s := was.after(now.UTC(), left, err)
+	was.Checked, was.Progress = s.Checked, s.Progress
+	b.sources[p], b.hasNews = s, b.hasNews || !isKnown || left.HasMoved || s != was
+}
+
+// Failed notes that the topics of a source could not be found. It holds for those that the source had before.
+func (b *Board) Failed(from string, now time.Time, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for p := range b.sources {
+		if p.from == from {
+			b.note(p, now, Backlog{}, err)
+		}
+	}
+}
+
+// Published notes that the table of a topic has got a version.
+func (b *Board) Published(topic string, now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for p, s := range b.sources {
+		if p.topic == topic {
+			s.Published = now.UTC()
+			b.sources[p], b.hasNews = s, true
+		}
+	}
+}
+
+// Save ends the cycle. It returns the sources in the order of their topics, also with an error.
+func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	next := report{Began: cmp.Or(b.last.Began, now.UTC()), Previous: b.last.At, At: now.UTC()}
+	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
+	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {
+		if now.Sub(s.Checked) < forgetAfter {
+			next.Sources = append(next.Sources, s.at(now, next.staleAfter()))
+		}
+	}
+	if b.err != nil || !b.hasNews && now.Sub(b.last.At).Abs() < heartbeat {
+		return next.Sources, b.err
+	}
+	return next.Sources, b.write(ctx, next)
+}
+
+// write stores a report, and deletes those that it replaces or that are forgotten.
+func (b *Board) write(ctx context.Context, r report) error {
+	own := object{b.writer, max(0, r.At.UnixMilli())}
+	var old []object
+	for _, o := range b.listed {
+		if o.writer == b.writer {
+			own.millis = max(own.millis, o.millis+1) // whatever the clocks say
+		}
+		if o.writer == b.writer || r.At.Sub(time.UnixMilli(o.millis)) > forgetAfter {
+			old = append(old, o)
+		}
+	}
+	body, err := json.Marshal(r)
+	if err == nil {
+		err = objstore.PutOnce(ctx, b.store, own.key(), body)
+	}
+	for i := 0; i < len(old) && err == nil; i++ {
+		err = b.store.Delete(ctx, old[i].key())
+	}
+	if err != nil && !errors.Is(err, objstore.ErrExists) { // that is the report of a cycle at the same time
+		return fmt.Errorf("save the lag of the sources: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+// Package lag knows how far topics are behind their sources, and which sources are stuck.
+//
+// An idle source and one that nobody reads look the same in a topic: neither commits. So each cycle of a sync
+// notes what it has seen in a Board, which is one object for all of its topics. No data depends on these objects.
+package lag
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/kafka"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Backlog is what an import has left in its source. The zero value says that it could not look.
+type Backlog struct {
+	IsKnown  bool
+	HasMoved bool // the import has added something
+
+	Records int64 // offsets of Kafka, or entries of Pulsar
+	Files   int64 // that are new or changed; their records are not counted before they are read
+	Bytes   int64 // of these files
+
+	Oldest time.Time // of these records or files; zero: unknown
+}
+
+// None is the Backlog of an import that has reached the end of its source.
+var None = Backlog{IsKnown: true}
+
+// StuckAfter is how long a source may make no progress. deploy/alerts.yaml has the same limit.
+const StuckAfter = time.Hour
+
+// The states of a Source.
+const (
+	OK      = "ok"      // the topic has all that the source had
+	Behind  = "behind"  // the last import has left records
+	Failing = "failing" // the last import has failed
+	Stuck   = "stuck"   // imports have made no progress for StuckAfter
+	Stale   = "stale"   // there was no import for StuckAfter, and for twice the time between the last two
+)
+
+// Source is how far a topic is behind one of its sources.
+type Source struct {
+	Topic string `json:"topic,omitempty"`
+	From  string `json:"source"`
+
+	// These follow from the others and the time.
+	State   string `json:"state"`
+	Seconds int64  `json:"lag_seconds"`
+	IsStuck bool   `json:"-"` // Stuck or Stale
+
+	// The Backlog of the last import that could look. Records is null while files wait.
+	Records segments.Null[int64] `json:"lag_records"`
+	Files   int64                `json:"lag_files,omitempty"`
+	Bytes   int64                `json:"lag_bytes,omitempty"`
+
+	Checked  time.Time `json:"checked_at"`            // by the last import
+	Progress time.Time `json:"progress_at,omitzero"`  // when one last added something, or found nothing to add
+	Since    time.Time `json:"behind_since,omitzero"` // the topic may lack what is newer; zero: it lacks nothing
+	Failing  time.Time `json:"failing_since,omitzero"`
+	Cause    string    `json:"cause,omitempty"`
+
+	Published time.Time `json:"published_at,omitzero"` // when the table of the topic last got a version
+}
+
+// after returns the source after an import.
+func (s Source) after(now time.Time, left Backlog, err error) Source {
+	if errors.Is(err, ingest.ErrRejected) { // it has gone on behind them
+		err = nil
+	}
+	isDone := err == nil && left.IsKnown && left.Records+left.Files == 0
+	if s.Since = cmp.Or(left.Oldest.UTC(), s.Since, s.Checked, now); isDone {
+		s.Since = time.Time{}
+	}
+	if s.Checked = now; isDone || left.HasMoved || s.Progress.IsZero() {
+		s.Progress = now
+	}
+	if left.IsKnown {
+		s.Records, s.Files, s.Bytes = segments.Null[int64]{V: left.Records, Valid: left.Files == 0}, left.Files, left.Bytes
+	}
+	if s.Failing, s.Cause = cmp.Or(s.Failing, now), causeOf(err); s.Cause == "" {
+		s.Failing = time.Time{}
+	}
+	return s
+}
+
+// causeOf names the kind of a failure, or is empty if an import has only run out of time. The text of an error is not
+// stored: it can quote a secret, or a key that is erased later.
+func causeOf(err error) string {
+	if bad, ok := errors.AsType[*format.Error](err); ok {
+		return "bad input at " + bad.Place
+	}
+	for _, kind := range []error{kafka.ErrUnreachable, kafka.ErrDenied, kafka.ErrNoTopic, kafka.ErrLost, kafka.ErrRemoved, ingest.ErrDeletes, objstore.ErrDenied} {
+		if errors.Is(err, kind) {
+			return kind.Error()
+		}
+	}
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return ""
+	}
+	return otherCause
+}
+
+const otherCause = "the log of the import has the error"
+
+// at returns the source as it is at a time, if it should be read at least so often.
+func (s Source) at(now time.Time, staleAfter time.Duration) Source {
+	switch {
+	case now.Sub(s.Checked) > staleAfter:
+		s.State, s.Since = Stale, cmp.Or(s.Since, s.Checked)
+	case s.Checked.Sub(cmp.Or(s.Progress, s.Checked)) > StuckAfter:
+		s.State = Stuck
+	case !s.Failing.IsZero():
+		s.State = Failing
+	case !s.Since.IsZero():
+		s.State = Behind
+	default:
+		s.State = OK
+	}
+	s.IsStuck, s.Seconds = s.State == Stale || s.State == Stuck, secondsBetween(cmp.Or(s.Since, now), now)
+	return s
+}
+
+func secondsBetween(from, to time.Time) int64 { return max(0, int64(to.Sub(from)/time.Second)) }

@@ -1,0 +1,120 @@
+package lag
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/kafka"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
+)
+
+var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// world is a store whose topic orders is synced.
+type world struct {
+	*testing.T
+	store mem.Store
+	now   time.Time
+}
+
+// cycle runs one after some time.
+func (w *world) cycle(after time.Duration, id string, work func(*Board)) {
+	w.now = w.now.Add(after)
+	b := Open(w.Context(), &w.store, id)
+	work(b)
+	if _, err := b.Save(w.Context(), w.now); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) imports(from string, left Backlog, err error) func(*Board) {
+	return func(b *Board) { b.Imported("orders", from, w.now, left, err) }
+}
+
+// want compares the source, state, records, seconds and cause of each source.
+func (w *world) want(want string) {
+	w.Helper()
+	reports, err := Read(w.Context(), &w.store)
+	var m manifest.Manifest
+	m.Name = "orders"
+	var got []string
+	for _, s := range reports.StatusOf(&m, w.now).Sources {
+		got = append(got, strings.TrimSpace(fmt.Sprintln(s.From, s.State, s.Records.V, s.Seconds, s.Cause)))
+	}
+	if strings.Join(got, "; ") != want || err != nil {
+		w.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestOnlyASourceWithoutProgressIsStuck(t *testing.T) {
+	w := &world{T: t}
+	bad := &format.Error{Place: "offset 7", Err: errors.New("key customer-17")}
+	unreachable := fmt.Errorf("%w: %w", kafka.ErrUnreachable, context.DeadlineExceeded)
+	for _, c := range []struct {
+		work func(*Board)
+		want string
+	}{
+		{w.imports("k", None, nil), "k ok 0 0"},
+		{w.imports("k", None, ingest.ErrRejected), "k ok 0 0"},
+		{w.imports("k", Backlog{IsKnown: true, HasMoved: true, Records: 9, Oldest: start.Add(-time.Hour)}, context.DeadlineExceeded), "k behind 9 10800"},
+		{w.imports("k", Backlog{IsKnown: true, Records: 9}, nil), "k stuck 9 7200"},
+		{w.imports("k", Backlog{IsKnown: true, Records: 9}, bad), "k stuck 9 7200 bad input at offset 7"},
+		{func(b *Board) { b.Failed("k", w.now, unreachable) }, "k stuck 0 7200 no broker of Kafka answers"},
+		{func(*Board) {}, "k stale 0 7200"},
+	} {
+		*w = world{T: t, now: start}
+		w.cycle(0, "file", w.imports("k", None, nil))
+		for range 12 {
+			w.cycle(10*time.Minute, "file", c.work)
+		}
+		w.want(c.want)
+		w.cycle(time.Minute, "file", w.imports("k", None, nil))
+		w.want("k ok 0 0")
+	}
+}
+
+func TestADailySyncIsStaleAfterTwoDays(t *testing.T) {
+	w := &world{T: t, now: start}
+	w.cycle(0, "file", w.imports("k", None, nil))
+	w.cycle(24*time.Hour, "file", w.imports("k", None, nil))
+	w.now = w.now.Add(25 * time.Hour)
+	w.want("k ok 0 0")
+	w.now = w.now.Add(25 * time.Hour)
+	w.want("k stale 0 180000")
+}
+
+func TestAnEditedFileTakesOverItsSources(t *testing.T) {
+	w := &world{T: t, now: start}
+	w.cycle(0, "first", w.imports("k", Backlog{}, kafka.ErrLost))
+	w.cycle(time.Minute, "edited", w.imports("k", Backlog{}, kafka.ErrLost))
+	w.want("k failing 0 60 " + kafka.ErrLost.Error())
+	w.cycle(time.Minute, "moved", w.imports("new", None, nil))
+	w.want("new ok 0 0")
+	w.cycle(time.Minute, "first", w.imports("k", None, nil))
+	w.want("k ok 0 0; new ok 0 0")
+}
+
+func TestIdleCyclesSeldomWriteAndLeaveOneObject(t *testing.T) {
+	w := &world{T: t, now: start}
+	w.cycle(0, "gone", w.imports("k", None, nil))
+	w.now = w.now.Add(forgetAfter)
+	written := make(map[object]bool)
+	for range 30 {
+		w.cycle(time.Minute, "file", w.imports("k", None, nil))
+		listed, _, err := load(t.Context(), &w.store, "")
+		if len(listed) != 1 {
+			t.Fatal(listed, err)
+		}
+		written[listed[0]] = true
+	}
+	if len(written) != 3 {
+		t.Errorf("%d reports in half an hour, want 3", len(written))
+	}
+}
