@@ -4,32 +4,37 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 )
 
-// chunkBytes is the size of the chunks a Buffer is made of.
+// chunkBytes is the size of the chunks that a Buffer makes for what is written to it.
 const chunkBytes = 64 << 10
 
 // Buffer is bytes in memory that can be read again from any place. It is an
-// objstore.Body. It grows by chunks of one size, so that a growing segment is
-// never copied.
+// objstore.Body. It grows by chunks, so that a growing segment is never copied.
 type Buffer struct {
-	chunks [][]byte // all but the last are full
+	chunks [][]byte
+	starts []int64 // of the chunks
 	size   int64
 }
 
 // Write appends p. It never fails.
 func (b *Buffer) Write(p []byte) (int, error) {
-	n := len(p)
-	for len(p) > 0 {
-		used := int(b.size % chunkBytes)
-		if used == 0 {
-			b.chunks = append(b.chunks, make([]byte, chunkBytes))
-		}
-		copied := copy(b.chunks[len(b.chunks)-1][used:], p)
-		p = p[copied:]
-		b.size += int64(copied)
+	rest := p
+	if n := len(b.chunks); n > 0 {
+		last := &b.chunks[n-1]
+		fits := min(len(p), cap(*last)-len(*last))
+		*last, rest, b.size = append(*last, p[:fits]...), p[fits:], b.size+int64(fits)
 	}
-	return n, nil
+	if len(rest) > 0 {
+		b.adopt(append(make([]byte, 0, max(len(rest), int(min(b.size, chunkBytes)))), rest...))
+	}
+	return len(p), nil
+}
+
+// adopt appends a chunk that is not empty, whose memory becomes the buffer's.
+func (b *Buffer) adopt(chunk []byte) {
+	b.chunks, b.starts, b.size = append(b.chunks, chunk), append(b.starts, b.size), b.size+int64(len(chunk))
 }
 
 // ReadAt implements io.ReaderAt.
@@ -53,13 +58,13 @@ func (b *Buffer) Size() int64 { return b.size }
 // chunksAt yields the bytes [off, off+n), as far as there are any, without a copy.
 func (b *Buffer) chunksAt(off, n int64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		for end := min(off+n, b.size); off < end; {
-			from := off % chunkBytes
-			to := min(from+end-off, chunkBytes)
-			if !yield(b.chunks[off/chunkBytes][from:to]) {
+		i, _ := slices.BinarySearch(b.starts, off+1)
+		for end := min(off+n, b.size); off < end; i++ {
+			chunk := b.chunks[i-1][off-b.starts[i-1]:]
+			if chunk = chunk[:min(int64(len(chunk)), end-off)]; !yield(chunk) {
 				return
 			}
-			off += to - from
+			off += int64(len(chunk))
 		}
 	}
 }

@@ -1,131 +1,238 @@
 package segments
 
 import (
+	"encoding/binary"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// columns gathers rows into the columns of one record batch.
+// columns gathers rows into the buffers of one record batch. Most rows are null in most columns, and the
+// builders of arrow-go take as long for a null as for a value. Here a null costs nothing: a column catches up
+// when it gets its next value, or when the batch ends.
 type columns struct {
-	record *array.RecordBuilder
+	arrays     [arrayCount]buffers // in the order in which a record batch lists them
+	rows       int
+	properties int
+}
 
-	ledger, entry         *array.Int64Builder
-	batchIndex, batchSize *array.Int32Builder
-	kind                  *array.Uint8Builder
-	key                   *array.BinaryBuilder
-	txnMost, txnLeast     *array.Uint64Builder
-	publish, event        *array.TimestampBuilder
-	producer              *array.StringBuilder
-	sequence              *array.Int64Builder
-	epoch                 *array.Int32Builder
-	orderingKey           *array.BinaryBuilder
-	value                 *array.BinaryBuilder
-	properties            *array.ListBuilder
-	property              *array.StructBuilder
-	propertyKey           *array.StringBuilder
-	propertyValue         *array.BinaryBuilder
+// The arrays inside the column of properties follow it.
+const (
+	arrayProperty = columnCount + iota
+	arrayPropertyKey
+	arrayPropertyValue
+	arrayCount
+)
 
-	rows, keyBytes, valueBytes int // of the batch before
+// buffers are those of an array. Its type says which of them it has.
+type buffers struct {
+	field                *arrow.Field
+	valid, offsets, data []byte
+	length               int // after finish
+	set                  int // values that are not null, if the field is nullable
 }
 
 func newColumns() *columns {
-	r := array.NewRecordBuilder(memory.NewGoAllocator(), Schema(All))
-	c := &columns{
-		record:      r,
-		ledger:      r.Field(0).(*array.Int64Builder),
-		entry:       r.Field(1).(*array.Int64Builder),
-		batchIndex:  r.Field(2).(*array.Int32Builder),
-		batchSize:   r.Field(3).(*array.Int32Builder),
-		kind:        r.Field(4).(*array.Uint8Builder),
-		key:         r.Field(5).(*array.BinaryBuilder),
-		txnMost:     r.Field(6).(*array.Uint64Builder),
-		txnLeast:    r.Field(7).(*array.Uint64Builder),
-		publish:     r.Field(8).(*array.TimestampBuilder),
-		event:       r.Field(9).(*array.TimestampBuilder),
-		producer:    r.Field(10).(*array.StringBuilder),
-		sequence:    r.Field(11).(*array.Int64Builder),
-		epoch:       r.Field(12).(*array.Int32Builder),
-		orderingKey: r.Field(13).(*array.BinaryBuilder),
-		value:       r.Field(14).(*array.BinaryBuilder),
-		properties:  r.Field(15).(*array.ListBuilder),
+	c := new(columns)
+	next := 0
+	var describe func([]column)
+	describe = func(list []column) {
+		for i := range list {
+			c.arrays[next].field = &list[i].Field
+			next++
+			describe(list[i].children)
+		}
 	}
-	c.property = c.properties.ValueBuilder().(*array.StructBuilder)
-	c.propertyKey = c.property.FieldBuilder(0).(*array.StringBuilder)
-	c.propertyValue = c.property.FieldBuilder(1).(*array.BinaryBuilder)
+	describe(rowColumns())
 	return c
 }
 
+var little = binary.LittleEndian
+
 // add appends one row.
 func (c *columns) add(m *Message) {
-	if c.ledger.Len() == 0 {
-		// A batch is much like the one before it. A column that grows step by step is
-		// copied at each step.
-		for _, b := range []array.Builder{c.ledger, c.entry, c.batchIndex, c.batchSize, c.kind, c.publish} {
-			b.Reserve(c.rows)
-		}
-		c.key.ReserveData(c.keyBytes)
-		c.value.ReserveData(c.valueBytes)
+	a, row := &c.arrays, c.rows
+	c.rows++
+	a[columnLedger].add64(m.Position.Ledger)
+	a[columnEntry].add64(m.Position.Entry)
+	a[columnBatchIndex].add32(m.Position.Batch)
+	a[columnBatchSize].add32(m.BatchSize)
+	a[columnKind].data = append(a[columnKind].data, byte(m.Kind))
+	a[columnPublish].add64(int64(m.PublishTime))
+	if m.Key != nil {
+		addText(&a[columnKey], row, m.Key)
 	}
-	c.ledger.Append(m.Position.Ledger)
-	c.entry.Append(m.Position.Entry)
-	c.batchIndex.Append(m.Position.Batch)
-	c.batchSize.Append(m.BatchSize)
-	c.kind.Append(uint8(m.Kind))
-	addBytes(c.key, m.Key)
 	if m.Txn.Valid {
-		c.txnMost.Append(m.Txn.V.Most)
-		c.txnLeast.Append(m.Txn.V.Least)
-	} else {
-		c.txnMost.AppendNull()
-		c.txnLeast.AppendNull()
+		a[columnTxnMost].at(row, 8).add64(int64(m.Txn.V.Most))
+		a[columnTxnLeast].at(row, 8).add64(int64(m.Txn.V.Least))
 	}
-	c.publish.Append(arrow.Timestamp(m.PublishTime))
 	if m.EventTime.Valid {
-		c.event.Append(arrow.Timestamp(m.EventTime.V))
-	} else {
-		c.event.AppendNull()
+		a[columnEvent].at(row, 8).add64(int64(m.EventTime.V))
 	}
 	if m.Producer.Valid {
-		c.producer.Append(m.Producer.V)
-	} else {
-		c.producer.AppendNull()
+		addText(&a[columnProducer], row, m.Producer.V)
 	}
 	if m.Sequence.Valid {
-		c.sequence.Append(m.Sequence.V)
-	} else {
-		c.sequence.AppendNull()
+		a[columnSequence].at(row, 8).add64(m.Sequence.V)
 	}
 	if m.Epoch.Valid {
-		c.epoch.Append(m.Epoch.V)
-	} else {
-		c.epoch.AppendNull()
+		a[columnEpoch].at(row, 4).add32(m.Epoch.V)
 	}
-	addBytes(c.orderingKey, m.OrderingKey)
-	addBytes(c.value, m.Value)
+	if m.OrderingKey != nil {
+		addText(&a[columnOrderingKey], row, m.OrderingKey)
+	}
+	if m.Value != nil {
+		addText(&a[columnValue], row, m.Value)
+	}
 	if m.Properties == nil {
-		c.properties.AppendNull()
 		return
 	}
-	c.properties.Append(true)
+	a[columnProperties].mark(row)
+	a[columnProperties].begin(row, c.properties)
 	for _, p := range m.Properties {
-		c.property.Append(true)
-		c.propertyKey.Append(p.Key)
-		addBytes(c.propertyValue, p.Value)
+		addText(&a[arrayPropertyKey], c.properties, p.Key)
+		if p.Value != nil {
+			addText(&a[arrayPropertyValue], c.properties, p.Value)
+		}
+		c.properties++
 	}
 }
 
-// addBytes appends v, where nil is null.
-func addBytes(b *array.BinaryBuilder, v []byte) {
-	if v == nil {
-		b.AppendNull()
-		return
+func (b *buffers) add64(n int64) { b.data = little.AppendUint64(b.data, uint64(n)) }
+func (b *buffers) add32(n int32) { b.data = little.AppendUint32(b.data, uint32(n)) }
+
+// mark notes that value i is not null.
+func (b *buffers) mark(i int) {
+	for len(b.valid) <= i>>3 {
+		b.valid = append(b.valid, 0)
 	}
-	b.Append(v)
+	b.valid[i>>3] |= 1 << (i & 7)
+	b.set++
 }
 
-// batch ends the record batch of the rows so far, and starts a new one.
+// at makes value i, of so many bytes, the next one.
+func (b *buffers) at(i, width int) *buffers {
+	b.mark(i)
+	b.data = padded(b.data, i*width)
+	return b
+}
+
+// begin notes where value i begins, and the nulls before it.
+func (b *buffers) begin(i, offset int) {
+	if offset == 0 {
+		b.offsets = padded(b.offsets, 4*i)
+	}
+	for len(b.offsets) <= 4*i {
+		b.offsets = little.AppendUint32(b.offsets, uint32(offset))
+	}
+}
+
+func addText[T string | []byte](b *buffers, i int, text T) {
+	b.mark(i)
+	b.begin(i, len(b.data))
+	b.data = append(b.data, text...)
+}
+
+// padded fills b with zeros to a length.
+func padded(b []byte, n int) []byte {
+	if len(b) >= n {
+		return b
+	}
+	return append(b, make([]byte, n-len(b))...)
+}
+
+// text returns value i of an array of bytes, or nil for null.
+func (b *buffers) text(i int) []byte {
+	if i>>3 >= len(b.valid) || !bitutil.BitIsSet(b.valid, i) {
+		return nil
+	}
+	from, to := little.Uint32(b.offsets[4*i:]), uint32(len(b.data))
+	if 4*i+4 < len(b.offsets) {
+		to = little.Uint32(b.offsets[4*i+4:])
+	}
+	if from == to {
+		return []byte{}
+	}
+	return b.data[from:to]
+}
+
+// lastFingerprint is that of the last row.
+func (c *columns) lastFingerprint() Fingerprint {
+	a, row := &c.arrays, c.rows-1
+	number := func(column int) uint64 { return little.Uint64(a[column].data[8*row:]) }
+	m := Message{Kind: c.kind(row), Key: a[columnKey].text(row), Value: a[columnValue].text(row), PublishTime: Millis(number(columnPublish))}
+	if m.Kind.IsMarker() {
+		m.Txn = Some(TxnID{number(columnTxnMost), number(columnTxnLeast)})
+	}
+	return FingerprintOf(&m)
+}
+
+func (c *columns) kind(row int) Kind { return Kind(c.arrays[columnKind].data[row]) }
+
+// finish brings array i to its length, and returns its buffers as Arrow lists them.
+func (c *columns) finish(i int) (b *buffers, list [][]byte) {
+	b = &c.arrays[i]
+	if b.length = c.rows; i >= arrayProperty {
+		b.length = c.properties
+	}
+	var valid []byte
+	if b.nulls() > 0 {
+		unit := 4 // bytes, as arrow-go pads a small bitmap
+		if b.set == 0 {
+			unit = 64
+		}
+		b.valid = padded(b.valid, (b.length+8*unit-1)/(8*unit)*unit)
+		valid = b.valid
+	}
+	switch t := b.field.Type.(type) {
+	case arrow.FixedWidthDataType:
+		b.data = padded(b.data, b.length*t.Bytes())
+		return b, [][]byte{valid, b.data}
+	case arrow.BinaryDataType:
+		b.begin(b.length, len(b.data))
+		return b, [][]byte{valid, b.offsets, b.data}
+	case *arrow.ListType:
+		b.begin(b.length, c.properties)
+		return b, [][]byte{valid, b.offsets}
+	}
+	return b, [][]byte{valid}
+}
+
+func (b *buffers) nulls() int {
+	if !b.field.Nullable {
+		return 0
+	}
+	return b.length - b.set
+}
+
+// reset starts a new batch in the memory of the last one.
+func (c *columns) reset() {
+	for i := range c.arrays {
+		b := &c.arrays[i]
+		*b = buffers{field: b.field, valid: b.valid[:0], offsets: b.offsets[:0], data: b.data[:0]}
+	}
+	c.rows, c.properties = 0, 0
+}
+
+// batch ends the record batch of the rows so far. It is valid until the next row is added.
 func (c *columns) batch() arrow.RecordBatch {
-	c.rows, c.keyBytes, c.valueBytes = c.ledger.Len(), c.key.DataLen(), c.value.DataLen()
-	return c.record.NewRecordBatch()
+	defer c.reset()
+	data := func(i int, children ...arrow.ArrayData) arrow.ArrayData {
+		b, list := c.finish(i)
+		wrapped := make([]*memory.Buffer, len(list))
+		for j, bytes := range list {
+			if j > 0 || bytes != nil {
+				wrapped[j] = memory.NewBufferBytes(bytes)
+			}
+		}
+		return array.NewData(b.field.Type, b.length, wrapped, children, b.nulls(), 0)
+	}
+	var list []arrow.Array
+	for i := range columnProperties {
+		list = append(list, array.MakeFromData(data(i)))
+	}
+	properties := data(columnProperties, data(arrayProperty, data(arrayPropertyKey), data(arrayPropertyValue)))
+	return array.NewRecordBatch(Schema(All), append(list, array.MakeFromData(properties)), int64(c.rows))
 }

@@ -1,67 +1,76 @@
 package segments
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"hash/crc32"
-	"io"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// minSavings is the share of a buffer that compression has to save. Else the
-// buffer is stored as it is, and reading it takes neither time nor a copy: values
-// that are compressed already, or encrypted, are most of such a segment.
-const minSavings = 1.0 / 16
-
 // writeData writes the batches into the Arrow file of s, and tells where they
 // lie in it and what vouches for them.
 func (w *Writer) writeData(s *Sealed, r Range) ([]headBlock, error) {
-	schema := fileSchema(w.settings, r)
-	options := []ipc.Option{ipc.WithSchema(schema), ipc.WithAllocator(memory.NewGoAllocator())}
-	switch w.settings.Compression {
-	case CompressionNone:
-	case CompressionLZ4:
-		options = append(options, ipc.WithLZ4(), ipc.WithMinSpaceSavings(minSavings))
-	case CompressionZstd:
-		options = append(options, ipc.WithZstd(), ipc.WithMinSpaceSavings(minSavings))
-	default:
-		return nil, fmt.Errorf("compression %q is none of none, lz4, zstd", w.settings.Compression)
+	head, end, places, err := fileAround(fileSchema(w.settings, r), len(w.batches))
+	if err != nil {
+		return nil, fmt.Errorf("write the schema: %w", err)
 	}
 	sum := sha256.New()
-	file, err := ipc.NewFileWriter(io.MultiWriter(s.Data, sum), options...)
-	if err != nil {
-		return nil, fmt.Errorf("start Arrow file: %w", err)
+	add := func(b []byte) {
+		sum.Write(b)
+		s.Data.adopt(b)
 	}
+	add(head)
 	var blocks []headBlock
-	for i := range w.batches {
-		b := &w.batches[i]
+	for i, b := range w.batches {
+		if b.encoding.Wait(); b.err != nil {
+			return nil, fmt.Errorf("write batch %d: %w", i, b.err)
+		}
 		start := s.Data.Size()
-		if err := file.Write(b.record); err != nil {
-			return nil, fmt.Errorf("write batch %d: %w", i, err)
-		}
-		b.record = nil // let its memory go
-		if i == 0 {
-			// Arrow writes magic and schema with the first batch.
-			start = 8
-			start += 8 + int64(binary.LittleEndian.Uint32(s.Data.copyAt(start+4, 4)))
-		}
+		add(b.metadata)
+		add(b.body)
 		block, err := survey(s.Data, start)
 		if err != nil {
 			return nil, fmt.Errorf("survey batch %d: %w", i, err)
 		}
 		block.describe(b.Block)
 		blocks = append(blocks, block)
+		for _, n := range []int64{block.Offset, block.Metadata, block.Body} {
+			little.PutUint64(places, uint64(n))
+			places = places[8:]
+		}
 	}
-	if err := file.Close(); err != nil {
-		return nil, fmt.Errorf("end Arrow file: %w", err)
-	}
+	add(end)
 	s.Info.Bytes = s.Data.Size()
 	s.Info.SHA256 = hex.EncodeToString(sum.Sum(nil))
 	return blocks, nil
+}
+
+// fileAround returns what stands before and after the batches of an Arrow file, from one whose batches
+// are empty. places is the part of its footer that says where they lie.
+func fileAround(schema *arrow.Schema, batches int) (head, end, places []byte, err error) {
+	var out bytes.Buffer
+	file, err := ipc.NewFileWriter(&out, ipc.WithSchema(schema), ipc.WithAllocator(memory.NewGoAllocator()))
+	for empty := newColumns().batch(); err == nil && batches > 0; batches-- {
+		if err = file.Write(empty); err == nil && head == nil {
+			const magic = 8
+			head = bytes.Clone(out.Bytes()[:magic+frameBytes+little.Uint32(out.Bytes()[magic+4:])])
+		}
+		out.Reset()
+	}
+	if err == nil {
+		err = file.Close()
+	}
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	const placeBytes = 24 // Block of Arrow's File.fbs
+	return head, out.Bytes(), rootOf(out.Bytes()[frameBytes:]).vector(3, placeBytes), nil
 }
 
 // survey finds out where in the record batch message at off, the last one

@@ -7,11 +7,10 @@ type tally struct {
 	maxPublish Millis
 	minEvent   Null[Millis]
 	maxEvent   Null[Millis]
-	ledgers    []Ledger
 }
 
 // add counts one row; rows come in position order. Markers have a publish time
-// like any row, and are part of their ledger.
+// like any row.
 func (t *tally) add(m *Message) {
 	if t.counts.Rows() == 0 {
 		t.minPublish, t.maxPublish = m.PublishTime, m.PublishTime
@@ -25,17 +24,6 @@ func (t *tally) add(m *Message) {
 		t.minEvent.V = min(t.minEvent.V, m.EventTime.V)
 		t.maxEvent.V = max(t.maxEvent.V, m.EventTime.V)
 	}
-
-	p := m.Position
-	if n := len(t.ledgers); n == 0 || t.ledgers[n-1].Ledger != p.Ledger {
-		t.ledgers = append(t.ledgers, Ledger{Ledger: p.Ledger, First: p.Entry, MaxPublish: m.PublishTime})
-		if p.Batch <= 0 {
-			t.ledgers[n].FirstRow = FingerprintOf(m)
-		}
-	}
-	l := &t.ledgers[len(t.ledgers)-1]
-	l.Last, l.LastAt, l.LastRow = p.Entry, max(p.Batch, 0), FingerprintOf(m)
-	l.MaxPublish = max(l.MaxPublish, m.PublishTime)
 
 	switch m.Kind {
 	case KindMessage:

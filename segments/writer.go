@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime"
 	"slices"
+	"sync"
 	"unicode/utf8"
-
-	"github.com/apache/arrow-go/v18/arrow"
 )
 
 // DefaultBatchBytes is the BatchBytes of settings that name none.
@@ -27,33 +27,38 @@ type WriterSettings struct {
 // Writer builds one segment and its key index in memory. Rows go in in
 // position order. It is not safe for concurrent use.
 //
-// Rows are gathered into record batches of bounded size. The batches are kept
-// as they are until Seal, since the range that the segment covers stands in
-// front of them and is known only then. The same rows and settings make the
-// same bytes.
+// Rows are gathered into record batches of bounded size. Other goroutines compress the full
+// ones and hash their keys. They end by themselves, so a Writer can be dropped. The same rows
+// and settings make the same bytes, on any number of cores.
 type Writer struct {
 	settings WriterSettings
 	hasher   Hasher
 	sealed   bool
 
-	columns *columns // of the batch that is filling
-	filling batch
-	batches []batch
+	filling *batch // nil between two batches
+	batches []*batch
+	encoded int // batches, from the first, that are known to be
 
-	tally tally
-	last  Position
-	rows  uint32
-	bytes int64
-	index indexPart
+	tally   tally
+	ledgers []Ledger
+	last    Position
+	rows    uint32
+	bytes   int64
 }
 
-// batch is one record batch on its way into the file. Its record is nil while
-// it fills, and again once it is written.
+// batch is one record batch on its way into the file.
 type batch struct {
 	Block
-	bytes  int64
-	record arrow.RecordBatch
+	bytes   int64
+	columns *columns // until it is encoded
+
+	encoding       sync.WaitGroup // of what follows
+	metadata, body []byte
+	index          indexPart
+	err            error
 }
+
+var freeColumns = sync.Pool{New: func() any { return newColumns() }}
 
 // NewWriter starts a segment; digests of its keys come from h.
 func NewWriter(s WriterSettings, h Hasher) *Writer {
@@ -64,30 +69,30 @@ func NewWriter(s WriterSettings, h Hasher) *Writer {
 	if s.Compression == "" {
 		s.Compression = CompressionNone
 	}
-	return &Writer{settings: s, hasher: h, columns: newColumns(), last: None}
+	return &Writer{settings: s, hasher: h, last: None}
 }
 
 // Append adds a row, whose memory stays the caller's. It fails if m does not
 // lie after the row before it, or does not fit its kind. A row that is refused
 // leaves the segment as it was.
 func (w *Writer) Append(m *Message) error {
-	if err := w.check(m); err != nil {
+	size := m.Bytes()
+	if err := w.check(m, size); err != nil {
 		return fmt.Errorf("append row at %s: %w", m.Position, err)
 	}
-	size := m.Bytes()
-	if w.filling.Rows > 0 && w.filling.bytes+size > w.settings.BatchBytes {
+	if w.filling != nil && w.filling.bytes+size > w.settings.BatchBytes {
 		w.closeBatch()
 	}
-	if w.filling.Rows == 0 {
-		w.filling = batch{Block: Block{FirstRow: w.rows, First: m.Position, MaxPublish: m.PublishTime}}
+	w.addToLedger(m)
+	if w.filling == nil {
+		w.filling = &batch{Block: Block{FirstRow: w.rows, First: m.Position, MaxPublish: m.PublishTime}, columns: freeColumns.Get().(*columns)}
 	}
-	w.columns.add(m)
-	w.filling.Rows++
-	w.filling.Last = m.Position
-	w.filling.MaxPublish = max(w.filling.MaxPublish, m.PublishTime)
-	w.filling.bytes += size
+	b := w.filling
+	b.columns.add(m)
+	b.Rows++
+	b.MaxPublish = max(b.MaxPublish, m.PublishTime)
+	b.bytes += size
 
-	w.index.add(&w.hasher, m.Key, m.Kind, w.rows)
 	w.tally.add(m)
 	w.last = m.Position
 	w.rows++
@@ -95,7 +100,7 @@ func (w *Writer) Append(m *Message) error {
 	return nil
 }
 
-func (w *Writer) check(m *Message) error {
+func (w *Writer) check(m *Message, size int64) error {
 	if w.sealed {
 		return errors.New("the segment is sealed")
 	}
@@ -105,13 +110,13 @@ func (w *Writer) check(m *Message) error {
 	if err := m.check(All); err != nil {
 		return err
 	}
-	if m.Bytes() > maxBatchBytes {
-		return fmt.Errorf("its %d bytes are more than the %d a batch can hold", m.Bytes(), int64(maxBatchBytes))
+	if size > maxBatchBytes {
+		return fmt.Errorf("its %d bytes are more than the %d a batch can hold", size, int64(maxBatchBytes))
 	}
 	if w.rows == math.MaxUint32 {
 		return errors.New("the segment is full of rows")
 	}
-	if !utf8.ValidString(m.Producer.V) {
+	if m.Producer.V != "" && !utf8.ValidString(m.Producer.V) {
 		return fmt.Errorf("producer %q is not UTF-8", m.Producer.V)
 	}
 	if i := slices.IndexFunc(m.Properties, func(p Property) bool { return !utf8.ValidString(p.Key) }); i >= 0 {
@@ -120,10 +125,58 @@ func (w *Writer) check(m *Message) error {
 	return nil
 }
 
+// addToLedger makes the next row the last one of its ledger. Markers are part of it.
+func (w *Writer) addToLedger(m *Message) {
+	p := m.Position
+	if n := len(w.ledgers); n == 0 || p.Ledger != w.last.Ledger {
+		w.noteLastRow()
+		w.ledgers = append(w.ledgers, Ledger{Ledger: p.Ledger, First: p.Entry, MaxPublish: m.PublishTime})
+		if p.Batch <= 0 {
+			w.ledgers[n].FirstRow = FingerprintOf(m)
+		}
+	}
+	l := &w.ledgers[len(w.ledgers)-1]
+	l.Last, l.LastAt, l.MaxPublish = p.Entry, max(p.Batch, 0), max(l.MaxPublish, m.PublishTime)
+}
+
+// noteLastRow gives the fingerprint of the last row to its ledger, when that or the batch ends.
+func (w *Writer) noteLastRow() {
+	if w.filling != nil {
+		w.ledgers[len(w.ledgers)-1].LastRow = w.filling.columns.lastFingerprint()
+	}
+}
+
+// encodingBytes is about how much the batches have that wait to be encoded.
+const encodingBytes = 8 << 20
+
 func (w *Writer) closeBatch() {
-	w.filling.record = w.columns.batch()
-	w.batches = append(w.batches, w.filling)
-	w.filling = batch{}
+	w.noteLastRow()
+	b := w.filling
+	b.Last, w.batches, w.filling = w.last, append(w.batches, b), nil
+	cores := runtime.GOMAXPROCS(0)
+	if cores == 1 || w.sealed || b.bytes < chunkBytes { // a goroutine would gain nothing
+		w.encode(b)
+		return
+	}
+	b.encoding.Go(func() { w.encode(b) })
+	for most := min(2*cores, int(encodingBytes/b.bytes)); len(w.batches)-w.encoded > most; w.encoded++ {
+		w.batches[w.encoded].encoding.Wait()
+	}
+}
+
+// encode makes the message of a batch, and its part of the key index.
+func (w *Writer) encode(b *batch) {
+	c := b.columns
+	keys := &c.arrays[columnKey]
+	b.index.entries = make([]entry, 0, keys.set)
+	for i := range c.rows {
+		b.index.add(&w.hasher, keys.text(i), c.kind(i), b.FirstRow+uint32(i))
+	}
+	b.metadata, b.body, b.err = encode(c, b.bytes, w.settings.Compression)
+	if b.columns = nil; b.bytes <= reusedBytes {
+		c.reset()
+		freeColumns.Put(c)
+	}
 }
 
 // Rows is the number of rows so far.
@@ -143,7 +196,7 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	if w.rows == 0 {
 		return nil, fmt.Errorf("seal segment %s: it has no rows", r)
 	}
-	if w.filling.Rows > 0 {
+	if w.filling != nil {
 		w.closeBatch()
 	}
 	first := w.batches[0].First
@@ -152,12 +205,17 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	}
 	sealed := &Sealed{Data: new(Buffer)}
 	w.tally.fill(&sealed.Info)
-	sealed.Ledgers = w.tally.ledgers
+	sealed.Ledgers = w.ledgers
 	blocks, err := w.writeData(sealed, r)
 	if err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
 	}
-	if sealed.Index, sealed.Info.Index, err = writeIndex([]indexPart{w.index}, blocks); err != nil {
+	parts := make([]indexPart, len(w.batches))
+	for i, b := range w.batches {
+		parts[i] = b.index
+	}
+	w.batches = nil
+	if sealed.Index, sealed.Info.Index, err = writeIndex(parts, blocks); err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
 	}
 	return sealed, nil
