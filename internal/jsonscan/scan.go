@@ -4,7 +4,10 @@
 package jsonscan
 
 import (
+	"cmp"
+	"encoding/binary"
 	"errors"
+	"math/bits"
 
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
@@ -26,6 +29,8 @@ type Scanner struct {
 	Members  []Member // if it is an object
 	IsSpaced bool     // it has white space between its tokens
 
+	MaxMembers int // of the outermost object; limits.Columns when 0
+
 	open []byte // the brackets that close what is open
 }
 
@@ -35,27 +40,81 @@ var ErrSyntax = errors.New("not JSON")
 // Value reads the value with which text begins, and returns its length. Text has less than 2 GiB, and no
 // white space in front. The errors are ErrSyntax, limits.ErrDepth and limits.ErrColumns.
 func (s *Scanner) Value(text []byte) (int, error) {
-	s.Members, s.IsSpaced, s.open = s.Members[:0], false, s.open[:0]
-	var m Member
-	for i, hasName := 0, false; ; {
+	s.Members, s.IsSpaced = s.Members[:0], false
+	if at(text, 0) != '{' {
+		return s.valueEnd(text, 0, limits.Depth)
+	}
+	i := s.skip(text, 1)
+	if at(text, i) == '}' {
+		return i + 1, nil
+	}
+	// Most time goes into this loop. It has the usual forms of a member in place, and calls for the others.
+	for most := cmp.Or(s.MaxMembers, limits.Columns); at(text, i) == '"'; {
+		nameFrom := i
+		if i = plainWords(text, i+1); at(text, i) == '"' {
+			i++
+		} else {
+			i = stringEnd(text, i)
+		}
+		nameTo := i
+		if at(text, i) != ':' {
+			if i = s.skip(text, i); at(text, i) != ':' {
+				break
+			}
+		}
+		i = s.skip(text, i+1)
+		from := i
+		switch c := at(text, i); {
+		case c == '"':
+			if i = plainWords(text, i+1); at(text, i) == '"' {
+				i++
+			} else {
+				i = stringEnd(text, i)
+			}
+		case c-'1' < 9:
+			if i = digitWords(text, i); at(text, i) != ',' {
+				i = numberEnd(text, from)
+			}
+		default:
+			var err error
+			if i, err = s.valueEnd(text, i, limits.Depth-1); err != nil {
+				return 0, err
+			}
+		}
+		if len(s.Members) == most && i != wrong {
+			return 0, limits.ErrColumns
+		}
+		s.Members = append(s.Members, Member{int32(nameFrom), int32(nameTo), int32(from), int32(i)})
+		if at(text, i) != ',' {
+			if i = s.skip(text, i); at(text, i) == '}' {
+				return i + 1, nil
+			} else if at(text, i) != ',' {
+				break
+			}
+		}
+		i = s.skip(text, i+1)
+	}
+	return 0, ErrSyntax
+}
+
+// valueEnd returns the end of the value at i, which may have so many levels.
+func (s *Scanner) valueEnd(text []byte, i, depth int) (int, error) {
+	s.open = s.open[:0]
+	for hasName := false; ; {
 		if hasName {
-			from := i
 			if at(text, i) != '"' {
 				return 0, ErrSyntax
 			}
-			to := stringEnd(text, i+1)
-			if i = s.skip(text, to); at(text, i) != ':' {
+			if i = s.skip(text, stringEnd(text, i+1)); at(text, i) != ':' {
 				return 0, ErrSyntax
 			}
-			if i = s.skip(text, i+1); len(s.open) == 1 {
-				m = Member{NameFrom: int32(from), NameTo: int32(to), From: int32(i)}
-			}
+			i = s.skip(text, i+1)
 		}
 		switch c := at(text, i); c {
 		case '"':
 			i = stringEnd(text, i+1)
 		case '{', '[':
-			if len(s.open) == limits.Depth {
+			if len(s.open) == depth {
 				return 0, limits.ErrDepth
 			}
 			closing := c + ('}' - '{')
@@ -82,13 +141,6 @@ func (s *Scanner) Value(text []byte) (int, error) {
 				return i, nil
 			}
 			closing := s.open[len(s.open)-1]
-			if len(s.open) == 1 && closing == '}' {
-				if len(s.Members) == limits.Columns {
-					return 0, limits.ErrColumns
-				}
-				m.To = int32(i)
-				s.Members = append(s.Members, m)
-			}
 			if i = s.skip(text, i); at(text, i) == ',' {
 				i, hasName = s.skip(text, i+1), closing == '}'
 				break
@@ -154,8 +206,19 @@ func numberEnd(text []byte, i int) int {
 	return i
 }
 
+// digitWords passes over digits as plainWords passes over text.
+func digitWords(text []byte, i int) int {
+	for ; i <= len(text)-8; i += 8 {
+		w := binary.LittleEndian.Uint64(text[i:i+8]) ^ ones*'0'
+		if found := (w | (w + ones*(0x80-10))) & tops; found != 0 {
+			return i + bits.TrailingZeros64(found)>>3
+		}
+	}
+	return i
+}
+
 func digitsEnd(text []byte, from int) int {
-	i := from
+	i := digitWords(text, from)
 	for at(text, i)-'0' < 10 {
 		i++
 	}

@@ -23,6 +23,18 @@ func FuzzScanner(f *testing.F) {
 func TestTheDepthIsThatOfJSONText(t *testing.T) {
 	for _, n := range []int{limits.Depth, limits.Depth + 1} {
 		compare(t, []byte(strings.Repeat("[", n)+strings.Repeat("]", n)))
+		compare(t, []byte(strings.Repeat(`{"a":`, n)+"1"+strings.Repeat("}", n)))
+	}
+}
+
+// The scanner looks at eight bytes at once, so the place of a byte matters.
+func TestEachByteAtEachPlaceIsReadAsJSONTextReadsIt(t *testing.T) {
+	for _, text := range []string{`{"a long name":"a long value","n":1234567890,"f":1.2345678901e10,"z":"end"}`, `the text of a cell`} {
+		for i := range 256 * len(text) {
+			changed := []byte(text)
+			changed[i/256] = byte(i)
+			compare(t, changed)
+		}
 	}
 }
 

@@ -10,17 +10,25 @@ import (
 	"unicode/utf8"
 )
 
-// plainEnd returns the place of the first byte from i on that is a quote, a backslash, a control
-// character or not ASCII, or the length of the text. It looks at eight bytes at once.
-func plainEnd(text []byte, i int) int {
-	const ones, tops = 0x0101010101010101, 0x8080808080808080
-	for ; i+8 <= len(text); i += 8 {
-		// A byte that falls below zero gets its top bit. It borrows only from later bytes.
-		w := binary.LittleEndian.Uint64(text[i:])
-		if found := (w | (w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) & tops; found != 0 {
-			return i + bits.TrailingZeros64(found)/8
+const ones, tops = 0x0101010101010101, 0x8080808080808080
+
+// plainWords is plainEnd for eight bytes at once. It may stop early within the last seven.
+func plainWords(text []byte, i int) int {
+	for ; i <= len(text)-8; i += 8 {
+		// A byte that falls below zero gets its top bit. It borrows only from later bytes. The first
+		// term swaps the quote with the blank, so that it follows the control characters.
+		w := binary.LittleEndian.Uint64(text[i : i+8])
+		if w = (((w ^ ones*2) - ones*'!') | ((w ^ ones*'\\') - ones) | w) & tops; w != 0 {
+			return i + bits.TrailingZeros64(w)>>3
 		}
 	}
+	return i
+}
+
+// plainEnd returns the place of the first byte from i on that is a quote, a backslash, a control
+// character or not ASCII, or the length of the text.
+func plainEnd(text []byte, i int) int {
+	i = plainWords(text, i)
 	for i < len(text) && text[i]-' ' < utf8.RuneSelf-' ' && text[i] != '"' && text[i] != '\\' {
 		i++
 	}
@@ -28,17 +36,28 @@ func plainEnd(text []byte, i int) int {
 }
 
 // IsPlain reports whether a text is ASCII that a string of JSON holds without escapes.
-func IsPlain(text []byte) bool { return plainEnd(text, 0) == len(text) }
+func IsPlain(text []byte) bool {
+	if last := len(text) - 8; last >= 0 {
+		return plainWords(text, 0) > last && plainWords(text, last) == len(text)
+	}
+	return plainEnd(text, 0) == len(text)
+}
 
 // stringEnd returns the end of a string whose first quote is before i.
 func stringEnd(text []byte, i int) int {
 	for i != wrong {
-		switch i = plainEnd(text, i); at(text, i) {
-		case '"':
+		i = plainWords(text, i)
+		switch c := at(text, i); {
+		case c == '"':
 			return i + 1
-		case '\\':
+		case c == '\\':
 			i = escapeEnd(text, i)
-		default:
+		case c < ' ':
+			return wrong
+		case c < utf8.RuneSelf:
+			i++
+		}
+		for at(text, i) >= utf8.RuneSelf {
 			_, n := utf8.DecodeRune(text[i:])
 			if n < 2 {
 				return wrong
