@@ -45,12 +45,16 @@ func (r *run) lookUp(ctx context.Context, keys []string, do func(key string, m *
 	return nil
 }
 
+// isStream reports whether the input is a change stream.
+func (r *run) isStream() bool {
+	f := &r.settings.Format
+	return f.Name == format.Debezium || f.Value == format.Debezium || len(f.DeleteWhen) > 0
+}
+
 // timeDeletes returns the segment with an event time for each delete of a change stream that would lose without
 // one. It gets that of its row: a later one, as that of its record, would also beat the next insert.
 func (r *run) timeDeletes(ctx context.Context, sealed *segments.Sealed, covers segments.Range) (*segments.Sealed, error) {
-	f := &r.settings.Format
-	isStream := f.Name == format.Debezium || f.Value == format.Debezium || len(f.DeleteWhen) > 0
-	if !isStream || !fold.Of(r.topicSettings).ByEvent() || sealed.Info.Counts.Tombstones == 0 {
+	if !fold.Of(r.topicSettings).ByEvent() || sealed.Info.Counts.Tombstones == 0 {
 		return sealed, nil
 	}
 	untimed, times := make(map[segments.Position]bool), make(map[string]segments.Null[segments.Millis])
@@ -100,14 +104,13 @@ func (r *run) noteUnsent(rec *format.Record) {
 
 // checkUnsent warns of the rows that lack a column after a commit, because the value that had it has expired or
 // was erased. To refuse their updates would stop the stream for good, and bring no column back.
-func (r *run) checkUnsent(ctx context.Context, m *manifest.Manifest) {
-	defer clear(r.unsent)
-	if len(r.unsent) == 0 || m.ValuesSince == 0 && m.ErasedIn == 0 {
+func (r *run) checkUnsent(ctx context.Context, m *manifest.Manifest, unsent map[string][]string) {
+	if len(unsent) == 0 || m.ValuesSince == 0 && m.ErasedIn == 0 {
 		return
 	}
 	rows, example := 0, ""
-	err := r.lookUp(ctx, slices.Sorted(maps.Keys(r.unsent)), func(key string, row *segments.Message) {
-		if column, lacks := partial.Lacks(row.Value, r.unsent[key]); lacks {
+	err := r.lookUp(ctx, slices.Sorted(maps.Keys(unsent)), func(key string, row *segments.Message) {
+		if column, lacks := partial.Lacks(row.Value, unsent[key]); lacks {
 			rows++
 			example = cmp.Or(example, fmt.Sprintf("column %q of key %q", column, key))
 		}

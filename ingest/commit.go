@@ -62,9 +62,10 @@ func (r *run) append(ctx context.Context, rec *format.Record) error {
 		r.segment.noteTimes(rec, r.tail.now)
 	}
 	sum, err := r.tail.add(rec, r.segment.writer)
-	if errors.As(err, new(refusal)) {
-		return r.unit.BadRecord(rec, err)
-	} else if err != nil {
+	if err != nil {
+		if errors.As(err, new(refusal)) {
+			return r.unit.BadRecord(rec, err)
+		}
 		return r.unit.Bad(rec, err)
 	}
 	r.count(rec, sum)
@@ -112,6 +113,45 @@ func (r *run) count(rec *format.Record, sum added) {
 
 // commit makes what was added since the last commit a version of the topic. It does
 // nothing if nothing was added.
+func (r *run) commit(ctx context.Context) error {
+	if err := r.beginCommit(ctx); err != nil {
+		return err
+	}
+	return r.awaitCommit(ctx)
+}
+
+// beginCommit is commit, but may leave an upload under way.
+func (r *run) beginCommit(ctx context.Context) error {
+	if r.isShared {
+		return errAlone
+	}
+	if err := r.awaitCommit(ctx); err != nil {
+		return err
+	}
+	u, err := r.try(ctx, r.topic.NewCommitID(), 1)
+	if u == nil || r.mayOverlap(u) {
+		return err
+	}
+	return r.awaitCommit(ctx)
+}
+
+// try begins the upload of the segment. There is none if that has no rows.
+func (r *run) try(ctx context.Context, first manifest.CommitID, try int) (*upload, error) {
+	if r.segment.writer.Rows() == 0 {
+		return nil, r.remember(ctx)
+	}
+	if err := r.note(ctx); err != nil {
+		return nil, err
+	}
+	u, err := r.cut(ctx, first, try)
+	if r.upload = u; u != nil {
+		u.sending.Go(func() { r.send(ctx, u) })
+	}
+	return u, err
+}
+
+// awaitCommit returns when the segment of the upload is in the topic. The run is at a place where a
+// segment can end.
 //
 // An append is made for the last entry that the topic had. If another ingest was faster,
 // the rows are added once more, to what that one left. They may come out differently: some
@@ -119,26 +159,20 @@ func (r *run) count(rec *format.Record, sum added) {
 //
 // The objects of tries that were overtaken stay until the end. By those of the first one other
 // ingests know that this one waits (see manifest/turn.go).
-func (r *run) commit(ctx context.Context) error {
-	if r.isShared {
-		return errAlone
-	}
-	first := r.topic.NewCommitID()
-	defer func() {
-		_ = r.topic.Discard(ctx, r.lost)
-		r.lost = nil
-	}()
-	for try := 1; r.segment.writer.Rows() > 0; try++ {
-		if err := r.note(ctx); err != nil {
+func (r *run) awaitCommit(ctx context.Context) error {
+	defer r.discard(ctx)
+	for u := r.upload; u != nil; {
+		err := r.settle(ctx, u)
+		latest, try := u.version, u.change.Try
+		if err == nil && latest.Commit != u.change.Commit {
+			// The segment's own version is no longer kept. Others may have added what lies
+			// between it and this one.
+			return r.moveBehind(ctx, latest, u)
+		}
+		if !isOvertaken(err) {
 			return err
 		}
-		latest, sealed, err := r.publish(ctx, first.Again(try), try)
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, manifest.ErrConflict) || errors.Is(err, manifest.ErrUnknown) {
-			return err
-		}
+		r.isCrowded = true
 		r.settings.Observer.Overtaken(Overtaken{Try: try, Err: err})
 		if latest == nil || try >= maxTries {
 			if pauseErr := r.topic.Pause(ctx, try); pauseErr != nil {
@@ -148,18 +182,35 @@ func (r *run) commit(ctx context.Context) error {
 				return err
 			}
 		}
-		lost := r.segment
-		if err := r.rebase(ctx, latest); err != nil {
+		if err := r.moveBehind(ctx, latest, u); err != nil {
 			return err
 		}
-		if err := cmp.Or(r.compare(r.first), r.compare(r.last)); err != nil {
-			return err
-		}
-		if err := r.addAgain(ctx, sealed, lost); err != nil {
+		if u, err = r.try(ctx, u.first, try+1); err != nil {
 			return err
 		}
 	}
-	return r.remember(ctx)
+	return nil
+}
+
+// moveBehind adds the rows that are not committed again, behind a version: those of an upload if it has
+// failed, and those that have come since.
+func (r *run) moveBehind(ctx context.Context, m *manifest.Manifest, u *upload) error {
+	since, covers := r.segment, segments.Range{After: u.covers.Through, Through: r.tail.last}
+	if err := r.rebase(ctx, m); err != nil {
+		return err
+	}
+	err := cmp.Or(r.compare(r.first), r.compare(r.last))
+	if err == nil && u.err != nil {
+		err = r.addAgain(ctx, u.sealed, u.segment)
+	}
+	if err != nil || since.writer.Rows() == 0 {
+		return err
+	}
+	sealed, err := since.writer.Seal(covers)
+	if err != nil {
+		return err
+	}
+	return r.addAgain(ctx, sealed, since)
 }
 
 // note asks what the topic remembers with the next commit.
@@ -175,13 +226,13 @@ func (r *run) note(ctx context.Context) (err error) {
 	return err
 }
 
-// edit is the append of segments, with the sources whose lines they have.
-func (r *run) edit(added []manifest.Segment, ledgers []segments.Ledger) manifest.Append {
+// edit is the append of what was added, with the sources whose lines that has. It lacks the segment.
+func (r *run) edit() manifest.Append {
 	source := r.counted()
 	if r.isShared {
 		source = nil
 	}
-	edit := r.tail.edit(r.base.Last, added, ledgers, source)
+	edit := r.tail.edit(r.base.Last, source)
 	edit.Sources, edit.Reading = slices.AppendSeq(edit.Sources, maps.Values(r.shared)), r.reading
 	edit.Types = r.types.all
 	edit.Merged = r.merging.edit()
@@ -204,7 +255,7 @@ func (r *run) remember(ctx context.Context) error {
 	if err := r.keepRejects(ctx); err != nil || source == nil {
 		return err
 	}
-	m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.tail.edit(r.base.Last, nil, nil, source)))
+	m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.tail.edit(r.base.Last, source)))
 	if err != nil {
 		return nil
 	}
@@ -262,7 +313,10 @@ func (r *run) rebase(ctx context.Context, m *manifest.Manifest) (err error) {
 
 // begin makes an empty segment.
 func (r *run) begin() {
-	r.segment = segment{marks: make(map[int64]segments.Null[uint64]), writer: r.newWriter()}
+	r.segment = segment{
+		marks: make(map[int64]segments.Null[uint64]), writer: r.newWriter(),
+		origins: make([]origin, 0, len(r.segment.origins)),
+	}
 }
 
 func (r *run) newWriter() *segments.Writer {
@@ -368,68 +422,6 @@ func (r *run) record(rows []segments.Message, from origin) *format.Record {
 	return rec
 }
 
-// publish puts the objects of the segment and commits it. The objects are added to r.lost if
-// it is certain that no version names them, nor will. With manifest.ErrConflict it returns the
-// version that Commit returns.
-func (r *run) publish(ctx context.Context, id manifest.CommitID, try int) (*manifest.Manifest, *segments.Sealed, error) {
-	if err := r.keepRejects(ctx); err != nil {
-		return nil, nil, err
-	}
-	covers := segments.Range{After: r.base.Last, Through: r.tail.last}
-	sealed, err := r.segment.writer.Seal(covers)
-	if err != nil {
-		return nil, nil, err
-	}
-	stored, err := r.timeDeletes(ctx, sealed, covers)
-	if err != nil {
-		return nil, nil, err
-	}
-	object, index := manifest.SegmentKeys(r.job, string(id), covers.After) // new for each try, also if a job id comes twice
-	made := manifest.Segment{
-		Range:    covers,
-		Object:   object,
-		Index:    index,
-		Info:     stored.Info,
-		RowBytes: r.segment.writer.Bytes(),
-	}
-	// A put that failed may have created the object, or found that of another writer. Only
-	// what was certainly created here may be deleted; a collection finds the rest.
-	var own []string
-	for _, o := range []struct {
-		key  string
-		body objstore.Body
-	}{{made.Index, stored.Index}, {made.Object, stored.Data}} {
-		mine, err := r.topic.PutOwn(ctx, o.key, o.body)
-		if mine {
-			own = append(own, o.key)
-		}
-		if err != nil {
-			r.lost = append(r.lost, own...)
-			return nil, nil, err
-		}
-	}
-	edit := r.edit([]manifest.Segment{made}, sealed.Ledgers)
-	change := r.change(id, edit)
-	change.Try = try
-	m, err := r.topic.Commit(ctx, change)
-	switch {
-	case err == nil:
-		r.settle(m, made, sealed.Ledgers[0])
-		r.checkUnsent(ctx, m)
-		if m.Commit != id {
-			// The segment's own version is no longer kept. Others may have added what lies
-			// between it and m.
-			return nil, nil, r.rebase(ctx, m)
-		}
-		return nil, nil, nil
-	case errors.Is(err, manifest.ErrUnknown):
-		return nil, nil, r.unknown(err)
-	case errors.Is(err, manifest.ErrConflict), errors.Is(err, manifest.ErrFenced), errors.Is(err, manifest.ErrTopicNotFound):
-		r.lost = append(r.lost, own...)
-	}
-	return m, sealed, err
-}
-
 // hasCounted reports whether the run knows more of its source than the topic.
 func (r *run) hasCounted() bool {
 	return r.settings.Source != "" && (r.line > r.tail.source.Lines || r.line == r.tail.source.Lines && r.counter.saves)
@@ -456,40 +448,4 @@ func (r *run) counted() *manifest.Source {
 		}
 	}
 	return source
-}
-
-// settle goes on after a segment that was committed with version m.
-func (r *run) settle(m *manifest.Manifest, made manifest.Segment, first segments.Ledger) {
-	if r.result.State != Ingested {
-		r.result.State, r.result.First = Ingested, segments.At(first.Ledger, first.First)
-	}
-	r.result.Last = made.Range.Through
-	r.result.Messages += r.segment.messages
-	r.result.Gaps += r.segment.gaps
-	if latest := made.Info.MaxPublish; latest > m.LatestPublish(r.now) {
-		r.result.Ahead = max(r.result.Ahead, latest)
-	}
-	r.result.Lines, r.result.Version = r.line, m.Version
-	r.settings.Observer.SegmentCommitted(SegmentCommitted{
-		Object: made.Object, Range: made.Range, Rows: made.Info.Counts.Rows(),
-		Bytes: made.Info.Bytes, Lines: r.line, Version: m.Version,
-	})
-	r.base, r.baseAt = m, r.topic.Now()
-	r.tail.settle(r.counted())
-	r.merging.settle()
-	r.counter.forget()
-	r.counter.saves = false
-	r.begin()
-}
-
-// unknown is the error for a commit whose outcome is not known.
-func (r *run) unknown(err error) error {
-	again := ErrDoubles
-	switch {
-	case r.hasIDs.V, r.merging != nil:
-		again = errors.New("running the input again settles it")
-	case r.settings.Source != "":
-		again = errors.New("running the input again as the same source settles it")
-	}
-	return fmt.Errorf("%s may have been added or not; %w: %w", r.unit.Range(r.result.Lines+1, r.line), again, err)
 }

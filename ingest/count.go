@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -67,8 +68,12 @@ func (c *counter) through(line int64) manifest.Fingerprint {
 
 func (c *counter) last() manifest.Fingerprint { return c.through(math.MaxInt64) }
 
-// forget drops the sums that no commit needs any more. A commit is made through the last record, or the one before.
-func (c *counter) forget() { c.sums = slices.Delete(c.sums, 0, max(0, len(c.sums)-2)) }
+// forget drops the sums that no commit needs after one through a line. A commit is made through the last record, or
+// the one before.
+func (c *counter) forget(line int64) {
+	through := sort.Search(len(c.sums), func(i int) bool { return c.sums[i].Line > line })
+	c.sums = slices.Delete(c.sums, 0, max(0, through-2))
+}
 
 // text returns the stored form of the checksum through a line.
 func (c *counter) text(line int64) string {
@@ -104,7 +109,7 @@ func (r *run) addUp(ctx context.Context, rec *format.Record, digest uint64) erro
 	if c.isChecked {
 		return nil
 	}
-	c.forget()
+	c.forget(rec.Line)
 	if rec.Line <= lines {
 		if err := r.pass(ctx, rec); err != nil || rec.Line < lines {
 			return err

@@ -339,20 +339,15 @@ func (t *tail) opensEntry(rec *format.Record) bool {
 
 // edit is the append that brings what was added after a position, with which the topic is
 // as t has it.
-func (t *tail) edit(after segments.Position, added []manifest.Segment, ledgers []segments.Ledger, source *manifest.Source) manifest.Append {
+func (t *tail) edit(after segments.Position, source *manifest.Source) manifest.Append {
 	var sources []manifest.Source
 	for _, s := range []*manifest.Source{source, t.origin} {
 		if s != nil {
 			sources = append(sources, *s)
 		}
 	}
-	for i := range ledgers {
-		ledgers[i].Continued = t.log != nil || ledgers[i].Ledger == t.positions.through.Ledger
-	}
 	return manifest.Append{
 		After:          after,
-		Segments:       added,
-		Ledgers:        ledgers,
 		Producers:      t.producers.changed(),
 		ProducerCutoff: t.cutoff,
 		Sources:        sources,
@@ -361,7 +356,13 @@ func (t *tail) edit(after segments.Position, added []manifest.Segment, ledgers [
 	}
 }
 
-// settle goes on after what was committed, with so many lines of the source. An entry ends with
+// continued returns what tells Ledger.Continued of the rows so far.
+func (t *tail) continued() func(ledger int64) bool {
+	hasOffsets, last := t.log != nil, t.positions.through.Ledger
+	return func(ledger int64) bool { return hasOffsets || ledger == last }
+}
+
+// settle goes on after what is committed, with so many lines of the source. An entry ends with
 // its segment.
 func (t *tail) settle(source *manifest.Source) {
 	if source != nil {

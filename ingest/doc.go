@@ -31,7 +31,7 @@
 //
 // dedupe.go decides what becomes of each record. positions.go recognizes records that have
 // positions, log.go those of Kafka, and source.go and count.go the input of a named source. rejects.go
-// goes on without records that cannot be added. run.go and commit.go read and write, several.go lets small
+// goes on without records that cannot be added. run.go reads, commit.go and upload.go write, several.go lets small
 // inputs share a commit, snapshot.go compares an input with the topic, and truncate.go empties a table.
 // Package format has a file for each input format; docs/inputs.md describes the formats.
 package ingest

@@ -62,7 +62,7 @@ func Merge(ctx context.Context, t *manifest.Topic, in Partitions, s Settings) (R
 	}
 	defer r.reader.Close()
 	if err = in.Open(ctx, known, pieces, r.reader); err == nil {
-		err = r.readMerged(ctx)
+		err = r.conclude(ctx, r.readMerged(ctx))
 	}
 	return r.result, err
 }
@@ -95,7 +95,7 @@ func (r *run) readMerged(ctx context.Context) error {
 		if err := r.note(ctx); err != nil {
 			return err
 		}
-		m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit(nil, nil)))
+		m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit()))
 		if m == nil || !errors.Is(err, manifest.ErrConflict) || try == maxTries {
 			return err
 		}

@@ -26,6 +26,10 @@ type Settings struct {
 	Writer   string          // program that writes, kept in segments, as in "ledgerfold 1.2.3"; may be empty
 	Observer Observer        // is told what the run does; may be nil
 
+	// MaxMemory is that of the process, in bytes, or 0 for no limit. Segments end early if the topic's are
+	// too large for it.
+	MaxMemory int64
+
 	// Grows says that the input of a Source may still be written. A last line that is not complete is
 	// no error then, and waits for the next run.
 	Grows bool
@@ -162,7 +166,7 @@ func start(ctx context.Context, t *manifest.Topic, s Settings, unit format.Unit,
 		return Result{}, err
 	}
 	defer r.closeStored()
-	err = r.readAll(ctx, open)
+	err = r.conclude(ctx, r.readAll(ctx, open))
 	if err != nil && r.result.State == Ingested {
 		added := r.unit.Range(1, r.result.Lines)
 		if r.unit == format.Entries {
@@ -184,6 +188,7 @@ type run struct {
 	baseAt  time.Time // when it was the latest version
 	tail    *tail
 	segment segment
+	upload  *upload // of the segment before, until it is settled
 	pair    pair
 	unsent  map[string][]string // by key, the columns that its last update since the last commit lacks
 	lost    []string            // objects of the segment from tries that were overtaken
@@ -191,6 +196,7 @@ type run struct {
 	reading manifest.Reading // that the next commit stores
 	types   rowTypes
 
+	isCrowded  bool                       // another ingest was faster once, so it may be again
 	isShared   bool                       // several inputs fill the segment, and none of them commits it
 	shared     map[string]manifest.Source // of these inputs, by name
 	onlyChecks bool                       // the run ends with errChecked
@@ -319,10 +325,14 @@ func (r *run) read(ctx context.Context, records *format.Reader) error {
 }
 
 func (r *run) progress(records *format.Reader) {
+	messages := r.result.Messages + r.segment.messages
+	if r.upload != nil {
+		messages += r.upload.segment.messages
+	}
 	r.settings.Observer.Progressed(Progress{
 		Bytes:      records.Bytes(),
 		Lines:      r.line,
-		Messages:   r.result.Messages + r.segment.messages,
+		Messages:   messages,
 		Duplicates: r.result.Duplicates,
 	})
 }
@@ -364,9 +374,14 @@ func (r *run) take(ctx context.Context, rec *format.Record) error {
 	if err := r.tail.learn(ctx, r.base, rec); err != nil {
 		return err
 	}
-	isFull := r.segment.writer.Bytes() >= r.topicSettings.SegmentBytes
-	if !r.pair.holds(rec, isFull) && isFull && rec.Line > r.line && r.tail.opensEntry(rec) && !r.tail.has(rec) {
-		if err := r.commit(ctx); err != nil {
+	isFull, isSent := r.segment.writer.Bytes() >= r.segmentBytes(), r.upload != nil && r.upload.isOver.Load()
+	if !r.pair.holds(rec, isFull) && (isFull || isSent) && rec.Line > r.line && r.tail.opensEntry(rec) && !r.tail.has(rec) {
+		if isFull {
+			err = r.beginCommit(ctx)
+		} else {
+			err = r.awaitCommit(ctx)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -380,11 +395,12 @@ func (r *run) take(ctx context.Context, rec *format.Record) error {
 			return err
 		}
 	}
-	add := r.append
 	if rec.Truncates != nil && !r.tail.has(rec) {
-		add = r.truncate
+		err = r.truncate(ctx, rec)
+	} else {
+		err = r.append(ctx, rec)
 	}
-	if err := add(ctx, rec); err != nil {
+	if err != nil {
 		return err
 	}
 	if r.view != nil {
@@ -394,6 +410,14 @@ func (r *run) take(ctx context.Context, rec *format.Record) error {
 		r.line, r.last = rec.Line, found
 	}
 	return nil
+}
+
+// segmentBytes is the size at which a segment is full. A run holds two, and a copy if it is overtaken.
+func (r *run) segmentBytes() int64 {
+	if r.settings.MaxMemory <= 0 {
+		return r.topicSettings.SegmentBytes
+	}
+	return min(r.topicSettings.SegmentBytes, max(r.settings.MaxMemory/8, 1<<20))
 }
 
 // miss passes over a message of which chunks are missing, if that is allowed or if it was

@@ -83,14 +83,14 @@ func runTogether(ctx context.Context, t *manifest.Topic, inputs []Input, search 
 		return []Result{{}}, 0, err
 	}
 	r.isShared = true
-	for i := 0; i < len(inputs) && r.segment.writer.Bytes() < r.topicSettings.SegmentBytes/2; i++ {
+	for i := 0; i < len(inputs) && r.segment.writer.Bytes() < r.segmentBytes()/2; i++ {
 		if r.share(ctx, inputs[i]) != nil {
 			return nil, i, nil // the error comes again when the input is alone
 		}
 		results = append(results, r.result)
 	}
 	switch err := r.commitShared(ctx); {
-	case errors.Is(err, manifest.ErrConflict) && !errors.Is(err, manifest.ErrUnknown):
+	case isOvertaken(err):
 		return nil, len(results) / 2, nil
 	case err != nil:
 		return []Result{{}}, 0, fmt.Errorf("commit %d inputs together: %w", len(results), err)
@@ -140,14 +140,18 @@ func (r *run) share(ctx context.Context, next Input) error {
 // commitShared tries once to commit what inputs have added together.
 func (r *run) commitShared(ctx context.Context) error {
 	if r.segment.writer.Rows() > 0 {
-		_, _, err := r.publish(ctx, r.topic.NewCommitID(), 1)
-		_ = r.topic.Discard(ctx, r.lost)
-		return err
+		u, err := r.cut(ctx, r.topic.NewCommitID(), 1)
+		if err != nil {
+			return err
+		}
+		defer r.discard(ctx)
+		r.send(ctx, u)
+		return r.settle(ctx, u)
 	}
 	if len(r.shared) == 0 {
 		return nil
 	}
-	m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit(nil, nil)))
+	m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit()))
 	if err == nil {
 		r.base = m
 	}

@@ -194,7 +194,7 @@ func (s *snapshot) apply(ctx context.Context) error {
 		return err
 	}
 	compared := r.base.Last
-	r.topicSettings.SegmentBytes = min(r.topicSettings.SegmentBytes, max(s.MaxMemory/8, 1<<20))
+	r.settings.MaxMemory = s.MaxMemory
 	r.settings.Remember = func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 		switch {
 		case after.Last != compared && after.Last != r.result.Last, fold.Of(after.Settings) != d.rule:
@@ -204,7 +204,7 @@ func (s *snapshot) apply(ctx context.Context) error {
 		}
 		return s.adding.Remember(ctx, after, spelling)
 	}
-	err = d.add(ctx, r)
+	err = r.conclude(ctx, d.add(ctx, r))
 	s.sumUp(&r.result, d)
 	if errors.Is(err, ErrDoubles) {
 		return fmt.Errorf("a part of the snapshot may have been added or not; running it again settles it: %w", manifest.ErrUnknown)

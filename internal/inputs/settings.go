@@ -64,7 +64,7 @@ func (t *target) way(given format.Settings) reading.Way {
 
 func (t *target) settingsFor(ctx context.Context, given format.Settings, choice reading.Choice) (s ingest.Settings, err error) {
 	s = ingest.Settings{
-		Source: t.Source, Origin: t.PulsarTopic, Writer: t.env.Writer, Keys: keysOf(t.topic), Observer: &watch{target: t},
+		Source: t.Source, Origin: t.PulsarTopic, Writer: t.env.Writer, Keys: keysOf(t.topic), Observer: &watch{target: t}, MaxMemory: t.env.MaxMemory,
 		Remember: func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 			return t.memory.Remember(ctx, after, choice, spelling)
 		},
