@@ -86,7 +86,7 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 		})
 	}
 	_ = g.Wait()
-	lasting := []error{segments.ErrCorrupt, manifest.ErrMissing, manifest.ErrUnsupported, manifest.ErrUpgrade,
+	lasting := []error{segments.ErrCorrupt, manifest.ErrMissing, manifest.ErrDamaged, manifest.ErrUnsupported, manifest.ErrUpgrade,
 		objstore.ErrNotFound, objstore.ErrRange, objstore.ErrDenied}
 	var unread []string
 	for i, err := range errs {

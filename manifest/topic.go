@@ -195,7 +195,7 @@ func (t *Topic) Watch(ctx context.Context, w objstore.Watcher, news func()) erro
 // finishes it, too.
 func (t *Topic) Delete(ctx context.Context, c Change) error {
 	c.Edit = Delete{}
-	if _, err := t.Commit(ctx, c); err != nil && !errors.Is(err, ErrTopicNotFound) {
+	if _, err := t.Commit(ctx, c); err != nil && !errors.Is(err, ErrTopicNotFound) && !errors.Is(err, ErrNoVersions) {
 		return err
 	}
 	if err := t.remove(ctx); err != nil {

@@ -228,4 +228,11 @@ func TestACreateKeepsATopicThatLostItsVersions(t *testing.T) {
 	if after := objectsOf(t, topic); !slices.Equal(after, before) {
 		t.Errorf("left are %q, of %q", after, before)
 	}
+	if _, err := topic.Latest(t.Context()); !errors.Is(err, ErrDamaged) || errors.Is(err, ErrTopicNotFound) {
+		t.Errorf("Latest = %v, want ErrDamaged", err)
+	}
+	mustDelete(t, topic)
+	if _, err := topic.Latest(t.Context()); !errors.Is(err, ErrTopicNotFound) {
+		t.Errorf("after a delete, Latest = %v, want ErrTopicNotFound", err)
+	}
 }

@@ -16,7 +16,7 @@ import (
 func (t *Topic) versions() chain { return t.chain("m/") }
 
 // Latest returns the newest version. It costs a LIST and a GET. Its error is
-// ErrTopicNotFound if the topic was deleted.
+// ErrTopicNotFound if the topic was deleted, and ErrNoVersions if its versions are lost.
 func (t *Topic) Latest(ctx context.Context) (*Manifest, error) {
 	m, err := t.latest(ctx)
 	if err == nil && m.Deleted {
@@ -38,7 +38,7 @@ func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
 		}
 		if !ok {
 			t.seen.Store(0)
-			return errNoTopic(t.Name())
+			return t.withoutVersions(ctx)
 		}
 		t.seen.Store(last)
 		if m, err = t.load(ctx, Version(last)); err != nil || m.Deleted || seen == 0 || first == seen {
@@ -53,6 +53,21 @@ func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
 		return err
 	})
 	return m, err
+}
+
+// ErrNoVersions says that a topic has lost its versions. It is an ErrDamaged: the topic may still have all its messages.
+var ErrNoVersions = fmt.Errorf("%w: it has no versions", ErrDamaged)
+
+// withoutVersions returns the error for a topic of which no version was listed. A delete frees the
+// name before it removes the last version, so a topic that still has its name was not deleted.
+func (t *Topic) withoutVersions(ctx context.Context) error {
+	switch _, found, err := findTopic(ctx, t.store, t.name, t.env); {
+	case err != nil && !errors.Is(err, ErrUpgrade):
+		return err
+	case found.Topic != t.id:
+		return errNoTopic(t.name)
+	}
+	return fmt.Errorf("topic %q: %w in %s", t.name, ErrNoVersions, t.versions().folder)
 }
 
 // HasNext reports whether there is a version after v. It costs a GET, which is a twelfth of the

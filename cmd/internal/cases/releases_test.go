@@ -62,6 +62,19 @@ func TestAnUpgradedTopicIsPublishedErasedAndDeleted(t *testing.T) {
 	f.Run(0, "compact", "create", "work")
 }
 
+func TestAnUpgradeReportsATopicThatLostItsVersions(t *testing.T) {
+	t.Parallel()
+	f := releasetest.Unpack(t, "7f1263a")
+	folders, _ := filepath.Glob(filepath.Join(f.Path, "store", "*", "m"))
+	if err := os.RemoveAll(folders[0]); err != nil {
+		t.Fatal(err)
+	}
+	out, failure := f.Run(6, "compact", "upgrade", "--all")
+	if strings.Count(out, "upgraded") != len(folders)-1 || !strings.Contains(failure, "has no versions") {
+		t.Errorf("of %d topics, the upgrade prints %s%s", len(folders), out, failure)
+	}
+}
+
 func TestAnUpgradedSourceRefusesAnotherLog(t *testing.T) {
 	t.Parallel()
 	f := releasetest.Unpack(t, "7f1263a")

@@ -102,9 +102,6 @@ func overviewOf(ctx context.Context, s *program.Session, store objstore.Store, n
 		h, err = jobs.HealthOf(ctx, t, m)
 	}
 	if err != nil {
-		if isDeleted, failure := jobs.Deleted(ctx, store, name, err); !isDeleted {
-			err = failure
-		}
 		return overview{Topic: name, Health: "failed", err: err}
 	}
 	o := overview{

@@ -112,6 +112,7 @@ var outcomes = []struct {
 	{segments.ErrTxnID, Usage, ""},
 
 	{manifest.ErrUpgrade, Failed, "nothing was changed, and no data is lost. Replace all programs of 7f1263a, then run `compact upgrade --all`; see docs/compatibility.md"},
+	{manifest.ErrNoVersions, Corrupt, "restore that folder from a backup or from the versions of the bucket; `compact delete TOPIC` gives the topic up"},
 	{manifest.ErrDamaged, Corrupt, "what was committed is kept, and messages can still be added. `compact status TOPIC` says how to get the objects back"},
 	{manifest.ErrMissing, Corrupt, hintRestore},
 	{manifest.ErrTopicNotFound, NotFound, "`compact topics` lists the topics, `compact create TOPIC` makes one"},
