@@ -148,3 +148,30 @@ func TestAnErasureSaysWhatStillHasTheKey(t *testing.T) {
 	want(erase.Erased)
 	wantNoText(t, topic, "eve17")
 }
+
+// A collection that is killed after its commit leaves segments that only expired versions name.
+func TestWhatAKilledCollectionLeavesIsNoUnfinishedJob(t *testing.T) {
+	topic := testtopic.New(t, "retention=0s")
+	topic.Add("0:0 a=1", "0:1 b=1")
+	topic.Add("1:0 eve17=1")
+	topic.Add("2:0 a=2", "2:1 b")
+	_, err := erase.Keys(ctx, topic.Topic, [][]byte{[]byte("eve17")}, erase.Settings{})
+	topic.Must(err)
+	topic.Now = topic.Now.Add(time.Hour)
+	_, err = compactor.Run(ctx, topic.Topic, compactor.Job{})
+	topic.Must(err)
+	_, err = compactor.Trim(ctx, topic.Topic, compactor.Job{})
+	topic.Must(err)
+	c, err := topic.PlanCollection(ctx, manifest.Keep{Since: topic.Now})
+	topic.Must(err)
+	topic.Must(c.Commit(ctx, manifest.Change{}))
+
+	left := 0
+	for _, err := range topic.Leftovers(ctx, topic.NewJobID(topic.Head())) {
+		topic.Must(err)
+		left++
+	}
+	if r, err := erase.Check(ctx, topic.Topic, topic.Head()); left == 0 || err != nil || len(r.Held) > 0 {
+		t.Errorf("with %d segments left, the check comes to %+v, %v", left, r, err)
+	}
+}

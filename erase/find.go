@@ -336,12 +336,12 @@ func (f *finder) inOlder(ctx context.Context, m *manifest.Manifest) error {
 const anyJob manifest.JobID = "~"
 
 // inUnfinished notes the keys of segments that were written and not committed, as by an ingest that was
-// killed. No version describes them, so they are read whole.
+// killed, or that only expired versions name. No kept version describes them, so they are read whole.
 func (f *finder) inUnfinished(ctx context.Context) error {
 	if f.hasAll() {
 		return nil
 	}
-	for entry, err := range f.topic.Unfinished(ctx, anyJob) {
+	for entry, err := range f.topic.Leftovers(ctx, anyJob) {
 		if err != nil {
 			return err
 		}

@@ -178,58 +178,6 @@ func (t *Topic) Holds(ctx context.Context) ([]Hold, error) {
 	return holds, nil
 }
 
-// Unfinished yields the segments that jobs have written and no version names. The jobs have begun
-// before a job, and a collection has not shut them out. They may be running, or were killed.
-func (t *Topic) Unfinished(ctx context.Context, before JobID) iter.Seq2[objstore.Entry, error] {
-	return func(yield func(objstore.Entry, error) bool) {
-		var found []objstore.Entry
-		latest, err := t.Latest(ctx)
-		if err != nil {
-			yield(objstore.Entry{}, err)
-			return
-		}
-		for entry, err := range t.store.List(ctx, t.key("d/"), t.key("d/"+string(latest.Swept))) {
-			if err != nil {
-				yield(objstore.Entry{}, fmt.Errorf("list topic %q: %w", t.Name(), err))
-				return
-			}
-			entry.Key = strings.TrimPrefix(entry.Key, t.key(""))
-			if job, ok := JobOf(entry.Key); ok && job >= before {
-				break
-			}
-			found = append(found, entry)
-		}
-		// They may have been committed meanwhile, and replaced since.
-		unnamed := func(m *Manifest, err error) error {
-			found = slices.DeleteFunc(found, func(entry objstore.Entry) bool {
-				isNamed := false
-				if err == nil {
-					isNamed, err = m.names(ctx, entry.Key)
-				}
-				return isNamed
-			})
-			return err
-		}
-		err = unnamed(t.Latest(ctx))
-		if err == nil && len(found) > 0 {
-			for m, versionErr := range t.Versions(ctx) {
-				if err = unnamed(m, versionErr); err != nil {
-					break
-				}
-			}
-		}
-		if err != nil {
-			yield(objstore.Entry{}, err)
-			return
-		}
-		for _, entry := range found {
-			if !yield(entry, nil) {
-				return
-			}
-		}
-	}
-}
-
 // A receipt says what an erasure has done. Its job writes it before the commit, so the receipt counts
 // only if an erasure of the topic has the job.
 

@@ -399,11 +399,6 @@ func (w *world) takeErase(key []byte) {
 // verify wants a topic without findings. isHeld says that a place still has an erased key.
 func (w *world) verify(isHeld bool) {
 	v, err := w.jobs.Verify(ctx, w.Topic.Topic, jobs.VerifyOptions{})
-	if errors.Is(err, erase.ErrHeld) && !isHeld {
-		// What a killed collection has left counts as the work of an unfinished job, until the next one.
-		w.takeCollect(manifest.Keep{}, false, true)
-		v, err = w.jobs.Verify(ctx, w.Topic.Topic, jobs.VerifyOptions{})
-	}
 	mayBeHeld := len(w.held()) > 0 || w.reached["an erasure that waits"] > 0
 	if err == nil && isHeld || err != nil && !(mayBeHeld && errors.Is(err, erase.ErrHeld)) {
 		fail("verify came to %+v, %+v, %v; a key is held: %v", v, v.Erased, err, isHeld)
