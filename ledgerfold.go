@@ -35,7 +35,6 @@ import (
 	"fmt"
 	"iter"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -96,6 +95,7 @@ type Store struct {
 	objects objstore.Store
 	env     manifest.Env
 	runner  *jobs.Runner
+	appends *ingest.Appender
 }
 
 // Open opens the store at a URL: a folder, as "./store" or "file:///data/store", or
@@ -107,13 +107,13 @@ func Open(ctx context.Context, url string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{objects: objects, runner: &jobs.Runner{Address: url}}, nil
+	return &Store{objects: objects, runner: &jobs.Runner{Address: url}, appends: new(ingest.Appender)}, nil
 }
 
 // New makes a store of other objects, clocks or ids than Open does, for tests for instance.
 // The zero Env is the real one.
 func New(objects objstore.Store, env manifest.Env) *Store {
-	return &Store{objects, env, new(jobs.Runner)}
+	return &Store{objects, env, new(jobs.Runner), new(ingest.Appender)}
 }
 
 // Create creates a topic. Settings are as those of "compact create --set", for example
@@ -164,17 +164,18 @@ func (t *Topic) Manifest() *manifest.Topic { return t.topic }
 // are durable, and every later read has them. Either all are added or none, if they fit
 // into a segment (64 MiB by default).
 //
-// Each call makes a version of the topic, which takes a few requests. So append many
-// messages at once where you can.
+// A commit takes a few requests. So append many messages at once, or from many goroutines:
+// concurrent calls through one Store share commits, up to 8 MiB each. Each keeps its own error.
+// If ctx ends while its commit goes on for others, the error is that of ctx and ErrUnknown.
 //
 // If the error is ErrUnknown, the messages may have been added. To append them again
 // without duplicates, give them a Producer and rising Sequences.
 func (t *Topic) Append(ctx context.Context, messages ...Message) error {
-	return t.AppendSeq(ctx, slices.Values(messages))
+	return t.store.appends.Append(ctx, t.topic, messages)
 }
 
 // AppendSeq is Append for any number of messages. It adds a segment whenever one is full,
-// so after an error the first messages may have been added.
+// so after an error the first messages may have been added. It shares no commit.
 func (t *Topic) AppendSeq(ctx context.Context, messages iter.Seq[Message]) error {
 	_, err := ingest.Append(ctx, t.topic, messages, ingest.Settings{})
 	return err

@@ -1,0 +1,95 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// appendGroup adds the first of some calls in one commit, and returns their errors. Of a call without
+// an entry nothing was added: it is to be tried again.
+func appendGroup(ctx context.Context, calls []*call) map[*call]error {
+	if len(calls) == 1 {
+		_, err := Append(ctx, calls[0].topic, slices.Values(calls[0].messages), Settings{})
+		return allWith(calls, err)
+	}
+	var s search
+	defer s.close()
+	r, err := newRun(ctx, calls[0].topic, Settings{}, format.Messages, &s)
+	if err != nil {
+		return allWith(calls, err)
+	}
+	if calls = fitting(calls, r.topicSettings.SegmentBytes); len(calls) == 1 {
+		return appendGroup(ctx, calls)
+	}
+	taken, refused, err := r.takeCalls(ctx, calls)
+	if err != nil {
+		return allWith(calls, err)
+	}
+	r.line = r.segment.messages
+	switch err := r.commit(ctx); {
+	case errors.Is(err, ErrBadInput):
+		return nil // another writer was faster, and has fenced a producer. The next try shows whose
+	case err != nil:
+		// The others may have been refused because of what was not added after all.
+		return allWith(taken, fmt.Errorf("commit %d appends together: %w", len(taken), err))
+	}
+	maps.Copy(refused, allWith(taken, nil))
+	return refused
+}
+
+func allWith(calls []*call, err error) map[*call]error {
+	errs := make(map[*call]error, len(calls))
+	for _, c := range calls {
+		errs[c] = err
+	}
+	return errs
+}
+
+// fitting returns the first calls that do not fill a segment, or else the first one. So a call is split
+// over commits only where it would be alone.
+func fitting(calls []*call, room int64) []*call {
+	for i, c := range calls {
+		if room -= c.bytes; room <= 0 {
+			return calls[:max(1, i)]
+		}
+	}
+	return calls
+}
+
+func (c *call) open(*manifest.Manifest) (*format.Reader, error) {
+	return format.Of(slices.Values(c.messages)), nil
+}
+
+// takeCalls adds each call to the segment, whole or not at all.
+func (r *run) takeCalls(ctx context.Context, calls []*call) (taken []*call, refused map[*call]error, err error) {
+	r.isShared = true
+	defer func() { r.isShared = false }()
+	taken, refused = slices.Clone(calls), make(map[*call]error)
+	for i := 0; i < len(taken); {
+		before := r.tail.last
+		r.input = newInput(Settings{}, format.Messages)
+		err := r.readAll(ctx, taken[i].open)
+		if err == nil {
+			i++
+			continue
+		}
+		if !errors.Is(err, ErrBadInput) {
+			return nil, nil, err
+		}
+		refused[taken[i]] = err
+		taken = slices.Delete(taken, i, i+1)
+		if r.tail.last != before { // rows cannot be taken out of a segment
+			if err := r.rebase(ctx, r.base); err != nil {
+				return nil, nil, err
+			}
+			i = 0
+		}
+	}
+	return taken, refused, nil
+}
