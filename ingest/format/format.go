@@ -340,7 +340,7 @@ func Open(in io.Reader, s Settings) (*Reader, error) {
 }
 
 // Bytes is how much of the input was read, as it comes.
-func (r *Reader) Bytes() int64 { return r.in.bytes }
+func (r *Reader) Bytes() int64 { return r.in.bytes.Load() }
 
 // KeySpelling returns how the keys of rows and change events are written, for Settings.KeySpelling of the
 // next input. It is empty until that is known. It also notes whether a key was changed for it.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
@@ -25,7 +26,7 @@ const (
 // from a compressed input that is wrong.
 type source struct {
 	r     io.Reader
-	bytes int64
+	bytes atomic.Int64
 	err   error
 
 	isCompressed bool
@@ -33,7 +34,7 @@ type source struct {
 
 func (s *source) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
-	s.bytes += int64(n)
+	s.bytes.Add(int64(n))
 	if err != nil && err != io.EOF {
 		s.err = err
 	}

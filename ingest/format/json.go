@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/ingest/internal/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/rows"
@@ -44,6 +45,11 @@ func (t *jsonText) reset(text []byte, options []jsontext.Options) {
 	if t.made = t.made[:0]; cap(t.made) > madeKept {
 		t.made = nil
 	}
+	t.begin(text, options)
+}
+
+// begin is reset, but keeps what was returned so far.
+func (t *jsonText) begin(text []byte, options []jsontext.Options) {
 	t.text, t.in, t.unknown = text, *bytes.NewBuffer(text), nil
 	t.decoder.Reset(&t.in, options...)
 }
@@ -276,7 +282,9 @@ func (t *jsonText) bytes(v jsontext.Value) ([]byte, error) {
 	case '"':
 		return t.string(v)
 	}
-	return compact(v.Clone()), nil
+	from := len(t.made)
+	t.made = jsonscan.AppendCompact(t.made, v)
+	return slices.Clip(t.made[from:]), nil
 }
 
 // key is bytes for a key, whose JSON is canonical.

@@ -17,18 +17,20 @@ import (
 // messageRows is the format of rows that are message lines, as reader read prints them.
 type messageRows struct {
 	rowErrors
-	file  rows.File
-	chunk rows.Chunk
-	row   rows.Row
-	room  []byte
-
-	lines, former messageLines
-	hasWarned     bool // of members that are left out
+	results   *rows.Pipeline[decodedLine]
+	hasWarned bool // of members that are left out
 }
 
-func newMessageRows(file rows.File, s *Settings) (format, error) {
-	f := &messageRows{rowErrors: rowErrors{s: s}, file: file}
-	f.lines.json.keysAsWritten = s.KeysAsWritten
+// decodedLine is what has become of a row.
+type decodedLine struct {
+	Record
+	place      int64
+	err        error
+	hasUnknown bool // members
+}
+
+func newMessageRows(file rows.File, s *Settings, ahead int) (*messageRows, error) {
+	f := &messageRows{rowErrors: rowErrors{s: s}}
 	var names []string
 	if t := file.Types(); t != nil {
 		for _, column := range t.Fields {
@@ -43,6 +45,11 @@ func newMessageRows(file rows.File, s *Settings) (format, error) {
 	}
 	s.warnOfLeftOut(others)
 	f.hasWarned = len(names) > 0
+	f.results = rows.NewPipeline(file, ahead, func() rows.Decoder[decodedLine] {
+		d := &lineDecoder{rowErrors: rowErrors{s: s}}
+		d.lines.json.keysAsWritten = s.KeysAsWritten
+		return d
+	})
 	return f, nil
 }
 
@@ -63,46 +70,58 @@ func (s *Settings) warnOfLeftOut(names []string) {
 	}
 }
 
-func (f *messageRows) Next(rec *Record) (err error) {
-	if f.room = f.room[:0]; cap(f.room) > keptBytes {
-		f.room = nil
-	}
-	row := &f.row
-	for f.chunk == nil || !f.chunk.Next(row, &f.room) {
-		if f.chunk, err = f.file.Next(f.chunk); err != nil {
-			*rec = Record{}
-			return f.ofFile(err)
-		}
-	}
-	var place Record
-	f.begin(&place, row.Line, row.Text, f.lineOf(&row.Object), row.Unended)
-	if err = row.Err; err == nil {
-		err = f.lines.decode(place.Text, rec)
-	} else if cut := (*rows.Error)(nil); errors.As(err, &cut) && cut.IsCut {
-		cut.Err = cmp.Or(f.lines.decode(place.Text, rec), cut.Err) // which names the member
-	}
+func (f *messageRows) Next(rec *Record) error {
+	r, err := f.results.Next()
 	if err != nil {
-		*rec = place
-		return f.ofRow(rec, row.Place, err)
+		*rec = Record{}
+		return f.ofFile(err)
 	}
-	rec.Line, rec.Text, rec.Raw, rec.Unended = place.Line, place.Text, place.Raw, place.Unended
-	if row.Former.JSON != nil && f.former.decode(f.lineOf(&row.Former), &place) == nil {
-		rec.Former = place.Messages
+	*rec = r.Record
+	if f.line = r.Line; r.err != nil {
+		return f.ofRow(rec, r.place, r.err)
 	}
-	if !f.hasWarned && f.lines.json.unknown != nil {
+	if !f.hasWarned && r.hasUnknown {
 		f.hasWarned = true
 		f.s.warnOfLeftOut(slices.DeleteFunc(namesOf(rec.Text), func(name string) bool { return slices.Contains(members, name) }))
 	}
 	return nil
 }
 
+// lineDecoder is the rows.Decoder of message lines.
+type lineDecoder struct {
+	rowErrors
+	lines, former messageLines
+}
+
+func (f *lineDecoder) Reset() {
+	f.lines.reset()
+	f.former.reset()
+}
+
+func (f *lineDecoder) Decode(r *decodedLine, row *rows.Row, room *[]byte) {
+	var place Record
+	f.begin(&place, row.Line, row.Text, f.lineOf(&row.Object, room), row.Unended)
+	if r.place, r.err = row.Place, row.Err; r.err == nil {
+		r.err = f.lines.decode(place.Text, &r.Record)
+	} else if cut := (*rows.Error)(nil); errors.As(r.err, &cut) && cut.IsCut {
+		cut.Err = cmp.Or(f.lines.decode(place.Text, &r.Record), cut.Err) // which names the member
+	}
+	if r.err != nil {
+		r.Record = place
+		return
+	}
+	r.Line, r.Text, r.Raw, r.Unended, r.hasUnknown = place.Line, place.Text, place.Raw, place.Unended, f.lines.json.unknown != nil
+	if row.Former.JSON != nil && f.former.decode(f.lineOf(&row.Former, room), &place) == nil {
+		r.Former = place.Messages
+	}
+}
+
 // lineOf returns the message line of a row. CSV has empty cells for what a line lacks, and its properties as a text.
-func (f *messageRows) lineOf(row *rows.Object) []byte {
+func (f *lineDecoder) lineOf(row *rows.Object, room *[]byte) []byte {
 	if f.s.Name != CSV || row.JSON == nil {
 		return row.JSON
 	}
-	from, hasValue := len(f.room), false
-	f.room = append(f.room, '{')
+	from, line, hasValue := len(*room), append(*room, '{'), false
 	for _, m := range row.Members {
 		name, value := m.Name(row.JSON), m.Value(row.JSON)
 		if value[0] == 'n' {
@@ -114,11 +133,11 @@ func (f *messageRows) lineOf(row *rows.Object) []byte {
 			}
 		}
 		hasValue = hasValue || isValue(string(name))
-		f.room = append(append(append(f.room, row.JSON[m.NameFrom:m.From]...), value...), ',')
+		line = append(append(append(line, row.JSON[m.NameFrom:m.From]...), value...), ',')
 	}
 	if !hasValue {
-		f.room = append(f.room, `"value":null,`...)
+		line = append(line, `"value":null,`...)
 	}
-	f.room[len(f.room)-1] = '}'
-	return slices.Clip(f.room[from:])
+	line[len(line)-1], *room = '}', line
+	return slices.Clip(line[from:])
 }

@@ -21,8 +21,9 @@ import (
 type messageLines struct {
 	json       jsonText
 	line       object
-	messages   []segments.Message
-	properties []segments.Property // of all messages of the line
+	messages   []segments.Message  // since the last reset
+	first      int                 // of them that is of the line
+	properties []segments.Property // of all messages
 	words      map[string]string   // producers, and names of properties
 }
 
@@ -64,9 +65,15 @@ func (o *object) other(list ...string) string {
 	return o.has[i]
 }
 
-func (f *messageLines) decode(text []byte, rec *Record) error {
-	f.json.reset(text, anyNames)
+// reset frees the memory of the records so far for the next ones.
+func (f *messageLines) reset() {
+	f.json.reset(nil, anyNames)
 	f.messages, f.properties = f.messages[:0], f.properties[:0]
+}
+
+func (f *messageLines) decode(text []byte, rec *Record) error {
+	f.json.begin(text, anyNames)
+	f.first = len(f.messages)
 	o := &f.line
 	if err := f.object(o); err != nil {
 		if names := namesOf(text); len(names) > 0 && !slices.ContainsFunc(names, isMessageMember) {
@@ -92,9 +99,9 @@ func (f *messageLines) decode(text []byte, rec *Record) error {
 		if o.id.Batch >= 0 {
 			return fmt.Errorf("a batch takes an entry of its own, not %s", o.id)
 		}
-		for i := range f.messages {
-			f.messages[i].BatchSize = int32(len(f.messages))
-			f.messages[i].Position.Batch = int32(i)
+		batch := f.messages[f.first:]
+		for i := range batch {
+			batch[i].Position.Batch, batch[i].BatchSize = int32(i), int32(len(batch))
 		}
 		rec.Batch = true
 	default:
@@ -105,7 +112,7 @@ func (f *messageLines) decode(text []byte, rec *Record) error {
 		}
 		f.messages = append(f.messages, o.message)
 	}
-	rec.Messages = f.messages
+	rec.Messages = slices.Clip(f.messages[f.first:])
 	return nil
 }
 
@@ -251,12 +258,12 @@ func (f *messageLines) batch() error {
 			err = o.checkMessage()
 		}
 		if err != nil {
-			return fmt.Errorf("message %d: %w", len(f.messages), err)
+			return fmt.Errorf("message %d: %w", len(f.messages)-f.first, err)
 		}
 		f.messages = append(f.messages, o.message)
 		return nil
 	})
-	if err == nil && len(f.messages) == 0 {
+	if err == nil && len(f.messages) == f.first {
 		err = errors.New("no messages")
 	}
 	return err

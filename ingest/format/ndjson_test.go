@@ -11,6 +11,7 @@ import (
 
 // decode reads a line.
 func (f *messageLines) read(text string) (rec Record, err error) {
+	f.reset()
 	err = f.decode([]byte(text), &rec)
 	return rec, err
 }

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/ledgerfold/ledgerfold/ingest/internal/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/eventtime"
@@ -56,6 +57,8 @@ const mostAhead = 8
 func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	whole := sectionOf(r.in.r)
 	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size()}
+	guess := &guessed{warn: s.Warn}
+	defer guess.flush()
 	var file rows.File
 	var err error
 	switch s.Name {
@@ -66,7 +69,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 			file, err = arrowrows.Open(newArrowReader(in, s), text.MaxBytes)
 		}
 	default:
-		if text.In, err = decode(in, s); err == nil && s.Name == CSV {
+		if text.In, err = decode(in, s, guess.note); err == nil && s.Name == CSV {
 			file, err = rows.OpenCSV(text, s.csv())
 		} else if err == nil {
 			file = rows.OpenJSON(text, !s.hasPaths())
@@ -77,16 +80,49 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		return nil, err
 	case err != nil:
 		return failed{(&rowErrors{s: s}).ofFile(err)}, nil
-	case !s.hasPaths():
-		return newMessageRows(file, s)
 	}
 	ahead := 0
-	if cores := runtime.GOMAXPROCS(0); cores > 1 && !text.MayWait { // reading ahead in a pipe would hold back the rows that have come
+	// Close could not end a read that waits for a pipe, and a small file has one chunk.
+	if cores := runtime.GOMAXPROCS(0); cores > 1 && !text.MayWait && in.Size() == bufferBytes {
 		ahead = min(2*cores, mostAhead)
 	}
-	f := newKeyedRows(file, s, ahead, &r.speller)
+	if s.hasPaths() {
+		f := newKeyedRows(file, s, ahead, &r.speller)
+		r.onClose(f.results.Close)
+		return guess.over(f), nil
+	}
+	f, err := newMessageRows(file, s, ahead)
+	if err != nil {
+		return nil, err
+	}
 	r.onClose(f.results.Close)
-	return f, nil
+	return guess.over(f), nil
+}
+
+// guessed takes the warning about an encoding from the goroutine that reads to that of the caller.
+type guessed struct {
+	format
+	warn    func(string)
+	warning atomic.Pointer[string]
+}
+
+func (g *guessed) note(text string) { g.warning.Store(&text) }
+
+func (g *guessed) over(f format) format {
+	g.format = f
+	return g
+}
+
+func (g *guessed) Next(rec *Record) error {
+	err := g.format.Next(rec)
+	g.flush()
+	return err
+}
+
+func (g *guessed) flush() {
+	if g.warning.Load() != nil {
+		g.warn(*g.warning.Swap(nil))
+	}
 }
 
 // failed is an input whose beginning is wrong. Its first record says so, where callers look for ErrCutOff.
@@ -124,7 +160,7 @@ func sectionOf(in io.Reader) *io.SectionReader {
 }
 
 // decode returns a text in UTF-8, or an error if it is of another format.
-func decode(in *bufio.Reader, s *Settings) (io.Reader, error) {
+func decode(in *bufio.Reader, s *Settings, warn func(string)) (io.Reader, error) {
 	encoding := s.Encoding
 	found, _ := textfile.Detect(in)
 	if found == "" {
@@ -135,7 +171,7 @@ func decode(in *bufio.Reader, s *Settings) (io.Reader, error) {
 			encoding = "utf-8" // other bytes in a message line are more likely a value that lacks its base64
 		}
 	}
-	text, err := textfile.Decode(in, encoding, s.Warn)
+	text, err := textfile.Decode(in, encoding, warn)
 	if found == "" || err != nil {
 		return text, err
 	}
@@ -202,6 +238,6 @@ type counted struct {
 
 func (c counted) ReadAt(p []byte, at int64) (int, error) {
 	n, err := c.file.ReadAt(p, at)
-	c.in.bytes = min(c.in.bytes+int64(n), c.file.Size())
+	c.in.bytes.Store(min(c.in.bytes.Load()+int64(n), c.file.Size()))
 	return n, err
 }

@@ -50,7 +50,7 @@ func (s *Settings) rules() (r mapping.Rules) {
 func newKeyedRows(file rows.File, s *Settings, ahead int, speller *keyspell.Speller) *keyedRows {
 	rules := s.rules()
 	f := &keyedRows{
-		rowErrors: rowErrors{s: s}, results: mapping.NewReader(file, rules, ahead, s.Warn), types: typeOfValues(file.Types(), &rules),
+		rowErrors: rowErrors{s: s}, types: typeOfValues(file.Types(), &rules), results: mapping.NewReader(file, rules, ahead, s.Warn),
 		speller: speller, key: keyspell.Key{IsUntyped: s.Name == CSV, IsOfRow: true, Format: s.Name},
 	}
 	if len(rules.Key) == 1 {
@@ -169,7 +169,8 @@ type rowErrors struct {
 
 // begin sets rec to a row without its messages. The Text of a table's row is its JSON, which can be ingested without a header.
 func (e *rowErrors) begin(rec *Record, line int64, text, json []byte, unended bool) {
-	*rec, e.line = Record{Line: line, Text: text, Unended: unended}, line
+	*rec = Record{}
+	rec.Line, rec.Text, rec.Unended, e.line = line, text, unended, line
 	if e.s.Name == CSV {
 		rec.Raw = text
 	}

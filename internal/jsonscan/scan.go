@@ -228,13 +228,19 @@ func digitsEnd(text []byte, from int) int {
 	return i
 }
 
-// AppendCompact adds valid JSON without the white space between its tokens. dst may be text[:0].
+// AppendCompact adds valid JSON without the white space between its tokens. Its strings need not be
+// UTF-8. dst may be text[:0].
 func AppendCompact(dst, text []byte) []byte {
 	from := 0
 	for i := 0; i < len(text); {
 		switch c := text[i]; {
 		case c == '"':
-			i = stringEnd(text, i+1)
+			for i = plainWords(text, i+1); text[i] != '"'; i = plainWords(text, i+1) {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+			i++
 		case c <= ' ':
 			dst = append(dst, text[from:i]...)
 			i++

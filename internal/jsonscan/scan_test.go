@@ -29,7 +29,7 @@ func TestTheDepthIsThatOfJSONText(t *testing.T) {
 
 // The scanner looks at eight bytes at once, so the place of a byte matters.
 func TestEachByteAtEachPlaceIsReadAsJSONTextReadsIt(t *testing.T) {
-	for _, text := range []string{`{"a long name":"a long value","n":1234567890,"f":1.2345678901e10,"z":"end"}`, `the text of a cell`} {
+	for _, text := range []string{`{"a long name":"a long value","n":1234567890,"f":1.2345678901e10,"z":"end"}`, `the text of a cell`, `short`} {
 		for i := range 256 * len(text) {
 			changed := []byte(text)
 			changed[i/256] = byte(i)
@@ -40,7 +40,7 @@ func TestEachByteAtEachPlaceIsReadAsJSONTextReadsIt(t *testing.T) {
 
 func compare(t *testing.T, text []byte) {
 	wantQuoted, err := jsontext.AppendQuote(nil, text)
-	quoted, ok := AppendQuote(nil, text)
+	quoted, ok := AppendQuote(make([]byte, 0, 32), text)
 	if ok != (err == nil) || ok && (!bytes.Equal(quoted, wantQuoted) || QuotedLen(text) != len(quoted) || !bytes.Equal(Unquote(new([]byte), quoted), text)) {
 		t.Fatalf("quoted as %s, want %s", quoted, wantQuoted)
 	}

@@ -12,13 +12,17 @@ import (
 
 const ones, tops = 0x0101010101010101, 0x8080808080808080
 
+// others has the top bit of the first of eight bytes that is not plain. A byte that falls below zero gets that
+// bit, and borrows only from later bytes. The first term swaps the quote with the blank, so that it follows the
+// control characters.
+func others(w uint64) uint64 {
+	return (((w ^ ones*2) - ones*'!') | ((w ^ ones*'\\') - ones) | w) & tops
+}
+
 // plainWords is plainEnd for eight bytes at once. It may stop early within the last seven.
 func plainWords(text []byte, i int) int {
 	for ; i <= len(text)-8; i += 8 {
-		// A byte that falls below zero gets its top bit. It borrows only from later bytes. The first
-		// term swaps the quote with the blank, so that it follows the control characters.
-		w := binary.LittleEndian.Uint64(text[i : i+8])
-		if w = (((w ^ ones*2) - ones*'!') | ((w ^ ones*'\\') - ones) | w) & tops; w != 0 {
+		if w := others(binary.LittleEndian.Uint64(text[i : i+8])); w != 0 {
 			return i + bits.TrailingZeros64(w)>>3
 		}
 	}
@@ -95,10 +99,43 @@ func escaped(text []byte) rune {
 	return rune(binary.BigEndian.Uint16(b[:]))
 }
 
+// AppendPlain adds a text as a string if it IsPlain, and reports whether it is. It checks while it copies, in
+// words of which the last overlaps the one before.
+func AppendPlain(dst, text []byte) ([]byte, bool) {
+	little, n := binary.LittleEndian, len(text)
+	if n < 4 || cap(dst)-len(dst) < n+2 {
+		if !IsPlain(text) {
+			return dst, false
+		}
+		return append(append(append(dst, '"'), text...), '"'), true
+	}
+	to, last := dst[len(dst):len(dst)+n+2], uint64(0)
+	if n < 8 {
+		a, b := little.Uint32(text), little.Uint32(text[n-4:])
+		little.PutUint32(to[1:], a)
+		little.PutUint32(to[n-3:], b)
+		last = uint64(a)<<32 | uint64(b)
+	} else {
+		for i := 0; i < n-8; i += 8 {
+			w := little.Uint64(text[i : i+8])
+			if little.PutUint64(to[i+1:i+9], w); others(w) != 0 {
+				return dst, false
+			}
+		}
+		last = little.Uint64(text[n-8:])
+		little.PutUint64(to[n-7:], last)
+	}
+	if others(last) != 0 {
+		return dst, false
+	}
+	to[0], to[n+1] = '"', '"'
+	return dst[:len(dst)+n+2], true
+}
+
 // AppendQuote adds a text as a string, with the fewest escapes. It reports whether the text is UTF-8.
 func AppendQuote(dst, text []byte) ([]byte, bool) {
-	if IsPlain(text) {
-		return append(append(append(dst, '"'), text...), '"'), true
+	if dst, ok := AppendPlain(dst, text); ok {
+		return dst, true
 	}
 	dst, err := jsontext.AppendQuote(dst, text)
 	return dst, err == nil

@@ -100,7 +100,8 @@ type csvChunk struct {
 func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 	for r := &c.record; len(c.text) > 0; {
 		c.read(r, c.text)
-		*row = Row{Line: c.line, Place: c.line, Text: r.text, Unended: !r.isEnded}
+		*row = Row{}
+		row.Line, row.Place, row.Text, row.Unended = c.line, c.line, r.text, !r.isEnded
 		c.text, c.line = c.text[r.size:], c.line+int64(r.lines)
 		switch n := len(r.cells); {
 		case len(r.text) > c.maxBytes:
@@ -197,18 +198,15 @@ func (c *csvChunk) write(b *Builder, columns []column, room *[]byte) (Object, er
 		*room = slices.Grow(*room, size+chunkBytes)
 	}
 	b.Begin(*room)
-	isPlain := jsonscan.IsPlain(c.record.text)
 	for i := range cells {
 		cell, column := &cells[i], &columns[i]
-		if column.isUnnamed && (len(cell.text) == 0 || cell.isBlank()) {
+		if column.isUnnamed && (len(cell.text) == 0 || cell.isBlank()) || len(cell.text) > 0 && b.AddPlain(column.name, cell.text) {
 			continue
 		}
 		b.Name(column.name)
 		switch ok := false; {
 		case len(cell.text) == 0 && !cell.isQuoted:
 			b.Room = append(b.Room, "null"...)
-		case isPlain:
-			b.Room = append(append(append(b.Room, '"'), cell.text...), '"')
 		default:
 			if b.Room, ok = jsonscan.AppendQuote(b.Room, cell.unescaped(&c.cell)); !ok {
 				return Object{}, fmt.Errorf("column %.64s is not UTF-8; %s", column.name[:len(column.name)-1], nameEncoding)

@@ -117,7 +117,8 @@ func (c *lineChunk) Next(row *Row, _ *[]byte) bool {
 		c.left, c.objects = trimSpace(c.current), 0
 		c.line++
 	}
-	*row = Row{Line: c.line - 1, Place: c.line - 1, Text: c.current}
+	*row = Row{}
+	row.Line, row.Place, row.Text = c.line-1, c.line-1, c.current
 	text := bytes.TrimPrefix(c.left, byteOrderMark)
 	c.left = nil
 	if len(c.current) > c.maxBytes {

@@ -1,6 +1,6 @@
 // Package rows reads the rows of CSV and JSON files. The packages below it read Parquet and Arrow.
 //
-// Reading has two steps, so that most of the work can be done side by side:
+// Reading has two steps, so that a Pipeline can do most of the work side by side:
 //
 //	File.Next    in order        cuts off a chunk of whole rows, and knows the line of the first
 //	Chunk.Next   any goroutine   parses a row once, without allocating
@@ -100,6 +100,17 @@ func (b *Builder) Name(name []byte) {
 func (b *Builder) EndValue() {
 	b.members[len(b.members)-1].To = int32(b.Len())
 	b.Room = append(b.Room, ',')
+}
+
+// AddPlain adds a member whose value is a text, if that needs no escapes, and reports whether it did.
+func (b *Builder) AddPlain(name, text []byte) bool {
+	room, ok := jsonscan.AppendPlain(append(b.Room, name...), text)
+	if ok {
+		from, to := int32(b.Len()), int32(b.Len()+len(name))
+		b.members = append(b.members, jsonscan.Member{NameFrom: from, NameTo: to - 1, From: to, To: int32(len(room) - b.from)})
+		b.Room = append(room, ',')
+	}
+	return ok
 }
 
 // End returns the object, and sets *room to the buffer with it.

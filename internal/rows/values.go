@@ -19,8 +19,8 @@ import (
 
 // AppendBytes adds bytes as text, or as base64 if they are not UTF-8.
 func AppendBytes(dst, b []byte) []byte {
-	if jsonscan.IsPlain(b) {
-		return append(append(append(dst, '"'), b...), '"')
+	if dst, ok := jsonscan.AppendPlain(dst, b); ok {
+		return dst
 	}
 	dst, _ = jsonvalue.AppendBytes(dst, b)
 	return dst

@@ -55,7 +55,7 @@ type Result struct {
 	hasMarker bool  // a column of DeleteWhen is there
 }
 
-// mapper applies rules. It is for one goroutine.
+// mapper is the rows.Decoder that applies rules.
 type mapper struct {
 	*Rules
 	finder
@@ -63,9 +63,12 @@ type mapper struct {
 	members []jsonscan.Member
 }
 
-// apply sets r to the result of a row. What that needs beside the row is added to *room.
-func (m *mapper) apply(r *Result, row *rows.Row, room *[]byte) {
-	*r = Result{Line: row.Line, Place: row.Place, Text: row.Text, JSON: row.JSON, Err: row.Err, note: row.Note, Unended: row.Unended, HasMore: row.HasMore}
+func (m *mapper) Reset() {}
+
+func (m *mapper) Decode(r *Result, row *rows.Row, room *[]byte) {
+	*r = Result{} // a literal with fields would be built beside it, and copied
+	r.Line, r.Place, r.Text, r.JSON = row.Line, row.Place, row.Text, row.JSON
+	r.Err, r.note, r.Unended, r.HasMore = row.Err, row.Note, row.Unended, row.HasMore
 	if row.JSON == nil {
 		return
 	}

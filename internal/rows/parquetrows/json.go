@@ -6,6 +6,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/rows"
 )
@@ -24,12 +25,32 @@ func write(b *rows.Builder, fields []*node, columns [][]parquet.Value, room *[]b
 	w := writer{columns: columns, end: len(*room) + fields[0].maxBytes}
 	b.Begin(*room)
 	for _, n := range fields {
+		if n.kind == isLeaf && !n.isList && addLeaf(b, n, &columns[n.begin]) {
+			continue
+		}
 		b.Name(w.nameOf(n))
 		b.Room = w.append(b.Room, n)
 		b.EndValue()
 	}
 	w.check(b.Room, fields[0])
 	return b.End(room), nil
+}
+
+// addLeaf is the short way for the usual values of a flat column. It reports whether it has taken the next one.
+func addLeaf(b *rows.Builder, n *node, column *[]parquet.Value) bool {
+	const shortBytes = 1024 // of a text, so that all columns stay within bounds
+	switch v := &(*column)[0]; {
+	case v.IsNull():
+		return false
+	case !n.leaf.isBytes:
+		b.Name(n.name)
+		b.Room = n.leaf.append(b.Room, v)
+		b.EndValue()
+	case n.leaf.Kind != declared.String || len(v.ByteArray()) > shortBytes || !b.AddPlain(n.name, v.ByteArray()):
+		return false
+	}
+	*column = (*column)[1:]
+	return true
 }
 
 // writer writes the JSON of a row. It panics if that is not possible.

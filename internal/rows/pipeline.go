@@ -1,0 +1,148 @@
+package rows
+
+import (
+	"slices"
+	"sync"
+)
+
+// Decoder makes results of rows. It is for one goroutine, and a result does not depend on other rows.
+type Decoder[T any] interface {
+	// Decode sets result to that of a row. What that needs beside the row can be added to *room.
+	Decode(result *T, row *Row, room *[]byte)
+
+	// Reset says that the results so far are no longer needed.
+	Reset()
+}
+
+// Pipeline returns the results of a file's rows in order. One goroutine reads chunks ahead, and others decode
+// them. The caller decides all that depends on earlier rows, so results and errors are the same on any number
+// of cores.
+type Pipeline[T any] struct {
+	file       File
+	newDecoder func() Decoder[T]
+
+	ready, used chan *batch[T] // to the caller, and back; nil without goroutines
+	err         error          // that follows the last batch
+	current     *batch[T]
+	results     []T // of current, not returned yet
+}
+
+const (
+	// A batch ends within its chunk at these sizes: short rows under a long header grow without a bound.
+	batchBytes = 4 << 20
+	batchRows  = 8192
+
+	// aheadBytes is the memory of chunks at which no more are read ahead.
+	aheadBytes = 16 << 20
+)
+
+// NewPipeline reads a file, of which so many chunks are decoded ahead. With 0 it starts no goroutine, and reads no more
+// than the next row needs. The caller closes it.
+func NewPipeline[T any](file File, ahead int, newDecoder func() Decoder[T]) *Pipeline[T] {
+	p := &Pipeline[T]{file: file, newDecoder: newDecoder}
+	if ahead > 0 {
+		p.ready, p.used = make(chan *batch[T], ahead+1), make(chan *batch[T], ahead+1)
+		go p.readAhead(p.used)
+	}
+	return p
+}
+
+// Next returns the next result, or an error of File.Next. The result and its bytes are valid until the next call.
+func (p *Pipeline[T]) Next() (*T, error) {
+	for len(p.results) == 0 {
+		if p.advance(); p.current == nil {
+			return nil, p.err
+		}
+		p.results = p.current.results
+	}
+	result := &p.results[0]
+	p.results = p.results[1:]
+	return result, nil
+}
+
+// advance makes the next batch the current one. After the last, there is none.
+func (p *Pipeline[T]) advance() {
+	switch b := p.current; {
+	case b != nil && !b.isDone:
+		b.fill()
+	case p.ready != nil:
+		if p.current, p.results = nil, nil; b != nil {
+			p.used <- b
+		}
+		if p.current = <-p.ready; p.current != nil {
+			p.current.filling.Wait()
+		}
+	case p.err == nil:
+		p.current, p.results = nil, nil
+		if p.current = p.read(b); p.current != nil {
+			p.current.fill()
+		}
+	}
+}
+
+func (p *Pipeline[T]) readAhead(used <-chan *batch[T]) {
+	defer close(p.ready)
+	for batches, bytes := 0, 0; ; {
+		var b *batch[T]
+		for isOpen := false; batches == cap(p.ready) || bytes >= aheadBytes; batches, bytes = batches-1, bytes-b.bytes {
+			if b, isOpen = <-used; !isOpen {
+				return
+			}
+		}
+		if b = p.read(b); b == nil {
+			return
+		}
+		batches, bytes = batches+1, bytes+b.bytes
+		b.filling.Go(b.fill)
+		p.ready <- b
+	}
+}
+
+// read returns a batch with the next chunk, or nil. It may reuse one that is done.
+func (p *Pipeline[T]) read(b *batch[T]) *batch[T] {
+	if b == nil || b.bytes >= aheadBytes || cap(b.room) >= 2*batchBytes {
+		b = &batch[T]{decoder: p.newDecoder()}
+	}
+	if b.chunk, p.err = p.file.Next(b.chunk); p.err != nil {
+		return nil
+	}
+	b.bytes = b.chunk.Bytes()
+	return b
+}
+
+// Close waits for the goroutines.
+func (p *Pipeline[T]) Close() {
+	if p.used == nil {
+		return
+	}
+	close(p.used)
+	p.used = nil
+	for b := range p.ready {
+		b.filling.Wait()
+	}
+}
+
+// batch holds the results of a chunk, or of a part of it.
+type batch[T any] struct {
+	chunk   Chunk
+	bytes   int // of the chunk
+	filling sync.WaitGroup
+
+	decoder Decoder[T]
+	row     Row
+	results []T
+	room    []byte
+	isDone  bool // the chunk has no more rows
+}
+
+func (b *batch[T]) fill() {
+	b.results, b.room, b.isDone = b.results[:0], b.room[:0], false
+	for b.decoder.Reset(); len(b.results) < batchRows && len(b.room) < batchBytes; {
+		if b.isDone = !b.chunk.Next(&b.row, &b.room); b.isDone {
+			return
+		}
+		n := len(b.results)
+		b.results = slices.Grow(b.results, 1)[:n+1]
+		b.decoder.Decode(&b.results[n], &b.row, &b.room)
+	}
+}
