@@ -108,8 +108,11 @@ func (r *run) quarantine(ctx, work context.Context, m *manifest.Manifest, err er
 }
 
 // isDamage reports whether an error is about an object, and not about the store.
-func isDamage(err error) bool {
-	return errors.Is(err, segments.ErrCorrupt) || errors.Is(err, manifest.ErrMissing) || errors.Is(err, manifest.ErrInvariant)
+func isDamage(err error) bool { return isUnreadable(err) || errors.Is(err, manifest.ErrInvariant) }
+
+// isUnreadable reports whether an error says that an object is missing, or is not as it was written.
+func isUnreadable(err error) bool {
+	return errors.Is(err, segments.ErrCorrupt) || errors.Is(err, manifest.ErrMissing)
 }
 
 // LiftResult is the result of Lift.

@@ -3,6 +3,7 @@ package compactor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -32,7 +33,7 @@ func (w *worker) rollUp(ctx context.Context, f *folded) ([]manifest.Rewrite, seg
 	}
 	sizes := originalSizes(list, w.m.Manifest, w.now)
 	r.settle(settled(list, sizes, w.m.Settings.SegmentBytes))
-	err := r.join(ctx, list, sizes)
+	err := r.join(ctx, list, sizes, false)
 	if r.left.Before(r.through) {
 		r.through = r.left
 	}
@@ -91,7 +92,7 @@ type rolling struct {
 	done  []manifest.Rewrite
 
 	through segments.Position // those through it are settled,
-	left    segments.Position // but not those after it, for which there was no time
+	left    segments.Position // but not those after it, which are left to a later run
 }
 
 func (r *rolling) settle(through segments.Position) {
@@ -100,65 +101,109 @@ func (r *rolling) settle(through segments.Position) {
 	}
 }
 
-// join joins originals of a list where that is worth it.
-func (r *rolling) join(ctx context.Context, list []*manifest.Segment, sizes []segmentSize) error {
+// leave leaves some originals to a later run.
+func (r *rolling) leave(list []*manifest.Segment) {
+	if list[0].Range.After.Before(r.left) {
+		r.left = list[0].Range.After
+	}
+}
+
+// join joins originals of a list where that is worth it. isWhole says that they were all just read.
+func (r *rolling) join(ctx context.Context, list []*manifest.Segment, sizes []segmentSize, isWhole bool) error {
 	for _, g := range reclaimable(sizes, 1, r.m.Settings.SegmentBytes) {
 		old, sizes := list[g.from:g.to], sizes[g.from:g.to]
-		if !r.hasTimeFor(sizes) {
-			if old[0].Range.After.Before(r.left) {
-				r.left = old[0].Range.After
-			}
+		if !isWhole && !r.hasTimeFor(sizes) {
+			r.leave(old)
 			continue
 		}
 		one, err := r.write(ctx, old, sizes)
-		if bad := r.damaged(ctx, old, err); bad >= 0 {
-			r.settle(old[bad].Range.Through)
-			if err = r.join(ctx, old[:bad], sizes[:bad]); err == nil {
-				err = r.join(ctx, old[bad+1:], sizes[bad+1:])
-			}
-		} else if err == nil {
+		switch {
+		case err == nil:
 			r.done = append(r.done, one)
-		}
-		if err != nil {
+		case !isUnreadable(err):
 			return fmt.Errorf("roll up: %w", err)
+		case isWhole: // objects are being deleted, or the store sends wrong bytes
+			r.leave(old)
+		default:
+			if err := r.joinWhole(ctx, old, sizes); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// damaged finds the segment that err is about, if err says that it can't be read. Else it is -1.
-func (r *rolling) damaged(ctx context.Context, list []*manifest.Segment, err error) int {
-	if err == nil || !isDamage(err) {
-		return -1
-	}
-	bad, badErr := r.m.Damaged(ctx, err)
-	for i, s := range list {
-		if badErr == nil && bad != nil && s.Object == bad.Object {
-			return i
+// lostInARow is after how many damaged originals in a row the older ones of a group are given up
+// unread. A lifecycle rule of the bucket deletes all objects up to some age.
+const lostInARow = 32
+
+// joinWhole joins what lies between the damaged originals of a group. It finds them all in one pass, from
+// the newest one back: a new try for each would take requests in the square of their number.
+func (r *rolling) joinWhole(ctx context.Context, list []*manifest.Segment, sizes []segmentSize) error {
+	isWhole := make([]bool, len(list))
+	for end := len(list); end > 0; end -= lostInARow {
+		begin := max(0, end-lostInARow)
+		reads, ctx := errgroup.WithContext(ctx)
+		reads.SetLimit(r.policy.Parallel)
+		for i := begin; i < end; i++ {
+			reads.Go(func() (err error) {
+				if list[i].Object != "" {
+					err = r.readWhole(ctx, list[i])
+				}
+				if isWhole[i] = err == nil; isUnreadable(err) {
+					return nil
+				}
+				return err
+			})
+		}
+		if err := reads.Wait(); err != nil {
+			return fmt.Errorf("roll up: %w", err)
+		}
+		if !slices.Contains(isWhole[begin:end], true) {
+			break
 		}
 	}
-	return -1
+	begin := 0
+	for i, s := range list {
+		if isWhole[i] {
+			continue
+		}
+		r.settle(s.Range.Through)
+		if err := r.join(ctx, list[begin:i], sizes[begin:i], true); err != nil {
+			return err
+		}
+		begin = i + 1
+	}
+	return r.join(ctx, list[begin:], sizes[begin:], true)
+}
+
+// readWhole reads all that a roll-up needs of an original.
+func (r *rolling) readWhole(ctx context.Context, s *manifest.Segment) error {
+	file, err := r.topic.OpenSegment(ctx, s)
+	if err != nil {
+		return err
+	}
+	for _, err := range file.Scan(ctx, numbers(0, len(file.Blocks())), segments.All) {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // write writes the rows of a group of originals into new ones.
 func (r *rolling) write(ctx context.Context, old []*manifest.Segment, sizes []segmentSize) (one manifest.Rewrite, err error) {
 	sources := make([]*source, 0, len(old))
-	opens, openCtx := errgroup.WithContext(ctx)
-	opens.SetLimit(maxOpens)
-	for _, s := range old {
-		if s.Object == "" {
-			continue
-		}
-		from := &source{segment: s, file: r.files[s.Object]}
-		sources = append(sources, from)
-		if from.file == nil {
-			opens.Go(func() (err error) {
-				from.file, err = r.topic.OpenSegment(openCtx, s)
-				return err
-			})
-		}
+	for _, s := range withRows(slices.Clone(old)) {
+		sources = append(sources, &source{segment: s, file: r.files[s.Object]})
 	}
-	if err := opens.Wait(); err != nil {
+	err = eachSource(ctx, sources, func(ctx context.Context, from *source) (err error) {
+		if from.file == nil {
+			from.file, err = r.topic.OpenSegment(ctx, from.segment)
+		}
+		return err
+	})
+	if err != nil {
 		return one, err
 	}
 	var reads []read

@@ -91,3 +91,44 @@ func TestADamagedOriginalIsNotRolledUp(t *testing.T) {
 		w.verify()
 	}
 }
+
+// A lifecycle rule of the bucket deletes the oldest objects, and an accident any.
+func TestLostOriginalsCostFewRequests(t *testing.T) {
+	const n = 400
+	for _, c := range []struct {
+		name               string
+		isFolded, hasIndex bool
+		isLost             func(i int) bool
+		requests           int64 // at most
+		originals          int   // afterwards
+	}{
+		{"all", true, false, func(int) bool { return true }, 250, n + 1},
+		{"the oldest", true, false, func(i int) bool { return i < n-20 }, 350, n - 20 + 1},
+		{"each tenth", true, true, func(i int) bool { return i%10 == 0 }, 6 * n, 2 * n / 10},
+		{"all, before the fold", false, false, func(int) bool { return true }, 200, n + 1},
+	} {
+		w := newWorld(t)
+		for i := range n {
+			w.add(fmt.Sprintf("%d:0 k=1", i))
+		}
+		if all := (segments.Range{After: segments.None, Through: w.Head().Last}); c.isFolded { // by a run without time to roll up
+			w.Apply(manifest.Compact{From: all.After, To: all.Through, RolledUp: segments.None, Outputs: []manifest.Segment{{Range: all}}})
+		}
+		for i, s := range w.originals() {
+			if c.isLost(i) {
+				if w.replace(s.Object, lost); !c.hasIndex {
+					w.replace(s.Index, lost)
+				}
+			}
+		}
+		for run, most := range []int64{c.requests, 25} {
+			w.add(fmt.Sprintf("%d:0 k=2", n+run))
+			counted := count.New(w.Store)
+			r, err := Run(t.Context(), w.Through(counted), w.job())
+			w.Must(err)
+			if used, left := counted.Snapshot().Requests(), len(w.originals()); used > most || left != c.originals+run || len(r.Quarantined) > 1 {
+				t.Errorf("%s: run %d takes %d requests, and leaves %d originals, %d of them quarantined", c.name, run, used, left, len(r.Quarantined))
+			}
+		}
+	}
+}

@@ -1,11 +1,13 @@
 package compactor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
@@ -85,39 +87,63 @@ const (
 	smallScan = 1 << 20
 )
 
-func (w *worker) openAll(ctx context.Context, sources []*source) error {
+// eachSource calls do for many sources at a time, and for no more after an error. Of several damaged ones
+// it reports the first: a run plans again up to that one, and would else do so for each of them.
+func eachSource(ctx context.Context, sources []*source, do func(context.Context, *source) error) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxOpens)
-	small, large := make(chan struct{}, maxScans), make(chan struct{}, w.policy.Parallel)
-	for _, s := range sources {
+	errs := make([]error, len(sources))
+	var hasFailed atomic.Bool
+	for i := 0; i < len(sources) && !hasFailed.Load(); i++ {
 		g.Go(func() error {
-			if s.older {
-				return s.open(gctx)
+			if errs[i] = do(gctx, sources[i]); errs[i] != nil {
+				hasFailed.Store(true)
 			}
-			if needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince) {
-				scans := small
-				if s.segment.Info.Bytes > smallScan {
-					scans = large
-				}
-				scans <- struct{}{}
-				defer func() { <-scans }()
+			if isUnreadable(errs[i]) {
+				return nil // those before it go on
 			}
-			err := s.openOriginal(gctx, w.m.Manifest, w.plan.Range(), w.plan.ValuesSince)
-			if err == nil {
-				w.events.emit(Event{Kind: Scanned}, "scanned %s: %d rows", s.segment.Object, s.in)
-			}
-			return err
+			return errs[i]
 		})
 	}
-	return g.Wait()
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return cmp.Or(errs...)
+}
+
+func (w *worker) openAll(ctx context.Context, sources []*source) error {
+	small, large := make(chan struct{}, maxScans), make(chan struct{}, w.policy.Parallel)
+	return eachSource(ctx, sources, func(ctx context.Context, s *source) error {
+		if s.older {
+			return s.open(ctx)
+		}
+		if needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince) {
+			scans := small
+			if s.segment.Info.Bytes > smallScan {
+				scans = large
+			}
+			scans <- struct{}{}
+			defer func() { <-scans }()
+		}
+		err := s.openOriginal(ctx, w.m.Manifest, w.plan.Range(), w.plan.ValuesSince)
+		if err == nil {
+			w.events.emit(Event{Kind: Scanned}, "scanned %s: %d rows", s.segment.Object, s.in)
+		}
+		return err
+	})
 }
 
 // smallIndex is the size of a key index up to which it is read at once, and kept. It would take
-// more memory and time to read it as a stream.
+// more memory and time to read it as a stream. That of an original may be eight times as large,
+// which is still one page: a step holds only as many originals as fit into its memory.
 var smallIndex int64 = 8 << 10 // tests change it
 
 func isSmall(s *manifest.Segment) bool {
-	return 0 < s.Info.Index.Bytes && s.Info.Index.Bytes <= smallIndex
+	most := smallIndex
+	if s.CompactedAt.IsZero() {
+		most *= 8
+	}
+	return 0 < s.Info.Index.Bytes && s.Info.Index.Bytes <= most
 }
 
 // open opens the file, and reads a small key index.
@@ -195,12 +221,7 @@ func (s *source) load(ctx context.Context) error {
 
 // loadAll calls load for some older segments.
 func loadAll(ctx context.Context, older []*source) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(maxOpens)
-	for _, s := range older {
-		g.Go(func() error { return s.load(ctx) })
-	}
-	return g.Wait()
+	return eachSource(ctx, older, func(ctx context.Context, s *source) error { return s.load(ctx) })
 }
 
 func (s *source) failed(err error) error { return fmt.Errorf("read %s: %w", s.segment.Object, err) }
