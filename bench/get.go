@@ -50,10 +50,11 @@ func runGet(ctx context.Context, _ string, rows int) (report, error) {
 		for _, c := range []struct {
 			name    string
 			lookups int
+			bound   int64 // of the median requests
 			reader  func() (*readerlib.Reader, error)
 		}{
-			{"has looked up others", 200, func() (*readerlib.Reader, error) { return reader, nil }},
-			{"new", 25, open},
+			{"has looked up others", 200, 3, func() (*readerlib.Reader, error) { return reader, nil }},
+			{"new", 25, 6 + 2*m.CompactedTotals().Items, open},
 		} {
 			all := make([]lookup, c.lookups)
 			var requests, read int64 // the most
@@ -67,6 +68,7 @@ func runGet(ctx context.Context, _ string, rows int) (report, error) {
 			r.add(batchBytes, m.CompactedTotals().Items, c.name, typical, requests,
 				size(median(all, func(l lookup) int64 { return l.used.BytesRead })), size(read),
 				median(all, func(l lookup) seconds { return l.wall }))
+			r.atMost("requests of a reader: "+c.name, typical, c.bound)
 			if r.ratio == 0 {
 				r.ratio = float64(typical) / 3
 			}

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +35,8 @@ type act struct {
 }
 
 var acts = []act{
-	{"ingest 2 messages", mostRequests, ingestLines("", `{"key":"a","value":"1"}`, `{"key":"b","value":"2"}`)},
+	// The first ingest after a run also leaves a notice for run --all.
+	{"ingest 2 messages", mostRequests + 1, ingestLines("", `{"key":"a","value":"1"}`, `{"key":"b","value":"2"}`)},
 	{"the same, by a known producer and source", 3 * mostRequests, ingestLines("source-7",
 		`{"key":"a","value":"1","producer":"producer-7","sequence":"8"}`, `{"key":"b","value":"2","producer":"producer-7","sequence":"9"}`)},
 	{"last-message-id", mostRequests, func(ctx context.Context, t *manifest.Topic) error {
@@ -62,16 +65,16 @@ var acts = []act{
 		if err := r.Seek(ctx, readerlib.At(segments.At(last.Ledger-1, 0))); err != nil {
 			return err
 		}
-		for err == nil {
-			_, err = r.Next(ctx)
+		for n := int64(0); ; n++ {
+			if _, err := r.Next(ctx); err == io.EOF {
+				return wantMessages(n, 4)
+			} else if err != nil {
+				return err
+			}
 		}
-		if err == io.EOF {
-			err = nil
-		}
-		return err
 	}},
-	{"run over 4 messages", 3 * mostRequests, compact},
-	{"idle run", mostRequests, compact},
+	{"run over 4 messages", 3 * mostRequests, compactOver(4)},
+	{"idle run", mostRequests, compactOver(0)},
 	{"trim, nothing to do", mostRequests, func(ctx context.Context, t *manifest.Topic) error {
 		_, err := compactor.Trim(ctx, t, compactor.Job{})
 		return err
@@ -95,15 +98,34 @@ func collectBut(ctx context.Context, t *manifest.Topic, keep manifest.Keep) erro
 	return err
 }
 
+// compact folds a topic to its end. A run that stops before it is no error, but would be measured as a cheap one.
 func compact(ctx context.Context, t *manifest.Topic) error {
-	_, err := compactor.Run(ctx, t, compactor.Job{})
+	r, err := compactor.Run(ctx, t, compactor.Job{})
+	if err == nil && r.Stop != compactor.StopEnd {
+		err = fmt.Errorf("the run has stopped at %s: %s", r.Horizon, r.Stop)
+	}
 	return err
+}
+
+func compactOver(messages int64) func(context.Context, *manifest.Topic) error {
+	return func(ctx context.Context, t *manifest.Topic) error {
+		r, err := compactor.Run(ctx, t, compactor.Job{})
+		return cmp.Or(err, wantMessages(r.Rows.In, messages))
+	}
+}
+
+// wantMessages returns an error if something else was measured than the report says.
+func wantMessages(got, want int64) error {
+	if got != want {
+		return fmt.Errorf("%d messages, want %d", got, want)
+	}
+	return nil
 }
 
 func ingestLines(source string, lines ...string) func(context.Context, *manifest.Topic) error {
 	return func(ctx context.Context, t *manifest.Topic) error {
-		_, err := ingest.Run(ctx, t, strings.NewReader(strings.Join(lines, "\n")), ingest.Settings{Source: source})
-		return err
+		r, err := ingest.Run(ctx, t, strings.NewReader(strings.Join(lines, "\n")), ingest.Settings{Source: source})
+		return cmp.Or(err, wantMessages(r.Messages, int64(len(lines))))
 	}
 }
 
@@ -111,7 +133,7 @@ func ingestLines(source string, lines ...string) func(context.Context, *manifest
 // count against its bound.
 func runGrowth(ctx context.Context, dir string, rows int) (report, error) {
 	r := report{columns: []string{"act", "segments", "requests", "most", "bytes", "memory"}}
-	for _, n := range []int{min(100, rows), rows} {
+	for _, n := range slices.Compact([]int{min(100, rows), rows}) {
 		store, err := file.Open(filepath.Join(dir, fmt.Sprint(n)))
 		if err != nil {
 			return r, err
@@ -135,6 +157,8 @@ func runGrowth(ctx context.Context, dir string, rows int) (report, error) {
 			used := counted.Snapshot()
 			bytes := used.BytesRead + used.BytesPut
 			r.add(a.name, n, used.Requests(), a.requests, size(bytes), memory)
+			r.atMost(a.name+": requests", used.Requests(), a.requests)
+			r.atMost(a.name+": bytes", bytes, mostBytes*a.requests/mostRequests)
 			r.ratio = max(r.ratio, float64(used.Requests())/float64(a.requests),
 				float64(bytes)/float64(mostBytes*a.requests/mostRequests), float64(memory)/mostMemory)
 		}
@@ -143,7 +167,7 @@ func runGrowth(ctx context.Context, dir string, rows int) (report, error) {
 }
 
 // grown makes a topic with n originals, producers and sources, and a ledger for each original.
-// Only the manifest names the originals, and all of them are folded to nothing.
+// Only the manifest names the originals. They stand for full ones, which are folded to nothing and need no roll-up.
 func grown(ctx context.Context, store objstore.Store, n int) (*manifest.Topic, error) {
 	t, err := manifest.Create(ctx, store, manifest.NewTopic{Name: "grown"}, manifest.Env{})
 	if err != nil {
@@ -175,14 +199,12 @@ func grown(ctx context.Context, store objstore.Store, n int) (*manifest.Topic, e
 	}
 	if err == nil {
 		_, err = t.Commit(ctx, manifest.Change{Edit: manifest.Compact{
-			From: segments.None, To: m.Last, Outputs: []manifest.Segment{{Range: segments.Range{After: segments.None, Through: m.Last}}},
+			From: segments.None, To: m.Last, RolledUp: m.Last,
+			Outputs: []manifest.Segment{{Range: segments.Range{After: segments.None, Through: m.Last}}},
 		}})
 	}
 	if err == nil {
 		err = collectNow(ctx, t)
-	}
-	if err == nil { // the first ingest after a run also leaves a marker for run --all
-		err = ingestLines("", `{"key":"a","value":"0"}`)(ctx, t)
 	}
 	return t, err
 }

@@ -60,6 +60,7 @@ func runIncremental(ctx context.Context, dir string, keys int) (report, error) {
 			continue
 		}
 		r.add(fmt.Sprint(n), size(added), size(moved-reclaimed), size(target), size(reclaimed), used.Requests(), took.wall, took.cpu)
+		r.atMost(fmt.Sprint("bytes of run ", n), moved-reclaimed, 2*target+mostBytes) // half of the indexed rows can be deleted
 		shares = append(shares, float64(moved-reclaimed)/float64(target))
 	}
 	r.ratio = median(shares, func(s float64) float64 { return s })

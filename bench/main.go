@@ -5,12 +5,13 @@
 //	go run ./bench NAME [--rows N] [--cpuprofile FILE]
 //
 // Times on a shared machine mean little, so programs are compared in one run, in turn, and
-// requests and bytes are counted where that is possible.
+// requests and bytes are counted where that is possible. A count above its bound is an error.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -46,6 +47,7 @@ var benchmarks = []benchmark{
 	{"originals", "requests and peak memory of a run over N/100, N/10 and N originals of three rows", 10_000, runOriginals, true},
 	{"news", "a run over 1, 10, 100 and more new messages for some of N live keys", 1_000_000, runNews, false},
 	{"growth", "requests, bytes and memory of each command on a topic with 100 segments, producers and sources, and with N", 1_000_000, runGrowth, false},
+	{"append", "messages a second of 1, 64 and 1,000 goroutines that each append N, one by one; a request takes 30 ms", 30, runAppend, false},
 	{"year", "an ingest a minute, a run an hour, and a trim and a gc a day, for N simulated days", 2, runYear(1, 4), false},
 	{"hourly", "the same with an ingest of 4,000 messages an hour", 2, runYear(60, 4000), false},
 	{"requests", "requests of a first compaction and their price; ten rows to a key", 300_000, runRequests, false},
@@ -64,9 +66,17 @@ type report struct {
 	ratio   float64 // the result: measured against a target, or against another program
 	columns []string
 	rows    [][]any
+	passed  error // the bounds that counts have passed
 }
 
 func (r *report) add(values ...any) { r.rows = append(r.rows, values) }
+
+// atMost makes the benchmark fail, after its report, if a count is above its bound. Times have no bounds.
+func (r *report) atMost(what string, count, bound int64) {
+	if count > bound {
+		r.passed = errors.Join(r.passed, fmt.Errorf("%s: %d, want at most %d", what, count, bound))
+	}
+}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -137,7 +147,7 @@ func (b benchmark) print(ctx context.Context, out io.Writer, args []string) erro
 		}
 	}
 	t.Render()
-	return json.NewEncoder(out).Encode(map[string]any{
+	return errors.Join(r.passed, json.NewEncoder(out).Encode(map[string]any{
 		"name": b.name, "ratio": r.ratio, "detail": map[string]any{"rows": *rows, "results": results},
-	})
+	}))
 }

@@ -52,6 +52,7 @@ func runOriginals(ctx context.Context, dir string, originals int) (report, error
 			return r, err
 		}
 		r.add(n, used.Requests(), size(used.BytesRead), size(used.BytesPut), u.peak, u.wall, u.cpu)
+		r.atMost("requests", used.Requests(), 32+int64(n)*31/10) // the index, the rows for the fold, and for the roll-up
 		r.ratio = max(r.ratio, float64(u.peak)/(512<<20))
 		if err := os.RemoveAll(folder); err != nil {
 			return r, err
@@ -95,7 +96,9 @@ func runNews(ctx context.Context, dir string, keys int) (report, error) {
 			continue
 		}
 		r.add(all.rows, m.CompactedTotals().Items, used.Requests(), size(used.BytesRead), size(used.BytesPut), took.wall)
-		if n == 1 {
+		if n == 1 { // a head and a page of each key index
+			r.atMost("requests for one message", used.Requests(), 12+2*m.CompactedTotals().Items)
+			r.atMost("bytes for one message", used.BytesRead, mostBytes+m.CompactedTotals().Items*(128<<10))
 			r.ratio = float64(used.BytesRead) / float64(20*keys)
 		}
 		all.rows *= 10

@@ -61,6 +61,7 @@ func runPublish(ctx context.Context, dir string, keys int) (report, error) {
 		r.add(name, added, written, ratio(written, added), fold.wall, took.wall, ratio(took.wall, fold.wall), ratio(took.cpu, fold.cpu),
 			int64(float64(result.Wrote.Rows)/max(float64(took.cpu)/1e9, 0.01)))
 	}
+	r.atMost("bytes of all updates", int64(allWritten), 2*int64(allAdded)+mostBytes)
 	r.ratio = float64(max(ratio(allWritten, 2*allAdded), ratio(allTook, allFold)))
 	return r, nil
 }

@@ -33,6 +33,7 @@ func runRequests(ctx context.Context, _ string, rows int) (report, error) {
 	used := counted.Snapshot().Sub(before)
 	perGB := dollars(used) / (float64(before.BytesPut) / 1e9)
 	r.add(size(before.BytesPut), used.Puts, used.Gets+used.Reads, used.Lists, size(used.BytesRead), size(used.BytesPut), math.Round(perGB*1e5)/1e5)
+	r.atMost("requests", used.Requests(), 16+before.BytesPut/(2<<20))
 	r.ratio = perGB / 0.001
 	return r, nil
 }
@@ -76,6 +77,7 @@ func runSmallJob(ctx context.Context, dir string, rows int) (report, error) {
 		}
 	}
 	r.add(segments, medianTimes(all).wall, used.Requests(), target)
+	r.atMost("requests", used.Requests(), target)
 	r.ratio = float64(used.Requests()) / target
 	return r, nil
 }

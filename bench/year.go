@@ -22,15 +22,16 @@ const yearKeys = 100_000
 
 // chore is a command that is called again and again.
 type chore struct {
-	name  string
-	every int // minutes
-	do    func(context.Context, *year, *manifest.Topic) error
+	name     string
+	every    int // minutes
+	requests int // of a mean call, at most
+	do       func(context.Context, *year, *manifest.Topic) error
 }
 
 // choresWith are those of a topic with an ingest of some lines every few minutes.
 func choresWith(every, lines int) []chore {
 	return []chore{
-		{"ingest", every, func(ctx context.Context, y *year, t *manifest.Topic) error {
+		{"ingest", every, 12, func(ctx context.Context, y *year, t *manifest.Topic) error {
 			var input []string
 			for range lines {
 				value := `"` + strings.Repeat("v", 100) + `"`
@@ -42,12 +43,12 @@ func choresWith(every, lines int) []chore {
 			}
 			return ingestLines("", input...)(ctx, t)
 		}},
-		{"run", 60, func(ctx context.Context, _ *year, t *manifest.Topic) error { return compact(ctx, t) }},
-		{"trim", 24 * 60, func(ctx context.Context, _ *year, t *manifest.Topic) error {
+		{"run", 60, 150 + 4*60/every, func(ctx context.Context, _ *year, t *manifest.Topic) error { return compact(ctx, t) }},
+		{"trim", 24 * 60, 4 * mostRequests, func(ctx context.Context, _ *year, t *manifest.Topic) error {
 			_, err := compactor.Trim(ctx, t, compactor.Job{})
 			return err
 		}},
-		{"gc", 24 * 60, collect},
+		{"gc", 24 * 60, 1000 + 6*24*60/every, collect},
 	}
 }
 
@@ -132,7 +133,9 @@ func simulateDays(ctx context.Context, chores []chore, days int) (report, error)
 			}
 		}
 		last = 0
-		for _, u := range used {
+		for i, u := range used {
+			c := chores[i]
+			r.atMost(fmt.Sprintf("day %d: requests of %s", day, c.name), u.Requests(), int64(c.requests*minutes/c.every))
 			last += dollars(u)
 		}
 		if day <= 2 {
