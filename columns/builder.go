@@ -6,8 +6,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -65,32 +65,69 @@ type Widener struct {
 
 // Add widens the schema so that it holds m.
 func (w *Widener) Add(m *segments.Message) {
-	for _, f := range w.split(m) {
-		w.Schema.widen(&f)
+	s := &w.Schema
+	var f field
+	if m.Key != nil {
+		f = textField(keyName, m.Key)
+		s.widen(&f, s.expected(keyName, 0))
+	}
+	members, isScalar := w.split(m.Value)
+	if isScalar {
+		f = w.scalar(m.Value)
+		s.widen(&f, s.columnOf(&f))
+	}
+	i := 0
+	for _, member := range members {
+		name := w.unquote(w.json[member.NameFrom:member.NameTo])
+		if i = s.expected(name, i+1); i >= 0 && s.columns[i].Type == String {
+			continue // it holds any JSON
+		}
+		if w.set(&f, name, member.Value(w.json)); i < 0 {
+			i = s.columnOf(&f)
+		}
+		s.widen(&f, i)
 	}
 }
 
 // Builder builds record batches of messages.
 type Builder struct {
-	schema Schema
-	record *array.RecordBuilder
-	adders []adder // of the columns of the schema
-	wider  Widener
-	filled []int // number of the last row that has a value, for each column
-	rows   int
-	bytes  int64
-	rest   []byte // of one row
-	unfit  int64
-	isWide bool
+	schema  Schema
+	fields  *arrow.Schema
+	vectors []*vector // of all fields
+	targets []target  // of the columns of the schema
+	wider   Schema
+	isWide  bool
+	rows    int
+	bytes   int64
+	unfit   int64
+
+	// Of one row.
+	splitter
+	members []jsonscan.Member
+	field   field
+	rest    []byte
+}
+
+// target is a column of the schema, with the ways to add to it.
+type target struct {
+	to       *vector
+	shortcut shortcut
+	add      adder
 }
 
 // NewBuilder returns a builder for rows of a schema.
 func NewBuilder(s Schema) *Builder {
-	b := &Builder{schema: s.Clone(), filled: make([]int, len(s.columns))}
-	b.record = array.NewRecordBuilder(memory.NewGoAllocator(), b.schema.Arrow())
-	b.wider.Schema = s.Clone()
-	for i, c := range b.schema.columns {
-		b.adders = append(b.adders, adderOf(c, b.schema.origins[i].hint, b.record.Field(i)))
+	b := &Builder{schema: s.Clone(), fields: s.Arrow(), wider: s.Clone()}
+	for _, f := range b.fields.Fields() {
+		b.vectors = append(b.vectors, newVector(f.Type))
+	}
+	for i, c := range s.columns {
+		hint := s.origins[i].hint
+		t := target{b.vectors[i], noShortcut, adderOf(c, hint, b.vectors[i], &b.splitter)}
+		if c.Name != keyColumn { // no member of a value gets there
+			t.shortcut = shortcutOf(c, hint.Kind, &b.splitter)
+		}
+		b.targets = append(b.targets, t)
 	}
 	return b
 }
@@ -98,7 +135,7 @@ func NewBuilder(s Schema) *Builder {
 // Needed returns the lowest schema that holds all added messages, and all that the schema of
 // the builder does. If that is another one, isWider is true, and something that could have a
 // column is in _rest.
-func (b *Builder) Needed() (s Schema, isWider bool) { return b.wider.Schema, b.isWide }
+func (b *Builder) Needed() (s Schema, isWider bool) { return b.wider, b.isWide }
 
 // Unfit returns how many of the added messages have something in _rest.
 func (b *Builder) Unfit() int64 { return b.unfit }
@@ -111,53 +148,88 @@ func (b *Builder) Bytes() int64 { return b.bytes }
 
 // Batch returns the rows that were added since the last Batch. It needs no Release.
 func (b *Builder) Batch() arrow.RecordBatch {
+	arrays := make([]arrow.Array, len(b.vectors))
+	for i, v := range b.vectors {
+		arrays[i] = array.MakeFromData(v.take())
+	}
+	batch := array.NewRecordBatch(b.fields, arrays, int64(b.rows))
 	b.rows, b.bytes = 0, 0
-	clear(b.filled)
-	return b.record.NewRecordBatch()
+	return batch
 }
+
+// RowBytes is about how many bytes of memory a message takes as a row of s. Nulls take some, too.
+func (s *Schema) RowBytes(m *segments.Message) int64 { return max(m.Bytes(), 8*int64(len(s.columns))) }
 
 // Add adds a row. The memory of m stays the caller's.
 func (b *Builder) Add(m *segments.Message) {
-	b.rows++
-	b.bytes += max(m.Bytes(), 8*int64(len(b.filled))) // nulls take memory, too
+	b.bytes += b.schema.RowBytes(m)
 	b.rest = b.rest[:0]
-	next := 0 // fields mostly come in the order of the columns
-	fields := b.wider.split(m)
-	for n := range fields {
-		f, i := &fields[n], next
-		if f.hasNoColumn || i >= len(b.schema.columns) || b.schema.origins[i].member != string(f.name) {
-			i = b.columnOf(f, fields)
-		}
-		next = i + 1
-		switch {
-		case f.typ == None:
-		case i >= 0 && b.filled[i] != b.rows && b.adders[i](f): // a name can be there twice
-			if b.filled[i] = b.rows; f.isCut {
-				b.rest = f.appendRest(b.rest)
-			}
-		default:
-			b.isWide = b.wider.Schema.widen(f) || b.isWide
-			b.rest = f.appendRest(b.rest)
-		}
+	if m.Key != nil {
+		b.field = textField(keyName, m.Key)
+		b.addField(b.schema.expected(keyName, 0))
 	}
-	for i, row := range b.filled {
-		if row != b.rows {
-			b.record.Field(i).AppendNull()
+	var isScalar bool
+	if b.members, isScalar = b.split(m.Value); isScalar {
+		b.field = b.scalar(m.Value)
+		b.addField(-1)
+	}
+	b.addMembers()
+	for _, v := range b.vectors[:len(b.targets)] {
+		if v.len == b.rows {
+			v.add(&null)
 		}
 	}
 	b.addOwn(m)
+	b.rows++
+}
+
+func (b *Builder) addMembers() {
+	i, object := 0, b.json
+	for _, m := range b.members {
+		name, json := b.unquote(object[m.NameFrom:m.NameTo]), m.Value(object)
+		if i = b.schema.expected(name, i+1); json[0] == 'n' {
+			continue
+		}
+		if i >= 0 {
+			if t := &b.targets[i]; t.to.len == b.rows && t.shortcut(t.to, json) {
+				continue
+			}
+		}
+		b.set(&b.field, name, json)
+		b.addField(i)
+	}
+}
+
+// addField adds b.field to its column, or else to _rest. i is the column that was made for its name, or -1.
+func (b *Builder) addField(i int) {
+	f := &b.field
+	if i < 0 || f.hasNoColumn {
+		i = b.columnOf(f)
+	}
+	switch {
+	case f.typ == None:
+	case i >= 0 && b.targets[i].to.len == b.rows && b.targets[i].add(f): // a name can be there twice
+		if f.isCut {
+			b.rest = f.appendRest(b.rest)
+		}
+	default:
+		b.isWide = b.wider.widen(f, b.wider.columnOf(f)) || b.isWide
+		b.rest = f.appendRest(b.rest)
+	}
 }
 
 // columnOf returns the number of the column of a field, or -1. A field that only has a similar name
 // leaves the column to the one of its row that has the very name. Of names that differ only in case
 // the first one counts: fold=partial puts the newest fields first.
-func (b *Builder) columnOf(f *field, row []field) int {
+func (b *Builder) columnOf(f *field) int {
 	i := b.schema.columnOf(f)
 	if i < 0 || strings.EqualFold(b.schema.origins[i].member, string(f.name)) {
 		return i
 	}
-	for n := range min(len(row), MaxColumns) {
-		if row[n].typ != None && string(row[n].name) == b.schema.origins[i].member {
+	for _, m := range b.members[:min(len(b.members), MaxColumns)] {
+		room := b.room
+		isSame := string(b.unquote(b.json[m.NameFrom:m.NameTo])) == b.schema.origins[i].member
+		if b.room = room; isSame && b.json[m.From] != 'n' {
 			return -1
 		}
 	}
@@ -166,34 +238,36 @@ func (b *Builder) columnOf(f *field, row []field) int {
 
 // addOwn adds the columns that are not in the schema.
 func (b *Builder) addOwn(m *segments.Message) {
-	own := b.record.Fields()[len(b.schema.columns):]
-	for i, t := range []segments.Null[segments.Millis]{m.EventTime, segments.Some(m.PublishTime)} {
-		column := own[1+i].(*array.TimestampBuilder)
-		switch {
-		case !t.Valid:
-			column.AppendNull()
-		case t.V > math.MaxInt64/1000 || t.V < math.MinInt64/1000:
-			column.AppendNull()
-			name := b.record.Schema().Field(len(b.schema.columns) + 1 + i).Name
-			b.rest = textField([]byte(name), []byte(t.V.String())).appendRest(b.rest)
-		default:
-			column.Append(arrow.Timestamp(t.V * 1000))
-		}
-	}
-	own[3].(*array.Int64Builder).Append(m.Position.Ledger)
-	own[4].(*array.Int64Builder).Append(m.Position.Entry)
-	if m.Position.Batch < 0 {
-		own[5].AppendNull()
+	own := b.vectors[len(b.targets):]
+	if m.EventTime.Valid {
+		b.addTime(own[1], eventColumn, m.EventTime.V)
 	} else {
-		own[5].(*array.Int32Builder).Append(m.Position.Batch)
+		own[1].add(&null)
+	}
+	b.addTime(own[2], publishColumn, m.PublishTime)
+	own[3].addNumber(m.Position.Ledger)
+	own[4].addNumber(m.Position.Entry)
+	if m.Position.Batch < 0 {
+		own[5].add(&null)
+	} else {
+		own[5].addNumber(int64(m.Position.Batch))
 	}
 	if b.schema.hasOffsets {
-		addOffsets(m, own[6].(*array.Int32Builder), own[7].(*array.Int64Builder))
+		addOffsets(m, own[6], own[7])
 	}
 	if len(b.rest) == 0 {
-		own[0].AppendNull()
+		own[0].add(&null)
 		return
 	}
 	b.unfit++
-	own[0].(*array.StringBuilder).BinaryBuilder.Append(b.rest)
+	own[0].addBytes(b.rest)
+}
+
+func (b *Builder) addTime(to *vector, name string, t segments.Millis) {
+	if math.MinInt64/1000 <= t && t <= math.MaxInt64/1000 {
+		to.addNumber(int64(t) * 1000)
+		return
+	}
+	to.add(&null)
+	b.rest = textField([]byte(name), []byte(t.String())).appendRest(b.rest)
 }

@@ -109,7 +109,7 @@ func needs(hint declared.Kind, f *field) Type {
 	}
 	switch {
 	case hint == declared.Decimal:
-		digits, exponent := decimal(number.json)
+		digits, exponent := decimal(number.json, new(digitRoom))
 		if exponent < -MaxDigits {
 			return String
 		}
@@ -124,6 +124,9 @@ func needs(hint declared.Kind, f *field) Type {
 
 // wider is Type.Join, also for the types of declared columns.
 func wider(t, u Type) Type {
+	if t == u {
+		return t
+	}
 	tDigits, tScale, tIsDecimal := t.decimal()
 	uDigits, uScale, uIsDecimal := u.decimal()
 	switch {
@@ -190,6 +193,14 @@ func (s *Schema) exact(member []byte) int {
 		return i
 	}
 	return -1
+}
+
+// expected is exact for a field that mostly has the column i: fields come in the order of the columns.
+func (s *Schema) expected(member []byte, i int) int {
+	if i < len(s.origins) && s.origins[i].member == string(member) {
+		return i
+	}
+	return s.exact(member)
 }
 
 // given returns the number of the given column that stands for a field whose name it can't have, or -1.

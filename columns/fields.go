@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json/jsontext"
+	"math"
 	"unicode/utf8"
 
-	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
@@ -22,98 +23,55 @@ type field struct {
 	isCut       bool // its column has it without its nanoseconds
 }
 
-// valueName is the name of a value that is no JSON object.
-var valueName = []byte("value")
+var (
+	keyName   = []byte(keyColumn)
+	valueName = []byte("value") // of a value that is no JSON object
+)
 
 // splitter splits messages into fields. What it returns is valid until the next message.
 type splitter struct {
-	source  bytes.Buffer
-	decoder *jsontext.Decoder
-	fields  []field
-	most    int // with more fields, parts fails; 0: any number
+	scanner    jsonscan.Scanner
+	json       []byte // the value, in which its members lie
+	hasEscapes bool
+	room       []byte // for what is decoded
 }
 
-// split returns the key, and the members of a value that is a JSON object. Any other value is
-// one field. There is none for a null.
-func (s *splitter) split(m *segments.Message) []field {
-	s.fields = s.fields[:0]
-	if m.Key != nil {
-		s.fields = append(s.fields, textField([]byte(keyColumn), m.Key))
+// split reads the value of a message, and returns its members if it is a JSON object. Any other value
+// but nil is one field, see scalar. A name that is there twice is no error: the second one goes into _rest.
+func (s *splitter) split(value []byte) (members []jsonscan.Member, isScalar bool) {
+	if s.room = s.room[:0]; cap(s.room) > batchBytes {
+		s.room = nil
 	}
-	if m.Value == nil {
-		return s.fields
+	s.json, s.hasEscapes = trimSpace(value), bytes.IndexByte(value, '\\') >= 0
+	s.scanner.MaxMembers = math.MaxInt32
+	if len(s.json) == 0 || s.json[0] != '{' {
+		return nil, value != nil
 	}
-	n := len(s.fields)
-	if !s.members(m.Value) {
-		s.fields = append(s.fields[:n], scalarField(m.Value))
+	if n, err := s.scanner.Value(s.json); err != nil || len(trimSpace(s.json[n:])) > 0 {
+		return nil, true
 	}
-	return s.fields
+	return s.scanner.Members, false
 }
 
-// members adds the members of a JSON object, or returns false if value is none.
-func (s *splitter) members(value []byte) bool {
-	return s.parts(value, '{', '}')
-}
-
-// elements adds those of a JSON list as fields without names, or returns false if value is none.
-func (s *splitter) elements(value []byte) bool { return s.parts(value, '[', ']') }
-
-func (s *splitter) parts(value []byte, opening, closing jsontext.Kind) bool {
-	if rest := bytes.TrimLeft(value, " \t\r\n"); len(rest) == 0 || rest[0] != byte(opening) {
-		return false
+// trimSpace returns a text without the white space of JSON at its beginning.
+func trimSpace(text []byte) []byte {
+	for len(text) > 0 && jsonscan.IsSpace(text[0]) {
+		text = text[1:]
 	}
-	s.source = *bytes.NewBuffer(value)
-	if s.decoder == nil {
-		// A name that is there twice is no error: the second one goes into _rest.
-		s.decoder = jsontext.NewDecoder(&s.source, jsontext.AllowDuplicateNames(true))
-	} else {
-		s.decoder.Reset(&s.source, jsontext.AllowDuplicateNames(true))
-	}
-	d := s.decoder
-	// The decoder may reuse the memory of what it returns, but not that of value.
-	next := func() ([]byte, error) {
-		v, err := d.ReadValue()
-		end := d.InputOffset()
-		return value[end-int64(len(v)) : end], err
-	}
-	if _, err := d.ReadToken(); err != nil {
-		return false
-	}
-	for d.PeekKind() != closing {
-		if s.most > 0 && len(s.fields) == s.most {
-			return false
-		}
-		var name []byte
-		if opening == '{' {
-			quoted, err := next()
-			if err != nil {
-				return false
-			}
-			name = unquote(quoted)
-		}
-		v, err := next()
-		if err != nil {
-			return false
-		}
-		s.fields = append(s.fields, jsonField(name, v))
-	}
-	if _, err := d.ReadToken(); err != nil {
-		return false
-	}
-	return len(bytes.TrimLeft(value[d.InputOffset():], " \t\r\n")) == 0
-}
-
-// unquote returns the text of a JSON string.
-func unquote(json []byte) []byte {
-	if bytes.IndexByte(json, '\\') < 0 {
-		return json[1 : len(json)-1]
-	}
-	text, _ := jsontext.AppendUnquote(nil, json)
 	return text
 }
 
-func jsonField(name, json []byte) field {
-	f := field{name: name, typ: String, bytes: json, json: json}
+// unquote returns the text of a JSON string of the message.
+func (s *splitter) unquote(json []byte) []byte {
+	if s.hasEscapes {
+		return jsonscan.Unquote(&s.room, json)
+	}
+	return json[1 : len(json)-1]
+}
+
+// set makes f a field of the message.
+func (s *splitter) set(f *field, name, json []byte) {
+	f.name, f.typ, f.bytes, f.json, f.isBase64, f.isCut = name, String, json, json, false, false
 	f.hasNoColumn = len(name) > 0 && name[0] == '_' && isReserved(string(name))
 	switch json[0] {
 	case 'n':
@@ -121,20 +79,21 @@ func jsonField(name, json []byte) field {
 	case 't', 'f':
 		f.typ = Boolean
 	case '"':
-		f.bytes = unquote(json)
+		f.bytes = s.unquote(json)
 	case '{', '[':
 	default:
 		f.typ = numberType(json)
 	}
-	return f
 }
 
-// scalarField is a value that is no object: other JSON, or text, or bytes.
-func scalarField(value []byte) field {
-	if json := jsontext.Value(bytes.TrimSpace(value)); json.IsValid() {
-		return jsonField(valueName, json)
+// scalar returns the field of a value that is no object: other JSON, or text, or bytes.
+func (s *splitter) scalar(value []byte) (f field) {
+	json := bytes.TrimSpace(value)
+	if n, err := s.scanner.Value(json); err != nil || n < len(json) {
+		return textField(valueName, value)
 	}
-	return textField(valueName, value)
+	s.set(&f, valueName, json)
+	return f
 }
 
 func textField(name, text []byte) field {

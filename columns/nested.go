@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
@@ -62,56 +62,56 @@ func reuse[T any](buffer *[]T) {
 	}
 }
 
-// nestedAdder returns the adder of a nested column. Builders can't take anything back, so a value is
+// nestedAdder returns the adder of a nested column. Vectors can't take anything back, so a value is
 // read as a list of steps, which are done only if all of it fits.
-func nestedAdder(t declared.Type, to array.Builder) adder {
+func nestedAdder(t declared.Type, to *vector, s *splitter) adder {
 	var steps []step
-	top := newPart(t, to, &steps)
+	top := newPart(t, to, &steps, s)
 	return func(f *field) bool {
 		defer reuse(&steps)
 		if !top.add(f) {
 			return false
 		}
 		for i := range steps {
-			steps[i].appendTo(steps[i].to)
+			steps[i].to.add(&steps[i].value)
 		}
 		return true
 	}
 }
 
 type step struct {
-	to array.Builder
+	to *vector
 	value
 }
 
 // part is a nested column, or a part of one.
 type part struct {
 	declared.Type
-	to    array.Builder
+	to    *vector
 	steps *[]step
 	read  reader // nil: it has parts
 
 	parts  []*part
 	byName map[string]int // of a struct
 	filled []bool
-	key    field // of a map
-	splitter
+
+	row     *splitter
+	scanner jsonscan.Scanner
+	inner   field // the key, member or element that is being added
 }
 
-func newPart(t declared.Type, to array.Builder, steps *[]step) *part {
-	p := &part{Type: t, to: to, steps: steps, splitter: splitter{most: maxValues}}
-	switch to := to.(type) {
-	case *array.MapBuilder:
-		p.parts = []*part{newPart(keyOf(t), to.KeyBuilder(), steps), newPart(t.Fields[1].Type, to.ItemBuilder(), steps)}
-	case *array.ListBuilder:
-		p.parts = []*part{newPart(t.Fields[0].Type, to.ValueBuilder(), steps)}
-	case *array.StructBuilder:
-		p.byName, p.filled = make(map[string]int), make([]bool, len(t.Fields))
-		for i, f := range t.Fields {
-			p.parts, p.byName[f.Name] = append(p.parts, newPart(f.Type, to.FieldBuilder(i), steps)), i
+func newPart(t declared.Type, to *vector, steps *[]step, row *splitter) *part {
+	p := &part{Type: t, to: to, steps: steps, row: row, scanner: jsonscan.Scanner{MaxMembers: maxValues}}
+	if to.parts == nil {
+		p.read = spelledReader(partType(t), t.Kind, &row.room)
+		return p
+	}
+	p.byName, p.filled = make(map[string]int), make([]bool, len(t.Fields))
+	for i, f := range t.Fields {
+		if i == 0 && t.Kind == declared.Map {
+			f.Type = keyOf(t)
 		}
-	default:
-		p.read = spelledReader(partType(t), t.Kind)
+		p.parts, p.byName[f.Name] = append(p.parts, newPart(f.Type, to.parts[i], steps, row)), i
 	}
 	return p
 }
@@ -128,32 +128,54 @@ func (p *part) add(f *field) bool {
 	if p.read != nil {
 		return p.read(f, &(*p.steps)[len(*p.steps)-1].value)
 	}
-	defer reuse(&p.fields)
-	if p.Kind == declared.Struct {
-		return p.members(f.json) && p.addMembers()
+	defer reuse(&p.scanner.Members)
+	if p.Kind == declared.List {
+		return bytes.HasPrefix(f.json, []byte("[")) && p.addElements(f)
 	}
-	if p.Kind == declared.List && !p.elements(f.json) || p.Kind == declared.Map && !p.members(f.json) {
+	if _, err := p.scanner.Value(f.json); err != nil || f.json[0] != '{' {
 		return false
 	}
-	for i := range p.fields {
-		element := &p.fields[i]
-		element.isBase64 = f.isBase64
-		if p.Kind == declared.Map {
-			if p.key = textField(nil, element.name); !p.parts[0].add(&p.key) || (*p.steps)[len(*p.steps)-1].isNull {
-				return false
-			}
+	if p.Kind == declared.Map {
+		return p.addEntries(f)
+	}
+	return p.addMembers(f.json)
+}
+
+func (p *part) addElements(list *field) bool {
+	for rest := trimSpace(list.json[1:]); rest[0] != ']'; {
+		n, err := p.scanner.Value(rest)
+		if err != nil || !p.addElement(list, rest[:n]) {
+			return false
 		}
-		if !p.parts[len(p.parts)-1].add(element) {
+		if rest = trimSpace(rest[n:]); rest[0] == ',' {
+			rest = trimSpace(rest[1:])
+		}
+	}
+	return true
+}
+
+func (p *part) addEntries(object *field) bool {
+	for _, m := range p.scanner.Members {
+		p.inner = textField(nil, p.row.unquote(object.json[m.NameFrom:m.NameTo]))
+		if !p.parts[0].add(&p.inner) || (*p.steps)[len(*p.steps)-1].isNull || !p.addElement(object, m.Value(object.json)) {
 			return false
 		}
 	}
 	return true
 }
 
-func (p *part) addMembers() bool {
+// addElement adds a value of a list or map.
+func (p *part) addElement(of *field, json []byte) bool {
+	p.row.set(&p.inner, nil, json)
+	p.inner.isBase64 = of.isBase64
+	return p.parts[len(p.parts)-1].add(&p.inner)
+}
+
+func (p *part) addMembers(object []byte) bool {
 	clear(p.filled)
-	for n := range p.fields {
-		f := &p.fields[n]
+	for _, m := range p.scanner.Members {
+		f := &p.inner
+		p.row.set(f, p.row.unquote(object[m.NameFrom:m.NameTo]), m.Value(object))
 		if f.typ == None {
 			continue
 		}

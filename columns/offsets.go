@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -29,17 +28,11 @@ func (s *Schema) isOffsetColumn(name string) bool {
 	return s.hasOffsets && slices.ContainsFunc(offsetFields, func(f arrow.Field) bool { return strings.EqualFold(f.Name, name) })
 }
 
-func addOffsets(m *segments.Message, partitions *array.Int32Builder, offsets *array.Int64Builder) {
-	if n, ok := lastNumber(m, "kafka.partition", 32); ok {
-		partitions.Append(int32(n))
-	} else {
-		partitions.AppendNull()
-	}
-	if n, ok := lastNumber(m, "kafka.offset", 64); ok {
-		offsets.Append(n)
-	} else {
-		offsets.AppendNull()
-	}
+func addOffsets(m *segments.Message, partitions, offsets *vector) {
+	n, ok := lastNumber(m, "kafka.partition", 32)
+	partitions.add(&value{n: n, isNull: !ok})
+	n, ok = lastNumber(m, "kafka.offset", 64)
+	offsets.add(&value{n: n, isNull: !ok})
 }
 
 func lastNumber(m *segments.Message, property string, bits int) (int64, bool) {

@@ -8,18 +8,15 @@
 // not fit the schema goes into the column _rest as JSON, so that nothing is lost.
 //
 // To read the code: schema.go decides what fits, declared.go adds the types that inputs declare,
-// fields.go splits a message into fields, values.go, spelling.go and nested.go read them, and
-// builder.go builds Arrow columns.
+// fields.go splits a message into fields, values.go, numbers.go, spelling.go and nested.go read them,
+// shortcut.go reads the usual ones faster, and builder.go and vector.go build Arrow columns.
 package columns
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 )
@@ -124,20 +121,20 @@ func (s *Schema) insert(c Column, o origin) {
 	}
 }
 
-// widen makes s hold a field, if that is possible. It reports whether s has changed.
-func (s *Schema) widen(f *field) bool {
+// widen makes s hold a field whose column is i, if that is possible. It reports whether s has changed.
+func (s *Schema) widen(f *field, i int) bool {
 	if f.typ == None || f.hasNoColumn || s.isClosed {
 		return false
 	}
-	i := s.columnOf(f)
 	if i < 0 {
 		return s.addFor(origin{member: string(f.name)}, f.typ)
 	}
-	was := s.columns[i]
-	if !was.IsGiven {
-		s.columns[i].Type = wider(was.Type, needs(s.origins[i].hint.Kind, f))
+	c := &s.columns[i]
+	was := c.Type
+	if !c.IsGiven {
+		c.Type = wider(was, needs(s.origins[i].hint.Kind, f))
 	}
-	return s.columns[i].Type != was.Type
+	return c.Type != was
 }
 
 // CanRead reports whether rows that were written with the schema old are right for s. hasRest says
@@ -252,62 +249,4 @@ func (s Schema) String() string {
 		parts = append(parts, others)
 	}
 	return strings.Join(parts, ", ")
-}
-
-// numberType returns the lowest type that has exactly the value of a JSON number.
-func numberType(text []byte) Type {
-	const exactDigits = 15 // a double keeps any number of so many digits
-	isWhole, hasExponent := true, false
-	for _, c := range text {
-		isWhole = isWhole && c != '.' && c != 'e' && c != 'E'
-		hasExponent = hasExponent || c == 'e' || c == 'E'
-	}
-	switch {
-	case len(text) <= exactDigits && isWhole:
-		return Int53
-	case len(text) <= exactDigits && !hasExponent:
-		return Double
-	case isWhole:
-		if n, err := strconv.ParseInt(string(text), 10, 64); err == nil {
-			if n >= -1<<53 && n <= 1<<53 {
-				return Int53
-			}
-			return Long
-		}
-	}
-	if isFloat(text, 64) {
-		return Double
-	}
-	return String
-}
-
-// isFloat reports whether a number is one that a program prints for a float of so many bits. Others
-// have more digits than it keeps.
-func isFloat(text []byte, bits int) bool {
-	f, err := strconv.ParseFloat(string(text), bits)
-	if err != nil || math.IsInf(f, 0) {
-		return false
-	}
-	digits, exponent := decimal(text)
-	shortest, e := decimal(strconv.AppendFloat(nil, f, 'e', -1, bits))
-	return e == exponent && bytes.Equal(shortest, digits)
-}
-
-// decimal returns a number as digits, without zeros at either end, and the exponent of the
-// first digit.
-func decimal(text []byte) (digits []byte, exponent int) {
-	text = bytes.TrimPrefix(text, []byte("-"))
-	if i := bytes.IndexAny(text, "eE"); i >= 0 {
-		exponent, _ = strconv.Atoi(string(text[i+1:]))
-		text = text[:i]
-	}
-	whole, fraction, _ := bytes.Cut(text, []byte("."))
-	digits = append(append(digits, whole...), fraction...)
-	exponent += len(whole)
-	significant := bytes.TrimLeft(digits, "0")
-	exponent -= len(digits) - len(significant)
-	if significant = bytes.TrimRight(significant, "0"); len(significant) == 0 {
-		exponent = 0
-	}
-	return significant, exponent
 }

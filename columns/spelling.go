@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
@@ -102,12 +101,20 @@ func numberBy(form *regexp.Regexp, text []byte) []byte {
 	return number
 }
 
-// word returns a short field in lower case.
-func (f *field) word() string {
-	if len(f.bytes) > longestSpelling {
-		return ""
+// wordIn looks up a field, in lower case.
+func wordIn[T any](words map[string]T, f *field) (meaning T, ok bool) {
+	var word [len("-infinity")]byte
+	text := bytes.TrimSpace(f.bytes)
+	if len(text) > len(word) {
+		return meaning, false
 	}
-	return strings.ToLower(string(bytes.TrimSpace(f.bytes)))
+	for i, c := range text {
+		if word[i] = c; 'A' <= c && c <= 'Z' {
+			word[i] += 'a' - 'A'
+		}
+	}
+	meaning, ok = words[string(word[:len(text)])]
+	return meaning, ok
 }
 
 var booleans = map[string]bool{
@@ -132,15 +139,69 @@ func timeOf(f *field) (time.Time, bool) {
 	if !f.isText() || len(f.bytes) > longestSpelling {
 		return time.Time{}, false
 	}
-	text := string(f.bytes)
-	if len(text) == len(time.DateOnly) {
-		if at, err := time.Parse(time.DateOnly, text); err == nil {
-			return at, true
-		}
+	if at, ok := isoTime(f.bytes); ok {
+		return at, true
 	}
+	text := string(f.bytes)
 	at, err := segments.ParseTime(text)
 	for i := 0; err != nil && i < len(timeLayouts); i++ {
 		at, err = time.Parse(timeLayouts[i], text)
 	}
 	return at, err == nil
+}
+
+// isoTime reads the usual ones of the forms that segments.ParseTime knows, many times as fast: a date, which
+// may go on with a time, a fraction and a zone.
+func isoTime(text []byte) (time.Time, bool) {
+	if len(text) < len(time.DateOnly) || text[4] != '-' || text[7] != '-' {
+		return time.Time{}, false
+	}
+	century, year, month, day := twoDigits(text, 99), twoDigits(text[2:], 99), twoDigits(text[5:], 12), twoDigits(text[8:], 31)
+	date := time.Date(century*100+year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
+	if min(century, year, month-1, day-1) < 0 || day > 28 && date.Day() != day {
+		return time.Time{}, false
+	}
+	if len(text) == len(time.DateOnly) {
+		return date, true
+	}
+	if len(text) < len(time.DateTime) || text[10] != 'T' && text[10] != ' ' || text[13] != ':' || text[16] != ':' {
+		return time.Time{}, false
+	}
+	hour, minute, second := twoDigits(text[11:], 23), twoDigits(text[14:], 59), twoDigits(text[17:], 59)
+	rest, nanos := text[len(time.DateTime):], 0
+	if len(rest) > 1 && rest[0] == '.' && rest[1]-'0' < 10 {
+		rest = rest[1:]
+		for unit := int(1e8); unit > 0 && len(rest) > 0 && rest[0]-'0' < 10; unit /= 10 {
+			nanos, rest = nanos+unit*int(rest[0]-'0'), rest[1:]
+		}
+	}
+	east, ok := isoZone(rest, text[10] == ' ')
+	return time.Unix(date.Unix()+int64(hour*3600+(minute-east)*60+second), int64(nanos)), ok && min(hour, minute, second) >= 0
+}
+
+// isoZone returns the minutes by which a zone is east of UTC. SQL may give only its hours.
+func isoZone(text []byte, isSQL bool) (east int, ok bool) {
+	var minutes int
+	switch {
+	case len(text) == 0, string(text) == "Z":
+		return 0, true
+	case len(text) == len("+01:00") && text[3] == ':':
+		minutes = twoDigits(text[4:], 59)
+	case len(text) != len("+01") || !isSQL:
+		return 0, false
+	}
+	hours := twoDigits(text[1:], 23)
+	if east = hours*60 + minutes; text[0] == '-' {
+		east = -east
+	}
+	return east, (text[0] == '+' || text[0] == '-') && min(hours, minutes) >= 0
+}
+
+// twoDigits returns the number that text begins with, or -1.
+func twoDigits(text []byte, highest int) int {
+	tens, ones := int(text[0]-'0'), int(text[1]-'0')
+	if ones > 9 || tens*10+ones > highest {
+		return -1
+	}
+	return tens*10 + ones
 }

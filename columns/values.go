@@ -3,12 +3,9 @@ package columns
 import (
 	"bytes"
 	"encoding/base64"
-	"math"
 	"strconv"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -18,17 +15,16 @@ import (
 // returns false and adds nothing.
 type adder func(f *field) bool
 
-// adderOf returns the adder of a column, which builds values of its type.
-func adderOf(c Column, hint declared.Type, to array.Builder) adder {
+// adderOf returns the adder of a column, which builds values of its type. s is that of the row.
+func adderOf(c Column, hint declared.Type, to *vector, s *splitter) adder {
 	if c.Type == Nested {
-		return nestedAdder(hint, to)
+		return nestedAdder(hint, to, s)
 	}
-	read := spelledReader(c.Type, hint.Kind)
-	// An inferred column takes only what it would have been inferred from.
-	isInferred := !c.IsGiven && (hint.Kind == declared.Any || hint.Kind == declared.Cell) && c.Type != String
+	read := spelledReader(c.Type, hint.Kind, &s.room)
+	isStrict := isInferred(c, hint.Kind) && c.Type != String
 	var v value
 	return func(f *field) bool {
-		if v.isNull = false; isInferred && !c.Type.holds(needs(hint.Kind, f)) {
+		if v.isNull = false; isStrict && !c.Type.holds(needs(hint.Kind, f)) {
 			return false
 		}
 		if !read(f, &v) {
@@ -41,9 +37,14 @@ func adderOf(c Column, hint declared.Type, to array.Builder) adder {
 				return false
 			}
 		}
-		v.appendTo(to)
+		to.add(&v)
 		return true
 	}
+}
+
+// isInferred reports whether a column takes only what it would have been inferred from.
+func isInferred(c Column, hint declared.Kind) bool {
+	return !c.IsGiven && (hint == declared.Any || hint == declared.Cell)
 }
 
 // value is a value of any column that is not nested, or the beginning of one that is.
@@ -55,41 +56,13 @@ type value struct {
 	bytes   []byte
 }
 
-func (v *value) appendTo(to array.Builder) {
-	if v.isNull {
-		to.AppendNull()
-		return
-	}
-	switch to := to.(type) {
-	case *array.Int64Builder:
-		to.Append(v.n)
-	case *array.Float32Builder:
-		to.Append(float32(v.float))
-	case *array.Float64Builder:
-		to.Append(v.float)
-	case *array.BooleanBuilder:
-		to.Append(v.n != 0)
-	case *array.StringBuilder:
-		to.BinaryBuilder.Append(v.bytes)
-	case *array.BinaryBuilder:
-		to.Append(v.bytes)
-	case *array.Date32Builder:
-		to.Append(arrow.Date32(v.n))
-	case *array.TimestampBuilder:
-		to.Append(arrow.Timestamp(v.n))
-	case *array.Decimal128Builder:
-		to.Append(v.decimal)
-	case interface{ Append(isValid bool) }: // a struct, list or map
-		to.Append(true)
-	}
-}
-
 // reader sets v to the value of a field, and reports whether its type has exactly this value.
 type reader func(f *field, v *value) bool
 
 // spelledReader returns a reader that also takes texts that spell a number, and an empty text for a null.
-func spelledReader(t Type, hint declared.Kind) reader {
-	read := readerOf(t, hint)
+// It adds the bytes that it decodes to room.
+func spelledReader(t Type, hint declared.Kind, room *[]byte) reader {
+	read := readerOf(t, hint, room)
 	if t == None || t == String || t == Binary {
 		return read
 	}
@@ -108,7 +81,7 @@ func spelledReader(t Type, hint declared.Kind) reader {
 	}
 }
 
-func readerOf(t Type, hint declared.Kind) reader {
+func readerOf(t Type, hint declared.Kind, room *[]byte) reader {
 	switch t {
 	case Int53, Long:
 		return func(f *field, v *value) bool { return readWhole(t, f, v) }
@@ -127,7 +100,9 @@ func readerOf(t Type, hint declared.Kind) reader {
 		return func(f *field, v *value) bool {
 			var err error
 			if v.bytes = f.bytes; f.isBase64 || hint == declared.Base64 {
-				v.bytes, err = base64.StdEncoding.AppendDecode(nil, f.bytes)
+				from := len(*room)
+				*room, err = base64.StdEncoding.AppendDecode(*room, f.bytes)
+				v.bytes = (*room)[from:]
 			}
 			return err == nil
 		}
@@ -159,18 +134,22 @@ func readWhole(t Type, f *field, v *value) bool {
 	if t != Long || !f.isNumber() {
 		return false
 	}
-	n, ok := unscaled(f.json, 0, 18) // pandas writes 3.0 in a column that has nulls
+	n, ok := unscaled(f.json, 0, shortDigits) // pandas writes 3.0 in a column that has nulls
 	v.n = int64(n.LowBits())
 	return ok
 }
 
 func readFloat(bits int, f *field, v *value) (ok bool) {
-	if f.isNumber() {
+	if bits == 64 && Double.holds(f.typ) {
 		v.float, _ = strconv.ParseFloat(string(f.json), bits)
-		return bits == 64 && Double.holds(f.typ) || isFloat(f.json, bits)
+		return true
+	}
+	if f.isNumber() {
+		v.float, ok = floatOf(f.json, bits)
+		return ok
 	}
 	if n := len(f.bytes); n > 0 && f.bytes[n-1] > '9' {
-		v.float, ok = nonNumbers[f.word()]
+		v.float, ok = wordIn(nonNumbers, f)
 	}
 	return ok
 }
@@ -178,7 +157,7 @@ func readFloat(bits int, f *field, v *value) (ok bool) {
 func readBoolean(f *field, v *value) bool {
 	is, ok := string(f.json) == "true", f.typ == Boolean
 	if !ok {
-		is, ok = booleans[f.word()]
+		is, ok = wordIn(booleans, f)
 	}
 	if v.n = 0; is {
 		v.n = 1
@@ -194,15 +173,16 @@ func (f *field) isNumber() bool {
 // isText reports whether a field is a text, and no other JSON that a column of strings can have.
 func (f *field) isText() bool { return f.typ == String && (f.json == nil || f.json[0] == '"') }
 
+const secondsPerDay = 24 * 60 * 60
+
 // daysOf returns the days from 1970 to a date. That can be a midnight without a zone, as pandas writes it.
 func daysOf(t Type, f *field) (days int64, ok bool) {
 	if f.isNumber() {
 		n, err := strconv.ParseInt(string(f.json), 10, 32)
 		return n, err == nil && t == DateDays
 	}
-	const seconds = 24 * 60 * 60
 	day, ok := timeOf(f)
-	return day.Unix() / seconds, ok && day.Unix()%seconds == 0 && len(f.bytes) <= len(time.DateTime)
+	return day.Unix() / secondsPerDay, ok && day.Unix()%secondsPerDay == 0 && len(f.bytes) <= len(time.DateTime)
 }
 
 // microDigits are the digits between the units of timestamps and a microsecond.
@@ -215,8 +195,7 @@ func microsOf(t Type, f *field) (n int64, ok bool) {
 		if !hasUnit {
 			return 0, false
 		}
-		const digits = 18 // fewer than an int64 has
-		micros, ok := unscaled(f.json, scale, digits)
+		micros, ok := unscaled(f.json, scale, shortDigits)
 		return int64(micros.LowBits()), ok
 	}
 	at, ok := timeOf(f)
@@ -227,27 +206,4 @@ func microsOf(t Type, f *field) (n int64, ok bool) {
 func hasMoreThanNanos(text []byte) bool {
 	fraction := text[bytes.IndexAny(text, ".,")+1:]
 	return len(fraction) < len(text) && len(fraction)-len(bytes.TrimLeft(fraction, "0123456789")) > 9
-}
-
-// unscaled returns a number times 10^scale, if that is a whole number with at most so many digits.
-func unscaled(number []byte, scale, digits int) (n decimal128.Num, ok bool) {
-	significant, exponent := decimal(number)
-	zeros := exponent + scale - len(significant)
-	if len(significant) == 0 {
-		return n, true
-	}
-	if zeros < 0 || zeros > digits || len(significant)+zeros > digits {
-		return n, false
-	}
-	const atOnce = 18 // digits that an int64 has in any case
-	for text := append(significant, bytes.Repeat([]byte("0"), zeros)...); len(text) > 0; {
-		part := text[:min(len(text), atOnce)]
-		text = text[len(part):]
-		v, _ := strconv.ParseInt(string(part), 10, 64)
-		n = n.Mul(decimal128.FromI64(int64(math.Pow10(len(part))))).Add(decimal128.FromI64(v))
-	}
-	if number[0] == '-' {
-		n = n.Negate()
-	}
-	return n, true
 }

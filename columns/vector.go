@@ -1,0 +1,158 @@
+package columns
+
+import (
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+)
+
+// vector collects the values of a column, or of a part of one. Unlike the builders of Arrow, it keeps its
+// memory for the next batch, and adds a value without a call.
+type vector struct {
+	typ   arrow.DataType
+	id    arrow.Type
+	len   int
+	nulls []byte // a bitmap, up to the last null
+
+	numbers []int64 // for a float the bits of its double; two for a decimal
+	starts  []int32 // of each text in bytes, or of each list in its first part
+	bytes   []byte
+	parts   []*vector
+}
+
+func newVector(t arrow.DataType) *vector {
+	v := &vector{typ: t, id: t.ID()}
+	switch t := t.(type) {
+	case *arrow.MapType:
+		v.parts = []*vector{newVector(t.KeyType()), newVector(t.ItemType())}
+	case arrow.NestedType:
+		for _, f := range t.Fields() {
+			v.parts = append(v.parts, newVector(f.Type))
+		}
+	}
+	return v
+}
+
+func (v *vector) addNumber(n int64) {
+	v.numbers = append(v.numbers, n)
+	v.len++
+}
+
+func (v *vector) addFloat(f float64) { v.addNumber(int64(math.Float64bits(f))) }
+
+func (v *vector) addDecimal(low, high int64) {
+	v.numbers = append(v.numbers, low, high)
+	v.len++
+}
+
+func (v *vector) addBytes(b []byte) {
+	v.starts = append(v.starts, int32(len(v.bytes)))
+	v.bytes = append(v.bytes, b...)
+	v.len++
+}
+
+var null = value{isNull: true}
+
+// add adds a value of any type. What a nested one has inside is added to the parts afterwards.
+func (v *vector) add(x *value) {
+	if x.isNull {
+		for len(v.nulls) <= v.len/8 {
+			v.nulls = append(v.nulls, 0)
+		}
+		v.nulls[v.len/8] |= 1 << (v.len % 8)
+		x = &null
+	}
+	switch v.id {
+	case arrow.STRING, arrow.BINARY:
+		v.addBytes(x.bytes)
+	case arrow.FLOAT32, arrow.FLOAT64:
+		v.addFloat(x.float)
+	case arrow.DECIMAL128:
+		v.addDecimal(int64(x.decimal.LowBits()), x.decimal.HighBits())
+	case arrow.LIST, arrow.MAP:
+		v.starts = append(v.starts, int32(v.parts[0].len))
+		v.len++
+	case arrow.STRUCT:
+		if v.len++; x.isNull {
+			for _, p := range v.parts {
+				p.add(x)
+			}
+		}
+	default:
+		v.addNumber(x.n)
+	}
+}
+
+// take returns the values, and empties the vector.
+func (v *vector) take() arrow.ArrayData {
+	valid, nulls := v.takeValidity()
+	buffers := []*memory.Buffer{valid}
+	switch v.id {
+	case arrow.STRING, arrow.BINARY:
+		v.starts = append(v.starts, int32(len(v.bytes)))
+		buffers = append(buffers, takeBuffer(&v.starts), takeBuffer(&v.bytes))
+	case arrow.LIST, arrow.MAP:
+		v.starts = append(v.starts, int32(v.parts[0].len))
+		buffers = append(buffers, takeBuffer(&v.starts))
+	case arrow.BOOL:
+		bits := make([]byte, (v.len+7)/8)
+		for i, n := range v.numbers {
+			bits[i/8] |= byte(n) << (i % 8)
+		}
+		buffers = append(buffers, memory.NewBufferBytes(bits))
+	case arrow.INT32, arrow.DATE32:
+		buffers = append(buffers, narrowed(v.numbers, func(n int64) int32 { return int32(n) }))
+	case arrow.FLOAT32:
+		buffers = append(buffers, narrowed(v.numbers, func(n int64) float32 { return float32(math.Float64frombits(uint64(n))) }))
+	case arrow.STRUCT:
+	default:
+		buffers = append(buffers, takeBuffer(&v.numbers))
+	}
+	var parts []arrow.ArrayData
+	for _, p := range v.parts {
+		parts = append(parts, p.take())
+	}
+	if t, ok := v.typ.(*arrow.MapType); ok {
+		parts = []arrow.ArrayData{array.NewData(t.Elem(), parts[0].Len(), []*memory.Buffer{nil}, parts, 0, 0)}
+	}
+	data := array.NewData(v.typ, v.len, buffers, parts, nulls, 0)
+	v.len, v.numbers = 0, v.numbers[:0]
+	return data
+}
+
+func (v *vector) takeValidity() (valid *memory.Buffer, nulls int) {
+	if len(v.nulls) == 0 {
+		return nil, 0
+	}
+	bits := make([]byte, (v.len+7)/8)
+	bitutil.SetBitsTo(bits, 0, int64(v.len), true)
+	for i, b := range v.nulls {
+		bits[i] &^= b
+	}
+	v.nulls = v.nulls[:0]
+	return memory.NewBufferBytes(bits), v.len - bitutil.CountSetBits(bits, 0, v.len)
+}
+
+// takeBuffer empties values. It keeps their memory, unless that is much, or far more than they have needed.
+func takeBuffer[T byte | int32 | int64](values *[]T) *memory.Buffer {
+	all := *values
+	if *values = nil; len(all) <= 2*batchBytes {
+		if cap(all) <= 4*len(all) {
+			*values = all[:0]
+		}
+		all = slices.Clone(all)
+	}
+	return memory.NewBufferBytes(arrow.GetBytes(all))
+}
+
+func narrowed[T int32 | float32](numbers []int64, narrow func(int64) T) *memory.Buffer {
+	all := make([]T, len(numbers))
+	for i, n := range numbers {
+		all[i] = narrow(n)
+	}
+	return memory.NewBufferBytes(arrow.GetBytes(all))
+}
