@@ -14,8 +14,10 @@ type pair struct {
 	segment *manifest.Segment
 	file    *File             // nil: it has to be written
 	isNew   bool              // this run has written the file
-	schema  string            // that the file is known to fit
+	fitted  string            // the schema that the file is known to fit
 	vector  *roaring64.Bitmap // all rows of the file that are deleted now; nil: as before
+
+	hasWidened bool // rows of the segment have widened the schema
 }
 
 // maxRequests is how many small requests are made at the same time.
@@ -41,12 +43,8 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 			}
 		}
 	}
-	// Each file that is written can widen the schema, which the others must fit, too.
-	for before := ""; before != r.schema.Encode(); {
-		before = r.schema.Encode()
-		if err := r.complete(ctx, pairs); err != nil {
-			return nil, err
-		}
+	if err := r.complete(ctx, pairs); err != nil {
+		return nil, err
 	}
 	c := &Change{
 		ID: r.id, Time: r.topic.Now(), Topic: string(r.topic.ID()), Name: r.topic.Name(), TopicVersion: int64(r.m.Version), Put: r.store,
@@ -88,7 +86,7 @@ func (r *run) pairs(ctx context.Context) (pairs []*pair, err error) {
 		}
 		p := &pair{segment: s, file: files[s.Object]}
 		if !r.snapshot.IsAltered {
-			p.schema = r.snapshot.Schema
+			p.fitted = r.snapshot.Schema
 		}
 		pairs = append(pairs, p)
 		r.result.Keyless += s.LiveRows() - s.LiveTombstones // the rows of the table are taken off in the end
@@ -139,29 +137,4 @@ func (r *run) mark(ctx context.Context, pairs []*pair) error {
 		})
 	}
 	return g.Wait()
-}
-
-// complete writes the files that are missing, and those that do not fit the schema any more: a column
-// has got another type, or has values that are in _rest there.
-func (r *run) complete(ctx context.Context, pairs []*pair) (err error) {
-	schema := r.schema.Encode()
-	for _, p := range pairs {
-		fits := p.file != nil
-		if fits && p.schema != schema {
-			if fits, err = r.fits(ctx, p.file); err != nil {
-				return err
-			}
-		}
-		if !fits {
-			if p.isNew {
-				_ = r.objects.Delete(ctx, p.file.Path) // or it is collected later
-			}
-			if p.file, err = r.write(ctx, p.segment); err != nil {
-				return err
-			}
-			p.isNew, schema = true, r.schema.Encode()
-		}
-		p.schema = schema
-	}
-	return nil
 }

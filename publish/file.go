@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"math"
-	"slices"
 	"strconv"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -14,8 +12,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/ledgerfold/ledgerfold/columns"
-	"github.com/ledgerfold/ledgerfold/internal/ahead"
-	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/parquet"
@@ -34,94 +30,78 @@ const (
 	metaPath  = "ledgerfold.path"
 )
 
-// write writes the rows of a segment that the table shows now to a new file. If the schema can
-// widen, it is widened until it holds them all.
-func (r *run) write(ctx context.Context, s *manifest.Segment) (*File, error) {
-	deleted, err := r.topic.Deletions(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	from, err := r.topic.OpenSegment(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	f := &File{Path: r.pathOf(s, len(r.put))}
-	// A few rows mostly show all columns. If they do not, a look at all rows saves further tries.
-	for sample := 1000; ; sample = math.MaxInt {
-		body, err := r.encode(ctx, f, from, deleted, sample)
-		if err != nil {
-			return nil, err
-		}
-		if body == nil {
-			continue // with a wider schema
-		}
-		f.Size = body.Size()
-		r.result.Wrote.Files++
-		r.result.Wrote.Rows += f.Rows
-		return f, r.store(ctx, f.Path, body)
-	}
+// draft is one try to give a segment a file that fits a schema. Drafts are made side by side, and change
+// nothing but themselves.
+type draft struct {
+	*pair
+	path    string
+	schema  columns.Schema
+	columns *arrow.Schema // see run.columns
+	sample  int           // how many rows are looked at after one that needs a wider schema
+
+	// The result is an error, a wider schema, a new file, or none of them if the old file fits.
+	err   error
+	wider *columns.Schema
+	made  *File
+	body  *segments.Buffer
+	unfit int64
 }
 
-// encode makes the file, and sets its rows and statistics in f. It returns nil if the schema had to be widened.
-func (r *run) encode(ctx context.Context, f *File, from *segments.File, deleted *roaring.Bitmap, sample int) (*segments.Buffer, error) {
-	missing := deleted.Clone()
-	body := new(segments.Buffer)
-	all := r.columns()
-	file, meter := parquet.NewTableWriter(body, all), newMeter(all, len(r.schema.Columns()), r.snapshot.Measure)
-	if slices.ContainsFunc(from.Blocks(), hasLongRows) {
-		file.ExpectLongValues()
-	}
-	b := columns.NewBuilder(r.schema)
-	var wider *columns.Schema
-	var err error
-	batches := func(yield func(arrow.RecordBatch) bool) {
-		wider, err = build(ctx, from, missing, b, sample, yield)
-	}
-	// One goroutine reads the rows, and another one writes the file.
-	for batch := range ahead.Seq(batches) {
-		meter.add(batch)
-		if err := file.Write(batch); err != nil {
-			return nil, err
-		}
-	}
+// encode makes a file of the rows of a segment that the table shows now, unless they need a wider schema.
+func (r *run) encode(ctx context.Context, d *draft) error {
+	missing, err := r.topic.Deletions(ctx, d.segment)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if wider != nil {
-		r.schema = *wider
-		return nil, nil
+	from, err := r.topic.OpenSegment(ctx, d.segment)
+	if err != nil {
+		return err
+	}
+	release, err := r.reserve(ctx, from)
+	if err != nil {
+		return err
+	}
+	defer release()
+	body := new(segments.Buffer)
+	file, b := parquet.NewTableWriter(body, d.columns), columns.NewBuilder(d.schema)
+	file.LimitRowGroups(r.groupBytes())
+	if d.wider, err = build(ctx, from, missing, b, d.sample, file); err != nil || d.wider != nil {
+		return err
 	}
 	missing.RunOptimize()
 	bitmap, err := missing.ToBytes()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	file.SetMetadata(metaMissing, base64.StdEncoding.EncodeToString(bitmap))
-	if r.schema.IsPlain() {
-		file.SetMetadata(metaSchema, r.schema.Encode())
+	if d.schema.IsPlain() {
+		file.SetMetadata(metaSchema, d.schema.Encode())
 	} else {
-		file.SetMetadata(metaColumns, r.schema.Encode())
+		file.SetMetadata(metaColumns, d.schema.Encode())
 		file.SetMetadata(metaSchema, metaColumns+" string") // fits no table of release 6fcb881, so that writes the file again
 	}
 	file.SetMetadata(metaUnfit, strconv.FormatInt(b.Unfit(), 10))
 	file.SetMetadata(metaTopic, string(r.topic.ID()))
 	file.SetMetadata(metaName, r.topic.Name())
-	file.SetMetadata(metaPath, f.Path)
-	r.result.Wrote.Unfit += b.Unfit()
-	f.Rows, f.Statistics = from.Info().Counts.Rows()-int64(missing.GetCardinality()), meter.statistics()
-	return body, file.Close()
+	file.SetMetadata(metaPath, d.path)
+	if err := file.Close(); err != nil {
+		return err
+	}
+	d.body, d.unfit = body, b.Unfit()
+	d.made = &File{
+		Path: d.path, Size: body.Size(), Rows: from.Info().Counts.Rows() - int64(missing.GetCardinality()),
+		Statistics: statisticsOf(file, d.columns, len(d.schema.Columns()), r.snapshot.Measure),
+	}
+	return nil
 }
 
-// hasLongRows reports whether the rows of a block have several megabytes each.
-func hasLongRows(b segments.Block) bool { return b.Decoded/int64(max(1, b.Rows)) > 4<<20 }
-
 // batchBytes is about how much build reads before the next batch.
-const batchBytes = 128 << 10
+const batchBytes = 1 << 20
 
-// build yields the rows of a segment that are not missing. Those that no table has are added to missing. If the
+// build writes the rows of a segment that are not missing. Those that no table has are added to missing. If the
 // schema of b can't hold a row, there are no more batches, and build returns one that holds it and a sample
 // of the next rows.
-func build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, yield func(arrow.RecordBatch) bool) (*columns.Schema, error) {
+func build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, to columns.File) (*columns.Schema, error) {
 	live := roaring.New()
 	live.AddRange(0, uint64(from.Info().Counts.Rows()))
 	live.AndNot(missing)
@@ -146,21 +126,24 @@ func build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b 
 		b.Add(&m)
 		if s, isWider := b.Needed(); isWider {
 			wider = &columns.Widener{Schema: s}
-		} else if b.Bytes() >= batchBytes && !yield(b.Batch()) {
-			return nil, nil
+		} else if b.Bytes() >= batchBytes {
+			if err := cmp.Or(ctx.Err(), to.Write(b.Batch())); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if wider != nil {
 		return &wider.Schema, nil
 	}
-	if b.Len() > 0 {
-		yield(b.Batch())
-	}
-	return nil, nil
+	return nil, to.Write(b.Batch())
 }
 
-// fits reports whether a file can stay as it is with the schema.
-func (r *run) fits(ctx context.Context, f *File) (bool, error) {
+// fits reports whether the old file of a draft can stay as it is.
+func (r *run) fits(ctx context.Context, d *draft) (bool, error) {
+	f := d.file
+	if f == nil {
+		return false, nil
+	}
 	footer, err := r.footer(ctx, f)
 	if err != nil {
 		return false, err
@@ -169,13 +152,13 @@ func (r *run) fits(ctx context.Context, f *File) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", f.Path, err)
 	}
-	for _, c := range r.columns().Fields() {
+	for _, c := range d.columns.Fields() {
 		id, _ := c.Metadata.GetValue(parquet.FieldID)
 		if was, ok := footer.FieldIDs[c.Name]; ok && was != id {
 			return false, nil // the column was dropped or renamed in between
 		}
 	}
-	return r.schema.CanRead(&schema, footer.Metadata[metaUnfit] != "0"), nil
+	return d.schema.CanRead(&schema, footer.Metadata[metaUnfit] != "0"), nil
 }
 
 // deleted returns which rows of a file are deleted now. Row n of a segment is row n - m of its
@@ -198,12 +181,17 @@ func (r *run) deleted(ctx context.Context, p *pair) (*roaring64.Bitmap, error) {
 		return nil, err
 	}
 	now.AndNot(missing)
-	rows := roaring64.New()
-	for n := now.Iterator(); n.HasNext(); {
-		row := n.Next()
-		rows.Add(uint64(row) - missing.Rank(row))
+	rows, gaps, before := now.ToArray(), missing.ToArray(), 0
+	for i, row := range rows {
+		for before < len(gaps) && gaps[before] < row {
+			before++
+		}
+		rows[i] -= uint32(before)
 	}
-	return rows, nil
+	if len(rows) == 0 {
+		return roaring64.New(), nil
+	}
+	return roaring64.Roaring32AsRoaring64(roaring.BitmapOf(rows...)), nil
 }
 
 func (r *run) footer(ctx context.Context, f *File) (parquet.Footer, error) {

@@ -15,8 +15,8 @@
 // All that a run needs to know is in the table, so it can be done again, and by several processes
 // at a time.
 //
-// To read the code: change.go finds out what is new, file.go writes Parquet files, owned.go tells
-// them from those of others, and log.go has what a format must do.
+// To read the code: change.go finds out what is new, file.go makes a Parquet file, complete.go makes many at
+// a time, owned.go tells them from those of others, and log.go has what a format must do.
 package publish
 
 import (
@@ -24,9 +24,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/delta"
@@ -55,6 +57,10 @@ type Options struct {
 	Place manifest.Place
 
 	MaxTries int // how often in a row a run may lose against other writers; 0: 5
+
+	// Memory is how many bytes the process may use; 0: 1 GiB. With less, fewer files are written at a time, and
+	// below 256 MiB they have smaller row groups. A single value takes several times its size in any case.
+	Memory int64
 }
 
 // Result is what a run has done.
@@ -108,6 +114,9 @@ func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (
 	if o.MaxTries == 0 {
 		o.MaxTries = 5
 	}
+	if o.Memory <= 0 {
+		o.Memory = 1 << 30
+	}
 	if o.Log == nil {
 		o.Log = NewDeltaLog(to)
 	}
@@ -140,8 +149,12 @@ type run struct {
 	snapshot *Snapshot
 	schema   columns.Schema
 
-	put       []string // keys of objects
-	committed bool     // or maybe so
+	memory *semaphore.Weighted // for drafts, in bytes
+	drafts int                 // whose results were taken
+
+	mu        sync.Mutex // for store
+	put       []string   // keys of objects
+	committed bool       // or maybe so
 
 	result Result
 }
@@ -249,8 +262,10 @@ func (r *run) commit(ctx context.Context, c *Change) (*Snapshot, error) {
 
 // store puts an object of the table.
 func (r *run) store(ctx context.Context, key string, body objstore.Body) error {
+	r.mu.Lock()
 	r.put = append(r.put, key)
 	r.result.Wrote.Bytes += body.Size()
+	r.mu.Unlock()
 	err := r.objects.Put(ctx, key, body)
 	if errors.Is(err, objstore.ErrExists) {
 		err = nil // the store has received the request twice: no other run has this id

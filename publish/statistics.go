@@ -1,14 +1,11 @@
 package publish
 
 import (
-	"cmp"
-	"math"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/decimal128"
+
+	"github.com/ledgerfold/ledgerfold/segments/parquet"
 )
 
 // Statistics describe the values of a file, so that engines can skip it.
@@ -36,16 +33,9 @@ type Measure struct {
 // MeasuredColumns is how many columns of a schema have statistics, unless the table says otherwise.
 const MeasuredColumns = 32
 
-// meter finds the statistics of a file.
-type meter []columnMeter
-
-type columnMeter struct {
-	ColumnStatistics
-	index, length int
-}
-
-// newMeter returns the meter for a file with the columns all, of which the first n are those of its schema.
-func newMeter(all *arrow.Schema, n int, measure func(int, string) Measure) (m meter) {
+// statisticsOf returns those of a closed file with the columns all, of which the first n are those of its schema.
+func statisticsOf(file *parquet.TableWriter, all *arrow.Schema, n int, measure func(int, string) Measure) *Statistics {
+	s := new(Statistics)
 	for i, f := range all.Fields() {
 		rank := i
 		if i > n {
@@ -55,87 +45,28 @@ func newMeter(all *arrow.Schema, n int, measure func(int, string) Measure) (m me
 			continue
 		}
 		if how := measure(rank, f.Name); how.HasCounts {
-			m = append(m, columnMeter{ColumnStatistics{Field: f}, i, how.Length})
+			values := file.Summary(f)
+			lower, upper := boundsOf(values, how.Length)
+			s.Columns = append(s.Columns, ColumnStatistics{f, values.Nulls, values.NaNs, lower, upper})
 		}
-	}
-	return m
-}
-
-func (m meter) add(batch arrow.RecordBatch) {
-	for i := range m {
-		c := &m[i]
-		column := batch.Column(c.index)
-		c.Nulls += int64(column.NullN())
-		switch column := column.(type) {
-		case *array.Int32:
-			widen(c, column, column.Value, cmp.Less)
-		case *array.Int64:
-			widen(c, column, column.Value, cmp.Less)
-		case *array.Date32:
-			widen(c, column, column.Value, cmp.Less)
-		case *array.Timestamp:
-			widen(c, column, column.Value, cmp.Less)
-		case *array.Decimal128:
-			widen(c, column, column.Value, decimal128.Num.Less)
-		case *array.Float32:
-			widenFloats(c, column, column.Value)
-		case *array.Float64:
-			widenFloats(c, column, column.Value)
-		case *array.String:
-			if widen(c, column, column.Value, cmp.Less); c.Lower != nil {
-				// The copies let go of the batch. One more character tells that a bound was cut.
-				c.Lower, c.Upper = strings.Clone(prefix(c.Lower.(string), c.length)), strings.Clone(prefix(c.Upper.(string), c.length+1))
-			}
-		}
-	}
-}
-
-// widen makes the bounds of c include the values of a column.
-func widen[T any](c *columnMeter, column arrow.Array, value func(int) T, less func(a, b T) bool) {
-	lower, has := c.Lower.(T)
-	upper, _ := c.Upper.(T)
-	hasNulls := column.NullN() > 0
-	for i := range column.Len() {
-		if hasNulls && column.IsNull(i) {
-			continue
-		}
-		switch v := value(i); {
-		case !has:
-			lower, upper, has = v, v, true
-		case less(upper, v):
-			upper = v
-		case less(v, lower):
-			lower = v
-		}
-	}
-	if has {
-		c.Lower, c.Upper = lower, upper
-	}
-}
-
-// widenFloats also counts NaN, and orders -0 before 0, as Iceberg demands.
-func widenFloats[T float32 | float64](c *columnMeter, column arrow.Array, value func(int) T) {
-	widen(c, column, func(i int) T {
-		if math.IsNaN(float64(value(i))) {
-			c.NaNs++
-		}
-		return value(i)
-	}, func(a, b T) bool { return a < b || a == b && math.Signbit(float64(a)) && !math.Signbit(float64(b)) })
-}
-
-func (m meter) statistics() *Statistics {
-	s := new(Statistics)
-	for _, c := range m {
-		isBounded := c.length > 0 && c.NaNs == 0
-		if text, ok := c.Upper.(string); ok && isBounded {
-			c.Upper, isBounded = upperBound(text, c.length)
-		}
-		if !isBounded {
-			c.Lower, c.Upper = nil, nil
-		}
-		s.Columns = append(s.Columns, c.ColumnStatistics)
 	}
 	return s
+}
+
+// boundsOf returns bounds whose texts have at most length characters, or nil.
+func boundsOf(s parquet.Summary, length int) (lower, upper any) {
+	if length == 0 {
+		return nil, nil
+	}
+	highest, isText := s.Upper.(string)
+	if !isText {
+		return s.Lower, s.Upper
+	}
+	length = min(length, parquet.BoundBytes/utf8.UTFMax-1) // a text that the summary has cut is cut again
+	if above, ok := upperBound(highest, length); ok {
+		return prefix(s.Lower.(string), length), above
+	}
+	return nil, nil
 }
 
 // prefix returns the first n characters of a text.

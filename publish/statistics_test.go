@@ -3,6 +3,7 @@ package publish
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -11,20 +12,24 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/segments/parquet"
 )
 
-// measured returns the statistics of the column x, with a batch for each JSON value.
+// measured returns the statistics of the column x, with a row group for each JSON value.
 func measured(t rapid.TB, typ string, length int, values ...string) ColumnStatistics {
 	s, err := columns.Parse("x " + typ)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, m := columns.NewBuilder(s), newMeter(s.Arrow(), 1, func(int, string) Measure { return Measure{true, length} })
+	b, file := columns.NewBuilder(s), parquet.NewTableWriter(io.Discard, s.Arrow())
+	file.LimitRowGroups(1)
 	for _, v := range values {
 		b.Add(&segments.Message{Value: []byte(`{"x":` + v + `}`)})
-		m.add(b.Batch())
+		if err := file.Write(b.Batch()); err != nil {
+			t.Fatal(err)
+		}
 	}
-	return m.statistics().Columns[0]
+	return statisticsOf(file, s.Arrow(), 1, func(int, string) Measure { return Measure{true, length} }).Columns[0]
 }
 
 func TestCutBoundsIncludeEveryText(t *testing.T) {
@@ -55,6 +60,7 @@ func TestDeltaBoundsAreExactOrWide(t *testing.T) {
 		{"long", `null`, "<nil> <nil>"},
 		{"double", `0 -0.0`, "-0e+00 0e+00"},
 		{"decimal(30,2)", `-0.5 1234567890123456.5`, "-0.50 <nil>"},
+		{"decimal(5,2)", `1 -0.5`, "-0.50 1.00"},
 		{"date", `"1969-12-31" "2026-01-02"`, "1969-12-31 2026-01-02"},
 		{"timestamp", `"1969-12-31T23:59:59.9995Z"`, "1969-12-31T23:59:59.999Z 1970-01-01T00:00:00.000Z"},
 	} {

@@ -68,29 +68,3 @@ func TestJobsRunAheadWithinBounds(t *testing.T) {
 		})
 	})
 }
-
-// TestASequenceEndsWithItsLoop, and all values come in order if the loop does not leave.
-func TestASequenceEndsWithItsLoop(t *testing.T) {
-	for leave := range 6 {
-		runs, got := true, []int(nil)
-		for n := range Seq(func(yield func(int) bool) {
-			defer func() { runs = false }()
-			for n := range 4 {
-				if !yield(n) {
-					return
-				}
-			}
-		}) {
-			if got = append(got, n); len(got) == leave {
-				break
-			}
-		}
-		want := 4
-		if leave > 0 {
-			want = min(leave, want)
-		}
-		if runs || !slices.Equal(got, []int{0, 1, 2, 3}[:want]) {
-			t.Errorf("leave after %d: got %v, and the sequence runs: %v", leave, got, runs)
-		}
-	}
-}

@@ -28,7 +28,7 @@ func ReadFooter(file io.ReaderAt, size int64) (Footer, error) {
 		return Footer{}, err
 	}
 	length := int64(binary.LittleEndian.Uint32(end[len(end)-trailer:])) + trailer
-	if string(end[len(end)-4:]) != "PAR1" || length > size {
+	if string(end[len(end)-4:]) != magic || length > size {
 		return Footer{}, fmt.Errorf("%w: it has no footer", ErrFile)
 	}
 	if length > int64(len(end)) {

@@ -1,69 +1,127 @@
 package parquet
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/parquet-go/parquet-go"
 )
 
 // Parquet stores each leaf of a nested column by itself. Each value has two levels: how many of the optional
 // and repeated parts on its path are there (definition), and at which list of the path it goes on (repetition).
 
-// shredder appends what a row of an array has of one leaf. The first value gets the level repeated.
-type shredder func(values []parquet.Value, row, repeated int) []parquet.Value
-
-// levels say where an array is in its column.
+// levels are those of the values and nulls of a leaf.
 type levels struct {
-	defined int // of a null in the array
-	lists   int // around it
-	leaf    int // number of its first leaf in the file
+	defined, repeated []byte
+	present           []int32 // the places of the values in their array
 }
 
-// shredders returns one for each leaf of an array whose values can be null.
-func shredders(a arrow.Array, at levels) (all []shredder) {
+func (l *levels) add(repeated, defined byte) {
+	l.repeated, l.defined = append(l.repeated, repeated), append(l.defined, defined)
+}
+
+// addRows adds n rows of a column that is not nested.
+func (l *levels) addRows(n int, defined byte) {
+	l.repeated, l.defined = append(l.repeated, make([]byte, n)...), append(l.defined, make([]byte, n)...)
+	added := l.defined[len(l.defined)-n:]
+	for i := copy(added, []byte{defined}); i < n; i *= 2 {
+		copy(added[i:], added[:i])
+	}
+}
+
+// source is what a batch has of a leaf.
+type source struct {
+	column, values arrow.Array // the same, unless the column is nested
+
+	// shred adds what a row has of the leaf. The first value gets the level repeated.
+	shred func(to *levels, row int, repeated byte)
+}
+
+func sourcesOf(batch arrow.RecordBatch) (all []source) {
+	for _, column := range batch.Columns() {
+		for _, s := range leavesOf(column, 0, 0) {
+			s.column = column
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// leavesOf returns the leaves of an array that is inside of some lists, and whose nulls have the level defined.
+func leavesOf(a arrow.Array, defined, lists byte) (all []source) {
 	switch a := a.(type) {
 	case *array.Struct:
 		for i := range a.NumField() {
-			all = append(all, shredders(a.Field(i), levels{at.defined + 1, at.lists, at.leaf + len(all)})...)
+			all = append(all, leavesOf(a.Field(i), defined+1, lists)...)
 		}
 	case *array.Map: // a key is required, so it has no level of its own
-		keys := shredders(a.Keys(), levels{at.defined + 1, at.lists + 1, at.leaf})
-		all = overElements(a, at, append(keys, shredders(a.Items(), levels{at.defined + 2, at.lists + 1, at.leaf + len(keys)})...))
+		all = overElements(a, defined, lists, append(leavesOf(a.Keys(), defined+1, lists+1), leavesOf(a.Items(), defined+2, lists+1)...))
 	case *array.List:
-		all = overElements(a, at, shredders(a.ListValues(), levels{at.defined + 2, at.lists + 1, at.leaf}))
+		all = overElements(a, defined, lists, leavesOf(a.ListValues(), defined+2, lists+1))
 	default:
-		value := valuesOf(a)
-		all = []shredder{func(values []parquet.Value, row, repeated int) []parquet.Value {
-			return append(values, value(row).Level(repeated, at.defined+1, at.leaf))
-		}}
+		all = []source{{values: a, shred: func(to *levels, row int, repeated byte) {
+			to.add(repeated, defined+1)
+			to.present = append(to.present, int32(row))
+		}}}
 	}
 	if a.NullN() == 0 {
 		return all
 	}
 	for i, present := range all {
-		all[i] = func(values []parquet.Value, row, repeated int) []parquet.Value {
+		all[i].shred = func(to *levels, row int, repeated byte) {
 			if a.IsNull(row) {
-				return append(values, parquet.NullValue().Level(repeated, at.defined, at.leaf+i))
+				to.add(repeated, defined)
+			} else {
+				present.shred(to, row, repeated)
 			}
-			return present(values, row, repeated)
 		}
 	}
 	return all
 }
 
-// overElements turns the shredders of the elements of a list into those of the list.
-func overElements(list array.ListLike, at levels, all []shredder) []shredder {
+// overElements turns the leaves of the elements of a list into those of the list.
+func overElements(list array.ListLike, defined, lists byte, all []source) []source {
 	for i, element := range all {
-		all[i] = func(values []parquet.Value, row, repeated int) []parquet.Value {
-			from, to := list.ValueOffsets(row)
-			if from == to {
-				return append(values, parquet.NullValue().Level(repeated, at.defined+1, at.leaf+i))
+		all[i].shred = func(to *levels, row int, repeated byte) {
+			from, end := list.ValueOffsets(row)
+			if from == end {
+				to.add(repeated, defined+1)
 			}
-			for n := from; n < to; n++ {
-				values, repeated = element(values, int(n), repeated), at.lists+1
+			for n := from; n < end; n++ {
+				element.shred(to, int(n), repeated)
+				repeated = lists + 1
 			}
-			return values
 		}
 	}
 	return all
+}
+
+// gather appends the values of a leaf that are not null, and adds all levels. load appends a whole array.
+func gather[T any](values []T, to *levels, sources []source, load func([]T, arrow.Array) []T) []T {
+	var most int
+	for _, s := range sources {
+		most += s.values.Len()
+	}
+	values = slices.Grow(values, most)
+	for _, s := range sources {
+		switch rows, first := s.column.Len(), len(values); {
+		case s.column.NullN() == rows:
+			to.addRows(rows, 0)
+		case s.column.NullN() == 0 && s.column == s.values:
+			to.addRows(rows, 1)
+			values = load(values, s.values)
+		default:
+			to.present = to.present[:0]
+			for row := range rows {
+				s.shred(to, row, 0)
+			}
+			values = load(values, s.values)
+			for i, at := range to.present {
+				values[first+i] = values[first+int(at)]
+			}
+			clear(values[first+len(to.present):])
+			values = values[:first+len(to.present)]
+		}
+	}
+	return values
 }

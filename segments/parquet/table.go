@@ -4,261 +4,188 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"math/big"
+	"runtime"
 	"slices"
-	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/compress/zstd"
+	"github.com/parquet-go/parquet-go/encoding/thrift"
+	"github.com/parquet-go/parquet-go/format"
+	"golang.org/x/sync/errgroup"
 )
 
 // TableWriter writes record batches whose columns are as those of package columns.
+//
+// It keeps the batches of a row group, and then encodes their columns side by side. The bytes are the same on any
+// number of cores. parquet-go gives the schema, the metadata and the encodings, but not the pages: its writer takes
+// values one by one, and must be told before the first one whether a column gets a dictionary and bounds.
 type TableWriter struct {
-	w      sink
-	schema *arrow.Schema
-	to     *parquet.GenericWriter[any] // nil: nothing was written
-	values []parquet.Value
-	bytes  int64 // of the row group
+	w      io.Writer
+	offset int64
+	err    error // the first one
 
-	unbounded map[int]bool // columns; see spoilsBounds
-	hasLong   bool
+	footer format.FileMetaData
+	leaves []*leafColumn
+	chunks []*chunk // that were written, without their pages
+
+	batches     []arrow.RecordBatch // of the open row group
+	rows, bytes int64
+	groupBytes  int64
 }
 
-// FieldID is the metadata of an Arrow field that has its number in a Parquet file, as in Arrow's own libraries.
-const FieldID = "PARQUET:field_id"
+const magic = "PAR1"
+
+// groupRows closes a row group of short rows. More of them take more memory, and hardly make the file smaller.
+const groupRows = 120_000
 
 // NewTableWriter writes a Parquet file to w.
 func NewTableWriter(w io.Writer, schema *arrow.Schema) *TableWriter {
-	return &TableWriter{w: sink{w}, schema: schema, unbounded: make(map[int]bool)}
+	t := &TableWriter{w: w, groupBytes: groupBytes}
+	s := parquet.NewSchema("table", groupNode(schema.Fields()))
+	for _, path := range s.Columns() {
+		column, _ := s.Lookup(path...)
+		t.leaves = append(t.leaves, &leafColumn{LeafColumn: column})
+	}
+	empty := parquet.NewGenericWriter[any](io.Discard, s, parquet.PageBufferSize(1))
+	if t.err = empty.Close(); t.err == nil {
+		t.footer = *empty.File().Metadata()
+	}
+	return t
 }
 
-// ExpectLongValues says that values of many megabytes will come. Then no column of texts gets a
-// dictionary or bounds, which would be copies of them in memory. It must be called before Write.
-func (t *TableWriter) ExpectLongValues() { t.hasLong = true }
+// LimitRowGroups closes a row group when its batches have so many bytes in memory, if that is less than 32 MiB.
+func (t *TableWriter) LimitRowGroups(bytes int64) { t.groupBytes = min(bytes, groupBytes) }
 
-// codec is shared, because its encoders have large buffers.
-var codec = &zstd.Codec{Level: zstd.SpeedFastest}
-
-// maxDictionary is the size from which on a column is written without a dictionary.
-const maxDictionary = 64 << 10
-
-// open begins the file. The first batch, which can be nil, shows which columns have few values.
-func (t *TableWriter) open(first arrow.RecordBatch) {
-	if t.to != nil {
-		return
-	}
-	var all []column
-	for i, f := range t.schema.Fields() {
-		isPlain := first != nil && (t.hasLong || isDiverse(first.Column(i)))
-		all = append(all, column{name: f.Name, node: fieldNode(f, isPlain)})
-	}
-	schema := parquet.NewSchema("table", tableOf(all))
-	leaves := schema.Columns()
-	options := []parquet.WriterOption{
-		schema, portable, parquet.Compression(codec), parquet.DictionaryMaxBytes(maxDictionary),
-		parquet.PageBufferSize(min(parquet.DefaultPageBufferSize, pagesBytes/max(1, len(leaves)))),
-		parquet.WriteBufferSize(0), // see closeWithoutBounds
-	}
-	for i, path := range leaves {
-		if !t.hasLong || first == nil {
-			break
-		}
-		if leaf, _ := schema.Lookup(path...); leaf.Node.Type().Kind() == parquet.ByteArray {
-			options, t.unbounded[i] = append(options, parquet.SkipPageBounds(path...)), true
-		}
-	}
-	t.to = parquet.NewGenericWriter[any](&t.w, options...)
-}
-
-// pagesBytes is the size of the open pages of all columns together.
-const pagesBytes = 16 << 20
-
-// isDiverse reports whether most texts of a column are there once. Then a dictionary costs time and saves
-// nothing.
-func isDiverse(column arrow.Array) bool {
-	texts, ok := column.(*array.String)
-	if !ok {
-		return false
-	}
-	const sample = 500
-	known, count := make(map[string]bool), 0
-	for i := 0; i < texts.Len() && count < sample; i++ {
-		if texts.IsValid(i) {
-			known[texts.Value(i)] = true
-			count++
-		}
-	}
-	return len(known) > count*3/4 && count > sample/10
-}
-
-// fieldNode returns the node of a column, or of a part of one. If it is plain, its texts have no dictionary.
-func fieldNode(f arrow.Field, isPlain bool) (node parquet.Node) {
-	switch t := f.Type.(type) {
-	case *arrow.StructType:
-		var parts []column
-		for _, part := range t.Fields() {
-			parts = append(parts, column{name: part.Name, node: fieldNode(part, isPlain)})
-		}
-		node = tableOf(parts)
-	case *arrow.MapType:
-		node = parquet.Map(fieldNode(t.KeyField(), isPlain), fieldNode(t.ItemField(), isPlain))
-	case *arrow.ListType:
-		node = parquet.List(fieldNode(t.ElemField(), isPlain))
-	default:
-		if node = nodeOf(t); isPlain {
-			node = parquet.Encoded(node, &parquet.Plain)
-		}
-	}
-	node = parquet.Optional(node)
-	if text, ok := f.Metadata.GetValue(FieldID); ok {
-		id, _ := strconv.Atoi(text)
-		node = parquet.FieldID(node, id)
-	}
-	return node
-}
-
-func nodeOf(t arrow.DataType) parquet.Node {
-	switch t.ID() {
-	case arrow.INT32:
-		return parquet.Int(32)
-	case arrow.INT64:
-		return parquet.Int(64)
-	case arrow.TIMESTAMP:
-		return parquet.Timestamp(parquet.Microsecond)
-	case arrow.DATE32:
-		return parquet.Date()
-	case arrow.DECIMAL128:
-		t := t.(*arrow.Decimal128Type)
-		return parquet.Decimal(int(t.Scale), int(t.Precision), decimalType(t))
-	case arrow.FLOAT32:
-		return parquet.Leaf(parquet.FloatType)
-	case arrow.FLOAT64:
-		return parquet.Leaf(parquet.DoubleType)
-	case arrow.BOOL:
-		return parquet.Leaf(parquet.BooleanType)
-	case arrow.STRING:
-		return parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
-	case arrow.BINARY:
-		return parquet.Encoded(bytes, &parquet.RLEDictionary)
-	}
-	panic(fmt.Sprintf("no Parquet type for %v", t))
-}
-
-// decimalType returns the type that the values of decimals have in the file. Iceberg wants the shortest.
-func decimalType(t *arrow.Decimal128Type) parquet.Type {
-	switch {
-	case t.Precision <= 9:
-		return parquet.Int32Type
-	case t.Precision <= 18:
-		return parquet.Int64Type
-	}
-	return parquet.FixedLenByteArrayType(decimalBytes(t))
-}
-
-// decimalBytes returns the bytes that all numbers of a precision fit into.
-func decimalBytes(t *arrow.Decimal128Type) int {
-	highest := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(t.Precision)), nil)
-	return highest.BitLen()/8 + 1 // with the sign
-}
-
-// Write adds the rows of a batch.
+// Write adds the rows of a batch. It retains the batch until its row group is written.
 func (t *TableWriter) Write(batch arrow.RecordBatch) error {
-	t.open(batch)
-	var size int64
-	var leaves []shredder
-	for _, from := range batch.Columns() {
-		size += int64(from.Data().SizeInBytes())
-		leaves = append(leaves, shredders(from, levels{leaf: len(leaves)})...)
-	}
-	for i, to := range t.to.ColumnWriters() {
-		values := t.values[:0] // they share the memory of the batch
-		for row := range int(batch.NumRows()) {
-			values = leaves[i](values, row, 0)
-		}
-		t.values = values
-		if slices.ContainsFunc(t.values, spoilsBounds) {
-			t.unbounded[i] = true
-		}
-		if _, err := to.WriteRowValues(t.values); err != nil {
-			return fmt.Errorf("write Parquet file: %w", err)
+	if batch.NumRows() > 0 {
+		batch.Retain()
+		t.batches = append(t.batches, batch)
+		for _, column := range batch.Columns() {
+			const arrayBytes = 512 // besides its buffers
+			t.bytes += int64(column.Data().SizeInBytes()) + arrayBytes
 		}
 	}
-	if t.bytes += size; t.bytes < groupBytes {
-		return nil
+	if t.rows += batch.NumRows(); t.rows >= groupRows || t.bytes >= t.groupBytes {
+		t.flush()
 	}
-	t.bytes = 0
-	if err := t.to.Flush(); err != nil {
-		return fmt.Errorf("write Parquet file: %w", err)
+	if t.err != nil {
+		return fmt.Errorf("write Parquet file: %w", t.err)
 	}
 	return nil
 }
 
-func valuesOf(column arrow.Array) func(row int) parquet.Value {
-	switch column := column.(type) {
-	case *array.Int32:
-		return func(row int) parquet.Value { return parquet.Int32Value(column.Value(row)) }
-	case *array.Int64:
-		return func(row int) parquet.Value { return parquet.Int64Value(column.Value(row)) }
-	case *array.Date32:
-		return func(row int) parquet.Value { return parquet.Int32Value(int32(column.Value(row))) }
-	case *array.Timestamp:
-		return func(row int) parquet.Value { return parquet.Int64Value(int64(column.Value(row))) }
-	case *array.Float32:
-		return func(row int) parquet.Value { return parquet.FloatValue(column.Value(row)) }
-	case *array.Float64:
-		return func(row int) parquet.Value { return parquet.DoubleValue(column.Value(row)) }
-	case *array.Boolean:
-		return func(row int) parquet.Value { return parquet.BooleanValue(column.Value(row)) }
-	case *array.String:
-		if column.Len() == 0 {
-			return nil
-		}
-		all, first := column.ValueBytes(), column.ValueOffset(0)
-		return func(row int) parquet.Value {
-			begin := column.ValueOffset(row) - first
-			return parquet.ByteArrayValue(all[begin : begin+column.ValueLen(row)])
-		}
-	case *array.Binary:
-		return func(row int) parquet.Value { return parquet.ByteArrayValue(column.Value(row)) }
-	case *array.Decimal128:
-		return decimalsOf(column, column.DataType().(*arrow.Decimal128Type))
+// flush writes the open row group.
+func (t *TableWriter) flush() {
+	if t.offset == 0 {
+		t.write([]byte(magic))
 	}
-	panic(fmt.Sprintf("no Parquet value for %v", column.DataType()))
+	if t.err != nil || len(t.batches) == 0 {
+		return
+	}
+	var chunks []*chunk
+	if chunks, t.err = t.encode(); t.err != nil {
+		return
+	}
+	group := format.RowGroup{NumRows: t.rows, FileOffset: t.offset, Ordinal: int16(len(t.footer.RowGroups))}
+	for _, batch := range t.batches {
+		batch.Release()
+	}
+	for i, c := range chunks {
+		t.leaves[i].summary.add(c.summary, t.leaves[i].Node.Type())
+		c.moveTo(t.offset, t.leaves[i].Path)
+		for _, part := range c.parts {
+			t.write(part)
+		}
+		c.parts = nil
+		group.Columns = append(group.Columns, format.ColumnChunk{MetaData: c.ColumnMetaData})
+		group.TotalByteSize += c.TotalUncompressedSize
+		group.TotalCompressedSize += c.TotalCompressedSize
+	}
+	t.footer.RowGroups, t.chunks = append(t.footer.RowGroups, group), append(t.chunks, chunks...)
+	t.footer.NumRows += group.NumRows
+	t.batches, t.rows, t.bytes = nil, 0, 0
 }
 
-func decimalsOf(column *array.Decimal128, t *arrow.Decimal128Type) func(row int) parquet.Value {
-	switch decimalType(t) {
-	case parquet.Int32Type:
-		return func(row int) parquet.Value { return parquet.Int32Value(int32(column.Value(row).LowBits())) }
-	case parquet.Int64Type:
-		return func(row int) parquet.Value { return parquet.Int64Value(int64(column.Value(row).LowBits())) }
+// maxEncoders is how many columns are encoded at a time. Each needs buffers of a few megabytes.
+const maxEncoders = 4
+
+// encode returns a chunk for each leaf of the open row group.
+func (t *TableWriter) encode() ([]*chunk, error) {
+	sources := make([][]source, len(t.leaves))
+	for _, batch := range t.batches {
+		for i, s := range sourcesOf(batch) {
+			sources[i] = append(sources[i], s)
+		}
 	}
-	size := decimalBytes(t)
-	return func(row int) parquet.Value {
-		n := column.Value(row)
-		b := binary.BigEndian.AppendUint64(nil, uint64(n.HighBits()))
-		b = binary.BigEndian.AppendUint64(b, n.LowBits())
-		return parquet.FixedLenByteArrayValue(b[len(b)-size:])
+	chunks := make([]*chunk, len(t.leaves))
+	var g errgroup.Group
+	g.SetLimit(min(runtime.GOMAXPROCS(0), maxEncoders))
+	for i, l := range t.leaves {
+		// The first column is the key, which mostly is a field of the value, too.
+		if i == 0 || !slices.EqualFunc(sources[0], sources[i], hasSameTexts) {
+			g.Go(func() (err error) {
+				chunks[i], err = l.encode(sources[i])
+				return err
+			})
+		}
 	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	for i := range chunks {
+		if chunks[i] == nil {
+			chunks[i] = new(*chunks[0])
+		}
+	}
+	return chunks, nil
 }
 
-// SetMetadata adds a text to the end of the file, which FileMetadata returns.
+// hasSameTexts reports whether two columns are equal ones of strings, without nulls.
+func hasSameTexts(a, b source) bool {
+	x, isX := a.column.(*array.String)
+	y, isY := b.column.(*array.String)
+	return isX && isY && x.NullN()+y.NullN() == 0 && string(x.ValueBytes()) == string(y.ValueBytes()) && slices.Equal(x.ValueOffsets(), y.ValueOffsets())
+}
+
+// SetMetadata adds a text to the end of the file, which ReadFooter returns.
 func (t *TableWriter) SetMetadata(key, value string) {
-	t.open(nil)
-	t.to.SetKeyValueMetadata(key, value)
+	others := slices.DeleteFunc(t.footer.KeyValueMetadata, func(p format.KeyValue) bool { return p.Key == key })
+	t.footer.KeyValueMetadata = append(others, format.KeyValue{Key: key, Value: value})
 }
 
 // Close writes what is left, and the end of the file. It leaves the writer below open.
 func (t *TableWriter) Close() error {
-	t.open(nil)
-	end := t.to.Close
-	if len(t.unbounded) > 0 {
-		end = t.closeWithoutBounds
+	t.flush()
+	entry := func(i int) *format.ColumnChunk { return &t.footer.RowGroups[i/len(t.leaves)].Columns[i%len(t.leaves)] }
+	for i, c := range t.chunks {
+		if c.bounds != nil {
+			entry(i).ColumnIndexOffset, entry(i).ColumnIndexLength = t.writeThrift(c.bounds)
+		}
 	}
-	if err := end(); err != nil {
-		return fmt.Errorf("end Parquet file: %w", err)
+	for i, c := range t.chunks {
+		entry(i).OffsetIndexOffset, entry(i).OffsetIndexLength = t.writeThrift(&format.OffsetIndex{PageLocations: c.pages})
+	}
+	_, length := t.writeThrift(&t.footer)
+	if t.write(append(binary.LittleEndian.AppendUint32(nil, uint32(length)), magic...)); t.err != nil {
+		return fmt.Errorf("end Parquet file: %w", t.err)
 	}
 	return nil
+}
+
+func (t *TableWriter) writeThrift(v any) (offset int64, length int32) {
+	var b []byte
+	if offset = t.offset; t.err == nil {
+		b, t.err = thrift.Marshal(new(thrift.CompactProtocol), v)
+	}
+	t.write(b)
+	return offset, int32(len(b))
+}
+
+func (t *TableWriter) write(b []byte) {
+	if t.err == nil {
+		_, t.err = t.w.Write(b)
+		t.offset += int64(len(b))
+	}
 }

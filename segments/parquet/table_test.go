@@ -92,14 +92,25 @@ func TestNestedColumnsAreReadAsTheyWereWritten(t *testing.T) {
 	values := []string{`{"l":null}`, `{"l":[]}`, `{"l":[null,{"n":null,"m":null},{"n":1,"m":{}}]}`, `{"l":[{"n":2,"m":{"1":null,"2":[],"3":[4,null,5]}}]}`}
 	var body bytes.Buffer
 	f := writeValues(t, columns.NewWriter(s, parquet.NewTableWriter(&body, s.Arrow())), &body, values...)
+	checkRows(t, f, values)
+}
+
+// checkRows checks that the rows of a file are these JSON objects, which have a field for each column.
+func checkRows(t *testing.T, f *parquetgo.File, values []string) {
+	t.Helper()
 	rows, err := parquet.NewRows(f, f.Size())
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer rows.Close()
 	text, err := io.ReadAll(rows)
-	for _, v := range values {
-		if want := strings.TrimSuffix(v, "}") + `,"_rest":null`; err != nil || !strings.Contains(string(text), want) {
-			t.Errorf("%s is not in %s, %v", want, text, err)
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	if err != nil || len(lines) != len(values) {
+		t.Fatalf("got %d rows, %v", len(lines), err)
+	}
+	for i, v := range values {
+		if !strings.HasPrefix(lines[i], strings.TrimSuffix(v, "}")+`,"_rest":null`) {
+			t.Fatalf("got %s, want %s", lines[i], v)
 		}
 	}
 }

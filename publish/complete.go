@@ -1,0 +1,119 @@
+package publish
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"runtime"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/ledgerfold/ledgerfold/internal/ahead"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// complete writes the files that are missing, and those that do not fit the schema any more: a column
+// has got another type, or has values that are in _rest there.
+//
+// Several files are made at a time, and taken in order. If one needs a wider schema, the later ones are dropped
+// and made again. So columns and files are the same on any number of cores.
+func (r *run) complete(ctx context.Context, pairs []*pair) error {
+	r.memory = semaphore.NewWeighted(r.draftBytes())
+	for {
+		schema := r.schema.Encode()
+		left := slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool { return p.file != nil && p.fitted == schema })
+		if len(left) == 0 {
+			return nil
+		}
+		for len(left) > 0 {
+			done, err := r.writeUntilWider(ctx, left)
+			if err != nil {
+				return err
+			}
+			left = left[done:]
+		}
+	}
+}
+
+// writeUntilWider gives pairs their files, until one widens the schema. It returns how many are done.
+func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err error) {
+	schema, fitted, columns, first := r.schema, r.schema.Encode(), r.columns(), r.drafts
+	drafts := func(yield func(*draft) bool) {
+		for i, p := range pairs {
+			// A few rows mostly show all columns. If they did not, a look at all rows saves further tries.
+			d := &draft{pair: p, path: r.pathOf(p.segment, first+i), schema: schema, columns: columns, sample: 1000}
+			if p.hasWidened {
+				d.sample = math.MaxInt
+			}
+			if !yield(d) {
+				return
+			}
+		}
+	}
+	workers := ahead.Reader[*draft, *draft]{
+		MaxJobs:  runtime.GOMAXPROCS(0) + 1,
+		MaxBytes: r.options.Memory / 4, // of files that wait for an earlier one
+		Size:     func(d *draft) int64 { return d.segment.Info.Bytes },
+		Do: func(ctx context.Context, d *draft) *draft {
+			fits, err := r.fits(ctx, d)
+			if d.err = err; err == nil && !fits {
+				d.err = r.encode(ctx, d)
+			}
+			return d
+		},
+	}
+	uploads, untilFailure := errgroup.WithContext(ctx)
+	uploads.SetLimit(int(min(1+r.options.Memory/(256<<20), maxRequests)))
+	for d := range workers.Run(untilFailure, drafts) {
+		if err = d.err; err != nil {
+			break
+		}
+		if d.wider != nil {
+			r.schema, d.hasWidened = *d.wider, true
+			break
+		}
+		if d.made != nil {
+			r.take(ctx, d)
+			uploads.Go(func() error { return r.store(ctx, d.path, d.body) })
+		}
+		d.fitted = fitted
+		done++
+	}
+	r.drafts += done
+	return done, cmp.Or(uploads.Wait(), err)
+}
+
+// take makes the new file of a draft that of its segment.
+func (r *run) take(ctx context.Context, d *draft) {
+	if d.isNew {
+		_ = r.objects.Delete(ctx, d.file.Path) // or it is collected later
+	}
+	d.file, d.isNew = d.made, true
+	r.result.Wrote.Files++
+	r.result.Wrote.Rows += d.made.Rows
+	r.result.Wrote.Unfit += d.unfit
+}
+
+// draftBytes is the memory of all drafts that are being made. The rest is for uploads, the GC and the program.
+func (r *run) draftBytes() int64 { return r.options.Memory / 2 }
+
+// groupBytes is the memory of the rows that a draft has not compressed yet.
+func (r *run) groupBytes() int64 { return min(max(r.options.Memory/8, batchBytes), 32<<20) }
+
+// reserve waits until there are memory and a core to make a file of a segment. One that needs more
+// than there is runs alone.
+func (r *run) reserve(ctx context.Context, from *segments.File) (release func(), err error) {
+	const (
+		buffers = 24 << 20 // of reads and encoders
+		copies  = 5        // of a long value on its way
+	)
+	var largest int64
+	for _, b := range from.Blocks() {
+		largest = max(largest, b.Decoded)
+	}
+	n := min(buffers+r.groupBytes()+copies*largest+from.Info().Bytes, r.draftBytes())
+	n = max(n, r.draftBytes()/int64(runtime.GOMAXPROCS(0)))
+	return func() { r.memory.Release(n) }, r.memory.Acquire(ctx, n)
+}
