@@ -128,30 +128,65 @@ func (r *run) beginCommit(ctx context.Context) error {
 	if err := r.awaitCommit(ctx); err != nil {
 		return err
 	}
-	u, err := r.try(ctx, r.topic.NewCommitID(), 1)
+	u, err := r.try(ctx, r.here(), r.topic.NewCommitID(), 1)
 	if u == nil || r.mayOverlap(u) {
 		return err
 	}
 	return r.awaitCommit(ctx)
 }
 
+// mark is how far the input is where a segment ends.
+type mark struct {
+	line    int64
+	last    manifest.Fingerprint
+	unended *unended
+	view    *view // a copy
+	merged  *manifest.Merged
+}
+
+func (r *run) here() mark {
+	at := mark{line: r.line, last: r.last, unended: r.counter.unended, merged: r.merging.edit()}
+	if r.view != nil {
+		at.view = new(*r.view)
+	}
+	return at
+}
+
 // try begins the upload of the segment. There is none if that has no rows.
-func (r *run) try(ctx context.Context, first manifest.CommitID, try int) (*upload, error) {
+func (r *run) try(ctx context.Context, at mark, first manifest.CommitID, try int) (*upload, error) {
 	if r.segment.writer.Rows() == 0 {
-		return nil, r.remember(ctx)
+		return nil, r.remember(ctx, at)
 	}
 	if err := r.note(ctx); err != nil {
 		return nil, err
 	}
-	u, err := r.cut(ctx, first, try)
+	u, err := r.cut(ctx, at, first, try)
 	if r.upload = u; u != nil {
 		u.sending.Go(func() { r.send(ctx, u) })
 	}
 	return u, err
 }
 
-// awaitCommit returns when the segment of the upload is in the topic. The run is at a place where a
-// segment can end.
+// awaitCommit returns when the segment of the upload is in the topic. If it does not lie where the run has
+// expected it, the rows that have come since are added again.
+func (r *run) awaitCommit(ctx context.Context) error {
+	u := r.upload
+	if u == nil {
+		return nil
+	}
+	since, expected, unsent := r.segment, r.tail, r.unsent
+	if err := r.persist(ctx, u); err != nil || r.tail == expected || since.writer.Rows() == 0 {
+		return err
+	}
+	r.unsent = unsent
+	sealed, err := since.writer.Seal(segments.Range{After: u.covers.Through, Through: expected.last})
+	if err != nil {
+		return err
+	}
+	return r.addAgain(ctx, sealed, since)
+}
+
+// persist settles an upload, and tries again while it is overtaken.
 //
 // An append is made for the last entry that the topic had. If another ingest was faster,
 // the rows are added once more, to what that one left. They may come out differently: some
@@ -159,15 +194,15 @@ func (r *run) try(ctx context.Context, first manifest.CommitID, try int) (*uploa
 //
 // The objects of tries that were overtaken stay until the end. By those of the first one other
 // ingests know that this one waits (see manifest/turn.go).
-func (r *run) awaitCommit(ctx context.Context) error {
+func (r *run) persist(ctx context.Context, u *upload) error {
 	defer r.discard(ctx)
-	for u := r.upload; u != nil; {
+	for u != nil {
 		err := r.settle(ctx, u)
 		latest, try := u.version, u.change.Try
 		if err == nil && latest.Commit != u.change.Commit {
 			// The segment's own version is no longer kept. Others may have added what lies
 			// between it and this one.
-			return r.moveBehind(ctx, latest, u)
+			return r.rebase(ctx, latest)
 		}
 		if !isOvertaken(err) {
 			return err
@@ -182,35 +217,20 @@ func (r *run) awaitCommit(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := r.moveBehind(ctx, latest, u); err != nil {
+		if err := r.rebase(ctx, latest); err != nil {
 			return err
 		}
-		if u, err = r.try(ctx, u.first, try+1); err != nil {
+		if err := cmp.Or(r.compare(r.first), r.compare(u.at.last), r.compare(r.last)); err != nil {
+			return err
+		}
+		if err := r.addAgain(ctx, u.sealed, u.segment); err != nil {
+			return err
+		}
+		if u, err = r.try(ctx, u.at, u.first, try+1); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// moveBehind adds the rows that are not committed again, behind a version: those of an upload if it has
-// failed, and those that have come since.
-func (r *run) moveBehind(ctx context.Context, m *manifest.Manifest, u *upload) error {
-	since, covers := r.segment, segments.Range{After: u.covers.Through, Through: r.tail.last}
-	if err := r.rebase(ctx, m); err != nil {
-		return err
-	}
-	err := cmp.Or(r.compare(r.first), r.compare(r.last))
-	if err == nil && u.err != nil {
-		err = r.addAgain(ctx, u.sealed, u.segment)
-	}
-	if err != nil || since.writer.Rows() == 0 {
-		return err
-	}
-	sealed, err := since.writer.Seal(covers)
-	if err != nil {
-		return err
-	}
-	return r.addAgain(ctx, sealed, since)
 }
 
 // note asks what the topic remembers with the next commit.
@@ -227,15 +247,15 @@ func (r *run) note(ctx context.Context) (err error) {
 }
 
 // edit is the append of what was added, with the sources whose lines that has. It lacks the segment.
-func (r *run) edit() manifest.Append {
-	source := r.counted()
+func (r *run) edit(at mark) manifest.Append {
+	source := r.counted(at)
 	if r.isShared {
 		source = nil
 	}
 	edit := r.tail.edit(r.base.Last, source)
 	edit.Sources, edit.Reading = slices.AppendSeq(edit.Sources, maps.Values(r.shared)), r.reading
 	edit.Types = r.types.all
-	edit.Merged = r.merging.edit()
+	edit.Merged = at.merged
 	return edit
 }
 
@@ -247,10 +267,10 @@ const maxTries = 30
 // by their producers now, which may be forgotten when the source is read again: then an
 // old value would come after all that has followed it. If this fails the next run does it,
 // and nothing is lost.
-func (r *run) remember(ctx context.Context) error {
-	source := r.counted()
-	if source != nil && !r.hasCounted() {
-		source = r.readAgain()
+func (r *run) remember(ctx context.Context, at mark) error {
+	source := r.counted(at)
+	if source != nil && !r.hasCounted(at.line) {
+		source = r.readAgain(at.view)
 	}
 	if err := r.keepRejects(ctx); err != nil || source == nil {
 		return err
@@ -264,14 +284,14 @@ func (r *run) remember(ctx context.Context) error {
 
 // readAgain is the source if it has nothing new, but the topic should know that it was read: else a later
 // input would seem to lack deletes. It is nil if that was not long ago.
-func (r *run) readAgain() *manifest.Source {
+func (r *run) readAgain(v *view) *manifest.Source {
 	known := r.tail.source
-	if r.view == nil || !r.view.isRead || known.Log == nil || r.settings.Log.End.V < known.Lines ||
-		!r.view.IsDue(known.Log.ReadAt) {
+	if v == nil || !v.isRead || known.Log == nil || r.settings.Log.End.V < known.Lines ||
+		!v.IsDue(known.Log.ReadAt) {
 		return nil
 	}
 	log := *known.Log
-	log.ReadAt = r.view.EndAt
+	log.ReadAt = v.EndAt
 	known.Log = &log
 	return &known
 }
@@ -376,7 +396,7 @@ func (r *run) addAgain(ctx context.Context, sealed *segments.Sealed, lost segmen
 	}
 	var messages []segments.Message
 	for m, err := range messagesOf(ctx, sealed, segments.All) {
-		if err != nil {
+		if err != nil || len(lost.origins) == 0 { // a record that has failed may have left rows
 			return err
 		}
 		if r.hasIDs.V && m.PublishTime == r.tail.now && !lost.timedNow[m.Position] {
@@ -422,14 +442,14 @@ func (r *run) record(rows []segments.Message, from origin) *format.Record {
 	return rec
 }
 
-// hasCounted reports whether the run knows more of its source than the topic.
-func (r *run) hasCounted() bool {
-	return r.settings.Source != "" && (r.line > r.tail.source.Lines || r.line == r.tail.source.Lines && r.counter.saves)
+// hasCounted reports whether the run, through a line, knows more of its source than the topic.
+func (r *run) hasCounted(line int64) bool {
+	return r.settings.Source != "" && (line > r.tail.source.Lines || line == r.tail.source.Lines && r.counter.saves)
 }
 
 // counted is the source with the lines that are in the topic with this commit: all that
 // were read, for each was added, is a duplicate, or ends a transaction that had ended.
-func (r *run) counted() *manifest.Source {
+func (r *run) counted(at mark) *manifest.Source {
 	if r.settings.Source == "" {
 		return nil
 	}
@@ -437,12 +457,12 @@ func (r *run) counted() *manifest.Source {
 	if first.Line == 0 || first.Line == r.first.Line {
 		first = r.first
 	}
-	source := &manifest.Source{Name: r.settings.Source, Lines: r.line, First: first, Last: r.last}
+	source := &manifest.Source{Name: r.settings.Source, Lines: at.line, First: first, Last: at.last}
 	if r.countsLines() {
-		source.Origin = r.counter.text(r.line)
+		source.Origin = r.counter.text(at.line, at.unended)
 	}
-	if r.view != nil {
-		source.Log = r.tail.log.log(r.view)
+	if at.view != nil {
+		source.Log = r.tail.log.log(at.view)
 		if r.tail.ledger.Valid {
 			source.Log.Ledger = r.tail.ledger.V
 		}

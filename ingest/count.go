@@ -76,8 +76,8 @@ func (c *counter) forget(line int64) {
 }
 
 // text returns the stored form of the checksum through a line.
-func (c *counter) text(line int64) string {
-	text, _ := json.Marshal(checksum{c.through(line).Digest, c.unended, c.hasBad})
+func (c *counter) text(line int64, last *unended) string {
+	text, _ := json.Marshal(checksum{c.through(line).Digest, last, c.hasBad})
 	return string(text)
 }
 

@@ -95,7 +95,7 @@ func (r *run) readMerged(ctx context.Context) error {
 		if err := r.note(ctx); err != nil {
 			return err
 		}
-		m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit()))
+		m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit(r.here())))
 		if m == nil || !errors.Is(err, manifest.ErrConflict) || try == maxTries {
 			return err
 		}

@@ -469,6 +469,8 @@ func drawLines(t *rapid.T, r *reference, explicit bool) []line {
 			if rapid.IntRange(0, 19).Draw(t, "new epoch") == 0 {
 				m.epoch = rapid.IntRange(1, 2).Draw(t, "epoch")
 			}
+			// Rows with the same position, key and value are taken for the same message.
+			m.value += fmt.Sprint(m.producer, m.epoch, m.sequence)
 		}
 		return m
 	}

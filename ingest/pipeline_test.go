@@ -89,8 +89,8 @@ func TestTheNextSegmentFillsDuringACommit(t *testing.T) {
 		want      string
 	}{
 		{"alone", func(*world, []string) {}, "ingested 0:0..0:4, 5 messages, 0 duplicates, version 3"},
-		{"overtaken", func(w *world, _ []string) { w.must(w.ingest(`{"value":"x"}`)) }, "ingested 1:0..1:4, 5 messages, 0 duplicates, version 3"},
-		{"overtaken by the same source", func(w *world, lines []string) { w.must(w.ingestAs("s", lines[:3]...)) }, "ingested 1:0..1:1, 2 messages, 3 duplicates, version 4"},
+		{"overtaken", func(w *world, _ []string) { w.must(w.ingest(`{"value":"x"}`)) }, "ingested 1:0..1:4, 5 messages, 0 duplicates, version 4"},
+		{"overtaken by the same source", func(w *world, lines []string) { w.must(w.ingestAs("s", lines[:3]...)) }, "ingested 1:0..1:1, 2 messages, 3 duplicates, version 3"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, smallest)

@@ -63,12 +63,12 @@ func TestTheSlowerOfTwoGetsTheNextLedger(t *testing.T) {
 }
 
 // TestARunThatIsOvertakenInItsMidstGoesOnInAnotherLedger lets the other come
-// in front of the second of three segments. The third has filled meanwhile, and shares its commit.
+// in front of the second of three segments.
 func TestARunThatIsOvertakenInItsMidstGoesOnInAnotherLedger(t *testing.T) {
 	w := newWorld(t, smallest)
 	lines := wide(1, `{"value":"a"}`, `{"value":"b"}`, `{"value":"c"}`)
 	wantResult(t, w.must(w.race("", lines, 1, func() { w.must(w.ingest(`{"value":"x"}`)) })),
-		"ingested 0:0..2:1, 3 messages, 0 duplicates, version 3")
+		"ingested 0:0..2:1, 3 messages, 0 duplicates, version 4")
 	equal(t, "log", w.log(), []string{`{"id":"0:0","value":"a"}`, `{"id":"1:0","value":"x"}`, `{"id":"2:0","value":"b"}`, `{"id":"2:1","value":"c"}`})
 	w.wantNoOrphans()
 }

@@ -341,6 +341,11 @@ func (r *run) progress(records *format.Reader) {
 // is new and begins another entry: so no entry is split, and what follows the last segment
 // is counted with it.
 func (r *run) take(ctx context.Context, rec *format.Record) error {
+	if r.upload != nil && (r.upload.isOver.Load() || r.segment.writer.Bytes() >= r.segmentBytes()) {
+		if err := r.awaitCommit(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
 	case rec.ID.Valid && r.isShared:
 		return errAlone
@@ -374,14 +379,9 @@ func (r *run) take(ctx context.Context, rec *format.Record) error {
 	if err := r.tail.learn(ctx, r.base, rec); err != nil {
 		return err
 	}
-	isFull, isSent := r.segment.writer.Bytes() >= r.segmentBytes(), r.upload != nil && r.upload.isOver.Load()
-	if !r.pair.holds(rec, isFull) && (isFull || isSent) && rec.Line > r.line && r.tail.opensEntry(rec) && !r.tail.has(rec) {
-		if isFull {
-			err = r.beginCommit(ctx)
-		} else {
-			err = r.awaitCommit(ctx)
-		}
-		if err != nil {
+	isFull := r.segment.writer.Bytes() >= r.segmentBytes()
+	if !r.pair.holds(rec, isFull) && isFull && rec.Line > r.line && r.tail.opensEntry(rec) && !r.tail.has(rec) {
+		if err := r.beginCommit(ctx); err != nil {
 			return err
 		}
 	}

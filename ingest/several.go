@@ -126,8 +126,8 @@ func (r *run) share(ctx context.Context, next Input) error {
 	if err := cmp.Or(r.recount(r.tail.source), r.readAll(ctx, opener(in, s))); err != nil {
 		return err
 	}
-	if r.hasCounted() {
-		r.shared[s.Source] = *r.counted()
+	if r.hasCounted(r.line) {
+		r.shared[s.Source] = *r.counted(r.here())
 	}
 	if r.tail.last == after {
 		return nil
@@ -140,7 +140,7 @@ func (r *run) share(ctx context.Context, next Input) error {
 // commitShared tries once to commit what inputs have added together.
 func (r *run) commitShared(ctx context.Context) error {
 	if r.segment.writer.Rows() > 0 {
-		u, err := r.cut(ctx, r.topic.NewCommitID(), 1)
+		u, err := r.cut(ctx, r.here(), r.topic.NewCommitID(), 1)
 		if err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (r *run) commitShared(ctx context.Context) error {
 	if len(r.shared) == 0 {
 		return nil
 	}
-	m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit()))
+	m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit(r.here())))
 	if err == nil {
 		r.base = m
 	}

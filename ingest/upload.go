@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +20,7 @@ import (
 //	upload           | commit 1 | | commit 2 | | commit 3 |
 //
 // The run goes on as if the commit had succeeded. If it was overtaken, the rows of both segments are added
-// again, and make one segment. There is one upload at a time, so commits keep their order.
+// again. There is one upload at a time, so commits keep their order.
 type upload struct {
 	segment segment
 	covers  segments.Range
@@ -32,7 +31,7 @@ type upload struct {
 
 	isContinued func(ledger int64) bool
 	isStream    bool // of changes, see timeDeletes
-	line        int64
+	at          mark
 	before      manifest.Source // as the topic has it without the segment
 	unsent      map[string][]string
 
@@ -46,17 +45,17 @@ type upload struct {
 }
 
 // cut takes the segment for an upload, and begins the next one behind it.
-func (r *run) cut(ctx context.Context, first manifest.CommitID, try int) (*upload, error) {
+func (r *run) cut(ctx context.Context, at mark, first manifest.CommitID, try int) (*upload, error) {
 	if err := r.keepRejects(ctx); err != nil {
 		return nil, err
 	}
 	u := &upload{
 		segment: r.segment, covers: segments.Range{After: r.base.Last, Through: r.tail.last},
-		first: first, change: r.change(first.Again(try), nil), edit: r.edit(), began: r.topic.Now(),
-		isContinued: r.tail.continued(), isStream: r.isStream(), line: r.line, before: r.tail.source, unsent: r.unsent,
+		first: first, change: r.change(first.Again(try), nil), edit: r.edit(at), began: r.topic.Now(),
+		isContinued: r.tail.continued(), isStream: r.isStream(), at: at, before: r.tail.source, unsent: r.unsent,
 	}
 	u.change.Try, r.unsent = try, nil
-	r.tail.settle(r.counted())
+	r.tail.settle(r.counted(at))
 	r.begin()
 	return u, nil
 }
@@ -123,10 +122,7 @@ func (r *run) settle(ctx context.Context, u *upload) error {
 		return r.unknown(u)
 	}
 	if u.err != nil {
-		if r.tail.source = u.before; u.unsent != nil {
-			maps.Copy(u.unsent, r.unsent)
-			r.unsent = u.unsent
-		}
+		r.tail.source, r.unsent = u.before, u.unsent
 		return u.err
 	}
 	m, made := u.version, &u.made
@@ -139,14 +135,14 @@ func (r *run) settle(ctx context.Context, u *upload) error {
 	if latest := made.Info.MaxPublish; latest > m.LatestPublish(r.now) {
 		r.result.Ahead = max(r.result.Ahead, latest)
 	}
-	r.result.Lines, r.result.Version = u.line, m.Version
+	r.result.Lines, r.result.Version = u.at.line, m.Version
 	r.settings.Observer.SegmentCommitted(SegmentCommitted{
 		Object: made.Object, Range: made.Range, Rows: made.Info.Counts.Rows(),
-		Bytes: made.Info.Bytes, Lines: u.line, Version: m.Version,
+		Bytes: made.Info.Bytes, Lines: u.at.line, Version: m.Version,
 	})
 	r.base, r.baseAt = m, u.began
 	r.merging.settle()
-	r.counter.forget(u.line)
+	r.counter.forget(u.at.line)
 	r.counter.saves = false
 	r.checkUnsent(ctx, m, u.unsent)
 	return nil
@@ -154,14 +150,7 @@ func (r *run) settle(ctx context.Context, u *upload) error {
 
 // conclude returns the error with which a run ends, when no upload is under way any more.
 func (r *run) conclude(ctx context.Context, err error) error {
-	if r.upload == nil {
-		return err
-	}
-	defer r.discard(ctx)
-	if failed := r.settle(ctx, r.upload); failed != nil && !isOvertaken(failed) {
-		return failed // it is about earlier records
-	}
-	return err
+	return cmp.Or(r.awaitCommit(ctx), err) // that of the earlier records first
 }
 
 func isOvertaken(err error) bool {
@@ -183,5 +172,5 @@ func (r *run) unknown(u *upload) error {
 	case r.settings.Source != "":
 		again = errors.New("running the input again as the same source settles it")
 	}
-	return fmt.Errorf("%s may have been added or not; %w: %w", r.unit.Range(r.result.Lines+1, u.line), again, u.err)
+	return fmt.Errorf("%s may have been added or not; %w: %w", r.unit.Range(r.result.Lines+1, u.at.line), again, u.err)
 }
