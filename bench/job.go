@@ -1,0 +1,199 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// jobRounds is how often the whole job is measured.
+const jobRounds = 3
+
+// changeShape is a kind of file with changes of orders. Its texts are SQL over i, the number of a change.
+type changeShape struct {
+	name   string
+	format string // json when empty
+	more   string // columns
+	key    string // a number from 0 to 1; evenly spread when empty
+	fewer  int    // it has so many times fewer rows, because they are large
+}
+
+var changeShapes = []changeShape{
+	{name: "JSON lines"},
+	{name: "CSV", format: "csv"},
+	{name: "Parquet", format: "parquet"},
+	{name: "49 columns", fewer: 4, key: "hash(i) / 2 ** 62", more: numberColumns(40)},
+	{name: "nested", fewer: 2, more: `, {'city': 'Town ' || hash(i) % 900, 'at': {'x': i % 360 / 7, 'y': i % 90 / 3}} as place,
+		[{'item': 'item-' || hash(i, n) % 9999, 'count': n} for n in range(1 + i % 4)] as items`},
+	{name: "escaped", fewer: 2, more: `, repeat('"Größe" ' || hash(i) % 999 || chr(10) || 'C:\写真' || chr(9), 4) as note`},
+	{name: "values of 8 kB", fewer: 40, more: `, array_to_string(['word' || hash(i, n) % 5000 for n in range(900)], ' ') as body`},
+	{name: "skewed keys", key: "(hash(i) / 2 ** 64) ** 12"},
+}
+
+func numberColumns(n int) (text string) {
+	for c := range n {
+		text += fmt.Sprintf(", (hash(i, %d) %% 10000)::int as n%[1]d", c)
+	}
+	return text
+}
+
+// write makes a file with the changes from one number to another.
+func (b *jobBench) write(s changeShape, from, to, keys int) (string, error) {
+	file := filepath.Join(b.dir, fmt.Sprint(from, ".", cmp.Or(s.format, "json")))
+	_, _, err := b.sql(fmt.Sprintf(`copy (select 'order-' || floor(%s * %d)::bigint as id, i as seq,
+		'customer-' || hash(i, 'buyer') %% 50000 as customer, ['new', 'paid', 'sent', 'delivered'][1 + (hash(i, 'state') %% 4)::int] as status,
+		hash(i, 'price') %% 100000 / 100 as amount, (hash(i, 'count') %% 10)::int as quantity, make_timestamp((1767225600 + i) * 1000000) as updated_at,
+		hash(i, 'house') %% 200 || ' Market Street, Town ' || hash(i, 'town') %% 900 as address, lower(hex(hash(i, 'trace'))) as trace %s
+		from range(%d, %d) as changes(i)) to '%s'`, cmp.Or(s.key, "hash(i) / 2 ** 64"), keys, s.more, from, to, file))
+	return file, err
+}
+
+// jobCost is what a keeper has used for the first file, and for the mean of the others.
+type jobCost struct {
+	load, update  usage
+	stored, added size
+}
+
+// once applies files to a new table, and returns a checksum of its rows.
+func (b *jobBench) once(k keeper, files []string) (c jobCost, checksum string, err error) {
+	folder := filepath.Join(b.dir, "table")
+	defer os.RemoveAll(folder)
+	if err := cmp.Or(os.Mkdir(folder, 0o755), warm(files[0])); err != nil {
+		return c, "", err
+	}
+	if c.load, err = k.apply(folder, files[0], true); err != nil {
+		return c, "", err
+	}
+	if c.stored, err = folderBytes(folder); err != nil {
+		return c, "", err
+	}
+	for _, file := range files[1:] {
+		u, err := k.apply(folder, file, false)
+		if err != nil {
+			return c, "", err
+		}
+		c.update = c.update.then(u)
+	}
+	if c.added, err = folderBytes(folder); err != nil {
+		return c, "", err
+	}
+	n := max(1, len(files)-1)
+	c.update.wall, c.added = c.update.wall/seconds(n), (c.added-c.stored)/size(n)
+	_, checksum, err = b.sql(fmt.Sprintf(k.table, folder)+" select count(*), sum(hash(id, seq::bigint, address, amount::double))", k.extension...)
+	return c, checksum, err
+}
+
+// inTurn returns the medians of each keeper. All tables must have the same rows.
+func (b *jobBench) inTurn(files []string, keepers ...keeper) (medians []jobCost, err error) {
+	all, want := make([][]jobCost, len(keepers)), ""
+	for range jobRounds {
+		for i, k := range keepers {
+			c, got, err := b.once(k, files)
+			if err != nil {
+				return nil, err
+			}
+			if want = cmp.Or(want, got); got != want {
+				return nil, fmt.Errorf("the table of %s has %s, and that of %s has %s", k.name, got, keepers[0].name, want)
+			}
+			all[i] = append(all[i], c)
+		}
+	}
+	for _, costs := range all {
+		var loads, updates []usage
+		for _, c := range costs {
+			loads, updates = append(loads, c.load), append(updates, c.update)
+		}
+		medians = append(medians, jobCost{medianUsage(loads), medianUsage(updates), costs[0].stored, costs[0].added})
+	}
+	return medians, nil
+}
+
+// runJob loads each shape. The ratio is that of the times for the first.
+func runJob(ctx context.Context, dir string, rows int) (report, error) {
+	r := report{columns: []string{"input", "rows", "wall", "of DuckDB", "ratio", "CPU ratio", "peak memory", "memory ratio", "stored", "stored ratio"}}
+	b, err := newJobBench(ctx, dir)
+	if err != nil {
+		return r, err
+	}
+	for i, s := range changeShapes {
+		n := rows / max(1, s.fewer)
+		file, err := b.write(s, 0, n, n/4)
+		if err != nil {
+			return r, err
+		}
+		keepers := []keeper{b.duckDB(), b.ledgerfold(s.name)}
+		if i == 0 {
+			keepers = append(keepers, b.ledgerfold(s.name+", zstd", "compression=zstd"))
+		}
+		costs, err := b.inTurn([]string{file}, keepers...)
+		if err != nil {
+			return r, err
+		}
+		for i, c := range costs[1:] {
+			ours, peer := c.load, costs[0].load
+			r.add(keepers[i+1].name, n, ours.wall, peer.wall, ratio(ours.wall, peer.wall), ratio(ours.cpu, peer.cpu),
+				ours.peak, ratio(ours.peak, peer.peak), c.stored, ratio(c.stored, costs[0].stored))
+			r.ratio = cmp.Or(r.ratio, float64(ratio(ours.wall, peer.wall)))
+		}
+	}
+	return r, nil
+}
+
+// runJobUpdates follows a load with files that each change one key in a hundred.
+func runJobUpdates(ctx context.Context, dir string, rows int) (report, error) {
+	const updates = 20
+	r := report{columns: []string{"program", "load", "stored", "mean update", "bytes added"}}
+	b, err := newJobBench(ctx, dir)
+	if err != nil {
+		return r, err
+	}
+	var files []string
+	for from, to, keys := 0, rows, rows/4; len(files) <= updates; from, to = to, to+max(1, keys/100) {
+		file, err := b.write(changeShapes[0], from, to, keys)
+		if err != nil {
+			return r, err
+		}
+		files = append(files, file)
+	}
+	keepers := []keeper{b.ledgerfold("Ledgerfold"), b.duckLake()}
+	costs, err := b.inTurn(files, keepers...)
+	if err != nil {
+		return r, err
+	}
+	for i, c := range costs {
+		r.add(keepers[i].name, c.load.wall, c.stored, c.update.wall, c.added)
+	}
+	ours, peer := costs[0], costs[1]
+	r.ratio = float64(ratio(ours.update.wall, peer.update.wall))
+	r.add("ratio", ratio(ours.load.wall, peer.load.wall), ratio(ours.stored, peer.stored), factor(r.ratio), ratio(ours.added, peer.added))
+	return r, nil
+}
+
+// runJobScale ingests on one core and on two, and ten times the rows. The ratio is the gain of the second core.
+func runJobScale(ctx context.Context, dir string, rows int) (report, error) {
+	r := report{columns: []string{"rows", "cores", "wall", "CPU", "peak memory"}}
+	b, err := newJobBench(ctx, dir)
+	if err != nil {
+		return r, err
+	}
+	var walls []seconds
+	for _, c := range []struct{ rows, cores int }{{rows, 1}, {rows, 2}, {10 * rows, 2}} {
+		file, err := b.write(changeShapes[0], 0, c.rows, c.rows/4)
+		used, folder := make([]usage, jobRounds), filepath.Join(dir, "store")
+		for i := range used {
+			if err = cmp.Or(err, os.RemoveAll(folder), warm(file)); err == nil {
+				used[i], err = b.commands(folder, []string{fmt.Sprint("GOMAXPROCS=", c.cores)}, ingestOf(file))
+			}
+		}
+		if err != nil {
+			return r, err
+		}
+		u := medianUsage(used)
+		r.add(c.rows, c.cores, u.wall, u.cpu, u.peak)
+		walls = append(walls, u.wall)
+	}
+	r.ratio = float64(ratio(walls[0], walls[1]))
+	return r, nil
+}
