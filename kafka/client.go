@@ -110,6 +110,11 @@ const (
 // Connect opens a client, and looks the topic up. The caller closes it. Errors are ErrSettings,
 // ErrUnreachable, ErrDenied or ErrNoTopic, after at most connectFor.
 func Connect(ctx context.Context, a Address, s Settings, more ...kgo.Opt) (*Client, error) {
+	return connect(ctx, a, s, (*Client).lookUp, more...)
+}
+
+// connect opens a client that has made a first request.
+func connect(ctx context.Context, a Address, s Settings, first func(*Client, context.Context) error, more ...kgo.Opt) (*Client, error) {
 	if len(a.Brokers) == 0 {
 		if s[BootstrapServers] == "" {
 			return nil, wrong("no broker is given (want kafka://HOST:PORT/%s, or %s in the settings)", a.Topic, BootstrapServers)
@@ -132,7 +137,7 @@ func Connect(ctx context.Context, a Address, s Settings, more ...kgo.Opt) (*Clie
 	c.admin = kadm.NewClient(c.kgo)
 	limited, cancel := context.WithTimeout(ctx, connectFor)
 	defer cancel()
-	if err := c.lookUp(limited); err != nil {
+	if err := first(c, limited); err != nil {
 		c.Close()
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)

@@ -39,6 +39,16 @@ func OpenRegistry(address, secret string) (*Registry, error) {
 	return &Registry{client}, nil
 }
 
+// Ping returns an ErrRegistry unless the registry answers, and accepts the secret. It asks for a schema, which a
+// user may be allowed to do only for some.
+func (r *Registry) Ping(ctx context.Context) error {
+	_, err := r.Schema(ctx, 1)
+	if refused, ok := errors.AsType[*sr.ResponseError](err); errors.Is(err, schema.ErrData) || ok && refused.StatusCode == http.StatusForbidden {
+		return nil
+	}
+	return err
+}
+
 // Decoder returns a decoder for messages whose schemas the registry has. Its requests end with ctx.
 func (r *Registry) Decoder(ctx context.Context) *schema.Decoder {
 	return schema.FromRegistry(schema.Registry{

@@ -110,7 +110,11 @@ func findTopic(ctx context.Context, s objstore.Store, name string, env Env) (slo
 	if len(links) == 0 || isFree(links[len(links)-1].n+1) {
 		return 0, found, errNoTopic(name)
 	}
-	last := links[len(links)-1]
+	return readName(ctx, c, name, links[len(links)-1])
+}
+
+// readName is findTopic for the object that gives the name to the topic.
+func readName(ctx context.Context, c chain, name string, last link) (slot uint64, found wireName, err error) {
 	err = c.read(ctx, last, &found)
 	switch {
 	case err != nil:

@@ -26,22 +26,21 @@ import (
 func main() { os.Exit(icebergProgram().Main()) }
 
 func icebergProgram() *program.Program {
-	return &program.Program{
-		Name:  "compact-iceberg",
-		Usage: "keep topics as tables of Apache Iceberg",
-		Commands: []program.Command{compact.PublishCommand(compact.TableFormat{
-			Kind: manifest.PlaceIceberg,
-			Open: open,
-			Flags: []cli.Flag{
-				&cli.StringFlag{Name: "catalog", Usage: "URL of an Iceberg REST catalog that gets the table, and decides where its files are unless --to does"},
-				&cli.StringFlag{Name: "warehouse", Usage: "name of the warehouse in the catalog"},
-				&cli.StringFlag{Name: "namespace", Value: "default", Usage: "namespace of the table in the catalog"},
-				&cli.StringFlag{Name: "catalog-secret", Usage: "id:secret or token for the catalog; better set as LEDGERFOLD_CATALOG_SECRET, which other users can't see"},
-				&cli.StringFlag{Name: "catalog-scope", Usage: "OAuth2 scope; by default catalog, and PRINCIPAL_ROLE:ALL for Polaris"},
-				&cli.StringFlag{Name: "catalog-token-url", Usage: "URL at which a separate OAuth2 server gives tokens, Iceberg's oauth2-server-uri"},
-				&cli.StringFlag{Name: "catalog-sign", Usage: "sign requests to the catalog as this AWS service wants: glue or s3tables"},
-			},
-			Detail: `Example: compact-iceberg publish orders
+	format := compact.TableFormat{
+		Kind:    manifest.PlaceIceberg,
+		Open:    open,
+		Catalog: catalogFlags,
+		Try:     tryCatalog,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "catalog", Usage: "URL of an Iceberg REST catalog that gets the table, and decides where its files are unless --to does"},
+			&cli.StringFlag{Name: "warehouse", Usage: "name of the warehouse in the catalog"},
+			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "namespace of the table in the catalog"},
+			&cli.StringFlag{Name: "catalog-secret", Usage: "id:secret or token for the catalog; better set as LEDGERFOLD_CATALOG_SECRET, which other users can't see"},
+			&cli.StringFlag{Name: "catalog-scope", Usage: "OAuth2 scope; by default catalog, and PRINCIPAL_ROLE:ALL for Polaris"},
+			&cli.StringFlag{Name: "catalog-token-url", Usage: "URL at which a separate OAuth2 server gives tokens, Iceberg's oauth2-server-uri"},
+			&cli.StringFlag{Name: "catalog-sign", Usage: "sign requests to the catalog as this AWS service wants: glue or s3tables"},
+		},
+		Detail: `Example: compact-iceberg publish orders
 
 The table is an Iceberg table with a row for each key, and a column for each field of the
 JSON values. The topic is compacted first, and then only what is new is written. The table has version 3 of
@@ -49,14 +48,18 @@ the format, or version 2 if the topic has table_mode=copy-on-write.
 
 Engines find the tables of a store by name if compact serve is running. It answers as an Iceberg REST
 catalog that is read-only.`,
-		})},
+	}
+	return &program.Program{
+		Name:     "compact-iceberg",
+		Usage:    "keep topics as tables of Apache Iceberg",
+		Commands: []program.Command{compact.SyncCommand(format), compact.PublishCommand(format)},
 	}
 }
 
 // open returns the place and the log of a table: in a folder, or in a catalog.
 func open(ctx context.Context, s *program.Session, t *manifest.Topic, at compact.TablePlace) (compact.TablePlace, publish.Log, error) {
 	if s.Flags.String("catalog") != "" {
-		return openInCatalog(ctx, s, t)
+		return openInCatalog(ctx, s, t, at.To)
 	}
 	location, err := locationOf(at.Address)
 	if err != nil {
@@ -66,15 +69,40 @@ func open(ctx context.Context, s *program.Session, t *manifest.Topic, at compact
 	return at, &iceberg.Log{Objects: at.Objects, Location: location, Catalog: &iceberg.Folder{Objects: at.Objects, Location: location}}, nil
 }
 
-func openInCatalog(ctx context.Context, s *program.Session, t *manifest.Topic) (at compact.TablePlace, log publish.Log, err error) {
+func logIn(ctx context.Context, s *program.Session, topic string) (*iceberg.REST, error) {
 	catalog, err := iceberg.OpenREST(ctx, iceberg.RESTSettings{
 		URL: s.Flags.String("catalog"), Warehouse: s.Flags.String("warehouse"), Secret: s.Flags.String("catalog-secret"),
 		Sign: s.Flags.String("catalog-sign"), Region: os.Getenv("AWS_REGION"),
 		Scope: s.Flags.String("catalog-scope"), TokenURL: s.Flags.String("catalog-token-url"),
-	}, s.Flags.String("namespace"), t.Name())
+	}, s.Flags.String("namespace"), topic)
 	if errors.Is(err, objstore.ErrDenied) {
 		err = fmt.Errorf("%w (the login uses LEDGERFOLD_CATALOG_SECRET, --catalog-scope and --catalog-token-url)", err)
 	}
+	return catalog, err
+}
+
+func tryCatalog(ctx context.Context, s *program.Session) (err error) {
+	if s.Flags.String("catalog") != "" {
+		_, err = logIn(ctx, s, "any")
+	}
+	return err
+}
+
+// catalogFlags returns the flags that find the catalog, without secrets, or "" if there is none.
+func catalogFlags(s *program.Session) (flags string) {
+	if s.Flags.String("catalog") == "" {
+		return ""
+	}
+	for _, name := range []string{"catalog", "warehouse", "namespace", "catalog-sign", "catalog-scope", "catalog-token-url"} {
+		if value := s.Flags.String(name); value != "" {
+			flags = strings.TrimSpace(flags + " --" + name + " " + shell.Quote(program.Address(value)))
+		}
+	}
+	return flags
+}
+
+func openInCatalog(ctx context.Context, s *program.Session, t *manifest.Topic, to string) (at compact.TablePlace, log publish.Log, err error) {
+	catalog, err := logIn(ctx, s, t.Name())
 	if err != nil {
 		return at, nil, err
 	}
@@ -84,7 +112,7 @@ func openInCatalog(ctx context.Context, s *program.Session, t *manifest.Topic) (
 	}
 	catalog.IsCopyOnWrite = m.Settings.CopyOnWrite
 	open := func(ctx context.Context, location string) (objstore.Store, error) {
-		return program.OpenStore(ctx, cmp.Or(s.Flags.String("to"), location), catalog.Environment(os.Getenv))
+		return program.OpenStore(ctx, cmp.Or(to, location), catalog.Environment(os.Getenv))
 	}
 	catalog.CheckLocation = func(ctx context.Context, location string) error {
 		folder, err := open(ctx, location)
@@ -96,7 +124,7 @@ func openInCatalog(ctx context.Context, s *program.Session, t *manifest.Topic) (
 		}
 		return nil
 	}
-	if to := s.Flags.String("to"); to != "" {
+	if to != "" {
 		if catalog.Location, err = locationOf(to); err != nil {
 			return at, nil, err
 		}
@@ -108,11 +136,7 @@ func openInCatalog(ctx context.Context, s *program.Session, t *manifest.Topic) (
 	if err != nil {
 		return at, nil, err
 	}
-	for _, name := range []string{"catalog", "warehouse", "namespace", "catalog-sign", "catalog-scope", "catalog-token-url"} {
-		if value := s.Flags.String(name); value != "" {
-			at.Catalog = strings.TrimSpace(at.Catalog + " --" + name + " " + shell.Quote(program.Address(value)))
-		}
-	}
+	at.Catalog = catalogFlags(s)
 	at.Objects, err = open(ctx, at.Address)
 	return at, &iceberg.Log{Objects: at.Objects, Location: at.Address, Catalog: catalog}, err
 }

@@ -56,7 +56,7 @@ var onlyIn = map[string][]string{
 	"github.com/bufbuild/protocompile": {"ingest/schema"},
 	"github.com/urfave/cli":            {"cmd"},
 	"github.com/prometheus":            {"cmd", "bench", "localstack"},
-	"log/slog":                         {"internal/jobs", "cmd", "bench", "localstack"},
+	"log/slog":                         {"internal/jobs", "internal/pipeline", strings.TrimSuffix(module, "/"), "cmd", "bench", "localstack"},
 	"log":                              {},
 	"math/rand":                        {"objstore/retry", "cmd", "bench", "localstack", "internal/tabletest"},
 	"crypto/rand":                      {"manifest", "cmd", "bench", "localstack"},

@@ -2,7 +2,7 @@ package inputs
 
 import (
 	"context"
-	"time"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/lag"
@@ -10,26 +10,27 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// afterImport returns the latest version of the topic, or nil if it cannot be read. Then the backlog is unknown.
-func (t *target) afterImport(ctx context.Context) *manifest.Manifest {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second) // the import may have run out of time
-	defer cancel()
-	m, _ := t.topic.Latest(ctx)
-	return m
+// leftAfter returns what the latest version lacks after an import. If it cannot be read, the backlog is unknown.
+func (t *target) leftAfter(ctx context.Context, beyond func(context.Context, *manifest.Manifest) (lag.Backlog, error)) (left lag.Backlog) {
+	m, err := t.topic.Latest(ctx)
+	if err == nil {
+		left, err = beyond(ctx, m)
+	}
+	left.IsKnown = err == nil
+	return left
 }
 
-// leftInTopic returns what merged partitions have below their ends that the topic lacks.
-func (t *target) leftInTopic(ctx context.Context, ends map[int32]kafka.End) (left lag.Backlog) {
-	m := t.afterImport(ctx)
-	if m == nil {
-		return left
+// recordsBeyond returns what merged partitions have below their ends that a version lacks. Nil lacks all.
+func (j *job) recordsBeyond(ctx context.Context, m *manifest.Manifest, ends map[int32]kafka.End) (left lag.Backlog, err error) {
+	var s manifest.Merged
+	if m != nil {
+		s, _, err = m.MergedSource(ctx, j.Source)
 	}
-	s, _, err := m.MergedSource(ctx, t.Source)
 	left.IsKnown, left.Records = err == nil, kafka.OffsetsBeyond(s, ends)
 	if s.Lag.Oldest.Valid {
 		left.Oldest = s.Lag.Oldest.V.Time()
 	}
-	return left
+	return left, err
 }
 
 // leftInPartition returns what a partition has below its end that the topic lacks, after an import with an error or none.
@@ -41,37 +42,38 @@ func (t *target) leftInPartition(ctx context.Context, end kafka.End, failure err
 	return lag.Backlog{IsKnown: err == nil, Records: max(0, end.Log-known.Lines)}
 }
 
-// leftInFiles returns the files that a failed import has not read to their ends.
-func (t *target) leftInFiles(ctx context.Context, files []*file) lag.Backlog {
-	m := t.afterImport(ctx)
-	if m == nil {
-		return lag.Backlog{}
+// filesBeyond returns the files that a version does not have to their ends. Nil has none.
+func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, files []*file) (lag.Backlog, error) {
+	var set *fileSet
+	if m != nil {
+		set = &fileSet{target: &target{job: j, latest: m}, isOld: make(map[string]bool)}
 	}
-	left, set := lag.None, &fileSet{target: &target{job: t.job, latest: m}, isOld: make(map[string]bool)}
+	left := lag.None
 	for _, f := range files {
 		if has, err := set.has(ctx, f); err != nil {
-			return lag.Backlog{}
+			return lag.Backlog{}, err
 		} else if !has {
 			if left.Files, left.Bytes = left.Files+1, left.Bytes+f.size; left.Files == 1 || f.modified.Before(left.Oldest) {
 				left.Oldest = f.modified
 			}
 		}
 	}
-	return left
+	return left, nil
 }
 
-// leftInLedgers returns the entries that a failed import has not added.
-func (t *target) leftInLedgers(ctx context.Context, o *offloaded) (left lag.Backlog) {
-	m := t.afterImport(ctx)
-	if m == nil {
-		return left
+// beyond returns the entries that a version lacks. Nil lacks all.
+func (o *offloaded) beyond(ctx context.Context, m *manifest.Manifest) (left lag.Backlog, err error) {
+	var list []int
+	if m != nil {
+		list, err = o.lacking(ctx, m)
 	}
-	list, err := o.lacking(ctx, m)
-	for _, i := range list {
-		if left.Records += o.ledgers[i].Last + 1; o.ledgers[i].number == m.Last.Ledger {
-			left.Records -= m.Last.Entry + 1
+	for i, l := range o.ledgers {
+		if _, lacks := slices.BinarySearch(list, i); lacks || m == nil {
+			if left.Records += l.Last + 1; lacks && l.number == m.Last.Ledger {
+				left.Records -= m.Last.Entry + 1
+			}
 		}
 	}
 	left.IsKnown = err == nil
-	return left
+	return left, err
 }

@@ -8,13 +8,15 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // fromSource is the source of files, or of snapshots, that From names, unless they have another one.
 var fromSource = map[bool]string{false: "files", true: "snapshots"}
 
-// fromFiles adds files, objects or standard input to a topic.
-func (j *job) fromFiles(ctx context.Context, topic string) error {
+// findFiles returns the files of the job, and gives those of From their source.
+func (j *job) findFiles(ctx context.Context) (found, error) {
 	args := j.Files
 	if j.From != "" {
 		args = []string{j.From}
@@ -22,7 +24,12 @@ func (j *job) fromFiles(ctx context.Context, topic string) error {
 			j.Source = cmp.Or(j.Source, fromSource[j.Snapshot])
 		}
 	}
-	in, err := j.find(ctx, args)
+	return j.find(ctx, args)
+}
+
+// fromFiles adds files, objects or standard input to a topic.
+func (j *job) fromFiles(ctx context.Context, topic string) error {
+	in, err := j.findFiles(ctx)
 	if err != nil {
 		return err
 	}
@@ -33,6 +40,7 @@ func (j *job) fromFiles(ctx context.Context, topic string) error {
 	return j.into(ctx, []string{topic}, size, func(t *target) (err error) {
 		working, stop := j.env.Grace(ctx) // reading ends with ctx, and the commits with this one
 		defer stop()
+		ctx, done := t.stoppable(ctx)
 		switch {
 		case j.Snapshot:
 			err = t.addSnapshot(ctx, working, in)
@@ -43,8 +51,10 @@ func (j *job) fromFiles(ctx context.Context, topic string) error {
 		default:
 			err = t.addFiles(ctx, working, in)
 		}
-		if err != nil && j.From != "" {
-			t.result.Lag = t.leftInFiles(working, in.files)
+		if err = done(err); err != nil && j.From != "" {
+			t.result.Lag = t.leftAfter(working, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
+				return j.filesBeyond(ctx, m, in.files)
+			})
 		}
 		return err
 	})

@@ -2,6 +2,7 @@ package inputs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -54,6 +55,8 @@ func (j *job) find(ctx context.Context, args []string) (all found, err error) {
 	return all, err
 }
 
+var errNoFiles = errors.New("there are no such files")
+
 // address matches what is no path, and has its scheme.
 var address = regexp.MustCompile(`^([a-zA-Z][a-zA-Z0-9+.-]+)://`)
 
@@ -80,7 +83,7 @@ func (j *job) findOne(ctx context.Context, arg string) (some found, err error) {
 		some.files = slices.DeleteFunc(some.files, func(f *file) bool { return !format.OffloadedLedger(f.name).Valid })
 	}
 	if isPartition := some.folder != "" && j.Format.Name == format.KafkaLog; err == nil && len(some.files) == 0 && !isPartition {
-		err = missing(fmt.Errorf("%s: there are no such files", arg))
+		err = missing(fmt.Errorf("%s: %w", arg, errNoFiles))
 	}
 	return some, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -24,7 +25,7 @@ func (j *job) fromKafka(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	settings, err := j.KafkaSettings()
+	settings, err := j.connection()
 	if err != nil {
 		return err
 	}
@@ -33,9 +34,19 @@ func (j *job) fromKafka(ctx context.Context, topic string) error {
 		return err
 	}
 	defer client.Close()
-	if j.Registry != "" {
-		j.RegistrySecret = cmp.Or(j.RegistrySecret, settings.RegistrySecret(j.Registry))
+	return j.fromClient(ctx, client, topic)
+}
+
+// connection returns the KafkaSettings, and takes the secret of the registry from them if there is no other.
+func (o *Options) connection() (kafka.Settings, error) {
+	settings, err := o.KafkaSettings()
+	if o.Registry != "" {
+		o.RegistrySecret = cmp.Or(o.RegistrySecret, settings.RegistrySecret(o.Registry))
 	}
+	return settings, err
+}
+
+func (j *job) fromClient(ctx context.Context, client *kafka.Client, topic string) error {
 	round := j.eachPartition
 	if merges, err := j.merges(ctx, topic); err != nil {
 		return err
@@ -82,7 +93,7 @@ func (j *job) mergePartitions(ctx context.Context, client *kafka.Client, topic s
 	if maps.EqualFunc(ends, done, kafka.End.IsLike) {
 		return nil
 	}
-	if j.env.Merge.Stop == nil { // else the round may leave records
+	if j.env.Stop == nil { // else the round may leave records
 		maps.Copy(done, ends)
 	}
 	return j.into(ctx, []string{topic}, 0, func(t *target) error {
@@ -90,8 +101,12 @@ func (j *job) mergePartitions(ctx context.Context, client *kafka.Client, topic s
 			if client.IsMerged(ctx, t.latest, s.Source, ends) {
 				return t.nothing(ingest.AlreadyIngested), nil
 			}
-			defer func() { t.result.Lag = t.leftInTopic(ctx, ends) }()
-			return client.Merge(ctx, t.topic, s, j.env.Merge)
+			defer func() {
+				t.result.Lag = t.leftAfter(ctx, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
+					return j.recordsBeyond(ctx, m, ends)
+				})
+			}()
+			return client.Merge(ctx, t.topic, s, kafka.MergeSettings{BufferBytes: j.env.MergeBytes, Stop: j.env.Stop})
 		})
 	})
 }
@@ -108,7 +123,7 @@ func (j *job) eachPartition(ctx context.Context, client *kafka.Client, topic str
 	var news []string
 	for name, partition := range partitions {
 		if _, ok := ends[partition]; !ok {
-			return usagef("%s has %d partitions, and no partition %d", client.Address, len(ends), partition)
+			return errNoPartition(client, len(ends), partition)
 		}
 		if !ends[partition].IsLike(done[partition]) {
 			news = append(news, name)
@@ -134,7 +149,9 @@ func (j *job) eachPartition(ctx context.Context, client *kafka.Client, topic str
 			return err
 		}
 		err = t.addLive(ctx, func(s ingest.Settings) (ingest.Result, error) {
-			return client.Import(ctx, t.topic, partition, ends[partition], s)
+			ctx, done := t.stoppable(ctx)
+			result, err := client.Import(ctx, t.topic, partition, ends[partition], s)
+			return result, done(err)
 		})
 		t.result.Lag = t.leftInPartition(ctx, ends[partition], err)
 		if errors.Is(err, kafka.ErrUnreachable) {
@@ -143,6 +160,10 @@ func (j *job) eachPartition(ctx context.Context, client *kafka.Client, topic str
 		done[partition] = ends[partition]
 		return err
 	})
+}
+
+func errNoPartition(client *kafka.Client, partitions int, partition int32) error {
+	return usagef("%s has %d partitions, and no partition %d", client.Address, partitions, partition)
 }
 
 // addNewPartitions creates the topics of the last partitions, if only earlier ones have theirs. They get the settings

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -33,27 +34,43 @@ type offloadedLedger struct {
 
 // fromOffload adds the ledgers that a topic lacks, in order, from the bucket of Pulsar's offloader.
 func (j *job) fromOffload(ctx context.Context, topic string) error {
-	store, err := checked.Open(ctx, j.From, os.Getenv)
-	if err != nil {
-		return wrongAddress(err)
-	}
-	found, err := findLedgers(ctx, store, pulsarTopic(j.PulsarTopic))
+	all, err := findLedgers(ctx, j.From)
 	if err != nil {
 		return err
 	}
+	name := pulsarTopic(j.PulsarTopic)
+	if all[name] == nil {
+		return errNoLedger(name, all)
+	}
+	return j.fromLedgers(ctx, all[name], topic)
+}
+
+func errNoLedger(topic string, all map[string]*offloaded) error {
+	others := slices.Sorted(maps.Keys(all))
+	return missing(fmt.Errorf("no ledger of %s is offloaded there; it has those of %d other topics: %s",
+		topic, len(others), strings.Join(others[:min(len(others), 10)], ", ")))
+}
+
+func (j *job) fromLedgers(ctx context.Context, found *offloaded, topic string) error {
 	return j.into(ctx, []string{topic}, 0, func(t *target) error {
 		working, stop := j.env.Grace(ctx)
 		defer stop()
+		ctx, done := t.stoppable(ctx)
 		result, err := found.ingest(ctx, working, t)
+		err = done(err)
 		if t.add(&result); err != nil {
-			t.result.Lag = t.leftInLedgers(working, found)
+			t.result.Lag = t.leftAfter(working, found.beyond)
 		}
 		return err
 	})
 }
 
-// findLedgers finds the ledgers of a topic of Pulsar by their index objects, which are written last.
-func findLedgers(ctx context.Context, store objstore.Store, topic string) (*offloaded, error) {
+// findLedgers finds the ledgers of each topic of Pulsar by their index objects, which are written last.
+func findLedgers(ctx context.Context, address string) (map[string]*offloaded, error) {
+	store, err := checked.Open(ctx, address, os.Getenv)
+	if err != nil {
+		return nil, wrongAddress(err)
+	}
 	var all []offloadedLedger
 	for e, err := range store.List(ctx, "", "") {
 		if err != nil {
@@ -83,25 +100,16 @@ func findLedgers(ctx context.Context, store objstore.Store, topic string) (*offl
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	o := &offloaded{store: store, topic: topic}
-	var others []string
+	slices.SortStableFunc(all, func(a, b offloadedLedger) int { return cmp.Compare(a.number, b.number) })
+	topics := make(map[string]*offloaded)
 	for _, l := range all {
-		if l.Topic == topic {
-			o.ledgers = append(o.ledgers, l)
-		} else {
-			others = append(others, l.Topic)
+		o := cmp.Or(topics[l.Topic], &offloaded{store: store, topic: l.Topic})
+		// An offload whose result was lost is done again. Both objects have the same entries.
+		if n := len(o.ledgers); n == 0 || o.ledgers[n-1].number != l.number {
+			o.ledgers, topics[l.Topic] = append(o.ledgers, l), o
 		}
 	}
-	if len(o.ledgers) == 0 {
-		slices.Sort(others)
-		others = slices.Compact(others)
-		return nil, missing(fmt.Errorf("no ledger of %s is offloaded there; it has those of %d other topics: %s",
-			topic, len(others), strings.Join(others[:min(len(others), 10)], ", ")))
-	}
-	slices.SortStableFunc(o.ledgers, func(a, b offloadedLedger) int { return cmp.Compare(a.number, b.number) })
-	// An offload whose result was lost is done again. Both objects have the same entries.
-	o.ledgers = slices.CompactFunc(o.ledgers, func(a, b offloadedLedger) bool { return a.number == b.number })
-	return o, nil
+	return topics, nil
 }
 
 // lacking returns the index of each ledger that a topic lacks. Of those that it has, only the last one can

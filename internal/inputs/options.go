@@ -39,6 +39,8 @@ type Options struct {
 	MergePartitions bool
 	KafkaConfig     string
 	Kafka           kafka.Settings // replace those of KafkaConfig
+
+	folder string // of Rejects, if that is a file; see Locate
 }
 
 // Kind is the type of an option's value.

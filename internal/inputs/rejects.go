@@ -23,6 +23,7 @@ type rejects struct {
 	isKnown bool // of has noted where they are
 	env     *Env
 	name    string
+	folder  string          // of a file with the name
 	file    string          // from which records come, if there are several
 	topic   *manifest.Topic // nil: a file, or not known yet
 }
@@ -53,7 +54,7 @@ func (r *rejects) open(ctx context.Context) error {
 	place := manifest.Place{Kind: manifest.PlaceRejects, Address: r.name}
 	err := r.findTopic(ctx)
 	if err == nil && r.topic == nil {
-		place.Kind = manifest.PlaceRejectFile
+		place.Kind, r.name, r.folder = manifest.PlaceRejectFile, InFolder(r.folder, r.name), ""
 		place.Address, err = filepath.Abs(r.name)
 	}
 	if err == nil {
@@ -66,12 +67,15 @@ func (r *rejects) open(ctx context.Context) error {
 // findTopic opens the topic with the name. If there is none, it creates one, unless the name looks like
 // that of a file.
 func (r *rejects) findTopic(ctx context.Context) (err error) {
-	r.topic, err = r.env.topic(ctx, r.name, !strings.ContainsAny(r.name, "./"))
+	r.topic, err = r.env.topic(ctx, r.name, !IsFileName(r.name))
 	if errors.Is(err, manifest.ErrTopicNotFound) {
 		return nil
 	}
 	return err
 }
+
+// IsFileName reports whether rejects with a name go to a file, unless there is such a topic.
+func IsFileName(name string) bool { return strings.ContainsAny(name, "./") }
 
 // appendLines adds messages to a file, and returns when they are on the disk.
 func appendLines(name string, list []segments.Message) error {

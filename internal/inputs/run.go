@@ -14,7 +14,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/lag"
-	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -40,8 +39,12 @@ type Env struct {
 	// Again waits until a live source is to be read again. Without it the source is read once.
 	Again func(context.Context) error
 
-	// Merge bounds the memory and the time of an import of merged partitions.
-	Merge kafka.MergeSettings
+	// MergeBytes bounds the records of merged partitions that wait for their turn; see kafka.MergeSettings.
+	MergeBytes int64
+
+	// Stop is asked wherever the import of a Feed can end without a loss of work, and true ends it. A snapshot has
+	// no such place. It can be nil.
+	Stop func() bool
 
 	// Progress starts a display for so many bytes, or for an unknown number if it is 0.
 	Progress func(topic string, bytes int64) (add func(bytes int64), stop func())
@@ -86,7 +89,7 @@ func Run(ctx context.Context, topic string, o Options, env Env) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	j := &job{Options: o, env: env.withDefaults(), decoders: make(map[[2]string]*schema.Decoder)}
+	j := newJob(o, env)
 	switch {
 	case o.IsKafka():
 		return j.fromKafka(ctx, topic)
@@ -153,4 +156,8 @@ type job struct {
 	Options
 	env      Env
 	decoders map[[2]string]*schema.Decoder // by schema file and registry
+}
+
+func newJob(o Options, env Env) *job {
+	return &job{Options: o, env: env.withDefaults(), decoders: make(map[[2]string]*schema.Decoder)}
 }

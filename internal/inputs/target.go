@@ -3,6 +3,7 @@ package inputs
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/lag"
@@ -23,6 +24,7 @@ type target struct {
 
 	progress func(bytes int64)
 	skipped  int
+	mayStop  func() // is called after a commit; nil: the import cannot stop there
 }
 
 // into calls add for each of the topics, and reports what it has added. size is that of the input in
@@ -39,6 +41,9 @@ func (j *job) into(ctx context.Context, topics []string, size int64, add func(*t
 		err = add(t)
 		stop()
 		t.result.Lag.HasMoved = t.result.State == ingest.Ingested
+		if err == errStopped {
+			return t.result, t.report()
+		}
 		if err == nil {
 			err = t.keepReading(ctx)
 		}
@@ -62,10 +67,30 @@ func (j *job) newTarget(ctx context.Context, topic *manifest.Topic) (t *target, 
 		return nil, err
 	}
 	if j.Rejects != "" {
-		t.rejects = &rejects{of: topic, env: &j.env, name: j.Rejects}
+		t.rejects = &rejects{of: topic, env: &j.env, name: j.Rejects, folder: j.folder}
 	}
 	t.result = Result{Topic: topic.Name(), Result: t.nothing(ingest.Empty)}
 	return t, nil
+}
+
+// errStopped says that Env.Stop has ended an import.
+var errStopped = errors.New("the import was stopped")
+
+// stoppable returns a context for reading that ends after a commit if Env.Stop says so. done takes the error of
+// the import, which is errStopped then: the next one meets any other again.
+func (t *target) stoppable(ctx context.Context) (_ context.Context, done func(error) error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	t.mayStop = func() {
+		if t.env.Stop != nil && !t.Snapshot && t.env.Stop() {
+			cancel(errStopped)
+		}
+	}
+	return ctx, func(err error) error {
+		if cancel(nil); err != nil && context.Cause(ctx) == errStopped {
+			return errStopped
+		}
+		return err
+	}
 }
 
 // nothing is the result of an input that was not read.
@@ -130,7 +155,9 @@ func (w *watch) Progressed(p ingest.Progress) {
 }
 
 func (w *watch) SegmentCommitted(e ingest.SegmentCommitted) {
-	w.env.Log.Info(e.String(), "topic", w.topic.Name())
+	if w.env.Log.Info(e.String(), "topic", w.topic.Name()); w.mayStop != nil {
+		w.mayStop()
+	}
 }
 
 // shownSkips is how many messages that are skipped have a warning each.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -53,9 +54,32 @@ func WithCause(requests context.Context, err error) error {
 	return fmt.Errorf("%w (%w)", ErrNoAnswer, err)
 }
 
-// shares returns how much memory n runs have together, and how much of it each may use. With 512
+// MinMemory is the smallest limit of memory, in bytes. The program itself needs much of it.
+const MinMemory = 32 << 20
+
+// ParseMemory reads a limit of memory, and returns it in bytes.
+func ParseMemory(text string) (int64, error) {
+	n, err := humanize.ParseBytes(text)
+	if err != nil || n < MinMemory || n > math.MaxInt64 {
+		return 0, fmt.Errorf("%q is not a size of at least %s (want 256MiB, 2GiB)", text, humanize.IBytes(MinMemory))
+	}
+	return int64(n), nil
+}
+
+// SmallMemory is the most that the jobs of a small topic take, in bytes.
+const SmallMemory = 64 << 20
+
+// IsSmall reports whether a version is small, with so many more bytes. Nil is an empty one.
+func IsSmall(m *manifest.Manifest, more int64) bool {
+	if m != nil {
+		more += m.OriginalTotals().Bytes + m.CompactedTotals().Bytes
+	}
+	return more <= 4<<20
+}
+
+// Shares returns how much memory n runs have together, and how much of it each may use. With 512
 // MiB a run works well, so more than that is shared.
-func shares(limit int64, n int) (all, each int64) {
+func Shares(limit int64, n int) (all, each int64) {
 	const enough = 512 << 20
 	all = cmp.Or(limit, enough)
 	return all, max(all/int64(max(n, 1)), min(all, enough))

@@ -26,6 +26,7 @@ type TableFormat struct {
 type TablePlace struct {
 	Objects objstore.Store
 	Address string
+	To      string // see PublishOptions
 	Catalog string // see manifest.Place; "": no catalog has chosen the folder
 }
 
@@ -64,8 +65,8 @@ func (j *Runner) Publish(ctx context.Context, t *manifest.Topic, o PublishOption
 
 // publish brings a table up to date with what is compacted.
 func (j *Runner) publish(ctx context.Context, t *manifest.Topic, o PublishOptions) (_ Published, err error) {
-	kind, at := cmp.Or(j.Tables.Kind, manifest.PlaceDelta), TablePlace{Address: o.To}
-	options := publish.Options{Replace: o.To == "", Purge: o.Purge}
+	kind, at := cmp.Or(j.Tables.Kind, manifest.PlaceDelta), TablePlace{Address: o.To, To: o.To}
+	options := publish.Options{Replace: o.To == "", Purge: o.Purge, Memory: o.Policy.Memory}
 	if o.To == "" {
 		folder := manifest.TableFolder(kind, t.Name())
 		at = TablePlace{Objects: objstore.Below(t.Objects(), folder), Address: j.addressOf(folder)}

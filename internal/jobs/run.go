@@ -26,7 +26,7 @@ func (j *Runner) Run(ctx context.Context, t *manifest.Topic, o RunOptions) (RunR
 	if err != nil {
 		return RunResult{}, err
 	}
-	return j.afterCompaction(ctx, t, result)
+	return j.afterCompaction(ctx, t, result, o)
 }
 
 // Task does one task of a saved plan.
@@ -44,7 +44,7 @@ func (j *Runner) Commit(ctx context.Context, t *manifest.Topic, plan manifest.Jo
 	if err != nil {
 		return RunResult{}, err
 	}
-	return j.afterCompaction(ctx, t, result)
+	return j.afterCompaction(ctx, t, result, o)
 }
 
 func (j *Runner) compact(ctx context.Context, t *manifest.Topic, o RunOptions) (compactor.Result, error) {
@@ -61,11 +61,11 @@ func (j *Runner) compaction(t *manifest.Topic, o RunOptions) (job compactor.Job,
 	return job, done
 }
 
-func (j *Runner) afterCompaction(ctx context.Context, t *manifest.Topic, result compactor.Result) (RunResult, error) {
+func (j *Runner) afterCompaction(ctx context.Context, t *manifest.Topic, result compactor.Result, o RunOptions) (RunResult, error) {
 	if !result.Manifest.Settings.Publish {
 		return RunResult{Result: result}, nil
 	}
-	table, err := j.publish(ctx, t, PublishOptions{})
+	table, err := j.publish(ctx, t, PublishOptions{RunOptions: o})
 	if err != nil {
 		return RunResult{Result: result}, err
 	}

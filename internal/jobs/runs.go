@@ -80,7 +80,7 @@ func (j *Runner) RunTopics(ctx context.Context, store objstore.Store, names []st
 				busy++
 			}
 		}
-		memory, each := shares(o.Memory, busy)
+		memory, each := Shares(o.Memory, busy)
 		opens := ahead.Reader[*topicRun, *topicRun]{MaxJobs: MaxTopics, Do: func(ctx context.Context, r *topicRun) *topicRun {
 			r.open(ctx, store, len(all)-busy <= o.Describe)
 			return r
@@ -166,12 +166,11 @@ func (r *topicRun) open(ctx context.Context, store objstore.Store, describe bool
 // size is how much memory the run may take, of the most that it is allowed. A small topic cannot
 // take much.
 func (r *topicRun) size(most int64) int64 {
-	const smallTopic, little = 4 << 20, 64 << 20
 	switch {
 	case r.latest == nil:
 		return 0
-	case r.latest.OriginalTotals().Bytes+r.latest.CompactedTotals().Bytes <= smallTopic:
-		return min(most, little)
+	case IsSmall(r.latest, 0):
+		return min(most, SmallMemory)
 	}
 	return most
 }

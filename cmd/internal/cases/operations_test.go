@@ -241,6 +241,8 @@ func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
 						}
 					}
 					s.mu.Unlock()
+				case "compact sync":
+					must("compact", "sync", arguments[name][0], "--now", "2026-02-01T00:00:00Z")
 				case "compact defaults":
 					must("compact", "defaults", "producer_expiry=300h")
 				case "reader dlq", "reader group":

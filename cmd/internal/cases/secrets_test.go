@@ -62,6 +62,7 @@ var arguments = map[string][]string{
 	"compact run":            {"orders", "--all=false"},
 	"compact serve":          {"--listen", "nowhere"}, // with a valid address it would not end
 	"compact set":            {"orders", "retention=1h"},
+	"compact sync":           {"testdata/sync/orders.yaml"},
 	"compact tag":            {"orders", "name"},
 	"compact upgrade":        {"orders", "--all=false"},
 	"reader has-message":     {"orders", "--after", "0:0"},

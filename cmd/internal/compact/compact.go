@@ -24,6 +24,7 @@ func Program() *program.Program {
 			"read", "last-message-id", "has-message", "get", "fetch", "changes", "consume", "groups", "group", "dlq", "versions", "stats",
 		},
 		Commands: []program.Command{
+			SyncCommand(deltaTables),
 			create(),
 			topics(),
 			consoleCommand(),

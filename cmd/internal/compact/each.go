@@ -3,15 +3,14 @@ package compact
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -44,18 +43,17 @@ func hasFlag(s *program.Session, name string) bool {
 	return slices.ContainsFunc(s.Flags.Command.Flags, func(f cli.Flag) bool { return f.Names()[0] == name })
 }
 
-func isPattern(name string) bool { return strings.ContainsAny(name, "*?") }
+var isPattern = names.IsPattern
 
 // matching returns the names, with the existing topics that match in the place of each pattern. A
 // topic whose name looks like a pattern can still be named.
-func matching(existing, names []string) (chosen []string, err error) {
-	for _, name := range names {
+func matching(existing, given []string) (chosen []string, err error) {
+	for _, name := range given {
 		if !isPattern(name) || slices.Contains(existing, name) {
 			chosen = append(chosen, name)
 			continue
 		}
-		quoted := strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(name))
-		pattern := regexp.MustCompile("^(?s:" + quoted + ")$")
+		pattern := names.Pattern(name)
 		before := len(chosen)
 		for _, topic := range existing {
 			if pattern.MatchString(topic) {

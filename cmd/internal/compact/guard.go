@@ -22,14 +22,20 @@ const (
 	healthRoute = "GET /healthz"
 )
 
+// A sync uses the credentials of its sources, and deletes old data. So it is never open to other machines.
+const (
+	syncRoute      = "POST /sync"
+	syncNeedsToken = "POST /sync is refused, because other machines may reach this server; start it with --api-token"
+)
+
 func guardFlags() []cli.Flag {
 	return []cli.Flag{
-		stringFlag("api-token", "bearer token that /run, /metrics and the catalog need; better set as LEDGERFOLD_API_TOKEN, which other users can't see"),
+		stringFlag("api-token", "bearer token that /sync, /run, /metrics and the catalog need; better set as LEDGERFOLD_API_TOKEN, which other users can't see"),
 		&cli.StringSliceFlag{Name: "allow-host", Usage: "name under which a proxy or a client may ask, as in the Host header; repeat it, or separate names by commas"},
 	}
 }
 
-// guard decides which requests serve answers. The zero value lets all through.
+// guard decides which requests serve answers. The zero value lets all through but a sync.
 //
 // A web page of another site can give its own name the address of this server (DNS rebinding). The browser then
 // takes the server for that site, and only the Host header tells the difference.
@@ -94,6 +100,8 @@ func (g guard) protect(routes *http.ServeMux) http.Handler {
 			next.ServeHTTP(out, r) // it wants a name of this machine or its token, as in compact console
 		case !g.allowsHost(r.Host):
 			refuseRequest(out, http.StatusForbidden, "the Host header names another server; if that is a proxy, start compact serve with --allow-host NAME")
+		case route == syncRoute && g.isExposed():
+			refuseRequest(out, http.StatusForbidden, syncNeedsToken)
 		case g.apiToken == "" || route == pageRoute || route == healthRoute || console.HasBearer(r, g.apiToken):
 			next.ServeHTTP(out, r)
 		default:

@@ -3,8 +3,6 @@ package compact
 import (
 	"context"
 	"fmt"
-	"os"
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -88,9 +86,7 @@ func runIngest(ctx context.Context, s *program.Session) error {
 		if env.MaxMemory, err = memory(s); err != nil {
 			return err
 		}
-		if env.MaxMemory > 0 && os.Getenv("GOMEMLIMIT") == "" { // of little memory, the code takes more than a tenth
-			debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), max(env.MaxMemory-minMemory, minMemory)))
-		}
+		leaveRoomForCode(env.MaxMemory)
 	}
 	if env.Store, err = s.Store(ctx); err != nil {
 		return err

@@ -6,10 +6,10 @@ import (
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -45,9 +45,6 @@ func duration(s *program.Session, flag string) (manifest.Duration, error) {
 	return d, nil
 }
 
-// minMemory is the smallest value of --max-memory. The program itself needs much of it.
-const minMemory = 32 << 20
-
 // memory returns how much memory the process may use: --max-memory, or the limit of AWS Lambda
 // or of the container, or 0 for no limit. It also sets the limit of the Go runtime, unless
 // GOMEMLIMIT is set: nine tenths of the memory, because the runtime does not count all of it.
@@ -56,18 +53,26 @@ func memory(s *program.Session) (int64, error) {
 	if mib := os.Getenv("AWS_LAMBDA_FUNCTION_MEMORY_SIZE"); text == "" && mib != "" {
 		text = mib + "MiB"
 	}
-	var n uint64
+	var n int64
 	var err error
 	if text != "" {
-		n, err = humanize.ParseBytes(text)
-		if err != nil || n < minMemory || n > math.MaxInt64 {
-			return 0, program.Usagef("--max-memory: %q is not a size of at least %s (want 256MiB, 2GiB)", text, humanize.IBytes(minMemory))
+		if n, err = jobs.ParseMemory(text); err != nil {
+			return 0, program.Usagef("--max-memory: %w", err)
 		}
-	} else if n, err = memlimit.FromCgroup(); err != nil || n > math.MaxInt64 {
+	} else if limit, err := memlimit.FromCgroup(); err != nil || limit > math.MaxInt64 {
 		return 0, nil // no limit, or not on Linux
+	} else {
+		n = int64(limit)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(int64(n - n/10))
+		debug.SetMemoryLimit(n - n/10)
 	}
-	return int64(n), nil
+	return n, nil
+}
+
+// leaveRoomForCode lowers the limit of the Go runtime for an import: of little memory, its code takes more than a tenth.
+func leaveRoomForCode(memory int64) {
+	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), max(memory-jobs.MinMemory, jobs.MinMemory)))
+	}
 }

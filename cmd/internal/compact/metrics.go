@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/prometheus/client_golang/prometheus/push"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
@@ -67,7 +65,7 @@ func newFigures(ctx context.Context, topic string, err error, used jobs.Actual, 
 }
 
 // register adds the series of f to r. A failure has no time of success and no rows, so
-// that files, gateways and ServeHTTP keep the last ones: alarms use their age.
+// that files, gateways and Gather keep the last ones: alarms use their age.
 func (f *figures) register(r prometheus.Registerer) {
 	f.registerAs(r, func(name, help string) (string, string) { return name, help })
 }
@@ -121,7 +119,7 @@ type metrics struct {
 	pending []figures // since the last publish
 
 	mu     sync.Mutex
-	latest map[string]figures // of each topic, for ServeHTTP; nil if nothing is served
+	latest map[string]figures // of each topic, for Gather; nil if nothing is served
 }
 
 func newMetrics(s *program.Session, command string) *metrics {
@@ -161,12 +159,12 @@ func (m *metrics) addSources(sources []lag.Source) {
 	}
 }
 
-// ServeHTTP answers with the latest figures of each topic.
-func (m *metrics) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// Gather returns the latest figures of each topic.
+func (m *metrics) Gather() ([]*dto.MetricFamily, error) {
 	m.mu.Lock()
 	list := slices.Collect(maps.Values(m.latest))
 	m.mu.Unlock()
-	promhttp.HandlerFor(registry(m.command, list), promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	return registry(m.command, list).Gather()
 }
 
 // publish writes and pushes the pending figures, also if ctx has ended. A failure is only

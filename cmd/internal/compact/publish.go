@@ -20,6 +20,11 @@ type TableFormat struct {
 
 	// Open returns where the table of a topic is, if the user has chosen at, and its log.
 	Open func(ctx context.Context, s *program.Session, t *manifest.Topic, at TablePlace) (TablePlace, publish.Log, error)
+
+	// Catalog names the catalog that the flags choose, without secrets, or returns "". Try logs in there.
+	// Both can be nil.
+	Catalog func(*program.Session) string
+	Try     func(context.Context, *program.Session) error
 }
 
 // TablePlace is the folder of a table.
@@ -55,6 +60,7 @@ func PublishCommand(format TableFormat) program.Command {
 		Args:  "[TOPIC...]",
 		Flags: append([]cli.Flag{
 			allFlag(),
+			memoryFlag(),
 			boolFlag("purge", "also delete at once all files that only older versions of the table need; queries of these fail"),
 			stringFlag("to", "folder or URL of the table, like that of a store; by default the folder "+manifest.TableFolder(format.Kind, "TOPIC")+" of the store"),
 		}, format.Flags...),
@@ -64,8 +70,13 @@ func PublishCommand(format TableFormat) program.Command {
 			if s.Flags.IsSet("to") && len(s.Args) != 1 {
 				return program.Usagef("--to is the table of one topic, and %d are named", len(s.Args))
 			}
-			err := eachTopic(ctx, s, s.Args, func(t *manifest.Topic) (outcomes, error) {
-				result, err := format.runner(s).Publish(ctx, t, jobs.PublishOptions{To: s.Flags.String("to"), Purge: s.Flags.Bool("purge")})
+			o := jobs.PublishOptions{To: s.Flags.String("to"), Purge: s.Flags.Bool("purge")}
+			var err error
+			if o.Policy.Memory, err = memory(s); err != nil {
+				return err
+			}
+			err = eachTopic(ctx, s, s.Args, func(t *manifest.Topic) (outcomes, error) {
+				result, err := format.runner(s).Publish(ctx, t, o)
 				if err != nil {
 					return nil, err
 				}

@@ -11,15 +11,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/urfave/cli/v2"
+
 	"github.com/ledgerfold/ledgerfold/cmd/internal/console"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 )
 
 func serve() program.Command {
 	return program.Command{
-		Name:  "serve",
-		Usage: "compact topics on HTTP requests, and show the store in a browser",
-		Flags: slices.Concat(listenFlags(), guardFlags(), workerFlags()),
+		Name:    "serve",
+		Usage:   "sync or compact topics on HTTP requests, and show the store in a browser",
+		NoStore: true, // the file can name it
+		Flags:   slices.Concat(listenFlags(), guardFlags(), []cli.Flag{syncFlag()}, workerFlags()),
 		Detail: `Example: compact serve & curl -d '{"topics":["orders"]}' http://127.0.0.1:8080/run
 
 Use it for webhooks, and for platforms that start a container on a request (Cloud Run, Knative).
@@ -28,6 +33,9 @@ POST /run compacts the topics of the request, or all topics if it names none. Th
 of what compact run -o json prints. The HTTP status depends on the exit code: 200 for 0, 400 for 2,
 404 for 3, 503 for 4, 409 for 5, 422 for 6, and 500 for others. Requests are processed one after the
 other. --max-duration limits each of them.
+
+With --sync FILE, POST /sync runs a cycle of compact sync, and answers in the same way. The body can be
+empty, or {"shard":"0/4"}. If other machines can reach the server, this needs --api-token.
 
 GET /v1/... answers as an Iceberg REST catalog that is read-only, for the tables of compact-iceberg.
 GET /metrics returns metrics of the last run of each topic for Prometheus. GET /healthz reports that
@@ -69,6 +77,9 @@ func (w *worker) openAt(ctx context.Context, address net.Addr) (err error) {
 	fmt.Fprintf(w.s.Err, "The console is at %s\n", access.URL(address))
 	if w.guard.isExposed() {
 		w.s.Log.Warn("/run, /metrics and the catalog need no token, so every client that reaches this server can use them; set --api-token")
+		if w.syncer != nil {
+			w.s.Log.Warn(syncNeedsToken)
+		}
 	}
 	return nil
 }
@@ -76,29 +87,17 @@ func (w *worker) openAt(ctx context.Context, address net.Addr) (err error) {
 // handler answers requests until lifetime ends.
 func (w *worker) handler(lifetime context.Context) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /run", func(out http.ResponseWriter, r *http.Request) {
-		// A client that never finishes its request must not keep the process from ending.
-		stop := context.AfterFunc(lifetime, func() { _ = http.NewResponseController(out).SetReadDeadline(time.Unix(1, 0)) })
-		body, err := io.ReadAll(http.MaxBytesReader(out, r.Body, 1<<20))
-		stop()
-		if err != nil {
-			http.Error(out, err.Error(), http.StatusBadRequest)
-			return
-		}
-		answers, failures := w.do(r.Context(), lifetime, body)
-		status := program.CodeOf(failures.Err()).HTTPStatus()
-		if status == http.StatusOK && lifetime.Err() != nil {
-			status = http.StatusServiceUnavailable // topics may be left
-		}
-		out.Header().Set("Content-Type", "application/json")
-		out.WriteHeader(status)
-		_ = json.NewEncoder(out).Encode(answers) // the client may have disconnected
-	})
+	mux.Handle("POST /run", answering(lifetime, w.do))
+	mux.Handle(syncRoute, answering(lifetime, w.sync))
 	catalog := Catalog(w.store)
 	mux.Handle("GET /v1/", catalog)
 	mux.Handle("POST /v1/", catalog) // it refuses these in the words of its protocol
 	mux.Handle("DELETE /v1/", catalog)
-	mux.Handle("GET /metrics", w.metrics)
+	figures := prometheus.Gatherers{w.metrics}
+	if w.syncer != nil {
+		figures = append(figures, w.syncer.metrics)
+	}
+	mux.Handle("GET /metrics", promhttp.HandlerFor(figures, promhttp.HandlerOpts{}))
 	mux.HandleFunc(healthRoute, func(out http.ResponseWriter, _ *http.Request) {
 		if lifetime.Err() != nil {
 			http.Error(out, "ending", http.StatusServiceUnavailable)
@@ -110,4 +109,26 @@ func (w *worker) handler(lifetime context.Context) http.Handler {
 		mux.Handle(pageRoute, w.page)
 	}
 	return w.guard.protect(mux)
+}
+
+// answering returns a handler that gives the body of a request to do.
+func answering(lifetime context.Context, do func(ctx, lifetime context.Context, body []byte) ([]any, *program.Failures)) http.HandlerFunc {
+	return func(out http.ResponseWriter, r *http.Request) {
+		// A client that never finishes its request must not keep the process from ending.
+		stop := context.AfterFunc(lifetime, func() { _ = http.NewResponseController(out).SetReadDeadline(time.Unix(1, 0)) })
+		body, err := io.ReadAll(http.MaxBytesReader(out, r.Body, 1<<20))
+		stop()
+		if err != nil {
+			http.Error(out, err.Error(), http.StatusBadRequest)
+			return
+		}
+		answers, failures := do(r.Context(), lifetime, body)
+		status := program.CodeOf(failures.Err()).HTTPStatus()
+		if status == http.StatusOK && lifetime.Err() != nil {
+			status = http.StatusServiceUnavailable // topics may be left
+		}
+		out.Header().Set("Content-Type", "application/json")
+		out.WriteHeader(status)
+		_ = json.NewEncoder(out).Encode(answers) // the client may have disconnected
+	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore/file"
 )
 
 const settingsHelp = `Examples: compact create orders --set retention=30d
@@ -48,7 +47,6 @@ func set() program.Command {
 		Flags:  []cli.Flag{allFlag()},
 		Detail: settingsHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
-			ctx = file.WithReserve(ctx) // with a shorter retention, trim frees space
 			topics, settings := splitSettings(s.Args, s.Flags.Bool("all"))
 			if len(settings) == 0 {
 				return program.Usagef("no setting is given").WithHint("give a name and a value, as in min_lag=1h")
@@ -58,7 +56,7 @@ func set() program.Command {
 				return err
 			}
 			return eachTopic(ctx, s, topics, func(t *manifest.Topic) (outcomes, error) {
-				return nil, s.Retry(ctx, func() error { return changeSettings(ctx, s, t, settings) })
+				return nil, changeSettings(ctx, s, t, settings)
 			})
 		},
 	}
@@ -105,33 +103,19 @@ func splitSettings(args []string, all bool) (topics, settings []string) {
 }
 
 func changeSettings(ctx context.Context, s *program.Session, t *manifest.Topic, settings []string) error {
-	m, err := t.Latest(ctx)
+	m, changes, err := runner(s).Set(ctx, t, settings)
 	if err != nil {
 		return err
 	}
-	next, err := withSettings(m.Settings, settings)
-	if err != nil {
-		return err
-	}
-	if next == m.Settings {
+	if len(changes) == 0 {
 		return s.Answer(changed{Topic: t.Name(), State: "already_set", Version: m.Version})
 	}
-	made, err := t.Commit(ctx, manifest.Change{Edit: manifest.Set{Was: m.Settings, Now: next}})
-	if err != nil {
-		return err
-	}
-	return s.Answer(changed{Topic: t.Name(), State: "set", Version: made.Version})
+	return s.Answer(changed{Topic: t.Name(), State: "set", Version: m.Version})
 }
 
-// checkSettings returns an error for invalid assignments, before anything is done.
+// checkSettings returns an error with all invalid assignments, which are like name=value, before anything is done.
 func checkSettings(assignments []string) error {
-	_, err := withSettings(manifest.DefaultSettings(), assignments)
-	return err
-}
-
-// withSettings returns base with the assignments, which are like name=value. The error has all
-// invalid ones.
-func withSettings(base manifest.Settings, assignments []string) (manifest.Settings, error) {
+	base := manifest.DefaultSettings()
 	var errs []error
 	for _, assignment := range assignments {
 		if name, _, ok := strings.Cut(assignment, "="); ok && !slices.Contains(manifest.SettingNames(), name) {
@@ -145,5 +129,5 @@ func withSettings(base manifest.Settings, assignments []string) (manifest.Settin
 		}
 		base = next
 	}
-	return base, cmp.Or(errors.Join(errs...), base.Validate())
+	return cmp.Or(errors.Join(errs...), base.Validate())
 }

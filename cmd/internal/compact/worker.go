@@ -27,6 +27,7 @@ type worker struct {
 	busy        chan struct{} // has an element during a request
 	page        http.Handler  // shows the store in a browser; nil: nothing does
 	guard       guard
+	syncer      *syncer // nil: there is no file
 }
 
 func workerFlags() []cli.Flag {
@@ -34,18 +35,22 @@ func workerFlags() []cli.Flag {
 	return slices.Concat([]cli.Flag{every}, limitFlags(), metricsFlags())
 }
 
-func newWorker(ctx context.Context, s *program.Session) (*worker, error) {
-	maxMemory, maxDuration, err := limits(s)
-	if err != nil {
+func newWorker(ctx context.Context, s *program.Session) (_ *worker, err error) {
+	w := &worker{s: s, metrics: newMetrics(s, "run"), busy: make(chan struct{}, 1)}
+	w.metrics.latest = map[string]figures{}
+	if name := s.Flags.String("sync"); name != "" {
+		if w.syncer, err = newSyncer(ctx, s, name, deltaTables); err != nil {
+			return nil, err
+		}
+		w.syncer.metrics.latest = map[string]figures{}
+		w.store, w.maxMemory, w.maxDuration = w.syncer.store, w.syncer.limits.Memory, manifest.Duration(w.syncer.limits.Duration)
+		return w, nil
+	}
+	if w.maxMemory, w.maxDuration, err = limits(s); err != nil {
 		return nil, err
 	}
-	store, err := s.Store(ctx)
-	if err != nil {
-		return nil, err
-	}
-	metrics := newMetrics(s, "run")
-	metrics.latest = map[string]figures{}
-	return &worker{s, store, maxMemory, maxDuration, metrics, make(chan struct{}, 1), nil, guard{}}, nil
+	w.store, err = s.Store(ctx)
+	return w, err
 }
 
 // event is the body of a request. Other fields are ignored, so that an event of AWS
@@ -53,6 +58,8 @@ func newWorker(ctx context.Context, s *program.Session) (*worker, error) {
 type event struct {
 	ID     string   `json:"id,omitempty"`     // for the log
 	Topics []string `json:"topics,omitempty"` // absent: all topics
+
+	Sync json.RawMessage `json:"sync,omitempty"` // for Lambda; see synced.go
 
 	// One of these, for machines that share a run; see planned.go.
 	Plan   *planEvent   `json:"plan,omitempty"`
@@ -75,22 +82,27 @@ type failure struct {
 // It commits what is complete and ends before the deadline of ctx, or when lifetime ends because
 // the process has to end. If the client disconnects, it continues.
 func (w *worker) do(ctx, lifetime context.Context, body []byte) ([]any, *program.Failures) {
+	return w.alone(ctx, func() ([]any, *program.Failures) {
+		maxDuration := w.maxDuration
+		if end, ends := ctx.Deadline(); ends {
+			maxDuration = min(maxDuration, manifest.Duration(time.Until(end)))
+		}
+		ctx, until, stop := jobs.Deadline(context.WithoutCancel(ctx), lifetime, maxDuration)
+		defer stop()
+		defer w.metrics.publish(ctx)
+		return w.run(ctx, body, jobs.TopicsOptions{Until: until, Memory: w.maxMemory})
+	})
+}
+
+// alone answers a request when no other is under way.
+func (w *worker) alone(ctx context.Context, answer func() ([]any, *program.Failures)) ([]any, *program.Failures) {
 	select {
 	case w.busy <- struct{}{}:
 		defer func() { <-w.busy }()
+		return answer()
 	case <-ctx.Done():
-		failures := new(program.Failures)
-		failures.Add(ctx.Err())
-		return nil, failures
+		return refused(ctx.Err())
 	}
-	maxDuration := w.maxDuration
-	if end, ends := ctx.Deadline(); ends {
-		maxDuration = min(maxDuration, manifest.Duration(time.Until(end)))
-	}
-	ctx, until, stop := jobs.Deadline(context.WithoutCancel(ctx), lifetime, maxDuration)
-	defer stop()
-	defer w.metrics.publish(ctx)
-	return w.run(ctx, body, jobs.TopicsOptions{Until: until, Memory: w.maxMemory})
 }
 
 func (w *worker) run(ctx context.Context, body []byte, o jobs.TopicsOptions) ([]any, *program.Failures) {

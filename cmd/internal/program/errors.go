@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/inputs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -68,6 +69,8 @@ var outcomes = []struct {
 	{readerlib.ErrBadRange, Usage, ""},
 	{readerlib.ErrTrimmed, NotFound, ""},
 	{fetch.ErrTooLarge, Usage, ""},
+
+	{pipeline.ErrFile, Usage, ""},
 
 	{ingest.ErrFormat, Usage, ""},
 	{reading.ErrContradicts, Usage, "nothing of it was added. Leave out these flags, or use another topic. To read this topic so from now on, add --reset-reading; its messages stay as they are"},

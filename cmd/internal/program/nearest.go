@@ -4,25 +4,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/xrash/smetrics"
+	"github.com/ledgerfold/ledgerfold/internal/names"
 )
-
-// Nearest returns the name that looks most like word, or "" if none does.
-func Nearest(word string, names []string) (nearest string) {
-	const alike = 0.8 // 1 is equal; "read" and "create" have 0.75
-	best := alike
-	for _, name := range names {
-		if s := smetrics.JaroWinkler(strings.ToLower(word), strings.ToLower(name), 0.7, 4); s > best {
-			nearest, best = name, s
-		}
-	}
-	return nearest
-}
 
 // didYouMean returns the question for the nearest name, after which more text can follow.
 // format shows the name.
-func didYouMean(format, word string, names []string) string {
-	nearest := Nearest(word, names)
+func didYouMean(format, word string, known []string) string {
+	nearest := names.Nearest(word, known)
 	if nearest == "" {
 		return ""
 	}

@@ -169,6 +169,7 @@ func (p *Program) run(ctx context.Context, words []string, s *Session) error {
 	if err != nil {
 		return err
 	}
+	s.typed = flags
 	help := slices.Contains(flags, "--help") || slices.Contains(flags, "-h")
 	if len(args) > 0 && args[0] == "help" { // "help run" is "run --help"
 		help, args = true, args[1:]

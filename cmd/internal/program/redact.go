@@ -2,12 +2,11 @@ package program
 
 import (
 	"io"
-	"net/url"
 	"os"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/names"
 )
 
 // userInfo matches the scheme, user and password of an address. Passwords in the addresses
@@ -22,30 +21,28 @@ var signature = regexp.MustCompile(`(?i)\b(signature|x-amz-security-token|x-amz-
 // Redactor removes secrets from everything that is written to it. All errors and log lines go
 // through one. Each line must be written at once.
 type Redactor struct {
-	w       io.Writer
-	secrets *strings.Replacer
+	w    io.Writer
+	hide func(string) string
 }
 
 // NewRedactor returns a Redactor for the secrets in environ, which is like os.Environ. It also
 // removes passwords from all addresses.
 func NewRedactor(w io.Writer, environ []string) *Redactor {
-	var secrets []string
+	secrets := make(map[string]string)
 	for _, variable := range environ {
 		for _, secret := range secretsOf(variable) {
-			if len(secret) < 4 {
-				continue // it would hide parts of common words
-			}
-			quoted := strconv.Quote(secret)
-			secrets = append(secrets, secret, url.QueryEscape(secret), url.PathEscape(secret), quoted[1:len(quoted)-1])
+			secrets[secret] = "***"
 		}
 	}
-	// The first match is replaced, and a secret may begin with another one.
-	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
-	var pairs []string
-	for _, secret := range secrets {
-		pairs = append(pairs, secret, "***")
+	return &Redactor{w: w, hide: names.Hider(secrets).Replace}
+}
+
+// Hide passes all that is written to standard error through one more function. Call it before any goroutine logs.
+func (s *Session) Hide(more func(string) string) {
+	if r, ok := s.Err.(*Redactor); ok {
+		hide := r.hide
+		r.hide = func(text string) string { return hide(more(text)) }
 	}
-	return &Redactor{w: w, secrets: strings.NewReplacer(pairs...)}
 }
 
 // secretsOf returns the secrets in a variable.
@@ -82,7 +79,7 @@ func Redact(err error) string {
 }
 
 func (r *Redactor) Write(p []byte) (int, error) {
-	text := r.secrets.Replace(signature.ReplaceAllString(Address(string(p)), "$1=***"))
+	text := r.hide(signature.ReplaceAllString(Address(string(p)), "$1=***"))
 	if _, err := io.WriteString(r.w, text); err != nil {
 		return 0, err
 	}

@@ -3,6 +3,7 @@ package program
 import (
 	"bufio"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -38,6 +39,7 @@ type Session struct {
 	Progress bool
 
 	console *console
+	typed   []string  // the flags of the command line, and their values
 	now     time.Time // of --now, or zero
 }
 
@@ -110,9 +112,24 @@ func (s *Session) begin(cc *cli.Context, c *Command) error {
 	s.Progress = s.Progress && !cc.Bool("quiet")
 	s.Log = slog.New(slog.NewTextHandler(s.Err, &slog.HandlerOptions{Level: level}))
 	if !c.NoStore && cc.String("store") == "" {
-		return Usagef("no store is given").WithHint("say where the topics are: --store ./folder, or export LEDGERFOLD_STORE=s3://bucket/prefix")
+		return errNoStore
 	}
 	return nil
+}
+
+var errNoStore = Usagef("no store is given").WithHint("say where the topics are: --store ./folder, or export LEDGERFOLD_STORE=s3://bucket/prefix")
+
+// Prefer gives values to flags in place of their variables and defaults. What the command line says stays.
+func (s *Session) Prefer(values map[string]string) (err error) {
+	for name, value := range values {
+		isFlag := func(word string) bool {
+			return strings.HasPrefix(word, "-") && strings.HasPrefix(strings.TrimLeft(word, "-")+"=", name+"=")
+		}
+		if !slices.ContainsFunc(s.typed, isFlag) {
+			err = errors.Join(err, s.Flags.Set(name, value))
+		}
+	}
+	return err
 }
 
 // format returns the format of the output that --output asks for.

@@ -14,6 +14,9 @@ import (
 
 // Store opens the store that --store names.
 func (s *Session) Store(ctx context.Context) (objstore.Store, error) {
+	if s.Flags.String("store") == "" {
+		return nil, errNoStore
+	}
 	return OpenStore(ctx, s.Flags.String("store"), os.Getenv)
 }
 
@@ -103,18 +106,4 @@ func (s *Session) CreateTopic(ctx context.Context, store objstore.Store, name st
 // OpenOrCreateTopic opens a topic. It creates a missing one with the defaults of the store.
 func (s *Session) OpenOrCreateTopic(ctx context.Context, store objstore.Store, name string) (*manifest.Topic, error) {
 	return manifest.OpenOrCreate(ctx, store, manifest.NewTopic{Name: name}, manifest.Env{Now: s.Now})
-}
-
-// Retry repeats an edit of a topic that another commit has overtaken.
-func (s *Session) Retry(ctx context.Context, edit func() error) error {
-	for n := 1; ; n++ {
-		err := edit()
-		if n == 5 || !errors.Is(err, manifest.ErrConflict) {
-			return err
-		}
-		s.Log.Info("another commit was first; trying again", "try", n, "err", err)
-		if pauseErr := manifest.Pause(ctx, n); pauseErr != nil {
-			return err
-		}
-	}
 }

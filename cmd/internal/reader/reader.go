@@ -13,7 +13,7 @@ func Program() *program.Program {
 		Other: "compact",
 		OtherCommands: []string{
 			"create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine",
-			"upgrade", "delete", "doctor", "demo", "lambda", "serve",
+			"sync", "upgrade", "delete", "doctor", "demo", "lambda", "serve",
 		},
 		Commands: []program.Command{
 			read(),

@@ -1,0 +1,2 @@
+sources:
+  - {from: orders.csv, topic: synced, key: id}

@@ -1,0 +1,251 @@
+package compact
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// SyncCommand returns the command that keeps a topic and a table of a format for each source of a file.
+func SyncCommand(format TableFormat) program.Command {
+	return program.Command{
+		Name:    "sync",
+		Usage:   "keep a compacted topic and a table for each source of a file",
+		Args:    "FILE",
+		NoStore: true,
+		Flags: slices.Concat([]cli.Flag{
+			boolFlag("dry-run", "check the file, try the connections, and show the plan; change nothing"),
+			stringFlag("every", "begin a cycle this often, as 1m, until a signal stops it"),
+			stringFlag("shard", "I/N: do only one of N parts of the topics, with I from 0"),
+		}, limitFlags(), metricsFlags(), format.Flags),
+		Detail: `Example of a FILE; docs/sync.md explains it:
+
+  store: s3://lake/ledgerfold
+  defaults: {retention: 30d}
+  sources:
+    - from: kafka://broker:9092/shop.public.*
+      value: debezium
+      set: {fold: partial}
+    - {from: s3://exports/stock/, topic: stock, key: id, delete-when: Op=D}
+
+A cycle finds the sources, creates their topics, ingests, compacts and publishes. It trims, collects
+and verifies when that is due. It never deletes a topic. The keys of a source are the flags of
+compact ingest. ${VAR} is the value of an environment variable, which is not printed.
+
+Run it on a schedule, or with --every. Several can run at once, and each can be killed: no message is
+lost or added twice. If a source fails, the others go on, and the exit code is that of the failure.`,
+		Run: func(ctx context.Context, s *program.Session) error {
+			shard, err := pipeline.ParseShard(s.Flags.String("shard"))
+			if err != nil {
+				return program.Usagef("--shard: %w", err)
+			}
+			env := pipeline.Env{Shard: shard, DryRun: s.Flags.Bool("dry-run"), Lifetime: ctx}
+			if text := s.Flags.String("every"); text != "" {
+				every, err := manifest.ParseDuration(text)
+				if env.Every = time.Duration(every); err != nil || env.Every < 10*time.Millisecond || every == manifest.Forever {
+					return program.Usagef("--every: %q is not a duration of at least 10ms (want 10s, 5m)", text)
+				}
+			}
+			y, err := newSyncer(ctx, s, s.Args[0], format)
+			if err != nil {
+				return err
+			}
+			if env.DryRun && format.Try != nil {
+				if err := format.Try(ctx, s); err != nil {
+					return err
+				}
+			}
+			requests, stop := program.WithGrace(ctx)
+			defer stop()
+			if env.Every > 0 && !env.DryRun {
+				return y.repeat(requests, env)
+			}
+			_, failures := y.cycle(requests, env, s.JSON())
+			return cmp.Or(context.Cause(ctx), failures.Err())
+		},
+	}
+}
+
+// syncer runs the cycles of a file, for the command, serve and lambda.
+type syncer struct {
+	s       *program.Session
+	format  TableFormat
+	options pipeline.ParseOptions
+	file    *pipeline.File
+	limits  pipeline.Limits
+	store   objstore.Store
+	metrics *metrics
+}
+
+// newSyncer reads a file, and gives its values to the flags that were not typed.
+func newSyncer(ctx context.Context, s *program.Session, name string, format TableFormat) (_ *syncer, err error) {
+	y := &syncer{s: s, format: format, metrics: newMetrics(s, "sync")}
+	for _, f := range slices.Concat(metricsFlags(), format.Flags) {
+		y.options.Flags = append(y.options.Flags, f.Names()[0])
+	}
+	if y.file, err = pipeline.Read(name, y.options); errors.Is(err, fs.ErrNotExist) {
+		return nil, program.Missing(err)
+	} else if err != nil {
+		return nil, err
+	}
+	s.Hide(y.file.Hide)
+	if err := s.Prefer(y.file.Flags); err != nil {
+		return nil, err
+	}
+	memory, duration, err := limits(s)
+	if err != nil {
+		return nil, err
+	}
+	leaveRoomForCode(memory)
+	y.limits = pipeline.Limits{Memory: memory, Duration: time.Duration(duration)}
+	y.store, err = s.Store(ctx)
+	return y, err
+}
+
+// reload reads the file again. While it is wrong, the sources of the last good one go on.
+func (y *syncer) reload() error {
+	if info, err := os.Stat(y.file.Name); err == nil && !info.Mode().IsRegular() {
+		return nil
+	}
+	file, err := pipeline.Read(y.file.Name, y.options)
+	if err == nil && !maps.Equal(file.Flags, y.file.Flags) {
+		err = program.Usagef("a new store, limit, catalog or address of metrics in %s needs a restart", file.Name)
+	}
+	if err != nil {
+		return fmt.Errorf("the last good file is still used: %w", err)
+	}
+	y.file = file
+	return nil
+}
+
+// repeat runs cycles until the lifetime ends. After one that has left a backlog, the next begins at once.
+func (y *syncer) repeat(ctx context.Context, env pipeline.Env) error {
+	for {
+		next := time.Now().Add(env.Every)
+		answers, failures := y.cycle(ctx, env, y.s.JSON())
+		y.logFailures(failures.Unwrap()...)
+		if slices.ContainsFunc(answers, func(a syncAnswer) bool { return a.State == pipeline.Behind && a.Messages > 0 }) {
+			next = time.Now()
+		}
+		if err := cmp.Or(context.Cause(env.Lifetime), manifest.Sleep(env.Lifetime, time.Until(next))); err != nil {
+			return err
+		}
+		y.logFailures(y.reload())
+	}
+}
+
+func (y *syncer) logFailures(errs ...error) {
+	for _, err := range errs {
+		if err != nil {
+			p := program.ProblemOf(err)
+			y.s.Log.Error("failed", "exit_code", int(program.CodeOf(err)), "err", p.Error, "hint", y.file.Hide(p.Hint))
+		}
+	}
+}
+
+// syncAnswer is the result for a topic as it is printed.
+type syncAnswer struct {
+	pipeline.Result
+	Code  program.Code `json:"exit_code,omitempty"`
+	Error string       `json:"error,omitempty"`
+}
+
+func syncAnswerOf(r pipeline.Result) syncAnswer {
+	a := syncAnswer{Result: r, Code: program.CodeOf(r.Err)}
+	if r.Err != nil {
+		a.State, a.Error = pipeline.Failed, program.Redact(r.Err)
+	}
+	return a
+}
+
+// cycle runs one cycle, prints its answers and publishes its metrics. With --every, idle topics are not printed.
+func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answers []syncAnswer, failures *program.Failures) {
+	s := *y.s
+	s.Log = y.file.Logger(s.Log)
+	isShown := func(r *pipeline.Result) bool { return env.Every == 0 || env.DryRun || r.State != pipeline.UpToDate }
+	env.Store, env.Jobs, env.Topics, y.file.Limits = y.store, y.format.runner(&s), manifest.Env{Now: s.Now}, y.limits
+	if y.format.Catalog != nil {
+		env.Catalog = y.format.Catalog(&s)
+	}
+	env.Done = func(r *pipeline.Result) {
+		if asJSON && isShown(r) {
+			_ = s.Out.JSON(syncAnswerOf(*r)) // the program reports errors of the output at its end
+			_ = s.Out.Flush()
+		}
+	}
+	report, err := y.file.Sync(ctx, env)
+	failures = new(program.Failures)
+	for _, err := range append(report.Errors(), err) {
+		failures.Add(err)
+	}
+	if err != nil {
+		return []syncAnswer{syncAnswerOf(pipeline.Result{Err: err})}, failures
+	}
+	table := newSyncTable(&s, env.DryRun)
+	for _, r := range report.Results {
+		if answers = append(answers, syncAnswerOf(r)); !asJSON && isShown(&r) {
+			_ = table.Row(syncRow(r, env.DryRun)...)
+		}
+	}
+	_, _ = table.Close(), s.Out.Flush()
+	if !env.DryRun {
+		y.measure(ctx, report)
+	}
+	return answers, failures
+}
+
+func (y *syncer) measure(ctx context.Context, report pipeline.Report) {
+	for _, r := range report.Results {
+		if r.Topic != "" {
+			y.metrics.add(newFigures(ctx, r.Topic, r.Err, r.Actual, outcomes{"added": r.Messages, "rejected": r.Rejected}))
+		}
+	}
+	for _, source := range report.Sources {
+		if source.IsStuck {
+			y.s.Log.Error("the source is stuck", "topic", source.Topic, "source", source.From, "lag_seconds", source.Seconds)
+		}
+	}
+	y.metrics.addSources(report.Sources)
+	y.metrics.publish(ctx)
+}
+
+func newSyncTable(s *program.Session, isPlan bool) *output.Table {
+	if isPlan {
+		return output.NewTable(s.Out, "topic", "state", "source", "new", "steps", "settings")
+	}
+	return output.NewTable(s.Out, "topic", "state", "messages", "rows", "requests", "table")
+}
+
+func syncRow(r pipeline.Result, isPlan bool) []any {
+	var state, rows, news any = r.State, "", ""
+	if r.Err != nil {
+		state = output.Alarm(r.State)
+	}
+	if r.Rows != nil {
+		rows = *r.Rows
+	}
+	if b := r.Backlog; b.Files > 0 {
+		news = fmt.Sprintf("%d files, %s", b.Files, size(b.Bytes))
+	} else if b.Records > 0 {
+		news = fmt.Sprintf("%d records", b.Records)
+	}
+	if isPlan {
+		return []any{r.Topic, state, r.Source, news, strings.Join(r.Steps, " "), strings.Join(r.Set, " ")}
+	}
+	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), r.Table}
+}

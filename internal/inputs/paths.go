@@ -1,0 +1,76 @@
+package inputs
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/kafka"
+)
+
+// InFolder returns a relative path as it is seen from a folder. Other paths and addresses stay as they are.
+func InFolder(folder, name string) string {
+	if name == "" || name == "-" || folder == "." || folder == "" || filepath.IsAbs(name) || address.MatchString(name) {
+		return name
+	}
+	return folder + string(filepath.Separator) + strings.TrimPrefix(name, "./")
+}
+
+// Locate lets the relative paths of the options begin in a folder.
+func (o *Options) Locate(folder string) {
+	if !o.IsKafka() {
+		o.From = InFolder(folder, o.From)
+	}
+	o.Schema, o.KafkaConfig, o.folder = InFolder(folder, o.Schema), InFolder(folder, o.KafkaConfig), folder
+	if file := o.Kafka[kafka.TrustFile]; file != "" {
+		o.Kafka = o.Kafka.With(kafka.Settings{kafka.TrustFile: InFolder(folder, file)})
+	}
+}
+
+// Contains reports whether From names a folder or a prefix whose files include those at an address.
+func (o *Options) Contains(other string) bool {
+	if other == "" || o.IsKafka() || o.isOffload() {
+		return false
+	}
+	rest, isBelow := strings.CutPrefix(asFolder(other), asFolder(o.From))
+	return isBelow && !slices.ContainsFunc(strings.Split(rest, "/"), isNoData)
+}
+
+// asFolder returns a form of a path or an address that all below it begin with.
+func asFolder(name string) string {
+	if m := bucketAddress.FindStringSubmatch(name); m != nil {
+		return m[3] + " " + strings.TrimSuffix(m[1]+"/"+m[2], "/") + "/"
+	}
+	name, _ = filepath.Abs(strings.TrimPrefix(name, "file://")) // without a current folder, no file is found
+	return strings.TrimSuffix(filepath.ToSlash(name), "/") + "/"
+}
+
+// lastName returns the name of a folder, or that of a file without its endings. A pattern has that of its folder.
+func lastName(name string) string {
+	if m := bucketAddress.FindStringSubmatch(name); m != nil {
+		name = m[1] + "/" + m[2]
+	}
+	if i := strings.IndexAny(name, wildcards); i >= 0 {
+		name = path.Dir(name[:i+1])
+	}
+	return strings.Trim(dataEndings.ReplaceAllString(path.Base(filepath.ToSlash(name)), ""), "./")
+}
+
+var dataEndings = regexp.MustCompile(`(?i)(\.(csv|tsv|txt|parquet|arrow|feather|json|jsonl|ndjson|gz|gzip|zst|zstd))+$`)
+
+// mayBeEmpty reports whether From names a place to which files can come: a folder that exists, a prefix that
+// ends with a slash, or a pattern in one of these.
+func (o *Options) mayBeEmpty() bool {
+	if m := bucketAddress.FindStringSubmatch(o.From); m != nil {
+		return m[2] == "" || strings.HasSuffix(m[2], "/") || strings.ContainsAny(m[2], wildcards)
+	}
+	folder := strings.TrimPrefix(o.From, "file://")
+	if i := strings.IndexAny(folder, wildcards); i >= 0 {
+		folder = filepath.Dir(folder[:i+1])
+	}
+	info, err := os.Stat(folder)
+	return err == nil && info.IsDir()
+}

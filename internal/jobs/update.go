@@ -1,0 +1,85 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/objstore/file"
+)
+
+// Update is Run for a caller that decides by itself whether there is a table, and where. A quarantined segment
+// is an error, after all before it is compacted and published.
+func (j *Runner) Update(ctx context.Context, t *manifest.Topic, o PublishOptions, hasTable bool) (r RunResult, err error) {
+	if r.Result, err = j.compact(ctx, t, o.RunOptions); err != nil {
+		return r, err
+	}
+	if hasTable {
+		table, err := j.publish(ctx, t, o)
+		if err != nil {
+			return r, err
+		}
+		r.Published = &table
+	}
+	return r, damageIn(TopicResult{RunResult: r})
+}
+
+// HasTable reports whether the folder of a table has a log. to is as in PublishOptions. It costs a LIST.
+func (j *Runner) HasTable(ctx context.Context, store objstore.Store, topic, to string) (has bool, err error) {
+	folder, log := objstore.Below(store, manifest.TableFolder(j.Tables.Kind, topic)), "_delta_log/"
+	if j.Tables.Kind == manifest.PlaceIceberg {
+		log = "metadata/"
+	}
+	if to != "" {
+		if folder, err = j.openStore(ctx, to); err != nil {
+			return false, err
+		}
+	}
+	for _, err := range folder.List(ctx, log, "") {
+		return err == nil, err
+	}
+	return false, nil
+}
+
+// TableAddress returns the address of the table of a topic in the store.
+func (j *Runner) TableAddress(topic string) string {
+	return j.addressOf(manifest.TableFolder(j.Tables.Kind, topic))
+}
+
+// Changes returns settings with assignments of the form name=value, and those of them that change something.
+func Changes(s manifest.Settings, assignments []string) (_ manifest.Settings, changes []string, _ error) {
+	for _, assignment := range assignments {
+		next, err := s.With(assignment)
+		if err != nil {
+			return s, nil, err
+		}
+		if next != s {
+			s, changes = next, append(changes, assignment)
+		}
+	}
+	return s, changes, s.Validate()
+}
+
+// Set changes the settings of a topic. It returns the version that has them, and the assignments that have
+// changed something.
+func (j *Runner) Set(ctx context.Context, t *manifest.Topic, assignments []string) (*manifest.Manifest, []string, error) {
+	ctx = file.WithReserve(ctx) // with a shorter retention, trim frees space
+	for try := 1; ; try++ {
+		m, err := t.Latest(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		next, changes, err := Changes(m.Settings, assignments)
+		if err != nil || next == m.Settings {
+			return m, nil, err
+		}
+		if m, err = t.Commit(ctx, manifest.Change{Edit: manifest.Set{Was: m.Settings, Now: next}}); err == nil {
+			return m, changes, nil
+		}
+		if !errors.Is(err, manifest.ErrConflict) || try == maxTries || t.Pause(ctx, try) != nil {
+			return nil, nil, err
+		}
+		j.log().Info("another commit was first; trying again", "try", try, "err", err)
+	}
+}

@@ -1,0 +1,321 @@
+// Package pipeline keeps a topic and a table for each source that a file names. It is "compact sync".
+//
+// A cycle finds the feeds of each source (cycle.go), and looks at each feed and its topic without changing
+// anything (look.go). A dry run ends there. Topics with work then take turns within the limits of time and
+// memory (queue.go): ingest, compact and publish (turn.go), and trim, collect and verify when that is due
+// (upkeep.go).
+//
+// Each of these steps is a job that can be killed, repeated, and run by several processes at once. So a cycle needs no
+// lock, and no result depends on what it remembers (mark.go).
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/inputs"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// Env connects a cycle with its program. Store and Jobs are required.
+type Env struct {
+	Store  objstore.Store
+	Jobs   *jobs.Runner // its Log should come from File.Logger
+	Topics manifest.Env
+	Shard  Shard
+	DryRun bool
+
+	// Catalog names the catalog that has the tables; "": they are in their folders.
+	Catalog string
+
+	// Lifetime ends the cycle early, as the end of its time does. Nil never ends.
+	Lifetime context.Context
+
+	// Every says that the next cycle is due so long after this one began. A topic with a long backlog then gets one
+	// turn of about this length. With 0 it gets turns until it is done, or the time is over.
+	Every time.Duration
+
+	// Bucket opens a bucket with inputs. Nil takes credentials from the environment.
+	Bucket func(ctx context.Context, address string) (objstore.Store, error)
+
+	// Done gets each result when it is known, one at a time. It can be nil.
+	Done func(*Result)
+}
+
+// State is what a cycle came to for a topic.
+type State string
+
+// The states.
+const (
+	Synced   State = "synced"     // the topic or its table has changed
+	UpToDate State = "up_to_date" // nothing was new
+	Behind   State = "behind"     // time was over; the next cycle continues
+	Waiting  State = "waiting"    // a pattern has no match, or a folder no file
+	Gone     State = "gone"       // a pattern does not find the source any more; the topic and its table stay
+	Planned  State = "planned"    // a dry run has found work
+	Failed   State = "failed"
+)
+
+// Result is what a cycle has done for a topic, or for a source without topics. It has no secrets.
+type Result struct {
+	Topic  string `json:"topic,omitempty"`
+	Source string `json:"source"` // its from, as the file has it
+	State  State  `json:"state"`
+	Table  string `json:"table,omitempty"` // its address
+
+	Backlog Backlog  `json:"backlog,omitzero"` // before the cycle
+	Steps   []string `json:"steps,omitempty"`  // that were due: create, set, ingest, compact, publish, trim, gc, verify
+	Set     []string `json:"set,omitempty"`    // settings that are changed, as name=value
+
+	Messages  int64  `json:"messages"`
+	Rejected  int64  `json:"rejected,omitempty"`
+	Rows      *int64 `json:"rows,omitempty"`            // of the table, if it was opened
+	Collected int64  `json:"collected_bytes,omitempty"` // by gc
+
+	Actual jobs.Actual `json:"actual"`
+	Err    error       `json:"-"`
+}
+
+// Backlog is what a topic lacks of its source.
+type Backlog struct {
+	Records int64 `json:"records,omitempty"` // offsets of Kafka, or entries of Pulsar
+	Files   int64 `json:"files,omitempty"`   // that are new or have changed
+	Bytes   int64 `json:"bytes,omitempty"`   // of these files
+}
+
+// Report is what a cycle has done.
+type Report struct {
+	Results []Result // by topic
+	Sources []lag.Source
+}
+
+// Errors returns the failures of the cycle. One that several topics share is there once.
+func (r Report) Errors() (list []error) {
+	seen := make(map[string]bool)
+	for _, result := range r.Results {
+		if result.Err != nil && !seen[result.Err.Error()] {
+			list, seen[result.Err.Error()] = append(list, result.Err), true
+		}
+	}
+	return list
+}
+
+// cycle is one call of Sync.
+type cycle struct {
+	Env
+	file *File
+	log  *slog.Logger
+
+	// All work ends with the context that is passed on. Marks and the lag are stored with this one, which ends later.
+	closing context.Context
+	total   time.Duration // for work
+
+	finder  inputs.Finder
+	listing manifest.Listing
+	marks   map[string]marks
+	lag     *lag.Board
+
+	mu     sync.Mutex
+	owners map[string]*source // by topic
+
+	surveying sync.Mutex
+	survey    erase.Survey
+}
+
+// Sync runs one cycle, which ends before the deadline of ctx. The error is about the cycle as a whole, as when the
+// store cannot be listed. The failures of sources are in the report.
+func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
+	if err := f.checkLoops(env.Jobs.Address); err != nil {
+		return report, err
+	}
+	limit := cmp.Or(manifest.Duration(f.Limits.Duration), manifest.Forever)
+	if end, ends := ctx.Deadline(); ends {
+		limit = min(limit, manifest.Duration(time.Until(end)))
+	}
+	closing, work, stop := jobs.Deadline(ctx, cmp.Or(env.Lifetime, ctx), limit)
+	defer stop()
+	c := &cycle{Env: env, file: f, log: cmp.Or(env.Jobs.Log, f.Logger(nil)), closing: closing, total: timeLeft(work), owners: make(map[string]*source)}
+	defer c.finder.Close()
+	if c.Topics.Now == nil {
+		c.Topics.Now = time.Now
+	}
+	if c.Bucket == nil {
+		c.Bucket = c.finder.Bucket
+	}
+	if err := c.list(closing); err != nil {
+		return report, f.HideIn(jobs.WithCause(closing, err))
+	}
+	c.takeTurns(work, c.lookAtAll(work), func(t *task) {
+		if report.Results = append(report.Results, t.finish()); c.Done != nil {
+			c.Done(&report.Results[len(report.Results)-1])
+		}
+	})
+	slices.SortFunc(report.Results, func(a, b Result) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Source, b.Source)) })
+	if !c.DryRun {
+		var err error
+		if report.Sources, err = c.lag.Save(closing, c.Topics.Now()); err != nil {
+			c.log.Warn("the lag of the sources is not stored", "err", err)
+		}
+		c.forgetDeleted(work)
+	}
+	return report, nil
+}
+
+func (c *cycle) markFolder(topic string) string {
+	return path.Join("sync", string(cmp.Or(c.Jobs.Tables.Kind, manifest.PlaceDelta)), manifest.EscapeName(topic)) + "/"
+}
+
+// list reads what the store knows of all topics. Marks come first, so one without a topic is that of a deleted one.
+func (c *cycle) list(ctx context.Context) (err error) {
+	if c.marks, err = listMarks(ctx, c.Store, c.markFolder("")); err != nil {
+		return err
+	}
+	if c.listing, err = manifest.List(ctx, c.Store); err != nil {
+		return err
+	}
+	id := fmt.Sprint(c.Shard, c.markFolder(""))
+	for _, s := range c.file.sources {
+		id += fmt.Sprintln(s.id(), s.exclude)
+	}
+	c.lag = lag.Open(ctx, c.Store, id)
+	return nil
+}
+
+// forgetDeleted deletes the marks of deleted topics.
+func (c *cycle) forgetDeleted(ctx context.Context) {
+	for _, topic := range slices.AppendSeq(c.listing.Names(), maps.Keys(c.owners)) {
+		delete(c.marks, c.markFolder(topic))
+	}
+	for _, m := range c.marks {
+		for _, key := range m.keys {
+			_ = c.Store.Delete(ctx, key) // or the next cycle does
+		}
+	}
+}
+
+// maxLooks is how many topics are looked at at a time. The feeds of one source get half of that, so that
+// one that does not answer leaves room for the others.
+const maxLooks = 32
+
+// lookAtAll sends a task for each topic when it is known what it needs, and closes the channel after the last.
+func (c *cycle) lookAtAll(ctx context.Context) <-chan *task {
+	looked, room := make(chan *task), make(chan struct{}, maxLooks)
+	look := func(tasks []*task) {
+		var g errgroup.Group
+		g.SetLimit(maxLooks / 2)
+		for _, i := range rand.Perm(len(tasks)) { // time may end before the last ones
+			g.Go(func() error {
+				room <- struct{}{}
+				tasks[i].look(ctx)
+				<-room
+				looked <- tasks[i]
+				return nil
+			})
+		}
+		_ = g.Wait()
+	}
+	for _, s := range c.file.sources {
+		if s.isSingle() {
+			c.owners[s.topicFor(s.name)] = s
+		}
+	}
+	go func() {
+		defer close(looked)
+		var wg sync.WaitGroup
+		finds := make([]find, len(c.file.sources))
+		for _, i := range rand.Perm(len(finds)) {
+			wg.Go(func() {
+				finds[i] = c.find(ctx, c.file.sources[i])
+				look(finds[i].tasks)
+			})
+		}
+		wg.Wait()
+		for i, s := range c.file.sources {
+			if !s.isSingle() {
+				look(c.withoutFeeds(s, finds[i]))
+			}
+		}
+	}()
+	return looked
+}
+
+// find is what a source stands for in a cycle.
+type find struct {
+	tasks  []*task
+	topics map[string]bool // of all its matches, also of those that it leaves out
+	err    error
+}
+
+func (c *cycle) find(ctx context.Context, s *source) find {
+	f := find{topics: make(map[string]bool)}
+	if s.isSingle() && !c.Shard.has(s.topicFor(s.name)) {
+		return f
+	}
+	var feeds []*inputs.Feed
+	if feeds, f.err = c.finder.Find(ctx, s.options); f.err != nil && ctx.Err() != nil {
+		f.err = fmt.Errorf("it did not answer in time: %w", ctx.Err())
+	}
+	if f.err != nil && s.isSingle() {
+		f.tasks = append(f.tasks, c.newTask(s, s.topicFor(s.name), nil, f.err))
+	}
+	for _, feed := range feeds {
+		topic := s.topicFor(feed.Name) + feed.Suffix
+		if f.topics[topic] = true; !s.takes(feed.Name) || c.file.yields(s, feed.Name) || !c.Shard.has(topic) {
+			continue
+		}
+		if err := c.claim(s, topic); err != nil {
+			f.tasks = append(f.tasks, c.newTask(s, "", nil, fmt.Errorf("%s: %w", feed.Name, err)))
+		} else {
+			f.tasks = append(f.tasks, c.newTask(s, topic, feed, nil))
+		}
+	}
+	return f
+}
+
+// claim gives a topic to one feed. Of two services that have a feed of the same name, the one that had it keeps it.
+func (c *cycle) claim(s *source, topic string) error {
+	if s.isSingle() {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	owner := c.owners[topic]
+	for _, other := range c.file.sources {
+		if owner == nil && other.id() == c.marks[c.markFolder(topic)].source && other.options.Service() != s.options.Service() {
+			owner = other
+		}
+	}
+	if owner != nil {
+		return fmt.Errorf("%w: the source in line %d has the topic %q; name another with topic, or use exclude", ErrFile, owner.line, topic)
+	}
+	c.owners[topic] = s
+	return manifest.CheckName(topic)
+}
+
+// withoutFeeds returns tasks for the topics that a source had, and has not found now: what they have is still
+// published and trimmed. A source without any topic gets a task that only reports that.
+func (c *cycle) withoutFeeds(s *source, f find) (tasks []*task) {
+	for _, topic := range c.listing.Names() {
+		if c.marks[c.markFolder(topic)].source == s.id() && !f.topics[topic] && c.owners[topic] == nil && c.Shard.has(topic) {
+			tasks = append(tasks, c.newTask(s, topic, nil, f.err))
+		}
+	}
+	if len(tasks)+len(f.topics) == 0 {
+		tasks = append(tasks, c.newTask(s, "", nil, f.err))
+	}
+	return tasks
+}

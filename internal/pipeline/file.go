@@ -1,0 +1,297 @@
+package pipeline
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/ledgerfold/ledgerfold/internal/inputs"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/names"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// File describes a pipeline. Read and Parse make one.
+type File struct {
+	Name    string
+	Flags   map[string]string // the keys that are flags, too: store, the limits, and those of ParseOptions
+	Limits  Limits
+	Upkeep  Upkeep
+	sources []*source
+
+	folder string
+	hider  *strings.Replacer
+}
+
+// Limits hold for a whole cycle. Zero is no limit.
+type Limits struct {
+	Duration time.Duration
+	Memory   int64 // of the process, in bytes
+}
+
+// Key is a key of the file that is neither an option of an import nor a setting of a topic.
+type Key struct {
+	Name, Usage string
+	set         func(f *File, text string) error
+}
+
+// FileKeys are the keys at the top of a file.
+var FileKeys = []Key{
+	{"store", "where the topics and tables are: a folder, s3://bucket/prefix, or minio://ALIAS/bucket/prefix", func(f *File, text string) error {
+		f.Flags["store"] = inputs.InFolder(f.folder, text)
+		return nil
+	}},
+	{"defaults", "settings of all topics, and keys of all sources; schema and columns are the settings here", nil},
+	{"sources", "list of the sources", nil},
+	{"max-duration", "longest time of a cycle (default: forever)", func(f *File, text string) error {
+		d, err := manifest.ParseDuration(text)
+		if f.Flags["max-duration"], f.Limits.Duration = text, time.Duration(d); err == nil && d == 0 {
+			return errors.New("it leaves no time; use 90s, 15m, or forever")
+		}
+		return err
+	}},
+	{"max-memory", "most memory of the process, as 512MiB", func(f *File, text string) (err error) {
+		f.Flags["max-memory"] = text
+		f.Limits.Memory, err = jobs.ParseMemory(text)
+		return err
+	}},
+	durationKey("keep-age", "as for compact gc; must be longer than any job or read (default: 24h)", func(f *File) *time.Duration { return &f.Upkeep.Keep }),
+	durationKey("hold-age", "as for compact gc (default: 168h)", func(f *File) *time.Duration { return &f.Upkeep.Hold }),
+	durationKey("verify-every", "how often all data of a topic is read and checked; forever: never (default: 7d)", func(f *File) *time.Duration { return &f.Upkeep.Verify }),
+}
+
+// SourceKeys are the keys of a source beside inputs.Definitions.
+var SourceKeys = []Key{
+	{Name: "topic", Usage: "name of the topic and its table; each * is what that * of the pattern has matched (default: the name of the source)"},
+	{Name: "exclude", Usage: "names or patterns of topics that a pattern leaves out"},
+	{Name: "set", Usage: "settings of the topic, as {fold: partial}"},
+	{Name: "to", Usage: "folder or URL of the table, as for compact publish; * is the name of the topic"},
+}
+
+func durationKey(name, usage string, field func(*File) *time.Duration) Key {
+	return Key{name, usage, func(f *File, text string) error {
+		d, err := manifest.ParseDuration(text)
+		*field(f) = time.Duration(d)
+		return err
+	}}
+}
+
+func namesOf(keys []Key) (list []string) {
+	for _, k := range keys {
+		list = append(list, k.Name)
+	}
+	return list
+}
+
+// ParseOptions can be empty.
+type ParseOptions struct {
+	Getenv func(string) string // nil: os.Getenv
+	Flags  []string            // more keys at the top of the file, which the program understands
+}
+
+// Read reads a file. Errors are those of os.ReadFile, and ErrFile.
+func Read(name string, o ParseOptions) (*File, error) {
+	body, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return Parse(name, body, o)
+}
+
+// Parse checks the text of a file, whose relative paths begin in the folder of its name. It opens nothing.
+// The error is ErrFile.
+func Parse(name string, body []byte, o ParseOptions) (*File, error) {
+	d := &document{name: name, getenv: o.Getenv, secrets: make(map[string]string)}
+	if d.getenv == nil {
+		d.getenv = os.Getenv
+	}
+	f := &File{Name: name, folder: filepath.Dir(name), Flags: make(map[string]string), Upkeep: Upkeep{jobs.DefaultAges(), 7 * 24 * time.Hour}}
+	if f.folder == "/dev" || f.folder == "/dev/fd" { // a pipe
+		f.folder = "."
+	}
+	if root := d.parse(body); root != nil {
+		f.read(d, d.entries(root, "the file"), o.Flags)
+	}
+	f.hider = names.Hider(d.secrets)
+	if err := d.err(); err != nil {
+		return nil, f.HideIn(err)
+	}
+	return f, nil
+}
+
+func (f *File) read(d *document, top []entry, flags []string) {
+	var defaults keys
+	var sources []*yaml.Node
+	for _, e := range top {
+		switch i := slices.Index(namesOf(FileKeys), e.key); {
+		case e.key == "defaults":
+			defaults = readKeys(d, e.value, true)
+		case e.key == "sources":
+			sources = slices.DeleteFunc(items(e.value), isNull)
+		case i >= 0:
+			if text := d.text(e); text != "" {
+				if err := FileKeys[i].set(f, text); err != nil {
+					d.wrong(e.line, "%s: %v", e.key, err)
+				}
+			}
+		case slices.Contains(flags, e.key):
+			if f.Flags[e.key] = d.text(e); strings.HasSuffix(e.key, "-secret") {
+				d.hide(f.Flags[e.key])
+			} else if strings.HasSuffix(e.key, "-file") {
+				f.Flags[e.key] = inputs.InFolder(f.folder, f.Flags[e.key])
+			}
+		case strings.HasPrefix(e.key, "x-"): // a place for anchors
+		case e.key == "every", e.key == "shard", e.key == "dry-run":
+			d.wrong(e.line, "%s belongs on the command line, as --%[1]s", e.key)
+		case e.key != "source" && slices.Contains(slices.Concat(sourceKeyNames(), manifest.SettingNames()), e.key):
+			d.wrong(e.line, "%s belongs under defaults, or to a source", e.key)
+		default:
+			d.unknown(e, "key", slices.Concat(namesOf(FileKeys), flags))
+		}
+	}
+	for _, n := range sources {
+		own := readKeys(d, n, false)
+		f.sources = append(f.sources, f.readSource(d, n.Line, own, defaults))
+	}
+	if len(d.mistakes) > 0 {
+		return // what follows would repeat them in other words
+	}
+	if len(sources) == 0 {
+		d.wrong(0, "it has no sources")
+	}
+	for i, s := range f.sources {
+		if err := s.check(f.sources[:i]); err != nil {
+			d.wrong(s.line, "%v", err)
+		}
+	}
+}
+
+// hide notes a secret, unless it is known as a variable.
+func (d *document) hide(secret string) { d.secrets[secret] = cmp.Or(d.secrets[secret], "***") }
+
+// keys are those of a source, or the defaults.
+type keys struct{ options, settings []entry }
+
+func sourceKeyNames() []string {
+	list := namesOf(SourceKeys)
+	for _, d := range inputs.Definitions {
+		list = append(list, d.Name)
+	}
+	return list
+}
+
+func readKeys(d *document, n *yaml.Node, areDefaults bool) (k keys) {
+	what, known := "a source", sourceKeyNames()
+	if areDefaults {
+		what, known = "defaults", slices.Concat(manifest.SettingNames(), known)
+	}
+	for _, e := range d.entries(n, what) {
+		switch isSetting := slices.Contains(manifest.SettingNames(), e.key); {
+		case e.key == "set":
+			k.settings = append(k.settings, d.entries(e.value, "set")...)
+		case isSetting && areDefaults:
+			k.settings = append(k.settings, e)
+		case slices.Contains(known, e.key):
+			k.options = append(k.options, e)
+		case isSetting:
+			d.wrong(e.line, "%s is a setting of the topic; write set: {%[1]s: VALUE}", e.key)
+		default:
+			d.unknown(e, "key", slices.Concat(known, manifest.SettingNames()))
+		}
+	}
+	return k
+}
+
+func (f *File) readSource(d *document, line int, own, defaults keys) *source {
+	s := &source{line: line, publishes: true}
+	s.options.MergePartitions = true
+	var way strings.Builder
+	for _, e := range overlay(defaults.options, own.options) {
+		switch e.key {
+		case "topic":
+			s.topic = d.text(e)
+		case "to":
+			s.to = inputs.InFolder(f.folder, d.text(e))
+		case "exclude":
+			for _, text := range d.texts(e) {
+				s.exclude = append(s.exclude, names.Pattern(text))
+			}
+		default:
+			if isSecret := s.setOption(d, e); !isSecret {
+				fmt.Fprintln(&way, e.key, e.written())
+			}
+		}
+	}
+	s.way = way.String()
+	o := &s.options
+	if _, isOwn := lookUp(own.options, "merge-partitions"); !isOwn && (!o.IsKafka() || o.Format.Partition.Valid) {
+		o.MergePartitions = false
+	}
+	o.Locate(f.folder)
+	o.SecretsFrom(func(variable string) string {
+		d.hide(d.getenv(variable))
+		return d.getenv(variable)
+	})
+	s.readSettings(d, overlay(defaults.settings, own.settings))
+	return s
+}
+
+// login matches the user and the password in an address.
+var login = regexp.MustCompile(`://([^/@]*)@`)
+
+func (s *source) setOption(d *document, e entry) (isSecret bool) {
+	option := inputs.Definitions[slices.IndexFunc(inputs.Definitions, func(o inputs.Definition) bool { return o.Name == e.key })]
+	if option.Kind != inputs.List && d.text(e) == "" {
+		return option.IsSecret
+	}
+	for _, text := range d.texts(e) {
+		if m := login.FindStringSubmatch(text); option.IsSecret {
+			d.hide(text)
+		} else if m != nil {
+			d.hide(m[1])
+		}
+		if err := s.options.Set(e.key, text); err != nil {
+			d.wrong(e.line, "%s", asKeys(err))
+		}
+	}
+	if e.key == "from" {
+		s.from = login.ReplaceAllString(e.written(), "://***@")
+	}
+	return option.IsSecret
+}
+
+var flagName = regexp.MustCompile(`(^|\s)--([a-z])`)
+
+// asKeys returns the text of an error about flags as one about keys.
+func asKeys(err error) string { return flagName.ReplaceAllString(err.Error(), "$1$2") }
+
+func (s *source) readSettings(d *document, list []entry) {
+	all := manifest.DefaultSettings()
+	for _, e := range list {
+		if !slices.Contains(manifest.SettingNames(), e.key) {
+			d.unknown(e, "setting", manifest.SettingNames())
+			continue
+		}
+		text := d.text(e)
+		if e.value.Tag == "!!bool" {
+			text = strings.ToLower(text)
+		}
+		next, err := all.With(e.key + "=" + text)
+		if err = cmp.Or(err, next.Validate()); err == nil {
+			all, s.settings = next, append(s.settings, e.key+"="+text)
+		} else if text != "" {
+			d.wrong(e.line, "%v", err)
+		}
+		if e.key == "publish" {
+			s.publishes = all.Publish
+		}
+	}
+}

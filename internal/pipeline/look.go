@@ -1,0 +1,245 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/inputs"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// task is the part of a cycle for one topic.
+type task struct {
+	*cycle
+	source *source
+	feed   *inputs.Feed // nil: the source has none for the topic
+	store  objstore.Store
+	used   func() compactor.Cost
+	mark   marks
+
+	needs   needs
+	rank    instant // the lowest gets the next turn
+	goesOn  bool    // its last turn has left work, and nothing has failed
+	isSmall bool    // it takes little memory and time
+	isNew   bool    // the topic is not in the listing of the cycle
+	isEmpty bool    // it had no messages at the look
+
+	seen      inputs.Look
+	isRead    bool // the topic has all that was seen
+	left      lag.Backlog
+	feedErr   error     // of the last look or import
+	published time.Time // zero: the table has got no version
+
+	result    Result
+	sourceErr error // that is not of this topic alone
+	errs      []error
+}
+
+// needs are the steps that are due.
+type needs struct{ create, set, ingest, update, collect, verify bool }
+
+func (n needs) any() bool { return n != needs{} }
+
+func (c *cycle) newTask(s *source, topic string, feed *inputs.Feed, sourceErr error) *task {
+	t := &task{cycle: c, source: s, feed: feed, sourceErr: sourceErr, mark: c.marks[c.markFolder(topic)]}
+	t.result = Result{Topic: topic, Source: s.from, State: UpToDate}
+	t.store, t.used = jobs.Counting(c.Store)
+	return t
+}
+
+// look finds out what the topic needs. If that is nothing, it has taken four requests.
+func (t *task) look(ctx context.Context) {
+	defer t.clock()()
+	switch {
+	case t.sourceErr != nil:
+		t.feedErr = t.sourceErr
+	case t.result.Topic == "":
+		t.result.State = Waiting
+		t.log.Warn("no topic matches the pattern yet", "source", t.source.from)
+	case t.feed == nil:
+		t.result.State, t.left = Gone, lag.None
+		t.log.Warn("the source of the topic is gone; the topic and its table stay", "topic", t.result.Topic, "source", t.source.from)
+	}
+	if t.result.Topic == "" {
+		return
+	}
+	var m *manifest.Manifest
+	if !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
+		return
+	}
+	if t.feed != nil {
+		t.step(ctx, "the source", func() error { return t.lookAtFeed(ctx, m) })
+	}
+	switch {
+	case m != nil:
+		if !t.step(ctx, "the store", func() error { return t.lookAtTopic(ctx, m) }) {
+			t.needs = needs{}
+		}
+	case t.needs.ingest:
+		t.needs.create, t.needs.update, t.result.Set = true, true, t.source.settings
+	default:
+		return
+	}
+	t.rank, t.isEmpty = t.mark.turn, m == nil || m.Last.IsNone()
+	t.isSmall, t.result.Steps = jobs.IsSmall(m, backlogBytes(t.result.Backlog, m)), t.steps()
+	if t.source.publishes && t.Catalog == "" {
+		t.result.Table = cmp.Or(t.source.tableFor(t.result.Topic), t.Jobs.TableAddress(t.result.Topic))
+	}
+}
+
+func (t *task) open(ctx context.Context) (*manifest.Topic, error) {
+	return t.listing.Open(ctx, t.store, t.result.Topic, manifest.Version(t.mark.version), t.Topics)
+}
+
+// latest returns the latest version, or nil if there is no such topic.
+func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
+	topic, err := t.open(ctx)
+	if errors.Is(err, manifest.ErrTopicNotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	m, err := topic.Latest(ctx)
+	_, err = jobs.Deleted(ctx, t.store, topic.Name(), err)
+	return m, err
+}
+
+func (t *task) inputs() inputs.Env {
+	return inputs.Env{Store: t.store, Topics: t.Topics, Writer: t.Jobs.Writer, Log: t.log, Bucket: t.Bucket}
+}
+
+func (t *task) lookAtFeed(ctx context.Context, m *manifest.Manifest) error {
+	b, err := t.feed.Look(ctx, m, t.inputs(), func(state string) bool { return m != nil && t.mark.read == t.readDigest(m, state) })
+	if err == nil && t.DryRun {
+		err = t.feed.Try(ctx)
+	}
+	t.seen, t.left, t.feedErr = b, b.Backlog, err
+	if err != nil {
+		return err
+	}
+	t.result.Backlog, t.needs.ingest, t.isRead = Backlog{b.Records, b.Files, b.Bytes}, b.HasWork, !b.HasWork
+	if b.IsEmpty && (m == nil || t.source.options.Snapshot) { // files with changes may be deleted after they were read
+		t.result.State = Waiting
+		t.log.Warn("the source has no files", "topic", t.result.Topic, "source", t.source.from)
+	}
+	return nil
+}
+
+func (t *task) lookAtTopic(ctx context.Context, m *manifest.Manifest) (err error) {
+	if _, t.result.Set, err = jobs.Changes(m.Settings, t.source.settings); err != nil {
+		return err
+	}
+	now, n := t.Topics.Now(), &t.needs
+	n.set = len(t.result.Set) > 0
+	n.collect, n.verify = t.file.Upkeep.due(t.mark.mark, m.Settings, now)
+	n.update = n.any() || t.mark.settled != t.settledDigest(m) || t.mark.source != t.source.id() ||
+		t.mark.due != 0 && t.mark.due < instantOf(now) || compactor.IsDue(m, time.UnixMilli(int64(t.mark.turn)), now)
+	if !n.update && t.source.publishes && t.Catalog == "" {
+		has, _ := t.Jobs.HasTable(ctx, t.store, m.Name, t.source.tableFor(m.Name)) // the turn reports an error
+		n.update = !has
+	}
+	return nil
+}
+
+func (t *task) readDigest(m *manifest.Manifest, state string) uint64 {
+	return digest(m.Commit, t.source.way, state)
+}
+
+func (t *task) settledDigest(m *manifest.Manifest) uint64 {
+	return digest(m.Commit, t.source.publishes, t.source.to, t.Catalog)
+}
+
+// backlogBytes guesses how much a backlog adds to a topic, rather too much. Kafka does not tell the size of records.
+func backlogBytes(b Backlog, m *manifest.Manifest) int64 {
+	const unknownRecord, packing = 64 << 10, 4
+	record := int64(unknownRecord)
+	if m != nil && m.OriginalTotals().Counts.Rows() > 0 {
+		record = 1 + m.OriginalTotals().Bytes/m.OriginalTotals().Counts.Rows()
+	}
+	return packing*b.Bytes + min(b.Records, math.MaxInt32)*record
+}
+
+func (t *task) steps() (list []string) {
+	n := t.needs
+	isDue := []bool{n.create, n.set, n.ingest, n.update, n.update && t.source.publishes, n.collect, n.collect, n.verify}
+	for i, step := range []string{"create", "set", "ingest", "compact", "publish", "trim", "gc", "verify"} {
+		if isDue[i] {
+			list = append(list, step)
+		}
+	}
+	return list
+}
+
+// errLater says that a step has made progress, and that time was over before its end.
+var errLater = errors.New("the next turn continues")
+
+// step reports whether do has succeeded. If time was over, the next cycle continues. But if the step had
+// most of the cycle's time and has nothing to show for it, the next one would do no better: that is a failure.
+func (t *task) step(ctx context.Context, what string, do func() error) bool {
+	hadTime, err := t.hasTime(ctx), ctx.Err()
+	if err == nil {
+		err = do()
+	}
+	switch {
+	case err == nil:
+		return true
+	case err != errLater && !isCut(ctx, err):
+		t.errs = append(t.errs, err)
+	case err != errLater && hadTime && ctx.Err() != context.Canceled:
+		t.errs = append(t.errs, fmt.Errorf("%s needs more time than max-duration, or does not answer: %w", what, context.DeadlineExceeded))
+	default:
+		t.result.State = Behind
+	}
+	return false
+}
+
+// errNoStep says that the time of a compaction was over before its first commit.
+var errNoStep = errors.New("no step was completed")
+
+// isCut reports whether an error comes from the end of the time. Libraries have many words for that.
+func isCut(ctx context.Context, err error) bool {
+	return err == errNoStep || err != nil && (ctx.Err() != nil || timeLeft(ctx) <= 0) && !errors.Is(err, ingest.ErrRejected)
+}
+
+// clock adds the time until its result is called to that of the task.
+func (t *task) clock() func() {
+	began := time.Now()
+	return func() { t.result.Actual.Seconds += time.Since(began).Seconds() }
+}
+
+// finish notes the lag, and returns the result.
+func (t *task) finish() Result {
+	r := t.result
+	if t.left.HasMoved = r.Messages > 0; r.Topic != "" {
+		t.lag.Imported(r.Topic, r.Source, t.Topics.Now(), t.left, t.feedErr)
+	}
+	if !t.published.IsZero() {
+		t.lag.Published(r.Topic, t.published)
+	}
+	if r.Err = errors.Join(t.errs...); r.Err != nil {
+		r.Err = fmt.Errorf("topic %q: %w", r.Topic, r.Err)
+	}
+	switch err := errors.Join(t.sourceErr, r.Err); {
+	case err != nil:
+		r.State, r.Err = Failed, t.file.HideIn(fmt.Errorf("%s: %w", place(t.file.Name, t.source.line), err))
+	case t.needs.any() && t.DryRun:
+		r.State = Planned
+	case t.needs.any():
+		r.State = Behind
+	}
+	r.Table, r.Set, r.Actual.Cost = t.file.Hide(r.Table), slices.Clone(r.Set), t.used()
+	for i := range r.Set {
+		r.Set[i] = t.file.Hide(r.Set[i])
+	}
+	return r
+}

@@ -1,0 +1,155 @@
+package pipeline
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/ledgerfold/ledgerfold/internal/inputs"
+	"github.com/ledgerfold/ledgerfold/internal/names"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// source is an entry of the list in a file. It stands for one inputs.Feed, or with a pattern for any number.
+type source struct {
+	line      int
+	from      string // as it is written, so without the values of variables
+	way       string // all options as they are written, without secrets
+	options   inputs.Options
+	topic, to string
+	exclude   []*regexp.Regexp
+	settings  []string // as name=value
+	publishes bool
+
+	name    string         // see inputs.Options.FeedName
+	pattern *regexp.Regexp // of name
+}
+
+// check completes a source, and returns what is wrong with it, alone or beside the earlier ones.
+func (s *source) check(earlier []*source) (err error) {
+	if s.options.From == "" {
+		return errors.New("from is missing")
+	}
+	if s.name, err = s.options.FeedName(); err != nil {
+		return errors.New(asKeys(err))
+	}
+	s.pattern = names.Pattern(s.name)
+	switch stars := strings.Count(s.topic, "*"); {
+	case s.name == "" && s.topic == "":
+		return errors.New("topic is missing, and from has no name that it could take")
+	case s.isPattern() && s.topic != "" && (stars != s.pattern.NumSubexp() || strings.Contains(s.name, "?")):
+		return errors.New("each match gets a topic of its own, so topic needs a * for each * of the pattern, which must have no ?; or leave topic out")
+	case !s.isPattern() && stars > 0:
+		return errors.New("topic has a *, but the source is no pattern of topics of Kafka or Pulsar")
+	case s.to != "" && !s.publishes:
+		return errors.New("to names a table, but publish is false")
+	case s.to != "" && !s.isSingle() && !strings.Contains(s.to, "*"):
+		return errors.New("each topic gets a table of its own, so to needs a * for the name of the topic")
+	case s.options.Snapshot && s.options.ResetReading:
+		return errors.New("reset-reading would read the snapshot again and again; run compact ingest with it once")
+	}
+	topic := s.topicFor(s.name)
+	for _, other := range earlier {
+		if other.pattern == nil {
+			continue // it is wrong itself
+		}
+		switch its := other.topicFor(other.name); {
+		case topic == its && (!s.isPattern() || s.from == other.from && s.name == other.name && other.exclude == nil):
+			return fmt.Errorf("the source in line %d has the topic %q, too; a topic takes one source, so name another with topic", other.line, topic)
+		case s.to != "" && s.tableFor(topic) == other.tableFor(its):
+			return fmt.Errorf("the source in line %d has the same table", other.line)
+		}
+	}
+	return manifest.CheckName(topic)
+}
+
+func (s *source) isPattern() bool { return names.IsPattern(s.name) }
+
+// isSingle reports whether the file alone tells the one topic of the source.
+func (s *source) isSingle() bool { return !s.isPattern() && !s.options.SplitsPartitions() }
+
+// takes reports whether the source stands for a feed with a name.
+func (s *source) takes(name string) bool {
+	isExcluded := slices.ContainsFunc(s.exclude, func(e *regexp.Regexp) bool { return e.MatchString(name) })
+	return s.pattern.MatchString(name) && !(s.isPattern() && isExcluded)
+}
+
+// topicFor returns the topic of a feed with a name that the pattern matches.
+func (s *source) topicFor(name string) string {
+	if s.topic == "" {
+		return strings.TrimPrefix(strings.TrimPrefix(name, "persistent://"), "public/default/")
+	}
+	parts, matched := strings.Split(s.topic, "*"), s.pattern.FindStringSubmatch(name)
+	for i := 1; i < min(len(parts), len(matched)); i++ {
+		parts[i] = matched[i] + parts[i]
+	}
+	return strings.Join(parts, "")
+}
+
+// tableFor returns the address of the table of a topic, or "" for its folder in the store.
+func (s *source) tableFor(topic string) string {
+	return strings.ReplaceAll(s.to, "*", manifest.EscapeName(topic))
+}
+
+// id tells the topics of this source from those of others.
+func (s *source) id() uint64 {
+	return digest(s.from, s.name, s.topic, filepath.Base(s.options.KafkaConfig))
+}
+
+func digest(parts ...any) uint64 { return xxhash.Sum64String(fmt.Sprintln(parts...)) }
+
+// yields reports whether another source takes a match of the pattern of s: one that names it, or an earlier pattern.
+func (f *File) yields(s *source, name string) bool {
+	at := slices.Index(f.sources, s)
+	for i, other := range f.sources {
+		if s.isPattern() && (i < at || !other.isPattern()) && other.options.Service() == s.options.Service() && other.takes(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkLoops returns an ErrFile if a source would read what the pipeline writes.
+func (f *File) checkLoops(store string) error {
+	d := document{name: f.Name}
+	for _, s := range f.sources {
+		own := []struct{ what, address string }{{"the store", store}, {"its table", s.to}}
+		if inputs.IsFileName(s.options.Rejects) {
+			own = append(own, struct{ what, address string }{"its rejects", inputs.InFolder(f.folder, s.options.Rejects)})
+		}
+		for _, o := range own {
+			if s.options.Contains(o.address) {
+				d.wrong(s.line, "from contains %s, which would be read as input; give the inputs a folder of their own", o.what)
+			}
+		}
+	}
+	return d.err()
+}
+
+// Shard is one of several parts into which topics are divided by their names. The zero value is all topics.
+type Shard struct{ Index, Count int }
+
+// ParseShard reads I/N, with I from 0. An empty text is all topics.
+func ParseShard(text string) (s Shard, err error) {
+	if text == "" {
+		return s, nil
+	}
+	index, count, _ := strings.Cut(text, "/")
+	if s.Index, err = strconv.Atoi(index); err == nil {
+		s.Count, err = strconv.Atoi(count)
+	}
+	if err != nil || s.Index < 0 || s.Index >= s.Count {
+		return Shard{}, fmt.Errorf("%q is no shard; want I/N with I from 0 to N-1, as in 0/4", text)
+	}
+	return s, nil
+}
+
+func (s Shard) has(topic string) bool {
+	return s.Count == 0 || xxhash.Sum64String(topic)%uint64(s.Count) == uint64(s.Index)
+}

@@ -1,0 +1,76 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Upkeep says when old data is deleted, and when all data is checked.
+type Upkeep struct {
+	jobs.Ages
+	Verify time.Duration // between two checks that read all data of a topic
+}
+
+// due reports whether a topic is to be trimmed and collected, and whether all of it is to be verified. Four
+// collections within the time that data is kept add at most a quarter to it.
+func (u Upkeep) due(m mark, s manifest.Settings, now time.Time) (collect, verify bool) {
+	kept := min(u.Keep, max(time.Duration(s.Retention), time.Hour), 24*time.Hour)
+	verify = m.verified != 0 && m.verified.isOlder(u.Verify, now)
+	return verify || m.kept.isOlder(kept/4, now), verify
+}
+
+// keepUp checks, trims and collects the topic. Checks come first: originals and old versions may be all that a
+// damaged topic can be repaired from. What fails stays due, so each cycle reports it.
+func (t *task) keepUp(ctx context.Context, topic *manifest.Topic) {
+	t.step(ctx, "upkeep", func() error {
+		now, hadTime := t.Topics.Now(), timeLeft(ctx) > t.total/4
+		keep := t.file.Upkeep.At(now)
+		keep.AllJobs = t.needs.verify
+		err := t.verify(ctx, topic, jobs.VerifyOptions{Quick: true})
+		if err == nil && t.needs.verify {
+			if err = t.verify(ctx, topic, jobs.VerifyOptions{Survey: &t.survey}); err == nil {
+				t.mark.verified, t.needs.verify = instantOf(now), false
+			} else if ctx.Err() == context.DeadlineExceeded && hadTime {
+				t.mark.verified = instantOf(now)
+				t.log.Warn("max-duration is too short to verify the topic; run compact verify", "topic", topic.Name())
+			}
+		}
+		if err == nil {
+			_, err = t.Jobs.Trim(ctx, topic)
+		}
+		if err == nil && t.file.Upkeep.Keep != forever {
+			var collected jobs.Collected
+			collected, err = t.Jobs.GC(ctx, topic, jobs.GCOptions{Keep: keep})
+			t.result.Collected += collected.Bytes
+		}
+		switch {
+		case err == nil:
+			t.mark.kept, t.needs.collect = instantOf(now), false
+		case isCut(ctx, err), errors.Is(err, manifest.ErrConflict): // then another cycle is at it
+			return errLater
+		}
+		return err
+	})
+}
+
+func (t *task) verify(ctx context.Context, topic *manifest.Topic, o jobs.VerifyOptions) error {
+	if !o.Quick {
+		t.surveying.Lock()
+		defer t.surveying.Unlock()
+	}
+	v, err := t.Jobs.Verify(ctx, topic, o)
+	switch {
+	case len(v.Findings) > 0:
+		return fmt.Errorf("%w: %s: %s", err, v.Findings[0].Object, v.Findings[0].Wrong)
+	case errors.Is(err, erase.ErrHeld):
+		t.log.Warn("an erasure is not finished; compact verify says what still has its keys", "topic", topic.Name())
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,235 @@
+package pipeline
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/ledgerfold/ledgerfold/internal/names"
+	"github.com/ledgerfold/ledgerfold/internal/textfile"
+)
+
+// ErrFile says that the file of a pipeline is wrong. The error has a line for each mistake. Nothing was done.
+var ErrFile = errors.New("bad sync file")
+
+// document reads the YAML of a file, and collects its mistakes.
+//
+// Variables are replaced in parsed values, so no secret can change the structure of the file. But YAML allows neither
+// ${VAR} nor the ? of an address between braces. So the parser sees private-use characters in their places.
+type document struct {
+	name     string
+	getenv   func(string) string
+	secrets  map[string]string // the reference to a variable, by its value
+	mistakes []mistake
+}
+
+type mistake struct {
+	line int
+	text string
+}
+
+var (
+	reference = regexp.MustCompile(`\$?\$\{([^{}\n]*)\}`)
+	variable  = regexp.MustCompile(`^([A-Za-z_]\w*)(:-(.*))?$`)
+	notYAML   = regexp.MustCompile(reference.String() + `|\?`)
+	mask      = strings.NewReplacer("{", "\U0010FF00", "}", "\U0010FF01", "?", "\U0010FF02", ",", "\U0010FF03")
+	unmask    = strings.NewReplacer("\U0010FF00", "{", "\U0010FF01", "}", "\U0010FF02", "?", "\U0010FF03", ",")
+	yamlLine  = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+)
+
+// parse returns the root of the document, or nil after a mistake.
+func (d *document) parse(body []byte) *yaml.Node {
+	in, err := textfile.Decode(bufio.NewReader(bytes.NewReader(body)), "", nil)
+	if err == nil {
+		body, err = io.ReadAll(in)
+	}
+	var first, second yaml.Node
+	decoder := yaml.NewDecoder(strings.NewReader(notYAML.ReplaceAllStringFunc(string(body), mask.Replace)))
+	if err == nil {
+		if err = decoder.Decode(&first); err == io.EOF {
+			d.wrong(1, "the file is empty")
+			return nil
+		}
+	}
+	for err == nil {
+		if err = decoder.Decode(&second); err == nil && !isNull(second.Content[0]) {
+			d.wrong(second.Line, "a second document begins; put all sources into one list")
+		}
+	}
+	if err == io.EOF {
+		return first.Content[0]
+	}
+	text, line := err.Error(), 0
+	if m := yamlLine.FindStringSubmatch(text); m != nil {
+		text = text[len(m[0]):]
+		line, _ = strconv.Atoi(m[1])
+	}
+	d.wrong(line, "no YAML: %s. Indent with spaces, and quote values that begin with a sign such as * or %%", text)
+	return nil
+}
+
+// wrong notes a mistake in a line, or in none if that is 0.
+func (d *document) wrong(line int, format string, args ...any) {
+	if m := (mistake{line, fmt.Sprintf(format, args...)}); !slices.Contains(d.mistakes, m) {
+		d.mistakes = append(d.mistakes, m)
+	}
+}
+
+// unknown notes a key that is none of the known ones.
+func (d *document) unknown(e entry, kind string, known []string) {
+	advice := "docs/reference-sync.md lists them"
+	if nearest := names.Nearest(e.key, known); nearest != "" {
+		advice = "did you mean " + nearest + "?"
+	}
+	d.wrong(e.line, "unknown %s %q; %s", kind, e.key, advice)
+}
+
+func (d *document) err() error {
+	if len(d.mistakes) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(d.mistakes, func(a, b mistake) int { return a.line - b.line })
+	var lines strings.Builder
+	for _, m := range d.mistakes {
+		fmt.Fprintf(&lines, "\n%s: %s", place(d.name, m.line), m.text)
+	}
+	return fmt.Errorf("%w:%s", ErrFile, lines.String())
+}
+
+func place(file string, line int) string {
+	if line == 0 {
+		return file
+	}
+	return fmt.Sprintf("%s, line %d", file, line)
+}
+
+// entry is a key of a mapping with its value.
+type entry struct {
+	key   string
+	line  int
+	value *yaml.Node
+}
+
+func resolved(n *yaml.Node) *yaml.Node { return cmp.Or(n.Alias, n) }
+
+func isNull(n *yaml.Node) bool { return n.Tag == "!!null" }
+
+// items returns the elements of a list. Any other value is a list of one.
+func items(n *yaml.Node) (list []*yaml.Node) {
+	if n.Kind != yaml.SequenceNode {
+		return []*yaml.Node{n}
+	}
+	for _, item := range n.Content {
+		list = append(list, resolved(item))
+	}
+	return list
+}
+
+// entries returns those of a mapping, with those that << merges into it. outer are the mappings that merge this one.
+func (d *document) entries(n *yaml.Node, what string, outer ...*yaml.Node) (own []entry) {
+	if slices.Contains(outer, n) || n.Kind != yaml.MappingNode {
+		if !isNull(n) {
+			d.wrong(n.Line, "%s must be keys with values, as in {name: value}", what)
+		}
+		return nil
+	}
+	var merged []entry
+	for pair := range slices.Chunk(n.Content, 2) {
+		e := entry{unmask.Replace(pair[0].Value), pair[0].Line, resolved(pair[1])}
+		if e.key == "<<" {
+			for _, item := range items(e.value) {
+				merged = overlay(d.entries(item, "what << merges", append(outer, n)...), merged)
+			}
+		} else if first, isTwice := lookUp(own, e.key); isTwice {
+			d.wrong(e.line, "%s is given twice, first in line %d; write several values as [a, b]", e.key, first.line)
+		} else {
+			own = append(own, e)
+		}
+	}
+	return overlay(merged, own)
+}
+
+func lookUp(list []entry, key string) (entry, bool) {
+	if i := slices.IndexFunc(list, func(e entry) bool { return e.key == key }); i >= 0 {
+		return list[i], true
+	}
+	return entry{}, false
+}
+
+// overlay returns the entries of top, after those of base whose keys it lacks.
+func overlay(base, top []entry) []entry {
+	return append(slices.DeleteFunc(slices.Clone(base), func(e entry) bool {
+		_, has := lookUp(top, e.key)
+		return has
+	}), top...)
+}
+
+// written returns the value of an entry with its variables not replaced.
+func (e entry) written() string {
+	var texts []string
+	for _, n := range items(e.value) {
+		texts = append(texts, unmask.Replace(n.Value))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// text returns the one value of an entry, or "" after a mistake.
+func (d *document) text(e entry) string {
+	if e.value.Kind != yaml.ScalarNode {
+		d.wrong(e.line, "%s takes one value", e.key)
+		return ""
+	}
+	isComplete := true
+	text := reference.ReplaceAllStringFunc(e.written(), func(ref string) string {
+		value, err := d.expand(ref)
+		if err != nil {
+			d.wrong(e.line, "%s: %v", e.key, err)
+			isComplete = false
+		}
+		return value
+	})
+	if isComplete && (text == "" || isNull(e.value)) {
+		d.wrong(e.line, "%s has no value", e.key)
+	} else if isComplete {
+		return text
+	}
+	return ""
+}
+
+// texts returns the values of an entry that can have several, without the wrong ones.
+func (d *document) texts(e entry) (list []string) {
+	for _, e.value = range items(e.value) {
+		if text := d.text(e); text != "" {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+// expand returns what ${NAME} or ${NAME:-default} stands for. $${ is the text ${.
+func (d *document) expand(ref string) (string, error) {
+	if strings.HasPrefix(ref, "$$") {
+		return ref[1:], nil
+	}
+	m := variable.FindStringSubmatch(ref[2 : len(ref)-1])
+	if m == nil {
+		return "", errors.New("write a variable as ${NAME} or ${NAME:-default}, and the text ${ as $${")
+	}
+	value := strings.TrimRight(d.getenv(m[1]), "\r\n") // a secret from a file ends in a newline
+	switch {
+	case value != "":
+		d.secrets[value] = "${" + m[1] + "}"
+	case m[2] == "":
+		return "", fmt.Errorf("the variable %s is not set, or is empty", m[1])
+	}
+	return cmp.Or(value, m[3]), nil
+}

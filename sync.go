@@ -1,0 +1,82 @@
+package ledgerfold
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+)
+
+// ErrSyncFile says that the file of a sync is wrong. The error names each line.
+var ErrSyncFile = pipeline.ErrFile
+
+// SyncOptions can be empty.
+type SyncOptions struct {
+	DryRun bool   // try the connections, report the plan, and change nothing
+	Shard  string // "I/N": only one of N parts of the topics, with I from 0
+
+	// MaxMemory is the memory for the cycle in bytes, in place of max-memory of the file. The limit of the Go
+	// runtime is left to the program; see runtime/debug.SetMemoryLimit.
+	MaxMemory int64
+
+	Text   []byte              // of the file; nil: it is read. Its name still says where relative paths begin
+	Getenv func(string) string // gives the values of ${VAR}; nil: os.Getenv
+	Log    *slog.Logger        // gets warnings, without these values; it can be nil
+}
+
+// Synced is what a cycle has done for one Topic: its State, the Messages that were added, the address of its
+// Table, and Err. docs/sync.md lists the states.
+type Synced = pipeline.Result
+
+// Sync runs one cycle of a file, as "compact sync" does: it keeps a compacted topic and a Delta table for each
+// source. If ctx has a deadline, topics share the time, and what is complete is committed before it.
+//
+// A source that fails does not hold up the others. So there are results, in the order of their topics, also
+// with an error, which joins all failures. Calls can overlap and be interrupted: no message is lost or added twice.
+func Sync(ctx context.Context, file string, o SyncOptions) ([]Synced, error) {
+	f, err := o.read(file)
+	if err != nil {
+		return nil, err
+	}
+	if f.Flags["store"] == "" {
+		return nil, fmt.Errorf("%w: %s has no store", ErrSyncFile, file)
+	}
+	s, err := Open(ctx, f.Flags["store"])
+	if err != nil {
+		return nil, f.HideIn(err)
+	}
+	return s.sync(ctx, f, o)
+}
+
+// Sync is the function Sync with this store in place of that of the file.
+func (s *Store) Sync(ctx context.Context, file string, o SyncOptions) ([]Synced, error) {
+	f, err := o.read(file)
+	if err != nil {
+		return nil, err
+	}
+	return s.sync(ctx, f, o)
+}
+
+func (o SyncOptions) read(file string) (*pipeline.File, error) {
+	if o.Text == nil {
+		return pipeline.Read(file, pipeline.ParseOptions{Getenv: o.Getenv})
+	}
+	return pipeline.Parse(file, o.Text, pipeline.ParseOptions{Getenv: o.Getenv})
+}
+
+func (s *Store) sync(ctx context.Context, f *pipeline.File, o SyncOptions) ([]Synced, error) {
+	shard, err := pipeline.ParseShard(o.Shard)
+	if err != nil {
+		return nil, err
+	}
+	if o.MaxMemory > 0 {
+		f.Limits.Memory = o.MaxMemory
+	}
+	runner := &jobs.Runner{Address: s.runner.Address, Log: f.Logger(o.Log)}
+	report, err := f.Sync(ctx, pipeline.Env{Store: s.objects, Jobs: runner, Topics: s.env, Shard: shard, DryRun: o.DryRun})
+	return report.Results, errors.Join(append(report.Errors(), cmp.Or(err, context.Cause(ctx)))...)
+}
