@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
@@ -15,9 +16,16 @@ import (
 //
 // The zero value is ready for use. It is not safe for concurrent use.
 type Picks struct {
-	memory arena
-	rows   *roaring.Bitmap
-	blocks []*Rows // that hold the rows
+	memory  arena
+	scratch arena // of one block
+	rows    *roaring.Bitmap
+	blocks  []pickedBlock
+}
+
+// pickedBlock is a whole block, or a copy of its picked rows.
+type pickedBlock struct {
+	*Rows
+	picked int
 }
 
 // pickReads is how many ranged reads of one Read are under way together.
@@ -75,9 +83,20 @@ func (f *File) PickCost(rows *roaring.Bitmap) int64 {
 	return max(most, all/pickReads) + pickGap/2
 }
 
-// decode takes block b in, and checks its rows that are picked.
+// decode takes block b in, and checks its rows that are picked. If these are few, they are copied, and
+// the next block is decompressed into the same memory, which is in the cache of the processor.
 func (p *Picks) decode(f *File, b int, stored []byte) error {
-	rows, err := f.columns(b, All, stored, p.memory.take)
+	block, memory := f.blocks[b], &p.memory
+	picked := p.rows.Rank(block.FirstRow + block.Rows - 1)
+	if block.FirstRow > 0 {
+		picked -= p.rows.Rank(block.FirstRow - 1)
+	}
+	isCopy := picked <= uint64(block.Rows/4) && block.Decoded > block.Bytes*3/2
+	if isCopy {
+		memory = &p.scratch
+		memory.reset()
+	}
+	rows, err := f.columns(b, All, stored, memory.take)
 	if err != nil {
 		return err
 	}
@@ -86,16 +105,29 @@ func (p *Picks) decode(f *File, b int, stored []byte) error {
 			return err
 		}
 	}
-	p.blocks = append(p.blocks, rows)
+	if isCopy {
+		if rows, err = newRows(rows.copyOf(slices.Collect(rows.among(p.rows))), All); err != nil {
+			return err
+		}
+	}
+	p.blocks = append(p.blocks, pickedBlock{rows, int(picked)})
 	return nil
 }
 
 // All yields the rows in order, with their numbers. They are valid until the next Read.
 func (p *Picks) All() iter.Seq2[uint32, Message] {
 	return func(yield func(uint32, Message) bool) {
+		if len(p.blocks) == 0 {
+			return
+		}
+		numbers := p.rows.Iterator()
 		for _, block := range p.blocks {
-			for i := range block.among(p.rows) {
-				if !yield(block.first+uint32(i), block.Message(i)) {
+			for n := range block.picked {
+				row := numbers.Next()
+				if block.Len() > block.picked {
+					n = int(row - block.first)
+				}
+				if !yield(row, block.Message(n)) {
 					return
 				}
 			}
@@ -139,7 +171,7 @@ func (a *arena) take(n int64) []byte {
 // reset takes all back.
 func (a *arena) reset() {
 	if a.beyond > 0 {
-		a.bytes = make([]byte, a.used+a.beyond)
+		a.bytes = make([]byte, (a.used+a.beyond)*9/8) // the next use may be a little larger
 	}
 	a.used, a.beyond = 0, 0
 }

@@ -201,6 +201,11 @@ func (r *Rows) Pick(picked []int) arrow.RecordBatch {
 	if last-first+1 == len(picked) {
 		return r.batch.NewSlice(int64(first), int64(last+1))
 	}
+	return r.copyOf(picked)
+}
+
+// copyOf is Pick in memory of its own.
+func (r *Rows) copyOf(picked []int) arrow.RecordBatch {
 	columns := make([]arrow.Array, r.batch.NumCols())
 	for i, column := range r.batch.Columns() {
 		columns[i] = pick(column, picked)
