@@ -29,6 +29,7 @@
 //	write.go       new compacted segments. An original of which enough is left is moved:
 //	               its file becomes a compacted segment as it is, with a deletion vector.
 //	reclaim.go     older segments that are small, or mostly deleted, are written again
+//	spare.go       but not those whose files stay anyway, while the tier has few deleted rows
 //	rollup.go      small originals that are folded are written together, with all their rows
 //	task.go        results in the store, for a plan that several processes share, or that is
 //	               resumed after its run was killed

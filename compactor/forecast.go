@@ -25,7 +25,7 @@ func (p *Plan) Forecast(ctx context.Context, t *manifest.Topic, m *manifest.Mani
 	if err != nil {
 		return forecast, err
 	}
-	for _, g := range reclaimable(sizesOf(v.compacted, nil), m.Settings.MaxDeadShare, m.Settings.SegmentBytes) {
+	for _, g := range reclaimable(v.sizes(), m.Settings.MaxDeadShare, m.Settings.SegmentBytes) {
 		forecast.Reclaim = append(forecast.Reclaim, segments.Range{After: v.compacted[g.from].Range.After, Through: v.compacted[g.to-1].Range.Through})
 	}
 	r, err := newRun(t, Job{Policy: policy})

@@ -28,6 +28,7 @@ import (
 // the model. rapid prints the seed of a failure.
 func TestEveryHistoryFoldsAsTheModelSays(t *testing.T) {
 	defer func(was int64) { smallIndex = was }(smallIndex)
+	defer func(was int64) { spareBytes = was }(spareBytes)
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(t)
 		actions := map[string]func(*rapid.T){
@@ -220,6 +221,7 @@ func (h *history) draw() {
 		FoldBytes: pick[int64](h, 0, 0, 1, 200_000), TaskBytes: pick[int64](h, 0, 500, 3000), InlineBytes: pick(h, 0, 1, 20), Parallel: h.number(1, 3),
 	}
 	smallIndex = pick[int64](h, 0, 1000, 8<<10) // so that some key indexes are read as streams
+	spareBytes = pick[int64](h, 0, 8<<20)
 }
 
 // alone is a run that nothing disturbs. It leaves no segment of which too many rows are
@@ -232,7 +234,9 @@ func (h *history) alone() {
 		return
 	}
 	m := h.Head()
-	for _, s := range sizesOf(testtopic.Tier(m.Compacted).All(), nil) {
+	tier := testtopic.Tier(m.Compacted).All()
+	for i, s := range sizesOf(tier, nil) {
+		s.isSpared = spareBytes == 0 && s.live > 0 && tier[i].Moved && m.Settings.Retention == manifest.Forever
 		if s.isWaste(m.Settings.MaxDeadShare) {
 			h.Fatalf("%d of %d rows are live, with a max_dead_share of %v", s.live, s.rows, m.Settings.MaxDeadShare)
 		}

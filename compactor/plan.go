@@ -295,8 +295,7 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		return c
 	}
 	written := dirty
-	tier := sizesOf(m.compacted, nil)
-	for _, g := range reclaimable(tier, m.Settings.MaxDeadShare, m.Settings.SegmentBytes) {
+	for _, g := range reclaimable(m.sizes(), m.Settings.MaxDeadShare, m.Settings.SegmentBytes) {
 		written = append(written, live(m.compacted[g.from:g.to])...)
 	}
 	folded := m.rollable(p.To, policy)

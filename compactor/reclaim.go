@@ -20,15 +20,19 @@ type segmentSize struct {
 	// Segments with different ages are not joined. Those with the age zero are joined with any.
 	// That of a compacted segment is when its live tombstones were first compacted.
 	age time.Time
+
+	isSpared bool // it is no waste, however many rows are deleted: see spare.go
 }
 
 // group is the segments [from, to) of a list, which are written again together.
 type group struct{ from, to int }
 
 const (
-	joinLeast    = 8 // fewer small segments are not joined
-	tierBits     = 3 // log2 of joinLeast
-	wasteSegment = 4 // segments' worth of live rows in a group of wasteful segments: more would not make better segments, and a run with little time could not write a part of them
+	joinLeast    = 8       // fewer small segments are not joined
+	tierBits     = 3       // log2 of joinLeast
+	joinMost     = 32      // so many do not wait for more
+	mediumBytes  = 1 << 20 // of a segment, before compression, whose bytes take longer to read than its request
+	wasteSegment = 4       // segments' worth of live rows in a group of wasteful segments: more would not make better segments, and a run with little time could not write a part of them
 )
 
 // reclaimable finds neighbouring segments that are worth writing again together, in order.
@@ -57,6 +61,9 @@ const (
 // and mostly far less. If each run adds about as much as the one before, fewer than 8
 // neighbours of each tier are left.
 //
+// The newest segments wait longer if they have a megabyte each: until they fill a segment, or are
+// 32. So their rows are written once, and not once for each tier, and so are the files of a table.
+//
 // Tombstones. Their retention counts from the commit that first compacted them, and a segment
 // has one such time. So segments with live tombstones are joined only if the time is the same.
 // Until its tombstones expire, a segment may stay small: at most one for each run within the
@@ -83,7 +90,11 @@ func reclaimable(tier []segmentSize, maxDeadShare float64, segmentBytes int64) [
 			of := tier[i].tier(segmentBytes)
 			return !taken[i] && 0 <= of && of <= t
 		}) {
-			if n, live, size := sum(tier[g.from:g.to]); n >= joinLeast && (tierOf(live) > t || size > segmentBytes/2) {
+			n, live, size := sum(tier[g.from:g.to])
+			if g.to == len(tier) && waitsForMore(n, size, segmentBytes) {
+				continue
+			}
+			if n >= joinLeast && (tierOf(live) > t || size > segmentBytes/2) {
 				take(g)
 			}
 		}
@@ -98,9 +109,16 @@ func reclaimable(tier []segmentSize, maxDeadShare float64, segmentBytes int64) [
 	return inOrder(groups, len(tier))
 }
 
+// waitsForMore reports whether n small segments at the end of a list, which have a size together, are
+// better joined later: they are large enough to be read cheaply, and another one still fits.
+func waitsForMore(n int, size, segmentBytes int64) bool {
+	mean := size / int64(n)
+	return n < joinMost && mean >= mediumBytes && size+mean <= segmentBytes
+}
+
 // isWaste reports whether so many rows are deleted that the segment is written again.
 func (s *segmentSize) isWaste(maxDeadShare float64) bool {
-	return s.live < s.rows && float64(s.rows-s.live) >= maxDeadShare*float64(s.rows)
+	return !s.isSpared && s.live < s.rows && float64(s.rows-s.live) >= maxDeadShare*float64(s.rows)
 }
 
 func tierOf(rows int64) int { return (bits.Len64(uint64(rows)) - 1) / tierBits }
@@ -198,14 +216,16 @@ func inOrder(groups []group, n int) []group {
 func sizesOf(tier []*manifest.Segment, f *folded) []segmentSize {
 	list := make([]segmentSize, len(tier))
 	for i, s := range tier {
-		live, tombstones := s.LiveRows(), s.LiveTombstones
+		live, tombstones, isSpared := s.LiveRows(), s.LiveTombstones, false
 		if f != nil {
-			if from, died := f.of(s.Object); from != nil && !died.IsEmpty() {
+			from, died := f.of(s.Object)
+			if isSpared = from != nil && from.isSpared; !died.IsEmpty() {
 				live -= int64(died.GetCardinality())
 				tombstones -= int64(from.tombstones.AndCardinality(died))
 			}
 		}
 		list[i] = sizeOf(s, live)
+		list[i].isSpared = isSpared
 		if tombstones > 0 {
 			list[i].age = s.CompactedAt
 		}

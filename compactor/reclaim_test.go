@@ -147,3 +147,49 @@ func rewritten(group []segmentSize, segmentBytes int64) []segmentSize {
 	}
 	return list
 }
+
+func TestMediumSegmentsAreJoinedOnce(t *testing.T) {
+	const medium, full = "3000000 ", "60000000 "
+	for tier, want := range map[string]string{
+		strings.Repeat(medium, 21):                          "[]",
+		strings.Repeat(medium, 22):                          "[{0 22}]",
+		strings.Repeat("1100000 ", 32):                      "[{0 32}]",
+		strings.Repeat(medium, 8) + full:                    "[{0 8}]", // no more can come
+		strings.Repeat(medium, 8) + strings.Repeat("1 ", 8): "[{8 16}]",
+	} {
+		if got := fmt.Sprint(reclaimable(parseSizes(tier), 0.5, 64<<20)); got != want {
+			t.Errorf("of %s, joined are %s, want %s", tier, got, want)
+		}
+	}
+}
+
+// The originals are those of the drawing in spare.go.
+func TestFilesThatStayAnywayAreSpared(t *testing.T) {
+	defer func(was int64) { spareBytes = was }(spareBytes)
+	spareBytes = 0
+	for retention, want := range map[string][2]string{
+		"forever": {"4/4 3/10 4/10 6/10 8/10", "4/4 3/3 4/10 6/10 4/10"},
+		"24h":     {"11/11 6/10 8/10", "11/11 6/10 4/4"},
+	} {
+		w := newWorld(t, "segment_bytes=1500", "tombstone_retention=0s", "retention="+retention)
+		for ledger, live := range []int{1, 1, 2, 3, 4, 6, 8} {
+			var rows []string
+			for row := range 10 {
+				rows = append(rows, fmt.Sprintf("%d:%d k%d%d=1", ledger, row, ledger, row%live))
+			}
+			w.Add(rows...)
+		}
+		for run := range want {
+			w.run()
+			var got []string
+			for _, s := range withRows(testtopic.Tier(w.Head().Compacted).All()) {
+				got = append(got, fmt.Sprintf("%d/%d", s.LiveRows(), s.Info.Counts.Rows()))
+			}
+			if text := strings.Join(got, " "); text != want[run] {
+				t.Errorf("retention=%s, run %d: the tier is %s, want %s", retention, run, text, want[run])
+			}
+			w.verify()
+			w.add(fmt.Sprintf("%[1]d:0 k60\n%[1]d:1 k61\n%[1]d:2 k62\n%[1]d:3 k63", 7+run))
+		}
+	}
+}

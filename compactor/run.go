@@ -356,7 +356,11 @@ func (w *worker) fold(ctx context.Context) (*folded, error) {
 	if err := w.spareRenewed(ctx, sources, v); err != nil {
 		return nil, err
 	}
-	return settle(sources, v, w.plan, w.m.Settings)
+	f, err := settle(sources, v, w.plan, w.m.Settings)
+	if err == nil {
+		f.spare(w.plan.Range(), w.m.Manifest)
+	}
+	return f, err
 }
 
 // edit puts the results of the write tasks together, reclaims, rolls up, and writes the deletion

@@ -40,8 +40,9 @@ type source struct {
 	keyless    *roaring.Bitmap // among the others of an original
 	expired    *roaring.Bitmap // values among the others that the plan drops because of their age
 
-	events []int64 // event times of an original's rows, where they decide
-	merges bool    // a row of an original that is left gets members of older ones
+	events   []int64 // event times of an original's rows, where they decide
+	isSpared bool    // see spare.go
+	merges   bool    // a row of an original that is left gets members of older ones
 
 	in, markers, aborted int64 // rows of an original in the plan's range, and some among them
 }

@@ -55,13 +55,18 @@ func (s *source) moves(left *roaring.Bitmap, r segments.Range, settings manifest
 	return s.canMove(left, r, settings) && as.tier(settings.SegmentBytes) < 0
 }
 
-// canMove reports whether enough of an original is left, and it lies in r as a whole. If it
-// goes beyond r, the run knows only some of its rows. There is one such original at each
-// end of r, so it costs little to copy them. With fold=partial, all its values must also be as
-// they were sent.
+// canMove reports whether enough of an original is left, as it was sent.
 func (s *source) canMove(left *roaring.Bitmap, r segments.Range, settings manifest.Settings) bool {
 	as := sizeOf(s.segment, int64(left.GetCardinality()))
-	return as.live > 0 && !s.merges && s.segment.Range.Clip(r) == s.segment.Range && !as.isWaste(settings.MaxDeadShare)
+	as.isSpared = s.isSpared
+	return as.live > 0 && s.isAsSent(r) && !as.isWaste(settings.MaxDeadShare)
+}
+
+// isAsSent reports whether an original lies in r as a whole. If it goes beyond r, the run knows only
+// some of its rows. There is one such original at each end of r, so it costs little to copy them.
+// With fold=partial, all its values must also be as they were sent.
+func (s *source) isAsSent(r segments.Range) bool {
+	return !s.merges && s.segment.Range.Clip(r) == s.segment.Range
 }
 
 // moving lists which originals in r are moved: those that move anyway, and small ones
