@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/arena"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -35,6 +36,20 @@ type cursor struct {
 	queue []*queued
 	read  int64           // offset behind the queue
 	time  segments.Millis // of the last record that was read
+
+	// The memory of the queue is used again when it is empty.
+	slots    []*queued
+	records  arena.Of[queued]
+	messages arena.Messages
+
+	fetching chan fetched // brings the batches at read, if they were asked for already
+}
+
+// fetched is the result of partition.fetch.
+type fetched struct {
+	reply *kmsg.FetchResponseTopicPartition
+	next  int64
+	err   error
 }
 
 // queued is a record that waits for its turn.
@@ -66,15 +81,22 @@ func (c *cursor) compare(other *cursor) int {
 // fill reads records if the queue is empty. It stays so at the end of the partition.
 func (m *merger) fill(ctx context.Context, c *cursor) error {
 	for len(c.queue) == 0 && c.read < c.end.Stable {
-		reply, next, err := c.fetch(ctx, c.read, c.end.Stable, committed)
-		if err == nil {
-			err = m.decode(c, reply, min(next, c.end.Stable))
+		m.prefetch(c)
+		got := <-c.fetching
+		if c.fetching = nil; got.err == nil {
+			got.err = m.decode(c, got.reply, min(got.next, c.end.Stable))
 		}
-		if err != nil {
-			return err
+		if got.err != nil {
+			return got.err
+		}
+		if int64(len(got.reply.RecordBatches)) <= m.share { // else one batch is more than a cursor may hold
+			m.prefetch(c)
 		}
 	}
-	if len(c.queue) > 0 || c.read >= c.end.Log {
+	if len(c.queue) > 0 {
+		return nil
+	}
+	if c.slots, c.records, c.messages = nil, (arena.Of[queued]{}), (arena.Messages{}); c.read >= c.end.Log {
 		return nil
 	}
 	c.maxBytes = 1 // one batch
@@ -83,6 +105,19 @@ func (m *merger) fill(ctx context.Context, c *cursor) error {
 		c.queue = []*queued{{offset: c.read, time: m.timeOf(c, firstTime(reply.RecordBatches)), isOpen: true}}
 	}
 	return err
+}
+
+// prefetch asks for the records behind the queue, unless there are none or it has done so.
+func (m *merger) prefetch(c *cursor) {
+	if c.fetching != nil || c.read >= c.end.Stable {
+		return
+	}
+	result, at := make(chan fetched, 1), c.read
+	c.fetching = result
+	m.fetches.Go(func() {
+		reply, next, err := c.fetch(m.fetchCtx, at, c.end.Stable, committed)
+		result <- fetched{reply, next, err}
+	})
 }
 
 // firstTime is that of the first record of a batch.
@@ -114,6 +149,7 @@ func (m *merger) decode(c *cursor, reply *kmsg.FetchResponseTopicPartition, end 
 	}
 	var time segments.Millis
 	aborted := abortedIn(reply)
+	m.pieces.From = c.read
 	m.pieces.Set(reply.RecordBatches, func(rec *format.Record) bool {
 		if rec.Offset.V < c.read || rec.Offset.V >= end || len(rec.Messages) == 0 && !rec.Kind.IsMarker() {
 			return false
@@ -125,13 +161,16 @@ func (m *merger) decode(c *cursor, reply *kmsg.FetchResponseTopicPartition, end 
 		time = m.timeOf(c, rec.Messages[0].PublishTime)
 		return true
 	})
-	number := strconv.AppendInt(nil, int64(c.number), 10)
+	c.records.Reset()
+	c.messages.Reset()
+	c.slots = c.slots[:0]
+	place := []segments.Property{{Key: PartitionProperty, Value: strconv.AppendInt(nil, int64(c.number), 10)}, {Key: OffsetProperty}}
 	for size := int64(0); ; {
 		if size >= m.share {
 			c.maxBytes = max(1, min(c.maxBytes, int32(len(reply.RecordBatches)))/2)
 			break
 		}
-		q := new(queued)
+		q := &c.records.Make(1)[0]
 		if q.err = m.reader.Next(&q.Record); q.err == io.EOF {
 			pass(end)
 			if size < m.share/2 {
@@ -145,8 +184,10 @@ func (m *merger) decode(c *cursor, reply *kmsg.FetchResponseTopicPartition, end 
 			return fmt.Errorf("partition %d, %w", c.number, q.err)
 		}
 		q.offset, q.time = c.read-1, time
-		size += q.own(number)
-		c.queue = append(c.queue, q)
+		place[1].Value = strconv.AppendInt(place[1].Value[:0], q.offset, 10)
+		size += q.own(&c.messages, place)
+		c.slots = append(c.slots, q)
+		c.queue = c.slots
 	}
 	if !gap.Valid || m.ingest.Format.AllowIncomplete {
 		return nil
@@ -159,15 +200,13 @@ func (m *merger) decode(c *cursor, reply *kmsg.FetchResponseTopicPartition, end 
 
 // own gives the record memory of its own, and returns how many bytes. Its place becomes properties. Producers and
 // transactions go: their sequences count in one partition, and only committed records are read.
-func (q *queued) own(partition []byte) int64 {
+func (q *queued) own(memory *arena.Messages, place []segments.Property) int64 {
 	size := int64(unsafe.Sizeof(*q))
-	q.Offset, q.Former, q.Messages = segments.Null[int64]{}, nil, slices.Clone(q.Messages)
+	q.Offset, q.Former, q.Messages = segments.Null[int64]{}, nil, memory.Clone(q.Messages, place...)
 	for i := range q.Messages {
-		m := q.Messages[i].Clone()
+		m := &q.Messages[i]
 		m.Txn, m.Producer, m.Sequence, m.Epoch = segments.Null[segments.TxnID]{}, segments.Null[string]{}, segments.Null[int64]{}, segments.Null[int32]{}
-		m.Properties = append(m.Properties,
-			segments.Property{Key: PartitionProperty, Value: partition}, segments.Property{Key: OffsetProperty, Value: strconv.AppendInt(nil, q.offset, 10)})
-		q.Messages[i], size = m, size+m.Bytes()+int64(unsafe.Sizeof(m))
+		size += m.Bytes() + int64(unsafe.Sizeof(*m))
 	}
 	return size
 }

@@ -32,9 +32,12 @@ const settleFor = 2 * time.Second
 func (c *Client) Merge(ctx context.Context, t *manifest.Topic, s ingest.Settings, bounds MergeSettings) (sum ingest.Result, _ error) {
 	var settled map[int32]End
 	for try := 1; ; try++ {
-		m := &merger{Client: c, MergeSettings: bounds, ingest: s, now: t.Now(), settled: settled}
+		pass, end := context.WithCancel(ctx)
+		m := &merger{Client: c, MergeSettings: bounds, ingest: s, now: t.Now(), settled: settled, fetchCtx: pass}
 		s.Keys = func(ctx context.Context) iter.Seq2[[]byte, error] { return m.truncated(ctx, t) }
 		result, err := ingest.Merge(ctx, t, m, s)
+		end()
+		m.fetches.Wait()
 		sum = add(sum, result)
 		switch {
 		case errors.Is(err, ingest.ErrSourceMoved):

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -38,6 +39,9 @@ type merger struct {
 	pieces  *format.Fetched
 	reader  *format.Reader
 
+	fetchCtx context.Context // ends with the pass
+	fetches  sync.WaitGroup
+
 	cursors []*cursor // by partition
 	waiting []*cursor // those with records, in order
 	behind  int       // how many have not reached their goals
@@ -47,6 +51,9 @@ type merger struct {
 
 const (
 	defaultBufferBytes = 64 << 20
+
+	// firstFetches is how many partitions are asked at once while the size of their batches is unknown.
+	firstFetches = 4
 
 	// maxAhead is by how much the clock of a producer may be fast.
 	maxAhead = time.Hour
@@ -85,9 +92,14 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 			active++
 		}
 	}
-	m.share = max(1, min(fetchBytes, cmp.Or(m.BufferBytes, defaultBufferBytes)/max(active, 1)))
+	m.share = max(1, min(fetchBytes, cmp.Or(m.BufferBytes, defaultBufferBytes)/max(active, 1)*2/3)) // the rest is for its next reply
 	for _, c := range m.cursors {
 		c.maxBytes = int32(max(1, m.share/4))
+	}
+	for i, c := range m.cursors {
+		for _, soon := range m.cursors[i:min(i+firstFetches, len(m.cursors))] {
+			m.prefetch(soon)
+		}
 		if err := m.enter(ctx, c); err != nil {
 			return err
 		}
@@ -114,7 +126,7 @@ func (m *merger) Next(ctx context.Context) (*format.Record, error) {
 		if c.next() < c.goal {
 			m.behind--
 		}
-		c.queue[0], m.taken = nil, nil
+		m.taken = nil
 		c.queue, m.waiting = c.queue[1:], slices.Delete(m.waiting, 0, 1)
 		if err := m.enter(ctx, c); err != nil {
 			return nil, err

@@ -26,10 +26,11 @@ import (
 // A record keeps its place. It has no messages if its event is about no row.
 type events struct {
 	format
-	unit   Unit
-	keys   []mapping.Path // columns of the key, for events that have none
-	unsent unsent
-	schema schema.Connect
+	unit     Unit
+	keys     []mapping.Path // columns of the key, for events that have none
+	keyMaker *mapping.KeyMaker
+	unsent   *sampledUnsent
+	schema   schema.Connect
 
 	mayLack       bool // an update may lack columns
 	isUnwrapped   bool // values are rows, and not events
@@ -48,8 +49,8 @@ type events struct {
 func newEvents(in format, s *Settings) *events {
 	keys, _ := mapping.ParseKey(s.Key) // settings are valid
 	f := &events{
-		format: in, unit: s.Unit(), keys: keys, isUnwrapped: s.Unwrapped, unsent: unsentFor(s.Unavailable), mayLack: s.Partial,
-		keysAsWritten: s.KeysAsWritten, emptyDeletes: s.EmptyDeletes, vanished: make(vanished),
+		format: in, unit: s.Unit(), keys: keys, isUnwrapped: s.Unwrapped, unsent: sampled(unsentFor(s.Unavailable)), mayLack: s.Partial,
+		keysAsWritten: s.KeysAsWritten, emptyDeletes: s.EmptyDeletes, vanished: make(vanished), keyMaker: mapping.NewKeyMaker(keys, !s.NoNullKeys),
 	}
 	f.schema.Keep = func(value jsontext.Value) bool { return f.unsent.isIn(compact(value.Clone())) }
 	return f
@@ -426,7 +427,11 @@ func (f *events) keyOf(row, written jsontext.Value) ([]byte, error) {
 		return nil, err
 	}
 	if !f.keysAsWritten {
-		return mapping.KeyObject(text, f.keys)
+		key, err := f.keyMaker.Key(text)
+		if errors.Is(err, mapping.ErrNull) {
+			err = fmt.Errorf("%w, so rows could replace each other; name columns that are never null, or set message.key.columns for the connector", err)
+		}
+		return bytes.Clone(key), err
 	}
 	var key []byte
 	for i, path := range f.keys {

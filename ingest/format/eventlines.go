@@ -18,16 +18,14 @@ import (
 //	{"key":{"id":1},"value":null}
 //	{"before":null,"after":{"id":1,"name":"a"},"op":"c","ts_ms":7}
 //
-// Its messages have the JSON of key and value, which events decodes.
+// Its records have only their Text, of which pairs makes a message.
 type eventLines struct {
-	lines       lines
-	isUnwrapped bool
-	inComment   bool
-	message     [1]segments.Message
+	lines     lines
+	inComment bool
 }
 
 func newEventLines(in *bufio.Reader, s *Settings) format {
-	return &eventLines{lines: lines{in: in, max: s.MaxLineBytes}, isUnwrapped: s.Unwrapped}
+	return &eventLines{lines: lines{in: in, max: s.MaxLineBytes}}
 }
 
 func (f *eventLines) Next(rec *Record) error {
@@ -47,9 +45,7 @@ func (f *eventLines) Next(rec *Record) error {
 			return f.lines.bad(err) // the rest may still come
 		}
 	}
-	key, value := f.split(text)
-	f.message[0] = segments.Message{Position: segments.None, BatchSize: 1, PublishTime: Untimed, Key: key, Value: value}
-	*rec = Record{Line: f.lines.read, Text: text, Messages: f.message[:]}
+	*rec = Record{Line: f.lines.read, Text: text}
 	return nil
 }
 
@@ -64,10 +60,29 @@ func (f *eventLines) isComment(text []byte) bool {
 	return true
 }
 
+// pairs is a layer over eventLines. Its messages have the JSON of key and value, which events decodes.
+type pairs struct {
+	format
+	isUnwrapped bool
+	message     [1]segments.Message
+}
+
+// lineMessage is that of a line, without key and value.
+var lineMessage = segments.Message{Position: segments.None, BatchSize: 1, PublishTime: Untimed}
+
+func (f *pairs) Next(rec *Record) error {
+	if err := f.format.Next(rec); err != nil {
+		return err
+	}
+	f.message[0], rec.Messages = lineMessage, f.message[:]
+	f.message[0].Key, f.message[0].Value = f.split(rec.Text)
+	return nil
+}
+
 // split returns the key and the value of a line. The line is a value alone if it has other
 // members, or is no JSON. A row without its event can have columns named key and value,
 // which are no objects.
-func (f *eventLines) split(text []byte) (key, value jsontext.Value) {
+func (f *pairs) split(text []byte) (key, value jsontext.Value) {
 	var pair struct {
 		Key   jsontext.Value `json:"key"`
 		Value jsontext.Value `json:"value"`

@@ -10,9 +10,12 @@ import (
 // Fetched is an input of the format KafkaLog that comes in pieces, of any partitions: the replies of brokers. Give it
 // to Open. The Reader returns io.EOF at the end of each piece, and goes on after the next Set.
 type Fetched struct {
+	From int64 // records below this offset are passed over
+
 	log   kafkaLog
 	piece bytes.Reader
 	keep  func(*Record) bool
+	drop  func() // forgets what was read ahead; may be nil
 }
 
 // Read has nothing: the pieces come by Set.
@@ -20,22 +23,34 @@ func (f *Fetched) Read([]byte) (int, error) { return 0, io.EOF }
 
 func (f *Fetched) open(s *Settings) format {
 	f.log = *newKafkaLog(bufio.NewReader(&f.piece), s).(*kafkaLog)
-	return fetchedFormat{f}
+	return fetchedFormat{Fetched: f}
 }
 
-// Set replaces what is left of the last piece by some whole batches. keep sees each of their records before its
-// key and value are decoded, also markers and bad ones, and reports whether the Reader returns it.
+// Set replaces what is left of the last piece by some whole batches. keep sees each of their records in its turn,
+// with key and value as they came, also markers and bad ones, and reports whether the Reader returns it.
 func (f *Fetched) Set(batches []byte, keep func(*Record) bool) {
+	if f.drop != nil {
+		f.drop()
+	}
 	f.piece.Reset(batches)
 	f.log.in.Reset(&f.piece)
 	f.log.least, f.log.line, f.log.gapEnd, f.log.left, f.keep = 0, 0, 0, 0, keep
 }
 
-type fetchedFormat struct{ *Fetched }
+// keeps reports whether the Reader returns a record, or the error of reading it.
+func (f *Fetched) keeps(rec *Record, err error) bool {
+	return err != nil && !errors.Is(err, ErrBadRecord) || f.keep(rec)
+}
+
+type fetchedFormat struct {
+	*Fetched
+	isAhead bool // its caller asks keeps later
+}
 
 func (f fetchedFormat) Next(rec *Record) error {
 	for {
-		if err := f.log.Next(rec); err != nil && !errors.Is(err, ErrBadRecord) || f.keep(rec) {
+		err := f.log.Next(rec)
+		if isOld := err == nil && rec.Offset.V < f.From; !isOld && (f.isAhead || f.keeps(rec, err)) {
 			return err
 		}
 	}

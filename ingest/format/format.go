@@ -200,6 +200,9 @@ type Settings struct {
 	// them, and the columns of Key in their order. Topics of release 7f1263a have such keys.
 	KeysAsWritten bool
 
+	// NoNullKeys refuses a change event without a key of its own if a column of Key is null, as rows of files are refused.
+	NoNullKeys bool
+
 	Unwrapped   bool   // of Debezium: values are rows, which a transform took out of their events
 	Unavailable string // of Debezium: its setting unavailable.value.placeholder, if it is not the default
 
@@ -325,16 +328,10 @@ func Open(in io.Reader, s Settings) (*Reader, error) {
 		r.Close()
 		return nil, err
 	}
-	if s.Schemas != nil {
-		r.format = newSchemas(r.format, &s)
-	}
-	if s.hasEvents() {
-		changes := newEvents(r.format, &s)
-		r.format = changes
-		r.onClose(func() { changes.vanished.warn(s.Warn) })
-	}
 	if s.hasEvents() || s.Schemas != nil {
-		r.format = &eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, keys: []byte{}}
+		decoded := newDecoding(r.format, in, &s)
+		r.onClose(func() { decoded.close(s.Warn) })
+		r.format = &eventKeys{format: decoded, unit: s.Unit(), speller: &r.speller, keys: []byte{}}
 	}
 	return r, nil
 }

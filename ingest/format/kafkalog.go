@@ -54,6 +54,17 @@ type batchHeader struct {
 	Count           int32
 }
 
+// headerOf is binary.Decode without reflection. A producer that does not linger sends a batch for each record.
+func headerOf(b []byte) batchHeader {
+	e := binary.BigEndian
+	return batchHeader{
+		FirstOffset: int64(e.Uint64(b)), Length: int32(e.Uint32(b[8:])), LeaderEpoch: int32(e.Uint32(b[12:])), Magic: int8(b[magicAt]),
+		Sum: e.Uint32(b[17:]), Attributes: int16(e.Uint16(b[21:])), LastOffsetDelta: int32(e.Uint32(b[23:])),
+		FirstTime: int64(e.Uint64(b[27:])), MaxTime: int64(e.Uint64(b[35:])), ProducerID: int64(e.Uint64(b[43:])),
+		ProducerEpoch: int16(e.Uint16(b[51:])), FirstSequence: int32(e.Uint32(b[53:])), Count: int32(e.Uint32(b[57:])),
+	}
+}
+
 const (
 	headerBytes  = 61
 	lengthEnd    = 12 // what Length counts begins here
@@ -166,7 +177,7 @@ func (f *kafkaLog) readBatch() error {
 		return io.EOF
 	}
 	h := &f.batch
-	_, _ = binary.Decode(head, binary.BigEndian, h)
+	*h = headerOf(head)
 	switch {
 	case h.Length < headerBytes-lengthEnd:
 		return f.bad(fmt.Errorf("it has %d bytes, fewer than its header", h.Length))
@@ -215,8 +226,8 @@ func (f *kafkaLog) open(b []byte) (err error) {
 	}
 	f.least = h.FirstOffset + int64(h.LastOffsetDelta) + 1
 	f.left, f.last = h.Count, -1
-	if id := strconv.FormatInt(h.ProducerID, 10); id != f.producer {
-		f.producer = id
+	if id := strconv.AppendInt(make([]byte, 0, 20), h.ProducerID, 10); string(id) != f.producer {
+		f.producer = string(id)
 	}
 	if f.records, err = f.inflater.inflate(kafkaCodecs, uint64(h.Attributes&codecBits), b[headerBytes:], 0); err != nil {
 		return unreadable{err}
@@ -251,8 +262,7 @@ func batchInside(b []byte, base int64) (offset int64, ok bool) {
 		if b[i+magicAt] != 2 {
 			continue
 		}
-		var h batchHeader
-		_, _ = binary.Decode(b[i:], binary.BigEndian, &h)
+		h := headerOf(b[i:])
 		end := i + lengthEnd + int(h.Length)
 		if h.FirstOffset > base && h.Length >= headerBytes-lengthEnd && end <= len(b) && crc32.Checksum(b[i+sumEnd:end], castagnoli) == h.Sum {
 			return h.FirstOffset, true
@@ -312,10 +322,15 @@ func (f *kafkaLog) nextRecord(rec *Record) (offset int64, isOne bool, err error)
 	if headers > f.inflater.max/propertyBytes {
 		return 0, false, fmt.Errorf("a record has %d headers, more than are allowed", headers)
 	}
+	earlier := f.properties
 	f.properties = f.properties[:0]
 	var bad error
 	for i := int64(0); i < headers && !r.short; i++ {
 		name, value := r.bytes(), r.bytes()
+		if i < int64(len(earlier)) && earlier[i].Key == string(name) {
+			f.properties = append(f.properties, segments.Property{Key: earlier[i].Key, Value: value})
+			continue
+		}
 		if !utf8.Valid(name) {
 			bad = fmt.Errorf("the name of header %d is not UTF-8", i)
 		}

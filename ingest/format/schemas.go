@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,7 +16,8 @@ type schemas struct {
 	format
 	unit     Unit
 	reader   schema.Reader
-	json     jsonText // has the texts of the messages
+	json     jsonText                             // has the texts of the messages
+	keyOf    func(jsontext.Value) ([]byte, error) // makes a key of its JSON
 	messages []segments.Message
 
 	emptyDeletes bool
@@ -26,7 +28,9 @@ func newSchemas(in format, s *Settings) *schemas {
 		BytesByContent: s.BytesByContent, IsMerged: s.Partial, IsUnsent: unsentFor(s.Unavailable).isIn, MaxBytes: s.MaxLineBytes,
 		UnsetIsNull: s.hasEvents(), // other producers leave out what has not changed
 	}
-	return &schemas{format: in, unit: s.Unit(), emptyDeletes: s.EmptyDeletes, reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
+	f := &schemas{format: in, unit: s.Unit(), emptyDeletes: s.EmptyDeletes, reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
+	f.keyOf = f.json.key
+	return f
 }
 
 func (f *schemas) Next(rec *Record) error {
@@ -51,25 +55,34 @@ func (f *schemas) Next(rec *Record) error {
 }
 
 func (f *schemas) decode(rec *Record, m *segments.Message) error {
-	valueHeader := takeHeader(m, schema.ValueHeader)
-	if m.Key != nil {
-		decoded := *m
-		key, err := f.reader.Key(m.Key, takeHeader(&decoded, schema.KeyHeader), m.Value)
-		if err == nil && key.JSON != nil {
-			if m.Key, m.Properties = key.Bare, decoded.Properties; key.Bare == nil {
-				m.Key, err = f.json.key(key.JSON)
-			}
-			rec.hasTypedKeys = key.JSON[0] != '"' // a text is the key, whatever it spells
-			rec.IsRevised = rec.IsRevised || key.IsRevised
-		}
-		if err != nil {
-			return fmt.Errorf("key: %w", err)
-		}
+	header := takeHeader(m, schema.ValueHeader)
+	if err := f.decodeKey(rec, m); err != nil {
+		return fmt.Errorf("key: %w", err)
 	}
+	return f.decodeValue(rec, m, header)
+}
+
+func (f *schemas) decodeKey(rec *Record, m *segments.Message) error {
+	if m.Key == nil {
+		return nil
+	}
+	decoded := *m
+	key, err := f.reader.Key(m.Key, takeHeader(&decoded, schema.KeyHeader), m.Value)
+	if err == nil && key.JSON != nil {
+		if m.Key, m.Properties = key.Bare, decoded.Properties; key.Bare == nil {
+			m.Key, err = f.keyOf(key.JSON)
+		}
+		rec.hasTypedKeys = key.JSON[0] != '"' // a text is the key, whatever it spells
+		rec.IsRevised = rec.IsRevised || key.IsRevised
+	}
+	return err
+}
+
+func (f *schemas) decodeValue(rec *Record, m *segments.Message, header []byte) error {
 	if m.Value == nil || f.emptyDeletes && m.Key != nil && len(m.Value) == 0 {
 		return nil
 	}
-	value, err := f.reader.Value(m.Value, valueHeader)
+	value, err := f.reader.Value(m.Value, header)
 	switch {
 	case err != nil:
 		return fmt.Errorf("value: %w", err)

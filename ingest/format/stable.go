@@ -1,7 +1,6 @@
 package format
 
 import (
-	"encoding/binary"
 	"io"
 	"math"
 )
@@ -21,8 +20,7 @@ func (s *Stable) Add(segment io.ReaderAt, size int64) error {
 		if _, err := segment.ReadAt(head[:], at); err != nil {
 			return err
 		}
-		var h batchHeader
-		_, _ = binary.Decode(head[:], binary.BigEndian, &h)
+		h := headerOf(head[:])
 		at += lengthEnd + int64(h.Length)
 		if h.Magic != 2 || h.Length < headerBytes-lengthEnd || at > size {
 			return nil

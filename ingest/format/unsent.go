@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json/jsontext"
 	"errors"
@@ -79,6 +80,42 @@ func unsentFor(text string) unsent {
 	return u
 }
 
+// sampledUnsent tells quickly that a text has none of the values. Of a text that has one, the eight bytes at a
+// multiple of step lie within it.
+type sampledUnsent struct {
+	unsent
+	step   int             // below 1 if a value is too short
+	pieces [1 << 10]uint64 // a bit for the hash of each piece that can be there
+}
+
+func sampled(u unsent) *sampledUnsent {
+	s := &sampledUnsent{unsent: u, step: len(slices.MinFunc(u, func(a, b []byte) int { return len(a) - len(b) })) - 7}
+	for _, value := range u {
+		for i := range s.step {
+			h := hashOfPiece(value[i:])
+			s.pieces[h/64] |= 1 << (h % 64)
+		}
+	}
+	return s
+}
+
+func hashOfPiece(b []byte) uint64 { return binary.LittleEndian.Uint64(b) * 0x9e3779b97f4a7c15 >> 48 }
+
+// mayBeIn is true if isIn is, and seldom otherwise.
+func (s *sampledUnsent) mayBeIn(text []byte) bool {
+	for i := 0; s.step > 0 && i+8 <= len(text); i += s.step {
+		if h := hashOfPiece(text[i:]); s.pieces[h/64]>>(h%64)&1 == 1 {
+			if s.isWrittenIn(text) {
+				return true
+			}
+			break
+		}
+	}
+	// Canonical JSON has other escapes than these two, and another order of the members of a decimal.
+	return s.step < 1 || bytes.IndexByte(text, '\\') >= 0 &&
+		(bytes.Contains(text, []byte(`\u`)) || bytes.Contains(text, []byte(`\/`)) || bytes.Contains(text, []byte(`scale":0}`)))
+}
+
 // in returns the names of the columns of a row that were not sent, in order.
 func (u unsent) in(row []byte) (names []string) {
 	var columns map[string]jsontext.Value
@@ -95,5 +132,9 @@ func (u unsent) isIn(text jsontext.Value) bool {
 			text = c
 		}
 	}
+	return u.isWrittenIn(text)
+}
+
+func (u unsent) isWrittenIn(text []byte) bool {
 	return slices.ContainsFunc(u, func(value []byte) bool { return bytes.Contains(text, value) })
 }

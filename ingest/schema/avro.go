@@ -163,7 +163,13 @@ func (r *avroReader) record(t *avroType) {
 	r.open('{')
 	for i := 0; i < len(t.fields) && r.err == nil; i++ {
 		f := &t.fields[i]
-		r.write(f.member, func() { r.value(f.typ) })
+		if f.isBytes || r.BytesByContent {
+			r.write(f.member, func() { r.value(f.typ) })
+			continue
+		}
+		r.next()
+		r.out = append(append(r.out, f.quoted...), ':')
+		r.value(f.typ)
 	}
 	r.close('}')
 }

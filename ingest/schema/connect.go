@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -43,6 +45,7 @@ type connectType struct {
 	} `json:"parameters"`
 
 	declared declared.Type
+	time     numericTime
 	isPlain  bool // its values stay as they are
 	fields   map[string]*connectType
 }
@@ -81,6 +84,27 @@ func (c *Connect) Types() *declared.Type {
 	return &c.last.declared
 }
 
+// Member returns what adds the plain form of the valid JSON at a path, under the schema of the last call of Plain. It
+// is nil for a value that stays as it is, for a struct, and inside of other values than structs.
+func (c *Connect) Member(path []string) func(dst, value []byte) ([]byte, error) {
+	t := c.last
+	for ; t != nil && !t.isPlain && !t.isScalar() && t.Type == "struct" && t.Items == nil; path = path[1:] {
+		if len(path) == 0 {
+			return nil
+		}
+		t = t.fields[path[0]]
+	}
+	if t == nil || t.isPlain || len(path) > 0 {
+		return nil
+	}
+	return func(dst, value []byte) ([]byte, error) { return c.append(dst, t, value) }
+}
+
+// isScalar reports whether the values are times or decimals.
+func (t *connectType) isScalar() bool {
+	return t.time.append != nil || t.Name == connectDecimal || t.Name == variableDecimal
+}
+
 const (
 	zonedTimestamp  = "io.debezium.time.ZonedTimestamp"
 	connectDecimal  = "org.apache.kafka.connect.data.Decimal"
@@ -91,7 +115,8 @@ const (
 const maxConnectDepth = 100
 
 func (t *connectType) prepare(depth int) error {
-	t.isPlain = connectTimes[t.Name].append == nil && t.Name != connectDecimal && t.Name != variableDecimal
+	t.time = connectTimes[t.Name]
+	t.isPlain = !t.isScalar()
 	t.fields = make(map[string]*connectType)
 	for _, f := range t.Fields {
 		if f == nil {
@@ -122,8 +147,8 @@ var connectKinds = map[string]declared.Kind{
 // declare is the type of the plain values. The types inside of t are prepared.
 func (t *connectType) declare() declared.Type {
 	switch {
-	case connectTimes[t.Name].append != nil:
-		return declared.Type{Kind: connectTimes[t.Name].kind}
+	case t.time.append != nil:
+		return declared.Type{Kind: t.time.kind}
 	case t.Name == zonedTimestamp:
 		return declared.Type{Kind: declared.Timestamp}
 	case t.Name == variableDecimal:
@@ -147,7 +172,7 @@ func (c *Connect) append(dst []byte, t *connectType, v jsontext.Value) ([]byte, 
 	if t == nil || t.isPlain || v.Kind() == 'n' || c.Keep != nil && t.Type != "struct" && c.Keep(v) {
 		return append(dst, v...), nil
 	}
-	if appendTime := connectTimes[t.Name].append; appendTime != nil {
+	if appendTime := t.time.append; appendTime != nil {
 		n, err := strconv.ParseInt(string(v), 10, 64)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %.64q is no %s", ErrData, v, t.Name)
@@ -182,6 +207,12 @@ func (c *Connect) append(dst []byte, t *connectType, v jsontext.Value) ([]byte, 
 
 // appendUnscaled adds a decimal whose bytes are in base64.
 func appendUnscaled(dst []byte, v jsontext.Value, scale int) ([]byte, error) {
+	var room [12]byte
+	if n := len(v) - 2; n > 0 && n <= base64.StdEncoding.EncodedLen(len(room)) && v[0] == '"' && v[n+1] == '"' && jsonscan.IsPlain(v[1:n+1]) {
+		if size, err := base64.StdEncoding.Decode(room[:], v[1:n+1]); err == nil {
+			return appendDecimal(dst, room[:size], scale), nil
+		}
+	}
 	var b []byte
 	if err := json.Unmarshal(v, &b); err != nil || len(b) == 0 {
 		return nil, fmt.Errorf("%w: %.64q is no decimal", ErrData, v)
@@ -189,7 +220,7 @@ func appendUnscaled(dst []byte, v jsontext.Value, scale int) ([]byte, error) {
 	if len(b) > maxDecimalBytes {
 		return nil, beyondLimit{errLongDecimal}
 	}
-	return jsonvalue.AppendDecimal(dst, jsonvalue.Unscaled(b), scale), nil
+	return appendDecimal(dst, b, scale), nil
 }
 
 // appendInner adds a struct, a list or a map. A map whose keys are no texts is a list of pairs.

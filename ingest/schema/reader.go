@@ -29,10 +29,17 @@ type Reader struct {
 	Earlier func() ([][]byte, error)
 
 	key, value writer
+	recent     [4]recent // schemas, without the lock of the Decoder
+	isAhead    bool
 
 	// What the keys were so far: binary without a schema, or anything else.
 	hasBinaryKeys, hasOtherKeys bool
 	wasUnframed                 bool // a doubtful key of this input had no schema
+}
+
+type recent struct {
+	id schemaID
+	decoder
 }
 
 // Decoded is a key or a value. Its bytes are valid until the Reader decodes the next one of its kind.
@@ -65,7 +72,11 @@ func (r *Reader) Key(data, header, value []byte) (d Decoded, err error) {
 	case header == nil && id.number == 0:
 		r.hasBinaryKeys = r.hasBinaryKeys || isBinary(data)
 		return d, nil
-	case header == nil && (len(data) == 8 || len(data) == 16 || id.number >= 1<<24):
+	case r.isAhead:
+		if d, err = r.decode(&r.key, data, header); d.Bare != nil {
+			return Decoded{}, errNotAhead
+		}
+	case header == nil && isDoubtful(data, id):
 		d, err = r.doubtfulKey(data, id, value)
 	default:
 		d, err = r.decode(&r.key, data, header)
@@ -77,6 +88,11 @@ func (r *Reader) Key(data, header, value []byte) (d Decoded, err error) {
 	}
 	r.hasOtherKeys = r.hasOtherKeys || d.JSON != nil
 	return d, err
+}
+
+// isDoubtful reports whether a key that begins with an id is one for doubtfulKey.
+func isDoubtful(key []byte, id schemaID) bool {
+	return len(key) == 8 || len(key) == 16 || id.number >= 1<<24
 }
 
 // isBinary reports whether a key is no text, and so no decoded one.
@@ -157,7 +173,7 @@ func (r *Reader) decode(w *writer, data, header []byte) (_ Decoded, err error) {
 	if !ok || header == nil && id.number == 0 { // serializers write a GUID only into a header
 		return Decoded{}, fmt.Errorf("%w: it does not begin with the id of one", ErrData)
 	}
-	schema, err := r.Decoder.schema(id)
+	schema, err := r.schema(id)
 	if err != nil {
 		return Decoded{}, err
 	}
@@ -173,6 +189,22 @@ func (r *Reader) decode(w *writer, data, header []byte) (_ Decoded, err error) {
 		err = fmt.Errorf("schema %s: %w", id, err)
 	}
 	return d, err
+}
+
+// schema returns a schema of the registry.
+func (r *Reader) schema(id schemaID) (decoder, error) {
+	for i := range r.recent {
+		if known := &r.recent[i]; known.id == id && known.decoder != nil {
+			return known.decoder, nil
+		}
+	}
+	d, err := r.Decoder.schema(id, !r.isAhead)
+	if err != nil {
+		return nil, err
+	}
+	copy(r.recent[1:], r.recent[:])
+	r.recent[0] = recent{id, d}
+	return d, nil
 }
 
 // result is what a decoder has written, which has returned these types.

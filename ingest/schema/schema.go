@@ -115,7 +115,7 @@ func (d *Decoder) Key(data []byte) (json []byte, ok bool, err error) {
 }
 
 // schema returns a schema of the registry, which it asks once.
-func (d *Decoder) schema(id schemaID) (decoder, error) {
+func (d *Decoder) schema(id schemaID, mayAsk bool) (decoder, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	found, ok := d.known[id]
@@ -124,6 +124,8 @@ func (d *Decoder) schema(id schemaID) (decoder, error) {
 	}
 	var text Text
 	switch {
+	case !mayAsk:
+		found.err = errNotAhead
 	case id.number > 0:
 		text, found.err = d.registry.ByID(id.number)
 	case d.registry.ByGUID != nil:

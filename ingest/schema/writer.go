@@ -6,8 +6,10 @@ import (
 	"encoding/json/jsontext"
 	"fmt"
 	"slices"
+	"strconv"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -69,10 +71,16 @@ func (w *writer) refuse(limit error) {
 
 // fits reports whether so many more bytes can be written.
 func (w *writer) fits(n int64) bool {
-	if w.err == nil && n > w.MaxBytes-int64(len(w.out)) {
-		w.refuse(fmt.Errorf("when it is decoded it is %w", limits.TooLong(w.MaxBytes)))
+	if n > w.MaxBytes-int64(len(w.out)) {
+		w.overflow()
 	}
 	return w.err == nil
+}
+
+func (w *writer) overflow() {
+	if w.err == nil {
+		w.refuse(fmt.Errorf("when it is decoded it is %w", limits.TooLong(w.MaxBytes)))
+	}
 }
 
 func (w *writer) open(bracket byte) {
@@ -96,18 +104,20 @@ func (w *writer) next() {
 
 func (w *writer) null() { w.out = append(w.out, "null"...) }
 
+// escapedBytes is the most that a byte of a text becomes.
+const escapedBytes = len(`\u0000`)
+
 func (w *writer) text(b []byte) {
-	const escaped = len(`\u0000`)
 	size := len(b)
-	if int64(len(w.out)+escaped*size) > w.MaxBytes {
+	if int64(len(w.out)+escapedBytes*size) > w.MaxBytes {
 		for _, c := range b {
 			if c < ' ' && c != '\n' && c != '\r' && c != '\t' {
-				size += escaped - 1
+				size += escapedBytes - 1
 			}
 		}
 	}
 	if w.fits(int64(size)) {
-		w.out, _ = jsontext.AppendQuote(w.out, b) // which replaces what is not UTF-8
+		w.out, _ = jsonscan.AppendQuote(w.out, b) // which replaces what is not UTF-8
 	}
 }
 
@@ -134,7 +144,28 @@ func (w *writer) decimal(unscaled []byte, scale int) {
 		w.refuse(errLongDecimal)
 		return
 	}
-	w.out = jsonvalue.AppendDecimal(w.out, jsonvalue.Unscaled(unscaled), scale)
+	w.out = appendDecimal(w.out, unscaled, scale)
+}
+
+// appendDecimal is jsonvalue.AppendDecimal, without a big.Int for a number of 64 bits.
+func appendDecimal(dst, unscaled []byte, scale int) []byte {
+	const zeros = "0000000000000000000"
+	if len(unscaled) == 0 || len(unscaled) > 8 || scale < 0 || scale >= len(zeros) {
+		return jsonvalue.AppendDecimal(dst, jsonvalue.Unscaled(unscaled), scale)
+	}
+	n := int64(int8(unscaled[0]))
+	for _, b := range unscaled[1:] {
+		n = n<<8 | int64(b)
+	}
+	if n < 0 {
+		dst, n = append(dst, '-'), -n
+	}
+	digits := strconv.AppendUint(append(make([]byte, 0, 40), zeros...), uint64(n), 10)
+	point := len(digits) - scale
+	if dst = append(dst, digits[min(len(zeros), point-1):point]...); scale > 0 {
+		dst = append(append(dst, '.'), digits[point:]...)
+	}
+	return dst
 }
 
 // member is one of an object.

@@ -84,14 +84,27 @@ func canonical(v jsontext.Value) (jsontext.Value, error) {
 	return made, nil
 }
 
-// KeyObject makes the key of a change event's row from the values at paths, each with its last name. It is canonical JSON, as
-// in {"id":1,"region":"eu"}. Unlike in a file, a part can be null: a table without a primary key may need
-// such columns to tell its rows apart, and nobody can correct its log.
-func KeyObject(row []byte, paths []Path) ([]byte, error) {
-	var s jsonscan.Scanner
+// KeyMaker makes the keys of the rows of change events from the values at some paths, each with its last name. They
+// are canonical JSON, as in {"id":1,"region":"eu"}.
+type KeyMaker struct {
+	paths   []Path
+	finder  finder
+	scanner jsonscan.Scanner
+	row     rows.Object
+	key     []byte
+}
+
+// NewKeyMaker returns a maker for which a part that is null is a value, or else ErrNull.
+func NewKeyMaker(paths []Path, takesNull bool) *KeyMaker {
+	return &KeyMaker{paths: sorted(paths), finder: finder{takesNull: takesNull}}
+}
+
+// Key returns the key of a row, which is valid until the next call.
+func (k *KeyMaker) Key(row []byte) ([]byte, error) {
 	row = bytes.TrimSpace(row)
-	if _, err := s.Value(row); err != nil {
+	if _, err := k.scanner.Value(row); err != nil {
 		return nil, fmt.Errorf("the row: %w", err)
 	}
-	return (&finder{takesNull: true}).keyObject(&rows.Object{JSON: row, Members: s.Members}, sorted(paths), new([]byte))
+	k.row, k.key = rows.Object{JSON: row, Members: k.scanner.Members}, k.key[:0]
+	return k.finder.keyObject(&k.row, k.paths, &k.key)
 }

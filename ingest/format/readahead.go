@@ -1,0 +1,135 @@
+package format
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/ledgerfold/ledgerfold/internal/arena"
+)
+
+// readAhead reads the records of a format in chunks, and lets shortcuts decode the chunks side by side. The format is
+// read on the goroutine that calls next. A record that is large or has an error is not copied: it ends the reading
+// until it was taken.
+type readAhead struct {
+	in          format
+	newShortcut func() *shortcut
+	maxChunks   int // 0: each record is read when it is asked for
+
+	chunks []*chunk // being decoded, in order
+	taken  int      // records of the first one
+	limit  int      // of chunks. It grows, so that little is wasted on a caller who stops early
+	spare  []*chunk
+
+	last    pending // the record behind the chunks, in the memory of the format
+	err     error   // its error
+	hasLast bool
+	inline  *shortcut
+}
+
+// pending is a record as it was read, and what a shortcut has made of it.
+type pending struct {
+	Record
+	decoded decoded
+}
+
+type chunk struct {
+	records  []pending
+	memory   arena.Messages
+	shortcut *shortcut
+	work     sync.WaitGroup
+}
+
+const (
+	chunkRecords = 256
+	chunkBytes   = 256 << 10
+)
+
+// chunksAhead keeps the cores busy. More than a few would wait for the one that sequences.
+func chunksAhead() int {
+	if cores := runtime.GOMAXPROCS(0); cores > 1 {
+		return min(2*cores, 8)
+	}
+	return 0
+}
+
+// next returns the next record, which is valid until the next call.
+func (a *readAhead) next() (*pending, error) {
+	if len(a.chunks) > 0 && a.taken == len(a.chunks[0].records) {
+		a.spare, a.taken = append(a.spare, a.chunks[0]), 0
+		a.chunks = slices.Delete(a.chunks, 0, 1)
+	}
+	if a.taken == 0 {
+		for a.limit = min(a.limit+1, a.maxChunks); len(a.chunks) < a.limit && !a.hasLast; {
+			a.readChunk()
+		}
+		if len(a.chunks) == 0 {
+			return a.takeLast()
+		}
+		a.chunks[0].work.Wait()
+	}
+	a.taken++
+	return &a.chunks[0].records[a.taken-1], nil
+}
+
+func (a *readAhead) takeLast() (*pending, error) {
+	if !a.hasLast {
+		a.err = a.in.Next(&a.last.Record)
+	}
+	if a.hasLast, a.last.decoded.ok = false, false; a.err == nil && sizeOf(&a.last.Record) <= shortcutBytes {
+		if a.inline == nil {
+			a.inline = a.newShortcut()
+		}
+		a.inline.reset()
+		a.inline.decode(&a.last)
+	}
+	return &a.last, a.err
+}
+
+func (a *readAhead) readChunk() {
+	if len(a.spare) == 0 {
+		a.spare = append(a.spare, &chunk{shortcut: a.newShortcut()})
+	}
+	c, rec := a.spare[len(a.spare)-1], &a.last.Record
+	c.memory.Reset()
+	clear(c.records)
+	c.records = c.records[:0]
+	for total := int64(0); total < chunkBytes && len(c.records) < chunkRecords; {
+		a.err = a.in.Next(rec)
+		size := sizeOf(rec)
+		if a.hasLast = a.err != nil || size > shortcutBytes; a.hasLast {
+			break
+		}
+		c.records, total = slices.Grow(c.records, 1)[:len(c.records)+1], total+size
+		own := &c.records[len(c.records)-1].Record
+		*own = *rec
+		own.Text, own.Messages, own.Former = c.memory.Bytes.Clone(rec.Text), c.memory.Clone(rec.Messages), c.memory.Clone(rec.Former)
+	}
+	if len(c.records) == 0 {
+		return
+	}
+	a.chunks, a.spare = append(a.chunks, c), a.spare[:len(a.spare)-1]
+	c.work.Go(func() {
+		c.shortcut.reset()
+		for i := range c.records {
+			c.shortcut.decode(&c.records[i])
+		}
+	})
+}
+
+func sizeOf(rec *Record) int64 {
+	size := int64(len(rec.Text))
+	for i := range rec.Messages {
+		size += rec.Messages[i].Bytes()
+	}
+	return size
+}
+
+// drop forgets what was read. When it returns, no shortcut is running.
+func (a *readAhead) drop() {
+	for _, c := range a.chunks {
+		c.work.Wait()
+	}
+	a.spare = append(a.spare, a.chunks...)
+	a.chunks, a.taken, a.limit, a.hasLast = a.chunks[:0], 0, 0, false
+}
