@@ -125,6 +125,9 @@ func (c *copying) connect(ctx context.Context) (err error) {
 	if err := c.chooseRoutes(ctx, len(client.Topic.Partitions)); err != nil {
 		return err
 	}
+	if err := c.keepRoutes(ctx, client); err != nil {
+		return err
+	}
 	var siblings []manifest.TopicID
 	for _, t := range c.Siblings {
 		if t.ID() != c.topic.ID() && !c.Partition.Valid {

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -121,6 +122,31 @@ func TestOnlyTheSameCopyIntoTheSameContentsIsResumed(t *testing.T) {
 }
 
 // grow gives a topic more partitions, and waits until they are known.
+func TestACopyGoesOnAfterTheFirstImportFromKafka(t *testing.T) {
+	c := newCluster(t)
+	from := c.create(3, forever)
+	c.put(nil, from, "2 1 a 3", "2 2 b 4")
+	client, err := Connect(t.Context(), from, nil)
+	c.must(err)
+	defer client.Close()
+	ends, err := client.Ends(t.Context(), time.Now())
+	c.must(err)
+	for _, merges := range []bool{true, false} {
+		topic, s := testtopic.New(t), CopySettings{To: c.create(3, forever)}
+		topic.Add("0:0 a=1")
+		c.copy(topic, s)
+		if merges {
+			_, err = client.Merge(t.Context(), topic.Topic, ingest.Settings{}, MergeSettings{})
+		} else {
+			_, err = client.Import(t.Context(), topic.Topic, 2, ends[2], ingest.Settings{})
+		}
+		c.must(err)
+		if wrote, got := c.copy(topic, s).Records, fmt.Sprint(c.cleaned(s.To)); wrote != 2 || got != "map[a:3 b:4]" {
+			t.Errorf("merged %v: %d records more, and Kafka has %s", merges, wrote, got)
+		}
+	}
+}
+
 func (c *cluster) grow(a Address, partitions int) {
 	c.Helper()
 	_, err := c.admin.UpdatePartitions(c.Context(), partitions, a.Topic)

@@ -73,33 +73,40 @@ func (r *Restore) begin(ctx context.Context, siblings []manifest.TopicID) (err e
 
 // readPlace returns the place of the copy of a topic, and raises r.ends to the ends of that copy.
 func (r *Restore) readPlace(ctx context.Context, id manifest.TopicID) (storedPlace, error) {
-	none := storedPlace{Place: Place{Last: segments.None}}
-	var found kadm.OffsetResponses
-	err := retry(ctx, func(ctx context.Context) (err error) { // the first group of a cluster has to wait
-		if found, err = r.client.admin.FetchOffsetsForTopics(kadm.RequireStable(ctx), groupOf(id), r.client.Address.Topic); err != nil {
-			return err
-		}
-		return found.Error()
-	})
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return none, r.client.explain(err)
-	}
-	at, _ := found.Lookup(r.client.Address.Topic, r.partition())
-	if at.Metadata == "" {
-		return none, nil
-	}
-	var place storedPlace
-	if err := json.Unmarshal([]byte(at.Metadata), &place); err != nil {
-		return none, fmt.Errorf("the place in group %s: %w", groupOf(id), err)
-	}
-	if place.To != r.client.id() {
-		return none, nil
+	place, found, err := r.client.storedPlace(kadm.RequireStable(ctx), id, r.partition())
+	if found == nil {
+		return place, err
 	}
 	for _, p := range r.partitions() {
 		at, _ := found.Lookup(r.client.Address.Topic, p)
 		r.ends[p] = max(r.ends[p], at.At)
 	}
 	return place, nil
+}
+
+// storedPlace returns the place that the copy of a topic has at a partition, and its offsets. They are nil if there is none.
+func (c *Client) storedPlace(ctx context.Context, id manifest.TopicID, partition int32) (place storedPlace, found kadm.OffsetResponses, _ error) {
+	none := storedPlace{Place: Place{Last: segments.None}}
+	err := retry(ctx, func(ctx context.Context) (err error) { // the first group of a cluster has to wait
+		if found, err = c.admin.FetchOffsetsForTopics(ctx, groupOf(id), c.Address.Topic); err != nil {
+			return err
+		}
+		return found.Error()
+	})
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return none, nil, c.explain(err)
+	}
+	at, _ := found.Lookup(c.Address.Topic, partition)
+	if at.Metadata == "" {
+		return none, nil, nil
+	}
+	if err := json.Unmarshal([]byte(at.Metadata), &place); err != nil {
+		return none, nil, fmt.Errorf("the place in group %s: %w", groupOf(id), err)
+	}
+	if place.To != c.id() {
+		return none, nil, nil
+	}
+	return place, found, nil
 }
 
 // partition is the one whose offset has the place.

@@ -87,6 +87,23 @@ func (c *copying) chooseRoutes(ctx context.Context, partitions int) error {
 	return nil
 }
 
+// keepRoutes lets a copy go on as it began, if an import has changed what chooseRoutes decides: the first one from
+// Kafka, or the first that merged partitions. Any message can be placed by its key, or in the one partition that has all others.
+func (c *copying) keepRoutes(ctx context.Context, client *Client) error {
+	if c.isChosen || !c.restores && !c.Partition.Valid && len(c.newest.Merged) == 0 {
+		return nil
+	}
+	place, _, err := client.storedPlace(ctx, c.topic.ID(), 0) // it need not be stable: a killed run is not fenced yet
+	if err != nil || place.Last.IsNone() || place.Partition.Valid && len(c.newest.Merged) == 0 {
+		return err
+	}
+	earlier := *c
+	if earlier.restores = false; place.View == earlier.name() {
+		c.restores, c.Partition = false, place.Partition
+	}
+	return nil
+}
+
 // takePartition removes the properties that a merge has added to a message, and returns the partition of its key.
 // The deletes of a TRUNCATE have none: they are a batch, made of a record in any partition.
 func takePartition(m *segments.Message) (_ int32, ok bool) {
