@@ -79,4 +79,7 @@ func (a *Messages) Reset() {
 	for _, block := range a.messages.blocks {
 		clear(block) // large values are in no block, and would stay in memory
 	}
+	for _, block := range a.properties.blocks {
+		clear(block)
+	}
 }

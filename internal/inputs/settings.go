@@ -89,7 +89,7 @@ func (t *target) formatFor(ctx context.Context, given format.Settings, w reading
 			withHint("add --registry " + shell.Quote(w.Registry))
 	}
 	f = w.In(given)
-	f.BytesByContent = t.memory.Late
+	f.BytesByContent, f.NoNullKeys = t.memory.Late, !t.memory.Late
 	f.EarlierKeys = func() (keys [][]byte, _ error) {
 		const enough = 1000
 		for key, err := range keysOf(t.topic)(ctx) {
