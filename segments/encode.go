@@ -30,21 +30,47 @@ const reusedBytes = 4 << 20
 type encoder struct {
 	body bytes.Buffer
 	lz4  *lz4.Writer
-	zstd *zstd.Encoder
+	zstd map[int]*zstd.Encoder // by window
+
+	window int // of Zstandard, for this batch
 }
 
-var encoders = sync.Pool{New: func() any { return new(encoder) }}
+var encoders = sync.Pool{New: func() any { return &encoder{zstd: make(map[int]*zstd.Encoder)} }}
 
 var codecs = map[Compression]byte{CompressionNone: codecNone, CompressionLZ4: codecLZ4, CompressionZstd: codecZstd}
 
+// The windows of Zstandard. Its fast encoder takes any match. In short rows of numbers and ids the far ones
+// are chance, and cost more than they save. Texts that repeat need them.
+const (
+	nearWindow = 16 << 10
+	farWindow  = DefaultBatchBytes
+)
+
+// bestWindow returns the window with which the values of a batch become smaller.
+func bestWindow(values []byte) int {
+	e := encoders.Get().(*encoder)
+	defer encoders.Put(e)
+	sizeWith := func(window int) int {
+		e.body.Reset()
+		e.window = window
+		_ = e.compress(values[:min(len(values), farWindow)], codecZstd) // encode reports it
+		return e.body.Len()
+	}
+	if near, far := sizeWith(nearWindow), sizeWith(farWindow); near < far-far/64 {
+		return nearWindow
+	}
+	return farWindow
+}
+
 // encode returns the message of a record batch, whose rows have a size (Message.Bytes).
-func encode(c *columns, size int64, compression Compression) (metadata, body []byte, err error) {
+func encode(c *columns, size int64, compression Compression, window int) (metadata, body []byte, err error) {
 	codec, ok := codecs[compression]
 	if !ok {
 		return nil, nil, fmt.Errorf("compression %q is none of none, lz4, zstd", compression)
 	}
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)
+	e.window = window
 	if e.body.Reset(); size > reusedBytes {
 		e.body = *bytes.NewBuffer(make([]byte, 0, size+size/64)) // pages that are never written cost nothing
 	}
@@ -99,16 +125,18 @@ func (e *encoder) compress(buffer []byte, codec byte) (err error) {
 		_, err = e.lz4.Write(buffer)
 		return cmp.Or(err, e.lz4.Close())
 	}
-	if e.zstd == nil {
-		e.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithWindowSize(DefaultBatchBytes),
+	z := e.zstd[e.window]
+	if z == nil {
+		z, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithWindowSize(e.window),
 			zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true))
 		if err != nil {
 			return err
 		}
+		e.zstd[e.window] = z
 	}
-	e.zstd.ResetContentSize(&e.body, int64(len(buffer)))
-	_, err = e.zstd.Write(buffer)
-	return cmp.Or(err, e.zstd.Close())
+	z.ResetContentSize(&e.body, int64(len(buffer)))
+	_, err = z.Write(buffer)
+	return cmp.Or(err, z.Close())
 }
 
 // batchMetadata is the frame and the metadata of a record batch, as Arrow's Message.fbs describes it.

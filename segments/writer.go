@@ -34,6 +34,7 @@ type Writer struct {
 	settings WriterSettings
 	hasher   Hasher
 	sealed   bool
+	window   int // of Zstandard, for the next batch
 
 	filling *batch // nil between two batches
 	batches []*batch
@@ -50,6 +51,7 @@ type Writer struct {
 type batch struct {
 	Block
 	bytes   int64
+	window  int
 	columns *columns // until it is encoded
 
 	encoding       sync.WaitGroup // of what follows
@@ -69,7 +71,7 @@ func NewWriter(s WriterSettings, h Hasher) *Writer {
 	if s.Compression == "" {
 		s.Compression = CompressionNone
 	}
-	return &Writer{settings: s, hasher: h, last: None}
+	return &Writer{settings: s, hasher: h, window: farWindow, last: None}
 }
 
 // Append adds a row, whose memory stays the caller's. It fails if m does not
@@ -153,6 +155,11 @@ func (w *Writer) closeBatch() {
 	w.noteLastRow()
 	b := w.filling
 	b.Last, w.batches, w.filling = w.last, append(w.batches, b), nil
+	// The trial takes as long as two batches, which a small segment would not earn back.
+	if w.settings.Compression == CompressionZstd && len(w.batches) == 4 && !w.sealed {
+		w.window = bestWindow(b.columns.arrays[columnValue].data)
+	}
+	b.window = w.window
 	cores := runtime.GOMAXPROCS(0)
 	if cores == 1 || w.sealed || b.bytes < chunkBytes { // a goroutine would gain nothing
 		w.encode(b)
@@ -172,7 +179,7 @@ func (w *Writer) encode(b *batch) {
 	for i := range c.rows {
 		b.index.add(&w.hasher, keys.text(i), c.kind(i), b.FirstRow+uint32(i))
 	}
-	b.metadata, b.body, b.err = encode(c, b.bytes, w.settings.Compression)
+	b.metadata, b.body, b.err = encode(c, b.bytes, w.settings.Compression, b.window)
 	if b.columns = nil; b.bytes <= reusedBytes {
 		c.reset()
 		freeColumns.Put(c)
