@@ -25,6 +25,7 @@ const (
 	streamBytes  = 1 << 20 // of a read of all pages
 	filterBytes  = 2       // of a filter, for each key, about
 	falseHits    = 1000    // of so many keys that a segment does not have, a filter lets one pass
+	sparseShare  = 4       // entries for each new key, from which a merge is faster than a look into the hash table
 )
 
 // pagesCost is what it takes to read the pages of a key index that can have some keys. all
@@ -49,6 +50,7 @@ type tables struct {
 	parts  []partition
 	keys   int64                    // their number
 	sorted func() []segments.Digest // the keys in order; not to be changed
+	words  func() []uint64          // their first words in order, and then the highest that there is
 }
 
 func newTables(parts []partition) *tables {
@@ -56,6 +58,16 @@ func newTables(parts []partition) *tables {
 	for _, p := range parts {
 		t.keys += int64(len(p.slots))
 	}
+	t.words = sync.OnceValue(func() []uint64 {
+		all := make([]uint64, 0, t.keys+1)
+		for _, p := range parts {
+			for i := range p.slots {
+				all = append(all, p.slots[i].hi)
+			}
+		}
+		slices.Sort(all)
+		return append(all, math.MaxUint64)
+	})
 	t.sorted = sync.OnceValue(func() []segments.Digest {
 		all := make([]segments.Digest, 0, t.keys)
 		for _, p := range parts {
@@ -121,14 +133,27 @@ func (s *stream) probeFor(ctx context.Context, keys []segments.Digest, t *tables
 	return nil
 }
 
-// probeAll looks for the slot of each entry of an older segment in r.
+// probeAll looks for the slot of each entry of an older segment in r. If the new keys are far fewer
+// than the entries, it goes through both in order, and looks only where their first words are equal.
 func (s *stream) probeAll(ctx context.Context, r segments.DigestRange, t *tables, j joiner) error {
-	parts := t.parts
-	for page, err := range s.pages(ctx, r, math.MaxInt64) {
+	parts, pages := t.parts, s.file.ScanPages(ctx, r)
+	if isSmall(s.segment) {
+		pages = s.pages(ctx, r, math.MaxInt64)
+	}
+	var words []uint64
+	if sparseShare*t.keys <= s.file.AboutEntries(r) {
+		words = t.words()
+	}
+	for page, err := range pages {
 		if err != nil {
 			return s.indexFailed(err)
 		}
-		for i := range page.Len() {
+		for i, n := 0, page.Len(); i < n; i++ {
+			if words != nil {
+				if i, words = nextMatch(page, i, words); i == n {
+					break
+				}
+			}
 			hi, lo := page.Digest(i)
 			for hi > parts[0].through {
 				parts = parts[1:]
@@ -141,6 +166,24 @@ func (s *stream) probeAll(ctx context.Context, r segments.DigestRange, t *tables
 		}
 	}
 	return nil
+}
+
+// nextMatch returns the first entry from i on whose digest begins with one of words, or the length of
+// the page, and the words that later entries can have.
+func nextMatch(page segments.IndexPage, i int, words []uint64) (int, []uint64) {
+	for n, next := page.Len(), words[0]; i < n; i++ {
+		hi, _ := page.Digest(i)
+		if hi < next {
+			continue
+		}
+		for ; next < hi; next = words[0] {
+			words = words[1:]
+		}
+		if hi == next {
+			break
+		}
+	}
+	return i, words
 }
 
 // found adds a row of an older segment to the slot of its key, unless it is deleted.

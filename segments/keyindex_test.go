@@ -47,3 +47,18 @@ func BenchmarkKeyIndex(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(keys)), "ns/row")
 }
+
+func TestAPageOutOfOrderIsRefused(t *testing.T) {
+	var all []entry
+	for n := range uint64(8) {
+		all = append(all, entry{n >> 2 << 63, n >> 1 & 1 << 63, uint32(n & 1)})
+	}
+	page := func(entries ...entry) IndexPage { return storePage(nil, entries) }
+	for i, a := range all {
+		for j, b := range all {
+			if within, across := page(a, b).check(nil, 2), page(b).check(page(a), 2); (within == nil) != (i < j) || (across == nil) != (i < j) {
+				t.Errorf("%v after %v: %v, and on the next page %v", b, a, within, across)
+			}
+		}
+	}
+}

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"math/bits"
 	"slices"
 	"sort"
+	"sync"
 
 	"github.com/RoaringBitmap/roaring/v2"
 )
@@ -62,19 +64,22 @@ func (p IndexPage) Row(i int) uint32 { return binary.LittleEndian.Uint32(p[i*ent
 // check checks that the entries go up, also from the last one of the page
 // before, and that each is of one of rows rows.
 func (p IndexPage) check(before IndexPage, rows int64) error {
-	hi, lo, row := uint64(0), uint64(0), int64(-1) // before all
+	var hi, lo, row uint64 // the least that the next entry can be
 	if n := before.Len(); n > 0 {
 		hi, lo = before.Digest(n - 1)
-		row = int64(before.Row(n - 1))
+		row = uint64(before.Row(n-1)) + 1
 	}
-	for i := range p.Len() {
-		nextHi, nextLo := p.Digest(i)
-		next := int64(p.Row(i))
-		after := nextHi > hi || nextHi == hi && (nextLo > lo || nextLo == lo && next > row)
-		if !after || next >= rows {
-			return fmt.Errorf("row %d of digest %s is out of place", next, p.Entry(i).Digest)
+	for ; len(p) >= entryBytes; p = p[entryBytes:] {
+		nextHi, nextLo := p.Digest(0)
+		next := uint64(p.Row(0))
+		// A subtraction has no branch that depends on whether a key has several rows.
+		_, isBelow := bits.Sub64(next, row, 0)
+		_, isBelow = bits.Sub64(nextLo, lo, isBelow)
+		_, isBelow = bits.Sub64(nextHi, hi, isBelow)
+		if isBelow != 0 || next >= uint64(rows) {
+			return fmt.Errorf("row %d of digest %s is out of place", next, p.Entry(0).Digest)
 		}
-		hi, lo, row = nextHi, nextLo, next
+		hi, lo, row = nextHi, nextLo, next+1
 	}
 	return nil
 }
@@ -93,12 +98,27 @@ func (p IndexPage) Clip(r DigestRange) IndexPage {
 // They are fetched as they are needed, at most so many bytes at once, and 1 MiB,
 // but one page at least.
 func (f *File) Pages(ctx context.Context, r DigestRange, most int64) iter.Seq2[IndexPage, error] {
+	return f.pagesIn(ctx, r, most, newBytes)
+}
+
+// ScanPages is Pages with reads of 1 MiB into the same memory: a page is valid until the next one.
+func (f *File) ScanPages(ctx context.Context, r DigestRange) iter.Seq2[IndexPage, error] {
+	return func(yield func(IndexPage, error) bool) {
+		memory := pageReads.Get().(*[pageFetchBytes]byte)
+		defer pageReads.Put(memory)
+		f.pagesIn(ctx, r, pageFetchBytes, func(n int64) []byte { return memory[:n] })(yield)
+	}
+}
+
+var pageReads = sync.Pool{New: func() any { return new([pageFetchBytes]byte) }}
+
+func (f *File) pagesIn(ctx context.Context, r DigestRange, most int64, allocate func(int64) []byte) iter.Seq2[IndexPage, error] {
 	return func(yield func(IndexPage, error) bool) {
 		var numbers []int
 		for i, end := f.pages(r); i < end; i++ {
 			numbers = append(numbers, i)
 		}
-		for page, err := range f.readPages(ctx, numbers, min(most, pageFetchBytes)) {
+		for page, err := range f.readPages(ctx, numbers, min(most, pageFetchBytes), allocate) {
 			if err != nil {
 				yield(nil, err)
 				return
@@ -112,13 +132,13 @@ func (f *File) Pages(ctx context.Context, r DigestRange, most int64) iter.Seq2[I
 
 // readPages yields the pages with these numbers, which go up. Neighbours are
 // fetched together, but not more than so many bytes.
-func (f *File) readPages(ctx context.Context, numbers []int, most int64) iter.Seq2[IndexPage, error] {
+func (f *File) readPages(ctx context.Context, numbers []int, most int64, allocate func(int64) []byte) iter.Seq2[IndexPage, error] {
 	return func(yield func(IndexPage, error) bool) {
 		var last IndexPage
 		for len(numbers) > 0 {
 			n, whole := reach(len(numbers), func(i int) byteRange { return f.behindHead(f.head.Fences[numbers[i]].byteRange()) }, bound{most, fetchGap})
-			read, err := fetch(ctx, f.index, whole)
-			if err != nil {
+			read := fetched{whole.off, allocate(whole.bytes)}
+			if err := read.fill(ctx, f.index); err != nil {
 				yield(nil, fmt.Errorf("read key index of %s: %w", f.object, err))
 				return
 			}
@@ -198,7 +218,7 @@ func (f *File) behindHead(e byteRange) byteRange {
 // neighbours together: one ranged read for one digest.
 func (f *File) Lookup(ctx context.Context, digests []Digest) ([][]uint32, error) {
 	found := make([][]uint32, len(digests))
-	for page, err := range f.readPages(ctx, f.pagesOf(digests), pageFetchBytes) {
+	for page, err := range f.readPages(ctx, f.pagesOf(digests), pageFetchBytes, newBytes) {
 		if err != nil {
 			return nil, err
 		}
