@@ -40,7 +40,10 @@ const scheme = "kafka://"
 func IsAddress(text string) bool { return strings.HasPrefix(text, "kafka:") }
 
 // topicName matches the names that Kafka allows.
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
+
+// maxTopicName is not in the expression, which would take milliseconds to compile at each start.
+const maxTopicName = 249
 
 // ParseAddress reads an address. A broker without a port has 9092. The error is ErrSettings, and does
 // not repeat a password.
@@ -50,7 +53,7 @@ func ParseAddress(text string) (Address, error) {
 	switch {
 	case strings.Contains(rest, "@"):
 		return Address{}, wrong("an address has no user; use --kafka-user and the variable LEDGERFOLD_KAFKA_PASSWORD")
-	case !ok || !hasTopic || !topicName.MatchString(topic):
+	case !ok || !hasTopic || !topicName.MatchString(topic) || len(topic) > maxTopicName:
 		return Address{}, wrong("%q is no address of a topic (want kafka://HOST:PORT/TOPIC)", text)
 	}
 	a := Address{Topic: topic}

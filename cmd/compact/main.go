@@ -4,7 +4,11 @@ package main
 import (
 	"os"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/ballast"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 )
 
-func main() { os.Exit(compact.Program().Main()) }
+func main() {
+	ballast.Drop()
+	os.Exit(compact.Program().Main())
+}

@@ -27,7 +27,8 @@ Settings:
                              JSON value that it lacks keep their older values; or that of the first
   min_lag=0s                 do not compact messages younger than this
   max_dead_share=0.5         rewrite a segment if this share of its rows is deleted; 0.9 writes
-                             less and stores more
+                             less and reads more. Large files that stay as originals anyway wait
+                             until all compacted segments together have this share
   segment_bytes=64MiB        size of a segment
   batch_bytes=1MiB           size of a record batch; 128KiB for topics with many lookups by key
   compression=lz4|zstd|none  of the columns of a segment
