@@ -1,12 +1,14 @@
 // Package ballast puts off garbage collection until a program has allocated 32 MiB. Go collects at 4 MiB
 // and then at each doubling, which is a quarter of the CPU time of a command that has little to do.
 //
-// The package imports nothing, so it is initialized before most others. Its memory is never touched, and
+// The package imports next to nothing, so it is initialized before most others. Its memory is never touched, and
 // so is not resident.
 package ballast
 
+const size = 32 << 20
+
 //lint:ignore U1000 the garbage collector reads it
-var ballast = make([]byte, 32<<20)
+var ballast = make([]byte, size)
 
 // Drop lets the next collection free the ballast, so that it counts against no memory limit.
 func Drop() { ballast = nil }
