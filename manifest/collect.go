@@ -183,7 +183,7 @@ func (c *Collection) Garbage(ctx context.Context) iter.Seq2[Garbage, error] {
 // garbage yields old markers, what expired versions name, the versions, and what is abandoned.
 func (s *survey) garbage(ctx context.Context) iter.Seq2[Garbage, error] {
 	return func(yield func(Garbage, error) bool) {
-		for _, part := range []iter.Seq2[Garbage, error]{s.replaced(ctx), s.markers(ctx), s.expired(ctx), s.abandoned(ctx)} {
+		for _, part := range []iter.Seq2[Garbage, error]{s.replaced(ctx, s.oldSummaries), s.replaced(ctx, s.oldMarkers), s.expired(ctx), s.abandoned(ctx)} {
 			for g, err := range part {
 				if !yield(g, s.overtaken(ctx, err)) || err != nil {
 					return

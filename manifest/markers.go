@@ -34,13 +34,13 @@ func (c *Collection) oldMarkers(ctx context.Context) (old []Garbage, err error) 
 	return old, err
 }
 
-// markers yields the old markers if there are versions to delete: only new versions bring new markers.
-func (s *survey) markers(ctx context.Context) iter.Seq2[Garbage, error] {
+// replaced yields the old markers or summaries if there are versions to delete: only new versions bring new ones.
+func (s *survey) replaced(ctx context.Context, list func(context.Context) ([]Garbage, error)) iter.Seq2[Garbage, error] {
 	return func(yield func(Garbage, error) bool) {
 		if len(s.old) == 0 {
 			return
 		}
-		old, err := s.oldMarkers(ctx)
+		old, err := list(ctx)
 		if err != nil {
 			yield(Garbage{}, err)
 			return

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"iter"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -88,28 +87,22 @@ func (t *Topic) writeSummary(ctx context.Context, folder string, v Version, s *s
 	return err
 }
 
-// replaced yields the summaries that newer ones replace, among them the timeline that Delete writes.
-func (s *survey) replaced(ctx context.Context) iter.Seq2[Garbage, error] {
-	return func(yield func(Garbage, error) bool) {
-		if len(s.old) == 0 {
-			return
+// oldSummaries lists the summaries that newer ones replace, among them the timeline that Delete writes.
+func (s *survey) oldSummaries(ctx context.Context) (old []Garbage, err error) {
+	folders := []string{timelineFolder}
+	if !s.latest.RetainedAfter.IsNone() {
+		folders = append(folders, renewalsFolder)
+	}
+	for _, folder := range folders {
+		links, err := s.topic.chain(folder).list(ctx, 0)
+		if err != nil {
+			return nil, err
 		}
-		folders := []string{timelineFolder}
-		if !s.latest.RetainedAfter.IsNone() {
-			folders = append(folders, renewalsFolder)
-		}
-		for _, folder := range folders {
-			links, err := s.topic.chain(folder).list(ctx, 0)
-			if err != nil {
-				yield(Garbage{}, err)
-				return
-			}
-			for i, l := range links {
-				isReplaced := i+1 < len(links) || folder == timelineFolder && Version(l.n) < s.before && !s.isFull
-				if isReplaced && !yield(Garbage{strings.TrimPrefix(l.Key, s.topic.key("")), l.Bytes, reasonSummary}, nil) {
-					return
-				}
+		for i, l := range links {
+			if i+1 < len(links) || folder == timelineFolder && Version(l.n) < s.before && !s.isFull {
+				old = append(old, Garbage{strings.TrimPrefix(l.Key, s.topic.key("")), l.Bytes, reasonSummary})
 			}
 		}
 	}
+	return old, nil
 }
