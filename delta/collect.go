@@ -44,27 +44,62 @@ func (s *State) WithOwner(o Owner) *State {
 // table is complete, and a later call does the work.
 func (t *Table) Maintain(ctx context.Context, s *State, now time.Time) error {
 	isLowered := s.lowered > max(0, s.checkpoint) // old readers must not need the commits before that
-	due := s.Due(time.Time{})
-	if s.Version-s.checkpoint < checkpointEvery && !isLowered && (due.IsZero() || due.After(now)) {
-		return nil
+	isOver := func(due time.Time) bool { return !due.IsZero() && !due.After(now) }
+	var err error
+	if s.Version-s.checkpoint >= checkpointEvery || isLowered || isOver(s.filesDue(time.Time{})) {
+		err = t.maintain(ctx, s, now)
+	}
+	if err == nil && isOver(s.logDue()) {
+		err = t.expireIdleLog(ctx, s, now)
 	}
 	// Writers need not be allowed to delete; then old objects stay.
-	if err := t.maintain(ctx, s, now); err != nil && !errors.Is(err, objstore.ErrDenied) {
+	if err != nil && !errors.Is(err, objstore.ErrDenied) {
 		return fmt.Errorf("maintain Delta table: %w", err)
 	}
 	return nil
 }
 
-// Due returns the first time after now at which Maintain has files to delete, or zero. That is an hour
-// after one has expired, so that a busy table does not get a checkpoint for each of them.
-func (s *State) Due(now time.Time) (due time.Time) {
-	wait := s.fileRetention() + time.Hour
+// Due returns the first time after now at which Maintain has files or a part of the log to delete, or zero.
+func (s *State) Due(now time.Time) time.Time {
+	files, log := s.filesDue(now), s.logDue()
+	if log.After(now) && (files.IsZero() || log.Before(files)) {
+		return log
+	}
+	return files
+}
+
+// patience is how long an expired object may stay, so that a busy table does not get a checkpoint for each.
+const patience = time.Hour
+
+func (s *State) filesDue(now time.Time) (due time.Time) {
+	wait := s.fileRetention() + patience
 	for _, r := range s.removed {
 		if at := time.UnixMilli(r.Time).Add(wait); at.After(now) && (due.IsZero() || at.Before(due)) {
 			due = at
 		}
 	}
 	return due
+}
+
+// logDue returns when the last change is older than the log must be, or zero if there is only one commit.
+func (s *State) logDue() time.Time {
+	var changed int64
+	for _, txn := range s.txns {
+		changed = max(changed, txn.Updated)
+	}
+	if changed == 0 || s.Version == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(changed).Add(s.logRetention() + patience)
+}
+
+// expireIdleLog deletes the old log of a table that gets no commits, which would bring checkpoints.
+func (t *Table) expireIdleLog(ctx context.Context, s *State, now time.Time) error {
+	f, err := t.list(ctx, s)
+	if err != nil {
+		return err
+	}
+	return t.deleteLog(ctx, f, f.checkpointAt(now.Add(-s.logRetention())))
 }
 
 func (t *Table) maintain(ctx context.Context, s *State, now time.Time) (err error) {
@@ -95,7 +130,11 @@ func (t *Table) maintain(ctx context.Context, s *State, now time.Time) (err erro
 	if err := t.writeCheckpoint(ctx, s, kept); err != nil {
 		return err
 	}
-	return t.deleteLog(ctx, f, f.checkpointAt(f.committed.Add(-s.retention("delta.logRetentionDuration", logRetention))))
+	return t.deleteLog(ctx, f, f.checkpointAt(f.committed.Add(-s.logRetention())))
+}
+
+func (s *State) logRetention() time.Duration {
+	return s.retention("delta.logRetentionDuration", logRetention)
 }
 
 func (s *State) fileRetention() time.Duration {

@@ -183,7 +183,8 @@ func anIdleTableLosesItsOldFiles(t *testing.T, format Format) {
 			t.Errorf("after %d runs: upkeep goes on", runs)
 		}
 		maps.DeleteFunc(all, func(key string, _ []byte) bool { return publish.SegmentOf(key) == "" })
-		if r.State != publish.StateAlreadyPublished || len(all) != 1 || !r.Due.IsZero() {
+		w.Now = w.Now.Add(30 * 24 * time.Hour) // the log is kept longer
+		if r.State != publish.StateAlreadyPublished || len(all) != 1 || !w.mustPublish().Due.IsZero() {
 			t.Errorf("after %d runs: got %+v and %d files", runs, r, len(all))
 		}
 	}
