@@ -38,6 +38,9 @@ func (a *Ages) orDefault() jobs.Ages {
 type PublishOptions struct {
 	To    string // folder or URL of the table; "": the folder tables/TOPIC of the store
 	Purge bool   // delete at once the files that only older versions of the table need
+
+	// ResetTypes learns the types of the columns again, after a wrong input has made text of one.
+	ResetTypes bool
 }
 
 // Published has the fields of publish.Result, and the address of the table in Table.
@@ -45,7 +48,7 @@ type Published = jobs.Published
 
 // Publish compacts the topic, and brings a Delta table up to date that has a row for each key.
 func (t *Topic) Publish(ctx context.Context, o PublishOptions) (Published, error) {
-	return t.runner.Publish(ctx, t.topic, jobs.PublishOptions{To: o.To, Purge: o.Purge})
+	return t.runner.Publish(ctx, t.topic, jobs.PublishOptions{To: o.To, Purge: o.Purge, ResetTypes: o.ResetTypes})
 }
 
 // Trim removes from Read the messages that are compacted and older than the setting retention. Latest and

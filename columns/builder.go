@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"fmt"
 	"math"
 	"strings"
 
@@ -100,6 +101,7 @@ type Builder struct {
 	rows    int
 	bytes   int64
 	unfit   int64
+	example string // see UnfitField
 
 	// Of one row.
 	splitter
@@ -139,6 +141,9 @@ func (b *Builder) Needed() (s Schema, isWider bool) { return b.wider, b.isWide }
 
 // Unfit returns how many of the added messages have something in _rest.
 func (b *Builder) Unfit() int64 { return b.unfit }
+
+// UnfitField returns the name of the first field that went into _rest, cut to 100 characters.
+func (b *Builder) UnfitField() string { return b.example }
 
 // Len returns the number of rows since the last Batch.
 func (b *Builder) Len() int { return b.rows }
@@ -210,20 +215,27 @@ func (b *Builder) addField(i int) {
 	case f.typ == None:
 	case i >= 0 && b.targets[i].to.len == b.rows && b.targets[i].add(f): // a name can be there twice
 		if f.isCut {
-			b.rest = f.appendRest(b.rest)
+			b.addRest(f)
 		}
 	default:
 		b.isWide = b.wider.widen(f, b.wider.columnOf(f)) || b.isWide
-		b.rest = f.appendRest(b.rest)
+		b.addRest(f)
 	}
 }
 
+func (b *Builder) addRest(f *field) {
+	if b.unfit == 0 && len(b.rest) == 0 {
+		b.example = fmt.Sprintf("%.100s", f.name)
+	}
+	b.rest = f.appendRest(b.rest)
+}
+
 // columnOf returns the number of the column of a field, or -1. A field that only has a similar name
-// leaves the column to the one of its row that has the very name. Of names that differ only in case
-// the first one counts: fold=partial puts the newest fields first.
+// leaves the column to the one of its row that has the very name. Of names that differ only in case, or by
+// _base64, the first one counts: fold=partial puts the newest fields first.
 func (b *Builder) columnOf(f *field) int {
 	i := b.schema.columnOf(f)
-	if i < 0 || strings.EqualFold(b.schema.origins[i].member, string(f.name)) {
+	if i < 0 || f.isBase64 || strings.EqualFold(b.schema.origins[i].member, string(f.name)) {
 		return i
 	}
 	for _, m := range b.members[:min(len(b.members), MaxColumns)] {
@@ -269,5 +281,5 @@ func (b *Builder) addTime(to *vector, name string, t segments.Millis) {
 		return
 	}
 	to.add(&null)
-	b.rest = textField([]byte(name), []byte(t.String())).appendRest(b.rest)
+	b.addRest(new(textField([]byte(name), []byte(t.String()))))
 }

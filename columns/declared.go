@@ -3,6 +3,7 @@ package columns
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,10 +44,39 @@ func (s *Schema) WithDeclared(row declared.Type) Schema {
 			if first == Binary && all.columns[i].Type == Binary {
 				all.origins[i].hint = hint
 			}
+		case f.IsEmpty && all.columns[i].Type != None && (hint.Kind == declared.Any || hint.Kind != all.origins[i].hint.Kind):
+			// The values of other inputs count more than a guess.
+		case all.columns[i].Type == String && isInferred(all.columns[i], all.origins[i].hint.Kind) && hint.Kind > declared.Cell && hint.Kind != declared.Binary:
+			// Another type would change the texts that the table has shown, such as +49.
 		case all.origins[i].hint.Equal(hint), all.origins[i].hint.Kind == declared.Any && hint.Kind == declared.Cell:
 			all.columns[i].Type, all.origins[i].hint = wider(all.columns[i].Type, first), hint
 		default: // what was inferred does not hold for another reading of the values
 			all.columns[i].Type, all.origins[i].hint = first, hint
+		}
+	}
+	return all
+}
+
+// WithoutTypes returns s as if the columns of some fields had had no value yet. They keep their names and places.
+func (s *Schema) WithoutTypes(isMeant func(field string) bool) Schema {
+	all := s.Clone()
+	for i, o := range all.origins {
+		if o.member != keyColumn && !all.columns[i].IsGiven && isMeant(o.member) {
+			all.columns[i].Type, all.origins[i].hint = None, declared.Type{}
+		}
+	}
+	return all
+}
+
+// Surprises describes the columns of s that can break a query that was written for old, or for the names of
+// the fields: those with another type, and new ones whose name was taken.
+func (s *Schema) Surprises(old *Schema) (all []string) {
+	for n, c := range s.columns {
+		switch i, member := old.find([]byte(c.Name)), s.origins[n].member; {
+		case i < 0 && c.Name != cmp.Or(columnName(member), "_"):
+			all = append(all, fmt.Sprintf("%s has the field %q, whose name is taken", c.Name, member))
+		case i >= 0 && !c.IsGiven && old.columns[i].Type != None && old.columns[i].Type.shown() != c.Type.shown():
+			all = append(all, fmt.Sprintf("%s was %s and is %s", c.Name, old.columns[i].Type.shown(), c.Type.shown()))
 		}
 	}
 	return all
@@ -75,6 +105,9 @@ func startOf(t declared.Type) (first Type, hint declared.Type) {
 	case declared.Timestamp, declared.LocalTimestamp:
 		return Timestamp, declared.Type{Kind: declared.Timestamp}
 	case declared.Decimal:
+		if t.Precision > MaxDigits && 0 <= t.Scale && t.Scale <= MaxDigits/2 {
+			return Decimal(MaxDigits, t.Scale), t
+		}
 		if !isFixed(t) {
 			return Decimal(18, 2), t // and as wide as its values need
 		}
@@ -132,6 +165,8 @@ func wider(t, u Type) Type {
 	switch {
 	case tIsDecimal && uIsDecimal:
 		return decimalOf(max(tDigits-tScale, uDigits-uScale), max(tScale, uScale))
+	case min(t, u) == Date && max(t, u) == Timestamp:
+		return Timestamp
 	case min(t, u) == Double && max(t, u) == Float:
 		return Double
 	}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -20,12 +21,12 @@ type field struct {
 
 	hasNoColumn bool // its name is that of a column which the value does not fill
 	isBase64    bool // its name says so, and its column has bytes
-	isCut       bool // its column has it without its nanoseconds
+	isCut       bool // its column has only a part of it
 }
 
 var (
 	keyName   = []byte(keyColumn)
-	valueName = []byte("value") // of a value that is no JSON object
+	valueName = []byte(declared.ValueName)
 )
 
 // splitter splits messages into fields. What it returns is valid until the next message.

@@ -63,7 +63,7 @@ func reuse[T any](buffer *[]T) {
 }
 
 // nestedAdder returns the adder of a nested column. Vectors can't take anything back, so a value is
-// read as a list of steps, which are done only if all of it fits.
+// read as a list of steps, which are done only if it fits. A struct fits also if some of its members do not.
 func nestedAdder(t declared.Type, to *vector, s *splitter) adder {
 	var steps []step
 	top := newPart(t, to, &steps, s)
@@ -126,25 +126,25 @@ func (p *part) add(f *field) bool {
 		return true
 	}
 	if p.read != nil {
-		return p.read(f, &(*p.steps)[len(*p.steps)-1].value)
+		v := &(*p.steps)[len(*p.steps)-1].value
+		return p.read(f, v) || readCut(p.Kind, f, v)
 	}
 	defer reuse(&p.scanner.Members)
-	if p.Kind == declared.List {
-		return bytes.HasPrefix(f.json, []byte("[")) && p.addElements(f)
+	if bytes.HasPrefix(f.json, []byte("[")) {
+		return p.Kind == declared.List && p.each(f.json, func(json []byte) bool { return p.addElement(f, json) }) ||
+			p.Kind == declared.Map && p.each(f.json, func(json []byte) bool { return p.addPair(f, json) })
 	}
 	if _, err := p.scanner.Value(f.json); err != nil || f.json[0] != '{' {
 		return false
 	}
-	if p.Kind == declared.Map {
-		return p.addEntries(f)
-	}
-	return p.addMembers(f.json)
+	return p.Kind == declared.Map && p.addEntries(f) || p.Kind == declared.Struct && p.addMembers(f)
 }
 
-func (p *part) addElements(list *field) bool {
-	for rest := trimSpace(list.json[1:]); rest[0] != ']'; {
+// each reports whether add has taken all elements of a JSON list.
+func (p *part) each(list []byte, add func(json []byte) bool) bool {
+	for rest := trimSpace(list[1:]); rest[0] != ']'; {
 		n, err := p.scanner.Value(rest)
-		if err != nil || !p.addElement(list, rest[:n]) {
+		if err != nil || !add(rest[:n]) {
 			return false
 		}
 		if rest = trimSpace(rest[n:]); rest[0] == ',' {
@@ -157,26 +157,44 @@ func (p *part) addElements(list *field) bool {
 func (p *part) addEntries(object *field) bool {
 	for _, m := range p.scanner.Members {
 		p.inner = textField(nil, p.row.unquote(object.json[m.NameFrom:m.NameTo]))
-		if !p.parts[0].add(&p.inner) || (*p.steps)[len(*p.steps)-1].isNull || !p.addElement(object, m.Value(object.json)) {
+		if !p.addKey() || !p.addElement(object, m.Value(object.json)) {
 			return false
 		}
 	}
 	return true
 }
 
+// addPair adds [key, value], as Kafka Connect writes an entry of a map whose keys are no texts.
+func (p *part) addPair(of *field, pair []byte) bool {
+	count := 0
+	return pair[0] == '[' && p.each(pair, func(json []byte) bool {
+		if count++; count > 1 {
+			return p.addElement(of, json)
+		}
+		p.row.set(&p.inner, nil, json)
+		return p.addKey()
+	}) && count == 2
+}
+
+// addKey adds p.inner as a key of a map.
+func (p *part) addKey() bool {
+	return p.parts[0].add(&p.inner) && !p.inner.isCut && !(*p.steps)[len(*p.steps)-1].isNull
+}
+
 // addElement adds a value of a list or map.
 func (p *part) addElement(of *field, json []byte) bool {
 	p.row.set(&p.inner, nil, json)
 	p.inner.isBase64 = of.isBase64
-	return p.parts[len(p.parts)-1].add(&p.inner)
+	fits := p.parts[len(p.parts)-1].add(&p.inner)
+	of.isCut = of.isCut || p.inner.isCut
+	return fits
 }
 
-func (p *part) addMembers(object []byte) bool {
+func (p *part) addMembers(object *field) bool {
 	clear(p.filled)
 	for _, m := range p.scanner.Members {
-		f := &p.inner
-		p.row.set(f, p.row.unquote(object[m.NameFrom:m.NameTo]), m.Value(object))
-		if f.typ == None {
+		f, before := &p.inner, len(*p.steps)
+		if p.row.set(f, p.row.unquote(object.json[m.NameFrom:m.NameTo]), m.Value(object.json)); f.typ == None {
 			continue
 		}
 		i, ok := p.byName[string(f.name)]
@@ -184,10 +202,14 @@ func (p *part) addMembers(object []byte) bool {
 			i, ok = p.byName[string(bytes.TrimSuffix(f.name, []byte(jsonvalue.BinarySuffix)))]
 			ok, f.isBase64 = ok && hasBytes(p.parts[i].Type), true
 		}
-		if !ok || p.filled[i] || !p.parts[i].add(f) {
+		switch {
+		case ok && !p.filled[i] && p.parts[i].add(f):
+			p.filled[i], object.isCut = true, object.isCut || f.isCut
+		case len(*p.steps) > maxValues:
 			return false
+		default:
+			*p.steps, object.isCut = (*p.steps)[:before], true
 		}
-		p.filled[i] = true
 	}
 	for i, isFilled := range p.filled {
 		if !isFilled {

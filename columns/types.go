@@ -81,6 +81,17 @@ func (t Type) String() string {
 	return typeNames[t]
 }
 
+// shown returns the type that other tools see.
+func (t Type) shown() Type {
+	switch t {
+	case None:
+		return String
+	case Int53:
+		return Long
+	}
+	return t
+}
+
 var decimalText = regexp.MustCompile(`^decimal\((\d+)(?:,(\d+))?\)$`)
 
 // parseType reads what String prints.

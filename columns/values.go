@@ -24,22 +24,26 @@ func adderOf(c Column, hint declared.Type, to *vector, s *splitter) adder {
 	isStrict := isInferred(c, hint.Kind) && c.Type != String
 	var v value
 	return func(f *field) bool {
-		if v.isNull = false; isStrict && !c.Type.holds(needs(hint.Kind, f)) {
+		if v.isNull = false; isStrict && wider(c.Type, needs(hint.Kind, f)) != c.Type {
 			return false
 		}
-		if !read(f, &v) {
-			if hint.Kind != declared.Timestamp {
-				return false
-			}
-			// Tables have microseconds. A null would be further from the truth than a time without its last digits.
-			at, ok := timeOf(f)
-			if v.n, f.isCut = at.UnixMicro(), ok; !ok {
-				return false
-			}
+		if !read(f, &v) && !readCut(hint.Kind, f, &v) {
+			return false
 		}
 		to.add(&v)
 		return true
 	}
+}
+
+// readCut reads a declared time without its nanoseconds, which tables do not have. A null would be further
+// from the truth.
+func readCut(hint declared.Kind, f *field, v *value) bool {
+	if hint != declared.Timestamp && hint != declared.LocalTimestamp {
+		return false
+	}
+	at, ok := timeOf(f)
+	v.n, f.isCut = at.UnixMicro(), ok
+	return ok
 }
 
 // isInferred reports whether a column takes only what it would have been inferred from.

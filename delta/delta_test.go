@@ -134,8 +134,10 @@ func alter(t *testing.T, table *Table, s *State, change func(*metadata)) *State 
 func TestCommentsStayAndRulesAreObeyed(t *testing.T) {
 	table := &Table{Objects: new(mem.Store)}
 	s, _ := latest(t, table)
-	s = alter(t, table, commit(t, table, s, 0), func(m *metadata) { m.Schema = strings.Replace(m.Schema, "{}", `{"comment":"count"}`, 1) })
-	if s = commit(t, table, s, 1); !strings.Contains(s.metadata.Schema, `"comment":"count"`) {
+	s = alter(t, table, commit(t, table, s, 0), func(m *metadata) {
+		m.Schema = strings.NewReplacer("{}", `{"comment":"count"}`, "true", "false").Replace(m.Schema)
+	})
+	if s = commit(t, table, s, 1); !strings.Contains(s.metadata.Schema, `"comment":"count"`) || fmt.Sprint(s.Required()) != "[[n]]" {
 		t.Errorf("the schema is %s", s.metadata.Schema)
 	}
 	for name, value := range map[string]string{"delta.appendOnly": "true", "delta.constraints.small": "n < 5", "delta.columnMapping.mode": "name"} {
@@ -159,6 +161,14 @@ func TestLogCleanupKeepsWhatTimeTravelNeeds(t *testing.T) {
 	f, err := table.list(ctx, s)
 	if v, end := logObject(f.log[0].Key); err != nil || v != 9 || end != checkpointEnd || len(f.log) != 13 {
 		t.Errorf("the log is %v, %v; want all from checkpoint 9 on", f.log, err)
+	}
+	now = now.Add(31 * 24 * time.Hour) // without a commit
+	if err := table.Maintain(ctx, s, now); err != nil {
+		t.Fatal(err)
+	}
+	f, err = table.list(ctx, s)
+	if v, _ := logObject(f.log[0].Key); err != nil || v != 19 || !s.Due(now).IsZero() {
+		t.Errorf("the idle log is %v, %v; want all from checkpoint 19 on", f.log, err)
 	}
 }
 

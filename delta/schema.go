@@ -3,6 +3,7 @@ package delta
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 )
@@ -20,15 +21,43 @@ type compound struct {
 	Fields  []field         `json:"fields"`
 	Element json.RawMessage `json:"elementType"`
 	Value   json.RawMessage `json:"valueType"`
+
+	ElementCanBeNull bool `json:"containsNull"`
+	ValueCanBeNull   bool `json:"valueContainsNull"`
 }
 
-func partsOf(t json.RawMessage) (c compound) {
+func partsOf(t json.RawMessage) compound {
+	c := compound{ElementCanBeNull: true, ValueCanBeNull: true}
 	_ = json.Unmarshal(t, &c) // a primitive type has none
 	return c
 }
 
-// schemaString returns the columns of Arrow as Delta has them. They keep the metadata that they have
-// in the schema was.
+// Required returns the paths of the columns and their parts that are NOT NULL. The part of a list is called
+// element, and that of a map value. Commit keeps them so; its caller must add no file with nulls there.
+func (s *State) Required() [][]string {
+	if s.metadata == nil {
+		return nil
+	}
+	return required(json.RawMessage(s.metadata.Schema), nil)
+}
+
+func required(t json.RawMessage, at []string) (paths [][]string) {
+	if len(t) == 0 || t[0] == '"' {
+		return nil
+	}
+	c := partsOf(t)
+	for _, f := range append(c.Fields, field{"element", c.Element, c.ElementCanBeNull, nil}, field{"value", c.Value, c.ValueCanBeNull, nil}) {
+		path := append(slices.Clip(at), f.Name)
+		if !f.Nullable {
+			paths = append(paths, path)
+		}
+		paths = append(paths, required(f.Type, path)...)
+	}
+	return paths
+}
+
+// schemaString returns the columns of Arrow as Delta has them. They keep the metadata and the NOT NULL that
+// they have in the schema was.
 func schemaString(s *arrow.Schema, was string) string {
 	return string(typeOf(arrow.StructOf(s.Fields()...), partsOf(json.RawMessage(was))))
 }
@@ -39,10 +68,10 @@ func typeOf(t arrow.DataType, was compound) json.RawMessage {
 	case *arrow.StructType:
 		value = map[string]any{"type": "struct", "fields": fieldsOf(t, was)}
 	case *arrow.ListType:
-		value = map[string]any{"type": "array", "elementType": typeOf(t.Elem(), partsOf(was.Element)), "containsNull": true}
+		value = map[string]any{"type": "array", "elementType": typeOf(t.Elem(), partsOf(was.Element)), "containsNull": was.ElementCanBeNull}
 	case *arrow.MapType:
 		value = map[string]any{
-			"type": "map", "keyType": typeOf(t.KeyType(), compound{}), "valueType": typeOf(t.ItemType(), partsOf(was.Value)), "valueContainsNull": true,
+			"type": "map", "keyType": typeOf(t.KeyType(), compound{}), "valueType": typeOf(t.ItemType(), partsOf(was.Value)), "valueContainsNull": was.ValueCanBeNull,
 		}
 	case *arrow.Decimal128Type:
 		value = fmt.Sprintf("decimal(%d,%d)", t.Precision, t.Scale)
@@ -67,8 +96,8 @@ func fieldsOf(t *arrow.StructType, was compound) []field {
 		if metadata == nil {
 			metadata = map[string]json.RawMessage{}
 		}
-		// A column that can't be null would need the feature invariants.
-		fields = append(fields, field{f.Name, typeOf(f.Type, partsOf(old[f.Name].Type)), true, metadata})
+		known, isKnown := old[f.Name]
+		fields = append(fields, field{f.Name, typeOf(f.Type, partsOf(known.Type)), known.Nullable || !isKnown, metadata})
 	}
 	return fields
 }

@@ -69,7 +69,7 @@ func (r *run) append(ctx context.Context, rec *format.Record) error {
 		return r.unit.Bad(rec, err)
 	}
 	r.count(rec, sum)
-	r.types.add(rec.Types)
+	r.types.add(rec)
 	return nil
 }
 
@@ -235,8 +235,8 @@ func (r *run) persist(ctx context.Context, u *upload) error {
 
 // note asks what the topic remembers with the next commit.
 func (r *run) note(ctx context.Context) (err error) {
-	if r.settings.Remember == nil {
-		return nil
+	if err := r.warnOfTypes(ctx); err != nil || r.settings.Remember == nil {
+		return err
 	}
 	spelling := r.settings.Format.KeySpelling
 	if r.reader != nil {
@@ -254,7 +254,7 @@ func (r *run) edit(at mark) manifest.Append {
 	}
 	edit := r.tail.edit(r.base.Last, source)
 	edit.Sources, edit.Reading = slices.AppendSeq(edit.Sources, maps.Values(r.shared)), r.reading
-	edit.Types = r.types.all
+	edit.Types = r.types.all()
 	edit.Merged = at.merged
 	return edit
 }

@@ -1,24 +1,150 @@
 package ingest
 
-import "github.com/ledgerfold/ledgerfold/internal/declared"
+import (
+	"bytes"
+	"context"
+	"slices"
 
-// rowTypes joins what the inputs of a run declare of their rows. Each commit takes it to the topic.
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
+)
+
+// rowTypes joins what the inputs of a run declare of their rows, and finds the fields that have no value in any
+// of them. Each commit takes that to the topic.
 type rowTypes struct {
-	all  declared.Type
-	last *declared.Type
-	seen map[*declared.Type]bool // records of several schemas can take turns
+	earlier declared.Type // of schemas that have left recent
+	recent  []*rowType    // records of several schemas can take turns
+	last    *rowType
+	warned  map[string]bool // names of fields
+
+	scanner jsonscan.Scanner
+	room    []byte
 }
 
-func (r *rowTypes) add(t *declared.Type) {
-	if t == r.last || t == nil || t.Kind != declared.Struct {
+// rowType is one schema.
+type rowType struct {
+	source *declared.Type
+	row    declared.Type
+	empty  map[string]*declared.Field // of row
+	nulls  [][]byte                   // how these are written when they are null, in their order
+}
+
+func (r *rowTypes) add(rec *format.Record) {
+	if rec.Types == nil || rec.Types.Kind != declared.Struct {
 		return
 	}
-	if r.last = t; r.seen[t] {
+	if r.last == nil || r.last.source != rec.Types {
+		r.last = r.find(rec.Types)
+	}
+	for i := 0; len(r.last.empty) > 0 && i < len(rec.Messages); i++ {
+		if value := rec.Messages[i].Value; len(value) > 0 && !r.last.hasNulls(value) {
+			r.fill(r.last, value)
+		}
+	}
+}
+
+func (r *rowTypes) find(source *declared.Type) *rowType {
+	if i := slices.IndexFunc(r.recent, func(t *rowType) bool { return t.source == source }); i >= 0 {
+		return r.recent[i]
+	}
+	if len(r.recent) == 64 {
+		r.earlier, r.recent = r.all(), nil
+	}
+	t := &rowType{source: source, row: source.Bounded().Emptied(), empty: make(map[string]*declared.Field)}
+	for i, f := range t.row.Fields {
+		t.empty[f.Name] = &t.row.Fields[i]
+	}
+	r.recent = append(r.recent, t)
+	return t
+}
+
+// hasNulls reports, without parsing a flat row, that its empty fields are null in it. It may fail to see that.
+func (t *rowType) hasNulls(row []byte) bool {
+	if t.nulls == nil || bytes.IndexByte(row[1:], '{') >= 0 {
+		return false
+	}
+	for _, null := range t.nulls {
+		i := bytes.Index(row, null[len(`,"`):]) // a search for a comma would stop at each member
+		if i < len(`,"`) || !bytes.HasPrefix(row[i-len(`,"`):], null) {
+			return false
+		}
+		row = row[i:]
+	}
+	return true
+}
+
+// fill notes which fields have a value in a row.
+func (r *rowTypes) fill(t *rowType, row []byte) {
+	before := len(t.empty)
+	note := func(f *declared.Field, json []byte) {
+		if f != nil && showsType(f.Type.Kind, json) {
+			f.IsEmpty = false
+			delete(t.empty, f.Name)
+		}
+	}
+	if _, err := r.scanner.Value(row); err != nil || row[0] != '{' {
+		note(t.empty[declared.ValueName], row)
 		return
 	}
-	const maxSeen = 64
-	if r.seen == nil || len(r.seen) == maxSeen {
-		r.seen = make(map[*declared.Type]bool)
+	for _, m := range r.scanner.Members {
+		r.room = r.room[:0]
+		name := jsonscan.Unquote(&r.room, row[m.NameFrom:m.NameTo])
+		note(t.empty[string(name)], m.Value(row))
+		if plain, ok := bytes.CutSuffix(name, []byte(jsonvalue.BinarySuffix)); ok {
+			note(t.empty[string(plain)], m.Value(row))
+		}
 	}
-	r.all, r.seen[t] = r.all.Join(t.Bounded()).Bounded(), true
+	if len(t.empty) == before {
+		return
+	}
+	t.nulls = nil
+	for _, f := range t.row.Fields {
+		if f.IsEmpty {
+			if f.Type.Kind == declared.Binary { // its value can have another name
+				t.nulls = nil
+				return
+			}
+			t.nulls = append(t.nulls, append(jsonvalue.AppendText([]byte(","), f.Name), ":null"...))
+		}
+	}
+}
+
+// showsType reports whether the writer of a value must have known its type.
+func showsType(kind declared.Kind, json []byte) bool {
+	switch string(json) {
+	case "null", "[]":
+		return false
+	case `""`:
+		return kind != declared.Cell
+	}
+	return true
+}
+
+// all returns the type of all rows until now.
+func (r *rowTypes) all() declared.Type {
+	all := r.earlier
+	for _, t := range r.recent {
+		all = all.Join(t.row).Bounded()
+	}
+	return all
+}
+
+// warnOfTypes names each field that the next commit turns into text for tables.
+func (r *run) warnOfTypes(ctx context.Context) error {
+	if r.types.last == nil {
+		return nil
+	}
+	known, err := r.base.DeclaredTypes(ctx)
+	for was, now := range known.Conflicts(r.types.all()) {
+		if r.types.warned == nil {
+			r.types.warned = make(map[string]bool)
+		}
+		if !r.types.warned[was.Name] {
+			r.warn("the field %q is %s in this input, and was %s before; tables have it as text, as it is stored. If you replace the rows of one type, see compact publish --reset-types", was.Name, now.Type.Kind, was.Type.Kind)
+		}
+		r.types.warned[was.Name] = true
+	}
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/columns"
@@ -58,6 +59,12 @@ func (t types) changes() ([]change[Source], error) {
 	return []change[Source]{put(Source{Name: typesSource, Lines: 1, Origin: string(text)})}, err
 }
 
+// DeclaredTypes returns what the inputs of the topic have declared of their rows. It may read a node of the manifest.
+func (m *Manifest) DeclaredTypes(ctx context.Context) (declared.Type, error) {
+	t, err := m.types(ctx)
+	return t.Declared, err
+}
+
 // declare returns what adds the type of some rows to m.
 func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[Source], error) {
 	if rows.Kind != declared.Struct {
@@ -68,8 +75,40 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 	if err != nil || all.Equal(t.Declared) {
 		return nil, err
 	}
-	t.Declared = all
+	replaced := make(map[string]bool)
+	for i, f := range all.Fields {
+		if was := t.Declared.Fields; i < len(was) && was[i].IsEmpty && !was[i].Type.Equal(f.Type) ||
+			len(was) == 0 && m.Settings.Columns == ColumnsTyped { // the user has asked for the types of the inputs
+			replaced[f.Name] = true
+		}
+	}
+	if t.Declared = all; len(replaced) == 0 || !m.isTyped(t) {
+		return t.changes()
+	}
+	return m.forget(t, func(field string) bool { return replaced[field] })
+}
+
+// forget returns what stores t without the types that the columns of some fields have got.
+func (m *Manifest) forget(t types, isMeant func(field string) bool) ([]change[Source], error) {
+	if m.Schema = ""; t.Columns == "" {
+		return t.changes()
+	}
+	s, err := columns.Decode(t.Columns)
+	if err != nil {
+		return nil, err
+	}
+	s = s.WithoutTypes(isMeant)
+	s = s.WithDeclared(t.Declared)
+	t.Columns = s.Encode()
 	return t.changes()
+}
+
+// isTyped reports whether the tables of the topic get the types of its inputs.
+func (m *Manifest) isTyped(t types) bool {
+	if m.Settings.Columns != ColumnsAuto {
+		return m.Settings.Columns == ColumnsTyped
+	}
+	return m.Schema == "" || t.Columns != "" && !m.hasLostTypes(t)
 }
 
 // inferred returns the columns that are known without the setting schema.
@@ -102,7 +141,7 @@ func (m *Manifest) TableColumns(ctx context.Context) (columns.Schema, error) {
 		return plain, err
 	}
 	t, err := m.types(ctx)
-	if err != nil || m.Settings.Columns == ColumnsAuto && m.Schema != "" && t.Columns == "" || m.hasLostTypes(t) {
+	if err != nil || !m.isTyped(t) {
 		return plain, err
 	}
 	inferred, err := t.inferred()
@@ -150,4 +189,27 @@ func (m *Manifest) widenTyped(ctx context.Context, s *columns.Schema) (all colum
 		return all, err
 	}
 	return all, changeList(ctx, m, &m.lists.Sources, "sources", changes...)
+}
+
+// ResetTypes makes the topic learn the types of its columns again: inferred ones from the rows that it has now,
+// and declared ones from the next input that has values for them. It conflicts with nothing. If the
+// tables of the topic are not typed, the error is ErrUntyped.
+type ResetTypes struct{}
+
+// ErrUntyped says that the tables of a topic have the columns of release 6fcb881.
+var ErrUntyped = errors.New("only typed columns can be reset; set columns=typed first")
+
+func (ResetTypes) kind() string { return "reset_types" }
+
+func (ResetTypes) apply(ctx context.Context, m *Manifest) error {
+	t, err := m.types(ctx)
+	if err != nil || !m.isTyped(t) {
+		return cmp.Or(err, ErrUntyped)
+	}
+	t.Declared = t.Declared.Emptied()
+	changes, err := m.forget(t, func(string) bool { return true })
+	if err != nil {
+		return err
+	}
+	return changeList(ctx, m, &m.lists.Sources, "sources", changes...)
 }

@@ -1,11 +1,14 @@
 package publish
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -46,6 +49,13 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	if err := r.complete(ctx, pairs); err != nil {
 		return nil, err
 	}
+	found := r.schema
+	if r.schema.IsTyped() {
+		r.schema = r.schema.WithKey() // also before the first row
+	}
+	if was, err := columns.Decode(cmp.Or(r.snapshot.Schema, "*")); err == nil {
+		r.result.Surprises = strings.Join(r.schema.Surprises(&was), "; ")
+	}
 	c := &Change{
 		ID: r.id, Time: r.topic.Now(), Topic: string(r.topic.ID()), Name: r.topic.Name(), TopicVersion: int64(r.m.Version), Put: r.store,
 		Schema: r.schema.Encode(), Columns: r.columns(), Purge: r.options.Purge, IsCopyOnWrite: r.m.Settings.CopyOnWrite, erased: erased,
@@ -67,7 +77,7 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	if s := r.snapshot; c.IsEmpty() && s.Schema == c.Schema && s.Topic == c.Topic && s.IsCopyOnWrite == c.IsCopyOnWrite && !s.IsAltered && !c.Purge {
 		return nil, nil
 	}
-	return c, r.keepSchema(ctx)
+	return c, r.keepSchema(ctx, &found)
 }
 
 // pairs returns the compacted segments that may have rows of the table, with the files that the table

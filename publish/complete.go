@@ -94,6 +94,7 @@ func (r *run) take(ctx context.Context, d *draft) {
 	r.result.Wrote.Files++
 	r.result.Wrote.Rows += d.made.Rows
 	r.result.Wrote.Unfit += d.unfit
+	r.result.UnfitField = cmp.Or(r.result.UnfitField, d.field)
 }
 
 // draftBytes is the memory of all drafts that are being made. The rest is for uploads, the GC and the program.

@@ -40,6 +40,7 @@ func snapshotOf(d *delta.State) *Snapshot {
 	}
 	s := &Snapshot{Version: d.Version, ID: d.ID(), Topic: d.Property(PropertyTopic), Schema: d.Property(PropertySchema), Own: d, Due: d.Due, Measure: deltaMeasure(d)}
 	s.IsCopyOnWrite = d.Property(PropertyCopyOnWrite) == "true"
+	s.Required = d.Required()
 	s.ForbidsVectors = !s.IsCopyOnWrite && !d.AllowsVectors()
 	for _, f := range d.Files {
 		var deleted int64

@@ -63,10 +63,7 @@ func deltaBound(t arrow.DataType, bound any, isUpper bool) any {
 		}
 		return json.Number(strconv.FormatFloat(v, 'e', -1, 64)) // never an integer, so that -0 keeps its sign
 	case decimal128.Num:
-		if !v.FitsInPrecision(15) { // some engines read it by way of a double
-			return nil
-		}
-		return json.Number(v.ToString(t.(*arrow.Decimal128Type).Scale))
+		return decimalBound(t.(*arrow.Decimal128Type), v, isUpper)
 	case arrow.Date32:
 		return timeBound(v.ToTime(), time.DateOnly)
 	case arrow.Timestamp:
@@ -77,6 +74,21 @@ func deltaBound(t arrow.DataType, bound any, isUpper bool) any {
 		return timeBound(at, "2006-01-02T15:04:05.000Z")
 	}
 	return bound
+}
+
+// decimalBound moves a bound of many digits outwards, by more than engines lose that read it by way of a double.
+func decimalBound(t *arrow.Decimal128Type, v decimal128.Num, isUpper bool) any {
+	const exactDigits = 15
+	if digits := len(v.Abs().BigInt().String()); digits > exactDigits {
+		margin := decimal128.GetScaleMultiplier(digits - exactDigits + 1)
+		if !isUpper {
+			margin = margin.Negate()
+		}
+		if v = v.Add(margin); !v.FitsInPrecision(t.Precision) {
+			return nil
+		}
+	}
+	return json.Number(v.ToString(t.Scale))
 }
 
 func timeBound(at time.Time, layout string) any {

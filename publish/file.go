@@ -45,6 +45,7 @@ type draft struct {
 	made  *File
 	body  *segments.Buffer
 	unfit int64
+	field string // see Result.UnfitField
 }
 
 // encode makes a file of the rows of a segment that the table shows now, unless they need a wider schema.
@@ -65,7 +66,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	body := new(segments.Buffer)
 	file, b := parquet.NewTableWriter(body, d.columns), columns.NewBuilder(d.schema)
 	file.LimitRowGroups(r.groupBytes())
-	if d.wider, err = build(ctx, from, missing, b, d.sample, file); err != nil || d.wider != nil {
+	if d.wider, err = build(ctx, from, missing, b, d.sample, checked{file, d.columns, r.snapshot.Required}); err != nil || d.wider != nil {
 		return err
 	}
 	missing.RunOptimize()
@@ -87,7 +88,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	if err := file.Close(); err != nil {
 		return err
 	}
-	d.body, d.unfit = body, b.Unfit()
+	d.body, d.unfit, d.field = body, b.Unfit(), b.UnfitField()
 	d.made = &File{
 		Path: d.path, Size: body.Size(), Rows: from.Info().Counts.Rows() - int64(missing.GetCardinality()),
 		Statistics: statisticsOf(file, d.columns, len(d.schema.Columns()), r.snapshot.Measure),
@@ -152,9 +153,12 @@ func (r *run) fits(ctx context.Context, d *draft) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", f.Path, err)
 	}
+	ids := make(map[string]string)
 	for _, c := range d.columns.Fields() {
-		id, _ := c.Metadata.GetValue(parquet.FieldID)
-		if was, ok := footer.FieldIDs[c.Name]; ok && was != id {
+		ids[c.Name], _ = c.Metadata.GetValue(parquet.FieldID)
+	}
+	for name, id := range footer.FieldIDs {
+		if ids[name] != id {
 			return false, nil // the column was dropped or renamed in between
 		}
 	}

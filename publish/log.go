@@ -52,6 +52,10 @@ type Snapshot struct {
 	// IsAltered says that another program has changed the table, so that its files may not have its columns.
 	IsAltered bool
 
+	// Required has the paths of the columns, and of their parts, that a user has made NOT NULL. The part of a list
+	// is called element, and that of a map value. A run that would write a null there fails with ErrUnsupported.
+	Required [][]string
+
 	IsCopyOnWrite  bool // the last Change was
 	ForbidsVectors bool // a user or a catalog has decided that the table gets no deletion vectors
 

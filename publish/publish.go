@@ -80,6 +80,12 @@ type Result struct {
 	// has taken them out of the table, and written the rows of the topic again.
 	Replaced int `json:"replaced_files,omitempty"`
 
+	// Surprises describes, for people, the columns that have got another type, or not the name of their field.
+	Surprises string `json:"-"`
+
+	// UnfitField is the name of one of the fields that the run has written to _rest.
+	UnfitField string `json:"-"`
+
 	// KeepsFormat says that the table was made before table_mode=copy-on-write, and old readers still refuse it.
 	KeepsFormat bool `json:"keeps_format,omitempty"`
 
@@ -240,11 +246,11 @@ func SegmentOf(path string) string {
 }
 
 // keepSchema keeps a schema that was widened with the topic, for other tables and for readers.
-func (r *run) keepSchema(ctx context.Context) error {
+func (r *run) keepSchema(ctx context.Context, s *columns.Schema) error {
 	known, err := r.m.TableColumns(ctx)
-	inferred := r.schema.Inferred()
+	inferred := s.Inferred()
 	getsTypes := r.m.Schema != "" && !inferred.IsPlain()
-	if err != nil || known.Equal(&r.schema) && !getsTypes {
+	if err != nil || known.Equal(s) && !getsTypes {
 		return err
 	}
 	_, err = r.topic.Commit(ctx, manifest.Change{Edit: manifest.Widen{Schema: inferred}})

@@ -22,6 +22,7 @@ type keyedRows struct {
 	rowErrors
 	results *mapping.Reader
 	types   *declared.Type
+	twins   *twins // can be nil
 	speller *keyspell.Speller
 	key     keyspell.Key // what all keys have in common
 	hasKeys bool         // one was read
@@ -53,13 +54,16 @@ func newKeyedRows(file rows.File, s *Settings, ahead int, speller *keyspell.Spel
 		rowErrors: rowErrors{s: s}, types: typeOfValues(file.Types(), &rules), results: mapping.NewReader(file, rules, ahead, s.Warn),
 		speller: speller, key: keyspell.Key{IsUntyped: s.Name == CSV, IsOfRow: true, Format: s.Name},
 	}
+	if s.Partial {
+		f.twins = twinsOf(f.types)
+	}
 	if len(rules.Key) == 1 {
 		f.key.Column = rules.Key[0][len(rules.Key[0])-1]
 	}
 	return f
 }
 
-// typeOfValues returns the type of the values that are made of rows, if these are objects.
+// typeOfValues returns the type of the values that are made of rows, as that of an object; nil if their JSON tells it.
 func typeOfValues(row *declared.Type, rules *mapping.Rules) *declared.Type {
 	if row == nil {
 		return nil
@@ -72,12 +76,18 @@ func typeOfValues(row *declared.Type, rules *mapping.Rules) *declared.Type {
 	}
 	for _, name := range rules.Value {
 		i := slices.IndexFunc(t.Fields, func(f declared.Field) bool { return f.Name == name })
-		if i < 0 || t.Fields[i].Type.Kind != declared.Struct {
+		if i < 0 {
 			return nil
 		}
 		t = t.Fields[i].Type
 	}
-	return &t
+	switch t.Kind {
+	case declared.Struct:
+		return &t
+	case declared.Float, declared.Double, declared.Decimal, declared.Date, declared.Timestamp, declared.LocalTimestamp, declared.List:
+		return &declared.Type{Kind: declared.Struct, Fields: []declared.Field{{Name: declared.ValueName, Type: t}}}
+	}
+	return nil
 }
 
 func (f *keyedRows) Next(rec *Record) error {
@@ -131,7 +141,10 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 		f.hasKeys = true
 	}
 	rec.Messages, rec.Types = f.message[:], f.types
-	if former := &r.Parts; r.HasFormer || string(m.Key) != string(r.Key) {
+	if f.twins != nil {
+		m.Value = f.twins.complete(m.Value)
+	}
+	if former := &r.Parts; r.HasFormer || f.twins != nil || string(m.Key) != string(r.Key) {
 		if r.HasFormer {
 			former = &r.Former
 		}

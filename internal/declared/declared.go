@@ -14,7 +14,14 @@ type Type struct {
 type Field struct {
 	Name string `json:"name,omitempty"`
 	Type Type   `json:"type"`
+
+	// IsEmpty says that a field of a row has had no value. Then its type is a guess, which gives way to any
+	// other: DuckDB writes a column of nulls as integers, and pandas as doubles.
+	IsEmpty bool `json:"empty,omitempty"`
 }
+
+// ValueName is the name of the field that stands for a value that is no object.
+const ValueName = "value"
 
 // Kind says what a value is, and how package jsonvalue writes it.
 type Kind uint8

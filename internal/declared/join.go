@@ -1,6 +1,7 @@
 package declared
 
 import (
+	"iter"
 	"slices"
 	"strings"
 )
@@ -8,7 +9,7 @@ import (
 // Equal reports whether two types are the same.
 func (t Type) Equal(u Type) bool {
 	return t.Kind == u.Kind && t.Precision == u.Precision && t.Scale == u.Scale &&
-		slices.EqualFunc(t.Fields, u.Fields, func(f, g Field) bool { return f.Name == g.Name && f.Type.Equal(g.Type) })
+		slices.EqualFunc(t.Fields, u.Fields, func(f, g Field) bool { return f.Name == g.Name && f.IsEmpty == g.IsEmpty && f.Type.Equal(g.Type) })
 }
 
 // Join returns a type for the values of t and of u, as when a source changes its schema. Fields of t
@@ -32,7 +33,7 @@ func (t Type) Join(u Type) Type {
 		return joined
 	case t.Kind == Cell && u.Kind <= Long: // cells are inferred as these
 		return t
-	case t.Kind == Any, t.Kind == Cell && len(u.Fields) == 0, isWhole && u.Kind == Long, t.Kind == String && u.Kind == Binary:
+	case t.Kind == Any, t.Kind == Cell && len(u.Fields) == 0 && u.Kind != Base64, isWhole && u.Kind == Long, t.Kind == String && u.Kind == Binary:
 		return u
 	case isWhole && u.Kind == Decimal:
 		return u.Join(Type{Kind: Decimal, Precision: 19})
@@ -58,12 +59,47 @@ func joinFields(old, now []Field) []Field {
 	}
 	for _, f := range now {
 		if i, ok := places[f.Name]; ok {
-			all[i].Type = all[i].Type.Join(f.Type)
+			all[i] = all[i].join(f)
 		} else if f.Type.Kind != Cell || !cells[strings.ToLower(f.Name)] {
 			all = append(all, f)
 		}
 	}
 	return all
+}
+
+// join joins a field with a later one of the same name.
+func (f Field) join(g Field) Field {
+	switch {
+	case f.IsEmpty && (!g.IsEmpty || f.Type.Kind <= Cell):
+		return g
+	case g.IsEmpty && (!f.IsEmpty || f.Type.Kind != g.Type.Kind):
+		return f
+	}
+	return Field{f.Name, f.Type.Join(g.Type), f.IsEmpty}
+}
+
+// Emptied returns the type of a row with fields that are all empty. The caller owns its Fields.
+func (t Type) Emptied() Type {
+	t.Fields = slices.Clone(t.Fields)
+	for i := range t.Fields {
+		t.Fields[i].IsEmpty = true
+	}
+	return t
+}
+
+// Conflicts yields the fields of two rows that have nothing in common, and that were no String in the first.
+func (t Type) Conflicts(u Type) iter.Seq2[Field, Field] {
+	return func(yield func(was, now Field) bool) {
+		for _, was := range t.Fields {
+			i := slices.IndexFunc(u.Fields, func(f Field) bool { return f.Name == was.Name })
+			if i < 0 || was.IsEmpty || was.Type.Kind == String || was.Type.Kind <= Cell && u.Fields[i].Type.Kind == String {
+				continue
+			}
+			if was.join(u.Fields[i]).Type.Kind == String && !yield(was, u.Fields[i]) {
+				return
+			}
+		}
+	}
 }
 
 // What a topic keeps of the type of its rows.
@@ -98,6 +134,8 @@ var kindNames = []string{
 	String: "string", Binary: "binary", Date: "date", Time: "time", Timestamp: "timestamp", LocalTimestamp: "local_timestamp",
 	Struct: "struct", List: "list", Map: "map", Base64: "base64",
 }
+
+func (k Kind) String() string { return kindNames[k] }
 
 // MarshalText returns the name under which a kind is stored.
 func (k Kind) MarshalText() ([]byte, error) { return []byte(kindNames[k]), nil }

@@ -34,6 +34,8 @@ type TablePlace struct {
 type PublishOptions struct {
 	To    string // address of the table; "": its folder in the store
 	Purge bool   // see publish.Options
+
+	ResetTypes bool // see manifest.ResetTypes
 	RunOptions
 }
 
@@ -48,6 +50,11 @@ func (j *Runner) Publish(ctx context.Context, t *manifest.Topic, o PublishOption
 	compacted, err := j.compact(ctx, t, o.RunOptions)
 	if err != nil {
 		return Published{}, err
+	}
+	if o.ResetTypes {
+		if _, err := t.Commit(ctx, manifest.Change{Edit: manifest.ResetTypes{}}); err != nil {
+			return Published{}, err
+		}
 	}
 	if isLost, err := compacted.Manifest.HasLostTypes(ctx); err == nil && isLost {
 		j.log().Warn("the table has lost the types of its inputs, as when release 6fcb881 publishes it; when all programs are updated, set columns=typed", "topic", t.Name())
@@ -108,13 +115,16 @@ func placeOf(kind manifest.PlaceKind, to string, at TablePlace) (p manifest.Plac
 // warnOfTable says where a table that was just written is not what its user may expect.
 func (j *Runner) warnOfTable(r publish.Result) {
 	if r.Wrote.Unfit > 0 {
-		j.log().Warn("some fields do not fit the columns; they are in the column _rest", "topic", r.Topic, "messages", r.Wrote.Unfit)
+		j.log().Warn("some fields do not fit the columns; they are in the column _rest", "topic", r.Topic, "messages", r.Wrote.Unfit, "first_field", r.UnfitField)
+	}
+	if r.Surprises != "" {
+		j.log().Warn("queries of the table may have to change", "topic", r.Topic, "columns", r.Surprises)
 	}
 	if r.Rows == 0 && r.Keyless > 0 {
 		j.log().Warn("the table is empty, because it has a row for each key, and the messages have no keys; ingest them with --key COLUMN", "topic", r.Topic, "messages", r.Keyless)
 	}
 	if r.Replaced > 0 {
-		j.log().Warn("another program had written to the table; its files were replaced by the rows of the topic. Turn off OPTIMIZE and automatic compaction for this table", "topic", r.Topic, "files", r.Replaced)
+		j.log().Warn("another program had written to the table; its files were replaced by the rows of the topic. Change rows in the topic, and run no OPTIMIZE or automatic compaction on the table", "topic", r.Topic, "files", r.Replaced)
 	}
 	if r.KeepsFormat && r.State == publish.StatePublished {
 		j.log().Warn("the table has no deletion vectors, but Iceberg cannot go back to version 2; for older engines, delete the table and publish it again", "topic", r.Topic)

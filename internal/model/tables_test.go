@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/model"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -31,9 +33,12 @@ type table struct {
 }
 
 func (w *world) takePublish(d dice) {
-	o := jobs.PublishOptions{To: pick(d, "", "", lake), Purge: d.oneIn(3)}
-	w.tell("publish to %q, purge %v", o.To, o.Purge)
+	o := jobs.PublishOptions{To: pick(d, "", "", lake), Purge: d.oneIn(3), ResetTypes: d.oneIn(5)}
+	w.tell("publish to %q, purge %v, reset types %v", o.To, o.Purge, o.ResetTypes)
 	_, err := w.jobs.Publish(ctx, w.Topic.Topic, o)
+	if o.ResetTypes = false; errors.Is(err, manifest.ErrUntyped) {
+		_, err = w.jobs.Publish(ctx, w.Topic.Topic, o)
+	}
 	must(err)
 	w.compacted()
 	w.published(o.To)

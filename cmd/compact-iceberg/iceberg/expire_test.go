@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 
@@ -24,7 +25,7 @@ func TestWhatUsersSetOnATableStays(t *testing.T) {
 	log := icebergTables.Log(store, tabletest.Address).(*Log)
 	entry := 0
 	update := func(isPurge bool) (table.Metadata, error) {
-		topic.Add(fmt.Sprintf(`0:%d a={"n%[1]d":1}`, entry))
+		topic.Add(fmt.Sprintf(`0:%d a={"id":1,"n%[1]d":1}`, entry))
 		_, err := compactor.Run(ctx, topic.Topic, compactor.Job{})
 		topic.Must(err)
 		_, runErr := publish.Run(ctx, topic.Topic, store, publish.Options{Log: log, Purge: isPurge})
@@ -36,9 +37,9 @@ func TestWhatUsersSetOnATableStays(t *testing.T) {
 	m, err := update(false)
 	topic.Must(err)
 	first, fields := m.CurrentSnapshot().SnapshotID, m.CurrentSchema().Fields()
-	fields[0].Doc = "the order"
+	fields[1].Doc, fields[1].Required = "the order", true
 	_, err = log.Catalog.Commit(ctx, m, nil, []table.Update{
-		table.NewAddSchemaUpdate(iceberg.NewSchema(9, fields...)), table.NewSetCurrentSchemaUpdate(-1),
+		table.NewAddSchemaUpdate(iceberg.NewSchemaWithIdentifiers(9, []int{fields[1].ID}, fields...)), table.NewSetCurrentSchemaUpdate(-1),
 		table.NewSetSnapshotRefUpdate("year_end", first, table.TagRef, 0, 0, 0),
 		table.NewSetSnapshotRefUpdate("trial", first, table.BranchRef, 1000, 0, 0),
 		table.NewSetSnapshotRefUpdate(table.MainBranch, first, table.BranchRef, 0, 0, 4),
@@ -48,8 +49,11 @@ func TestWhatUsersSetOnATableStays(t *testing.T) {
 		m, err = update(false)
 		topic.Must(err)
 	}
-	if len(m.Snapshots()) != 4+1 || m.SnapshotByName("trial") != nil || m.CurrentSchema().Field(0).Doc != "the order" {
+	if len(m.Snapshots()) != 4+1 || m.SnapshotByName("trial") != nil || m.CurrentSchema().Field(1).Doc != "the order" {
 		t.Errorf("%d snapshots, the expired branch %v, and the columns %v", len(m.Snapshots()), m.SnapshotByName("trial"), m.CurrentSchema())
+	}
+	if s := m.CurrentSchema(); !s.Field(1).Required || len(s.IdentifierFieldIDs) != 1 {
+		t.Errorf("the columns are %v, with the identifiers %v", s, s.IdentifierFieldIDs)
 	}
 	if m, err = update(true); !errors.Is(err, publish.ErrKept) || !strings.Contains(err.Error(), "year_end") {
 		t.Errorf("purge: got %v, want ErrKept for the tag", err)
@@ -58,4 +62,21 @@ func TestWhatUsersSetOnATableStays(t *testing.T) {
 	topic.Must(err)
 	_, err = store.Get(ctx, log.keyOf(tagged.files[0]), 1<<20)
 	topic.Must(err)
+
+	topic.Add(fmt.Sprintf(`0:%d b={"other":1}`, entry))
+	entry++
+	if _, err = update(false); !errors.Is(err, publish.ErrUnsupported) || !strings.Contains(err.Error(), `"id"`) {
+		t.Errorf("a null in a required column: got %v", err)
+	}
+}
+
+func TestANameWithADotGivesWayToAPartOfAStruct(t *testing.T) {
+	text := arrow.BinaryTypes.String
+	first := firstSchema()
+	got := number(first, first.HighestFieldID(), arrow.NewSchema([]arrow.Field{
+		{Name: "a.b", Type: text}, {Name: "a.c", Type: text}, {Name: "a_b", Type: text}, {Name: "a", Type: arrow.StructOf(arrow.Field{Name: "b", Type: text})},
+	}, nil))
+	if _, err := iceberg.IndexByName(newSchema(first, got)); err != nil || got.Field(0).Name != "a_b_2" || got.Field(1).Name != "a.c" {
+		t.Errorf("got %v, %v", got, err)
+	}
 }

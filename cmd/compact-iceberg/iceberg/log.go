@@ -104,7 +104,7 @@ func (l *Log) snapshot(ctx context.Context, own *state) (*publish.Snapshot, erro
 	s := &publish.Snapshot{
 		Version: own.metadata.LastSequenceNumber(), Topic: own.metadata.Properties()[publish.PropertyTopic],
 		Schema: own.metadata.Properties()[publish.PropertySchema], ID: own.metadata.TableUUID().String(), Own: own,
-		Measure: measureOf(own.metadata.Properties()),
+		Measure: measureOf(own.metadata.Properties()), Required: required(new(own.metadata.CurrentSchema().AsStruct()), nil),
 		Number: func(s *arrow.Schema) *arrow.Schema {
 			return number(own.metadata.CurrentSchema(), own.metadata.LastColumnID(), s)
 		},

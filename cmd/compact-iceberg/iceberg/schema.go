@@ -18,20 +18,21 @@ var types = map[arrow.Type]iceberg.Type{
 	arrow.TIMESTAMP: iceberg.PrimitiveTypes.TimestampTz, arrow.DATE32: iceberg.PrimitiveTypes.Date, arrow.FLOAT32: iceberg.PrimitiveTypes.Float32,
 }
 
-// typeOf returns a type whose parts have numbers. They keep the comments that they have in was, which can be nil.
+// typeOf returns a type whose parts have numbers. They keep the comments and the NOT NULL that they have in was,
+// which can be nil.
 func typeOf(t arrow.DataType, was iceberg.Type) iceberg.Type {
 	var parts []iceberg.NestedField
 	old := byName(was)
 	for _, f := range partsOf(t) {
-		parts = append(parts, iceberg.NestedField{ID: idOf(f), Name: f.Name, Doc: old[f.Name].Doc, Type: typeOf(f.Type, old[f.Name].Type)})
+		parts = append(parts, iceberg.NestedField{ID: idOf(f), Name: f.Name, Doc: old[f.Name].Doc, Required: old[f.Name].Required, Type: typeOf(f.Type, old[f.Name].Type)})
 	}
 	switch t := t.(type) {
 	case *arrow.StructType:
 		return &iceberg.StructType{FieldList: parts}
 	case *arrow.ListType:
-		return &iceberg.ListType{ElementID: parts[0].ID, Element: parts[0].Type}
+		return &iceberg.ListType{ElementID: parts[0].ID, Element: parts[0].Type, ElementRequired: parts[0].Required}
 	case *arrow.MapType:
-		return &iceberg.MapType{KeyID: parts[0].ID, KeyType: parts[0].Type, ValueID: parts[1].ID, ValueType: parts[1].Type}
+		return &iceberg.MapType{KeyID: parts[0].ID, KeyType: parts[0].Type, ValueID: parts[1].ID, ValueType: parts[1].Type, ValueRequired: parts[1].Required}
 	case *arrow.Decimal128Type:
 		return iceberg.DecimalTypeOf(int(t.Precision), int(t.Scale))
 	}
@@ -77,6 +78,7 @@ func firstSchema() *iceberg.Schema {
 // Others get numbers after last: also those that have another type now, which Iceberg does not allow.
 func number(was *iceberg.Schema, last int, columns *arrow.Schema) *arrow.Schema {
 	fields, old := slices.Clone(columns.Fields()), byName(new(was.AsStruct()))
+	renameDotted(fields)
 	for i, c := range fields {
 		known := old[c.Name]
 		if fields[i] = withIDs(c, known, new(last)); known.Type == nil || !known.Type.Equals(typeOf(fields[i].Type, known.Type)) {
@@ -94,6 +96,7 @@ func withIDs(f arrow.Field, was iceberg.NestedField, last *int) arrow.Field {
 	}
 	f.Metadata = arrow.NewMetadata([]string{parquet.FieldID}, []string{strconv.Itoa(was.ID)})
 	parts, old := partsOf(f.Type), byName(was.Type)
+	renameDotted(parts)
 	for i, part := range parts {
 		parts[i] = withIDs(part, old[part.Name], last)
 	}
@@ -115,10 +118,37 @@ func idOf(f arrow.Field) int {
 	return id
 }
 
-// newSchema returns the schema of columns that have numbers. They keep the comments that they have in was.
+// newSchema returns the schema of columns that have numbers. They keep what users have set in was.
 func newSchema(was *iceberg.Schema, columns *arrow.Schema) *iceberg.Schema {
 	row := typeOf(arrow.StructOf(columns.Fields()...), new(was.AsStruct()))
-	return iceberg.NewSchema(0, row.(*iceberg.StructType).FieldList...)
+	s := iceberg.NewSchema(0, row.(*iceberg.StructType).FieldList...)
+	var identifiers []int
+	for _, id := range was.IdentifierFieldIDs {
+		name, _ := was.FindColumnName(id)
+		f, _ := s.FindFieldByName(name)
+		switch f.Type.(type) {
+		case nil, iceberg.NestedType, iceberg.Float32Type, iceberg.Float64Type:
+			return s // it is gone, or can be no identifier any more, and the others alone identify no row
+		}
+		identifiers = append(identifiers, f.ID)
+	}
+	return iceberg.NewSchemaWithIdentifiers(0, identifiers, s.Fields()...)
+}
+
+// required returns the paths of the parts of a type that can't be null.
+func required(t iceberg.Type, at []string) (paths [][]string) {
+	nested, ok := t.(iceberg.NestedType)
+	if !ok {
+		return nil
+	}
+	for _, f := range nested.Fields() {
+		path := append(slices.Clip(at), f.Name)
+		if f.Required {
+			paths = append(paths, path)
+		}
+		paths = append(paths, required(f.Type, path)...)
+	}
+	return paths
 }
 
 // columnUpdates returns the schema for the columns, and the updates that a table needs to have it.

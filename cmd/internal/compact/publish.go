@@ -2,6 +2,7 @@ package compact
 
 import (
 	"context"
+	"errors"
 
 	"github.com/urfave/cli/v2"
 
@@ -62,6 +63,7 @@ func PublishCommand(format TableFormat) program.Command {
 			allFlag(),
 			memoryFlag(),
 			boolFlag("purge", "also delete at once all files that only older versions of the table need; queries of these fail"),
+			boolFlag("reset-types", "learn the types of the columns again: inferred ones from the rows of now, declared ones from the next import"),
 			stringFlag("to", "folder or URL of the table, like that of a store; by default the folder "+manifest.TableFolder(format.Kind, "TOPIC")+" of the store"),
 		}, format.Flags...),
 		Detail: format.Detail,
@@ -70,13 +72,16 @@ func PublishCommand(format TableFormat) program.Command {
 			if s.Flags.IsSet("to") && len(s.Args) != 1 {
 				return program.Usagef("--to is the table of one topic, and %d are named", len(s.Args))
 			}
-			o := jobs.PublishOptions{To: s.Flags.String("to"), Purge: s.Flags.Bool("purge")}
+			o := jobs.PublishOptions{To: s.Flags.String("to"), Purge: s.Flags.Bool("purge"), ResetTypes: s.Flags.Bool("reset-types")}
 			var err error
 			if o.Policy.Memory, err = memory(s); err != nil {
 				return err
 			}
 			err = eachTopic(ctx, s, s.Args, func(t *manifest.Topic) (outcomes, error) {
 				result, err := format.runner(s).Publish(ctx, t, o)
+				if errors.Is(err, manifest.ErrUntyped) {
+					return nil, program.Usagef("--reset-types: %w", err)
+				}
 				if err != nil {
 					return nil, err
 				}
