@@ -3,13 +3,16 @@ package inputs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/names"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -34,7 +37,7 @@ func (o Options) FeedName() (string, error) {
 	if o.isOffload() {
 		o.PulsarTopic = pulsarTopic(cmp.Or(o.PulsarTopic, "persistent://*"))
 	}
-	if err := o.Validate(); err != nil {
+	if err := cmp.Or(o.Validate(), o.checkFormat()); err != nil {
 		return "", err
 	}
 	switch m := address.FindStringSubmatch(o.From); {
@@ -47,6 +50,28 @@ func (o Options) FeedName() (string, error) {
 		return o.PulsarTopic, nil
 	}
 	return lastName(o.From), nil
+}
+
+// checkFormat returns an error if the options fit no input, whatever its name is and its topic remembers.
+func (o *Options) checkFormat() error {
+	f := o.Format
+	if f.AllowIncomplete = f.AllowIncomplete && !o.Snapshot; f.Unwrapped || f.Unavailable != "" {
+		f.Value = cmp.Or(f.Value, format.Debezium)
+	}
+	if o.IsKafka() {
+		f.Name, f.Partition = format.KafkaLog, segments.Null[int32]{}
+	}
+	if len(f.DeleteWhen) > 0 {
+		f.Key = cmp.Or(f.Key, "remembered")
+	}
+	if f.TimeFormat != "" {
+		f.EventTime = cmp.Or(f.EventTime, "remembered")
+	}
+	if f.Validate() == nil {
+		return nil
+	}
+	f.Name = cmp.Or(f.Name, format.CSV)
+	return f.Validate()
 }
 
 // kafkaPattern reads an address whose topic can have wildcards.
@@ -196,16 +221,44 @@ func (f *Feed) Run(ctx context.Context, t *manifest.Topic, env Env) (result Resu
 	return result, err
 }
 
-// Try reads the schema file of the feed, or asks its registry for a schema.
-func (f *Feed) Try(ctx context.Context) error {
-	o := f.options
-	if o.Registry == "" {
-		_, err := newJob(o, Env{}).decoder(ctx, o.Schema, "")
+// Try reads the schema file of the feed, or asks its registry for a schema. For a new topic it also reads the first
+// row of the first file, which shows a missing permission or a wrong column.
+func (f *Feed) Try(ctx context.Context, env Env, isNew bool) error {
+	j := newJob(f.options, env)
+	if j.Registry != "" {
+		registry, err := kafka.OpenRegistry(j.Registry, j.RegistrySecret)
+		if err != nil {
+			return err
+		}
+		return registry.Ping(ctx)
+	}
+	if _, err := j.decoder(ctx, j.Schema, ""); err != nil || !isNew || j.IsKafka() || j.Schema != "" || !countsLines(j.Format) {
 		return err
 	}
-	registry, err := kafka.OpenRegistry(o.Registry, o.RegistrySecret)
+	in, err := j.findFiles(ctx)
 	if err != nil {
 		return err
 	}
-	return registry.Ping(ctx)
+	switch err := j.readFirstRow(ctx, in.files[0]); {
+	case err == io.EOF, errors.Is(err, format.ErrCutOff), errors.Is(err, format.ErrBadRecord) && j.Rejects != "":
+		return nil
+	default:
+		return in.files[0].blame(err)
+	}
+}
+
+func (j *job) readFirstRow(ctx context.Context, f *file) error {
+	in, err := f.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	s := j.formatOf(f)
+	s.Partial = true
+	records, err := format.Open(in, s)
+	if err != nil {
+		return err
+	}
+	defer records.Close()
+	return records.Next(new(format.Record))
 }

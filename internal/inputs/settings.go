@@ -16,11 +16,17 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
+// formatOf returns what the options and its name say of how a file is read.
+func (j *job) formatOf(f *file) format.Settings {
+	given := j.Format
+	given.Name, given.Constants = cmp.Or(given.Name, f.format()), f.folderColumns()
+	given.AllowIncomplete = given.AllowIncomplete && !j.Snapshot
+	return given
+}
+
 // open opens a file, and returns how it is read: as the options say, and else as the topic remembers.
 func (t *target) open(ctx context.Context, f *file, warn func(string)) (io.ReadCloser, ingest.Settings, error) {
-	given := t.Format
-	given.Name, given.Constants = cmp.Or(given.Name, f.format()), f.folderColumns()
-	given.AllowIncomplete = given.AllowIncomplete && !t.Snapshot
+	given := t.formatOf(f)
 	in, err := f.open(ctx)
 	if err == nil && given.Name == format.Parquet {
 		in, err = spool(in)

@@ -69,14 +69,6 @@ func ParseMemory(text string) (int64, error) {
 // SmallMemory is the most that the jobs of a small topic take, in bytes.
 const SmallMemory = 64 << 20
 
-// IsSmall reports whether a version is small, with so many more bytes. Nil is an empty one.
-func IsSmall(m *manifest.Manifest, more int64) bool {
-	if m != nil {
-		more += m.OriginalTotals().Bytes + m.CompactedTotals().Bytes
-	}
-	return more <= 4<<20
-}
-
 // Shares returns how much memory n runs have together, and how much of it each may use. With 512
 // MiB a run works well, so more than that is shared.
 func Shares(limit int64, n int) (all, each int64) {

@@ -166,10 +166,11 @@ func (r *topicRun) open(ctx context.Context, store objstore.Store, describe bool
 // size is how much memory the run may take, of the most that it is allowed. A small topic cannot
 // take much.
 func (r *topicRun) size(most int64) int64 {
+	const smallTopic = 4 << 20
 	switch {
 	case r.latest == nil:
 		return 0
-	case IsSmall(r.latest, 0):
+	case r.latest.OriginalTotals().Bytes+r.latest.CompactedTotals().Bytes <= smallTopic:
 		return min(most, SmallMemory)
 	}
 	return most

@@ -10,16 +10,16 @@ import (
 
 // Nearest returns the name that looks most like word, or "" if none does.
 func Nearest(word string, names []string) (nearest string) {
+	for _, name := range names { // in a short word, two swapped letters weigh too much for the measure below
+		if len(word) > 2 && len(word) == len(name) && smetrics.WagnerFischer(word, name, 1, 1, 2) <= 2 {
+			return name
+		}
+	}
 	const alike = 0.8 // 1 is equal; "read" and "create" have 0.75
 	best := alike
 	for _, name := range names {
 		if s := smetrics.JaroWinkler(strings.ToLower(word), strings.ToLower(name), 0.7, 4); s > best {
 			nearest, best = name, s
-		}
-	}
-	for _, name := range names { // in a short word, one wrong letter weighs too much for that measure
-		if nearest == "" && len(word) > 2 && smetrics.WagnerFischer(word, name, 1, 1, 2) <= 2 {
-			nearest = name
 		}
 	}
 	return nearest

@@ -265,6 +265,11 @@ func (c *cycle) find(ctx context.Context, s *source) find {
 	if s.isSingle() && !c.Shard.has(s.topicFor(s.name)) {
 		return f
 	}
+	if c.Every > 0 && s.options.IsKafka() { // the next cycle of the others must not wait long for dead brokers
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, max(c.Every, 5*time.Second))
+		defer cancel()
+	}
 	var feeds []*inputs.Feed
 	if feeds, f.err = c.finder.Find(ctx, s.options); f.err != nil && ctx.Err() != nil {
 		f.err = fmt.Errorf("it did not answer in time: %w", ctx.Err())

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -30,7 +29,7 @@ type task struct {
 	needs   needs
 	rank    instant // the lowest gets the next turn
 	goesOn  bool    // its last turn has left work, and nothing has failed
-	isSmall bool    // it takes little memory and time
+	memory  int64   // that its turn may take, in bytes
 	isNew   bool    // the topic is not in the listing of the cycle
 	isEmpty bool    // it had no messages at the look
 
@@ -91,7 +90,7 @@ func (t *task) look(ctx context.Context) {
 		return
 	}
 	t.rank, t.isEmpty = t.mark.turn, m == nil || m.Last.IsNone()
-	t.isSmall, t.result.Steps = jobs.IsSmall(m, backlogBytes(t.result.Backlog, m)), t.steps()
+	t.memory, t.result.Steps = memoryFor(t.result.Backlog, m), t.steps()
 	if t.source.publishes && t.Catalog == "" {
 		t.result.Table = cmp.Or(t.source.tableFor(t.result.Topic), t.Jobs.TableAddress(t.result.Topic))
 	}
@@ -121,7 +120,7 @@ func (t *task) inputs() inputs.Env {
 func (t *task) lookAtFeed(ctx context.Context, m *manifest.Manifest) error {
 	b, err := t.feed.Look(ctx, m, t.inputs(), func(state string) bool { return m != nil && t.mark.read == t.readDigest(m, state) })
 	if err == nil && t.DryRun {
-		err = t.feed.Try(ctx)
+		err = t.feed.Try(ctx, t.inputs(), m == nil && !b.IsEmpty)
 	}
 	t.seen, t.left, t.feedErr = b, b.Backlog, err
 	if err != nil {
@@ -159,14 +158,17 @@ func (t *task) settledDigest(m *manifest.Manifest) uint64 {
 	return digest(m.Commit, t.source.publishes, t.source.to, t.Catalog)
 }
 
-// backlogBytes guesses how much a backlog adds to a topic, rather too much. Kafka does not tell the size of records.
-func backlogBytes(b Backlog, m *manifest.Manifest) int64 {
-	const unknownRecord, packing = 64 << 10, 4
-	record := int64(unknownRecord)
-	if m != nil && m.OriginalTotals().Counts.Rows() > 0 {
-		record = 1 + m.OriginalTotals().Bytes/m.OriginalTotals().Counts.Rows()
+// memoryFor guesses how much memory a turn can make use of, rather too much. m is nil for a new topic.
+func memoryFor(b Backlog, m *manifest.Manifest) int64 {
+	const copies = 8                        // of each byte: unpacked, and in the buffers of segments and tables
+	bytes, record := b.Bytes, int64(16<<10) // Kafka does not tell the size of records
+	if m != nil {
+		originals := m.OriginalTotals()
+		if bytes += m.CompactedTotals().Bytes + originals.Bytes; originals.Counts.Rows() > 0 {
+			record = 1 + originals.Bytes/originals.Counts.Rows()
+		}
 	}
-	return packing*b.Bytes + min(b.Records, math.MaxInt32)*record
+	return jobs.SmallMemory + copies*(bytes+min(b.Records, 1<<28)*record)
 }
 
 func (t *task) steps() (list []string) {

@@ -3,7 +3,6 @@ package pipeline
 import (
 	"context"
 	"math"
-	"runtime"
 	"slices"
 	"sort"
 	"time"
@@ -28,65 +27,55 @@ func (c *cycle) hasTime(ctx context.Context) bool { return timeLeft(ctx) > c.tot
 // queue gives turns to tasks, as many at a time as the memory allows. The topic whose last turn is longest ago goes
 // first. So one that takes all the time of a cycle is the last of the next, and none starves.
 type queue struct {
-	waiting      []*task
-	small, large int   // running
-	memory, most int64 // of all turns, and of a large one
+	waiting, running []*task
+	memory, most     int64 // of all turns, and of one
 }
 
-// newQueue returns a queue within a limit of memory, or 0. If there is enough, a small turn fits beside large ones.
-func newQueue(limit int64) *queue {
-	all, each := jobs.Shares(limit, runtime.GOMAXPROCS(0))
-	if all >= 6*jobs.SmallMemory {
-		each -= jobs.SmallMemory
+// newQueue returns the queue of a file. If the memory is enough, a small turn fits beside the largest ones.
+func newQueue(f *File) *queue {
+	topics := len(f.sources)
+	if slices.ContainsFunc(f.sources, func(s *source) bool { return !s.isSingle() }) {
+		topics = jobs.MaxTopics
+	}
+	all, each := jobs.Shares(f.Limits.Memory, topics)
+	if topics > 1 && all >= 6*jobs.SmallMemory {
+		each -= 2 * jobs.SmallMemory
 	}
 	return &queue{memory: all, most: each}
 }
 
 func (q *queue) add(t *task) {
 	at := sort.Search(len(q.waiting), func(i int) bool { return q.waiting[i].rank > t.rank })
-	q.waiting = slices.Insert(q.waiting, at, t)
+	q.waiting, t.memory = slices.Insert(q.waiting, at, t), min(t.memory, q.most)
 }
 
-func (q *queue) size(isSmall bool) int64 {
-	if isSmall {
-		return min(q.most, jobs.SmallMemory)
+func memoryOf(tasks []*task) (sum int64) {
+	for _, t := range tasks {
+		sum += t.memory
 	}
-	return q.most
+	return sum
 }
 
-// next returns a task whose turn begins, or nil. Small ones pass a large one only while it waits for another.
+// next returns a task whose turn begins, or nil. Others pass the first one only while a turn runs whose end will
+// make room for it.
 func (q *queue) next() *task {
-	free := q.memory - int64(q.small)*q.size(true) - int64(q.large)*q.size(false)
-	i := slices.IndexFunc(q.waiting, func(t *task) bool { return q.size(t.isSmall) <= free })
-	if i < 0 || i > 0 && q.large == 0 || q.small+q.large == jobs.MaxTopics {
+	free := q.memory - memoryOf(q.running)
+	i := slices.IndexFunc(q.waiting, func(t *task) bool { return t.memory <= free })
+	makesRoom := func(t *task) bool { return t.memory >= q.waiting[0].memory }
+	if i < 0 || i > 0 && !slices.ContainsFunc(q.running, makesRoom) || len(q.running) == jobs.MaxTopics {
 		return nil
 	}
 	t := q.waiting[i]
-	q.waiting = slices.Delete(q.waiting, i, i+1)
-	q.count(t, 1)
+	q.waiting, q.running = slices.Delete(q.waiting, i, i+1), append(q.running, t)
 	return t
 }
 
-func (q *queue) count(t *task, n int) {
-	if t.isSmall {
-		q.small += n
-	} else {
-		q.large += n
-	}
-}
-
-// rounds is how many large turns, one after the other, the work that waits and one more turn come to.
-func (q *queue) rounds() int64 {
-	var sum int64
-	for _, t := range q.waiting {
-		sum += q.size(t.isSmall)
-	}
-	return 1 + (sum+q.memory-1)/q.memory
-}
+// rounds is how many turns, one after the other, the work that waits and one more turn come to.
+func (q *queue) rounds() int64 { return 1 + (memoryOf(q.waiting)+q.memory-1)/q.memory }
 
 // takeTurns does the work of the tasks until ctx ends, and calls done once for each.
 func (c *cycle) takeTurns(ctx context.Context, looked <-chan *task, done func(*task)) {
-	q, ended := newQueue(c.file.Limits.Memory), make(chan *task)
+	q, ended := newQueue(c.file), make(chan *task)
 	var patience <-chan time.Time
 	if c.total != forever { // or the source that answers fastest would always be first
 		patience = time.After(min(c.total/8, 2*time.Second))
@@ -97,13 +86,13 @@ func (c *cycle) takeTurns(ctx context.Context, looked <-chan *task, done func(*t
 			if t == nil {
 				break
 			}
-			limits := turnLimits{memory: q.most, reading: c.readingTime(ctx, q.rounds())}
+			reading := c.readingTime(ctx, q.rounds())
 			go func() {
-				t.turn(ctx, limits)
+				t.turn(ctx, reading)
 				ended <- t
 			}()
 		}
-		if looked == nil && q.small+q.large == 0 {
+		if looked == nil && len(q.running) == 0 {
 			break
 		}
 		select {
@@ -118,7 +107,8 @@ func (c *cycle) takeTurns(ctx context.Context, looked <-chan *task, done func(*t
 				done(t)
 			}
 		case t := <-ended:
-			if q.count(t, -1); t.goesOn && c.Every == 0 {
+			q.running = slices.DeleteFunc(q.running, func(other *task) bool { return other == t })
+			if t.goesOn && c.Every == 0 {
 				t.rank = math.MaxUint64
 				q.add(t)
 			} else {

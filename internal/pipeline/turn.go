@@ -15,14 +15,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
-type turnLimits struct {
-	memory  int64         // in bytes
-	reading time.Duration // after which an import stops where it can go on
-}
-
-// turn does what the topic needs, or a part of it. A source that fails does not keep what the topic has from
-// being published, and a table that fails does not keep the source from being read.
-func (t *task) turn(ctx context.Context, limits turnLimits) {
+// turn does what the topic needs, and ingests for about the time reading. A source that fails does not keep
+// what the topic has from being published, and a table that fails does not keep the source from being read.
+func (t *task) turn(ctx context.Context, reading time.Duration) {
 	defer t.clock()()
 	t.goesOn = false
 	var topic *manifest.Topic
@@ -32,21 +27,21 @@ func (t *task) turn(ctx context.Context, limits turnLimits) {
 	began, failures := instantOf(t.Topics.Now()), len(t.errs)
 	t.mark.source, t.mark.settled, t.mark.verified = t.source.id(), 0, cmp.Or(t.mark.verified, began)
 	if t.hasTime(ctx) {
-		if t.mark.turn = began; !t.isSmall && t.total != forever {
+		if t.mark.turn = began; t.memory > 2*jobs.SmallMemory && t.total != forever {
 			t.saveMark() // others go first also if the process does not survive this turn
 		}
 	}
 	if t.needs.ingest {
-		t.step(ctx, "the import", func() error { return t.ingest(ctx, topic, limits) })
+		t.step(ctx, "the import", func() error { return t.ingest(ctx, topic, reading) })
 	}
-	isSettled := (t.needs.update || t.result.Messages > 0) && t.update(ctx, topic, limits.memory)
+	isSettled := (t.needs.update || t.result.Messages > 0) && t.update(ctx, topic)
 	if isSettled && t.needs.collect {
 		t.keepUp(ctx, topic)
 	}
 	if isSettled && !t.goesOn {
 		// Publishing and upkeep can make versions, and the mark should be of the last one.
 		if hasNext, _ := topic.HasNext(ctx, manifest.Version(t.mark.version)); hasNext || t.result.Collected > 0 {
-			t.update(ctx, topic, limits.memory)
+			t.update(ctx, topic)
 		}
 	}
 	if isSettled {
@@ -94,14 +89,11 @@ func (t *task) changed() {
 	}
 }
 
-func (t *task) ingest(ctx context.Context, topic *manifest.Topic, limits turnLimits) error {
+func (t *task) ingest(ctx context.Context, topic *manifest.Topic, reading time.Duration) error {
 	env := t.inputs()
-	env.MaxMemory, env.MergeBytes = limits.memory, min(limits.memory/8, 64<<20)
-	var stop stopper
-	if t.isSmall {
-		env.MergeBytes = jobs.SmallMemory / 8
-	} else if limits.reading != forever {
-		stop = stopper{began: time.Now(), least: limits.reading, most: timeLeft(ctx) / 3}
+	env.MaxMemory, env.MergeBytes = t.memory, min(t.memory/8, 64<<20)
+	stop := stopper{began: time.Now(), least: reading, most: timeLeft(ctx) / 3}
+	if reading != forever {
 		env.Stop = stop.isOver
 	}
 	r, err := t.feed.Run(ctx, topic, env)
@@ -141,10 +133,10 @@ func (s *stopper) isOver() bool {
 }
 
 // update compacts and publishes the topic, and reports whether that is complete.
-func (t *task) update(ctx context.Context, topic *manifest.Topic, memory int64) bool {
+func (t *task) update(ctx context.Context, topic *manifest.Topic) bool {
 	t.needs.update = !t.step(ctx, "compacting and publishing", func() error {
 		o := jobs.PublishOptions{To: t.source.tableFor(topic.Name())}
-		if o.Policy.Memory = memory; t.total != forever { // the rest is for the table
+		if o.Policy.Memory = t.memory; t.total != forever { // the rest is for the table
 			var cancel func()
 			o.Until, cancel = context.WithTimeout(ctx, timeLeft(ctx)/2)
 			defer cancel()

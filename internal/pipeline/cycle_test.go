@@ -1,0 +1,248 @@
+package pipeline
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/tier"
+	"github.com/ledgerfold/ledgerfold/kafka"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/count"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+const shop = "{from: kafka://${BROKER}/shop.*, value: debezium, set: {fold: partial}}"
+
+func TestAPatternFollowsTheTopicsOfKafka(t *testing.T) {
+	w := newWorld(t, "sources: ["+shop+", "+stock+"]")
+	b := w.startBroker("BROKER")
+	w.sync(":waiting stock:waiting")
+	b.create(3, "shop.a", "shopping")
+	b.send("shop.a", 2, 1)
+	w.put("stock/1.csv", "I,a,1")
+	before := w.objects("")
+	plan := w.syncWith(Env{DryRun: true}, "shop.a:planned stock:planned")[0]
+	w.equal("the plan", []any{plan.Backlog.Records, plan.Steps, plan.Set}, "[2 [create ingest compact publish] [fold=partial]]")
+	w.equal("the store after a dry run", w.objects(""), before)
+	w.sync("shop.a:synced stock:synced")
+
+	b.create(1, "shop.b")
+	w.sync("shop.a:up_to_date shop.b:synced stock:up_to_date")
+	b.send("shop.b", 1, 7)
+	_, err := b.admin.DeleteTopic(t.Context(), "shop.a")
+	w.ok(err)
+	w.sync("shop.a:gone shop.b:synced stock:up_to_date")
+	w.has("shop.a", "0=1 1=1")
+	w.has("shop.b", "0=7")
+
+	b.create(3, "shop.a")
+	w.equal("another topic of that name is refused", errors.Is(w.sync("shop.a:failed shop.b:up_to_date stock:up_to_date")[0].Err, kafka.ErrLost), true)
+	b.Close()
+	w.put("stock/2.csv", "U,a,2")
+	results := w.sync("shop.a:failed shop.b:failed stock:synced")
+	w.has("stock", "a=2")
+	w.equal("errors", len(Report{Results: results}.Errors()), 1)
+	if all := fmt.Sprintf("%v %s %s", results, &w.log, w.objects("")); strings.Contains(all, w.variables["BROKER"]) {
+		t.Error("the value of a variable was printed or stored")
+	}
+}
+
+func TestEachTopicHasOneSource(t *testing.T) {
+	w := newWorld(t, `defaults: {value: debezium}
+sources:
+- {from: kafka://${BROKER}/*, exclude: [skip*]}
+- {from: kafka://${BROKER}/b, topic: own, set: {fold: first}}
+- {from: kafka://${BROKER}/c, merge-partitions: false}
+- {from: kafka://${OTHER}/*}`)
+	b, other := w.startBroker("BROKER"), w.startBroker("OTHER")
+	b.create(2, "a", "b", "c", "skipped", "_schemas")
+	b.send("c", 4, 1)
+	w.sync(":waiting a:synced c-partition-0:synced c-partition-1:synced own:synced")
+	w.equal("messages", w.messages("c-partition-0")+w.messages("c-partition-1"), 4)
+	other.create(1, "a")
+	failed := w.sync(":failed a:up_to_date c-partition-0:up_to_date c-partition-1:up_to_date own:up_to_date")[0]
+	w.equal(failed.Err.Error(), strings.Contains(failed.Err.Error(), `line 3 has the topic "a"`), true)
+}
+
+func TestADryRunFindsAWrongColumn(t *testing.T) {
+	w := newWorld(t, "sources: [{from: s3://in/stock/, key: sku}]")
+	w.put("stock/1.csv", "I,a,1")
+	err := w.syncWith(Env{DryRun: true}, "stock:failed")[0].Err
+	w.equal(err.Error(), strings.Contains(err.Error(), "sku"), true)
+}
+
+func TestShardsDivideTheTopics(t *testing.T) {
+	w := newWorld(t, "sources: ["+shop+", "+stock+"]")
+	w.startBroker("BROKER").create(1, "shop.a", "shop.b", "shop.c", "shop.d", "shop.e")
+	w.put("stock/1.csv", "I,a,1")
+	var all []string
+	for i := range 3 {
+		results := w.syncWith(Env{Shard: Shard{i, 3}}, "")
+		w.equal("a shard has a part", len(results) < 6, true)
+		for _, r := range results {
+			all = append(all, r.Topic)
+		}
+	}
+	w.equal("topics", slices.Sorted(slices.Values(all)), "[shop.a shop.b shop.c shop.d shop.e stock]")
+}
+
+func TestCyclesTakeFewRequests(t *testing.T) {
+	w := newWorld(t, "sources: ["+shop+"]")
+	b := w.startBroker("BROKER")
+	atMost := func(what string, most int64) {
+		store := count.New(w.store)
+		w.syncWith(Env{Store: store}, "")
+		if used := store.Snapshot(); used.Requests() > most {
+			t.Errorf("%s: %d requests, want at most %d: %+v", what, used.Requests(), most, used)
+		}
+	}
+	b.create(12, "shop.a")
+	b.send("shop.a", 1000, 0)
+	w.sync("shop.a:synced")
+	for n := range 3 {
+		b.send("shop.a", 240, n)
+		atMost("240 changes over 12 partitions", 60)
+	}
+	b.send("shop.a", 1, -1) // a tombstone that waits is no work
+	for i := range 199 {
+		b.create(1, fmt.Sprint("shop.", i))
+	}
+	w.sync("")
+	w.ahead += 15 * time.Minute
+	atMost("200 idle topics", 200*4+6)
+}
+
+func TestTheTableFollowsWhatOthersDoToItsTopic(t *testing.T) {
+	w, ctx := newWorld(t, "sources: ["+stock+"]"), t.Context()
+	w.put("stock/1.csv", "I,a,1 I,b,1 I,c,1")
+	w.sync("stock:synced")
+	first := w.latest("stock").Version
+	w.put("stock/2.csv", "U,a,2 D,b,1")
+	w.sync("stock:synced")
+
+	_, err := w.runner.Restore(ctx, w.topic("stock"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})
+	w.ok(err)
+	_, err = w.runner.Run(ctx, w.topic("stock"), jobs.RunOptions{}) // which does not publish
+	w.ok(err)
+	w.sync("stock:synced")
+	w.has("stock", "a=1 b=1 c=1")
+
+	_, err = w.runner.Erase(ctx, w.topic("stock"), [][]byte{[]byte("c")}, jobs.EraseOptions{})
+	w.ok(err)
+	w.ahead += 8 * 24 * time.Hour
+	w.equal("steps", w.sync("")[0].Steps, "[compact publish trim gc verify]")
+	w.has("stock", "a=1 b=1")
+
+	w.replace("tables/", nil)
+	w.sync("stock:synced")
+	w.replace("sync/", nil)
+	w.sync("stock:up_to_date")
+	w.has("stock", "a=1 b=1")
+
+	w.ok(w.topic("stock").Delete(ctx, manifest.Change{}))
+	w.sync("stock:synced")
+	w.has("stock", "a=2 c=1")
+
+	w.text = "sources: [{from: s3://in/other/}]"
+	w.sync("other:waiting")
+	w.has("stock", "a=2 c=1")
+	w.ok(w.topic("stock").Delete(ctx, manifest.Change{}))
+	w.sync("other:waiting")
+	w.equal("marks", len(w.objects("sync/")), 0)
+}
+
+func TestTopicsGetTheSettingsOfTheFile(t *testing.T) {
+	w := newWorld(t, "")
+	with := func(defaults string) { w.text = "defaults: {" + defaults + "}\nsources: [" + stock + "]" }
+	with("publish: false")
+	w.put("stock/1.csv", "I,a,1")
+	w.sync("stock:synced")
+	w.equal("files of tables", len(w.objects("tables/")), 0)
+
+	with("fold: first, min_lag: 10m, value_retention: 1h")
+	w.put("stock/2.csv", "U,a,2 I,b,2")
+	w.equal("rows within min_lag", *w.sync("stock:synced")[0].Rows, 1)
+	w.ahead += 11 * time.Minute
+	w.sync("stock:synced")
+	w.has("stock", "a=1 b=2")
+	w.ahead += time.Hour
+	w.sync("stock:synced")
+	w.has("stock", "")
+
+	with("order: event_time") // the topic keeps its fold
+	w.put("stock/3.csv", "I,c,3")
+	w.equal("refused", errors.Is(w.sync("stock:failed")[0].Err, manifest.ErrSetting), true)
+	w.equal("messages", w.messages("stock"), 3)
+}
+
+func TestSnapshotsDeleteOnlyWhatIsMeant(t *testing.T) {
+	w := newWorld(t, "sources: [{from: s3://in/all.csv, key: id, snapshot: true}]")
+	w.sync("all:failed")
+	w.put("all.csv", "I,a,1 I,b,1 I,c,1 I,d,1")
+	w.sync("all:synced")
+	w.put("all.csv", "I,a,2 I,b,1 I,c,1")
+	w.equal("messages", w.sync("all:synced")[0].Messages, 2)
+	w.sync("all:up_to_date")
+	w.put("all.csv", "I,a,2")
+	for range 2 {
+		w.equal("refused", errors.Is(w.sync("all:failed")[0].Err, ingest.ErrDeletes), true)
+	}
+	w.has("all", "a=2 b=1 c=1")
+}
+
+func TestABadFileStopsOnlyItsSource(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+", {from: s3://in/stock/, topic: lax, key: id, rejects: bad}]")
+	w.put("stock/1.csv", "I,a,1")
+	w.put("stock/2.csv", "I,b,1 I,c,1,1,1")
+	w.put("stock/3.csv", "U,a,3")
+	w.equal("rejected", w.sync("lax:failed stock:failed")[0].Rejected, 1)
+	w.sync("lax:up_to_date stock:failed")
+	w.has("lax", "a=3 b=1")
+	w.has("stock", "a=1")
+}
+
+func TestDamageIsReportedUntilItIsRepaired(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	w.put("stock/1.csv", "I,a,1")
+	w.sync("stock:synced")
+	folder := string(w.topic("stock").ID()) + "/d/"
+	good, bad := w.objects(folder), w.objects(folder)
+	for _, body := range bad {
+		clear(body[len(body)/4 : len(body)/2])
+	}
+	for _, damage := range []struct {
+		objects map[string][]byte
+		after   time.Duration
+	}{{nil, 6 * time.Hour}, {bad, 7 * 24 * time.Hour}} {
+		w.replace(folder, damage.objects)
+		w.ahead += damage.after
+		w.sync("stock:failed")
+		w.sync("stock:failed")
+		w.replace(folder, good)
+		w.sync("stock:up_to_date")
+	}
+}
+
+func TestTheStoreStopsGrowing(t *testing.T) {
+	tier.Second(t) // too slow for the first
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "defaults: {retention: 7d}\nsources: ["+stock+"]")
+		var most [2]int // objects in the days 20 to 39, and 40 to 59
+		for day := range 60 {
+			w.put(fmt.Sprintf("stock/%02d.csv", day), fmt.Sprintf("U,a,%d I,%[1]d,1 D,%d,1", day, day-1))
+			w.sync("stock:synced")
+			if time.Sleep(24 * time.Hour); day >= 20 {
+				most[day/40] = max(most[day/40], len(w.objects("")))
+			}
+		}
+		w.equal(fmt.Sprint("objects ", most), most[1] <= most[0]+most[0]/10, true)
+		w.equal("messages of a week", w.messages("stock") <= 3*8, true)
+	})
+}

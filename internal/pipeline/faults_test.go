@@ -1,0 +1,132 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+)
+
+// interrupt stops at each stride-th request of two cycles: one that creates topics, and one with all other steps.
+// at says what happens there. Afterwards one more cycle must make all right.
+func interrupt(t *testing.T, stride int64, at func(w *world, n int64, kill func()) fault.Hook) {
+	w := newWorld(t, "")
+	b := w.startBroker("BROKER")
+	b.create(3, "shop.a")
+	for round, want := range []struct{ shop, stock, all, messages string }{
+		{"0=0 1=0 2=0", "a=0 b=0", "a=0 b=0 z=1", "3 3 3"},
+		{"0=1 1=1 2=1", "a=1 c=0", "a=1 c=0 z=1", "6 6 6"},
+	} {
+		w.text = fmt.Sprintf("max-memory: 64MiB\ndefaults: {retention: %dd}\nsources: [%s, %s, {from: s3://in/all.csv, key: id, snapshot: true}]", 20+round, shop, stock)
+		w.ahead += time.Duration(round) * 2 * time.Hour
+		w.text += "\nkeep-age: 1h\nverify-every: 1h"
+		b.send("shop.a", 3, round)
+		w.put(fmt.Sprintf("stock/%d-1.csv", round), "D,b,0")
+		w.put(fmt.Sprintf("stock/%d-2.csv", round), fmt.Sprintf("U,a,%d I,%c,0", round, 'b'+round))
+		w.put("all.csv", fmt.Sprintf("I,a,%d I,%c,0 I,z,1", round, 'b'+round))
+		before := w.objects("")
+		for n, isReached := int64(0), true; isReached; n += stride {
+			w.replace("", before)
+			ctx, kill := context.WithCancel(t.Context())
+			store := fault.New(w.store, at(w, n, kill))
+			if report, err := w.try(ctx, Env{Store: store}); ctx.Err() == nil {
+				w.ok(errors.Join(append(report.Errors(), err)...))
+			}
+			kill()
+			isReached = store.Calls() > n
+			w.sync("")
+			w.has("shop.a", want.shop)
+			w.has("stock", want.stock)
+			w.has("all", want.all)
+			w.equal(fmt.Sprint("messages after request ", n), fmt.Sprint(w.messages("shop.a"), w.messages("stock"), w.messages("all")), want.messages)
+		}
+	}
+}
+
+func killed(_ *world, n int64, kill func()) fault.Hook {
+	return func(op fault.Op) fault.Fault {
+		if op.N < n {
+			return fault.None
+		}
+		kill()
+		return fault.Before
+	}
+}
+
+func overtaken(w *world, n int64, _ func()) fault.Hook {
+	return func(op fault.Op) fault.Fault {
+		if op.N == n {
+			if report, err := w.try(w.Context(), Env{}); err != nil || report.Errors() != nil {
+				w.Errorf("the cycle before %+v of another: %v %v", op, err, report.Errors())
+			}
+		}
+		return fault.None
+	}
+}
+
+func TestAKilledCycleLosesAndDoublesNothing(t *testing.T) { interrupt(t, 37, killed) }
+
+func TestTwoCyclesAtOnceLoseAndDoubleNothing(t *testing.T) { interrupt(t, 41, overtaken) }
+
+func TestCyclesAreKilledAndOvertakenAtEachRequest(t *testing.T) {
+	tier.Second(t)
+	interrupt(t, 1, killed)
+	interrupt(t, 1, overtaken)
+}
+
+// slow is a store whose reads take the time that delay says, and whose writes take that of the key "".
+type slow struct {
+	objstore.Store
+	delay func(key string) time.Duration
+}
+
+func (s slow) ReadAt(ctx context.Context, key string, p []byte, off int64) error {
+	return cmp.Or(manifest.Sleep(ctx, s.delay(key)), s.Store.ReadAt(ctx, key, p, off))
+}
+
+func (s slow) Put(ctx context.Context, key string, body objstore.Body) error {
+	return cmp.Or(manifest.Sleep(ctx, s.delay("")), s.Store.Put(ctx, key, body))
+}
+
+func TestNoSourceStarves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, `max-duration: 1m
+max-memory: 64MiB # one turn at a time
+defaults: {key: id, segment_bytes: 64KiB, compression: none}
+sources: [{from: s3://in/hangs/}, {from: s3://in/long/}, {from: s3://in/short/}]`)
+		w.put("hangs/1.csv", "I,a,1")
+		for i := range 3 {
+			w.put(fmt.Sprintf("long/%d.csv", i), strings.Repeat("I,a,"+strings.Repeat("x", 4000)+" ", 300)+fmt.Sprint("I,a,", i))
+		}
+		delays := map[string]time.Duration{"hangs/1.csv": time.Hour, "": 500 * time.Millisecond}
+		delay := func(key string) time.Duration { return delays[key] }
+		env := Env{Store: slow{w.store, delay}, Bucket: func(context.Context, string) (objstore.Store, error) { return slow{w.in, delay}, nil }}
+		seen, waited := make(map[string]bool), 0
+		for n := range 14 {
+			w.put(fmt.Sprintf("short/%02d.csv", n), fmt.Sprint("I,a,", n))
+			began := time.Now()
+			report, err := w.try(t.Context(), env)
+			w.ok(err)
+			w.equal("a cycle ends in time", time.Since(began) < time.Minute, true)
+			for _, r := range report.Results {
+				seen[r.Topic+":"+string(r.State)] = true
+			}
+			if waited++; report.Results[2].State == Synced {
+				waited = 0
+			}
+			w.equal("the short one has had a turn", waited < 3, true)
+		}
+		w.equal(fmt.Sprint(seen), seen["hangs:failed"] && seen["long:behind"] && !seen["long:failed"], true)
+		w.has("long", "a=2")
+		w.equal("messages", w.messages("long"), 903)
+	})
+}
