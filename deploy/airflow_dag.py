@@ -1,15 +1,22 @@
-"""Compacts a large topic with several workers of Airflow at once.
+"""Two DAGs: one syncs the sources of ledgerfold.yaml, and one compacts a large topic with several workers.
 
-Copy this file to your folder of DAGs, and set LEDGERFOLD_STORE where the workers run. They need the
-program compact. To try it: airflow dags test compact_orders
+Copy both files to your folder of DAGs, and set LEDGERFOLD_STORE where the workers run. They need the
+program compact. To try them: airflow dags test ledgerfold_sync, or compact_orders
 """
 import json
+import shlex
 import subprocess
+from pathlib import Path
 
 from airflow.providers.standard.operators.bash import BashOperator
 from airflow.sdk import DAG, task
 
 TOPIC, TASKS = "orders", 4
+FILE, SHARDS = shlex.quote(str(Path(__file__).with_name("ledgerfold.yaml"))), 2
+
+with DAG("ledgerfold_sync", schedule="*/5 * * * *", max_active_runs=1):
+    shards = [f"compact sync {FILE} --shard {i}/{SHARDS} --max-duration 15m" for i in range(SHARDS)]
+    BashOperator.partial(task_id="sync").expand(bash_command=shards)
 
 
 @task.short_circuit  # without a plan there is nothing to do, and all other tasks are skipped
@@ -19,7 +26,7 @@ def plan():
 
 
 # Exit codes 3 and 5: another run has compacted the topic.
-with DAG("compact_" + TOPIC, schedule="@hourly", max_active_runs=1, default_args={"retries": 5, "skip_on_exit_code": [3, 5]}):
+with DAG("compact_" + TOPIC, schedule=None, max_active_runs=1, default_args={"retries": 5, "skip_on_exit_code": [3, 5]}):
     saved = plan()
     do = [f"compact task {saved} {i}" for i in range(2 * TASKS)]
     resolve = BashOperator.partial(task_id="resolve").expand(bash_command=do[:TASKS])

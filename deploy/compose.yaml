@@ -3,7 +3,7 @@
 #   docker compose -f deploy/compose.yaml up -d --wait
 #   export AWS_ACCESS_KEY_ID=ledgerfold AWS_SECRET_ACCESS_KEY=ledgerfold-local
 #   export LEDGERFOLD_STORE='s3://ledgerfold?endpoint=http://127.0.0.1:9000&region=us-east-1'
-#   compact create orders
+#   compact demo
 #
 # The console is at http://127.0.0.1:9001. To remove the server and all its data:
 # docker compose -f deploy/compose.yaml down --volumes

@@ -1,30 +1,25 @@
-# Runs one long compaction on four machines of Kubernetes, for example the first one of a large
-# topic. For daily compactions use cronjob.yaml.
+# Syncs the sources of ledgerfold.yaml on four machines of Kubernetes, each with a part of the topics.
 #
-#   export LEDGERFOLD_STORE=s3://bucket/prefix
-#   plan=$(compact plan orders --save --tasks 4 --max-memory 1GiB -o json | jq -r .plan)
-#   job=$(sed "s/PLAN-ID/$plan/" deploy/indexed-job.yaml | kubectl create -o name -f -)
-#   kubectl wait --for=jsonpath='{.status.conditions}' --timeout=6h "$job" && compact commit "$plan"
+#   kubectl create -f deploy/indexed-job.yaml
 #
-# A plan with --tasks 4 has the resolve tasks 0 to 3 and the write tasks 4 to 7. A write task that
-# starts before all keys are resolved exits with code 4, and is tried again. If the job fails, compact
-# commit prints why.
+# It needs the ConfigMap, the image and the service account of cronjob.yaml. To run it on a schedule, make its
+# spec the jobTemplate there. For one large topic see indexed-plan.yaml.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  generateName: compact-tasks-
+  generateName: compact-sync-
 spec:
   completionMode: Indexed
-  completions: 8
+  completions: 4 # as in the shard below
   parallelism: 4
-  backoffLimitPerIndex: 20
+  backoffLimitPerIndex: 2
   podFailurePolicy:
     rules:
-      - action: FailJob # the plan is void, or a person is needed
+      - action: FailIndex # a person is needed; the other shards go on
         onExitCodes:
           containerName: compact
           operator: In
-          values: [1, 2, 3, 5, 6]
+          values: [1, 2, 3, 6]
   template:
     spec:
       restartPolicy: Never
@@ -32,16 +27,17 @@ spec:
       containers:
         - name: compact
           image: registry.example/ledgerfold:latest
-          command: [compact, task, PLAN-ID, $(JOB_COMPLETION_INDEX)]
+          command: [compact, sync, /etc/ledgerfold/ledgerfold.yaml, --shard, $(JOB_COMPLETION_INDEX)/4]
           env:
             - name: LEDGERFOLD_STORE
               value: s3://bucket/prefix
           resources:
             requests: {cpu: "2", memory: 1Gi}
-            limits: {memory: 1Gi} # as in the plan
+            limits: {memory: 1Gi}
           securityContext:
             runAsNonRoot: true
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
-          volumeMounts: [{name: tmp, mountPath: /tmp}]
-      volumes: [{name: tmp, emptyDir: {}}]
+          envFrom: [{secretRef: {name: ledgerfold, optional: true}}] # for each ${VAR} of the file
+          volumeMounts: [{name: tmp, mountPath: /tmp}, {name: file, mountPath: /etc/ledgerfold}]
+      volumes: [{name: tmp, emptyDir: {}}, {name: file, configMap: {name: ledgerfold}}]

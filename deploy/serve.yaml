@@ -1,13 +1,13 @@
-# Answers HTTP requests on Kubernetes: POST /run, the metrics, the Iceberg catalog and the console.
+# Answers HTTP requests on Kubernetes: POST /sync and /run, the metrics, the Iceberg catalog and the console.
 #
 #   kubectl create secret generic compact-serve \
 #     --from-literal=api-token="$(openssl rand -hex 32)" --from-literal=page-token="$(openssl rand -hex 32)"
 #   kubectl apply -f deploy/serve.yaml
-#   curl -H "Authorization: Bearer $API_TOKEN" -d '{"topics":["orders"]}' http://compact-serve:8080/run
+#   curl -H "Authorization: Bearer $API_TOKEN" -X POST http://compact-serve:8080/sync
 #
 # Prometheus needs the same token, as authorization.credentials_file. The connection is not encrypted, so put
-# an ingress with TLS in front of it for clients outside the cluster. The image and the service account are
-# those of cronjob.yaml.
+# an ingress with TLS in front of it for clients outside the cluster. The ConfigMap, the image and the service
+# account are those of cronjob.yaml.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -23,7 +23,7 @@ spec:
       containers:
         - name: compact
           image: registry.example/ledgerfold:latest
-          command: [compact, serve, --listen, ":8080", --max-duration, 10m]
+          command: [compact, serve, --sync, /etc/ledgerfold/ledgerfold.yaml, --listen, ":8080", --max-duration, 10m]
           env:
             - name: LEDGERFOLD_STORE
               value: s3://bucket/prefix
@@ -42,8 +42,9 @@ spec:
             runAsNonRoot: true
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
-          volumeMounts: [{name: tmp, mountPath: /tmp}]
-      volumes: [{name: tmp, emptyDir: {}}]
+          envFrom: [{secretRef: {name: ledgerfold, optional: true}}] # for each ${VAR} of the file
+          volumeMounts: [{name: tmp, mountPath: /tmp}, {name: file, mountPath: /etc/ledgerfold}]
+      volumes: [{name: tmp, emptyDir: {}}, {name: file, configMap: {name: ledgerfold}}]
 ---
 apiVersion: v1
 kind: Service

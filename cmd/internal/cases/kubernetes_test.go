@@ -175,11 +175,13 @@ func (c *cluster) runPod(p *pod, kill bool) {
 	c.t.Logf("exit %d: %s", code, out)
 }
 
-// byIndexedJob uses the commands at the top of deploy/indexed-job.yaml. The first pod of a task is killed.
+// byIndexedJob uses the commands at the top of deploy/indexed-plan.yaml. The first pod of a task is killed.
 func byIndexedJob(t *testing.T, store string) {
 	c := startCluster(t)
 	c.kubectl("create", "serviceaccount", "compact")
-	c.kubectl("create", "--dry-run=server", "-f", filepath.Join(module, "deploy", "cronjob.yaml"))
+	for _, name := range []string{"cronjob.yaml", "indexed-job.yaml", "serve.yaml"} {
+		c.kubectl("create", "--dry-run=server", "-f", filepath.Join(module, "deploy", name))
+	}
 	c.runPods("2")
 	if code, output := c.compact(store, ""); code != 0 {
 		t.Fatalf("exit %d\n%s", code, output)
@@ -192,13 +194,13 @@ func byIndexedJob(t *testing.T, store string) {
 
 // compact runs the commands, and another one when there is a plan.
 func (c *cluster) compact(store, afterPlan string) (code int, output string) {
-	manifest, err := os.ReadFile(filepath.Join(module, "deploy", "indexed-job.yaml"))
+	manifest, err := os.ReadFile(filepath.Join(module, "deploy", "indexed-plan.yaml"))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	text := strings.ReplaceAll(string(manifest), "s3://bucket/prefix", store)
 	dir := c.t.TempDir()
-	if err := os.CopyFS(dir, fstest.MapFS{"deploy/indexed-job.yaml": {Data: []byte(text)}}); err != nil {
+	if err := os.CopyFS(dir, fstest.MapFS{"deploy/indexed-plan.yaml": {Data: []byte(text)}}); err != nil {
 		c.t.Fatal(err)
 	}
 	var script strings.Builder

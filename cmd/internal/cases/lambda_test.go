@@ -37,13 +37,14 @@ func (f *function) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // start starts compact as Lambda does, without arguments. Call end to stop it.
-func (f *function) start(t *testing.T, store string) (end func()) {
+func (f *function) start(t *testing.T, store string, env ...string) (end func()) {
 	t.Helper()
 	f.events, f.answers = make(chan string), make(chan string, 1)
 	api := httptest.NewServer(f)
 	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), "compact")
 	cmd.Env = append(os.Environ(), "LEDGERFOLD_STORE="+store, "AWS_LAMBDA_RUNTIME_API="+strings.TrimPrefix(api.URL, "http://"),
 		"AWS_LAMBDA_FUNCTION_MEMORY_SIZE=512")
+	cmd.Env = append(cmd.Env, env...)
 	var errs strings.Builder
 	cmd.Stderr = &errs
 	if err := cmd.Start(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/peers"
@@ -71,14 +72,34 @@ func TestSchedulersMakeTheSameView(t *testing.T) {
 	}
 }
 
-// byStateMachine uses functions of AWS Lambda. Moto runs the state machine, and calls them as the API of
-// AWS does.
 func byStateMachine(t *testing.T, store string) {
+	runStateMachine(t, store, `{"topic":"orders","tasks":4}`, "SUCCEEDED")
+}
+
+func TestTheStateMachineSyncsAllShards(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for end, more := range map[string]string{"SUCCEEDED": "", "FAILED SourceFailed": ", {from: nowhere}"} {
+		dir := t.TempDir()
+		text := "{defaults: {from: in.csv, key: id}, sources: [{topic: a}, {topic: b}, {topic: c}, {topic: d}" + more + "]}"
+		if err := os.CopyFS(dir, fstest.MapFS{"f.yaml": {Data: []byte(text)}, "in.csv": {Data: []byte("id,n\na,1\n")}}); err != nil {
+			t.Fatal(err)
+		}
+		runStateMachine(t, dir+"/store", `{"shards":3}`, end, "LEDGERFOLD_SYNC="+dir+"/f.yaml")
+		if tables, err := os.ReadDir(dir + "/store/tables"); len(tables) != 4 {
+			t.Errorf("%s: the tables are %v, %v", end, tables, err)
+		}
+	}
+}
+
+// runStateMachine uses functions of AWS Lambda. Moto runs the state machine, and calls them as the API of
+// AWS does.
+func runStateMachine(t *testing.T, store, input, end string, env ...string) {
 	tools := peers.PythonPath(t)
 	free := make(chan *function, 3)
 	for range cap(free) {
 		f := new(function)
-		defer f.start(t, store)()
+		defer f.start(t, store, env...)()
 		free <- f
 	}
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -101,10 +122,10 @@ func byStateMachine(t *testing.T, store string) {
 	if err := os.WriteFile(file, bytes.ReplaceAll(machine, []byte("${Function}"), []byte("compact")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "python3", "testdata/schedulers/stepfunctions.py", file, `{"topic":"orders","tasks":4}`)
+	cmd := exec.CommandContext(t.Context(), "python3", "testdata/schedulers/stepfunctions.py", file, input)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+tools, "AWS_ENDPOINT_URL_LAMBDA="+api.URL,
 		"AWS_ACCESS_KEY_ID=x", "AWS_SECRET_ACCESS_KEY=x", "AWS_DEFAULT_REGION=us-east-1")
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "SUCCEEDED") {
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), end) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 }

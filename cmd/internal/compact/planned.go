@@ -1,11 +1,13 @@
 package compact
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Several machines share a run: an event makes a plan, each of its tasks is an event, and the last one
@@ -16,6 +18,8 @@ import (
 type planEvent struct {
 	Topic string `json:"topic"`
 	Tasks int    `json:"tasks"` // of each kind; 0: as many as the memory requires
+
+	Through *segments.Position `json:"through,omitempty"` // the goal of the first plan, if this is a later one
 }
 
 // taskEvent is a task of a plan.
@@ -29,14 +33,15 @@ type commitEvent struct {
 	Plan manifest.JobID `json:"plan"`
 }
 
-// events are what is left to do of a plan: first all of Resolve, then all of Write, then Commit. Then
-// ask for another plan, because the memory may not have been enough for all messages.
+// events are what is left to do of a plan: first all of Resolve, then all of Write, then Commit. Next
+// asks for another plan, if the memory was not enough for all that the topic had at the first one.
 type events struct {
 	Topic   string  `json:"topic"`
 	State   string  `json:"state"` // planned, or nothing_to_do
 	Resolve []event `json:"resolve"`
 	Write   []event `json:"write"`
 	Commit  *event  `json:"commit,omitempty"`
+	Next    *event  `json:"next,omitempty"`
 }
 
 // errPlanned is the error of an event about a plan.
@@ -55,7 +60,7 @@ func (w *worker) planned(ctx context.Context, s *program.Session, e *event) (any
 		if err != nil {
 			return nil, err
 		}
-		return eventsOf(p), nil
+		return eventsOf(p, *e.Plan), nil
 	}
 	id := ""
 	if e.Task != nil {
@@ -73,12 +78,17 @@ func (w *worker) planned(ctx context.Context, s *program.Session, e *event) (any
 	return p.commit(ctx, s)
 }
 
-func eventsOf(p planAnswer) events {
+func eventsOf(p planAnswer, asked planEvent) events {
 	all := events{Topic: p.Topic, State: "nothing_to_do", Resolve: []event{}, Write: []event{}}
 	if p.ID == "" {
 		return all
 	}
 	all.State, all.Commit = "planned", &event{Commit: &commitEvent{p.ID}}
+	if p.Left != nil {
+		if asked.Through = cmp.Or(asked.Through, &p.Left.Through); p.To.Before(*asked.Through) {
+			all.Next = &event{Plan: &asked}
+		}
+	}
 	for i, task := range p.Tasks {
 		e := event{Task: &taskEvent{p.ID, i}}
 		if task.Kind == compactor.TaskResolve {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -32,7 +33,7 @@ func SyncCommand(format TableFormat) program.Command {
 			boolFlag("dry-run", "check the file, try the connections, and show the plan; change nothing"),
 			stringFlag("every", "begin a cycle this often, as 1m, until a signal stops it"),
 			stringFlag("shard", "I/N: do only one of N parts of the topics, with I from 0"),
-		}, limitFlags(), metricsFlags(), format.Flags),
+		}, limitFlags(), FileFlags(format)),
 		Detail: `Example of a FILE; docs/sync.md explains it:
 
   store: s3://lake/ledgerfold
@@ -81,6 +82,9 @@ lost or added twice. If a source fails, the others go on, and the exit code is t
 	}
 }
 
+// FileFlags are the flags of sync that its file can have beside pipeline.FileKeys.
+func FileFlags(format TableFormat) []cli.Flag { return append(metricsFlags(), format.Flags...) }
+
 // syncer runs the cycles of a file, for the command, serve and lambda.
 type syncer struct {
 	s       *program.Session
@@ -95,7 +99,7 @@ type syncer struct {
 // newSyncer reads a file, and gives its values to the flags that were not typed.
 func newSyncer(ctx context.Context, s *program.Session, name string, format TableFormat) (_ *syncer, err error) {
 	y := &syncer{s: s, format: format, metrics: newMetrics(s, "sync")}
-	for _, f := range slices.Concat(metricsFlags(), format.Flags) {
+	for _, f := range FileFlags(format) {
 		y.options.Flags = append(y.options.Flags, f.Names()[0])
 	}
 	if y.file, err = pipeline.Read(name, y.options); errors.Is(err, fs.ErrNotExist) {
@@ -189,6 +193,9 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 		}
 	}
 	report, err := y.file.Sync(ctx, env)
+	if !env.DryRun {
+		defer y.measure(ctx, report, err)
+	}
 	failures = new(program.Failures)
 	for _, err := range append(report.Errors(), err) {
 		failures.Add(err)
@@ -203,18 +210,19 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 		}
 	}
 	_, _ = table.Close(), s.Out.Flush()
-	if !env.DryRun {
-		y.measure(ctx, report)
-	}
 	return answers, failures
 }
 
-func (y *syncer) measure(ctx context.Context, report pipeline.Report) {
+// measure publishes the metrics of a cycle. Failures that are of no topic, as its own, are those of the topic "*".
+func (y *syncer) measure(ctx context.Context, report pipeline.Report, err error) {
 	for _, r := range report.Results {
 		if r.Topic != "" {
 			y.metrics.add(newFigures(ctx, r.Topic, r.Err, r.Actual, outcomes{"added": r.Messages, "rejected": r.Rejected}))
+		} else {
+			err = errors.Join(err, r.Err)
 		}
 	}
+	y.metrics.add(newFigures(ctx, "*", err, jobs.Actual{}, nil))
 	for _, source := range report.Sources {
 		if source.IsStuck {
 			y.s.Log.Error("the source is stuck", "topic", source.Topic, "source", source.From, "lag_seconds", source.Seconds)

@@ -21,6 +21,7 @@ func syncFlag() cli.Flag {
 type syncEvent struct {
 	Shard  string `json:"shard"`
 	DryRun bool   `json:"dry_run"`
+	Quiet  bool   `json:"quiet"` // answer only with failures: a state of Step Functions takes at most 256 KiB
 }
 
 // parseSyncEvent reads {"shard":...}, alone or as the member sync. Other members are ignored, so that the event of a
@@ -83,7 +84,9 @@ func (w *worker) sync(ctx, lifetime context.Context, body []byte) ([]any, *progr
 		}
 		w.syncer.logFailures(failures.Unwrap()...)
 		for _, a := range answers {
-			all = append(all, a)
+			if !e.Quiet || a.Err != nil {
+				all = append(all, a)
+			}
 		}
 		return all, failures
 	})
