@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -132,6 +133,23 @@ func TestATableCanBeInACatalog(t *testing.T) {
 			}
 			if answer.State != want || answer.Rows != int64(min(i+1, 2)) {
 				t.Fatalf("run %d: got %s", i, text)
+			}
+		}
+	}
+
+	// Syncs to the catalog, to Iceberg's folder and to Delta share a topic, and each keeps its own table.
+	t.Chdir(t.TempDir())
+	t.Setenv("LEDGERFOLD_STORE", t.TempDir())
+	url = catalogServer(t, filepath.Join(t.TempDir(), "warehouse"))
+	for rows := 1; rows <= 2; rows++ {
+		for top, p := range map[string]func() *program.Program{"namespace: shop\ncatalog: " + url: icebergProgram, "# Iceberg": icebergProgram, "# Delta": compact.Program} {
+			err := os.WriteFile("f.yaml", []byte(top+"\nsources: [{from: '*.csv', topic: orders, key: id}]"), 0o600)
+			if err := errors.Join(err, os.WriteFile(fmt.Sprint(rows, ".csv"), fmt.Appendf(nil, "id,n\n%d,1\n", rows), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			first, again := run(p(), "", "sync", "f.yaml"), run(p(), "", "sync", "f.yaml")
+			if !strings.Contains(first, `"synced"`) || !strings.Contains(first, fmt.Sprint(`"rows":`, rows)) || strings.Contains(again, "steps") {
+				t.Errorf("%s: got %s%s", top, first, again)
 			}
 		}
 	}

@@ -26,7 +26,15 @@ import (
 func main() { os.Exit(icebergProgram().Main()) }
 
 func icebergProgram() *program.Program {
-	format := compact.TableFormat{
+	return &program.Program{
+		Name:     "compact-iceberg",
+		Usage:    "keep topics as tables of Apache Iceberg",
+		Commands: []program.Command{compact.SyncCommand(icebergTables()), compact.PublishCommand(icebergTables())},
+	}
+}
+
+func icebergTables() compact.TableFormat {
+	return compact.TableFormat{
 		Kind:    manifest.PlaceIceberg,
 		Open:    open,
 		Catalog: catalogFlags,
@@ -48,11 +56,6 @@ the format, or version 2 if the topic has table_mode=copy-on-write.
 
 Engines find the tables of a store by name if compact serve is running. It answers as an Iceberg REST
 catalog that is read-only.`,
-	}
-	return &program.Program{
-		Name:     "compact-iceberg",
-		Usage:    "keep topics as tables of Apache Iceberg",
-		Commands: []program.Command{compact.SyncCommand(format), compact.PublishCommand(format)},
 	}
 }
 

@@ -114,7 +114,7 @@ func TestTheDocumentedErrorsExist(t *testing.T) {
 // The JSON and shell examples of the pages are valid.
 func TestTheDocumentedCommandsAreValid(t *testing.T) {
 	n := map[string]int{}
-	for _, m := range regexp.MustCompile("(?ms)^ *```(json|sh)\n(.*?)^ *```").FindAllStringSubmatch(page(t, "operations.md")+page(t, "stores.md"), -1) {
+	for _, m := range regexp.MustCompile("(?ms)^ *```(json|sh)\n(.*?)^ *```").FindAllStringSubmatch(page(t, "operations.md")+page(t, "deploy.md")+page(t, "stores.md"), -1) {
 		n[m[1]]++
 		if m[1] == "json" {
 			if !json.Valid([]byte(m[2])) {

@@ -26,6 +26,7 @@ func TestWhatREADMESaysRunsAsItStands(t *testing.T) {
 	const text = `exec sh -ex use.sh
 stdout '"key":"o1","value":.*shipped'
 stdout -count=2 '"key"'
+exists store/tables/orders/_delta_log
 `
 	if err := os.WriteFile(script, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ import (
 func demo() program.Command {
 	return program.Command{
 		Name:    "demo",
-		Usage:   "compact three days of a shop's orders, and check the result",
+		Usage:   "make a table of three days of a shop's orders, and check the result",
 		NoStore: true,
 		Text:    true,
 		Flags: []cli.Flag{
@@ -35,9 +35,9 @@ func demo() program.Command {
 			sampleFlag(),
 		},
 		Detail: `A shop writes a message for each change of an order. The demo adds the changes of three
-days, compacts after each day, and compares the latest state with that of the shop.
+days, compacts after each day, publishes a Delta table, and compares the latest state with that of the shop.
 
-The topic stays in --store, or in a new temporary folder.`,
+The topic and the table stay in --store, or in a new temporary folder.`,
 		Run: runDemo,
 	}
 }
@@ -46,6 +46,7 @@ The topic stays in --store, or in a new temporary folder.`,
 type demoAnswer struct {
 	Store          string  `json:"store"`
 	Topic          string  `json:"topic"`
+	Table          string  `json:"table"`
 	Messages       int64   `json:"messages"`
 	Keys           int     `json:"keys"`
 	Right          bool    `json:"right"`
@@ -112,7 +113,11 @@ func runDemo(ctx context.Context, s *program.Session) error {
 		say("Day %d: %7s changes in %7s, and the latest state of %6s orders in %7s.", day+1,
 			humanize.Comma(answer.Messages), size(all.Bytes), humanize.Comma(int64(len(shop.orders))), size(latest.Bytes))
 	}
-	answer.Right = true
+	table, err := (&jobs.Runner{Address: answer.Store}).Publish(ctx, orders.Manifest(), jobs.PublishOptions{})
+	if err != nil {
+		return err
+	}
+	answer.Table, answer.Right = table.Table, table.Rows == int64(len(shop.orders))
 	for m, err := range orders.Latest(ctx) {
 		if err != nil {
 			return err
@@ -133,6 +138,7 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	say("")
 	say("A program that needs the state of all orders reads %.0f %% of the data now, and gets the same as the shop has.",
 		100*float64(answer.CompactedBytes)/float64(answer.OriginalBytes))
+	say("The Delta table %s has a row for each of the %s orders.", answer.Table, humanize.Comma(table.Rows))
 	if s.Flags.Bool("s3") {
 		say("The S3 server has stopped. `go run ./localstack` starts one that stays.")
 		return nil
@@ -145,10 +151,12 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	say("  %s read %s --latest --limit 5", reader, topic)
 	say("  %s console", compact)
 	say("")
-	say("Do the same with your own file, which can be JSON lines, CSV or Parquet. Here its field id says what a line is about:")
-	say("  %s ingest mine FILE --create --key id", compact)
-	say("  %s run mine", compact)
-	say("  %s read mine --latest", reader)
+	say("Keep a table of your own files, which can be JSON lines, CSV or Parquet. Here the field id says what a row is about:")
+	say("  echo 'sources: [{from: FOLDER, key: id}]' > ledgerfold.yaml")
+	say("  %s sync ledgerfold.yaml", compact)
+	say("")
+	say("Query the table of the orders, here in DuckDB:")
+	say("  select status, count(*) from delta_scan('%s') group by status;", strings.ReplaceAll(answer.Table, "'", "''"))
 	return nil
 }
 

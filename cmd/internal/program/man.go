@@ -19,7 +19,7 @@ func (p *Program) manCommand() Command {
           PROGRAM man > /usr/local/share/man/man1/PROGRAM.1`, "PROGRAM", p.Name),
 		Run: func(_ context.Context, s *Session) error {
 			app := p.app(s)
-			app.Flags = commonFlags() // once, not for each command
+			app.Flags = CommonFlags() // once, not for each command
 			for _, c := range app.Commands {
 				c.UsageText = strings.TrimSpace(p.Name+" "+c.Name+" "+c.ArgsUsage) + "\n\n" + c.Description
 				c.Flags = slices.DeleteFunc(c.Flags, func(f cli.Flag) bool {

@@ -271,7 +271,7 @@ func onUsageError(cc *cli.Context, err error, _ bool) error {
 // cliCommand returns c as a command of urfave/cli.
 func cliCommand(c Command, s *Session) *cli.Command {
 	var flags []cli.Flag
-	for _, f := range append(c.Flags, commonFlags()...) {
+	for _, f := range append(c.Flags, CommonFlags()...) {
 		flags = append(flags, withVariable(f))
 	}
 	return &cli.Command{
@@ -315,8 +315,8 @@ func (c *Command) countArgs(args []string) *UsageError {
 	return nil
 }
 
-// commonFlags are the flags that every command has.
-func commonFlags() []cli.Flag {
+// CommonFlags are the flags that every command has.
+func CommonFlags() []cli.Flag {
 	const category = "Flags of all commands:"
 	return []cli.Flag{
 		&cli.StringFlag{Name: "store", Category: category, Usage: "where the topics are: a folder, s3://bucket/prefix, or minio://ALIAS/bucket/prefix"},
