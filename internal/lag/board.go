@@ -56,10 +56,7 @@ func Open(ctx context.Context, store objstore.Store, id string) *Board {
 func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.note(pair{topic, from}, now, left, err)
-}
-
-func (b *Board) note(p pair, now time.Time, left Backlog, err error) {
+	p := pair{topic, from}
 	was, isKnown := b.sources[p]
 	if !isKnown {
 		was = Source{Topic: p.topic, From: p.from}
@@ -72,17 +69,6 @@ func (b *Board) note(p pair, now time.Time, left Backlog, err error) {
 	s := was.after(now.UTC(), left, err)
 	was.Checked, was.Progress = s.Checked, s.Progress
 	b.sources[p], b.hasNews = s, b.hasNews || !isKnown || left.HasMoved || s != was
-}
-
-// Failed notes that the topics of a source could not be found. It holds for those that the source had before.
-func (b *Board) Failed(from string, now time.Time, err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for p := range b.sources {
-		if p.from == from {
-			b.note(p, now, Backlog{}, err)
-		}
-	}
 }
 
 // Published notes that the table of a topic has got a version.

@@ -66,7 +66,7 @@ func TestOnlyASourceWithoutProgressIsStuck(t *testing.T) {
 		{w.imports("k", Backlog{IsKnown: true, HasMoved: true, Records: 9, Oldest: start.Add(-time.Hour)}, context.DeadlineExceeded), "k behind 9 10800"},
 		{w.imports("k", Backlog{IsKnown: true, Records: 9}, nil), "k stuck 9 7200"},
 		{w.imports("k", Backlog{IsKnown: true, Records: 9}, bad), "k stuck 9 7200 bad input at offset 7"},
-		{func(b *Board) { b.Failed("k", w.now, unreachable) }, "k stuck 0 7200 no broker of Kafka answers"},
+		{w.imports("k", Backlog{}, unreachable), "k stuck 0 7200 no broker of Kafka answers"},
 		{func(*Board) {}, "k stale 0 7200"},
 	} {
 		*w = world{T: t, now: start}

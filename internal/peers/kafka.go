@@ -56,19 +56,25 @@ if $java kafka.tools.StorageTool format -c broker.properties -t bGVkZ2VyZm9sZC10
 fi
 rm -rf "$1"`
 
-func startKafka(t testing.TB) error {
+// javaPeer installs the libraries of a folder in bench/peers, and returns that folder and their class path.
+func javaPeer(t testing.TB, name string) (source, classPath string) {
 	goMod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
-	source := filepath.Join(filepath.Dir(string(bytes.TrimSpace(goMod))), "bench", "peers", "kafka")
-	pom, err := os.ReadFile(filepath.Join(source, "pom.xml")) // it pins the version
+	source = filepath.Join(filepath.Dir(string(bytes.TrimSpace(goMod))), "bench", "peers", name)
+	pom, err := os.ReadFile(filepath.Join(source, "pom.xml")) // it pins the versions
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
 	jars := tier.Installed(t, []string{string(pom)}, func(folder string) []string {
 		return []string{"mvn", "--batch-mode", "--quiet", "--file", source, "dependency:copy-dependencies", "-DoutputDirectory=" + folder}
 	})
+	return source, filepath.Join(jars, "*")
+}
+
+func startKafka(t testing.TB) error {
+	source, classPath := javaPeer(t, "kafka")
 	settings, err := os.ReadFile(filepath.Join(source, "broker.properties"))
 	if err != nil {
 		return err
@@ -85,7 +91,7 @@ func startKafka(t testing.TB) error {
 
 	var log bytes.Buffer
 	cmd := exec.Command("sh", "-c", runKafka, "sh", dir)
-	cmd.Env = append(os.Environ(), "CLASSPATH="+filepath.Join(jars, "*"))
+	cmd.Env = append(os.Environ(), "CLASSPATH="+classPath)
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if broker.lifeline, err = cmd.StdinPipe(); err != nil {
 		return err
