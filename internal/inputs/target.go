@@ -40,6 +40,9 @@ func (j *job) into(ctx context.Context, topics []string, size int64, add func(*t
 		t.result.Lag = lag.None // unless add says otherwise
 		err = add(t)
 		stop()
+		if err != nil && t.result.Lag == lag.None {
+			t.result.Lag.IsKnown = false
+		}
 		t.result.Lag.HasMoved = t.result.State == ingest.Ingested
 		if err == errStopped {
 			return t.result, t.report()

@@ -261,7 +261,7 @@ func TestTheAlarmFiresForEachFault(t *testing.T) {
 	}
 }
 
-// Each query of deploy/dashboard.json has a result from the metrics of an ingest and a run.
+// Each query of deploy/dashboard.json has a result from the metrics of an ingest, a run and a sync.
 func TestTheDashboardShowsTheMetrics(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(module, "deploy", "dashboard.json"))
@@ -300,6 +300,15 @@ func TestTheDashboardShowsTheMetrics(t *testing.T) {
 		if r := w.do(`{"key":"k","value":"v"}`, "compact", command, "orders"); r.code != 0 {
 			t.Fatal(r)
 		}
+	}
+	dir := t.TempDir()
+	for name, text := range map[string]string{"sync.yaml": "sources: [{from: stock.csv, topic: stock, key: id}]", "stock.csv": "id,n\n1,2\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r := w.do("", "compact", "sync", filepath.Join(dir, "sync.yaml")); r.code != 0 {
+		t.Fatal(r)
 	}
 	shown := map[string]bool{}
 	for _, a := range newPrometheus(t).alerts(t, file, w.metrics) {

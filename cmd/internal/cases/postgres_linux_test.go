@@ -51,7 +51,7 @@ func shopTables() []*shopTable {
 			{"placed", "date", "'1960-01-01'::date + n"},
 			{"due", "timestamp", "'1969-12-31'::timestamp + n * interval '10.5 s'"},
 			{"slot", "time", "'00:00'::time + n * interval '0.25 s'"},
-			{"parts", "numeric(12,2)[]", "array[n / 4.0, -0.01]"},
+			{"parts", "numeric(12,2)[]", "array(select hashint4(n + i) / 4.0 from generate_series(0, n % 2 * 500) i)"},
 			{"receipt", "text", noise("n % 2 * 150")},
 		}},
 		{"stock", "since, id", [][3]string{

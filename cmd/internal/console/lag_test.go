@@ -1,0 +1,25 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/lag"
+	"github.com/ledgerfold/ledgerfold/kafka"
+)
+
+func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
+	objects, _ := newTopics(t, "orders")
+	board, now := lag.Open(t.Context(), objects, "file"), newConsole(objects).Now()
+	board.Imported("orders", "kafka://broker/orders", now, lag.Backlog{IsKnown: true, Records: 17}, kafka.ErrLost)
+	board.Published("orders", now)
+	if _, err := board.Save(t.Context(), now); err != nil {
+		t.Fatal(err)
+	}
+	_, _, body := get(t, serve(t, objects, "127.0.0.1:8080", "").URL+"/api/health?topic=orders")
+	for _, want := range []string{`"health":"failing"`, `"lag_records":17`, `"age_seconds":`, "A source cannot be imported"} {
+		if !strings.Contains(body, want) {
+			t.Errorf("no %s in %s", want, body)
+		}
+	}
+}
