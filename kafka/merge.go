@@ -17,7 +17,7 @@ import (
 
 // MergeSettings bound a Merge. The zero value reads to the end.
 type MergeSettings struct {
-	BufferBytes int64       // of the records that wait for their turn, beside one for each partition; 64 MiB when 0
+	BufferBytes int64       // of the records that wait for their turn, beside one for each partition; when 0, 64 MiB or an eighth of MaxMemory
 	Stop        func() bool // is asked after each record; true commits what was read, and ends the import. May be nil
 }
 

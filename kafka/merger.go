@@ -92,7 +92,8 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 			active++
 		}
 	}
-	m.share = max(1, min(fetchBytes, cmp.Or(m.BufferBytes, defaultBufferBytes)/max(active, 1)*2/3)) // the rest is for its next reply
+	buffer := cmp.Or(m.BufferBytes, min(m.ingest.MaxMemory/8, defaultBufferBytes), defaultBufferBytes)
+	m.share = max(1, min(fetchBytes, buffer/max(active, 1)*2/3)) // the rest is for its next reply
 	for _, c := range m.cursors {
 		c.maxBytes = int32(max(1, m.share/4))
 	}

@@ -18,7 +18,7 @@ type readAhead struct {
 
 	chunks []*chunk // being decoded, in order
 	taken  int      // records of the first one
-	limit  int      // of chunks. It grows, so that little is wasted on a caller who stops early
+	read   int      // chunks so far. The first ones are small and few, so that little is wasted on a caller who stops early
 	spare  []*chunk
 
 	last    pending // the record behind the chunks, in the memory of the format
@@ -60,7 +60,7 @@ func (a *readAhead) next() (*pending, error) {
 		a.chunks = slices.Delete(a.chunks, 0, 1)
 	}
 	if a.taken == 0 {
-		for a.limit = min(a.limit+1, a.maxChunks); len(a.chunks) < a.limit && !a.hasLast; {
+		for limit := min(1+a.read/2, a.maxChunks); len(a.chunks) < limit && !a.hasLast; {
 			a.readChunk()
 		}
 		if len(a.chunks) == 0 {
@@ -93,8 +93,8 @@ func (a *readAhead) readChunk() {
 	c, rec := a.spare[len(a.spare)-1], &a.last.Record
 	c.memory.Reset()
 	clear(c.records)
-	c.records = c.records[:0]
-	for total := int64(0); total < chunkBytes && len(c.records) < chunkRecords; {
+	c.records, a.read = c.records[:0], a.read+1
+	for total := int64(0); total < chunkBytes && len(c.records) < chunkRecords>>max(0, 4-a.read); {
 		a.err = a.in.Next(rec)
 		size := sizeOf(rec)
 		if a.hasLast = a.err != nil || size > shortcutBytes; a.hasLast {
@@ -131,5 +131,5 @@ func (a *readAhead) drop() {
 		c.work.Wait()
 	}
 	a.spare = append(a.spare, a.chunks...)
-	a.chunks, a.taken, a.limit, a.hasLast = a.chunks[:0], 0, 0, false
+	a.chunks, a.taken, a.read, a.hasLast = a.chunks[:0], 0, 0, false
 }

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	sampleRow = `{"id":7,"region":"eu","price":"BNI=","day":20000,"at":1700000000123456,"note":"a \"b\" é","tags":["x",{"y":1}],"ratio":-1.5e3}`
+	sampleRow = `{"id":7,"region":"eu","price":"BNI=","day":20000,"at":1700000000123456,"note":"a \"b\" é","tags":["x",{"y":1}],"ratio":-1.5e3,"rate":{"scale":1,"value":"AQ=="}}`
 	sampleKey = `{"region":"eu","id":7}`
 
 	sampleEvent = `{"before":` + sampleRow + `,"after":` + sampleRow + `,"source":{"version":"3.5.0.Final","connector":"postgresql","name":"shop",` +
@@ -25,6 +25,7 @@ const (
 
 	connectRow = `"type":"struct","fields":[{"field":"id","type":"int64"},{"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}},` +
 		`{"field":"day","type":"int32","name":"io.debezium.time.Date"},{"field":"at","type":"int64","name":"io.debezium.time.MicroTimestamp"},` +
+		`{"field":"rate","type":"struct","name":"io.debezium.data.VariableScaleDecimal"},` +
 		`{"field":"days","type":"array","items":{"type":"int32","name":"io.debezium.time.Date"}}]`
 	connectEvent = `"type":"struct","fields":[{"field":"before",` + connectRow + `},{"field":"after",` + connectRow + `}]`
 )

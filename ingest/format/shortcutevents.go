@@ -197,7 +197,7 @@ func (c *shortcut) keyOf(row []byte) []byte {
 
 // isUnsent is the Keep of the layer's schema.Connect.
 func (c *shortcut) isUnsent(value jsontext.Value) bool {
-	return (value[0] == '[' || value[0] == '{' || c.events.unsent.mayBeIn(value)) && c.events.schema.Keep(value)
+	return (value.Kind() == '[' || value.Kind() == '{' || c.events.unsent.mayBeIn(value)) && c.events.schema.Keep(value)
 }
 
 // readTable sets c.table from the JSON of its names.

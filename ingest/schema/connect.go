@@ -190,11 +190,8 @@ func (c *Connect) append(dst []byte, t *connectType, v jsontext.Value) ([]byte, 
 		}
 		return appendUnscaled(dst, v, scale)
 	case t.Name == variableDecimal:
-		var d struct {
-			Scale int            `json:"scale"`
-			Value jsontext.Value `json:"value"`
-		}
-		if err := json.Unmarshal(v, &d); err != nil {
+		d, err := scaledOf(v)
+		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrData, err)
 		}
 		if c.Keep != nil && c.Keep(d.Value) {
@@ -205,10 +202,35 @@ func (c *Connect) append(dst []byte, t *connectType, v jsontext.Value) ([]byte, 
 	return c.appendInner(dst, t, v)
 }
 
+// scaled is a decimal with a scale of its own.
+type scaled = struct {
+	Scale int            `json:"scale"`
+	Value jsontext.Value `json:"value"`
+}
+
+// scaledOf is json.Unmarshal, without allocations for the form that Kafka Connect writes.
+func scaledOf(v []byte) (scaled, error) {
+	rest, hasScale := bytes.CutPrefix(v, []byte(`{"scale":`))
+	digits, value, _ := bytes.Cut(rest, []byte(`,"value":`))
+	if n := len(value) - 1; hasScale && n > 0 && value[n] == '}' && isPlainString(value[:n]) && jsonscan.IsNumber(digits) {
+		if scale, err := strconv.Atoi(string(digits)); err == nil {
+			return scaled{scale, value[:n]}, nil
+		}
+	}
+	var d scaled
+	err := json.Unmarshal(v, &d)
+	return d, err
+}
+
+// isPlainString reports whether v is a string of ASCII without escapes.
+func isPlainString(v []byte) bool {
+	return len(v) >= 2 && v[0] == '"' && v[len(v)-1] == '"' && jsonscan.IsPlain(v[1:len(v)-1])
+}
+
 // appendUnscaled adds a decimal whose bytes are in base64.
 func appendUnscaled(dst []byte, v jsontext.Value, scale int) ([]byte, error) {
 	var room [12]byte
-	if n := len(v) - 2; n > 0 && n <= base64.StdEncoding.EncodedLen(len(room)) && v[0] == '"' && v[n+1] == '"' && jsonscan.IsPlain(v[1:n+1]) {
+	if n := len(v) - 2; n > 0 && n <= base64.StdEncoding.EncodedLen(len(room)) && isPlainString(v) {
 		if size, err := base64.StdEncoding.Decode(room[:], v[1:n+1]); err == nil {
 			return appendDecimal(dst, room[:size], scale), nil
 		}

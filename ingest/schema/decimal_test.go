@@ -2,6 +2,8 @@ package schema
 
 import (
 	"bytes"
+	"encoding/json/v2"
+	"reflect"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
@@ -17,6 +19,24 @@ func FuzzShortDecimals(f *testing.F) {
 		got, want := appendDecimal(nil, unscaled, int(scale)), jsonvalue.AppendDecimal(nil, jsonvalue.Unscaled(unscaled), int(scale))
 		if !bytes.Equal(got, want) {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+func FuzzDecimalsOfConnect(f *testing.F) {
+	for _, text := range []string{`{"scale":2,"value":"BNI="}`, `{"scale":-0,"value":"BNJ="}`, `{"scale":1.0,"value":""}`, `{"scale":0,"value":"AQ","value":"=="}`, `{"scale":0,"value":"AQ"}`} {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var want scaled
+		got, err := scaledOf(text)
+		if wantErr := json.Unmarshal(text, &want); (err == nil) != (wantErr == nil) || !reflect.DeepEqual(got, want) {
+			t.Fatalf("got %v, %v, want %v, %v", got, err, want, wantErr)
+		}
+		var unscaled []byte
+		isValid := json.Unmarshal(got.Value, &unscaled) == nil && len(unscaled) > 0 && len(unscaled) <= maxDecimalBytes
+		if number, err := appendUnscaled(nil, got.Value, 0); (err == nil) != isValid || isValid && string(number) != jsonvalue.Unscaled(unscaled).String() {
+			t.Errorf("got %s, %v of %x", number, err, unscaled)
 		}
 	})
 }

@@ -40,7 +40,16 @@ const BinarySuffix = "_base64"
 
 // AppendTime adds a time in UTC.
 func AppendTime(dst []byte, t time.Time, layout string) []byte {
-	return append(t.UTC().AppendFormat(append(dst, '"'), layout), '"')
+	// Package time is several times as fast with RFC 3339, of which these layouts are the beginnings.
+	var surplus int
+	switch layout {
+	case Local:
+		layout, surplus = Timestamp, len("Z")
+	case Date:
+		layout, surplus = time.RFC3339, len("T15:04:05Z")
+	}
+	dst = t.UTC().AppendFormat(append(dst, '"'), layout)
+	return append(dst[:len(dst)-surplus], '"')
 }
 
 // AppendText adds a text.
