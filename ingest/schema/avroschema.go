@@ -170,7 +170,7 @@ func (t *avroType) annotate(attributes map[string]any) {
 	case logical == "decimal" && (t.kind == "bytes" || t.kind == "fixed"), logical == "big-decimal" && t.kind == "bytes",
 		logical == "uuid" && t.kind == "fixed" && t.size == 16, logical == "duration" && t.kind == "fixed" && t.size == 12:
 		t.logical = logical
-	case connect == zonedTimestamp && t.kind == "string":
+	case textTimes[connect] != declared.Any && t.kind == "string":
 		t.logical = connect
 	}
 }
@@ -197,13 +197,15 @@ func (t *avroType) isBytes() bool {
 var avroKinds = map[string]declared.Kind{
 	"boolean": declared.Boolean, "int": declared.Int, "long": declared.Long, "float": declared.Float, "double": declared.Double,
 	"string": declared.String, "enum": declared.String, "bytes": declared.Binary, "fixed": declared.Binary,
-	"uuid": declared.String, "duration": declared.String, zonedTimestamp: declared.Timestamp,
+	"uuid": declared.String, "duration": declared.String,
 }
 
 func (t *avroType) declare(d *declaring) declared.Type {
 	switch t = t.nonNull(); {
 	case t.time.append != nil:
 		return declared.Type{Kind: t.time.kind}
+	case textTimes[t.logical] != declared.Any:
+		return declared.Type{Kind: textTimes[t.logical]}
 	case t.logical == "decimal":
 		return decimalOf(t.precision, t.scale)
 	case t.logical == "big-decimal", t.logical == variableDecimal:

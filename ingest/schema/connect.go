@@ -149,8 +149,8 @@ func (t *connectType) declare() declared.Type {
 	switch {
 	case t.time.append != nil:
 		return declared.Type{Kind: t.time.kind}
-	case t.Name == zonedTimestamp:
-		return declared.Type{Kind: declared.Timestamp}
+	case textTimes[t.Name] != declared.Any:
+		return declared.Type{Kind: textTimes[t.Name]}
 	case t.Name == variableDecimal:
 		return anyDecimal
 	case t.Name == connectDecimal:
@@ -161,6 +161,8 @@ func (t *connectType) declare() declared.Type {
 		return listOf(t.Items.declared)
 	case t.Type == "map" && t.Keys != nil && t.Keys.Type == "string" && t.Values != nil:
 		return mapOf(t.Values.declared)
+	case t.Type == "map" && t.Keys != nil && t.Values != nil:
+		return declared.Type{Kind: declared.Map, Fields: []declared.Field{{Type: t.Keys.declared}, {Type: t.Values.declared}}}
 	case t.Type == "struct":
 		return newDeclaring().structOf(t, len(t.Fields), func(i int) (string, declared.Type) { return t.Fields[i].Field, t.Fields[i].declared })
 	}
@@ -305,6 +307,11 @@ var connectTimes = map[string]numericTime{
 	"io.debezium.time.Timestamp":              timeOf(declared.LocalTimestamp, time.UnixMilli),
 	"io.debezium.time.MicroTimestamp":         timeOf(declared.LocalTimestamp, time.UnixMicro),
 	"io.debezium.time.NanoTimestamp":          timeOf(declared.LocalTimestamp, unixNano),
+}
+
+// textTimes are the types of Debezium that are texts and mean times.
+var textTimes = map[string]declared.Kind{
+	zonedTimestamp: declared.Timestamp, "io.debezium.time.IsoTimestamp": declared.Timestamp, "io.debezium.time.IsoDate": declared.Date,
 }
 
 // numericTime is a type of numbers that mean times.
