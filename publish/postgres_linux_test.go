@@ -1,18 +1,15 @@
 package publish_test
 
 import (
-	"bufio"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold"
@@ -30,12 +27,12 @@ import (
 // as they are. Postgres does not log these then. After each round, DuckDB reads from the published table
 // what SELECT * gives.
 func TestATableIsThatOfTheDatabase(t *testing.T) {
-	db := startPostgres(t)
-	db.run(`create table customers (id int primary key, n int, price numeric(9, 2), note text, data bytea);
+	db := &postgres{t, peers.StartPostgres(t)}
+	db.Query(`create table customers (id int primary key, n int, price numeric(9, 2), note text, data bytea);
 		alter table customers alter note set storage external;
 		alter table customers alter data set storage external;
 		insert into customers select i, i, i + 0.5, repeat(i::text, 3000), decode(repeat('ab', 1000 + i), 'hex') from generate_series(1, 100) i;`)
-	db.run(`select pg_create_logical_replication_slot('events', 'test_decoding')`)
+	db.Query(`select pg_create_logical_replication_slot('events', 'test_decoding')`)
 
 	ctx := t.Context()
 	folder := t.TempDir()
@@ -76,7 +73,7 @@ func TestATableIsThatOfTheDatabase(t *testing.T) {
 		for range 60 {
 			changes = append(changes, change(random))
 		}
-		db.run(strings.Join(changes, "; "))
+		db.Query(strings.Join(changes, "; "))
 		events = db.events()
 		unsent += strings.Count(events, partial.Unavailable) + strings.Count(events, partial.UnavailableBytes)
 	}
@@ -113,67 +110,14 @@ func toJSON(v any) string {
 	return string(text)
 }
 
-// postgres is a server whose socket is in a folder.
 type postgres struct {
 	*testing.T
-	bin, folder string
-}
-
-// startPostgres starts a server for a test. Postgres does not run as root, so it runs in a namespace with
-// another user.
-func startPostgres(t *testing.T) *postgres {
-	db := &postgres{T: t, folder: t.TempDir(), bin: peers.Postgres(t)}
-	as := &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if os.Getuid() == 0 {
-		as.Cloneflags = syscall.CLONE_NEWUSER
-		as.UidMappings = []syscall.SysProcIDMap{{ContainerID: 1000, HostID: 0, Size: 1}}
-	}
-	data := filepath.Join(db.folder, "data")
-	create := exec.CommandContext(t.Context(), filepath.Join(db.bin, "initdb"), "-D", data, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync")
-	create.SysProcAttr = as
-	if out, err := create.CombinedOutput(); err != nil {
-		t.Fatalf("initdb: %v\n%s", err, out)
-	}
-	server := exec.Command(filepath.Join(db.bin, "postgres"), "-D", data, "-k", db.folder, "-c", "listen_addresses=", "-c", "wal_level=logical", "-c", "fsync=off")
-	server.SysProcAttr = as
-	log, err := server.StderrPipe()
-	if err == nil {
-		err = server.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = server.Process.Signal(syscall.SIGINT) // it ends its connections
-		_ = server.Wait()
-	})
-	lines := bufio.NewScanner(log)
-	for lines.Scan() {
-		if strings.Contains(lines.Text(), "ready to accept connections") {
-			go func() {
-				for lines.Scan() { // or the server would wait
-				}
-			}()
-			return db
-		}
-	}
-	t.Fatal("Postgres has ended")
-	return nil
-}
-
-// run runs a statement, and returns the lines that it prints.
-func (db *postgres) run(sql string) []string {
-	db.Helper()
-	out, err := exec.CommandContext(db.Context(), filepath.Join(db.bin, "psql"), "-X", "-h", db.folder, "-U", "postgres", "-v", "ON_ERROR_STOP=1", "-Atqc", sql).CombinedOutput()
-	if err != nil {
-		db.Fatalf("%s: %v\n%s", sql, err, out)
-	}
-	return strings.Split(strings.TrimSuffix(string(out), "\n"), "\n")
+	*peers.Database
 }
 
 // rows are those of the table. Bytes are base64, as Debezium has them.
 func (db *postgres) rows() (all []map[string]any) {
-	for _, line := range db.run(`select json_build_object('id', id, 'n', n, 'price', price, 'note', note, 'data', translate(encode(data, 'base64'), E'\n', '')) from customers order by id`) {
+	for _, line := range db.Query(`select json_build_object('id', id, 'n', n, 'price', price, 'note', note, 'data', translate(encode(data, 'base64'), E'\n', '')) from customers order by id`) {
 		all = append(all, rowOf(db.T, line))
 	}
 	return all
@@ -194,7 +138,7 @@ var (
 // events are the changes since the last call, as Debezium makes them of the log.
 func (db *postgres) events() string {
 	var b strings.Builder
-	for _, line := range db.run(`select data from pg_logical_slot_get_changes('events', null, null)`) {
+	for _, line := range db.Query(`select data from pg_logical_slot_get_changes('events', null, null)`) {
 		change := logged.FindStringSubmatch(line)
 		if change == nil {
 			continue // a transaction begins or ends
