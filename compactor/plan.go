@@ -23,6 +23,10 @@ type Policy struct {
 	// plan. 0: as many as the memory needs.
 	Tasks int
 
+	// Frequent says that runs come every few minutes. Tiny segments are joined sooner then, and a tombstone can
+	// stay up to half of its retention longer.
+	Frequent bool
+
 	// The rest follows from Memory where it is 0.
 	RangeBytes  int64 // that a resolve task holds of key indexes: reads of the new ones, and their keys while older ones are compared
 	ReadBytes   int64 // that are read at a time of a segment that is written again; they take up to four times that in memory
@@ -295,7 +299,7 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		return c
 	}
 	written := dirty
-	for _, g := range reclaimable(m.sizes(), m.Settings.MaxDeadShare, m.Settings.SegmentBytes) {
+	for _, g := range policy.reclaimable(m.sizes(), m.Settings) {
 		written = append(written, live(m.compacted[g.from:g.to])...)
 	}
 	folded := m.rollable(p.To, policy)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -67,7 +68,7 @@ const (
 // Tombstones. Their retention counts from the commit that first compacted them, and a segment
 // has one such time. So segments with live tombstones are joined only if the time is the same.
 // Until its tombstones expire, a segment may stay small: at most one for each run within the
-// retention.
+// retention. Frequent runs have more rules, see frequent.go.
 //
 // A segment without objects is joined with a neighbour. This costs nothing.
 func reclaimable(tier []segmentSize, maxDeadShare float64, segmentBytes int64) []group {
@@ -250,7 +251,7 @@ func (w *worker) reclaim(ctx context.Context, f *folded) ([]manifest.Rewrite, er
 	f.rewritten = make(map[string]bool)
 	tier := sizesOf(w.m.compacted, f)
 	var reclaims []manifest.Rewrite
-	for _, g := range reclaimable(tier, w.m.Settings.MaxDeadShare, w.m.Settings.SegmentBytes) {
+	for _, g := range w.policy.reclaimable(tier, w.m.Settings) {
 		old, sizes := w.m.compacted[g.from:g.to], tier[g.from:g.to]
 		if !w.hasTimeFor(sizes) {
 			continue
@@ -323,16 +324,11 @@ func (w *worker) rewrite(ctx context.Context, old []*manifest.Segment, sizes []s
 	return r, nil
 }
 
-// sinceOf is when the live tombstones of a group were first compacted. They have one time. If
-// there are none, the time has no meaning.
-func sinceOf(old []*manifest.Segment, sizes []segmentSize) (since time.Time) {
-	for i, s := range old {
-		if !sizes[i].age.IsZero() {
-			return sizes[i].age
-		}
-		if s.CompactedAt.After(since) {
-			since = s.CompactedAt
-		}
+// sinceOf is when the youngest live tombstones of a group were first compacted. If there are none, the time has
+// no meaning.
+func sinceOf(old []*manifest.Segment, sizes []segmentSize) time.Time {
+	if since := slices.MaxFunc(sizes, func(a, b segmentSize) int { return a.age.Compare(b.age) }).age; !since.IsZero() {
+		return since
 	}
-	return since
+	return slices.MaxFunc(old, func(a, b *manifest.Segment) int { return a.CompactedAt.Compare(b.CompactedAt) }).CompactedAt
 }

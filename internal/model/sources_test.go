@@ -116,15 +116,20 @@ func (w *world) appended(lines []model.Line) {
 	for head := w.Head().Version; w.newest().number < head; {
 		m, err := w.At(ctx, w.newest().number+1)
 		must(err)
-		n := sort.Search(len(lines), func(i int) bool { return lines[i].ID.V.EntryPosition().After(m.Last) })
-		t := w.t.Clone()
-		if _, bad := t.Ingest(lines[:n], "", w.Now); bad > 0 {
-			fail("the model refuses %s", model.Text(lines[bad-1:bad]))
-		}
-		w.commit(t)
-		lines = lines[n:]
+		lines = w.appendedIn(m, lines)
 	}
 	same("the number of records that were not added", len(lines), 0)
+}
+
+// appendedIn adds the lines of the next version, and returns the others.
+func (w *world) appendedIn(m *manifest.Manifest, lines []model.Line) []model.Line {
+	n := sort.Search(len(lines), func(i int) bool { return lines[i].ID.V.EntryPosition().After(m.Last) })
+	t := w.t.Clone()
+	if _, bad := t.Ingest(lines[:n], "", w.Now); bad > 0 {
+		fail("the model refuses %s", model.Text(lines[bad-1:bad]))
+	}
+	w.commit(t)
+	return lines[n:]
 }
 
 // drawRecords returns records, and the lines that say the same. lacks says that the last one is an update

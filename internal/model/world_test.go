@@ -166,6 +166,8 @@ func (w *world) takeNow(s *step) {
 		w.takeCollect(drawKeep(d, w.Now), d.oneIn(2), !d.oneIn(5))
 	case "snapshot":
 		w.takeSnapshot(d)
+	case "sync":
+		w.takeSync(d)
 	case "import":
 		w.takeImport(d)
 	case "restore":

@@ -119,6 +119,26 @@ func TestCyclesTakeFewRequests(t *testing.T) {
 	atMost("200 idle topics", 200*4+6)
 }
 
+func TestDeletesInEachCycleDoNotPileUpSegments(t *testing.T) {
+	const cycles = 30
+	w := newWorld(t, "sources: ["+stock+"]")
+	store := count.New(w.store)
+	for n := range cycles {
+		w.put(fmt.Sprintf("stock/%02d.csv", n), fmt.Sprintf("I,a%d,1 I,b%[1]d,1 D,a%d,1", n, n-1))
+		w.syncWith(Env{Store: store}, "stock:synced")
+		w.ahead += time.Minute
+	}
+	if n, mean := w.latest("stock").CompactedTotals().Items, store.Snapshot().Requests()/cycles; n > 9 || mean > 60 {
+		t.Errorf("%d segments, and %d requests a cycle", n, mean)
+	}
+	w.ahead += 23 * time.Hour
+	w.sync("stock:up_to_date")
+	w.equal("rows with the tombstones", w.latest("stock").CompactedTotals().Live, 2*cycles+1)
+	w.ahead += time.Hour
+	w.sync("stock:synced")
+	w.equal("rows", w.latest("stock").CompactedTotals().Live, cycles+1)
+}
+
 func TestTheTableFollowsWhatOthersDoToItsTopic(t *testing.T) {
 	w, ctx := newWorld(t, "sources: ["+stock+"]"), t.Context()
 	w.put("stock/1.csv", "I,a,1 I,b,1 I,c,1")

@@ -14,7 +14,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // task is the part of a cycle for one topic.
@@ -22,7 +21,7 @@ type task struct {
 	*cycle
 	source *source
 	feed   *inputs.Feed // nil: the source has none for the topic
-	store  objstore.Store
+	store  *recent
 	used   func() compactor.Cost
 	mark   marks
 
@@ -52,7 +51,8 @@ func (n needs) any() bool { return n != needs{} }
 func (c *cycle) newTask(s *source, topic string, feed *inputs.Feed, sourceErr error) *task {
 	t := &task{cycle: c, source: s, feed: feed, sourceErr: sourceErr, mark: c.marks[c.markFolder(topic)]}
 	t.result = Result{Topic: topic, Source: s.from, State: UpToDate}
-	t.store, t.used = jobs.Counting(c.Store)
+	t.store = &recent{objects: make(map[string][]byte)}
+	t.store.Store, t.used = jobs.Counting(c.Store)
 	return t
 }
 
@@ -88,6 +88,9 @@ func (t *task) look(ctx context.Context) {
 		t.needs.create, t.needs.update, t.result.Set = true, true, t.source.settings
 	default:
 		return
+	}
+	if t.used().ReadBytes > 128<<10 { // a thousand tasks may wait
+		t.store.bypass()
 	}
 	t.rank, t.isEmpty = t.mark.turn, m == nil || m.Last.IsNone()
 	t.memory, t.result.Steps = memoryFor(t.result.Backlog, m), t.steps()
@@ -221,6 +224,7 @@ func (t *task) clock() func() {
 
 // finish notes the lag, and returns the result.
 func (t *task) finish() Result {
+	t.store.bypass()
 	r := t.result
 	if t.left.HasMoved = r.Messages > 0; r.Topic != "" {
 		t.lag.Imported(r.Topic, r.Source, t.Topics.Now(), t.left, t.feedErr)

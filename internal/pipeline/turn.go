@@ -20,6 +20,7 @@ import (
 func (t *task) turn(ctx context.Context, reading time.Duration) {
 	defer t.clock()()
 	t.goesOn = false
+	defer t.store.bypass()
 	var topic *manifest.Topic
 	if !t.step(ctx, "the store", func() (err error) { topic, err = t.prepare(ctx); return err }) {
 		return
@@ -36,6 +37,7 @@ func (t *task) turn(ctx context.Context, reading time.Duration) {
 	}
 	isSettled := (t.needs.update || t.result.Messages > 0) && t.update(ctx, topic)
 	if isSettled && t.needs.collect {
+		t.store.bypass() // checks must read the store
 		t.keepUp(ctx, topic)
 	}
 	if isSettled && !t.goesOn {
@@ -136,7 +138,7 @@ func (s *stopper) isOver() bool {
 func (t *task) update(ctx context.Context, topic *manifest.Topic) bool {
 	t.needs.update = !t.step(ctx, "compacting and publishing", func() error {
 		o := jobs.PublishOptions{To: t.source.tableFor(topic.Name())}
-		if o.Policy.Memory = t.memory; t.total != forever { // the rest is for the table
+		if o.Policy.Memory, o.Policy.Frequent = t.memory, true; t.total != forever { // the rest is for the table
 			var cancel func()
 			o.Until, cancel = context.WithTimeout(ctx, timeLeft(ctx)/2)
 			defer cancel()

@@ -1,0 +1,43 @@
+package compactor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// reclaimable is the function of this name, with two more rules for Frequent. Each run reads the index of each segment,
+// and a table marks rows in each of its files, so for tiny segments requests cost more than bytes.
+//
+// Segments are joined if their tombstones are of the same half of the retention. Else a run a minute, each with
+// a delete, would keep 1,440 segments. And three tiny ones are joined already, with each one before them that has
+// at most twice their size. So a row's segment grows by half each time that it is written.
+func (p Policy) reclaimable(tier []segmentSize, s manifest.Settings) []group {
+	if !p.Frequent {
+		return reclaimable(tier, s.MaxDeadShare, s.SegmentBytes)
+	}
+	tier = slices.Clone(tier)
+	for i := range tier {
+		tier[i].age = tier[i].age.Truncate(time.Duration(s.TombstoneRetention / 2))
+	}
+	groups := reclaimable(tier, s.MaxDeadShare, s.SegmentBytes)
+	isTiny := func(i int) bool {
+		isTaken := slices.ContainsFunc(groups, func(g group) bool { return g.from <= i && i < g.to })
+		return !isTaken && tier[i].size < min(mediumBytes, s.SegmentBytes/joinLeast)
+	}
+	for _, g := range neighbours(tier, isTiny) {
+		from, size := g.to, int64(0)
+		for from > g.from && (size == 0 || tier[from-1].size <= 2*size) {
+			from--
+			size += tier[from].size
+		}
+		for from < g.to && tier[from].rows == 0 { // another group may begin with it
+			from++
+		}
+		if n, _, _ := sum(tier[from:g.to]); n >= 3 {
+			groups = append(groups, group{from, g.to})
+		}
+	}
+	return inOrder(groups, len(tier))
+}
