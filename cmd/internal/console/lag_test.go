@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/kafka"
 )
@@ -16,10 +18,18 @@ func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
 	if _, err := board.Save(t.Context(), now); err != nil {
 		t.Fatal(err)
 	}
-	_, _, body := get(t, serve(t, objects, "127.0.0.1:8080", "").URL+"/api/health?topic=orders")
+	url := serve(t, objects, "127.0.0.1:8080", "").URL
+	_, _, body := get(t, url+"/api/health?topic=orders")
 	for _, want := range []string{`"health":"failing"`, `"lag_records":17`, `"age_seconds":`, "A source cannot be imported"} {
 		if !strings.Contains(body, want) {
 			t.Errorf("no %s in %s", want, body)
 		}
 	}
+	t.Run("in a browser", func(t *testing.T) {
+		err := chromedp.Do(openBrowser(t), chromedp.Navigate(url), waitFor(".pill.bad", "failing"), click("a.name", "orders"),
+			waitFor("td", "17 records"), waitFor("header", "The table got its last version"))
+		if err != nil {
+			t.Error(err)
+		}
+	})
 }
