@@ -62,6 +62,7 @@ var benchmarks = []benchmark{
 	{"dispatch", "messages a second through 8 workers, and memory when one is stuck; 100-byte values", 5_000_000, runDispatch, false},
 	{"scale", "a plan shared by 1 to 8 machines, in simulated time", 10_000_000, runScale, true},
 	{"duckdb-ratio", "compact run against DuckDB from Parquet to Parquet; ten rows to a key", 2_500_000, runDuckDB, true},
+	{"kafka-sync", "compact sync from a real Kafka to a table on an S3 server, against a consumer that only reads", 2_000_000, runStream, true},
 	{"kafka-ratio", "compact run against the log cleaner of Kafka; ten rows to a key", 2_500_000, javaRival("kafka", "KafkaCleaner", "-Xmx1g"), true},
 	{"pulsar-ratio", "compact run against the compactor of Pulsar; ten rows to a key", 200_000, javaRival("pulsar", "PulsarCompactor", "-Xmx2g"), true},
 }
