@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -252,7 +251,7 @@ func TestDamageIsReportedUntilItIsRepaired(t *testing.T) {
 
 func TestTheStoreStopsGrowing(t *testing.T) {
 	tier.Second(t) // too slow for the first
-	synctest.Test(t, func(t *testing.T) {
+	tier.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, "defaults: {retention: 7d}\nsources: ["+stock+"]")
 		var most [2]int // objects in the days 20 to 39, and 40 to 59
 		for day := range 60 {

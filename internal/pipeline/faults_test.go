@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/tier"
@@ -83,7 +82,7 @@ func TestCyclesAreKilledAndOvertakenAtEachRequest(t *testing.T) {
 	interrupt(t, 1, overtaken)
 }
 
-// slow is a store whose reads take the time that delay says, and whose writes take that of the key "".
+// slow is a store whose reads and writes take the time that delay says for their key, and writes also that for "".
 type slow struct {
 	objstore.Store
 	delay func(key string) time.Duration
@@ -94,11 +93,11 @@ func (s slow) ReadAt(ctx context.Context, key string, p []byte, off int64) error
 }
 
 func (s slow) Put(ctx context.Context, key string, body objstore.Body) error {
-	return cmp.Or(manifest.Sleep(ctx, s.delay("")), s.Store.Put(ctx, key, body))
+	return cmp.Or(manifest.Sleep(ctx, s.delay(key)+s.delay("")), s.Store.Put(ctx, key, body))
 }
 
 func TestNoSourceStarves(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	tier.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, `max-duration: 1m
 max-memory: 64MiB # one turn at a time
 defaults: {key: id, segment_bytes: 64KiB, compression: none}
@@ -129,4 +128,27 @@ sources: [{from: s3://in/hangs/}, {from: s3://in/long/}, {from: s3://in/short/}]
 		w.has("long", "a=2")
 		w.equal("messages", w.messages("long"), 903)
 	})
+}
+
+func TestImportAndTableDoNotStarveEachOther(t *testing.T) {
+	for _, table := range []time.Duration{30 * time.Second, time.Hour} { // with the import, neither fits into a cycle
+		tier.Bubble(t, func(t *testing.T) {
+			w := newWorld(t, "max-duration: 1m\nsources: ["+stock+"]")
+			in := slow{w.in, func(string) time.Duration { return 30 * time.Second }}
+			env := Env{Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}
+			env.Store = slow{w.store, func(key string) time.Duration {
+				if strings.HasSuffix(key, ".json") {
+					return table
+				}
+				return 0
+			}}
+			for n := range 7 {
+				w.put(fmt.Sprintf("stock/%d.csv", n), fmt.Sprintf("I,%d,1", n))
+				_, err := w.try(t.Context(), env)
+				w.ok(err)
+			}
+			w.equal("the import goes on", w.messages("stock") >= 6, true)
+			w.equal("the table has versions", len(w.objects("tables/stock/_delta_log/")) >= 2, table < time.Minute)
+		})
+	}
 }

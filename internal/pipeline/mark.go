@@ -28,8 +28,11 @@ type mark struct {
 
 	source  uint64 // see source.id
 	read    uint64 // digest of that version, and of a state of the feed that it has whole; or 0
-	settled uint64 // digest of that version and of its table, if it is compacted and published; or 0
+	settled uint64 // digest of that version and of its table, if it is compacted and published; or 0, or owed
 }
+
+// owed says that time was over before the topic was compacted and published.
+const owed = 1
 
 // instant is a time in milliseconds since 1970.
 type instant uint64

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -45,7 +46,9 @@ func newQueue(f *File) *queue {
 }
 
 func (q *queue) add(t *task) {
-	at := sort.Search(len(q.waiting), func(i int) bool { return q.waiting[i].rank > t.rank })
+	at := sort.Search(len(q.waiting), func(i int) bool {
+		return cmp.Or(cmp.Compare(q.waiting[i].rank, t.rank), cmp.Compare(q.waiting[i].memory, t.memory)) > 0
+	})
 	q.waiting, t.memory = slices.Insert(q.waiting, at, t), min(t.memory, q.most)
 }
 

@@ -25,13 +25,16 @@ func (t *task) turn(ctx context.Context, reading time.Duration) {
 	if !t.step(ctx, "the store", func() (err error) { topic, err = t.prepare(ctx); return err }) {
 		return
 	}
-	began, failures := instantOf(t.Topics.Now()), len(t.errs)
+	began, failures, isOwed := instantOf(t.Topics.Now()), len(t.errs), t.mark.settled == owed
 	t.mark.source, t.mark.settled, t.mark.verified = t.source.id(), 0, cmp.Or(t.mark.verified, began)
 	if t.hasTime(ctx) {
 		if t.mark.turn = began; t.memory > 2*jobs.SmallMemory && t.total != forever {
 			t.saveMark() // others go first also if the process does not survive this turn
 		}
 	}
+	// Further imports would make an update that was cut ever larger. So it goes first, but only in every other
+	// turn: a table that does not answer must not stop the import.
+	hasFailedFirst := isOwed && t.needs.ingest && !t.update(ctx, topic) && t.mark.turn == began
 	if t.needs.ingest {
 		t.step(ctx, "the import", func() error { return t.ingest(ctx, topic, reading) })
 	}
@@ -48,6 +51,8 @@ func (t *task) turn(ctx context.Context, reading time.Duration) {
 	}
 	if isSettled {
 		t.mark.turn = began
+	} else if ctx.Err() != nil && !hasFailedFirst {
+		t.mark.settled = owed
 	}
 	t.saveMark()
 	t.goesOn = t.goesOn && len(t.errs) == failures

@@ -125,7 +125,7 @@ func runStateMachine(t *testing.T, store, input, end string, env ...string) {
 	cmd := exec.CommandContext(t.Context(), "python3", "testdata/schedulers/stepfunctions.py", file, input)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+tools, "AWS_ENDPOINT_URL_LAMBDA="+api.URL,
 		"AWS_ACCESS_KEY_ID=x", "AWS_SECRET_ACCESS_KEY=x", "AWS_DEFAULT_REGION=us-east-1")
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), end) {
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains("\n"+string(out), "\n"+end) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -81,7 +81,7 @@ func TestARequestStartsACycleAndCannotChangeIt(t *testing.T) {
 
 func TestEveryGoesOnAfterFailuresAndFollowsTheFile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	synctest.Test(t, func(t *testing.T) {
+	tier.Bubble(t, func(t *testing.T) {
 		syncFile(t, "{topic: a}, {from: nowhere}")
 		ctx, stop := context.WithTimeout(t.Context(), 210*time.Second)
 		defer stop()
