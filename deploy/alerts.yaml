@@ -12,7 +12,7 @@ groups:
           # It has never been compacted.
           or ledgerfold_exit_code{command=~"run|sync"} > 0 unless ledgerfold_last_success_timestamp_seconds
           # Nothing writes metrics, for example because the store has no topics.
-          or absent(ledgerfold_exit_code{command=~"run|sync"})
+          or absent(ledgerfold_exit_code{command="run"}) unless on () ledgerfold_exit_code{command="sync"}
         annotations:
           summary: compact {{ $labels.command }} {{ $labels.topic }} does not succeed
           description: >-
