@@ -21,7 +21,8 @@ import (
 func (w *world) takeSync(d dice) {
 	s, from, to := w.nature.source, "from: s3://empty/", pick(d, "", "", lake)
 	var want []model.Line
-	if s.format.Name == format.KafkaLog && !d.oneIn(3) {
+	isRespelled := s.has&changes != 0 && w.imported.IsNone() && !w.t.Last().IsNone() // as the keys that the topic has
+	if s.format.Name == format.KafkaLog && !isRespelled && !d.oneIn(3) {
 		var records []segments.Message
 		if records, want, _ = w.drawRecords(d, s); s.has&merged != 0 {
 			from = "from: " + w.produceToMerge(d, records, want).String()
