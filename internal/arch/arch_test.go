@@ -51,7 +51,7 @@ var onlyIn = map[string][]string{
 	"github.com/aws/smithy-go":         {"objstore/s3"},
 	"github.com/aws/aws-lambda-go":     {"cmd"},
 	"github.com/minio/minio-go":        {"objstore/minio", "localstack"},
-	"github.com/twmb/franz-go":         {"kafka"},
+	"github.com/twmb/franz-go":         {"kafka", "bench"},
 	"github.com/twmb/avro":             {"ingest/schema"},
 	"github.com/bufbuild/protocompile": {"ingest/schema"},
 	"github.com/urfave/cli":            {"cmd"},
