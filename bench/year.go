@@ -43,7 +43,7 @@ func choresWith(every, lines int) []chore {
 			}
 			return ingestLines("", input...)(ctx, t)
 		}},
-		{"run", 60, 150 + 4*60/every, func(ctx context.Context, _ *year, t *manifest.Topic) error { return compact(ctx, t) }},
+		{"run", 60, 220 + 3*60/every, func(ctx context.Context, _ *year, t *manifest.Topic) error { return compact(ctx, t) }},
 		{"trim", 24 * 60, 4 * mostRequests, func(ctx context.Context, _ *year, t *manifest.Topic) error {
 			_, err := compactor.Trim(ctx, t, compactor.Job{})
 			return err

@@ -36,8 +36,9 @@
 //	quarantine.go  a segment that can't be read holds the horizon
 //
 // Other older segments stay as they are, and get a new deletion vector. So a run costs about
-// the bytes of the new originals, and 20 bytes for each live key. If there are only a few new
-// messages, it is less: a page of each key index for each new key.
+// the bytes of the new originals, and 20 bytes for each row of the compacted segments: one or two for
+// each live key. If there are only a few new messages, it is less: a page of each key index for each
+// new key.
 //
 // The functions that decide are pure; those that read or write take a context. Time and ids
 // come from the topic, and the same inputs make the same bytes.
