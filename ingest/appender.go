@@ -150,7 +150,7 @@ func (q *queue) work() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for q.linger(); len(q.waiting) > 0; q.linger() {
-		group, began := q.waiting, time.Now()
+		group, began := q.waiting, q.waiting[0].topic.Now()
 		ctx, cancel := context.WithCancel(context.WithoutCancel(group[0].ctx))
 		q.waiting, q.callers, q.cancel = nil, len(group), cancel
 		q.mu.Unlock()
@@ -158,7 +158,8 @@ func (q *queue) work() {
 		cancel()
 		q.mu.Lock()
 
-		q.expected, q.until = len(group)+len(q.waiting), time.Now().Add(min(time.Since(began)/lingerShare, maxLinger))
+		now := group[0].topic.Now()
+		q.expected, q.until = len(group)+len(q.waiting), now.Add(now.Sub(began)/lingerShare)
 		var again []*call
 		for _, c := range group {
 			switch err, isDone := results[c]; {
@@ -180,7 +181,7 @@ func (q *queue) linger() {
 	if q.isReady() {
 		return
 	}
-	wait, wake := context.WithDeadline(context.Background(), q.until)
+	wait, wake := context.WithTimeout(context.Background(), min(q.until.Sub(q.waiting[0].topic.Now()), maxLinger))
 	defer wake()
 	q.wake = wake
 	q.mu.Unlock()

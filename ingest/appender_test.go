@@ -31,10 +31,12 @@ const requestTime = 30 * time.Millisecond
 
 func newAppending(t *testing.T, settings ...string) *appending {
 	a := &appending{Topic: testtopic.New(t, settings...), fault: func(fault.Op) fault.Fault { return fault.None }}
-	a.slow = a.Through(fault.New(a.Store, func(op fault.Op) fault.Fault {
+	var err error
+	a.slow, err = manifest.Open(t.Context(), fault.New(a.Store, func(op fault.Op) fault.Fault {
 		time.Sleep(requestTime)
 		return a.fault(op)
-	}))
+	}), a.Name(), manifest.Env{})
+	a.Must(err)
 	return a
 }
 
