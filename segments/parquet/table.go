@@ -45,6 +45,7 @@ func NewTableWriter(w io.Writer, schema *arrow.Schema) *TableWriter {
 	s := parquet.NewSchema("table", groupNode(schema.Fields()))
 	for _, path := range s.Columns() {
 		column, _ := s.Lookup(path...)
+		column.Path = path // Lookup gives only its end
 		t.leaves = append(t.leaves, &leafColumn{LeafColumn: column})
 	}
 	empty := parquet.NewGenericWriter[any](io.Discard, s, parquet.PageBufferSize(1))

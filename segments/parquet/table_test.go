@@ -98,6 +98,11 @@ func TestNestedColumnsAreReadAsTheyWereWritten(t *testing.T) {
 // checkRows checks that the rows of a file are these JSON objects, which have a field for each column.
 func checkRows(t *testing.T, f *parquetgo.File, values []string) {
 	t.Helper()
+	for i, c := range f.Metadata().RowGroups[0].Columns { // Spark finds columns by these, and others by their order
+		if got, want := fmt.Sprint(c.MetaData.PathInSchema), fmt.Sprint(f.Schema().Columns()[i]); got != want {
+			t.Errorf("column %s has the path %s", want, got)
+		}
+	}
 	rows, err := parquet.NewRows(f, f.Size())
 	if err != nil {
 		t.Fatal(err)
