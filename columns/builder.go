@@ -103,6 +103,8 @@ type Builder struct {
 	unfit   int64
 	example string // see UnfitField
 
+	strangers map[string]bool // see hasNoColumn
+
 	// Of one row.
 	splitter
 	members []jsonscan.Member
@@ -119,7 +121,7 @@ type target struct {
 
 // NewBuilder returns a builder for rows of a schema.
 func NewBuilder(s Schema) *Builder {
-	b := &Builder{schema: s.Clone(), fields: s.Arrow(), wider: s.Clone()}
+	b := &Builder{schema: s.Clone(), fields: s.Arrow(), wider: s.Clone(), strangers: make(map[string]bool)}
 	for _, f := range b.fields.Fields() {
 		b.vectors = append(b.vectors, newVector(f.Type))
 	}
@@ -195,6 +197,11 @@ func (b *Builder) addMembers() {
 		if i = b.schema.expected(name, i+1); json[0] == 'n' {
 			continue
 		}
+		if i < 0 && b.schema.isClosed && b.hasNoColumn(name) {
+			b.field.name, b.field.typ, b.field.json = name, String, json
+			b.addRest(&b.field)
+			continue
+		}
 		if i >= 0 {
 			if t := &b.targets[i]; t.to.len == b.rows && t.shortcut(t.to, json) {
 				continue
@@ -203,6 +210,18 @@ func (b *Builder) addMembers() {
 		b.set(&b.field, name, json)
 		b.addField(i)
 	}
+}
+
+// hasNoColumn reports whether a name is not even similar to that of a column. It remembers the answer, because a
+// schema that picks a few fields meets the others in each row.
+func (b *Builder) hasNoColumn(name []byte) bool {
+	is, isKnown := b.strangers[string(name)]
+	if !isKnown {
+		if is = b.schema.columnOf(&field{name: name}) < 0; len(b.strangers) < MaxColumns && len(name) <= longestSpelling {
+			b.strangers[string(name)] = is
+		}
+	}
+	return is
 }
 
 // addField adds b.field to its column, or else to _rest. i is the column that was made for its name, or -1.

@@ -3,7 +3,6 @@ package columns
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/json/jsontext"
 	"math"
 	"unicode/utf8"
 
@@ -106,7 +105,7 @@ func textField(name, text []byte) field {
 
 // appendRest adds a field to the JSON object in _rest. Bytes are in base64, under a name that
 // says so.
-func (f field) appendRest(rest []byte) []byte {
+func (f *field) appendRest(rest []byte) []byte {
 	if len(rest) == 0 {
 		rest = append(rest, '{')
 	} else {
@@ -116,7 +115,7 @@ func (f field) appendRest(rest []byte) []byte {
 	if f.typ == Binary {
 		name = append(bytes.Clone(name), jsonvalue.BinarySuffix...)
 	}
-	rest, _ = jsontext.AppendQuote(rest, name)
+	rest, _ = jsonscan.AppendQuote(rest, name)
 	rest = append(rest, ':')
 	switch {
 	case f.json != nil:
@@ -126,7 +125,7 @@ func (f field) appendRest(rest []byte) []byte {
 		rest = base64.StdEncoding.AppendEncode(rest, f.bytes)
 		rest = append(rest, '"')
 	default:
-		rest, _ = jsontext.AppendQuote(rest, f.bytes)
+		rest, _ = jsonscan.AppendQuote(rest, f.bytes)
 	}
 	return append(rest, '}')
 }

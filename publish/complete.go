@@ -53,7 +53,7 @@ func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err
 		}
 	}
 	workers := ahead.Reader[*draft, *draft]{
-		MaxJobs:  runtime.GOMAXPROCS(0) + 1,
+		MaxJobs:  2 * runtime.GOMAXPROCS(0),
 		MaxBytes: r.options.Memory / 4, // of files that wait for an earlier one
 		Size:     func(d *draft) int64 { return d.segment.Info.Bytes },
 		Do: func(ctx context.Context, d *draft) *draft {

@@ -67,7 +67,7 @@ type values[T cmp.Ordered] struct {
 
 var encoders = sync.Pool{New: func() any {
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithEncoderCRC(false), zstd.WithWindowSize(2*pageBytes))
+		zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true), zstd.WithWindowSize(2*pageBytes))
 	if err != nil {
 		panic(err) // the options are constants
 	}
@@ -192,7 +192,7 @@ func (e *encoder) addIndexes(indexes []int32, entries int) (err error) {
 
 // addPage compresses the page, and adds it to a chunk.
 func (e *encoder) addPage(c *chunk, h format.PageHeader) error {
-	e.packed = e.zstd.EncodeAll(e.page, e.packed[:0])
+	e.packed = e.zstd.EncodeAll(e.page, slices.Grow(e.packed[:0], e.zstd.MaxEncodedSize(len(e.page))))
 	if max(len(e.page), len(e.packed)) > math.MaxInt32 {
 		return fmt.Errorf("a page has %d bytes, which is more than Parquet allows", len(e.page))
 	}
