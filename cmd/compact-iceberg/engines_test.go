@@ -31,7 +31,7 @@ func inEngines(t *testing.T, script string, path []string, args ...string) strin
 
 func TestEnginesReadWhatTheDocsSay(t *testing.T) {
 	clickHouse, spark := peers.ClickHouse(t), peers.Spark3(t)
-	rows := inEngines(t, "readers.py", []string{clickHouse}, spark)
+	rows := inEngines(t, "readers.py", []string{clickHouse}, append([]string{spark}, peers.Spark(t)...)...)
 	if page, err := os.ReadFile("../../docs/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
 		t.Errorf("docs/tables.md does not have these rows (%v):\n%s", err, rows)
 	}
@@ -40,6 +40,12 @@ func TestEnginesReadWhatTheDocsSay(t *testing.T) {
 func TestEnginesGetTheTypesOfTheirParquetFilesBack(t *testing.T) {
 	if got := inEngines(t, "column_types.py", nil); got != "clock\n" {
 		t.Errorf("these columns differ: %swant only the time of day", got)
+	}
+}
+
+func TestEnginesRewriteATableAndTheNextUpdateMakesItRight(t *testing.T) {
+	if got := inEngines(t, "rewrites.py", nil, peers.Spark(t)...); got != "4 tables are right\n" {
+		t.Error(got)
 	}
 }
 

@@ -242,6 +242,7 @@ func (l *Log) Commit(ctx context.Context, s *publish.Snapshot, c publish.Change)
 func (l *Log) commit(ctx context.Context, was table.Metadata, old content, c *publish.Change) (*state, error) {
 	id, sequence := snapshotID(c.ID), was.LastSequenceNumber()+1
 	schema, updates := columnUpdates(was, c.Columns)
+	updates = append(updates, orderUpdates(was, schema)...)
 	w := &writer{log: l, change: c, snapshot: id, schema: schema, version: max(was.Version(), plainVersion)}
 	if isCopyOnWrite(was) && !c.IsCopyOnWrite {
 		w.version = vectorsVersion

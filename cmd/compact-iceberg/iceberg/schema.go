@@ -165,3 +165,20 @@ func columnUpdates(was table.Metadata, columns *arrow.Schema) (*iceberg.Schema, 
 	}
 	return schema, []table.Update{table.NewAddSchemaUpdate(schema), table.NewSetCurrentSchemaUpdate(schema.ID)}
 }
+
+// orderUpdates keeps the sort order that a user has set valid for a schema: a column with another type has another
+// number. An order that can't be kept ends, or no engine would open the table.
+func orderUpdates(was table.Metadata, schema *iceberg.Schema) []table.Update {
+	order, id := was.SortOrder(), 0
+	if order.CheckCompatibility(schema) == nil {
+		return nil
+	}
+	for _, o := range was.SortOrders() {
+		id = max(id, o.OrderID()+1)
+	}
+	order, err := table.AssignFreshSortOrderIDsWithID(order, was.CurrentSchema(), schema, id)
+	if err != nil || order.CheckCompatibility(schema) != nil {
+		order = table.UnsortedSortOrder
+	}
+	return []table.Update{table.NewAddSortOrderUpdate(&order), table.NewSetDefaultSortOrderUpdate(-1)}
+}

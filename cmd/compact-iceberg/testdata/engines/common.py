@@ -6,6 +6,7 @@ import importlib
 import math
 import os
 import subprocess
+import sys
 
 import deltalake
 import duckdb
@@ -49,6 +50,19 @@ def in_arrow(form, path) -> pa.Table:
     if form == "delta":
         return deltalake.DeltaTable(path).to_pyarrow_dataset().to_table()
     return StaticTable.from_metadata(path).scan().to_arrow()
+
+
+SPARK_4_PACKAGES = "io.delta:delta-spark_4.1_2.13:4.4.1,org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.11.0"
+
+
+def name_in_spark(form, path):
+    return f"delta.`{path}`" if form == "delta" else f"lake.iceberg.`{os.path.basename(path)}`"
+
+
+def in_spark(python, packages, statements):
+    """Runs SQL. python is the words that start one with Spark."""
+    script = os.path.join(os.path.dirname(__file__), "spark_sql.py")
+    subprocess.run([*python, script, packages, *statements], stdout=sys.stderr, check=True)
 
 
 def plain(value):

@@ -1,6 +1,6 @@
-"""Prints which engines read which tables, as rows of Markdown: readers.py [FOLDER_OF_PYSPARK]
+"""Prints which engines read which tables, as rows of Markdown: readers.py [FOLDER_OF_PYSPARK_3 PYTHON_WITH_SPARK_4...]
 
-Without the folder, it leaves out Spark.
+Without arguments, it leaves out Spark.
 """
 
 import datetime
@@ -8,13 +8,12 @@ import decimal
 import io
 import os
 import random
-import subprocess
 import sys
 
 import chdb
 import pyarrow as pa
 import pyarrow.parquet as pq
-from common import duck, folder, in_arrow, in_pandas, in_polars, plain, publish, run
+from common import SPARK_4_PACKAGES, duck, folder, in_arrow, in_pandas, in_polars, in_spark, name_in_spark, plain, publish, run
 
 MODES = "merge-on-read", "copy-on-write"
 TABLES = [(form, folder(form, mode)) for form in ("delta", "iceberg") for mode in MODES]
@@ -39,7 +38,7 @@ def fill():
                 "who": {"age": key},
             }
             | ({"note": "new"} if step >= 18 else {})
-            for key in dice.sample(range(400), 40)
+            for key in (dice.sample(range(400), 40) if step else range(30_000))  # a file of several pages
         ]
         pq.write_table(pa.Table.from_pylist(rows), "in.parquet")
         for mode in MODES:
@@ -57,9 +56,12 @@ def in_clickhouse(form, path):
 def spark(command, packages):
     """Lets a Spark copy all tables, and returns the function that reads a copy."""
     copies = os.path.abspath("copies-" + packages.split(",")[0].split(":")[-1])
-    script = os.path.join(os.path.dirname(__file__), "spark_copy.py")
-    subprocess.run([*command, script, packages, copies, *(word for table in TABLES for word in table)], stdout=sys.stderr, check=True)
-    return lambda form, path: pq.read_table(f"{copies}/{form}-{os.path.basename(path)}")
+
+    def copy(form, path):
+        return f"{copies}/{form}-{os.path.basename(path)}"
+
+    in_spark(command, packages, [f"insert overwrite directory '{copy(*t)}' using parquet select * from {name_in_spark(*t)}" for t in TABLES])
+    return lambda form, path: pq.read_table(copy(form, path))
 
 
 def verdict(read, form, path, want):
@@ -69,7 +71,7 @@ def verdict(read, form, path, want):
         print(path, str(error)[:500], file=sys.stderr)
         return "no"
     got = plain(sorted(got.select(COLUMNS).to_pylist(), key=lambda row: row["id"]))
-    return "yes" if got == want else f"WRONG: {len(got)} of {len(want)} rows, {[row for row in got if row not in want][:1]}"
+    return "yes" if got == want else f"WRONG: {len(got)} of {len(want)} rows, {[(g, w) for g, w in zip(got, want, strict=False) if g != w][:1]}"
 
 
 def engines():
@@ -83,6 +85,7 @@ def engines():
             ["env", "PYTHONPATH=" + sys.argv[1], "SPARK_HOME=" + sys.argv[1] + "/pyspark", "python3"],
             "io.delta:delta-spark_2.12:3.3.2,org.apache.iceberg:iceberg-spark-runtime-3.5_2.12:1.9.2",
         )
+        yield "Spark 4.1.2, Delta 4.4.1, Iceberg 1.11.0", spark(sys.argv[2:], SPARK_4_PACKAGES)
 
 
 left = fill()

@@ -1,4 +1,4 @@
-"""Copies tables to Parquet files with Spark: spark_copy.py PACKAGES FOLDER [FORMAT TABLE]..."""
+"""Runs statements in Spark, where lake.iceberg has the Iceberg tables of ./store: spark_sql.py PACKAGES STATEMENT..."""
 
 import os
 import sys
@@ -14,12 +14,12 @@ settings = {
     "spark.jars.ivy": os.path.abspath("ivy"),
     "spark.sql.shuffle.partitions": "1",
     "spark.databricks.delta.snapshotPartitions": "1",
-    "spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
+    "spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension,org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions",
     "spark.sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog",
-    "spark.sql.catalog.default_iceberg": "org.apache.iceberg.spark.SparkCatalog",
-    "spark.sql.catalog.default_iceberg.type": "hadoop",
-    "spark.sql.catalog.default_iceberg.warehouse": os.path.abspath("warehouse"),
+    "spark.sql.catalog.lake": "org.apache.iceberg.spark.SparkCatalog",
+    "spark.sql.catalog.lake.type": "hadoop",
+    "spark.sql.catalog.lake.warehouse": os.path.abspath("store"),
 }
 spark = SparkSession.builder.config(map=settings).getOrCreate()
-for form, path in zip(sys.argv[3::2], sys.argv[4::2], strict=True):
-    spark.read.format(form).load(path).write.parquet(f"{sys.argv[2]}/{form}-{os.path.basename(path)}")
+for statement in sys.argv[2:]:
+    spark.sql(statement).collect()
