@@ -39,6 +39,9 @@ func (f *jsonStream) Next(done Chunk) (Chunk, error) {
 		var wrong *syntaxError
 		switch isCut := err == errCut; {
 		case errors.As(err, &wrong):
+			if rest := f.rest[wrong.offset:]; f.err == nil && len(rest) < len(`\ud83d\ude00`) && bytes.HasPrefix(rest, []byte(`\`)) {
+				continue // the error quotes the whole escape
+			}
 			line := f.line + int64(bytes.Count(f.rest[:wrong.offset], newline))
 			wrong.offset = f.columnOf(wrong.offset)
 			return nil, &Error{Place: line, Err: wrong}
