@@ -82,11 +82,8 @@ func runIngest(ctx context.Context, s *program.Session) error {
 			return err
 		}
 	}
-	if o.Snapshot || s.Flags.IsSet("max-memory") {
-		if env.MaxMemory, err = memory(s); err != nil {
-			return err
-		}
-		leaveRoomForCode(env.MaxMemory)
+	if env.MaxMemory, err = memory(s); err != nil {
+		return err
 	}
 	if env.Store, err = s.Store(ctx); err != nil {
 		return err

@@ -65,14 +65,7 @@ func memory(s *program.Session) (int64, error) {
 		n = int64(limit)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(n - n/10)
+		debug.SetMemoryLimit(min(n-n/10, max(n-jobs.MinMemory, jobs.MinMemory))) // of little memory, the code takes more than a tenth
 	}
 	return n, nil
-}
-
-// leaveRoomForCode lowers the limit of the Go runtime for an import: of little memory, its code takes more than a tenth.
-func leaveRoomForCode(memory int64) {
-	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), max(memory-jobs.MinMemory, jobs.MinMemory)))
-	}
 }

@@ -115,7 +115,6 @@ func newSyncer(ctx context.Context, s *program.Session, name string, format Tabl
 	if err != nil {
 		return nil, err
 	}
-	leaveRoomForCode(memory)
 	y.limits = pipeline.Limits{Memory: memory, Duration: time.Duration(duration)}
 	y.store, err = s.Store(ctx)
 	return y, err
