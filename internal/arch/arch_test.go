@@ -59,7 +59,7 @@ var onlyIn = map[string][]string{
 	"log/slog":                         {"internal/jobs", "internal/pipeline", strings.TrimSuffix(module, "/"), "cmd", "bench", "localstack"},
 	"log":                              {},
 	"math/rand":                        {"objstore/retry", "cmd", "bench", "localstack", "internal/tabletest"},
-	"crypto/rand":                      {"manifest", "cmd", "bench", "localstack"},
+	"crypto/rand":                      {"manifest", "cmd", "bench", "localstack", "internal/peers"},
 	"github.com/oklog/ulid":            {"objstore/doctor", "manifest", "cmd", "bench", "localstack"},
 	"github.com/vbauerster/mpb":        {"cmd"},
 	"github.com/jedib0t/go-pretty":     {"cmd", "bench"},
