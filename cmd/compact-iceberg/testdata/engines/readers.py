@@ -13,7 +13,19 @@ import sys
 import chdb
 import pyarrow as pa
 import pyarrow.parquet as pq
-from common import SPARK_4_PACKAGES, duck, folder, in_arrow, in_pandas, in_polars, in_spark, name_in_spark, plain, publish, run
+from common import (
+    SPARK_4_PACKAGES,
+    duck,
+    folder,
+    in_arrow,
+    in_pandas,
+    in_polars,
+    in_spark,
+    name_in_spark,
+    plain,
+    publish,
+    run,
+)
 
 MODES = "merge-on-read", "copy-on-write"
 TABLES = [(form, folder(form, mode)) for form in ("delta", "iceberg") for mode in MODES]

@@ -5,7 +5,16 @@ import pathlib
 import sys
 
 import deltalake
-from common import SPARK_4_PACKAGES, duck, folder, in_polars, in_spark, name_in_spark, publish, run
+from common import (
+    SPARK_4_PACKAGES,
+    duck,
+    folder,
+    in_polars,
+    in_spark,
+    name_in_spark,
+    publish,
+    run,
+)
 from pyiceberg.table import StaticTable
 
 MODES = "merge-on-read", "copy-on-write"
