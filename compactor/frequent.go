@@ -11,17 +11,29 @@ import (
 // and a table marks rows in each of its files, so for tiny segments requests cost more than bytes.
 //
 // Segments are joined if their tombstones are of the same half of the retention. Else a run a minute, each with
-// a delete, would keep 1,440 segments. And three tiny ones are joined already, with each one before them that has
-// at most twice their size. So a row's segment grows by half each time that it is written.
+// a delete, would keep 1,440 segments. The other rule is that of withTiny.
 func (p Policy) reclaimable(tier []segmentSize, s manifest.Settings) []group {
+	if p.Frequent {
+		tier = slices.Clone(tier)
+		for i := range tier {
+			tier[i].age = tier[i].age.Truncate(time.Duration(s.TombstoneRetention / 2))
+		}
+	}
+	return p.withTiny(reclaimable(tier, s.MaxDeadShare, s.SegmentBytes), tier, s)
+}
+
+// rollUps finds the originals that are joined.
+func (p Policy) rollUps(originals []segmentSize, s manifest.Settings) []group {
+	return p.withTiny(reclaimable(originals, 1, s.SegmentBytes), originals, s)
+}
+
+// withTiny adds the groups of Frequent: three tiny segments are joined already, with each one before them that has
+// at most twice their size. So a row's segment grows by half each time that it is written, and no run has to
+// open many.
+func (p Policy) withTiny(groups []group, tier []segmentSize, s manifest.Settings) []group {
 	if !p.Frequent {
-		return reclaimable(tier, s.MaxDeadShare, s.SegmentBytes)
+		return groups
 	}
-	tier = slices.Clone(tier)
-	for i := range tier {
-		tier[i].age = tier[i].age.Truncate(time.Duration(s.TombstoneRetention / 2))
-	}
-	groups := reclaimable(tier, s.MaxDeadShare, s.SegmentBytes)
 	isTiny := func(i int) bool {
 		isTaken := slices.ContainsFunc(groups, func(g group) bool { return g.from <= i && i < g.to })
 		return !isTaken && tier[i].size < min(mediumBytes, s.SegmentBytes/joinLeast)

@@ -303,7 +303,7 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		written = append(written, live(m.compacted[g.from:g.to])...)
 	}
 	folded := m.rollable(p.To, policy)
-	for _, g := range reclaimable(originalSizes(folded, m.Manifest, now), 1, m.Settings.SegmentBytes) {
+	for _, g := range policy.rollUps(originalSizes(folded, m.Manifest, now), m.Settings) {
 		written = append(written, folded[g.from:g.to]...)
 	}
 	for _, s := range written {

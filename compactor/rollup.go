@@ -110,7 +110,7 @@ func (r *rolling) leave(list []*manifest.Segment) {
 
 // join joins originals of a list where that is worth it. isWhole says that they were all just read.
 func (r *rolling) join(ctx context.Context, list []*manifest.Segment, sizes []segmentSize, isWhole bool) error {
-	for _, g := range reclaimable(sizes, 1, r.m.Settings.SegmentBytes) {
+	for _, g := range r.policy.rollUps(sizes, r.m.Settings) {
 		old, sizes := list[g.from:g.to], sizes[g.from:g.to]
 		if !isWhole && !r.hasTimeFor(sizes) {
 			r.leave(old)

@@ -105,7 +105,7 @@ func TestCyclesTakeFewRequests(t *testing.T) {
 	b.create(12, "shop.a")
 	b.send("shop.a", 1000, 0)
 	w.sync("shop.a:synced")
-	for n := range 3 {
+	for n := range 12 { // with roll-ups, and a checkpoint of the table
 		b.send("shop.a", 240, n)
 		atMost("240 changes over 12 partitions", 60)
 	}

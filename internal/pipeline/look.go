@@ -89,6 +89,9 @@ func (t *task) look(ctx context.Context) {
 	default:
 		return
 	}
+	if m != nil && t.needs.ingest {
+		t.store.expect(ctx, m)
+	}
 	if t.used().ReadBytes > 128<<10 { // a thousand tasks may wait
 		t.store.bypass()
 	}

@@ -19,9 +19,39 @@ type recent struct {
 	mu      sync.Mutex
 	objects map[string][]byte // nil: none are kept
 	bytes   int64
+	small   map[string]int64 // sizes of objects that are read whole when a part is needed
 }
 
 const recentObjectBytes, recentBytes = 1 << 20, 4 << 20
+
+// expect notes the small objects of a version's compacted segments. A run reads several parts of each.
+func (r *recent) expect(ctx context.Context, m *manifest.Manifest) {
+	const smallBytes, mostSegments = 256 << 10, 32
+	if m.CompactedTotals().Items > mostSegments {
+		return
+	}
+	r.small = make(map[string]int64)
+	for s, err := range m.Compacted(ctx, manifest.All) {
+		if err != nil {
+			return // the run reports it
+		}
+		for key, size := range map[string]int64{s.Object: s.Info.Bytes, s.Index: s.Info.Index.Bytes + s.Info.Index.FilterBytes} {
+			if size <= smallBytes {
+				r.small[string(m.Topic)+"/"+key] = size
+			}
+		}
+	}
+}
+
+// wants returns the size of an object that is worth reading whole, or 0.
+func (r *recent) wants(key string) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.objects == nil || r.bytes > recentBytes/2 {
+		return 0
+	}
+	return r.small[key]
+}
 
 // bypass forgets all objects, and keeps no later ones.
 func (r *recent) bypass() {
@@ -73,7 +103,11 @@ func (r *recent) Get(ctx context.Context, key string, max int64) ([]byte, error)
 }
 
 func (r *recent) ReadAt(ctx context.Context, key string, p []byte, off int64) error {
-	if b := r.get(key); b != nil && off >= 0 && off <= int64(len(b)-len(p)) {
+	b := r.get(key)
+	if size := r.wants(key); b == nil && size > 0 {
+		b, _ = r.Get(ctx, key, size) // the ranged read has the error that callers know
+	}
+	if b != nil && off >= 0 && off <= int64(len(b)-len(p)) {
 		copy(p, b[off:])
 		return nil
 	}
