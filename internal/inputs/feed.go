@@ -31,6 +31,9 @@ type Feed struct {
 	ledgers *offloaded    // of Pulsar
 }
 
+// IsFirstPartition reports whether the feed is the first of several partitions.
+func (f *Feed) IsFirstPartition() bool { return f.Suffix != "" && f.options.Format.Partition.V == 0 }
+
 // FeedName checks the options of feeds, and returns the name or the pattern of their topics in Kafka or Pulsar, or
 // the name of their folder or file, which can be empty.
 func (o Options) FeedName() (string, error) {

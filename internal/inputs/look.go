@@ -73,7 +73,7 @@ func (j *job) lookAtFiles(ctx context.Context, m *manifest.Manifest, isRead func
 	if i := slices.IndexFunc(in.files, func(f *file) bool { return f.stream != nil }); i >= 0 {
 		return l, usagef("%s is a pipe or a device, which cannot be read again and again", in.files[i].name)
 	}
-	state, _ := (&target{job: j}).snapshotState(in.files)
+	state, _ := (&target{job: j, latest: m}).snapshotState(in.files)
 	if l.Backlog, l.State = lag.None, state.Origin; !j.Snapshot && isRead(l.State) { // a late import can take a snapshot back
 		return l, nil
 	}

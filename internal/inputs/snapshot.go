@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -69,9 +70,13 @@ func (t *target) refuseSnapshots(ctx context.Context) error {
 	return err
 }
 
-// snapshotState returns the source that stands for these files as they are now.
+// snapshotState returns the source that stands for these files as they are now. With a TTL it also changes
+// four times within that, so that a snapshot renews its rows.
 func (t *target) snapshotState(files []*file) (manifest.Source, bool) {
 	sum := sha256.New()
+	if t.Snapshot && t.latest != nil && t.latest.Settings.ValueRetention != manifest.Forever {
+		fmt.Fprintln(sum, t.env.now().Truncate(time.Duration(t.latest.Settings.ValueRetention/4)).UnixMilli())
+	}
 	for _, f := range files {
 		if f.stream != nil {
 			return manifest.Source{}, false

@@ -278,7 +278,10 @@ func (c *cycle) find(ctx context.Context, s *source) find {
 		f.tasks = append(f.tasks, c.newTask(s, s.topicFor(s.name), nil, f.err))
 	}
 	for _, feed := range feeds {
-		topic := s.topicFor(feed.Name) + feed.Suffix
+		topic := s.topicFor(feed.Name)
+		if !feed.IsFirstPartition() || !c.wasOnlyPartition(s, topic, feed.Suffix) {
+			topic += feed.Suffix
+		}
 		if f.topics[topic] = true; !s.takes(feed.Name) || c.file.yields(s, feed.Name) || !c.Shard.has(topic) {
 			continue
 		}
@@ -289,6 +292,12 @@ func (c *cycle) find(ctx context.Context, s *source) find {
 		}
 	}
 	return f
+}
+
+// wasOnlyPartition reports whether a source has filled a topic without a suffix. If Kafka gets more partitions, the
+// first one goes on there.
+func (c *cycle) wasOnlyPartition(s *source, topic, suffix string) bool {
+	return c.marks[c.markFolder(topic)].source == s.id() && c.marks[c.markFolder(topic+suffix)].source == 0
 }
 
 // claim gives a topic to one feed. Of two services that have a feed of the same name, the one that had it keeps it.

@@ -3,6 +3,8 @@ package pipeline
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +40,9 @@ func TestAPatternFollowsTheTopicsOfKafka(t *testing.T) {
 	_, err := b.admin.DeleteTopic(t.Context(), "shop.a")
 	w.ok(err)
 	w.sync("shop.a:gone shop.b:synced stock:up_to_date")
+	report, err := w.try(t.Context(), Env{})
+	w.ok(err)
+	w.equal("the lag of a source that is gone", report.Sources[0].State, "failing")
 	w.has("shop.a", "0=1 1=1")
 	w.has("shop.b", "0=7")
 
@@ -264,4 +269,37 @@ func TestTheStoreStopsGrowing(t *testing.T) {
 		w.equal(fmt.Sprint("objects ", most), most[1] <= most[0]+most[0]/10, true)
 		w.equal("messages of a week", w.messages("stock") <= 3*8, true)
 	})
+}
+
+func TestTheRowsOfAnUnchangedSnapshotDoNotExpire(t *testing.T) {
+	w := newWorld(t, "sources: [{from: s3://in/all.csv, key: id, snapshot: true, set: {value_retention: 2d}}]")
+	w.put("all.csv", "I,a,1")
+	for range 12 {
+		w.sync("")
+		w.has("all", "a=1")
+		w.ahead += 9 * time.Hour
+	}
+}
+
+func TestAnOnlyPartitionKeepsItsTopicWhenOthersCome(t *testing.T) {
+	w := newWorld(t, "sources: [{from: kafka://${BROKER}/c, value: debezium, merge-partitions: false}]")
+	b := w.startBroker("BROKER")
+	b.create(1, "c")
+	b.send("c", 1, 1)
+	w.sync("c:synced")
+	b.send("c", 1, 2)
+	_, err := b.admin.CreatePartitions(t.Context(), 1, "c")
+	w.ok(err)
+	w.sync("c:synced c-partition-1:synced")
+	w.has("c", "0=2")
+	w.equal(w.log.String(), strings.Contains(w.log.String(), "moved"), true)
+}
+
+func TestALinkToTheFolderOfTheFileAddsNothingAgain(t *testing.T) {
+	w, folder, link := newWorld(t, "sources: [{from: a.csv, key: id}]"), t.TempDir(), filepath.Join(t.TempDir(), "link")
+	w.ok(errors.Join(os.WriteFile(filepath.Join(folder, "a.csv"), []byte("id,n\na,1\n"), 0o600), os.Symlink(folder, link)))
+	t.Chdir(link)
+	w.sync("a:synced")
+	t.Chdir(folder)
+	w.sync("a:up_to_date")
 }

@@ -113,10 +113,7 @@ func Parse(name string, body []byte, o ParseOptions) (*File, error) {
 	if d.getenv == nil {
 		d.getenv = os.Getenv
 	}
-	f := &File{Name: name, folder: filepath.Dir(name), Flags: make(map[string]string), Upkeep: Upkeep{jobs.DefaultAges(), 7 * 24 * time.Hour}}
-	if f.folder == "/dev" || f.folder == "/dev/fd" { // a pipe
-		f.folder = "."
-	}
+	f := &File{Name: name, folder: folderOf(name), Flags: make(map[string]string), Upkeep: Upkeep{jobs.DefaultAges(), 7 * 24 * time.Hour}}
 	if root := d.parse(body); root != nil {
 		f.read(d, d.entries(root, "the file"), o.Flags)
 	}
@@ -294,4 +291,18 @@ func (s *source) readSettings(d *document, list []entry) {
 			s.publishes = all.Publish
 		}
 	}
+}
+
+// folderOf returns the folder of a file without symbolic links. Inputs are known by their paths, which must not
+// depend on the way by which a shell has come there.
+func folderOf(name string) string {
+	folder := filepath.Dir(name)
+	if folder == "/dev" || folder == "/dev/fd" { // a pipe
+		folder = "."
+	}
+	written, _ := filepath.Abs(folder)
+	if resolved, err := filepath.EvalSymlinks(written); err == nil && resolved != written {
+		return resolved
+	}
+	return folder
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -66,7 +67,10 @@ func (t *task) look(ctx context.Context) {
 		t.result.State = Waiting
 		t.log.Warn("no topic matches the pattern yet", "source", t.source.from)
 	case t.feed == nil:
-		t.result.State, t.left = Gone, lag.None
+		if t.result.State, t.left = Gone, lag.None; t.source.excludes(t.result.Topic) {
+			break
+		}
+		t.left, t.feedErr = lag.Backlog{}, fs.ErrNotExist // a lost permission looks the same, and must raise the alarm
 		t.log.Warn("the source of the topic is gone; the topic and its table stay", "topic", t.result.Topic, "source", t.source.from)
 	}
 	if t.result.Topic == "" {

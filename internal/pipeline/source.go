@@ -76,8 +76,11 @@ func (s *source) isSingle() bool { return !s.isPattern() && !s.options.SplitsPar
 
 // takes reports whether the source stands for a feed with a name.
 func (s *source) takes(name string) bool {
-	isExcluded := slices.ContainsFunc(s.exclude, func(e *regexp.Regexp) bool { return e.MatchString(name) })
-	return s.pattern.MatchString(name) && !(s.isPattern() && isExcluded)
+	return s.pattern.MatchString(name) && !(s.isPattern() && s.excludes(name))
+}
+
+func (s *source) excludes(name string) bool {
+	return slices.ContainsFunc(s.exclude, func(e *regexp.Regexp) bool { return e.MatchString(name) })
 }
 
 // topicFor returns the topic of a feed with a name that the pattern matches.
