@@ -12,8 +12,8 @@ func Program() *program.Program {
 		Usage: "read topics in object storage",
 		Other: "compact",
 		OtherCommands: []string{
-			"create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine",
-			"sync", "upgrade", "delete", "doctor", "demo", "lambda", "serve",
+			"sync", "create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine",
+			"upgrade", "delete", "doctor", "demo", "lambda", "serve",
 		},
 		Commands: []program.Command{
 			read(),
