@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -105,6 +107,8 @@ func (c *column) fill(n int, h *headers) (int, error) {
 	return min(n, c.rows()), nil
 }
 
+const hugePage = 128 << 20 // bytes
+
 func (c *column) nextPage(h *headers) error {
 	if err := h.check(c); err != nil {
 		return err
@@ -118,6 +122,10 @@ func (c *column) nextPage(h *headers) error {
 	}
 	if err != nil {
 		return err
+	}
+	if c.newBytes > hugePage { // the library has a second copy in a sync.Pool, which keeps it through one collection
+		runtime.GC()
+		debug.FreeOSMemory()
 	}
 	c.held, c.reader, c.onPage = append(c.held, p), p.Values(), 0
 	c.isList = c.isList || len(p.RepetitionLevels()) > 0
