@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress/snappy"
@@ -35,8 +34,7 @@ func (t *Table) writeCheckpoint(ctx context.Context, s *State, kept []*removed) 
 	if err := w.Close(); err != nil {
 		return err
 	}
-	key := fmt.Sprintf("%s%020d%s", logFolder, s.Version, checkpointEnd)
-	if err := t.Objects.Put(ctx, key, bytes.NewReader(body.Bytes())); err != nil && !errors.Is(err, objstore.ErrExists) {
+	if err := t.Objects.Put(ctx, checkpointKey(s.Version), bytes.NewReader(body.Bytes())); err != nil && !errors.Is(err, objstore.ErrExists) {
 		return err
 	}
 	// The format wants one object to be replaced, which stores of this package can't do. Without

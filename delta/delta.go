@@ -29,6 +29,7 @@ type File struct {
 	DataChange      bool              `json:"dataChange" parquet:"dataChange"`
 	Stats           string            `json:"stats,omitempty" parquet:"stats,optional"`
 	Vector          *Vector           `json:"deletionVector,omitempty" parquet:"deletionVector,optional"`
+	Tags            map[string]string `json:"tags,omitempty" parquet:"tags,optional"` // notes of its writer, which others may drop
 }
 
 // stats are the statistics that this package reads.

@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/ledgerfold/ledgerfold/internal/ahead"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -57,6 +59,8 @@ const (
 )
 
 func versionKey(v int64) string { return fmt.Sprintf("%s%020d.json", logFolder, v) }
+
+func checkpointKey(v int64) string { return fmt.Sprintf("%s%020d%s", logFolder, v, checkpointEnd) }
 
 // logName matches commits, checksums, checkpoints and compacted commits, whichever engine wrote them.
 var logName = regexp.MustCompile(`^` + logFolder + `(\d{20})(\.json|\.crc|\.checkpoint(?:\.\d{10}\.\d{10})?\.parquet|\.\d{20}\.compacted\.json)$`)
@@ -121,35 +125,51 @@ func (t *Table) readFrom(ctx context.Context, first int64) (*State, error) {
 		}
 		return nil, fmt.Errorf("%w: its checkpoint %d is gone or is not listed", ErrUnsupported, first)
 	}
+	var versions []int64
 	if s.checkpoint >= 0 {
-		body, err := t.Objects.Get(ctx, fmt.Sprintf("%s%020d%s", logFolder, s.checkpoint, checkpointEnd), maxLogBytes)
-		if err != nil {
-			return nil, err
-		}
-		actions, err := decodeCheckpoint(body)
-		if err != nil {
-			return nil, fmt.Errorf("checkpoint %d: %w", s.checkpoint, err)
-		}
-		s.apply(s.checkpoint, actions)
+		versions = append(versions, s.checkpoint)
 	}
+	next := s.checkpoint + 1
 	for _, v := range commits {
-		if v <= s.Version {
-			continue
+		if v > next {
+			return nil, fmt.Errorf("%w: its log has no version %d", ErrUnsupported, next)
+		} else if v == next {
+			versions, next = append(versions, v), v+1
 		}
-		if v != s.Version+1 {
-			return nil, fmt.Errorf("%w: its log has no version %d", ErrUnsupported, s.Version+1)
+	}
+	reader := ahead.Reader[int64, logPart]{MaxJobs: checkpointEvery, Do: func(ctx context.Context, v int64) logPart {
+		return t.readPart(ctx, v, v == s.checkpoint)
+	}}
+	for part := range reader.Run(ctx, slices.Values(versions)) {
+		if part.err != nil {
+			return nil, part.err
 		}
-		body, err := t.Objects.Get(ctx, versionKey(v), maxLogBytes)
-		if err != nil {
-			return nil, err
-		}
-		actions, err := decodeCommit(body)
-		if err != nil {
-			return nil, fmt.Errorf("version %d: %w", v, err)
-		}
-		s.apply(v, actions)
+		s.apply(part.version, part.actions)
 	}
 	return s, s.check()
+}
+
+// logPart is a commit or a checkpoint.
+type logPart struct {
+	version int64
+	actions []action
+	err     error
+}
+
+func (t *Table) readPart(ctx context.Context, v int64, isCheckpoint bool) logPart {
+	what, key, decode := "version", versionKey(v), decodeCommit
+	if isCheckpoint {
+		what, key, decode = "checkpoint", checkpointKey(v), decodeCheckpoint
+	}
+	body, err := t.Objects.Get(ctx, key, maxLogBytes)
+	if err != nil {
+		return logPart{err: err}
+	}
+	actions, err := decode(body)
+	if err != nil {
+		return logPart{err: fmt.Errorf("%s %d: %w", what, v, err)}
+	}
+	return logPart{version: v, actions: actions}
 }
 
 // lastCheckpoint returns the version of a checkpoint from which on the log can be read. The

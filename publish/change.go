@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -36,17 +35,7 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.mark(ctx, pairs); err != nil {
-		return nil, err
-	}
-	if r.m.Settings.CopyOnWrite || r.snapshot.ForbidsVectors {
-		for _, p := range pairs {
-			if p.vector != nil || p.file != nil && p.file.Deleted > 0 {
-				p.file = nil
-			}
-		}
-	}
-	if err := r.complete(ctx, pairs); err != nil {
+	if err := r.update(ctx, pairs); err != nil {
 		return nil, err
 	}
 	found := r.schema
@@ -78,6 +67,24 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 		return nil, nil
 	}
 	return c, r.keepSchema(ctx, &found)
+}
+
+// update gives the pairs their vectors and files. Both are made at the same time, unless deleted rows
+// decide which files are written.
+func (r *run) update(ctx context.Context, pairs []*pair) error {
+	marked := r.mark(ctx, pairs)
+	if r.m.Settings.CopyOnWrite || r.snapshot.ForbidsVectors {
+		if err := marked(); err != nil {
+			return err
+		}
+		for _, p := range pairs {
+			if p.vector != nil || p.file != nil && p.file.Deleted > 0 {
+				p.file = nil
+			}
+		}
+	}
+	err := r.complete(ctx, pairs)
+	return cmp.Or(marked(), err)
 }
 
 // pairs returns the compacted segments that may have rows of the table, with the files that the table
@@ -126,25 +133,4 @@ func (r *run) known() (map[string]*File, error) {
 		files[segment] = f
 	}
 	return files, nil
-}
-
-// mark finds the files whose segments have more deleted rows than before.
-func (r *run) mark(ctx context.Context, pairs []*pair) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(maxRequests)
-	for _, p := range pairs {
-		// A deleted row never comes back. So the file is right if it has as many rows as the segment. Only
-		// of messages without a key it is not known how many are left.
-		if s := p.segment; p.file == nil || s.Info.Counts.Keyless == 0 && p.file.LiveRows() == s.LiveRows()-s.LiveTombstones {
-			continue
-		}
-		g.Go(func() error {
-			rows, err := r.deleted(ctx, p)
-			if err == nil && int64(rows.GetCardinality()) != p.file.Deleted {
-				p.vector = rows
-			}
-			return err
-		})
-	}
-	return g.Wait()
 }

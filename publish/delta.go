@@ -15,6 +15,9 @@ type deltaLog struct{ table delta.Table }
 // DeltaApp is the writer under whose name the commits of a Delta table have the version of the topic.
 const DeltaApp = "ledgerfold"
 
+// maxTagBytes bounds the tag of a file, which the log repeats with each new deletion vector.
+const maxTagBytes = 1 << 10
+
 // NewDeltaLog returns the log of the table of Delta Lake in a folder.
 func NewDeltaLog(folder objstore.Store) Log { return deltaLog{delta.Table{Objects: folder}} }
 
@@ -47,7 +50,7 @@ func snapshotOf(d *delta.State) *Snapshot {
 		if f.Vector != nil {
 			deleted = f.Vector.Cardinality
 		}
-		s.Files = append(s.Files, &File{Path: f.Path, Size: f.Size, Rows: f.Rows() + deleted, Deleted: deleted, IsAltered: d.IsAltered(f)})
+		s.Files = append(s.Files, &File{Path: f.Path, Size: f.Size, Rows: f.Rows() + deleted, Deleted: deleted, IsAltered: d.IsAltered(f), missing: f.Tags[metaMissing]})
 	}
 	return s
 }
@@ -71,7 +74,11 @@ func (l deltaLog) Commit(ctx context.Context, s *Snapshot, c Change) (*Snapshot,
 		if err != nil {
 			return nil, err
 		}
-		next.Add = append(next.Add, &delta.File{Path: f.Path, Size: f.Size, Modified: c.Time.UnixMilli(), Stats: stats})
+		file := &delta.File{Path: f.Path, Size: f.Size, Modified: c.Time.UnixMilli(), Stats: stats}
+		if f.missing != "" && len(f.missing) <= maxTagBytes {
+			file.Tags = map[string]string{metaMissing: f.missing}
+		}
+		next.Add = append(next.Add, file)
 	}
 	vectors := was.NewVectors(c.ID)
 	for _, m := range c.Mark {

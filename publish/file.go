@@ -8,7 +8,6 @@ import (
 	"strconv"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/ledgerfold/ledgerfold/columns"
@@ -74,7 +73,8 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	if err != nil {
 		return err
 	}
-	file.SetMetadata(metaMissing, base64.StdEncoding.EncodeToString(bitmap))
+	missingText := base64.StdEncoding.EncodeToString(bitmap)
+	file.SetMetadata(metaMissing, missingText)
 	if d.schema.IsPlain() {
 		file.SetMetadata(metaSchema, d.schema.Encode())
 	} else {
@@ -91,7 +91,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	d.body, d.unfit, d.field = body, b.Unfit(), b.UnfitField()
 	d.made = &File{
 		Path: d.path, Size: body.Size(), Rows: from.Info().Counts.Rows() - int64(missing.GetCardinality()),
-		Statistics: statisticsOf(file, d.columns, len(d.schema.Columns()), r.snapshot.Measure),
+		Statistics: statisticsOf(file, d.columns, len(d.schema.Columns()), r.snapshot.Measure), missing: missingText,
 	}
 	return nil
 }
@@ -163,39 +163,6 @@ func (r *run) fits(ctx context.Context, d *draft) (bool, error) {
 		}
 	}
 	return d.schema.CanRead(&schema, footer.Metadata[metaUnfit] != "0"), nil
-}
-
-// deleted returns which rows of a file are deleted now. Row n of a segment is row n - m of its
-// file, where m is the number of rows before it that are not in the file.
-func (r *run) deleted(ctx context.Context, p *pair) (*roaring64.Bitmap, error) {
-	footer, err := r.footer(ctx, p.file)
-	if err != nil {
-		return nil, err
-	}
-	missing := roaring.New()
-	bitmap, err := base64.StdEncoding.DecodeString(footer.Metadata[metaMissing])
-	if err == nil {
-		err = missing.UnmarshalBinary(bitmap)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", p.file.Path, ErrUnsupported, err)
-	}
-	now, err := r.topic.Deletions(ctx, p.segment)
-	if err != nil {
-		return nil, err
-	}
-	now.AndNot(missing)
-	rows, gaps, before := now.ToArray(), missing.ToArray(), 0
-	for i, row := range rows {
-		for before < len(gaps) && gaps[before] < row {
-			before++
-		}
-		rows[i] -= uint32(before)
-	}
-	if len(rows) == 0 {
-		return roaring64.New(), nil
-	}
-	return roaring64.Roaring32AsRoaring64(roaring.BitmapOf(rows...)), nil
 }
 
 func (r *run) footer(ctx context.Context, f *File) (parquet.Footer, error) {

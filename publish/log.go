@@ -87,6 +87,8 @@ type File struct {
 
 	Statistics *Statistics // only of a file that a Change adds; can be nil
 	IsAltered  bool        // another program has deleted rows of it, or the log does not tell which it has
+
+	missing string // a copy of its metaMissing, which saves a request; "" if the log has none
 }
 
 // LiveRows returns the number of rows that are not deleted.

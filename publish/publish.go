@@ -16,7 +16,8 @@
 // at a time.
 //
 // To read the code: change.go finds out what is new, file.go makes a Parquet file, complete.go makes many at
-// a time, owned.go tells them from those of others, and log.go has what a format must do.
+// a time, mark.go finds their deleted rows, owned.go tells them from those of others, and log.go has what a
+// format must do.
 package publish
 
 import (

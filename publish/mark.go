@@ -1,0 +1,93 @@
+package publish
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"math/bits"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// mark begins to set the vectors of the files whose segments have more deleted rows than before. Until wait
+// returns, the vectors must not be read. The pairs may get other files meanwhile.
+func (r *run) mark(ctx context.Context, pairs []*pair) (wait func() error) {
+	files := make([]*File, len(pairs))
+	for i, p := range pairs {
+		files[i] = p.file
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(1 + maxRequests)
+	g.Go(func() error {
+		for i, f := range files {
+			// A deleted row never comes back. So the file is right if it has as many rows as the segment. Only
+			// of messages without a key it is not known how many are left.
+			s := pairs[i].segment
+			if f == nil || s.Info.Counts.Keyless == 0 && f.LiveRows() == s.LiveRows()-s.LiveTombstones {
+				continue
+			}
+			g.Go(func() error {
+				rows, err := r.deleted(ctx, s, f)
+				if err == nil && int64(rows.GetCardinality()) != f.Deleted {
+					pairs[i].vector = rows
+				}
+				return err
+			})
+		}
+		return nil
+	})
+	return g.Wait
+}
+
+// deleted returns which rows of the file of a segment are deleted now. Row n of the segment is row n - m of the
+// file, where m is the number of rows before it that are not in the file.
+func (r *run) deleted(ctx context.Context, s *manifest.Segment, f *File) (*roaring64.Bitmap, error) {
+	missing, err := r.missing(ctx, s, f)
+	if err != nil {
+		return nil, err
+	}
+	now, err := r.topic.Deletions(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if now.AndNot(missing); now.IsEmpty() {
+		return roaring64.New(), nil
+	}
+	rows, words := now.ToArray(), make([]uint64, max(missing.DenseSize(), now.DenseSize()))
+	missing.WriteDenseTo(words)
+	var word, before uint32 // so many rows are missing before this word
+	for i, row := range rows {
+		for ; word < row/64; word++ {
+			before += uint32(bits.OnesCount64(words[word]))
+		}
+		rows[i] -= before + uint32(bits.OnesCount64(words[word]&(1<<(row%64)-1)))
+	}
+	return roaring64.Roaring32AsRoaring64(roaring.BitmapOf(rows...)), nil
+}
+
+// missing returns the rows of a segment that are not in its file.
+func (r *run) missing(ctx context.Context, s *manifest.Segment, f *File) (*roaring.Bitmap, error) {
+	rows, text := roaring.New(), f.missing
+	if f.Rows == s.Info.Counts.Rows() {
+		return rows, nil
+	}
+	if text == "" {
+		footer, err := r.footer(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		text = footer.Metadata[metaMissing]
+	}
+	bitmap, err := base64.StdEncoding.DecodeString(text)
+	if err == nil {
+		err = rows.UnmarshalBinary(bitmap)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w: %w", f.Path, ErrUnsupported, err)
+	}
+	return rows, nil
+}
