@@ -142,7 +142,10 @@ func (b *batch[T]) fill() {
 			return
 		}
 		n := len(b.results)
-		b.results = slices.Grow(b.results, 1)[:n+1]
+		if n == cap(b.results) {
+			b.results = slices.Grow(b.results, min(3*n+1, batchRows-n))
+		}
+		b.results = b.results[:n+1]
 		b.decoder.Decode(&b.results[n], &b.row, &b.room)
 	}
 }

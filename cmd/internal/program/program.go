@@ -185,6 +185,7 @@ func (p *Program) run(ctx context.Context, words []string, s *Session) error {
 		words = []string{p.Name, args[0], "--help"}
 	default:
 		words = slices.Concat([]string{p.Name, args[0]}, flags, []string{"--"}, args[1:])
+		app.Commands = []*cli.Command{app.Command(args[0])} // urfave/cli prepares the help of each, which takes a millisecond
 	}
 	return app.RunContext(ctx, words)
 }
