@@ -3,9 +3,7 @@ package inputs
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"slices"
@@ -222,46 +220,4 @@ func (f *Feed) Run(ctx context.Context, t *manifest.Topic, env Env) (result Resu
 		err = j.fromFiles(ctx, t.Name())
 	}
 	return result, err
-}
-
-// Try reads the schema file of the feed, or asks its registry for a schema. For a new topic it also reads the first
-// row of the first file, which shows a missing permission or a wrong column.
-func (f *Feed) Try(ctx context.Context, env Env, isNew bool) error {
-	j := newJob(f.options, env)
-	if j.Registry != "" {
-		registry, err := kafka.OpenRegistry(j.Registry, j.RegistrySecret)
-		if err != nil {
-			return err
-		}
-		return registry.Ping(ctx)
-	}
-	if _, err := j.decoder(ctx, j.Schema, ""); err != nil || !isNew || j.IsKafka() || j.Schema != "" || !countsLines(j.Format) {
-		return err
-	}
-	in, err := j.findFiles(ctx)
-	if err != nil {
-		return err
-	}
-	switch err := j.readFirstRow(ctx, in.files[0]); {
-	case err == io.EOF, errors.Is(err, format.ErrCutOff), errors.Is(err, format.ErrBadRecord) && j.Rejects != "":
-		return nil
-	default:
-		return in.files[0].blame(err)
-	}
-}
-
-func (j *job) readFirstRow(ctx context.Context, f *file) error {
-	in, err := f.open(ctx)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	s := j.formatOf(f)
-	s.Partial = true
-	records, err := format.Open(in, s)
-	if err != nil {
-		return err
-	}
-	defer records.Close()
-	return records.Next(new(format.Record))
 }

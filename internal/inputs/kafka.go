@@ -252,15 +252,19 @@ func (j *job) topicsFor(ctx context.Context, name string, partitions int) (map[s
 
 // addLive runs an import with the settings of a live topic.
 func (t *target) addLive(ctx context.Context, run func(ingest.Settings) (ingest.Result, error)) error {
-	f := t.Format
-	f.Name, f.Partition = format.KafkaLog, segments.Null[int32]{}
-	s, err := t.settings(ctx, f)
+	s, err := t.liveSettings(ctx)
 	if err != nil {
 		return err
 	}
 	result, err := run(s)
 	t.add(&result)
 	return err
+}
+
+func (t *target) liveSettings(ctx context.Context) (ingest.Settings, error) {
+	f := t.Format
+	f.Name, f.Partition = format.KafkaLog, segments.Null[int32]{}
+	return t.settings(ctx, f)
 }
 
 // KafkaSettings returns those of the file KafkaConfig, with those of Kafka in their place.

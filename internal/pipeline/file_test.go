@@ -38,6 +38,7 @@ func TestEachMistakeHasItsLine(t *testing.T) {
 
 		"sources: [{from: a, delete_when: x=y}]":                         "did you mean delete-when?",
 		"sources: [{from: a, delete-when: Op}]":                          "line 1: ",
+		"sources: [{from: a, key: id,v}]":                                "as [a, b]",
 		"sources: [{from: a, fold: first}]":                              "write set: {fold: VALUE}",
 		"sources: [{from: a, set: {min-lag: 1h}}]":                       "did you mean min_lag?",
 		"sources: [{from: a, header-line: ${N}}]":                        "header-line: it is ${N}, want 1 or more",

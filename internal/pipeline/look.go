@@ -130,7 +130,7 @@ func (t *task) inputs() inputs.Env {
 func (t *task) lookAtFeed(ctx context.Context, m *manifest.Manifest) error {
 	b, err := t.feed.Look(ctx, m, t.inputs(), func(state string) bool { return m != nil && t.mark.read == t.readDigest(m, state) })
 	if err == nil && t.DryRun {
-		err = t.feed.Try(ctx, t.inputs(), m == nil && !b.IsEmpty)
+		err = t.try(ctx, m, b)
 	}
 	t.seen, t.left, t.feedErr = b, b.Backlog, err
 	if err != nil {
@@ -142,6 +142,18 @@ func (t *task) lookAtFeed(ctx context.Context, m *manifest.Manifest) error {
 		t.log.Warn("the source has no files", "topic", t.result.Topic, "source", t.source.from)
 	}
 	return nil
+}
+
+// try returns what an import would fail with, as far as a dry run can tell.
+func (t *task) try(ctx context.Context, m *manifest.Manifest, seen inputs.Look) error {
+	if err := t.feed.Try(ctx, t.inputs(), m == nil && !seen.IsEmpty); err != nil || m == nil || seen.IsEmpty {
+		return err
+	}
+	topic, err := t.open(ctx)
+	if err != nil {
+		return err
+	}
+	return t.feed.CheckReading(ctx, topic, t.inputs())
 }
 
 func (t *task) lookAtTopic(ctx context.Context, m *manifest.Manifest) (err error) {

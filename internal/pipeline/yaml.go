@@ -90,6 +90,9 @@ func (d *document) unknown(e entry, kind string, known []string) {
 	if nearest := names.Nearest(e.key, known); nearest != "" {
 		advice = "did you mean " + nearest + "?"
 	}
+	if isNull(e.value) && e.value.Value == "" {
+		advice += " (between braces, write a value with commas as [a, b] or in quotes)"
+	}
 	d.wrong(e.line, "unknown %s %q; %s", kind, e.key, advice)
 }
 

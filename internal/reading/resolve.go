@@ -39,6 +39,9 @@ type Choice struct {
 	refusal error
 }
 
+// Refusal returns the ErrContradicts with which the first commit would fail, or nil.
+func (c *Choice) Refusal() error { return c.refusal }
+
 // IsUntimed reports whether the input has rows without event times.
 func (c *Choice) IsUntimed() bool { return c.isRows() && c.EventTime == "" }
 
