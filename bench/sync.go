@@ -116,7 +116,7 @@ func runSync(ctx context.Context, dir string, rows int) (report, error) {
 	r.add("requests a topic, 200 idle topics", idle, 5)
 	var busy []int64
 	var sum int64
-	for i := range 51 {
+	for i := range 301 {
 		changes := 240
 		if i == 0 {
 			changes = 10_000
@@ -128,9 +128,10 @@ func runSync(ctx context.Context, dir string, rows int) (report, error) {
 	}
 	mean := ratio(sum, int64(len(busy)))
 	r.add("requests, 240 changes over 12 partitions: the first such cycle", busy[0], 60)
-	r.add("the mean of 50", mean, 60)
-	r.add("the most of 50", slices.Max(busy), 60)
-	r.ratio = max(r.ratio, float64(idle)/5, float64(mean)/60)
+	r.add("the mean of 300", mean, 60)
+	r.add("the most of 300", slices.Max(busy), 60)
+	r.atMost("requests of a cycle", slices.Max(busy), 60)
+	r.ratio = max(r.ratio, float64(idle)/5, float64(slices.Max(busy))/60)
 	return r, err
 }
 

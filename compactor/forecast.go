@@ -25,22 +25,22 @@ func (p *Plan) Forecast(ctx context.Context, t *manifest.Topic, m *manifest.Mani
 	if err != nil {
 		return forecast, err
 	}
-	for _, g := range reclaimable(v.sizes(), m.Settings.MaxDeadShare, m.Settings.SegmentBytes) {
+	for _, g := range policy.reclaimable(v.sizes(), m.Settings) {
 		forecast.Reclaim = append(forecast.Reclaim, segments.Range{After: v.compacted[g.from].Range.After, Through: v.compacted[g.to-1].Range.Through})
 	}
 	r, err := newRun(t, Job{Policy: policy})
 	if err != nil || !resolve {
 		return forecast, err
 	}
-	f, err := (&worker{run: r, m: v, plan: p, policy: policy.withDefaults(v.originals), budget: unlimited}).fold(ctx)
+	f, err := (&worker{run: r, m: v, plan: p, policy: policy.withDefaults(v), budget: unlimited}).fold(ctx)
 	if err == nil {
-		forecast.After = f.footprint(v, p)
+		forecast.After = f.footprint(v, p, policy)
 	}
 	return forecast, err
 }
 
 // footprint is that of the compacted tier after f, if all rows of a segment are equally large.
-func (f *folded) footprint(m *version, p *Plan) Footprint {
+func (f *folded) footprint(m *version, p *Plan, policy Policy) Footprint {
 	after := Footprint{Amplification: 1}
 	var pending int64 // bytes before compression of the rows that are written together
 	flush := func() {
@@ -59,7 +59,7 @@ func (f *folded) footprint(m *version, p *Plan) Footprint {
 		}
 	}
 	sizes := sizesOf(m.compacted, f)
-	groups := reclaimable(sizes, m.Settings.MaxDeadShare, m.Settings.SegmentBytes)
+	groups := policy.reclaimable(sizes, m.Settings)
 	for i, s := range m.compacted {
 		add(s, sizes[i], len(groups) == 0 || i < groups[0].from)
 		if len(groups) > 0 && i+1 == groups[0].to {
@@ -86,7 +86,7 @@ func PlannedCost(ctx context.Context, before, after *manifest.Manifest) (Cost, e
 		return Cost{}, err
 	}
 	to := Reach{Through: after.Horizon, Stop: StopEnd}
-	return newPlan(v, to, to, nil, after.Time, Policy{}.withDefaults(v.originals)).Cost, nil
+	return newPlan(v, to, to, nil, after.Time, Policy{}.withDefaults(v)).Cost, nil
 }
 
 func (c *Cost) add(n Cost) {

@@ -86,7 +86,7 @@ func TestPagesThatEndNearEachOtherAreReadTogether(t *testing.T) {
 		m := w.version()
 		p, err := NewPlan(t.Context(), w.Topic.Topic, m.Manifest, w.job())
 		w.Must(err)
-		one := &worker{run: &run{topic: w.slow()}, m: m, plan: p, policy: w.policy.withDefaults(m.originals)}
+		one := &worker{run: &run{topic: w.slow()}, m: m, plan: p, policy: w.policy.withDefaults(m)}
 		sources, err := one.open(t.Context())
 		w.Must(err)
 		began := time.Now()

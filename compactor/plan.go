@@ -50,10 +50,14 @@ func (p Policy) Validate() error {
 // pageMemory is what a resolve task holds at least of each segment that is not small.
 const pageMemory = 80 << 10
 
-// withDefaults replaces zeros by what suits a run over some originals. What is read at the
+// A deletion vector in an object costs a PUT, and a GET for each run, table and reader. One in the manifest costs its
+// bytes for all that list the segments. So the segments share inlineTotal bytes, and each gets at most inlineMost.
+const inlineTotal, inlineMost = 128 << 10, 9 << 10 // the bitmap of 65,536 rows fits
+
+// withDefaults replaces zeros by what suits a run over a version. What is read at the
 // same time gets a quarter of the memory, and so does what a step holds of its originals. The
 // rest is for segments that are being written, and for garbage.
-func (p Policy) withDefaults(originals []*manifest.Segment) Policy {
+func (p Policy) withDefaults(m *version) Policy {
 	if p.Memory == 0 {
 		p.Memory = 512 << 20
 	}
@@ -61,7 +65,7 @@ func (p Policy) withDefaults(originals []*manifest.Segment) Policy {
 	if p.Parallel == 0 {
 		most := between(p.Memory/(128<<20), 1, 16)
 		var pages int64
-		for _, s := range originals {
+		for _, s := range m.originals {
 			if !isSmall(s) {
 				pages += pageMemory
 			}
@@ -72,7 +76,7 @@ func (p Policy) withDefaults(originals []*manifest.Segment) Policy {
 	setDefault(&p.RangeBytes, between(each, 1<<20, 64<<20))
 	setDefault(&p.ReadBytes, between(each/4, 256<<10, 8<<20))
 	if p.InlineBytes == 0 {
-		p.InlineBytes = manifest.InlineDeletions
+		p.InlineBytes = int(between(inlineTotal/int64(1+len(m.compacted)+len(m.originals)), manifest.InlineDeletions, inlineMost))
 	}
 	setDefault(&p.FoldBytes, quarter)
 	setDefault(&p.TaskBytes, 512<<20)
@@ -184,7 +188,7 @@ func NewPlan(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, job J
 	if err != nil {
 		return nil, fmt.Errorf("plan %q: %w", t.Name(), err)
 	}
-	policy := job.Policy.withDefaults(v.originals)
+	policy := job.Policy.withDefaults(v)
 	return newPlan(v, reach(v, goal, memory(v, policy)), goal, expired, now, policy), nil
 }
 

@@ -98,6 +98,7 @@ type run struct {
 	goal   *Reach            // where the run would end with enough time and memory; nil before the first step
 	pace   float64           // bytes of work in a second
 
+	hasRead bool // a version
 	changed bool // a step was committed
 	result  Result
 }
@@ -120,7 +121,11 @@ func newRun(t *manifest.Topic, job Job) (*run, error) {
 
 // latest reads the latest version of the topic.
 func (r *run) latest(ctx context.Context) (*manifest.Manifest, error) {
-	m, err := r.topic.Latest(ctx)
+	read := r.topic.Latest
+	if !r.hasRead { // later reads must show who has overtaken the run
+		read, r.hasRead = r.topic.Recent, true
+	}
+	m, err := read(ctx)
 	if err == nil && r.job.ID == "" {
 		r.job.ID = r.topic.NewJobID(m)
 	}
@@ -230,7 +235,7 @@ func (r *run) compact(ctx, work context.Context, latest *manifest.Manifest) (don
 		}
 		r.goal = &goal
 	}
-	began, policy := r.timeLeft(), r.job.Policy.withDefaults(m.originals)
+	began, policy := r.timeLeft(), r.job.Policy.withDefaults(m)
 	budget := int64(min(r.pace*began.Seconds()/2, unlimited))
 	to := reach(m, *r.goal, quarantined(m), memory(m, policy), timeLimit(m, budget))
 	expired, err := findExpired(work, r.topic, m, to.Through, r.now)
@@ -395,7 +400,10 @@ func (w *worker) edit(ctx context.Context, f *folded, all *written) (*manifest.C
 
 // commitPlan makes the next version, and completes the result.
 func (w *worker) commitPlan(ctx context.Context, edit *manifest.Compact) error {
-	next, err := w.topic.Commit(ctx, manifest.Change{Commit: w.commit, Job: w.objects.job, Now: w.now, Edit: *edit})
+	next, err := w.topic.Recent(ctx)
+	if err == nil {
+		next, err = w.topic.Commit(ctx, manifest.Change{Commit: w.commit, Job: w.objects.job, Now: w.now, Base: next, Edit: *edit})
+	}
 	if err != nil {
 		// Only objects of a commit that has certainly lost may be deleted. If the
 		// outcome is unknown, a version may name them.

@@ -512,7 +512,7 @@ func openPlan(ctx context.Context, t *manifest.Topic, plan manifest.JobID, job J
 	case !c.saved.isValid(m):
 		return nil, fmt.Errorf("plan %s: %w: %w", plan, ErrVoid, manifest.ErrConflict)
 	}
-	w := &worker{run: r, m: m, policy: job.Policy.withDefaults(m.originals), budget: unlimited}
+	w := &worker{run: r, m: m, policy: job.Policy.withDefaults(m), budget: unlimited}
 	w.takeOver(c)
 	return w, nil
 }

@@ -249,7 +249,7 @@ func (v *verifier) keys(ctx context.Context) error {
 		}
 		c.sources = append(c.sources, original)
 	}
-	return join(ctx, c.sources, segments.AllDigests(), Policy{}.withDefaults(nil).reading(1), c)
+	return join(ctx, c.sources, segments.AllDigests(), Policy{}.withDefaults(new(version)).reading(1), c)
 }
 
 // keyCheck is the joiner that looks at all rows of a key.

@@ -96,7 +96,7 @@ func (r *run) readMerged(ctx context.Context) error {
 			return err
 		}
 		m, err := r.topic.Commit(ctx, r.change(r.topic.NewCommitID(), r.edit(r.here())))
-		if m == nil || !errors.Is(err, manifest.ErrConflict) || try == maxTries {
+		if m == nil || !isOvertaken(err) || try == maxTries {
 			return err
 		}
 		if err := r.rebase(ctx, m); err != nil {

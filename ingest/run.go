@@ -236,7 +236,7 @@ func newInput(s Settings, unit format.Unit) input {
 
 // newRun begins a run behind the latest version of a topic.
 func newRun(ctx context.Context, t *manifest.Topic, s Settings, unit format.Unit, search *search) (*run, error) {
-	base, err := t.Latest(ctx)
+	base, err := t.Recent(ctx)
 	if err == nil {
 		err = base.CheckWritable()
 	}

@@ -109,6 +109,7 @@ func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
 			if err := t.checkFloor(ctx, next); err != nil {
 				return nil, fmt.Errorf("commit topic %q: %w", t.Name(), err)
 			}
+			t.saw(next)
 			return next, nil
 		}
 		var latest *Manifest
@@ -124,6 +125,7 @@ func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
 			}
 		}
 		base = latest
+		t.saw(base)
 		// Another writer's version is there, which does not prove that c lost: c may
 		// have been there before, and the number may have been freed.
 		switch {

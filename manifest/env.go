@@ -35,6 +35,10 @@ type Env struct {
 	// NodeBytes is about how large the nodes of a manifest's lists are. 0 is 64 KiB. Tests
 	// set less, so that a small topic has many.
 	NodeBytes int
+
+	// RecentFor is how long Topic.Recent returns a version without asking the store. 0: it always asks. It is for
+	// a program that runs several jobs in a row, each of which may then miss what others have just committed.
+	RecentFor time.Duration
 }
 
 // withDefaults is e without nil fields.

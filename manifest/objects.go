@@ -172,7 +172,7 @@ func (t *Topic) Deletions(ctx context.Context, s *Segment) (*roaring.Bitmap, err
 	return s.Deletions.Parse(t.key(s.Deletions.Object), body)
 }
 
-// InlineDeletions is the size up to which a deletion vector should lie in the manifest.
+// InlineDeletions is the size up to which a deletion vector should lie in the manifest of any topic.
 const InlineDeletions = 256
 
 // NewDeletions makes a deletion vector of some rows. If it takes more than inline bytes, it is an object:

@@ -55,8 +55,9 @@ type Topic struct {
 
 	isUpgraded bool // it may have objects of the first layout
 
-	seen  atomic.Uint64 // a version that exists; listings start there
-	cache cache
+	seen   atomic.Uint64 // a version that exists; listings start there
+	recent atomic.Pointer[sighting]
+	cache  cache
 }
 
 // NewTopic is what Create makes a topic of.

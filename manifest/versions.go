@@ -52,6 +52,9 @@ func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
 		}
 		return err
 	})
+	if err == nil {
+		t.saw(m)
+	}
 	return m, err
 }
 

@@ -12,7 +12,7 @@ import (
 
 // leftAfter returns what the latest version lacks after an import. If it cannot be read, the backlog is unknown.
 func (t *target) leftAfter(ctx context.Context, beyond func(context.Context, *manifest.Manifest) (lag.Backlog, error)) (left lag.Backlog) {
-	m, err := t.topic.Latest(ctx)
+	m, err := t.topic.Recent(ctx)
 	if err == nil {
 		left, err = beyond(ctx, m)
 	}

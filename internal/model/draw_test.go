@@ -171,6 +171,7 @@ func drawPolicy(d dice) compactor.Policy {
 	p.ReadBytes = pick[int64](d, 1, 500, 1<<20)
 	p.TaskBytes = pick[int64](d, 0, 1, 3000)
 	p.Parallel = 1 + d.IntN(3)
+	p.InlineBytes = p.Parallel % 2 // with 1, each deletion vector is an object
 	return p
 }
 

@@ -153,6 +153,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	if c.Topics.Now == nil {
 		c.Topics.Now = time.Now
 	}
+	c.Topics.RecentFor = 5 * time.Second // each turn opens its topic, and its jobs follow each other
 	if c.Bucket == nil {
 		c.Bucket = c.finder.Bucket
 	}

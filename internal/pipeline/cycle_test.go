@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/tier"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -82,6 +83,20 @@ func TestADryRunFindsAWrongColumn(t *testing.T) {
 	w.equal(err.Error(), strings.Contains(err.Error(), "sku"), true)
 }
 
+func TestADryRunFindsKeysThatTheTopicWouldRefuse(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+", {from: kafka://${BROKER}/a}]")
+	b := w.startBroker("BROKER")
+	b.create(2, "a")
+	b.send("a", 1, 1)
+	w.put("stock/1.csv", "I,a,1")
+	w.sync("a:synced stock:synced")
+	w.syncWith(Env{DryRun: true}, "a:up_to_date stock:up_to_date")
+	w.text = "sources: [{from: s3://in/stock/, key: n}, {from: kafka://${BROKER}/a, value: debezium}]"
+	for _, r := range w.syncWith(Env{DryRun: true}, "a:failed stock:failed") {
+		w.equal(r.Err.Error(), errors.Is(r.Err, reading.ErrContradicts), true)
+	}
+}
+
 func TestShardsDivideTheTopics(t *testing.T) {
 	w := newWorld(t, "sources: ["+shop+", "+stock+"]")
 	w.startBroker("BROKER").create(1, "shop.a", "shop.b", "shop.c", "shop.d", "shop.e")
@@ -112,7 +127,7 @@ func TestCyclesTakeFewRequests(t *testing.T) {
 	w.sync("shop.a:synced")
 	for n := range 12 { // with roll-ups, and a checkpoint of the table
 		b.send("shop.a", 240, n)
-		atMost("240 changes over 12 partitions", 60)
+		atMost("240 changes over 12 partitions", 52)
 	}
 	b.send("shop.a", 1, -1) // a tombstone that waits is no work
 	for i := range 199 {

@@ -45,7 +45,7 @@ func (t *task) turn(ctx context.Context, reading time.Duration) {
 	}
 	if isSettled && !t.goesOn {
 		// Publishing and upkeep can make versions, and the mark should be of the last one.
-		if hasNext, _ := topic.HasNext(ctx, manifest.Version(t.mark.version)); hasNext || t.result.Collected > 0 {
+		if m, err := topic.Recent(ctx); err == nil && uint64(m.Version) > t.mark.version || t.result.Collected > 0 {
 			t.update(ctx, topic)
 		}
 	}

@@ -86,7 +86,7 @@ func onReader(view readerlib.View, do func(h *process, r *readerlib.Reader) (str
 }
 
 // oneByOne is a job whose store calls come in a fixed order.
-var oneByOne = compactor.Job{Policy: compactor.Policy{Parallel: 1}}
+var oneByOne = compactor.Job{Policy: compactor.Policy{Parallel: 1, InlineBytes: manifest.InlineDeletions}}
 
 func (h *process) change(e manifest.Edit) manifest.Change {
 	return manifest.Change{Commit: manifest.CommitID(h.id("C")), Job: manifest.JobID(h.id("J")), Now: sweepDay, Edit: e}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 )
@@ -48,7 +49,6 @@ func fullTopic(t *testing.T) (store string, objects []string) {
 	must(t, lines(2000, 7, "1"), "ingest", "orders")
 	must(t, "", "run", "orders")
 	must(t, lines(300, 13, "22"), "ingest", "orders")
-	must(t, "", "run", "--all")
 	opened, err := file.Open(store)
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +57,10 @@ func fullTopic(t *testing.T) (store string, objects []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, err := compactor.Run(t.Context(), topic, compactor.Job{Policy: compactor.Policy{InlineBytes: 1}}); err != nil {
+		t.Fatal(err)
+	}
+	must(t, "", "run", "--all")
 	m, err := topic.Latest(t.Context())
 	if err != nil {
 		t.Fatal(err)
