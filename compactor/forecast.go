@@ -21,11 +21,11 @@ func (p *Plan) Forecast(ctx context.Context, t *manifest.Topic, m *manifest.Mani
 		forecast.After = FootprintOf(m)
 		return forecast, nil
 	}
-	v, err := segmentsOf(ctx, m)
+	v, err := segmentsOf(ctx, m, policy)
 	if err != nil {
 		return forecast, err
 	}
-	for _, g := range policy.reclaimable(v.sizes(), m.Settings) {
+	for _, g := range policy.reclaimable(v.sizes(), v.Settings) {
 		forecast.Reclaim = append(forecast.Reclaim, segments.Range{After: v.compacted[g.from].Range.After, Through: v.compacted[g.to-1].Range.Through})
 	}
 	r, err := newRun(t, Job{Policy: policy})
@@ -81,7 +81,7 @@ func (f *folded) footprint(m *version, p *Plan, policy Policy) Footprint {
 
 // PlannedCost returns Plan.Cost for the compaction that has made the version after from the one before it.
 func PlannedCost(ctx context.Context, before, after *manifest.Manifest) (Cost, error) {
-	v, err := segmentsOf(ctx, before)
+	v, err := segmentsOf(ctx, before, Policy{})
 	if err != nil {
 		return Cost{}, err
 	}

@@ -16,7 +16,8 @@ import (
 type Policy struct {
 	// Memory is how much the process may take. A run over segments of 64 MiB keeps
 	// within 512 MiB, however many keys there are. It holds some 16 KiB of each compacted
-	// segment, and about three segments while they are written, which no policy changes.
+	// segment, and about three segments while they are written. So below 256 MiB it writes
+	// segments of at most a fifth of Memory.
 	Memory int64
 
 	// Tasks is the number of tasks of each kind, for several processes that share a
@@ -45,6 +46,15 @@ func (p Policy) Validate() error {
 		return errors.New("a policy has no values below 0")
 	}
 	return nil
+}
+
+// SegmentBytes is the size of the segments that a run writes. An ingest with as much memory fills more than half
+// of that, so its segments are not small, and are not written again.
+func (p Policy) SegmentBytes(s manifest.Settings) int64 {
+	if p.Memory == 0 || p.Memory >= 256<<20 {
+		return s.SegmentBytes
+	}
+	return min(s.SegmentBytes, max(p.Memory/5, 1<<20))
 }
 
 // pageMemory is what a resolve task holds at least of each segment that is not small.
@@ -176,7 +186,7 @@ func NewPlan(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, job J
 		return nil, err
 	}
 	now := t.Now()
-	v, err := segmentsOf(ctx, m)
+	v, err := segmentsOf(ctx, m, job.Policy)
 	var goal Reach
 	if err == nil {
 		goal, err = goalOf(ctx, t, v, now)

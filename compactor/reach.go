@@ -26,13 +26,16 @@ const (
 // version is a version of a topic with the segments that a run has to know.
 type version struct {
 	*manifest.Manifest
+	Settings manifest.Settings // those of the manifest, with the size of segments that the run can afford
+
 	recent    []*manifest.Segment // originals that may be rolled up, now or when they are folded; none if there is nothing to fold
 	originals []*manifest.Segment // those of them that are not folded yet and have rows
 	compacted []*manifest.Segment // all, or none if there is nothing to fold or to expire
 }
 
-func segmentsOf(ctx context.Context, m *manifest.Manifest) (*version, error) {
-	v := &version{Manifest: m}
+func segmentsOf(ctx context.Context, m *manifest.Manifest, p Policy) (*version, error) {
+	v := &version{Manifest: m, Settings: m.Settings}
+	v.Settings.SegmentBytes = p.SegmentBytes(m.Settings)
 	var err error
 	if m.Horizon != m.Last {
 		if v.recent, err = manifest.Collect(m.Originals(ctx, segments.Range{After: m.RolledUp, Through: m.Last})); err != nil {

@@ -188,7 +188,7 @@ func (r *run) outOfTime(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m, err := segmentsOf(ctx, latest)
+	m, err := segmentsOf(ctx, latest, r.job.Policy)
 	if err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (r *run) step(ctx, work context.Context) (done bool, err error) {
 
 // compact plans a step, does it, and commits the result.
 func (r *run) compact(ctx, work context.Context, latest *manifest.Manifest) (done bool, err error) {
-	m, err := segmentsOf(work, latest)
+	m, err := segmentsOf(work, latest, r.job.Policy)
 	if err != nil {
 		return false, err
 	}
@@ -363,7 +363,7 @@ func (w *worker) fold(ctx context.Context) (*folded, error) {
 	}
 	f, err := settle(sources, v, w.plan, w.m.Settings)
 	if err == nil {
-		f.spare(w.plan.Range(), w.m.Manifest)
+		f.spare(w.plan.Range(), w.m)
 	}
 	return f, err
 }

@@ -26,7 +26,7 @@ type tierFile struct {
 }
 
 // spared returns the objects of the files that stay although they are waste.
-func spared(files []tierFile, m *manifest.Manifest) map[string]bool {
+func spared(files []tierFile, m *version) map[string]bool {
 	if m.Settings.Retention != manifest.Forever {
 		return nil
 	}
@@ -56,7 +56,7 @@ func spared(files []tierFile, m *manifest.Manifest) map[string]bool {
 }
 
 // spare decides which sources of a fold of r are spared.
-func (f *folded) spare(r segments.Range, m *manifest.Manifest) {
+func (f *folded) spare(r segments.Range, m *version) {
 	files := make([]tierFile, len(f.sources))
 	for i, s := range f.sources {
 		if s.older {
@@ -77,7 +77,7 @@ func (m *version) sizes() []segmentSize {
 	for i, s := range m.compacted {
 		files[i] = tierFile{s, s.LiveRows(), s.Moved}
 	}
-	sizes, objects := sizesOf(m.compacted, nil), spared(files, m.Manifest)
+	sizes, objects := sizesOf(m.compacted, nil), spared(files, m)
 	for i, s := range m.compacted {
 		sizes[i].isSpared = objects[s.Object]
 	}

@@ -344,7 +344,7 @@ func (p *Plan) Save(ctx context.Context, t *manifest.Topic, m *manifest.Manifest
 	if p.IsEmpty() {
 		return "", fmt.Errorf("plan %q: there is nothing to do", t.Name())
 	}
-	v, err := segmentsOf(ctx, m)
+	v, err := segmentsOf(ctx, m, Policy{})
 	if err != nil {
 		return "", err
 	}
@@ -499,7 +499,7 @@ func openPlan(ctx context.Context, t *manifest.Topic, plan manifest.JobID, job J
 	if err != nil {
 		return nil, err
 	}
-	m, err := segmentsOf(ctx, latest)
+	m, err := segmentsOf(ctx, latest, job.Policy)
 	if err != nil {
 		return nil, err
 	}

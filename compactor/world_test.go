@@ -66,7 +66,7 @@ func (w *world) run() Result {
 // version is the newest version, as a run sees it.
 func (w *world) version() *version {
 	w.Helper()
-	v, err := segmentsOf(context.Background(), w.Head())
+	v, err := segmentsOf(context.Background(), w.Head(), w.policy)
 	w.Must(err)
 	return v
 }

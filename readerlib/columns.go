@@ -125,7 +125,7 @@ func (r *Reader) loads(ctx context.Context, s *columns.Schema, work func(*load))
 				if !yield(l) {
 					return
 				}
-				if l = new(load); len(free) > 0 {
+				if l, isHeld = new(load), false; len(free) > 0 {
 					l, free = free[0], free[1:]
 				}
 			}

@@ -93,6 +93,11 @@ type lineDecoder struct {
 	lines, former messageLines
 }
 
+func (f *lineDecoder) Held() int {
+	const messageBytes = 500 // with the smaller lists that earlier results point into
+	return messageBytes * len(f.lines.messages)
+}
+
 func (f *lineDecoder) Reset() {
 	f.lines.reset()
 	f.former.reset()

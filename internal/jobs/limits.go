@@ -79,7 +79,7 @@ func Shares(limit int64, n int) (all, each int64) {
 
 // warnOfSegments logs that the segments of a topic are too large for the memory.
 func (j *Runner) warnOfSegments(memory int64, m *manifest.Manifest) {
-	if memory > 0 && memory/4 < m.Settings.SegmentBytes {
+	if memory > 0 && memory/4 < (compactor.Policy{Memory: memory}).SegmentBytes(m.Settings) {
 		j.log().Warn("a run needs about four times segment_bytes, which is more than its memory",
 			"topic", m.Name, "segment_bytes", humanize.IBytes(uint64(m.Settings.SegmentBytes)), "memory", humanize.IBytes(uint64(memory)))
 	}

@@ -10,6 +10,9 @@ type Decoder[T any] interface {
 	// Decode sets result to that of a row. What that needs beside the row can be added to *room.
 	Decode(result *T, row *Row, room *[]byte)
 
+	// Held returns about how many bytes the decoder itself holds for its results.
+	Held() int
+
 	// Reset says that the results so far are no longer needed.
 	Reset()
 }
@@ -137,7 +140,7 @@ type batch[T any] struct {
 
 func (b *batch[T]) fill() {
 	b.results, b.room, b.isDone = b.results[:0], b.room[:0], false
-	for b.decoder.Reset(); len(b.results) < batchRows && len(b.room) < batchBytes; {
+	for b.decoder.Reset(); len(b.results) < batchRows && len(b.room)+b.decoder.Held() < batchBytes; {
 		if b.isDone = !b.chunk.Next(&b.row, &b.room); b.isDone {
 			return
 		}

@@ -3,6 +3,7 @@ package compact
 import (
 	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -45,6 +46,12 @@ func duration(s *program.Session, flag string) (manifest.Duration, error) {
 	return d, nil
 }
 
+// coreMemory is the memory for each core that is used, in bytes. Each has its own batches and codecs.
+const coreMemory = 64 << 20
+
+// codeMemory is how much of the program file is resident, in bytes. The Go runtime does not count it.
+const codeMemory = 42 << 20
+
 // memory returns how much memory the process may use: --max-memory, or the limit of AWS Lambda
 // or of the container, or 0 for no limit. It also sets the limit of the Go runtime, unless
 // GOMEMLIMIT is set: nine tenths of the memory, because the runtime does not count all of it.
@@ -65,7 +72,13 @@ func memory(s *program.Session) (int64, error) {
 		n = int64(limit)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(min(n-n/10, max(n-jobs.MinMemory, jobs.MinMemory))) // of little memory, the code takes more than a tenth
+		debug.SetMemoryLimit(min(n-n/10, max(n-codeMemory, jobs.MinMemory))) // of little memory, the code takes more than a tenth
+	}
+	if n < 2*coreMemory {
+		s.Log.Warn("a limit of memory below 128 MiB holds only for small inputs or a small segment_bytes", "max_memory", n)
+	}
+	if cores := max(2, n/coreMemory); cores < int64(runtime.GOMAXPROCS(0)) {
+		runtime.GOMAXPROCS(int(cores))
 	}
 	return n, nil
 }

@@ -65,6 +65,8 @@ type mapper struct {
 
 func (m *mapper) Reset() {}
 
+func (m *mapper) Held() int { return 0 }
+
 func (m *mapper) Decode(r *Result, row *rows.Row, room *[]byte) {
 	*r = Result{} // a literal with fields would be built beside it, and copied
 	r.Line, r.Place, r.Text, r.JSON = row.Line, row.Place, row.Text, row.JSON
