@@ -90,12 +90,12 @@ HEALTH is one of:
 				return err
 			}
 			reports, err := lag.Read(ctx, t.Objects())
-			if err != nil {
-				return err
+			if err == nil {
+				st.Status = reports.StatusOf(m, s.Now())
+				err = st.FindTable(ctx, t)
 			}
-			st.Status = reports.StatusOf(m, s.Now())
-			if err := st.FindTable(ctx, t); err != nil {
-				return err
+			if err != nil { // alarms send people here for the health
+				s.Log.Warn("the lag of the sources or the age of the table is not known", "err", err)
 			}
 			return s.Answer(st)
 		},

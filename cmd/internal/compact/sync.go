@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -193,7 +194,7 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 	}
 	report, err := y.file.Sync(ctx, env)
 	if !env.DryRun {
-		defer y.measure(ctx, report, err)
+		defer y.measure(ctx, env.Shard, report, err)
 	}
 	failures = new(program.Failures)
 	for _, err := range append(report.Errors(), err) {
@@ -213,7 +214,7 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 }
 
 // measure publishes the metrics of a cycle. Failures that are of no topic, as its own, are those of the topic "*".
-func (y *syncer) measure(ctx context.Context, report pipeline.Report, err error) {
+func (y *syncer) measure(ctx context.Context, shard pipeline.Shard, report pipeline.Report, err error) {
 	for _, r := range report.Results {
 		if r.Topic != "" {
 			y.metrics.add(newFigures(ctx, r.Topic, r.Err, r.Actual, outcomes{"added": r.Messages, "rejected": r.Rejected}))
@@ -221,7 +222,11 @@ func (y *syncer) measure(ctx context.Context, report pipeline.Report, err error)
 			err = errors.Join(err, r.Err)
 		}
 	}
-	y.metrics.add(newFigures(ctx, "*", err, jobs.Actual{}, nil))
+	all := "*"
+	if shard.Index > 0 { // a Pushgateway would keep only the last of them
+		all += strconv.Itoa(shard.Index)
+	}
+	y.metrics.add(newFigures(ctx, all, err, jobs.Actual{}, nil))
 	for _, source := range report.Sources {
 		if source.IsStuck {
 			y.s.Log.Error("the source is stuck", "topic", source.Topic, "source", source.From, "lag_seconds", source.Seconds)

@@ -57,6 +57,8 @@ func TestARequestStartsACycleAndCannotChangeIt(t *testing.T) {
 		}
 		check(local, syncRoute, `{"shard":"1/1"}`, 400, "no shard")
 		check(local, syncRoute, `{"dry_run":true}`, 200, "planned")
+		check(local, syncRoute, `{"dry_run":true,"sync":{}}`, 200, "planned")
+		check(local, syncRoute, `{"dry-run":true}`, 400, "dry_run")
 		check(guard{apiToken: "right"}, syncRoute, "", 200, `"rows":1`)
 		check(local, syncRoute, `{"quiet":true}`, 200, "[]")
 		check(local, "POST /run", "", 200, "already_compacted")

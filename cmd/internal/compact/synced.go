@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -24,9 +25,9 @@ type syncEvent struct {
 	Quiet  bool   `json:"quiet"` // answer only with failures: a state of Step Functions takes at most 256 KiB
 }
 
-// parseSyncEvent reads {"shard":...}, alone or as the member sync. Other members are ignored, so that the event of a
+// parseSyncEvent sets in e {"shard":...}, alone or as the member sync. Other members are ignored, so that the event of a
 // schedule or a bucket can be used as it is, unless their sender may believe that they change the cycle.
-func parseSyncEvent(body []byte) (e syncEvent, err error) {
+func parseSyncEvent(body []byte, e syncEvent) (_ syncEvent, err error) {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return e, nil
 	}
@@ -42,8 +43,13 @@ func parseSyncEvent(body []byte) (e syncEvent, err error) {
 			return e, program.Usagef("a request for a sync has no %q; the file comes from --sync", name)
 		}
 	}
+	for name := range members {
+		if strings.EqualFold(strings.ReplaceAll(name, "-", ""), "dryrun") {
+			return e, program.Usagef("a request for a sync has no %q; did you mean dry_run?", name)
+		}
+	}
 	if members["sync"] != nil {
-		return parseSyncEvent(members["sync"])
+		return parseSyncEvent(members["sync"], e)
 	}
 	return e, nil
 }
@@ -57,7 +63,7 @@ func (w *worker) isSync(body []byte) bool {
 // sync is do for a cycle of the file.
 func (w *worker) sync(ctx, lifetime context.Context, body []byte) ([]any, *program.Failures) {
 	env := pipeline.Env{Lifetime: lifetime}
-	e, err := parseSyncEvent(body)
+	e, err := parseSyncEvent(body, syncEvent{})
 	if w.syncer == nil {
 		err = program.Missing(errors.New("there is no file to sync; name it with --sync or LEDGERFOLD_SYNC"))
 	} else if env.DryRun = e.DryRun; err == nil {
