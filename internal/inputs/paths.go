@@ -30,10 +30,13 @@ func (o *Options) Locate(folder string) {
 	}
 }
 
-// Contains reports whether From names a folder or a prefix whose files include those at an address.
-func (o *Options) Contains(other string) bool {
+// Contains reports whether From names a folder, a prefix or a pattern whose files include those at an address.
+func (o *Options) Contains(other string, isFile bool) bool {
 	if other == "" || o.IsKafka() || o.isOffload() {
 		return false
+	}
+	if isMatch, _ := path.Match(asFolder(o.From), asFolder(other)); isMatch && isFile && path.Base(other)[0] != '.' {
+		return true
 	}
 	rest, isBelow := strings.CutPrefix(asFolder(other), asFolder(o.From))
 	return isBelow && !slices.ContainsFunc(strings.Split(rest, "/"), isNoData)
@@ -45,7 +48,17 @@ func asFolder(name string) string {
 		return m[3] + " " + strings.TrimSuffix(m[1]+"/"+m[2], "/") + "/"
 	}
 	name, _ = filepath.Abs(strings.TrimPrefix(name, "file://")) // without a current folder, no file is found
-	return strings.TrimSuffix(filepath.ToSlash(name), "/") + "/"
+	return strings.TrimSuffix(filepath.ToSlash(withoutLinks(name)), "/") + "/"
+}
+
+// withoutLinks resolves the symbolic links in the part of an absolute path that exists.
+func withoutLinks(name string) string {
+	if resolved, err := filepath.EvalSymlinks(name); err == nil {
+		return resolved
+	} else if filepath.Dir(name) == name {
+		return name
+	}
+	return filepath.Join(withoutLinks(filepath.Dir(name)), filepath.Base(name))
 }
 
 // lastName returns the name of a folder, or that of a file without its endings. A pattern has that of its folder.

@@ -78,11 +78,13 @@ sources:
 
 func TestASourceMustNotContainWhatIsWritten(t *testing.T) {
 	for text, isRefused := range map[string]bool{
-		"{store: in/s, sources: [{from: in}]}":                      true,
-		"{store: in/_s, sources: [{from: in}]}":                     false,
-		"{store: s3://b/lake, sources: [{from: s3://b}]}":           true,
-		"{store: s3://b/lake, sources: [{from: s3://b/la}]}":        false,
-		"{store: s, sources: [{from: in, rejects: in/bad.ndjson}]}": true,
+		"{store: in/s, sources: [{from: in}]}":                           true,
+		"{store: s, sources: [{from: in/*.json, rejects: in/bad.json}]}": true,
+		"{store: in/s, sources: [{from: in/*, rejects: in/r/bad.json}]}": false,
+		"{store: in/_s, sources: [{from: in}]}":                          false,
+		"{store: s3://b/lake, sources: [{from: s3://b}]}":                true,
+		"{store: s3://b/lake, sources: [{from: s3://b/la}]}":             false,
+		"{store: s, sources: [{from: in, rejects: in/bad.ndjson}]}":      true,
 	} {
 		f, err := parse(text)
 		if err != nil || errors.Is(f.checkLoops(f.Flags["store"]), ErrFile) != isRefused {

@@ -122,14 +122,15 @@ func (f *File) yields(s *source, name string) bool {
 func (f *File) checkLoops(store string) error {
 	d := document{name: f.Name}
 	for _, s := range f.sources {
-		own := []struct{ what, address string }{{"the store", store}, {"its table", s.to}}
-		if inputs.IsFileName(s.options.Rejects) {
-			own = append(own, struct{ what, address string }{"its rejects", inputs.InFolder(f.folder, s.options.Rejects)})
-		}
-		for _, o := range own {
-			if s.options.Contains(o.address) {
-				d.wrong(s.line, "from contains %s, which would be read as input; give the inputs a folder of their own", o.what)
+		check := func(what, address string, isFile bool) {
+			if s.options.Contains(address, isFile) {
+				d.wrong(s.line, "from contains %s, which would be read as input; give the inputs a folder of their own", what)
 			}
+		}
+		check("the store", store, false)
+		check("its table", s.to, false)
+		if inputs.IsFileName(s.options.Rejects) {
+			check("its rejects", inputs.InFolder(f.folder, s.options.Rejects), true)
 		}
 	}
 	return d.err()
