@@ -53,7 +53,7 @@ func IsCounted(ctx context.Context, t *manifest.Topic, in io.Reader, s Settings)
 	}
 	defer r.search.close()
 	r.isShared, r.onlyChecks = true, true // so it never commits
-	switch err := r.readAll(ctx, opener(in, s)); {
+	switch err := r.readAll(ctx, opener(ctx, in, s)); {
 	case errors.Is(err, errChecked):
 		return !r.counter.isUnsure || r.tail.source.Last.Line > 0, nil
 	case errors.Is(err, ErrBadInput), errors.Is(err, errAlone):

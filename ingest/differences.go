@@ -107,7 +107,7 @@ func (d *differences) find(ctx context.Context, version *manifest.Manifest) erro
 		if isRepeated {
 			d.repeated++
 		}
-		err = cmp.Or(d.compare(&held, &want), d.countErased(ctx, version, &held, &want), ctx.Err(), err)
+		err = cmp.Or(d.checkErased(ctx, version, &held, &want), d.compare(&held, &want), ctx.Err(), err)
 	}
 	if err == io.EOF {
 		return nil
@@ -121,13 +121,15 @@ func (s *snapshot) inputOf(row uint64) int {
 	return i
 }
 
-// countErased counts a key that the snapshot brings back.
-func (d *differences) countErased(ctx context.Context, version *manifest.Manifest, topic, input *side) error {
-	if version.ErasedIn == 0 || topic.message.Key != nil || !hasValue(&input.message) {
+// checkErased counts a key that the snapshot brings back, or takes it out of one that is repeated.
+func (d *differences) checkErased(ctx context.Context, version *manifest.Manifest, topic, input *side) error {
+	if version.ErasedIn == 0 || hasValue(&topic.message) || !hasValue(&input.message) {
 		return nil
 	}
 	_, isErased, err := version.Erasure(ctx, d.topic.Hasher().Digest(input.message.Key))
-	if isErased {
+	if isErased && d.IsRepeated {
+		input.reset()
+	} else if isErased {
 		d.erased++
 	}
 	return err

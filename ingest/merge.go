@@ -57,7 +57,7 @@ func Merge(ctx context.Context, t *manifest.Topic, in Partitions, s Settings) (R
 	}
 	r.merging = &merging{in: in, stored: known}
 	pieces := new(format.Fetched)
-	if r.reader, err = opener(pieces, r.settings)(r.base); err != nil {
+	if r.reader, err = opener(ctx, pieces, r.settings)(r.base); err != nil {
 		return r.result, err
 	}
 	defer r.reader.Close()

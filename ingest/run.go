@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
 // Settings say what a run does. The zero value adds message lines.
@@ -124,16 +125,23 @@ func Run(ctx context.Context, t *manifest.Topic, in io.Reader, s Settings) (Resu
 	if err := s.Validate(); err != nil {
 		return Result{}, fmt.Errorf("settings of ingest: %w", err)
 	}
-	return start(ctx, t, s, s.Format.Unit(), nil, opener(in, s))
+	return start(ctx, t, s, s.Format.Unit(), nil, opener(ctx, in, s))
 }
 
 // openFunc opens an input for a version of a topic.
 type openFunc func(*manifest.Manifest) (*format.Reader, error)
 
-func opener(in io.Reader, s Settings) openFunc {
+func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 	return func(m *manifest.Manifest) (*format.Reader, error) {
 		s.Format.Partial, s.Format.KeysAsWritten = fold.Of(m.Settings).Merges(), s.Format.KeysAsWritten || m.Upgraded
 		s.Format.EmptyDeletes = m.Settings.EmptyIsTombstone
+		if s.Format.Partial {
+			types, err := m.DeclaredTypes(ctx)
+			if err != nil {
+				return nil, err
+			}
+			s.Format.BinaryColumns = types.BinaryFields(jsonvalue.BinarySuffix)
+		}
 		return format.Open(in, s.Format)
 	}
 }

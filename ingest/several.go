@@ -56,7 +56,7 @@ func runAlone(ctx context.Context, t *manifest.Topic, input Input, search *searc
 		return Result{}, err
 	}
 	defer in.Close()
-	return start(ctx, t, s, s.Format.Unit(), search, opener(in, s))
+	return start(ctx, t, s, s.Format.Unit(), search, opener(ctx, in, s))
 }
 
 // open opens an input whose settings are valid.
@@ -123,7 +123,7 @@ func (r *run) share(ctx context.Context, next Input) error {
 		}
 	}
 	after, messages, gaps := r.tail.last, r.segment.messages, r.segment.gaps
-	if err := cmp.Or(r.recount(r.tail.source), r.readAll(ctx, opener(in, s))); err != nil {
+	if err := cmp.Or(r.recount(r.tail.source), r.readAll(ctx, opener(ctx, in, s))); err != nil {
 		return err
 	}
 	if r.hasCounted(r.line) {

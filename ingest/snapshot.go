@@ -38,6 +38,9 @@ type SnapshotSettings struct {
 	AllowMassDelete bool  // more than half of the keys may be deleted
 	AllowIncomplete bool  // keys are deleted although an input may be cut off
 
+	IsRepeated bool   // the topic has had these inputs before, so they bring no erased key back
+	Unfinished string // name of a part of the export that is still written, or ""; it counts as cut off
+
 	Warn func(text string) // may be nil
 }
 
@@ -120,7 +123,7 @@ func (s *snapshot) read(ctx context.Context, r *run, next Input) error {
 	if r.input = newInput(settings, settings.Format.Unit()); r.unit == format.Offsets || r.unit == format.Entries {
 		return fmt.Errorf("%w for a snapshot: %s is a log", ErrFormat, settings.Format.Name)
 	}
-	if r.reader, err = opener(in, settings)(r.base); err != nil {
+	if r.reader, err = opener(ctx, in, settings)(r.base); err != nil {
 		return err
 	}
 	defer r.reader.Close()
@@ -259,6 +262,8 @@ func (d *differences) check(ctx context.Context, r *run) error {
 		return refuse("because it is empty; see whether the export has failed")
 	case d.hasBlank && !d.AllowIncomplete:
 		return refuse("and one of its files has no bytes; if that is right, add --allow-incomplete")
+	case d.Unfinished != "" && !d.AllowIncomplete:
+		return refuse("and " + d.Unfinished + " shows that the export is not finished; if it is, delete that, or add --allow-incomplete")
 	case mayBeCut:
 		return refuse("and its last row has no line end, so it may be cut off; if it is whole, add --allow-incomplete")
 	case d.deletes > d.live/2 && !d.AllowMassDelete:

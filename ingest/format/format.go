@@ -180,7 +180,8 @@ type Settings struct {
 	HeaderLine int      // number of the line with the header, from 1
 	Delimiter  string   // one ASCII character
 
-	Encoding string // of CSV and NDJSON, as "windows-1250"; found in the file when empty
+	Encoding  string // of CSV and NDJSON, as "windows-1250"; found in the file when empty
+	MayBeUTF8 bool   // Encoding is that of earlier files, and yields to what this one shows
 
 	// Warn is told what was assumed about the input, such as its encoding. It may be nil.
 	Warn func(text string)
@@ -209,6 +210,9 @@ type Settings struct {
 	// Partial accepts updates of Debezium that lack the columns that the database has not sent. Their rows
 	// have no such columns. Package ingest sets it for topics that keep the older values.
 	Partial bool
+
+	// BinaryColumns are those that earlier inputs of such a topic have declared as bytes. Package ingest sets it.
+	BinaryColumns []string
 
 	MaxLineBytes    int64 // longest line, or batch of a Kafka log; 256 MiB when 0, at most 2 GiB
 	MaxInflateBytes int64 // of a batch that is compressed inside the format; 512 MiB when 0

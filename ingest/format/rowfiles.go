@@ -171,7 +171,11 @@ func decode(in *bufio.Reader, s *Settings, warn func(string)) (io.Reader, error)
 			encoding = "utf-8" // other bytes in a message line are more likely a value that lacks its base64
 		}
 	}
-	text, err := textfile.Decode(in, encoding, warn)
+	open := textfile.Decode
+	if s.MayBeUTF8 {
+		open = textfile.DecodeUsual
+	}
+	text, err := open(in, encoding, warn)
 	if found == "" || err != nil {
 		return text, err
 	}

@@ -55,7 +55,7 @@ func newKeyedRows(file rows.File, s *Settings, ahead int, speller *keyspell.Spel
 		speller: speller, key: keyspell.Key{IsUntyped: s.Name == CSV, IsOfRow: true, Format: s.Name},
 	}
 	if s.Partial {
-		f.twins = twinsOf(f.types)
+		f.twins = twinsOf(f.types, s.BinaryColumns)
 	}
 	if len(rules.Key) == 1 {
 		f.key.Column = rules.Key[0][len(rules.Key[0])-1]

@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
@@ -16,20 +17,12 @@ type twins struct {
 	row     []byte
 }
 
-// twinsOf returns nil for rows without bytes.
-func twinsOf(row *declared.Type) *twins {
-	if row == nil {
-		return nil
-	}
-	t, isColumn := &twins{other: make(map[string][]byte)}, make(map[string]bool)
-	for _, f := range row.Fields {
-		isColumn[f.Name] = true
-	}
-	for _, f := range row.Fields {
-		if f.Type.Kind == declared.Binary && !isColumn[f.Name+jsonvalue.BinarySuffix] {
-			plain, encoded := jsonvalue.AppendText(nil, f.Name), jsonvalue.AppendText(nil, f.Name+jsonvalue.BinarySuffix)
-			t.other[string(plain)], t.other[string(encoded)] = encoded, plain
-		}
+// twinsOf returns nil if neither the type of the rows, which can be nil, nor earlier inputs have columns of bytes.
+func twinsOf(row *declared.Type, earlier []string) *twins {
+	t := &twins{other: make(map[string][]byte)}
+	for _, name := range append(row.BinaryFields(jsonvalue.BinarySuffix), earlier...) {
+		plain, encoded := jsonvalue.AppendText(nil, name), jsonvalue.AppendText(nil, name+jsonvalue.BinarySuffix)
+		t.other[string(plain)], t.other[string(encoded)] = encoded, plain
 	}
 	if len(t.other) == 0 {
 		return nil
@@ -45,7 +38,9 @@ func (t *twins) complete(row []byte) []byte {
 	}
 	t.row = append(t.row[:0], open...)
 	for _, m := range t.scanner.Members {
-		if other := t.other[string(row[m.NameFrom:m.NameTo])]; other != nil {
+		other := t.other[string(row[m.NameFrom:m.NameTo])]
+		isOther := func(m jsonscan.Member) bool { return bytes.Equal(row[m.NameFrom:m.NameTo], other) }
+		if other != nil && !slices.ContainsFunc(t.scanner.Members, isOther) {
 			t.row = append(append(append(t.row, ','), other...), ":null"...)
 		}
 	}

@@ -47,3 +47,20 @@ const (
 	Map                        // an object
 	Base64                     // bytes, which are base64 under the plain name of their member, as Kafka Connect writes them
 )
+
+// BinaryFields returns the names of the fields of bytes that no other field has with a suffix. A nil type has none.
+func (t *Type) BinaryFields(suffix string) (names []string) {
+	if t == nil {
+		return nil
+	}
+	isField := make(map[string]bool)
+	for _, f := range t.Fields {
+		isField[f.Name] = true
+	}
+	for _, f := range t.Fields {
+		if f.Type.Kind == Binary && !isField[f.Name+suffix] {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}

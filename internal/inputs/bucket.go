@@ -52,6 +52,7 @@ func (j *job) findObjects(ctx context.Context, address string) (found, error) {
 	}
 	var below, matches []*file
 	var marks []string // of tables
+	var unfinished string
 	for e, err := range store.List(ctx, prefix, "") {
 		if err != nil {
 			return found{}, err
@@ -70,11 +71,13 @@ func (j *job) findObjects(ctx context.Context, address string) (found, error) {
 			return found{files: []*file{f}}, nil
 		case isBelow && !slices.ContainsFunc(strings.Split(rest, "/"), isNoData):
 			f.depth, below = strings.Count(rest, "/"), append(below, f)
+		case isBelow && slices.ContainsFunc(strings.Split(rest, "/"), isUnfinished):
+			unfinished = f.name
 		case isMatch && f.base()[0] != '.':
 			f.depth, matches = strings.Count(e.Key[len(prefix):], "/"), append(matches, f)
 		}
 	}
-	some := found{files: below, isSet: true, folder: bucket + folder}
+	some := found{files: below, isSet: true, folder: bucket + folder, unfinished: unfinished}
 	if len(below) == 0 {
 		if err := checkPattern(key); err != nil {
 			return some, err

@@ -51,7 +51,7 @@ func (j *job) fromFiles(ctx context.Context, topic string) error {
 		default:
 			err = t.addFiles(ctx, working, in)
 		}
-		if err = done(err); err != nil && j.From != "" {
+		if err = done(err); (err != nil || t.result.Waits) && j.From != "" {
 			t.result.Lag = t.leftAfter(working, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
 				return j.filesBeyond(ctx, m, in.files)
 			})

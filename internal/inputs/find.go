@@ -1,6 +1,7 @@
 package inputs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ type found struct {
 	files  []*file
 	isSet  bool   // they come from several files, a folder or a pattern
 	folder string // an argument that is a folder
+
+	unfinished string // a file of a folder that is left out because it is still written, or ""
 }
 
 // find returns the files that arguments name: files, folders and patterns. They stay in the order of the
@@ -46,6 +49,7 @@ func (j *job) find(ctx context.Context, args []string) (all found, err error) {
 				seen[f.id], all.files = true, append(all.files, f)
 			}
 		}
+		all.unfinished = cmp.Or(all.unfinished, some.unfinished)
 		all.isSet, all.folder = all.isSet || some.isSet || len(all.files) > 1, some.folder
 	}
 	if all.isSet {
@@ -97,7 +101,7 @@ func findLocal(arg string) (some found, err error) {
 		return found{files: []*file{localFile(arg, info)}}, nil
 	case statErr == nil:
 		some.folder = arg
-		names, err = filesBelow(arg)
+		names, some.unfinished, err = filesBelow(arg)
 	case !strings.ContainsAny(arg, wildcards):
 		return some, statErr
 	default:
@@ -137,13 +141,16 @@ func checkPattern(pattern string) error {
 }
 
 // filesBelow returns the files in a folder and in those below it, in the order of their names.
-func filesBelow(folder string) (files []string, err error) {
+func filesBelow(folder string) (files []string, unfinished string, err error) {
 	folder += string(filepath.Separator) // follows a link
 	err = filepath.WalkDir(folder, func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case name != folder && isNoData(e.Name()):
+			if isUnfinished(e.Name()) {
+				unfinished = name
+			}
 			if e.IsDir() {
 				return fs.SkipDir
 			}
@@ -152,12 +159,17 @@ func filesBelow(folder string) (files []string, err error) {
 		}
 		return nil
 	})
-	return files, err
+	return files, unfinished, err
 }
 
 // isNoData reports whether programs give such a name to files that have no data, or are not complete. The
 // column of a name=value folder can begin with an underscore.
 func isNoData(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=") ||
-		strings.HasSuffix(name, "_$folder$") || slices.Contains([]string{".tmp", ".part", ".crc"}, filepath.Ext(name))
+		strings.HasSuffix(name, "_$folder$") || strings.HasSuffix(name, ".crc") || isUnfinished(name)
+}
+
+// isUnfinished reports whether a file or folder has such a name only while it is written.
+func isUnfinished(name string) bool {
+	return name == "_temporary" || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".part")
 }

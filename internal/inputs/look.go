@@ -66,7 +66,8 @@ func (j *job) lookAtKafka(ctx context.Context, client *kafka.Client, m *manifest
 func (j *job) lookAtFiles(ctx context.Context, m *manifest.Manifest, isRead func(string) bool) (l Look, _ error) {
 	in, err := j.findFiles(ctx)
 	if absent, _ := errors.AsType[missingError](err); errors.Is(absent.error, errNoFiles) && j.mayBeEmpty() {
-		return Look{Backlog: lag.None, IsEmpty: true}, nil
+		l.IsEmpty, l.IsKnown = true, !j.Snapshot || m == nil // an export that stays away must raise the alarm
+		return l, nil
 	} else if err != nil {
 		return l, err
 	}
@@ -78,7 +79,7 @@ func (j *job) lookAtFiles(ctx context.Context, m *manifest.Manifest, isRead func
 		return l, nil
 	}
 	if m != nil && j.Snapshot {
-		if known, _, err := m.Source(ctx, state.Name); err != nil || known == state {
+		if known, _, err := m.Source(ctx, state.Name); err != nil || covers(known, state) {
 			return l, err
 		}
 	}

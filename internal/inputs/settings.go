@@ -95,6 +95,7 @@ func (t *target) formatFor(ctx context.Context, given format.Settings, w reading
 			withHint("add --registry " + shell.Quote(w.Registry))
 	}
 	f = w.In(given)
+	f.MayBeUTF8 = f.Encoding != given.Encoding
 	f.BytesByContent, f.NoNullKeys = t.memory.Late, !t.memory.Late
 	f.EarlierKeys = func() (keys [][]byte, _ error) {
 		const enough = 1000

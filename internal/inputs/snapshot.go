@@ -3,13 +3,17 @@ package inputs
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"io"
 	"iter"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -19,8 +23,10 @@ import (
 // since they were its last snapshot are not read.
 func (t *target) addSnapshot(ctx, working context.Context, in found) error {
 	state, hasState := t.snapshotState(in.files)
-	if hasState && !t.ResetReading {
-		if known, _, err := t.latest.Source(ctx, state.Name); err != nil || known == state {
+	var known manifest.Source
+	if hasState {
+		var err error
+		if known, _, err = t.latest.Source(ctx, state.Name); err != nil || !t.ResetReading && covers(known, state) {
 			t.result.State = ingest.AlreadyIngested
 			return err
 		}
@@ -35,6 +41,7 @@ func (t *target) addSnapshot(ctx, working context.Context, in found) error {
 	}
 	result, err := ingest.Snapshot(working, t.topic, inputs, ingest.SnapshotSettings{
 		MaxMemory: t.env.MaxMemory, AllowMassDelete: t.AllowMassDelete, AllowIncomplete: t.Format.AllowIncomplete,
+		IsRepeated: hasState && filesOf(known) == filesOf(state), Unfinished: in.unfinished,
 		Warn: func(text string) { t.warn(text) },
 		Messages: func(_ context.Context, m *manifest.Manifest) iter.Seq2[segments.Message, error] {
 			if err := checkUnwritten(in.files); err != nil {
@@ -70,20 +77,32 @@ func (t *target) refuseSnapshots(ctx context.Context) error {
 	return err
 }
 
-// snapshotState returns the source that stands for these files as they are now. With a TTL it also changes
-// four times within that, so that a snapshot renews its rows.
+// snapshotState returns the source that stands for these files as they are now. Its Origin has words: a digest of the
+// files, one of each flag that says how they are read, and with a TTL the quarter of it, so that a snapshot renews its rows.
 func (t *target) snapshotState(files []*file) (manifest.Source, bool) {
 	sum := sha256.New()
-	if t.Snapshot && t.latest != nil && t.latest.Settings.ValueRetention != manifest.Forever {
-		fmt.Fprintln(sum, t.env.now().Truncate(time.Duration(t.latest.Settings.ValueRetention/4)).UnixMilli())
-	}
 	for _, f := range files {
 		if f.stream != nil {
 			return manifest.Source{}, false
 		}
 		fmt.Fprintf(sum, "%q %d %d %d\n", f.id, f.size, f.stamp, f.changed)
 	}
-	return manifest.Source{Name: t.snapshotSource(), Lines: 1, Origin: fmt.Sprintf("%x", sum.Sum(nil))}, t.Source != ""
+	words := append([]string{hex.EncodeToString(sum.Sum(nil))}, reading.WayOf(t.Format).Digests()...)
+	if t.Snapshot && t.latest != nil && t.latest.Settings.ValueRetention != manifest.Forever {
+		words = append(words, fmt.Sprint(t.env.now().Truncate(time.Duration(t.latest.Settings.ValueRetention/4)).UnixMilli()))
+	}
+	return manifest.Source{Name: t.snapshotSource(), Lines: 1, Origin: strings.Join(words, " ")}, t.Source != ""
+}
+
+// covers reports whether a state has nothing new. A flag that it lacks is one that the topic remembers.
+func covers(known, state manifest.Source) bool {
+	words := strings.Fields(known.Origin)
+	return !slices.ContainsFunc(strings.Fields(state.Origin), func(w string) bool { return !slices.Contains(words, w) })
+}
+
+func filesOf(state manifest.Source) string {
+	digest, _, _ := strings.Cut(state.Origin, " ")
+	return digest
 }
 
 // checkUnwritten returns an error if a local file has changed since it was found. Its export is still under way.

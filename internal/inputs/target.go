@@ -90,6 +90,9 @@ func (t *target) stoppable(ctx context.Context) (_ context.Context, done func(er
 	}
 	return ctx, func(err error) error {
 		if cancel(nil); err != nil && context.Cause(ctx) == errStopped {
+			if !errors.Is(err, context.Canceled) && !errors.Is(err, errStopped) {
+				t.warn("the import has failed when its time was over; the next one tries again", "err", err)
+			}
 			return errStopped
 		}
 		return err

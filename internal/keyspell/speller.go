@@ -127,6 +127,8 @@ func (w *Speller) Doubt(key []byte, format string) string {
 			return "as texts, 17.0 does not replace 17"
 		case want.Time != "" && jsonscan.IsNumber(v.text):
 			return "a number does not replace a date"
+		case has.Time != "" && want.IsLiteral:
+			return "a date does not replace a number"
 		case has.Case != want.Case && has.Case != "" && want.Case != "":
 			return "True does not replace true"
 		case has.Time != "" && want.Time != "" && (len(has.Time) != len(want.Time) || hasOtherDigits || want.IsUnsure && format != w.Format):

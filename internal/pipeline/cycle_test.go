@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/lag"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/tier"
 	"github.com/ledgerfold/ledgerfold/kafka"
@@ -293,6 +294,38 @@ func TestTheRowsOfAnUnchangedSnapshotDoNotExpire(t *testing.T) {
 		w.sync("")
 		w.has("all", "a=1")
 		w.ahead += 9 * time.Hour
+	}
+}
+
+func TestAnUnchangedSnapshotBringsNoErasedKeyBack(t *testing.T) {
+	w := newWorld(t, "sources: [{from: s3://in/all.csv, key: id, snapshot: true, set: {value_retention: 2d}}]")
+	w.put("all.csv", "I,a,1 I,b,1")
+	w.sync("")
+	_, err := w.runner.Erase(t.Context(), w.topic("all"), [][]byte{[]byte("b")}, jobs.EraseOptions{})
+	w.ok(err)
+	w.text = strings.Replace(w.text, "key: id", "key: id, encoding: utf-8", 1)
+	for range 4 {
+		w.sync("")
+		w.has("all", "a=1")
+		w.ahead += 20 * time.Hour
+	}
+	w.put("all.csv", "I,a,1 I,b,22")
+	w.sync("")
+	w.has("all", "a=1 b=22")
+}
+
+func TestALineOrAnExportThatStaysAwayRaisesTheAlarm(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "cut.ndjson")
+	w := newWorld(t, "defaults: {key: id}\nsources: [{from: s3://in/all/, snapshot: true}, {from: '"+file+"'}]")
+	w.put("all/1.csv", "I,a,1")
+	w.ok(os.WriteFile(file, []byte("{\"id\":1}\n{\"id\""), 0o600))
+	w.sync("all:synced cut:synced")
+	w.ok(w.in.Delete(t.Context(), "all/1.csv"))
+	for _, want := range []string{lag.Behind, lag.Stuck} {
+		w.ahead += 40 * time.Minute
+		report, err := w.try(t.Context(), Env{})
+		w.ok(err)
+		w.equal("states", []string{report.Sources[0].State, report.Sources[1].State}, []string{want, want})
 	}
 }
 

@@ -112,6 +112,7 @@ func (t *task) ingest(ctx context.Context, topic *manifest.Topic, reading time.D
 	isPassed := err == nil || errors.Is(err, ingest.ErrRejected) && !t.source.options.Snapshot
 	t.isRead, t.goesOn = isPassed && !stop.hasStopped, stop.hasStopped
 	t.needs.ingest, t.needs.update = !t.isRead, isPassed || !t.isEmpty // a source that never worked makes no table
+	t.isRead = t.isRead && !r.Waits                                    // its lag must grow if the line is never completed
 	if t.feedErr = err; r.Lag.IsKnown {
 		t.left = r.Lag
 	}

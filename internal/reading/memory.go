@@ -14,8 +14,12 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
@@ -166,6 +170,16 @@ func (w Way) In(s format.Settings) format.Settings {
 	s.Columns, s.HeaderLine, s.Delimiter, s.Encoding = w.Columns, w.HeaderLine, w.Delimiter, w.Encoding
 	s.Unwrapped, s.Unavailable = w.Unwrapped, w.Unavailable
 	return s
+}
+
+// Digests returns a word for each field that is set, and its value.
+func (w Way) Digests() (list []string) {
+	for field, value := range reflect.ValueOf(w).Fields() {
+		if !value.IsZero() {
+			list = append(list, strconv.FormatUint(xxhash.Sum64String(fmt.Sprintf("%s %#v", field.Name, value)), 36))
+		}
+	}
+	return list
 }
 
 // Settings returns the settings of the way alone.

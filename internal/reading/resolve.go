@@ -179,7 +179,7 @@ func (c *Choice) writtenAs(known Way, probe Probe) {
 	}
 	key, same := cmp.Or(c.Key, known.Key), c.Way
 	same.HeaderLine, same.Delimiter = cmp.Or(c.HeaderLine, known.HeaderLine), cmp.Or(c.Delimiter, known.Delimiter)
-	if c.Key == "" { // nothing shows a wrong encoding, so a command that names its own key has its own
+	if c.Key == "" { // little shows a wrong encoding, so a command that names its own key has its own
 		same.Encoding = cmp.Or(c.Encoding, known.Encoding)
 	}
 	if len(known.Columns) > 0 && len(c.Columns) == 0 && c.HeaderLine == 0 {
@@ -189,8 +189,7 @@ func (c *Choice) writtenAs(known Way, probe Probe) {
 		if names < min(2, len(known.Columns)) && (fits || len(same.at(key, "", probe)) == 0) {
 			if names > 0 && c.Key != "" {
 				c.refusal = fmt.Errorf("%w: its files had no header, and this one may have one; add --header-line 1 or --columns", ErrContradicts)
-			}
-			if names > 0 && c.Key == "" {
+			} else if names > 0 {
 				c.warn("a cell of the first line equals the name of a column; it is read as a row, as in the earlier files of the topic")
 			}
 			c.Way = headless
@@ -305,7 +304,11 @@ func (m Memory) unnamed(given Way, probe Probe) Choice {
 		}
 	}
 	if !known.isRows() || isMessages(given, known, messages, probe) {
-		return Choice{Way: given}
+		c := Choice{Way: given}
+		if known.isRows() && isSamePath(known.Key, "key") && !isSamePath(known.Value, "value") {
+			c.warn("the input is read as message lines; if it has rows, as earlier inputs of the topic, add %s", known)
+		}
+		return c
 	}
 	return m.rows(given, probe)
 }

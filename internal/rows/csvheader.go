@@ -226,8 +226,21 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 	if titles > 0 {
 		f.Warn(fmt.Sprintf("the header is line %d, and the title above it is left out; --header-line names another line", h.line))
 	}
+	if f.HeaderLine == 0 && f.hasHeader() && f.hasRivalHeader() {
+		f.Warn(fmt.Sprintf("line %d is taken for the header, but the row below the empty one looks like a header, too; --header-line decides", h.line))
+	}
 	f.sample()
 	return nil
+}
+
+// hasRivalHeader reports whether an empty row follows the header, and then another one with the wanted columns.
+func (f *csvFile) hasRivalHeader() bool {
+	var r record
+	rows := 0
+	for below := f.rest[:min(len(f.rest), chunkBytes/2)]; len(below) > 0 && r.isBlank(); below, rows = below[r.size:], rows+1 {
+		f.read(&r, below)
+	}
+	return rows > 1 && len(f.Wanted) > 0 && r.err == nil && f.hasWanted(&r) && !bytes.Equal(r.text, f.header)
 }
 
 // lacksOperation reports whether the first row of a file without a header lacks the first column, which has I, U or D.

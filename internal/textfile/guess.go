@@ -6,6 +6,7 @@ import (
 	"io"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/transform"
 )
@@ -16,6 +17,8 @@ type guesser struct {
 	in      *bufio.Reader
 	warn    func(string)
 	decided io.Reader
+
+	usual transform.Transformer // in place of Windows-1252; can be nil
 }
 
 // sampleBytes is how much text the decision rests on.
@@ -32,7 +35,9 @@ func (g *guesser) Read(p []byte) (int, error) {
 	if n := asciiEnd(text); n > 0 {
 		return g.in.Read(p[:n])
 	}
-	g.decided = g.in
+	if g.decided = g.in; g.usual != nil {
+		return g.readUsual(p)
+	}
 	text, err := g.in.Peek(utf8.UTFMax)
 	if _, n := utf8.DecodeRune(text); n == 1 && (err == nil || err == io.EOF) {
 		if text, err = g.in.Peek(min(sampleBytes, g.in.Size())); isWestern(text) {
@@ -44,6 +49,21 @@ func (g *guesser) Read(p []byte) (int, error) {
 	}
 	if err != nil && err != io.EOF {
 		return 0, err
+	}
+	return g.decided.Read(p)
+}
+
+// readUsual decides between UTF-8 and the usual encoding. Texts of other encodings are hardly ever valid UTF-8.
+func (g *guesser) readUsual(p []byte) (int, error) {
+	text, err := g.in.Peek(min(sampleBytes, g.in.Size()))
+	if err != nil && err != io.EOF {
+		return 0, err
+	}
+	_, n, invalid := encoding.UTF8Validator.Transform(make([]byte, len(text)), text, false)
+	if n == 0 || invalid == encoding.ErrInvalidUTF8 {
+		g.decided = transform.NewReader(g.in, g.usual)
+	} else if g.warn != nil {
+		g.warn("the text is read as UTF-8, and not in the encoding of the earlier files; if its letters come out wrong, add --encoding")
 	}
 	return g.decided.Read(p)
 }

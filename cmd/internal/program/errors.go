@@ -73,7 +73,7 @@ var outcomes = []struct {
 	{pipeline.ErrFile, Usage, ""},
 
 	{ingest.ErrFormat, Usage, ""},
-	{reading.ErrContradicts, Usage, "nothing of it was added. Leave out these flags, or use another topic. To read this topic so from now on, add --reset-reading; its messages stay as they are"},
+	{reading.ErrContradicts, Usage, "nothing of it was added. Leave out flags that contradict the topic, or use another topic. To read this topic so from now on, add --reset-reading; its messages stay as they are"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
 	{ingest.ErrRejected, Corrupt, "the other records were added. Write these to a new file, correct them there, and ingest it; docs/inputs.md shows how"},
