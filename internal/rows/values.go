@@ -58,18 +58,17 @@ func AsName(dst []byte, from int) []byte {
 	return append(dst, ':')
 }
 
-// AppendTimestamp adds a time in UTC, with or without its zone. Package time is fastest with RFC 3339.
+// AppendTimestamp adds a time in UTC, with or without its zone.
 func AppendTimestamp(dst []byte, t time.Time, hasZone bool) []byte {
-	if dst = jsonvalue.AppendTime(dst, t, jsonvalue.Timestamp); !hasZone {
-		dst = append(dst[:len(dst)-len(`Z"`)], '"')
+	if hasZone {
+		return jsonvalue.AppendTime(dst, t, jsonvalue.Timestamp)
 	}
-	return dst
+	return jsonvalue.AppendTime(dst, t, jsonvalue.Local)
 }
 
 // AppendDate adds a day since 1970.
 func AppendDate(dst []byte, day int64) []byte {
-	dst = jsonvalue.AppendTime(dst, time.Unix(day*24*60*60, 0), jsonvalue.Timestamp)
-	return append(dst[:len(dst)-len(`T00:00:00Z"`)], '"')
+	return jsonvalue.AppendTime(dst, time.Unix(day*24*60*60, 0), jsonvalue.Date)
 }
 
 // AppendDecimal adds n with scale digits after its point.

@@ -2,6 +2,7 @@
 package jsonvalue
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json/jsontext"
@@ -40,16 +41,31 @@ const BinarySuffix = "_base64"
 
 // AppendTime adds a time in UTC.
 func AppendTime(dst []byte, t time.Time, layout string) []byte {
-	// Package time is several times as fast with RFC 3339, of which these layouts are the beginnings.
-	var surplus int
-	switch layout {
-	case Local:
-		layout, surplus = Timestamp, len("Z")
-	case Date:
-		layout, surplus = time.RFC3339, len("T15:04:05Z")
+	t = t.UTC()
+	year, month, day := t.Date()
+	if uint(year) > 9999 || layout != Date && layout != Local && layout != Timestamp {
+		return append(t.AppendFormat(append(dst, '"'), layout), '"')
 	}
-	dst = t.UTC().AppendFormat(append(dst, '"'), layout)
-	return append(dst[:len(dst)-surplus], '"')
+	// AppendFormat would take a twentieth of an import of rows that have one time each.
+	two := func(before byte, n int) { dst = append(dst, before, '0'+byte(n)/10, '0'+byte(n)%10) }
+	two('"', year/100)
+	dst = append(dst, '0'+byte(year%100)/10, '0'+byte(year%10))
+	two('-', int(month))
+	if two('-', day); layout == Date {
+		return append(dst, '"')
+	}
+	hour, minute, second := t.Clock()
+	two('T', hour)
+	two(':', minute)
+	if two(':', second); t.Nanosecond() > 0 {
+		point := len(dst)
+		dst = bytes.TrimRight(strconv.AppendInt(dst, int64(1e9+t.Nanosecond()), 10), "0")
+		dst[point] = '.' // in place of the 1
+	}
+	if layout == Timestamp {
+		dst = append(dst, 'Z')
+	}
+	return append(dst, '"')
 }
 
 // AppendText adds a text.
