@@ -143,7 +143,7 @@ func runJob(ctx context.Context, dir string, rows int) (report, error) {
 
 // runJobUpdates follows a load with files that each change one key in a hundred.
 func runJobUpdates(ctx context.Context, dir string, rows int) (report, error) {
-	const updates = 20
+	const updates = 80 // so that old segments are written again, and new ones joined
 	r := report{columns: []string{"program", "load", "stored", "mean update", "bytes added"}}
 	b, err := newJobBench(ctx, dir)
 	if err != nil {

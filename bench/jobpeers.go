@@ -107,14 +107,16 @@ func (b *jobBench) duckLake() keeper {
 	}, attach + "from lake.t", []string{"ducklake"}}
 }
 
-// warm reads a file, so that no program is the one that waits for the disk.
+// warm reads a file and writes it back, so that no program is the one that waits for the disk.
 func warm(file string) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	_, err = io.Copy(io.Discard, f)
+	if err = f.Sync(); err == nil {
+		_, err = io.Copy(io.Discard, f)
+	}
 	return err
 }
 
