@@ -116,7 +116,9 @@ var ofColumns = regexp.MustCompile(`^\{\s*"[^"]*":\s*\{\s*"0":`)
 
 // next reads one row, and reports whether its line has another.
 func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
-	f.message[0] = segments.Message{Position: segments.None, BatchSize: 1, PublishTime: Untimed}
+	m := &f.message[0]
+	*m = segments.Message{} // a literal with fields would be built beside it, and copied
+	m.Position, m.BatchSize, m.PublishTime = segments.None, 1, Untimed
 	r, err := f.results.Next()
 	if err != nil {
 		*rec = Record{}
@@ -128,7 +130,6 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 	if !f.hasKeys && f.s.Name == NDJSON && ofColumns.Match(r.JSON[:min(len(r.JSON), 1024)]) && r.IsKeyJSON && bytes.Contains(r.Key, []byte(`{"0":`)) {
 		return false, &Error{Place: f.place(r.Place), Err: errors.New(`it is an object of columns, as pandas writes by default; write rows with to_json(orient="records")`)}
 	}
-	m := &f.message[0]
 	m.Value, m.EventTime = r.Value, r.EventTime
 	if r.Key != nil {
 		f.key.Bytes, f.key.IsJSON = r.Key, r.IsKeyJSON

@@ -69,8 +69,9 @@ func (g *guesser) readUsual(p []byte) (int, error) {
 }
 
 func asciiEnd(text []byte) (n int) {
-	for n+8 <= len(text) && binary.LittleEndian.Uint64(text[n:])&0x8080808080808080 == 0 {
-		n += 8
+	le := binary.LittleEndian
+	for b := text; len(b) >= 32 && (le.Uint64(b)|le.Uint64(b[8:])|le.Uint64(b[16:])|le.Uint64(b[24:]))&0x8080808080808080 == 0; b = b[32:] {
+		n += 32
 	}
 	for n < len(text) && text[n] < utf8.RuneSelf {
 		n++
