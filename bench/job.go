@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // jobRounds is how often the whole job is measured.
@@ -172,28 +174,54 @@ func runJobUpdates(ctx context.Context, dir string, rows int) (report, error) {
 }
 
 // runJobScale ingests on one core and on two, and ten times the rows. The ratio is the gain of the second core.
+// Two processes that share nothing show how much the machine lets one gain.
 func runJobScale(ctx context.Context, dir string, rows int) (report, error) {
-	r := report{columns: []string{"rows", "cores", "wall", "CPU", "peak memory"}}
+	r := report{columns: []string{"rows", "processes", "cores each", "wall", "CPU", "peak memory", "speed"}}
 	b, err := newJobBench(ctx, dir)
 	if err != nil {
 		return r, err
 	}
-	var walls []seconds
-	for _, c := range []struct{ rows, cores int }{{rows, 1}, {rows, 2}, {10 * rows, 2}} {
-		file, err := b.write(changeShapes[0], 0, c.rows, c.rows/4)
-		used, folder := make([]usage, jobRounds), filepath.Join(dir, "store")
-		for i := range used {
-			if err = cmp.Or(err, os.RemoveAll(folder), warm(file)); err == nil {
-				used[i], err = b.commands(folder, []string{fmt.Sprint("GOMAXPROCS=", c.cores)}, ingestOf(file))
-			}
-		}
-		if err != nil {
-			return r, err
-		}
-		u := medianUsage(used)
-		r.add(c.rows, c.cores, u.wall, u.cpu, u.peak)
-		walls = append(walls, u.wall)
+	small, smallErr := b.write(changeShapes[0], 0, rows, rows/4)
+	large, largeErr := b.write(changeShapes[0], rows, 11*rows, 10*rows/4)
+	if err := cmp.Or(smallErr, largeErr, warm(large)); err != nil {
+		return r, err
 	}
-	r.ratio = float64(ratio(walls[0], walls[1]))
+	cases := []struct {
+		file                   string
+		rows, processes, cores int
+	}{{small, rows, 1, 1}, {small, rows, 1, 2}, {small, rows, 2, 1}, {large, 10 * rows, 1, 2}}
+	used := make([][]usage, len(cases))
+	for range rounds {
+		for i, c := range cases {
+			u, err := b.ingestAtOnce(c.file, c.processes, c.cores)
+			if err != nil {
+				return r, err
+			}
+			used[i] = append(used[i], u...)
+		}
+	}
+	alone := medianUsage(used[0]).wall
+	for i, c := range cases {
+		u := medianUsage(used[i])
+		r.add(c.rows, c.processes, c.cores, u.wall, u.cpu, u.peak, ratio(alone*seconds(c.processes*c.rows/rows), u.wall))
+	}
+	r.ratio = float64(ratio(alone, medianUsage(used[1]).wall))
 	return r, nil
+}
+
+// ingestAtOnce lets some processes each add a file to a store of its own.
+func (b *jobBench) ingestAtOnce(file string, processes, cores int) ([]usage, error) {
+	stores := filepath.Join(b.dir, "stores")
+	if err := cmp.Or(os.RemoveAll(stores), warm(file)); err != nil {
+		return nil, err
+	}
+	used := make([]usage, processes)
+	var g errgroup.Group
+	for i := range used {
+		g.Go(func() (err error) {
+			used[i], err = b.commands(filepath.Join(stores, fmt.Sprint(i)), []string{fmt.Sprint("GOMAXPROCS=", cores)}, ingestOf(file))
+			return err
+		})
+	}
+	return used, g.Wait()
 }

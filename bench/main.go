@@ -38,7 +38,7 @@ type benchmark struct {
 var benchmarks = []benchmark{
 	{"job", "from a file to a table against DuckDB, for each format and shape; four rows to a key", 4_000_000, runJob, true},
 	{"job-updates", "80 updates of one key in a hundred against DuckLake", 4_000_000, runJobUpdates, true},
-	{"job-scale", "ingest on one core and on two, and of ten times the rows", 2_000_000, runJobScale, true},
+	{"job-scale", "ingest on one core and on two, and of ten times the rows", 1_000_000, runJobScale, true},
 	{"path", "peak memory and time of ingest, run and read; ten rows to a key", 5_000_000, runPath, true},
 	{"copy-ratio", "a first compaction against a plain copy, on an S3 server; ten rows to a key", 500_000, copyOnServer, true},
 	{"copy-link", "copy-ratio over a connection of 100 MB/s each way, whose answers take 20 ms", 500_000, copyOverLink, true},

@@ -55,9 +55,7 @@ var peakPattern = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
 // watchPeak returns the peak memory of a process. It misses what the process allocates in
 // its last milliseconds.
 func watchPeak(pid int, stop <-chan struct{}) (peak size) {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for pause := 5 * time.Millisecond; ; pause = min(pause+pause/8, 50*time.Millisecond) { // each look takes CPU from it
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		if m := peakPattern.FindSubmatch(status); m != nil {
 			kib, _ := strconv.ParseInt(string(m[1]), 10, 64)
@@ -66,7 +64,7 @@ func watchPeak(pid int, stop <-chan struct{}) (peak size) {
 		select {
 		case <-stop:
 			return peak
-		case <-tick.C:
+		case <-time.After(pause):
 		}
 	}
 }
