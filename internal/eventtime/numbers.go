@@ -81,14 +81,8 @@ func (p *Parser) number(text []byte) (Time, error) {
 		return other, nil
 	case n == 8 && (hasYear || string(digits[4:6]) == "20"):
 		return ambiguous("a date", "%d%m%Y", "s")
-	case n == 10 && hasYear && is("2006010215", string(digits)) && isFar(t.At) && !isFar(other.At):
-		return ambiguous("a date with an hour", "%Y%m%d%H", "s")
 	case n == 12 && hasYear && is("200601021504", string(digits)), n == 14 && hasYear:
 		return ambiguous("a date with a time of day", "%Y%m%d%H%M%S"[:n-2], "ms")
 	}
 	return t, nil
 }
-
-// isFar reports whether a time is more than a year ahead. Dates with an hour look like seconds of the 2030s, which must
-// stay seconds when these years have come.
-func isFar(t segments.Millis) bool { return t.Time().After(time.Now().AddDate(1, 0, 0)) }
