@@ -1,0 +1,5 @@
+package readerlib_test
+
+import "github.com/ledgerfold/ledgerfold/internal/tier"
+
+func init() { tier.FewerChecks() }
