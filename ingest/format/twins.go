@@ -2,7 +2,6 @@ package format
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
@@ -12,17 +11,18 @@ import (
 // twins is for topics that keep the members that a value lacks. A column of bytes is photo in one row and
 // photo_base64 in the next, so each row must have the other name as null, or the old bytes would stay.
 type twins struct {
-	other   map[string][]byte // of each name; both are JSON
+	other   map[string]string // of each name; both are JSON
+	wanted  map[string]bool   // the other names of the members of a row
 	scanner jsonscan.Scanner
 	row     []byte
 }
 
 // twinsOf returns nil if neither the type of the rows, which can be nil, nor earlier inputs have columns of bytes.
 func twinsOf(row *declared.Type, earlier []string) *twins {
-	t := &twins{other: make(map[string][]byte)}
+	t := &twins{other: make(map[string]string), wanted: make(map[string]bool)}
 	for _, name := range append(row.BinaryFields(jsonvalue.BinarySuffix), earlier...) {
 		plain, encoded := jsonvalue.AppendText(nil, name), jsonvalue.AppendText(nil, name+jsonvalue.BinarySuffix)
-		t.other[string(plain)], t.other[string(encoded)] = encoded, plain
+		t.other[string(plain)], t.other[string(encoded)] = string(encoded), string(plain)
 	}
 	if len(t.other) == 0 {
 		return nil
@@ -37,10 +37,15 @@ func (t *twins) complete(row []byte) []byte {
 		return row
 	}
 	t.row = append(t.row[:0], open...)
+	clear(t.wanted)
 	for _, m := range t.scanner.Members {
-		other := t.other[string(row[m.NameFrom:m.NameTo])]
-		isOther := func(m jsonscan.Member) bool { return bytes.Equal(row[m.NameFrom:m.NameTo], other) }
-		if other != nil && !slices.ContainsFunc(t.scanner.Members, isOther) {
+		if other := t.other[string(row[m.NameFrom:m.NameTo])]; other != "" {
+			t.wanted[other] = true
+		}
+	}
+	for _, m := range t.scanner.Members {
+		name := row[m.NameFrom:m.NameTo]
+		if other := t.other[string(name)]; other != "" && !t.wanted[string(name)] { // else the row has both
 			t.row = append(append(append(t.row, ','), other...), ":null"...)
 		}
 	}
