@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -80,14 +81,16 @@ func Outside(t testing.TB, pattern string) []string {
 	return names
 }
 
-// FewerChecks makes rapid try each property 10 times in the first tier, and not 100 times. Call it from init in the
-// tests of a package whose properties are slow. It also fixes the seed. The flags of rapid, RAPID_CHECKS and
-// RAPID_SEED override both; seed 0 is a random one.
+// FewerChecks makes rapid try each property 10 times in the first tier, with about 10 steps, and not 100 times with 30.
+// Call it from init in the tests of a package whose properties are slow. It also fixes the seed. The flags and
+// variables of rapid, as RAPID_SEED, override these; seed 0 is a random one.
 func FewerChecks() {
 	if seed := flag.Lookup("rapid.seed"); seed != nil && os.Getenv("RAPID_SEED") == "" {
 		_ = seed.Value.Set("1")
 	}
-	if checks := flag.Lookup("rapid.checks"); checks != nil && !IsSecond() && os.Getenv("RAPID_CHECKS") == "" {
-		_ = checks.Value.Set("10") // it is a number
+	for _, name := range []string{"checks", "steps"} {
+		if count := flag.Lookup("rapid." + name); count != nil && !IsSecond() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
+			_ = count.Value.Set("10") // it is a number
+		}
 	}
 }
