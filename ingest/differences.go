@@ -126,8 +126,8 @@ func (d *differences) checkErased(ctx context.Context, version *manifest.Manifes
 	if version.ErasedIn == 0 || hasValue(&topic.message) || !hasValue(&input.message) {
 		return nil
 	}
-	_, isErased, err := version.Erasure(ctx, d.topic.Hasher().Digest(input.message.Key))
-	if isErased && d.IsRepeated {
+	erasure, isErased, err := version.Erasure(ctx, d.topic.Hasher().Digest(input.message.Key))
+	if isErased && d.FirstRead.Valid && erasure.Has(d.FirstRead.V) {
 		input.reset()
 	} else if isErased {
 		d.erased++

@@ -38,7 +38,10 @@ type SnapshotSettings struct {
 	AllowMassDelete bool  // more than half of the keys may be deleted
 	AllowIncomplete bool  // keys are deleted although an input may be cut off
 
-	IsRepeated bool   // the topic has had these inputs before, so they bring no erased key back
+	// FirstRead is the last position of the topic after it first had these inputs; null if they are new. They bring
+	// back no key that was erased since.
+	FirstRead segments.Null[segments.Position]
+
 	Unfinished string // name of a part of the export that is still written, or ""; it counts as cut off
 
 	Warn func(text string) // may be nil

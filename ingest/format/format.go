@@ -181,7 +181,7 @@ type Settings struct {
 	Delimiter  string   // one ASCII character
 
 	Encoding  string // of CSV and NDJSON, as "windows-1250"; found in the file when empty
-	MayBeUTF8 bool   // Encoding is that of earlier files, and yields to what this one shows
+	MayBeUTF8 bool   // Encoding is that of earlier files, so a text that looks like UTF-8 is refused
 
 	// Warn is told what was assumed about the input, such as its encoding. It may be nil.
 	Warn func(text string)

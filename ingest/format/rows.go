@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/rows"
+	"github.com/ledgerfold/ledgerfold/internal/textfile"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -199,6 +200,8 @@ func (e *rowErrors) place(n int64) string { return fmt.Sprintf("%s %d", e.s.Unit
 func (e *rowErrors) ofFile(err error) error {
 	var wrong *rows.Error
 	switch {
+	case errors.Is(err, textfile.ErrMayBeUTF8):
+		return &Error{Place: "input", Err: err}
 	case !errors.As(err, &wrong):
 		return readError(e.place(e.line+1), err)
 	case wrong.Place == 0:

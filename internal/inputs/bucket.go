@@ -65,14 +65,15 @@ func (j *job) findObjects(ctx context.Context, address string) (found, error) {
 			marks = append(marks, f.id)
 		}
 		rest, isBelow := strings.CutPrefix(e.Key, folder)
+		if isBelow && slices.ContainsFunc(strings.Split(rest, "/"), isUnfinishedName) || prefix != key && isUnfinished(e.Key, key) {
+			unfinished = f.name
+		}
 		switch isMatch, _ := path.Match(key, e.Key); {
 		case strings.HasSuffix(e.Key, "/"): // consoles make these for folders
 		case e.Key == key && (e.Bytes > 0 || path.Ext(key) != ""): // and some programs an empty object
 			return found{files: []*file{f}}, nil
 		case isBelow && !slices.ContainsFunc(strings.Split(rest, "/"), isNoData):
 			f.depth, below = strings.Count(rest, "/"), append(below, f)
-		case isBelow && slices.ContainsFunc(strings.Split(rest, "/"), isUnfinished):
-			unfinished = f.name
 		case isMatch && f.base()[0] != '.':
 			f.depth, matches = strings.Count(e.Key[len(prefix):], "/"), append(matches, f)
 		}

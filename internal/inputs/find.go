@@ -23,7 +23,7 @@ type found struct {
 	isSet  bool   // they come from several files, a folder or a pattern
 	folder string // an argument that is a folder
 
-	unfinished string // a file of a folder that is left out because it is still written, or ""
+	unfinished string // a file that is left out because it is still written, or ""
 }
 
 // find returns the files that arguments name: files, folders and patterns. They stay in the order of the
@@ -108,6 +108,11 @@ func findLocal(arg string) (some found, err error) {
 		if err = checkPattern(filepath.ToSlash(arg)); err == nil {
 			names, err = filepath.Glob(arg)
 		}
+		for _, pattern := range unfinishedOf(filepath.ToSlash(arg)) {
+			if parts, _ := filepath.Glob(pattern); len(parts) > 0 {
+				some.unfinished = parts[0]
+			}
+		}
 		root = filepath.Dir(arg[:strings.IndexAny(arg, wildcards)+1])
 		names = slices.DeleteFunc(names, func(name string) bool { return filepath.Base(name)[0] == '.' }) // as shells do
 	}
@@ -148,7 +153,7 @@ func filesBelow(folder string) (files []string, unfinished string, err error) {
 		case err != nil:
 			return err
 		case name != folder && isNoData(e.Name()):
-			if isUnfinished(e.Name()) {
+			if isUnfinishedName(e.Name()) {
 				unfinished = name
 			}
 			if e.IsDir() {
@@ -166,10 +171,24 @@ func filesBelow(folder string) (files []string, unfinished string, err error) {
 // column of a name=value folder can begin with an underscore.
 func isNoData(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=") ||
-		strings.HasSuffix(name, "_$folder$") || strings.HasSuffix(name, ".crc") || isUnfinished(name)
+		strings.HasSuffix(name, "_$folder$") || strings.HasSuffix(name, ".crc") || isUnfinishedName(name)
 }
 
-// isUnfinished reports whether a file or folder has such a name only while it is written.
-func isUnfinished(name string) bool {
-	return name == "_temporary" || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".part")
+// unfinishedOf returns patterns for what is there only while the files of a pattern are written.
+func unfinishedOf(pattern string) []string {
+	folder, _ := path.Split(pattern)
+	return []string{pattern + ".tmp", pattern + ".part", folder + "_temporary"}
 }
+
+// isUnfinished reports whether a name is one of unfinishedOf, or lies below one.
+func isUnfinished(name, pattern string) bool {
+	parts := strings.Split(name, "/")
+	name = strings.Join(parts[:min(len(parts), 1+strings.Count(pattern, "/"))], "/")
+	return slices.ContainsFunc(unfinishedOf(pattern), func(p string) bool {
+		isMatch, _ := path.Match(p, name)
+		return isMatch
+	})
+}
+
+// isUnfinishedName is isUnfinished for any file of a folder.
+func isUnfinishedName(name string) bool { return isUnfinished(name, "*") }

@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/shell"
+	"github.com/ledgerfold/ledgerfold/internal/textfile"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -159,7 +160,7 @@ func (p *prober) first(w reading.Way) (list []segments.Message) {
 			}
 		}
 	}
-	if err != io.EOF && !errors.Is(err, format.ErrBadInput) {
+	if err != io.EOF && !errors.Is(err, format.ErrBadInput) || errors.Is(err, textfile.ErrMayBeUTF8) {
 		p.err = err
 	}
 	return list

@@ -31,7 +31,7 @@ func (t *target) addSnapshot(ctx, working context.Context, in found) error {
 			return err
 		}
 	}
-	current := in.files[0]
+	current, firstRead := in.files[0], firstReadOf(known, state)
 	inputs := make([]ingest.Input, len(in.files))
 	for i, f := range in.files {
 		inputs[i].Open = func() (io.ReadCloser, ingest.Settings, error) {
@@ -41,7 +41,7 @@ func (t *target) addSnapshot(ctx, working context.Context, in found) error {
 	}
 	result, err := ingest.Snapshot(working, t.topic, inputs, ingest.SnapshotSettings{
 		MaxMemory: t.env.MaxMemory, AllowMassDelete: t.AllowMassDelete, AllowIncomplete: t.Format.AllowIncomplete,
-		IsRepeated: hasState && filesOf(known) == filesOf(state), Unfinished: in.unfinished,
+		FirstRead: firstRead, Unfinished: in.unfinished,
 		Warn: func(text string) { t.warn(text) },
 		Messages: func(_ context.Context, m *manifest.Manifest) iter.Seq2[segments.Message, error] {
 			if err := checkUnwritten(in.files); err != nil {
@@ -56,10 +56,31 @@ func (t *target) addSnapshot(ctx, working context.Context, in found) error {
 		return current.blame(err)
 	}
 	t.warnOf(current, &result.Result)
-	if hasState && result.Rejected == 0 && result.State != ingest.Empty {
-		return t.commit(working, manifest.Append{Sources: []manifest.Source{state}})
+	if !hasState || result.State == ingest.Empty {
+		return nil
 	}
-	return nil
+	if !firstRead.Valid {
+		if firstRead.V = result.Last; result.Last.IsNone() {
+			firstRead.V = t.latest.Last
+		}
+	}
+	if result.Rejected > 0 { // it covers no state, so the files are read again
+		state.Origin = filesOf(state)
+	}
+	if state.Origin += firstReadMark + firstRead.V.String(); state == known {
+		return nil
+	}
+	return t.commit(working, manifest.Append{Sources: []manifest.Source{state}})
+}
+
+// firstReadMark begins the last word of a stored state, which is ingest.SnapshotSettings.FirstRead.
+const firstReadMark = " @"
+
+// firstReadOf returns where the topic ended when it first had the files of a state, or null if they are new.
+func firstReadOf(known, state manifest.Source) segments.Null[segments.Position] {
+	_, text, _ := strings.Cut(known.Origin, firstReadMark)
+	at, err := segments.ParsePosition(text)
+	return segments.Null[segments.Position]{V: at, Valid: err == nil && filesOf(known) == filesOf(state)}
 }
 
 func (t *target) snapshotSource() string { return t.Source + "=" }
@@ -78,16 +99,18 @@ func (t *target) refuseSnapshots(ctx context.Context) error {
 }
 
 // snapshotState returns the source that stands for these files as they are now. Its Origin has words: a digest of the
-// files, one of each flag that says how they are read, and with a TTL the quarter of it, so that a snapshot renews its rows.
+// files, one of their ctimes, which chmod changes too, one of each flag that says how they are read, and with a TTL
+// the quarter of it, so that a snapshot renews its rows.
 func (t *target) snapshotState(files []*file) (manifest.Source, bool) {
-	sum := sha256.New()
+	sum, ctimes := sha256.New(), sha256.New()
 	for _, f := range files {
 		if f.stream != nil {
 			return manifest.Source{}, false
 		}
-		fmt.Fprintf(sum, "%q %d %d %d\n", f.id, f.size, f.stamp, f.changed)
+		fmt.Fprintf(sum, "%q %d %d\n", f.id, f.size, f.stamp)
+		fmt.Fprintln(ctimes, f.changed)
 	}
-	words := append([]string{hex.EncodeToString(sum.Sum(nil))}, reading.WayOf(t.Format).Digests()...)
+	words := append([]string{hex.EncodeToString(sum.Sum(nil)), hex.EncodeToString(ctimes.Sum(nil))}, reading.WayOf(t.Format).Digests()...)
 	if t.Snapshot && t.latest != nil && t.latest.Settings.ValueRetention != manifest.Forever {
 		words = append(words, fmt.Sprint(t.env.now().Truncate(time.Duration(t.latest.Settings.ValueRetention/4)).UnixMilli()))
 	}

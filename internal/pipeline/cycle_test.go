@@ -312,6 +312,32 @@ func TestAnUnchangedSnapshotBringsNoErasedKeyBack(t *testing.T) {
 	w.put("all.csv", "I,a,1 I,b,22")
 	w.sync("")
 	w.has("all", "a=1 b=22")
+	w.ahead += 72 * time.Hour // both expire; the erasure is older than the file
+	_, err = w.runner.Run(t.Context(), w.topic("all"), jobs.RunOptions{})
+	w.ok(err)
+	w.sync("")
+	w.has("all", "a=1 b=22")
+
+	w.text = strings.Replace(w.text, "key: id", "key: id, rejects: bad", 1)
+	w.put("all.csv", "I,a,1 I,b,22 I,c,3,4")
+	w.sync("all:failed")
+	_, err = w.runner.Erase(t.Context(), w.topic("all"), [][]byte{[]byte("a")}, jobs.EraseOptions{})
+	w.ok(err)
+	w.sync("all:failed")
+	w.has("all", "b=22")
+}
+
+func TestAnUnfinishedExportInABucketDeletesNothing(t *testing.T) {
+	for _, part := range []string{"all/2.csv.part", "all/_temporary/0/2.csv"} {
+		w := newWorld(t, "defaults: {key: id, snapshot: true}\nsources: [{from: s3://in/all/}, {from: s3://in/all/*.csv, topic: some}]")
+		w.put("all/1.csv", "I,a,1 I,b,1 I,c,1")
+		w.sync("")
+		w.put("all/1.csv", "I,a,1 I,b,1")
+		w.put(part, "I,c,1")
+		for _, r := range w.sync("all:failed some:failed") {
+			w.equal(r.Err.Error(), errors.Is(r.Err, ingest.ErrDeletes), true)
+		}
+	}
 }
 
 func TestALineOrAnExportThatStaysAwayRaisesTheAlarm(t *testing.T) {

@@ -108,6 +108,8 @@ func (t *task) ingest(ctx context.Context, topic *manifest.Topic, reading time.D
 	t.result.Rejected += r.Rejected
 	if r.Messages > 0 {
 		t.changed()
+	} else if r.Waits {
+		t.result.State = Behind
 	}
 	isPassed := err == nil || errors.Is(err, ingest.ErrRejected) && !t.source.options.Snapshot
 	t.isRead, t.goesOn = isPassed && !stop.hasStopped, stop.hasStopped

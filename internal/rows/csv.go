@@ -111,7 +111,7 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 		case c.HasKey && c.named > 1 && bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), c.header):
 			row.Note = "it repeats the names of the columns, and is left out"
 		case r.err == errOpenQuote && c.swallowsRows(r): // as a cut line it would wait for ever, and hold back all below it
-			row.Err, row.Unended = errorAt(row.Place, "%v, and rows follow; put the cell into quotes, and double its quote", r.err), false
+			row.Err, row.Unended = errorAt(row.Place, "%v, and rows follow; unless the cell is still being written, put it into quotes, and double its quote", r.err), false
 		case r.err != nil:
 			row.Err = r.err
 		case c.HasKey && c.named > 1 && len(r.cells[0].text) == 0 && bytes.HasPrefix(c.header, []byte(`"`)) && r.filled() == 0:
@@ -149,7 +149,7 @@ func (t *table) hidesRows(r *record) bool {
 	if r.lines == 0 || r.lines == 1 && r.isEnded || len(r.cells) < 2 {
 		return false
 	}
-	for line := range bytes.FieldsFuncSeq(r.text, func(c rune) bool { return c == '\n' || c == '\r' }) {
+	for line := range bytes.FieldsFuncSeq(r.text, isLineEnd) {
 		if bytes.Count(line, []byte{t.delimiter}) != len(r.cells)-1 {
 			return false
 		}
@@ -157,16 +157,21 @@ func (t *table) hidesRows(r *record) bool {
 	return true
 }
 
-// swallowsRows reports whether the two lines below the first one of a record are whole, and have the delimiters of a row.
+// swallowsRows reports whether the next two lines with text below the first one of a record are whole, and have the
+// delimiters of a row.
 func (t *table) swallowsRows(r *record) bool {
-	end := crlf[1:]
-	if !bytes.Contains(r.text, end) {
-		end = crlf[:1]
+	lines := 0
+	for line := range bytes.FieldsFuncSeq(r.text[:bytes.LastIndexAny(r.text, "\r\n")+1], isLineEnd) {
+		if lines++; lines > 1 && bytes.Count(line, []byte{t.delimiter}) != len(t.columns)-1 {
+			break
+		} else if lines == 3 {
+			return len(t.columns) > 1
+		}
 	}
-	lines := bytes.SplitN(r.text, end, 4)
-	isRow := func(line []byte) bool { return bytes.Count(line, []byte{t.delimiter}) == len(t.columns)-1 }
-	return len(lines) == 4 && len(t.columns) > 1 && isRow(lines[1]) && isRow(lines[2])
+	return false
 }
+
+func isLineEnd(c rune) bool { return c == '\n' || c == '\r' }
 
 // isTotal reports whether a row has "Total" in its first cell, and else only numbers.
 func (t *table) isTotal(r *record) bool {

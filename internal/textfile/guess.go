@@ -3,6 +3,7 @@ package textfile
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"io"
 	"unicode/utf8"
 
@@ -35,9 +36,10 @@ func (g *guesser) Read(p []byte) (int, error) {
 	if n := asciiEnd(text); n > 0 {
 		return g.in.Read(p[:n])
 	}
-	if g.decided = g.in; g.usual != nil {
+	if g.usual != nil {
 		return g.readUsual(p)
 	}
+	g.decided = g.in
 	text, err := g.in.Peek(utf8.UTFMax)
 	if _, n := utf8.DecodeRune(text); n == 1 && (err == nil || err == io.EOF) {
 		if text, err = g.in.Peek(min(sampleBytes, g.in.Size())); isWestern(text) {
@@ -53,18 +55,21 @@ func (g *guesser) Read(p []byte) (int, error) {
 	return g.decided.Read(p)
 }
 
-// readUsual decides between UTF-8 and the usual encoding. Texts of other encodings are hardly ever valid UTF-8.
+// ErrMayBeUTF8 says that a text fits two encodings. A guess could change when the file grows: "ÓŁ" in Windows-1250
+// is valid UTF-8.
+var ErrMayBeUTF8 = errors.New("the text looks like UTF-8, and earlier files had another encoding; name that of this one, as in --encoding utf-8")
+
+// readUsual goes on in the usual encoding, unless the text is valid UTF-8.
 func (g *guesser) readUsual(p []byte) (int, error) {
 	text, err := g.in.Peek(min(sampleBytes, g.in.Size()))
 	if err != nil && err != io.EOF {
 		return 0, err
 	}
 	_, n, invalid := encoding.UTF8Validator.Transform(make([]byte, len(text)), text, false)
-	if n == 0 || invalid == encoding.ErrInvalidUTF8 {
-		g.decided = transform.NewReader(g.in, g.usual)
-	} else if g.warn != nil {
-		g.warn("the text is read as UTF-8, and not in the encoding of the earlier files; if its letters come out wrong, add --encoding")
+	if n > 0 && invalid != encoding.ErrInvalidUTF8 {
+		return 0, ErrMayBeUTF8
 	}
+	g.decided = transform.NewReader(g.in, g.usual)
 	return g.decided.Read(p)
 }
 

@@ -39,14 +39,15 @@ func Decode(in *bufio.Reader, name string, warn func(string)) (io.Reader, error)
 	return transform.NewReader(in, t), nil
 }
 
-// DecodeUsual is Decode for an encoding that was named for other files. It does not hold for a text that is UTF-8 or UTF-16.
+// DecodeUsual is Decode for an encoding that was named for other files. UTF-16 is still recognized, and reading
+// a text that is valid UTF-8 beyond ASCII fails with ErrMayBeUTF8.
 func DecodeUsual(in *bufio.Reader, name string, warn func(string)) (io.Reader, error) {
 	const ascii = "a,\n~{\x1b$B" // with the escapes of HZ and ISO 2022
 	if found, _ := Detect(in); found != "" {
 		name = found
 	} else if t, _ := decoderOf(name); t != nil {
 		if text, _, _ := transform.String(t, ascii); text == ascii {
-			return &guesser{in: in, warn: warn, usual: t}, nil
+			return &guesser{in: in, usual: t}, nil
 		}
 	}
 	return Decode(in, name, warn)
