@@ -379,7 +379,9 @@ func (w *world) takeErase(key []byte) {
 		t.Erase(key)
 		w.commit(t)
 		w.expired = w.newest().number
-		w.reach("a key erased")
+		if w.reach("a key erased"); len(w.held()) > 0 {
+			w.reach(erasedBesideHold)
+		}
 	}
 	for v := range w.expired {
 		if !w.kept(v) {
@@ -393,13 +395,16 @@ func (w *world) takeErase(key []byte) {
 	} else if w.reach("an erasure that waits"); len(w.held()) == 0 && w.tables[lake] == nil {
 		fail("erase came to %+v, %v", r, err)
 	}
-	w.verify(err != nil)
+	w.verify(err != nil && !r.Time.IsZero()) // a key of which the topic had nothing is not recorded
 }
+
+// When such a hold ends, verify reports its version until that is deleted, without a look for the key.
+const erasedBesideHold = "an erasure beside a held version"
 
 // verify wants a topic without findings. isHeld says that a place still has an erased key.
 func (w *world) verify(isHeld bool) {
 	v, err := w.jobs.Verify(ctx, w.Topic.Topic, jobs.VerifyOptions{})
-	mayBeHeld := len(w.held()) > 0 || w.reached["an erasure that waits"] > 0
+	mayBeHeld := len(w.held()) > 0 || w.reached["an erasure that waits"]+w.reached[erasedBesideHold] > 0
 	if err == nil && isHeld || err != nil && !(mayBeHeld && errors.Is(err, erase.ErrHeld)) {
 		fail("verify came to %+v, %+v, %v; a key is held: %v", v, v.Erased, err, isHeld)
 	}
