@@ -85,35 +85,35 @@ func (c chain) some(ctx context.Context, from uint64, most int) ([]link, error) 
 // a thousand.
 const listedAtOnce = 4000
 
-// last returns the numbers of the first and the last object from number from on, or false if there is none.
+// last returns the number of the first object, and the last one, from number from on, or false if there is none.
 // Few numbers are missing in a long chain. So a later object is found by a guess, which costs a
-// GET, and what lies before it is not listed.
-func (c chain) last(ctx context.Context, from uint64) (first, last uint64, ok bool, err error) {
+// GET, and what lies before it is not listed. Of such an object only the number is known.
+func (c chain) last(ctx context.Context, from uint64) (first uint64, last link, ok bool, err error) {
 	for {
 		links, err := c.some(ctx, from, listedAtOnce)
 		if err != nil {
-			return 0, 0, false, err
+			return 0, link{}, false, err
 		}
 		if len(links) > 0 {
 			if !ok {
 				first = links[0].n
 			}
-			last, ok = links[len(links)-1].n, true
+			last, ok = links[len(links)-1], true
 		}
 		if len(links) < listedAtOnce {
 			return first, last, ok, nil
 		}
 		for step := uint64(listedAtOnce); ; step *= 2 {
-			later, err := c.has(ctx, last+step)
+			later, err := c.has(ctx, last.n+step)
 			if err != nil {
-				return 0, 0, false, fmt.Errorf("list %s: %w", c.folder, err)
+				return 0, link{}, false, fmt.Errorf("list %s: %w", c.folder, err)
 			}
 			if !later {
 				break
 			}
-			last += step
+			last = link{n: last.n + step}
 		}
-		from = last + 1
+		from = last.n + 1
 	}
 }
 

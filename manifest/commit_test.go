@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -384,5 +386,28 @@ func TestTheLastVersionOfATopicStays(t *testing.T) {
 	}
 	if _, err := create(base, t, "orders", "T2"); err != nil {
 		t.Errorf("Create = %v, and the name is free", err)
+	}
+}
+
+// Between the LIST and the GET of a reader the version is collected, and a stalled writer creates it again.
+func TestAVersionThatIsCreatedAgainIsNotTheLatest(t *testing.T) {
+	for id, stall := range map[CommitID]time.Duration{"of another size": 0, "CX": stallTime} {
+		synctest.Test(t, func(t *testing.T) {
+			store := new(mem.Store)
+			topic := newTopic(t, store)
+			again := *latest(t, topic)
+			again.Commit, again.Recent = id, []CommitID{id}
+			reader := through(topic, before(store, fault.Get, versionKey(topic, 0), func() {
+				setAndCollect(t, topic, 2)
+				body, err := encode(&again)
+				if err := errors.Join(err, store.Put(t.Context(), versionKey(topic, 0), bytes.NewReader(body))); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(stall)
+			}))
+			if got, want := latest(t, reader), latest(t, topic); got.Commit != want.Commit {
+				t.Errorf("the latest is commit %q, want %q", got.Commit, want.Commit)
+			}
+		})
 	}
 }

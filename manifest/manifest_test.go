@@ -412,7 +412,8 @@ func TestTheLastOfALongChain(t *testing.T) {
 		}
 		counted := count.New(store)
 		c.store = counted
-		_, last, ok, err := c.last(t.Context(), 0)
+		_, found, ok, err := c.last(t.Context(), 0)
+		last := found.n
 		if err != nil || ok != (n > 0) || ok && last != n-1 {
 			t.Errorf("the last of %d is %d, %v, %v", n, last, ok, err)
 		}

@@ -50,19 +50,20 @@ func (t *Topic) awaitTurn(ctx context.Context, base *Manifest, c CommitID, reque
 		if err := t.env.Sleep(ctx, wait); err != nil {
 			return nil, err
 		}
+		listed := time.Now()
 		_, newest, ok, err := t.versions().last(ctx, uint64(seen))
 		if err != nil || !ok {
 			return nil, nil
 		}
-		if Version(newest) > seen {
-			seen = Version(newest)
+		if Version(newest.n) > seen {
+			seen = Version(newest.n)
 			// The first few versions say little about the time that the others take.
 			turn = min(2*shortest, (time.Since(began)+10*shortest)/time.Duration(seen-first+10))
 			if seen < mine {
 				misses = 0
 				continue
 			}
-			if latest, err = t.load(ctx, seen); err != nil {
+			if latest, err = t.loadNewest(ctx, newest, listed, false); err != nil {
 				return nil, nil
 			}
 			before := len(ahead)

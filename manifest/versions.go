@@ -28,7 +28,7 @@ func (t *Topic) Latest(ctx context.Context) (*Manifest, error) {
 // latest is Latest, but returns the last version of a deleted topic too.
 func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
 	err = listAgain(func() error {
-		seen := t.seen.Load()
+		seen, listed := t.seen.Load(), time.Now()
 		first, last, ok, err := t.versions().last(ctx, seen)
 		if err == nil && !ok && seen > 0 {
 			_, last, ok, err = t.versions().last(ctx, 0) // maybe the topic was deleted
@@ -40,22 +40,38 @@ func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
 			t.seen.Store(0)
 			return t.withoutVersions(ctx)
 		}
-		t.seen.Store(last)
-		if m, err = t.load(ctx, Version(last)); err != nil || m.Deleted || seen == 0 || first == seen {
-			return err
-		}
-		// The version that was seen is gone. If the topic was deleted, a writer that stalled may
-		// have created this one since (see Commit).
-		_, floor, _, err := t.chain("floor/").last(ctx, last+1)
-		if err == nil && Version(floor) == floorOfDeleted {
-			err = errNoTopic(t.Name())
-		}
+		t.seen.Store(last.n)
+		m, err = t.loadNewest(ctx, last, listed, seen != 0 && first != seen)
 		return err
 	})
 	if err == nil {
 		t.saw(m)
 	}
 	return m, err
+}
+
+// stallTime is the time between a listing and a read from which on the listing is doubted.
+const stallTime = 5 * time.Second
+
+// loadNewest reads the version that a listing, begun at a time, had as the last one. A collection may have deleted it
+// since, and a writer that stalled may have created it again (see Commit). An ingest would take the messages of that
+// one for added. So after any sign of this the floor is read, and a version below it is ErrVersionNotFound.
+// isSeenGone is such a sign: the listing lacked a version that was seen, so the topic may have been deleted.
+func (t *Topic) loadNewest(ctx context.Context, l link, listed time.Time, isSeenGone bool) (*Manifest, error) {
+	m, size, err := t.loadSized(ctx, Version(l.n), false)
+	waited := max(time.Since(listed), time.Since(listed.Round(0))) // only the wall clock runs while a machine is suspended
+	if err != nil || m.Deleted || !isSeenGone && size == l.Bytes && waited < stallTime {
+		return m, err
+	}
+	switch _, floor, isBelow, err := t.chain("floor/").last(ctx, l.n+1); {
+	case err != nil:
+		return nil, err
+	case Version(floor.n) == floorOfDeleted:
+		return nil, errNoTopic(t.Name())
+	case isBelow:
+		return nil, t.errNoVersion(m.Version)
+	}
+	return m, nil
 }
 
 // ErrNoVersions says that a topic has lost its versions. It is an ErrDamaged: the topic may still have all its messages.
@@ -206,13 +222,19 @@ func (t *Topic) load(ctx context.Context, v Version) (*Manifest, error) {
 
 // loadWhatIsLeft is load for a version of which a collection may have deleted nodes, if mayMiss is set.
 func (t *Topic) loadWhatIsLeft(ctx context.Context, v Version, mayMiss bool) (*Manifest, error) {
+	m, _, err := t.loadSized(ctx, v, mayMiss)
+	return m, err
+}
+
+// loadSized also returns the bytes of the object.
+func (t *Topic) loadSized(ctx context.Context, v Version, mayMiss bool) (*Manifest, int64, error) {
 	key := t.versions().key(uint64(v))
 	body, err := t.store.Get(ctx, key, maxManifestBytes)
 	if errors.Is(err, objstore.ErrNotFound) {
-		return nil, t.errNoVersion(v)
+		return nil, 0, t.errNoVersion(v)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("load topic %q: %w", t.Name(), err)
+		return nil, 0, fmt.Errorf("load topic %q: %w", t.Name(), err)
 	}
 	var m *Manifest
 	if t.isFirstLayout(body) {
@@ -224,10 +246,10 @@ func (t *Topic) loadWhatIsLeft(ctx context.Context, v Version, mayMiss bool) (*M
 		err = fmt.Errorf("%w: it is version %d of %s", segments.ErrCorrupt, m.Version, m.Topic)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("load topic %q: %s: %w", t.Name(), key, err)
+		return nil, 0, fmt.Errorf("load topic %q: %s: %w", t.Name(), key, err)
 	}
 	m.nodes = &nodes{topic: t, cache: &t.cache, mayMiss: mayMiss}
-	return m, nil
+	return m, int64(len(body)), nil
 }
 
 // maxCached bounds the nodes that a topic keeps in memory, in bytes as they are stored. They
