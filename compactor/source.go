@@ -114,17 +114,30 @@ func eachSource(ctx context.Context, sources []*source, do func(context.Context,
 
 func (w *worker) openAll(ctx context.Context, sources []*source) error {
 	small, large := make(chan struct{}, maxScans), make(chan struct{}, w.policy.Parallel)
-	return eachSource(ctx, sources, func(ctx context.Context, s *source) error {
-		if s.older {
-			return s.open(ctx)
-		}
-		if needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince) {
+	// Scans get their places in the order of the sources, so that a simulation can repeat a run.
+	type turn struct{ scans, before, begun chan struct{} }
+	turns, last := make(map[*source]turn), make(map[chan struct{}]chan struct{})
+	for _, s := range sources {
+		if !s.older && needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince) {
 			scans := small
 			if s.segment.Info.Bytes > smallScan {
 				scans = large
 			}
-			scans <- struct{}{}
-			defer func() { <-scans }()
+			turns[s] = turn{scans, last[scans], make(chan struct{})}
+			last[scans] = turns[s].begun
+		}
+	}
+	return eachSource(ctx, sources, func(ctx context.Context, s *source) error {
+		if s.older {
+			return s.open(ctx)
+		}
+		if t, scans := turns[s]; scans {
+			if t.before != nil {
+				<-t.before
+			}
+			t.scans <- struct{}{}
+			close(t.begun)
+			defer func() { <-t.scans }()
 		}
 		err := s.openOriginal(ctx, w.m.Manifest, w.plan.Range(), w.plan.ValuesSince)
 		if err == nil {
