@@ -129,18 +129,14 @@ func (t *Table) readFrom(ctx context.Context, first int64) (*State, error) {
 	if s.checkpoint >= 0 {
 		versions = append(versions, s.checkpoint)
 	}
-	next := s.checkpoint + 1
-	for _, v := range commits {
-		if v > next {
-			return nil, fmt.Errorf("%w: its log has no version %d", ErrUnsupported, next)
-		} else if v == next {
-			versions, next = append(versions, v), v+1
-		}
-	}
+	versions = append(versions, slices.DeleteFunc(commits, func(v int64) bool { return v <= s.checkpoint })...)
 	reader := ahead.Reader[int64, logPart]{MaxJobs: checkpointEvery, Do: func(ctx context.Context, v int64) logPart {
 		return t.readPart(ctx, v, v == s.checkpoint)
 	}}
 	for part := range reader.Run(ctx, slices.Values(versions)) {
+		if part.version != s.checkpoint && part.version != s.Version+1 {
+			return nil, fmt.Errorf("%w: its log has no version %d", ErrUnsupported, s.Version+1)
+		}
 		if part.err != nil {
 			return nil, part.err
 		}
@@ -163,11 +159,11 @@ func (t *Table) readPart(ctx context.Context, v int64, isCheckpoint bool) logPar
 	}
 	body, err := t.Objects.Get(ctx, key, maxLogBytes)
 	if err != nil {
-		return logPart{err: err}
+		return logPart{version: v, err: err}
 	}
 	actions, err := decode(body)
 	if err != nil {
-		return logPart{err: fmt.Errorf("%s %d: %w", what, v, err)}
+		return logPart{version: v, err: fmt.Errorf("%s %d: %w", what, v, err)}
 	}
 	return logPart{version: v, actions: actions}
 }
