@@ -35,10 +35,11 @@ func (o *Options) Contains(other string, isFile bool) bool {
 	if other == "" || o.IsKafka() || o.isOffload() {
 		return false
 	}
-	if isMatch, _ := path.Match(asFolder(o.From), asFolder(other)); isMatch && isFile && path.Base(other)[0] != '.' {
+	from, place := asFolder(o.From), asFolder(other)
+	if isMatch, _ := path.Match(from, place); isMatch && isFile && path.Base(other)[0] != '.' {
 		return true
 	}
-	rest, isBelow := strings.CutPrefix(asFolder(other), asFolder(o.From))
+	rest, isBelow := strings.CutPrefix(place, from)
 	return isBelow && !slices.ContainsFunc(strings.Split(rest, "/"), isNoData)
 }
 

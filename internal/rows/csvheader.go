@@ -102,12 +102,17 @@ func (f *csvFile) findHeader(head []byte) (first candidate, titles int) {
 // isFilter reports whether a row with the wanted columns is still a title, as "Customer,All" above a report: the next
 // row has these columns too, and names further right.
 func (f *csvFile) isFilter(c *candidate, below []byte) bool {
-	var r record
-	for ; len(below) > 0 && r.isBlank(); below = below[r.size:] {
-		c.read(&r, below)
-	}
+	r, _ := c.firstFilled(below)
 	last := r.filled() - 1
 	return len(f.Wanted) > 0 && r.err == nil && last >= c.filled() && allBlank(c.cells[min(last, len(c.cells)):]) && f.hasWanted(&r)
+}
+
+// firstFilled reads the rows of a text until one is not blank. It returns the last of them, and their number.
+func (d *dialect) firstFilled(text []byte) (r record, rows int) {
+	for ; len(text) > 0 && r.isBlank(); text, rows = text[r.size:], rows+1 {
+		d.read(&r, text)
+	}
+	return r, rows
 }
 
 // isWiderThan reports whether the row has more cells than each of some others has in its dialect.
@@ -235,11 +240,7 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 
 // hasRivalHeader reports whether an empty row follows the header, and then another one with the wanted columns.
 func (f *csvFile) hasRivalHeader() bool {
-	var r record
-	rows := 0
-	for below := f.rest[:min(len(f.rest), chunkBytes/2)]; len(below) > 0 && r.isBlank(); below, rows = below[r.size:], rows+1 {
-		f.read(&r, below)
-	}
+	r, rows := f.firstFilled(f.rest[:min(len(f.rest), chunkBytes/2)])
 	return rows > 1 && len(f.Wanted) > 0 && r.err == nil && f.hasWanted(&r) && !bytes.Equal(r.text, f.header)
 }
 
