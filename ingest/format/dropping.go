@@ -1,7 +1,6 @@
 package format
 
 import (
-	"fmt"
 	"io"
 	"slices"
 
@@ -18,11 +17,11 @@ type dropping struct {
 	settings *Settings
 	dropper  *mapping.Dropper
 	redactor *mapping.Dropper
+	keys     *mapping.KeyChecker
 	redact   func(*Record) *Record // f.redacted, which would be allocated for each record
 	types    derivedTypes
 
 	checksAtEnd bool // no caller asks the findings whether each name was found
-	hasKeys     bool
 
 	messages []segments.Message
 	room     []byte
@@ -33,7 +32,7 @@ func newDropping(in format, s *Settings, checksAtEnd bool) *dropping {
 	if !s.hasEvents() {
 		value = s.rules().Value
 	}
-	f := &dropping{format: in, settings: s, checksAtEnd: checksAtEnd}
+	f := &dropping{format: in, settings: s, checksAtEnd: checksAtEnd, keys: mapping.NewKeyChecker(s.Drop, value)}
 	f.dropper, f.redactor, f.redact = mapping.NewDropper(s.Drop, value, s.Findings), mapping.NewRedactor(s.Drop), f.redacted
 	f.types.derive = func(row *declared.Type) *declared.Type { return new(f.dropper.Type(*row)) }
 	return f
@@ -48,22 +47,24 @@ func (f *dropping) Next(rec *Record) error {
 		}
 	}
 	if err != nil || len(rec.Messages) == 0 {
-		return err
+		return f.masked(rec, err)
+	}
+	if name := f.keyMember(rec); name != "" {
+		return f.settings.Unit().Bad(rec, errInKey(name))
 	}
 	f.messages, f.room = f.messages[:0], f.room[:0]
 	for _, m := range rec.Messages {
-		if m.Key != nil && !f.hasKeys {
-			f.hasKeys = true
-			if name := f.dropper.Holder(m.Key); name != "" {
-				return f.settings.Unit().Bad(rec, fmt.Errorf("the column %q cannot be dropped, because the key has it", name))
-			}
-		}
 		if len(m.Value) > 0 {
 			from := len(f.room)
 			if f.room, err = f.dropper.Append(f.room, m.Value); err != nil {
 				return f.settings.Unit().BadRecord(rec, option.Errorf("{drop}: %w", err))
 			}
 			m.Value = slices.Clip(f.room[from:])
+			if f.keepsRecordKeys() {
+				if name := f.dropper.CopiedTo(m.Key, m.Value); name != "" {
+					return f.settings.Unit().BadRecord(rec, errInKey(name))
+				}
+			}
 		}
 		f.messages = append(f.messages, m)
 	}
@@ -75,32 +76,25 @@ func (f *dropping) Next(rec *Record) error {
 	return nil
 }
 
-// withheld stands for a rejected record that cannot be parsed.
-const withheld = "(not kept, because it may have a dropped column)"
+// keepsRecordKeys reports whether messages have the keys of their records. mapping.CheckDrop has checked the others.
+func (f *dropping) keepsRecordKeys() bool { return f.settings.Key == "" || f.settings.hasEvents() }
 
-// redacted is Record.Redact.
-func (f *dropping) redacted(rec *Record) *Record {
-	nothing := &Record{Text: []byte(withheld)}
-	if s := f.settings; s.hasRows() && s.hasPaths() || s.Name == Debezium { // the text has the row as an object
-		text, err := f.redactor.Append(nil, rec.Text)
-		if err != nil {
-			return nothing
-		}
-		return &Record{Text: text}
+// keyMember returns a name to drop that is a member of a key of the record, or "".
+func (f *dropping) keyMember(rec *Record) string {
+	if !f.keepsRecordKeys() {
+		return ""
 	}
-	if len(rec.Messages) == 0 {
-		return nothing
-	}
-	messages := slices.Clone(rec.Messages)
-	for i, m := range messages {
-		if len(m.Value) == 0 {
-			continue
+	// Former has the keys before they got the spelling of the topic, which may leave out the name.
+	for _, messages := range [...][]segments.Message{rec.Messages, rec.Former} {
+		for i := range messages {
+			if name := f.keys.Member(messages[i].Key); name != "" {
+				return name
+			}
 		}
-		value, err := f.redactor.Append(nil, m.Value)
-		if err != nil {
-			return nothing
-		}
-		messages[i].Value = value
 	}
-	return &Record{Messages: messages}
+	return ""
+}
+
+func errInKey(name string) error {
+	return option.Errorf("the column %q cannot be dropped, because the key has it; the topic needs another {key}", name)
 }

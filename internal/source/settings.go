@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Settings returns how an input is read: as the given settings say, and else as the topic remembers. probe reads
@@ -44,7 +45,13 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 		},
 	}
 	if t.rejects != nil {
-		s.Reject, s.MaxRejects = t.rejects.keep, t.MaxRejects
+		s.MaxRejects = t.MaxRejects
+		s.Reject = func(ctx context.Context, list []segments.Message) error {
+			if err := t.Saved.CheckDropped(choice); err != nil {
+				return err // the rejects would have the column that was meant
+			}
+			return t.rejects.keep(ctx, list)
+		}
 	}
 	if s.Format, err = t.FormatFor(ctx, given, choice.Way); err != nil {
 		return s, err

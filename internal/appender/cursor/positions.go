@@ -1,12 +1,14 @@
 package cursor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -34,6 +36,7 @@ type positions struct {
 	looked  segments.Null[int64]           // ledger of the last record that was not above it
 	ledger  segments.Null[segments.Ledger] // what the topic has of that, if anything
 	stored  *stored                        // the topic's rows, from the first record on that it has; nil: not read
+	dropper *mapping.Dropper               // for stored rows; nil until one needs it
 
 	origin      *manifest.Source // that the next commit adds
 	legacyLines int64            // that release 7f1263a has counted of the input
@@ -205,15 +208,36 @@ func (p *positions) compare(m *segments.Message, at segments.Position, hasTime b
 		return fmt.Errorf("the topic has only a part of the batch %s, and all of a batch must come in one run; "+
 			"ingest the whole input into a new topic", at.EntryPosition())
 	case isFirst && !l.FirstRow.Is(m, hasTime), isLast && !l.LastRow.Is(m, hasTime):
-		return otherError(at)
+		return p.otherError(at)
 	}
 	return nil
 }
 
 const addToAnother = "if this is another log, add it to another topic"
 
-func otherError(at segments.Position) error {
-	return fmt.Errorf("the topic has a message with another key, value or time at position %s; %s", at, addToAnother)
+func (p *positions) otherError(at segments.Position) error {
+	var cause option.Text
+	if f := &p.settings.Format; len(f.Drop) > 0 || len(f.DeleteWhen) > 0 {
+		cause = "if it was added before {drop} or {delete-when} changed, it cannot be compared, so give only the input that the topic lacks; "
+	}
+	return option.Errorf("the topic has a message with another key, value or time at position %s; %s%s", at, cause, addToAnother)
+}
+
+// isRowOf reports whether a stored row was made of a message. The row may have columns that are dropped by now.
+func (p *positions) isRowOf(row, m *segments.Message, hasTime bool) bool {
+	f := &p.settings.Format
+	isSame := segments.FingerprintOf(row).Is(m, hasTime)
+	if isSame || len(f.Drop) == 0 {
+		return isSame
+	}
+	if p.dropper == nil {
+		value, _ := mapping.ParsePath(cmp.Or(f.Value, ".")) // settings are valid
+		p.dropper = mapping.NewDropper(f.Drop, value, new(mapping.Findings))
+	}
+	value, err := p.dropper.Append(nil, row.Value)
+	without := *row
+	without.Value = value
+	return err == nil && segments.FingerprintOf(&without).Is(m, hasTime)
 }
 
 // compareMessages returns an error if the topic has other rows than those of a record that was added
@@ -235,13 +259,22 @@ func (p *positions) compareMessages(ctx context.Context, rec *appender.Record) e
 			}
 		}
 		hasTime := hasTime(m)
-		if err := p.compare(m, at, hasTime); err != nil {
-			return p.settings.Unit.Bad(rec, err)
+		isTrimmed := !at.EntryPosition().After(p.run.Version().RetainedAfter)
+		ledgerErr := p.compare(m, at, hasTime)
+		drops := len(p.settings.Format.Drop) > 0
+		if ledgerErr != nil && drops && len(rec.Former) == len(rec.Messages) {
+			ledgerErr = p.compare(&rec.Former[i], at, hasTime) // it may have been added with all its columns
 		}
-		if !at.EntryPosition().After(p.run.Version().RetainedAfter) {
-			continue // it was trimmed
+		if ledgerErr != nil && (isTrimmed || !drops) {
+			return p.settings.Unit.Bad(rec, ledgerErr)
+		}
+		if isTrimmed {
+			continue
 		}
 		row, err := p.storedAt(ctx, at)
+		if err == nil && row == nil && ledgerErr != nil {
+			return p.settings.Unit.Bad(rec, ledgerErr)
+		}
 		if err == nil && row == nil && m.Key != nil {
 			erasure, _, erasureErr := p.run.Version().Erasure(ctx, p.run.Topic().Hasher().Digest(m.Key))
 			if erasureErr == nil && erasure.Has(at) {
@@ -255,8 +288,8 @@ func (p *positions) compareMessages(ctx context.Context, rec *appender.Record) e
 		case row == nil && p.settings.Unit == format.Entries && m.Txn.Valid: // printed ledgers have committed messages only
 		case row == nil:
 			return p.settings.Unit.Bad(rec, appender.LateError(at, p.through))
-		case !segments.FingerprintOf(row).Is(m, hasTime):
-			return p.settings.Unit.Bad(rec, otherError(at))
+		case !p.isRowOf(row, m, hasTime):
+			return p.settings.Unit.Bad(rec, p.otherError(at))
 		}
 	}
 	return nil

@@ -20,12 +20,19 @@ type Dropper struct {
 	findings  *Findings
 	hasRows   bool
 
-	atAnyDepth bool // see NewRedactor
+	atAnyDepth bool      // see NewRedactor
+	removed    []removal // from the last row
 
 	scanner jsonscan.Lenient
 	members []jsonscan.Member // a stack, with those of each object that is open
 	inner   []*step           // likewise
 	name    []byte
+}
+
+// removal is a value that was removed from a row.
+type removal struct {
+	index int // in Dropper.names
+	value []byte
 }
 
 // step is the rest of a path.
@@ -51,13 +58,16 @@ func CheckDrop(names []string, rules Rules) error {
 			return fmt.Errorf("the column to drop is %q, want a path as in email or address.street", name)
 		}
 		for _, key := range rules.Key {
-			if key.beginsWith(p) || key.beginsWith(slices.Concat(rules.Value, p)) {
+			if key.overlaps(p) || key.overlaps(slices.Concat(rules.Value, p)) {
 				return fmt.Errorf("the column %q cannot be dropped, because the key has it", name)
 			}
 		}
 	}
 	return nil
 }
+
+// overlaps reports whether two paths are the same, or one leads into the other.
+func (p Path) overlaps(other Path) bool { return p.beginsWith(other) || other.beginsWith(p) }
 
 func (p Path) beginsWith(prefix Path) bool {
 	return len(p) >= len(prefix) && slices.EqualFunc(p[:len(prefix)], prefix, func(a, b string) bool { return keyspell.IsAlike([]byte(a), []byte(b)) })
@@ -78,7 +88,8 @@ func NewDropper(names []string, value Path, findings *Findings) *Dropper {
 }
 
 // NewRedactor returns a Dropper for records whose layout is not known, such as bad ones. They may have the row in an
-// envelope, and also its older values. So it removes the last name of each path at any depth, and texts that hold JSON.
+// envelope, and also its older values. So it removes the last name of each path at any depth, and the texts that
+// may hold a whole row; see mayHoldRow.
 func NewRedactor(names []string) *Dropper {
 	d := NewDropper(names, nil, new(Findings))
 	d.atAnyDepth = true
@@ -91,6 +102,7 @@ func NewRedactor(names []string) *Dropper {
 
 // Append adds a row without the columns to dst. It returns an error if the row is not a JSON object.
 func (d *Dropper) Append(dst, row []byte) ([]byte, error) {
+	d.removed = d.removed[:0]
 	object, ok := d.scanner.Split(row)
 	if !ok {
 		return dst, errNoObject(row)
@@ -110,8 +122,13 @@ func (d *Dropper) appendObject(dst, object []byte, steps []*step) []byte {
 	begin := len(dst)
 	for _, m := range d.members[firstMember:] {
 		d.name, d.inner = d.name[:0], d.inner[:firstStep]
-		if d.follow(steps, jsonscan.Unquote(&d.name, object[m.NameFrom:m.NameTo])) {
+		name, value := jsonscan.Unquote(&d.name, object[m.NameFrom:m.NameTo]), m.Value(object)
+		if by := d.follow(steps, name); by != nil {
+			d.removed = append(d.removed, removal{by.index, value})
 			continue
+		}
+		if d.atAnyDepth && mayHoldRow(name, value) {
+			value = []byte("null")
 		}
 		if len(dst) > begin {
 			dst = append(dst, ',')
@@ -121,19 +138,19 @@ func (d *Dropper) appendObject(dst, object []byte, steps []*step) []byte {
 			inner = steps
 		}
 		dst = append(append(dst, object[m.NameFrom:m.NameTo]...), ':')
-		dst = d.appendValue(dst, m.Value(object), inner)
+		dst = d.appendValue(dst, value, inner)
 	}
 	d.members, d.inner = d.members[:firstMember], d.inner[:firstStep]
 	return append(dst, '}')
 }
 
-// follow reports whether a member is dropped. It pushes the paths that go on inside the member on d.inner.
-func (d *Dropper) follow(steps []*step, name []byte) (isDropped bool) {
+// follow returns the step that drops a member, or nil. It pushes the paths that go on inside the member on d.inner.
+func (d *Dropper) follow(steps []*step, name []byte) (droppedBy *step) {
 	plain, isEncoded := bytes.CutSuffix(name, []byte(jsonvalue.BinarySuffix))
 	for _, s := range steps {
 		switch {
 		case keyspell.IsAlike(name, s.whole), isEncoded && keyspell.IsAlike(plain, s.whole):
-			isDropped = true
+			droppedBy = s
 			if !d.isMatched[s.index] {
 				d.isMatched[s.index] = true
 				d.findings.Add("", d.names[s.index])
@@ -142,7 +159,7 @@ func (d *Dropper) follow(steps []*step, name []byte) (isDropped bool) {
 			d.inner = append(d.inner, s.next)
 		}
 	}
-	return isDropped
+	return droppedBy
 }
 
 // appendValue adds a valid value.
@@ -163,7 +180,7 @@ func (d *Dropper) appendValue(dst, value []byte, steps []*step) []byte {
 			}
 		}
 		return append(dst, ']')
-	case d.atAnyDepth && value[0] == '"' && bytes.Contains(value, []byte("{")) && bytes.Contains(value, []byte(`\"`)):
+	case d.atAnyDepth && mayHoldRow(nil, value):
 		return append(dst, "null"...)
 	}
 	return append(dst, value...)
@@ -182,7 +199,7 @@ func (d *Dropper) typeWithout(t declared.Type, steps []*step) declared.Type {
 		case declared.Map:
 			inner = nil // its values share one type, which the others still need
 		case declared.Struct:
-			isDropped := d.follow(steps, []byte(f.Name))
+			isDropped := d.follow(steps, []byte(f.Name)) != nil
 			inner, d.inner = d.inner, nil
 			if isDropped {
 				continue
@@ -196,25 +213,9 @@ func (d *Dropper) typeWithout(t declared.Type, steps []*step) declared.Type {
 	return t
 }
 
-// Holder returns a name to drop that is a member of a key, or "".
-func (d *Dropper) Holder(key []byte) string {
-	object, ok := d.scanner.Split(key)
-	if !ok {
-		return ""
-	}
-	for _, name := range Names(object, d.scanner.Members) {
-		for _, s := range d.steps {
-			if keyspell.IsAlike([]byte(name), s.whole) {
-				return d.names[s.index]
-			}
-		}
-	}
-	return ""
-}
-
 // DropsColumn reports whether a whole column is dropped.
 func (d *Dropper) DropsColumn(name string) bool {
-	isDropped := d.follow(d.steps, []byte(name))
+	isDropped := d.follow(d.steps, []byte(name)) != nil
 	d.inner = d.inner[:0]
 	return isDropped
 }

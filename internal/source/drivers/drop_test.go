@@ -1,0 +1,94 @@
+package drivers
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/test/offload"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+func TestARejectRevealsNoDroppedValue(t *testing.T) {
+	encoded := base64.StdEncoding.EncodeToString([]byte(`{"mail":"secret"}`))
+	for _, c := range []struct{ input, options, reason string }{
+		{`{"id":1,"mail":"secret"}`, "key=id event-time=mail", "event time"},
+		{`{"id":1,"mail":"` + strings.Repeat("secret", 50) + `"}`, "key=id event-time=mail", "event time"},
+		{`{"id":1,"mail":"s\u0065cret\n"}`, "key=id event-time=mail", "event time"},
+		{`{"id":1,"mail":4711471147114711471147114711}`, "key=id event-time=mail", "event time"},
+		{`{"id":1,"mail":secret}`, "key=id", ""},
+		{`{"id":1,"mail":{"secret":1,"secret":2},}`, "key=id", ""},
+		{`{"mail":"secret"}`, "key=id", `there is no \"id\"`},
+		{`{"id":null,"row_base64":"` + encoded + `"}`, "key=id value=row", "is null"},
+		{"id,mail|1,secret", "format=csv key=id event-time=mail", "event time"},
+		{`{"op":"u","before":{"mail":"secret"},"source":{"query":"UPDATE t SET mail='secret'"}}`, "format=debezium key=id", `without a row in \"after\"`},
+		{`{"key":"secret","value":{"op":"u","before":{"mail":"secret"}}}`, "format=debezium", "without a row"},
+		{`{"key":"secret","value":{"mail":"secret"}}`, "", "the key has it"},
+		{kcat(0, "secret", `{"mail":"secret"}`), "format=kcat", "the key has it"},
+		{kcat(0, "47114711", `{"mail":47114711}`), "format=kcat", "the key has it"},
+		{kcat(0, "secret", `{"mail":"secret"}`), "format=kcat key=id", "there is no"},
+		{kcat(0, `{"mail":"secret"}`, `{}`), "format=kcat key=id", "there is no"},
+		{kcat(0, `{"id":1}`, `{"op":"u","before":{"mail":"secret"},"source":{"redo_sql":"update t set mail='secret'"}}`), "format=kcat value=debezium", "without a row"},
+	} {
+		w := newWorld(t)
+		rejects := filepath.Join(w.dir, "rejects.json")
+		_, err := w.try(w.write("in", c.input+"|"), append(strings.Fields(c.options), "drop=mail", "rejects="+rejects)...)
+		kept, _ := os.ReadFile(rejects)
+		reveals := strings.Contains(string(kept), "cret") || strings.Contains(string(kept), "4711") || strings.Contains(string(kept), encoded)
+		if !errors.Is(err, ingest.ErrRejected) || reveals || !strings.Contains(string(kept), c.reason) {
+			t.Errorf("%+v: got %v and the reject %s", c, err, kept)
+		}
+	}
+}
+
+func TestAMisspelledDropStoresNoRejects(t *testing.T) {
+	w := newWorld(t)
+	rejects := filepath.Join(w.dir, "rejects.json")
+	w.refuses(`no row has the column "mial"`, w.write("in", `{"mail":"secret"}|{"id":1,"mail":"secret"}|`), "key=id", "drop=mial", "rejects="+rejects)
+	if kept, _ := os.ReadFile(rejects); len(kept) > 0 {
+		t.Errorf("rejects: %s", kept)
+	}
+}
+
+func TestAColumnOfTheKeyCannotBeDropped(t *testing.T) {
+	const row = `{"id":1,"mail":"m","home":{"street":"s"}}`
+	for _, key := range []string{`{"mail":"m"}`, `{"home":{"street":"s"}}`, `{"schema":{},"payload":{"mail":"m"}}`, `{"pk.mail":"m"}`, `m`, `"s"`} {
+		w := newWorld(t)
+		dump := w.dump(0, "first", row, key, row)
+		w.refuses("the key has it", dump, "format=kcat", "drop=mail,home.street")
+		w.add(dump, "format=kcat", "drop=mail,home.street", "key=id")
+		w.has("1={id:1,home:{}}")
+	}
+	w := newWorld(t)
+	w.refuses("the key has it", w.write("rows", row+"|"), "key=home", "drop=home.street")
+	w.add(w.dump(0, "17", `{"x":17}`, "ann", `{"name":"ann","x":"ann"}`), "format=kcat", "drop=x")
+	w.has("17={} ann={name:ann}")
+}
+
+func TestLedgersCanBeReadAgainWithMoreDroppedColumns(t *testing.T) {
+	w := newWorld(t)
+	write := func(ledger int64, v string) {
+		var messages []segments.Message
+		for i := range int64(3) {
+			messages = append(messages, segments.Message{
+				Position: segments.At(ledger, i), Key: fmt.Append(nil, ledger), Value: fmt.Appendf(nil, `{"a":1,"b":2,"v":%q}`, v), PublishTime: 1767225600000,
+				Producer: segments.Some("p"), Sequence: segments.Some(10*ledger + i),
+			})
+		}
+		w.ok(os.WriteFile(filepath.Join(w.dir, fmt.Sprint("id-ledger-", ledger)), offload.Ledger(messages), 0o600))
+	}
+	for ledger, options := range [][]string{nil, {"drop=a"}, {"drop=b"}} {
+		write(int64(ledger), "x")
+		for older := range ledger + 1 {
+			w.add(fmt.Sprint("id-ledger-", older), append(options, "format=pulsar-offload")...)
+		}
+	}
+	w.has("0={a:1,b:2,v:x} 1={b:2,v:x} 2={v:x}")
+	write(1, "other")
+	w.refuses("another key, value or time", "id-ledger-1", "format=pulsar-offload")
+}
