@@ -198,7 +198,8 @@ type Settings struct {
 	Drop []string
 
 	// Findings is shared by the inputs of a topic, and may be nil. Whoever sets it checks that each name of Drop was found.
-	// Without it, such a name is an error at the end of the input.
+	// Without it, such a name is an error at the end of the input, and each input must show anew that the keys of its
+	// records are those of its rows, before a null value with a plain key deletes by Key.
 	Findings *mapping.Findings
 
 	// Constants are columns that each row gets, unless it has them.

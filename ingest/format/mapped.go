@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -17,8 +17,9 @@ import (
 // takes key, value, event time and deletes from each value, by the rules that keyedRows applies to the rows of a file.
 //
 // A null value has no row to take a key from. It deletes if the key of the record itself identifies the row. A record
-// key such as "17" does not say which column it is, so the layer compares the two keys of each record that has both.
-// Once they have differed, the producer keys its records by something else, and null values are skipped.
+// key such as "17" does not say which column it is: it may be a user, while the rows are orders. So the layer compares
+// the two keys of each record that has both, and trusts such a key only after an earlier record has shown that they
+// agree. Once they have differed, the producer keys its records by something else, and all null values are skipped.
 type mapped struct {
 	format
 	settings *Settings
@@ -74,7 +75,7 @@ func (f *mapped) Next(rec *Record) error {
 			f.messages = append(f.messages, m)
 		}
 	}
-	rec.MaySkip = len(f.rules.Key) > 0 && f.isNull(rec.Messages[0].Value)
+	rec.MaySkip = len(f.rules.Key) > 0 && slices.ContainsFunc(rec.Messages, func(m segments.Message) bool { return f.isNull(m.Value) })
 	rec.replace(f.messages)
 	rec.Types = f.types.of(rec.Types)
 	return nil
@@ -132,44 +133,47 @@ func (f *mapped) null(m *segments.Message) (skip error) {
 	if m.Key == nil {
 		return errors.New("it has a null value and no key, so nothing says which row it deletes")
 	}
-	key, ok := f.rowKey(m.Key)
-	if !ok || f.keyMatch == mapping.KeysDiffer || f.keyMatch == "" && f.speller.HasNumbers() && !jsonscan.IsNumber(key) {
+	key, isBare, ok := f.rowKey(m.Key)
+	switch {
+	case !ok || f.keyMatch == mapping.KeysDiffer:
 		return fmt.Errorf("it has a null value, and its key does not identify a row by %s", quote(f.settings.Key))
+	case isBare && f.keyMatch != mapping.KeysMatch:
+		return fmt.Errorf("it has a null value, and no earlier record shows that its key is the column %s", quote(f.settings.Key))
 	}
 	m.Key, m.Value = f.keep(key), nil
 	return nil
 }
 
 // rowKey returns the key of the row that the key of a record stands for. It is valid until the next call.
-func (f *mapped) rowKey(recordKey []byte) ([]byte, bool) {
+// isBare says that the key of the record names no column.
+func (f *mapped) rowKey(recordKey []byte) (key []byte, isBare, ok bool) {
 	k, ok := f.values.RecordKey(recordKey)
 	if !ok {
-		return nil, false
+		return nil, false, false
 	}
 	k.IsOfRow, k.Format, k.Column = true, f.key.Format, f.key.Column
 	f.trial.Spelling = f.speller.Spelling
-	return f.trial.Spell(k)
+	key, ok = f.trial.Spell(k)
+	return key, k.IsUntyped, ok
 }
 
 // compareKeys notes whether the key of a record is that of its row.
 func (f *mapped) compareKeys(recordKey, key []byte) {
-	if recordKey == nil || f.keyMatch == mapping.KeysDiffer {
+	if recordKey == nil || f.keyMatch == mapping.KeysDiffer || f.keyMatch == mapping.KeysMatch && bytes.Equal(recordKey, key) {
 		return
 	}
-	match := mapping.KeysMatch
-	if !bytes.Equal(recordKey, key) {
-		spelled, ok := f.rowKey(recordKey)
-		if !ok {
-			return
-		}
-		if !bytes.Equal(spelled, key) {
-			match = mapping.KeysDiffer
-		}
+	spelled, isBare, ok := f.rowKey(recordKey)
+	switch {
+	case !ok:
+		return
+	case !bytes.Equal(spelled, key):
+		f.keyMatch = mapping.KeysDiffer
+	case isBare && f.keyMatch == "":
+		f.keyMatch = mapping.KeysMatch
+	default:
+		return
 	}
-	if match != f.keyMatch {
-		f.keyMatch = match
-		f.settings.Findings.Add(match)
-	}
+	f.settings.Findings.Add(f.keyMatch)
 }
 
 // keep returns a copy of a key that is valid until the next record.

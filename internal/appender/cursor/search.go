@@ -45,7 +45,7 @@ func (c *lines) pass(ctx context.Context, rec *appender.Record) error {
 	}
 	former := formerOf(rec)
 	for i := range rec.Messages {
-		if m := &rec.Messages[i]; !m.Sequence.Valid && !m.Txn.Valid && len(former) == len(rec.Messages) {
+		if m := &rec.Messages[i]; !m.Sequence.Valid && !m.Txn.Valid && !rec.MaySkip && len(former) == len(rec.Messages) {
 			p.messages = append(p.messages, passed{rec.Line, contents(m), contents(&former[i])})
 		} else {
 			p.hasOthers = true

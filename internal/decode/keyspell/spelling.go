@@ -79,11 +79,6 @@ func (s Spelling) Names() (names []string) {
 	return names
 }
 
-// HasNumbers reports whether the key is one column, which was a number in the first key.
-func (s Spelling) HasNumbers() bool {
-	return s.Shape == bare && s.Parts[0].IsLiteral && s.Parts[0].Case == ""
-}
-
 // Infer returns the spelling that stored keys have. It is AsWritten if they differ in it, and the zero
 // value if there are none.
 func Infer(keys iter.Seq[[]byte]) Spelling {

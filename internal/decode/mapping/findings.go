@@ -10,9 +10,9 @@ import (
 // KeyMatch says whether the keys that records have of their own are the keys of their rows.
 type KeyMatch string
 
-// What the records have shown. The zero value is that no record has had both keys.
+// What the records of one log have shown. The zero value is nothing so far.
 const (
-	KeysMatch  KeyMatch = "match"  // each time
+	KeysMatch  KeyMatch = "match"  // each time, and for at least one record key that names no column
 	KeysDiffer KeyMatch = "differ" // at least once
 )
 

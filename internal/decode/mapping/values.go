@@ -57,7 +57,8 @@ func errNoObject(value []byte) error {
 }
 
 // RecordKey reads the key that a record has of its own as the key of a row. That is possible for an object with all
-// columns of the key, and for a single value if the key has one column. The bytes are valid until Reset.
+// columns of the key, and for a single value if the key has one column. A single value does not say which column it
+// is, and has IsUntyped set. The bytes are valid until Reset.
 func (v *Values) RecordKey(key []byte) (_ keyspell.Key, ok bool) {
 	paths := v.mapper.Key
 	object, isObject := v.split(key)

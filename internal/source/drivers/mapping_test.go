@@ -34,9 +34,10 @@ func TestANullValueDeletesIfTheKeyOfItsRecordIdentifiesTheRow(t *testing.T) {
 	}{
 		{"id", "1", "1", true},
 		{"id", `"1"`, `"1"`, true},
-		{"id", "", "1", true},
+		{"id", "", "1", false}, // nothing says that 1 is an id
+		{"id", `{"id":1}`, "1", false},
 		{"id", `{"id":1}`, `{ "id": 1 }`, true},
-		{"id", "", `{"schema":{"type":"int32"},"payload":1}`, true},
+		{"id", `{"schema":{"type":"int32"},"payload":1}`, `{"schema":{"type":"int32"},"payload":1}`, true},
 		{"id", "", `{"database":"d","table":"t","pk.id":1}`, true},
 		{"r,id", "", `{"r":"eu","id":1}`, true},
 		{"r,id", "1", "1", false},
@@ -54,6 +55,47 @@ func TestANullValueDeletesIfTheKeyOfItsRecordIdentifiesTheRow(t *testing.T) {
 		}
 		w.needs("value_mapping")
 	}
+}
+
+func TestNullValuesDeleteTheSameRowsHoweverALogIsSplit(t *testing.T) {
+	for _, c := range []struct {
+		records []string
+		want    string
+	}{
+		// The records are keyed by user, and the rows by order.
+		{[]string{"7", "null", "7", `{"id":1}`, "8", "null"}, "1={id:1} 7={id:7} 8={id:8}"},
+		{[]string{"", `{"id":1}`, "7", "null", "1", "null"}, "1={id:1} 7={id:7} 8={id:8}"},
+		// Both are keyed by order.
+		{[]string{"7", "null", "1", `{"id":1}`, "8", "null", "1", "null"}, "7={id:7}"},
+	} {
+		n := len(c.records) / 2
+		for cuts := range 1 << (n - 1) {
+			for _, isReadAgain := range []bool{false, true} {
+				w, from := newWorld(t), 0
+				w.add(w.write("export", `{"id":7}|{"id":8}|`), "key=id")
+				for end := 1; end <= n; end++ {
+					if end < n && cuts>>(end-1)&1 == 0 {
+						continue
+					}
+					w.add(w.dump(from, c.records[2*from:2*end]...), "format=kcat", "key=id")
+					if !isReadAgain {
+						from = end
+					}
+				}
+				if got := w.state(); got != c.want {
+					t.Errorf("%q, cuts %b, read again %t: got %s, want %s", c.records, cuts, isReadAgain, got, c.want)
+				}
+			}
+		}
+	}
+}
+
+func TestEachLogShowsForItselfWhatItsKeysAre(t *testing.T) {
+	w := newWorld(t)
+	w.add(w.dump(0, "7", `{"id":7}`, "8", `{"id":8}`), "format=kcat", "key=id", "source=by-order")
+	w.add(w.dump(0, "7", "null", "7", `{"id":1}`), "format=kcat", "key=id", "source=by-user")
+	w.add(w.dump(2, "8", "null"), "format=kcat", "source=by-order")
+	w.has("1={id:1} 7={id:7}")
 }
 
 func TestMaxwellAndDMSChangeTheirRows(t *testing.T) {

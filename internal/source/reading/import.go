@@ -25,6 +25,7 @@ type Import struct {
 	changes bool            // Memory may differ from what is stored
 
 	findings mapping.Findings
+	log      string // the Way.logName that findings has the keys of; an import reads one log
 }
 
 // Begin begins an import into a version. With reset the topic forgets its ways.
@@ -36,7 +37,7 @@ func Begin(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reset b
 	i := &Import{topic: t, base: m, known: map[string]bool{text: true}}
 	if i.Memory, err = parse(text, m); reset {
 		i.before, i.changes = new(i.Memory), text != ""
-		i.Ways, i.Drop, i.Dropped, i.RecordKeys = nil, nil, nil, ""
+		i.Ways, i.Drop, i.Dropped, i.RecordKeys = nil, nil, nil, nil
 	}
 	return i, err
 }
@@ -49,7 +50,7 @@ func (i *Import) Resolve(ctx context.Context, given Way, probe Probe) (c Choice,
 	drop := union(i.Drop, given.Drop)
 	given.Drop = nil // a probe must see all columns
 	c = i.resolve(given, probe)
-	c.Drop = drop
+	c.Drop, i.log = drop, cmp.Or(i.log, c.logName())
 	switch isRekeyed := i.before != nil && i.before.checkKey(c.Way) != nil; {
 	case isRekeyed && len(i.Ways) == 0:
 		i.Spelling = ""
@@ -71,7 +72,7 @@ func (i *Import) SpellingFor(c Choice) string {
 
 // Findings returns format.Settings.Findings for an input.
 func (i *Import) Findings() *mapping.Findings {
-	i.findings.Add(i.RecordKeys, i.Dropped...)
+	i.findings.Add(i.RecordKeys[i.log], i.Dropped...)
 	return &i.findings
 }
 
@@ -103,7 +104,7 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 			return manifest.Reading{}, err
 		}
 	}
-	i.RecordKeys, i.Dropped = i.Findings().Known()
+	i.keepFindings()
 	used, _ := keyspell.Parse(spelling)
 	kept, _ := keyspell.Parse(i.Spelling)
 	if used.HasChanged {
@@ -116,6 +117,19 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 		return manifest.Reading{}, err
 	}
 	return next, err
+}
+
+// keepFindings adds to the memory what the rows of this import have shown.
+func (i *Import) keepFindings() {
+	keys, dropped := i.Findings().Known()
+	i.Dropped = dropped
+	if keys == "" {
+		return
+	}
+	if i.RecordKeys == nil {
+		i.RecordKeys = make(map[string]mapping.KeyMatch)
+	}
+	i.RecordKeys[i.log] = keys
 }
 
 // join adds what another import has stored.

@@ -35,9 +35,11 @@ type Memory struct {
 	Ways     []Way  `json:"ways,omitempty"`     // in the order of their first use
 	Late     bool   `json:"late,omitzero"`      // the topic had messages before it remembered anything
 
-	Drop       []string         `json:"drop,omitempty"`        // columns that no input may store
-	Dropped    []string         `json:"dropped,omitempty"`     // those of them that a row has had; a later input may lack them
-	RecordKeys mapping.KeyMatch `json:"record_keys,omitempty"` // whether the keys of records are those of their rows
+	Drop    []string `json:"drop,omitempty"`    // columns that no input may store
+	Dropped []string `json:"dropped,omitempty"` // those of them that a row has had; a later input may lack them
+
+	// RecordKeys says for each log whether the keys of its records are those of their rows; see Way.logName.
+	RecordKeys map[string]mapping.KeyMatch `json:"record_keys,omitempty"`
 
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
@@ -90,7 +92,7 @@ func parse(text string, m *manifest.Manifest) (memory Memory, err error) {
 
 // stored returns the memory as a topic has it.
 func (m Memory) stored() (manifest.Reading, error) {
-	text, err := json.Marshal(m, jsontext.AllowInvalidUTF8(true))
+	text, err := json.Marshal(m, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
 	return manifest.Reading{
 		Text:          string(text),
 		HasDeleteRule: m.find(Way.deletes) != nil,
@@ -252,6 +254,9 @@ func (w Way) system() string {
 	}
 	return cmp.Or(w.Format, format.NDJSON)
 }
+
+// logName tells the logs of a topic apart. Each may have another producer.
+func (w Way) logName() string { return strings.TrimSpace(w.system() + " " + w.Source) }
 
 // isLike reports whether two ways are for the same kind of input.
 func (w Way) isLike(other Way) bool {
