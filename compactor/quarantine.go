@@ -132,24 +132,21 @@ func Lift(ctx context.Context, t *manifest.Topic, job Job, objects []string) (Li
 		return LiftResult{}, err
 	}
 	named := set(objects)
-	for n := 1; ; n++ {
-		m, err := r.latest(ctx)
-		if err != nil {
-			return LiftResult{}, err
+	var m *manifest.Manifest
+	err = r.retry(ctx, func() (err error) {
+		if m, err = r.latest(ctx); err != nil {
+			return err
 		}
 		r.checked = make(map[string]bool)
 		for _, q := range m.Quarantined {
 			r.checked[q.Object] = !named[q.Object] // it is to be left as it is
 		}
-		err = r.lift(ctx, ctx, m)
-		switch {
-		case errors.Is(err, manifest.ErrConflict) && n < r.job.MaxTries:
-		case err == nil || errors.Is(err, errAgain):
-			return lifted(ctx, t, m, named)
-		default:
-			return LiftResult{}, fmt.Errorf("lift %q: %w", t.Name(), err)
-		}
+		return r.lift(ctx, ctx, m)
+	})
+	if err != nil && !errors.Is(err, errAgain) {
+		return LiftResult{}, fmt.Errorf("lift %q: %w", t.Name(), err)
 	}
+	return lifted(ctx, t, m, named)
 }
 
 // lifted is the result of a lift that began with m.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -130,6 +131,11 @@ func (r *run) latest(ctx context.Context) (*manifest.Manifest, error) {
 		r.job.ID = r.topic.NewJobID(m)
 	}
 	return m, err
+}
+
+// retry repeats work of a single commit after each conflict, as often as the job allows.
+func (r *run) retry(ctx context.Context, work func() error) error {
+	return conflict.Policy{On: []error{manifest.ErrConflict}, MaxTries: r.job.MaxTries}.Retry(ctx, conflict.AtOnce, work)
 }
 
 // errTimeUp ends the work of a run when its time is up.

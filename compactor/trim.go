@@ -2,7 +2,6 @@ package compactor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -31,17 +30,17 @@ type TrimResult struct {
 // versions keep their files, and a collection deletes files that no kept version names.
 func Trim(ctx context.Context, t *manifest.Topic, job Job) (TrimResult, error) {
 	r, err := newRun(t, job)
-	for n := 1; err == nil; n++ {
-		var result TrimResult
-		if result, err = r.trim(ctx); err == nil {
-			return result, nil
-		}
-		err = t.Diagnose(ctx, err)
-		if errors.Is(err, manifest.ErrConflict) && n < r.job.MaxTries {
-			err = nil // another writer was faster
-		}
+	var result TrimResult
+	if err == nil {
+		err = r.retry(ctx, func() (err error) {
+			result, err = r.trim(ctx)
+			return t.Diagnose(ctx, err)
+		})
 	}
-	return TrimResult{}, fmt.Errorf("trim %q: %w", t.Name(), err)
+	if err != nil {
+		return TrimResult{}, fmt.Errorf("trim %q: %w", t.Name(), err)
+	}
+	return result, nil
 }
 
 func (r *run) trim(ctx context.Context) (TrimResult, error) {

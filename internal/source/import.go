@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -99,16 +100,15 @@ func (t *Import) LeftAfter(ctx context.Context, beyond func(context.Context, *ma
 
 // CommitState commits an append without messages.
 func (t *Import) CommitState(ctx context.Context, edit manifest.Append) error {
-	base, err := t.Topic.Latest(ctx)
-	for try := 1; err == nil; try++ {
-		edit.After = base.Last
-		base, err = t.Topic.Commit(ctx, manifest.Change{Base: base, Edit: edit})
-		if !errors.Is(err, manifest.ErrConflict) || base == nil {
+	return conflict.Policy{On: []error{manifest.ErrConflict}}.Retry(ctx, t.Topic, func() error {
+		base, err := t.Topic.Latest(ctx)
+		if err != nil {
 			return err
 		}
-		err = t.Topic.Pause(ctx, try)
-	}
-	return err
+		edit.After = base.Last
+		_, err = t.Topic.Commit(ctx, manifest.Change{Base: base, Edit: edit})
+		return err
+	})
 }
 
 func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err error) {

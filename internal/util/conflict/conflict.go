@@ -1,4 +1,12 @@
 // Package conflict repeats work that has lost a commit to another writer.
+//
+// It is for work that starts again from the stored state. Three kinds of loops decide something else, and do not use it:
+//
+//   - Topic.Commit, TakeGroup and SetDefaults of package manifest race for the next number of a chain. They turn lost
+//     races into the ErrConflict that this package gets, and must tell it from a store whose listing is behind.
+//   - The appender cannot read its input again. It carries the rows and the cursor of a lost commit over to the version
+//     that has won, and waits for its turn in place of a pause.
+//   - A compaction takes many steps until its time is up, and counts only the conflicts since its last commit.
 package conflict
 
 import (
@@ -11,6 +19,13 @@ import (
 type Pauser interface {
 	Pause(ctx context.Context, try int) error
 }
+
+// AtOnce is the Pauser for work that is so long, or conflicts so rarely, that a pause would gain nothing.
+var AtOnce Pauser = noPause{}
+
+type noPause struct{}
+
+func (noPause) Pause(context.Context, int) error { return nil }
 
 // Policy says which errors are conflicts, and how often the work is tried.
 type Policy struct {
