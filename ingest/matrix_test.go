@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/csv"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	pq "github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,6 +24,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	live "github.com/ledgerfold/ledgerfold/kafka"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // The matrix sends the same changes through each source, in each encoding, with each mapping.
@@ -129,6 +135,54 @@ func parquetSource(w *world, values []string, s ingest.Settings) (ingest.Result,
 	return w.runAs(format.Parquet, file.String(), s)
 }
 
+// csvSource has a flat column for each member. Where the value is a part of the row, one more column has it as JSON.
+func csvSource(w *world, values []string, s ingest.Settings) (ingest.Result, error) {
+	header := []string{"op", "after.id", "after.at", "after.mail"}
+	switch {
+	case !wantsRows(s.Format):
+		header = []string{"key", "value"}
+	case s.Format.Value != "":
+		header = append(header, "after")
+	}
+	lines := [][]string{header}
+	for i, c := range changes {
+		cells := []string{c.key(), values[i]}
+		if wantsRows(s.Format) {
+			cells = []string{c.op, fmt.Sprint(c.id), fmt.Sprint(c.seconds()), "m", fmt.Sprintf(`{"id":%d,"at":%d,"mail":"m"}`, c.id, c.seconds())}
+		}
+		lines = append(lines, cells[:len(header)])
+	}
+	var file strings.Builder
+	if err := csv.NewWriter(&file).WriteAll(lines); err != nil {
+		return ingest.Result{}, err
+	}
+	return w.runAs(format.CSV, file.String(), s)
+}
+
+func arrowSource(w *world, values []string, s ingest.Settings) (ingest.Result, error) {
+	if !wantsRows(s.Format) {
+		var messages []segments.Message
+		for i, c := range changes {
+			messages = append(messages, segments.Message{Key: []byte(c.key()), Value: []byte(values[i])})
+		}
+		return w.runAs(format.Arrow, string(arrowFile(w.t.(*testing.T), messages, "key", "value")), s)
+	}
+	text, number := arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64
+	after := arrow.StructOf(arrow.Field{Name: "id", Type: number}, arrow.Field{Name: "at", Type: number}, arrow.Field{Name: "mail", Type: text})
+	columns := arrow.NewSchema([]arrow.Field{{Name: "op", Type: text}, {Name: "after", Type: after}}, nil)
+	rows, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader("["+strings.Join(values, ",")+"]"))
+	if err != nil {
+		return ingest.Result{}, err
+	}
+	defer rows.Release()
+	var file strings.Builder
+	writer := ipc.NewWriter(&file, ipc.WithSchema(columns))
+	if err := cmp.Or(writer.Write(rows), writer.Close()); err != nil {
+		return ingest.Result{}, err
+	}
+	return w.runAs(format.Arrow, file.String(), s)
+}
+
 func pulsarSource(w *world, values []string, s ingest.Settings) (ingest.Result, error) {
 	var batch []any
 	for i, value := range values {
@@ -209,7 +263,9 @@ func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 			}
 			return fmt.Sprintf(`{"key":%s,"value_base64":%q}`+"\n", key, base64Of(value))
 		}),
+		"CSV file":     csvSource,
 		"Parquet file": parquetSource,
+		"Arrow file":   arrowSource,
 		"Debezium file": ofFile(format.Debezium, func(_ int, key, value string, _ format.Settings) string {
 			return fmt.Sprintf(`{"key":%s,"value":%s}`+"\n", key, value)
 		}),
@@ -249,7 +305,7 @@ func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 	}
 	// refused returns the error of a cell that is refused, or "".
 	refused := func(source, encoding string) string {
-		if source == "Debezium file" && encoding != "JSON" {
+		if (source == "Debezium file" || source == "CSV file") && encoding != "JSON" {
 			return "is text, and has no values in Avro or Protobuf"
 		}
 		return ""
@@ -284,8 +340,12 @@ func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 					}
 					continue
 				}
-				if got := w.lastValues(); err != nil || got != mapping.want {
-					t.Errorf("%s: got %s and %v, want %s", cell, got, err, mapping.want)
+				want := mapping.want
+				if name == "CSV file" && mapping.name == "key" { // the whole row is the value, and it is flat
+					want = "0={op:u,after.id:0,after.at:102,after.mail:m} 2={op:d,after.id:2,after.at:103,after.mail:m}"
+				}
+				if got := w.lastValues(); err != nil || got != want {
+					t.Errorf("%s: got %s and %v, want %s", cell, got, err, want)
 					continue
 				}
 				if again, err := add(w, values, s); err != nil || again.Messages != 0 {

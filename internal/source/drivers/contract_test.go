@@ -2,6 +2,7 @@ package drivers
 
 import (
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/sourcetest"
@@ -24,13 +26,16 @@ func TestEverySourceKeepsTheContract(t *testing.T) {
 		return fmt.Sprintf(`{"topic":"t","partition":0,"offset":%d,"tstype":"create","ts":1767225600000,"key":%q,"payload":"v"}`, offset, key)
 	}
 	for name, start := range map[string]func(*testing.T) sourcetest.System{
-		"a file that grows":   inFile(row, "key=id"),
-		"a dump of Kafka":     inFile(kcat, "format=kcat"),
-		"a folder":            inFolder,
-		"a snapshot":          withoutReplace(inFile(row, "key=id", "snapshot")),
-		"a partition":         inKafka(1, "partition=0"),
-		"partitions, merged":  inKafka(2, "merge-partitions"),
-		"offloaded by Pulsar": inOffloader,
+		"a file that grows":             inFile(row, "key=id"),
+		"a dump of Kafka":               inFile(kcat, "format=kcat"),
+		"a folder":                      inFolder,
+		"a snapshot":                    withoutReplace(inFile(row, "key=id", "snapshot")),
+		"a partition":                   inKafka(1, "partition=0"),
+		"partitions, merged":            inKafka(2, "merge-partitions"),
+		"offloaded by Pulsar":           inOffloader,
+		"files of ledgers":              inLedgerFiles,
+		"a segment of Kafka that grows": inSegments(false),
+		"a folder of segments":          inSegments(true),
 	} {
 		t.Run(name, func(t *testing.T) { sourcetest.Run(t, start) })
 	}
@@ -94,22 +99,89 @@ func inFolder(t *testing.T) sourcetest.System {
 
 // inOffloader has no Replace: the objects of a closed ledger never change, so an import does not read them again.
 func inOffloader(t *testing.T) sourcetest.System {
-	folder, ledgers := t.TempDir(), int64(0)
+	folder := t.TempDir()
 	s := systemAt(t, folder, "format=pulsar-offload", "topic-name=in")
-	s.Append = func(keys []string) {
+	s.Append, _ = ledgersIn(t, folder)
+	return s
+}
+
+func inLedgerFiles(t *testing.T) sourcetest.System {
+	folder := t.TempDir()
+	o := source.Options{Files: []string{folder}}
+	must(t, Assign(&o, "format=pulsar-offload"))
+	s := sourcetest.System{Driver: For(&o), Options: o}
+	s.Append, s.Replace = ledgersIn(t, folder)
+	return s
+}
+
+// ledgersIn returns functions that write the next ledger into a folder, and the first one again.
+func ledgersIn(t *testing.T, folder string) (add, replace func(keys []string)) {
+	var ledgers, sent int64
+	add = func(keys []string) {
 		var messages []segments.Message
 		for i, key := range keys {
 			messages = append(messages, segments.Message{
 				Position: segments.At(ledgers, int64(i)), Key: []byte(key), Value: []byte("v"), PublishTime: 1767225600000,
-				Producer: segments.Some("p"), Sequence: segments.Some(ledgers*100 + int64(i)),
+				Producer: segments.Some("p"), Sequence: segments.Some(sent),
 			})
+			sent++
 		}
 		name, object := filepath.Join(folder, fmt.Sprint("id-ledger-", ledgers)), offload.Ledger(messages)
 		must(t, os.WriteFile(name, object, 0o600))
 		must(t, os.WriteFile(name+"-index", offload.Index("public/default/persistent/in", object, len(keys)), 0o600))
 		ledgers++
 	}
-	return s
+	return add, func(keys []string) {
+		ledgers, sent = 0, 0
+		add(keys)
+	}
+}
+
+// inSegments is the folder of a partition, which gets a segment for each append, or its only segment.
+func inSegments(isFolder bool) func(*testing.T) sourcetest.System {
+	return func(t *testing.T) sourcetest.System {
+		folder := filepath.Join(t.TempDir(), "in-0")
+		must(t, os.Mkdir(folder, 0o700))
+		segment := func(first int64) string { return filepath.Join(folder, fmt.Sprintf("%020d.log", first)) }
+		from := segment(0)
+		if isFolder {
+			from = folder
+		}
+		var first, next int64
+		var log []byte
+		s := systemAt(t, from, "format=kafka-log")
+		s.Append = func(keys []string) {
+			if isFolder {
+				first, log = next, nil
+			}
+			log = append(log, kafkaBatch(next, keys)...)
+			next += int64(len(keys))
+			must(t, os.WriteFile(segment(first), log, 0o600))
+		}
+		s.Replace = func(keys []string) {
+			next, log = 0, nil
+			s.Append(keys)
+		}
+		return s
+	}
+}
+
+// kafkaBatch returns a batch of records as a broker stores it.
+func kafkaBatch(first int64, keys []string) []byte {
+	batch := kmsg.RecordBatch{
+		FirstOffset: first, Magic: 2, LastOffsetDelta: int32(len(keys) - 1), NumRecords: int32(len(keys)),
+		FirstTimestamp: 1767225600000, MaxTimestamp: 1767225600000, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
+	}
+	for i, key := range keys {
+		record := kmsg.Record{OffsetDelta: int32(i), Key: []byte(key), Value: []byte("v")}
+		record.Length = int32(len(record.AppendTo(nil)) - 1) // without the one byte of the length itself
+		batch.Records = record.AppendTo(batch.Records)
+	}
+	const afterLength, afterChecksum = 12, 21
+	draft := batch.AppendTo(nil)
+	batch.Length = int32(len(draft) - afterLength)
+	batch.CRC = int32(crc32.Checksum(draft[afterChecksum:], crc32.MakeTable(crc32.Castagnoli)))
+	return batch.AppendTo(nil)
 }
 
 func inKafka(partitions int32, option string) func(*testing.T) sourcetest.System {
