@@ -21,6 +21,7 @@
 package publish
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/delta"
+	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -168,32 +170,32 @@ func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (
 	a := &announcement{topic: t}
 	defer a.end(ctx)
 	isPurgeAsked := o.Purge
-	for try := 1; ; try++ {
-		r := &run{topic: t, objects: to, log: o.Log, options: o, announcement: a, isPurgeAsked: isPurgeAsked}
+	// Another writer has committed, or what this one has read was compacted and collected.
+	policy := conflict.Policy{On: []error{ErrConflict, manifest.ErrMissing, delta.ErrOvertaken}, MaxTries: o.MaxTries}
+	var r *run
+	try := func() error {
+		r = &run{topic: t, objects: to, log: o.Log, options: o, announcement: a, isPurgeAsked: isPurgeAsked}
 		err := r.run(ctx)
-		switch isErased, checkErr := r.isErasedSince(ctx, err); {
-		case isErased:
-			a.needsPurge, o.Purge, err = true, true, errErased
-		case err == nil && checkErr == nil:
-			a.needsPurge = false
-			return r.result, nil
-		case err == nil:
-			err = checkErr
+		isErased, checkErr := r.isErasedSince(ctx, err)
+		if isErased {
+			a.needsPurge, o.Purge = true, true
+			return errErased
 		}
-		// Another writer has committed, or what this one has read was compacted and collected.
-		isOvertaken := errors.Is(err, ErrConflict) || errors.Is(err, manifest.ErrMissing) || errors.Is(err, delta.ErrOvertaken)
-		if !isOvertaken && isLoss(err) && o.Check < CheckContents {
+		return cmp.Or(err, checkErr)
+	}
+	if err := policy.Retry(ctx, t, func() error {
+		err := try()
+		if err != nil && !policy.IsConflict(err) && isLoss(err) && o.Check < CheckContents {
 			// A purge has deleted a file of the table, or it is damaged. The next try finds out.
 			o.Check = CheckContents
-			continue
+			return try()
 		}
-		if isOvertaken && try < o.MaxTries {
-			if pauseErr := t.Pause(ctx, try); pauseErr == nil {
-				continue
-			}
-		}
+		return err
+	}); err != nil {
 		return Result{}, fmt.Errorf("publish %q: %w", t.Name(), err)
 	}
+	a.needsPurge = false
+	return r.result, nil
 }
 
 // run is one try.

@@ -36,14 +36,19 @@ type Policy struct {
 	Retrying func(try int, conflict error)
 }
 
+// IsConflict reports whether Retry would try again after an error.
+func (p Policy) IsConflict(err error) bool {
+	return slices.ContainsFunc(p.On, func(target error) bool { return errors.Is(err, target) })
+}
+
 // Retry calls work until it returns anything but a conflict, and pauses between the calls. Each call must read the
 // state that it depends on again. Retry returns the last error of work, so the caller sees the conflict if the tries
 // run out or ctx ends in a pause.
 func (p Policy) Retry(ctx context.Context, pauser Pauser, work func() error) error {
 	for try := 1; ; try++ {
 		err := work()
-		isConflict := slices.ContainsFunc(p.On, func(target error) bool { return errors.Is(err, target) })
-		if !isConflict || try == p.MaxTries || pauser.Pause(ctx, try) != nil {
+		isLast := p.MaxTries != 0 && try >= p.MaxTries
+		if !p.IsConflict(err) || isLast || pauser.Pause(ctx, try) != nil {
 			return err
 		}
 		if p.Retrying != nil {
