@@ -2,301 +2,268 @@ package format
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/ingest/schema"
-	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// events is a layer over a format whose messages are change events of Debezium, whatever
-// brings them. The message of an event is the row after the change, as compact JSON, under
-// its key as canonical JSON: the topic is then the table. Names, texts and numbers of rows
-// stay as they are written.
+// eventDecoder says what a change event of Debezium means, whatever source has brought it. An event becomes the row
+// after the change, as compact JSON, under its key as canonical JSON, so the topic is the table. Names, texts and
+// numbers of rows stay as they are written.
 //
-// A key, and a value, may be wrapped as {"schema":...,"payload":...}. Then decimals and times are made plain.
-// A record keeps its place. It has no messages if its event is about no row.
-type events struct {
-	format
-	unit     Unit
-	keys     []mapping.Path // columns of the key, for events that have none
-	keyMaker *mapping.KeyMaker
-	unsent   *sampledUnsent
-	schema   schema.Connect
+//	eventParser    finds the key and the members of an event
+//	eventDecoder   decides which change they describe
+//	events         applies the changes in order, and keeps all that depends on earlier events
+//
+// The first two steps need no other record, so they can run on any goroutine.
+type eventDecoder struct {
+	eventParser
+	keyColumns []mapping.Path // for events that have no key
+	keyMaker   *mapping.KeyMaker
+	mayLack    bool // an update may lack the columns that were not sent
 
-	mayLack       bool // an update may lack columns
-	isUnwrapped   bool // values are rows, and not events
-	marksDeletes  bool // rows say whether they were deleted
-	keysAsWritten bool
-	emptyDeletes  bool
-
-	table    table // of the first event
-	isShared bool  // other events are of another table
-	vanished vanished
-	written  change // the event before its values were made plain, if keys are taken from that
-	messages []segments.Message
-	lacks    []string // columns of the last of them that were not sent
+	newKey, oldKey []byte // memory for keys that are taken from rows
 }
 
-func newEvents(in format, s *Settings) *events {
-	keys, _ := mapping.ParseKey(s.Key) // settings are valid
-	f := &events{
-		format: in, unit: s.Unit(), keys: keys, isUnwrapped: s.Unwrapped, unsent: sampled(unsentFor(s.Unavailable)), mayLack: s.Partial,
-		keysAsWritten: s.KeysAsWritten, emptyDeletes: s.EmptyDeletes, vanished: make(vanished), keyMaker: mapping.NewKeyMaker(keys, !s.NoNullKeys),
-	}
-	f.schema.Keep = func(value jsontext.Value) bool { return f.unsent.isIn(compact(value.Clone())) }
-	return f
-}
-
-func (f *events) Next(rec *Record) error {
-	if err := f.format.Next(rec); err != nil || rec.Kind.IsMarker() {
-		return err
-	}
-	f.messages, f.lacks = f.messages[:0], nil
-	isEntry := len(rec.Messages) == 1 && (!rec.ID.Valid || rec.ID.V.Batch < 0)
-	for _, m := range rec.Messages {
-		before := len(f.messages)
-		err := f.message(rec, m)
-		if err == nil && !isEntry && (len(f.messages) > before+1 || rec.Truncates != nil) {
-			err = errors.New("the event deletes another key, for which its batch has no place")
-		}
-		if err != nil {
-			return f.unit.BadRecord(rec, err)
-		}
-	}
-	if len(f.messages) > len(rec.Messages) {
-		rec.Batch = true
-		makeBatch(f.messages)
-	}
-	rec.Messages, rec.Unsent, rec.hasTypedKeys = f.messages, f.lacks, !f.keysAsWritten
-	if !f.isUnwrapped {
-		rec.Types = rowType(rec.Types)
-	}
-	return nil
-}
-
-// rowType is the type of the rows in events of a type, or nil.
-func rowType(event *declared.Type) *declared.Type {
-	if event == nil {
-		return nil
-	}
-	for i := range event.Fields {
-		if f := &event.Fields[i]; f.Name == "after" && f.Type.Kind == declared.Struct {
-			return &f.Type
-		}
-	}
-	return nil
-}
-
-// makeBatch gives the messages of one event the indexes of a batch. Only the first keeps the
-// sequence, by which the event is recognized: the others would be its duplicates.
-func makeBatch(messages []segments.Message) {
-	for i := range messages {
-		messages[i].Position.Batch, messages[i].BatchSize = int32(i), int32(len(messages))
-		if i > 0 {
-			messages[i].Sequence = segments.Null[int64]{}
-		}
-	}
-}
-
-// change is a change event, and what other events have.
+// change is the meaning of one event. Its bytes are valid until the decoder is called again.
 type change struct {
-	Before jsontext.Value   `json:"before"`
-	After  jsontext.Value   `json:"after"`
-	Op     string           `json:"op"`
-	Time   *segments.Millis `json:"ts_ms"`
-	Nanos  jsontext.Value   `json:"ts_ns"`
-	Source struct {
-		LSN       jsontext.Value   `json:"lsn"` // of Postgres
-		Pos       jsontext.Value   `json:"pos"` // of MySQL
-		Time      *segments.Millis `json:"ts_ms"`
-		Connector jsontext.Value   `json:"connector"`
-		table
-	} `json:"source"`
+	kind    changeKind
+	message segments.Message // with the key and the times of the event, and the row or a nil value
+	oldKey  []byte           // is deleted first, if an update has changed the key
+	unsent  []string         // columns that the database has not sent, and that the row lacks
 
-	Update       jsontext.Value `json:"updateDescription"` // of MongoDB
-	Patch        jsontext.Value `json:"patch"`             // of its oplog, which never has the document
-	Status       jsontext.Value `json:"status"`            // of a transaction
-	ID           jsontext.Value `json:"id"`
-	DDL          jsontext.Value `json:"ddl"` // of a table
-	TableChanges jsontext.Value `json:"tableChanges"`
-	Partition    jsontext.Value `json:"partition"` // of a record of Kafka
+	// These fields are also set for an event that is refused, as far as it was understood.
+	wrapper      *wrapper // has the schema of the value; may be nil
+	table        *table   // nil unless the value is a whole event
+	order        [2]int64 // see Record.Order; set with table
+	marksDeletes bool     // an unwrapped row says whether it was deleted
 }
 
-// order is Record.Order of the event.
-func (c *change) order() [2]int64 {
-	number := func(v jsontext.Value) (n int64) {
-		if v.Kind() == '0' {
-			n, _ = strconv.ParseInt(string(v), 10, 64)
-		}
-		return n
-	}
-	made := number(c.Nanos)
-	if made == 0 && c.Time != nil {
-		made = int64(*c.Time) * 1e6
-	}
-	return [2]int64{made, cmp.Or(number(c.Source.LSN), number(c.Source.Pos))}
+type changeKind uint8
+
+const (
+	noChange    changeKind = iota // the event is about no row, as a heartbeat is
+	rowChange                     // the message writes or deletes a row
+	truncation                    // the table was emptied
+	noDocument                    // an update of MongoDB lacks its document; see vanished
+	keylessNull                   // an unwrapped null without a key, which is harmless only if rows mark their deletes
+)
+
+func newEventDecoder(s *Settings) *eventDecoder {
+	columns, _ := mapping.ParseKey(s.Key) // settings are valid
+	d := &eventDecoder{keyColumns: columns, keyMaker: mapping.NewKeyMaker(columns, !s.NoNullKeys), mayLack: s.Partial}
+	d.init(s)
+	return d
 }
 
-// message adds what the event in m says: the row after a change, a delete, both if a key has
-// changed, or nothing.
-func (f *events) message(rec *Record, m segments.Message) (err error) {
-	if err := cmp.Or(checkLimits(m.Key), checkLimits(m.Value)); err != nil {
+// decode completes a change whose message has the key and the value of a record.
+func (d *eventDecoder) decode(c *change) error {
+	if err := d.parse(c.message.Key, c.message.Value); err != nil {
+		c.wrapper = d.event.wrapper
 		return err
 	}
-	if m.Key, err = f.keyIn(m.Key); err != nil {
-		return err
+	return d.interpret(c)
+}
+
+// interpret completes a change from the event that was parsed last.
+func (d *eventDecoder) interpret(c *change) error {
+	e := &d.event
+	c.message.Key, c.message.Value = e.key, nil
+	c.wrapper = e.wrapper
+	switch {
+	case e.isNull:
+		return d.tombstone(c)
+	case d.isUnwrapped:
+		return d.unwrappedRow(c)
 	}
-	value, itsSchema := unwrap(m.Value)
-	f.written = change{}
-	if itsSchema != nil {
-		if f.keysAsWritten && m.Key == nil {
-			_ = unmarshal(value, &f.written) // what is wrong is told below
-		}
-		if value, err = f.schema.Plain(itsSchema, value); err != nil {
-			return err
-		}
-		rec.Types = f.schema.Types()
-	}
-	if isNull(value) || f.emptyDeletes && len(value) == 0 {
-		return f.null(m)
-	}
-	if bytes.HasPrefix(value, []byte{0}) {
-		return option.Errorf("the value is not JSON, but looks like Avro or Protobuf of a schema registry; add {registry URL}")
-	}
-	if f.isUnwrapped {
-		return f.unwrapped(m, value)
-	}
-	var event change
-	if err := unmarshal(value, &event); err != nil {
-		return err
-	}
-	setTimes(&m, event.Time, event.Source.Time)
-	rec.Order = event.order()
-	f.see(event.Source.table)
-	switch event.Op {
+	setTimes(&c.message, e.Time, e.Source.Time)
+	c.order, c.table = e.order(), e.table
+	switch e.Op {
 	case "c", "r", "u":
-		if isNull(event.After) && event.Op == "u" && m.Key != nil && isNull(event.Patch) && (!isNull(event.Update) || string(event.Source.Connector) == `"mongodb"`) {
-			return f.vanished.add(m.Key)
+		if !isNull(e.After) {
+			return d.upsert(c, e.Before, e.After, e.Op == "u")
 		}
-		if isNull(event.After) {
-			return fmt.Errorf(`op %s without a row in "after": nothing says what the row is now`, event.Op)
+		isMongoDB := !isNull(e.Update) || string(e.Source.Connector) == `"mongodb"`
+		if e.Op == "u" && e.key != nil && isMongoDB && isNull(e.Patch) {
+			c.kind = noDocument
+			return nil
 		}
-		return f.row(m, event.Before, event.After, event.Op == "u")
+		return fmt.Errorf(`op %s without a row in "after": nothing says what the row is now`, e.Op)
 	case "d":
-		return f.delete(m, "before", event.Before)
+		return d.delete(c, "before", e.Before)
 	case "m": // a message that a program wrote into the database's log
 		return nil
 	case "t":
-		f.truncate(rec, m, event.Source.table)
+		c.kind, c.message.Key = truncation, nil
 		return nil
 	case "":
-		isTransaction := event.Status != nil && event.ID != nil
-		isSchemaChange := event.DDL != nil || event.TableChanges != nil
+		isTransaction := e.Status != nil && e.ID != nil
+		isSchemaChange := e.DDL != nil || e.TableChanges != nil
 		switch {
-		case isTransaction, isSchemaChange, isHeartbeat(value):
+		case isTransaction, isSchemaChange, isHeartbeat(e.payload):
 			return nil
-		case event.Partition != nil:
+		case e.Partition != nil:
 			return option.Errorf(`no "op": it is a record of Kafka; use {value debezium}, and {format kcat} or rpk`)
 		}
 		return option.Errorf(`no "op": it is not a whole change event; {unwrapped} reads rows that a transform took out of them`)
 	}
-	return fmt.Errorf("op %q is none of c, r, u, d, t, m", event.Op)
+	return fmt.Errorf("op %q is none of c, r, u, d, t, m", e.Op)
 }
 
-// null adds the delete of a null value. In tables without a primary key one without a key
-// follows each delete, and says nothing more. If a transform has left out the delete itself,
-// nothing names the row.
-func (f *events) null(m segments.Message) error {
+// tombstone decodes a null value, which deletes its key. In a table without a primary key, a null without a key
+// follows each delete and says nothing more.
+func (d *eventDecoder) tombstone(c *change) error {
 	switch {
-	case m.Key != nil:
-		f.add(m, m.Key, nil)
-	case len(f.keys) == 0:
+	case c.message.Key != nil:
+		c.kind = rowChange
+	case len(d.keyColumns) == 0:
 		return errors.New("a null without a key: there is nothing to delete")
-	case f.isUnwrapped && !f.marksDeletes:
-		return errors.New("a null without a key: nothing says which row was deleted; " +
-			"set delete.tombstone.handling.mode=rewrite for the transform")
+	case d.isUnwrapped:
+		c.kind = keylessNull
 	}
 	return nil
 }
 
-// row adds the row that a change left. Without a key of its own the row may have had
-// another key before: that one is deleted.
-func (f *events) row(m segments.Message, before, after jsontext.Value, isUpdate bool) error {
-	row, lacks, err := f.sentRow(after)
-	key := m.Key
-	if err == nil && key == nil {
-		if key, err = f.keyOf(row, f.written.After); err == nil {
-			// The row before the change may lack the key, if that did not change.
-			if old, oldErr := f.keyOf(before, f.written.Before); oldErr == nil && !bytes.Equal(old, key) {
-				f.add(m, old, nil)
-				isUpdate = false
-			}
-		}
-	}
-	if err == nil && len(lacks) > 0 && !isUpdate {
-		err = fmt.Errorf("column %q was not sent, and the row has a new key, under which the topic has no older value; %s", lacks[0], sendAll)
-	}
-	if err != nil {
-		return fmt.Errorf("after: %w", err)
-	}
-	f.add(m, key, row)
-	f.lacks = lacks
-	return nil
-}
-
-// delete adds the delete of a row, which has the key if the record has none.
-func (f *events) delete(m segments.Message, name string, row jsontext.Value) (err error) {
-	key := m.Key
-	if key == nil {
-		if key, err = f.keyOf(row, f.written.Before); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	f.add(m, key, nil)
-	return nil
-}
-
-// unwrapped adds a row that the transform ExtractNewRecordState took out of its event. The row
-// keeps the members that the transform has added.
-func (f *events) unwrapped(m segments.Message, value jsontext.Value) error {
-	var added struct {
-		Deleted    jsontext.Value   `json:"__deleted"`
-		Op         jsontext.Value   `json:"__op"`
-		Time       *segments.Millis `json:"__ts_ms"`
-		SourceTime *segments.Millis `json:"__source_ts_ms"`
-
-		PlainOp jsontext.Value `json:"op"` // of a whole event, as the next one is
-		Source  jsontext.Value `json:"source"`
-	}
-	if err := unmarshal(value, &added); err != nil {
-		return err
-	}
+// unwrappedRow decodes a row that the transform ExtractNewRecordState took out of its event. The row keeps the
+// members that the transform has added.
+func (d *eventDecoder) unwrappedRow(c *change) error {
+	row, added := d.event.payload, &d.event.added
 	if added.PlainOp != nil && added.Source.Kind() == '{' {
 		return option.Errorf("it is a whole change event; leave out {unwrapped}")
 	}
-	setTimes(&m, added.Time, added.SourceTime)
-	f.marksDeletes = f.marksDeletes || added.Deleted != nil
-	if s := string(added.Deleted); s == `"true"` || s == "true" || string(added.Op) == `"d"` {
-		return f.delete(m, "row", value)
+	setTimes(&c.message, added.Time, added.SourceTime)
+	c.marksDeletes = added.Deleted != nil
+	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
+		return d.delete(c, "row", row)
 	}
-	return f.row(m, nil, value.Clone(), string(added.Op) != `"c"`) // the record stays as it came
+	return d.upsert(c, nil, row, string(added.Op) != `"c"`)
 }
 
-// add adds a message; a nil value deletes.
-func (f *events) add(m segments.Message, key, value []byte) {
-	m.Key, m.Value = key, value
-	f.messages, f.lacks = append(f.messages, m), nil
-	delete(f.vanished, string(key))
+// upsert decodes the row that an insert or an update has left. This is the one place that decides how unsent columns
+// and changed keys are represented: unsent columns are left out of the row, and the old key is deleted.
+func (d *eventDecoder) upsert(c *change, before, after jsontext.Value, isUpdate bool) error {
+	row, err := rowText(after)
+	if err != nil {
+		return fmt.Errorf("after: %w", err)
+	}
+	// The quick test needs compact JSON, which a document of MongoDB may not be.
+	if !isObject(after) || d.unsent.mayBeIn(row) {
+		c.unsent = d.unsent.in(row)
+	}
+	if len(c.unsent) > 0 {
+		if !d.mayLack {
+			return fmt.Errorf("after: column %q was not sent, because the update has not changed it; "+
+				"set fold=partial for the topic, so that it keeps the older value, or %s", c.unsent[0], sendAll)
+		}
+		row = partial.Without(row, func(value []byte) bool { return d.unsent.isIn(value) })
+	}
+
+	// If the connector sends keys, it also sends a key change as a delete and an insert.
+	if c.message.Key == nil {
+		c.message.Key, err = d.keyOf(&d.newKey, row, d.event.writtenAfter)
+		if err != nil {
+			return fmt.Errorf("after: %w", err)
+		}
+		c.oldKey = d.changedKey(before, c.message.Key)
+	}
+	if len(c.unsent) > 0 && (!isUpdate || c.oldKey != nil) {
+		return fmt.Errorf("after: column %q was not sent, and the row has a new key, under which the topic has no older value; %s", c.unsent[0], sendAll)
+	}
+	c.kind, c.message.Value = rowChange, row
+	return nil
+}
+
+// sendAll says how to get whole rows.
+const sendAll = "let the database send whole rows by ALTER TABLE ... REPLICA IDENTITY FULL, and take a new snapshot"
+
+// changedKey returns the key of the row before an update, or nil if it is still the same. That row may lack the
+// columns of the key if they did not change.
+func (d *eventDecoder) changedKey(before jsontext.Value, key []byte) []byte {
+	if isNull(before) {
+		return nil
+	}
+	old, err := d.keyOf(&d.oldKey, before, d.event.writtenBefore)
+	if err != nil || bytes.Equal(old, key) {
+		return nil
+	}
+	return old
+}
+
+// delete decodes the delete of a row, which has the key if the record has none. Errors call the row by name.
+func (d *eventDecoder) delete(c *change, name string, row jsontext.Value) error {
+	if c.message.Key == nil {
+		key, err := d.keyOf(&d.oldKey, row, d.event.writtenBefore)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		c.message.Key = key
+	}
+	c.kind = rowChange
+	return nil
+}
+
+// keyOf makes the key that Debezium would have made of a row, as in {"id":1}, and may reuse *memory for it. If
+// written is not nil, the key is taken from that form of the row.
+func (d *eventDecoder) keyOf(memory *[]byte, row, written jsontext.Value) ([]byte, error) {
+	if written != nil {
+		row = written
+	}
+	if len(d.keyColumns) == 0 {
+		return nil, option.Errorf("the event has no key; say with {key} which columns are")
+	}
+	if isNull(row) {
+		return nil, errors.New("there is no row to take the key from")
+	}
+	text, err := rowText(row)
+	if err != nil {
+		return nil, err
+	}
+	if d.keysAsWritten {
+		return keyAsWritten(text, d.keyColumns)
+	}
+	key, err := d.keyMaker.Key(text)
+	if errors.Is(err, mapping.ErrNull) {
+		return nil, fmt.Errorf("%w, so rows could replace each other; name columns that are never null, or set message.key.columns for the connector", err)
+	} else if err != nil {
+		return nil, err
+	}
+	*memory = append((*memory)[:0], key...)
+	return *memory, nil
+}
+
+// keyAsWritten makes a key for Settings.KeysAsWritten.
+func keyAsWritten(row []byte, columns []mapping.Path) ([]byte, error) {
+	var key []byte
+	for i, path := range columns {
+		value := jsontext.Value(row)
+		for _, name := range path {
+			var members map[string]jsontext.Value
+			if unmarshal(value, &members) != nil || members[name] == nil {
+				return nil, fmt.Errorf("the row has no %q", strings.Join(path, "."))
+			}
+			value = members[name]
+		}
+		key = fmt.Appendf(key, `%c"%s":%s`, "{,"[min(i, 1)], path[len(path)-1], compact(value))
+	}
+	return append(key, '}'), nil
+}
+
+// rowText returns the JSON of a row. A row of MongoDB is a string that contains it.
+func rowText(row jsontext.Value) ([]byte, error) {
+	switch row.Kind() {
+	case '{':
+		return row, nil
+	case '"':
+		return jsontext.AppendUnquote(nil, row)
+	}
+	return nil, errors.New("a row is an object")
 }
 
 // setTimes gives a message the times of its event. A publish time that the record has stays.
@@ -307,71 +274,6 @@ func setTimes(m *segments.Message, publish, event *segments.Millis) {
 	if event != nil {
 		m.EventTime = segments.Some(*event)
 	}
-}
-
-func unmarshal(text []byte, v any) error {
-	if err := json.Unmarshal(text, v); err != nil {
-		return explained(err)
-	}
-	return nil
-}
-
-// isNull reports whether v, which need not be JSON, is null or missing.
-func isNull(v jsontext.Value) bool { return v == nil || string(bytes.TrimSpace(v)) == "null" }
-
-// compact takes the blanks out of v, which is valid, in place. All else stays as it is
-// written.
-func compact(v jsontext.Value) []byte {
-	_ = v.Compact()
-	return v
-}
-
-// unwrap returns v without the schema that may be around it, and that schema unless it is null. A
-// row may have columns of these names.
-func unwrap(v jsontext.Value) (payload, itsSchema jsontext.Value) {
-	var wrapped struct {
-		Schema  jsontext.Value `json:"schema"`
-		Payload jsontext.Value `json:"payload"`
-	}
-	err := json.Unmarshal(v, &wrapped, json.RejectUnknownMembers(true))
-	if err != nil || wrapped.Payload == nil || wrapped.Schema.Kind() != '{' && wrapped.Schema.Kind() != 'n' {
-		return v, nil
-	}
-	if wrapped.Schema.Kind() == 'n' {
-		return wrapped.Payload, nil
-	}
-	return wrapped.Payload, wrapped.Schema
-}
-
-// rowText is a row as compact JSON. Rows of MongoDB are strings of JSON, which stay as
-// they are.
-func rowText(row jsontext.Value) ([]byte, error) {
-	switch row.Kind() {
-	case '{':
-		return compact(row), nil
-	case '"':
-		return jsontext.AppendUnquote(nil, row)
-	}
-	return nil, errors.New("a row is an object")
-}
-
-// sendAll says how to get whole rows.
-const sendAll = "let the database send whole rows by ALTER TABLE ... REPLICA IDENTITY FULL, and take a new snapshot"
-
-// sentRow is the text of a row without the columns that were not sent, and the names of these.
-func (f *events) sentRow(row jsontext.Value) (text []byte, lacks []string, err error) {
-	if text, err = rowText(row); err != nil {
-		return nil, nil, err
-	}
-	lacks = f.unsent.in(text)
-	switch {
-	case len(lacks) == 0:
-		return text, nil, nil
-	case !f.mayLack:
-		return nil, nil, fmt.Errorf("column %q was not sent, because the update has not changed it; "+
-			"set fold=partial for the topic, so that it keeps the older value, or %s", lacks[0], sendAll)
-	}
-	return partial.Without(text, func(value []byte) bool { return f.unsent.isIn(value) }), lacks, nil
 }
 
 // isHeartbeat reports whether an event says only that the connector is alive.
@@ -386,65 +288,4 @@ func isHeartbeat(event jsontext.Value) bool {
 		}
 	}
 	return len(members) > 0
-}
-
-// keyIn is the key of a record as all writers of the same value write it, or nil. A key that is
-// no JSON stays as it is. If key columns are named only an object counts, as the key of a row is
-// one: Debezium Server writes "default" for rows without a key.
-func (f *events) keyIn(record jsontext.Value) ([]byte, error) {
-	if !record.IsValid() && len(f.keys) == 0 {
-		return record, nil
-	}
-	key, itsSchema := unwrap(record)
-	if f.keysAsWritten && !isNull(key) && key.IsValid() {
-		return compact(key.Clone()), nil
-	}
-	if itsSchema != nil {
-		var err error
-		if key, err = f.schema.Plain(itsSchema, key); err != nil {
-			return nil, fmt.Errorf("key: %w", err)
-		}
-	}
-	if isNull(key) || len(f.keys) > 0 && key.Kind() != '{' {
-		return nil, nil
-	}
-	return canonical(key.Clone())
-}
-
-// keyOf makes the key of a row, as in {"id":1}: what Debezium would have made. The row as it was
-// written counts instead, if it is not nil.
-func (f *events) keyOf(row, written jsontext.Value) ([]byte, error) {
-	if written != nil {
-		row = written
-	}
-	if len(f.keys) == 0 {
-		return nil, option.Errorf("the event has no key; say with {key} which columns are")
-	}
-	if isNull(row) {
-		return nil, errors.New("there is no row to take the key from")
-	}
-	text, err := rowText(row.Clone())
-	if err != nil {
-		return nil, err
-	}
-	if !f.keysAsWritten {
-		key, err := f.keyMaker.Key(text)
-		if errors.Is(err, mapping.ErrNull) {
-			err = fmt.Errorf("%w, so rows could replace each other; name columns that are never null, or set message.key.columns for the connector", err)
-		}
-		return bytes.Clone(key), err
-	}
-	var key []byte
-	for i, path := range f.keys {
-		value := jsontext.Value(text)
-		for _, name := range path {
-			var members map[string]jsontext.Value
-			if unmarshal(value, &members) != nil || members[name] == nil {
-				return nil, fmt.Errorf("the row has no %q", strings.Join(path, "."))
-			}
-			value = members[name]
-		}
-		key = fmt.Appendf(key, `%c"%s":%s`, "{,"[min(i, 1)], path[len(path)-1], compact(value))
-	}
-	return append(key, '}'), nil
 }

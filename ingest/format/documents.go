@@ -11,7 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 )
 
-// documents reads the keys or the values of Kafka Connect's JSON for a shortcut. It does the work of unwrap and
+// documents reads the keys or the values of Kafka Connect's JSON for eventParser. It does the work of unwrap and
 // schema.Connect.Plain in one pass. A schema is most of its record and seldom changes, so it is only compared.
 type documents struct {
 	paths [][]string // of the members that are needed; an empty one, which comes last, is the whole payload
@@ -33,7 +33,7 @@ type wrapper struct {
 	head   []byte // through "payload":
 	schema []byte // nil if it is null
 	picker jsonscan.Picker[memberUse]
-	types  *declared.Type // belongs to the goroutine of the layers
+	types  *declared.Type // belongs to the goroutine of events
 }
 
 // memberUse says what a member is needed for.
@@ -69,6 +69,9 @@ func behind(text []byte, tokens ...string) (rest []byte, ok bool) {
 
 // read reads the document with which text begins, and returns what follows it. It may decline a valid one.
 func (d *documents) read(text []byte) (rest []byte, ok bool) {
+	if len(text) > workerBytes { // its memory would be kept, and it may exceed the limits that checkLimits guards
+		return nil, false
+	}
 	w := d.wrapperOf(text)
 	if d.wrapper = w; w == nil {
 		return nil, false
@@ -151,7 +154,7 @@ func (d *documents) wrapperOf(text []byte) *wrapper {
 		return nil
 	}
 	const maxWrappers = 32
-	if d.size += len(w.head); d.size > shortcutBytes || len(d.wrappers) == maxWrappers {
+	if d.size += len(w.head); d.size > workerBytes || len(d.wrappers) == maxWrappers {
 		d.wrappers, d.size = nil, len(w.head)
 	}
 	d.wrappers = append(d.wrappers, w)

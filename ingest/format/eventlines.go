@@ -18,7 +18,7 @@ import (
 //	{"key":{"id":1},"value":null}
 //	{"before":null,"after":{"id":1,"name":"a"},"op":"c","ts_ms":7}
 //
-// Its records have only their Text, of which pairs makes a message.
+// Its records have only their Text, which decoding splits into a key and a value.
 type eventLines struct {
 	lines     lines
 	inComment bool
@@ -60,36 +60,20 @@ func (f *eventLines) isComment(text []byte) bool {
 	return true
 }
 
-// pairs is a layer over eventLines. Its messages have the JSON of key and value, which events decodes.
-type pairs struct {
-	format
-	isUnwrapped bool
-	message     [1]segments.Message
-}
-
 // lineMessage is that of a line, without key and value.
 var lineMessage = segments.Message{Position: segments.None, BatchSize: 1, PublishTime: Untimed}
 
-func (f *pairs) Next(rec *Record) error {
-	if err := f.format.Next(rec); err != nil {
-		return err
-	}
-	f.message[0], rec.Messages = lineMessage, f.message[:]
-	f.message[0].Key, f.message[0].Value = f.split(rec.Text)
-	return nil
-}
-
-// split returns the key and the value of a line. The line is a value alone if it has other
+// splitLine returns the key and the value of a line. The line is a value alone if it has other
 // members, or is no JSON. A row without its event can have columns named key and value,
 // which are no objects.
-func (f *pairs) split(text []byte) (key, value jsontext.Value) {
+func splitLine(text []byte, isUnwrapped bool) (key, value jsontext.Value) {
 	var pair struct {
 		Key   jsontext.Value `json:"key"`
 		Value jsontext.Value `json:"value"`
 	}
 	isObject := func(v jsontext.Value) bool { return isNull(v) || v.Kind() == '{' }
 	err := json.Unmarshal(text, &pair, json.RejectUnknownMembers(true))
-	if err != nil || pair.Value == nil || f.isUnwrapped && !(isObject(pair.Key) && isObject(pair.Value)) {
+	if err != nil || pair.Value == nil || isUnwrapped && !(isObject(pair.Key) && isObject(pair.Value)) {
 		return nil, text
 	}
 	return pair.Key, pair.Value

@@ -8,13 +8,13 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
 )
 
-// readAhead reads the records of a format in chunks, and lets shortcuts decode the chunks side by side. The format is
+// readAhead reads the records of a format in chunks, and lets workers decode the chunks side by side. The format is
 // read on the goroutine that calls next. A record that is large or has an error is not copied: it ends the reading
 // until it was taken.
 type readAhead struct {
-	in          format
-	newShortcut func() *shortcut
-	maxChunks   int // 0: each record is read when it is asked for
+	in        format
+	newWorker func() *worker
+	maxChunks int // 0: each record is read when it is asked for
 
 	chunks []*chunk // being decoded, in order
 	taken  int      // records of the first one
@@ -24,20 +24,20 @@ type readAhead struct {
 	last    pending // the record behind the chunks, in the memory of the format
 	err     error   // its error
 	hasLast bool
-	inline  *shortcut
+	inline  *worker
 }
 
-// pending is a record as it was read, and what a shortcut has made of it.
+// pending is a record as it was read, and what a worker has made of it.
 type pending struct {
 	Record
 	decoded decoded
 }
 
 type chunk struct {
-	records  []pending
-	memory   arena.Messages
-	shortcut *shortcut
-	work     sync.WaitGroup
+	records []pending
+	memory  arena.Messages
+	worker  *worker
+	work    sync.WaitGroup
 }
 
 const (
@@ -76,9 +76,9 @@ func (a *readAhead) takeLast() (*pending, error) {
 	if !a.hasLast {
 		a.err = a.in.Next(&a.last.Record)
 	}
-	if a.hasLast, a.last.decoded.ok = false, false; a.err == nil && sizeOf(&a.last.Record) <= shortcutBytes {
+	if a.hasLast, a.last.decoded.ok = false, false; a.err == nil && sizeOf(&a.last.Record) <= workerBytes {
 		if a.inline == nil {
-			a.inline = a.newShortcut()
+			a.inline = a.newWorker()
 		}
 		a.inline.reset()
 		a.inline.decode(&a.last)
@@ -88,7 +88,7 @@ func (a *readAhead) takeLast() (*pending, error) {
 
 func (a *readAhead) readChunk() {
 	if len(a.spare) == 0 {
-		a.spare = append(a.spare, &chunk{shortcut: a.newShortcut()})
+		a.spare = append(a.spare, &chunk{worker: a.newWorker()})
 	}
 	c, rec := a.spare[len(a.spare)-1], &a.last.Record
 	c.memory.Reset()
@@ -97,7 +97,7 @@ func (a *readAhead) readChunk() {
 	for total := int64(0); total < chunkBytes && len(c.records) < chunkRecords>>max(0, 4-a.read); {
 		a.err = a.in.Next(rec)
 		size := sizeOf(rec)
-		if a.hasLast = a.err != nil || size > shortcutBytes; a.hasLast {
+		if a.hasLast = a.err != nil || size > workerBytes; a.hasLast {
 			break
 		}
 		c.records, total = slices.Grow(c.records, 1)[:len(c.records)+1], total+size
@@ -110,9 +110,9 @@ func (a *readAhead) readChunk() {
 	}
 	a.chunks, a.spare = append(a.chunks, c), a.spare[:len(a.spare)-1]
 	c.work.Go(func() {
-		c.shortcut.reset()
+		c.worker.reset()
 		for i := range c.records {
-			c.shortcut.decode(&c.records[i])
+			c.worker.decode(&c.records[i])
 		}
 	})
 }
@@ -125,7 +125,7 @@ func sizeOf(rec *Record) int64 {
 	return size
 }
 
-// drop forgets what was read. When it returns, no shortcut is running.
+// drop forgets what was read. When it returns, no worker is running.
 func (a *readAhead) drop() {
 	for _, c := range a.chunks {
 		c.work.Wait()

@@ -11,9 +11,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// schemas is a layer over a format whose values, and maybe keys, are Avro or Protobuf. It makes JSON of them.
+// schemas makes JSON of values, and maybe keys, that are Avro or Protobuf.
 type schemas struct {
-	format
 	unit     Unit
 	reader   schema.Reader
 	json     jsonText                             // has the texts of the messages
@@ -23,20 +22,18 @@ type schemas struct {
 	emptyDeletes bool
 }
 
-func newSchemas(in format, s *Settings) *schemas {
+func newSchemas(s *Settings) *schemas {
 	style := schema.Style{
 		BytesByContent: s.BytesByContent, IsMerged: s.Partial, IsUnsent: unsentFor(s.Unavailable).isIn, MaxBytes: s.MaxLineBytes,
 		UnsetIsNull: s.hasEvents(), // other producers leave out what has not changed
 	}
-	f := &schemas{format: in, unit: s.Unit(), emptyDeletes: s.EmptyDeletes, reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
+	f := &schemas{unit: s.Unit(), emptyDeletes: s.EmptyDeletes, reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
 	f.keyOf = f.json.key
 	return f
 }
 
-func (f *schemas) Next(rec *Record) error {
-	if err := f.format.Next(rec); err != nil || rec.Kind.IsMarker() {
-		return err
-	}
+// decodeRecord replaces the keys and values of a record by their JSON.
+func (f *schemas) decodeRecord(rec *Record) error {
 	f.json.reset(nil, anyNames)
 	f.messages, rec.Types = f.messages[:0], nil
 	for _, m := range rec.Messages {

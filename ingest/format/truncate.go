@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // table names the table of an event. What a database does not have is empty.
@@ -20,20 +18,20 @@ type table struct {
 }
 
 // see remembers whether all events are of one table.
-func (f *events) see(t table) {
+func (f *events) see(t *table) {
 	if t.Name == "" {
 		return
 	}
 	if f.table.Name == "" {
-		f.table = t
+		f.table = *t
 	}
-	f.isShared = f.isShared || t != f.table
+	f.isShared = f.isShared || *t != f.table
 }
 
 // truncate makes rec delete the keys of a table, which was emptied: all keys, unless tables
 // share the topic. Then the transforms of Debezium that route them there have added to each key
 // the name of the topic that its table would have.
-func (f *events) truncate(rec *Record, m segments.Message, t table) {
+func (f *events) truncate(rec *Record, t table) {
 	topics, isShared := t.topics(), f.isShared
 	rec.Truncates = func(key []byte) (bool, error) {
 		topic := topicIn(key)
@@ -45,7 +43,6 @@ func (f *events) truncate(rec *Record, m segments.Message, t table) {
 		}
 		return false, fmt.Errorf("op t empties table %q, but other tables share the topic, and key %s does not say whose it is", t.Name, quote(key))
 	}
-	f.add(m, nil, nil)
 }
 
 // topicIn is the name of a topic that a transform has added to a key, or "".

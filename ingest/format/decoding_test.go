@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 const (
@@ -125,8 +127,9 @@ func settingsOf(bits uint16) Settings {
 	return s
 }
 
-// outcomes describes all that a reader returns. It reads so many chunks ahead, or with -1 takes no shortcut.
-func outcomes(s Settings, in []byte, chunks int) (all []string) {
+// outcomes describes all that a reader returns. It reads so many chunks ahead, or with -1 asks the oracle.
+// With isBatched, some of the records are joined into batches.
+func outcomes(s Settings, in []byte, chunks int, isBatched bool) (all []string) {
 	s.Warn = func(text string) { all = append(all, text) }
 	r, err := Open(bytes.NewReader(in), s)
 	if err != nil {
@@ -139,8 +142,12 @@ func outcomes(s Settings, in []byte, chunks int) (all []string) {
 	}
 	keys := inner.(*eventKeys)
 	f := keys.format.(*decoding)
-	if f.ahead.maxChunks = chunks; chunks < 0 {
-		keys.format = layersOnly{f}
+	if isBatched {
+		f.ahead.in = &batching{format: f.ahead.in}
+	}
+	f.ahead.maxChunks = chunks
+	if chunks < 0 {
+		keys.format = oracleOf(f, s.withDefaults())
 	}
 	types := make(map[any]int) // pointers must be the same in the same places
 	for {
@@ -157,25 +164,71 @@ func outcomes(s Settings, in []byte, chunks int) (all []string) {
 			text += fmt.Sprintln(rec.Truncates([]byte(sampleKey)))
 		}
 		for _, m := range rec.Messages {
-			text += fmt.Sprintln(m.Key == nil, string(m.Key), m.Value == nil, string(m.Value), m.BatchSize, int64(m.PublishTime), m.EventTime.Valid, int64(m.EventTime.V), m.Properties)
+			text += fmt.Sprintln(m.Key == nil, string(m.Key), m.Value == nil, string(m.Value), m.Position.Batch, m.BatchSize, int64(m.PublishTime), m.EventTime.Valid, int64(m.EventTime.V), m.Properties)
 		}
 		all = append(all, text)
 	}
 }
 
-type layersOnly struct{ *decoding }
+// oracleOf decodes the input of f without workers, and its change events with the oracle.
+func oracleOf(f *decoding, s Settings) format {
+	in := plainDecoding{f}
+	if !s.hasEvents() {
+		return in
+	}
+	o := newOracle(in, &s)
+	o.vanished = f.events.vanished // of which Close warns
+	return o
+}
 
-func (f layersOnly) Next(rec *Record) error {
-	f.declined.err = f.ahead.in.Next(rec)
-	return f.layers.Next(rec)
+// plainDecoding splits lines and decodes schemas.
+type plainDecoding struct{ *decoding }
+
+func (f plainDecoding) Next(rec *Record) error {
+	if err := f.ahead.in.Next(rec); err != nil {
+		return err
+	}
+	if f.isOfLines {
+		m := lineMessage
+		m.Key, m.Value = splitLine(rec.Text, f.events.decoder.isUnwrapped)
+		rec.Messages = []segments.Message{m}
+	}
+	if f.schemas != nil {
+		return f.schemas.decodeRecord(rec)
+	}
+	return nil
+}
+
+// batching gives records the shapes that Pulsar has: in turn a message of its own, a part of a batch, and a whole
+// batch, which repeats the messages of the two records before it.
+type batching struct {
+	format
+	earlier []segments.Message
+	memory  arena.Messages
+}
+
+func (f *batching) Next(rec *Record) error {
+	if err := f.format.Next(rec); err != nil {
+		return err
+	}
+	f.earlier = append(f.earlier, f.memory.Clone(rec.Messages)...)
+	switch len(f.earlier) {
+	case 2:
+		rec.ID = segments.Some(segments.Position{Batch: 1})
+	case 3:
+		rec.Messages, rec.Batch = f.earlier, true
+		f.earlier = nil
+	}
+	return nil
 }
 
 func wantSameOutcomes(t *testing.T, bits uint16, records []keyValue) {
 	s := settingsOf(bits)
 	in := inputOf(s, records)
-	want := outcomes(s, in, -1)
+	isBatched := s.Name != Debezium && bits>>13&3 == 3
+	want := outcomes(s, in, -1, isBatched)
 	for _, chunks := range []int{0, 3} {
-		got := outcomes(s, in, chunks)
+		got := outcomes(s, in, chunks, isBatched)
 		for i := range max(len(got), len(want)) {
 			if i >= min(len(got), len(want)) || got[i] != want[i] {
 				t.Fatalf("%+v, %d chunks ahead:\n got %q\nwant %q", s, chunks, got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
@@ -218,7 +271,7 @@ func varied(random *rand.Rand, text string) string {
 	return text[:at] + string([]byte{byte(random.IntN(1 << random.IntN(9)))}) + text[at+1:]
 }
 
-func TestShortcutsMakeWhatTheLayersMake(t *testing.T) {
+func TestDamagedEventsAreDecodedAsByTheOracle(t *testing.T) {
 	for seed := range uint64(140) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		bits, samples := uint16(random.Uint32()), jsonSamples
@@ -237,11 +290,11 @@ func TestShortcutsMakeWhatTheLayersMake(t *testing.T) {
 }
 
 func TestALargeRecordKeepsItsPlace(t *testing.T) {
-	large := keyValue{sampleKey, `{"op":"c","after":{"a":"` + strings.Repeat("a", shortcutBytes) + `"}}`}
+	large := keyValue{sampleKey, `{"op":"c","after":{"a":"` + strings.Repeat("a", workerBytes) + `"}}`}
 	wantSameOutcomes(t, 0, []keyValue{jsonSamples[0], large, jsonSamples[2]})
 }
 
-func FuzzShortcuts(f *testing.F) {
+func FuzzDecoding(f *testing.F) {
 	for i, r := range jsonSamples {
 		f.Add(uint16(i*0x406), r[0], r[1])
 	}
@@ -257,7 +310,7 @@ func FuzzShortcuts(f *testing.F) {
 	})
 }
 
-// ordinary are the records that shortcuts are for.
+// ordinary are the records that must be fast.
 var ordinary = map[string]struct {
 	Settings
 	record keyValue

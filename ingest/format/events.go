@@ -1,0 +1,147 @@
+package format
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// events turns the changes of an input into the messages of its records, in order. It keeps all that depends on
+// earlier events. A record keeps its place, and has no messages if its event is about no row.
+type events struct {
+	unit    Unit
+	decoder *eventDecoder  // for records that no worker has decoded
+	connect schema.Connect // gives all records with the same schema the same Record.Types
+
+	table        table // of the first event
+	isShared     bool  // other events are of another table
+	marksDeletes bool  // unwrapped rows say whether they were deleted
+	vanished     vanished
+
+	// Of the current record.
+	messages []segments.Message
+	unsent   []string // columns that the last message lacks
+}
+
+func newEvents(s *Settings) *events {
+	return &events{unit: s.Unit(), decoder: newEventDecoder(s), vanished: make(vanished)}
+}
+
+// decode replaces the events of a record by their messages. A bad record keeps its events.
+func (f *events) decode(rec *Record) error {
+	f.begin()
+	for _, m := range rec.Messages {
+		c := change{message: m}
+		err := f.decoder.decode(&c)
+		if len(rec.Messages) > 1 { // the decoder reuses its memory
+			c.message.Key, c.message.Value = bytes.Clone(c.message.Key), bytes.Clone(c.message.Value)
+		}
+		if applyErr := f.apply(rec, &c); err == nil {
+			err = applyErr
+		}
+		if err != nil {
+			return f.unit.BadRecord(rec, err)
+		}
+	}
+	f.end(rec)
+	return nil
+}
+
+// accept is decode for a record of one event, which a worker has decoded. If it reports false, decode says why.
+func (f *events) accept(rec *Record, c *change) bool {
+	f.begin()
+	if f.apply(rec, c) != nil {
+		return false
+	}
+	f.end(rec)
+	return true
+}
+
+func (f *events) begin() { f.messages, f.unsent = f.messages[:0], nil }
+
+// apply remembers what a change says about the input, and adds its messages. Remembering it twice does no harm.
+func (f *events) apply(rec *Record, c *change) error {
+	if w := c.wrapper; w != nil && w.schema != nil {
+		if w.types == nil {
+			_, _ = f.connect.Plain(w.schema, null) // the parser has checked the schema
+			w.types = f.connect.Types()
+		}
+		rec.Types = w.types
+	}
+	if c.table != nil {
+		rec.Order = c.order
+		f.see(c.table)
+	}
+	f.marksDeletes = f.marksDeletes || c.marksDeletes
+	if c.oldKey != nil {
+		deleted := c.message
+		deleted.Key, deleted.Value = c.oldKey, nil
+		f.add(&deleted, nil)
+	}
+	switch c.kind {
+	case rowChange:
+		f.add(&c.message, c.unsent)
+	case truncation:
+		f.truncate(rec, *c.table)
+		f.add(&c.message, nil)
+	case noDocument:
+		return f.vanished.add(c.message.Key)
+	case keylessNull:
+		if !f.marksDeletes {
+			return errors.New("a null without a key: nothing says which row was deleted; " +
+				"set delete.tombstone.handling.mode=rewrite for the transform")
+		}
+	}
+	isEntry := len(rec.Messages) == 1 && (!rec.ID.Valid || rec.ID.V.Batch < 0)
+	if !isEntry && (c.oldKey != nil || c.kind == truncation) {
+		return errors.New("the event deletes another key, for which its batch has no place")
+	}
+	return nil
+}
+
+func (f *events) add(m *segments.Message, unsent []string) {
+	f.messages, f.unsent = append(f.messages, *m), unsent
+	if len(f.vanished) > 0 {
+		delete(f.vanished, string(m.Key))
+	}
+}
+
+// end gives a record the messages that were added.
+func (f *events) end(rec *Record) {
+	if len(f.messages) > len(rec.Messages) {
+		rec.Batch = true
+		makeBatch(f.messages)
+	}
+	rec.Messages, rec.Unsent = f.messages, f.unsent
+	rec.hasTypedKeys = !f.decoder.keysAsWritten
+	if !f.decoder.isUnwrapped {
+		rec.Types = rowType(rec.Types)
+	}
+}
+
+// rowType is the type of the rows in events of a type, or nil.
+func rowType(event *declared.Type) *declared.Type {
+	if event == nil {
+		return nil
+	}
+	for i := range event.Fields {
+		if f := &event.Fields[i]; f.Name == "after" && f.Type.Kind == declared.Struct {
+			return &f.Type
+		}
+	}
+	return nil
+}
+
+// makeBatch gives the messages of one event the indexes of a batch. Only the first keeps the
+// sequence, by which the event is recognized: the others would be its duplicates.
+func makeBatch(messages []segments.Message) {
+	for i := range messages {
+		messages[i].Position.Batch, messages[i].BatchSize = int32(i), int32(len(messages))
+		if i > 0 {
+			messages[i].Sequence = segments.Null[int64]{}
+		}
+	}
+}

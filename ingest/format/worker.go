@@ -1,0 +1,112 @@
+package format
+
+import (
+	"encoding/json/jsontext"
+
+	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+)
+
+// worker decodes records before it is their turn, on any goroutine; see decoding. Its results are valid until reset.
+type worker struct {
+	isOfLines bool
+	schemas   *schemas      // nil without Avro and Protobuf
+	events    *eventDecoder // nil without change events
+
+	selection schema.Selection
+	sorter    keySorter
+	memory    arena.Of[byte]
+	size      int // of the results
+}
+
+// decoded is what a worker has made of a record with one message.
+type decoded struct {
+	ok     bool // false: the record must be decoded in its turn
+	change      // only has the message, unless the record is a change event
+	types  *declared.Type
+
+	isRevised, hasTypedKey bool
+}
+
+// workerBytes bounds the memory of a worker. It takes no larger record, and no more records once its results are so large.
+const workerBytes = 1 << 20
+
+func newWorker(s *Settings) *worker {
+	w := &worker{isOfLines: s.Name == Debezium}
+	if s.Schemas != nil {
+		w.schemas = newSchemas(s)
+		w.schemas.reader = w.schemas.reader.Ahead(workerBytes)
+		w.schemas.keyOf = w.decodedKey
+	}
+	if s.hasEvents() {
+		w.events = newEventDecoder(s)
+		w.selection.Paths = valuePaths(s)
+	}
+	return w
+}
+
+func (w *worker) reset() {
+	w.memory.Reset()
+	w.size = 0
+}
+
+func (w *worker) decode(p *pending) {
+	d := &p.decoded
+	*d = decoded{types: p.Types, isRevised: p.IsRevised, hasTypedKey: p.hasTypedKeys}
+	switch {
+	case w.size > workerBytes:
+	case w.isOfLines:
+		d.message = lineMessage
+		d.ok = w.events.scanLine(p.Text) && w.events.interpret(&d.change) == nil
+	case len(p.Messages) != 1:
+	case w.schemas != nil:
+		d.message = p.Messages[0]
+		d.ok = w.withSchema(d)
+	default:
+		d.message = p.Messages[0]
+		d.ok = w.events.decode(&d.change) == nil
+	}
+	if d.ok {
+		d.message.Key, d.message.Value, d.oldKey = w.keep(d.message.Key), w.keep(d.message.Value), w.keep(d.oldKey)
+	}
+}
+
+// keep copies bytes out of the memory that a decoder reuses.
+func (w *worker) keep(b []byte) []byte {
+	w.size += len(b)
+	return w.memory.Clone(b)
+}
+
+// withSchema decodes a message of Avro or Protobuf.
+func (w *worker) withSchema(d *decoded) bool {
+	var rec Record
+	m := &d.message
+	w.schemas.json.made = w.schemas.json.made[:0]
+	header := takeHeader(m, schema.ValueHeader)
+	if w.schemas.decodeKey(&rec, m) != nil {
+		return false
+	}
+	// Of an event in Avro, only the members that the parser needs are written as JSON.
+	if e := w.events; e != nil && !e.isUnwrapped && header == nil && len(m.Value) > 0 {
+		v, ok := w.schemas.reader.Select(m.Value, &w.selection)
+		if ok && e.parseKey(m.Key) == nil && e.takeMembers(w.selection.Values) {
+			d.types, d.isRevised = v.Types, d.isRevised || rec.IsRevised || v.IsRevised
+			return e.interpret(&d.change) == nil
+		}
+	}
+	err := w.schemas.decodeValue(&rec, m, header)
+	d.types, d.isRevised, d.hasTypedKey = rec.Types, d.isRevised || rec.IsRevised, rec.hasTypedKeys
+	return err == nil && (w.events == nil || w.events.decode(&d.change) == nil)
+}
+
+// decodedKey is jsonText.key for compact JSON.
+func (w *worker) decodedKey(key jsontext.Value) ([]byte, error) {
+	if key.Kind() == '0' {
+		return key, nil
+	}
+	if sorted, ok := w.sorter.sort(key); ok {
+		return sorted, nil
+	}
+	return w.schemas.json.key(key)
+}
