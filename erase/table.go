@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/segments/parquet"
 )
 
 // table is a table of a topic, with the files of all its versions and of runs that were killed.
@@ -68,6 +69,7 @@ func (t *table) look(ctx context.Context) ([]Held, error) {
 		has, err := t.isIn(ctx, m, e)
 		if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 			t.origin.cellsOf().missedTable = true
+			t.hasKeys = errors.Is(err, parquet.ErrFile) // a damaged file may have them, and a purge deletes it
 			return nil, fmt.Errorf("%s: %w", e.Key, err)
 		}
 		if has {

@@ -86,7 +86,9 @@ func (w *world) rollBack(d dice) {
 		fail("a publish to the table of another history came to %v, want it refused without a change", err)
 	}
 	w.wantDamagedTable()
-	same("a rebuild tells of the other history", w.publishToLake(jobs.PublishOptions{Rebuild: true}).HadOtherHistory, true)
+	rebuilt := w.publishToLake(jobs.PublishOptions{Rebuild: true})
+	same("a rebuild tells of the other history", rebuilt.HadOtherHistory, true)
+	w.tables[lake].takeover = fmt.Sprintf("_delta_log/%020d.json", rebuilt.TableVersion)
 	w.reach("a store rolled back")
 }
 
@@ -121,7 +123,8 @@ func (w *world) loseObject(d dice) {
 		t.whole[key] = t.file(key)
 	}
 	must(w.lake.Delete(ctx, key))
-	if needed, isFile := files[key]; d.oneIn(2) {
+	isCut := d.oneIn(2)
+	if needed, isFile := files[key]; isCut {
 		if !isFile {
 			needed = int64(len(body)) - 1 // the end of the last line is not needed
 		}
@@ -135,9 +138,32 @@ func (w *world) loseObject(d dice) {
 		w.tell("%s of the table is lost", key)
 	}
 	w.wantDamagedTable()
-	same("a publish tells of the repair", w.publishToLake(jobs.PublishOptions{}).Repaired > 0, true)
+	// Without the entry of a rebuild, the table is again that of the other history, which a publish must not replace unasked.
+	repair := jobs.PublishOptions{Rebuild: w.tables[lake].takeover == key}
+	same("a publish tells of the repair", w.publishToLake(repair).Repaired > 0, true)
+	if isCut && publish.SegmentOf(key) != "" {
+		w.purgeCutFile(key)
+	}
 	w.verify(false)
 	w.reach("a table repaired")
+}
+
+// purgeCutFile follows the advice of verify about a cut file that only old versions of the table name. Nobody can
+// tell whether that file has an erased key.
+func (w *world) purgeCutFile(key string) {
+	if w.Head().ErasedIn == 0 {
+		return
+	}
+	w.tell("erase --finish")
+	r, err := w.jobs.Erase(ctx, w.Topic.Topic, nil, jobs.EraseOptions{Finish: true})
+	if !errors.Is(err, erase.ErrHeld) {
+		must(err)
+	}
+	for _, h := range r.Held {
+		if strings.Contains(h.Reason, key) {
+			fail("the erasure still waits for %+v", h)
+		}
+	}
 }
 
 func (w *world) wantDamagedTable() {

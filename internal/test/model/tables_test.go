@@ -33,6 +33,8 @@ type table struct {
 
 	// whole has the rows of the files that were cut. What is left of such a file may have any of them.
 	whole map[string][]row
+
+	takeover string // the log entry of the last rebuild that replaced another history
 }
 
 func (w *world) takePublish(d dice) {
