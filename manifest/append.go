@@ -23,6 +23,7 @@ type Append struct {
 	ProducerCutoff segments.Millis
 
 	Sources []Source // named inputs, with all their lines that are in now
+	Forget  []string // names of sources that are deleted; only those that SourcesWithPrefix yields can be
 	Reading Reading
 	Merged  *Merged       // the next turn of such a source, or nil
 	Types   declared.Type // of the rows, as far as their input declares them
@@ -41,7 +42,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if m.Last != e.After {
 		return conflict("its last entry is %s, not %s", m.Last, e.After)
 	}
-	if len(e.Segments) == 0 && len(e.Sources) == 0 && e.Merged == nil && e.Reading.Text == "" && e.Comparison == nil {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Forget) == 0 && e.Merged == nil && e.Reading.Text == "" && e.Comparison == nil {
 		return broken("an append without segments")
 	}
 	if len(e.Segments) > 0 {
@@ -64,26 +65,16 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if err := changeList(ctx, m, &m.lists.Producers, "producers", producers...); err != nil {
 		return err
 	}
-	sources, err := m.declare(ctx, e.Types)
+	own, err := m.declare(ctx, e.Types)
 	if err != nil {
 		return err
 	}
-	sources = append(sources, e.Reading.changes(m)...)
+	own = append(own, e.Reading.changes(m)...)
 	records, err := e.Comparison.apply(ctx, m)
 	if err != nil {
 		return err
 	}
-	for _, s := range slices.Concat(e.Sources, records) {
-		if known, ok, err := m.Source(ctx, s.Name); err != nil {
-			return err
-		} else if !ok || s.replaces(known) {
-			sources = append(sources, put(s))
-		}
-		if s.Log != nil {
-			m.LastLog = s.Name
-		}
-	}
-	return changeList(ctx, m, &m.lists.Sources, "sources", sources...)
+	return m.changeSources(ctx, slices.Concat(e.Sources, records), e.Forget, own)
 }
 
 func (e Append) addTransactions(ctx context.Context, m *Manifest) error {

@@ -23,8 +23,7 @@ func many(n int) *Manifest {
 		m.Last, m.MaxRead = through, through
 	}
 	slices.SortFunc(m.lists.Producers.Items, func(a, b Producer) int {
-		x, y := a.key(), b.key()
-		return bytes.Compare(x[:], y[:])
+		return a.key().compare(b.key())
 	})
 	return m
 }

@@ -3,6 +3,7 @@ package manifest
 import (
 	"context"
 	"iter"
+	"path"
 	"strings"
 )
 
@@ -20,6 +21,9 @@ func (m *Manifest) names(ctx context.Context, object string) (bool, error) {
 
 func (m *Manifest) looksUp(ctx context.Context, object string) (bool, error) {
 	if rest, isNode := strings.CutPrefix(object, "p/"); isNode {
+		if strings.HasPrefix(path.Base(rest), sortedSourcesList+"_") {
+			return m.hasSortedNode(ctx, object)
+		}
 		var first key
 		parts := strings.Split(rest, "_")
 		if len(parts) != 4 || first.UnmarshalText([]byte(parts[1])) != nil {
@@ -146,7 +150,7 @@ func (l lists) nodes(next lists) []nodesOf {
 		pair(l.Originals, next.Originals), pair(l.Compacted, next.Compacted), pair(l.Ledgers, next.Ledgers),
 		pair(l.Producers, next.Producers), pair(l.Sources, next.Sources),
 		pair(l.Transactions, next.Transactions), pair(l.Aborts, next.Aborts),
-		pair(l.Erasures, next.Erasures),
+		pair(l.Erasures, next.Erasures), pair(l.SortedSources, next.SortedSources),
 	}
 }
 

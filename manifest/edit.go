@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -71,7 +70,7 @@ func apply(ctx context.Context, base *Manifest, c Change) (*Manifest, error) {
 
 // changeList makes changes to a list of m.
 func changeList[T item](ctx context.Context, m *Manifest, l *list[T], name string, changes ...change[T]) (err error) {
-	slices.SortFunc(changes, func(a, b change[T]) int { return bytes.Compare(a.from[:], b.from[:]) })
+	slices.SortFunc(changes, func(a, b change[T]) int { return a.from.compare(b.from) })
 	*l, err = withChanges(ctx, m.nodes, *l, name, changes...)
 	return err
 }

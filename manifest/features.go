@@ -46,6 +46,7 @@ var features = []feature{
 	cellRules,
 	keySpelling,
 	mergedPartitions,
+	sortedSources,
 }
 
 // allFeatures returns all features that this program knows.

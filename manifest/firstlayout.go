@@ -159,10 +159,7 @@ func (t *Topic) readPart(ctx context.Context, part node, v any) error {
 }
 
 func sortedList[T item](items []T) list[T] {
-	slices.SortFunc(items, func(a, b T) int {
-		x, y := a.key(), b.key()
-		return bytes.Compare(x[:], y[:])
-	})
+	slices.SortFunc(items, func(a, b T) int { return a.key().compare(b.key()) })
 	return list[T]{Items: items}
 }
 

@@ -34,7 +34,8 @@ func (m *Manifest) check() error {
 // check checks the items that are in the manifest itself.
 func (l *lists) check() error {
 	return cmp.Or(checkItems(l.Originals.Items), checkItems(l.Compacted.Items), checkItems(l.Ledgers.Items),
-		checkItems(l.Producers.Items), checkItems(l.Sources.Items), checkItems(l.Transactions.Items), checkItems(l.Aborts.Items), checkItems(l.Erasures.Items))
+		checkItems(l.Producers.Items), checkItems(l.Sources.Items), checkItems(l.Transactions.Items), checkItems(l.Aborts.Items), checkItems(l.Erasures.Items),
+		checkItems(l.SortedSources.Items))
 }
 
 // Check reads all lists, also what is in memory already, and checks them. Those of segments
@@ -44,7 +45,8 @@ func (m *Manifest) Check(ctx context.Context) error {
 	again.nodes = &nodes{topic: m.nodes.topic, cache: new(cache)}
 	m = &again
 	if err := cmp.Or(readList(ctx, m.nodes, m.lists.Ledgers), readList(ctx, m.nodes, m.lists.Producers), readList(ctx, m.nodes, m.lists.Sources),
-		readList(ctx, m.nodes, m.lists.Transactions), readList(ctx, m.nodes, m.lists.Aborts), readList(ctx, m.nodes, m.lists.Erasures)); err != nil {
+		readList(ctx, m.nodes, m.lists.Transactions), readList(ctx, m.nodes, m.lists.Aborts), readList(ctx, m.nodes, m.lists.Erasures),
+		readList(ctx, m.nodes, m.lists.SortedSources)); err != nil {
 		return err
 	}
 	for _, tier := range []struct {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -62,59 +61,6 @@ func (n node) key() key      { return n.First }
 func (n node) sum() Totals   { return n.Sum }
 func (n node) check() error  { return checkObject(n.Object, "p/") }
 func (n node) names() string { return n.Object }
-
-// key orders the items of a list. Segments, ledgers and aborts are in order of position,
-// transactions in order of id, and what has a name is in order of a digest of it.
-type key [keyBytes + 1]byte
-
-// keyBytes is what is stored of a key. The byte after them is 0 in all keys but endKey, since any
-// 16 bytes can be the id of a transaction.
-const keyBytes = 16
-
-// endKey is above the keys of all items.
-var endKey = key(bytes.Repeat([]byte{0xff}, len(key{})))
-
-func keyOf(high, low uint64) (k key) {
-	binary.BigEndian.PutUint64(k[:8], high)
-	binary.BigEndian.PutUint64(k[8:], low)
-	return k
-}
-
-func digestKey(digest []byte) (k key) {
-	copy(k[:keyBytes], digest)
-	return k
-}
-
-func positionKey(p segments.Position) key { return keyOf(uint64(p.Ledger+1), uint64(p.Entry+1)) }
-
-func nameKey(name string) key {
-	sum := sha256.Sum256([]byte(name))
-	return digestKey(sum[:])
-}
-
-// next is the lowest key above k.
-func (k key) next() key {
-	high, low := binary.BigEndian.Uint64(k[:8]), binary.BigEndian.Uint64(k[8:])
-	if low++; low == 0 {
-		if high++; high == 0 {
-			return endKey
-		}
-	}
-	return keyOf(high, low)
-}
-
-func (k key) before(other key) bool { return bytes.Compare(k[:], other[:]) < 0 }
-
-func (k key) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, k[:keyBytes]), nil }
-
-func (k *key) UnmarshalText(text []byte) error {
-	b, err := hex.AppendDecode(nil, text)
-	if err != nil || len(b) != keyBytes {
-		return fmt.Errorf("bad key %.40q", text)
-	}
-	*k = digestKey(b)
-	return nil
-}
 
 // below counts the items whose keys are below k.
 func below[T item](items []T, k key) int {
@@ -205,7 +151,7 @@ func loadNode[T item](ctx context.Context, n *nodes, ref node) (l loaded[T], err
 		err = checkItems(l.items)
 	}
 	if err == nil && (len(l.items) == 0 || l.items[0].key() != ref.First) {
-		err = fmt.Errorf("it does not begin at %x", ref.First[:keyBytes])
+		err = fmt.Errorf("it does not begin at %s", ref.First)
 	}
 	if err != nil {
 		return loaded[T]{}, &segments.CorruptError{Object: ref.Object, Batch: -1, Err: err}
@@ -533,7 +479,7 @@ func add[T item](n *nodes, name string, items []T) ([]node, error) {
 		first := items[begin].key()
 		ref := node{
 			First: first, Bytes: int64(len(body)), SHA256: hex.EncodeToString(digest[:]), Sum: sum,
-			Object: fmt.Sprintf("p/%s/%s_%x_%s_%x", n.job, name, first[:keyBytes], n.commit, digest[:4]),
+			Object: fmt.Sprintf("p/%s/%s_%x_%s_%x", n.job, name, first.short(), n.commit, digest[:4]),
 		}
 		n.fresh[ref.Object] = body
 		refs = append(refs, ref)

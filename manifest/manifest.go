@@ -140,6 +140,8 @@ type lists struct {
 	Transactions list[interval] `json:"transactions,omitzero"`
 	Aborts       list[abort]    `json:"aborts,omitzero"` // of the retained originals
 	Erasures     list[Erasure]  `json:"erasures,omitzero"`
+
+	SortedSources list[sortedSource] `json:"sortedsources,omitzero"`
 }
 
 // Originals yields the originals that have a part of r, in order. They are shared: a caller
@@ -244,11 +246,6 @@ func (m *Manifest) Producer(ctx context.Context, name string) (Producer, bool, e
 
 // Producers is the number of known producers. Some may have expired.
 func (m *Manifest) Producers() int64 { return m.lists.Producers.sum().Items }
-
-// Source returns a named input, or false if it is new.
-func (m *Manifest) Source(ctx context.Context, name string) (Source, bool, error) {
-	return getItem(ctx, m.nodes, m.lists.Sources, nameKey(name))
-}
 
 // Transactions returns what the topic knows around a transaction: the interval that has it, or
 // the last one before it, and the first one after it, as far as they are of its coordinator.

@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -59,7 +58,7 @@ func listParts[T item](ctx context.Context, n *nodes, l list[T], least int) (par
 // partOf returns an item of a list that is in order of position.
 func partOf[T item](it T) Part {
 	k := it.key()
-	after := segments.At(int64(binary.BigEndian.Uint64(k[:8]))-1, int64(binary.BigEndian.Uint64(k[8:]))-1)
+	after := segments.At(int64(k.high)-1, int64(k.low)-1)
 	return Part{after, it.sum()}
 }
 

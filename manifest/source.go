@@ -25,6 +25,9 @@ type Source struct {
 	// Changed is the ctime of a file whose state this is, in nanoseconds; 0: unknown.
 	Changed uint64 `json:"changed,string,omitempty"`
 
+	// GoneSince is when a file whose state this is was first found to be gone, or zero.
+	GoneSince time.Time `json:"gone_since,omitzero"`
+
 	Log *Log `json:"log,omitempty"` // nil if its lines are not offsets
 }
 

@@ -43,7 +43,10 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, files []*File) (lag.Backlog, error) {
 	var set *fileSet
 	if m != nil {
-		set = newFileSet(&target{Import: &source.Import{Job: j.Job, Latest: m}})
+		var err error
+		if set, err = loadFileSet(ctx, &target{Import: &source.Import{Job: j.Job, Latest: m}}, files); err != nil {
+			return lag.Backlog{}, err
+		}
 	}
 	left := lag.None
 	for _, f := range files {

@@ -66,7 +66,9 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 			batch, size = append(batch, i), size+min(f.Size, smallBytes)
 		}
 		if len(batch) == batchFiles || size >= batchBytes || i == len(in.Files)-1 {
-			if err := t.addBatch(ctx, working, in, batch, set, files); err != nil {
+			err := t.addBatch(ctx, working, in, batch, set, files)
+			set.save(working, in.Files, err != nil || i == len(in.Files)-1)
+			if err != nil {
 				return err
 			}
 			batch, size = nil, 0
@@ -94,7 +96,6 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 	}
 	readAhead(ctx, files)
 	results, err := ingest.RunAll(working, t.Topic, inputs)
-	defer set.save(working)
 	for n, result := range results {
 		f, i, before := files[n], batch[n], t.Result.Messages
 		t.Add(&result)

@@ -25,9 +25,12 @@ import (
 // A file that has not changed since it was read is not read again. A nil set knows no file.
 type fileSet struct {
 	*target
+	summary summary           // as the import has found it
 	members map[string]member // by File.ID
 	states  []manifest.Source // that are not stored yet
 	aliases []manifest.Source // likewise
+
+	hasSaved bool // states, so that the summary is out of date
 }
 
 // member is what the topic had of a file before the import.
@@ -35,9 +38,15 @@ type member struct {
 	id    string // under which the topic knows it
 	isOld bool   // it was read to its end
 	size  int64  // the largest that it has had
+
+	isRead bool // the topic has all of it as it is now; this also follows the import
 }
 
-func newFileSet(t *target) *fileSet { return &fileSet{target: t, members: make(map[string]member)} }
+// loadFileSet returns the set of the target's source, for an import that has found some files.
+func loadFileSet(ctx context.Context, t *target, files []*File) (*fileSet, error) {
+	s := &fileSet{target: t, members: make(map[string]member)}
+	return s, s.loadSummary(ctx, files)
+}
 
 // openFileSet returns the set of files that the source names, or nil if it names none. With several files it
 // becomes a set: the file that was ingested alone keeps its count. Objects are a set from the first one on.
@@ -45,7 +54,10 @@ func (t *target) openFileSet(ctx context.Context, in Found) (*fileSet, error) {
 	if t.Source == "" || in.Files[0].ID == "" || !countsLines(t.Format) {
 		return nil, nil
 	}
-	s := newFileSet(t)
+	s, err := loadFileSet(ctx, t, in.Files)
+	if err != nil {
+		return nil, err
+	}
 	if _, known, err := t.Latest.Source(ctx, t.Source+":"); known || err != nil {
 		return s, err
 	}
@@ -88,28 +100,43 @@ func (s *fileSet) has(ctx context.Context, f *File) (bool, error) {
 	if s == nil {
 		return false, nil
 	}
+	if s.members[f.ID].isRead {
+		return true, nil
+	}
 	id, known, isOld, err := s.identify(ctx, f)
-	s.members[f.ID] = member{id: id, isOld: isOld, size: known.Lines}
-	state := s.state(f)
-	return isOld && known.Last == state.Last && (known.Changed == 0 || known.Changed == state.Changed), err
+	isSame := known.Last == manifest.Fingerprint{Line: f.Size, Digest: f.stamp} && (known.Changed == 0 || known.Changed == f.changed)
+	s.members[f.ID] = member{id: id, isOld: isOld, size: known.Lines, isRead: isOld && isSame}
+	return isOld && isSame, err
 }
 
 // read notes a file that was read to its end. Its state is that from before, because it may have grown meanwhile.
 func (s *fileSet) read(f *File, result *ingest.Result) {
 	if s != nil && f.stream == nil && result.Lacks == 0 && !result.Waits {
 		s.states = append(s.states, s.state(f))
+		m := s.members[f.ID]
+		m.isRead = true
+		s.members[f.ID] = m
 	}
 }
 
-// save stores the states of the files that were read.
-func (s *fileSet) save(ctx context.Context) {
-	if s == nil || len(s.states) == 0 {
+// save stores the states of the files that were read, and with the last batch of an import its summary.
+func (s *fileSet) save(ctx context.Context, files []*File, isLast bool) {
+	if s == nil || len(s.states) == 0 && !(isLast && s.hasSaved) {
 		return
 	}
-	if err := s.CommitState(ctx, manifest.Append{Sources: s.states}); err != nil {
-		s.Env.Log.Info("the next run reads these files again, and adds nothing twice", "files", len(s.states), "err", err)
+	edit := manifest.Append{Sources: s.states}
+	var err error
+	if isLast {
+		err = s.summarize(ctx, files, &edit)
 	}
-	s.states = nil
+	if err == nil {
+		err = s.CommitState(ctx, edit)
+	}
+	if err != nil {
+		s.Env.Log.Info("the next run reads these files again, and adds nothing twice", "files", len(s.states), "err", err)
+		return // the states stay, because a summary must not cover a file without one
+	}
+	s.states, s.hasSaved = nil, true
 }
 
 // explain adds the way out to the error of a file that was read before.
@@ -121,25 +148,31 @@ func (s *fileSet) explain(f *File, err error) error {
 	return err
 }
 
-// warnOfLate warns of new files and lines that belong before old ones.
+// warnOfLate warns of new files and lines that belong before old ones, even if those are gone.
 func (s *fileSet) warnOfLate(files []*File, results []source.FileResult) {
 	if s == nil {
 		return
 	}
 	var late *File
+	warn := func(before string) {
+		what := "a new file"
+		if s.members[late.ID].isOld {
+			what = "a file that has grown"
+		}
+		s.Warn(what+" comes before one that was added earlier; its messages replace newer ones of the same keys, unless the topic has order=event_time",
+			"file", late.Name, "before", before)
+		late = nil
+	}
 	for i, f := range files {
 		if s.members[f.ID].isOld && late != nil {
-			what := "a new file"
-			if s.members[late.ID].isOld {
-				what = "a file that has grown"
-			}
-			s.Warn(what+" comes before one that was added earlier; its messages replace newer ones of the same keys, unless the topic has order=event_time",
-				"file", late.Name, "before", f.Name)
-			late = nil
+			warn(f.Name)
 		}
 		if results[i].Messages > 0 {
 			late = cmp.Or(late, f)
 		}
+	}
+	if late != nil && s.isBelowMark(late) {
+		warn(s.summary.Mark)
 	}
 }
 

@@ -57,15 +57,22 @@ var (
 	digits       = regexp.MustCompile(`[0-9]+`)
 )
 
-// sortByName sorts files folder by folder, so a/z comes before a.csv. day=9/ comes before day=10/, because the
-// programs that write such folders add no zeros.
+// sortByName sorts files by their sortKey.
 func sortByName(files []*File) {
 	keys := make(map[*File]string, len(files))
 	for _, f := range files {
-		padded := numberColumn.ReplaceAllStringFunc(f.ID, func(n string) string { return fmt.Sprintf("=%021s", n[1:]) })
-		keys[f] = strings.ReplaceAll(padded, "/", "\x00")
+		keys[f] = sortKey(f.ID)
 	}
 	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(keys[a], keys[b]) })
+}
+
+// sortKey orders paths folder by folder, so a/z comes before a.csv. day=9/ comes before day=10/, because the
+// programs that write such folders add no zeros.
+func sortKey(id string) string {
+	if strings.Contains(id, "=") {
+		id = numberColumn.ReplaceAllStringFunc(id, func(n string) string { return fmt.Sprintf("=%021s", n[1:]) })
+	}
+	return strings.ReplaceAll(id, "/", "\x00")
 }
 
 // lacksZeros reports whether two names are in their order only because a number is short, as 10.csv and 9.csv.

@@ -67,3 +67,21 @@ func mayBeEmpty(from string) bool {
 	info, err := os.Stat(folder)
 	return err == nil && info.IsDir()
 }
+
+// rootOf returns the folder or the file that from names, in the form of asFolder. A pattern has the folder before its
+// first wildcard.
+func rootOf(from string) string {
+	if m := bucketAddress.FindStringSubmatch(from); m != nil {
+		from = m[1] + "/" + m[2] // the parameters may change
+	}
+	if i := strings.IndexAny(from, wildcards); i >= 0 {
+		from = from[:strings.LastIndexAny(from[:i], "/"+string(filepath.Separator))+1]
+	}
+	return asFolder(from)
+}
+
+// lists reports whether an address of a bucket would find the object with an ID, if there were one.
+func lists(address, id string) bool {
+	m := bucketAddress.FindStringSubmatch(address)
+	return m != nil && contains(m[1]+"/"+m[2], id, true)
+}

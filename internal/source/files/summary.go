@@ -1,0 +1,180 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// summary is what a set knows of its files as a whole. It is committed with the states of the last files of an import.
+// Earlier releases do not update it, which is harmless: all that it says stays true.
+type summary struct {
+	// The first Count files of a listing had this Digest, and were all read to their ends. While a listing begins with
+	// the same files, none of them is looked up, so a new file costs the same in a large folder as in a small one.
+	Count  int    `json:"count"`
+	Digest string `json:"digest"`
+
+	// Mark is the high-water mark: of all files that were read from Place, the ID of the last one in order. A new file
+	// before it is late, even if the files behind it were removed or the set has forgotten it.
+	Mark  string `json:"mark,omitempty"`
+	Place string `json:"place,omitempty"`
+
+	SweptAt time.Time `json:"swept_at,omitzero"` // of the last search for files that are gone
+
+	revision int64 // counts the changes, so that a slow import does not store an older summary
+}
+
+// A large set looks for files that are gone every sweepEvery, and forgets those that all looks have missed for forgetAfter.
+// A single look proves little: a volume may not have been mounted.
+const (
+	sweepEvery  = 7 * 24 * time.Hour
+	forgetAfter = 30 * 24 * time.Hour
+)
+
+func (s *fileSet) summaryName() string { return "\x00files:" + s.Source }
+
+// loadSummary reads the summary, and notes the files that it covers.
+func (s *fileSet) loadSummary(ctx context.Context, files []*File) error {
+	stored, isKnown, err := s.Latest.Source(ctx, s.summaryName())
+	if !isKnown {
+		return err
+	}
+	if err := json.Unmarshal([]byte(stored.Origin), &s.summary); err != nil {
+		return errors.Join(manifest.ErrUnsupported, err)
+	}
+	s.summary.revision = stored.Lines
+	if n := s.summary.Count; n <= len(files) && digestOf(files[:n]) == s.summary.Digest {
+		for _, f := range files[:n] {
+			s.members[f.ID] = member{isOld: true, isRead: true}
+		}
+	}
+	return nil
+}
+
+// digestOf identifies files as they were found.
+func digestOf(files []*File) string {
+	sum := sha256.New()
+	var text []byte
+	for _, f := range files {
+		text = append(append(text[:0], f.ID...), 0)
+		for _, n := range []uint64{uint64(f.Size), f.stamp, f.changed} {
+			text = binary.LittleEndian.AppendUint64(text, n)
+		}
+		sum.Write(text)
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:16])
+}
+
+// summarize adds the new summary to an edit, and the result of a sweep if one is due.
+func (s *fileSet) summarize(ctx context.Context, files []*File, edit *manifest.Append) error {
+	next := s.summary
+	next.Count = slices.IndexFunc(files, func(f *File) bool { return !s.members[f.ID].isRead })
+	if next.Count < 0 {
+		next.Count = len(files)
+	}
+	next.Digest = digestOf(files[:next.Count])
+	for _, f := range slices.Backward(files) {
+		if !s.members[f.ID].isRead {
+			continue
+		}
+		if !s.isBelowMark(f) {
+			next.Mark, next.Place = f.resolved, s.place()
+		}
+		break
+	}
+	now := s.Topic.Now()
+	if next.SweptAt.IsZero() {
+		next.SweptAt = now
+	}
+	if s.Latest.HasManySources() && now.Sub(next.SweptAt).Abs() >= sweepEvery {
+		next.SweptAt = now
+		if err := s.sweep(ctx, files, now, edit); err != nil {
+			return err
+		}
+	}
+	text, err := json.Marshal(next, jsontext.AllowInvalidUTF8(true))
+	edit.Sources = append(slices.Clip(edit.Sources), manifest.Source{Name: s.summaryName(), Lines: next.revision + 1, Origin: string(text)})
+	return err
+}
+
+// place returns the folder that the files of the import come from, or "" if they are in the order of several arguments.
+func (s *fileSet) place() string {
+	from := s.From
+	if from == "" && len(s.Files) == 1 {
+		from = s.Files[0]
+	}
+	if from == "" {
+		return ""
+	}
+	return rootOf(from)
+}
+
+// isBelowMark reports whether a file comes before the high-water mark. Names from another place say nothing about that.
+func (s *fileSet) isBelowMark(f *File) bool {
+	if s.summary.Place == "" || s.summary.Place != s.place() || f.resolved == s.summary.Mark {
+		return false
+	}
+	pair := []*File{{ID: f.resolved}, {ID: s.summary.Mark}}
+	sortByName(pair)
+	return fullLoadsFirst(pair)[0].ID == f.resolved
+}
+
+// sweep adds to an edit which files are gone, which are back, and which are forgotten.
+func (s *fileSet) sweep(ctx context.Context, files []*File, now time.Time, edit *manifest.Append) error {
+	listed, rewritten := make(map[string]bool), make(map[string]bool)
+	for _, f := range files {
+		id, _, _, err := s.identify(ctx, f)
+		if err != nil {
+			return err
+		}
+		listed[s.name("=", id)] = true
+	}
+	s.aliases = nil // those of new files are stored already
+	for _, state := range edit.Sources {
+		rewritten[state.Name] = true
+	}
+	for state, err := range s.Latest.SourcesWithPrefix(ctx, s.Source+"=") {
+		if err != nil {
+			return err
+		}
+		id := strings.TrimPrefix(state.Name, s.Source+"=")
+		file := cmp.Or(state.Origin, id) // an alias goes with its file
+		isGone := !listed[s.name("=", file)] && s.isGone(file)
+		wasGone := !state.GoneSince.IsZero()
+		switch {
+		case rewritten[state.Name]:
+		case !isGone && wasGone:
+			state.GoneSince = time.Time{}
+			edit.Sources = append(edit.Sources, state)
+		case isGone && !wasGone:
+			state.GoneSince = now
+			edit.Sources = append(edit.Sources, state)
+		case isGone && now.Sub(state.GoneSince) >= forgetAfter:
+			edit.Forget = append(edit.Forget, state.Name, s.Source+":"+id)
+		}
+	}
+	return nil
+}
+
+// isGone reports whether a file that the import has not found no longer exists. Its pattern may just not match the file.
+func (s *fileSet) isGone(id string) bool {
+	if !bucketAddress.MatchString(id) {
+		name := filepath.FromSlash(id)
+		_, err := os.Lstat(name)
+		return filepath.IsAbs(name) && errors.Is(err, fs.ErrNotExist)
+	}
+	return slices.ContainsFunc(append([]string{s.From}, s.Files...), func(arg string) bool { return lists(arg, id) })
+}
