@@ -84,9 +84,10 @@ func lineageOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, s *
 }
 
 // lineageOfFiles is for a table that names a version but no commit. It has diverged if it has the file of a segment
-// that this version of the topic lacks.
+// that this version of the topic lacks. A log entry that is cut can name its version and lack its removals, so a partial
+// log proves nothing.
 func lineageOfFiles(ctx context.Context, t *manifest.Topic, s *Snapshot) (lineage, error) {
-	if s.Basis.Version <= 0 || s.Basis.IsStale {
+	if s.Basis.Version <= 0 || s.Basis.IsStale || s.IsPartial {
 		return unproven, nil
 	}
 	basis, err := t.At(ctx, manifest.Version(s.Basis.Version))
