@@ -167,6 +167,10 @@ func (f *mapped) compareKeys(recordKey, key []byte) {
 	case !ok:
 		return
 	case !bytes.Equal(spelled, key):
+		if f.keyMatch == mapping.KeysMatch {
+			f.settings.Warn(fmt.Sprintf("the key of a record is not its column %s, although that of earlier records was; null values are skipped from now on, "+
+				"and earlier ones may have deleted other rows than they meant", quote(f.settings.Key)))
+		}
 		f.keyMatch = mapping.KeysDiffer
 	case isBare && f.keyMatch == "":
 		f.keyMatch = mapping.KeysMatch

@@ -96,6 +96,9 @@ func TestEachLogShowsForItselfWhatItsKeysAre(t *testing.T) {
 	w.add(w.dump(0, "7", "null", "7", `{"id":1}`), "format=kcat", "key=id", "source=by-user")
 	w.add(w.dump(2, "8", "null"), "format=kcat", "source=by-order")
 	w.has("1={id:1} 7={id:7}")
+	w.add(w.dump(3, "9", `{"id":1}`, "7", "null"), "format=kcat", "source=by-order")
+	w.warned("null values are skipped from now on")
+	w.has("1={id:1} 7={id:7}")
 }
 
 func TestMaxwellAndDMSChangeTheirRows(t *testing.T) {
