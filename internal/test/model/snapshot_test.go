@@ -2,10 +2,13 @@ package model_test
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
@@ -46,6 +49,15 @@ func (w *world) takeSnapshot(d dice) {
 	w.tell("snapshot\n%s", model.Text(lines))
 	err := drivers.Ingest(ctx, w.Name(), source.Options{Snapshot: true, AllowMassDelete: true},
 		source.Env{Store: w.Store, Topics: w.Env(), Stdin: strings.NewReader(model.Text(lines))})
+	isNoRow := func(l model.Line) bool {
+		value := jsontext.Value(l.Messages[0].Value)
+		return value.Kind() != '{' || !value.IsValid()
+	}
+	if w.drops && (!w.hasDropped || slices.ContainsFunc(lines, isNoRow)) {
+		same("a snapshot that may have a dropped column is refused", errors.Is(err, ingest.ErrBadInput), true)
+		w.reach("refused: a snapshot that may have a dropped column")
+		return
+	}
 	if len(w.t.OpenTransactions()) > 0 {
 		same("a snapshot waits for open transactions", errors.Is(err, manifest.ErrConflict), true)
 		return

@@ -40,6 +40,7 @@ const (
 	offsets // of one partition, which later imports continue
 	changes // values are events of Debezium
 	merged  // they are in several partitions; those of one import in the same
+	mapped  // values are envelopes, from which the rules of mappedAs take key, row and deletes
 )
 
 var sources = []dialect{
@@ -75,6 +76,38 @@ var sources = []dialect{
 			m.PublishTime, m.Key, cmp.Or(string(m.Value), "null"))
 	})},
 	{"a ledger of Pulsar", format.Settings{Name: format.PulsarOffload}, deletes | publishTimes, offload.Ledger},
+	{"envelopes in a file", mappedAs(format.NDJSON), deletes | mapped, lines("", func(m *segments.Message) string { return string(m.Value) })},
+	{"envelopes in a broker", mappedAs(format.KafkaLog), deletes | publishTimes | offsets | mapped, nil},
+	{"envelopes in merged partitions", mappedAs(format.KafkaLog), deletes | publishTimes | merged | mapped, nil},
+	{"envelopes by kcat", mappedAs(format.Kcat), deletes | publishTimes | offsets | mapped, dump("ts", "payload")},
+}
+
+func mappedAs(name string) format.Settings {
+	return format.Settings{Name: name, Key: "id", Value: "row", DeleteWhen: []string{"gone!="}, Drop: []string{"row.mail"}}
+}
+
+// mappedKeys are the settings of mappedAs in a sync file.
+const mappedKeys = "key: id, value: row, delete-when: 'gone!=', drop: [row.mail]"
+
+// envelope returns the key and the value of a record of a mapped source that means a message. The record of a log has no
+// key, the plain key of its row, or one that names the column. A null value deletes where the product can trust that key.
+func (w *world) envelope(d dice, s *dialect, m *segments.Message) (key, value []byte) {
+	w.drops = true
+	named := fmt.Appendf(nil, `{"id":%q}`, m.Key)
+	if s.has&(offsets|merged) != 0 {
+		key = pick(d, nil, m.Key, named)
+	}
+	isPlain := bytes.Equal(key, m.Key)
+	if m.Value == nil && (bytes.Equal(key, named) || isPlain && w.keysAgree) && !d.oneIn(3) {
+		w.reach("a null value deletes by the key of its record")
+		return key, nil
+	}
+	w.keysAgree = w.keysAgree || isPlain
+	w.hasDropped = w.hasDropped || m.Value != nil
+	if m.Value == nil {
+		return key, fmt.Appendf(nil, `{"id":%q,"gone":%s,"row":{"mail":"m"}}`, m.Key, pick(d, `"2026-01-01"`, "0", "false"))
+	}
+	return key, fmt.Appendf(nil, `{"id":%q,%s"row":{"mail":"m",%s}`, m.Key, pick(d, "", `"gone":null,`), m.Value[1:])
 }
 
 // takeImport adds a few records of the source of the history.
@@ -136,13 +169,16 @@ func (w *world) appendedIn(m *manifest.Manifest, lines []model.Line) []model.Lin
 func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, want []model.Line, lacks bool) {
 	at := segments.At(w.t.Last().Ledger+1, 0)
 	if s.has&offsets != 0 {
-		if at.Entry = w.imported.Entry + 1; at.Entry > 0 && w.t.Last() == w.imported {
-			at.Ledger--
-			w.continued[at.Ledger] = true
-		}
+		at.Entry = w.imported.Entry + 1
 	}
 	t := w.t.Clone()
 	add := func(m segments.Message, sent []byte) {
+		// A partition goes on in its ledger if that is the last one, and has not passed the first offset that gives a row.
+		last := w.t.Last()
+		if len(want) == 0 && s.has&offsets != 0 && !w.imported.IsNone() && last.Ledger == w.imported.Ledger && last.Entry < at.Entry {
+			at.Ledger = last.Ledger
+			w.continued[at.Ledger] = true
+		}
 		m.Position, w.imported, at = at, at, at.NextEntry()
 		want = append(want, model.Line{ID: segments.Some(m.Position), Messages: []segments.Message{m}})
 		t.Ingest(want[len(want)-1:], "", w.Now)
@@ -164,7 +200,25 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 		if s.format.Name == format.PulsarOffload {
 			m.Producer, m.Sequence = segments.Some("pulsar"), segments.Some(int64(w.values))
 		}
-		if lacks = false; s.has&changes == 0 {
+		lacks = false
+		if s.has&mapped != 0 {
+			if s.has&offsets != 0 && d.oneIn(6) {
+				skipped := segments.Message{Position: at, PublishTime: m.PublishTime}
+				if !w.keysAgree {
+					skipped.Key = m.Key
+				}
+				records, at = append(records, skipped), at.NextEntry()
+				w.reach("a null value that identifies no row")
+			}
+			if m.Value == nil {
+				m.EventTime = t.TimeOfDelete(m.Key)
+			}
+			key, value := w.envelope(d, s, &m)
+			add(m, value)
+			records[len(records)-1].Key = key
+			continue
+		}
+		if s.has&changes == 0 {
 			add(m, m.Value)
 			continue
 		}
@@ -205,11 +259,13 @@ func lines(header string, line func(*segments.Message) string) func([]segments.M
 // dump prints records of Kafka, with the names that a tool has for their time and their value.
 func dump(time, value string) func([]segments.Message) []byte {
 	return lines("", func(m *segments.Message) string {
-		text := "null"
-		if m.Value != nil {
-			text = strconv.Quote(string(m.Value))
+		text := func(b []byte) string {
+			if b == nil {
+				return "null"
+			}
+			return strconv.Quote(string(b))
 		}
-		return fmt.Sprintf(`{"topic":"t","partition":0,"offset":%d,%q:%d,"key":%q,%q:%s}`, m.Position.Entry, time, m.PublishTime, m.Key, value, text)
+		return fmt.Sprintf(`{"topic":"t","partition":0,"offset":%d,%q:%d,"key":%s,%q:%s}`, m.Position.Entry, time, m.PublishTime, text(m.Key), value, text(m.Value))
 	})
 }
 

@@ -21,7 +21,7 @@ import (
 func (w *world) takeSync(d dice) {
 	s, from, to := w.nature.source, "from: s3://empty/", pick(d, "", "", lake)
 	var want []model.Line
-	isRespelled := s.has&changes != 0 && w.imported.IsNone() && !w.t.Last().IsNone() // as the keys that the topic has
+	isRespelled := s.has&(changes|mapped) != 0 && w.imported.IsNone() && !w.t.Last().IsNone() // as the keys that the topic has
 	if s.format.Name == format.KafkaLog && !isRespelled && !d.oneIn(3) {
 		var records []segments.Message
 		if records, want, _ = w.drawRecords(d, s); s.has&merged != 0 {
@@ -31,6 +31,10 @@ func (w *world) takeSync(d dice) {
 		}
 		if w.reach("a sync of a broker"); s.has&changes != 0 {
 			from += ", value: debezium"
+		}
+		if s.has&mapped != 0 {
+			from += ", " + mappedKeys
+			w.reach("a sync of envelopes")
 		}
 	}
 	if to != "" {
