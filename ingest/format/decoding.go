@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -32,7 +33,7 @@ func newDecoding(records format, in io.Reader, s *Settings) *decoding {
 	if s.hasEvents() {
 		f.events = newEvents(s)
 	}
-	f.ahead = readAhead{in: records, newWorker: func() *worker { return newWorker(s) }}
+	f.ahead = readAhead{in: records, pool: ahead.NewPool[*chunk](), newWorker: func() *worker { return newWorker(s) }}
 	// The next line of a pipe may take hours, for which those before it must not wait.
 	if s.Name == KafkaLog || sectionOf(in) != nil && (s.Name == Debezium || s.Unit() == Offsets) {
 		f.ahead.maxChunks = chunksAhead()
@@ -93,7 +94,8 @@ func (f *decoding) decodeInTurn(rec *Record) error {
 }
 
 func (f *decoding) close(warn func(string)) {
-	if f.ahead.drop(); f.events != nil {
+	f.ahead.close()
+	if f.events != nil {
 		f.events.vanished.warn(warn)
 	}
 }

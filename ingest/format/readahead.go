@@ -3,9 +3,9 @@ package format
 import (
 	"runtime"
 	"slices"
-	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
 
 // readAhead reads the records of a format in chunks, and lets workers decode the chunks side by side. The format is
@@ -16,10 +16,11 @@ type readAhead struct {
 	newWorker func() *worker
 	maxChunks int // 0: each record is read when it is asked for
 
-	chunks []*chunk // being decoded, in order
-	taken  int      // records of the first one
-	read   int      // chunks so far. The first ones are small and few, so that little is wasted on a caller who stops early
-	spare  []*chunk
+	pool    *ahead.Pool[*chunk]
+	current *chunk // the first one of the pool, once it is decoded
+	taken   int    // records of it
+	read    int    // chunks so far. The first ones are small and few, so that little is wasted on a caller who stops early
+	spare   []*chunk
 
 	last    pending // the record behind the chunks, in the memory of the format
 	err     error   // its error
@@ -37,7 +38,6 @@ type chunk struct {
 	records []pending
 	memory  arena.Messages
 	worker  *worker
-	work    sync.WaitGroup
 }
 
 const (
@@ -55,21 +55,31 @@ func chunksAhead() int {
 
 // next returns the next record, which is valid until the next call.
 func (a *readAhead) next() (*pending, error) {
-	if len(a.chunks) > 0 && a.taken == len(a.chunks[0].records) {
-		a.spare, a.taken = append(a.spare, a.chunks[0]), 0
-		a.chunks = slices.Delete(a.chunks, 0, 1)
+	if a.maxChunks == 0 {
+		return a.takeLast()
 	}
-	if a.taken == 0 {
-		for limit := min(1+a.read/2, a.maxChunks); len(a.chunks) < limit && !a.hasLast; {
+	if a.current == nil || a.taken == len(a.current.records) {
+		a.release()
+		limit := min(1+a.read/2, a.maxChunks)
+		for chunks, _ := a.pool.Pending(); chunks < limit && !a.hasLast; chunks++ {
 			a.readChunk()
 		}
-		if len(a.chunks) == 0 {
+		a.current, _ = a.pool.First()
+		if a.current == nil {
 			return a.takeLast()
 		}
-		a.chunks[0].work.Wait()
 	}
 	a.taken++
-	return &a.chunks[0].records[a.taken-1], nil
+	return &a.current.records[a.taken-1], nil
+}
+
+// release makes the current chunk a spare one, if there is any.
+func (a *readAhead) release() {
+	if a.current != nil {
+		a.spare = append(a.spare, a.current)
+		a.current, a.taken = nil, 0
+		a.pool.Release()
+	}
 }
 
 func (a *readAhead) takeLast() (*pending, error) {
@@ -108,12 +118,13 @@ func (a *readAhead) readChunk() {
 	if len(c.records) == 0 {
 		return
 	}
-	a.chunks, a.spare = append(a.chunks, c), a.spare[:len(a.spare)-1]
-	c.work.Go(func() {
+	a.spare = a.spare[:len(a.spare)-1]
+	a.pool.Start(0, func() *chunk {
 		c.worker.reset()
 		for i := range c.records {
 			c.worker.decode(&c.records[i])
 		}
+		return c
 	})
 }
 
@@ -125,11 +136,20 @@ func sizeOf(rec *Record) int64 {
 	return size
 }
 
-// drop forgets what was read. When it returns, no worker is running.
+// drop forgets what was read, and keeps its memory for the next piece of the input.
 func (a *readAhead) drop() {
-	for _, c := range a.chunks {
-		c.work.Wait()
+	for {
+		a.current, _ = a.pool.First()
+		if a.current == nil {
+			break
+		}
+		a.release()
 	}
-	a.spare = append(a.spare, a.chunks...)
-	a.chunks, a.taken, a.read, a.hasLast = a.chunks[:0], 0, 0, false
+	a.read, a.hasLast = 0, false
+}
+
+// close returns when no worker is running.
+func (a *readAhead) close() {
+	a.drop()
+	a.pool.Close()
 }

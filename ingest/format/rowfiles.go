@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -53,9 +52,6 @@ func (s Settings) delimiter() byte {
 	return 0
 }
 
-// mostAhead is how many chunks are decoded side by side at most. One goroutine takes their records, and keeps no more busy.
-const mostAhead = 8
-
 // openRows opens an input of rows, of which in has the bytes without their compression.
 func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	whole := sectionOf(r.in.r)
@@ -86,8 +82,8 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	}
 	ahead := 0
 	// Close could not end a read that waits for a pipe, and a small file has one chunk.
-	if cores := runtime.GOMAXPROCS(0); cores > 1 && !text.MayWait && in.Size() == bufferBytes {
-		ahead = min(2*cores, mostAhead)
+	if !text.MayWait && in.Size() == bufferBytes {
+		ahead = chunksAhead()
 	}
 	if s.hasPaths() {
 		f := newKeyedRows(file, s, ahead, &r.speller)

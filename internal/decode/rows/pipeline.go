@@ -1,8 +1,10 @@
 package rows
 
 import (
+	"io/fs"
 	"slices"
-	"sync"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
 
 // Decoder makes results of rows. It is for one goroutine, and a result does not depend on other rows.
@@ -24,10 +26,11 @@ type Pipeline[T any] struct {
 	file       File
 	newDecoder func() Decoder[T]
 
-	ready, used chan *batch[T] // to the caller, and back; nil without goroutines
-	err         error          // that follows the last batch
-	current     *batch[T]
-	results     []T // of current, not returned yet
+	pool    *ahead.Pool[*batch[T]] // nil without goroutines
+	spare   chan *batch[T]         // from the caller back to the goroutine that reads
+	err     error                  // that follows the last batch
+	current *batch[T]
+	results []T // of current, not returned yet
 }
 
 const (
@@ -41,11 +44,12 @@ const (
 
 // NewPipeline reads a file, of which so many chunks are decoded ahead. With 0 it starts no goroutine, and reads no more
 // than the next row needs. The caller closes it.
-func NewPipeline[T any](file File, ahead int, newDecoder func() Decoder[T]) *Pipeline[T] {
+func NewPipeline[T any](file File, chunksAhead int, newDecoder func() Decoder[T]) *Pipeline[T] {
 	p := &Pipeline[T]{file: file, newDecoder: newDecoder}
-	if ahead > 0 {
-		p.ready, p.used = make(chan *batch[T], ahead+1), make(chan *batch[T], ahead+1)
-		go p.readAhead(p.used)
+	if chunksAhead > 0 {
+		batches := chunksAhead + 1 // with the current one
+		p.pool, p.spare = ahead.NewPool[*batch[T]](), make(chan *batch[T], batches)
+		p.pool.Feed(batches, aheadBytes, p.startNext)
 	}
 	return p
 }
@@ -68,13 +72,12 @@ func (p *Pipeline[T]) advance() {
 	switch b := p.current; {
 	case b != nil && !b.isDone:
 		b.fill()
-	case p.ready != nil:
-		if p.current, p.results = nil, nil; b != nil {
-			p.used <- b
+	case p.pool != nil:
+		p.current, p.results = nil, nil
+		if b != nil {
+			p.release(b)
 		}
-		if p.current = <-p.ready; p.current != nil {
-			p.current.filling.Wait()
-		}
+		p.current, _ = p.pool.First()
 	case p.err == nil:
 		p.current, p.results = nil, nil
 		if p.current = p.read(b); p.current != nil {
@@ -83,22 +86,31 @@ func (p *Pipeline[T]) advance() {
 	}
 }
 
-func (p *Pipeline[T]) readAhead(used <-chan *batch[T]) {
-	defer close(p.ready)
-	for batches, bytes := 0, 0; ; {
-		var b *batch[T]
-		for isOpen := false; batches == cap(p.ready) || bytes >= aheadBytes; batches, bytes = batches-1, bytes-b.bytes {
-			if b, isOpen = <-used; !isOpen {
-				return
-			}
-		}
-		if b = p.read(b); b == nil {
-			return
-		}
-		batches, bytes = batches+1, bytes+b.bytes
-		b.filling.Go(b.fill)
-		p.ready <- b
+// release gives up a batch of the pool. Spare batches do not count against aheadBytes, so a large one is kept only if
+// it is the next to be reused.
+func (p *Pipeline[T]) release(b *batch[T]) {
+	if len(p.spare) == 0 || b.bytes <= aheadBytes/cap(p.spare) {
+		p.spare <- b // there are never more batches than it holds
 	}
+	p.pool.Release()
+}
+
+// startNext reads a chunk and starts to decode it. It reports false after the last one.
+func (p *Pipeline[T]) startNext() bool {
+	var done *batch[T]
+	select {
+	case done = <-p.spare:
+	default:
+	}
+	b := p.read(done)
+	if b == nil {
+		return false
+	}
+	p.pool.Start(int64(b.bytes), func() *batch[T] {
+		b.fill()
+		return b
+	})
+	return true
 }
 
 // read returns a batch with the next chunk, or nil. It may reuse one that is done.
@@ -115,21 +127,16 @@ func (p *Pipeline[T]) read(b *batch[T]) *batch[T] {
 
 // Close waits for the goroutines.
 func (p *Pipeline[T]) Close() {
-	if p.used == nil {
-		return
+	if p.pool != nil {
+		p.pool.Close()
 	}
-	close(p.used)
-	p.used = nil
-	for b := range p.ready {
-		b.filling.Wait()
-	}
+	p.current, p.results, p.err = nil, nil, fs.ErrClosed
 }
 
 // batch holds the results of a chunk, or of a part of it.
 type batch[T any] struct {
-	chunk   Chunk
-	bytes   int // of the chunk
-	filling sync.WaitGroup
+	chunk Chunk
+	bytes int // of the chunk
 
 	decoder Decoder[T]
 	row     Row

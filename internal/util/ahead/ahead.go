@@ -1,11 +1,13 @@
-// Package ahead runs jobs concurrently and returns their results in order. It is for reads from
-// an object store, where each request takes long, but several take no longer than one.
+// Package ahead runs jobs concurrently and returns their results in order.
+//
+// Pool is the mechanism, which decoders use to spread chunks of records over the cores. Reader
+// puts a loop around it for reads from an object store, where each request takes long, but several
+// take no longer than one.
 package ahead
 
 import (
 	"context"
 	"iter"
-	"sync"
 )
 
 // Reader runs a job for each value of a sequence.
@@ -23,58 +25,49 @@ type Reader[J, R any] struct {
 	Ramp bool
 }
 
-// Run yields the result of each job. When it returns, no job is running.
+// Run yields the result of each job. When the loop ends, it cancels the context of the jobs and
+// waits for them. A job whose context is cancelled still has a result, which should say so.
 func (r Reader[J, R]) Run(ctx context.Context, jobs iter.Seq[J]) iter.Seq[R] {
-	type started struct {
-		size   int64
-		result chan R
-	}
 	return func(yield func(R) bool) {
+		pool := NewPool[R]()
+		defer pool.Close()
 		ctx, cancel := context.WithCancel(ctx)
-		next, stop := iter.Pull(jobs)
-		var running sync.WaitGroup
-		defer func() {
-			cancel()
-			stop()
-			running.Wait()
-		}()
+		defer cancel()
+
 		limit := r.MaxJobs
 		if r.Ramp {
 			limit = min(2, r.MaxJobs)
 		}
-		var queue []started
-		var bytes int64
-		var job *J // the next job, if it has to wait for others
-		for more := true; more || len(queue) > 0; {
-			for more && len(queue) < limit {
-				if job == nil {
-					value, ok := next()
-					if more = ok; !ok {
-						break
-					}
-					job = &value
-				}
-				this, s := *job, started{result: make(chan R, 1)}
-				if r.Size != nil {
-					s.size = r.Size(this)
-				}
-				if len(queue) > 0 && bytes+s.size > r.MaxBytes {
+		// yieldWhile yields results while mustWait holds for the pending jobs, and reports whether
+		// the loop goes on.
+		yieldWhile := func(mustWait func(jobs int, bytes int64) bool) bool {
+			for mustWait(pool.Pending()) {
+				result, ok := pool.First()
+				if !ok {
 					break
 				}
-				job = nil
-				bytes, queue = bytes+s.size, append(queue, s)
-				running.Go(func() { s.result <- r.Do(ctx, this) })
+				pool.Release()
+				if !yield(result) {
+					cancel() // before the sequence of jobs cleans up, which may take long
+					return false
+				}
+				limit = min(limit+1, r.MaxJobs)
 			}
-			if len(queue) == 0 {
-				return
-			}
-			first := queue[0]
-			result := <-first.result
-			bytes, queue = bytes-first.size, queue[1:]
-			if !yield(result) {
-				return
-			}
-			limit = min(limit+1, r.MaxJobs)
+			return true
 		}
+		for job := range jobs {
+			var size int64
+			if r.Size != nil {
+				size = r.Size(job)
+			}
+			if !yieldWhile(func(_ int, bytes int64) bool { return bytes+size > r.MaxBytes }) {
+				return
+			}
+			pool.Start(size, func() R { return r.Do(ctx, job) })
+			if !yieldWhile(func(jobs int, _ int64) bool { return jobs >= limit }) {
+				return
+			}
+		}
+		yieldWhile(func(int, int64) bool { return true })
 	}
 }
