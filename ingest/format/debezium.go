@@ -186,7 +186,7 @@ const sendAll = "let the database send whole rows by ALTER TABLE ... REPLICA IDE
 // changedKey returns the key of the row before an update, or nil if it is still the same. That row may lack the
 // columns of the key if they did not change.
 func (d *eventDecoder) changedKey(before jsontext.Value, key []byte) []byte {
-	if isNull(before) {
+	if isNull(before) && d.event.writtenBefore == nil { // spares inserts the allocation of an error
 		return nil
 	}
 	old, err := d.keyOf(&d.oldKey, before, d.event.writtenBefore)

@@ -113,3 +113,10 @@ func TestEventsOfAllKindsAreDecodedAsByTheOracle(t *testing.T) {
 		wantSameOutcomes(t, bits, records)
 	}
 }
+
+// Topics whose keys stay as written have always taken the keys of such rows from these columns.
+func TestAnUnwrappedRowWithColumnsBeforeAndAfterIsDecodedAsByTheOracle(t *testing.T) {
+	const unwrappedWithKeysAsWritten = 1<<2 | 1<<3 | 1<<5 | 1<<6 | 1<<10 // see settingsOf
+	row := `{"before":{"id":7,"region":"eu"},"after":{"id":8,"region":"eu"}}`
+	wantSameOutcomes(t, unwrappedWithKeysAsWritten, []keyValue{{"-", wrapped(connectRow, row)}})
+}
