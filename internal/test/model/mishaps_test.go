@@ -141,14 +141,14 @@ func (w *world) loseObject(d dice) {
 	// Without the entry of a rebuild, the table is again that of the other history, which a publish must not replace unasked.
 	repair := jobs.PublishOptions{Rebuild: w.tables[lake].takeover == key}
 	same("a publish tells of the repair", w.publishToLake(repair).Repaired > 0, true)
-	if isCut && publish.SegmentOf(key) != "" {
+	if isCut {
 		w.purgeCutFile(key)
 	}
 	w.verify(false)
 	w.reach("a table repaired")
 }
 
-// purgeCutFile follows the advice of verify about a cut file that only old versions of the table name. Nobody can
+// purgeCutFile follows the advice of verify about a cut file or log entry that only old versions need. Nobody can
 // tell whether that file has an erased key.
 func (w *world) purgeCutFile(key string) {
 	if w.Head().ErasedIn == 0 {
