@@ -3,6 +3,7 @@ package manifest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -95,6 +96,25 @@ func (s Source) Begin() int64 {
 		}
 	}
 	return begin
+}
+
+// An alias reserves its name, and stands for another source. Its Origin has aliasMark and what it stands for.
+const aliasMark = "alias:"
+
+// ErrReserved says that two imports have given one input different names at the same time. The one that gets it must begin
+// again. It is an ErrConflict.
+var ErrReserved = fmt.Errorf("%w: another import has just begun the same input under another name", ErrConflict)
+
+// Alias returns a source that reserves a name for a target. An append conflicts with ErrReserved if it would replace
+// an alias with anything else, or anything else with an alias.
+func Alias(name, target string) Source { return Source{Name: name, Origin: aliasMark + target} }
+
+// Target returns what an alias stands for, or "" if s is no alias.
+func (s Source) Target() string {
+	if target, isAlias := strings.CutPrefix(s.Origin, aliasMark); isAlias {
+		return target
+	}
+	return ""
 }
 
 // replaces reports whether s is a later state of a source. Its count never goes back.

@@ -78,6 +78,8 @@ func (m *Manifest) changeSources(ctx context.Context, sources []Source, forget [
 		switch {
 		case err != nil:
 			return err
+		case isKnown && s.Target() != known.Target():
+			return ErrReserved
 		case isKnown && !s.replaces(known):
 		case m.HasManySources() && isSortable(s.Name):
 			sorted = append(sorted, put(sortedSource(s)))

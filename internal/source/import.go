@@ -100,15 +100,20 @@ func (t *Import) LeftAfter(ctx context.Context, beyond func(context.Context, *ma
 
 // CommitState commits an append without messages.
 func (t *Import) CommitState(ctx context.Context, edit manifest.Append) error {
-	return conflict.Policy{On: []error{manifest.ErrConflict}}.Retry(ctx, t.Topic, func() error {
+	var reserved error // a conflict that another try would meet again
+	err := conflict.Policy{On: []error{manifest.ErrConflict}}.Retry(ctx, t.Topic, func() error {
 		base, err := t.Topic.Latest(ctx)
 		if err != nil {
 			return err
 		}
 		edit.After = base.Last
 		_, err = t.Topic.Commit(ctx, manifest.Change{Base: base, Edit: edit})
+		if errors.Is(err, manifest.ErrReserved) {
+			reserved, err = err, nil
+		}
 		return err
 	})
+	return cmp.Or(err, reserved)
 }
 
 func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err error) {

@@ -37,6 +37,9 @@ type counted struct {
 func (c *counted) load(ctx context.Context, a *appender.Appender) (err error) {
 	c.run = a
 	c.source, _, err = a.Version().Source(ctx, c.name)
+	if c.source.Target() != "" {
+		return manifest.ErrReserved
+	}
 	return err
 }
 

@@ -1,6 +1,7 @@
 package drivers
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -89,6 +90,33 @@ func TestAFileThatBecameSmallerIsReadOnce(t *testing.T) {
 	for _, want := range []int64{1, 0} {
 		if r := w.add("in", "source=s"); r.Duplicates != want || r.Messages != 0 {
 			t.Errorf("got %+v, want %d rows read and none added", r, want)
+		}
+	}
+}
+
+func TestTwoImportsByDifferentPathsAddANewFileOnce(t *testing.T) {
+	for _, paths := range [][2]string{{"in", "link"}, {"link", "in"}, {"link", "other"}} {
+		for commit := range 4 {
+			w := newWorld(t)
+			w.write("in/1.csv", "id|1|")
+			w.link("link", "in")
+			w.link("other", "in")
+			w.beforeCommit(commit, func() error {
+				faster := *w
+				faster.env.Store = w.store
+				_, err := faster.try(paths[1], "source=s", "key=id")
+				return err
+			})
+			if _, err := w.try(paths[0], "source=s", "key=id"); !errors.Is(err, manifest.ErrConflict) {
+				w.ok(err)
+			}
+			w.env.Store = w.store
+			w.write("in/1.csv", "id|1|2|")
+			w.add(paths[0], "source=s", "key=id")
+			w.add(paths[1], "source=s", "key=id")
+			if got := w.messages(); len(got) != 2 {
+				t.Errorf("%v, overtaken at commit %d: the topic has %q", paths, commit, got)
+			}
 		}
 	}
 }

@@ -97,9 +97,9 @@ func TestFilesThatAreLongGoneAreForgotten(t *testing.T) {
 		move("in", "away", 0, 100)
 		weeks(3)
 		move("away", "in", 0, 10)
-		weeks(1) // these were not gone for long, and add nothing
+		addFiles(0) // these were not gone for long, and add nothing; no sweep sees them
 		move("in", "away", 0, 10)
-		weeks(2)
+		weeks(3)
 		known := 0
 		for _, err := range w.latest().SourcesWithPrefix(t.Context(), "s") {
 			w.ok(err)

@@ -105,6 +105,7 @@ func (s *fileSet) has(ctx context.Context, f *File) (bool, error) {
 	}
 	id, known, isOld, err := s.identify(ctx, f)
 	isSame := known.Last == manifest.Fingerprint{Line: f.Size, Digest: f.stamp} && (known.Changed == 0 || known.Changed == f.changed)
+	isSame = isSame && known.GoneSince.IsZero() // a file that is back is read again, which stores that
 	s.members[f.ID] = member{id: id, isOld: isOld, size: known.Lines, isRead: isOld && isSame}
 	return isOld && isSame, err
 }

@@ -13,7 +13,8 @@ import (
 
 // Two paths are the same file if they have the same name in the same folder, with symbolic links resolved. A topic
 // keeps knowing a file by the path under which it first came, because a link such as "current" can later lead to a
-// copy of the folder. If that path has a link, the topic also stores an alias from the resolved path to it.
+// copy of the folder. If that path has a link, the topic also stores an alias from the resolved path to it. The alias
+// reserves the names of the state and of the cursor, so of two imports that meet a new file by different paths only one adds it.
 
 // resolver finds the other paths of local files. It resolves each folder once.
 type resolver struct {
@@ -69,8 +70,8 @@ func (s *fileSet) identify(ctx context.Context, f *File) (id string, state manif
 		}
 		tried = append(tried, id)
 		state, isKnown, err = s.Latest.Source(ctx, s.name("=", id))
-		if err == nil && state.Origin != "" { // an alias
-			id = state.Origin
+		if err == nil && state.Target() != "" {
+			id = state.Target()
 			state, isKnown, err = s.Latest.Source(ctx, s.name("=", id))
 			return id, state, isKnown, err
 		}
@@ -83,7 +84,7 @@ func (s *fileSet) identify(ctx context.Context, f *File) (id string, state manif
 		}
 	}
 	if f.resolved != f.ID {
-		s.aliases = append(s.aliases, manifest.Source{Name: s.name("=", f.resolved), Lines: 1, Origin: f.ID})
+		s.aliases = append(s.aliases, manifest.Alias(s.name("=", f.resolved), f.ID), manifest.Alias(s.name(":", f.resolved), f.ID))
 	}
 	return f.ID, state, false, nil
 }

@@ -151,11 +151,19 @@ func (s *fileSet) sweep(ctx context.Context, files []*File, now time.Time, edit 
 			return err
 		}
 		id := strings.TrimPrefix(state.Name, s.Source+"=")
-		file := cmp.Or(state.Origin, id) // an alias goes with its file
+		file := cmp.Or(state.Target(), id)
 		isGone := !listed[s.name("=", file)] && s.isGone(file)
 		wasGone := !state.GoneSince.IsZero()
 		switch {
 		case rewritten[state.Name]:
+		case state.Target() != "": // an alias goes after its file
+			_, isKnown, err := s.Latest.Source(ctx, s.name("=", file))
+			if err != nil {
+				return err
+			}
+			if isGone && !isKnown {
+				edit.Forget = append(edit.Forget, state.Name, s.Source+":"+id)
+			}
 		case !isGone && wasGone:
 			state.GoneSince = time.Time{}
 			edit.Sources = append(edit.Sources, state)
