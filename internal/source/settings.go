@@ -95,10 +95,29 @@ func (t *Import) keepReading(ctx context.Context) error {
 	if err := t.Saved.CheckDropped(t.choice); err != nil {
 		return err
 	}
-	if !t.ResetReading || t.Result.State == ingest.Ingested {
+	if t.Result.State == ingest.Ingested {
 		return nil
 	}
+	if !t.ResetReading {
+		return t.keepDrop(ctx)
+	}
 	next, err := t.Saved.Remember(ctx, t.Latest, t.choice, "")
+	if err != nil || next.Text == "" {
+		return err
+	}
+	return t.CommitState(ctx, manifest.Append{Reading: next})
+}
+
+// keepDrop stores the columns to drop after an import that has added nothing, so that the next one does not store them.
+func (t *Import) keepDrop(ctx context.Context) error {
+	if len(t.Format.Drop) == 0 {
+		return nil
+	}
+	m, err := t.Topic.Recent(ctx)
+	if err != nil || m.Last.IsNone() { // the first rows must show that the names are right
+		return err
+	}
+	next, err := reading.WithDrop(ctx, m, t.Format.Drop)
 	if err != nil || next.Text == "" {
 		return err
 	}

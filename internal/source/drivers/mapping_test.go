@@ -167,3 +167,21 @@ func TestAFileGoesOnWithNewRulesForItsCells(t *testing.T) {
 	w.has(`1={id:1,n:\\N,m:a} 2={id:2,n:null} 3={id:3,n:null} 4={id:4,n:1200}`)
 	w.needs("csv_cells")
 }
+
+func TestADropIsRememberedIfNothingIsNew(t *testing.T) {
+	w := newWorld(t)
+	w.write("in/1.ndjson", `{"id":1,"email":"a"}|`)
+	w.add("in", "source=s", "key=id")
+	w.add("in", "source=s", "drop=email")
+	w.write("in/2.ndjson", `{"id":2,"email":"b"}|`)
+	w.add("in", "source=s")
+	w.has("1={id:1,email:a} 2={id:2}")
+}
+
+func TestAFileWithTheValuesOfALogIsReadAsTheLog(t *testing.T) {
+	w := newWorld(t)
+	log := w.dump(0, "", `{"type":"insert","data":{"id":1,"email":"a"}}`, "", `{"type":"insert","data":{"id":2}}`)
+	w.add(log, "format=kcat", "key=data.id", "value=data", "delete-when=type=delete", "drop=email")
+	w.add(w.write("again.ndjson", `{"type":"update","data":{"id":1,"n":5,"email":"b"}}|{"type":"delete","data":{"id":2}}|`))
+	w.has("1={id:1,n:5}")
+}

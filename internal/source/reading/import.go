@@ -171,3 +171,14 @@ func writeAlike(a, b string) bool {
 	}
 	return bytes.Equal(spell(x), spell(y))
 }
+
+// WithDrop returns what adds columns to those that a version drops, or the zero value if it drops them all.
+func WithDrop(ctx context.Context, m *manifest.Manifest, columns []string) (manifest.Reading, error) {
+	memory, err := Of(ctx, m)
+	all := union(memory.Drop, columns)
+	if err != nil || len(all) == len(memory.Drop) {
+		return manifest.Reading{}, err
+	}
+	memory.Drop = all
+	return memory.stored()
+}

@@ -57,6 +57,8 @@ func (m Memory) resolve(given Way, probe Probe) (c Choice) {
 		return Choice{Way: given}
 	case given.isLog() || given.decodes():
 		c = m.decoding(given, probe)
+	case m.envelopesIn(given, probe) != nil:
+		c = Choice{Way: given.mappedAs(*m.envelopesIn(given, probe))}
 	case given.isRows():
 		c = m.rows(given, probe)
 	default:
@@ -70,6 +72,25 @@ func (m Memory) resolve(given Way, probe Probe) (c Choice) {
 		c.warn("the topic has the key %q, which these rows lack; %q is taken for its new name", m.key(), c.Key)
 	}
 	return c
+}
+
+// envelopesIn returns the way of a log whose rows are a part of each value, if a file has such values, as one of corrected
+// rejects does. Otherwise it returns nil.
+func (m Memory) envelopesIn(given Way, probe Probe) *Way {
+	if given.Value != "" {
+		return nil
+	}
+	return m.find(func(w Way) bool {
+		hasSameKey := w.Key != "" && (given.Key == "" || isSamePath(given.Key, w.Key))
+		return w.isLog() && w.hasEnvelope() && hasSameKey && len(given.at(w.Key, w.Value, probe)) > 0
+	})
+}
+
+// mappedAs fills in the paths and conditions of another way.
+func (w Way) mappedAs(known Way) Way {
+	w.Key, w.Value, w.DeleteWhen = known.Key, known.Value, or(w.DeleteWhen, known.DeleteWhen)
+	w.EventTime, w.TimeFormat = cmp.Or(w.EventTime, known.EventTime), cmp.Or(w.TimeFormat, known.TimeFormat)
+	return w
 }
 
 // isRenamed reports whether rows have the one key column of the topic under another name, which is no part of its keys.
