@@ -76,8 +76,11 @@ func contentsOf(rec *Record) string {
 }
 
 var (
-	wordPattern  = regexp.MustCompile(`[\pL\pN]+`)
-	quotePattern = regexp.MustCompile(`"(?:[^"\\]|\\.)*(?:"|$)`)
+	wordPattern = regexp.MustCompile(`[\pL\pN]+`)
+	// numberPattern finds the words with a digit. Its first group has those that belong to the wording of errors.
+	numberPattern = regexp.MustCompile(`(\b(?:as(?: in)? [-+\d][-+:.\dTZ]*|since 1970|UTF-\d+|base64|byte \d+|\d+ bits))|\pL*\pN[\pL\pN]*`)
+	dayPattern    = regexp.MustCompile(`\b\d{1,2} (?:January|February|March|April|May|June|July|August|September|October|November|December)\b`)
+	quotePattern  = regexp.MustCompile(`"(?:[^"\\]|\\.)*(?:"|$)`)
 )
 
 func wordsOf(text string) map[string]bool {
@@ -90,7 +93,7 @@ func wordsOf(text string) map[string]bool {
 
 // maskedError hides data in the text of an error. The errors of many decoders pass here, so it goes by the text alone.
 // A quotation may be shortened, escaped or decoded from binary data, and stays only if all its words are public.
-// Outside quotations, a word of the record stays only if it is public.
+// Errors quote all data but numbers and times. So outside quotations, only words with a digit can be of the record.
 type maskedError struct {
 	err      error
 	inRecord map[string]bool
@@ -119,8 +122,12 @@ func (e *maskedError) hide(text string) string {
 		}
 		return quoted
 	})
-	return wordPattern.ReplaceAllStringFunc(text, func(word string) string {
-		if e.inRecord[word] && !e.isPublic[word] && word != "null" {
+	if strings.Contains(text, `"`+mask+`"`) {
+		text = dayPattern.ReplaceAllString(text, mask) // the days that a hidden date can mean
+	}
+	return numberPattern.ReplaceAllStringFunc(text, func(word string) string {
+		isWording := numberPattern.FindStringSubmatch(word)[1] != ""
+		if !isWording && e.inRecord[word] && !e.isPublic[word] {
 			return mask
 		}
 		return word
