@@ -50,12 +50,15 @@ func stepOf(p Path, index int) *step {
 	return &step{first: []byte(p[0]), whole: []byte(p.String()), next: stepOf(p[1:], index), index: index}
 }
 
-// CheckDrop returns an error if a name is no path, or if the key would store its column.
+// CheckDrop returns an error if a name is no path, or if the key or the value would store its column.
 func CheckDrop(names []string, rules Rules) error {
 	for _, name := range names {
 		p, err := ParsePath(name)
 		if err != nil || len(p) == 0 {
 			return fmt.Errorf("the column to drop is %q, want a path as in email or address.street", name)
+		}
+		if rules.Value.beginsWith(p) {
+			return fmt.Errorf("the column %q cannot be dropped, because it holds the whole value", name)
 		}
 		for _, key := range rules.Key {
 			if key.overlaps(p) || key.overlaps(slices.Concat(rules.Value, p)) {
