@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -26,6 +28,12 @@ var (
 	// commaNumber is a number of a file with decimal commas. It has points between thousands, or a comma, or both.
 	commaNumber = regexp.MustCompile(`^"[-+]?(?:[1-9]\d{0,2}(?:\.\d{3})+(?:,\d+)?|\d+,\d+)"$`)
 
+	// commaAmount is a number with a comma that cannot stand between thousands, and with a currency or a unit.
+	commaAmount = regexp.MustCompile(`^"[-+]?(?:\p{Sc}|[A-Z]{3})?\p{Zs}?[-+]?\d[\d.\p{Zs}]*,(?:\d{1,2}|\d{4,})\p{Zs}?(?:[\p{Sc}%°\pL][\pL/²³.]{0,4})?"$`)
+
+	// pointNumber is a number whose point cannot stand between thousands.
+	pointNumber = regexp.MustCompile(`^"[-+]?(?:\d+\.(?:\d{1,2}|\d{4,})|(?:0|\d{4,})\.\d{3}|\d{1,3}(?:,\d{3})+\.\d+)"$`)
+
 	// twoMeanings is a number whose only separator can be a decimal mark, or stand between thousands.
 	twoMeanings = regexp.MustCompile(`^"[-+]?[1-9]\d{0,2}[.,]\d{3}"$`)
 )
@@ -34,14 +42,18 @@ var (
 // their numbers as JSON does: 1.234,50 becomes 1234.50. The columns of the key stay as they are.
 type decimalCommas struct {
 	format
-	keys    []string
-	scanner jsonscan.Scanner
-	message [1]segments.Message
-	row     []byte
+	settings *Settings
+	keys     []string
+	scanner  jsonscan.Scanner
+	message  [1]segments.Message
+	row      []byte
+
+	hasComma, hasAddress bool
+	points, thousands    map[string]bool // the columns that have had a cell as 2.5, and one as 3.125
 }
 
 func newDecimalCommas(in format, s *Settings) *decimalCommas {
-	f := &decimalCommas{format: in}
+	f := &decimalCommas{format: in, settings: s, points: map[string]bool{}, thousands: map[string]bool{}}
 	for _, p := range s.rules().Key {
 		f.keys = append(f.keys, p.String())
 	}
@@ -57,22 +69,70 @@ func (f *decimalCommas) Next(rec *Record) error {
 	copied := 0
 	for _, m := range cellsOf(&f.scanner, row) {
 		isKey := func(name string) bool { return keyspell.IsAlike(m.Name(row), []byte(name)) }
-		if cell := m.Value(row); mayBeNumber(cell) && commaNumber.Match(cell) && !slices.ContainsFunc(f.keys, isKey) {
+		if cell := m.Value(row); mayBeNumber(cell) && !slices.ContainsFunc(f.keys, isKey) && f.see(m.Name(row), cell) {
 			f.row = appendWithPoint(append(f.row, row[copied:m.From]...), cell)
 			copied = int(m.To)
 		}
 	}
 	f.row = append(f.row, row[copied:]...)
-	if copied == 0 {
-		if !mayBeNumber(row) || !commaNumber.Match(fmt.Appendf(nil, `"%s"`, row)) {
-			return nil
-		}
-		f.row = appendWithPoint(f.row[:0], row) // the value is one column
+	isOneNumber := mayBeNumber(row) && f.see([]byte(f.settings.Value), fmt.Appendf(nil, `"%s"`, row)) // the value is one column
+	if f.hasDecimalPoints() {
+		return f.settings.Unit().Bad(rec, option.Errorf("the file has numbers with a decimal point, as in 2.5, but {decimal-mark %s}, given now or remembered by the topic, "+
+			"would make 3125 of a cell as 3.125; read it with {decimal-mark %s}, or write its numbers without points between thousands", decimalComma, decimalPoint))
+	}
+	if isOneNumber {
+		f.row = appendWithPoint(f.row[:0], row)
+	} else if copied == 0 {
+		return nil
 	}
 	f.message[0] = rec.Messages[0]
 	f.message[0].Value = f.row
 	rec.replace(f.message[:])
 	return nil
+}
+
+// see notes what a cell shows about the decimal mark, and reports whether it is a number to rewrite.
+func (f *decimalCommas) see(column, cell []byte) bool {
+	switch {
+	case !commaNumber.Match(cell):
+		if !f.points[string(column)] && pointNumber.Match(cell) {
+			f.points[string(column)] = true
+		}
+		return false
+	case twoMeanings.Match(cell):
+		if !f.thousands[string(column)] && bytes.IndexByte(cell, '.') >= 0 {
+			f.thousands[string(column)] = true
+		}
+	case bytes.IndexByte(cell, ',') >= 0:
+		f.hasComma = true
+	case isAddress(cell):
+		if !f.hasAddress {
+			f.settings.Warn(fmt.Sprintf("a cell of the column %q can be an IP address or a number; such cells stay as they are", column))
+		}
+		f.hasAddress = true
+		return false
+	}
+	return true
+}
+
+// hasDecimalPoints reports whether the rows so far speak against taking a point for a separator of thousands. Beside
+// decimal commas, 2.5 in another column is rather a version or a section.
+func (f *decimalCommas) hasDecimalPoints() bool {
+	for column := range f.points {
+		if f.thousands[column] || !f.hasComma && len(f.thousands) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// isAddress reports whether a cell has four groups of digits of at most 255, as an IPv4 address has.
+func isAddress(cell []byte) bool {
+	groups := bytes.Split(bytes.Trim(cell, `"`), []byte("."))
+	return len(groups) == 4 && !slices.ContainsFunc(groups, func(group []byte) bool {
+		_, err := strconv.ParseUint(string(group), 10, 8)
+		return err != nil
+	})
 }
 
 // cellsOf returns the members of a value, or none if it is no object.
@@ -145,7 +205,7 @@ func (f *doubtfulPoints) search(rec *Record) {
 		cell := m.Value(row)
 		switch {
 		case !f.hasComma && bytes.IndexByte(cell, ',') >= 0:
-			f.hasComma = mayBeNumber(cell) && commaNumber.Match(cell) && !twoMeanings.Match(cell)
+			f.hasComma = mayBeNumber(cell) && commaNumber.Match(cell) && !twoMeanings.Match(cell) || commaAmount.Match(cell)
 		case len(cell) >= len(`"1.200"`) && cell[len(cell)-len(`.200"`)] == '.' && twoMeanings.Match(cell):
 			if name := string(jsonscan.Unquote(new([]byte), row[m.NameFrom:m.NameTo])); !slices.Contains(f.doubtful, name) {
 				f.doubtful = append(f.doubtful, name)
