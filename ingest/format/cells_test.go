@@ -18,6 +18,37 @@ func TestAColumnThatIsNotNullCanDelete(t *testing.T) {
 	}})
 }
 
+func TestATextForNullDoesNotDelete(t *testing.T) {
+	s := settings{DeleteWhen: []string{"at!="}, Value: "id"}
+	check(t, format.NDJSON, []example{{input: `{"id":1,"at":"NaN"}`, s: s, want: "1 1"}})
+	check(t, format.CSV, []example{{input: "id,at\n1,NaN\n2,2026\n", s: s, want: "1 1 | 2 deleted"}})
+	for _, null := range []string{"NULL", `\N`, "nan", "NaT", "0000-00-00 00:00:00"} {
+		input, told := "id,at\n1,"+null+"\n2,\""+null+"\"\n", s
+		told.NullText = []string{null}
+		check(t, format.CSV, []example{{input: input, s: s, says: "null-text"}, {input: input, s: told, want: "1 1 | 2 2"}})
+	}
+}
+
+func TestDecimalCommasChangeNothingThatIsInDoubt(t *testing.T) {
+	s := settings{DecimalMark: "comma"}
+	check(t, format.CSV, []example{
+		{input: "id;a\n1;192.168.100.200\n", s: s, want: `1 {"id":"1","a":"192.168.100.200"}`, warn: "IP address"},
+		{input: "id;a\n1;1.168.300.200\n", s: s, want: `1 {"id":"1","a":"1168300200"}`},
+		{input: "id;a\n1;2.5\n2;3.125\n", s: s, want: `1 {"id":"1","a":"2.5"}`, says: "decimal-mark"},
+		{input: "id;a;b\n1;3.125;2.5\n", s: s, says: "decimal-mark"},
+		{input: "id;p;q\n1;9,50 €;1.200\n", want: `1 {"id":"1","p":"9,50 €","q":"1.200"}`, warn: "--decimal-mark"},
+	})
+}
+
+func TestTheParentOfTheValueCannotBeDropped(t *testing.T) {
+	for _, name := range []string{"address", "address.home"} {
+		err := settings{Name: format.NDJSON, Key: "id", Value: "address.home", Drop: []string{name}}.Validate()
+		if err == nil || !strings.Contains(err.Error(), "cannot be dropped") {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
 func TestTheNaNOfPythonIsRead(t *testing.T) {
 	const both = `1 {"id":1,"x":NaN} | 2 {"id":2,"x":[-Infinity,Infinity]}`
 	check(t, format.NDJSON, []example{

@@ -37,6 +37,7 @@ func (s *Settings) rules() (r mapping.Rules) {
 	r.Key, _ = mapping.ParseKey(s.Key)
 	r.Value, _ = mapping.ParsePath(cmp.Or(s.Value, "."))
 	r.DeleteWhen, _ = mapping.ParseConditions(s.DeleteWhen)
+	r.HasCells, r.NullText = s.Name == CSV, s.NullText
 	if r.TimeFormat = s.TimeFormat; s.EventTime != "" {
 		r.EventTime, _ = mapping.ParsePath(s.EventTime)
 	}

@@ -3,6 +3,7 @@ package mapping
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
@@ -34,6 +35,11 @@ func ParseConditions(texts []string) (list []Condition, err error) {
 func (c *Condition) isMetBy(text []byte) bool {
 	return bytes.Equal(plain(text), c.value) != c.IsNotNull
 }
+
+// usualNulls are the texts that databases, spreadsheets and data frames export in place of null.
+var usualNulls = regexp.MustCompile(`^(?i:null|\(null\)|\\N|nan|nat|none|nil|na|<na>|#?n/a|0000-00-00(?:[ T]00:00:00(?:\.0+)?)?)$`)
+
+func looksNull(cell []byte) bool { return usualNulls.Match(bytes.TrimSpace(cell)) }
 
 var booleans = [][]byte{[]byte("true"), []byte("false")}
 

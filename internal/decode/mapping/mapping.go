@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -23,6 +24,10 @@ type Rules struct {
 	TimeFormat string
 	DeleteWhen []Condition
 	Constants  []Constant
+
+	// HasCells says that rows are those of a CSV file, in which a text can stand for null. NullText has the texts that do.
+	HasCells bool
+	NullText []string
 }
 
 // NoMarker is the warning for rows none of which has a column of DeleteWhen.
@@ -115,6 +120,7 @@ func (m *mapper) Decode(r *Result, row *rows.Row, room *[]byte) {
 }
 
 func (m *mapper) deletes(r *Result, row *rows.Object, room *[]byte) (bool, error) {
+	var doubt error // counts only if no other condition is met
 	for i := range m.DeleteWhen {
 		c := &m.DeleteWhen[i]
 		v, err := m.find(row, c.Path, false)
@@ -125,14 +131,24 @@ func (m *mapper) deletes(r *Result, row *rows.Object, room *[]byte) (bool, error
 			continue
 		}
 		r.HasMarker = true
-		if v.isNaN() && len(c.value) == 0 {
-			v.json = []byte("null")
+		text, err := v.bytes(row.IsSpaced, room)
+		if err != nil {
+			return false, err
 		}
-		if text, err := v.bytes(row.IsSpaced, room); err != nil || c.isMetBy(text) {
-			return true, err
+		switch {
+		case len(c.value) == 0 && string(bytes.TrimSpace(text)) == "NaN": // Parquet, Avro and CSV have it as a string
+			text = nil
+		case c.IsNotNull && m.HasCells && looksNull(text):
+			if !slices.Contains(m.NullText, string(text)) { // else the cell has quotes, or it would be null
+				doubt = option.Errorf("the column %q of {delete-when} has %q, which may stand for null; if it does, add {null-text %s}", c.Path, text, "'"+string(text)+"'")
+			}
+			text = nil
+		}
+		if c.isMetBy(text) {
+			return true, nil
 		}
 	}
-	return false, nil
+	return false, doubt
 }
 
 func (m *mapper) setTime(r *Result, row *rows.Object, room *[]byte) error {
