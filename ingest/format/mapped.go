@@ -68,6 +68,12 @@ func (f *mapped) Next(rec *Record) error {
 		switch {
 		case err != nil:
 			return f.settings.Unit().BadRecord(rec, err)
+		case errors.Is(skip, mapping.ErrDropsTable):
+			if len(rec.Messages) > 1 {
+				return f.settings.Unit().BadRecord(rec, skip)
+			}
+			m.Value, rec.Truncates = nil, refuseAnyKey(skip)
+			f.messages = append(f.messages, m)
 		case skip != nil:
 			rec.Skip = errors.Join(rec.Skip, f.settings.Unit().skipped(rec, skip))
 			rec.Skipped++
@@ -87,10 +93,10 @@ func (f *mapped) message(m *segments.Message) (skip, err error) {
 		return f.null(m), nil
 	}
 	r := f.values.Map(m.Value)
+	if skip := r.Control(); skip != nil {
+		return skip, nil
+	}
 	if r.Err != nil {
-		if skip := r.Control(); skip != nil {
-			return skip, nil
-		}
 		if printerOf(namesOf(r.JSON)) == Debezium && errors.As(r.Err, new(*mapping.MissingError)) {
 			return nil, option.Errorf("%w; if the values are change events, use {value %s}", r.Err, Debezium)
 		}

@@ -132,6 +132,10 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 	rec.WasBad = r.WasBad
 	if r.Err != nil {
 		if skip := r.Control(); skip != nil && !r.HasMore && !continuesLine {
+			if errors.Is(skip, mapping.ErrDropsTable) {
+				rec.Messages, rec.Truncates, rec.WasBad = f.message[:], refuseAnyKey(skip), true
+				return false, nil
+			}
 			rec.Skip, rec.Skipped, rec.WasBad = fmt.Errorf("%s: %w", f.place(r.Place), skip), 1, true
 			return false, nil
 		}

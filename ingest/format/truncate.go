@@ -45,6 +45,11 @@ func (f *events) truncate(rec *Record, t table) {
 	}
 }
 
+// refuseAnyKey is the Record.Truncates of a record that does nothing to an empty topic, and is a bad record in any other.
+func refuseAnyKey(reason error) func([]byte) (bool, error) {
+	return func([]byte) (bool, error) { return false, reason }
+}
+
 // topicIn is the name of a topic that a transform has added to a key, or "".
 func topicIn(key []byte) string {
 	var route struct {

@@ -10,10 +10,14 @@ import (
 // maxwellControls are the types of Maxwell's records that change no row.
 var maxwellControls = []string{
 	"bootstrap-start", "bootstrap-complete",
-	"database-create", "database-alter", "database-drop", "table-create", "table-alter", "table-drop",
+	"database-create", "database-alter", "table-create", "table-alter",
 }
 
-// Control returns why a result that lacks a column can be skipped, or nil. Maxwell and AWS DMS send records about
+// ErrDropsTable is in what Control returns for a record that can be skipped only while the topic has no rows.
+// DMS drops its target before each full load.
+var ErrDropsTable = errors.New("which is not applied; --rejects goes on without it, and the rows before it stay")
+
+// Control returns why a result that lacks a column or is empty can be skipped, or nil. Maxwell and AWS DMS send records about
 // their own work between the changes of rows. To skip a TRUNCATE would keep deleted rows, so it stays an error,
 // and Control makes r.Err say so.
 func (r *Result) Control() error {
@@ -25,12 +29,18 @@ func (r *Result) Control() error {
 			Operation  string `json:"operation"`
 		} `json:"metadata"`
 	}
-	if _, isMissing := errors.AsType[*MissingError](r.Err); !isMissing || json.Unmarshal(r.JSON, &record) != nil {
+	_, isMissing := errors.AsType[*MissingError](r.Err)
+	isEmpty := r.Err == nil && string(r.Value) == "{}" // as the data of Maxwell's bootstrap markers
+	if !isMissing && !isEmpty || json.Unmarshal(r.JSON, &record) != nil {
 		return nil
 	}
 	switch {
 	case record.Metadata.RecordType == "control" && record.Metadata.Operation == "truncate-table":
 		r.Err = errors.New("it is a TRUNCATE of AWS DMS, which is not applied; --rejects goes on without it, and the rows before it stay")
+	case record.Metadata.RecordType == "control" && record.Metadata.Operation == "drop-table":
+		return fmt.Errorf("it is a DROP TABLE of AWS DMS, %w", ErrDropsTable)
+	case record.Database != "" && (record.Type == "table-drop" || record.Type == "database-drop"):
+		return fmt.Errorf("it is the record %s of Maxwell, %w", record.Type, ErrDropsTable)
 	case record.Metadata.RecordType == "control":
 		return fmt.Errorf("it is the control record %.32q of AWS DMS, which changes no row", record.Metadata.Operation)
 	case record.Database != "" && slices.Contains(maxwellControls, record.Type):
