@@ -141,29 +141,12 @@ func (w *world) loseObject(d dice) {
 	// Without the entry of a rebuild, the table is again that of the other history, which a publish must not replace unasked.
 	repair := jobs.PublishOptions{Rebuild: w.tables[lake].takeover == key}
 	same("a publish tells of the repair", w.publishToLake(repair).Repaired > 0, true)
-	if isCut {
-		w.purgeCutFile(key)
+	if isCut && w.Head().ErasedIn > 0 {
+		// Old versions keep what is left of the object. Nobody can tell whether that has an erased key, so verify asks for a purge.
+		w.publishToLake(jobs.PublishOptions{Purge: true})
 	}
 	w.verify(false)
 	w.reach("a table repaired")
-}
-
-// purgeCutFile follows the advice of verify about a cut file or log entry that only old versions need. Nobody can
-// tell whether that file has an erased key.
-func (w *world) purgeCutFile(key string) {
-	if w.Head().ErasedIn == 0 {
-		return
-	}
-	w.tell("erase --finish")
-	r, err := w.jobs.Erase(ctx, w.Topic.Topic, nil, jobs.EraseOptions{Finish: true})
-	if !errors.Is(err, erase.ErrHeld) {
-		must(err)
-	}
-	for _, h := range r.Held {
-		if strings.Contains(h.Reason, key) {
-			fail("the erasure still waits for %+v", h)
-		}
-	}
 }
 
 func (w *world) wantDamagedTable() {
