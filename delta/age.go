@@ -13,7 +13,7 @@ func (t *Table) CommittedAt(ctx context.Context) (at time.Time, _ error) {
 	if err != nil {
 		return at, fmt.Errorf("read Delta table: %w", err)
 	}
-	for e, err := range t.Objects.List(ctx, logFolder, fmt.Sprintf("%s%020d", logFolder, first)) {
+	for e, err := range t.Objects.List(ctx, logFolder, fmt.Sprintf("%s%020d", logFolder, max(0, first))) {
 		if err != nil {
 			return time.Time{}, fmt.Errorf("read Delta table: %w", err)
 		}

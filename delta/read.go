@@ -70,7 +70,7 @@ func (t *Table) read(ctx context.Context, isThorough bool) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, log, err := t.readFrom(ctx, named, isThorough)
+	s, log, err := t.readFrom(ctx, max(0, named), isThorough)
 	if err == nil && named > 0 && s.checkpoint < 0 {
 		// Another engine may have written it in several parts. An older one does as well.
 		s, log, err = t.readFrom(ctx, 0, isThorough)
@@ -81,7 +81,7 @@ func (t *Table) read(ctx context.Context, isThorough bool) (*State, error) {
 	if log.foreign > s.checkpoint && (s.IsPartial || s.Version < log.foreign) {
 		return nil, fmt.Errorf("%w: its checkpoint %d has a form that is not known here", ErrUnsupported, log.foreign)
 	}
-	if named > max(0, log.foreign, log.lastCheckpoint()) {
+	if named > max(log.foreign, log.lastCheckpoint()) {
 		if err := t.noteLoss(ctx, s, named, checkpointKey(named)); err != nil {
 			return nil, err
 		}
@@ -256,16 +256,16 @@ func (t *Table) readPart(ctx context.Context, v int64, isCheckpoint bool) logPar
 	return logPart{version: v, actions: actions}
 }
 
-// lastCheckpoint returns the version of a checkpoint from which on the log can be read. The
-// object that has it is only there to save requests.
+// lastCheckpoint returns the version of a checkpoint from which on the log can be read, or -1. The
+// object that has it is only there to save requests, but engines fail if its checkpoint is missing.
 func (t *Table) lastCheckpoint(ctx context.Context) (int64, error) {
 	body, err := t.Objects.Get(ctx, lastKey, 1<<20)
 	if errors.Is(err, objstore.ErrNotFound) {
-		return 0, nil
+		return -1, nil
 	}
-	var last struct{ Version int64 }
+	last := struct{ Version int64 }{-1}
 	if err == nil && json.Unmarshal(body, &last) != nil {
-		return 0, nil
+		return -1, nil
 	}
 	return last.Version, err
 }
