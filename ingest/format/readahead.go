@@ -107,7 +107,8 @@ func (a *readAhead) readChunk() {
 	for total := int64(0); total < chunkBytes && len(c.records) < chunkRecords>>max(0, 4-a.read); {
 		a.err = a.in.Next(rec)
 		size := sizeOf(rec)
-		if a.hasLast = a.err != nil || size > workerBytes; a.hasLast {
+		a.hasLast = a.err != nil || size > workerBytes
+		if a.hasLast {
 			break
 		}
 		c.records, total = slices.Grow(c.records, 1)[:len(c.records)+1], total+size
