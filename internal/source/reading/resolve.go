@@ -57,12 +57,8 @@ func (m Memory) resolve(given Way, probe Probe) (c Choice) {
 		return Choice{Way: given}
 	case given.isLog() || given.decodes():
 		c = m.decoding(given, probe)
-	case m.envelopesIn(given, probe) != nil:
-		c = Choice{Way: given.mappedAs(*m.envelopesIn(given, probe))}
-	case given.isRows():
-		c = m.rows(given, probe)
 	default:
-		c = m.unnamed(given, probe)
+		c = m.undecoded(given, probe)
 	}
 	switch err := m.checkKey(c.Way); {
 	case err == nil:
@@ -72,6 +68,17 @@ func (m Memory) resolve(given Way, probe Probe) (c Choice) {
 		c.warn("the topic has the key %q, which these rows lack; %q is taken for its new name", m.key(), c.Key)
 	}
 	return c
+}
+
+// undecoded resolves a file whose values are not decoded.
+func (m Memory) undecoded(given Way, probe Probe) Choice {
+	if log := m.envelopesIn(given, probe); log != nil {
+		return Choice{Way: given.mappedAs(*log)}
+	}
+	if given.isRows() {
+		return m.rows(given, probe)
+	}
+	return m.unnamed(given, probe)
 }
 
 // envelopesIn returns the way of a log whose rows are a part of each value, if a file has such values, as one of corrected
