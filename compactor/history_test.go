@@ -174,7 +174,13 @@ func (h *history) trim(*rapid.T) {
 	_, err := Trim(context.Background(), h.Topic.Topic, h.job())
 	h.Must(err)
 	h.model.Time = h.Head().Time
+
+	// A trim that races with a run can come after a commit of that run, but the model compacts only when the run has
+	// ended. So the bounds of the trim are taken from the horizon that the trim saw.
+	horizon := h.model.Horizon
+	h.model.Horizon = h.Head().Horizon
 	h.Must(h.model.Trim(h.Now, h.Head().RetainedAfter))
+	h.model.Horizon = horizon
 }
 
 // compact compacts the topic and the model, and compares them.
