@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"io"
 	"slices"
 
@@ -60,11 +61,9 @@ func (f *dropping) Next(rec *Record) error {
 				return f.settings.Unit().BadRecord(rec, option.Errorf("{drop}: %w", err))
 			}
 			m.Value = slices.Clip(f.room[from:])
-			if f.keepsRecordKeys() {
-				if name := f.dropper.CopiedTo(m.Key, m.Value); name != "" {
-					return f.settings.Unit().BadRecord(rec, errInKey(name))
-				}
-			}
+		}
+		if err := f.checkPlainKey(rec, &m); err != nil {
+			return err
 		}
 		f.messages = append(f.messages, m)
 	}
@@ -74,6 +73,46 @@ func (f *dropping) Next(rec *Record) error {
 		rec.Unsent = slices.DeleteFunc(slices.Clone(rec.Unsent), f.dropper.DropsColumn)
 	}
 	return nil
+}
+
+// checkPlainKey returns an error if the key of a message may be a dropped value. A row must just have passed the dropper.
+//
+// A delete has no value to compare its key with. But a producer keys all its records alike, so once the key of a row
+// was a dropped value, deletes are refused as well.
+func (f *dropping) checkPlainKey(rec *Record, m *segments.Message) error {
+	if !f.keepsRecordKeys() {
+		return nil
+	}
+	findings, unit := f.settings.Findings, f.settings.Unit()
+	var name string
+	switch {
+	case len(m.Value) > 0:
+		name = f.dropper.CopiedTo(m.Key, m.Value)
+	case mapping.IsPlainKey(m.Key):
+		name = cmp.Or(findings.KeyColumn(), f.copiedFromDeletedRow(rec, m.Key))
+		if name == "" {
+			findings.AddDelete(f.settings.Drop)
+		}
+	}
+	if name == "" {
+		return nil
+	}
+	findings.AddKeyColumn(name)
+	if findings.HasEarlyDelete() { // rejecting this record alone would commit that delete
+		return unit.Bad(rec, errInKey(name))
+	}
+	return unit.BadRecord(rec, errInKey(name))
+}
+
+// copiedFromDeletedRow is Dropper.CopiedTo for a row of which Settings.DeleteWhen has made a delete.
+func (f *dropping) copiedFromDeletedRow(rec *Record, key []byte) string {
+	for i := range rec.Former {
+		rest, err := f.redactor.Append(nil, rec.Former[i].Value)
+		if name := f.redactor.CopiedTo(key, rest); err == nil && name != "" {
+			return name
+		}
+	}
+	return ""
 }
 
 // keepsRecordKeys reports whether messages have the keys of their records. mapping.CheckDrop has checked the others.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
@@ -22,7 +23,7 @@ func (f *dropping) redacted(rec *Record) *Record {
 	isParsed, losesKey := len(messages) > 0, false
 	for i := range messages {
 		m := &messages[i]
-		revealsColumn := f.keys.Member(m.Key) != ""
+		revealsColumn := f.keys.Member(m.Key) != "" || mapping.IsPlainKey(m.Key) && f.settings.Findings.KeyColumn() != ""
 		if len(m.Value) > 0 {
 			value, err := f.redactor.Append(nil, m.Value)
 			m.Value, isParsed = value, isParsed && err == nil

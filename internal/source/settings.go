@@ -110,14 +110,14 @@ func (t *Import) keepReading(ctx context.Context) error {
 
 // keepDrop stores the columns to drop after an import that has added nothing, so that the next one does not store them.
 func (t *Import) keepDrop(ctx context.Context) error {
-	if len(t.Format.Drop) == 0 {
+	if !t.Saved.HasDropToKeep(t.Format.Drop) {
 		return nil
 	}
 	m, err := t.Topic.Recent(ctx)
 	if err != nil || m.Last.IsNone() { // the first rows must show that the names are right
 		return err
 	}
-	next, err := reading.WithDrop(ctx, m, t.Format.Drop)
+	next, err := t.Saved.WithDrop(ctx, m, t.Format.Drop)
 	if err != nil || next.Text == "" {
 		return err
 	}

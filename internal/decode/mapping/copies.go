@@ -62,6 +62,13 @@ func (c *KeyChecker) Member(key []byte) string {
 // minTellingDigits is the length from which a number is unlikely to equal the key of its row by chance.
 const minTellingDigits = 7
 
+// IsPlainKey reports whether a key names no columns, and could reveal a dropped value as CopiedTo defines it.
+func IsPlainKey(key []byte) bool {
+	key = withoutQuotes(key)
+	isShortNumber := len(key) > 0 && jsonscan.IsNumber(key) && len(key) < minTellingDigits
+	return len(key) > 0 && !isShortNumber && !bytes.HasPrefix(jsonscan.TrimStart(key), []byte("{"))
+}
+
 // CopiedTo returns the name of a column that the last Append has removed, and whose value is the key. It returns ""
 // if there is none, or if the rest of the row has that value, too: then the key reveals nothing more.
 func (d *Dropper) CopiedTo(key, rest []byte) string {

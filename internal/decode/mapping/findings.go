@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -24,6 +25,9 @@ type Findings struct {
 	dropped []string // the names to drop that some row has had
 	columns []string // of the first row that was searched for them
 	hasRows bool
+
+	keyColumn      string // a name to drop whose value was the plain key of a record
+	hasEarlyDelete bool   // a delete with a plain key came before the rows that could show keyColumn
 }
 
 // Add adds what is known from elsewhere.
@@ -64,6 +68,49 @@ func (f *Findings) CheckDropped(names []string) error {
 		if f.hasRows && !slices.Contains(f.dropped, name) {
 			return option.Errorf("no row has the column %q of {drop}; the first row has %s", name, List(f.columns))
 		}
+	}
+	return nil
+}
+
+// KeyColumn returns a name to drop whose value was the plain key of some record, or "". The keys of deletes are then
+// likely to be values of that column, too.
+func (f *Findings) KeyColumn() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.keyColumn
+}
+
+// AddKeyColumn sets the KeyColumn, unless one is known.
+func (f *Findings) AddKeyColumn(name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.keyColumn = cmp.Or(f.keyColumn, name)
+}
+
+// AddDelete notes that a delete with a plain key is stored. It is early if some name to drop has not been found yet.
+func (f *Findings) AddDelete(names []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, name := range names {
+		if !slices.Contains(f.dropped, name) {
+			f.hasEarlyDelete = true
+		}
+	}
+}
+
+// HasEarlyDelete reports whether a delete was accepted before any row could show what its key is.
+func (f *Findings) HasEarlyDelete() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.hasEarlyDelete
+}
+
+// CheckDeletes returns an error if there were early deletes and no rows.
+func (f *Findings) CheckDeletes() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.hasEarlyDelete && !f.hasRows {
+		return option.Errorf("there are only deletes so far, and no row shows whether their keys are a column of {drop}; add an input with rows first")
 	}
 	return nil
 }

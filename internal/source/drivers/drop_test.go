@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,4 +92,56 @@ func TestLedgersCanBeReadAgainWithMoreDroppedColumns(t *testing.T) {
 	w.has("0={a:1,b:2,v:x} 1={b:2,v:x} 2={v:x}")
 	write(1, "other")
 	w.refuses("another key, value or time", "id-ledger-1", "format=pulsar-offload")
+}
+
+func TestTheKeyOfADeleteRevealsNoDroppedValue(t *testing.T) {
+	const row, other = `{"mail":"hidden"}`, `{"mail":"m"}`
+	for name, imports := range map[string][][]string{
+		"after its row":          {{"hidden", row, "hidden", "null"}},
+		"before its row":         {{"hidden", "null", "hidden", row}},
+		"in the first import":    {{"hidden", "null"}},
+		"in a later import":      {{"ann", other, "hidden", row}, {"hidden2", "null"}},
+		"after only a reject":    {{"ann", other}, {"hidden", row}, {"hidden", "null"}},
+		"made by a condition":    {{"ann", other, "hidden", `{"mail":"hidden","op":"D"}`}},
+		"of a row that is wrong": {{"hidden", row, "hidden2", `{"op":1,"op":2}`}},
+	} {
+		for _, isLog := range []bool{true, false} {
+			if !isLog && (name == "made by a condition" || name == "of a row that is wrong") {
+				continue // message lines have no conditions
+			}
+			w := newWorld(t)
+			rejects := filepath.Join(w.dir, "rejects.json")
+			var err error
+			offset := 0
+			for _, records := range imports {
+				if isLog {
+					_, err = w.try(w.dump(offset, records...), "format=kcat", "drop=mail", "delete-when=op=D", "rejects="+rejects)
+					offset += len(records) / 2
+					continue
+				}
+				var lines string
+				for pair := range slices.Chunk(records, 2) {
+					lines += fmt.Sprintf(`{"key":%q,"value":%s}|`, pair[0], pair[1])
+				}
+				_, err = w.try(w.write("lines", lines), "drop=mail", "rejects="+rejects)
+			}
+			kept, _ := os.ReadFile(rejects)
+			for entry, err := range w.store.List(t.Context(), "", "") {
+				w.ok(err)
+				object, err := w.store.Get(t.Context(), entry.Key, 1<<20)
+				w.ok(err)
+				kept = append(kept, object...)
+			}
+			if !errors.Is(err, ingest.ErrBadInput) && !errors.Is(err, ingest.ErrRejected) || strings.Contains(string(kept), "hidden") {
+				t.Errorf("%s, log: %t: got %v, and stored %q", name, isLog, err, kept)
+			}
+		}
+	}
+}
+
+func TestADeleteWithAnotherKeyPassesADrop(t *testing.T) {
+	w := newWorld(t)
+	w.add(w.dump(0, "cy", "null", "ann", `{"mail":"m"}`, "bob", `{"mail":"m"}`), "format=kcat", "drop=mail")
+	w.add(w.dump(3, "ann", "null"), "format=kcat")
+	w.has("bob={}")
 }

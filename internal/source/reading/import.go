@@ -37,7 +37,7 @@ func Begin(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reset b
 	i := &Import{topic: t, base: m, known: map[string]bool{text: true}}
 	if i.Memory, err = parse(text, m); reset {
 		i.before, i.changes = new(i.Memory), text != ""
-		i.Ways, i.Drop, i.Dropped, i.RecordKeys = nil, nil, nil, nil
+		i.Ways, i.Drop, i.Dropped, i.RecordKeys, i.KeyColumns = nil, nil, nil, nil, nil
 	}
 	return i, err
 }
@@ -73,12 +73,18 @@ func (i *Import) SpellingFor(c Choice) string {
 // Findings returns format.Settings.Findings for an input.
 func (i *Import) Findings() *mapping.Findings {
 	i.findings.Add(i.RecordKeys[i.log], i.Dropped...)
+	i.findings.AddKeyColumn(i.KeyColumns[i.log])
 	return &i.findings
 }
 
-// CheckDropped returns an ErrBadInput if a column to drop was in no row, of this import or of an earlier one.
+// CheckDropped returns an ErrBadInput if a column to drop was in no row, of this import or of an earlier one, or if a
+// topic would begin with deletes whose keys may be dropped values.
 func (i *Import) CheckDropped(c Choice) error {
-	if err := i.Findings().CheckDropped(c.Drop); err != nil {
+	err := i.Findings().CheckDropped(c.Drop)
+	if err == nil && i.base.Last.IsNone() { // else the deletes may be of rows that were stored before
+		err = i.findings.CheckDeletes()
+	}
+	if err != nil {
 		return &format.Error{Place: "input", Err: err}
 	}
 	return nil
@@ -123,6 +129,7 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 func (i *Import) keepFindings() {
 	keys, dropped := i.Findings().Known()
 	i.Dropped = dropped
+	i.addKeyColumn(i.log, i.findings.KeyColumn())
 	if keys == "" {
 		return
 	}
@@ -172,13 +179,30 @@ func writeAlike(a, b string) bool {
 	return bytes.Equal(spell(x), spell(y))
 }
 
-// WithDrop returns what adds columns to those that a version drops, or the zero value if it drops them all.
-func WithDrop(ctx context.Context, m *manifest.Manifest, columns []string) (manifest.Reading, error) {
+// HasDropToKeep reports whether WithDrop may have anything to store.
+func (i *Import) HasDropToKeep(columns []string) bool {
+	return len(columns) > 0 || i.findings.KeyColumn() != i.KeyColumns[i.log]
+}
+
+// WithDrop returns what adds columns to those that a version drops, and also the one that this import has found in
+// keys. It returns the zero value if the version has all of that.
+func (i *Import) WithDrop(ctx context.Context, m *manifest.Manifest, columns []string) (manifest.Reading, error) {
 	memory, err := Of(ctx, m)
-	all := union(memory.Drop, columns)
-	if err != nil || len(all) == len(memory.Drop) {
+	all, keyColumn := union(memory.Drop, columns), cmp.Or(memory.KeyColumns[i.log], i.findings.KeyColumn())
+	if err != nil || len(all) == len(memory.Drop) && keyColumn == memory.KeyColumns[i.log] {
 		return manifest.Reading{}, err
 	}
 	memory.Drop = all
+	memory.addKeyColumn(i.log, keyColumn)
 	return memory.stored()
+}
+
+func (m *Memory) addKeyColumn(log, name string) {
+	if name == "" {
+		return
+	}
+	if m.KeyColumns == nil {
+		m.KeyColumns = make(map[string]string)
+	}
+	m.KeyColumns[log] = name
 }

@@ -41,6 +41,9 @@ type Memory struct {
 	// RecordKeys says for each log whether the keys of its records are those of their rows; see Way.logName.
 	RecordKeys map[string]mapping.KeyMatch `json:"record_keys,omitempty"`
 
+	// KeyColumns has the mapping.Findings.KeyColumn of each log that has one.
+	KeyColumns map[string]string `json:"key_columns,omitempty"`
+
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
 
