@@ -59,6 +59,17 @@ func (f *Findings) addRow(columns []string) {
 	}
 }
 
+// HasDropped reports whether each of the names to drop was found.
+func (f *Findings) HasDropped(names []string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.hasAll(names)
+}
+
+func (f *Findings) hasAll(names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(f.dropped, name) })
+}
+
 // CheckDropped returns an error if there were rows, and none had one of the columns to drop. The name is probably
 // misspelled, and the column that was meant would be stored.
 func (f *Findings) CheckDropped(names []string) error {
@@ -91,11 +102,7 @@ func (f *Findings) AddKeyColumn(name string) {
 func (f *Findings) AddDelete(names []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, name := range names {
-		if !slices.Contains(f.dropped, name) {
-			f.hasEarlyDelete = true
-		}
-	}
+	f.hasEarlyDelete = f.hasEarlyDelete || !f.hasAll(names)
 }
 
 // HasEarlyDelete reports whether a delete was accepted before any row could show what its key is.

@@ -145,3 +145,15 @@ func TestADeleteWithAnotherKeyPassesADrop(t *testing.T) {
 	w.add(w.dump(3, "ann", "null"), "format=kcat")
 	w.has("bob={}")
 }
+
+func TestAColumnToDropMayBeOnlyInALaterFile(t *testing.T) {
+	for _, option := range []string{"source=s", "snapshot=true"} {
+		w := newWorld(t)
+		w.write("in/1.csv", "id,v|1,a|")
+		w.write("in/2.json", `{"id":2}|`+strings.Repeat(" ", 1<<20)+"|") // a large file has a commit of its own
+		w.write("in/3.json", `{"id":3}|{"id":4,"mail":"m"}|`)
+		w.refuses(`no row has the column "mial"`, "in", "key=id", "drop=mail,mial", option)
+		w.add("in", "key=id", "drop=mail", option)
+		w.has("1={id:1,v:a} 2={id:2} 3={id:3} 4={id:4}")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"sync"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -52,6 +53,7 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 	}
 	var batch []int
 	var size int64
+	findDropped := sync.OnceValue(func() error { return t.findDropped(ctx, in.Files) })
 	for i, f := range in.Files {
 		if err := causeOf(ctx); err != nil {
 			return err
@@ -62,6 +64,8 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 		} else if isUnchanged {
 			t.Add(new(t.Nothing(ingest.AlreadyIngested)))
 			t.Progress(f.Size)
+		} else if err := findDropped(); err != nil {
+			return err
 		} else {
 			batch, size = append(batch, i), size+min(f.Size, smallBytes)
 		}

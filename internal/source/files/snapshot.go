@@ -39,6 +39,9 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 			return err
 		}
 	}
+	if err := t.findDropped(ctx, in.Files); err != nil {
+		return err
+	}
 	current := in.Files[0]
 	inputs := make([]ingest.Input, len(in.Files))
 	for i, f := range in.Files {

@@ -1,0 +1,64 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+)
+
+// Some options can only be checked against rows that come after the first commit. This file reads ahead to those rows,
+// and stores nothing. Streams cannot be read twice, so they are left out.
+
+// preview reads the records of an input until isDone reports true. It passes over bad records. findings gets what the
+// records show.
+func preview(in io.Reader, s format.Settings, findings *mapping.Findings, isDone func() bool) error {
+	s.Findings, s.Warn, s.Partial = findings, nil, true
+	records, err := format.Open(in, s)
+	if err != nil {
+		return err
+	}
+	defer records.Close()
+	var rec format.Record
+	for !isDone() {
+		switch err := records.Next(&rec); {
+		case err == io.EOF:
+			return nil
+		case err != nil && !errors.Is(err, format.ErrBadRecord):
+			return err
+		}
+	}
+	return nil
+}
+
+// findDropped searches files for the columns to drop that no row has had yet. The first commit is refused if one is
+// still missing, although only a later file may have it. Usually the first row ends the search.
+func (t *target) findDropped(ctx context.Context, files []*File) error {
+	names := slices.Concat(t.Saved.Drop, t.Format.Drop)
+	_, known := t.Saved.Findings().Known()
+	found := new(mapping.Findings) // what else later rows show must not apply to earlier ones
+	found.Add("", known...)
+	isDone := func() bool { return found.HasDropped(names) }
+	for _, f := range files {
+		if isDone() {
+			break
+		}
+		if f.stream != nil {
+			continue
+		}
+		in, s, err := t.open(ctx, f, func(string) {})
+		if err == nil {
+			err = errors.Join(preview(in, s.Format, found, isDone), in.Close())
+		}
+		if err != nil && !errors.Is(err, format.ErrBadInput) { // the import reports that in its turn
+			return err
+		}
+	}
+	_, known = found.Known()
+	t.Saved.Findings().Add("", known...)
+	t.Saved.Findings().AddKeyColumn(found.KeyColumn())
+	return nil
+}
