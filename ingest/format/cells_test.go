@@ -30,12 +30,13 @@ func TestATextForNullDoesNotDelete(t *testing.T) {
 }
 
 func TestDecimalCommasChangeNothingThatIsInDoubt(t *testing.T) {
-	s := settings{DecimalMark: "comma"}
+	s, remembered := settings{DecimalMark: "comma"}, settings{DecimalMark: "comma", MayHaveDecimalPoints: true}
 	check(t, format.CSV, []example{
 		{input: "id;a\n1;192.168.100.200\n", s: s, want: `1 {"id":"1","a":"192.168.100.200"}`, warn: "IP address"},
 		{input: "id;a\n1;1.168.300.200\n", s: s, want: `1 {"id":"1","a":"1168300200"}`},
-		{input: "id;a\n1;2.5\n2;3.125\n", s: s, want: `1 {"id":"1","a":"2.5"}`, says: "decimal-mark"},
-		{input: "id;a;b\n1;3.125;2.5\n", s: s, says: "decimal-mark"},
+		{input: "id;a\n1;2.5\n2;3.125\n", s: remembered, want: `1 {"id":"1","a":"2.5"}`, says: "decimal-mark"},
+		{input: "id;a;b\n1;3.125;2.5\n", s: remembered, says: "decimal-mark"},
+		{input: "id;a;b\n1;3.125;2.5\n", s: s, want: `1 {"id":"1","a":"3125","b":"2.5"}`, warn: "is read as 3125"},
 		{input: "id;p;q\n1;9,50 €;1.200\n", want: `1 {"id":"1","p":"9,50 €","q":"1.200"}`, warn: "--decimal-mark"},
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -49,6 +50,7 @@ type decimalCommas struct {
 	row      []byte
 
 	hasComma, hasAddress bool
+	hasWarned            bool            // of decimal points
 	points, thousands    map[string]bool // the columns that have had a cell as 2.5, and one as 3.125
 }
 
@@ -76,9 +78,13 @@ func (f *decimalCommas) Next(rec *Record) error {
 	}
 	f.row = append(f.row, row[copied:]...)
 	isOneNumber := mayBeNumber(row) && f.see([]byte(f.settings.Value), fmt.Appendf(nil, `"%s"`, row)) // the value is one column
-	if f.hasDecimalPoints() {
-		return f.settings.Unit().Bad(rec, option.Errorf("the file has numbers with a decimal point, as in 2.5, but {decimal-mark %s}, given now or remembered by the topic, "+
-			"would make 3125 of a cell as 3.125; read it with {decimal-mark %s}, or write its numbers without points between thousands", decimalComma, decimalPoint))
+	if !f.hasWarned && f.hasDecimalPoints() {
+		if f.settings.MayHaveDecimalPoints {
+			return f.settings.Unit().Bad(rec, option.Errorf("the file has numbers with a decimal point, as in 2.5, but earlier files had decimal commas, "+
+				"with which a cell such as 3.125 is 3125; say which it is with {decimal-mark %s} or {decimal-mark %s}", decimalPoint, decimalComma))
+		}
+		f.settings.Warn("the decimal mark is a comma, so a cell such as 3.125 is read as 3125, although the file also has cells such as 2.5, which stay as they are")
+		f.hasWarned = true
 	}
 	if isOneNumber {
 		f.row = appendWithPoint(f.row[:0], row)
@@ -104,6 +110,9 @@ func (f *decimalCommas) see(column, cell []byte) bool {
 			f.thousands[string(column)] = true
 		}
 	case bytes.IndexByte(cell, ',') >= 0:
+		if !f.hasComma {
+			f.settings.Findings.AddDecimals(mapping.Decimals{HasComma: true})
+		}
 		f.hasComma = true
 	case isAddress(cell):
 		if !f.hasAddress {
@@ -161,19 +170,20 @@ func appendWithPoint(dst, number []byte) []byte {
 	return dst
 }
 
-// doubtfulPoints is a layer over the rows of a CSV file without Settings.DecimalMark. If the file has a decimal comma,
-// it declares each column with a cell such as 1.200 as text, so that no table makes a number of it, and asks for the option.
+// doubtfulPoints is a layer over the rows of a CSV file without Settings.DecimalMark. Once this file or an earlier
+// one has had a decimal comma, it declares each column that has had a cell such as 1.200 as text, so that no table makes
+// a number of it, and asks for the option.
 type doubtfulPoints struct {
 	format
-	warn    func(string)
-	scanner jsonscan.Scanner
+	findings *mapping.Findings
+	warn     func(string)
+	scanner  jsonscan.Scanner
 
 	rows     int
-	mayHave  bool           // decimal commas, so all rows are searched
-	hasComma bool           // a cell has shown one
-	doubtful []string       // columns with a point of two meanings
-	declared int            // how many of them types has as text
-	types    *declared.Type // nil until a column is declared
+	mayHave  bool             // decimal commas, so all rows are searched
+	known    mapping.Decimals // as findings has last returned it
+	declared int              // how many of the doubtful columns types has as text
+	types    *declared.Type   // nil until a column is declared
 }
 
 // sampledRows is how many rows are searched of a file whose delimiter is a comma. Such files seldom have decimal commas.
@@ -186,9 +196,13 @@ func (f *doubtfulPoints) Next(rec *Record) error {
 	f.rows++
 	if f.rows == 1 {
 		f.mayHave = bytes.ContainsAny(rec.Raw, ";\t|")
+		f.known = f.findings.Decimals()
 	}
-	if f.mayHave || f.hasComma || f.rows <= sampledRows {
+	if f.mayHave || f.known.HasComma || f.rows <= sampledRows {
 		f.search(rec)
+	}
+	if f.known.HasComma && f.declared < len(f.known.Doubtful) {
+		f.declare(rec.Types)
 	}
 	if f.types != nil {
 		rec.Types = f.types
@@ -197,33 +211,36 @@ func (f *doubtfulPoints) Next(rec *Record) error {
 }
 
 func (f *doubtfulPoints) search(rec *Record) {
-	if bytes.IndexByte(rec.Raw, '.') < 0 && (f.hasComma || bytes.IndexByte(rec.Raw, ',') < 0) {
+	if bytes.IndexByte(rec.Raw, '.') < 0 && (f.known.HasComma || bytes.IndexByte(rec.Raw, ',') < 0) {
 		return
 	}
 	row := rec.Messages[0].Value
 	for _, m := range cellsOf(&f.scanner, row) {
 		cell := m.Value(row)
 		switch {
-		case !f.hasComma && bytes.IndexByte(cell, ',') >= 0:
-			f.hasComma = mayBeNumber(cell) && commaNumber.Match(cell) && !twoMeanings.Match(cell) || commaAmount.Match(cell)
+		case !f.known.HasComma && bytes.IndexByte(cell, ',') >= 0:
+			if mayBeNumber(cell) && commaNumber.Match(cell) && !twoMeanings.Match(cell) || commaAmount.Match(cell) {
+				f.known = f.findings.AddDecimals(mapping.Decimals{HasComma: true})
+			}
 		case len(cell) >= len(`"1.200"`) && cell[len(cell)-len(`.200"`)] == '.' && twoMeanings.Match(cell):
-			if name := string(jsonscan.Unquote(new([]byte), row[m.NameFrom:m.NameTo])); !slices.Contains(f.doubtful, name) {
-				f.doubtful = append(f.doubtful, name)
+			if name := string(jsonscan.Unquote(new([]byte), row[m.NameFrom:m.NameTo])); !slices.Contains(f.known.Doubtful, name) {
+				f.known = f.findings.AddDecimals(mapping.Decimals{Doubtful: []string{name}})
 			}
 		}
 	}
-	if !f.hasComma || f.declared == len(f.doubtful) {
-		return
-	}
-	f.types = &declared.Type{Kind: declared.Struct, Fields: slices.Clone(rec.Types.Fields)}
+}
+
+// declare makes text of the doubtful columns in the type of the rows.
+func (f *doubtfulPoints) declare(row *declared.Type) {
+	f.types = &declared.Type{Kind: declared.Struct, Fields: slices.Clone(row.Fields)}
 	for i, field := range f.types.Fields {
-		if slices.Contains(f.doubtful, field.Name) {
+		if slices.Contains(f.known.Doubtful, field.Name) {
 			f.types.Fields[i].Type.Kind = declared.String
 		}
 	}
-	for _, name := range f.doubtful[f.declared:] {
-		f.warn(fmt.Sprintf("the file has decimal commas, so a point in the column %q may separate thousands, and tables have the column as text; "+
+	for _, name := range f.findings.UnreportedDoubts() {
+		f.warn(fmt.Sprintf("this file or an earlier one has decimal commas, so a point in the column %q may separate thousands, and tables have the column as text; "+
 			"say which it is with --decimal-mark %s or --decimal-mark %s", name, decimalComma, decimalPoint))
 	}
-	f.declared = len(f.doubtful)
+	f.declared = len(f.known.Doubtful)
 }

@@ -213,6 +213,9 @@ type Settings struct {
 	NullText    []string // of CSV: cells without quotes that are null, as \N
 	DecimalMark string   // of CSV: "comma" makes 1234.50 of 1.234,50; "point" leaves all cells as they are, as does none
 
+	// MayHaveDecimalPoints says that DecimalMark is that of earlier files, so a file that contradicts it is refused.
+	MayHaveDecimalPoints bool
+
 	Encoding  string // of CSV and NDJSON, as "windows-1250"; found in the file when empty
 	MayBeUTF8 bool   // Encoding is that of earlier files, so a text that looks like UTF-8 is refused
 
@@ -410,7 +413,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		case decimalComma:
 			r.format = newDecimalCommas(r.format, s)
 		case "":
-			r.format = &doubtfulPoints{format: r.format, warn: s.Warn}
+			r.format = &doubtfulPoints{format: r.format, findings: s.Findings, warn: s.Warn}
 		}
 	}
 	if len(s.Drop) > 0 {

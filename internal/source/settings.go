@@ -73,6 +73,7 @@ func (t *Import) FormatFor(ctx context.Context, given format.Settings, w reading
 	}
 	f = w.In(given)
 	f.MayBeUTF8 = f.Encoding != given.Encoding
+	f.MayHaveDecimalPoints = given.DecimalMark == "" && f.DecimalMark == "comma"
 	f.BytesByContent, f.NoNullKeys = t.Saved.Late, !t.Saved.Late
 	f.EarlierKeys = func() (keys [][]byte, _ error) {
 		const enough = 1000

@@ -28,6 +28,9 @@ type Findings struct {
 
 	keyColumn      string // a name to drop whose value was the plain key of a record
 	hasEarlyDelete bool   // a delete with a plain key came before the rows that could show keyColumn
+
+	decimals       Decimals
+	reportedDoubts int // of decimals.Doubtful
 }
 
 // Add adds what is known from elsewhere.

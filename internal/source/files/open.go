@@ -40,7 +40,10 @@ func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadC
 	}
 	p := &prober{target: t, ctx: ctx, in: in, given: given}
 	s, choice, err := t.Settings(ctx, given, p.first)
-	if err := cmp.Or(err, p.err); err != nil {
+	if err = cmp.Or(err, p.err); err == nil {
+		err = checkDecimalMark(in, s.Format)
+	}
+	if err != nil {
 		return nil, s, errors.Join(err, in.Close())
 	}
 	if t.Latest.Settings.EventTimeOrder && !t.Latest.Last.IsNone() && !t.Snapshot && choice.IsUntimed() {

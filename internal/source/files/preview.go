@@ -62,3 +62,18 @@ func (t *target) findDropped(ctx context.Context, files []*File) error {
 	t.Saved.Findings().AddKeyColumn(found.KeyColumn())
 	return nil
 }
+
+// checkDecimalMark returns an error if a file contradicts the decimal comma that the topic remembers. The import would
+// notice that, too, but may have committed changed numbers by then. The first decimal comma ends the check.
+func checkDecimalMark(in io.Reader, s format.Settings) error {
+	file, ok := in.(Seekable)
+	if !ok || !s.MayHaveDecimalPoints {
+		return nil
+	}
+	found := new(mapping.Findings)
+	err := preview(io.NewSectionReader(file, 0, file.Size()), s, found, func() bool { return found.Decimals().HasComma })
+	if errors.Is(err, format.ErrCutOff) { // the file may still be written
+		return nil
+	}
+	return err
+}

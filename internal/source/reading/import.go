@@ -38,6 +38,7 @@ func Begin(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reset b
 	if i.Memory, err = parse(text, m); reset {
 		i.before, i.changes = new(i.Memory), text != ""
 		i.Ways, i.Drop, i.Dropped, i.RecordKeys, i.KeyColumns = nil, nil, nil, nil, nil
+		i.Decimals = mapping.Decimals{}
 	}
 	return i, err
 }
@@ -74,6 +75,7 @@ func (i *Import) SpellingFor(c Choice) string {
 func (i *Import) Findings() *mapping.Findings {
 	i.findings.Add(i.RecordKeys[i.log], i.Dropped...)
 	i.findings.AddKeyColumn(i.KeyColumns[i.log])
+	i.findings.AddDecimals(i.Decimals)
 	return &i.findings
 }
 
@@ -128,7 +130,7 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 // keepFindings adds to the memory what the rows of this import have shown.
 func (i *Import) keepFindings() {
 	keys, dropped := i.Findings().Known()
-	i.Dropped = dropped
+	i.Dropped, i.Decimals = dropped, i.findings.Decimals()
 	i.addKeyColumn(i.log, i.findings.KeyColumn())
 	if keys == "" {
 		return

@@ -44,6 +44,8 @@ type Memory struct {
 	// KeyColumns has the mapping.Findings.KeyColumn of each log that has one.
 	KeyColumns map[string]string `json:"key_columns,omitempty"`
 
+	Decimals mapping.Decimals `json:"decimals,omitzero"` // of all CSV files so far
+
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
 

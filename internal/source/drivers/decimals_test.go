@@ -1,0 +1,45 @@
+package drivers
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+)
+
+// kindOf returns the type that inputs have declared for a column.
+func (w *world) kindOf(column string) declared.Kind {
+	row, err := w.latest().DeclaredTypes(w.Context())
+	w.ok(err)
+	return row.Fields[slices.IndexFunc(row.Fields, func(f declared.Field) bool { return f.Name == column })].Type.Kind
+}
+
+func TestAPointIsInDoubtBesideTheDecimalCommasOfAnotherFile(t *testing.T) {
+	const commas, points = "id;p;q|1;9,50;3|", "id;p;q|2;4;1.200|"
+	for _, files := range [][2]string{{commas, points}, {points, commas}} {
+		for _, isOneImport := range []bool{true, false} {
+			w := newWorld(t)
+			w.write("in/1.csv", files[0])
+			if !isOneImport {
+				w.add("in", "key=id", "source=s")
+				w.warned("")
+			}
+			w.write("in/2.csv", files[1])
+			w.add("in", "key=id", "source=s")
+			w.warned(`a point in the column "q" may separate thousands`)
+			if p, q := w.kindOf("p"), w.kindOf("q"); p != declared.Cell || q != declared.String {
+				t.Errorf("%q, one import: %t: the types are %s and %s", files, isOneImport, p, q)
+			}
+		}
+	}
+}
+
+func TestAFileThatContradictsTheRememberedDecimalCommaAddsNothing(t *testing.T) {
+	w := newWorld(t, "segment_bytes=64KiB")
+	w.add(w.write("a.csv", "id;q|1;9,5|"), "key=id", "decimal-mark=comma")
+	w.write("b.csv", "id;q|"+strings.Repeat("2;3.125|", 10000)+"3;2.5|")
+	w.refuses("earlier files had decimal commas", "b.csv")
+	w.add("b.csv", "decimal-mark=comma")
+	w.has("1={id:1,q:9.5} 2={id:2,q:3125} 3={id:3,q:2.5}")
+}
