@@ -2,6 +2,7 @@ package format_test
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -62,6 +63,45 @@ func TestTheNaNOfPythonIsRead(t *testing.T) {
 		{input: "{\"id\":1,\"x\":NaN,}\n", says: "a comma too many"},
 		{input: "{\"id\":\"\\ud83d\",\"x\":NaN}\n", says: "surrogate"},
 	})
+}
+
+func TestMessageLinesAndChangeEventsMayHaveNaN(t *testing.T) {
+	const row, want = `{"id": 1, "x": [NaN, -Infinity]}`, `{"id":1} {"id":1,"x":[NaN,-Infinity]}`
+	const event = `{"op": "c", "before": null, "after": ` + row + `}`
+	const schema = `{"type":"struct","fields":[{"field":"op","type":"string"},{"field":"after","type":"struct","fields":[{"field":"id","type":"int32"},{"field":"x","type":"double"}]}]}`
+	keyed := settings{Name: format.Debezium, Key: "id"}
+	for _, c := range []struct {
+		s                 settings
+		input, want, says string
+	}{
+		{input: ` {"key": {"id": 1}, "value": ` + row + `}`, want: want},
+		{input: `{"batch":[{"key":"a","value":1},{"key":"b","value":Infinity}]}`, want: "a 1 | b Infinity"},
+		{input: `{"key":NaN,"value":1}`, says: "NaN is no key"},
+		{input: `{"key":"a","value":1,"event_time":NaN}`, says: "NaN, want a string"},
+		{input: `{"key":"a","value":{NaN:1}}`, says: "line 1"},
+		{s: keyed, input: event, want: want},
+		{s: keyed, input: `{"schema": null, "payload": ` + event + `}`, want: want},
+		{s: keyed, input: `{"schema":` + schema + `,"payload":{"op":"c","after":{"id":1,"x":NaN}}}`, want: `{"id":1} {"id":1,"x":"NaN"}`},
+		{s: keyed, input: `{"op":"d","before":` + row + `}`, want: `{"id":1} deleted`},
+		{s: keyed, input: `{"op":"c","after":{"id":NaN}}`, says: `the key "id" is NaN`},
+		{s: keyed, input: `{"op":"u","after":{"id":1,"x":NaN,"y":"__debezium_unavailable_value"}}`, says: `"y" was not sent`},
+		{s: settings{Name: format.Debezium}, input: `{"key": {"id": 1}, "value": ` + event + `}`, want: want},
+		{s: settings{Name: format.Debezium}, input: `{"key": {"id": NaN}, "value": ` + event + `}`, says: "the key has NaN"},
+		{s: settings{Name: format.Debezium, Key: "id", Unwrapped: true}, input: row, want: want},
+		{s: settings{Name: format.Kcat, Value: format.Debezium, Key: "id"}, want: want,
+			input: `{"topic":"t","partition":0,"offset":0,"ts":1,"key":null,"payload":` + strconv.Quote(event) + `}`},
+	} {
+		o := read(t, c.input+"\n", c.s)
+		said := strings.Join(o.said, " ")
+		if got := strings.Join(o.messages, " | "); !strings.Contains(said, c.says) || c.says == "" && (said != "" || got != c.want) {
+			t.Errorf("%s: got %q and %q", c.input, got, said)
+		}
+	}
+	for n := 1; n < len(event); n++ {
+		if o := read(t, event[:n], keyed); !o.isCut {
+			t.Errorf("%s: got %q, want that it is cut off", event[:n], o.said)
+		}
+	}
 }
 
 func TestCellsCanHaveATextForNullAndDecimalCommas(t *testing.T) {

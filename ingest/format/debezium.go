@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -241,6 +242,9 @@ func (d *eventDecoder) keyOf(memory *[]byte, row, written jsontext.Value) ([]byt
 // keyAsWritten makes a key for Settings.KeysAsWritten.
 func keyAsWritten(row []byte, columns []mapping.Path) ([]byte, error) {
 	var key []byte
+	if hasNonFinite(row) {
+		row = jsonscan.AppendStrict(nil, row)
+	}
 	for i, path := range columns {
 		value := jsontext.Value(row)
 		for _, name := range path {

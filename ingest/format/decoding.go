@@ -1,6 +1,8 @@
 package format
 
 import (
+	"encoding/json/jsontext"
+	"errors"
 	"io"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
@@ -81,6 +83,10 @@ func (f *decoding) decodeInTurn(rec *Record) error {
 		f.message[0] = lineMessage
 		f.message[0].Key, f.message[0].Value = splitLine(rec.Text, f.events.decoder.isUnwrapped)
 		rec.Messages = f.message[:]
+		rec.WasBad = hasNonFinite(rec.Text)
+		if key := f.message[0].Key; rec.WasBad && len(key) > 0 && !jsontext.Value(key).IsValid() {
+			return Lines.BadRecord(rec, errors.New("the key has NaN or Infinity"))
+		}
 	}
 	if f.schemas != nil {
 		if err := f.schemas.decodeRecord(rec); err != nil {

@@ -6,7 +6,9 @@ import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
+	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -41,12 +43,23 @@ func (f *eventLines) Next(rec *Record) error {
 		return Lines.BadRecord(rec, err)
 	}
 	if f.lines.cut {
-		if err := unmarshal(text, new(jsontext.Value)); errors.Is(err, errCut) {
+		if err := unmarshal(jsonscan.MaskNumbers(withoutCutNumber(text)), new(jsontext.Value)); errors.Is(err, errCut) {
 			return f.lines.bad(err) // the rest may still come
 		}
 	}
 	*rec = Record{Line: f.lines.read, Text: text}
 	return nil
+}
+
+// withoutCutNumber returns a text without the beginning of NaN or Infinity with which it may end.
+func withoutCutNumber(text []byte) []byte {
+	i := bytes.LastIndexAny(text, "NI")
+	for _, word := range []string{"NaN", "Infinity"} {
+		if i > 0 && len(text[i:]) < len(word) && strings.HasPrefix(word, string(text[i:])) && !bytes.HasSuffix(text, []byte("NaN")) {
+			return text[:i]
+		}
+	}
+	return text
 }
 
 // isComment reports whether a line is part of a /* comment */, as a licence in front of
@@ -73,6 +86,10 @@ func splitLine(text []byte, isUnwrapped bool) (key, value jsontext.Value) {
 	}
 	isObject := func(v jsontext.Value) bool { return isNull(v) || v.Kind() == '{' }
 	err := json.Unmarshal(text, &pair, json.RejectUnknownMembers(true))
+	if err != nil && hasNonFinite(text) {
+		err = json.Unmarshal(jsonscan.AppendStrict(nil, text), &pair, json.RejectUnknownMembers(true))
+		pair.Key, pair.Value = memberOf(text, "key"), memberOf(text, "value")
+	}
 	if err != nil || pair.Value == nil || isUnwrapped && !(isObject(pair.Key) && isObject(pair.Value)) {
 		return nil, text
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -113,7 +114,32 @@ func (p *eventParser) parse(key, value []byte) error {
 	if err := cmp.Or(checkLimits(key), checkLimits(value), keyErr); err != nil {
 		return err
 	}
+	if hasNonFinite(value) {
+		return p.unmarshalNonFinite(value)
+	}
 	return p.unmarshalValue(value)
+}
+
+// unmarshalNonFinite is unmarshalValue for a value with the NaN or Infinity of Python. Rows keep them as they are
+// written. With a schema they become strings, as in all values whose type is declared.
+func (p *eventParser) unmarshalNonFinite(written []byte) error {
+	e, strict := &p.event, jsonscan.AppendStrict(nil, written)
+	if err := checkLimits(strict); err != nil {
+		return err
+	}
+	if err := p.unmarshalValue(strict); err != nil || e.wrapper != nil {
+		return err
+	}
+	if payload, _ := unwrap(strict); len(payload) < len(strict) {
+		written = memberOf(written, "payload")
+	}
+	written = jsonscan.AppendCompact(nil, written)
+	if p.isUnwrapped {
+		e.payload = written
+	} else {
+		e.Before, e.After = memberOf(written, "before"), memberOf(written, "after")
+	}
+	return nil
 }
 
 // parseKey begins a new event with the key of a record.

@@ -158,7 +158,7 @@ func printerOf(names []string) string {
 // namesOf returns the names of the first members of an object, which may be cut off.
 func namesOf(object []byte) (names []string) {
 	const most = 1000
-	in := jsontext.NewDecoder(bytes.NewBuffer(slices.Clip(object)), anyBytes...)
+	in := jsontext.NewDecoder(bytes.NewBuffer(slices.Clip(jsonscan.MaskNumbers(object))), anyBytes...)
 	for _, _ = in.ReadToken(); in.PeekKind() == '"' && len(names) < most; {
 		name, err := in.ReadToken()
 		if err != nil {

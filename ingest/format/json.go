@@ -53,6 +53,47 @@ func (t *jsonText) begin(text []byte, options []jsontext.Options) {
 	t.decoder.Reset(&t.in, options...)
 }
 
+// beginWithNonFinite is begin for a text with NaN or Infinity. The decoder reads a copy in which they are masked, and
+// values are taken from the text itself.
+func (t *jsonText) beginWithNonFinite(text []byte, options []jsontext.Options) {
+	masked := jsonscan.MaskNumbers(text)
+	t.begin(masked, options)
+	t.text = text
+}
+
+// hasNonFinite reports whether a text is an object that would be valid JSON without the NaN and Infinity of Python.
+func hasNonFinite(text []byte) bool {
+	if !bytes.Contains(text, []byte("NaN")) && !bytes.Contains(text, []byte("Infinity")) {
+		return false
+	}
+	scanner := jsonscan.Lenient{OnlyNumbers: true}
+	_, ok := scanner.Split(text)
+	return ok && scanner.IsIrregular
+}
+
+// memberOf returns a member of an object that may have NaN or Infinity, or nil.
+func memberOf(object []byte, name string) jsontext.Value {
+	var scanner jsonscan.Lenient
+	object, ok := scanner.Split(object)
+	if !ok {
+		return nil
+	}
+	for _, m := range scanner.Members {
+		if string(jsonscan.Unquote(new([]byte), object[m.NameFrom:m.NameTo])) == name {
+			return m.Value(object)
+		}
+	}
+	return nil
+}
+
+// kindOf names the kind of a value for an error.
+func kindOf(v jsontext.Value) string {
+	if jsonscan.IsNonFinite(v) {
+		return string(v)
+	}
+	return rows.Kinds[v.Kind()]
+}
+
 // end checks that nothing follows the value that was read.
 func (t *jsonText) end() error {
 	rest := bytes.TrimLeft(t.text[t.decoder.InputOffset():], " \t\r\n")
@@ -221,7 +262,7 @@ func (t *jsonText) list(element func() error) error {
 // the text was reset so.
 func (t *jsonText) string(v jsontext.Value) ([]byte, error) {
 	if v[0] != '"' {
-		return nil, fmt.Errorf("%s, want a string", rows.Kinds[v.Kind()])
+		return nil, fmt.Errorf("%s, want a string", kindOf(v))
 	}
 	text := v[1 : len(v)-1 : len(v)-1]
 	if bytes.IndexByte(text, '\\') < 0 {
@@ -278,6 +319,9 @@ func (t *jsonText) bytes(v jsontext.Value) ([]byte, error) {
 
 // key is bytes for a key, whose JSON is canonical.
 func (t *jsonText) key(v jsontext.Value) ([]byte, error) {
+	if jsonscan.IsNonFinite(v) {
+		return nil, fmt.Errorf("%s is no key", v)
+	}
 	if (v.Kind() == '{' || v.Kind() == '[') && !t.keysAsWritten {
 		return canonical(v.Clone())
 	}
@@ -319,7 +363,7 @@ func (t *jsonText) digits(v jsontext.Value) ([]byte, error) {
 	case '"':
 		return t.string(v)
 	}
-	return nil, fmt.Errorf("%s, want a number", rows.Kinds[v.Kind()])
+	return nil, fmt.Errorf("%s, want a number", kindOf(v))
 }
 
 // quote shows a text of the input in an error, however long it is.

@@ -76,7 +76,14 @@ func (f *messageLines) decode(text []byte, rec *Record) error {
 	f.json.begin(text, anyNames)
 	f.first = len(f.messages)
 	o := &f.line
-	if err := f.object(o); err != nil {
+	err := f.object(o)
+	wasBad := err != nil && hasNonFinite(text)
+	if wasBad {
+		f.json.beginWithNonFinite(text, anyNames)
+		f.messages = f.messages[:f.first]
+		err = f.object(o)
+	}
+	if err != nil {
 		if names := namesOf(text); len(names) > 0 && !slices.ContainsFunc(names, isMessageMember) {
 			return lacksValue(text)
 		}
@@ -86,6 +93,7 @@ func (f *messageLines) decode(text []byte, rec *Record) error {
 		return err
 	}
 	*rec = Record{}
+	rec.WasBad = wasBad
 	if o.hasOneOf("id") {
 		rec.ID = segments.Some(o.id)
 	}

@@ -145,7 +145,7 @@ func TestABadLineIsRefused(t *testing.T) {
 		"": { // what is no JSON
 			"", `{"key":"k1","value":`, `{"key":"k1","value":"v`, `{"key":"k1","value":"v\`, `{"key":"k1","value":"v"`, `{"key":"k1" "value":"v"}`,
 			`{"key":"k1","value":"v",}`, `{"key" "k1"}`, `{key:"k1"}`, "{\"value\":\"a\nb\"}", `{"value":"\x"}`, `{"value":nul}`, `{"value":null,"x":tru}`,
-			`{"value":null,"x":01}`, `{"value":null,"x":NaN}`, `{"value":null,"x":[1,]}`,
+			`{"value":null,"x":01}`, `{"value":null,"x":nan}`, `{"value":null,"x":[1,]}`,
 		},
 		"something follows the object": {`{"value":null} {"value":null}`, `{"value":null}]`, "{\"value\":null}\x00"},
 		"want an object":               {"null", "7", `[{"value":null}]`, `"x"`},

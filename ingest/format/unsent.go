@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -119,6 +120,7 @@ func (s *sampledUnsent) mayBeIn(text []byte) bool {
 // in returns the names of the columns of a row that were not sent, in order.
 func (u unsent) in(row []byte) (names []string) {
 	var columns map[string]jsontext.Value
+	row = jsonscan.MaskNumbers(row)
 	if !u.isIn(row) || unmarshal(row, &columns) != nil {
 		return nil
 	}
@@ -128,7 +130,7 @@ func (u unsent) in(row []byte) (names []string) {
 // isIn reports whether a text of compact JSON has one of the values.
 func (u unsent) isIn(text jsontext.Value) bool {
 	if bytes.IndexByte(text, '\\') >= 0 { // characters may be written in several ways
-		if c, err := canonical(text.Clone()); err == nil {
+		if c, err := canonical(bytes.Clone(jsonscan.MaskNumbers(text))); err == nil {
 			text = c
 		}
 	}

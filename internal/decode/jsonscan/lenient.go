@@ -109,6 +109,9 @@ func appendMask(dst, word []byte) []byte {
 // can be read one by one.
 func appendReplaced(dst, text []byte, appendWord func(dst, word []byte) []byte, withSurrogates bool) (_ []byte, count int) {
 	i, copied, depth, inString := 0, 0, 0, false
+	for IsSpace(at(text, i)) {
+		i++
+	}
 	for i < len(text) {
 		size := 1
 		switch c := text[i]; {

@@ -93,14 +93,14 @@ func canonical(v jsontext.Value) (jsontext.Value, error) {
 type KeyMaker struct {
 	paths   []Path
 	finder  finder
-	scanner jsonscan.Scanner
+	scanner jsonscan.Lenient
 	row     rows.Object
 	key     []byte
 }
 
 // NewKeyMaker returns a maker for which a part that is null is a value, or else ErrNull.
 func NewKeyMaker(paths []Path, takesNull bool) *KeyMaker {
-	return &KeyMaker{paths: sorted(paths), finder: finder{takesNull: takesNull}}
+	return &KeyMaker{paths: sorted(paths), finder: finder{takesNull: takesNull}, scanner: jsonscan.Lenient{OnlyNumbers: true}}
 }
 
 // Key returns the key of a row, which is valid until the next call.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/ndjson"
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
@@ -347,7 +348,7 @@ func isMessages(given, known Way, messages []segments.Message, probe Probe) bool
 		return len(messages) > 0
 	}
 	var members map[string]jsontext.Value
-	_ = json.Unmarshal(rows[0].Value, &members, jsontext.AllowDuplicateNames(true))
+	_ = json.Unmarshal(jsonscan.MaskNumbers(rows[0].Value), &members, jsontext.AllowDuplicateNames(true))
 	hasOthers := slices.ContainsFunc(slices.Collect(maps.Keys(members)), func(name string) bool { return !isMessageMember(name) })
 	switch {
 	case !hasKey:
