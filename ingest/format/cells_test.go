@@ -19,6 +19,15 @@ func TestAColumnThatIsNotNullCanDelete(t *testing.T) {
 	}})
 }
 
+func TestAMisspelledConditionGetsAHint(t *testing.T) {
+	const input = `{"id":1,"Op":"D"}`
+	check(t, format.NDJSON, []example{
+		{input: input, s: settings{DeleteWhen: []string{"OP=D"}}, want: "1 deleted"},
+		{input: input, s: settings{DeleteWhen: []string{"Op=d"}}, want: "1 " + input, warn: "in another case"},
+		{input: input, s: settings{DeleteWhen: []string{"_op=D"}}, want: "1 " + input, warn: `the first row has "id", "Op"`},
+	})
+}
+
 func TestATextForNullDoesNotDelete(t *testing.T) {
 	s := settings{DeleteWhen: []string{"at!="}, Value: "id"}
 	check(t, format.NDJSON, []example{{input: `{"id":1,"at":"NaN"}`, s: s, want: "1 1"}})

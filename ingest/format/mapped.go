@@ -32,7 +32,7 @@ type mapped struct {
 	key      keyspell.Key     // what all keys have in common
 	keyMatch mapping.KeyMatch
 
-	hasRows, hasMarker bool // for the warning that no row has the column of a condition
+	conditions mapping.ConditionCheck
 
 	messages []segments.Message
 	keys     []byte
@@ -102,7 +102,9 @@ func (f *mapped) message(m *segments.Message) (skip, err error) {
 		}
 		return nil, r.Err
 	}
-	f.hasRows, f.hasMarker = true, f.hasMarker || r.HasMarker
+	if len(f.rules.DeleteWhen) > 0 {
+		f.conditions.See(r)
+	}
 	m.Value = r.Value
 	if f.rules.EventTime != nil {
 		m.EventTime = r.EventTime
@@ -193,11 +195,7 @@ func (f *mapped) keep(key []byte) []byte {
 	return f.keys[from:len(f.keys):len(f.keys)]
 }
 
-func (f *mapped) close() {
-	if f.hasRows && !f.hasMarker && len(f.rules.DeleteWhen) > 0 {
-		f.settings.Warn(f.rules.NoMarker())
-	}
-}
+func (f *mapped) close() { f.conditions.Report(&f.rules, f.settings.Warn) }
 
 // replace gives a record other messages. Its fingerprint stays that of the messages that it had, so a source can go on
 // with other options.

@@ -27,6 +27,7 @@ func TestEachMistakeHasItsLine(t *testing.T) {
 		"sources:\n- form: a":                `line 2: unknown key "form"; did you mean from?`,
 		"sources:\n- from: a\n  from: b":     "line 3: from is given twice, first in line 2",
 		"sources:\n- key: id":                "line 2: from is missing",
+		"sources: [{null-text: NULL}]":       "for the text, write 'NULL'",
 		"sources:\n- from:":                  "line 2: from has no value",
 		"sources:\n- from: [a, b]":           "line 2: from takes one value",
 		"sources:\n- from: gs://b/p":         "line 2: from must be a path",

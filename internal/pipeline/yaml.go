@@ -282,9 +282,13 @@ func (d *document) text(e entry) string {
 		}
 		return value
 	})
-	if isComplete && (text == "" || isNull(e.value)) {
+	switch {
+	case !isComplete:
+	case text == "":
 		d.wrong(e.line, "%s has no value", e.key)
-	} else if isComplete {
+	case isNull(e.value):
+		d.wrong(e.line, "%s has no value, because YAML reads %s as null; for the text, write '%[2]s'", e.key, text)
+	default:
 		return text
 	}
 	return ""

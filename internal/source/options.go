@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -127,7 +128,7 @@ var Definitions = []Definition{
 		Usage: "line of a CSV file that names the columns", Default: "detected"},
 	{Name: "delimiter", Group: groupRows, value: text(func(o *Options) *string { return &o.Format.Delimiter }),
 		Usage: "character between the cells of a CSV file", Default: "detected"},
-	{Name: "null-text", Group: groupRows, value: list(func(o *Options) *[]string { return &o.Format.NullText }),
+	{Name: "null-text", Group: groupRows, value: value{List, addNullText},
 		Usage: `text that means NULL in a cell of CSV without quotes, as \N or NULL; can be repeated`},
 	{Name: "decimal-mark", Group: groupRows, value: text(func(o *Options) *string { return &o.Format.DecimalMark }),
 		Usage: "of the numbers in a CSV file: comma reads 1.234,50 as 1234.50 and 1.200 as 1200; point reads 1.200 as 1.2"},
@@ -279,6 +280,19 @@ func addKey(o *Options, path string) error {
 
 func addDrop(o *Options, paths string) error {
 	o.Format.Drop = slices.Concat(o.Format.Drop, mapping.SplitList(paths))
+	return nil
+}
+
+// addNullText refuses a comma outside quotes. It could separate two texts, as in other lists, or belong to one such as
+// -999,0, and splitting that would make a null of each 0.
+func addNullText(o *Options, text string) error {
+	if len(mapping.SplitList(text)) > 1 {
+		return fmt.Errorf(`%s has a comma; give several texts one by one, or put a text with a comma in double quotes, as in '"-999,0"'`, shell.Quote(text))
+	}
+	if strings.Contains(text, ",") && strings.HasPrefix(text, `"`) && strings.HasSuffix(text, `"`) {
+		text = text[1 : len(text)-1]
+	}
+	o.Format.NullText = append(slices.Clip(o.Format.NullText), text)
 	return nil
 }
 

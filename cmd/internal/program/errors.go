@@ -81,8 +81,8 @@ var outcomes = []struct {
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
 	{ingest.ErrRejected, Corrupt, "the other records were added. Write these to a new file, correct them there, and ingest it; docs/inputs.md shows how"},
-	{ingest.ErrBadRecord, Corrupt, "segments that were committed before the line stay; nothing after them was added. Fix the input and run again, or add {rejects FILE} to go on without such records"},
-	{ingest.ErrBadInput, Corrupt, "segments that were committed before the line stay; nothing after them was added. Fix the input and run again"},
+	{ingest.ErrBadRecord, Corrupt, "segments that were committed before the error stay; nothing after them was added. Fix the input and run again, or add {rejects FILE} to go on without such records"},
+	{ingest.ErrBadInput, Corrupt, "segments that were committed before the error stay; nothing after them was added. Fix the input and run again"},
 	{ingest.ErrDoubles, Retryable, "no data is lost. `reader last-message-id TOPIC` shows what was added; run the rest of the input. If you use {source NAME} the next time, you can run the whole input again"},
 
 	{compactor.ErrNoPlan, NotFound, "nothing was changed. If the plan was committed, `compact status TOPIC` shows the result. Otherwise make another with `compact plan TOPIC --save`"},

@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -55,4 +56,35 @@ func plain(text []byte) []byte {
 		return whole
 	}
 	return text
+}
+
+// ConditionCheck watches the rows of an input for signs that Rules.DeleteWhen is misspelled.
+type ConditionCheck struct {
+	hasRows, hasMarker bool
+	hasDeletes         bool
+	columns            []string // of the first row
+	otherCase          *Condition
+}
+
+// See takes the next row of rules that have conditions.
+func (c *ConditionCheck) See(r *Result) {
+	if !c.hasRows && r.Err == nil {
+		var scanner jsonscan.Lenient
+		object, _ := scanner.Split(r.JSON)
+		c.hasRows, c.columns = true, Names(object, scanner.Members)
+	}
+	c.hasMarker = c.hasMarker || r.HasMarker
+	c.hasDeletes = c.hasDeletes || r.isDelete
+	c.otherCase = cmp.Or(c.otherCase, r.otherCase)
+}
+
+// Report warns of what the rows so far have shown, and forgets it.
+func (c *ConditionCheck) Report(rules *Rules, warn func(string)) {
+	if c.hasRows && !c.hasMarker {
+		warn(rules.NoMarker() + "; the first row has " + List(c.columns))
+	}
+	if c.otherCase != nil && !c.hasDeletes {
+		warn(fmt.Sprintf("the column %q has the value %q in another case; such rows were stored, and delete nothing", c.otherCase.Path, c.otherCase.value))
+	}
+	*c = ConditionCheck{}
 }

@@ -60,7 +60,9 @@ type Result struct {
 	HasFormer, IsKeyJSON bool
 	Unended, HasMore     bool
 	WasBad               bool
-	HasMarker            bool // a column of DeleteWhen is there
+	HasMarker            bool       // a column of DeleteWhen is there
+	isDelete             bool       // it meets a condition
+	otherCase            *Condition // which the row would meet, but for the case of its value
 
 	time    eventtime.Time
 	timeErr error // which the rows before can take back
@@ -145,7 +147,11 @@ func (m *mapper) deletes(r *Result, row *rows.Object, room *[]byte) (bool, error
 			text = nil
 		}
 		if c.isMetBy(text) {
+			r.isDelete = true
 			return true, nil
+		}
+		if !c.IsNotNull && bytes.EqualFold(text, c.value) {
+			r.otherCase = c
 		}
 	}
 	return false, doubt

@@ -14,9 +14,9 @@ type Reader struct {
 	rules *Rules
 	warn  func(string)
 
-	notes              int
-	hasRows, hasMarker bool
-	counter            counter
+	notes      int
+	conditions ConditionCheck
+	counter    counter
 }
 
 const shownNotes = 10
@@ -34,9 +34,8 @@ func (r *Reader) Next() (*Result, error) {
 	for {
 		result, err := r.Pipeline.Next()
 		if err != nil {
-			if err == io.EOF && r.hasRows && !r.hasMarker && len(r.rules.DeleteWhen) > 0 {
-				r.warn(r.rules.NoMarker())
-				r.hasRows = false
+			if err == io.EOF {
+				r.conditions.Report(r.rules, r.warn)
 			}
 			return nil, err
 		}
@@ -46,7 +45,9 @@ func (r *Reader) Next() (*Result, error) {
 			}
 		}
 		if result.JSON != nil || result.Err != nil {
-			r.hasRows, r.hasMarker = r.hasRows || result.Err == nil, r.hasMarker || result.HasMarker
+			if len(r.rules.DeleteWhen) > 0 {
+				r.conditions.See(result)
+			}
 			r.counter.decideTime(result)
 			return result, nil
 		}

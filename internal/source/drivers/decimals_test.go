@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 )
 
 // kindOf returns the type that inputs have declared for a column.
@@ -42,4 +43,13 @@ func TestAFileThatContradictsTheRememberedDecimalCommaAddsNothing(t *testing.T) 
 	w.refuses("earlier files had decimal commas", "b.csv")
 	w.add("b.csv", "decimal-mark=comma")
 	w.has("1={id:1,q:9.5} 2={id:2,q:3125} 3={id:3,q:2.5}")
+}
+
+func TestANullTextWithACommaNeedsQuotes(t *testing.T) {
+	if err := Assign(new(source.Options), `null-text=\N,NULL`); err == nil || !strings.Contains(err.Error(), "one by one") {
+		t.Errorf("got %v", err)
+	}
+	w := newWorld(t)
+	w.add(w.write("a.csv", "id;a;b|1;-999,0;0|"), "key=id", `null-text="-999,0"`)
+	w.has("1={id:1,a:null,b:0}")
 }
