@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/delta"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -190,19 +190,7 @@ func (t *table) unread(ctx context.Context, m *manifest.Manifest, cause error) (
 
 // command returns the command that purges the table.
 func (t *table) command() string {
-	words, flags := "compact publish", "--purge"
-	if t.Kind == manifest.PlaceIceberg {
-		words = "compact-iceberg publish"
-	}
-	switch {
-	case t.Catalog != "":
-		flags += " " + t.Catalog
-	case t.Kind == manifest.PlaceTable:
-		flags += " --to ADDRESS"
-	case t.Address != "":
-		flags += " --to " + shell.Quote(t.Address)
-	}
-	return command(words, t.finder.topic, flags)
+	return commandline.Publish(t.finder.topic.Name(), t.Place, "--purge")
 }
 
 // isIn reports whether a file has one of the keys, also in a row that is marked as deleted.

@@ -80,9 +80,10 @@ func (j *Runner) openTable(ctx context.Context, t *manifest.Topic, o PublishOpti
 	kind, at := cmp.Or(j.Tables.Kind, manifest.PlaceDelta), TablePlace{Address: o.To, To: o.To}
 	options := publish.Options{Replace: o.To == "", Purge: o.Purge, Rebuild: o.Rebuild, Check: o.Check, Memory: o.Policy.Memory}
 	if o.To == "" {
-		folder := manifest.TableFolder(kind, t.Name())
-		at = TablePlace{Objects: objstore.Below(t.Objects(), folder), Address: j.addressOf(folder)}
-	} else if at.Objects, err = j.openStore(ctx, o.To); err != nil {
+		at.Address = j.addressOf(manifest.TableFolder(kind, t.Name()))
+	}
+	at.Objects, err = j.openTableFolder(ctx, t.Objects(), kind, t.Name(), o.To)
+	if err != nil {
 		return at, options, err
 	}
 	if j.Tables.Open != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -55,7 +55,7 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 			h.unchecked = append(h.unchecked, fmt.Errorf("check the table %s: %w", address, err))
 		case len(found.Damage) > 0 || found.IsOtherHistory:
 			h.damaged = append(h.damaged, DamagedTable{
-				Table: address, Damaged: found.Damage, IsOtherHistory: found.IsOtherHistory, Command: repairCommand(t, p),
+				Table: address, Damaged: found.Damage, IsOtherHistory: found.IsOtherHistory, Command: commandline.Publish(t.Name(), p, "--rebuild"),
 				isOfOriginal: found.IsAhead && len(found.Damage) == 0 && p.Address != "" && p.Store != j.location(),
 			})
 		}
@@ -64,16 +64,14 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 }
 
 func (j *Runner) checkTable(ctx context.Context, t *manifest.Topic, p manifest.Place, address string, depth publish.Depth, patience time.Duration) (h publish.Health, err error) {
-	folder := objstore.Below(t.Objects(), manifest.TableFolder(p.Kind, t.Name()))
-	if p.Address != "" {
-		if patience > 0 {
-			var cancel func()
-			ctx, cancel = context.WithTimeout(ctx, patience)
-			defer cancel()
-		}
-		if folder, err = j.openStore(ctx, p.Address); err != nil {
-			return h, err
-		}
+	if p.Address != "" && patience > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
+	}
+	folder, err := j.openTableFolder(ctx, t.Objects(), p.Kind, t.Name(), p.Address)
+	if err != nil {
+		return h, err
 	}
 	for _, err := range folder.List(ctx, "", "") { // most topics have no table in most places
 		if err != nil {
@@ -92,16 +90,12 @@ func (j *Runner) checkTable(ctx context.Context, t *manifest.Topic, p manifest.P
 	return h, nil
 }
 
-func repairCommand(t *manifest.Topic, p manifest.Place) string {
-	command := "compact publish "
-	if p.Kind == manifest.PlaceIceberg {
-		command = "compact-iceberg publish "
+// openTableFolder returns the folder of a table: the one at an address, or without an address the topic's own in its store.
+func (j *Runner) openTableFolder(ctx context.Context, store objstore.Store, kind manifest.PlaceKind, topic, address string) (objstore.Store, error) {
+	if address == "" {
+		return objstore.Below(store, manifest.TableFolder(kind, topic)), nil
 	}
-	command += shell.Quote(t.Name()) + " --rebuild"
-	if p.Address != "" {
-		command += " --to " + shell.Quote(p.Address)
-	}
-	return command
+	return j.openStore(ctx, address)
 }
 
 // isBusy reports whether a table could not be checked because others changed it all the time.
@@ -111,12 +105,10 @@ func isBusy(err error) bool {
 
 // IsTableAt reports whether the log in the folder of a table ends with a publish.Result.LogVersion. to is as in
 // PublishOptions. It costs a LIST.
-func (j *Runner) IsTableAt(ctx context.Context, store objstore.Store, topic, to string, version int64) (_ bool, err error) {
-	folder := objstore.Below(store, manifest.TableFolder(j.Tables.Kind, topic))
-	if to != "" {
-		if folder, err = j.openStore(ctx, to); err != nil {
-			return false, err
-		}
+func (j *Runner) IsTableAt(ctx context.Context, store objstore.Store, topic, to string, version int64) (bool, error) {
+	folder, err := j.openTableFolder(ctx, store, j.Tables.Kind, topic, to)
+	if err != nil {
+		return false, err
 	}
 	if j.Tables.Kind != manifest.PlaceIceberg {
 		return (&delta.Table{Objects: folder}).EndsWith(ctx, version)

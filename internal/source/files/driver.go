@@ -95,7 +95,12 @@ type target struct {
 func (t *target) job() *job { return &job{t.Job, t.log} }
 
 // defaultSource is the source of files, or of snapshots, that From names, unless they have another one.
-var defaultSource = map[bool]string{false: "files", true: "snapshots"}
+func defaultSource(o *source.Options) string {
+	if o.Snapshot {
+		return "snapshots"
+	}
+	return "files"
+}
 
 // findFiles returns the files of the job, and gives those of From their source.
 func (j *job) findFiles(ctx context.Context) (Found, error) {
@@ -103,7 +108,7 @@ func (j *job) findFiles(ctx context.Context) (Found, error) {
 	if j.From != "" {
 		args = []string{j.From}
 		if countsLines(j.Format) {
-			j.Source = cmp.Or(j.Source, defaultSource[j.Snapshot])
+			j.Source = cmp.Or(j.Source, defaultSource(&j.Options))
 		}
 	}
 	return j.find(ctx, args)

@@ -1,0 +1,25 @@
+// Package commandline writes the commands that advice tells users to run.
+package commandline
+
+import (
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Publish returns the command that publishes a topic to the table at a place, with one more flag.
+func Publish(topic string, table manifest.Place, flag string) string {
+	program := "compact"
+	if table.Kind == manifest.PlaceIceberg {
+		program = "compact-iceberg"
+	}
+	command := program + " publish " + shell.Quote(topic) + " " + flag
+	switch {
+	case table.Catalog != "":
+		return command + " " + table.Catalog
+	case table.Kind == manifest.PlaceTable:
+		return command + " --to ADDRESS"
+	case table.Address != "":
+		return command + " --to " + shell.Quote(table.Address)
+	}
+	return command
+}
