@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // kindOf returns the type that inputs have declared for a column.
@@ -33,6 +34,18 @@ func TestAPointIsInDoubtBesideTheDecimalCommasOfAnotherFile(t *testing.T) {
 				t.Errorf("%q, one import: %t: the types are %s and %s", files, isOneImport, p, q)
 			}
 		}
+	}
+}
+
+func TestAColumnInDoubtIsRepairedByAResetAndAnImportWithTheMark(t *testing.T) {
+	w := newWorld(t)
+	w.add(w.write("a.csv", "id;p;q|1;9,50;1.200|"), "key=id")
+	_, err := w.topic.Commit(t.Context(), manifest.Change{Base: w.latest(), Edit: manifest.ResetTypes{}})
+	w.ok(err)
+	w.add("a.csv", "decimal-mark=comma")
+	w.has("1={id:1,p:9.50,q:1200}")
+	if q := w.kindOf("q"); q != declared.Cell {
+		t.Errorf("the type is %s", q)
 	}
 }
 
