@@ -15,10 +15,11 @@ package columns
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // Column is a column of a schema. One that is given never gets another type. It also reads texts
@@ -174,7 +175,7 @@ func (s *Schema) Join(t *Schema) Schema {
 var ErrSchema = errors.New("not a schema")
 
 // columnText is a column at the beginning of a schema's text, with the comma after it.
-var columnText = regexp.MustCompile(`^\s*([^\s,]+|"[^"]+"|\x60[^\x60]+\x60)\s+(\w+\s*(?:\([^()]*\))?)\s*(,|$)`)
+var columnText = lazy.Regexp(`^\s*([^\s,]+|"[^"]+"|\x60[^\x60]+\x60)\s+(\w+\s*(?:\([^()]*\))?)\s*(,|$)`)
 
 // others stands for the columns that are inferred, at the end of a schema's text.
 const others = "*"
@@ -186,7 +187,7 @@ func Parse(text string) (s Schema, err error) {
 		if strings.TrimSpace(text) == others {
 			return s, nil
 		}
-		parts := columnText.FindStringSubmatch(text)
+		parts := columnText().FindStringSubmatch(text)
 		if parts == nil {
 			part, _, _ := strings.Cut(text, ",")
 			return Schema{}, fmt.Errorf("%w: %q is no column; want a name and a type, as in \"id long, amount double\"", ErrSchema, strings.TrimSpace(part))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -48,8 +49,8 @@ func cellType(f *field) Type {
 
 // The numbers of spreadsheets: a sign, digits that may be in groups, a fraction and an exponent.
 var (
-	withPoint = regexp.MustCompile(`^(?:\+|(-))?(\d*|[1-9]\d{0,2}(?:[, '\x{a0}\x{202f}]\d{3})+)(?:\.(\d*))?([eE][-+]?\d+)?$`)
-	withComma = regexp.MustCompile(`^(?:\+|(-))?(\d*|[1-9]\d{0,2}(?:[. '\x{a0}\x{202f}]\d{3})+)(?:,(\d+))?([eE][-+]?\d+)?$`)
+	withPoint = lazy.Regexp(`^(?:\+|(-))?(\d*|[1-9]\d{0,2}(?:[, '\x{a0}\x{202f}]\d{3})+)(?:\.(\d*))?([eE][-+]?\d+)?$`)
+	withComma = lazy.Regexp(`^(?:\+|(-))?(\d*|[1-9]\d{0,2}(?:[. '\x{a0}\x{202f}]\d{3})+)(?:,(\d+))?([eE][-+]?\d+)?$`)
 )
 
 // longestSpelling is more bytes than people write for a number or a time.
@@ -62,7 +63,7 @@ func (f *field) respellNumber() bool {
 		return false
 	}
 	if !jsonscan.IsNumber(text) {
-		point, comma := numberBy(withPoint, text), numberBy(withComma, text)
+		point, comma := numberBy(withPoint(), text), numberBy(withComma(), text)
 		if text = point; text == nil {
 			text = comma
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 
@@ -24,26 +23,28 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 var (
 	// jaasOption matches an option of a JAAS configuration, as in username="alice" or username='alice'.
-	jaasOption = regexp.MustCompile(`([\w.-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
-	jaasEscape = regexp.MustCompile(`\\(.)`)
+	jaasOption = lazy.Regexp(`([\w.-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
+	jaasEscape = lazy.Regexp(`\\(.)`)
 
 	// placeholder matches what a template has for a value, as in {{ CLUSTER_API_KEY }}.
-	placeholder = regexp.MustCompile(`^\{\{ *[A-Z_]+ *\}\}$`)
+	placeholder = lazy.Regexp(`^\{\{ *[A-Z_]+ *\}\}$`)
 
 	// Other classes than these log in by code of their own.
-	iamHandler   = regexp.MustCompile(`^software\.amazon\.msk\.auth\.iam\.`)
-	oauthHandler = regexp.MustCompile(`^org\.apache\.kafka\.common\.security\.oauthbearer\.(secured\.)?OAuthBearerLoginCallbackHandler$`)
+	iamHandler   = lazy.Regexp(`^software\.amazon\.msk\.auth\.iam\.`)
+	oauthHandler = lazy.Regexp(`^org\.apache\.kafka\.common\.security\.oauthbearer\.(secured\.)?OAuthBearerLoginCallbackHandler$`)
 )
 
 // jaas returns the options of SASLJAAS.
 func (s Settings) jaas() map[string]string {
 	options := make(map[string]string)
-	for _, m := range jaasOption.FindAllStringSubmatch(s[SASLJAAS], -1) {
-		options[m[1]] = m[4] + jaasEscape.ReplaceAllString(m[2]+m[3], "$1")
+	for _, m := range jaasOption().FindAllStringSubmatch(s[SASLJAAS], -1) {
+		options[m[1]] = m[4] + jaasEscape().ReplaceAllString(m[2]+m[3], "$1")
 	}
 	return options
 }
@@ -54,9 +55,9 @@ func (s Settings) mechanism() (sasl.Mechanism, error) {
 	user, password := cmp.Or(s[SASLUser], jaas["username"]), cmp.Or(s[SASLPassword], jaas["password"])
 	for _, setting := range []string{loginHandler, clientHandler} {
 		switch class := s[setting]; {
-		case iamHandler.MatchString(class) && name == "OAUTHBEARER":
+		case iamHandler().MatchString(class) && name == "OAUTHBEARER":
 			name = "AWS_MSK_IAM" // the same listeners of MSK take both
-		case class != "" && !iamHandler.MatchString(class) && !oauthHandler.MatchString(class):
+		case class != "" && !iamHandler().MatchString(class) && !oauthHandler().MatchString(class):
 			return nil, wrong("%s is %s, which only Java can run; write its token to a file, and use %s=file:///that/file", setting, class, SASLTokenFile)
 		}
 	}
@@ -78,7 +79,7 @@ func (s Settings) mechanism() (sasl.Mechanism, error) {
 	switch {
 	case user == "" || password == "":
 		return nil, wrong("%s %s needs %s and %s, or %s with both", SASLMechanism, name, SASLUser, SASLPassword, SASLJAAS)
-	case placeholder.MatchString(user) || placeholder.MatchString(password):
+	case placeholder().MatchString(user) || placeholder().MatchString(password):
 		return nil, wrong("the user or the password is still the {{ PLACEHOLDER }} of a template; fill it in, or use {kafka-user} and LEDGERFOLD_KAFKA_PASSWORD")
 	}
 	return m, nil

@@ -8,9 +8,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // pemBlock is a certificate or a key in PEM text.
@@ -23,15 +24,15 @@ type pemBlock struct {
 }
 
 var (
-	pemMarkers = regexp.MustCompile(`(?s)-+BEGIN([^-]*)-+(.*?)-+END`)
-	pemHeader  = regexp.MustCompile(`[^\r\n]*:[^\r\n]*[\r\n]`)
+	pemMarkers = lazy.Regexp(`(?s)-+BEGIN([^-]*)-+(.*?)-+END`)
+	pemHeader  = lazy.Regexp(`[^\r\n]*:[^\r\n]*[\r\n]`)
 )
 
 // pemBlocks returns the blocks whose labels end with a kind. It ignores the text around them, such as the bag
 // attributes that openssl prints.
 func pemBlocks(text []byte, kind string) []pemBlock {
 	var blocks []pemBlock
-	for _, match := range pemMarkers.FindAllStringSubmatch(string(text), -1) {
+	for _, match := range pemMarkers().FindAllStringSubmatch(string(text), -1) {
 		label := strings.Join(strings.Fields(match[1]), " ")
 		if strings.HasSuffix(label, kind) {
 			blocks = append(blocks, pemBlock{label, match[2]})
@@ -42,7 +43,7 @@ func pemBlocks(text []byte, kind string) []pemBlock {
 
 // der returns the ASN.1 value of the block. It leaves out what follows the value, as in a TRUSTED CERTIFICATE.
 func (b pemBlock) der() ([]byte, error) {
-	encoded := strings.Join(strings.Fields(pemHeader.ReplaceAllString(b.body, "")), "")
+	encoded := strings.Join(strings.Fields(pemHeader().ReplaceAllString(b.body, "")), "")
 	decoded, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
 	if err != nil {
 		return nil, fmt.Errorf("its %s is not base64: %w", b.label, err)

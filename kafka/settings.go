@@ -9,13 +9,14 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
 // Settings say how to connect to a cluster. Their names are those of Kafka's Java clients, such as
@@ -83,8 +84,8 @@ var otherNames = map[string]string{
 // withoutEffect matches settings that tune what this client does by itself. All others of security
 // must be known, because a connection without them would fail, or be less safe than it looks.
 var (
-	ofSecurity    = regexp.MustCompile(`^(sasl|ssl|security|enable\.ssl|config\.providers)\b`)
-	withoutEffect = regexp.MustCompile(`^(ssl\.(protocol|enabled\.protocols|cipher\.suites|provider|(key|trust)manager\.algorithm|secure\.random\.implementation|(trust|key)store\.(type|password))|` +
+	ofSecurity    = lazy.Regexp(`^(sasl|ssl|security|enable\.ssl|config\.providers)\b`)
+	withoutEffect = lazy.Regexp(`^(ssl\.(protocol|enabled\.protocols|cipher\.suites|provider|(key|trust)manager\.algorithm|secure\.random\.implementation|(trust|key)store\.(type|password))|` +
 		`security\.providers|sasl\.oauthbearer\.(method|header\.urlencode)|sasl\.login\.(refresh|retry|connect|read)\..*)$`)
 )
 
@@ -111,7 +112,7 @@ func ReadSettings(file string) (Settings, error) {
 		switch {
 		case slices.Contains(used, name):
 			s[name] = strings.TrimSpace(value)
-		case ofSecurity.MatchString(name) && !withoutEffect.MatchString(name):
+		case ofSecurity().MatchString(name) && !withoutEffect().MatchString(name):
 			return nil, fmt.Errorf("%s: %w: %s is not supported (want %s)", file, ErrSettings, name, strings.Join(used, ", "))
 		}
 	}
@@ -252,7 +253,7 @@ func (s Settings) pem(file, text string) ([]byte, error) {
 	if err != nil {
 		return nil, wrong("%s: %v", file, err)
 	}
-	if !pemMarkers.Match(found) {
+	if !pemMarkers().Match(found) {
 		return nil, wrong("%s: %s is no PEM file; convert it, a truststore by `keytool -list -rfc -keystore %[2]s > ca.pem`, "+
 			"and a keystore by `openssl pkcs12 -in %[2]s -nodes -out client.pem`", file, s[file])
 	}

@@ -100,7 +100,7 @@ func checkWithoutLog(ctx context.Context, t *manifest.Topic, objects objstore.St
 		if err != nil {
 			return Health{}, err
 		}
-		if version, _ := VersionOf(e.Key); version == 0 || !fileName.MatchString(e.Key) {
+		if version, _ := VersionOf(e.Key); version == 0 || !fileName().MatchString(e.Key) {
 			continue
 		}
 		footer, err := parquet.ReadFooter(objstore.NewReader(ctx, objects, e.Key, e.Bytes), e.Bytes)

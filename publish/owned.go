@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/delta"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments/parquet"
@@ -21,12 +21,12 @@ var ErrUsedFolder = errors.New("a new table needs an empty folder")
 
 // The names that pathOf makes: with any ids, and with those of manifest.NewID.
 var (
-	fileName     = regexp.MustCompile(`^d/[^/]+/[^/]+\.arrow\.[^/]+-\d+\.parquet$`)
-	ulidFileName = regexp.MustCompile(`^d/[0-9A-Z]{26}/[^/]+_-?\d+\.-?\d+\.arrow\.[0-9A-Z]{26}-\d+\.parquet$`)
+	fileName     = lazy.Regexp(`^d/[^/]+/[^/]+\.arrow\.[^/]+-\d+\.parquet$`)
+	ulidFileName = lazy.Regexp(`^d/[0-9A-Z]{26}/[^/]+_-?\d+\.-?\d+\.arrow\.[0-9A-Z]{26}-\d+\.parquet$`)
 )
 
 // versionedName matches the objects of a run whose id is made by runID.
-var versionedName = regexp.MustCompile(`[0-9A-Z]{26}_v(\d+)(?:-\d+\.parquet|\.avro|\.puffin)$`)
+var versionedName = lazy.Regexp(`[0-9A-Z]{26}_v(\d+)(?:-\d+\.parquet|\.avro|\.puffin)$`)
 
 // runID returns the id of a run that is about to commit a version of the table.
 func runID(unique manifest.CommitID, version int64) string {
@@ -36,7 +36,7 @@ func runID(unique manifest.CommitID, version int64) string {
 // VersionOf returns the version of the table that an object was written for. Once the table has that version,
 // the run of the object has committed or never will. Release 4eccab7 and earlier wrote names without a version.
 func VersionOf(key string) (version int64, isKnown bool) {
-	parts := versionedName.FindStringSubmatch(key)
+	parts := versionedName().FindStringSubmatch(key)
 	if parts == nil {
 		return 0, false
 	}
@@ -53,7 +53,7 @@ func (r *run) VersionOf(key string) (int64, bool) { return VersionOf(key) }
 // keep other tables nearby. So each file says in its footer for which topic and path it was written.
 // Reading that costs a request, but only for an object that has such a name.
 func (r *run) Owns(ctx context.Context, e objstore.Entry) (bool, error) {
-	if !fileName.MatchString(e.Key) {
+	if !fileName().MatchString(e.Key) {
 		return false, nil
 	}
 	footer, err := r.footer(ctx, &File{Path: e.Key, Size: e.Bytes})
@@ -61,7 +61,7 @@ func (r *run) Owns(ctx context.Context, e objstore.Entry) (bool, error) {
 	case errors.Is(err, objstore.ErrNotFound):
 		return true, nil // its run has just discarded it
 	case errors.Is(err, parquet.ErrFile):
-		return versionedName.MatchString(e.Key), nil // it was cut short
+		return versionedName().MatchString(e.Key), nil // it was cut short
 	case err != nil:
 		return false, err
 	case (len(footer.FieldIDs) > 0) != (r.snapshot.Number != nil):
@@ -69,7 +69,7 @@ func (r *run) Owns(ctx context.Context, e objstore.Entry) (bool, error) {
 	}
 	path, hasPath := footer.Metadata[metaPath]
 	if !hasPath { // release 6fcb881 wrote neither topic nor path
-		return footer.Metadata[metaMissing] != "" && ulidFileName.MatchString(e.Key), nil
+		return footer.Metadata[metaMissing] != "" && ulidFileName().MatchString(e.Key), nil
 	}
 	isOfTopic := footer.Metadata[metaTopic] == string(r.topic.ID())
 	isOfReplaced := r.options.Replace && footer.Metadata[metaName] == r.topic.Name()
@@ -80,7 +80,7 @@ func (r *run) Owns(ctx context.Context, e objstore.Entry) (bool, error) {
 var placeholders = []string{".DS_Store", ".gitignore", ".gitkeep", ".keep"}
 
 // vectorsName matches the objects with deletion vectors, in both formats.
-var vectorsName = regexp.MustCompile(`^(deletion_vector_[-0-9a-f]{36}\.bin|d/vectors-[^/]+\.puffin)$`)
+var vectorsName = lazy.Regexp(`^(deletion_vector_[-0-9a-f]{36}\.bin|d/vectors-[^/]+\.puffin)$`)
 
 // isWithoutOwner reports whether no log says whose table this is, because there is none yet or it is lost.
 // Metadata that names no topic is that of another program, however damaged the rest of its log is.
@@ -116,12 +116,12 @@ func (r *run) checkFolder(ctx context.Context) error {
 		case isOwn:
 			hasOwn = true
 		case slices.Contains(placeholders, e.Key):
-		case vectorsName.MatchString(e.Key):
+		case vectorsName().MatchString(e.Key):
 			otherVectors = e.Key
 		default:
 			other = e.Key
 			hasWitness = hasWitness || delta.IsWitness(e.Key)
-			hasOtherTopic = hasOtherTopic || fileName.MatchString(e.Key)
+			hasOtherTopic = hasOtherTopic || fileName().MatchString(e.Key)
 			hasOtherData = hasOtherData || !isInLog(e.Key)
 		}
 		if other != "" && len(r.snapshot.Damage) == 0 {

@@ -104,13 +104,17 @@ func (f *File) Pages(ctx context.Context, r DigestRange, most int64) iter.Seq2[I
 // ScanPages is Pages with reads of 1 MiB into the same memory: a page is valid until the next one.
 func (f *File) ScanPages(ctx context.Context, r DigestRange) iter.Seq2[IndexPage, error] {
 	return func(yield func(IndexPage, error) bool) {
-		memory := pageReads.Get().(*[pageFetchBytes]byte)
+		memory := pageReads.Get().(*[]byte)
 		defer pageReads.Put(memory)
-		f.pagesIn(ctx, r, pageFetchBytes, func(n int64) []byte { return memory[:n] })(yield)
+		f.pagesIn(ctx, r, pageFetchBytes, func(n int64) []byte {
+			*memory = slices.Grow((*memory)[:0], int(n))
+			return (*memory)[:n]
+		})(yield)
 	}
 }
 
-var pageReads = sync.Pool{New: func() any { return new([pageFetchBytes]byte) }}
+// pageReads has buffers that grow on demand, since many small indexes are scanned at once.
+var pageReads = sync.Pool{New: func() any { return new([]byte) }}
 
 func (f *File) pagesIn(ctx context.Context, r DigestRange, most int64, allocate func(int64) []byte) iter.Seq2[IndexPage, error] {
 	return func(yield func(IndexPage, error) bool) {

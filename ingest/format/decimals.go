@@ -3,7 +3,6 @@ package format
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -27,16 +27,16 @@ const (
 // Cells as JSON.
 var (
 	// commaNumber is a number of a file with decimal commas. It has points between thousands, or a comma, or both.
-	commaNumber = regexp.MustCompile(`^"[-+]?(?:[1-9]\d{0,2}(?:\.\d{3})+(?:,\d+)?|\d+,\d+)"$`)
+	commaNumber = lazy.Regexp(`^"[-+]?(?:[1-9]\d{0,2}(?:\.\d{3})+(?:,\d+)?|\d+,\d+)"$`)
 
 	// commaAmount is a number with a comma that cannot stand between thousands, and with a currency or a unit.
-	commaAmount = regexp.MustCompile(`^"[-+]?(?:\p{Sc}|[A-Z]{3})?\p{Zs}?[-+]?\d[\d.\p{Zs}]*,(?:\d{1,2}|\d{4,})\p{Zs}?(?:[\p{Sc}%°\pL][\pL/²³.]{0,4})?"$`)
+	commaAmount = lazy.Regexp(`^"[-+]?(?:\p{Sc}|[A-Z]{3})?\p{Zs}?[-+]?\d[\d.\p{Zs}]*,(?:\d{1,2}|\d{4,})\p{Zs}?(?:[\p{Sc}%°\pL][\pL/²³.]{0,4})?"$`)
 
 	// pointNumber is a number whose point cannot stand between thousands.
-	pointNumber = regexp.MustCompile(`^"[-+]?(?:\d+\.(?:\d{1,2}|\d{4,})|(?:0|\d{4,})\.\d{3}|\d{1,3}(?:,\d{3})+\.\d+)"$`)
+	pointNumber = lazy.Regexp(`^"[-+]?(?:\d+\.(?:\d{1,2}|\d{4,})|(?:0|\d{4,})\.\d{3}|\d{1,3}(?:,\d{3})+\.\d+)"$`)
 
 	// twoMeanings is a number whose only separator can be a decimal mark, or stand between thousands.
-	twoMeanings = regexp.MustCompile(`^"[-+]?[1-9]\d{0,2}[.,]\d{3}"$`)
+	twoMeanings = lazy.Regexp(`^"[-+]?[1-9]\d{0,2}[.,]\d{3}"$`)
 )
 
 // decimalCommas is a layer over the rows of a CSV file that has decimal commas by Settings.DecimalMark. It writes
@@ -100,12 +100,12 @@ func (f *decimalCommas) Next(rec *Record) error {
 // see notes what a cell shows about the decimal mark, and reports whether it is a number to rewrite.
 func (f *decimalCommas) see(column, cell []byte) bool {
 	switch {
-	case !commaNumber.Match(cell):
-		if !f.points[string(column)] && pointNumber.Match(cell) {
+	case !commaNumber().Match(cell):
+		if !f.points[string(column)] && pointNumber().Match(cell) {
 			f.points[string(column)] = true
 		}
 		return false
-	case twoMeanings.Match(cell):
+	case twoMeanings().Match(cell):
 		if !f.thousands[string(column)] && bytes.IndexByte(cell, '.') >= 0 {
 			f.thousands[string(column)] = true
 		}
@@ -219,10 +219,10 @@ func (f *doubtfulPoints) search(rec *Record) {
 		cell := m.Value(row)
 		switch {
 		case !f.known.HasComma && bytes.IndexByte(cell, ',') >= 0:
-			if mayBeNumber(cell) && commaNumber.Match(cell) && !twoMeanings.Match(cell) || commaAmount.Match(cell) {
+			if mayBeNumber(cell) && commaNumber().Match(cell) && !twoMeanings().Match(cell) || commaAmount().Match(cell) {
 				f.known = f.findings.AddDecimals(mapping.Decimals{HasComma: true})
 			}
-		case len(cell) >= len(`"1.200"`) && cell[len(cell)-len(`.200"`)] == '.' && twoMeanings.Match(cell):
+		case len(cell) >= len(`"1.200"`) && cell[len(cell)-len(`.200"`)] == '.' && twoMeanings().Match(cell):
 			if name := string(jsonscan.Unquote(new([]byte), row[m.NameFrom:m.NameTo])); !slices.Contains(f.known.Doubtful, name) {
 				f.known = f.findings.AddDecimals(mapping.Decimals{Doubtful: []string{name}})
 			}

@@ -7,12 +7,12 @@ import (
 	"encoding/json/jsontext"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
@@ -41,7 +41,7 @@ var begins = []struct{ magic, is, fix string }{
 const saveAsCSV = `save the sheet as "CSV UTF-8", and ingest that file`
 
 // workbook matches a ZIP archive with a part of an .xlsx or .ods file. Names in an archive are not compressed.
-var workbook = regexp.MustCompile(`(?s)^PK\x03\x04.*(\[Content_Types\]\.xml|docProps/app\.xml|_rels/\.rels|xl/(work|_rels|theme|styles|drawings|shared)|opendocument\.spreadsheet)`)
+var workbook = lazy.Regexp(`(?s)^PK\x03\x04.*(\[Content_Types\]\.xml|docProps/app\.xml|_rels/\.rels|xl/(work|_rels|theme|styles|drawings|shared)|opendocument\.spreadsheet)`)
 
 // foreign returns an error if the first bytes of an input show that it is not of a format. Formats of
 // JSON are for their records to tell, which can have members of any names.
@@ -51,7 +51,7 @@ func foreign(in *bufio.Reader, name string) error {
 	fail := func(is, fix string, args ...any) error {
 		return &Error{Place: "at the beginning", Err: option.Errorf("the input is %s; %s", is, option.Sprintf(fix, args...))}
 	}
-	if workbook.Match(head) {
+	if workbook().Match(head) {
 		return fail("an Office document, such as an Excel workbook", saveAsCSV)
 	}
 	for _, f := range begins {
@@ -72,19 +72,19 @@ func foreign(in *bufio.Reader, name string) error {
 		return fail("of another format", "use {format %s}", found)
 	case found == "" && name != CSV && isTable(head):
 		return fail("a table, such as CSV", "use {format csv}")
-	case name == CSV && jsonBegin.Match(head):
+	case name == CSV && jsonBegin().Match(head):
 		return fail("JSON", "use {format ndjson}")
 	}
 	return nil
 }
 
-var jsonBegin = regexp.MustCompile(`^\s*(\[\s*)?\{\s*"`)
+var jsonBegin = lazy.Regexp(`^\s*(\[\s*)?\{\s*"`)
 
 // header is a first line of names, such as ORCID or <TICKER>, and then more text.
-var header = regexp.MustCompile(`^(\w[^\x00-\x1f]*[,;\t|\r\n]|<\w+>[,;\t|])[^\x00-\x08\x0e-\x1f]*$`)
+var header = lazy.Regexp(`^(\w[^\x00-\x1f]*[,;\t|\r\n]|<\w+>[,;\t|])[^\x00-\x08\x0e-\x1f]*$`)
 
 // isHeader reports whether an input begins like a file of another kind only by the name of its first column.
-func isHeader(head []byte) bool { return header.Match(head[:min(len(head), 256)]) }
+func isHeader(head []byte) bool { return header().Match(head[:min(len(head), 256)]) }
 
 // isTable reports whether the first line has delimiters, and the second one as many, or more in its texts. JSON, comments
 // before it, and bytes that are no text are none.
@@ -204,7 +204,7 @@ func unwrapping(object []byte) string {
 	var s jsonscan.Scanner
 	_, _ = s.Value(object)
 	for _, m := range s.Members {
-		if list := m.Value(object); list[0] == '[' && jsonBegin.Match(list) {
+		if list := m.Value(object); list[0] == '[' && jsonBegin().Match(list) {
 			return "jq " + shell.Quote("."+string(object[m.NameFrom:m.NameTo])) + " FILE"
 		}
 	}

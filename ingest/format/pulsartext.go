@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -192,15 +192,15 @@ func (f *pulsarText) isBoundary(line []byte) (bool, error) {
 // printedMetadata is what --print-metadata adds, from the message id on. That of
 // a message in chunks begins with the id of the first. What follows its line is
 // the log.
-var printedMetadata = regexp.MustCompile(`(?s)^, message-id:(?:[-0-9:]+;)?(-?[0-9]+):(-?[0-9]+)(?::(-?[0-9]+))?(?::(-?[0-9]+))?` +
+var printedMetadata = lazy.Regexp(`(?s)^, message-id:(?:[-0-9:]+;)?(-?[0-9]+):(-?[0-9]+)(?::(-?[0-9]+))?(?::(-?[0-9]+))?` +
 	`, producer-name:(.*?), sequence-id:(-?[0-9]+), replicated-from:.*?, redelivery-count:[0-9]+` +
 	`(?:, ordering-key:(.*?), schema-version:.*?(?:, index:[0-9]+)?)?(?:\n|$)`)
 
 // printedLog is how a line of pulsar-client's log begins.
-var printedLog = regexp.MustCompile(`(?m)^(?:[0-9]{4}-[0-9]{2}-[0-9]{2}T)?[0-9]{2}:[0-9]{2}:[0-9]{2}[.,][0-9]{3}\S* \[[^\]\n]*\] [A-Z]+ +org\.apache\.pulsar\.`)
+var printedLog = lazy.Regexp(`(?m)^(?:[0-9]{4}-[0-9]{2}-[0-9]{2}T)?[0-9]{2}:[0-9]{2}:[0-9]{2}[.,][0-9]{3}\S* \[[^\]\n]*\] [A-Z]+ +org\.apache\.pulsar\.`)
 
 // printedHex is how content begins that was printed with --hex.
-var printedHex = regexp.MustCompile(`^00000000 (?:[0-9A-F]{2} |   ){16}`)
+var printedHex = lazy.Regexp(`^00000000 (?:[0-9A-F]{2} |   ){16}`)
 
 // message makes m of a text, or reports false if it is of a partition that was not
 // chosen.
@@ -240,7 +240,7 @@ func (f *pulsarText) message(text []byte, m *printedMessage) (taken bool, err er
 	switch {
 	case bytes.Contains(key, lost), bytes.Contains(properties, lost), bytes.Contains(content, lost), bytes.Contains(m.OrderingKey, lost):
 		return false, errors.New("pulsar-client has replaced bytes that are not UTF-8; take the ledgers of the topic, as pulsar-offload")
-	case printedHex.Match(content):
+	case printedHex().Match(content):
 		return false, errors.New("its content was printed with --hex; print it without")
 	case string(content) == "null" && f.null == "":
 		return false, option.Errorf("its content is null, which is printed for a null value, a delete, and for a text of these letters; say which by {null delete} or {null text}")
@@ -255,7 +255,7 @@ func (f *pulsarText) message(text []byte, m *printedMessage) (taken bool, err er
 // messages have some, or none has.
 func (f *pulsarText) metadata(b []byte, m *printedMessage) (content []byte, err error) {
 	begin := max(bytes.LastIndex(b, []byte(", message-id:")), 0)
-	found := printedMetadata.FindSubmatch(b[begin:])
+	found := printedMetadata().FindSubmatch(b[begin:])
 	switch {
 	case f.known && f.detailed != (found != nil):
 		return nil, errors.New("some messages have metadata behind their content, and some have none")
@@ -263,7 +263,7 @@ func (f *pulsarText) metadata(b []byte, m *printedMessage) (content []byte, err 
 		return nil, errors.New("its partition is not printed; --print-metadata does")
 	case found == nil && f.lines.cut:
 		return nil, wrongInput{errors.New("the input ends within it")}
-	case found == nil && bytes.Contains(b, []byte(" org.apache.pulsar.")) && printedLog.Match(b):
+	case found == nil && bytes.Contains(b, []byte(" org.apache.pulsar.")) && printedLog().Match(b):
 		return nil, errors.New("a line of pulsar-client's log follows, or is a part of it; take such lines out, or print with --print-metadata, which tells where a message ends")
 	case found == nil:
 		f.known = true

@@ -3,11 +3,11 @@ package format
 import (
 	"bytes"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
@@ -77,16 +77,16 @@ func contentsOf(rec *Record) string {
 }
 
 var (
-	wordPattern = regexp.MustCompile(`[\pL\pN]+`)
+	wordPattern = lazy.Regexp(`[\pL\pN]+`)
 	// numberPattern finds the words with a digit. Its first group has those that belong to the wording of errors.
-	numberPattern = regexp.MustCompile(`(\b(?:as(?: in)? [-+\d][-+:.\dTZ]*|since 1970|UTF-\d+|base64|byte \d+|\d+ bits))|\pL*\pN[\pL\pN]*`)
-	dayPattern    = regexp.MustCompile(`\b\d{1,2} (?:January|February|March|April|May|June|July|August|September|October|November|December)\b`)
-	quotePattern  = regexp.MustCompile(`"(?:[^"\\]|\\.)*(?:"|$)`)
+	numberPattern = lazy.Regexp(`(\b(?:as(?: in)? [-+\d][-+:.\dTZ]*|since 1970|UTF-\d+|base64|byte \d+|\d+ bits))|\pL*\pN[\pL\pN]*`)
+	dayPattern    = lazy.Regexp(`\b\d{1,2} (?:January|February|March|April|May|June|July|August|September|October|November|December)\b`)
+	quotePattern  = lazy.Regexp(`"(?:[^"\\]|\\.)*(?:"|$)`)
 )
 
 func wordsOf(text string) map[string]bool {
 	words := make(map[string]bool)
-	for _, word := range wordPattern.FindAllString(text, -1) {
+	for _, word := range wordPattern().FindAllString(text, -1) {
 		words[word] = true
 	}
 	return words
@@ -115,7 +115,7 @@ func (e *maskedError) Spell(s option.Style) string {
 }
 
 func (e *maskedError) hide(text string) string {
-	text = quotePattern.ReplaceAllStringFunc(text, func(quoted string) string {
+	text = quotePattern().ReplaceAllStringFunc(text, func(quoted string) string {
 		for word := range wordsOf(quoted) {
 			if !e.isPublic[word] {
 				return `"` + mask + `"`
@@ -124,10 +124,10 @@ func (e *maskedError) hide(text string) string {
 		return quoted
 	})
 	if strings.Contains(text, `"`+mask+`"`) {
-		text = dayPattern.ReplaceAllString(text, mask) // the days that a hidden date can mean
+		text = dayPattern().ReplaceAllString(text, mask) // the days that a hidden date can mean
 	}
-	return numberPattern.ReplaceAllStringFunc(text, func(word string) string {
-		isWording := numberPattern.FindStringSubmatch(word)[1] != ""
+	return numberPattern().ReplaceAllStringFunc(text, func(word string) string {
+		isWording := numberPattern().FindStringSubmatch(word)[1] != ""
 		if !isWording && e.inRecord[word] && !e.isPublic[word] {
 			return mask
 		}

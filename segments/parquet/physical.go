@@ -125,6 +125,7 @@ func fitTexts(values []string, bytes int) int {
 // plainNumbers returns the encoding of numbers of 4 or 8 bytes. flipped is the argument of ordered, or 0 for integers.
 func plainNumbers(size int, flipped int64) func([]byte, []int64) []byte {
 	return func(dst []byte, values []int64) []byte {
+		dst = slices.Grow(dst, size*len(values)+8)
 		for _, n := range values {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(ordered(n, flipped)))[:len(dst)+size]
 		}
@@ -143,6 +144,11 @@ func plainBooleans(dst []byte, values []int64) []byte {
 }
 
 func plainTexts(dst []byte, values []string) []byte {
+	size := 4 * len(values)
+	for _, v := range values {
+		size += len(v)
+	}
+	dst = slices.Grow(dst, size)
 	for _, v := range values {
 		dst = append(binary.LittleEndian.AppendUint32(dst, uint32(len(v))), v...)
 	}

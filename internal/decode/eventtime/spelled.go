@@ -3,22 +3,22 @@ package eventtime
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
 // A time is cut into its date, its time of day and its zone, which combine freely. Package time reads and checks each.
 var (
-	clockForm = regexp.MustCompile(`(?i)^(.+?)(?:,? at |[ T_:,-]+)(\d\d?):(\d\d)(?::(\d\d(?:[.,]\d+)?))? ?(?:([AP])\.?M\b\.?)? ?(.*?)( ?\b\d{4})??$`)
-	basicForm = regexp.MustCompile(`(?i)^(\d{8}|\d{4}-\d\d-\d\d)[T _-](\d\d)[.-]?(\d\d)(?:[.-]?(\d\d(?:[.,]\d+)?))?() ?([Z+-].*|UTC)?()$`)
-	zoneForm  = regexp.MustCompile(`(?i)^(?:Z|(?:UTC|GMT)? ?([+-])(\d\d?)(?::?([0-5]\d))?)(?: [A-Z]{3,5}| [+-]\d+| \(.*\)|\[.*\])?$`)
-	weekday   = regexp.MustCompile(`(?i)^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*\b`)
-	ordinal   = regexp.MustCompile(`(?i)(\d)(?:st|nd|rd|th)\b|(sep)t\b`)
+	clockForm = lazy.Regexp(`(?i)^(.+?)(?:,? at |[ T_:,-]+)(\d\d?):(\d\d)(?::(\d\d(?:[.,]\d+)?))? ?(?:([AP])\.?M\b\.?)? ?(.*?)( ?\b\d{4})??$`)
+	basicForm = lazy.Regexp(`(?i)^(\d{8}|\d{4}-\d\d-\d\d)[T _-](\d\d)[.-]?(\d\d)(?:[.-]?(\d\d(?:[.,]\d+)?))?() ?([Z+-].*|UTC)?()$`)
+	zoneForm  = lazy.Regexp(`(?i)^(?:Z|(?:UTC|GMT)? ?([+-])(\d\d?)(?::?([0-5]\d))?)(?: [A-Z]{3,5}| [+-]\d+| \(.*\)|\[.*\])?$`)
+	weekday   = lazy.Regexp(`(?i)^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*\b`)
+	ordinal   = lazy.Regexp(`(?i)(\d)(?:st|nd|rd|th)\b|(sep)t\b`)
 )
 
 // dates are the layouts with one meaning, with spaces for all separators.
@@ -33,9 +33,9 @@ var hoursOf = map[string]int{
 // spelled reads a time that has none of the common layouts.
 func (p *Parser) spelled(text string) (time.Time, error) {
 	plain := strings.Join(strings.Fields(strings.ReplaceAll(text, "\u2212", "-")), " ")
-	m := basicForm.FindStringSubmatch(plain)
+	m := basicForm().FindStringSubmatch(plain)
 	if m == nil {
-		m = clockForm.FindStringSubmatch(plain)
+		m = clockForm().FindStringSubmatch(plain)
 	}
 	if m == nil {
 		return p.date(plain, text)
@@ -63,7 +63,7 @@ func (p *Parser) spelled(text string) (time.Time, error) {
 
 // date reads the date of a text.
 func (p *Parser) date(date, text string) (time.Time, error) {
-	date = ordinal.ReplaceAllString(weekday.ReplaceAllString(date, ""), "$1$2")
+	date = ordinal().ReplaceAllString(weekday().ReplaceAllString(date, ""), "$1$2")
 	date = strings.Join(strings.FieldsFunc(date, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("-/.,年月日", r) }), " ")
 	read := func(layouts ...string) (time.Time, bool) {
 		for _, layout := range layouts {
@@ -99,7 +99,7 @@ func (p *Parser) inZone(wall time.Time, zone, text string) (time.Time, error) {
 	if hours, ok := hoursOf[strings.ToUpper(zone)]; ok {
 		return wall.Add(-time.Duration(hours) * time.Hour), nil
 	}
-	if m := zoneForm.FindStringSubmatch(zone); m != nil {
+	if m := zoneForm().FindStringSubmatch(zone); m != nil {
 		hours, _ := strconv.Atoi(m[1] + m[2])
 		minutes, _ := strconv.Atoi(m[1] + m[3])
 		if max(hours, -hours) > 18 {
