@@ -32,6 +32,8 @@ type mapped struct {
 	key      keyspell.Key     // what all keys have in common
 	keyMatch mapping.KeyMatch
 
+	hasKeyless bool // some record had a row, and no key of its own
+
 	conditions mapping.ConditionCheck
 
 	messages []segments.Message
@@ -58,8 +60,14 @@ func newMapped(in format, s *Settings, speller *keyspell.Speller) *mapped {
 }
 
 func (f *mapped) Next(rec *Record) error {
-	if err := f.format.Next(rec); err != nil || len(rec.Messages) == 0 || rec.Truncates != nil {
+	if err := f.format.Next(rec); err != nil || len(rec.Messages) == 0 {
 		return err
+	}
+	if rec.Truncates != nil {
+		f.messages = append(f.messages[:0], rec.Messages...)
+		f.untime(&f.messages[0])
+		rec.replace(f.messages)
+		return nil
 	}
 	f.values.Reset()
 	f.messages, f.keys = f.messages[:0], f.keys[:0]
@@ -131,10 +139,7 @@ func (f *mapped) isNull(value []byte) bool {
 
 // null makes a delete of a message without a row, or returns why it is skipped.
 func (f *mapped) null(m *segments.Message) (skip error) {
-	if f.rules.EventTime != nil {
-		// Its own time is of another clock than the column. Without one, it gets the time of its row.
-		m.EventTime = segments.Null[segments.Millis]{}
-	}
+	f.untime(m)
 	if len(f.rules.Key) == 0 {
 		return nil
 	}
@@ -152,6 +157,14 @@ func (f *mapped) null(m *segments.Message) (skip error) {
 	return nil
 }
 
+// untime removes the event time of a delete if rows have theirs from a column, which is another clock. The delete then
+// gets the time of its row.
+func (f *mapped) untime(m *segments.Message) {
+	if f.rules.EventTime != nil {
+		m.EventTime = segments.Null[segments.Millis]{}
+	}
+}
+
 // rowKey returns the key of the row that the key of a record stands for. It is valid until the next call.
 // isBare says that the key of the record names no column.
 func (f *mapped) rowKey(recordKey []byte) (key []byte, isBare, ok bool) {
@@ -167,6 +180,10 @@ func (f *mapped) rowKey(recordKey []byte) (key []byte, isBare, ok bool) {
 
 // compareKeys notes whether the key of a record is that of its row.
 func (f *mapped) compareKeys(recordKey, key []byte) {
+	if recordKey == nil && !f.hasKeyless {
+		f.hasKeyless = true
+		f.settings.Findings.AddKeyless()
+	}
 	if recordKey == nil || f.keyMatch == mapping.KeysDiffer || f.keyMatch == mapping.KeysMatch && bytes.Equal(recordKey, key) {
 		return
 	}

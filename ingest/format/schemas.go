@@ -27,6 +27,9 @@ func newSchemas(s *Settings) *schemas {
 		BytesByContent: s.BytesByContent, IsMerged: s.Partial, IsUnsent: unsentFor(s.Unavailable).isIn, MaxBytes: s.MaxLineBytes,
 		UnsetIsNull: s.hasEvents(), // other producers leave out what has not changed
 	}
+	if rules := s.rules(); len(rules.DeleteWhen) > 0 {
+		style.DefaultIsNull = rules.TestsForNull
+	}
 	f := &schemas{unit: s.Unit(), emptyDeletes: s.EmptyDeletes, reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
 	f.keyOf = f.json.key
 	return f

@@ -189,6 +189,9 @@ func (p *protobuf) object(w *writer, m protoreflect.Message) {
 		f := fields.Get(i)
 		name := member{jsonvalue.AppendText(nil, string(f.Name())), p.isBytes(f) && fields.ByName(f.Name()+jsonvalue.BinarySuffix) == nil}
 		switch oneof := f.ContainingOneof(); {
+		case !f.HasPresence() && !m.Has(f) && w.DefaultIsNull != nil && w.DefaultIsNull(string(f.Name())):
+			w.write(name, w.null)
+			w.isRevised = true
 		case !f.HasPresence() || m.Has(f):
 			w.write(name, func() { p.field(w, f, m.Get(f)) })
 		case w.UnsetIsNull, w.IsMerged && w.depth == 1 && oneof != nil && m.WhichOneof(oneof) != nil:

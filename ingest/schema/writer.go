@@ -23,6 +23,10 @@ type Style struct {
 	// UnsetIsNull writes null for the fields of Protobuf that are not set, as they are in the row of a database.
 	UnsetIsNull bool
 
+	// DefaultIsNull names the fields of Protobuf that are written as null if they have no presence and hold their default
+	// value, which is the only way in which such a field can be unset. It may be nil.
+	DefaultIsNull func(field string) bool
+
 	// IsMerged is for topics that keep the members that a value lacks. Members that the value replaces under
 	// another name are written as null: the other fields of a oneof, and the other name of bytes.
 	IsMerged bool

@@ -121,3 +121,23 @@ func TestChangeEventsComeFromKafka(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestKeysFromValuesAskForMergedPartitions(t *testing.T) {
+	broker := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
+	defer broker.Close()
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Value: []byte(`{"id":1}`)}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	from := "kafka://" + broker.ListenAddrs()[0] + "/orders"
+	for topic, merges := range map[string]string{"apart": "false", "merged": "true"} {
+		out, err := newPrograms(t).command("compact", "ingest", topic, "--create", "--from", from, "--key", "id", "--merge-partitions="+merges).CombinedOutput()
+		if warns := strings.Contains(string(out), "another partition"); err != nil || warns != (topic == "apart") {
+			t.Errorf("%s: got %v, %s", topic, err, out)
+		}
+	}
+}

@@ -85,10 +85,16 @@ func (p *positions) Admit(_ context.Context, rec *appender.Record) error {
 }
 
 func (p *positions) Lookup(ctx context.Context, rec *appender.Record) (v appender.Verdict, err error) {
-	if (rec.MaySkip || rec.Skip != nil && len(rec.Messages) == 0) && !p.isAbove(rec.ID.V) {
-		return appender.Verdict{IsStored: true}, nil // it may have no row to compare with
-	}
 	has, err := p.has(ctx, rec.ID.V)
+	if err == nil && !p.isAbove(rec.ID.V) {
+		// A record that was skipped, or a truncation that found no rows, has left nothing to compare with.
+		switch hasLedger := p.ledger.Valid; {
+		case rec.Skip != nil && len(rec.Messages) == 0, hasLedger && (rec.MaySkip || rec.Truncates != nil && !has):
+			return appender.Verdict{IsStored: true}, nil
+		case rec.MaySkip:
+			return appender.Verdict{Skip: appender.LateError(rec.ID.V, p.through)}, nil
+		}
+	}
 	switch {
 	case err != nil:
 		return v, err

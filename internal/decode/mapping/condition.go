@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 )
 
 // Condition is a value that a column can have, or that the column is not null.
@@ -30,6 +32,13 @@ func ParseConditions(texts []string) (list []Condition, err error) {
 		list = append(list, Condition{Path: p, IsNotNull: isNotNull, value: plain([]byte(value))})
 	}
 	return list, nil
+}
+
+// TestsForNull reports whether a condition deletes rows in which a field with this name is not null.
+func (r *Rules) TestsForNull(field string) bool {
+	return slices.ContainsFunc(r.DeleteWhen, func(c Condition) bool {
+		return c.IsNotNull && keyspell.IsAlike([]byte(c.Path[len(c.Path)-1]), []byte(field))
+	})
 }
 
 // isMetBy reports whether the text of a column meets the condition. Null is the empty text.

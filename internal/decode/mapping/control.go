@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
 // maxwellControls are the types of Maxwell's records that change no row.
@@ -15,7 +17,7 @@ var maxwellControls = []string{
 
 // ErrDropsTable is in what Control returns for a record that can be skipped only while the topic has no rows.
 // DMS drops its target before each full load.
-var ErrDropsTable = errors.New("which is not applied; --rejects goes on without it, and the rows before it stay")
+var ErrDropsTable = option.Errorf("which is not applied; {rejects} goes on without it, and the rows before it stay")
 
 // Control returns why a result that lacks a column or is empty can be skipped, or nil. Maxwell and AWS DMS send records about
 // their own work between the changes of rows. To skip a TRUNCATE would keep deleted rows, so it stays an error,
@@ -36,7 +38,7 @@ func (r *Result) Control() error {
 	}
 	switch {
 	case record.Metadata.RecordType == "control" && record.Metadata.Operation == "truncate-table":
-		r.Err = errors.New("it is a TRUNCATE of AWS DMS, which is not applied; --rejects goes on without it, and the rows before it stay")
+		r.Err = option.Errorf("it is a TRUNCATE of AWS DMS, which is not applied; {rejects} goes on without it, and the rows before it stay")
 	case record.Metadata.RecordType == "control" && record.Metadata.Operation == "drop-table":
 		return fmt.Errorf("it is a DROP TABLE of AWS DMS, %w", ErrDropsTable)
 	case record.Database != "" && (record.Type == "table-drop" || record.Type == "database-drop"):

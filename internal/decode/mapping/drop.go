@@ -203,6 +203,9 @@ func (d *Dropper) typeWithout(t declared.Type, steps []*step) declared.Type {
 			inner = nil // its values share one type, which the others still need
 		case declared.Struct:
 			isDropped := d.follow(steps, []byte(f.Name)) != nil
+			if f.Type.Kind == declared.Binary && !isDropped {
+				isDropped = d.follow(steps, []byte(f.Name+jsonvalue.BinarySuffix)) != nil
+			}
 			inner, d.inner = d.inner, nil
 			if isDropped {
 				continue

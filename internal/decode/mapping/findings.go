@@ -26,6 +26,8 @@ type Findings struct {
 	columns []string // of the first row that was searched for them
 	hasRows bool
 
+	hasKeyless bool // a record without a key got one from its value; topics do not remember it
+
 	keyColumn      string // a name to drop whose value was the plain key of a record
 	hasEarlyDelete bool   // a delete with a plain key came before the rows that could show keyColumn
 
@@ -52,6 +54,21 @@ func (f *Findings) Known() (keys KeyMatch, dropped []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.keys, slices.Sorted(slices.Values(f.dropped))
+}
+
+// AddKeyless notes that a record without a key got one from its value.
+func (f *Findings) AddKeyless() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.hasKeyless = true
+}
+
+// HasOtherKeys reports whether the producer does not key its records as the rows are keyed. The changes of one row can
+// then be in several partitions.
+func (f *Findings) HasOtherKeys() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.hasKeyless || f.keys == KeysDiffer
 }
 
 func (f *Findings) addRow(columns []string) {

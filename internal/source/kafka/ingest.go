@@ -123,6 +123,10 @@ func (j *job) eachPartition(ctx context.Context, ends map[int32]kafka.End) error
 		if errors.Is(err, kafka.ErrUnreachable) {
 			unreachable = err
 		}
+		if len(partitions) > 1 && to.Saved.Findings().HasOtherKeys() {
+			to.Warn("the records are not keyed as their rows are, so later changes of a row may be in the topic of another partition; " +
+				"add all partitions to one topic with --merge-partitions")
+		}
 		j.done[number] = ends[number]
 		return err
 	})

@@ -24,6 +24,10 @@ type Import struct {
 	before  *Memory         // that the import replaces, or nil
 	changes bool            // Memory may differ from what is stored
 
+	// unchecked has the columns to drop that an idle import has stored, that no row has had, and that this import does not
+	// name. They may be misspelled, and must not block every later import.
+	unchecked []string
+
 	findings mapping.Findings
 	log      string // the Way.logName that findings has the keys of; an import reads one log
 }
@@ -49,8 +53,12 @@ func (i *Import) Resolve(ctx context.Context, given Way, probe Probe) (c Choice,
 		given.Source = ""
 	}
 	drop := union(i.Drop, given.Drop)
+	i.unchecked = without(i.Drop, slices.Concat(i.Dropped, given.Drop))
 	given.Drop = nil // a probe must see all columns
 	c = i.resolve(given, probe)
+	for _, name := range i.unchecked {
+		c.warn("the topic drops the column %q, which no row has had so far; if the name is misspelled, the column that was meant is stored", name)
+	}
 	c.Drop, i.log = drop, cmp.Or(i.log, c.logName())
 	switch isRekeyed := i.before != nil && i.before.checkKey(c.Way) != nil; {
 	case isRekeyed && len(i.Ways) == 0:
@@ -82,7 +90,7 @@ func (i *Import) Findings() *mapping.Findings {
 // CheckDropped returns an ErrBadInput if a column to drop was in no row, of this import or of an earlier one, or if a
 // topic would begin with deletes whose keys may be dropped values.
 func (i *Import) CheckDropped(c Choice) error {
-	err := i.Findings().CheckDropped(c.Drop)
+	err := i.Findings().CheckDropped(without(c.Drop, i.unchecked))
 	if err == nil && i.base.Last.IsNone() { // else the deletes may be of rows that were stored before
 		err = i.findings.CheckDeletes()
 	}
@@ -193,6 +201,15 @@ func (i *Import) WithDrop(ctx context.Context, m *manifest.Manifest, columns []s
 	all, keyColumn := union(memory.Drop, columns), cmp.Or(memory.KeyColumns[i.log], i.findings.KeyColumn())
 	if err != nil || len(all) == len(memory.Drop) && keyColumn == memory.KeyColumns[i.log] {
 		return manifest.Reading{}, err
+	}
+	for _, w := range memory.Ways {
+		rules := mapping.Rules{Key: pathsOf(w.Key)}
+		if !w.hasEvents() {
+			rules.Value, _ = mapping.ParsePath(w.Value)
+		}
+		if err := mapping.CheckDrop(columns, rules); err != nil {
+			return manifest.Reading{}, fmt.Errorf("%w: %w", ErrContradicts, err)
+		}
 	}
 	memory.Drop = all
 	memory.addKeyColumn(i.log, keyColumn)

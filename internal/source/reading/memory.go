@@ -173,6 +173,11 @@ func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
+// without returns the names of a that b lacks.
+func without(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(name string) bool { return slices.Contains(b, name) })
+}
+
 func withoutSecrets(addresses string) string {
 	list := strings.Split(addresses, ",")
 	for i, address := range list {

@@ -136,8 +136,10 @@ func (m Memory) decoding(given Way, probe Probe) Choice {
 		if keyed.hasEvents() {
 			keyed.Key = cmp.Or(keyed.Key, m.key())
 		}
-		for _, w := range []Way{c.Way, keyed, given} {
-			if known == nil && keyed.Key == given.Key || len(probe(w)) > 0 {
+		own := given
+		own.EventTime, own.TimeFormat, own.DeleteWhen = c.EventTime, c.TimeFormat, c.DeleteWhen
+		for _, w := range []Way{c.Way, keyed, own} {
+			if known == nil && keyed.Key == given.Key || len(probe(w.unmapped())) > 0 {
 				return Choice{Way: w}
 			}
 		}
@@ -145,6 +147,16 @@ func (m Memory) decoding(given Way, probe Probe) Choice {
 		c.refusal = contradicts(*known, given, "its keys and values would not fit those that are there")
 	}
 	return c
+}
+
+// unmapped returns the way with its decoding alone. A probe chooses how a file is decoded, but never whether the remembered
+// mapping applies: a row that does not fit the mapping is a bad record.
+func (w Way) unmapped() Way {
+	w.EventTime, w.TimeFormat, w.DeleteWhen = "", "", nil
+	if !w.hasEvents() {
+		w.Key, w.Value = "", ""
+	}
+	return w
 }
 
 // mapsAs reports whether a way takes the same key, value and event time from messages as an earlier one. An event time
@@ -251,6 +263,10 @@ func (m Memory) rows(given Way, probe Probe) Choice {
 	if known.Key != "" && !c.findsSame(c.Key, known.Key, probe) && has(known.Key, "") {
 		c.refusal = otherKey(known.Key, c.Key)
 	}
+	log := m.find(func(w Way) bool { return w.isLog() && w.EventTime != "" && !w.hasEnvelope() })
+	if log != nil && m.find(Way.isRows) == nil && c.EventTime == "" && has("", log.EventTime) {
+		c.EventTime, known.TimeFormat = log.EventTime, log.TimeFormat
+	}
 	isAsBefore := given.Key == "" && given.system() == known.system() // then a missing column is an error
 	for _, p := range []struct {
 		flag  string
@@ -312,9 +328,16 @@ func (m Memory) unnamed(given Way, probe Probe) Choice {
 			continue
 		}
 		// A delete can be both. If its key is a text, it is a message line: as an event it would keep its quotes.
-		if events := probe(w); len(events) > 0 && !(isOnlyDeletes && bytes.HasPrefix(events[0].Key, []byte(`"`))) {
+		decoding := w
+		if !isOnlyDeletes {
+			decoding = w.unmapped()
+		}
+		if events := probe(decoding); len(events) > 0 && !(isOnlyDeletes && bytes.HasPrefix(events[0].Key, []byte(`"`))) {
 			return Choice{Way: w}
 		}
+	}
+	if log := m.find(func(w Way) bool { return w.isLog() && !w.isPlain() }); log != nil && slices.ContainsFunc(messages, isReject) {
+		return Choice{Way: given, refusal: errRawRejects(*log)}
 	}
 	known := m.rowsLike(given)
 	if known.Key != "" && given.Format == "" && slices.ContainsFunc(messages, isEnvelope) {
@@ -332,6 +355,20 @@ func (m Memory) unnamed(given Way, probe Probe) Choice {
 		return c
 	}
 	return m.rows(given, probe)
+}
+
+func isReject(m segments.Message) bool {
+	return slices.ContainsFunc(m.Properties, func(p segments.Property) bool { return p.Key == "reject.topic" })
+}
+
+// errRawRejects refuses the rejects of a log that is decoded or mapped. They have the keys and values of its records, which
+// are not those of the topic's messages.
+func errRawRejects(log Way) error {
+	const problem = "%w: its log is read with %s, and these rejects are records as the log has them; "
+	if log.decodes() {
+		return option.Errorf(problem+"add these options", ErrContradicts, log)
+	}
+	return option.Errorf(problem+"add a file of their values instead, such as `jq -r .value FILE` prints", ErrContradicts, log)
 }
 
 // isEnvelope reports whether the value of a message may be a change event.
