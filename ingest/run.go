@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -39,6 +40,10 @@ type Settings struct {
 	// Remember, if it is not nil, is called before messages are committed behind a version, with the
 	// spelling of their keys (format.Reader.KeySpelling). What it returns is stored with them. An error ends the run.
 	Remember func(ctx context.Context, after *manifest.Manifest, keySpelling string) (manifest.Reading, error)
+
+	// Doubts is for the jobs of this module, which collect the doubts of a whole import. Other programs leave it nil.
+	// A run stores the doubts that it finds in any case, and tells the Observer.
+	Doubts *doubt.Pending
 
 	// Keys yields the keys that have a value in the topic when it is called, and may yield others.
 	// Without it, an input that empties a table is refused.
@@ -223,7 +228,7 @@ type decoder interface {
 func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 	o := appender.Options{
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
-		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects,
+		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts,
 	}
 	if unit == format.Messages {
 		o.Skip = s.Skip

@@ -191,7 +191,7 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 	s.ends = append(s.ends, s.count)
 	s.result.Rejected += rejects.Kept()
 	s.hasBlank = s.hasBlank || n == 0 && records.Bytes() == 0
-	s.adding = Settings{Writer: settings.Writer, Observer: settings.Observer, Remember: settings.Remember, MaxMemory: s.MaxMemory}
+	s.adding = Settings{Writer: settings.Writer, Observer: settings.Observer, Remember: settings.Remember, Doubts: settings.Doubts, MaxMemory: s.MaxMemory}
 	return err
 }
 

@@ -30,6 +30,10 @@ type Append struct {
 
 	Comparison *Comparison // nil unless the rows are differences of a snapshot
 
+	// Settles is applied first, and then Doubts are raised. Only their Kind and Reason count.
+	Settles Settle
+	Doubts  []Doubt
+
 	// Transactions are the intervals that have changed, as txnfilter.State.Changed returns them.
 	// Aborts are those of the new markers.
 	Transactions []txnfilter.Interval
@@ -42,7 +46,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if m.Last != e.After {
 		return conflict("its last entry is %s, not %s", m.Last, e.After)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Forget) == 0 && e.Merged == nil && e.Reading.Text == "" && e.Comparison == nil {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Reading.Text == "" && e.Comparison == nil {
 		return broken("an append without segments")
 	}
 	if len(e.Segments) > 0 {
@@ -56,6 +60,10 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if err := e.setMerged(ctx, m); err != nil {
 		return err
 	}
+	if err := e.Settles.apply(ctx, m); err != nil {
+		return err
+	}
+	m.raise(e.Doubts)
 	var producers []change[Producer]
 	for _, p := range e.Producers {
 		producers = append(producers, put(p))

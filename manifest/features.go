@@ -47,6 +47,7 @@ var features = []feature{
 	keySpelling,
 	mergedPartitions,
 	sortedSources,
+	doubts,
 }
 
 // allFeatures returns all features that this program knows.

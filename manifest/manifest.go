@@ -89,6 +89,9 @@ type Manifest struct {
 	// Quarantined lists the segments that could not be read. They hold the horizon.
 	Quarantined []Quarantined `json:"quarantined,omitempty"`
 
+	// Doubts are the reasons why the topic may differ from its source, oldest first.
+	Doubts []Doubt `json:"doubts,omitempty"`
+
 	// Jobs below MinJob may not commit any more. A collection has deleted what those below
 	// Swept had left without a commit. Of the versions below ExpiredBefore only tagged and
 	// pinned ones are kept.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -29,6 +30,7 @@ type Appender struct {
 	pair    pair
 	types   rowTypes
 	reading manifest.Reading // that the next commit stores
+	doubts  *doubt.Pending   // likewise
 
 	upload      *upload  // of the segment before, until it is settled
 	lost        []string // objects of tries that met a conflict
@@ -89,6 +91,7 @@ func newAppender(t *manifest.Topic, base *manifest.Manifest) *Appender {
 
 func (a *Appender) setInput(in Reader, o Options) {
 	o.Events = o.Events.withDefaults()
+	a.doubts = cmp.Or(o.Doubts, a.doubts, &doubt.Pending{Warn: o.Events.Warn})
 	a.input = &input{
 		Reader: in, Options: o, rejects: NewRejects(a.topic.Name(), a.now, o.Reject, o.MaxRejects),
 		result: Result{First: segments.None, Last: segments.None, Version: a.base.Version},
@@ -278,3 +281,8 @@ func (a *Appender) segmentBytes() int64 {
 
 // Warn tells the user something about the input.
 func (a *Appender) Warn(text string, args ...any) { a.input.Events.Warn(fmt.Sprintf(text, args...)) }
+
+// Doubt raises a doubt, which the next commit stores. It may be called from any goroutine.
+func (a *Appender) Doubt(kind manifest.DoubtKind, reason string, args ...any) {
+	a.doubts.Raise(kind, reason, args...)
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -62,13 +63,16 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 		if urgency == Unchanged {
 			return nil
 		}
+		if a.doubts.Any() {
+			urgency = Required
+		}
 		if urgency == Required {
 			if err := a.remember(ctx); err != nil {
 				return err
 			}
 			edit.Reading, edit.Types = a.reading, a.types.all()
 		}
-		m, err := a.topic.Commit(ctx, a.change(a.topic.NewCommitID(), edit))
+		m, err := a.commitWithDoubts(ctx, a.change(a.topic.NewCommitID(), nil), edit)
 		switch {
 		case err == nil:
 			a.input.Committed(ctx)
@@ -89,6 +93,18 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// commitWithDoubts commits an append together with the pending doubts.
+func (a *Appender) commitWithDoubts(ctx context.Context, change manifest.Change, edit manifest.Append) (*manifest.Manifest, error) {
+	taken := a.doubts.Take()
+	edit.Doubts = slices.Concat(edit.Doubts, taken)
+	change.Edit = edit
+	m, err := a.topic.Commit(ctx, change)
+	if err != nil {
+		a.doubts.PutBack(taken)
+	}
+	return m, err
 }
 
 // remember asks what the topic remembers with the next commit.

@@ -21,6 +21,7 @@ import (
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -109,6 +110,9 @@ type Options struct {
 	MaxMemory int64
 
 	Events Events
+
+	// Doubts are stored by the next commit. If it is nil, the run keeps its own, and tells them to Events.Warn.
+	Doubts *doubt.Pending
 
 	// Remember is called before rows are committed behind a version. What it returns is stored with them.
 	// An error ends the run. It may be nil.

@@ -77,8 +77,7 @@ func (a *Appender) send(ctx context.Context, u *upload) {
 	for i, l := range u.edit.Ledgers {
 		u.edit.Ledgers[i].Continued = u.isContinued(l.Ledger)
 	}
-	u.change.Edit = u.edit
-	u.version, u.err = a.topic.Commit(ctx, u.change)
+	u.version, u.err = a.commitWithDoubts(ctx, u.change, u.edit)
 	switch {
 	case errors.Is(u.err, manifest.ErrUnknown):
 	case errors.Is(u.err, manifest.ErrConflict), errors.Is(u.err, manifest.ErrFenced), errors.Is(u.err, manifest.ErrTopicNotFound):

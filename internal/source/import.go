@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -20,6 +23,9 @@ type Import struct {
 	Latest *manifest.Manifest // before the import
 	Saved  *reading.Import    // the options that the topic remembers
 	Result Result
+
+	// Doubts are stored by the next commit, and at the end of an import that succeeds. A dry run only tells them.
+	Doubts doubt.Pending
 
 	// Follows says that the source is read again and again, as Env.Again allows.
 	Follows bool
@@ -60,9 +66,20 @@ func (j *Job) importInto(ctx context.Context, topic *manifest.Topic, add func(*I
 	}
 	if err == nil {
 		t.warnOfOrder(ctx)
+		err = t.keepDoubts(ctx)
+	}
+	if err == nil {
 		err = t.report()
 	}
 	return t.Result, err
+}
+
+// keepDoubts stores the doubts that no commit of the import has taken.
+func (t *Import) keepDoubts(ctx context.Context) error {
+	if !t.Doubts.Any() {
+		return nil
+	}
+	return t.CommitState(ctx, manifest.Append{Doubts: t.Doubts.Take()})
 }
 
 // ExpectBytes begins the display of progress, for an input of a known size.
@@ -121,6 +138,7 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 		return nil, Usagef("{rejects} names the topic itself, want another one or a file")
 	}
 	t = &Import{Job: j, Topic: topic}
+	t.Doubts.Warn = func(text string) { t.Warn(strings.ReplaceAll(text, "TOPIC", shell.Quote(topic.Name()))) }
 	if t.Latest, err = topic.Latest(ctx); err != nil {
 		return nil, err
 	}

@@ -40,6 +40,7 @@ func (t *Import) way(given format.Settings) reading.Way {
 func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice reading.Choice) (s ingest.Settings, err error) {
 	s = ingest.Settings{
 		Source: t.Source, Writer: t.Env.Writer, Keys: keysOf(t.Topic), Observer: t.NewObserver(), MaxMemory: t.Env.MaxMemory,
+		Doubts: &t.Doubts,
 		Remember: func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 			return t.Saved.Remember(ctx, after, choice, spelling)
 		},

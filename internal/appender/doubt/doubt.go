@@ -1,0 +1,60 @@
+// Package doubt carries the doubts of an import from the place that finds them to the commit that stores them.
+package doubt
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Pending has the doubts that are raised and not committed yet. Each commit of the appender takes those that it finds.
+// So a doubt that is raised before its record is added is stored with that record or before it, and never after it.
+//
+// The zero value is ready to use. It is safe for concurrent use.
+type Pending struct {
+	// Warn is told the first doubt of each kind. It may be nil.
+	Warn func(text string)
+
+	mu      sync.Mutex
+	pending []manifest.Doubt
+	told    []manifest.DoubtKind
+}
+
+// Raise notes a doubt. Its reason must name no key and no value; see manifest.Doubt.
+func (p *Pending) Raise(kind manifest.DoubtKind, reason string, args ...any) {
+	d := manifest.Doubt{Kind: kind, Reason: fmt.Sprintf(reason, args...)}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.ContainsFunc(p.pending, func(known manifest.Doubt) bool { return known.Kind == kind }) {
+		p.pending = append(p.pending, d)
+	}
+	if p.Warn != nil && !slices.Contains(p.told, kind) {
+		p.told = append(p.told, kind)
+		p.Warn(fmt.Sprintf("the topic is suspect: %s; %s", d.Reason, kind.Remedy()))
+	}
+}
+
+// Take returns the pending doubts for a commit. If the commit fails, they must be put back.
+func (p *Pending) Take() []manifest.Doubt {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	taken := p.pending
+	p.pending = nil
+	return taken
+}
+
+// PutBack makes doubts that were taken pending again.
+func (p *Pending) PutBack(taken []manifest.Doubt) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pending = append(slices.Clone(taken), p.pending...)
+}
+
+// Any reports whether a doubt is pending.
+func (p *Pending) Any() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.pending) > 0
+}

@@ -1,0 +1,99 @@
+package manifest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Doubt is a stored reason why a topic may differ from its source. It is committed with the messages that cause it, and
+// stays until the cause is repaired or a user acknowledges it. A topic with a doubt has the health "suspect".
+//
+// Where the topic would certainly be wrong there is no doubt: the import stops.
+type Doubt struct {
+	Kind DoubtKind `json:"kind"`
+
+	// Reason describes the first case, for people. It may name files, columns and offsets, but never a key or a value,
+	// because erasures do not reach it.
+	Reason string `json:"reason"`
+
+	// The commit fills these in: the time of the first case, and the version of the latest one.
+	Since   time.Time `json:"since"`
+	Version Version   `json:"version,string"`
+}
+
+// DoubtKind says what is in doubt. A topic has at most one Doubt of each kind. Later releases can add kinds.
+type DoubtKind string
+
+// The kinds of doubts.
+const (
+	DoubtBeginning     DoubtKind = "missing_beginning" // the source had lost its first records before they were read
+	DoubtMissedRecords DoubtKind = "missed_records"    // the source may have removed later records before they were read
+	DoubtLostValue     DoubtKind = "lost_value"        // an update lacked a value, and the topic had no older one
+	DoubtLateFile      DoubtKind = "late_file"         // rows of a file may have replaced those of a later file
+	DoubtOlderRow      DoubtKind = "older_row"         // a row has replaced one with a newer event time
+	DoubtUntimed       DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
+	DoubtInput         DoubtKind = "unsure_input"      // an input may have been misread
+	DoubtRejects       DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
+	DoubtResync        DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
+)
+
+// Remedy says what repairs the cause. TOPIC and FILE stand for the topic and its sync file.
+func (k DoubtKind) Remedy() string {
+	const resync = "`compact sync FILE --resync TOPIC`"
+	switch k {
+	case DoubtBeginning, DoubtLostValue:
+		return "let the source send all rows again, as with a new snapshot of Debezium"
+	case DoubtMissedRecords:
+		return "let the source send all rows again unless it still has them, then run " + resync
+	case DoubtOlderRow:
+		return "run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`"
+	case DoubtUntimed:
+		return "name the event time or set order=position, then run " + resync
+	case DoubtInput, DoubtRejects:
+		return "correct the input or the options for reading it, then run " + resync
+	}
+	return "run " + resync
+}
+
+// doubts is named while a topic has any. A program that did not know them would call the topic healthy.
+var doubts = feature{name: "doubts", need: byWriters, isUsed: func(m *Manifest) bool { return len(m.Doubts) > 0 }}
+
+// HasDoubt reports whether the version has a doubt of a kind.
+func (m *Manifest) HasDoubt(kind DoubtKind) bool {
+	return slices.ContainsFunc(m.Doubts, func(d Doubt) bool { return d.Kind == kind })
+}
+
+// raise stores doubts. One of a kind that m has keeps its reason and its time.
+func (m *Manifest) raise(raised []Doubt) {
+	for _, d := range raised {
+		m.Doubts = slices.Clone(m.Doubts)
+		i := slices.IndexFunc(m.Doubts, func(known Doubt) bool { return known.Kind == d.Kind })
+		if i < 0 {
+			i = len(m.Doubts)
+			m.Doubts = append(m.Doubts, Doubt{Kind: d.Kind, Reason: d.Reason, Since: m.Time})
+		}
+		m.Doubts[i].Version = m.Version
+	}
+}
+
+// Settle removes doubts, because a user has acknowledged them or a job has repaired their cause. It conflicts with nothing.
+// It can be committed by itself, or as a part of an Append.
+type Settle struct {
+	Kinds []DoubtKind
+
+	// Through is the version that the user or the job has seen. A doubt with a later case stays.
+	Through Version
+}
+
+func (Settle) kind() string { return "settle" }
+
+func (e Settle) apply(_ context.Context, m *Manifest) error {
+	m.Doubts = slices.DeleteFunc(slices.Clone(m.Doubts), func(d Doubt) bool {
+		return d.Version <= e.Through && slices.Contains(e.Kinds, d.Kind)
+	})
+	return nil
+}
+
+func (d Doubt) String() string { return fmt.Sprintf("%s: %s", d.Kind, d.Reason) }
