@@ -34,6 +34,9 @@ type Env struct {
 	// Again waits until a live source is to be read again. Without it the source is read once.
 	Again func(context.Context) error
 
+	// OnKeyChange says what happens when the primary key of a change stream changes. By default the import stops.
+	OnKeyChange KeyChangePolicy
+
 	// MergeBytes bounds the records of merged partitions that wait for their turn; see kafka.MergeSettings.
 	MergeBytes int64
 
