@@ -20,6 +20,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -222,6 +223,11 @@ type Settings struct {
 	// Warn is told what was assumed about the input, such as its encoding. It may be nil.
 	Warn func(text string)
 
+	// Doubt is told why the records may leave the topic different from its source, before the record that causes it is
+	// returned. An import stores the reason, so it has no key and no value. It may be called from any goroutine. If it
+	// is nil, Warn gets the reason.
+	Doubt func(kind manifest.DoubtKind, reason string)
+
 	// Interrupt is called before each record, and each time that more of the input is read or decompressed. An error
 	// ends the reading. A few bytes can stand for hours of blank lines, during which Next would not return.
 	// decompressed is how many bytes gzip or zstd have yielded so far. Interrupt may be called from several
@@ -344,6 +350,10 @@ func (s Settings) withDefaults() Settings {
 	}
 	if s.Warn == nil {
 		s.Warn = func(string) {}
+	}
+	if s.Doubt == nil {
+		warn := s.Warn
+		s.Doubt = func(_ manifest.DoubtKind, reason string) { warn(reason) }
 	}
 	return s
 }

@@ -58,6 +58,7 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 		return s, err
 	}
 	s.Format.KeySpelling, s.Format.Warn = t.Saved.SpellingFor(choice), func(message string) { t.Warn(message) }
+	s.Format.Doubt = func(kind manifest.DoubtKind, reason string) { t.Doubts.Raise(kind, "%s", reason) }
 	s.Format.Findings = t.Saved.Findings()
 	t.choice = choice
 	if err := s.Validate(); err != nil {
