@@ -1,0 +1,24 @@
+package source
+
+import (
+	"context"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Gaps is what a source no longer has of the records that a topic has read. A resync must know that, or it would
+// take the rows of these records for deleted.
+type Gaps struct {
+	Lost     string // names a lost part for people; "" if nothing is lost that still matters
+	HasHoles bool   // a lost part comes after one that is still there
+
+	// IsUnread reports whether the topic has certainly read nothing of the input with a cursor's name, under any name.
+	// Nil knows of no such input.
+	IsUnread func(source string) bool
+}
+
+// GapFinder is a Source whose first import cannot tell that records are gone, as with files. Other sources raise
+// manifest.DoubtBeginning then.
+type GapFinder interface {
+	Gaps(ctx context.Context, job *Job, m *manifest.Manifest) (Gaps, error)
+}
