@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
@@ -30,6 +31,7 @@ type Ingested struct {
 	ingest.Result
 	Deleted  int64    // keys that a snapshot lacks
 	Warnings []string // that the command would print
+	Doubts   []Doubt  // that the topic has now
 }
 
 // Ingest adds an input, as "compact ingest" does. from is a file, a folder, a pattern, one of these in a bucket
@@ -75,6 +77,7 @@ func (t *Topic) ingest(ctx context.Context, o source.Options, in io.Reader) (add
 		Each: func(_ context.Context, _ []string, work source.Work) error { // partitions of their own are refused before
 			r, err := work(t.topic)
 			added.Result, added.Deleted = r.Result, r.Deleted
+			added.Doubts = jobs.Explain(r.Doubts, t.topic.Name(), "")
 			return err
 		},
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/restore"
@@ -129,15 +130,33 @@ func (t *Topic) Verify(ctx context.Context, o VerifyOptions) (Verified, error) {
 	return t.runner.Verify(ctx, t.topic, jobs.VerifyOptions{Quick: o.Quick, Repair: o.Repair})
 }
 
-// Health has a State (ok, new, waiting, quarantined or damaged), Advice, the Damaged objects,
-// and the DamagedTables.
+// Health has a State (ok, new, waiting, suspect, failing, damaged or quarantined), Advice, the Doubts, the Damaged
+// objects, and the DamagedTables.
 type Health = jobs.Health
 
-// Health says whether the topic can be read and compacted, as "compact status" does. It reads no messages.
+// Health says whether the topic can be read and compacted, and whether it follows its sources, as "compact status"
+// does. It reads no messages.
 func (t *Topic) Health(ctx context.Context) (Health, error) {
 	m, err := t.topic.Latest(ctx)
 	if err != nil {
 		return Health{}, err
 	}
-	return t.runner.HealthOf(ctx, t.topic, m)
+	h, err := t.runner.HealthOf(ctx, t.topic, m)
+	if err != nil {
+		return Health{}, err
+	}
+	reports, err := lag.Read(ctx, t.topic.Objects())
+	return h.WithSources(reports.StatusOf(m, t.topic.Now()).Sources), err
+}
+
+// Doubt is a stored reason why a topic may differ from its source. It has a Kind, a Reason and a Remedy.
+type Doubt = jobs.Doubt
+
+// Acknowledged has the doubts that Acknowledge has Removed, and the Doubts that are left.
+type Acknowledged = jobs.Acknowledged
+
+// Acknowledge removes the doubts of some kinds, or all if no kind is given, so that the topic is no longer suspect.
+// It changes no row. A new case makes the topic suspect again.
+func (t *Topic) Acknowledge(ctx context.Context, kinds ...manifest.DoubtKind) (Acknowledged, error) {
+	return t.runner.Acknowledge(ctx, t.topic, kinds)
 }

@@ -1,4 +1,4 @@
-# One alarm for all faults of Ledgerfold, and one for stuck sources, for Prometheus (rule_files).
+# One alarm for all faults of Ledgerfold, one for stuck sources and one for suspect topics, for Prometheus (rule_files).
 # docs/operations.md lists the faults, and what to do. The metrics are those of --metrics-file and --metrics-push.
 groups:
   - name: ledgerfold
@@ -26,3 +26,9 @@ groups:
         annotations:
           summary: topic {{ $labels.topic }} gets nothing from {{ $labels.source }}
           description: "`compact status {{ $labels.topic }}` shows the lag and its cause."
+      - alert: LedgerfoldSuspect
+        # It fires until the topic is repaired, or its doubts are acknowledged.
+        expr: ledgerfold_doubts > 0
+        annotations:
+          summary: topic {{ $labels.topic }} may differ from its source
+          description: "`compact status {{ $labels.topic }}` shows each doubt and its remedy."

@@ -107,6 +107,15 @@ Resources:
       MetricTransformations:
         - {MetricNamespace: Ledgerfold, MetricName: !Sub "${AWS::StackName}-Failures", MetricValue: "1"}
 
+  # Each cycle logs this warning for each topic that has doubts.
+  Doubts:
+    Type: AWS::Logs::MetricFilter
+    Properties:
+      LogGroupName: !Ref Log
+      FilterPattern: '"the topic is suspect"'
+      MetricTransformations:
+        - {MetricNamespace: Ledgerfold, MetricName: !Sub "${AWS::StackName}-Doubts", MetricValue: "1"}
+
   # Subscribe to this topic.
   Alarms:
     Type: AWS::SNS::Topic
@@ -122,6 +131,20 @@ Resources:
       Namespace: Ledgerfold
       MetricName: !Sub ${AWS::StackName}-Failures
       EvaluationPeriods: 2
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      TreatMissingData: notBreaching
+
+  TopicIsSuspect:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmDescription: A topic may differ from its source; the log has the reason and the remedy
+      AlarmActions: [!Ref Alarms]
+      Statistic: Sum
+      Period: 900
+      Threshold: 1
+      Namespace: Ledgerfold
+      MetricName: !Sub ${AWS::StackName}-Doubts
+      EvaluationPeriods: 1
       ComparisonOperator: GreaterThanOrEqualToThreshold
       TreatMissingData: notBreaching
 

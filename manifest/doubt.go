@@ -19,8 +19,8 @@ type Doubt struct {
 	Reason string `json:"reason"`
 
 	// The commit fills these in: the time of the first case, and the version of the latest one.
-	Since   time.Time `json:"since"`
-	Version Version   `json:"version,string"`
+	Since   time.Time `json:"since,omitzero"`
+	Version Version   `json:"version,string,omitzero"`
 }
 
 // DoubtKind says what is in doubt. A topic has at most one Doubt of each kind. Later releases can add kinds.
@@ -36,8 +36,17 @@ const (
 	DoubtUntimed       DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
 	DoubtInput         DoubtKind = "unsure_input"      // an input may have been misread
 	DoubtRejects       DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
+	DoubtOtherSource   DoubtKind = "other_source"      // the topic was filled from two sources
 	DoubtResync        DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
 )
+
+// DoubtKinds lists the kinds that this release knows.
+func DoubtKinds() []DoubtKind {
+	return []DoubtKind{
+		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtUntimed,
+		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync,
+	}
+}
 
 // Remedy says what repairs the cause. TOPIC and FILE stand for the topic and its sync file.
 func (k DoubtKind) Remedy() string {

@@ -44,12 +44,13 @@ func (t *Topic) putNotice(ctx context.Context, v Version) error {
 	return err
 }
 
-// hasWork reports whether a run has something to do, now or when time has passed.
+// hasWork reports whether a run has something to do, now or when time has passed. Reporting doubts counts, so
+// that a run knows that a topic without a notice has none.
 func (m *Manifest) hasWork() bool {
 	compacted := m.CompactedTotals()
 	expires := !compacted.Tombstones.IsZero() && m.Settings.TombstoneRetention != Forever ||
 		compacted.Live > 0 && m.Settings.ValueRetention != Forever
-	return !m.Deleted && (m.Horizon != m.Last || expires || len(m.Quarantined) > 0)
+	return !m.Deleted && (m.Horizon != m.Last || expires || len(m.Quarantined) > 0 || len(m.Doubts) > 0)
 }
 
 // Notices are the notices of a store, by the names of the topics.

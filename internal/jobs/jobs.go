@@ -8,6 +8,7 @@
 //	Restore       make an earlier state the newest one              restore.go
 //	Verify        check the data, and that erased keys are gone     verify.go
 //	HealthOf      say whether a topic can be read and compacted     health.go
+//	Acknowledge   remove doubts that a user accepts                 doubts.go
 //
 // Commands, Lambda, HTTP and the methods of ledgerfold.Topic all call these, so they cannot disagree.
 // Results are the answers that the commands print. Each job can be killed, repeated, and run by several

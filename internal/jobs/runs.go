@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type TopicResult struct {
 	RunResult
 	Actual  Actual             `json:"actual"`
 	Damaged []manifest.Damaged `json:"damaged,omitempty"`
+	Doubts  []Doubt            `json:"doubts,omitempty"`
 	IsIdle  bool               `json:"-"` // the topic was not opened, because it has nothing to compact
 }
 
@@ -204,6 +206,9 @@ func (r *topicRun) run(ctx context.Context, memory int64) {
 		r.isDeleted, r.err = Deleted(ctx, r.store, r.name, r.err)
 	}
 	r.answer.Actual = Actual{r.used(), time.Since(began).Seconds()}
+	if m := cmp.Or(r.answer.Manifest, r.latest); m != nil {
+		r.answer.Doubts = Explain(m.Doubts, r.name, "")
+	}
 	r.store, r.topic, r.latest, r.answer.Manifest = nil, nil, nil, nil // they take memory until all topics are done
 	r.answer.Topic = r.name
 	if r.err == nil {

@@ -24,13 +24,16 @@ type VerifyOptions struct {
 	Survey *erase.Survey // for several topics of one store; it can be nil
 }
 
-// Verified is what Verify has seen. After a quick look it has only Topic, Version and Findings.
+// Verified is what Verify has seen. After a quick look it has only Topic, Version, Findings and Doubts.
 type Verified struct {
 	compactor.Proof
 	Repaired []compactor.Repaired `json:"repaired,omitempty"`
 	Erased   *erase.Proof         `json:"erased,omitempty"`
 
 	DamagedTables []DamagedTable `json:"damaged_tables,omitempty"` // their objects are among the Findings
+
+	// Doubts are no findings: the stored data can be intact, and yet differ from its source.
+	Doubts []Doubt `json:"doubts,omitempty"`
 }
 
 // Verify checks the newest version of a topic. If the result has Findings, the error is segments.ErrCorrupt,
@@ -102,6 +105,7 @@ func (j *Runner) verifyTopic(ctx context.Context, t *manifest.Topic, o VerifyOpt
 	if o.Quick {
 		return verifyQuickly(ctx, t, m)
 	}
+	v.Doubts = Explain(m.Doubts, m.Name, "")
 	if o.Repair {
 		v.Repaired, err = compactor.Repair(ctx, t, m)
 		for _, r := range v.Repaired {
@@ -143,6 +147,7 @@ func (j *Runner) checkErased(ctx context.Context, t *manifest.Topic, m *manifest
 
 func verifyQuickly(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (v Verified, err error) {
 	v.Topic, v.Version = m.Name, m.Version
+	v.Doubts = Explain(m.Doubts, m.Name, "")
 	damaged, _, err := t.FindDamage(ctx, m, math.MaxInt)
 	if err != nil || len(damaged) == 0 {
 		return v, err

@@ -81,6 +81,11 @@ type Result struct {
 	State  State  `json:"state"`
 	Table  string `json:"table,omitempty"` // its address
 
+	// Health is that of the topic after the cycle, as "compact status" shows it, but the cycle does not look for missing
+	// objects. It is empty if the topic does not exist or could not be read. A dry run adds the doubts that it finds.
+	Health string       `json:"health,omitempty"`
+	Doubts []jobs.Doubt `json:"doubts,omitempty"`
+
 	Backlog Backlog  `json:"backlog,omitzero"` // before the cycle
 	Steps   []string `json:"steps,omitempty"`  // that were due: create, set, ingest, compact, publish, trim, gc, verify
 	Set     []string `json:"set,omitempty"`    // settings that are changed, as name=value

@@ -43,6 +43,9 @@ type task struct {
 	published time.Time     // zero: the table has got no version
 	checked   publish.Depth // how closely this cycle has checked the table
 
+	seen     *manifest.Manifest // what the health needs of the last version that was read; nil: none was
+	foreseen []manifest.Doubt   // by a dry run
+
 	result    Result
 	sourceErr error // that is not of this topic alone
 	errs      []error
@@ -87,6 +90,7 @@ func (t *task) look(ctx context.Context) {
 	if !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
 		return
 	}
+	t.see(m)
 	if t.match != nil {
 		t.step(ctx, "the source", func() error { return t.lookAtSource(ctx, m) })
 	}
@@ -169,7 +173,9 @@ func (t *task) dryRun(ctx context.Context, m *manifest.Manifest, backlog source.
 			return err
 		}
 	}
-	return t.match.DryRun(ctx, t.inputs(), topic, backlog)
+	env := t.inputs()
+	env.Doubted = func(d manifest.Doubt) { t.foreseen = append(t.foreseen, d) }
+	return t.match.DryRun(ctx, env, topic, backlog)
 }
 
 func (t *task) lookAtTopic(ctx context.Context, m *manifest.Manifest) (err error) {
@@ -276,7 +282,7 @@ func (t *task) finish() Result {
 	r := t.result
 	t.remaining.HasMoved = r.Messages > 0
 	if r.Topic != "" {
-		t.lag.Imported(r.Topic, r.Source, t.Topics.Now(), t.remaining, t.importErr)
+		r.Health, r.Doubts = t.health(t.lag.Imported(r.Topic, r.Source, t.Topics.Now(), t.remaining, t.importErr))
 	}
 	if !t.published.IsZero() {
 		t.lag.Published(r.Topic, t.published)

@@ -33,6 +33,8 @@ type Import struct {
 	rejects *rejects       // nil: the first record that cannot be added stops the run
 	choice  reading.Choice // of the last input
 
+	hasDoubted bool // the import has raised a doubt
+
 	addProgress  func(bytes int64) // nil until the display has begun
 	stopProgress func()
 	skipped      int
@@ -69,6 +71,9 @@ func (j *Job) importInto(ctx context.Context, topic *manifest.Topic, add func(*I
 		err = t.keepDoubts(ctx)
 	}
 	if err == nil {
+		err = t.listDoubts(ctx)
+	}
+	if err == nil {
 		err = t.report()
 	}
 	return t.Result, err
@@ -80,6 +85,25 @@ func (t *Import) keepDoubts(ctx context.Context) error {
 		return nil
 	}
 	return t.CommitState(ctx, manifest.Append{Doubts: t.Doubts.Take()})
+}
+
+func (t *Import) noteDoubt(d manifest.Doubt) {
+	t.hasDoubted = true
+	if t.Env.Doubted != nil {
+		t.Env.Doubted(d)
+	}
+}
+
+// listDoubts gives the result the doubts of the topic. It takes no request if there can be none.
+func (t *Import) listDoubts(ctx context.Context) error {
+	if !t.hasDoubted && len(t.Latest.Doubts) == 0 {
+		return nil
+	}
+	m, err := t.Topic.Recent(ctx)
+	if err == nil {
+		t.Result.Doubts = m.Doubts
+	}
+	return err
 }
 
 // ExpectBytes begins the display of progress, for an input of a known size.
@@ -139,6 +163,7 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 	}
 	t = &Import{Job: j, Topic: topic}
 	t.Doubts.Warn = func(text string) { t.Warn(strings.ReplaceAll(text, "TOPIC", shell.Quote(topic.Name()))) }
+	t.Doubts.Found = t.noteDoubt
 	if t.Latest, err = topic.Latest(ctx); err != nil {
 		return nil, err
 	}

@@ -31,6 +31,9 @@ type Env struct {
 	// Done gets the result of each topic whose input was read to its end, also with rejects.
 	Done func(*Result) error
 
+	// Doubted gets the first doubt of each kind that an import or a dry run finds. It can be nil.
+	Doubted func(manifest.Doubt)
+
 	// Again waits until a live source is to be read again. Without it the source is read once.
 	Again func(context.Context) error
 
@@ -71,6 +74,8 @@ type Result struct {
 	Deleted int64        // keys that a snapshot lacks
 	Lag     lag.Backlog  // what it has left in the input, also after an error
 	Files   []FileResult // if the input is a set of files
+
+	Doubts []manifest.Doubt // that the topic has after an import that was read to its end
 }
 
 // FileResult is what an import did with one of several files.

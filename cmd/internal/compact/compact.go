@@ -45,6 +45,7 @@ func Program() *program.Program {
 			gc(),
 			verify(),
 			quarantine(),
+			acknowledge(),
 			upgrade(),
 			deleteTopic(),
 			doctorCommand(),

@@ -16,7 +16,9 @@ func hasDeprecatedMetrics(command string) bool {
 
 func (f *figures) registerDeprecated(r prometheus.Registerer, command string) {
 	if hasDeprecatedMetrics(command) {
-		f.registerAs(r, func(name, help string) (string, string) {
+		old := *f
+		old.doubts.Valid = false // it never had such a name
+		old.registerAs(r, func(name, help string) (string, string) {
 			return command + "_" + name, "Deprecated: use the series with the label command. " + help
 		})
 	}

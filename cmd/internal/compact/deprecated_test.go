@@ -65,6 +65,9 @@ func TestDeprecatedMetricsEqualTheirSuccessors(t *testing.T) {
 	}
 	parts := regexp.MustCompile(`^ledgerfold_(\w+){command="(\w+)",`)
 	for _, line := range series(t, prom, `ledgerfold_\w+{command=.*`) {
+		if strings.HasPrefix(line, "ledgerfold_doubts") {
+			continue // it is newer than the deprecated names
+		}
 		if old := parts.ReplaceAllString(line, "ledgerfold_${2}_${1}{"); len(series(t, prom, regexp.QuoteMeta(old)+"$")) != 1 {
 			t.Errorf("%s is missing", old)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -134,10 +135,12 @@ type ingested struct {
 	Gaps       int64               `json:"gaps"`
 	Version    manifest.Version    `json:"version,string"`
 	Files      []source.FileResult `json:"files,omitempty"` // those with something new, if there are several
+	Doubts     []jobs.Doubt        `json:"doubts,omitempty"`
 }
 
 func printIngested(s *program.Session, r *source.Result) error {
-	answer := ingested{r.Topic, r.State, r.First, r.Last, r.Messages, r.Duplicates, r.Deleted, r.Skipped, r.Rejected, r.Gaps, r.Version, nil}
+	answer := ingested{r.Topic, r.State, r.First, r.Last, r.Messages, r.Duplicates, r.Deleted, r.Skipped, r.Rejected, r.Gaps, r.Version, nil, nil}
+	answer.Doubts = jobs.Explain(r.Doubts, r.Topic, "")
 	all := len(r.Files)
 	answer.Files = slices.DeleteFunc(r.Files, func(f source.FileResult) bool { return f.State != ingest.Ingested })
 	if s.JSON() {
@@ -164,5 +167,8 @@ func printIngested(s *program.Session, r *source.Result) error {
 	}
 	l.Add("gaps in sequences", answer.Gaps)
 	l.Add("version", fmt.Sprint(answer.Version))
+	for _, d := range answer.Doubts {
+		l.Add("doubt", fmt.Sprintf("%s; %s", d.Doubt, d.Remedy))
+	}
 	return l.Close()
 }

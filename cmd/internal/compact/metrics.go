@@ -1,6 +1,7 @@
 package compact
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 func metricsFlags() []cli.Flag {
@@ -43,6 +45,10 @@ type figures struct {
 	success time.Time // when the command ended; zero if it failed
 	rows    outcomes  // nil if it failed
 	sources []lag.Source
+
+	// doubts is how many the topic has. Only commands that run on a schedule set it: the series of another one would
+	// raise the alarm long after the repair.
+	doubts segments.Null[int]
 }
 
 // outcomes count rows by what happened to them.
@@ -84,6 +90,9 @@ func (f *figures) registerAs(r prometheus.Registerer, rename func(name, help str
 	set("written_bytes", "Bytes that it wrote to the store.", float64(f.used.WriteBytes), nil)
 	if !f.success.IsZero() {
 		set("last_success_timestamp_seconds", "When the command last succeeded on the topic.", float64(f.success.UnixMilli())/1000, nil)
+	}
+	if f.doubts.Valid {
+		set("doubts", "Reasons why the topic may differ from its source; with any, its health is suspect.", float64(f.doubts.V), nil)
 	}
 	for outcome, n := range f.rows {
 		set("rows", "Rows that the command last processed, by outcome.", float64(n), prometheus.Labels{"outcome": outcome})
@@ -144,6 +153,7 @@ func (m *metrics) add(f figures) {
 			f.rows = last.rows
 		}
 	}
+	f.doubts = cmp.Or(f.doubts, m.latest[f.topic].doubts)
 	m.latest[f.topic] = f
 }
 

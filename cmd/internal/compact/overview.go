@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -58,13 +59,19 @@ type overview struct {
 	LastMessage time.Time  `json:"last_message,omitzero"`
 	LastRun     time.Time  `json:"last_run,omitzero"`
 
+	Doubts []jobs.Doubt `json:"doubts,omitempty"`
+
 	err error
 }
 
 func listTopics(ctx context.Context, s *program.Session, store objstore.Store, names []string) error {
 	table := output.NewTable(s.Out, "topic", "rows", "size", "compacted", "last message", "last run", "health")
+	reports, err := lag.Read(ctx, store)
+	if err != nil {
+		s.Log.Warn("it is not known whether sources are failing", "err", err)
+	}
 	reads := ahead.Reader[string, overview]{MaxJobs: jobs.MaxTopics, Do: func(ctx context.Context, name string) overview {
-		return overviewOf(ctx, s, store, name)
+		return overviewOf(ctx, s, store, name, reports)
 	}}
 	var failures program.Failures
 	for o := range reads.Run(ctx, slices.Values(names)) {
@@ -76,12 +83,8 @@ func listTopics(ctx context.Context, s *program.Session, store objstore.Store, n
 		if s.JSON() {
 			err = s.Out.JSON(o)
 		} else {
-			var health any = o.Health
-			if slices.Contains([]string{"quarantined", "damaged", "failed"}, o.Health) {
-				health = output.Alarm(o.Health)
-			}
 			err = table.Row(o.Topic, humanize.Comma(o.Originals.Rows), size(o.Originals.Bytes), size(o.Compacted.Bytes),
-				output.Ago(o.LastMessage, s.Now()), output.Ago(o.LastRun, s.Now()), health)
+				output.Ago(o.LastMessage, s.Now()), output.Ago(o.LastRun, s.Now()), healthCell(o.Health))
 		}
 		if err != nil {
 			return err
@@ -91,7 +94,15 @@ func listTopics(ctx context.Context, s *program.Session, store objstore.Store, n
 	return failures.Err()
 }
 
-func overviewOf(ctx context.Context, s *program.Session, store objstore.Store, name string) overview {
+// healthCell highlights a health that needs a person.
+func healthCell(health string) any {
+	if slices.Contains([]string{"suspect", "failing", "quarantined", "damaged", "failed"}, health) {
+		return output.Alarm(health)
+	}
+	return health
+}
+
+func overviewOf(ctx context.Context, s *program.Session, store objstore.Store, name string, reports lag.Reports) overview {
 	t, err := s.TopicIn(ctx, store, name)
 	var m *manifest.Manifest
 	if err == nil {
@@ -104,8 +115,9 @@ func overviewOf(ctx context.Context, s *program.Session, store objstore.Store, n
 	if err != nil {
 		return overview{Topic: name, Health: "failed", err: err}
 	}
+	h = h.WithSources(reports.StatusOf(m, s.Now()).Sources)
 	o := overview{
-		Topic: name, Health: h.State, LastRun: m.CompactedAt,
+		Topic: name, Health: h.State, Doubts: h.Doubts, LastRun: m.CompactedAt,
 		Originals: tierOf(m.OriginalTotals()), Compacted: tierOf(m.CompactedTotals()),
 	}
 	o.Compacted.LiveRows = new(m.CompactedTotals().Live)

@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 func run() program.Command {
@@ -83,7 +84,12 @@ func runs(ctx context.Context, s *program.Session, store objstore.Store, names [
 		for result, err := range runner(s).RunTopics(ctx, store, names, o) {
 			a := runAnswer{TopicResult: result}
 			if a.Topic != "" {
-				m.add(newFigures(ctx, a.Topic, err, a.Actual, a.outcomes()))
+				f := newFigures(ctx, a.Topic, err, a.Actual, a.outcomes())
+				if a.State != "" || len(a.Doubts) > 0 {
+					f.doubts = segments.Some(len(a.Doubts))
+				}
+				m.add(f)
+				warnOfDoubts(s, a.Topic, a.Doubts)
 			}
 			if !yield(a, err) {
 				return

@@ -92,6 +92,7 @@ HEALTH is one of:
 			reports, err := lag.Read(ctx, t.Objects())
 			if err == nil {
 				st.Status = reports.StatusOf(m, s.Now())
+				st.Health = st.WithSources(st.Sources)
 				err = st.FindTable(ctx, t)
 			}
 			if err != nil { // alarms send people here for the health
@@ -105,6 +106,8 @@ HEALTH is one of:
 const healthHelp = `  ok           all messages are compacted
   new          there are messages to compact
   waiting      an open transaction holds back the compaction
+  suspect      it may differ from its source, until it is repaired or compact acknowledge accepts that
+  failing      the last import of a source has failed, or its imports make no progress
   quarantined  a damaged segment stops the compaction
   damaged      objects are missing, so some messages or a table cannot be read
   failed       the topic cannot be opened; standard error says why

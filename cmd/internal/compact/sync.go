@@ -21,6 +21,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // SyncCommand returns the command that keeps a topic and a table of a format for each source of a file.
@@ -218,6 +219,7 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 	}
 	table := newSyncTable(&s, env.DryRun)
 	for _, r := range report.Results {
+		warnOfDoubts(&s, r.Topic, r.Doubts)
 		if answers = append(answers, syncAnswerOf(r)); !asJSON && isShown(&r) {
 			_ = table.Row(syncRow(r, env.DryRun)...)
 		}
@@ -230,7 +232,11 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 func (y *syncer) measure(ctx context.Context, shard pipeline.Shard, report pipeline.Report, err error) {
 	for _, r := range report.Results {
 		if r.Topic != "" {
-			y.metrics.add(newFigures(ctx, r.Topic, r.Err, r.Actual, outcomes{"added": r.Messages, "rejected": r.Rejected}))
+			f := newFigures(ctx, r.Topic, r.Err, r.Actual, outcomes{"added": r.Messages, "rejected": r.Rejected})
+			if r.Health != "" {
+				f.doubts = segments.Some(len(r.Doubts))
+			}
+			y.metrics.add(f)
 		} else {
 			err = errors.Join(err, r.Err)
 		}
@@ -251,9 +257,9 @@ func (y *syncer) measure(ctx context.Context, shard pipeline.Shard, report pipel
 
 func newSyncTable(s *program.Session, isPlan bool) *output.Table {
 	if isPlan {
-		return output.NewTable(s.Out, "topic", "state", "source", "new", "steps", "settings")
+		return output.NewTable(s.Out, "topic", "state", "source", "new", "steps", "settings", "health")
 	}
-	return output.NewTable(s.Out, "topic", "state", "messages", "rows", "requests", "table")
+	return output.NewTable(s.Out, "topic", "state", "messages", "rows", "requests", "table", "health")
 }
 
 func syncRow(r pipeline.Result, isPlan bool) []any {
@@ -270,7 +276,7 @@ func syncRow(r pipeline.Result, isPlan bool) []any {
 		news = fmt.Sprintf("%d records", b.Records)
 	}
 	if isPlan {
-		return []any{r.Topic, state, r.Source, news, strings.Join(r.Steps, " "), strings.Join(r.Set, " ")}
+		return []any{r.Topic, state, r.Source, news, strings.Join(r.Steps, " "), strings.Join(r.Set, " "), healthCell(r.Health)}
 	}
-	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), r.Table}
+	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), r.Table, healthCell(r.Health)}
 }

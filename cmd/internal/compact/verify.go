@@ -40,7 +40,9 @@ With --quick it only compares names and sizes with a list of the objects, which 
 each thousand of them. Run it once a day.
 
 If it finds an error, it prints the name of the object, and the exit code is 6. Key indexes can be
-made again with --repair, and tables with publish --rebuild. Restore other objects from a backup.`,
+made again with --repair, and tables with publish --rebuild. Restore other objects from a backup.
+
+It also lists the doubts of a suspect topic. They do not change the exit code.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			o := jobs.VerifyOptions{Quick: s.Flags.Bool("quick"), Repair: s.Flags.Bool("repair"), Survey: new(erase.Survey)}
 			store, err := s.Store(ctx)
@@ -70,6 +72,7 @@ func verifyTopic(ctx context.Context, s *program.Session, t *manifest.Topic, o j
 	for _, f := range v.Findings {
 		fmt.Fprintf(s.Err, "%s: %s\n", output.Escape(f.Object), output.Escape(f.Wrong))
 	}
+	warnOfDoubts(s, t.Name(), v.Doubts)
 	if v.Erased != nil {
 		printHeld(s, t.Name(), v.Erased.Held)
 	}
@@ -85,5 +88,6 @@ func verifyTopic(ctx context.Context, s *program.Session, t *manifest.Topic, o j
 		Topic   string             `json:"topic"`
 		Version manifest.Version   `json:"version,string"`
 		Damaged []manifest.Damaged `json:"damaged"`
-	}{v.Topic, v.Version, []manifest.Damaged{}})
+		Doubts  []jobs.Doubt       `json:"doubts,omitempty"`
+	}{v.Topic, v.Version, []manifest.Damaged{}, v.Doubts})
 }

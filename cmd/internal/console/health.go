@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -52,6 +54,13 @@ func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.M
 		})
 	}
 	c.noteSources(h, m.Name)
+	for _, d := range jobs.Explain(m.Doubts, m.Name, "") {
+		h.Notes = append(h.Notes, Note{
+			"bad", "The topic may differ from its source",
+			fmt.Sprintf("First seen %s: %s. To repair it, %s. To accept it as it is:", output.Ago(d.Since, c.Now()), d.Reason, d.Remedy),
+			c.command("compact acknowledge", m.Name, string(d.Kind)),
+		})
+	}
 	open, err := m.OpenTransactions(ctx)
 	if err != nil {
 		return nil, err
@@ -90,8 +99,11 @@ func spanOf(r segments.Range) string {
 }
 
 // command returns a command line for a topic, as a shell reads it.
-func (c *Console) command(words, topic string) string {
+func (c *Console) command(words, topic string, arguments ...string) string {
 	line := words + " " + quoted(topic)
+	for _, argument := range arguments {
+		line += " " + quoted(argument)
+	}
 	if c.StoreFlag != "" {
 		line += " --store " + quoted(c.StoreFlag)
 	}

@@ -43,7 +43,8 @@ func (c *Console) noteSources(h *Health, topic string) {
 		default:
 			continue
 		}
-		if h.Notes = append(h.Notes, n); len(h.Notes) == 1 {
+		h.Notes = append(h.Notes, n)
+		if len(h.Notes) == 1 && (h.State != "suspect" || s.IsFailing()) {
 			h.State = s.State
 		}
 	}

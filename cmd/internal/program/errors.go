@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
@@ -72,6 +73,7 @@ var outcomes = []struct {
 	{fetch.ErrTooLarge, Usage, ""},
 
 	{pipeline.ErrFile, Usage, ""},
+	{jobs.ErrDoubtKind, Usage, "nothing was changed. `compact status TOPIC` lists the doubts of a topic"},
 
 	// It is a manifest.ErrConflict, and may be wrapped in an error of the input.
 	{source.ErrChanged, Conflict, "no data is lost. Run the same command again; it reads the input as it is then"},

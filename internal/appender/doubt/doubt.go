@@ -17,6 +17,9 @@ type Pending struct {
 	// Warn is told the first doubt of each kind. It may be nil.
 	Warn func(text string)
 
+	// Found is told the same doubts as Warn. It may be nil.
+	Found func(manifest.Doubt)
+
 	mu      sync.Mutex
 	pending []manifest.Doubt
 	told    []manifest.DoubtKind
@@ -30,8 +33,14 @@ func (p *Pending) Raise(kind manifest.DoubtKind, reason string, args ...any) {
 	if !slices.ContainsFunc(p.pending, func(known manifest.Doubt) bool { return known.Kind == kind }) {
 		p.pending = append(p.pending, d)
 	}
-	if p.Warn != nil && !slices.Contains(p.told, kind) {
-		p.told = append(p.told, kind)
+	if slices.Contains(p.told, kind) {
+		return
+	}
+	p.told = append(p.told, kind)
+	if p.Found != nil {
+		p.Found(d)
+	}
+	if p.Warn != nil {
 		p.Warn(fmt.Sprintf("the topic is suspect: %s; %s", d.Reason, kind.Remedy()))
 	}
 }

@@ -53,7 +53,8 @@ func Open(ctx context.Context, store objstore.Store, id string) *Board {
 }
 
 // Imported notes what an import has left, and its error. from is stored, so it must have no secrets.
-func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err error) {
+// It returns the source as it is now.
+func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err error) Source {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := pair{topic, from}
@@ -69,6 +70,7 @@ func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err er
 	s := was.after(now.UTC(), left, err)
 	was.Checked, was.Progress = s.Checked, s.Progress
 	b.sources[p], b.hasNews = s, b.hasNews || !isKnown || left.HasMoved || s != was
+	return s.at(now, StuckAfter)
 }
 
 // Published notes that the table of a topic has got a version.

@@ -68,6 +68,9 @@ type Source struct {
 	Published time.Time `json:"published_at,omitzero"` // when the table of the topic last got a version
 }
 
+// IsFailing reports whether the last import has failed, or imports make no progress.
+func (s Source) IsFailing() bool { return !s.Failing.IsZero() || s.State == Stuck }
+
 // after returns the source after an import.
 func (s Source) after(now time.Time, left Backlog, err error) Source {
 	if errors.Is(err, ingest.ErrRejected) { // it has gone on behind them

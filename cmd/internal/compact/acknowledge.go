@@ -1,0 +1,46 @@
+package compact
+
+import (
+	"context"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func acknowledge() program.Command {
+	return program.Command{
+		Name:  "acknowledge",
+		Usage: "accept the doubts of a suspect topic without repairing it",
+		Args:  "TOPIC [KIND...]",
+		Detail: `Examples: compact acknowledge orders
+          compact acknowledge orders late_file
+
+A topic is suspect while it has doubts: stored reasons why it may differ from its source.
+compact status TOPIC lists them, with their kinds and remedies. Use this command if you have checked
+the table, or accept the difference. It removes the doubts of the given kinds, or all of them, and
+changes no row. A new case makes the topic suspect again.`,
+		Run: func(ctx context.Context, s *program.Session) error {
+			t, err := s.Topic(ctx, s.Args[0])
+			if err != nil {
+				return err
+			}
+			var kinds []manifest.DoubtKind
+			for _, name := range s.Args[1:] {
+				kinds = append(kinds, manifest.DoubtKind(name))
+			}
+			result, err := runner(s).Acknowledge(ctx, t, kinds)
+			if err != nil {
+				return err
+			}
+			return s.Answer(result)
+		},
+	}
+}
+
+// warnOfDoubts logs a warning for each doubt. The alarm of deploy/lambda.yaml looks for its text.
+func warnOfDoubts(s *program.Session, topic string, doubts []jobs.Doubt) {
+	for _, d := range doubts {
+		s.Log.Warn("the topic is suspect", "topic", topic, "doubt", d.Kind, "reason", d.Reason, "remedy", d.Remedy)
+	}
+}

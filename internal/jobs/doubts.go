@@ -1,0 +1,74 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// ErrDoubtKind says that a name is not a kind of doubt.
+var ErrDoubtKind = errors.New("no such kind of doubt")
+
+// Doubt is a reason why a topic may differ from its source, with what repairs it.
+type Doubt struct {
+	manifest.Doubt
+	Remedy string `json:"remedy"`
+}
+
+// Explain adds the remedies to doubts of a topic. file is its sync file, or "" if that is not known.
+func Explain(doubts []manifest.Doubt, topic, file string) (explained []Doubt) {
+	names := []string{"TOPIC", shell.Quote(topic)}
+	if file != "" {
+		names = append(names, "FILE", shell.Quote(file))
+	}
+	for _, d := range doubts {
+		explained = append(explained, Doubt{d, strings.NewReplacer(names...).Replace(d.Kind.Remedy())})
+	}
+	return explained
+}
+
+// Acknowledged is what Acknowledge has done.
+type Acknowledged struct {
+	Topic   string           `json:"topic"`
+	Version manifest.Version `json:"version,string"`
+	Removed []Doubt          `json:"acknowledged"`
+	Doubts  []Doubt          `json:"doubts"` // that are left
+}
+
+// Acknowledge removes the doubts of some kinds, or all if no kind is given. It changes no row. A doubt that gets
+// a new case meanwhile stays.
+func (j *Runner) Acknowledge(ctx context.Context, t *manifest.Topic, kinds []manifest.DoubtKind) (Acknowledged, error) {
+	seen, err := t.Latest(ctx)
+	if err != nil {
+		return Acknowledged{}, err
+	}
+	for _, kind := range kinds {
+		if !seen.HasDoubt(kind) && !slices.Contains(manifest.DoubtKinds(), kind) {
+			return Acknowledged{}, fmt.Errorf("acknowledge %q: %w: %q, want one of %v", t.Name(), ErrDoubtKind, kind, manifest.DoubtKinds())
+		}
+	}
+	settle := manifest.Settle{Through: seen.Version}
+	for _, d := range seen.Doubts {
+		if len(kinds) == 0 || slices.Contains(kinds, d.Kind) {
+			settle.Kinds = append(settle.Kinds, d.Kind)
+		}
+	}
+	now := seen
+	if len(settle.Kinds) > 0 {
+		if now, err = t.Commit(ctx, manifest.Change{Base: seen, Edit: settle}); err != nil {
+			return Acknowledged{}, err
+		}
+	}
+	removed := slices.DeleteFunc(slices.Clone(seen.Doubts), func(d manifest.Doubt) bool { return now.HasDoubt(d.Kind) })
+	return Acknowledged{
+		Topic:   t.Name(),
+		Version: now.Version,
+		Removed: append([]Doubt{}, Explain(removed, t.Name(), "")...), // [], not null
+		Doubts:  append([]Doubt{}, Explain(now.Doubts, t.Name(), "")...),
+	}, nil
+}

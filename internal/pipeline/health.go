@@ -1,0 +1,37 @@
+package pipeline
+
+import (
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// see keeps what decides the health of a version, which may be nil. A thousand tasks may wait, so it does not keep the lists.
+func (t *task) see(m *manifest.Manifest) {
+	if m != nil {
+		t.seen = &manifest.Manifest{Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, Quarantined: m.Quarantined, Doubts: m.Doubts}
+	}
+}
+
+// health returns the health and the doubts of the topic at the end of the cycle. It takes no request.
+func (t *task) health(from lag.Source) (string, []jobs.Doubt) {
+	var m manifest.Manifest
+	switch {
+	case t.seen != nil:
+		m = *t.seen
+	case len(t.foreseen) == 0:
+		return "", nil
+	}
+	for _, d := range t.foreseen {
+		if !m.HasDoubt(d.Kind) {
+			m.Doubts = append(slices.Clip(m.Doubts), d)
+		}
+	}
+	doubts := jobs.Explain(m.Doubts, t.result.Topic, t.file.Name)
+	for i := range doubts {
+		doubts[i].Reason = t.file.Hide(doubts[i].Reason)
+	}
+	return jobs.KnownHealth(&m, from), doubts
+}
