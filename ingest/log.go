@@ -29,10 +29,14 @@ type Log struct {
 	EndEpoch segments.Null[int32]
 
 	// EndAt is when End was the last stable offset, or zero if it is unknown. A compacted topic of Kafka keeps a
-	// delete for DeletesFor (delete.retention.ms), which is 24 hours if it is 0. An input that comes later may
-	// lack deletes.
+	// delete for DeletesFor (delete.retention.ms), which is 24 hours if it is 0, and no time at all if it is negative.
+	// An input that comes later may lack deletes.
 	EndAt      time.Time
 	DeletesFor time.Duration
+
+	// DeletesUnknown says that the broker has not told DeletesFor. If compaction has removed unread records, the run
+	// goes on with the doubt manifest.DoubtMissedRecords.
+	DeletesUnknown bool
 }
 
 // KnownLog returns what a topic knows of a log. source is its name, or empty for the log whose offsets were
@@ -49,7 +53,8 @@ func KnownLog(ctx context.Context, t *manifest.Topic, source string) (manifest.S
 // CheckGap returns an error if the records that Kafka has cleaned from an offset on may include deletes that the
 // topic never saw. readAt is when it last read the log to its end, or zero.
 func (l Log) CheckGap(from int64, readAt time.Time) error {
-	return cursor.Log(l).CheckGap(from, readAt)
+	_, err := cursor.Log(l).JudgeGap(from, readAt, false)
+	return err
 }
 
 // IsDue reports whether a topic should note that it has read the log, although nothing was new since readAt.

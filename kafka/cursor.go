@@ -194,13 +194,10 @@ func (m *merger) decode(c *cursor, u *unread) error {
 		c.slots = append(c.slots, q)
 		c.queue = c.slots
 	}
-	if !gap.Valid || m.ingest.Format.AllowIncomplete {
+	if !gap.Valid {
 		return nil
 	}
-	if err := m.log().CheckGap(gap.V, c.known.ReadAt.Time()); err != nil {
-		return &format.Error{Place: fmt.Sprintf("partition %d", c.number), Err: err}
-	}
-	return nil
+	return m.checkGap(c, gap.V)
 }
 
 // own gives the record memory of its own, and returns how many bytes. Its place becomes properties. Producers and

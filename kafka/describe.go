@@ -13,14 +13,14 @@ import (
 // topicSettings are those of a topic of Kafka that matter here.
 type topicSettings struct {
 	maxBytes  int32
-	retention time.Duration // less than 0: forever
-	deletes   time.Duration // how long a delete is kept after compaction; 0: unknown
-	isCapped  bool          // retention.bytes removes old records
-	setsTimes bool          // the broker gives each record the time of its arrival
+	retention time.Duration                // less than 0: forever
+	deletes   segments.Null[time.Duration] // how long a delete is kept after compaction; null if the broker does not tell
+	isCapped  bool                         // retention.bytes removes old records
+	setsTimes bool                         // the broker gives each record the time of its arrival
 }
 
 // describe asks for the settings of the topic. Without the permission to do so they are Kafka's defaults,
-// but records are taken for kept.
+// but records are taken for kept, and the retention of deletes is unknown.
 func (c *Client) describe(ctx context.Context) topicSettings {
 	t := topicSettings{maxBytes: 1 << 20, retention: -1}
 	found, err := c.admin.DescribeTopicConfigs(ctx, c.Address.Topic)
@@ -44,7 +44,7 @@ func (c *Client) describe(ctx context.Context) topicSettings {
 		case entry.Key == "retention.ms":
 			t.retention = millis
 		case entry.Key == "delete.retention.ms":
-			t.deletes = millis
+			t.deletes = segments.Some(millis)
 		}
 	}
 	if !isDeleted {

@@ -104,11 +104,10 @@ func (c *Client) Import(ctx context.Context, t *manifest.Topic, partition int32,
 	}
 	begin := max(starts[partition].Offset, known.Begin())
 	s.Format.Name = format.KafkaLog
-	s.Log = ingest.Log{
-		ID: c.id(), Partition: fmt.Sprintf("%s-%d", c.Address.Topic, partition), Partitions: len(c.Topic.Partitions),
-		Begin: segments.Some(begin), End: segments.Some(end.Stable), EndEpoch: segments.Null[int32]{V: end.Epoch, Valid: end.Epoch >= 0},
-		EndAt: end.At, DeletesFor: c.describe(ctx).deletes,
-	}
+	s.Log = c.describe(ctx).log(end.At)
+	s.Log.ID, s.Log.Partition, s.Log.Partitions = c.id(), c.nameOf(partition), len(c.Topic.Partitions)
+	s.Log.Begin, s.Log.End = segments.Some(begin), segments.Some(end.Stable)
+	s.Log.EndEpoch = segments.Null[int32]{V: end.Epoch, Valid: end.Epoch >= 0}
 	log := c.partition(partition).open(ctx, begin, end.Log)
 	defer log.Close()
 	result, err := ingest.Run(ctx, t, log, s)

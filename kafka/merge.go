@@ -82,10 +82,10 @@ func (c *Client) IsMerged(ctx context.Context, m *manifest.Manifest, source stri
 	if s.Topic != c.Address.Topic || s.ID != c.id() || len(s.Partitions) != len(ends) || s.Lag.Records > 0 || !s.Lag.Failing.IsZero() {
 		return false
 	}
-	deletes := c.describe(ctx).deletes
+	settings := c.describe(ctx)
 	for i, p := range s.Partitions {
 		end := ends[int32(i)]
-		if p.Next != end.Log || p.Epoch.Valid && p.Epoch.V != end.Epoch || (ingest.Log{EndAt: end.At, DeletesFor: deletes}).IsDue(p.ReadAt.Time()) {
+		if p.Next != end.Log || p.Epoch.Valid && p.Epoch.V != end.Epoch || settings.log(end.At).IsDue(p.ReadAt.Time()) {
 			return false
 		}
 	}

@@ -33,10 +33,11 @@ type merger struct {
 
 	ends       map[int32]End
 	source     manifest.Merged
-	deletes    time.Duration   // how long Kafka keeps them
-	latest     segments.Millis // time that a record can have
-	share      int64           // bytes of decoded records that a cursor may hold
-	replyBytes int64           // bytes of batches that a cursor may hold in memory
+	log        ingest.Log       // when the partitions were read, and how long they keep deletes
+	doubts     []manifest.Doubt // that no commit has taken yet
+	latest     segments.Millis  // time that a record can have
+	share      int64            // bytes of decoded records that a cursor may hold
+	replyBytes int64            // bytes of batches that a cursor may hold in memory
 	spill      spillFile
 	pieces     *format.Fetched
 	reader     *format.Reader
@@ -76,18 +77,13 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 	if m.ends, err = m.listEnds(ctx, m.now); err != nil {
 		return err
 	}
-	had, readAt := make(map[int32]manifest.Partition), segments.MillisOf(m.now)
-	for i, p := range known.Partitions {
-		had[int32(i)], readAt = p, min(readAt, p.ReadAt)
-	}
-	for p := len(had); len(had) > 0 && p < len(goals); p++ {
-		had[int32(p)] = manifest.Partition{ReadAt: readAt} // a new partition must have all of its records
-	}
+	had, readAt := partitionsOf(known, len(goals), m.now)
 	starts, err := m.check(ctx, known.ID, had, m.ends, m.ingest.Format.AllowIncomplete)
 	if err != nil {
 		return err
 	}
-	m.source.Topic, m.source.ID, m.deletes = m.Address.Topic, cmp.Or(m.id(), known.ID), m.describe(ctx).deletes
+	m.source.Topic, m.source.ID = m.Address.Topic, cmp.Or(m.id(), known.ID)
+	m.log = m.describe(ctx).log(m.now)
 	m.latest = max(segments.MillisOf(time.Now().Add(maxAhead)), segments.MillisOf(m.now.Add(maxAhead)))
 	var active int64
 	for p := range int32(len(goals)) {
@@ -112,7 +108,21 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 			return err
 		}
 	}
+	m.doubtStarts(starts, len(had) == 0)
 	return nil
+}
+
+// partitionsOf returns how far a source has read each of so many partitions, and the earliest of their ReadAt.
+// Before the first import it has none.
+func partitionsOf(known manifest.Merged, partitions int, now time.Time) (had map[int32]manifest.Partition, readAt segments.Millis) {
+	had, readAt = make(map[int32]manifest.Partition), segments.MillisOf(now)
+	for i, p := range known.Partitions {
+		had[int32(i)], readAt = p, min(readAt, p.ReadAt)
+	}
+	for p := len(had); len(had) > 0 && p < partitions; p++ {
+		had[int32(p)] = manifest.Partition{ReadAt: readAt} // a new partition must have all of its records
+	}
+	return had, readAt
 }
 
 // enter gives a cursor its place among those that wait.
@@ -156,9 +166,6 @@ func (m *merger) Next(ctx context.Context) (*format.Record, error) {
 	return &q.Record, q.err
 }
 
-// log says when the partitions were read, and how long they keep deletes.
-func (m *merger) log() ingest.Log { return ingest.Log{EndAt: m.now, DeletesFor: m.deletes} }
-
 func (m *merger) Source(stored manifest.Merged) (_ manifest.Merged, isNews bool) {
 	s := m.source
 	s.Partitions = make([]manifest.Partition, len(m.cursors))
@@ -176,7 +183,7 @@ func (m *merger) Source(stored manifest.Merged) (_ manifest.Merged, isNews bool)
 		s.Lag.Oldest = segments.Some(m.waiting[0].queue[0].time)
 	}
 	isSame := slices.EqualFunc(s.Partitions, stored.Partitions, func(now, was manifest.Partition) bool {
-		return now.Next == was.Next && now.Epoch == was.Epoch && (now.ReadAt == was.ReadAt || !m.log().IsDue(was.ReadAt.Time()))
+		return now.Next == was.Next && now.Epoch == was.Epoch && (now.ReadAt == was.ReadAt || !m.log.IsDue(was.ReadAt.Time()))
 	})
 	return s, !isSame || stored.Lag.At.IsZero() || s.Lag.Records != stored.Lag.Records || !stored.Lag.Failing.IsZero()
 }

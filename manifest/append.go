@@ -30,9 +30,13 @@ type Append struct {
 
 	Comparison *Comparison // nil unless the rows are differences of a snapshot
 
-	// Settles is applied first, and then Doubts are raised. Only their Kind and Reason count.
+	// Settles is applied first, and then Doubts are raised. The commit fills in their Since and Version.
 	Settles Settle
 	Doubts  []Doubt
+
+	// Snapshots is what the rows say about the snapshots of a change stream, in order. It is applied after Doubts, so
+	// a doubt that a snapshot settles must not be raised for a record in the middle of the segments.
+	Snapshots []SnapshotStep
 
 	// Transactions are the intervals that have changed, as txnfilter.State.Changed returns them.
 	// Aborts are those of the new markers.
@@ -64,6 +68,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	m.raise(e.Doubts)
+	m.followSnapshots(e.Snapshots)
 	var producers []change[Producer]
 	for _, p := range e.Producers {
 		producers = append(producers, put(p))

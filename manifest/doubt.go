@@ -21,6 +21,8 @@ type Doubt struct {
 	// The commit fills these in: the time of the first case, and the version of the latest one.
 	Since   time.Time `json:"since,omitzero"`
 	Version Version   `json:"version,string,omitzero"`
+
+	Resending Resending `json:"resending,omitzero"`
 }
 
 // DoubtKind says what is in doubt. A topic has at most one Doubt of each kind. Later releases can add kinds.
@@ -53,7 +55,7 @@ func (k DoubtKind) Remedy() string {
 	const resync = "`compact sync FILE --resync TOPIC`"
 	switch k {
 	case DoubtBeginning, DoubtLostValue:
-		return "let the source send all rows again, as with a new snapshot of Debezium"
+		return "let the source send all rows again, as with a new blocking snapshot of Debezium"
 	case DoubtMissedRecords:
 		return "let the source send all rows again unless it still has them, then run " + resync
 	case DoubtOlderRow:
@@ -84,6 +86,7 @@ func (m *Manifest) raise(raised []Doubt) {
 			m.Doubts = append(m.Doubts, Doubt{Kind: d.Kind, Reason: d.Reason, Since: m.Time})
 		}
 		m.Doubts[i].Version = m.Version
+		m.Doubts[i].Resending = m.Doubts[i].Resending.join(d.Resending)
 	}
 }
 

@@ -36,6 +36,7 @@ type eventDecoder struct {
 // change is the meaning of one event. Its bytes are valid until the decoder is called again.
 type change struct {
 	kind    changeKind
+	event   EventKind
 	message segments.Message // with the key and the times of the event, and the row or a nil value
 	oldKey  []byte           // is deleted first, if an update has changed the key
 	unsent  []string         // columns that the database has not sent, and that the row lacks
@@ -86,6 +87,7 @@ func (d *eventDecoder) interpret(c *change) error {
 	}
 	setTimes(&c.message, e.Time, e.Source.Time)
 	c.order, c.table = e.order(), e.table
+	c.event = kindOf(e.Op, e.Source.Snapshot)
 	switch e.Op {
 	case "c", "r", "u":
 		if !isNull(e.After) {
@@ -141,6 +143,7 @@ func (d *eventDecoder) unwrappedRow(c *change) error {
 	}
 	setTimes(&c.message, added.Time, added.SourceTime)
 	c.marksDeletes = added.Deleted != nil
+	c.event = kindOf(string(bytes.Trim(added.Op, `"`)), added.Snapshot)
 	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
 		return d.delete(c, "row", row)
 	}

@@ -63,6 +63,7 @@ type envelope struct {
 		Pos       jsontext.Value   `json:"pos"` // of MySQL
 		Time      *segments.Millis `json:"ts_ms"`
 		Connector jsontext.Value   `json:"connector"`
+		Snapshot  jsontext.Value   `json:"snapshot"`
 		table
 	} `json:"source"`
 
@@ -81,6 +82,7 @@ type addedMembers struct {
 	Op         jsontext.Value   `json:"__op"`
 	Time       *segments.Millis `json:"__ts_ms"`
 	SourceTime *segments.Millis `json:"__source_ts_ms"`
+	Snapshot   jsontext.Value   `json:"__source_snapshot"`
 
 	// A value with these two members was not unwrapped.
 	PlainOp jsontext.Value `json:"op"`

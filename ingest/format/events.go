@@ -84,6 +84,7 @@ func (f *events) apply(rec *Record, c *change) error {
 	switch c.kind {
 	case rowChange:
 		f.add(&c.message, c.unsent)
+		rec.Event = max(rec.Event, f.eventOf(c))
 	case truncation:
 		f.truncate(rec, *c.table)
 		f.add(&c.message, nil)
@@ -100,6 +101,14 @@ func (f *events) apply(rec *Record, c *change) error {
 		return errors.New("the event deletes another key, for which its batch has no place")
 	}
 	return nil
+}
+
+// eventOf returns the kind of an event. If tables share the input, the end of one's snapshot says nothing about the others.
+func (f *events) eventOf(c *change) EventKind {
+	if c.event == SnapshotEnd && (f.isShared || topicIn(c.message.Key) != "") {
+		return OtherEvent
+	}
+	return c.event
 }
 
 func (f *events) add(m *segments.Message, unsent []string) {

@@ -21,6 +21,7 @@ const (
 	eventSourceTime
 	eventLSN
 	eventPos
+	eventSnapshot
 	eventTable  // and three more, in the order of table
 	eventBefore = eventTable + 4
 )
@@ -31,6 +32,7 @@ const (
 	rowOp
 	rowTime
 	rowSourceTime
+	rowSnapshot
 	rowPlainOp
 	rowValue
 	rowSchema
@@ -49,12 +51,12 @@ func valuePaths(s *Settings) [][]string {
 	if s.Unwrapped {
 		return [][]string{
 			rowDeleted: {"__deleted"}, rowOp: {"__op"}, rowTime: {"__ts_ms"}, rowSourceTime: {"__source_ts_ms"},
-			rowPlainOp: {"op"}, rowValue: {"value"}, rowSchema: {"schema"}, rowWhole: {},
+			rowSnapshot: {"__source_snapshot"}, rowPlainOp: {"op"}, rowValue: {"value"}, rowSchema: {"schema"}, rowWhole: {},
 		}
 	}
 	paths := [][]string{
 		eventOp: {"op"}, eventAfter: {"after"}, eventTime: {"ts_ms"}, eventNanos: {"ts_ns"},
-		eventSourceTime: {"source", "ts_ms"}, eventLSN: {"source", "lsn"}, eventPos: {"source", "pos"},
+		eventSourceTime: {"source", "ts_ms"}, eventLSN: {"source", "lsn"}, eventPos: {"source", "pos"}, eventSnapshot: {"source", "snapshot"},
 		eventTable: {"source", "name"}, {"source", "db"}, {"source", "schema"}, {"source", "table"},
 		eventBefore: {"before"},
 	}
@@ -126,7 +128,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 			return false
 		}
 		e.payload = v[rowWhole]
-		e.added = addedMembers{Deleted: v[rowDeleted], Op: v[rowOp], Time: times[0], SourceTime: times[1]}
+		e.added = addedMembers{Deleted: v[rowDeleted], Op: v[rowOp], Time: times[0], SourceTime: times[1], Snapshot: v[rowSnapshot]}
 		return true
 	}
 	// Events without a row are told apart by members that are not scanned.
@@ -141,6 +143,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 	e.Op, e.After, e.table = op, v[eventAfter], p.table
 	e.Time, e.Source.Time = times[0], times[1]
 	e.Nanos, e.Source.LSN, e.Source.Pos = v[eventNanos], v[eventLSN], v[eventPos]
+	e.Source.Snapshot = v[eventSnapshot]
 	if p.hasKeyColumns {
 		e.Before = v[eventBefore]
 	}

@@ -83,6 +83,9 @@ type Record struct {
 	// so if it has no event time, it gets that of the row.
 	IsChange bool
 
+	// Event says which kind of change event of Debezium the record is.
+	Event EventKind
+
 	// Skip says why messages of the record are left out, although they are not wrong, and Skipped counts them. Messages
 	// has the others of a batch, or none.
 	Skip    error

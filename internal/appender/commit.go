@@ -63,7 +63,7 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 		if urgency == Unchanged {
 			return nil
 		}
-		if a.doubts.Any() {
+		if a.doubts.Any() || len(edit.Doubts) > 0 {
 			urgency = Required
 		}
 		if urgency == Required {
@@ -76,6 +76,7 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 		switch {
 		case err == nil:
 			a.input.Committed(ctx)
+			a.doubts.Tell(edit.Doubts, m)
 			a.base, a.baseAt = m, a.topic.Now()
 			if !a.input.result.HasRows() {
 				a.input.result.Version = m.Version

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -17,6 +19,8 @@ type segment struct {
 	marks    map[int64]segments.Null[uint64] // Mark of each record that has one, by its Line
 	messages int64
 	gaps     int64
+
+	snapshots []manifest.SnapshotStep // of its change events
 
 	// unsent has, by key, the columns that its last update lacks.
 	unsent map[string][]string
@@ -31,8 +35,9 @@ type segment struct {
 
 // origin is the record from which some rows of a segment came.
 type origin struct {
-	line int64
-	rows int32
+	line  int64
+	rows  int32
+	event format.EventKind
 
 	isBatch, hasID, hasOffset, isChange bool
 }
@@ -65,15 +70,27 @@ func (s *segment) note(rec *Record, sum added) {
 		return
 	}
 	s.origins = append(s.origins, origin{
-		line: rec.Line, rows: int32(sum.rows),
+		line: rec.Line, rows: int32(sum.rows), event: rec.Event,
 		isBatch: rec.Batch, hasID: rec.ID.Valid, hasOffset: rec.Offset.Valid, isChange: rec.IsChange,
 	})
 	if rec.Mark.Valid {
 		s.marks[rec.Line] = rec.Mark
 	}
+	if rec.Event >= format.StreamedEvent {
+		s.noteSnapshot(manifest.SnapshotStep{IsEnd: rec.Event == format.SnapshotEnd, Time: rec.Messages[0].PublishTime})
+	}
 	if len(rec.Unsent) > 0 {
 		s.noteUnsent(string(rec.Messages[len(rec.Messages)-1].Key), slices.Clone(rec.Unsent))
 	}
+}
+
+// noteSnapshot adds a step, or joins it with the last one if that is of the same kind.
+func (s *segment) noteSnapshot(step manifest.SnapshotStep) {
+	if last := len(s.snapshots) - 1; last >= 0 && s.snapshots[last].IsEnd == step.IsEnd {
+		s.snapshots[last].Time = max(s.snapshots[last].Time, step.Time)
+		return
+	}
+	s.snapshots = append(s.snapshots, step)
 }
 
 func (s *segment) noteUnsent(key string, columns []string) {

@@ -53,6 +53,7 @@ func (a *Appender) cut(ctx context.Context, line int64, first manifest.CommitID,
 	}
 	u.change.Try = try
 	u.edit.Reading, u.edit.Types = a.reading, a.types.all()
+	u.edit.Snapshots = a.segment.snapshots
 	a.input.Save(&u.edit, true)
 	a.tail.settle()
 	a.beginSegment()
@@ -136,6 +137,7 @@ func (a *Appender) settle(ctx context.Context, u *upload) error {
 	a.base, a.baseAt = m, u.began
 	a.input.Committed(ctx)
 	a.input.Events.Committed(made, u.line, m.Version)
+	a.doubts.Tell(u.edit.Doubts, m)
 	a.checkUnsent(ctx, m, u.segment.unsent)
 	return nil
 }

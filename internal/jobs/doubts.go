@@ -27,6 +27,7 @@ func Explain(doubts []manifest.Doubt, topic, file string) (explained []Doubt) {
 		names = append(names, "FILE", shell.Quote(file))
 	}
 	for _, d := range doubts {
+		d.Resending = manifest.Resending{} // only imports need it
 		explained = append(explained, Doubt{d, strings.NewReplacer(names...).Replace(d.Kind.Remedy())})
 	}
 	return explained

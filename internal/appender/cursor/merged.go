@@ -19,6 +19,12 @@ type Partitions interface {
 	Source(stored manifest.Merged) (_ manifest.Merged, isNews bool)
 }
 
+// doubting is a Partitions that finds records missing.
+type doubting interface {
+	// TakeDoubts returns the doubts since the last call. They are committed with the next Source.
+	TakeDoubts() []manifest.Doubt
+}
+
 // ErrSourceMoved says that another import has added records of the same merged source. It is a manifest.ErrConflict.
 var ErrSourceMoved = fmt.Errorf("%w: another import reads the same source", manifest.ErrConflict)
 
@@ -35,7 +41,8 @@ type Merged struct {
 	records int64
 	stored  manifest.Merged
 	marked  manifest.Merged
-	isNews  bool // marked is worth a commit without rows
+	isNews  bool             // marked is worth a commit without rows
+	doubts  []manifest.Doubt // through the mark
 }
 
 // Load opens the partitions the first time.
@@ -76,6 +83,9 @@ func (c *Merged) Next(ctx context.Context, rec *appender.Record) error {
 func (c *Merged) Mark() {
 	c.marked, c.isNews = c.In.Source(c.stored)
 	c.marked.Turn = c.stored.Turn + 1
+	if in, ok := c.In.(doubting); ok {
+		c.doubts = append(c.doubts, in.TakeDoubts()...)
+	}
 }
 
 // Save implements appender.Cursor.
@@ -84,11 +94,12 @@ func (c *Merged) Save(to *manifest.Append, hasRows bool) appender.Urgency {
 		return appender.Unchanged
 	}
 	to.Merged = new(c.marked)
+	to.Doubts = append(to.Doubts, c.doubts...)
 	return appender.Required
 }
 
 // Committed implements appender.Cursor.
-func (c *Merged) Committed(context.Context) { c.stored = c.marked }
+func (c *Merged) Committed(context.Context) { c.stored, c.doubts = c.marked, nil }
 
 // Bytes is 0: the partitions count what they fetch.
 func (c *Merged) Bytes() int64 { return 0 }

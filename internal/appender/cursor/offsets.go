@@ -161,9 +161,13 @@ func (c *offsets) checkOrder(rec *appender.Record, isStored bool) error {
 	if err := c.view.check(&c.source, rec, allowsGaps); err != nil || isStored {
 		return err
 	}
-	if next := max(line, c.source.Lines); rec.Offset.V > next && c.source.Log != nil && !allowsGaps {
-		if err := c.view.CheckGap(next, c.source.Log.ReadAt); err != nil {
+	if next := max(line, c.source.Lines); rec.Offset.V > next && c.source.Log != nil {
+		doubts, err := c.view.JudgeGap(next, c.source.Log.ReadAt, allowsGaps)
+		if err != nil {
 			return err
+		}
+		for _, d := range doubts {
+			c.run.Doubt(d.Kind, "%s", d.Reason)
 		}
 	}
 	if rec.Line <= line {
@@ -226,6 +230,7 @@ func (c *offsets) Save(to *manifest.Append, hasRows bool) appender.Urgency {
 	source := c.source
 	switch {
 	case hasRows || c.markedLine > source.Lines:
+		to.Doubts = append(to.Doubts, c.doubtsOfStart()...)
 		source = c.counted.marked()
 		source.Log = c.log.log(&c.marked)
 		if ledger := c.run.Ledger(); ledger.Valid {
@@ -241,6 +246,17 @@ func (c *offsets) Save(to *manifest.Append, hasRows bool) appender.Urgency {
 	to.Sources = append(to.Sources, source)
 	c.source = source
 	return appender.Optional
+}
+
+// doubtsOfStart returns the doubt of an input that starts behind the stored source. It goes into the commit that moves
+// the source past the missing offsets, so an import that another one has overtaken raises nothing. The first record
+// of an input without a known start may follow offsets that were only compacted.
+func (c *offsets) doubtsOfStart() []manifest.Doubt {
+	start := c.settings.Log.Begin
+	if !start.Valid || start.V <= c.source.Lines || c.legacy != nil && c.source.Log == nil {
+		return nil
+	}
+	return []manifest.Doubt{DoubtOfStart(c.view.Partition, c.source.Lines, start.V, c.source.Lines == 0)}
 }
 
 func (c *offsets) Committed(context.Context) {}

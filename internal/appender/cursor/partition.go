@@ -23,6 +23,8 @@ type Log struct {
 	EndEpoch   segments.Null[int32]
 	EndAt      time.Time
 	DeletesFor time.Duration
+
+	DeletesUnknown bool
 }
 
 // A topic counts a log by its offsets: it has all records below the next one. Between two inputs, Kafka
@@ -43,9 +45,6 @@ type view struct {
 	gapEnd int64                // after the last offset that Kafka has deleted
 	inTxn  map[uint64]bool      // producers with messages of a transaction that has no marker so far
 }
-
-// deletesFor is DeletesFor, or Kafka's default.
-func (l Log) deletesFor() time.Duration { return cmp.Or(l.DeletesFor, 24*time.Hour) }
 
 // see adds a record to the view.
 func (v *view) see(rec *appender.Record) {
@@ -187,16 +186,3 @@ func (p *partition) cleaned(v *view, rec *appender.Record) (ended []manifest.Ope
 	slices.SortFunc(ended, func(a, b manifest.OpenLog) int { return cmp.Compare(a.First, b.First) })
 	return ended, nil
 }
-
-// CheckGap returns an error if the records that Kafka has cleaned from an offset on may include deletes that the
-// topic never saw. readAt is when it last read the log to its end, or zero.
-func (l Log) CheckGap(from int64, readAt time.Time) error {
-	if readAt.IsZero() || l.EndAt.Sub(readAt) <= l.deletesFor() {
-		return nil
-	}
-	return option.Errorf("the broker has deleted records from offset %d on, and keeps deletes of keys for %s only, but the log was last read at %s: "+
-		"keys that were deleted since may keep their values; ingest the whole log into a new topic; %s", from, l.deletesFor(), readAt.Format(time.RFC3339), goOn)
-}
-
-// IsDue reports whether a topic should note that it has read the log, although nothing was new since readAt.
-func (l Log) IsDue(readAt time.Time) bool { return l.EndAt.Sub(readAt) >= l.deletesFor()/2 }

@@ -33,15 +33,31 @@ func (p *Pending) Raise(kind manifest.DoubtKind, reason string, args ...any) {
 	if !slices.ContainsFunc(p.pending, func(known manifest.Doubt) bool { return known.Kind == kind }) {
 		p.pending = append(p.pending, d)
 	}
-	if slices.Contains(p.told, kind) {
+	p.warn(d)
+}
+
+// Tell warns of doubts that were committed without being pending, unless the version has settled them at once.
+func (p *Pending) Tell(committed []manifest.Doubt, m *manifest.Manifest) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, d := range committed {
+		if m.HasDoubt(d.Kind) {
+			p.warn(d)
+		}
+	}
+}
+
+// warn is called with the lock held.
+func (p *Pending) warn(d manifest.Doubt) {
+	if slices.Contains(p.told, d.Kind) {
 		return
 	}
-	p.told = append(p.told, kind)
+	p.told = append(p.told, d.Kind)
 	if p.Found != nil {
 		p.Found(d)
 	}
 	if p.Warn != nil {
-		p.Warn(fmt.Sprintf("the topic is suspect: %s; %s", d.Reason, kind.Remedy()))
+		p.Warn(fmt.Sprintf("the topic is suspect: %s; %s", d.Reason, d.Kind.Remedy()))
 	}
 }
 

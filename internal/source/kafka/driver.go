@@ -9,8 +9,10 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/kafka"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -98,11 +100,23 @@ func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Sha
 	return matches, nil
 }
 
-// dryRun is Source.DryRun for both kinds of sources.
-func dryRun(ctx context.Context, to *source.Import) error {
-	if to == nil {
-		return nil
+// dryRun is Source.DryRun for both kinds of sources. The partition is null if all are merged.
+func dryRun(ctx context.Context, client *kafka.Client, partition segments.Null[int32], job *source.Job, to *source.Import) error {
+	var latest *manifest.Manifest
+	if to != nil {
+		if _, err := to.LogSettings(ctx, liveFormat(to.Format)); err != nil {
+			return err
+		}
+		latest = to.Latest
 	}
-	_, err := to.LogSettings(ctx, liveFormat(to.Format))
+	doubts, err := client.DryRun(ctx, latest, kafka.DryRunSettings{
+		Source: job.Source, Partition: partition, AllowIncomplete: job.Format.AllowIncomplete, Now: job.Env.Now(),
+	})
+	found := doubt.Pending{Found: job.Env.Doubted, Warn: func(text string) {
+		job.Env.Log.Warn("after this import, "+text, "source", client.Address.Topic)
+	}}
+	for _, d := range doubts {
+		found.Raise(d.Kind, "%s", d.Reason)
+	}
 	return err
 }

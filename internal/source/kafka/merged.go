@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // merged is the source.Source of all partitions of a topic together.
@@ -49,8 +50,8 @@ func (s merged) importThrough(ctx context.Context, to *source.Import, ends map[i
 	return err
 }
 
-func (merged) DryRun(ctx context.Context, _ *source.Job, to *source.Import) error {
-	return dryRun(ctx, to)
+func (s merged) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {
+	return dryRun(ctx, s.client, segments.Null[int32]{}, job, to)
 }
 
 // recordsBeyond returns what merged partitions have below their ends that a version lacks. Nil lacks all.

@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // partition is the source.Source of one partition. Its offsets are the entries of its topic.
@@ -83,8 +84,8 @@ func (s partition) importThrough(ctx context.Context, to *source.Import, end kaf
 	return err
 }
 
-func (partition) DryRun(ctx context.Context, _ *source.Job, to *source.Import) error {
-	return dryRun(ctx, to)
+func (s partition) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {
+	return dryRun(ctx, s.client, segments.Some(s.number), job, to)
 }
 
 // warnIfGrown warns if Kafka has more partitions than at the last import of a topic. If the topic does not know
