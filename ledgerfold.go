@@ -66,7 +66,7 @@ var (
 
 // Message is a message of a topic. Key and Value are all that a new message needs. A nil
 // Value deletes the key, and a nil Key is a message without key, which no other replaces.
-// It can also have Properties, an EventTime, and a Producer with a Sequence. Messages that
+// It can also have Properties, an EventTime (SetEventTime keeps nanoseconds), and a Producer with a Sequence. Messages that
 // are read also have a Position and a PublishTime.
 type Message = segments.Message
 

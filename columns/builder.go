@@ -295,11 +295,11 @@ func (b *Builder) columnOf(f *field) int {
 func (b *Builder) addOwn(m *segments.Message) {
 	own := b.vectors[len(b.targets):]
 	if m.EventTime.Valid {
-		b.addTime(own[1], eventColumn, m.EventTime.V)
+		b.addTime(own[1], eventColumn, m.Event().V)
 	} else {
 		own[1].add(&null)
 	}
-	b.addTime(own[2], publishColumn, m.PublishTime)
+	b.addTime(own[2], publishColumn, segments.Instant{Millis: m.PublishTime})
 	own[3].addNumber(m.Position.Ledger)
 	own[4].addNumber(m.Position.Entry)
 	if m.Position.Batch < 0 {
@@ -321,9 +321,10 @@ func (b *Builder) addOwn(m *segments.Message) {
 	own[0].addBytes(b.rest)
 }
 
-func (b *Builder) addTime(to *vector, name string, t segments.Millis) {
-	if math.MinInt64/1000 <= t && t <= math.MaxInt64/1000 {
-		to.addNumber(int64(t) * 1000)
+func (b *Builder) addTime(to *vector, name string, t segments.Instant) {
+	micros := int64(t.Nanos / 1000)
+	if math.MinInt64/1000 <= t.Millis && int64(t.Millis) <= (math.MaxInt64-micros)/1000 {
+		to.addNumber(int64(t.Millis)*1000 + micros)
 		return
 	}
 	to.add(&null)

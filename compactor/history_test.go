@@ -162,7 +162,7 @@ func (h *history) message(size int32) segments.Message {
 		m.Value = nil
 	}
 	if h.number(0, 1) == 0 {
-		m.EventTime = segments.Some(segments.Millis(h.number(0, 5)))
+		m.SetEventTime(model.Tick(h.number(0, 5)))
 	}
 	if h.number(0, 4) == 0 {
 		m.Txn = segments.Some(segments.TxnID{Most: 1, Least: uint64(len(h.model.Rows)/8 + h.number(0, 2))})

@@ -317,10 +317,10 @@ type slot struct {
 	n      int    // number of the slot in its partition
 
 	best  candidate
-	event int64        // of best
-	dirty int64        // rows of new originals that have lost
-	older atomic.Int64 // rows of older segments that have lost
-	taken bool         // there is a best one
+	event segments.Instant // of best
+	dirty int64            // rows of new originals that have lost
+	older atomic.Int64     // rows of older segments that have lost
+	taken bool             // there is a best one
 
 	listed uint32 // of the joiner histories: the row that was added last
 }

@@ -117,7 +117,7 @@ func affordable(m *version, budget int64, costOf func(*manifest.Segment) int64) 
 }
 
 // memoryOf is what a fold holds of an original: the head of its key index, which takes twice as
-// much when it is decoded, and two sets with a bit for each row; in order of event time also 8
+// much when it is decoded, and two sets with a bit for each row; in order of event time also 12
 // bytes for each row, and 64 with a fold that needs all rows of a key. A small key index is held as a whole, and once more while its entries
 // are compared. Of a larger one there is a stream, with a page.
 func memoryOf(s *manifest.Segment, settings manifest.Settings) int64 {
@@ -130,7 +130,7 @@ func memoryOf(s *manifest.Segment, settings manifest.Settings) int64 {
 		held += stream + min(index.Bytes, pageMemory)
 	}
 	if fold.Of(settings).ByEvent() {
-		held += 8 * rows
+		held += 12 * rows
 	}
 	if fold.Of(settings).NeedsHistory() {
 		held += 64 * rows

@@ -136,14 +136,14 @@ func (how reading) parts(sources []*source, r segments.DigestRange) iter.Seq[seg
 type winners struct {
 	sources []*source
 	rule    fold.Rule
-	eventOf func(candidate) int64 // nil: only the position decides
+	eventOf func(candidate) segments.Instant // nil: only the position decides
 	verdict *verdict
 
 	mu sync.Mutex // of slots while older rows may win
 }
 
 func (w *winners) build(s *slot, c candidate) {
-	var event int64
+	var event segments.Instant
 	if w.eventOf != nil {
 		event = w.eventOf(c)
 	}
@@ -165,7 +165,7 @@ func (w *winners) build(s *slot, c candidate) {
 }
 
 // beats reports whether a row with an event time wins against the best one of its slot.
-func (w *winners) beats(c candidate, event int64, s *slot) bool {
+func (w *winners) beats(c candidate, event segments.Instant, s *slot) bool {
 	row, best := fold.Row{Event: event}, fold.Row{Event: s.event}
 	if c.after(s.best) {
 		return w.rule.Next(best, row) != fold.Keep
@@ -212,17 +212,17 @@ func (c candidate) after(d candidate) bool {
 }
 
 // olderEvents finds the event times of older rows that a new one competes with. No index
-// has them, so a first join finds the rows, and then just their blocks are read. It holds 12
+// has them, so a first join finds the rows, and then just their blocks are read. It holds 20
 // bytes for each such row.
 type olderEvents struct {
 	sources []*source
-	sets    []*roaring.Bitmap // rows of older segments
-	rows    [][]uint32        // the same, when the sets are complete
-	events  [][]int64         // of rows
+	sets    []*roaring.Bitmap    // rows of older segments
+	rows    [][]uint32           // the same, when the sets are complete
+	events  [][]segments.Instant // of rows
 }
 
 func newOlderEvents(sources []*source) *olderEvents {
-	o := &olderEvents{sources, make([]*roaring.Bitmap, len(sources)), make([][]uint32, len(sources)), make([][]int64, len(sources))}
+	o := &olderEvents{sources, make([]*roaring.Bitmap, len(sources)), make([][]uint32, len(sources)), make([][]segments.Instant, len(sources))}
 	for i := range o.sets {
 		o.sets[i] = roaring.New()
 	}
@@ -250,7 +250,7 @@ func (o *olderEvents) read(ctx context.Context) error {
 }
 
 // eventTimes reads the event times of rows, which are in order.
-func eventTimes(ctx context.Context, file *segments.File, rows []uint32) ([]int64, error) {
+func eventTimes(ctx context.Context, file *segments.File, rows []uint32) ([]segments.Instant, error) {
 	var blocks []int
 	next := 0 // of rows
 	for b, block := range file.Blocks() {
@@ -262,14 +262,14 @@ func eventTimes(ctx context.Context, file *segments.File, rows []uint32) ([]int6
 			blocks = append(blocks, b)
 		}
 	}
-	events := make([]int64, 0, len(rows))
+	events := make([]segments.Instant, 0, len(rows))
 	for block, err := range file.Scan(ctx, blocks, segments.Headers) {
 		if err != nil {
 			return nil, err
 		}
 		end := block.First() + uint32(block.Len())
 		for len(events) < len(rows) && rows[len(events)] < end {
-			events = append(events, fold.Rank(block.EventTime(int(rows[len(events)]-block.First()))))
+			events = append(events, fold.RankAt(block, int(rows[len(events)]-block.First())))
 		}
 	}
 	if len(events) != len(rows) {
@@ -279,9 +279,9 @@ func eventTimes(ctx context.Context, file *segments.File, rows []uint32) ([]int6
 }
 
 // of is the event time of a row.
-func (o *olderEvents) of(row candidate) int64 {
+func (o *olderEvents) of(row candidate) segments.Instant {
 	if s := o.sources[row.place]; !s.older {
-		return s.events[row.row]
+		return s.events.at(row.row)
 	}
 	i, _ := slices.BinarySearch(o.rows[row.place], row.row)
 	return o.events[row.place][i]

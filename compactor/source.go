@@ -40,9 +40,9 @@ type source struct {
 	keyless    *roaring.Bitmap // among the others of an original
 	expired    *roaring.Bitmap // values among the others that the plan drops because of their age
 
-	events   []int64 // event times of an original's rows, where they decide
-	isSpared bool    // see spare.go
-	merges   bool    // a row of an original that is left gets members of older ones
+	events   *ranks // event times of an original's rows, where they decide
+	isSpared bool   // see spare.go
+	merges   bool   // a row of an original that is left gets members of older ones
 
 	in, markers, aborted int64 // rows of an original in the plan's range, and some among them
 }
@@ -275,7 +275,7 @@ func (s *source) scan(ctx context.Context, m *manifest.Manifest, r segments.Rang
 	}
 	s.tombstones = roaring.New()
 	if fold.Of(m.Settings).ByEvent() {
-		s.events = make([]int64, s.rows())
+		s.events = &ranks{millis: make([]segments.Millis, s.rows())}
 	}
 	var inside []int
 	for b, block := range s.file.Blocks() {
@@ -346,8 +346,33 @@ func (s *source) sort(rows *segments.Rows, i int, r segments.Range, aborted txnf
 		s.expired.Add(row)
 	}
 	if s.events != nil {
-		s.events[row] = fold.Rank(rows.EventTime(i))
+		s.events.set(row, fold.RankAt(rows, i))
 	}
+}
+
+// ranks has a fold.Rank for each row of a segment.
+type ranks struct {
+	millis []segments.Millis
+	nanos  []int32 // nil while all are 0
+}
+
+func (r *ranks) set(row uint32, rank segments.Instant) {
+	r.millis[row] = rank.Millis
+	if rank.Nanos == 0 {
+		return
+	}
+	if r.nanos == nil {
+		r.nanos = make([]int32, len(r.millis))
+	}
+	r.nanos[row] = rank.Nanos
+}
+
+func (r *ranks) at(row uint32) segments.Instant {
+	rank := segments.Instant{Millis: r.millis[row]}
+	if r.nanos != nil {
+		rank.Nanos = r.nanos[row]
+	}
+	return rank
 }
 
 // rowSet is a set of rows of one segment, with a bit for each of its rows as soon as

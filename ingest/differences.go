@@ -158,7 +158,7 @@ func (d *differences) compare(topic, input *side) error {
 		d.isLastNew = true
 		d.isShortened = d.isShortened || bytes.HasPrefix(held.Value, bytes.TrimSuffix(bytes.TrimRight(want.Value, `"}`), []byte("null")))
 	}
-	later := cmp.Compare(fold.Rank(want.EventTime), fold.Rank(held.EventTime))
+	later := fold.Rank(want).Compare(fold.Rank(held))
 	key := spill.Key{partRows, input.number}
 	switch {
 	case !fold.HasValue(want) && isSame:
@@ -261,7 +261,9 @@ func pack(b []byte, m *segments.Message) []byte {
 	}
 	b = append(b, byte(m.Kind))
 	b = binary.LittleEndian.AppendUint64(b, uint64(m.PublishTime))
-	b = binary.LittleEndian.AppendUint64(b, uint64(fold.Rank(m.EventTime)))
+	rank := fold.Rank(m)
+	b = binary.LittleEndian.AppendUint64(b, uint64(rank.Millis))
+	b = binary.LittleEndian.AppendUint32(b, uint32(rank.Nanos))
 	text(m.Key)
 	text(m.Value)
 	text(m.OrderingKey)
@@ -275,10 +277,8 @@ func pack(b []byte, m *segments.Message) []byte {
 // unpack reads a packed message, which shares the memory of b.
 func unpack(b []byte) segments.Message {
 	m := segments.Message{Position: segments.None, BatchSize: 1, Kind: segments.Kind(b[0]), PublishTime: segments.Millis(binary.LittleEndian.Uint64(b[1:]))}
-	if event := int64(binary.LittleEndian.Uint64(b[9:])); event != fold.Rank(m.EventTime) {
-		m.EventTime = segments.Some(segments.Millis(event))
-	}
-	b = b[17:]
+	fold.SetRank(&m, segments.Instant{Millis: segments.Millis(binary.LittleEndian.Uint64(b[9:])), Nanos: int32(binary.LittleEndian.Uint32(b[17:]))})
+	b = b[21:]
 	text := func() (text []byte) {
 		size, n := binary.Uvarint(b)
 		if b = b[n:]; size > 0 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -154,7 +155,7 @@ func (m *merger) isLater(message *segments.Message) bool {
 	taken := &m.taken.Messages[0]
 	sent, happened := cmp.Compare(message.PublishTime, taken.PublishTime), 0
 	if message.EventTime.Valid && taken.EventTime.Valid {
-		happened = cmp.Compare(message.EventTime.V, taken.EventTime.V)
+		happened = fold.Rank(message).Compare(fold.Rank(taken))
 	}
 	return sent+happened > 0 && taken.PublishTime >= 0 && message.PublishTime <= m.latest
 }

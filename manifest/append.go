@@ -17,6 +17,8 @@ type Append struct {
 	Segments []Segment         // they cover all from After on; none if only Sources are new
 	Ledgers  []segments.Ledger // of the rows, in order
 
+	HasEventNanos bool // some rows have event times that are finer than a millisecond
+
 	// Producers are those that have changed. Producers whose last row was added before
 	// ProducerCutoff are forgotten.
 	Producers      []Producer
@@ -148,6 +150,7 @@ func (e Append) addSegments(ctx context.Context, m *Manifest) error {
 		added[0].MaxPublish = max(added[0].MaxPublish, before.MaxPublish)
 	}
 	m.Last = last
+	m.EventNanos = m.EventNanos || e.HasEventNanos
 	if err := changeList(ctx, m, &m.lists.Originals, "originals", change[Segment]{e.Segments[0].key(), endKey, e.Segments}); err != nil {
 		return err
 	}

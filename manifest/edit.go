@@ -120,6 +120,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Deleted = true
 	m.Last, m.MaxRead, m.Horizon = segments.None, segments.None, segments.None
 	m.RetainedAfter, m.FirstRetained, m.RolledUp = segments.None, segments.None, segments.None
+	m.EventNanos = false
 	m.lists, m.Quarantined, m.Doubts = lists{}, nil, nil
 	m.Schema, m.Settings.Schema, m.Merged, m.LastLog = "", "", nil, ""
 	return nil

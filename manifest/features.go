@@ -48,7 +48,13 @@ var features = []feature{
 	mergedPartitions,
 	sortedSources,
 	doubts,
+	eventNanos,
 }
+
+// eventNanos is named while parts of a millisecond decide which message of a key wins.
+var eventNanos = feature{name: "event_nanos", need: byReaders, isUsed: func(m *Manifest) bool {
+	return m.EventNanos && m.Settings.EventTimeOrder
+}}
 
 // allFeatures returns all features that this program knows.
 func allFeatures() []feature {

@@ -80,6 +80,9 @@ type Manifest struct {
 	// message of a key need not be its last.
 	EventOrdered bool `json:"event_ordered,omitempty"`
 
+	// EventNanos says that an append had event times that are finer than a millisecond.
+	EventNanos bool `json:"event_nanos,omitempty"`
+
 	// Folds lists the folds other than FoldLast that compactions may have used.
 	Folds []Fold `json:"folds,omitempty"`
 

@@ -108,7 +108,7 @@ func (q *searches) isDecided(r segmentRange, s *search) bool {
 	if s.done || !s.winner.Valid || q.rule.NeedsHistory() {
 		return s.done
 	}
-	return q.rule.Next(fold.Row{Event: fold.Rank(r.segment.Info.MaxEvent)}, fold.RowOf(&s.winner.V)) == fold.Replace
+	return q.rule.Next(fold.Row{Event: fold.MaxRank(&r.segment.Info)}, fold.RowOf(&s.winner.V)) == fold.Replace
 }
 
 // read reads the rows that were found in a segment. For each key it begins with the last

@@ -22,7 +22,7 @@ type newest struct {
 // held is the message that counts for a key.
 type held struct {
 	at      segments.Position
-	event   int64
+	event   segments.Instant
 	deletes bool
 	isReset bool // no message before the horizon can count
 }

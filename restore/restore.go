@@ -194,7 +194,7 @@ const chunk = 1000
 
 // differences yields the messages that give the keys their former values again, and counts the keys.
 func differences(ctx context.Context, t *manifest.Topic, newest *readerlib.Reader, earlier state, counts *Result) iter.Seq2[segments.Message, error] {
-	u := undo{newest.Snapshot().Settings, int64(segments.MillisOf(t.Now().Add(clockSkew))), counts}
+	u := undo{newest.Snapshot().Settings, segments.InstantOf(t.Now().Add(clockSkew)), counts}
 	return func(yield func(segments.Message, error) bool) {
 		for keys := range slices.Chunk(earlier.keys, chunk) {
 			var present []segments.Null[segments.Message]
@@ -228,17 +228,17 @@ const clockSkew = time.Minute
 // undo decides what is appended for each key.
 type undo struct {
 	settings manifest.Settings
-	future   int64 // event times after it are ahead
+	future   segments.Instant // event times after it are ahead
 	counts   *Result
 }
 
 // messages returns those that give a key the value of was, which may be nil. present may be a tombstone.
 func (u undo) messages(key []byte, was segments.Message, present segments.Null[segments.Message]) ([]segments.Message, error) {
 	rule := fold.Of(u.settings)
-	m := segments.Message{Key: key, Value: was.Value, EventTime: was.EventTime, OrderingKey: was.OrderingKey, Properties: was.Properties}
-	isAhead := fold.Rank(present.V.EventTime) > max(u.future, fold.Rank(was.EventTime))
+	m := segments.Message{Key: key, Value: was.Value, EventTime: was.EventTime, EventNanos: was.EventNanos, OrderingKey: was.OrderingKey, Properties: was.Properties}
+	isAhead := fold.Later(u.future, fold.Rank(&was)).Before(fold.Rank(&present.V))
 	if rule.ByEvent() { // it replaces the present message, but not those that are newer than that
-		m.EventTime = fold.Later(m.EventTime, present.V.EventTime)
+		fold.SetRank(&m, fold.Later(fold.Rank(&m), fold.Rank(&present.V)))
 		if isAhead {
 			u.counts.Ahead++
 			u.counts.AheadUntil = max(u.counts.AheadUntil, m.EventTime.V)

@@ -81,10 +81,14 @@ func writeArrow(tb rapid.TB, rows []Message, names ...string) []byte {
 // TestMessagesComeBackFromArrow writes messages as a segment and with ArrowWriter,
 // and reads them from a pipe that gives a few bytes at a time.
 func TestMessagesComeBackFromArrow(t *testing.T) {
+	var names []string
+	for _, f := range fieldsWithNanos() {
+		names = append(names, f.Name)
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		rows := drawRows(t)
 		segment := store(t, WriterSettings{BatchBytes: 1000, Compression: rapid.SampledFrom(compressions()).Draw(t, "compression")}, rows)
-		for _, data := range [][]byte{segment.data.bytes, writeArrow(t, rows)} {
+		for _, data := range [][]byte{segment.data.bytes, writeArrow(t, rows, names...)} {
 			got, err := readArrow(iotest.HalfReader(bytes.NewReader(data)))
 			if err != nil {
 				t.Fatal(err)

@@ -39,14 +39,20 @@ type ArrowReader struct {
 	isFile   bool
 	batch    int // the next one; -1 until the schema is read
 	schema   []column
-	wanted   [columnCount]int // where each column of a message is in schema; -1 if it is missing
-	message  []byte           // the last one, without its body
+	wanted   [columnNanos + 1]int // where each column of a message is in schema; -1 if it is missing
+	message  []byte               // the last one, without its body
 	body     []byte
 	memory   arena // for decompressed buffers
 
 	dictionaries map[int64]*dictionary // of the wanted columns
 	left         int64                 // bytes that dictionaries may still take
 }
+
+// columnNanos is the number of the optional column event_nanos among fieldsWithNanos.
+const columnNanos = columnCount
+
+// fieldsWithNanos returns all columns that a message can have.
+func fieldsWithNanos() []arrow.Field { return append(Schema(All).Fields(), nanosField) }
 
 // dictionary is values that a batch refers to by their index.
 type dictionary struct {
@@ -284,7 +290,7 @@ func (r *ArrowReader) findColumns(fields []arrow.Field, tables []table) error {
 	if r.schema = columnsOf(fields, tables); r.wantsAll {
 		return r.findAll()
 	}
-	for i, want := range Schema(All).Fields() {
+	for i, want := range fieldsWithNanos() {
 		r.wanted[i] = -1
 		for j := range r.schema {
 			c := &r.schema[j]
@@ -472,7 +478,7 @@ type ArrowRows struct {
 	object   string
 	batch    int
 	len      int
-	columns  [columnCount]arrow.Array // nil where the file has none
+	columns  [columnNanos + 1]arrow.Array // nil where the file has none
 	maxBytes int64
 	all      arrow.RecordBatch // only for NextBatch
 }
@@ -489,7 +495,7 @@ func (r *ArrowRows) Read(i int, m *Message) error {
 	row := rowReader{ArrowRows: r, i: i}
 	row.read(m)
 	if row.err != nil {
-		return &CorruptError{Object: r.object, Batch: r.batch, Column: Schema(All).Field(row.column).Name, Err: fmt.Errorf("row %d: %w", i, row.err)}
+		return &CorruptError{Object: r.object, Batch: r.batch, Column: fieldsWithNanos()[row.column].Name, Err: fmt.Errorf("row %d: %w", i, row.err)}
 	}
 	return nil
 }
@@ -544,10 +550,13 @@ func (r *rowReader) read(m *Message) {
 		m.Txn = Some(TxnID{Most: most, Least: least})
 	}
 	if t := r.time(columnPublish); t.Valid {
-		m.PublishTime = t.V
+		m.PublishTime = t.V.Millis
 	}
 	if t := r.time(columnEvent); t.Valid {
-		m.EventTime = t
+		m.SetEventTime(t.V)
+		if nanos, ok := r.integer(columnNanos, 0, NanosPerMilli-1); ok {
+			m.EventNanos = int32(nanos)
+		}
 	}
 	if producer := r.bytes(columnProducer); producer != nil {
 		if !utf8.Valid(producer) {
@@ -640,18 +649,18 @@ func integerAt(a arrow.Array, i int) (bits uint64, isNegative, ok bool) {
 	return uint64(v), v < 0, true
 }
 
-// time is the time in a column, rounded down to milliseconds.
-func (r *rowReader) time(column int) Null[Millis] {
+// time is the time in a column.
+func (r *rowReader) time(column int) Null[Instant] {
 	a, ok := r.columns[column].(*array.Timestamp)
 	if !ok || a.IsNull(r.i) {
-		return Null[Millis]{}
+		return Null[Instant]{}
 	}
 	v, unit := a.Value(r.i), a.DataType().(*arrow.TimestampType).Unit
 	if unit == arrow.Second && (v > math.MaxInt64/1000 || v < math.MinInt64/1000) {
 		r.fail(column, fmt.Errorf("a time of %d seconds", v))
-		return Null[Millis]{}
+		return Null[Instant]{}
 	}
-	return Some(MillisOf(v.ToTime(unit)))
+	return Some(InstantOf(v.ToTime(unit)))
 }
 
 // properties is nil where there are none.

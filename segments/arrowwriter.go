@@ -19,7 +19,7 @@ import (
 type ArrowWriter struct {
 	file    *ipc.FileWriter
 	schema  *arrow.Schema
-	chosen  []int // columns, by their place in Schema
+	chosen  []int // columns, by their place in fieldsWithNanos
 	columns *columns
 	bytes   int64 // of the rows that are not written yet
 	rows    int
@@ -28,14 +28,14 @@ type ArrowWriter struct {
 // arrowBatchBytes is when a record batch is closed, as a segment's.
 const arrowBatchBytes = DefaultBatchBytes
 
-// NewArrowWriter writes the named columns to w, in their order; all where none are named.
+// NewArrowWriter writes the named columns to w, in their order; those of Schema where none are named.
 // Those in text, of "key", "ordering_key" and "value", are columns of strings instead of bytes:
 // all that they will hold is UTF-8.
 func NewArrowWriter(w io.Writer, text []string, names ...string) (*ArrowWriter, error) {
-	all := Schema(All)
+	all := arrow.NewSchema(fieldsWithNanos(), nil)
 	a := &ArrowWriter{columns: newColumns()}
 	if len(names) == 0 {
-		for _, f := range all.Fields() {
+		for _, f := range Schema(All).Fields() {
 			names = append(names, f.Name)
 		}
 	}
@@ -82,10 +82,11 @@ func (a *ArrowWriter) Write(m *Message) error {
 
 // flush writes the record batch of the rows so far.
 func (a *ArrowWriter) flush() error {
-	batch := a.columns.batch()
+	nanos := a.columns.nanosArray()
+	all := append(a.columns.batch().Columns(), nanos)
 	chosen := make([]arrow.Array, len(a.chosen))
 	for i, c := range a.chosen {
-		chosen[i] = batch.Column(c)
+		chosen[i] = all[c]
 		if field := a.schema.Field(i); !arrow.TypeEqual(chosen[i].DataType(), field.Type) {
 			data := chosen[i].Data()
 			chosen[i] = array.MakeFromData(array.NewData(field.Type, data.Len(), data.Buffers(), nil, data.NullN(), data.Offset()))

@@ -17,6 +17,7 @@ type columns struct {
 	arrays     [arrayCount]buffers // in the order in which a record batch lists them
 	rows       int
 	properties int
+	nanos      []byte // Message.EventNanos, through the last row in which that is not 0
 }
 
 // The arrays inside the column of properties follow it.
@@ -71,6 +72,9 @@ func (c *columns) add(m *Message) {
 	}
 	if m.EventTime.Valid {
 		a[columnEvent].at(row, 8).add64(int64(m.EventTime.V))
+		if m.EventNanos != 0 {
+			c.nanos = little.AppendUint32(padded(c.nanos, nanosBytes*row), uint32(m.EventNanos))
+		}
 	}
 	if m.Producer.Valid {
 		addText(&a[columnProducer], row, m.Producer.V)
@@ -217,7 +221,7 @@ func (c *columns) reset() {
 		b := &c.arrays[i]
 		*b = buffers{field: b.field, valid: b.valid[:0], offsets: b.offsets[:0], data: b.data[:0]}
 	}
-	c.rows, c.properties = 0, 0
+	c.rows, c.properties, c.nanos = 0, 0, c.nanos[:0]
 }
 
 // batch ends the record batch of the rows so far. It is valid until the next row is added.

@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
@@ -16,7 +17,11 @@ import (
 // writeData writes the batches into the Arrow file of s, and tells where they
 // lie in it and what vouches for them.
 func (w *Writer) writeData(s *Sealed, r Range) ([]headBlock, error) {
-	head, end, places, err := fileAround(fileSchema(w.settings, r), len(w.batches))
+	schema := fileSchema(w.settings, r)
+	if w.hasNanos {
+		schema = fileSchema(w.settings, r, nanosField)
+	}
+	head, end, places, err := fileAround(schema, len(w.batches))
 	if err != nil {
 		return nil, fmt.Errorf("write the schema: %w", err)
 	}
@@ -31,9 +36,14 @@ func (w *Writer) writeData(s *Sealed, r Range) ([]headBlock, error) {
 		if b.encoding.Wait(); b.err != nil {
 			return nil, fmt.Errorf("write batch %d: %w", i, b.err)
 		}
+		parts, err := b.message.parts(w.hasNanos)
+		if err != nil {
+			return nil, fmt.Errorf("write batch %d: %w", i, err)
+		}
 		start := s.Data.Size()
-		add(b.metadata)
-		add(b.body)
+		for _, part := range parts {
+			add(part)
+		}
 		block, err := survey(s.Data, start)
 		if err != nil {
 			return nil, fmt.Errorf("survey batch %d: %w", i, err)
@@ -55,8 +65,12 @@ func (w *Writer) writeData(s *Sealed, r Range) ([]headBlock, error) {
 // are empty. places is the part of its footer that says where they lie.
 func fileAround(schema *arrow.Schema, batches int) (head, end, places []byte, err error) {
 	var out bytes.Buffer
+	columns := newColumns().batch().Columns()
+	for _, optional := range schema.Fields()[len(columns):] {
+		columns = append(columns, array.MakeArrayOfNull(memory.NewGoAllocator(), optional.Type, 0))
+	}
 	file, err := ipc.NewFileWriter(&out, ipc.WithSchema(schema), ipc.WithAllocator(memory.NewGoAllocator()))
-	for empty := newColumns().batch(); err == nil && batches > 0; batches-- {
+	for empty := array.NewRecordBatch(schema, columns, 0); err == nil && batches > 0; batches-- {
 		if err = file.Write(empty); err == nil && head == nil {
 			const magic = 8
 			head = bytes.Clone(out.Bytes()[:magic+frameBytes+little.Uint32(out.Bytes()[magic+4:])])

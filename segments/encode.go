@@ -62,11 +62,36 @@ func bestWindow(values []byte) int {
 	return farWindow
 }
 
-// encode returns the message of a record batch, whose rows have a size (Message.Bytes).
-func encode(c *columns, size int64, compression Compression, window int) (metadata, body []byte, err error) {
+// encodedBatch is a record batch whose metadata is not written yet.
+type encodedBatch struct {
+	rows          int
+	codec         byte
+	nodes, places []int64 // pairs, as the metadata lists them
+	payload       int     // index in places of the first buffer of the payload
+	body          []byte
+	nanos         []byte // see nanos.go; nil if all are 0
+}
+
+// parts returns the message of the batch, in pieces.
+func (b *encodedBatch) parts(hasNanos bool) ([][]byte, error) {
+	if hasNanos {
+		return b.partsWithNanos()
+	}
+	return [][]byte{batchMetadata(b.rows, b.nodes, b.places, b.codec, len(b.body)), b.body}, nil
+}
+
+// encode compresses a record batch, whose rows have a size (Message.Bytes).
+func encode(c *columns, size int64, compression Compression, window int) (*encodedBatch, error) {
 	codec, ok := codecs[compression]
 	if !ok {
-		return nil, nil, fmt.Errorf("compression %q is none of none, lz4, zstd", compression)
+		return nil, fmt.Errorf("compression %q is none of none, lz4, zstd", compression)
+	}
+	out := &encodedBatch{rows: c.rows, codec: codec}
+	if len(c.nanos) > 0 {
+		var err error
+		if out.nanos, err = encodeNanos(c.nanos, c.rows, codec); err != nil {
+			return nil, err
+		}
 	}
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)
@@ -74,26 +99,29 @@ func encode(c *columns, size int64, compression Compression, window int) (metada
 	if e.body.Reset(); size > reusedBytes {
 		e.body = *bytes.NewBuffer(make([]byte, 0, size+size/64)) // pages that are never written cost nothing
 	}
-	var nodes, places []int64
 	for i := range arrayCount {
+		if i == headerColumns {
+			out.payload = len(out.places)
+		}
 		b, list := c.finish(i)
-		nodes = append(nodes, int64(b.length), int64(b.nulls()))
+		out.nodes = append(out.nodes, int64(b.length), int64(b.nulls()))
 		for _, buffer := range list {
 			from := e.body.Len()
 			if err := e.add(buffer, codec); err != nil {
-				return nil, nil, fmt.Errorf("compress column %s: %w", b.field.Name, err)
+				return nil, fmt.Errorf("compress column %s: %w", b.field.Name, err)
 			}
-			places = append(places, int64(from), int64(e.body.Len()-from))
+			out.places = append(out.places, int64(from), int64(e.body.Len()-from))
 			e.body.Write(zeros[:-e.body.Len()&7])
 		}
 	}
-	if body = e.body.Bytes(); size <= reusedBytes || len(body) < cap(body)/2 {
-		body = bytes.Clone(body)
+	out.body = e.body.Bytes()
+	if size <= reusedBytes || len(out.body) < cap(out.body)/2 {
+		out.body = bytes.Clone(out.body)
 	}
 	if size > reusedBytes {
 		e.body = bytes.Buffer{}
 	}
-	return batchMetadata(c.rows, nodes, places, codec, len(body)), body, nil
+	return out, nil
 }
 
 // add appends a buffer to the body.

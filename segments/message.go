@@ -69,27 +69,32 @@ func (m Millis) String() string { return m.Time().Format("2006-01-02T15:04:05.00
 // ParseMillis reads what String prints, and all times of RFC 3339. It cuts what is finer than a
 // millisecond.
 func ParseMillis(text []byte) (Millis, error) {
+	t, err := ParseInstant(text)
+	return t.Millis, err
+}
+
+// parseRFC3339 also reads years that have a sign, or more than four digits.
+func parseRFC3339(text []byte) (time.Time, error) {
 	var t time.Time
 	if err := t.UnmarshalText(text); err == nil {
-		return MillisOf(t), nil
+		return t, nil
 	}
 	wrong := fmt.Errorf("%.64q is not a time (want RFC 3339, as 2026-01-02T03:04:05.678Z)", text)
 	end := 1 + bytes.IndexByte(text[min(1, len(text)):], '-')
 	year, err := strconv.Atoi(string(text[:end]))
 	if err != nil || 0 <= year && year <= 9999 {
-		return 0, wrong
+		return t, wrong
 	}
 	const cycle = 400 // years, after which the calendar repeats
 	like := cycle*5 + (year%cycle+cycle)%cycle
 	if t.UnmarshalText(fmt.Appendf(nil, "%d%s", like, text[end:])) != nil {
-		return 0, wrong
+		return t, wrong
 	}
 	t = t.AddDate(year-like, 0, 0)
-	m := MillisOf(t)
-	if m.Time().Year() != t.UTC().Year() {
-		return 0, wrong // it is too far away
+	if MillisOf(t).Time().Year() != t.UTC().Year() {
+		return t, wrong // it is too far away
 	}
-	return m, nil
+	return t, nil
 }
 
 // ParseTime reads a time as RFC 3339 and databases write it. A missing zone is UTC, and a missing time
@@ -169,6 +174,10 @@ type Message struct {
 	OrderingKey []byte
 	Value       []byte
 	Properties  []Property // nil: none
+
+	// EventNanos is the part of the event time below a millisecond, from 0 to 999,999. It orders messages with the same
+	// EventTime, and is ignored without one.
+	EventNanos int32
 }
 
 // Clone returns a copy that shares no memory with m.
@@ -205,6 +214,8 @@ func (m *Message) check(cols Columns) error {
 		return fmt.Errorf("a row outside a batch has batch size %d, want 1", m.BatchSize)
 	case p.Batch >= 0 && p.Batch >= m.BatchSize:
 		return fmt.Errorf("batch index %d is outside a batch of %d", p.Batch, m.BatchSize)
+	case uint32(m.EventNanos) >= NanosPerMilli:
+		return fmt.Errorf("its event time has %d nanoseconds within a millisecond", m.EventNanos)
 	}
 	switch m.Kind {
 	case KindMessage:

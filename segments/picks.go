@@ -106,7 +106,7 @@ func (p *Picks) decode(f *File, b int, stored []byte) error {
 		}
 	}
 	if isCopy {
-		if rows, err = newRows(rows.copyOf(slices.Collect(rows.among(p.rows))), All); err != nil {
+		if rows, err = rows.subset(slices.Collect(rows.among(p.rows))); err != nil {
 			return err
 		}
 	}

@@ -31,6 +31,7 @@ type Rows struct {
 	producer              *array.String
 	sequence              *array.Int64
 	epoch                 *array.Int32
+	nanos                 []int32 // nil if the segment has no such column. It is not a part of batch
 
 	// Only where the payload was read. Row i has the properties in table from
 	// offset i to i+1.
@@ -126,6 +127,14 @@ func (r *Rows) EventTime(i int) Null[Millis] {
 	return Some(Millis(r.event.Value(i)))
 }
 
+// EventNanos of row i.
+func (r *Rows) EventNanos(i int) int32 {
+	if r.nanos == nil {
+		return 0
+	}
+	return r.nanos[i]
+}
+
 // Message is row i; without Value and Properties where only Headers were read.
 func (r *Rows) Message(i int) Message {
 	m := Message{
@@ -136,6 +145,7 @@ func (r *Rows) Message(i int) Message {
 		Txn:         r.Txn(i),
 		PublishTime: r.PublishTime(i),
 		EventTime:   r.EventTime(i),
+		EventNanos:  r.EventNanos(i),
 		OrderingKey: bytesAt(r.orderingKey, i),
 	}
 	if r.producer.IsValid(i) {
@@ -189,7 +199,7 @@ func (r *Rows) WithValues(values map[int][]byte) (*Rows, error) {
 	columns[valueColumn] = b.NewArray()
 	with, err := newRows(array.NewRecordBatch(r.batch.Schema(), columns, r.batch.NumRows()), r.cols)
 	if err == nil {
-		with.first = r.first
+		with.first, with.nanos = r.first, r.nanos
 	}
 	return with, err
 }
@@ -202,6 +212,19 @@ func (r *Rows) Pick(picked []int) arrow.RecordBatch {
 		return r.batch.NewSlice(int64(first), int64(last+1))
 	}
 	return r.copyOf(picked)
+}
+
+// subset is the picked rows, in memory of their own.
+func (r *Rows) subset(picked []int) (*Rows, error) {
+	rows, err := newRows(r.copyOf(picked), r.cols)
+	if err != nil || r.nanos == nil {
+		return rows, err
+	}
+	rows.nanos = make([]int32, len(picked))
+	for n, i := range picked {
+		rows.nanos[n] = r.nanos[i]
+	}
+	return rows, nil
 }
 
 // copyOf is Pick in memory of its own.
@@ -289,7 +312,7 @@ func (r *Rows) checkRow(i int) error {
 	if r.txnMost.IsValid(i) != r.txnLeast.IsValid(i) {
 		return fmt.Errorf("row %d has half a transaction", i)
 	}
-	m := Message{Position: r.Position(i), BatchSize: r.batchSize[i], Kind: r.Kind(i), Key: r.Key(i), Txn: r.Txn(i)}
+	m := Message{Position: r.Position(i), BatchSize: r.batchSize[i], Kind: r.Kind(i), Key: r.Key(i), Txn: r.Txn(i), EventNanos: r.EventNanos(i)}
 	if r.cols == All {
 		m.Value = bytesAt(r.value, i)
 	}
@@ -326,5 +349,9 @@ func decodeRows(m message, body []byte, cols Columns, most int64, allocate func(
 		}
 	}
 	batch := array.NewRecordBatch(Schema(cols), arrays, m.header.GetInt64Slot(4, 0))
-	return newRows(batch, cols)
+	if rows, err = newRows(batch, cols); err != nil {
+		return nil, err
+	}
+	rows.nanos, err = l.loadNanos(cols, rows.Len())
+	return rows, err
 }

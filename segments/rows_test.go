@@ -40,6 +40,9 @@ func drawRow(t *rapid.T) Message {
 			rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Property { return Property{text.Draw(t, "key"), drawBytes(t, "value")} }), 0, 3),
 		).Draw(t, "properties"),
 	}
+	if m.EventTime.Valid {
+		m.EventNanos = rapid.SampledFrom([]int32{0, 0, 0, 1, NanosPerMilli - 1}).Draw(t, "nanos")
+	}
 	switch m.Kind {
 	case KindMessage:
 		m.Key, m.Value = drawBytes(t, "key"), drawBytes(t, "value")

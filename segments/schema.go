@@ -77,10 +77,10 @@ var schemas = sync.OnceValue(func() [2]*arrow.Schema {
 })
 
 // fileSchema is the schema of a segment with its metadata.
-func fileSchema(s WriterSettings, r Range) *arrow.Schema {
+func fileSchema(s WriterSettings, r Range, optional ...arrow.Field) *arrow.Schema {
 	metadata := arrow.NewMetadata(
 		[]string{MetadataFormat, MetadataTopic, MetadataRange, MetadataWriter},
 		[]string{strconv.Itoa(FormatVersion), s.Topic, r.String(), s.Writer},
 	)
-	return arrow.NewSchema(Schema(All).Fields(), &metadata)
+	return arrow.NewSchema(append(Schema(All).Fields(), optional...), &metadata)
 }

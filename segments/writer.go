@@ -45,6 +45,8 @@ type Writer struct {
 	last    Position
 	rows    uint32
 	bytes   int64
+
+	hasNanos bool // an event time is finer than a millisecond
 }
 
 // batch is one record batch on its way into the file.
@@ -54,10 +56,10 @@ type batch struct {
 	window  int
 	columns *columns // until it is encoded
 
-	encoding       sync.WaitGroup // of what follows
-	metadata, body []byte
-	index          indexPart
-	err            error
+	encoding sync.WaitGroup // of what follows
+	message  *encodedBatch
+	index    indexPart
+	err      error
 }
 
 var freeColumns = sync.Pool{New: func() any { return newColumns() }}
@@ -96,6 +98,7 @@ func (w *Writer) Append(m *Message) error {
 	b.bytes += size
 
 	w.tally.add(m)
+	w.hasNanos = w.hasNanos || len(b.columns.nanos) > 0
 	w.last = m.Position
 	w.rows++
 	w.bytes += size
@@ -179,7 +182,7 @@ func (w *Writer) encode(b *batch) {
 	for i := range c.rows {
 		b.index.add(&w.hasher, keys.text(i), c.kind(i), b.FirstRow+uint32(i))
 	}
-	b.metadata, b.body, b.err = encode(c, b.bytes, w.settings.Compression, b.window)
+	b.message, b.err = encode(c, b.bytes, w.settings.Compression, b.window)
 	if b.columns = nil; b.bytes <= reusedBytes {
 		c.reset()
 		freeColumns.Put(c)
@@ -210,7 +213,7 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	if !r.Contains(first) || !r.Contains(w.last) {
 		return nil, fmt.Errorf("seal segment %s: its rows from %s to %s leave the range", r, first, w.last)
 	}
-	sealed := &Sealed{Data: new(Buffer)}
+	sealed := &Sealed{Data: new(Buffer), HasEventNanos: w.hasNanos}
 	w.tally.fill(&sealed.Info)
 	sealed.Ledgers = w.ledgers
 	blocks, err := w.writeData(sealed, r)
@@ -236,4 +239,7 @@ type Sealed struct {
 	Index *Buffer // the key index
 
 	Ledgers []Ledger // of its rows, in order
+
+	// HasEventNanos says that an event time is finer than a millisecond.
+	HasEventNanos bool
 }

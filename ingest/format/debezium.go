@@ -86,6 +86,7 @@ func (d *eventDecoder) interpret(c *change) error {
 		return d.unwrappedRow(c)
 	}
 	setTimes(&c.message, e.Time, e.Source.Time)
+	refineEventTime(&c.message, e.Source.Time, e.Source.Micros, e.Source.Nanos)
 	c.order, c.table = e.order(), e.table
 	c.event = kindOf(e.Op, e.Source.Snapshot)
 	switch e.Op {
@@ -142,6 +143,7 @@ func (d *eventDecoder) unwrappedRow(c *change) error {
 		return option.Errorf("it is a whole change event; leave out {unwrapped}")
 	}
 	setTimes(&c.message, added.Time, added.SourceTime)
+	refineEventTime(&c.message, added.SourceTime, added.SourceMicros, added.SourceNanos)
 	c.marksDeletes = added.Deleted != nil
 	c.event = kindOf(string(bytes.Trim(added.Op, `"`)), added.Snapshot)
 	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
@@ -279,7 +281,7 @@ func setTimes(m *segments.Message, publish, event *segments.Millis) {
 		m.PublishTime = *publish
 	}
 	if event != nil {
-		m.EventTime = segments.Some(*event)
+		m.SetEventTime(segments.Instant{Millis: *event})
 	}
 }
 

@@ -62,6 +62,8 @@ type envelope struct {
 		LSN       jsontext.Value   `json:"lsn"` // of Postgres
 		Pos       jsontext.Value   `json:"pos"` // of MySQL
 		Time      *segments.Millis `json:"ts_ms"`
+		Micros    jsontext.Value   `json:"ts_us"`
+		Nanos     jsontext.Value   `json:"ts_ns"`
 		Connector jsontext.Value   `json:"connector"`
 		Snapshot  jsontext.Value   `json:"snapshot"`
 		table
@@ -83,6 +85,9 @@ type addedMembers struct {
 	Time       *segments.Millis `json:"__ts_ms"`
 	SourceTime *segments.Millis `json:"__source_ts_ms"`
 	Snapshot   jsontext.Value   `json:"__source_snapshot"`
+
+	SourceMicros jsontext.Value `json:"__source_ts_us"`
+	SourceNanos  jsontext.Value `json:"__source_ts_ns"`
 
 	// A value with these two members was not unwrapped.
 	PlainOp jsontext.Value `json:"op"`

@@ -19,6 +19,8 @@ const (
 	eventTime
 	eventNanos
 	eventSourceTime
+	eventSourceMicros
+	eventSourceNanos
 	eventLSN
 	eventPos
 	eventSnapshot
@@ -32,6 +34,8 @@ const (
 	rowOp
 	rowTime
 	rowSourceTime
+	rowSourceMicros
+	rowSourceNanos
 	rowSnapshot
 	rowPlainOp
 	rowValue
@@ -51,12 +55,14 @@ func valuePaths(s *Settings) [][]string {
 	if s.Unwrapped {
 		return [][]string{
 			rowDeleted: {"__deleted"}, rowOp: {"__op"}, rowTime: {"__ts_ms"}, rowSourceTime: {"__source_ts_ms"},
+			rowSourceMicros: {"__source_ts_us"}, rowSourceNanos: {"__source_ts_ns"},
 			rowSnapshot: {"__source_snapshot"}, rowPlainOp: {"op"}, rowValue: {"value"}, rowSchema: {"schema"}, rowWhole: {},
 		}
 	}
 	paths := [][]string{
 		eventOp: {"op"}, eventAfter: {"after"}, eventTime: {"ts_ms"}, eventNanos: {"ts_ns"},
 		eventSourceTime: {"source", "ts_ms"}, eventLSN: {"source", "lsn"}, eventPos: {"source", "pos"}, eventSnapshot: {"source", "snapshot"},
+		eventSourceMicros: {"source", "ts_us"}, eventSourceNanos: {"source", "ts_ns"},
 		eventTable: {"source", "name"}, {"source", "db"}, {"source", "schema"}, {"source", "table"},
 		eventBefore: {"before"},
 	}
@@ -129,6 +135,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 		}
 		e.payload = v[rowWhole]
 		e.added = addedMembers{Deleted: v[rowDeleted], Op: v[rowOp], Time: times[0], SourceTime: times[1], Snapshot: v[rowSnapshot]}
+		e.added.SourceMicros, e.added.SourceNanos = v[rowSourceMicros], v[rowSourceNanos]
 		return true
 	}
 	// Events without a row are told apart by members that are not scanned.
@@ -142,6 +149,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 	}
 	e.Op, e.After, e.table = op, v[eventAfter], p.table
 	e.Time, e.Source.Time = times[0], times[1]
+	e.Source.Micros, e.Source.Nanos = v[eventSourceMicros], v[eventSourceNanos]
 	e.Nanos, e.Source.LSN, e.Source.Pos = v[eventNanos], v[eventLSN], v[eventPos]
 	e.Source.Snapshot = v[eventSnapshot]
 	if p.hasKeyColumns {

@@ -56,7 +56,9 @@ func newMessageRows(file rows.File, s *Settings, ahead int) (*messageRows, error
 
 var segmentSchema = segments.Schema(segments.All)
 
-func isSegmentColumn(name string) bool { return segmentSchema.HasField(name) }
+func isSegmentColumn(name string) bool {
+	return segmentSchema.HasField(name) || name == segments.EventNanosColumn
+}
 
 // isValue reports whether a column has the value of a message.
 func isValue(name string) bool { return name == "value" || name == "value"+jsonvalue.BinarySuffix }

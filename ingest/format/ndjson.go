@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
@@ -32,6 +33,7 @@ type messageLines struct {
 var members = []string{
 	"key", "value", "publish_time", "producer", "sequence", "event_time", "id", "batch_size", "epoch", "txn",
 	"properties", "key_base64", "value_base64", "ordering_key", "ordering_key_base64", "batch", "marker", "low_water_mark", "tombstone",
+	segments.EventNanosColumn,
 }
 
 // isMessageMember reports whether only message lines have a member of this name. Others can have an "id"
@@ -226,10 +228,21 @@ func (f *messageLines) member(o *object, name string, v jsontext.Value) (err err
 	case "ordering_key_base64":
 		m.OrderingKey, err = f.json.base64(v)
 	case "publish_time":
-		m.PublishTime, err = f.time(v)
+		var at segments.Instant
+		at, err = f.time(v)
+		m.PublishTime = at.Millis
 	case "event_time":
-		m.EventTime.Valid = true
-		m.EventTime.V, err = f.time(v)
+		var at segments.Instant
+		at, err = f.time(v)
+		m.EventTime = segments.Some(at.Millis)
+		m.EventNanos = cmp.Or(m.EventNanos, at.Nanos) // the members come in any order
+	case segments.EventNanosColumn:
+		var n int64
+		n, err = f.json.int(v, 32)
+		if err == nil && (n < 0 || n >= segments.NanosPerMilli) {
+			err = fmt.Errorf("it is %d, want a number from 0 to 999999", n)
+		}
+		m.EventNanos = cmp.Or(int32(n), m.EventNanos)
 	case "producer":
 		m.Producer.Valid = true
 		m.Producer.V, err = f.word(v)
@@ -375,10 +388,10 @@ func (f *messageLines) marker(v jsontext.Value) (segments.Kind, error) {
 	return 0, fmt.Errorf("%q is neither commit nor abort", text)
 }
 
-func (f *messageLines) time(v jsontext.Value) (segments.Millis, error) {
+func (f *messageLines) time(v jsontext.Value) (segments.Instant, error) {
 	text, err := f.json.string(v)
 	if err != nil {
-		return 0, err
+		return segments.Instant{}, err
 	}
-	return segments.ParseMillis(text)
+	return segments.ParseInstant(text)
 }

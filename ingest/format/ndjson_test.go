@@ -72,6 +72,7 @@ func TestALineSaysWhatItSays(t *testing.T) {
 		`{"value":null,"publish_time":"2026-01-02T03:04:05.678Z","event_time":"2026-01-02T04:04:05.6789999+01:00"}`: line(
 			message(func(m *segments.Message) {
 				m.PublishTime, m.EventTime = 1767323045678, segments.Some[segments.Millis](1767323045678)
+				m.EventNanos = 999_900
 			})),
 		`{"value":null,"publish_time":"1969-12-31T23:59:59.9999Z","event_time":"0000-01-01T00:00:00Z"}`: line(
 			message(func(m *segments.Message) {

@@ -8,11 +8,12 @@
 //	{"key_base64":"/w==","value_base64":"AAE="}                       bytes that are not UTF-8
 //	{"key":"k3","value":"","tombstone":true}                          an empty value that deletes its key
 //
-// Package ingest/format reads them, and these, which no reader prints:
+// An event time has up to nine decimals. Package ingest/format reads these lines, and the following, which no reader prints:
 //
 //	{"batch":[{"key":"a","value":"1"},{"key":"b","value":"2"}]}       a batch in one line; "id":"3:1" may come with it
 //	{"txn":"1,4","marker":"commit","low_water_mark":"3"}              an end of a transaction; the mark may be left out
 //	{"key":7,"value":{"id":7}}                                        any JSON, which becomes text: that of a key in canonical form
+//	{"value":"v","event_time":"2026-01-02T03:04:05Z","event_nanos":7} the part below a millisecond, as a Parquet dump has it
 package ndjson
 
 import (
@@ -110,9 +111,9 @@ func appendField(dst []byte, m *segments.Message, f Field) []byte {
 	case f == Value:
 		dst = appendBytes(dst, "value", m.Value)
 	case f == PublishTime:
-		dst = appendTime(dst, `"publish_time":"`, m.PublishTime)
+		dst = appendTime(dst, `"publish_time":"`, segments.Instant{Millis: m.PublishTime})
 	case f == EventTime && m.EventTime.Valid:
-		dst = appendTime(dst, `"event_time":"`, m.EventTime.V)
+		dst = appendTime(dst, `"event_time":"`, m.Event().V)
 	case f == Producer && m.Producer.Valid:
 		dst = append(dst, `"producer":`...)
 		dst = append(appendText(dst, m.Producer.V), ',')
@@ -166,9 +167,9 @@ func appendText[T string | []byte](dst []byte, text T) []byte {
 	return dst
 }
 
-func appendTime(dst []byte, name string, m segments.Millis) []byte {
+func appendTime(dst []byte, name string, t segments.Instant) []byte {
 	dst = append(dst, name...)
-	dst = m.Time().AppendFormat(dst, "2006-01-02T15:04:05.000Z07:00")
+	dst = t.Append(dst)
 	return append(dst, `",`...)
 }
 

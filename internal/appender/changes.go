@@ -52,7 +52,7 @@ func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed
 	if !fold.Of(a.settings).ByEvent() || sealed.Info.Counts.Tombstones == 0 || !hasChanges {
 		return sealed, nil
 	}
-	untimed, times := make(map[segments.Position]bool), make(map[string]segments.Null[segments.Millis])
+	untimed, times := make(map[segments.Position]bool), make(map[string]segments.Instant)
 	timed := make(map[string]bool) // keys whose last message is a delete with a time: the null after it says no more
 	rowsOfOrigin := int32(0)
 	for m, err := range messagesOf(ctx, sealed, segments.Headers) {
@@ -66,7 +66,7 @@ func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed
 		case deletes && m.EventTime.Valid:
 			timed[string(m.Key)] = true
 		case deletes && origins[0].isChange && !timed[string(m.Key)]:
-			untimed[m.Position], times[string(m.Key)] = true, m.EventTime
+			untimed[m.Position], times[string(m.Key)] = true, fold.Untimed
 		default:
 			delete(timed, string(m.Key))
 		}
@@ -74,7 +74,7 @@ func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed
 	if len(untimed) == 0 {
 		return sealed, nil
 	}
-	if err := a.lookUp(ctx, slices.Sorted(maps.Keys(times)), func(key string, m *segments.Message) { times[key] = m.EventTime }); err != nil {
+	if err := a.lookUp(ctx, slices.Sorted(maps.Keys(times)), func(key string, m *segments.Message) { times[key] = fold.Rank(m) }); err != nil {
 		return nil, err
 	}
 	w := a.newWriter()
@@ -83,9 +83,9 @@ func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed
 			return nil, err
 		}
 		if latest, ok := times[string(m.Key)]; untimed[m.Position] {
-			m.EventTime = latest
+			fold.SetRank(&m, latest)
 		} else if ok && m.Key != nil {
-			times[string(m.Key)] = fold.Later(latest, m.EventTime)
+			times[string(m.Key)] = fold.Later(latest, fold.Rank(&m))
 		}
 		if err := w.Append(&m); err != nil {
 			return nil, err

@@ -101,7 +101,7 @@ func rejected(rec *Record, bad *format.Error, topic string) (list []segments.Mes
 	for _, from := range messages {
 		m := segments.Message{
 			Position: segments.None, BatchSize: 1, Key: from.Key, OrderingKey: from.OrderingKey, Value: from.Value,
-			PublishTime: from.PublishTime, EventTime: from.EventTime, Properties: from.Properties,
+			PublishTime: from.PublishTime, EventTime: from.EventTime, EventNanos: from.EventNanos, Properties: from.Properties,
 		}.Clone()
 		add := func(name, value string) {
 			m.Properties = append(m.Properties, segments.Property{Key: name, Value: []byte(value)})

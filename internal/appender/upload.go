@@ -98,6 +98,7 @@ func (a *Appender) put(ctx context.Context, u *upload) (own []string, err error)
 	}
 	object, index := manifest.SegmentKeys(a.job, string(u.change.Commit), u.covers.After) // new for each try, also if a job id comes twice
 	u.made = manifest.Segment{Range: u.covers, Object: object, Index: index, Info: stored.Info, RowBytes: u.segment.writer.Bytes()}
+	u.edit.HasEventNanos = stored.HasEventNanos
 	var putting sync.WaitGroup
 	var ownsObject bool
 	putting.Go(func() { ownsObject, err = a.topic.PutOwn(ctx, object, stored.Data) })

@@ -14,7 +14,6 @@
 package fold
 
 import (
-	"math"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
@@ -47,32 +46,16 @@ func Of(s manifest.Settings) Rule {
 
 // Row is what the rule needs of a message. Its headers tell it.
 type Row struct {
-	Event   int64 // see Rank
+	Event   segments.Instant // see Rank
 	Deletes bool
 }
 
 // RowOf returns the Row of a message that a topic has.
-func RowOf(m *segments.Message) Row { return Row{Rank(m.EventTime), m.Kind == segments.KindTombstone} }
+func RowOf(m *segments.Message) Row { return Row{Rank(m), m.Kind == segments.KindTombstone} }
 
 // RowAt returns the Row of row i.
 func RowAt(rows *segments.Rows, i int) Row {
-	return Row{Rank(rows.EventTime(i)), rows.Kind(i) == segments.KindTombstone}
-}
-
-// Rank orders event times. A missing one is the oldest.
-func Rank(event segments.Null[segments.Millis]) int64 {
-	if !event.Valid {
-		return math.MinInt64
-	}
-	return int64(event.V)
-}
-
-// Later returns the later of two event times. A new message with it replaces messages with either.
-func Later(a, b segments.Null[segments.Millis]) segments.Null[segments.Millis] {
-	if Rank(b) > Rank(a) {
-		return b
-	}
-	return a
+	return Row{RankAt(rows, i), rows.Kind(i) == segments.KindTombstone}
 }
 
 // Deletes reports whether a message that is added to a topic deletes its key. A copy of a tombstone does so
@@ -94,7 +77,7 @@ const (
 // Next returns the effect of a message whose position is after that of the one that is held.
 func (r Rule) Next(held, next Row) Effect {
 	switch {
-	case r == byEvent && next.Event < held.Event:
+	case r == byEvent && next.Event.Before(held.Event):
 		return Keep
 	case held.Deletes || next.Deletes:
 		return Replace

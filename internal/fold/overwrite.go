@@ -22,12 +22,12 @@ func HasValue(m *segments.Message) bool { return m.Kind != segments.KindTombston
 // A value that would stay, or parts of which would, is deleted first. A message that would lose by its event time gets
 // that of the one that is held. The messages have no position and no publish time, and share the memory of want.
 func (r Rule) Overwrite(held, want *segments.Message) []segments.Message {
-	m := segments.Message{Position: segments.None, BatchSize: 1, Key: want.Key, EventTime: want.EventTime}
+	m := segments.Message{Position: segments.None, BatchSize: 1, Key: want.Key, EventTime: want.EventTime, EventNanos: want.EventNanos}
 	if m.Key == nil {
 		m.Key = held.Key
 	}
 	if r.ByEvent() {
-		m.EventTime = Later(want.EventTime, held.EventTime)
+		SetRank(&m, Later(Rank(want), Rank(held)))
 	}
 	tombstone := m
 	if !HasValue(want) {

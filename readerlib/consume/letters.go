@@ -83,7 +83,7 @@ const (
 func (l *Letter) encode() segments.Message {
 	m := &l.Message
 	letter := segments.Message{
-		BatchSize: 1, Kind: m.Kind, Key: m.Key, OrderingKey: m.OrderingKey, Value: m.Value, EventTime: m.EventTime,
+		BatchSize: 1, Kind: m.Kind, Key: m.Key, OrderingKey: m.OrderingKey, Value: m.Value, EventTime: m.EventTime, EventNanos: m.EventNanos,
 		Properties: slices.Clone(m.Properties),
 	}
 	add := func(key, value string) {

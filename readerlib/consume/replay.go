@@ -147,7 +147,7 @@ func (r *Replayed) replay(ctx context.Context, from, to *manifest.Topic, origin 
 		sent[producer] = l
 		m := l.Message
 		messages = append(messages, segments.Message{
-			Key: m.Key, Value: m.Value, EventTime: m.EventTime, OrderingKey: m.OrderingKey, Properties: m.Properties,
+			Key: m.Key, Value: m.Value, EventTime: m.EventTime, EventNanos: m.EventNanos, OrderingKey: m.OrderingKey, Properties: m.Properties,
 			Producer: segments.Some(producer), Sequence: segments.Some[int64](0),
 		})
 	}

@@ -48,6 +48,11 @@ var columns = []column{
 	},
 }
 
+// nanosColumn is written only if it is named.
+var nanosColumn = required(segments.EventNanosColumn, parquet.Int(32), func(m *segments.Message) parquet.Value {
+	return parquet.Int32Value(m.Event().V.Nanos)
+})
+
 var bytes = parquet.Leaf(parquet.ByteArrayType)
 
 func text(s string) parquet.Value { return parquet.ByteArrayValue([]byte(s)) }

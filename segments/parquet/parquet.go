@@ -43,7 +43,7 @@ type Writer struct {
 	bytes  int64 // of the messages in the row group
 }
 
-// NewWriter writes a Parquet file to w. It has the named columns, in their order; all where none
+// NewWriter writes a Parquet file to w. It has the named columns, in their order; those of segments.Schema where none
 // are named. Those in text, of "key", "ordering_key" and "value", are columns of strings instead of
 // bytes: all that they will hold is UTF-8.
 func NewWriter(w io.Writer, text []string, names ...string) (*Writer, error) {
@@ -51,13 +51,14 @@ func NewWriter(w io.Writer, text []string, names ...string) (*Writer, error) {
 	if len(names) == 0 {
 		p.chosen = slices.Clone(columns)
 	}
+	known := append(slices.Clip(columns), nanosColumn)
 	for _, name := range names {
-		i := slices.IndexFunc(columns, func(c column) bool { return c.name == name })
+		i := slices.IndexFunc(known, func(c column) bool { return c.name == name })
 		if i < 0 {
 			return nil, fmt.Errorf("a message has no column %q", name)
 		}
 		if !slices.ContainsFunc(p.chosen, func(c column) bool { return c.name == name }) {
-			p.chosen = append(p.chosen, columns[i])
+			p.chosen = append(p.chosen, known[i])
 		}
 	}
 	for i, c := range p.chosen {

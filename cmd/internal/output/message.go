@@ -65,7 +65,7 @@ func cell(m *segments.Message, f ndjson.Field) string {
 	case ndjson.PublishTime:
 		return m.PublishTime.String()
 	case ndjson.EventTime:
-		return orEmpty(m.EventTime)
+		return orEmpty(m.Event())
 	case ndjson.Producer:
 		return orEmpty(m.Producer)
 	case ndjson.Sequence:

@@ -65,7 +65,9 @@ func printFile(ctx context.Context, s *program.Session, r *source, o readerlib.O
 	}
 	var text []string
 	var hasBytes [3]bool
+	hasNanos := false
 	err := look(func(m *segments.Message) {
+		hasNanos = hasNanos || m.EventNanos != 0
 		for i, b := range [...][]byte{m.Key, m.OrderingKey, m.Value} {
 			hasBytes[i] = hasBytes[i] || !utf8.Valid(b)
 		}
@@ -78,11 +80,15 @@ func printFile(ctx context.Context, s *program.Session, r *source, o readerlib.O
 			text = append(text, column)
 		}
 	}
+	names := fileColumns(s, fields)
+	if hasNanos && slices.Contains(names, string(ndjson.EventTime)) {
+		names = append(names, segments.EventNanosColumn)
+	}
 	var file fileWriter
 	if s.Format == formatArrow {
-		file, err = segments.NewArrowWriter(s.Out, text, fileColumns(s, fields)...)
+		file, err = segments.NewArrowWriter(s.Out, text, names...)
 	} else {
-		file, err = parquet.NewWriter(s.Out, text, fileColumns(s, fields)...)
+		file, err = parquet.NewWriter(s.Out, text, names...)
 	}
 	if err != nil {
 		return err
@@ -104,12 +110,15 @@ func printFile(ctx context.Context, s *program.Session, r *source, o readerlib.O
 	return file.Close()
 }
 
-// fileColumns returns the columns for --fields, or nil for all columns.
+// fileColumns returns the columns for --fields, or those of a segment.
 func fileColumns(s *program.Session, fields []ndjson.Field) []string {
-	if !s.Flags.IsSet("fields") {
-		return nil
-	}
 	var columns []string
+	if !s.Flags.IsSet("fields") {
+		for _, f := range segments.Schema(segments.All).Fields() {
+			columns = append(columns, f.Name)
+		}
+		return columns
+	}
 	for _, f := range fields {
 		switch f {
 		case ndjson.ID:

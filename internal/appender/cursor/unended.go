@@ -29,6 +29,7 @@ type unended struct {
 	Key      segments.Digest                `json:"key,omitzero"`
 	Contents uint64                         `json:"contents,string"`
 	Event    segments.Null[segments.Millis] `json:"event,omitzero"`
+	Nanos    int32                          `json:"nanos,omitzero"` // of Event
 	Deletes  bool                           `json:"deletes,omitzero"`
 
 	// Earlier has the contents that the row had in earlier runs, under the same key. In order of event time
@@ -38,6 +39,8 @@ type unended struct {
 
 const maxEarlier = 64
 
+func (u *unended) rank() segments.Instant { return fold.RankOf(u.Event, u.Nanos) }
+
 // unendedOf describes a record that may grow. For others it returns nil.
 func (c *lines) unendedOf(rec *appender.Record, before uint64) *unended {
 	if !rec.Unended || len(rec.Messages) != 1 {
@@ -46,7 +49,7 @@ func (c *lines) unendedOf(rec *appender.Record, before uint64) *unended {
 	m := &rec.Messages[0]
 	u := &unended{
 		Before: before, Bytes: len(rec.Raw), Text: xxhash.Sum64(rec.Raw),
-		Contents: contents(m), Event: m.EventTime, Deletes: fold.Deletes(m, c.run.Settings().EmptyIsTombstone),
+		Contents: contents(m), Event: m.EventTime, Nanos: m.EventNanos, Deletes: fold.Deletes(m, c.run.Settings().EmptyIsTombstone),
 	}
 	if m.Key != nil {
 		u.Key = c.run.Topic().Hasher().Digest(m.Key)
@@ -116,9 +119,11 @@ func (c *lines) correct(ctx context.Context, rec *appender.Record) error {
 		whole = &rec.Messages[0]
 		if next := c.unended; next != nil && rule.ByEvent() {
 			next.Earlier = append(slices.Clone(cut.Earlier[max(0, len(cut.Earlier)+1-maxEarlier):]), cut.Contents)
-			next.Event = fold.Later(cut.Event, next.Event)
+			if next.rank().Before(cut.rank()) {
+				next.Event, next.Nanos = cut.Event, cut.Nanos
+			}
 		}
-		effect := rule.Next(fold.Row{Event: fold.Rank(cut.Event)}, fold.Row{Event: fold.Rank(whole.EventTime)})
+		effect := rule.Next(fold.Row{Event: cut.rank()}, fold.Row{Event: fold.Rank(whole)})
 		if !wasErased && (effect == fold.Replace || effect == fold.Merge && !cut.Deletes) {
 			return nil
 		}
@@ -138,7 +143,7 @@ func (c *lines) correct(ctx context.Context, rec *appender.Record) error {
 	}
 	for _, m := range rule.Overwrite(&held, &want) {
 		m.PublishTime = format.Untimed
-		if m.EventTime != want.EventTime {
+		if fold.Rank(&m) != fold.Rank(&want) {
 			c.run.Warn("line %d was added while it was half written; key %q keeps the event time %s of that row", rec.Line, m.Key, m.EventTime.V)
 		}
 		if err := c.run.Add(ctx, &appender.Record{Line: rec.Line, Messages: []segments.Message{m}, IsChange: rec.IsChange}); err != nil {

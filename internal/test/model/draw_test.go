@@ -341,7 +341,7 @@ func (d *drawer) message(size int32) segments.Message {
 		}
 	}
 	if d.oneIn(d.events) {
-		m.EventTime = segments.Some(segments.Millis(1000 * (d.IntN(8) - 2)))
+		m.SetEventTime(model.Tick(d.IntN(8) - 2))
 	}
 	if d.oneIn(d.txns) {
 		m.Txn = segments.Some(d.transaction(d.oneIn(20)))

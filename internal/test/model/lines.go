@@ -89,7 +89,7 @@ func fieldsOf(m *segments.Message) (fields []string) {
 		fields = append(fields, fmt.Sprintf(`"publish_time":"%s"`, m.PublishTime))
 	}
 	if m.EventTime.Valid {
-		fields = append(fields, fmt.Sprintf(`"event_time":"%s"`, m.EventTime.V))
+		fields = append(fields, fmt.Sprintf(`"event_time":"%s"`, m.Event().V))
 	}
 	if m.Producer.Valid {
 		fields = append(fields, fmt.Sprintf(`"producer":%q`, m.Producer.V))
@@ -144,7 +144,7 @@ func Show(m *segments.Message) string {
 	}
 	text := fmt.Sprintf("%s of %d: %s=%s, kind %d, published %s", m.Position, m.BatchSize, bytes(m.Key), bytes(m.Value), m.Kind, m.PublishTime)
 	if m.EventTime.Valid {
-		text += fmt.Sprintf(", event %s", m.EventTime.V)
+		text += fmt.Sprintf(", event %s", m.Event().V)
 	}
 	if m.Txn.Valid {
 		text += fmt.Sprintf(", txn %s", m.Txn.V)

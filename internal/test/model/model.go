@@ -497,7 +497,7 @@ func (t *Topic) winner(rows []*Row, key []byte) (best *Row) {
 		}
 		isAnother := best != nil && best.Kind != segments.KindTombstone && r.Kind != segments.KindTombstone
 		older := best != nil && t.Settings.EventTimeOrder && best.EventTime.Valid &&
-			(!r.EventTime.Valid || r.EventTime.V < best.EventTime.V)
+			(!r.EventTime.Valid || r.EventTime.V < best.EventTime.V || r.EventTime.V == best.EventTime.V && r.EventNanos < best.EventNanos)
 		switch {
 		case older, isAnother && t.Settings.Fold == manifest.FoldFirst:
 		case isAnother && t.Settings.Fold == manifest.FoldPartial:
@@ -651,11 +651,18 @@ func (t *Topic) Get(key []byte, uncommitted bool) *Row {
 }
 
 // TimeOfDelete is the event time that a delete of a change stream gets if it has none.
-func (t *Topic) TimeOfDelete(key []byte) (at segments.Null[segments.Millis]) {
+func (t *Topic) TimeOfDelete(key []byte) (at segments.Null[segments.Millis], nanos int32) {
 	if r := t.winner(t.List(View{Compacted: true, Uncommitted: true}), key); r != nil && t.Settings.EventTimeOrder {
-		return r.EventTime
+		return r.EventTime, r.EventNanos
 	}
-	return at
+	return at, 0
+}
+
+// Tick returns event times that grow with n. Each three share a millisecond: a whole one, one with microseconds, and
+// one with nanoseconds.
+func Tick(n int) segments.Instant {
+	within := (n%3 + 3) % 3
+	return segments.Instant{Millis: segments.Millis((n - within) / 3 * 1000), Nanos: [...]int32{0, 999_000, 999_001}[within]}
 }
 
 // Table lists the rows of a table that is published now.

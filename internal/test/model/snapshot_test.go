@@ -22,14 +22,18 @@ import (
 func (w *world) takeSnapshot(d dice) {
 	want, isKept := map[string][]byte{}, map[string]bool{}
 	var lines []model.Line
-	add := func(key, value []byte, event segments.Null[segments.Millis]) {
+	add := func(key, value []byte, event segments.Null[segments.Instant]) {
 		want[string(key)] = value
-		lines = append(lines, model.Line{Messages: []segments.Message{{Key: key, Value: value, EventTime: event, PublishTime: model.ByClock}}})
+		m := segments.Message{Key: key, Value: value, PublishTime: model.ByClock}
+		if event.Valid {
+			m.SetEventTime(event.V)
+		}
+		lines = append(lines, model.Line{Messages: []segments.Message{m}})
 	}
 	change := func(key []byte) {
 		w.values++
 		add(key, fmt.Appendf(nil, `{"%s":"%d%s"}`, pick(d, "a", "b"), w.values, strings.Repeat("x", pick(d, 1, 400))),
-			pick(d, segments.Null[segments.Millis]{}, segments.Some(segments.Millis(1000*d.IntN(8)))))
+			pick(d, segments.Null[segments.Instant]{}, segments.Some(model.Tick(d.IntN(8)))))
 	}
 	change([]byte(pick(d, "a", "b", "c")))
 	for _, r := range w.t.Rows {
@@ -38,7 +42,7 @@ func (w *world) takeSnapshot(d dice) {
 		}
 		switch held := w.t.Get(r.Key, true); {
 		case held != nil && len(held.Value) > 0 && d.oneIn(2):
-			add(r.Key, held.Value, held.EventTime)
+			add(r.Key, held.Value, held.Event())
 			isKept[string(r.Key)] = true
 		case d.oneIn(2):
 			change(r.Key)

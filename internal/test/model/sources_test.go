@@ -211,7 +211,7 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 				w.reach("a null value that identifies no row")
 			}
 			if m.Value == nil {
-				m.EventTime = t.TimeOfDelete(m.Key)
+				m.EventTime, m.EventNanos = t.TimeOfDelete(m.Key)
 			}
 			key, value := w.envelope(d, s, &m)
 			add(m, value)
@@ -232,7 +232,7 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 			m.EventTime = segments.Null[segments.Millis]{}
 			add(m, nil)
 		case m.Value == nil:
-			m.EventTime = t.TimeOfDelete(m.Key)
+			m.EventTime, m.EventNanos = t.TimeOfDelete(m.Key)
 			add(m, nil)
 			same("a row is deleted by a null", t.Get(m.Key, true) == nil, true)
 		case t.Settings.Fold == manifest.FoldPartial && d.oneIn(2):
@@ -271,7 +271,11 @@ func dump(time, value string) func([]segments.Message) []byte {
 
 func arrowFile(records []segments.Message) []byte {
 	var b bytes.Buffer
-	file, err := segments.NewArrowWriter(&b, nil)
+	names := []string{segments.EventNanosColumn}
+	for _, f := range segments.Schema(segments.All).Fields() {
+		names = append(names, f.Name)
+	}
+	file, err := segments.NewArrowWriter(&b, nil, names...)
 	must(err)
 	for _, m := range records {
 		if m.Txn = (segments.Null[segments.TxnID]{}); m.Key != nil && m.Value == nil {
