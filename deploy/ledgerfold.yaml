@@ -12,4 +12,3 @@ sources:
   #   value: debezium
   #   kafka-user: ledgerfold
   #   kafka-password: ${KAFKA_PASSWORD}
-  #   set: {fold: partial}

@@ -65,10 +65,8 @@ func TestDecimalsAndTimesArePlainIfTheirSchemaIsThere(t *testing.T) {
 	w := newWorld(t)
 	w.must(w.as(format.Debezium, []byte(event("BNI="))))
 	w.wantLog("decimals", `{"id":"0:0","key":"{\"id\":7}","value":"{\"id\":7,\"price\":12.34,\"at\":\"2026-01-02T03:04:05.678901\"}"}`)
-	_, err := w.as(format.Debezium, []byte(event("X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==")))
-	if err == nil || !strings.Contains(err.Error(), `column "price" was not sent`) {
-		t.Errorf("got %v", err)
-	}
+	w.must(w.as(format.Debezium, []byte(event("X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="))))
+	equal(t, "an unsent decimal", w.state(), []string{`{"id":7}={"at":"2026-01-02T03:04:05.678901","id":7,"price":12.34}`})
 }
 
 func TestEventsThatAreAboutNoRowAreSkipped(t *testing.T) {
@@ -218,14 +216,21 @@ func TestRowsWithoutTheirEvents(t *testing.T) {
 	refuse(t, format.Debezium, []refused{
 		{`{"key":null,"value":null}`, "line 1: a null without a key: nothing says which row was deleted; set delete.tombstone.handling.mode=rewrite"},
 		{`{"key":{"id":1},"value":{"before":null,"after":{"id":1},"source":{"ts_ms":5},"op":"c"}}`, "line 1: it is a whole change event; leave out --unwrapped"},
-		{`{"key":{"id":1},"value":{"id":1,"n":"__debezium_unavailable_value"}}`, `line 1: after: column "n" was not sent`},
+		{`{"key":null,"value":{"id":"__debezium_unavailable_value","n":1}}`, `line 1: after: there is no "id"`},
 		{`[1]`, "one list of JSON"},
 	}, keyed("id"), unwrapped)
 }
 
-// TestAColumnThatWasNotSentIsRefused has each form of the value that Debezium writes in its place,
+// TestAColumnThatWasNotSentKeepsItsValue has each form of the value that Debezium writes in its place,
 // as io.debezium.connector.postgresql.UnchangedToastedPlaceholder makes them of its word.
-func TestAColumnThatWasNotSentIsRefused(t *testing.T) {
+func TestAColumnThatWasNotSentKeepsItsValue(t *testing.T) {
+	wantKept := func(word, form string) {
+		t.Helper()
+		w := newWorld(t)
+		in := text([]string{changeLine("c", 1, `{"big":7}`, 1), changeLine("u", 1, `{"a":"y\n","big":`+form+`}`, 2)})
+		w.must(w.as(format.Debezium, []byte(in), func(s *ingest.Settings) { s.Format.Unavailable = word }))
+		equal(t, form, w.state(), []string{`{"id":1}={"a":"y\n","big":7}`})
+	}
 	for word, forms := range map[string][]string{
 		"": {
 			`"__debezium_unavailable_value"`, `["__debezium_unavailable_value"]`, `"__debezium\u005funavailable_value"`,
@@ -238,11 +243,9 @@ func TestAColumnThatWasNotSentIsRefused(t *testing.T) {
 		"né":       {`"né"`, `"n\u00e9"`, `[110,-61,-87]`, `[110.0,-61.0,-87.0]`, `["bg==","ww==","qQ=="]`, `["4b412f21-7a89-313f-be32-1f48d3273a0a"]`},
 		"hex:fbff": {`"+/8="`, `"-_8="`, `"fbff"`, `[-5,-1]`},
 	} {
-		var list []refused
 		for _, form := range forms {
-			list = append(list, refused{`{"key":{"id":1},"value":{"after":{"a":"x\n","big":` + form + `},"op":"u"}}`, `line 1: after: column "big" was not sent`})
+			wantKept(word, form)
 		}
-		refuse(t, format.Debezium, list, func(s *ingest.Settings) { s.Format.Unavailable = word })
 	}
 	var sent struct {
 		Value struct{ After map[string]json.RawMessage }
@@ -252,36 +255,12 @@ func TestAColumnThatWasNotSentIsRefused(t *testing.T) {
 	}
 	for name, value := range sent.Value.After {
 		if name != "id" && name != "n" && string(value) != "null" {
-			refuse(t, format.Debezium, []refused{{fmt.Sprintf(`{"key":1,"value":{"after":{%q:%s},"op":"u"}}`, name, value), "was not sent"}})
+			wantKept("", string(value))
 		}
 	}
 	w := newWorld(t)
 	w.must(w.as(format.Debezium, []byte(`{"key":1,"value":{"after":{"a":"__debezium_unavailable_value is a word","b":[95,95]},"op":"u"}}`)))
-}
-
-// TestAnUpdateMayLackColumnsWithFoldPartial: the row then has only those that were sent. A row with a new
-// key is refused, because the topic has its older value under another one.
-func TestAnUpdateMayLackColumnsWithFoldPartial(t *testing.T) {
-	const unsent = `"__debezium_unavailable_value"`
-	w := newWorld(t, "fold=partial")
-	w.must(w.as(format.Debezium, []byte(`{"key":{"id":1},"value":{"after":{"id":1,"n":1.50,"text":"long","tags":["a"]},"op":"c"}}
-{"key":{"id":1},"value":{"after":{"id":1, "n":2.50, "text":`+unsent+`, "tags":[`+unsent+`]},"op":"u"}}`)))
-	w.wantLog("with a key",
-		`{"id":"0:0","key":"{\"id\":1}","value":"{\"id\":1,\"n\":1.50,\"text\":\"long\",\"tags\":[\"a\"]}"}`,
-		`{"id":"0:1","key":"{\"id\":1}","value":"{\"id\":1,\"n\":2.50}"}`)
-	for text, want := range map[string]string{
-		`{"key":{"id":2},"value":{"after":{"id":2,"text":` + unsent + `},"op":"c"}}`:                       `line 1: after: column "text" was not sent, and the row has a new key`,
-		`{"key":null,"value":{"before":{"id":1},"after":{"id":2,"text":` + unsent + `},"op":"u"}}`:         `line 1: after: column "text" was not sent, and the row has a new key`,
-		`{"key":null,"value":{"before":{"id":"a"},"after":{"id":` + unsent + `,"text":"short"},"op":"u"}}`: `line 1: after: there is no "id"`,
-	} {
-		var options []func(*ingest.Settings)
-		if strings.HasPrefix(text, `{"key":null`) {
-			options = append(options, keyed("id"))
-		}
-		if _, err := newWorld(t, "fold=partial").as(format.Debezium, []byte(text), options...); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s came to %v, want %s", text, err, want)
-		}
-	}
+	w.wantLostValue("values that only resemble the word", false)
 }
 
 // TestTruncateDeletesTheKeysOfItsTable has tables of a topic of their own, and such that share one.
@@ -351,7 +330,7 @@ func TestEventsOfABatchKeepTheirPlaces(t *testing.T) {
 // TestARejectedEventStaysAsItCame has blanks, which messages lose.
 func TestARejectedEventStaysAsItCame(t *testing.T) {
 	w := newWorld(t)
-	const key, value = `{ "id" : 1 }`, `{ "id" : 1, "n" : "__debezium_unavailable_value" }`
+	const key, value = `{ "id" : 1 }`, `{ "id" : 1, "op" : "c", "source" : { } }`
 	var got []string
 	w.must(w.as(format.KafkaLog, plainBatch(7, sent(0, key, value)).bytes(), changeEvents, unwrapped, func(s *ingest.Settings) {
 		s.Reject = func(_ context.Context, rejects []segments.Message) error {

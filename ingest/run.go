@@ -140,7 +140,7 @@ type openFunc func(*manifest.Manifest) (*format.Reader, error)
 func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 	return func(m *manifest.Manifest) (*format.Reader, error) {
 		s.Format.Partial, s.Format.KeysAsWritten = fold.Of(m.Settings).Merges(), s.Format.KeysAsWritten || m.Upgraded
-		s.Format.EmptyDeletes = m.Settings.EmptyIsTombstone
+		s.Format.EmptyDeletes, s.Format.AcceptUnsent = m.Settings.EmptyIsTombstone, true
 		if s.Format.Partial {
 			types, err := m.DeclaredTypes(ctx)
 			if err != nil {

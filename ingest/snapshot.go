@@ -167,6 +167,9 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 	var rec format.Record
 	n := 0
 	for err = records.Next(&rec); err != io.EOF; err = records.Next(&rec) {
+		if err == nil && len(rec.Omissions) > 0 {
+			err = unit.BadRecord(&rec, fmt.Errorf("column %q was not sent, and a snapshot needs whole rows", rec.Omissions[0].Columns[0]))
+		}
 		if err == nil {
 			err = s.take(&rec, unit, m.Settings.EmptyIsTombstone)
 		}

@@ -40,6 +40,12 @@ type Append struct {
 	// a doubt that a snapshot settles must not be raised for a record in the middle of the segments.
 	Snapshots []SnapshotStep
 
+	LostValues LostValues // is applied after Snapshots
+
+	// CopiedFrom is the version from whose rows the segments have values, if they have any. The append conflicts with
+	// each later erasure, so that it cannot bring an erased value back.
+	CopiedFrom segments.Null[Version]
+
 	// Transactions are the intervals that have changed, as txnfilter.State.Changed returns them.
 	// Aborts are those of the new markers.
 	Transactions []txnfilter.Interval
@@ -51,6 +57,9 @@ func (Append) kind() string { return "append" }
 func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if m.Last != e.After {
 		return conflict("its last entry is %s, not %s", m.Last, e.After)
+	}
+	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
+		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
 	if len(e.Segments) == 0 && len(e.Sources)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Reading.Text == "" && e.Comparison == nil {
 		return broken("an append without segments")
@@ -71,6 +80,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	}
 	m.raise(e.Doubts)
 	m.followSnapshots(e.Snapshots)
+	e.LostValues.apply(m)
 	var producers []change[Producer]
 	for _, p := range e.Producers {
 		producers = append(producers, put(p))

@@ -1,6 +1,8 @@
 package manifest
 
 import (
+	"slices"
+
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -15,7 +17,15 @@ type Resending struct {
 
 	// IsReady is set once an event has shown that the next snapshot to end was read from its first row.
 	IsReady bool `json:"ready,omitzero"`
+
+	// Rows are the keys whose rows lack a value. Unless there are more than these, the doubt also ends when each has
+	// been written whole or deleted. As in an Erasure, a digest does not reveal its key.
+	Rows        []segments.Digest `json:"rows,omitempty"`
+	HasMoreRows bool              `json:"more_rows,omitzero"`
 }
+
+// maxLostRows bounds Resending.Rows, which each version repeats.
+const maxLostRows = 100
 
 // SnapshotStep is what some consecutive events of an Append say about the snapshots of their stream.
 type SnapshotStep struct {
@@ -59,5 +69,48 @@ func (r Resending) after(steps []SnapshotStep) (_ Resending, isComplete bool) {
 // join returns the state after another case of the doubt.
 func (r Resending) join(next Resending) Resending {
 	next.NotBefore = max(r.NotBefore, next.NotBefore)
+	next.Rows, next.HasMoreRows = slices.Concat(r.Rows, next.Rows), r.HasMoreRows || next.HasMoreRows
+	if next.HasMoreRows || len(next.Rows) > maxLostRows {
+		next.Rows, next.HasMoreRows = nil, true // only a snapshot can settle the doubt now
+	}
 	return next
+}
+
+// LostValues is what the rows of an Append change about the doubt DoubtLostValue.
+type LostValues struct {
+	Repaired []segments.Digest // keys of Manifest.LostRows that are whole or deleted now
+	Rows     []segments.Digest // other keys, whose rows lack a value now
+	Reason   string            // of the doubt, if there are Rows
+}
+
+// Doubts returns the doubt that is raised, if any.
+func (e LostValues) Doubts() []Doubt {
+	if len(e.Rows) == 0 {
+		return nil
+	}
+	// An update is outside of snapshots, so the next one is read from its first row.
+	return []Doubt{{Kind: DoubtLostValue, Reason: e.Reason, Resending: Resending{IsReady: true, Rows: e.Rows}}}
+}
+
+// LostRows returns the keys whose rows must be repaired to end the doubt DoubtLostValue, if these are known.
+func (m *Manifest) LostRows() []segments.Digest {
+	for _, d := range m.Doubts {
+		if d.Kind == DoubtLostValue {
+			return d.Resending.Rows
+		}
+	}
+	return nil
+}
+
+func (e LostValues) apply(m *Manifest) {
+	if len(e.Repaired) > 0 && len(m.LostRows()) > 0 {
+		left := slices.DeleteFunc(slices.Clone(m.LostRows()), func(key segments.Digest) bool { return slices.Contains(e.Repaired, key) })
+		i := slices.IndexFunc(m.Doubts, func(d Doubt) bool { return d.Kind == DoubtLostValue })
+		m.Doubts = slices.Clone(m.Doubts)
+		m.Doubts[i].Resending.Rows = left
+		if len(left) == 0 {
+			m.Doubts = slices.Delete(m.Doubts, i, i+1)
+		}
+	}
+	m.raise(e.Doubts())
 }

@@ -40,7 +40,7 @@ func TestATableIsThatOfTheDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic, err := ledgerfold.New(store, manifest.Env{}).Create(ctx, "customers", "fold=partial", "segment_bytes=64KiB")
+	topic, err := ledgerfold.New(store, manifest.Env{}).Create(ctx, "customers", "segment_bytes=64KiB")
 	if err != nil {
 		t.Fatal(err)
 	}

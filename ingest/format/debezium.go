@@ -28,7 +28,8 @@ type eventDecoder struct {
 	eventParser
 	keyColumns []mapping.Path // for events that have no key
 	keyMaker   *mapping.KeyMaker
-	mayLack    bool // an update may lack the columns that were not sent
+	mayLack    bool // a row may lack the columns that were not sent
+	isPartial  bool // see Settings.Partial
 
 	newKey, oldKey []byte // memory for keys that are taken from rows
 }
@@ -39,7 +40,9 @@ type change struct {
 	event   EventKind
 	message segments.Message // with the key and the times of the event, and the row or a nil value
 	oldKey  []byte           // is deleted first, if an update has changed the key
-	unsent  []string         // columns that the database has not sent, and that the row lacks
+
+	omission   *Omission // nil unless the row lacks columns that the database has not sent
+	wasRefused bool      // see Record.WasRefused
 
 	// These fields are also set for an event that is refused, as far as it was understood.
 	wrapper      *wrapper // has the schema of the value; may be nil
@@ -60,7 +63,7 @@ const (
 
 func newEventDecoder(s *Settings) *eventDecoder {
 	columns, _ := mapping.ParseKey(s.Key) // settings are valid
-	d := &eventDecoder{keyColumns: columns, keyMaker: mapping.NewKeyMaker(columns, !s.NoNullKeys), mayLack: s.Partial}
+	d := &eventDecoder{keyColumns: columns, keyMaker: mapping.NewKeyMaker(columns, !s.NoNullKeys), mayLack: s.AcceptUnsent || s.Partial, isPartial: s.Partial}
 	d.init(s)
 	return d
 }
@@ -160,13 +163,13 @@ func (d *eventDecoder) upsert(c *change, before, after jsontext.Value, isUpdate 
 		return fmt.Errorf("after: %w", err)
 	}
 	// The quick test needs compact JSON, which a document of MongoDB may not be.
+	var unsent []string
 	if !isObject(after) || d.unsent.mayBeIn(row) {
-		c.unsent = d.unsent.in(row)
+		unsent = d.unsent.in(row)
 	}
-	if len(c.unsent) > 0 {
+	if len(unsent) > 0 {
 		if !d.mayLack {
-			return fmt.Errorf("after: column %q was not sent, because the update has not changed it; "+
-				"set fold=partial for the topic, so that it keeps the older value, or %s", c.unsent[0], sendAll)
+			return fmt.Errorf("after: column %q was not sent, because the update has not changed it; %s", unsent[0], sendAll)
 		}
 		row = partial.Without(row, func(value []byte) bool { return d.unsent.isIn(value) })
 	}
@@ -179,8 +182,9 @@ func (d *eventDecoder) upsert(c *change, before, after jsontext.Value, isUpdate 
 		}
 		c.oldKey = d.changedKey(before, c.message.Key)
 	}
-	if len(c.unsent) > 0 && (!isUpdate || c.oldKey != nil) {
-		return fmt.Errorf("after: column %q was not sent, and the row has a new key, under which the topic has no older value; %s", c.unsent[0], sendAll)
+	if len(unsent) > 0 {
+		c.omission = d.omissionOf(c, unsent, isUpdate)
+		c.wasRefused = !d.isPartial || !isUpdate || c.oldKey != nil
 	}
 	c.kind, c.message.Value = rowChange, row
 	return nil

@@ -72,6 +72,11 @@ func (f *dropping) Next(rec *Record) error {
 	if len(rec.Unsent) > 0 {
 		rec.Unsent = slices.DeleteFunc(slices.Clone(rec.Unsent), f.dropper.DropsColumn)
 	}
+	for i := range rec.Omissions {
+		omission := &rec.Omissions[i]
+		omission.Columns = slices.DeleteFunc(slices.Clone(omission.Columns), f.dropper.DropsColumn)
+	}
+	rec.Omissions = slices.DeleteFunc(rec.Omissions, func(o Omission) bool { return len(o.Columns) == 0 })
 	return nil
 }
 

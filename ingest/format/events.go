@@ -22,8 +22,9 @@ type events struct {
 	vanished     vanished
 
 	// Of the current record.
-	messages []segments.Message
-	unsent   []string // columns that the last message lacks
+	messages  []segments.Message
+	unsent    []string // columns that the last message lacks
+	omissions []Omission
 }
 
 func newEvents(s *Settings) *events {
@@ -60,7 +61,7 @@ func (f *events) accept(rec *Record, c *change) bool {
 	return true
 }
 
-func (f *events) begin() { f.messages, f.unsent = f.messages[:0], nil }
+func (f *events) begin() { f.messages, f.unsent, f.omissions = f.messages[:0], nil, nil }
 
 // apply remembers what a change says about the input, and adds its messages. Remembering it twice does no harm.
 func (f *events) apply(rec *Record, c *change) error {
@@ -79,15 +80,16 @@ func (f *events) apply(rec *Record, c *change) error {
 	if c.oldKey != nil {
 		deleted := c.message
 		deleted.Key, deleted.Value = c.oldKey, nil
-		f.add(&deleted, nil)
+		f.add(&deleted)
 	}
 	switch c.kind {
 	case rowChange:
-		f.add(&c.message, c.unsent)
+		f.add(&c.message)
+		f.noteOmission(rec, c)
 		rec.Event = max(rec.Event, f.eventOf(c))
 	case truncation:
 		f.truncate(rec, *c.table)
-		f.add(&c.message, nil)
+		f.add(&c.message)
 	case noDocument:
 		return f.vanished.add(c.message.Key)
 	case keylessNull:
@@ -111,8 +113,22 @@ func (f *events) eventOf(c *change) EventKind {
 	return c.event
 }
 
-func (f *events) add(m *segments.Message, unsent []string) {
-	f.messages, f.unsent = append(f.messages, *m), unsent
+// noteOmission notes what the message that was added last lacks.
+func (f *events) noteOmission(rec *Record, c *change) {
+	if c.omission == nil {
+		return
+	}
+	omission := *c.omission
+	omission.Batch = c.message.Position.Batch
+	if c.oldKey != nil {
+		omission.Batch = 1 // behind the delete; see makeBatch
+	}
+	f.omissions, f.unsent = append(f.omissions, omission), omission.Columns
+	rec.WasRefused = rec.WasRefused || c.wasRefused
+}
+
+func (f *events) add(m *segments.Message) {
+	f.messages, f.unsent = append(f.messages, *m), nil
 	if len(f.vanished) > 0 {
 		delete(f.vanished, string(m.Key))
 	}
@@ -124,7 +140,7 @@ func (f *events) end(rec *Record) {
 		rec.Batch = true
 		makeBatch(f.messages)
 	}
-	rec.Messages, rec.Unsent = f.messages, f.unsent
+	rec.Messages, rec.Unsent, rec.Omissions = f.messages, f.unsent, f.omissions
 	rec.hasTypedKeys = !f.decoder.keysAsWritten
 	if !f.decoder.isUnwrapped {
 		rec.Types = rowType(rec.Types)

@@ -103,6 +103,13 @@ type Record struct {
 	// Unsent names the columns that the database has not sent, and that the row of the last message lacks.
 	Unsent []string
 
+	// Omissions has an entry for each message with such columns.
+	Omissions []Omission
+
+	// WasRefused says that release 4eccab7 has taken the record for a bad one because of such columns. Unlike with
+	// WasBad, only the checksums of that release and earlier ones have its Text.
+	WasRefused bool
+
 	hasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
 
 	// Types is what the input declares of the values, or nil. It is the same pointer while they stay the same.
@@ -258,8 +265,12 @@ type Settings struct {
 	Unwrapped   bool   // of Debezium: values are rows, which a transform took out of their events
 	Unavailable string // of Debezium: its setting unavailable.value.placeholder, if it is not the default
 
-	// Partial accepts updates of Debezium that lack the columns that the database has not sent. Their rows
-	// have no such columns. Package ingest sets it for topics that keep the older values.
+	// AcceptUnsent accepts events of Debezium that lack the columns that the database has not sent. Their rows
+	// have no such columns; see Record.Omissions. Package ingest sets it, and fills the columns in.
+	AcceptUnsent bool
+
+	// Partial is for topics in which the fields that a value lacks keep their older values. It implies AcceptUnsent.
+	// Package ingest sets it.
 	Partial bool
 
 	// BinaryColumns are those that earlier inputs of such a topic have declared as bytes. Package ingest sets it.

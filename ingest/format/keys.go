@@ -42,6 +42,7 @@ func (f *eventKeys) Next(rec *Record) error {
 		f.keys = append(f.keys, key...)
 		f.messages[i].Key = f.keys[len(f.keys)-len(key) : len(f.keys) : len(f.keys)]
 	}
+	f.spellOldKeys(rec)
 	if len(f.messages) > 0 {
 		if rec.Former == nil {
 			rec.Former = rec.Messages
@@ -49,4 +50,15 @@ func (f *eventKeys) Next(rec *Record) error {
 		rec.Messages = f.messages
 	}
 	return nil
+}
+
+// spellOldKeys spells the old keys of rows that lack columns. They must not change the spelling of the topic.
+func (f *eventKeys) spellOldKeys(rec *Record) {
+	for i := range rec.Omissions {
+		if omission := &rec.Omissions[i]; omission.OldKey != nil {
+			trial := keyspell.Speller{Spelling: f.speller.Spelling}
+			key, _ := trial.SpellEvent(omission.OldKey) // a key that does not fit finds no row
+			omission.OldKey = bytes.Clone(key)
+		}
+	}
 }

@@ -162,7 +162,7 @@ func (f *oracle) message(rec *Record, m segments.Message) (err error) {
 		if isNull(event.After) {
 			return fmt.Errorf(`op %s without a row in "after": nothing says what the row is now`, event.Op)
 		}
-		return f.row(m, event.Before, event.After, event.Op == "u")
+		return f.row(m, event.Before, event.After)
 	case "d":
 		return f.delete(m, "before", event.Before)
 	case "m": // a message that a program wrote into the database's log
@@ -202,7 +202,7 @@ func (f *oracle) null(m segments.Message) error {
 
 // row adds the row that a change left. Without a key of its own the row may have had
 // another key before: that one is deleted.
-func (f *oracle) row(m segments.Message, before, after jsontext.Value, isUpdate bool) error {
+func (f *oracle) row(m segments.Message, before, after jsontext.Value) error {
 	row, lacks, err := f.sentRow(after)
 	key := m.Key
 	if err == nil && key == nil {
@@ -210,12 +210,8 @@ func (f *oracle) row(m segments.Message, before, after jsontext.Value, isUpdate 
 			// The row before the change may lack the key, if that did not change.
 			if old, oldErr := f.keyOf(before, f.written.Before); oldErr == nil && !bytes.Equal(old, key) {
 				f.add(m, old, nil)
-				isUpdate = false
 			}
 		}
-	}
-	if err == nil && len(lacks) > 0 && !isUpdate {
-		err = fmt.Errorf("column %q was not sent, and the row has a new key, under which the topic has no older value; %s", lacks[0], sendAll)
 	}
 	if err != nil {
 		return fmt.Errorf("after: %w", err)
@@ -260,7 +256,7 @@ func (f *oracle) unwrapped(m segments.Message, value jsontext.Value) error {
 	if s := string(added.Deleted); s == `"true"` || s == "true" || string(added.Op) == `"d"` {
 		return f.delete(m, "row", value)
 	}
-	return f.row(m, nil, value.Clone(), string(added.Op) != `"c"`) // the record stays as it came
+	return f.row(m, nil, value.Clone()) // the record stays as it came
 }
 
 // add adds a message; a nil value deletes.
@@ -302,8 +298,7 @@ func (f *oracle) sentRow(row jsontext.Value) (text []byte, lacks []string, err e
 	case len(lacks) == 0:
 		return text, nil, nil
 	case !f.mayLack:
-		return nil, nil, fmt.Errorf("column %q was not sent, because the update has not changed it; "+
-			"set fold=partial for the topic, so that it keeps the older value, or %s", lacks[0], sendAll)
+		return nil, nil, fmt.Errorf("column %q was not sent, because the update has not changed it; %s", lacks[0], sendAll)
 	}
 	return partial.Without(text, func(value []byte) bool { return f.unsent.isIn(value) }), lacks, nil
 }

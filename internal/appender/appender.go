@@ -26,11 +26,12 @@ type Appender struct {
 	baseAt time.Time // when it was the latest version
 	tail   *tail
 
-	segment segment
-	pair    pair
-	types   rowTypes
-	reading manifest.Reading // that the next commit stores
-	doubts  *doubt.Pending   // likewise
+	segment    segment
+	pair       pair
+	keyUpdates keyUpdates
+	types      rowTypes
+	reading    manifest.Reading // that the next commit stores
+	doubts     *doubt.Pending   // likewise
 
 	upload      *upload  // of the segment before, until it is settled
 	lost        []string // objects of tries that met a conflict
@@ -150,6 +151,7 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if in.isBatched && (rec.ID.Valid || rec.Offset.Valid) {
 		return ErrNeedsOwnCommit
 	}
+	a.keyUpdates.see(rec)
 	if err := a.makeRoom(ctx, rec); err != nil {
 		return err
 	}

@@ -1,21 +1,17 @@
 package appender
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
-	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Two kinds of events of a change stream lack something that only the topic has: a delete without a time, and an
-// update without some columns. Their keys are looked up for a whole segment, which takes few requests.
+// A delete of a change stream can lack its time, which only the topic has. The keys of such deletes are looked up for
+// a whole segment, which takes few requests. wholerows.go does the same for updates that lack columns.
 
 // lookupKeys is how many keys are looked up at once.
 const lookupKeys = 4096
@@ -92,26 +88,4 @@ func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed
 		}
 	}
 	return w.Seal(u.covers)
-}
-
-// checkUnsent warns of the rows that lack a column after a commit, because the value that had it has expired or
-// was erased. To refuse their updates would stop the stream for good, and bring no column back.
-func (a *Appender) checkUnsent(ctx context.Context, m *manifest.Manifest, unsent map[string][]string) {
-	if len(unsent) == 0 || m.ValuesSince == 0 && m.ErasedIn == 0 {
-		return
-	}
-	rows, example := 0, ""
-	err := a.lookUp(ctx, slices.Sorted(maps.Keys(unsent)), func(key string, row *segments.Message) {
-		if column, lacks := partial.Lacks(row.Value, unsent[key]); lacks {
-			rows++
-			example = cmp.Or(example, fmt.Sprintf("column %q of key %q", column, key))
-		}
-	})
-	switch {
-	case err != nil:
-		a.Warn("some updates lack columns, and it is not known whether the topic still has their older values: %v", err)
-	case rows > 0:
-		a.Warn("%d rows lack a column that their update has not sent, as %s: the topic has no older value, which may have expired or been erased. "+
-			"Set value_retention=forever or ALTER TABLE ... REPLICA IDENTITY FULL, and take a new snapshot", rows, example)
-	}
 }

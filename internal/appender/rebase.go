@@ -98,7 +98,6 @@ func (a *Appender) addAgain(ctx context.Context, sealed *segments.Sealed, lost s
 		}
 		return nil
 	}
-	a.segment.unsent = lost.unsent
 	hasDropped := a.input.result.Duplicates > 0
 	var messages []segments.Message
 	for m, err := range messagesOf(ctx, sealed, segments.All) {
@@ -156,6 +155,9 @@ func (a *Appender) checkSequences(ctx context.Context, rec *Record) error {
 func (o origin) record(rows []segments.Message) *Record {
 	at := rows[0].Position
 	rec := &Record{Line: o.line, Batch: o.isBatch, IsChange: o.isChange, Event: o.event}
+	if o.omissions != nil {
+		rec.Omissions = *o.omissions
+	}
 	switch {
 	case o.hasOffset:
 		rec.Offset = segments.Some(at.Entry)

@@ -3,7 +3,6 @@ package appender
 import (
 	"context"
 	"iter"
-	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -22,9 +21,6 @@ type segment struct {
 
 	snapshots []manifest.SnapshotStep // of its change events
 
-	// unsent has, by key, the columns that its last update lacks.
-	unsent map[string][]string
-
 	// timedNow are the positions whose publish time comes from the input, and equals the clock of the run.
 	timedNow map[segments.Position]bool
 
@@ -40,6 +36,23 @@ type origin struct {
 	event format.EventKind
 
 	isBatch, hasID, hasOffset, isChange bool
+
+	omissions *[]format.Omission // nil if there are none; a pointer keeps the many origins small
+}
+
+// originsOfRows follows the rows of a segment in order.
+type originsOfRows struct {
+	left []origin
+	rows int32 // that the first of these has had
+}
+
+// next returns the origin of the next row.
+func (o *originsOfRows) next() *origin {
+	if o.rows == o.left[0].rows {
+		o.left, o.rows = o.left[1:], 0
+	}
+	o.rows++
+	return &o.left[0]
 }
 
 // beginSegment makes an empty segment.
@@ -79,8 +92,8 @@ func (s *segment) note(rec *Record, sum added) {
 	if rec.Event >= format.StreamedEvent {
 		s.noteSnapshot(manifest.SnapshotStep{IsEnd: rec.Event == format.SnapshotEnd, Time: rec.Messages[0].PublishTime})
 	}
-	if len(rec.Unsent) > 0 {
-		s.noteUnsent(string(rec.Messages[len(rec.Messages)-1].Key), slices.Clone(rec.Unsent))
+	if len(rec.Omissions) > 0 {
+		s.origins[len(s.origins)-1].omissions = new(rec.Omissions)
 	}
 }
 
@@ -91,13 +104,6 @@ func (s *segment) noteSnapshot(step manifest.SnapshotStep) {
 		return
 	}
 	s.snapshots = append(s.snapshots, step)
-}
-
-func (s *segment) noteUnsent(key string, columns []string) {
-	if s.unsent == nil {
-		s.unsent = make(map[string][]string)
-	}
-	s.unsent[key] = columns
 }
 
 // noteTimes adds the messages of a record with a position to timedNow. Their rows do not tell them from

@@ -25,17 +25,18 @@ type upload struct {
 	covers  segments.Range
 	first   manifest.CommitID // of its tries
 	change  manifest.Change
-	edit    manifest.Append // without the segment and its ledgers
+	edit    manifest.Append // put adds the segments and their ledgers
 	began   time.Time
 
 	line int64 // of the last record that it covers
 
 	isContinued func(ledger int64) bool
+	lostRows    []segments.Digest // keys whose rows lack a value in the version before
 
 	sending sync.WaitGroup // of what follows
 	isOver  atomic.Bool
 	sealed  *segments.Sealed
-	made    manifest.Segment
+	own     []string           // objects that it has certainly created
 	version *manifest.Manifest // that Commit has returned
 	lost    []string           // objects that no version names, nor will
 	err     error
@@ -49,7 +50,7 @@ func (a *Appender) cut(ctx context.Context, line int64, first manifest.CommitID,
 	u := &upload{
 		segment: a.segment, covers: segments.Range{After: a.base.Last, Through: a.tail.last}, line: line,
 		first: first, change: a.change(first.Again(try), nil), edit: a.tail.edit(a.base.Last), began: a.topic.Now(),
-		isContinued: a.tail.continued(),
+		isContinued: a.tail.continued(), lostRows: a.base.LostRows(),
 	}
 	u.change.Try = try
 	u.edit.Reading, u.edit.Types = a.reading, a.types.all()
@@ -69,12 +70,10 @@ func (a *Appender) mayOverlap(u *upload) bool {
 // send does an upload. Of the run it reads only what never changes.
 func (a *Appender) send(ctx context.Context, u *upload) {
 	defer u.isOver.Store(true)
-	own, err := a.put(ctx, u)
-	if err != nil {
-		u.lost, u.err = own, err
+	if err := a.put(ctx, u); err != nil {
+		u.lost, u.err = u.own, err
 		return
 	}
-	u.edit.Segments, u.edit.Ledgers = []manifest.Segment{u.made}, u.sealed.Ledgers
 	for i, l := range u.edit.Ledgers {
 		u.edit.Ledgers[i].Continued = u.isContinued(l.Ledger)
 	}
@@ -82,35 +81,53 @@ func (a *Appender) send(ctx context.Context, u *upload) {
 	switch {
 	case errors.Is(u.err, manifest.ErrUnknown):
 	case errors.Is(u.err, manifest.ErrConflict), errors.Is(u.err, manifest.ErrFenced), errors.Is(u.err, manifest.ErrTopicNotFound):
-		u.lost = own
+		u.lost = u.own
 	}
 }
 
-// put seals the segment, and puts its objects. A put that failed may have created the object, or found that of
-// another writer. So it returns what was certainly created here, and may be deleted; a collection finds the rest.
-func (a *Appender) put(ctx context.Context, u *upload) (own []string, err error) {
+// put seals the segment, completes its change events, and puts the result.
+func (a *Appender) put(ctx context.Context, u *upload) (err error) {
 	if u.sealed, err = u.segment.writer.Seal(u.covers); err != nil {
-		return nil, err
+		return err
 	}
-	stored, err := a.timeDeletes(ctx, u)
+	u.edit.Ledgers = u.sealed.Ledgers
+	timed, err := a.timeDeletes(ctx, u)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	object, index := manifest.SegmentKeys(a.job, string(u.change.Commit), u.covers.After) // new for each try, also if a job id comes twice
-	u.made = manifest.Segment{Range: u.covers, Object: object, Index: index, Info: stored.Info, RowBytes: u.segment.writer.Bytes()}
-	u.edit.HasEventNanos = stored.HasEventNanos
+	whole, err := a.planWholeRows(ctx, u, timed)
+	if err != nil {
+		return err
+	}
+	if whole == nil {
+		return a.putSegment(ctx, u, timed, u.covers, u.segment.writer.Bytes())
+	}
+	defer whole.older.Close()
+	pieces := a.newPieces(u)
+	if err := whole.write(ctx, &u.edit, func(m *segments.Message) error { return pieces.add(ctx, m) }); err != nil {
+		return err
+	}
+	return pieces.put(ctx, u.covers.Through)
+}
+
+// putSegment puts the objects of a segment, and adds it to the edit. A put that failed may have created the object, or found
+// that of another writer. So the upload owns only what was certainly created here; a collection finds the rest.
+func (a *Appender) putSegment(ctx context.Context, u *upload, sealed *segments.Sealed, covers segments.Range, rowBytes int64) (err error) {
+	object, index := manifest.SegmentKeys(a.job, string(u.change.Commit), covers.After) // new for each try, also if a job id comes twice
+	u.edit.Segments = append(u.edit.Segments, manifest.Segment{Range: covers, Object: object, Index: index, Info: sealed.Info, RowBytes: rowBytes})
+	u.edit.HasEventNanos = u.edit.HasEventNanos || sealed.HasEventNanos
 	var putting sync.WaitGroup
 	var ownsObject bool
-	putting.Go(func() { ownsObject, err = a.topic.PutOwn(ctx, object, stored.Data) })
-	ownsIndex, indexErr := a.topic.PutOwn(ctx, index, stored.Index)
+	putting.Go(func() { ownsObject, err = a.topic.PutOwn(ctx, object, sealed.Data) })
+	ownsIndex, indexErr := a.topic.PutOwn(ctx, index, sealed.Index)
 	putting.Wait()
 	if ownsIndex {
-		own = append(own, index)
+		u.own = append(u.own, index)
 	}
 	if ownsObject {
-		own = append(own, object)
+		u.own = append(u.own, object)
 	}
-	return own, cmp.Or(indexErr, err)
+	return cmp.Or(indexErr, err)
 }
 
 // settle waits for an upload, and returns its error. Without one, the run counts the segment as added.
@@ -124,22 +141,25 @@ func (a *Appender) settle(ctx context.Context, u *upload) error {
 	if u.err != nil {
 		return u.err
 	}
-	m, made := u.version, &u.made
+	m := u.version
 	if first := u.sealed.Ledgers[0]; !result.HasRows() {
 		result.First = segments.At(first.Ledger, first.First)
 	}
-	result.Last = made.Range.Through
+	result.Last = u.covers.Through
 	result.Messages += u.segment.messages
 	result.Gaps += u.segment.gaps
-	if latest := made.Info.MaxPublish; latest > m.LatestPublish(a.now) {
-		result.Ahead = max(result.Ahead, latest)
+	for i := range u.edit.Segments {
+		if latest := u.edit.Segments[i].Info.MaxPublish; latest > m.LatestPublish(a.now) {
+			result.Ahead = max(result.Ahead, latest)
+		}
 	}
 	result.Lines, result.Version = u.line, m.Version
 	a.base, a.baseAt = m, u.began
 	a.input.Committed(ctx)
-	a.input.Events.Committed(made, u.line, m.Version)
-	a.doubts.Tell(u.edit.Doubts, m)
-	a.checkUnsent(ctx, m, u.segment.unsent)
+	for i := range u.edit.Segments {
+		a.input.Events.Committed(&u.edit.Segments[i], u.line, m.Version)
+	}
+	a.doubts.Tell(append(u.edit.LostValues.Doubts(), u.edit.Doubts...), m)
 	return nil
 }
 

@@ -112,5 +112,8 @@ func TestMessagesWithASchemaBecomeJSON(t *testing.T) {
 	if got := p.run("", "reader", "read", "rejects", "--fields", "key,value"); got != rejected {
 		t.Errorf("got %s", got)
 	}
-	run(6, `column "amount" was not sent`, "events", secret, "--value", "debezium")
+	run(0, `"messages":2`, "events", secret, "--value", "debezium")
+	if got := p.run("", "reader", "read", "events", "--fields", "value"); strings.Count(got, "12345678901234567890.10") != 2 {
+		t.Errorf("an unsent decimal has not kept its value: %s", got)
+	}
 }

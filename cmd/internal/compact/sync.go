@@ -43,7 +43,6 @@ func SyncCommand(format TableFormat) program.Command {
   sources:
     - from: kafka://broker:9092/shop.public.*
       value: debezium
-      set: {fold: partial}
     - {from: s3://exports/stock/, topic: stock, key: id, delete-when: Op=D}
 
 A cycle finds the sources, creates their topics, ingests, compacts and publishes. It trims, collects

@@ -35,14 +35,20 @@ type runningSums []manifest.Fingerprint
 
 // add adds a record, whose fingerprint has a digest, and returns the sum through it.
 func (s *runningSums) add(rec *appender.Record, digest uint64) uint64 {
-	sum := mix(mix(s.last().Digest, uint64(rec.Line)), digest)
+	sum := sumWith(s.last().Digest, rec, digest)
+	*s = append(*s, manifest.Fingerprint{Line: rec.Line, Digest: sum})
+	return sum
+}
+
+// sumWith returns the sum through a record, from the sum before it.
+func sumWith(before uint64, rec *appender.Record, digest uint64) uint64 {
+	sum := mix(mix(before, uint64(rec.Line)), digest)
 	if rec.Mark.Valid || rec.Batch {
 		sum = mix(sum, rec.Mark.V)
 	}
 	for i := range rec.Messages {
 		sum = mixHeaders(sum, &rec.Messages[i])
 	}
-	*s = append(*s, manifest.Fingerprint{Line: rec.Line, Digest: sum})
 	return sum
 }
 

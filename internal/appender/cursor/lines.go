@@ -30,10 +30,11 @@ type lines struct {
 	known     *checksum       // of the source
 	confirmed manifest.Source // the source without the commit under way
 	sums      runningSums
-	hasBad    bool // some lines are bad records
-	isChecked bool // the input has the lines of the source
-	isOutrun  bool // since this run began, another one has counted lines beyond those read here
-	needsSum  bool // the source gets its checksum even without new lines
+	formerSum segments.Null[uint64] // as release 4eccab7 has made it, once that differs; see Record.WasRefused
+	hasBad    bool                  // some lines are bad records
+	isChecked bool                  // the input has the lines of the source
+	isOutrun  bool                  // since this run began, another one has counted lines beyond those read here
+	needsSum  bool                  // the source gets its checksum even without new lines
 
 	unended       *unended // the last record, if it may grow
 	markedUnended *unended
@@ -139,6 +140,7 @@ func (c *lines) addToSum(ctx context.Context, rec *appender.Record, digest uint6
 	if c.isChecked {
 		return nil
 	}
+	c.addToFormerSum(rec, before, digest)
 	c.sums.forget(rec.Line)
 	if rec.Line <= counted {
 		if err := c.pass(ctx, rec); err != nil || rec.Line < counted {
@@ -149,13 +151,26 @@ func (c *lines) addToSum(ctx context.Context, rec *appender.Record, digest uint6
 	switch {
 	case c.known == nil:
 		return c.findPassed(ctx)
-	case rec.Line == counted && sum == c.known.Sum:
+	case rec.Line == counted && (sum == c.known.Sum || c.formerSum == segments.Some(c.known.Sum)):
 		c.passed.messages = nil
 		return nil
 	case rec.Line == counted && c.known.Unended.grewTo(rec, before):
 		return c.correct(ctx, rec)
 	}
 	return c.errOtherLines(1, counted)
+}
+
+// addToFormerSum follows the checksum of a release that has rejected the events with unsent columns.
+func (c *lines) addToFormerSum(rec *appender.Record, before, digest uint64) {
+	if c.formerSum.Valid {
+		before = c.formerSum.V
+	}
+	switch {
+	case rec.WasRefused:
+		c.formerSum = segments.Some(sumWith(before, &appender.Record{Line: rec.Line}, digestOfBad(rec)))
+	case c.formerSum.Valid:
+		c.formerSum.V = sumWith(before, rec, digest)
+	}
 }
 
 func (c *lines) Lookup(_ context.Context, rec *appender.Record) (appender.Verdict, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -89,7 +90,7 @@ func (p *positions) Lookup(ctx context.Context, rec *appender.Record) (v appende
 	if err == nil && !p.isAbove(rec.ID.V) {
 		// A record that was skipped, or a truncation that found no rows, has left nothing to compare with.
 		switch hasLedger := p.ledger.Valid; {
-		case rec.Skip != nil && len(rec.Messages) == 0, hasLedger && (rec.MaySkip || rec.Truncates != nil && !has):
+		case rec.WasRefused, rec.Skip != nil && len(rec.Messages) == 0, hasLedger && (rec.MaySkip || rec.Truncates != nil && !has):
 			return appender.Verdict{IsStored: true}, nil
 		case rec.MaySkip:
 			return appender.Verdict{Skip: appender.LateError(rec.ID.V, p.through)}, nil
@@ -246,6 +247,13 @@ func (p *positions) isRowOf(row, m *segments.Message, hasTime bool) bool {
 	return err == nil && segments.FingerprintOf(&without).Is(m, hasTime)
 }
 
+// isCompleted reports whether a stored row was made of a change event by adding columns to it.
+func isCompleted(row, m *segments.Message, hasTime bool) bool {
+	asSent := *row
+	asSent.Value = m.Value
+	return partial.Includes(row.Value, m.Value) && segments.FingerprintOf(&asSent).Is(m, hasTime)
+}
+
 // compareMessages returns an error if the topic has other rows than those of a record that was added
 // before, as far as that is known. Messages that their producers have sent before may have no row.
 func (p *positions) compareMessages(ctx context.Context, rec *appender.Record) error {
@@ -294,7 +302,7 @@ func (p *positions) compareMessages(ctx context.Context, rec *appender.Record) e
 		case row == nil && p.settings.Unit == format.Entries && m.Txn.Valid: // printed ledgers have committed messages only
 		case row == nil:
 			return p.settings.Unit.Bad(rec, appender.LateError(at, p.through))
-		case !p.isRowOf(row, m, hasTime):
+		case !p.isRowOf(row, m, hasTime) && !(rec.Event != format.NoEvent && isCompleted(row, m, hasTime)):
 			return p.settings.Unit.Bad(rec, p.otherError(at))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -36,16 +37,19 @@ type passedLines struct {
 	isUnsure  bool // the topic cannot tell whether it had them
 }
 
-// pass notes the messages of a counted line. Those of producers and transactions may have no row.
+// pass notes the messages of a counted line. Those of producers and transactions may have no row. The row of
+// a change event may have got more columns, or with fold=partial a delete before it.
 func (c *lines) pass(ctx context.Context, rec *appender.Record) error {
 	p := &c.passed
-	p.hasOthers = p.hasOthers || rec.Truncates != nil || rec.Kind.IsMarker()
+	overwrites := rec.Event != format.NoEvent && (c.run.Settings().Fold == manifest.FoldPartial || slices.Contains(c.run.Version().Folds, manifest.FoldPartial))
+	mayDiffer := rec.MaySkip || len(rec.Omissions) > 0 || overwrites && rec.Batch
+	p.hasOthers = p.hasOthers || rec.Truncates != nil || rec.Kind.IsMarker() || overwrites
 	if p.isTooLong || p.isUnsure || rec.Truncates != nil {
 		return nil
 	}
 	former := formerOf(rec)
 	for i := range rec.Messages {
-		if m := &rec.Messages[i]; !m.Sequence.Valid && !m.Txn.Valid && !rec.MaySkip && len(former) == len(rec.Messages) {
+		if m := &rec.Messages[i]; !m.Sequence.Valid && !m.Txn.Valid && !mayDiffer && len(former) == len(rec.Messages) {
 			p.messages = append(p.messages, passed{rec.Line, contents(m), contents(&former[i])})
 		} else {
 			p.hasOthers = true

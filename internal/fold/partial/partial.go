@@ -65,15 +65,51 @@ func HaveSameMembers(a, b []byte) bool {
 	})
 }
 
-// Lacks returns the first of some names of which an object has no top-level member. What is no object lacks none.
-func Lacks(object []byte, names []string) (name string, lacks bool) {
-	all, ok := membersOf(object)
+// Inherit returns the newer object, followed by the members of the older one that have one of some names. A name also
+// stands for itself with a suffix, as a column of bytes has two spellings. lacking are the names that the older object
+// does not have. The result may share the memory of newer.
+func Inherit(older, newer []byte, names []string, suffix string) (object []byte, lacking []string) {
+	was, _ := membersOf(older)
+	all, isObject := membersOf(newer)
+	if !isObject {
+		return newer, names
+	}
 	for _, name := range names {
-		if ok && !slices.ContainsFunc(all, func(m member) bool { return string(m.name) == name }) {
-			return name, true
+		isFound := false
+		for _, m := range was {
+			rest, hasName := bytes.CutPrefix(m.name, []byte(name))
+			isSpelling := hasName && (len(rest) == 0 || string(rest) == suffix)
+			if isSpelling && !m.isUnavailable() && !slices.ContainsFunc(all, m.isNamedAs) {
+				all, isFound = append(all, m), true
+			}
+		}
+		if !isFound {
+			lacking = append(lacking, name)
 		}
 	}
-	return "", false
+	if len(lacking) == len(names) {
+		return newer, lacking
+	}
+	return join(all), lacking
+}
+
+// WithNulls returns the newer object, followed by a null for each member that only the older one has.
+func WithNulls(older, newer []byte) []byte {
+	was, _ := membersOf(older)
+	for i := range was {
+		was[i].value = []byte("null")
+	}
+	return Merge(join(was), newer)
+}
+
+// Includes reports whether an object has each member of another one, with the same bytes.
+func Includes(whole, part []byte) bool {
+	all, isObject := membersOf(whole)
+	some, isOtherObject := membersOf(part)
+	return isObject && isOtherObject && !slices.ContainsFunc(some, func(m member) bool {
+		i := slices.IndexFunc(all, m.isNamedAs)
+		return i < 0 || !bytes.Equal(all[i].value, m.value)
+	})
 }
 
 // Without returns an object without some of its top-level members. If it has none of them, or is no
@@ -93,6 +129,8 @@ type member struct {
 	quoted []byte // the name as it is written
 	value  []byte
 }
+
+func (m *member) isNamedAs(other member) bool { return bytes.Equal(m.name, other.name) }
 
 func (m *member) isUnavailable() bool {
 	s := string(m.value)

@@ -70,8 +70,10 @@ func (w *world) produceToMerge(d dice, records []segments.Message, want []model.
 	for i, m := range records {
 		r, err := w.broker.client.ProduceSync(ctx, &kgo.Record{Topic: to.Topic, Partition: partition, Key: m.Key, Value: m.Value, Timestamp: m.PublishTime.Time()}).First()
 		must(err)
-		want[i].Messages[0].Properties = []segments.Property{
-			{Key: kafka.PartitionProperty, Value: fmt.Append(nil, partition)}, {Key: kafka.OffsetProperty, Value: fmt.Append(nil, r.Offset)},
+		for j := range want[i].Messages {
+			want[i].Messages[j].Properties = []segments.Property{
+				{Key: kafka.PartitionProperty, Value: fmt.Append(nil, partition)}, {Key: kafka.OffsetProperty, Value: fmt.Append(nil, r.Offset)},
+			}
 		}
 	}
 	return to

@@ -3,6 +3,7 @@ package model_test
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -137,8 +138,8 @@ func (w *world) takeImport(d dice) {
 	}
 	w.appended(want)
 	w.reach("import from " + s.name)
-	if lacks && (w.t.ValuesSince > 0 || len(w.t.Erasures) > 0) {
-		same("a warning of a column that is lost", strings.Contains(log.String(), "lack a column"), true)
+	if lacks {
+		same("the doubt of a column that is lost", w.Head().HasDoubt(manifest.DoubtLostValue), true)
 		w.reach("a column that is lost")
 	}
 }
@@ -180,7 +181,11 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 			w.continued[at.Ledger] = true
 		}
 		m.Position, w.imported, at = at, at, at.NextEntry()
-		want = append(want, model.Line{ID: segments.Some(m.Position), Messages: []segments.Message{m}})
+		line := model.Line{ID: segments.Some(m.Position), Messages: []segments.Message{m}}
+		if s.has&changes != 0 && t.Settings.Fold == manifest.FoldPartial && m.Value != nil {
+			line = wholeRow(line, membersOf(t.Get(m.Key, true)))
+		}
+		want = append(want, line)
 		t.Ingest(want[len(want)-1:], "", w.Now)
 		m.Value = sent
 		records = append(records, m)
@@ -235,15 +240,43 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 			m.EventTime, m.EventNanos = t.TimeOfDelete(m.Key)
 			add(m, nil)
 			same("a row is deleted by a null", t.Get(m.Key, true) == nil, true)
-		case t.Settings.Fold == manifest.FoldPartial && d.oneIn(2):
+		case t.Settings.Fold != manifest.FoldFirst && d.oneIn(2):
 			m.Value = fmt.Appendf(nil, `{"a":%d}`, w.values)
+			older := membersOf(t.Get(m.Key, true))["c"]
+			if older != nil && string(older) != `"__debezium_unavailable_value"` {
+				m.Value = fmt.Appendf(nil, `{"a":%d,"c":%s}`, w.values, older)
+			}
 			add(m, event("u", fmt.Appendf(nil, `{"a":%d,"c":"__debezium_unavailable_value"}`, w.values)))
-			lacks = !bytes.Contains(t.Get(m.Key, true).Value, []byte(`"c":`))
+			row := t.Get(m.Key, true)
+			lacks = row != nil && bytes.Equal(row.Value, m.Value) && !bytes.Contains(m.Value, []byte(`"c":`))
 		default:
 			add(m, event("u", m.Value))
 		}
 	}
 	return records, want, lacks
+}
+
+// membersOf returns the members of a row's value. The row may be nil, and its value need not be an object.
+func membersOf(row *model.Row) (members map[string]json.RawMessage) {
+	if row != nil {
+		_ = json.Unmarshal(row.Value, &members)
+	}
+	return members
+}
+
+// wholeRow puts a delete before the message of a line, if it lacks one of the older members.
+func wholeRow(line model.Line, older map[string]json.RawMessage) model.Line {
+	m := line.Messages[0]
+	sent := membersOf(&model.Row{Message: m})
+	for name := range older {
+		if sent[name] == nil {
+			m.BatchSize = 2
+			deleted := m
+			deleted.Value, deleted.Position.Batch, m.Position.Batch = nil, 0, 1
+			line.Messages, line.Batch = []segments.Message{deleted, m}, true
+		}
+	}
+	return line
 }
 
 func lines(header string, line func(*segments.Message) string) func([]segments.Message) []byte {

@@ -1,0 +1,259 @@
+package appender
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
+)
+
+// wholeRows makes each change event of a segment the whole row of its key, just before the segment is stored:
+//
+//   - A column that the database has not sent gets the value of the row before the change. If there is none, the topic
+//     gets the doubt lost_value, which ends when the key has a whole row again.
+//   - With fold=partial, a field that the event lacks would keep its older value. So the older row is deleted first.
+//
+// Readers and compactions therefore need not know about change events. Cursors have seen the records as they came,
+// and after a conflict those are added again, so the older rows are always those of the version that the commit follows.
+type wholeRows struct {
+	topic    *manifest.Topic
+	rule     fold.Rule
+	maxBytes int64 // of the rows that are held in memory
+	sealed   *segments.Sealed
+	origins  []origin
+
+	older   olderRows
+	aborted map[segments.TxnID]bool // by markers of the segment
+	version *manifest.Manifest      // that has the older rows
+	column  string                  // the first one whose value is lost
+}
+
+// planWholeRows returns nil if the segment can be stored as it is. It makes no request. Close the result's older rows.
+func (a *Appender) planWholeRows(ctx context.Context, u *upload, sealed *segments.Sealed) (*wholeRows, error) {
+	rule := fold.Of(a.settings)
+	needsOlder := func(o origin) bool { return o.omissions != nil || o.overwrites(rule) }
+	if len(u.lostRows) == 0 && !slices.ContainsFunc(u.segment.origins, needsOlder) {
+		return nil, nil
+	}
+	w := &wholeRows{
+		topic: a.topic, rule: rule, maxBytes: a.segmentBytes(), sealed: sealed, origins: u.segment.origins,
+		older: olderRows{byKey: make(map[string]*olderRow), room: a.segmentBytes()}, aborted: make(map[segments.TxnID]bool),
+	}
+	origins := originsOfRows{left: w.origins}
+	for m, err := range messagesOf(ctx, sealed, segments.Headers) {
+		if err != nil {
+			return nil, err
+		}
+		from := origins.next()
+		if m.Kind == segments.KindAbort {
+			w.aborted[m.Txn.V] = true
+		}
+		if m.Key == nil {
+			continue
+		}
+		if len(u.lostRows) > 0 && slices.Contains(u.lostRows, a.topic.Hasher().Digest(m.Key)) {
+			row := w.older.want(m.Key)
+			row.wasLost, row.isLost = true, true
+		}
+		if m.Kind != segments.KindMessage {
+			continue
+		}
+		omission := from.omissionOf(&m)
+		if omission != nil || from.overwrites(rule) {
+			w.older.want(m.Key)
+		}
+		if omission != nil && omission.OldKey != nil {
+			w.older.want(omission.OldKey)
+		}
+	}
+	if len(w.older.keys) == 0 {
+		return nil, nil
+	}
+	return w, nil
+}
+
+// overwrites reports whether the rows of a record must replace older ones that the rule would merge them with.
+func (o *origin) overwrites(rule fold.Rule) bool { return rule.Merges() && o.event != format.NoEvent }
+
+// omissionOf returns what a row of the record lacks, or nil.
+func (o *origin) omissionOf(m *segments.Message) *format.Omission {
+	if o.omissions == nil {
+		return nil
+	}
+	for i := range *o.omissions {
+		if omission := &(*o.omissions)[i]; !o.isBatch || omission.Batch == m.Position.Batch {
+			return omission
+		}
+	}
+	return nil
+}
+
+// write calls add for each row that is stored, and completes the edit. If the topic has deleted the files with the
+// older rows meanwhile, the error is a manifest.ErrConflict.
+func (w *wholeRows) write(ctx context.Context, edit *manifest.Append, add func(*segments.Message) error) error {
+	err := w.load(ctx)
+	if err == nil {
+		err = w.rewrite(ctx, add)
+	}
+	if errors.Is(err, readerlib.ErrSnapshotExpired) {
+		return fmt.Errorf("%w: look up the older rows: %v", manifest.ErrConflict, err)
+	}
+	if err != nil {
+		return err
+	}
+	edit.CopiedFrom = segments.Some(w.version.Version)
+	edit.LostValues = w.lostValues()
+	return nil
+}
+
+func (w *wholeRows) load(ctx context.Context) error {
+	reader, err := readerlib.Open(ctx, w.topic, readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted})
+	if err != nil {
+		return err
+	}
+	w.version = reader.Snapshot()
+	if err := w.older.load(ctx, reader, w.maxBytes); err != nil || !w.keepsFirst() {
+		return err
+	}
+	// The row before a change is that of the last event, although the table shows the first one.
+	return w.loadLastValues(ctx, slices.DeleteFunc(slices.Clone(w.older.keys), func(key string) bool { return w.older.byKey[key].Deletes }))
+}
+
+func (w *wholeRows) keepsFirst() bool { return w.rule.Keeps() && !w.rule.ByEvent() }
+
+func (w *wholeRows) loadLastValues(ctx context.Context, keys []string) error {
+	err := w.older.loadLastValues(ctx, w.topic, w.version, keys)
+	if errors.Is(err, objstore.ErrNotFound) {
+		return fmt.Errorf("%w: %w", readerlib.ErrSnapshotExpired, err)
+	}
+	return err
+}
+
+func (w *wholeRows) rewrite(ctx context.Context, add func(*segments.Message) error) error {
+	origins := originsOfRows{left: w.origins}
+	for m, err := range messagesOf(ctx, w.sealed, segments.All) {
+		if err != nil {
+			return err
+		}
+		from := origins.next()
+		stored := []segments.Message{m}
+		if row := w.older.byKey[string(m.Key)]; row != nil && m.Key != nil {
+			if stored, err = w.apply(ctx, row, m, from); err != nil {
+				return err
+			}
+		}
+		for i := range stored {
+			if err := add(&stored[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// apply returns what is stored for a message, and updates the row of its key.
+func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message, from *origin) (stored []segments.Message, err error) {
+	var lacking []string
+	if omission := from.omissionOf(&m); omission != nil && m.Kind == segments.KindMessage {
+		if m.Value, lacking, err = w.inherit(ctx, row, &m, omission); err != nil {
+			return nil, err
+		}
+	}
+	stored = []segments.Message{m}
+	effect := w.rule.Next(row.Row, fold.RowOf(&m))
+	if effect == fold.Merge {
+		held := segments.Message{Key: m.Key}
+		if held.Value, err = w.older.lastValue(row); err != nil {
+			return nil, err
+		}
+		if from.overwrites(w.rule) {
+			stored, effect = w.overwrite(&held, m, from), fold.Replace
+			m.Value = stored[len(stored)-1].Value
+		} else {
+			m.Value = fold.Merged(held.Value, m.Value)
+		}
+	}
+	if effect == fold.Keep && !w.keepsFirst() || m.Txn.Valid && w.aborted[m.Txn.V] {
+		return stored, nil
+	}
+	if effect == fold.Replace {
+		row.isLost = len(lacking) > 0
+	}
+	if len(lacking) > 0 && w.column == "" {
+		w.column = lacking[0]
+	}
+	if m.Kind == segments.KindTombstone && from.event != format.NoEvent {
+		row.hasDeleteEvent = true
+	}
+	return stored, w.older.hold(row, &m)
+}
+
+// inherit returns the value of a message with its unsent columns, and the names of those that no older row has.
+func (w *wholeRows) inherit(ctx context.Context, own *olderRow, m *segments.Message, omission *format.Omission) (value []byte, lacking []string, _ error) {
+	var before []*olderRow
+	if !own.Deletes {
+		before = append(before, own)
+	}
+	// A connector that restarts sends events again. The old key of such an insert may belong to another row by now.
+	isRepeated := !own.Deletes && m.EventTime.Valid && !own.Event.Before(fold.Rank(m))
+	if omission.OldKey != nil && !isRepeated {
+		old := w.older.byKey[string(omission.OldKey)]
+		if old.size == 0 && !old.hasDeleteEvent { // an earlier commit has the delete
+			if err := w.loadLastValues(ctx, []string{string(omission.OldKey)}); err != nil {
+				return nil, nil, err
+			}
+		}
+		before = slices.Insert(before, 0, old)
+	}
+	value, lacking = m.Value, omission.Columns
+	for _, row := range before {
+		older, err := w.older.lastValue(row)
+		if err != nil {
+			return nil, nil, err
+		}
+		value, lacking = partial.Inherit(older, value, lacking, jsonvalue.BinarySuffix)
+	}
+	return value, lacking, nil
+}
+
+// overwrite returns the messages after which a key has only the fields of m, although the rule merges. A delete and m
+// share the entry of m. If the input has fixed the positions in that entry, the other fields become null instead.
+func (w *wholeRows) overwrite(held *segments.Message, m segments.Message, from *origin) []segments.Message {
+	if len(w.rule.Overwrite(held, &m)) == 1 {
+		return []segments.Message{m}
+	}
+	if from.hasID || from.isBatch {
+		m.Value = partial.WithNulls(held.Value, m.Value)
+		return []segments.Message{m}
+	}
+	m.BatchSize = 2
+	deleted := m
+	deleted.Position.Batch, deleted.Kind, deleted.Value = 0, segments.KindTombstone, nil
+	m.Position.Batch, m.Sequence = 1, segments.Null[int64]{} // with the same sequence it would be a duplicate
+	return []segments.Message{deleted, m}
+}
+
+// lostValues returns which rows lack a value at the end of the segment, and which no longer do.
+func (w *wholeRows) lostValues() (lost manifest.LostValues) {
+	for _, key := range w.older.keys {
+		switch row := w.older.byKey[key]; {
+		case row.isLost && !row.wasLost:
+			lost.Rows = append(lost.Rows, w.topic.Hasher().Digest([]byte(key)))
+		case row.wasLost && !row.isLost:
+			lost.Repaired = append(lost.Repaired, w.topic.Hasher().Digest([]byte(key)))
+		}
+	}
+	if len(lost.Rows) > 0 {
+		lost.Reason = fmt.Sprintf("an update has not sent the column %q, and the topic has no older value for it", w.column)
+	}
+	return lost
+}
