@@ -91,7 +91,7 @@ func (d *eventDecoder) interpret(c *change) error {
 	setTimes(&c.message, e.Time, e.Source.Time)
 	refineEventTime(&c.message, e.Source.Time, e.Source.Micros, e.Source.Nanos)
 	c.order, c.table = e.order(), e.table
-	c.event = kindOf(e.Op, e.Source.Snapshot)
+	c.event = eventKindOf(e.Op, e.Source.Snapshot)
 	switch e.Op {
 	case "c", "r", "u":
 		if !isNull(e.After) {
@@ -148,7 +148,7 @@ func (d *eventDecoder) unwrappedRow(c *change) error {
 	setTimes(&c.message, added.Time, added.SourceTime)
 	refineEventTime(&c.message, added.SourceTime, added.SourceMicros, added.SourceNanos)
 	c.marksDeletes = added.Deleted != nil
-	c.event = kindOf(string(bytes.Trim(added.Op, `"`)), added.Snapshot)
+	c.event = eventKindOf(string(bytes.Trim(added.Op, `"`)), added.Snapshot)
 	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
 		return d.delete(c, "row", row)
 	}

@@ -15,9 +15,9 @@ const (
 	SnapshotEnd                    // the last one
 )
 
-// kindOf classifies an event by its op and its source.snapshot. Incremental snapshots mark neither their first row nor
+// eventKindOf classifies an event by its op and its source.snapshot. Incremental snapshots mark neither their first row nor
 // their last. Old connectors for MySQL send the rows of a snapshot with op c.
-func kindOf(op string, snapshot jsontext.Value) EventKind {
+func eventKindOf(op string, snapshot jsontext.Value) EventKind {
 	switch string(snapshot) {
 	case `"first"`, `"first_in_data_collection"`:
 		return SnapshotBegin
