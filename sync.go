@@ -9,15 +9,32 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 )
 
 // ErrSyncFile says that the file of a sync is wrong. The error names each line.
 var ErrSyncFile = pipeline.ErrFile
 
+// The errors of a topic that does not follow its source any more.
+var (
+	// ErrNeedsResync says that the topic was filled from another source, or with other keys, than the file has now.
+	ErrNeedsResync = source.ErrRebound
+
+	// ErrResyncRefused says that a resync could delete or overwrite rows that are right, and has added no differences.
+	ErrResyncRefused = resync.ErrRefused
+)
+
 // SyncOptions can be empty.
 type SyncOptions struct {
 	DryRun bool   // try the connections, report the plan, and change nothing
 	Shard  string // "I/N": only one of N parts of the topics, with I from 0
+
+	// Resync names a topic whose source is read again with the keys that the file has now. The differences are added, and
+	// all other topics are left alone. If the source is incomplete, the error is ErrResyncRefused, unless Missing says
+	// what becomes of the rows that it has no record of: "keep" or "delete".
+	Resync  string
+	Missing string
 
 	// MaxMemory is the memory for the cycle in bytes, in place of max-memory of the file. The limit of the Go
 	// runtime is left to the program; see runtime/debug.SetMemoryLimit.
@@ -77,6 +94,10 @@ func (s *Store) sync(ctx context.Context, f *pipeline.File, o SyncOptions) ([]Sy
 		f.Limits.Memory = o.MaxMemory
 	}
 	runner := &jobs.Runner{Address: s.runner.Address, Log: f.Logger(o.Log)}
-	report, err := f.Sync(ctx, pipeline.Env{Store: s.objects, Jobs: runner, Topics: s.env, Shard: shard, DryRun: o.DryRun})
+	env := pipeline.Env{Store: s.objects, Jobs: runner, Topics: s.env, Shard: shard, DryRun: o.DryRun, Resync: o.Resync, Missing: resync.Missing(o.Missing)}
+	if err := env.CheckResync(); err != nil {
+		return nil, err
+	}
+	report, err := f.Sync(ctx, env)
 	return report.Results, errors.Join(append(report.Errors(), cmp.Or(err, context.Cause(ctx)))...)
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"iter"
 	"math"
 	"slices"
 
@@ -73,6 +74,13 @@ func (s *side) add(rule fold.Rule, r *spill.Record) {
 
 // find compares the rows with a version.
 func (d *differences) find(ctx context.Context, version *manifest.Manifest) error {
+	return d.join(ctx, d.Messages(ctx, version), func(held, want *side) error {
+		return cmp.Or(d.checkErased(ctx, version, held, want), d.compare(held, want))
+	})
+}
+
+// join calls each with what the messages of the topic, and the rows, come to for each key.
+func (d *differences) join(ctx context.Context, messages iter.Seq2[segments.Message, error], each func(held, want *side) error) error {
 	state := d.newSorter()
 	defer state.Close()
 	rows, err := d.rows.Sorted(ctx)
@@ -80,7 +88,7 @@ func (d *differences) find(ctx context.Context, version *manifest.Manifest) erro
 		return err
 	}
 	var n uint64
-	for m, err := range d.Messages(ctx, version) {
+	for m, err := range messages {
 		if n++; err == nil && m.Key != nil {
 			err = d.sortIn(state, &m, n)
 		}
@@ -112,7 +120,7 @@ func (d *differences) find(ctx context.Context, version *manifest.Manifest) erro
 		if isRepeated {
 			d.repeated++
 		}
-		err = cmp.Or(d.checkErased(ctx, version, &held, &want), d.compare(&held, &want), ctx.Err(), err)
+		err = cmp.Or(each(&held, &want), ctx.Err(), err)
 	}
 	if err == io.EOF {
 		return nil
@@ -145,6 +153,8 @@ func (d *differences) checkErased(ctx context.Context, version *manifest.Manifes
 const (
 	partRows = iota
 	partDeletes
+	partKeyless // only of Reconcile
+	partAbsent  // likewise
 )
 
 // compare adds the differences of one key.
@@ -174,12 +184,18 @@ func (d *differences) compare(topic, input *side) error {
 	case !isSame && d.rule.ByEvent() && want.EventTime.Valid && later < 0:
 		d.older++
 	}
-	for _, m := range d.rule.Overwrite(held, want) {
+	messages := d.rule.Overwrite(held, want)
+	if key[0] == partRows {
+		d.updates += int64(len(messages))
+	}
+	return d.add(key, messages...)
+}
+
+// add adds some messages of one key to the differences, at a place in their order.
+func (d *differences) add(key spill.Key, messages ...segments.Message) error {
+	for _, m := range messages {
 		m.PublishTime = format.Untimed
 		key[2]++
-		if key[0] == partRows {
-			d.updates++
-		}
 		d.packed = pack(d.packed[:0], &m)
 		if err := d.sorted.Add(key, d.packed); err != nil {
 			return err

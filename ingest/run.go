@@ -45,6 +45,10 @@ type Settings struct {
 	// A run stores the doubts that it finds in any case, and tells the Observer.
 	Doubts *doubt.Pending
 
+	// Omit, if it is not nil, is asked for each message of a record whether its contents are left out. The message then keeps
+	// its place, without a key and a value. source is Source, or for a file of a snapshot NUL and its index.
+	Omit func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
+
 	// Keys yields the keys that have a value in the topic when it is called, and may yield others.
 	// Without it, an input that empties a table is refused.
 	Keys func(context.Context) iter.Seq2[[]byte, error]
@@ -232,6 +236,11 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 	}
 	if unit == format.Messages {
 		o.Skip = s.Skip
+	}
+	if s.Omit != nil {
+		o.Omit = func(ctx context.Context, rec *format.Record, message int) (bool, error) {
+			return s.Omit(ctx, s.Source, rec, message)
+		}
 	}
 	if s.Remember != nil {
 		o.Remember = func(ctx context.Context, after *manifest.Manifest) (manifest.Reading, error) {

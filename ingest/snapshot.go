@@ -170,6 +170,9 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 		if err == nil && len(rec.Omissions) > 0 {
 			err = unit.BadRecord(&rec, fmt.Errorf("column %q was not sent, and a snapshot needs whole rows", rec.Omissions[0].Columns[0]))
 		}
+		if err == nil && settings.Omit != nil {
+			err = s.omit(ctx, &rec, settings)
+		}
 		if err == nil {
 			err = s.take(&rec, unit, m.Settings.EmptyIsTombstone)
 		}
@@ -201,6 +204,22 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 // Bytes and KeySpelling make a snapshot the decoder of its differences. Its inputs have reported their bytes already.
 func (s *snapshot) Bytes() int64        { return 0 }
 func (s *snapshot) KeySpelling() string { return s.spelling }
+
+// omit takes the messages out of a record that the settings omit.
+func (s *snapshot) omit(ctx context.Context, rec *format.Record, settings Settings) error {
+	var left []segments.Message
+	for i, m := range rec.Messages {
+		omits, err := settings.Omit(ctx, fmt.Sprint("\x00", len(s.ends)), rec, i)
+		if err != nil {
+			return err
+		}
+		if !omits || m.Key == nil { // a row without a key is an error
+			left = append(left, m)
+		}
+	}
+	rec.Messages = left
+	return nil
+}
 
 func (s *snapshot) take(rec *format.Record, unit format.Unit, emptyIsTombstone bool) error {
 	switch {

@@ -31,6 +31,7 @@ type Append struct {
 	Types   declared.Type // of the rows, as far as their input declares them
 
 	Comparison *Comparison // nil unless the rows are differences of a snapshot
+	Takeover   *Takeover   // nil unless they are the last differences of a resync
 
 	// Settles is applied first, and then Doubts are raised. The commit fills in their Since and Version.
 	Settles Settle
@@ -61,7 +62,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Reading.Text == "" && e.Comparison == nil {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Reading == (Reading{}) && e.Comparison == nil {
 		return broken("an append without segments")
 	}
 	if len(e.Segments) > 0 {
@@ -99,7 +100,10 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if err != nil {
 		return err
 	}
-	return m.changeSources(ctx, slices.Concat(e.Sources, records), e.Forget, own)
+	if err := m.changeSources(ctx, slices.Concat(e.Sources, records), e.Forget, own); err != nil {
+		return err
+	}
+	return e.Takeover.apply(ctx, m)
 }
 
 func (e Append) addTransactions(ctx context.Context, m *Manifest) error {

@@ -8,6 +8,9 @@ import (
 type Reading struct {
 	Text string // as package internal/source/reading writes it
 
+	// Binding says which entry of a sync file fills the topic, as package internal/source writes it. It is stored apart from Text.
+	Binding string
+
 	// HasDeleteRule says that some rows delete their key. A program that does not know it would add them as values.
 	HasDeleteRule bool
 
@@ -45,10 +48,24 @@ func (m *Manifest) Reading(ctx context.Context) (string, error) {
 	return s.Origin, err
 }
 
+const bindingSource = "\x00sync"
+
+// BindingSource returns the source that stores a Reading.Binding.
+func BindingSource(text string) Source { return Source{Name: bindingSource, Lines: 1, Origin: text} }
+
+// Binding returns the last Reading.Binding that was appended, or "".
+func (m *Manifest) Binding(ctx context.Context) (string, error) {
+	s, _, err := m.Source(ctx, bindingSource)
+	return s.Origin, err
+}
+
 // changes returns what stores the reading in m.
-func (r Reading) changes(m *Manifest) []change[Source] {
+func (r Reading) changes(m *Manifest) (all []change[Source]) {
+	if r.Binding != "" {
+		all = append(all, put(BindingSource(r.Binding)))
+	}
 	if r.Text == "" {
-		return nil
+		return all
 	}
 	m.required.set(deleteRule, r.HasDeleteRule)
 	m.required.set(valueMapping, r.HasMapping)
@@ -57,5 +74,5 @@ func (r Reading) changes(m *Manifest) []change[Source] {
 	if r.HasChangedKeys {
 		m.require(keySpelling)
 	}
-	return []change[Source]{put(Source{Name: readingSource, Lines: 1, Origin: r.Text})}
+	return append(all, put(Source{Name: readingSource, Lines: 1, Origin: r.Text}))
 }

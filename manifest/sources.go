@@ -64,9 +64,49 @@ func (m *Manifest) SourcesWithPrefix(ctx context.Context, prefix string) iter.Se
 	}
 }
 
-// changeSources stores the sources that replace known ones, and deletes those to forget. unsorted has further changes of
-// the first list.
+// AllSources yields all sources, in no particular order.
+func (m *Manifest) AllSources(ctx context.Context) iter.Seq2[Source, error] {
+	return func(yield func(Source, error) bool) {
+		for s, err := range scanList(ctx, m.nodes, m.lists.Sources, key{}, endKey, nil) {
+			if err != nil {
+				yield(Source{}, err)
+				return
+			}
+			if !yield(*s, nil) {
+				return
+			}
+		}
+		m.SourcesWithPrefix(ctx, "")(yield)
+	}
+}
+
+// changeSources stores the sources that are later states of known ones, or new, and deletes those to forget. unsorted has
+// further changes of the first list.
 func (m *Manifest) changeSources(ctx context.Context, sources []Source, forget []string, unsorted []change[Source]) error {
+	var later []Source
+	for _, s := range sources {
+		known, isKnown, err := m.Source(ctx, s.Name)
+		if err != nil {
+			return err
+		}
+		if isKnown && s.Target() != known.Target() {
+			return ErrReserved
+		}
+		if !isKnown || s.replaces(known) {
+			later = append(later, s)
+		}
+		if s.Log != nil {
+			m.LastLog = s.Name
+		}
+	}
+	if len(forget) > 0 && !m.HasManySources() {
+		return broken("source %q cannot be forgotten", forget[0])
+	}
+	return m.putSources(ctx, later, forget, unsorted)
+}
+
+// putSources is changeSources without conditions.
+func (m *Manifest) putSources(ctx context.Context, sources []Source, gone []string, unsorted []change[Source]) error {
 	if !m.HasManySources() && m.lists.Sources.sum().Items > m.nodes.maxUnsorted() {
 		if err := m.sortSources(ctx); err != nil {
 			return err
@@ -74,28 +114,18 @@ func (m *Manifest) changeSources(ctx context.Context, sources []Source, forget [
 	}
 	var sorted []change[sortedSource]
 	for _, s := range sources {
-		known, isKnown, err := m.Source(ctx, s.Name)
-		switch {
-		case err != nil:
-			return err
-		case isKnown && s.Target() != known.Target():
-			return ErrReserved
-		case isKnown && !s.replaces(known):
-		case m.HasManySources() && isSortable(s.Name):
+		if m.HasManySources() && isSortable(s.Name) {
 			sorted = append(sorted, put(sortedSource(s)))
-		default:
+		} else {
 			unsorted = append(unsorted, put(s))
 		}
-		if s.Log != nil {
-			m.LastLog = s.Name
-		}
 	}
-	for _, name := range forget {
-		if !m.HasManySources() || !isSortable(name) {
-			return broken("source %q cannot be forgotten", name)
+	for _, name := range gone {
+		if k := (key{name: name}); m.HasManySources() && isSortable(name) {
+			sorted = append(sorted, change[sortedSource]{from: k, to: k.next()})
+		} else {
+			unsorted = append(unsorted, change[Source]{from: nameKey(name), to: nameKey(name).next()})
 		}
-		k := key{name: name}
-		sorted = append(sorted, change[sortedSource]{from: k, to: k.next()})
 	}
 	if err := changeList(ctx, m, &m.lists.SortedSources, sortedSourcesList, sorted...); err != nil {
 		return err

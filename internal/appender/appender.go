@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -158,6 +159,9 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if err := in.Admit(ctx, rec); err != nil {
 		return err
 	}
+	if err := a.omit(ctx, rec); err != nil {
+		return err
+	}
 	err := a.Add(ctx, rec)
 	if a.upload != nil && errors.Is(err, format.ErrBadRecord) {
 		// The refusal assumes that the upload succeeds. If that meets a conflict, the record may be a duplicate.
@@ -169,6 +173,22 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 		in.line = max(in.line, rec.Line)
 	}
 	return err
+}
+
+// omit empties the messages of a record that Options.Omit chooses.
+func (a *Appender) omit(ctx context.Context, rec *Record) error {
+	for i := 0; a.input.Omit != nil && i < len(rec.Messages); i++ {
+		omits, err := a.input.Omit(ctx, rec, i)
+		if err != nil {
+			return err
+		}
+		if m := &rec.Messages[i]; omits {
+			m.Key, m.Value, m.OrderingKey, m.Properties, m.Kind = nil, nil, nil, nil, segments.KindMessage
+			rec.Unsent = nil
+			rec.Omissions = slices.DeleteFunc(slices.Clone(rec.Omissions), func(o format.Omission) bool { return len(rec.Messages) == 1 || int(o.Batch) == i })
+		}
+	}
+	return nil
 }
 
 // makeRoom ends the segment before a record if it is full, or if the record needs the topic to be up to date.

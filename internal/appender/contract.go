@@ -126,6 +126,9 @@ type Options struct {
 	Reject     func(context.Context, []segments.Message) error
 	MaxRejects int64 // with more the run fails; 1000 when 0
 
+	// Omit reports whether a message of a record is stored without its key and its contents. The cursor has seen them. It may be nil.
+	Omit func(ctx context.Context, rec *Record, message int) (bool, error)
+
 	// Skip reports whether a record of one message is left out. It is asked again after a rebase, and may be nil.
 	Skip func(ctx context.Context, after *manifest.Manifest, m *segments.Message) (bool, error)
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -39,6 +40,10 @@ type Env struct {
 	Topics manifest.Env
 	Shard  Shard
 	DryRun bool
+
+	// Resync names a topic that is reconciled with its source; see package resync. The cycle then leaves out all others.
+	Resync  string
+	Missing resync.Missing
 
 	// Catalog names the catalog that has the tables; "": they are in their folders.
 	Catalog string
@@ -95,6 +100,8 @@ type Result struct {
 	Rows      *int64 `json:"rows,omitempty"`             // of the table, if it was opened
 	Collected int64  `json:"collected_bytes,omitempty"`  // by gc
 	Repaired  int    `json:"repaired_objects,omitempty"` // of the table, that were missing or damaged
+
+	Resync *resync.Result `json:"resync,omitempty"` // what a resync has done, or would do
 
 	Actual jobs.Actual `json:"actual"`
 	Err    error       `json:"-"`
@@ -177,6 +184,9 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		}
 	})
 	slices.SortFunc(report.Results, func(a, b Result) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Source, b.Source)) })
+	if c.Resync != "" && len(report.Results) == 0 {
+		return report, fmt.Errorf("%w: no source of %s has the topic %q", manifest.ErrTopicNotFound, f.Name, c.Resync)
+	}
 	if !c.DryRun {
 		var err error
 		if report.Sources, err = c.lag.Save(closing, c.Topics.Now()); err != nil {
@@ -185,6 +195,11 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		c.forgetDeleted(work)
 	}
 	return report, nil
+}
+
+// takes reports whether a topic is a part of the cycle.
+func (c *cycle) takes(topic string) bool {
+	return c.Shard.has(topic) && (c.Resync == "" || c.Resync == topic)
 }
 
 func (c *cycle) markFolder(topic string) string {
@@ -274,7 +289,7 @@ type find struct {
 
 func (c *cycle) find(ctx context.Context, s *spec) find {
 	f := find{topics: make(map[string]bool)}
-	if s.isSingle() && !c.Shard.has(s.topicFor(s.Name)) {
+	if s.isSingle() && !c.takes(s.topicFor(s.Name)) {
 		return f
 	}
 	if c.Every > 0 && s.IsBroker { // the next cycle of the others must not wait long for dead brokers
@@ -296,12 +311,13 @@ func (c *cycle) find(ctx context.Context, s *spec) find {
 			topic += match.Suffix
 		}
 		f.topics[topic] = true
-		if !s.takes(match.Name) || c.file.yields(s, match.Name) || !c.Shard.has(topic) {
+		if !s.takes(match.Name) || c.file.yields(s, match.Name) || !c.takes(topic) {
 			continue
 		}
 		if err := c.claim(s, topic); err != nil {
 			f.tasks = append(f.tasks, c.newTask(s, "", nil, fmt.Errorf("%s: %w", match.Name, err)))
 		} else {
+			s.identify(match, c.marks[c.markFolder(topic)].mark)
 			f.tasks = append(f.tasks, c.newTask(s, topic, match, nil))
 		}
 	}
@@ -338,11 +354,11 @@ func (c *cycle) claim(s *spec, topic string) error {
 // published and trimmed. A source without any topic gets a task that only reports that.
 func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 	for _, topic := range c.listing.Names() {
-		if c.marks[c.markFolder(topic)].source == s.id() && !f.topics[topic] && c.owners[topic] == nil && c.Shard.has(topic) {
+		if c.marks[c.markFolder(topic)].source == s.id() && !f.topics[topic] && c.owners[topic] == nil && c.takes(topic) {
 			tasks = append(tasks, c.newTask(s, topic, nil, f.err))
 		}
 	}
-	if len(tasks)+len(f.topics) == 0 {
+	if len(tasks)+len(f.topics) == 0 && (c.Resync == "" || f.err != nil) {
 		tasks = append(tasks, c.newTask(s, "", nil, f.err))
 	}
 	return tasks

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
-	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -94,7 +94,7 @@ func TestADryRunFindsKeysThatTheTopicWouldRefuse(t *testing.T) {
 	w.syncWith(Env{DryRun: true}, "a:up_to_date stock:up_to_date")
 	w.text = "sources: [{from: s3://in/stock/, key: n}, {from: kafka://${BROKER}/a, value: debezium}]"
 	for _, r := range w.syncWith(Env{DryRun: true}, "a:failed stock:failed") {
-		w.equal(r.Err.Error(), errors.Is(r.Err, reading.ErrContradicts), true)
+		w.equal(r.Err.Error(), errors.Is(r.Err, source.ErrRebound), true)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 	"time"
 
@@ -52,7 +53,7 @@ type task struct {
 }
 
 // needs are the steps that are due.
-type needs struct{ create, set, ingest, update, check, collect, verify bool }
+type needs struct{ create, set, resync, ingest, update, check, collect, verify bool }
 
 func (n needs) any() bool { return n != needs{} }
 
@@ -91,7 +92,10 @@ func (t *task) look(ctx context.Context) {
 		return
 	}
 	t.see(m)
-	if t.match != nil {
+	switch {
+	case t.Resync != "" && m != nil:
+		t.step(ctx, "the source", func() error { return t.lookForResync(ctx) })
+	case t.match != nil:
 		t.step(ctx, "the source", func() error { return t.lookAtSource(ctx, m) })
 	}
 	switch {
@@ -115,6 +119,9 @@ func (t *task) look(ctx context.Context) {
 	t.rank = t.mark.turn
 	t.wasEmpty = m == nil || m.Last.IsNone()
 	t.memory = memoryFor(t.result.Backlog, m)
+	if t.needs.resync {
+		t.memory = math.MaxInt64
+	}
 	t.result.Steps = t.steps()
 	if t.source.publishes && t.Catalog == "" {
 		t.result.Table = cmp.Or(t.source.tableFor(t.result.Topic), t.Jobs.TableAddress(t.result.Topic))
@@ -218,8 +225,8 @@ func memoryFor(b Backlog, m *manifest.Manifest) int64 {
 
 func (t *task) steps() (list []string) {
 	n := t.needs
-	isDue := []bool{n.create, n.set, n.ingest, n.update, n.update && t.source.publishes, n.collect, n.collect, n.verify}
-	for i, step := range []string{"create", "set", "ingest", "compact", "publish", "trim", "gc", "verify"} {
+	isDue := []bool{n.create, n.set, n.resync, n.ingest, n.update, n.update && t.source.publishes, n.collect, n.collect, n.verify}
+	for i, step := range []string{"create", "set", "resync", "ingest", "compact", "publish", "trim", "gc", "verify"} {
 		if isDue[i] {
 			list = append(list, step)
 		}
@@ -286,6 +293,9 @@ func (t *task) finish() Result {
 	}
 	if !t.published.IsZero() {
 		t.lag.Published(r.Topic, t.published)
+	}
+	if t.needs.resync && !t.DryRun && len(t.errs) == 0 {
+		t.errs = append(t.errs, fmt.Errorf("the resync needs more time than max-duration: %w", context.DeadlineExceeded))
 	}
 	if len(t.errs) > 0 {
 		r.Err = fmt.Errorf("topic %q: %w", r.Topic, errors.Join(t.errs...))

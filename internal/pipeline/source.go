@@ -112,6 +112,19 @@ func (s *spec) tableFor(topic string) string {
 	return strings.ReplaceAll(s.to, "*", manifest.EscapeName(topic))
 }
 
+// identify tells a match what its topic is bound to. Brokers can get other addresses, so their topics are known by name.
+func (s *spec) identify(match *source.Match, last mark) {
+	place, _, _ := strings.Cut(s.Service, "?")
+	if s.IsBroker {
+		place = ""
+	} else if !strings.Contains(place, "://") {
+		place, _ = filepath.Abs(s.Service) // without a current folder, no file is found
+	}
+	match.Place = fmt.Sprintln(strings.TrimSuffix(place, "/"), match.Name)
+	match.From, match.IsLog = s.from, s.HasPartitions
+	match.WasSynced = last.source == s.id() && last.read != 0
+}
+
 // id tells the topics of this source from those of others.
 func (s *spec) id() uint64 {
 	return digest(s.from, s.Name, s.topic, filepath.Base(s.Account))

@@ -17,7 +17,7 @@ import (
 
 // turn is one slice of a cycle's time for one topic. It goes through these phases, and each phase returns the next:
 //
-//	begin -> [catch up] -> [ingest] -> update -> [upkeep] -> [refresh] -> end
+//	begin -> [resync or catch up] -> [ingest] -> update -> [upkeep] -> [refresh] -> end
 //
 // An update compacts and publishes. A failed ingest still leads to the update, so that what the topic has is published,
 // and a failed catch-up still leads to the ingest, so that a broken table does not stop the import.
@@ -37,6 +37,7 @@ type phase int
 
 const (
 	phaseBegin phase = iota
+	phaseResync
 	phaseCatchUp
 	phaseIngest
 	phaseUpdate
@@ -100,10 +101,18 @@ func (t *turn) run(ctx context.Context, p phase) phase {
 		wasPending := t.mark.settled == updatePending
 		t.begin(ctx)
 		switch {
+		case t.needs.resync:
+			return phaseResync
 		case !t.needs.ingest:
 			return phaseUpdate
 		case wasPending:
 			return phaseCatchUp // further imports would make the pending update ever larger
+		}
+		return phaseIngest
+
+	case phaseResync:
+		if !t.step(ctx, "the resync", func() error { return t.resync(ctx, t.topic) }) {
+			return phaseUpdate
 		}
 		return phaseIngest
 

@@ -32,6 +32,7 @@ type Import struct {
 
 	rejects *rejects       // nil: the first record that cannot be added stops the run
 	choice  reading.Choice // of the last input
+	binding *bindingChange
 
 	hasDoubted bool // the import has raised a doubt
 
@@ -65,6 +66,9 @@ func (j *Job) importInto(ctx context.Context, topic *manifest.Topic, add func(*I
 	}
 	if err == nil {
 		err = t.keepReading(ctx)
+	}
+	if err == nil {
+		err = t.keepBinding(ctx)
 	}
 	if err == nil {
 		t.warnOfOrder(ctx)
@@ -172,6 +176,9 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 	}
 	if j.Rejects != "" {
 		t.rejects = &rejects{of: topic, env: &j.Env, name: j.Rejects, folder: j.folder}
+		if other := j.Env.RejectsOf; other != nil {
+			t.rejects.of, t.rejects.env = other.Topic, &other.Env
+		}
 	}
 	t.Result = Result{Topic: topic.Name(), Result: t.Nothing(ingest.Empty)}
 	return t, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -37,6 +38,10 @@ type Env struct {
 	// Again waits until a live source is to be read again. Without it the source is read once.
 	Again func(context.Context) error
 
+	// A resync imports into a scratch topic with these. Omit is ingest.Settings.Omit. Both may be nil.
+	Omit      func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
+	RejectsOf *RejectsOf
+
 	// OnKeyChange says what happens when the primary key of a change stream changes. By default the import stops.
 	OnKeyChange KeyChangePolicy
 
@@ -56,6 +61,12 @@ type Env struct {
 	// Grace returns the context of commits, which may end later than that of reading. A commit that is cut
 	// short has an unknown outcome.
 	Grace func(context.Context) (context.Context, func())
+}
+
+// RejectsOf keeps the rejects of an import as those of another topic, in the store of Env. Without a Topic they are dropped.
+type RejectsOf struct {
+	Topic *manifest.Topic
+	Env   Env
 }
 
 // Work adds an input to a topic. After an error the result is what was added before.

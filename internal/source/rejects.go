@@ -19,8 +19,8 @@ import (
 // rejects keeps the records that cannot be added to a topic, in the topic or the file that --rejects names.
 // It opens or creates this for the first of them.
 type rejects struct {
-	of      *manifest.Topic
-	isKnown bool // of has noted where they are
+	of      *manifest.Topic // nil: they are dropped
+	isKnown bool            // of has noted where they are
 	env     *Env
 	name    string
 	folder  string          // of a file with the name
@@ -30,6 +30,9 @@ type rejects struct {
 
 // keep is an ingest.Settings.Reject.
 func (r *rejects) keep(ctx context.Context, list []segments.Message) error {
+	if r.of == nil {
+		return nil
+	}
 	for _, m := range list {
 		for i := range m.Properties {
 			if p := &m.Properties[i]; r.file != "" && p.Key == "reject.place" {

@@ -40,9 +40,13 @@ func (t *Import) way(given format.Settings) reading.Way {
 func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice reading.Choice) (s ingest.Settings, err error) {
 	s = ingest.Settings{
 		Source: t.Source, Writer: t.Env.Writer, Keys: keysOf(t.Topic), Observer: t.NewObserver(), MaxMemory: t.Env.MaxMemory,
-		Doubts: &t.Doubts,
+		Doubts: &t.Doubts, Omit: t.Env.Omit,
 		Remember: func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
-			return t.Saved.Remember(ctx, after, choice, spelling)
+			next, err := t.Saved.Remember(ctx, after, choice, spelling)
+			if err == nil {
+				next.Binding, err = t.binding.after(ctx, after)
+			}
+			return next, err
 		},
 	}
 	if t.rejects != nil {

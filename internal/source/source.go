@@ -96,19 +96,39 @@ type Match struct {
 	Suffix  string // for the name of its topic, if it is one of several partitions
 	Options Options
 	Source  Source
+
+	// A sync sets these, so that the topic is bound to its source; see Binding. Without a Place it is not.
+	Place     string // identifies the source
+	From      string // names it for people, without secrets
+	IsLog     bool   // its cursor has the name that manifest.Manifest.LogName gives it
+	WasSynced bool   // an earlier cycle has read it into the topic
 }
 
 // IsFirstPartition reports whether the match is the first of several partitions.
 func (m *Match) IsFirstPartition() bool { return m.Suffix != "" && m.Options.Format.Partition.V == 0 }
 
-// Backlog is Source.Backlog.
+// Backlog is Source.Backlog. If the topic does not match the options, the error is ErrRebound, and the backlog is still known.
 func (m *Match) Backlog(ctx context.Context, env Env, version *manifest.Manifest, isImported func(state string) bool) (Backlog, error) {
-	return m.Source.Backlog(ctx, NewJob(m.Options, env), version, isImported)
+	b, err := m.Source.Backlog(ctx, NewJob(m.Options, env), version, isImported)
+	if err != nil || version == nil || version.Last.IsNone() || m.Place == "" {
+		return b, err
+	}
+	r, err := m.Rebind(ctx, version)
+	if err != nil {
+		return b, err
+	}
+	b.HasWork = b.HasWork || !b.IsEmpty && r.text != r.Next.Text()
+	return b, r.refusal(&m.Options, version.Name)
 }
 
 // Import is Source.Import for an open topic. After an error the result is what was added before.
 func (m *Match) Import(ctx context.Context, env Env, t *manifest.Topic) (Result, error) {
-	return NewJob(m.Options, env).importInto(ctx, t, func(to *Import) error { return m.Source.Import(ctx, to) })
+	return NewJob(m.Options, env).importInto(ctx, t, func(to *Import) error {
+		if err := to.bind(ctx, m); err != nil {
+			return err
+		}
+		return m.Source.Import(ctx, to)
+	})
 }
 
 // DryRun is Source.DryRun, and checks the schema or the registry. t is nil if there is no topic yet.

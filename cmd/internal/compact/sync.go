@@ -19,6 +19,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -27,14 +28,17 @@ import (
 // SyncCommand returns the command that keeps a topic and a table of a format for each source of a file.
 func SyncCommand(format TableFormat) program.Command {
 	return program.Command{
-		Name:    "sync",
-		Usage:   "keep a compacted topic and a table for each source of a file",
-		Args:    "FILE",
-		NoStore: true,
+		Name:     "sync",
+		Usage:    "keep a compacted topic and a table for each source of a file",
+		Args:     "FILE",
+		NoStore:  true,
+		Explicit: []string{"resync", "missing"},
 		Flags: slices.Concat([]cli.Flag{
 			boolFlag("dry-run", "check the file, try the connections, and show the plan; change nothing"),
 			stringFlag("every", "begin a cycle this often, as 1m, until a signal stops it"),
 			stringFlag("shard", "I/N: do only one of N parts of the topics, with I from 0"),
+			stringFlag("resync", "TOPIC: read its source again with the keys of the file, and add the differences; other topics are left alone"),
+			stringFlag("missing", "with --resync: keep or delete the rows of which the source has no record, also if it is incomplete"),
 		}, limitFlags(), FileFlags(format)),
 		Detail: `Example of a FILE; docs/sync.md explains it:
 
@@ -50,7 +54,10 @@ and verifies when that is due. It never deletes a topic. The keys of a source ar
 compact ingest. ${VAR} is the value of an environment variable, which is not printed.
 
 Run it on a schedule, or with --every. Several can run at once, and each can be killed: no message is
-lost or added twice. If a source fails, the others go on, and the exit code is that of the failure.`,
+lost or added twice. If a source fails, the others go on, and the exit code is that of the failure.
+
+After you have corrected the keys of a source, or if its topic is suspect, --resync TOPIC makes
+the topic equal to the source. With --dry-run it only counts the differences.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			shard, err := pipeline.ParseShard(s.Flags.String("shard"))
 			if err != nil {
@@ -62,6 +69,10 @@ lost or added twice. If a source fails, the others go on, and the exit code is t
 				if env.Every = time.Duration(every); err != nil || env.Every < 10*time.Millisecond || every == manifest.Forever {
 					return program.Usagef("--every: %q is not a duration of at least 10ms (want 10s, 5m)", text)
 				}
+			}
+			env.Resync, env.Missing = s.Flags.String("resync"), resync.Missing(s.Flags.String("missing"))
+			if err := env.CheckResync(); err != nil {
+				return program.Usagef("%w", err)
 			}
 			y, err := newSyncer(ctx, s, s.Args[0], format)
 			if err != nil {
@@ -223,7 +234,13 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 			_ = table.Row(syncRow(r, env.DryRun)...)
 		}
 	}
-	_, _ = table.Close(), s.Out.Flush()
+	_ = table.Close()
+	for _, r := range report.Results {
+		if c := r.Resync; c != nil && !asJSON {
+			fmt.Fprintf(s.Out, "resync: %d rows added, %d changed, %d deleted, %d unchanged, %d kept without a record\n", c.Added, c.Changed, c.Deleted, c.Unchanged, c.Kept)
+		}
+	}
+	_ = s.Out.Flush()
 	return answers, failures
 }
 

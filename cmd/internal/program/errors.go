@@ -19,6 +19,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -80,6 +81,8 @@ var outcomes = []struct {
 
 	{ingest.ErrFormat, Usage, ""},
 	{reading.ErrContradicts, Usage, "nothing of it was added. Leave out options that contradict the topic, or use another topic. To read this topic so from now on, add {reset-reading true}; its messages stay as they are"},
+	{source.ErrRebound, Corrupt, "nothing was added, and the table stays as it is"},
+	{resync.ErrRefused, Corrupt, "no differences were added"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
 	{ingest.ErrRejected, Corrupt, "the other records were added. Write these to a new file, correct them there, and ingest it; docs/inputs.md shows how"},

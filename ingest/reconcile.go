@@ -1,0 +1,193 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// ReconcileSettings say how Reconcile works. With, Stored, Wanted and Decide are required.
+type ReconcileSettings struct {
+	With   *manifest.Manifest                 // the version that is compared
+	Stored iter.Seq2[segments.Message, error] // its compacted view
+
+	// Wanted yields a log that is folded by the rule of the topic. Its messages without a key are appended as they
+	// are, unless they have no value either.
+	Wanted iter.Seq2[segments.Message, error]
+	Types  *declared.Type // of its rows; may be nil
+
+	// Decide is asked when all differences are known, before any is added. Its error ends the call.
+	Decide func(Differences) (Decision, error)
+
+	// HasOtherKeys says that the log may have other keys for the same rows. Otherwise an erased key that has got a value
+	// again keeps it if the log has no message of it, since the log lacks the older messages of erased keys.
+	HasOtherKeys bool
+
+	// ContinuesLedger adds the differences to the last ledger, because later ledgers belong to the source.
+	ContinuesLedger bool
+
+	MaxMemory int64  // of the process, in bytes; 512 MiB when 0
+	Writer    string // see Settings
+}
+
+// Differences counts the keys of a comparison.
+type Differences struct {
+	Added, Changed, Unchanged int64
+
+	Deleted int64 // the topic has a value, and the log a delete
+	Absent  int64 // the topic has a value, and the log no message
+	Ahead   int64 // with order=event_time: the key keeps a later event time than the log has
+}
+
+// Decision says what is done with the differences, and what else is committed with the last of them.
+type Decision struct {
+	IsDryRun      bool // nothing is committed
+	DeletesAbsent bool
+
+	Takeover *manifest.Takeover
+	Settles  []manifest.DoubtKind
+	Doubts   []manifest.Doubt
+}
+
+// Reconcile makes the state of a topic that of another log, by adding the differences. It is Snapshot for a resync. While
+// only some differences are committed, the topic has manifest.DoubtResync. If the topic has changed since the version that
+// is compared, the error is manifest.ErrConflict. The other errors are those of Run.
+func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSettings) (Result, error) {
+	base := settings.With
+	if base.MaxRead != base.Last {
+		return Result{}, fmt.Errorf("%w: topic %q has an open transaction, whose end may change its state; end it first", manifest.ErrConflict, base.Name)
+	}
+	s := &snapshot{topic: t, types: []typesFrom{{0, settings.Types}}}
+	s.MaxMemory = cmp.Or(settings.MaxMemory, 512<<20)
+	s.rows = s.newSorter()
+	defer s.rows.Close()
+	d := &differences{snapshot: s, rule: fold.Of(base.Settings), sorted: s.newSorter(), comparison: &manifest.Comparison{With: base}}
+	defer d.sorted.Close()
+	r := &reconciliation{differenceReader: differenceReader{differences: d, types: s.types}, continuesLedger: settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys}
+	if err := r.read(settings.Wanted); err != nil {
+		return Result{}, err
+	}
+	err := d.join(ctx, settings.Stored, func(held, want *side) error { return r.compare(ctx, held, want) })
+	if err != nil {
+		return Result{}, err
+	}
+	if r.decision, err = settings.Decide(r.counts); err != nil || r.decision.IsDryRun {
+		return Result{}, err
+	}
+	if r.next, err = d.sorted.Sorted(ctx); err != nil {
+		return Result{}, err
+	}
+	added, err := appender.RunAfter(ctx, t, base, r, appender.Options{Unit: format.Messages, Writer: settings.Writer, MaxMemory: s.MaxMemory})
+	return resultOf(added, nil, err), withAdvice(err, errRunAgain)
+}
+
+// reconciliation is a call of Reconcile, and the appender.Reader of its differences.
+type reconciliation struct {
+	differenceReader
+	continuesLedger bool
+	hasOtherKeys    bool
+
+	counts   Differences
+	decision Decision
+}
+
+// read sorts in the wanted log.
+func (r *reconciliation) read(log iter.Seq2[segments.Message, error]) error {
+	for m, err := range log {
+		r.count++
+		switch {
+		case err != nil:
+		case m.Key != nil:
+			err = r.sortIn(r.rows, &m, ofInput|r.count)
+		case m.Value != nil:
+			err = r.add(spill.Key{partKeyless, r.count}, m)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compare adds the differences of one key.
+func (r *reconciliation) compare(ctx context.Context, topic, log *side) error {
+	held, want, base := &topic.message, &log.message, r.comparison.With
+	if base.ErasedIn > 0 && fold.HasValue(held) && !r.hasOtherKeys {
+		// The log lacks the older messages of an erased key, so what the key holds is the start.
+		_, isErased, err := base.Erasure(ctx, r.topic.Hasher().Digest(held.Key))
+		switch {
+		case err != nil:
+			return err
+		case isErased && want.Key == nil:
+			*want = *held
+		case isErased && r.rule.Merges():
+			*want = r.rule.Apply(*held, *want)
+		}
+	}
+	later := 0
+	if r.rule.ByEvent() && fold.HasValue(want) {
+		later = fold.Rank(want).Compare(fold.Rank(held))
+	}
+	if later < 0 {
+		r.counts.Ahead++
+	}
+	key := spill.Key{partRows, log.number}
+	switch {
+	case !fold.HasValue(held) && (!fold.HasValue(want) || fold.IsOld(log.published, base.ValuesSince)):
+		return nil // it is deleted, or has expired
+	case want.Key == nil:
+		r.counts.Absent++
+		key = spill.Key{partAbsent, topic.number}
+	case !fold.HasValue(want):
+		r.counts.Deleted++
+		key = spill.Key{partDeletes, topic.number}
+	case !fold.HasValue(held):
+		r.counts.Added++
+	case !fold.IsSameRow(held, want) || later > 0:
+		r.counts.Changed++
+	default:
+		r.counts.Unchanged++
+		return nil
+	}
+	return r.add(key, r.rule.Overwrite(held, want)...)
+}
+
+func (r *reconciliation) Load(ctx context.Context, a *appender.Appender) error {
+	if r.continuesLedger {
+		a.ContinueLedger(a.Version().Last.Ledger)
+	}
+	return r.differenceReader.Load(ctx, a)
+}
+
+func (r *reconciliation) Next(ctx context.Context, rec *appender.Record) error {
+	err := r.differenceReader.Next(ctx, rec)
+	if err == nil && r.record.Key[0] == partAbsent && !r.decision.DeletesAbsent {
+		r.isRead = true
+		return io.EOF
+	}
+	return err
+}
+
+func (r *reconciliation) Save(to *manifest.Append, _ bool) appender.Urgency {
+	to.Comparison = r.comparison
+	if !r.completesExport {
+		to.Doubts = []manifest.Doubt{{Kind: manifest.DoubtResync, Reason: "a resync has added only a part of its differences"}}
+		return appender.Required
+	}
+	to.Takeover, to.Doubts = r.decision.Takeover, r.decision.Doubts
+	to.Settles = manifest.Settle{Kinds: r.decision.Settles, Through: math.MaxUint64} // a new case would have come with rows, which conflict
+	return appender.Required
+}
+
+func (*reconciliation) Committed(context.Context) {}

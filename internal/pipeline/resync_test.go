@@ -1,0 +1,259 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+)
+
+// reads gives the world a file with one source, for the topic t.
+func (w *world) reads(keys string) { w.text = "sources: [{topic: t, " + keys + "}]" }
+
+// resync resyncs the topic t, checks that the next cycle finds nothing to do, and returns the counts.
+func (w *world) resync(missing resync.Missing) resync.Result {
+	w.Helper()
+	r := *w.syncWith(Env{Resync: "t", Missing: missing}, "")[0].Resync
+	w.sync("t:up_to_date")
+	r.Messages = 0
+	return r
+}
+
+// fails checks that a cycle fails with an error that has a text.
+func (w *world) fails(env Env, want error, text string) {
+	w.Helper()
+	if err := w.syncWith(env, "t:failed")[0].Err; !errors.Is(err, want) || !strings.Contains(err.Error(), text) {
+		w.Fatalf("got %v, want %v with %q", err, want, text)
+	}
+}
+
+// doubts checks the kinds of doubts that the topic t has.
+func (w *world) doubts(want ...manifest.DoubtKind) {
+	w.Helper()
+	var kinds []manifest.DoubtKind
+	for _, d := range w.latest("t").Doubts {
+		kinds = append(kinds, d.Kind)
+	}
+	w.equal(fmt.Sprint("the doubts ", w.latest("t").Doubts), kinds, want)
+}
+
+func (w *world) erase(key string) {
+	_, err := w.runner.Erase(w.Context(), w.topic("t"), [][]byte{[]byte(key)}, jobs.EraseOptions{})
+	w.ok(err)
+}
+
+// expire removes the records of the first partition before an offset.
+func (b broker) expire(topic string, before int64) {
+	_, err := b.admin.DeleteRecords(b.w.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: before}}})
+	b.w.ok(err)
+}
+
+func TestACorrectedFileStopsItsTopicUntilAResync(t *testing.T) {
+	for _, c := range []struct{ before, after, names, state string }{
+		{"key: id", "key: id, delete-when: Op=D", "`delete-when`", "a=2 c=1"},
+		{"key: id, delete-when: Op=D", "key: id", "`delete-when`", "a=2 b=1 c=1"},
+		{"key: id", "key: [id, n]", "`key`", "a=1 a=2 b=1 c=1"},
+		{"key: n", "key: id, delete-when: Op=D", "`delete-when`, `key`", "a=2 c=1"},
+		{"key: id", "key: id, drop: [n]", "`drop`", "a=<nil> b=<nil> c=<nil>"},
+		{"key: id, drop: [n]", "key: id", "`drop`", "a=2 b=1 c=1"},
+		{"key: id", "key: id, null-text: '1'", "`null-text`", "a=2 b=<nil> c=<nil>"},
+	} {
+		for _, rule := range []string{"fold: last", "fold: partial"} {
+			t.Run(c.before+" to "+c.after+" with "+rule, func(t *testing.T) {
+				w := newWorld(t, "")
+				w.put("t/1.csv", "I,a,1 I,b,1 I,c,1")
+				w.put("t/2.csv", "U,a,2 D,b,1")
+				from := "from: s3://in/t/, set: {" + rule + "}, "
+				w.reads(from + c.before)
+				w.sync("t:synced")
+				w.reads(from + c.after)
+				for _, env := range []Env{{}, {DryRun: true}, {}} {
+					w.fails(env, source.ErrRebound, c.names+"; run `compact sync FILE --resync t`")
+				}
+				before := w.objects("")
+				plan := *w.syncWith(Env{Resync: "t", DryRun: true}, "t:planned")[0].Resync
+				w.equal("the store after a dry run", w.objects(""), before)
+				w.equal("the counts", w.resync(""), plan)
+				w.has("t", c.state)
+				w.doubts()
+
+				messages := w.messages("t")
+				w.resync("")
+				w.equal("messages after a second resync", w.messages("t"), messages)
+				w.put("t/3.csv", "I,d,3")
+				w.equal("messages of the next file", w.sync("t:synced")[0].Messages, 1)
+			})
+		}
+	}
+}
+
+func TestAFileThatMeansTheSameNeedsNoResync(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1")
+	w.reads("from: s3://in/t/, key: id, delete-when: [Op=D, Op=X]")
+	w.sync("t:synced")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:failed")
+	w.reads("from: s3://in/t/, key: [ID], delete-when: [Op=X, Op=D], rejects: bad")
+	w.syncWith(Env{}, "")
+	w.has("t", "a=1")
+	w.doubts()
+}
+
+func TestAResyncOfKafkaGoesOnWhereTheSourceEnds(t *testing.T) {
+	for _, keys := range []string{"", ", merge-partitions: false"} {
+		w := newWorld(t, "")
+		b := w.startBroker("BROKER")
+		b.create(1, "t")
+		b.send("t", 3, 1)
+		b.send("t", 1, -1)
+		w.reads("from: kafka://${BROKER}/t" + keys)
+		w.sync("t:synced")
+		w.reads("from: kafka://${BROKER}/t, value: debezium" + keys)
+		b.send("t", 2, 2)
+		w.fails(Env{}, source.ErrRebound, "`value`")
+		w.resync("")
+		w.has("t", "0=2 1=2 2=1")
+		b.send("t", 1, 3)
+		w.equal("messages of the next cycle", w.sync("t:synced")[0].Messages, 1)
+		w.has("t", "0=3 1=2 2=1")
+		w.doubts()
+	}
+}
+
+func TestAResyncDeletesNothingBecauseTheBeginningIsGone(t *testing.T) {
+	for missing, state := range map[resync.Missing]string{resync.Keep: "0=2 1=1 2=1", resync.Delete: "0=2"} {
+		for _, from := range []string{"from: s3://in/t/, key: id", "from: kafka://${BROKER}/t, value: debezium"} {
+			w := newWorld(t, "")
+			w.reads(from)
+			w.put("t/1.csv", "I,0,1 I,1,1 I,2,1")
+			w.put("t/2.csv", "U,0,2")
+			b := w.startBroker("BROKER")
+			b.create(1, "t")
+			b.send("t", 3, 1)
+			b.send("t", 1, 2)
+			w.sync("t:synced")
+			w.ok(w.in.Delete(t.Context(), "t/1.csv"))
+			b.expire("t", 3)
+			w.fails(Env{Resync: "t"}, resync.ErrRefused, "no record of 2 of 3 rows")
+			w.has("t", "0=2 1=1 2=1")
+			w.doubts()
+			w.resync(missing)
+			w.has("t", state)
+			if missing == resync.Keep {
+				w.doubts(manifest.DoubtResync)
+			}
+		}
+	}
+}
+
+func TestErasedKeysStayErasedInAResync(t *testing.T) {
+	for _, key := range []string{"id", "[id, Op]"} {
+		w := newWorld(t, "")
+		w.reads("from: s3://in/t/, key: id")
+		w.put("t/1.csv", "I,a,secret I,b,secret I,c,secret I,d,1")
+		w.sync("t:synced")
+		for _, erased := range []string{"a", "b", "c"} {
+			w.erase(erased)
+		}
+		w.put("t/2.csv", "I,b,2")
+		w.sync("t:synced")
+		w.reads("from: s3://in/t/, delete-when: Op=D, key: " + key)
+		for range 2 {
+			w.resync("")
+			w.has("t", "b=2 d=1")
+		}
+	}
+}
+
+func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/all.csv, key: id, snapshot: true")
+	w.put("all.csv", "I,a,1 I,b,1 D,c,1")
+	w.sync("t:synced")
+	w.erase("a")
+	w.reads("from: s3://in/all.csv, key: id, snapshot: true, drop: [Op]")
+	w.resync("")
+	w.has("t", "b=1 c=1")
+	w.put("all.csv", "I,a,2 I,b,1 D,c,1")
+	w.sync("t:synced")
+	w.has("t", "a=2 b=1 c=1")
+}
+
+func TestAResyncCanBeKilledAtEachRequest(t *testing.T) {
+	w := newWorld(t, "")
+	var rows, state []string
+	for id := 10; id < 50; id++ {
+		rows, state = append(rows, fmt.Sprintf("I,%d,1", id)), append(state, fmt.Sprintf("%d=1", id))
+	}
+	w.put("t/1.csv", strings.Join(rows, " "))
+	const from = "from: s3://in/t/, set: {segment_bytes: 2KiB, batch_bytes: 1KiB}, "
+	w.reads(from + "key: [id, n]")
+	w.sync("t:synced")
+	w.reads(from + "key: id")
+	before, sawPartial := w.objects(""), false
+	for at := int64(1); ; at++ {
+		w.replace("", before)
+		ctx, kill := context.WithCancel(t.Context())
+		var puts atomic.Int64
+		store := fault.New(w.store, func(op fault.Op) fault.Fault {
+			if op.Verb == fault.Put && strings.Contains(op.Key, "/m/") && puts.Add(1) == at {
+				kill()
+				return fault.After
+			}
+			if ctx.Err() != nil {
+				return fault.Before
+			}
+			return fault.None
+		})
+		_, _ = w.try(ctx, Env{Store: store, Resync: "t"}) // the state afterwards is what counts
+		isKilled := ctx.Err() != nil
+		kill()
+		if w.latest("t").HasDoubt(manifest.DoubtResync) {
+			sawPartial = true
+			w.fails(Env{}, source.ErrRebound, "--resync")
+		}
+		w.resync("")
+		w.has("t", strings.Join(state, " "))
+		w.doubts()
+		if !isKilled {
+			break
+		}
+	}
+	w.equal("some kill came between two commits of differences", sawPartial, true)
+}
+
+func TestTwoSourcesForOneTopicAreNoticed(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("one.csv", "I,a,1 I,b,1")
+	w.put("two.csv", "I,a,2 I,b,2")
+	w.reads("from: s3://in/one.csv, key: id, snapshot: true")
+	w.sync("t:synced")
+	w.reads("from: s3://in/two.csv, key: id, snapshot: true")
+	w.sync("t:synced")
+	w.doubts(manifest.DoubtOtherSource)
+	w.reads("from: s3://in/one.csv, key: id, snapshot: true")
+	w.fails(Env{}, source.ErrRebound, "another source")
+	w.has("t", "a=2 b=2")
+	w.resync("")
+	w.has("t", "a=1 b=1")
+	w.doubts()
+}
+
+func TestAResyncNeedsATopicOfTheFile(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	w.put("stock/1.csv", "I,a,1")
+	_, err := w.try(t.Context(), Env{Resync: "stok"})
+	w.equal(fmt.Sprint(err), errors.Is(err, manifest.ErrTopicNotFound), true)
+	w.equal("objects", len(w.objects("")), 0)
+}

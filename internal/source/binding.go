@@ -1,0 +1,192 @@
+package source
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Binding is what a topic knows of its entry in a sync file: which source fills it, and with which options. Each cycle
+// compares the two before it looks for new records, so a corrected file is noticed at once. The binding is committed with
+// the first rows that were read under it.
+//
+// Earlier releases keep it without looking at it. The next cycle of this one then notices what has changed.
+type Binding struct {
+	From    string          `json:"from"`  // as the file has it, without the values of variables
+	Place   string          `json:"place"` // digest of Match.Place
+	Options reading.Options `json:"options,omitempty"`
+
+	// Former is the Place before this one. If it comes back, two files take turns at one topic.
+	Former string `json:"former,omitempty"`
+
+	// HasOthers says that the topic has rows from other inputs, such as an export that came before the changes.
+	HasOthers bool `json:"has_others,omitzero"`
+
+	Unknown jsontext.Value `json:",embed"` // of later releases
+}
+
+// ErrRebound says that a topic was filled from another source or with other options than its sync file has now.
+var ErrRebound = errors.New("the topic does not match the sync file")
+
+// Rebinding is the comparison of a Match with a version of its topic.
+type Rebinding struct {
+	Stored  Binding // zero if the topic has none
+	Next    Binding
+	Changed []string // names of reading.Options
+	Memory  reading.Memory
+
+	text string // of Stored
+}
+
+// HasMoved reports whether the topic was filled from another place.
+func (r *Rebinding) HasMoved() bool { return r.Stored.Place != "" && r.Stored.Place != r.Next.Place }
+
+// HasOtherKeys reports whether the changed options can give the records other keys.
+func (r *Rebinding) HasOtherKeys() bool { return slices.ContainsFunc(r.Changed, reading.MakesKeys) }
+
+// Rebind compares the match with a version.
+func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebinding, err error) {
+	way := reading.WayOf(m.Options.Format)
+	way.Schema, way.Registry = m.Options.Schema, m.Options.Registry
+	r.Next = Binding{From: m.From, Place: fmt.Sprintf("%.8x", sha256.Sum256([]byte(m.Place))), Options: reading.OptionsOf(way)}
+	if m.Options.Snapshot {
+		r.Next.Options["snapshot"] = jsontext.Value("true")
+	}
+	if r.text, err = version.Binding(ctx); err != nil || version.Last.IsNone() {
+		return r, err // without messages there is nothing to contradict
+	}
+	if r.Memory, err = reading.Of(ctx, version); err != nil {
+		return r, err
+	}
+	if r.text == "" {
+		r.Next.HasOthers = !m.WasSynced
+		if m.WasSynced {
+			r.Changed = r.Memory.Lacks(r.Next.Options)
+		}
+		return r, nil
+	}
+	if err := json.Unmarshal([]byte(r.text), &r.Stored); err != nil {
+		return r, fmt.Errorf("the source of topic %q: %w: %v", version.Name, manifest.ErrUnsupported, err)
+	}
+	r.Next.Former, r.Next.HasOthers, r.Next.Unknown = r.Stored.Former, r.Stored.HasOthers, r.Stored.Unknown
+	if r.HasMoved() {
+		r.Next.Former = r.Stored.Place
+	}
+	if !r.isOtherSource() { // another source may need other options
+		r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
+	}
+	if m.Options.Snapshot { // the ordinary import applies the export again, as it is written now
+		r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return reading.IsSyntax(name) && r.Next.Options[name] != nil })
+	}
+	return r, nil
+}
+
+var numbers = regexp.MustCompile(`[0-9]+`)
+
+// isOtherSource reports whether the place has changed in more than a date in its name or the folder of the sync file.
+func (r *Rebinding) isOtherSource() bool {
+	return r.HasMoved() && numbers.ReplaceAllString(r.Stored.From, "0") != numbers.ReplaceAllString(r.Next.From, "0")
+}
+
+// Text returns the binding as a topic stores it.
+func (b Binding) Text() string {
+	text, _ := json.Marshal(b, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
+	return string(text)
+}
+
+// ChangedKeys names the changed options as keys of the file.
+func (r *Rebinding) ChangedKeys() string {
+	var keys []string
+	for _, name := range r.Changed {
+		keys = append(keys, "`"+reading.OptionName(name)+"`")
+	}
+	return strings.Join(keys, ", ")
+}
+
+// refusal returns the ErrRebound with which an ordinary import stops, or nil.
+func (r *Rebinding) refusal(o *Options, topic string) error {
+	advice := "`compact sync FILE --resync " + shell.Quote(topic) + "`"
+	switch {
+	case r.HasMoved() && r.Next.Place == r.Stored.Former:
+		return fmt.Errorf("%w: another source, %s, has filled it since this one did; give each source a topic of its own, or run %s to go back to this one",
+			ErrRebound, r.Stored.From, advice)
+	case len(r.Changed) > 0 && !o.ResetReading:
+		return fmt.Errorf("%w: its rows were read with another %s; run %s to read the source again, or take the change back. "+
+			"If the change is meant only for new records, run one cycle with `reset-reading: true`", ErrRebound, r.ChangedKeys(), advice)
+	}
+	return nil
+}
+
+// bind makes the import store the binding of a match. It returns an error if the import must not go on.
+func (t *Import) bind(ctx context.Context, m *Match) error {
+	if m.Place == "" {
+		return nil
+	}
+	r, err := m.Rebind(ctx, t.Latest)
+	if err == nil {
+		err = r.refusal(&t.Options, t.Topic.Name())
+	}
+	if err != nil {
+		return err
+	}
+	if r.isOtherSource() {
+		r.Next.HasOthers = r.Next.HasOthers || !t.Snapshot
+		t.Doubts.Raise(manifest.DoubtOtherSource, "it was filled from %s, and now from %s", r.Stored.From, r.Next.From)
+	}
+	if len(r.Changed) > 0 {
+		t.Doubts.Raise(manifest.DoubtInput, "its older rows were read with another %s", r.ChangedKeys())
+	}
+	t.binding = &bindingChange{was: r.text, now: r.Next.Text()}
+	return nil
+}
+
+// bindingChange has the texts of the binding before and after an import. They can be equal. Nil changes nothing.
+type bindingChange struct{ was, now string }
+
+// after returns the binding that a commit behind a version must store, or "". If a cycle with another file has bound the topic
+// meanwhile, the rows of this one must not be added.
+func (c *bindingChange) after(ctx context.Context, m *manifest.Manifest) (string, error) {
+	if c == nil {
+		return "", nil
+	}
+	switch stored, err := m.Binding(ctx); {
+	case err != nil || stored == c.now:
+		return "", err
+	case stored != c.was:
+		return "", fmt.Errorf("%w: a cycle with another sync file has just read topic %q", manifest.ErrConflict, m.Name)
+	}
+	return c.now, nil
+}
+
+// keepBinding stores the binding if no commit of the import has done so.
+func (t *Import) keepBinding(ctx context.Context) error {
+	if t.binding == nil || t.binding.was == t.binding.now {
+		return nil
+	}
+	return conflict.Policy{On: []error{manifest.ErrConflict}, MaxTries: 5}.Retry(ctx, t.Topic, func() error {
+		base, err := t.Topic.Recent(ctx)
+		if err != nil {
+			return err
+		}
+		text, err := t.binding.after(ctx, base)
+		if err != nil || text == "" {
+			return err
+		}
+		edit := manifest.Append{After: base.Last, Reading: manifest.Reading{Binding: text}, Doubts: t.Doubts.Take()}
+		if _, err = t.Topic.Commit(ctx, manifest.Change{Base: base, Edit: edit}); err != nil {
+			t.Doubts.PutBack(edit.Doubts)
+		}
+		return err
+	})
+}

@@ -1,0 +1,149 @@
+package resync
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/kafka"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// sieve decides which messages the scratch topic must not get. The source still has the records of keys that were erased,
+// so it leaves out each message of an erased key that the topic has read before. The exception is the message that the key
+// holds: the source has sent that one again since. Records that the topic has not read yet are sent again, too.
+//
+// If the options have changed, the same record can have another key now. Then a first pass reads the source as the topic
+// did, and notes its verdicts by the places of the records.
+//
+// Messages without a key replace nothing, so those that the topic has read are left out as well.
+type sieve struct {
+	topic   *manifest.Topic
+	version *manifest.Manifest
+	reader  *readerlib.Reader // of version
+	gaps    source.Gaps
+
+	held     map[string]segments.Message // by erased key
+	passed   map[string]bool             // erased keys of which a message that the topic has read was let through
+	verdicts map[place]verdict           // of the first pass
+	isFirst  bool                        // pass
+
+	hasPositions bool                                 // the records bring their positions
+	moved        map[segments.Digest]manifest.Erasure // for the new keys of erased rows
+}
+
+// place identifies a message in its source, however it is decoded.
+type place struct {
+	source          string
+	partition, line int64 // the partition is -1 unless it is merged with others
+	id              segments.Position
+	index           int
+}
+
+type verdict struct {
+	erasure manifest.Erasure
+	omits   bool
+}
+
+func placeOf(source string, rec *format.Record, index int) place {
+	at := place{source: source, partition: -1, line: rec.Line, id: rec.ID.V, index: index}
+	properties := rec.Messages[index].Properties
+	if n := len(properties) - 2; n >= 0 && !rec.Offset.Valid && properties[n].Key == kafka.PartitionProperty && properties[n+1].Key == kafka.OffsetProperty {
+		at.partition, _ = strconv.ParseInt(string(properties[n].Value), 10, 32)
+		offset, _ := strconv.ParseInt(string(properties[n+1].Value), 10, 64)
+		at.line = offset + 1
+	}
+	return at
+}
+
+// omits is an ingest.Settings.Omit.
+func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, index int) (bool, error) {
+	s.hasPositions = s.hasPositions || rec.ID.Valid
+	m := &rec.Messages[index]
+	if m.Key != nil && s.version.ErasedIn == 0 || rec.Truncates != nil {
+		return false, nil
+	}
+	at := placeOf(source, rec, index)
+	if isRead, err := s.isRead(ctx, at, rec); err != nil || !isRead {
+		return false, err
+	}
+	if m.Key == nil {
+		return true, nil
+	}
+	digest := s.topic.Hasher().Digest(m.Key)
+	erasure, isErased, err := s.version.Erasure(ctx, digest)
+	if err != nil {
+		return false, err
+	}
+	if v, isKnown := s.verdicts[at]; isKnown {
+		if v.omits && !isErased {
+			v.erasure.Digest = digest
+			s.moved[digest] = v.erasure
+		}
+		return v.omits, nil
+	}
+	if !isErased {
+		return false, nil
+	}
+	held, err := s.heldBy(ctx, m.Key)
+	omits := m.Value == nil || !fold.IsSameRow(&held, m)
+	if !omits {
+		s.passed[string(m.Key)] = true
+	}
+	if s.isFirst {
+		s.verdicts[at] = verdict{erasure, omits}
+	}
+	return omits, err
+}
+
+// lostRows counts the erased keys that have got a value again, which no single record has. Their rows are missing from
+// the scratch topic.
+func (s *sieve) lostRows() (n int) {
+	for key, held := range s.held {
+		if fold.HasValue(&held) && !s.passed[key] {
+			n++
+		}
+	}
+	return n
+}
+
+// isRead reports whether the topic may have read a record.
+func (s *sieve) isRead(ctx context.Context, at place, rec *format.Record) (bool, error) {
+	m := s.version
+	switch {
+	case rec.ID.Valid:
+		return !at.id.EntryPosition().After(m.Last), nil
+	case strings.HasPrefix(at.source, "\x00"): // a file of a snapshot; the next cycle decides whether it is a new one
+		return true, nil
+	case at.partition >= 0 && m.IsMerged(at.source):
+		merged, _, err := m.MergedSource(ctx, at.source)
+		return at.partition < int64(len(merged.Partitions)) && at.line <= merged.Partitions[at.partition].Next, err
+	}
+	known, isKnown, err := m.Source(ctx, m.LogName(at.source))
+	if !isKnown || known.Target() != "" || at.partition > 0 {
+		return s.gaps.IsUnread == nil || !s.gaps.IsUnread(at.source), err
+	}
+	return at.line <= known.Lines, nil
+}
+
+// heldBy returns the message that an erased key holds in the topic.
+func (s *sieve) heldBy(ctx context.Context, key []byte) (segments.Message, error) {
+	if held, isKnown := s.held[string(key)]; isKnown {
+		return held, nil
+	}
+	held := fold.NoValue()
+	found, err := s.reader.GetMany(ctx, [][]byte{key})
+	if err != nil {
+		return held, err
+	}
+	if found[0].Valid {
+		held = found[0].V.Clone()
+	}
+	s.held[string(key)] = held
+	return held, nil
+}

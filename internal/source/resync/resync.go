@@ -1,0 +1,268 @@
+// Package resync reads a source again, and reconciles its topic with it. It is "compact sync FILE --resync TOPIC".
+//
+//	source --ordinary import--> scratch topic --+
+//	                                            +--> differences --> topic
+//	                       compacted view ------+
+//
+// The scratch topic lies in a temporary file. Since it is filled by the ordinary import, a resync works for each source and
+// each way of reading, and repairs whatever a first import gets right. The last commit of the differences also gives the topic
+// the cursors and the doubts of the scratch topic. Until then the topic has the doubt partial_resync, and ordinary cycles
+// go on from the old cursors, so a resync can be killed at any time and run again.
+package resync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Missing says what becomes of the rows of which the source has no record.
+type Missing string
+
+// The choices. Without one, such rows are deleted if the source is known to be complete, and else the resync is refused.
+const (
+	Keep   Missing = "keep"
+	Delete Missing = "delete"
+)
+
+// Options can be empty.
+type Options struct {
+	Missing Missing
+	DryRun  bool
+}
+
+// Result counts keys. After a dry run it is what would be done.
+type Result struct {
+	Added     int64 `json:"added"`
+	Changed   int64 `json:"changed"`
+	Deleted   int64 `json:"deleted"`
+	Unchanged int64 `json:"unchanged"`
+	Kept      int64 `json:"kept,omitempty"` // although the source has no record of them
+
+	Messages int64 `json:"-"` // that were appended, also by the import that has come first
+}
+
+// ErrRefused says that a resync could delete or overwrite rows that are right. It has added no differences.
+var ErrRefused = errors.New("the resync is refused")
+
+// maxTries bounds the comparisons if other writers keep changing the topic.
+const maxTries = 10
+
+// Run makes the state of a topic that of its source, as the options of the match read it.
+func Run(ctx context.Context, env source.Env, match *source.Match, t *manifest.Topic, o Options) (Result, error) {
+	r := &run{Options: o, env: env, match: match, topic: t}
+	r.env.Stop = nil
+	defer r.close()
+	if isDone, err := r.catchUp(ctx); isDone || err != nil {
+		return r.result, err
+	}
+	policy := conflict.Policy{On: []error{manifest.ErrConflict, readerlib.ErrSnapshotExpired, manifest.ErrVersionNotFound}, MaxTries: maxTries}
+	err := policy.Retry(ctx, t, func() error { return t.Diagnose(ctx, r.reconcile(ctx)) })
+	return r.result, err
+}
+
+type run struct {
+	Options
+	env    source.Env
+	match  *source.Match
+	topic  *manifest.Topic
+	result Result
+
+	scratch *scratch // is kept for the next try, which reads only what is new
+}
+
+func (r *run) close() {
+	if r.scratch != nil {
+		r.scratch.close()
+		r.scratch = nil
+	}
+}
+
+// catchUp adds the backlog as a cycle does, so that the log gets each of its records. Whatever stops that import is what the resync
+// is for. If that is only a changed primary key, re-keying the rows is all that is needed, and the source may lack its beginning.
+func (r *run) catchUp(ctx context.Context) (isDone bool, _ error) {
+	if r.DryRun {
+		return false, nil
+	}
+	added, err := r.match.Import(ctx, r.env, r.topic)
+	r.result.Messages += added.Messages
+	if !errors.Is(err, source.ErrKeyChanged) {
+		return false, context.Cause(ctx)
+	}
+	env := r.env
+	env.OnKeyChange = source.Rekey
+	added, err = r.match.Import(ctx, env, r.topic)
+	r.result.Messages += added.Messages
+	if err != nil {
+		return false, context.Cause(ctx)
+	}
+	m, err := r.topic.Latest(ctx)
+	return err == nil && len(m.Doubts) == 0, err
+}
+
+// reconcile is one try. The version is read before the source, so the scratch topic is never behind it.
+func (r *run) reconcile(ctx context.Context) error {
+	reader, err := readerlib.Open(ctx, r.topic, readerlib.Options{View: readerlib.Compacted})
+	if err != nil {
+		return err
+	}
+	base := reader.Snapshot()
+	if err := base.CheckWritable(); err != nil {
+		return err
+	}
+	binding, err := r.match.Rebind(ctx, base)
+	if err != nil {
+		return err
+	}
+	if r.scratch != nil && !r.scratch.holdsFor(base) {
+		r.close()
+	}
+	if r.scratch == nil {
+		if r.scratch, err = r.newScratch(ctx, reader, &binding); err != nil {
+			return err
+		}
+	}
+	wanted, err := r.scratch.fill(ctx)
+	if err != nil {
+		r.close() // a changed input would not fit what it has
+		return err
+	}
+	p := &plan{run: r, base: base, wanted: wanted, binding: &binding, gaps: r.scratch.sieve.gaps, rejected: r.scratch.rejected}
+	types, err := wanted.DeclaredTypes(ctx)
+	if err != nil {
+		return err
+	}
+	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
+		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), Types: &types,
+		HasOtherKeys: binding.HasOtherKeys(),
+		Decide:       p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
+	})
+	r.result.Messages += added.Messages
+	return err
+}
+
+// scratch is the topic into which the source is read again.
+type scratch struct {
+	store    *scratchStore
+	topic    *manifest.Topic
+	match    source.Match
+	env      source.Env
+	sieve    *sieve
+	rejected int64
+}
+
+// newScratch returns an empty scratch topic for the version that a reader has.
+func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding *source.Rebinding) (_ *scratch, err error) {
+	base := reader.Snapshot()
+	s := &sieve{
+		topic: r.topic, version: base, reader: reader,
+		passed: make(map[string]bool), held: make(map[string]segments.Message), verdicts: make(map[place]verdict), moved: make(map[segments.Digest]manifest.Erasure),
+	}
+	if finder, ok := r.match.Source.(source.GapFinder); ok {
+		if s.gaps, err = finder.Gaps(ctx, source.NewJob(r.match.Options, r.env), base); err != nil {
+			return nil, err
+		}
+	}
+	if base.ErasedIn > 0 && (len(binding.Changed) > 0 || r.match.Options.ResetReading) {
+		if err := r.findErased(ctx, s, binding); err != nil {
+			return nil, fmt.Errorf("find the records of erased keys with the earlier options: %w", err)
+		}
+	}
+	memory, err := binding.Memory.ForResync(binding.Stored.Options, binding.Changed)
+	if err != nil {
+		return nil, err
+	}
+	return r.openScratch(ctx, s, r.match.Options, memory)
+}
+
+// findErased is the first pass of the sieve. It leaves the options to what the topic remembers.
+func (r *run) findErased(ctx context.Context, s *sieve, binding *source.Rebinding) error {
+	o := r.match.Options
+	earlier := reading.Way{Format: o.Format.Name}
+	if slices.Contains(binding.Changed, "format") {
+		earlier.Format = binding.Stored.Options.Text("format")
+	}
+	if slices.Contains(binding.Changed, "schema") {
+		o.Schema, o.Registry, o.RegistrySecret = "", "", ""
+	}
+	o.Format, o.ResetReading, o.Snapshot = earlier.In(o.Format), false, binding.Stored.Options["snapshot"] != nil
+	o.Rejects, o.MaxRejects = "none", math.MaxInt64
+	memory, err := binding.Memory.ForResync(nil, nil)
+	if err != nil {
+		return err
+	}
+	first, err := r.openScratch(ctx, s, o, memory)
+	if err != nil {
+		return err
+	}
+	defer first.close()
+	s.isFirst = true
+	_, err = first.fill(ctx)
+	s.isFirst = false
+	if errors.Is(err, ingest.ErrBadInput) {
+		return nil // the topic could not read beyond this place either
+	}
+	return err
+}
+
+func (r *run) openScratch(ctx context.Context, sieve *sieve, o source.Options, memory manifest.Reading) (_ *scratch, err error) {
+	base := sieve.version
+	s := &scratch{match: *r.match, env: r.env, sieve: sieve}
+	if s.store, err = newScratchStore(); err != nil {
+		return nil, err
+	}
+	o.Format.KeysAsWritten = o.Format.KeysAsWritten || base.Upgraded
+	if r.match.IsLog {
+		o.Source = base.LogName(o.Source)
+	}
+	s.match.Options = o
+	s.env.Store, s.env.Topics = s.store, manifest.Env{Now: r.env.Topics.Now, Sleep: r.env.Topics.Sleep}
+	s.env.OnKeyChange, s.env.Omit = source.RekeyOrReplace, sieve.omits
+	s.env.RejectsOf = &source.RejectsOf{Topic: r.topic, Env: r.env}
+	if r.DryRun || base.ErasedIn > 0 { // the rejects of erased keys must not come back
+		s.env.RejectsOf.Topic = nil
+	}
+	s.topic, err = manifest.Create(ctx, s.store, manifest.NewTopic{Name: base.Name, Settings: base.Settings}, s.env.Topics)
+	if err == nil {
+		_, err = s.topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: segments.None, Reading: memory}})
+	}
+	if err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *scratch) close() { _ = s.store.Close() } // nothing in it is needed
+
+// holdsFor reports whether what the scratch topic has was read as a later version of the topic needs it.
+func (s *scratch) holdsFor(m *manifest.Manifest) bool {
+	was := s.sieve.version
+	return m.ErasedIn == was.ErasedIn && m.Settings == was.Settings
+}
+
+// fill imports what the scratch topic lacks, and returns its latest version.
+func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
+	added, err := s.match.Import(ctx, s.env, s.topic)
+	s.rejected += added.Rejected
+	if err != nil && !errors.Is(err, ingest.ErrRejected) {
+		return nil, err
+	}
+	s.match.Options.ResetReading = false
+	return s.topic.Latest(ctx)
+}
+
+func (s *scratch) messages(ctx context.Context) iter.Seq2[segments.Message, error] {
+	return source.Read(ctx, s.topic, readerlib.Options{View: readerlib.Compacted})
+}

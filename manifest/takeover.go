@@ -1,0 +1,109 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Takeover gives a topic the cursors of another one, which has just read the same source from its beginning. It is part of
+// the Append after which both have the same state, so the topic continues where the other one has stopped. Unlike in
+// other appends, a cursor can go back.
+type Takeover struct {
+	// From is the version of the other topic. Its sources, and what it remembers of reading them, replace those with the
+	// same names. Records of exports are left out, because they hold only for their own topic.
+	From *Manifest
+
+	// Replaces has prefixes of names. The sources with these are deleted, unless From has them.
+	Replaces []string
+
+	Sources []Source // are stored in place of those of From
+
+	// Erasures are copies of erasures for the keys that the erased rows have now, if these differ.
+	Erasures []Erasure
+}
+
+func (e *Takeover) apply(ctx context.Context, m *Manifest) error {
+	if e == nil {
+		return nil
+	}
+	taken, err := e.sources(ctx, m)
+	if err != nil {
+		return err
+	}
+	var gone []string
+	for s, err := range m.AllSources(ctx) {
+		if err != nil {
+			return err
+		}
+		_, isTaken := taken[s.Name]
+		isReplaced := slices.ContainsFunc(e.Replaces, func(prefix string) bool { return strings.HasPrefix(s.Name, prefix) })
+		if !isTaken && (isReplaced || s.Name == readingSource || e.From.mergedAt(s.Name) >= 0) {
+			gone = append(gone, s.Name)
+		}
+	}
+	if err := m.putSources(ctx, slices.Collect(maps.Values(taken)), gone, nil); err != nil {
+		return err
+	}
+	e.takeLogs(m, taken)
+	e.takeFeatures(m)
+	var erasures []change[Erasure]
+	for _, erasure := range e.Erasures {
+		erasures = append(erasures, put(erasure))
+	}
+	return changeList(ctx, m, &m.lists.Erasures, "erasures", erasures...)
+}
+
+// sources returns the sources that m gets, by their names.
+func (e *Takeover) sources(ctx context.Context, m *Manifest) (map[string]Source, error) {
+	taken := make(map[string]Source)
+	for s, err := range e.From.AllSources(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if isExport := strings.HasSuffix(s.Name, "=") && s.Last == (Fingerprint{}); isExport || s.Name == typesSource {
+			continue
+		}
+		if s.Log != nil {
+			known, _, err := m.Source(ctx, s.Name)
+			if err != nil {
+				return nil, err
+			}
+			s.Log = new(*s.Log)
+			s.Log.Ledger = -1 // that of the other topic means nothing here
+			if known.Log != nil {
+				s.Log.Ledger = known.Log.Ledger
+			}
+		}
+		taken[s.Name] = s
+	}
+	for _, s := range e.Sources {
+		taken[s.Name] = s
+	}
+	return taken, nil
+}
+
+// takeLogs takes the merged sources. Their turns go on, so that an import which is under way conflicts.
+func (e *Takeover) takeLogs(m *Manifest, taken map[string]Source) {
+	was := m.Merged
+	m.Merged = slices.DeleteFunc(slices.Clone(was), func(s Merged) bool { return taken[s.Name].Log != nil || e.From.mergedAt(s.Name) >= 0 })
+	for _, s := range e.From.Merged {
+		if i := slices.IndexFunc(was, func(known Merged) bool { return known.Name == s.Name }); i >= 0 {
+			s.Turn = was[i].Turn + 1
+		}
+		m.Merged = append(m.Merged, s)
+	}
+	m.LastLog = cmp.Or(e.From.LastLog, m.LastLog)
+}
+
+// takeFeatures names the features that the reading of the other topic needs.
+func (e *Takeover) takeFeatures(m *Manifest) {
+	named := e.From.Features()
+	for _, f := range features {
+		if f.isUsed == nil && f.name != sortedSources.name && slices.Contains(named, f.name) {
+			m.require(f)
+		}
+	}
+}
