@@ -30,3 +30,8 @@ func IsCounted(ctx context.Context, t *manifest.Topic, in io.Reader, s Settings)
 	defer stream.Close()
 	return cursor.IsCounted(ctx, t, stream)
 }
+
+// Records opens an input as Run does behind a version, for a caller that only looks at it.
+func Records(ctx context.Context, m *manifest.Manifest, in io.Reader, s Settings) (*format.Reader, error) {
+	return opener(ctx, in, s)(m)
+}

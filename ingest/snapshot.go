@@ -63,6 +63,10 @@ type SnapshotSettings struct {
 	// It is asked before each comparison, and may be nil.
 	CheckCurrent func(context.Context) error
 
+	// CheckRepeated is asked if some keys are in several inputs, which have so many rows together. Its error ends the call.
+	// If it is nil, such keys get a warning.
+	CheckRepeated func(keys, rows int64) error
+
 	Unfinished string // name of a part of the export that is still written, or ""; it counts as cut off
 
 	Warn func(text string) // may be nil
@@ -339,6 +343,11 @@ func (d *differences) check(ctx context.Context, base *manifest.Manifest) error 
 	if err != nil {
 		return err
 	}
+	if d.repeated > 0 && d.CheckRepeated != nil {
+		if err := d.CheckRepeated(d.repeated, int64(d.count)); err != nil {
+			return err
+		}
+	}
 	mayBeCut := !d.AllowIncomplete && (d.isShortened || d.isLastNew && habit.Origin != noLineEnd)
 	refuse := func(why string, args ...any) error {
 		return option.Errorf("%w: it would delete %d of %d keys, %s", ErrDeletes, d.deletes, d.live, option.Sprintf(why, args...))
@@ -358,7 +367,7 @@ func (d *differences) check(ctx context.Context, base *manifest.Manifest) error 
 	case d.deletes > d.live/2 && !d.AllowMassDelete:
 		return refuse("which is more than half; if that is right, add {allow-mass-delete true}")
 	}
-	if d.repeated > 0 {
+	if d.repeated > 0 && d.CheckRepeated == nil {
 		d.warn("%d keys are in several files, which together are taken for one snapshot; of several exports name only the newest", d.repeated)
 	}
 	if d.erased > 0 {

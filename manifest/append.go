@@ -25,6 +25,7 @@ type Append struct {
 	ProducerCutoff segments.Millis
 
 	Sources []Source // named inputs, with all their lines that are in now
+	Rewound []Source // replace the sources with their names, even if those have more lines
 	Forget  []string // names of sources that are deleted; only those that SourcesWithPrefix yields can be
 	Reading Reading
 	Merged  *Merged       // the next turn of such a source, or nil
@@ -62,7 +63,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Reading == (Reading{}) && e.Comparison == nil {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Reading == (Reading{}) && e.Comparison == nil {
 		return broken("an append without segments")
 	}
 	if len(e.Segments) > 0 {
@@ -99,6 +100,11 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	records, err := e.Comparison.apply(ctx, m)
 	if err != nil {
 		return err
+	}
+	if len(e.Rewound) > 0 {
+		if err := m.putSources(ctx, e.Rewound, nil, nil); err != nil {
+			return err
+		}
 	}
 	if err := m.changeSources(ctx, slices.Concat(e.Sources, records), e.Forget, own); err != nil {
 		return err

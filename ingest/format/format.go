@@ -221,6 +221,10 @@ type Settings struct {
 	HeaderLine int      // number of the line with the header, from 1
 	Delimiter  string   // one ASCII character
 
+	// MayBeNarrow is for change files without a header, whose first column has I, U or D. It is told how many of Columns the
+	// first row has, and reports whether the file may lack the others, because it was written before they were added. Nil: no.
+	MayBeNarrow func(columns int) bool
+
 	NullText    []string // of CSV: cells without quotes that are null, as \N
 	DecimalMark string   // of CSV: "comma" makes 1234.50 of 1.234,50; "point" leaves all cells as they are, as does none
 

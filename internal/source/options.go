@@ -25,6 +25,7 @@ type Options struct {
 	Source string
 
 	Snapshot        bool
+	Newest          bool // needs Snapshot
 	AllowMassDelete bool
 	ResetReading    bool
 
@@ -89,6 +90,8 @@ var Definitions = []Definition{
 		Usage: "name of the input: the topic stores how much of it, or of each file, was added, and the next run with this name adds the rest"},
 	{Name: "snapshot", value: onOff(func(o *Options) *bool { return &o.Snapshot }),
 		Usage: "the input is the whole state: changed rows are added, and missing keys are deleted"},
+	{Name: "newest", value: value{Switch, setNewest},
+		Usage: "each file or subfolder of the input is a whole export, and the last complete one is the state; implies --snapshot"},
 	{Name: "allow-mass-delete", value: onOff(func(o *Options) *bool { return &o.AllowMassDelete }),
 		Usage: "with --snapshot: accept that more than half of the keys are deleted"},
 	{Name: "reset-reading", value: onOff(func(o *Options) *bool { return &o.ResetReading }),
@@ -106,7 +109,7 @@ var Definitions = []Definition{
 	{Name: "ledger", value: number(0, math.MaxInt64, func(o *Options, n int64) { o.Format.Ledgers = []int64{n} }),
 		Usage: "for pulsar-offload: number of the ledger, if neither the file name nor the input has it", Default: "from the file name"},
 	{Name: "allow-incomplete", value: onOff(func(o *Options) *bool { return &o.Format.AllowIncomplete }),
-		Usage: "accept that parts are missing: of Kafka offsets, of pulsar-offload the end of a ledger or chunks of a message, of a snapshot the last line end"},
+		Usage: "accept that parts are missing: of Kafka offsets, of pulsar-offload the end of a ledger or chunks of a message, of a snapshot the last line end or _SUCCESS"},
 	{Name: "rejects", value: text(func(o *Options) *string { return &o.Rejects }),
 		Usage: "file or topic for records that cannot be added; without it the first one stops the run"},
 	{Name: "rejects-max", value: number(1, math.MaxInt64, func(o *Options, n int64) { o.MaxRejects = n }),
@@ -176,6 +179,8 @@ func (o *Options) Validate() error {
 	switch {
 	case o.Schema != "" && o.Registry != "":
 		return Usagef("{schema} and {registry} can't be used together")
+	case o.Newest && !o.Snapshot:
+		return Usagef("{newest} needs {snapshot}")
 	case o.AllowMassDelete && !o.Snapshot:
 		return Usagef("{allow-mass-delete} needs {snapshot}")
 	case o.MaxRejects != 0 && o.Rejects == "":
@@ -260,6 +265,12 @@ func number(least, most int64, set func(*Options, int64)) value {
 		set(o, n)
 		return nil
 	}}
+}
+
+func setNewest(o *Options, text string) error {
+	err := onOff(func(o *Options) *bool { return &o.Newest }).set(o, text)
+	o.Snapshot = o.Snapshot || o.Newest
+	return err
 }
 
 func setFormat(o *Options, name string) error {

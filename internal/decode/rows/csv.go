@@ -24,6 +24,8 @@ type CSV struct {
 	HasKey          bool     // rows have keys, so an empty row, a repeated header and a total are no rows
 	IsFirstOptional bool     // a file without a header may lack the first of Columns
 	Warn            func(string)
+
+	MayBeNarrow func(columns int) bool // with IsFirstOptional: such a file may have only so many of Columns; may be nil
 }
 
 // OpenCSV reads a table. All its values are strings. An empty cell is null, and "" is an empty string. The errors
@@ -53,6 +55,7 @@ type table struct {
 	width      int
 	isNumbered bool // the first row begins with a number
 	isFenced   bool // the table was copied from Markdown
+	isNarrowed bool // MayBeNarrow has refused the file
 
 	former  []column
 	differs bool // earlier releases have read each row otherwise
@@ -139,6 +142,9 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 
 func (t *table) wrongWidth(cells int) error {
 	switch {
+	case t.isNarrowed:
+		return option.Errorf("it has %d cells, fewer than the files before it, and {columns} names %d; if a column was dropped, "+
+			"the cells cannot be named: let the source write headers and load the table again", cells, len(t.columns))
 	case len(t.Columns) > 0:
 		return option.Errorf("it has %d cells, and {columns} names %d", cells, len(t.columns))
 	case len(t.columns) == 1:

@@ -201,15 +201,19 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 	if h.rival != 0 && !f.hasHeader() { // as in 1;12,5
 		return errorAt(h.line, "the delimiter can be %q or %q; say which with {delimiter}", h.delimiter, h.rival)
 	}
-	names := f.Columns
+	names, lacking := f.Columns, 0
 	if f.hasHeader() {
 		f.rest, f.line, f.header = f.rest[h.size:], f.line+int64(h.lines), bytes.Clone(h.text)
 		if h.err != nil {
 			return &Error{Place: h.line, Err: h.err, IsCut: h.err == errOpenQuote && h.lines == 0}
 		}
-	} else if f.header = []byte(strings.Join(names, string(f.delimiter))); f.lacksOperation(h) {
-		f.Warn(fmt.Sprintf("the rows have one cell less than --columns names, and are read without %q, as a full load of AWS DMS", names[0]))
-		names = names[1:]
+	} else {
+		f.header = []byte(strings.Join(names, string(f.delimiter)))
+		lacking = f.lackingColumns(h)
+		if f.lacksOperation(h, lacking) {
+			f.Warn(fmt.Sprintf("the rows have one cell less than --columns names, and are read without %q, as a full load of AWS DMS", names[0]))
+			names = names[1:]
+		}
 	}
 	if len(names) == 0 {
 		names = h.texts()
@@ -229,6 +233,7 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 	if err := f.setColumns(names); err != nil {
 		return &Error{Place: h.line, Err: err, IsCut: !h.isEnded && f.hasHeader()}
 	}
+	f.named -= lacking
 	if titles > 0 {
 		f.Warn(fmt.Sprintf("the header is line %d, and the title above it is left out; --header-line names another line", h.line))
 	}
@@ -245,9 +250,47 @@ func (f *csvFile) hasRivalHeader() bool {
 	return rows > 1 && len(f.Wanted) > 0 && r.err == nil && f.hasWanted(&r) && !bytes.Equal(r.text, f.header)
 }
 
-// lacksOperation reports whether the first row of a file without a header lacks the first column, which has I, U or D.
-func (f *csvFile) lacksOperation(h *candidate) bool {
-	return f.IsFirstOptional && h.err == nil && len(h.cells) == len(f.Columns)-1 && !slices.Contains([]string{"I", "U", "D"}, string(h.cells[0].text))
+// isOperation reports whether a cell has the letter with which a change file begins its rows.
+func isOperation(c cell) bool { return slices.Contains([]string{"I", "U", "D"}, string(c.text)) }
+
+// lackingColumns returns how many of the last Columns a file without a header may lack, because they were added later.
+// Later rows of the file can have them.
+func (f *csvFile) lackingColumns(h *candidate) int {
+	if !f.IsFirstOptional || f.MayBeNarrow == nil || h.err != nil || len(h.cells) == 0 {
+		return 0
+	}
+	columns := len(h.cells)
+	if !isOperation(h.cells[0]) {
+		columns++
+	}
+	switch {
+	case columns > len(f.Columns), strings.EqualFold(string(h.cells[0].text), f.Columns[0]): // or it is a header
+		return 0
+	case columns < len(f.Columns) && (!h.isEnded || !f.beginsAlike(h)): // the row may be cut off
+		return 0
+	case !f.MayBeNarrow(columns):
+		f.isNarrowed = columns < len(f.Columns)
+		return 0
+	}
+	return len(f.Columns) - columns
+}
+
+// beginsAlike reports whether the first rows all have an operation if the very first one has. Otherwise that letter is a value.
+func (f *csvFile) beginsAlike(h *candidate) bool {
+	var r record
+	text := f.rest[:min(len(f.rest), chunkBytes/2)]
+	for n := 0; isOperation(h.cells[0]) && n < sampleRows && len(text) > 0; n, text = n+1, text[r.size:] {
+		f.read(&r, text)
+		if !r.isBlank() && r.err == nil && r.isEnded && !isOperation(r.cells[0]) {
+			return false
+		}
+	}
+	return true
+}
+
+// lacksOperation reports whether the first row of a file without a header lacks the first column, beside some of the last ones.
+func (f *csvFile) lacksOperation(h *candidate, lacking int) bool {
+	return f.IsFirstOptional && h.err == nil && len(h.cells) == len(f.Columns)-1-lacking && !isOperation(h.cells[0])
 }
 
 // repeated returns a name that is there twice.

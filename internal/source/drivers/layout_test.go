@@ -41,7 +41,11 @@ func (b *bucket) List(_ context.Context, prefix, _ string) iter.Seq2[objstore.En
 	return func(yield func(objstore.Entry, error) bool) {
 		_ = fs.WalkDir(os.DirFS(b.dir), ".", func(key string, _ fs.DirEntry, _ error) error {
 			data, err := os.ReadFile(filepath.Join(b.dir, key))
-			if err == nil && strings.HasPrefix(key, prefix) && !yield(objstore.Entry{Key: key, Bytes: int64(len(data)), Tag: string(data)}, nil) {
+			if err != nil || !strings.HasPrefix(key, prefix) {
+				return nil
+			}
+			info, err := os.Stat(filepath.Join(b.dir, key))
+			if err == nil && !yield(objstore.Entry{Key: key, Bytes: int64(len(data)), Tag: string(data), Modified: info.ModTime()}, nil) {
 				return fs.SkipAll
 			}
 			return nil
@@ -79,18 +83,21 @@ func TestFoldersGiveTheirColumnsHoweverAFileIsNamed(t *testing.T) {
 	})
 }
 
-func TestNumbersWithoutZerosAreSortedInFoldersAndToldInFiles(t *testing.T) {
+func TestNumbersWithoutZerosAreSortedByTheirValues(t *testing.T) {
 	inBoth(t, func(at string) {
 		w := newWorld(t)
 		w.bucket()
-		for _, name := range []string{"a/day=9/x.csv", "a/day=10/x.csv", "b/9.csv", "b/10.csv"} {
+		for _, name := range []string{"a/day=9/x.csv", "a/day=10/x.csv"} {
 			w.write(name, "id|1|")
 		}
 		w.add(at+"a", "key=id")
 		w.has("1={id:1,day:10}")
 		w.warned("")
+		w.write("b/9.csv", "id,v|1,9|")
+		w.write("b/10.csv", "id,v|1,10|")
 		w.add(at + "b")
-		w.warned("with zeros")
+		w.has("1={id:1,v:10}")
+		w.warned("")
 	})
 }
 

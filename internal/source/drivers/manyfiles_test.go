@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,6 +56,7 @@ func TestALateFileIsToldWhenTheLaterOnesAreGone(t *testing.T) {
 		w.write("in/2.csv", "id,v|1,old|")
 		w.add(at+"in", "source=s")
 		w.warned("a new file comes before")
+		w.doubts(manifest.DoubtLateFile)
 
 		w.write("a/1.csv", "id,v|2,x|") // the names of another folder are not compared
 		w.add(at+"a", "source=s")
@@ -108,6 +110,12 @@ func TestFilesThatAreLongGoneAreForgotten(t *testing.T) {
 		if want := 1 + 2*(1+10+6); known != want || !slices.Contains(w.latest().Features(), "sorted_sources") {
 			t.Errorf("the topic has %d sources and the features %v, want %d", known, w.latest().Features(), want)
 		}
+
+		move("away", "in", 0, 10)
+		if gaps := w.gaps(at + "in"); !gaps.HasHoles || !strings.HasSuffix(gaps.Lost, "0099.csv") {
+			t.Errorf("the gaps are %+v, want a forgotten file", gaps)
+		}
+		move("in", "away", 0, 10)
 
 		move("away", "in", 50, 51)
 		if r := w.add(at+"in", "source=s"); r.Messages != 1 {

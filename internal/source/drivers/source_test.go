@@ -115,9 +115,8 @@ func TestAnErasedRowComesBackOnlyWithANewSnapshot(t *testing.T) {
 	w.add(w.write("a.csv", "id,v|1,a|2,bb|"), "source=a")
 	w.add("b.csv", "source=b", "snapshot")
 	w.has("1={id:1,v:a}")
-	w.add(".", "snapshot")
+	w.add("b.csv", "snapshot")
 	w.warned("1 keys that were erased")
-	w.warned("2 keys are in several files")
 }
 
 func TestRowsThatMayLoseOrWinWronglyAreTold(t *testing.T) {

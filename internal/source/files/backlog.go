@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -23,45 +24,64 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 	if i := slices.IndexFunc(in.Files, func(f *File) bool { return f.stream != nil }); i >= 0 {
 		return l, source.Usagef("%s is a pipe or a device, which cannot be read again and again", in.Files[i].Name)
 	}
-	export := j.exportOf(in.Files, m, spellings[0])
+	if j.Snapshot {
+		return j.exportBacklog(ctx, m, in)
+	}
 	l.Backlog = lag.None
-	l.State = export.Files + " " + strings.Join(export.Details, " ")
-	if !j.Snapshot && isImported(l.State) { // a snapshot has its record in the topic
+	l.State = in.digest(len(in.Files)) + " " + strings.Join(reading.WayOf(j.Format).Digests(), " ")
+	if isImported(l.State) {
 		return l, nil
 	}
-	if m != nil && j.Snapshot {
-		if _, isApplied, err := j.findExport(ctx, m, in.Files); err != nil || isApplied {
-			return l, err
-		}
-	}
-	l.Backlog, err = j.filesBeyond(ctx, m, in.Files)
-	l.HasWork = l.Files > 0 || j.Snapshot || j.ResetReading || !countsLines(j.Format)
+	l.Backlog, err = j.filesBeyond(ctx, m, in)
+	l.HasWork = l.Files > 0 || j.ResetReading || !countsLines(j.Format)
 	return l, err
 }
 
-// filesBeyond returns the files that a version does not have to their ends. Nil has none.
-func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, files []*File) (lag.Backlog, error) {
-	var set *fileSet
-	if m != nil {
-		var err error
-		if set, err = loadFileSet(ctx, &target{Import: &source.Import{Job: j.Job, Latest: m}}, files); err != nil {
-			return lag.Backlog{}, err
-		}
+// exportBacklog is Backlog for snapshots, which have their record in the topic.
+func (j *job) exportBacklog(ctx context.Context, m *manifest.Manifest, in Found) (l source.Backlog, _ error) {
+	c, err := j.chooseExport(ctx, m, in)
+	if err != nil {
+		return l, err
 	}
+	left := c.waiting
+	if c.export != nil {
+		export, isApplied, err := j.findExport(ctx, m, c.files, c.details)
+		if err != nil {
+			return l, err
+		}
+		if !isApplied {
+			left = slices.Concat(c.files, left)
+		}
+		l.State = export.Files + " " + strings.Join(export.Details, " ")
+	}
+	l.Backlog, l.HasWork = backlogOf(left), len(left) > 0 || c.usesSuccess
+	return l, nil
+}
+
+// filesBeyond returns the files that a version does not have to their ends. Nil has none.
+func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (lag.Backlog, error) {
+	if m == nil {
+		return backlogOf(in.Files), nil
+	}
+	set, err := loadFileSet(ctx, &target{Import: &source.Import{Job: j.Job, Latest: m}}, in)
+	if err != nil {
+		return lag.Backlog{}, err
+	}
+	left, err := set.unfinished(ctx, in.Files)
+	if err != nil {
+		return lag.Backlog{}, err
+	}
+	return backlogOf(left), nil
+}
+
+func backlogOf(files []*File) lag.Backlog {
 	left := lag.None
 	for _, f := range files {
-		if err := causeOf(ctx); err != nil {
-			return lag.Backlog{}, err
-		}
-		if has, err := set.has(ctx, f); err != nil {
-			return lag.Backlog{}, err
-		} else if !has {
-			left.Files++
-			left.Bytes += f.Size
-			if left.Files == 1 || f.modified.Before(left.Oldest) {
-				left.Oldest = f.modified
-			}
+		left.Files++
+		left.Bytes += f.Size
+		if left.Files == 1 || f.modified.Before(left.Oldest) {
+			left.Oldest = f.modified
 		}
 	}
-	return left, nil
+	return left
 }

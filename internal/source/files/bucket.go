@@ -41,8 +41,15 @@ func (j *job) findObjects(ctx context.Context, address string) (Found, error) {
 	}
 	var below, matches []*File
 	var marks []string // of tables
-	var unfinished string
-	for e, err := range store.List(ctx, prefix, "") {
+	some := Found{isSet: true, Folder: bucket + folder}
+	listed, markers := prefix, ""
+	if j.Snapshot && prefix != key {
+		markers = markersOf(key)
+	}
+	if markers != "" && !strings.ContainsAny(markers, wildcards) {
+		listed = strings.TrimSuffix(markers, successName)
+	}
+	for e, err := range store.List(ctx, listed, "") {
 		if err != nil {
 			return Found{}, err
 		}
@@ -50,12 +57,18 @@ func (j *job) findObjects(ctx context.Context, address string) (Found, error) {
 		if e.Tag != "" {
 			f.stamp = xxhash.Sum64String(e.Tag)
 		}
+		if f.isFullLoad() && !e.Modified.IsZero() { // a new full load can have parts with the same contents
+			f.changed = uint64(e.Modified.UnixNano())
+		}
 		if refuseMark(f.ID) != nil {
 			marks = append(marks, f.ID)
 		}
 		rest, isBelow := strings.CutPrefix(e.Key, folder)
 		if isBelow && slices.ContainsFunc(strings.Split(rest, "/"), isUnfinishedName) || prefix != key && isUnfinished(e.Key, key) {
-			unfinished = f.Name
+			some.unfinished = append(some.unfinished, f)
+		}
+		if isMarker, _ := path.Match(markers, e.Key); isMarker || isBelow && f.Base() == successName {
+			some.addMarker(f)
 		}
 		switch isMatch, _ := path.Match(key, e.Key); {
 		case strings.HasSuffix(e.Key, "/"): // consoles make these for folders
@@ -67,7 +80,7 @@ func (j *job) findObjects(ctx context.Context, address string) (Found, error) {
 			f.Depth, matches = strings.Count(e.Key[len(prefix):], "/"), append(matches, f)
 		}
 	}
-	some := Found{Files: below, isSet: true, Folder: bucket + folder, unfinished: unfinished}
+	some.Files = below
 	if len(below) == 0 {
 		if err := checkPattern(key); err != nil {
 			return some, err

@@ -90,6 +90,9 @@ type job struct {
 type target struct {
 	*source.Import
 	log *Log
+
+	width       int            // the most columns that a file without a header has had; see width.go
+	leastWidths map[string]int // that files must have, by their IDs
 }
 
 func (t *target) job() *job { return &job{t.Job, t.log} }
@@ -119,11 +122,11 @@ func (d Driver) Ingest(ctx context.Context, j *source.Job, topic string) error {
 	if err != nil {
 		return err
 	}
-	return j.Into(ctx, []string{topic}, func(to *source.Import) error { return (&target{to, d.Log}).addFound(ctx, in) })
+	return j.Into(ctx, []string{topic}, func(to *source.Import) error { return (&target{Import: to, log: d.Log}).addFound(ctx, in) })
 }
 
 func (d Driver) Import(ctx context.Context, to *source.Import) error {
-	t := &target{to, d.Log}
+	t := &target{Import: to, log: d.Log}
 	in, err := t.job().findFiles(ctx)
 	if err != nil {
 		return err
@@ -151,7 +154,11 @@ func (t *target) addFound(ctx context.Context, in Found) (err error) {
 	err = done(err)
 	if (err != nil || t.Result.Waits) && t.From != "" {
 		t.Result.Lag = t.LeftAfter(working, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
-			return t.job().filesBeyond(ctx, m, in.Files)
+			if !t.Snapshot {
+				return t.job().filesBeyond(ctx, m, in)
+			}
+			left, err := t.job().exportBacklog(ctx, m, in)
+			return left.Backlog, err
 		})
 	}
 	return err
@@ -168,8 +175,12 @@ func (d Driver) DryRun(ctx context.Context, sourceJob *source.Job, to *source.Im
 	if err != nil {
 		return err
 	}
+	if j.Newest {
+		exports := j.exportsOf(in)
+		in.Files = exports[len(exports)-1].files
+	}
 	if to != nil {
-		last, _, err := (&target{to, d.Log}).open(ctx, in.Files[len(in.Files)-1], func(string) {})
+		last, _, err := (&target{Import: to, log: d.Log}).open(ctx, in.Files[len(in.Files)-1], func(string) {})
 		if err != nil {
 			return err
 		}
@@ -190,7 +201,7 @@ func (j *job) readFirstRow(ctx context.Context, f *File) error {
 	}
 	defer in.Close()
 	s := j.formatOf(ctx, f)
-	s.Partial = true
+	s.Partial, s.MayBeNarrow = true, new(target).mayBeNarrow(f)
 	records, err := format.Open(in, s)
 	if err != nil {
 		return err

@@ -26,11 +26,14 @@ type File struct {
 	ID    string // an absolute path with slashes, or an address
 	Depth int    // folders between it and the one that was named
 
+	isOfSet   bool // it was found in a folder or by a pattern
+	isCounted bool // the topic has lines of it, or it is only compared with a cursor
+
 	resolved, fromShell string // other spellings of ID; see resolver
 
 	Size    int64  // in bytes
 	stamp   uint64 // differs after it was written: its modification time, or a digest of its ETag
-	changed uint64 // time of the last change of its inode, which programs cannot set; 0: unknown
+	changed uint64 // time of the last change of its inode, which programs cannot set; 0: unknown. See also findObjects
 
 	modified time.Time // zero for a stream
 
@@ -75,6 +78,9 @@ func stat(name string) (fs.FileInfo, error) {
 
 // Base returns the last part of the file's name.
 func (f *File) Base() string { return path.Base(f.ID) }
+
+// folder returns the ID without its Base.
+func (f *File) folder() string { return f.ID[:strings.LastIndexByte(f.ID, '/')+1] }
 
 // format returns the format that the name of the file tells, or "".
 func (f *File) format() string {

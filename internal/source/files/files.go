@@ -47,6 +47,9 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 	if err != nil {
 		return err
 	}
+	if err := set.prepare(ctx, working, in); err != nil {
+		return err
+	}
 	files := make([]source.FileResult, len(in.Files))
 	if in.isSet {
 		t.Result.Files = files
@@ -71,7 +74,7 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 		}
 		if len(batch) == batchFiles || size >= batchBytes || i == len(in.Files)-1 {
 			err := t.addBatch(ctx, working, in, batch, set, files)
-			set.save(working, in.Files, err != nil || i == len(in.Files)-1)
+			set.save(working, in, err != nil || i == len(in.Files)-1)
 			if err != nil {
 				return err
 			}
@@ -84,7 +87,6 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 			break
 		}
 	}
-	set.warnOfLate(in.Files, files)
 	return nil
 }
 
@@ -96,7 +98,7 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 	files, inputs := make([]*File, len(batch)), make([]ingest.Input, len(batch))
 	for n, i := range batch {
 		files[n] = new(*in.Files[i]) // what is read ahead goes with the copy
-		inputs[n] = t.input(ctx, files[n], cmp.Or(set.source(files[n]), t.Source), in.isSet)
+		inputs[n] = set.guarded(files[n], t.input(ctx, files[n], cmp.Or(set.source(files[n]), t.Source), in.isSet))
 	}
 	readAhead(ctx, files)
 	results, err := ingest.RunAll(working, t.Topic, inputs)

@@ -6,11 +6,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // fileSet is a --source of several files. The topic counts the lines of each file by itself, so a later
@@ -19,7 +20,7 @@ import (
 //	events                      a file that was ingested alone, before there were others
 //	events:                     says that events is a set
 //	events:/data/10.ndjson      the lines of a file
-//	events=/data/10.ndjson      its size, and the time of its last change or its ETag
+//	events=/data/10.ndjson      its size, the time of its last change or its ETag, and a note
 //	events=/mnt/10.ndjson       an alias of that file, if /data is a link to /mnt; see identity.go
 //
 // A file that has not changed since it was read is not read again. A nil set knows no file.
@@ -30,7 +31,18 @@ type fileSet struct {
 	states  []manifest.Source // that are not stored yet
 	aliases []manifest.Source // likewise
 
-	hasSaved bool // states, so that the summary is out of date
+	paths *resolver
+	root  string // the folder that the files come from, with a slash at its end; "" if they are in the order of several arguments
+
+	isIntact    bool    // the listing begins with the files of the summary
+	hasSaved    bool    // states, so that the summary is out of date
+	added       []*File // stand-ins for the files that this import has read, for the high-water mark
+	reloaded    []*File // the full load that it has applied
+	storedWidth int
+
+	seen            segments.Position // the last append that is this import's own, or that it has looked at
+	rivals          []*File           // see findRivals
+	hasWarnedOfLate bool
 }
 
 // member is what the topic had of a file before the import.
@@ -39,13 +51,20 @@ type member struct {
 	isOld bool   // it was read to its end
 	size  int64  // the largest that it has had
 
-	isRead bool // the topic has all of it as it is now; this also follows the import
+	note
+
+	isRead   bool // the topic has all of it as it is now; this also follows the import
+	hasLines bool // it is not read, but the topic has counted lines of it
+
+	precedes  string // the name of a later file that the topic has read, or ""
+	unordered string // why it may be older than a file that comes before it, or ""
 }
 
 // loadFileSet returns the set of the target's source, for an import that has found some files.
-func loadFileSet(ctx context.Context, t *target, files []*File) (*fileSet, error) {
-	s := &fileSet{target: t, members: make(map[string]member)}
-	return s, s.loadSummary(ctx, files)
+func loadFileSet(ctx context.Context, t *target, in Found) (*fileSet, error) {
+	s := &fileSet{target: t, members: make(map[string]member), paths: newResolver(), seen: t.Latest.Last}
+	s.root = strings.TrimPrefix(s.place(), " ")
+	return s, s.loadSummary(ctx, in)
 }
 
 // openFileSet returns the set of files that the source names, or nil if it names none. With several files it
@@ -54,7 +73,7 @@ func (t *target) openFileSet(ctx context.Context, in Found) (*fileSet, error) {
 	if t.Source == "" || in.Files[0].ID == "" || !countsLines(t.Format) {
 		return nil, nil
 	}
-	s, err := loadFileSet(ctx, t, in.Files)
+	s, err := loadFileSet(ctx, t, in)
 	if err != nil {
 		return nil, err
 	}
@@ -100,35 +119,62 @@ func (s *fileSet) has(ctx context.Context, f *File) (bool, error) {
 	if s == nil {
 		return false, nil
 	}
-	if s.members[f.ID].isRead {
-		return true, nil
+	if m, isKnown := s.members[f.ID]; isKnown {
+		return m.isRead, nil
 	}
 	id, known, isOld, err := s.identify(ctx, f)
 	isSame := known.Last == manifest.Fingerprint{Line: f.Size, Digest: f.stamp} && (known.Changed == 0 || known.Changed == f.changed)
 	isSame = isSame && known.GoneSince.IsZero() // a file that is back is read again, which stores that
-	s.members[f.ID] = member{id: id, isOld: isOld, size: known.Lines, isRead: isOld && isSame}
-	return isOld && isSame, err
+	m := member{id: id, isOld: isOld, size: known.Lines, note: noteOf(known), isRead: isOld && isSame}
+	if m.IsSuperseded && known.Last == (manifest.Fingerprint{}) && f.isFullLoad() { // a part of the new load has the name now
+		m.isOld, m.note = false, note{}
+	}
+	s.members[f.ID] = m
+	return m.isRead, err
+}
+
+// unfinished returns the files that the topic does not have to their ends.
+func (s *fileSet) unfinished(ctx context.Context, files []*File) (left []*File, _ error) {
+	for _, f := range files {
+		if err := causeOf(ctx); err != nil {
+			return nil, err
+		}
+		if has, err := s.has(ctx, f); err != nil {
+			return nil, err
+		} else if !has {
+			left = append(left, f)
+		}
+	}
+	return left, nil
 }
 
 // read notes a file that was read to its end. Its state is that from before, because it may have grown meanwhile.
 func (s *fileSet) read(f *File, result *ingest.Result) {
-	if s != nil && f.stream == nil && result.Lacks == 0 && !result.Waits {
+	if s == nil || f.stream != nil {
+		return
+	}
+	m := s.members[f.ID]
+	m.IsEmpty = result.State == ingest.Empty && !m.hasLines
+	m.IsSuperseded = m.IsSuperseded && result.Messages == 0
+	m.isRead = result.Lacks == 0 && !result.Waits
+	s.members[f.ID] = m
+	if m.isRead {
 		s.states = append(s.states, s.state(f))
-		m := s.members[f.ID]
-		m.isRead = true
-		s.members[f.ID] = m
+	}
+	if !m.IsEmpty && !m.IsSuperseded {
+		s.added = append(s.added, s.firstName(f))
 	}
 }
 
 // save stores the states of the files that were read, and with the last batch of an import its summary.
-func (s *fileSet) save(ctx context.Context, files []*File, isLast bool) {
+func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
 	if s == nil || len(s.states) == 0 && !(isLast && s.hasSaved) {
 		return
 	}
-	edit := manifest.Append{Sources: s.states}
+	edit := manifest.Append{Sources: append(s.widthChange(), s.states...)}
 	var err error
 	if isLast {
-		err = s.summarize(ctx, files, &edit)
+		err = s.summarize(ctx, in, &edit)
 	}
 	if err == nil {
 		err = s.CommitState(ctx, edit)
@@ -137,44 +183,16 @@ func (s *fileSet) save(ctx context.Context, files []*File, isLast bool) {
 		s.Env.Log.Info("the next run reads these files again, and adds nothing twice", "files", len(s.states), "err", err)
 		return // the states stay, because a summary must not cover a file without one
 	}
-	s.states, s.hasSaved = nil, true
+	s.states, s.hasSaved, s.storedWidth = nil, true, s.width
 }
 
 // explain adds the way out to the error of a file that was read before.
 func (s *fileSet) explain(f *File, err error) error {
 	if s != nil && s.members[f.ID].isOld && errors.Is(err, ingest.ErrBadInput) && !errors.Is(err, ingest.ErrBadRecord) {
-		return fmt.Errorf("%w\nif %s was overwritten, rename it only if all its rows are new: a file with a new name is added whole. "+
+		return fmt.Errorf("%w\nif %s was overwritten, rename it only if all its rows are new: a file with a new name and other rows is added whole. "+
 			"Otherwise restore the rows that were added, and append the new ones", err, f.Name)
 	}
 	return err
-}
-
-// warnOfLate warns of new files and lines that belong before old ones, even if those are gone.
-func (s *fileSet) warnOfLate(files []*File, results []source.FileResult) {
-	if s == nil {
-		return
-	}
-	var late *File
-	warn := func(before string) {
-		what := "a new file"
-		if s.members[late.ID].isOld {
-			what = "a file that has grown"
-		}
-		s.Warn(what+" comes before one that was added earlier; its messages replace newer ones of the same keys, unless the topic has order=event_time",
-			"file", late.Name, "before", before)
-		late = nil
-	}
-	for i, f := range files {
-		if s.members[f.ID].isOld && late != nil {
-			warn(f.Name)
-		}
-		if results[i].Messages > 0 {
-			late = cmp.Or(late, f)
-		}
-	}
-	if late != nil && s.isBelowMark(late) {
-		warn(s.summary.Mark)
-	}
 }
 
 // maxName is the longest name of a source, in bytes.
@@ -202,5 +220,6 @@ func (s *fileSet) state(f *File) manifest.Source {
 	known := s.members[f.ID]
 	return manifest.Source{
 		Name: s.name("=", known.id), Lines: max(f.Size, known.size), Last: manifest.Fingerprint{Line: f.Size, Digest: f.stamp}, Changed: f.changed,
+		Origin: known.note.String(),
 	}
 }

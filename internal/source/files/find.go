@@ -1,18 +1,23 @@
 package files
 
 import (
-	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 )
@@ -23,7 +28,41 @@ type Found struct {
 	isSet  bool   // they come from several files, a folder or a pattern
 	Folder string // an argument that is a folder
 
-	unfinished string // a file that is left out because it is still written, or ""
+	unfinished []*File              // files and folders that are left out because they are still written
+	markers    map[string]time.Time // when the file _SUCCESS was written, by the folders that have one
+	digests    []uint64             // see digest
+}
+
+// lastUnfinished returns the name of a file that is still written, or "".
+func (in Found) lastUnfinished() string {
+	if len(in.unfinished) == 0 {
+		return ""
+	}
+	return in.unfinished[len(in.unfinished)-1].Name
+}
+
+// digest identifies the first n files as they were found.
+func (in Found) digest(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatUint(in.digests[n-1], 16)
+}
+
+// digestsOf returns a digest of each beginning of a listing.
+func digestsOf(files []*File) []uint64 {
+	digests := make([]uint64, len(files))
+	sum := xxhash.New()
+	var text []byte
+	for i, f := range files {
+		text = append(append(text[:0], f.ID...), 0)
+		for _, n := range []uint64{uint64(f.Size), f.stamp, f.changed} {
+			text = binary.LittleEndian.AppendUint64(text, n)
+		}
+		_, _ = sum.Write(text)
+		digests[i] = sum.Sum64()
+	}
+	return digests
 }
 
 // hasStream reports whether one of the files can be read only once.
@@ -32,7 +71,7 @@ func (in Found) hasStream() bool {
 }
 
 // find returns the files that arguments name: files, folders and patterns. They stay in the order of the
-// arguments. The files of a folder or a pattern are in the order of their names.
+// arguments. The files of a folder or a pattern are in the order that order.go describes.
 func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 	if !slices.ContainsFunc(args, func(arg string) bool { return arg != "-" }) {
 		if j.Env.Stdin == nil {
@@ -40,6 +79,7 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		}
 		return Found{Files: []*File{{stream: func() (io.ReadCloser, error) { return io.NopCloser(j.Env.Stdin), nil }}}}, nil
 	}
+	all.markers = make(map[string]time.Time)
 	seen, paths := make(map[string]bool), newResolver()
 	for _, arg := range args {
 		some, err := j.findOne(ctx, arg)
@@ -51,17 +91,22 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		}
 		for _, f := range some.Files {
 			paths.complete(f)
+			f.isOfSet = some.isSet
 			if !seen[f.resolved] {
 				seen[f.resolved] = true
 				all.Files = append(all.Files, f)
 			}
 		}
-		all.unfinished = cmp.Or(all.unfinished, some.unfinished)
+		all.unfinished = append(all.unfinished, some.unfinished...)
+		maps.Copy(all.markers, some.markers)
 		all.isSet, all.Folder = all.isSet || some.isSet || len(all.Files) > 1, some.Folder
 	}
 	if all.isSet {
-		all.Files = fullLoadsFirst(all.Files)
+		all.Files = inOrderOfDMS(all.Files)
 		err = refuseTables(ctx, all.Files)
+	}
+	if !j.Snapshot {
+		all.digests = digestsOf(all.Files)
 	}
 	return all, err
 }
@@ -84,7 +129,10 @@ func (j *job) findOne(ctx context.Context, arg string) (some Found, err error) {
 		return some, source.Usagef("%s:// is no address of files", m[1]).
 			WithHint("name a path, s3://bucket/prefix or minio://ALIAS/bucket/prefix; for Kafka use {from kafka://HOST:PORT/TOPIC}")
 	}
-	sortByName(some.Files)
+	if j.Snapshot && some.isSet { // a pattern can match the marker
+		some.Files = slices.DeleteFunc(some.Files, func(f *File) bool { return f.Base() == successName })
+	}
+	sortFiles(some.Files)
 	if some.Folder != "" && j.log != nil && j.log.IsPart != nil {
 		some.Files = slices.DeleteFunc(some.Files, func(f *File) bool { return !j.log.IsPart(f.Name) })
 	}
@@ -103,7 +151,7 @@ func findLocal(ctx context.Context, arg string) (some Found, err error) {
 		return Found{Files: []*File{localFile(arg, info)}}, nil
 	case statErr == nil:
 		some.Folder = arg
-		names, some.unfinished, err = filesBelow(ctx, arg)
+		names, err = some.filesBelow(ctx, arg)
 	case !strings.ContainsAny(arg, wildcards):
 		return some, statErr
 	default:
@@ -111,8 +159,15 @@ func findLocal(ctx context.Context, arg string) (some Found, err error) {
 			names, err = glob(ctx, arg)
 		}
 		for _, pattern := range unfinishedOf(filepath.ToSlash(arg)) {
-			if parts, _ := glob(ctx, pattern); len(parts) > 0 {
-				some.unfinished = parts[0]
+			parts, _ := glob(ctx, pattern)
+			for _, name := range parts {
+				some.addUnfinished(name)
+			}
+		}
+		if pattern := markersOf(filepath.ToSlash(arg)); pattern != "" {
+			markers, _ := glob(ctx, pattern)
+			for _, name := range markers {
+				err = errors.Join(err, some.addLocalMarker(name))
 			}
 		}
 		root = filepath.Dir(arg[:strings.IndexAny(arg, wildcards)+1])
@@ -157,8 +212,8 @@ func checkPattern(pattern string) error {
 	return nil
 }
 
-// filesBelow returns the files in a folder and in those below it, in the order of their names.
-func filesBelow(ctx context.Context, folder string) (files []string, unfinished string, err error) {
+// filesBelow returns the files with data in a folder and in those below it, and notes what the others tell.
+func (in *Found) filesBelow(ctx context.Context, folder string) (files []string, err error) {
 	folder += string(filepath.Separator) // follows a link
 	err = filepath.WalkDir(folder, func(name string, e fs.DirEntry, err error) error {
 		switch {
@@ -170,17 +225,26 @@ func filesBelow(ctx context.Context, folder string) (files []string, unfinished 
 			return context.Cause(ctx)
 		case name != folder && isNoData(e.Name()):
 			if isUnfinishedName(e.Name()) {
-				unfinished = name
+				in.addUnfinished(name)
 			}
 			if e.IsDir() {
 				return fs.SkipDir
+			}
+			if e.Name() == successName {
+				return in.addLocalMarker(name)
 			}
 		case !e.IsDir():
 			files = append(files, name)
 		}
 		return nil
 	})
-	return files, unfinished, err
+	return files, err
+}
+
+// addUnfinished notes a file or a folder of this machine that is still written.
+func (in *Found) addUnfinished(name string) {
+	id, _ := filepath.Abs(name) // without a current folder, no file is found
+	in.unfinished = append(in.unfinished, &File{Name: name, ID: filepath.ToSlash(id)})
 }
 
 // isNoData reports whether programs give such a name to files that have no data, or are not complete. The

@@ -1,16 +1,13 @@
 package files
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"io/fs"
 	"iter"
 	"net/url"
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -50,64 +47,6 @@ func unescape(text string) string {
 		return plain
 	}
 	return text
-}
-
-var (
-	numberColumn = regexp.MustCompile(`=[0-9]{1,20}/`)
-	digits       = regexp.MustCompile(`[0-9]+`)
-)
-
-// sortByName sorts files by their sortKey.
-func sortByName(files []*File) {
-	keys := make(map[*File]string, len(files))
-	for _, f := range files {
-		keys[f] = sortKey(f.ID)
-	}
-	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(keys[a], keys[b]) })
-}
-
-// sortKey orders paths folder by folder, so a/z comes before a.csv. day=9/ comes before day=10/, because the
-// programs that write such folders add no zeros.
-func sortKey(id string) string {
-	if strings.Contains(id, "=") {
-		id = numberColumn.ReplaceAllStringFunc(id, func(n string) string { return fmt.Sprintf("=%021s", n[1:]) })
-	}
-	return strings.ReplaceAll(id, "/", "\x00")
-}
-
-// lacksZeros reports whether two names are in their order only because a number is short, as 10.csv and 9.csv.
-func lacksZeros(before, after string) bool {
-	padded := func(name string) string {
-		return digits.ReplaceAllStringFunc(name, func(n string) string { return fmt.Sprintf("%020s", n) })
-	}
-	return before < after && digits.ReplaceAllString(before, "0") == digits.ReplaceAllString(after, "0") && padded(before) > padded(after)
-}
-
-// fullLoad matches the files into which AWS DMS writes the first state of a table. Its change files are
-// named by their time, so they would sort before these.
-var fullLoad = regexp.MustCompile(`^LOAD[0-9A-F]{8}\.`)
-
-func (f *File) isFullLoad() bool { return fullLoad.MatchString(f.Base()) }
-
-// fullLoadsFirst moves the full-load files of a folder before all other files in and below it.
-func fullLoadsFirst(files []*File) (sorted []*File) {
-	loads := make(map[string][]*File)
-	for _, f := range files {
-		if f.isFullLoad() {
-			folder := strings.TrimSuffix(f.ID, f.Base())
-			loads[folder] = append(loads[folder], f)
-		}
-	}
-	for _, f := range files {
-		for folder := range foldersOf(f.ID) {
-			sorted = append(sorted, loads[folder]...)
-			delete(loads, folder)
-		}
-		if !f.isFullLoad() {
-			sorted = append(sorted, f)
-		}
-	}
-	return sorted
 }
 
 // foldersOf yields the beginnings of a path that end with a slash, the shortest first.

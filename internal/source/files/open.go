@@ -26,6 +26,7 @@ func (j *job) formatOf(ctx context.Context, f *File) format.Settings {
 // open opens a file, and returns how it is read: as the options say, and else as the topic remembers.
 func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadCloser, ingest.Settings, error) {
 	given := t.job().formatOf(ctx, f)
+	given.MayBeNarrow = t.mayBeNarrow(f)
 	if t.Source != "" || t.Snapshot { // the times of the file will stand for what is read now
 		if err := f.awaitTick(ctx); err != nil {
 			return nil, ingest.Settings{}, err

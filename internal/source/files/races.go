@@ -53,6 +53,15 @@ func (f *File) isReplaced() bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && (!os.SameFile(now, f.info) || now.Size() < f.Size)
 }
 
+// isUnchanged reports whether a file is still as it was found. An object that has changed cannot be read.
+func (f *File) isUnchanged() bool {
+	if f.info == nil {
+		return true
+	}
+	now, err := os.Stat(f.Name)
+	return err == nil && f.isSameAs(localFile(f.Name, now))
+}
+
 // wasReadByOthers reports whether another import has counted lines of a source since this one began. That import has
 // seen a later state of the file, so a comparison with its count says nothing about the file.
 func (t *target) wasReadByOthers(ctx context.Context, source string, own *ingest.Result) bool {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -19,35 +20,73 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// addSnapshot makes the rows of all files the state of the topic. With a source, the files are not read if the
+// addSnapshot makes the rows of an export the state of the topic. With a source, its files are not read if the
 // topic's state is theirs already.
 func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
-	settings := ingest.SnapshotSettings{
-		MaxMemory: t.Env.MaxMemory, AllowMassDelete: t.AllowMassDelete, AllowIncomplete: t.Format.AllowIncomplete,
-		Unfinished:   in.unfinished,
-		Warn:         func(text string) { t.Warn(text) },
-		CheckCurrent: func(context.Context) error { return t.job().checkCurrent(ctx, in) },
-		Messages: func(_ context.Context, m *manifest.Manifest) iter.Seq2[segments.Message, error] {
-			return source.Read(ctx, t.Topic, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(m.Version)})
-		},
+	j := t.job()
+	c, err := j.chooseExport(ctx, t.Latest, in)
+	if err != nil {
+		return err
+	}
+	if c.usesSuccess {
+		if err := t.CommitState(working, manifest.Append{Sources: []manifest.Source{{Name: j.successSource(), Lines: 1}}}); err != nil {
+			return err
+		}
+	}
+	if len(c.waiting) > 0 {
+		t.Result.Waits = true
+		t.Warn("an export is not complete, and waits for " + c.waitsFor + "; --allow-incomplete takes it as it is")
+	}
+	if c.export == nil {
+		t.Result.State = ingest.AlreadyIngested
+		return nil
+	}
+	settings := t.snapshotSettings(ctx)
+	settings.Unfinished = c.unfinished
+	settings.CheckCurrent = func(context.Context) error { return t.checkCurrent(ctx, in, c.export) }
+	if len(t.Files) <= 1 { // who names several inputs lets the later ones correct the earlier ones
+		settings.CheckRepeated = t.checkRepeated
 	}
 	if t.Source != "" && !in.hasStream() {
-		export, isApplied, err := t.job().findExport(ctx, t.Latest, in.Files)
-		settings.Source, settings.Export = t.job().snapshotSource(), export
+		export, isApplied, err := j.findExport(ctx, t.Latest, c.files, c.details)
+		settings.Source, settings.Export = j.snapshotSource(), export
 		if err != nil || isApplied && !t.ResetReading {
 			t.Result.State = ingest.AlreadyIngested
 			return err
 		}
 	}
-	if err := t.findDropped(ctx, in.Files); err != nil {
-		return err
+	if c.warning != "" {
+		t.Warn(c.warning)
 	}
-	current := in.Files[0]
-	inputs := make([]ingest.Input, len(in.Files))
-	for i, f := range in.Files {
+	if c.doubt != "" {
+		t.Doubts.Raise(manifest.DoubtInput, "%s", c.doubt)
+	}
+	_, err = t.applySnapshot(ctx, working, c.files, settings, in.isSet)
+	return err
+}
+
+// snapshotSettings returns what all snapshots of an import have in common. Reading ends with ctx.
+func (t *target) snapshotSettings(ctx context.Context) ingest.SnapshotSettings {
+	return ingest.SnapshotSettings{
+		MaxMemory: t.Env.MaxMemory, AllowMassDelete: t.AllowMassDelete, AllowIncomplete: t.Format.AllowIncomplete,
+		Warn: func(text string) { t.Warn(text) },
+		Messages: func(_ context.Context, m *manifest.Manifest) iter.Seq2[segments.Message, error] {
+			return source.Read(ctx, t.Topic, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(m.Version)})
+		},
+	}
+}
+
+// applySnapshot makes the rows of some files the state of the topic. The settings need a CheckCurrent.
+func (t *target) applySnapshot(ctx, working context.Context, files []*File, settings ingest.SnapshotSettings, isSet bool) (ingest.SnapshotResult, error) {
+	if err := t.findDropped(ctx, files); err != nil {
+		return ingest.SnapshotResult{}, err
+	}
+	current := files[0]
+	inputs := make([]ingest.Input, len(files))
+	for i, f := range files {
 		inputs[i].Open = func() (io.ReadCloser, ingest.Settings, error) {
 			current = f
-			return t.input(ctx, f, "", in.isSet).Open()
+			return t.input(ctx, f, "", isSet).Open()
 		}
 	}
 	result, err := ingest.Snapshot(working, t.Topic, inputs, settings)
@@ -55,14 +94,14 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	t.Result.Deleted = result.Deleted
 	if err == nil {
 		t.warnOf(current, &result.Result)
-		return nil
+		return result, nil
 	}
 	if blamesInput(err) { // an export that is being replaced can look like anything
-		if currentErr := t.job().checkCurrent(ctx, in); errors.Is(currentErr, source.ErrChanged) {
-			return currentErr
+		if currentErr := settings.CheckCurrent(ctx); errors.Is(currentErr, source.ErrChanged) {
+			return result, currentErr
 		}
 	}
-	return current.blame(err)
+	return result, current.blame(err)
 }
 
 func (j *job) snapshotSource() string { return j.Source + "=" }
@@ -97,40 +136,60 @@ func (j *job) exportOf(files []*File, m *manifest.Manifest, spell func(*File) st
 	return manifest.Export{Files: hex.EncodeToString(sum.Sum(nil)), Details: details}
 }
 
-// findExport returns the export that files are, and whether the state of a version is theirs. If the version's record
-// has these files, the export spells their paths as the record does. Otherwise they are resolved.
-func (j *job) findExport(ctx context.Context, m *manifest.Manifest, files []*File) (_ manifest.Export, isApplied bool, _ error) {
-	record, err := m.ExportRecord(ctx, j.snapshotSource())
-	if err != nil {
-		return manifest.Export{}, false, err
-	}
-	for _, spell := range spellings {
-		if export := j.exportOf(files, m, spell); export.Files == record.Files {
-			return export, record.Equals(export, m), nil
+// findExport returns the export that files are, with some more details, and whether the state of a version is theirs. If the
+// version's record has these files, the export spells their paths as the record does. Otherwise they are resolved. m can be nil.
+func (j *job) findExport(ctx context.Context, m *manifest.Manifest, files []*File, details []string) (export manifest.Export, isApplied bool, err error) {
+	var record manifest.ExportRecord
+	if m != nil {
+		if record, err = m.ExportRecord(ctx, j.snapshotSource()); err != nil {
+			return export, false, err
 		}
 	}
-	return j.exportOf(files, m, func(f *File) string { return f.resolved }), false, nil
+	export = j.exportAs(record, files, m)
+	export.Details = append(export.Details, details...)
+	return export, export.Files == record.Files && record.Equals(export, m), nil
 }
 
-// checkCurrent finds the files of the job again, and returns ErrChanged if they are not those of in any more.
-func (j *job) checkCurrent(ctx context.Context, in Found) error {
+// exportAs is exportOf with the spelling of paths that fits a record, or else with resolved paths.
+func (j *job) exportAs(record manifest.ExportRecord, files []*File, m *manifest.Manifest) manifest.Export {
+	resolved := j.exportOf(files, m, func(f *File) string { return f.resolved })
+	for _, spell := range spellings {
+		if resolved.Files == record.Files || !slices.ContainsFunc(files, func(f *File) bool { return spell(f) != f.resolved }) {
+			continue
+		}
+		if export := j.exportOf(files, m, spell); export.Files == record.Files {
+			return export
+		}
+	}
+	return resolved
+}
+
+// checkCurrent finds the files of the job again, and returns ErrChanged if an export is no longer the one to apply.
+func (t *target) checkCurrent(ctx context.Context, in Found, was *export) error {
 	if in.hasStream() {
 		return nil
 	}
-	now, err := j.findFiles(ctx)
-	if err != nil && !errors.Is(err, source.ErrMissing) {
+	found, err := t.job().findFiles(ctx)
+	if errors.Is(err, source.ErrMissing) {
+		return errChanged(was.files[0].Name)
+	} else if err != nil {
 		return err
 	}
-	for i, f := range in.Files {
-		if err != nil || i == len(now.Files) || !f.isSameAs(now.Files[i]) {
+	c, err := t.job().chooseExport(ctx, t.Latest, found)
+	if err != nil {
+		return err
+	}
+	now := cmp.Or(c.export, new(export))
+	for i, f := range was.files {
+		if i == len(now.files) || !f.isSameAs(now.files[i]) {
 			return errChanged(f.Name)
 		}
 	}
 	switch {
-	case len(now.Files) > len(in.Files):
-		return errChanged(now.Files[len(in.Files)].Name)
-	case now.unfinished != in.unfinished:
-		return errChanged(cmp.Or(now.unfinished, in.unfinished))
+	case len(now.files) > len(was.files):
+		return errChanged(now.files[len(was.files)].Name)
+	case now.unfinished != was.unfinished:
+		return errChanged(cmp.Or(now.unfinished, was.unfinished))
 	}
 	return nil
 }

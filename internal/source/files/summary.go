@@ -3,9 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"encoding/hex"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
@@ -32,7 +29,11 @@ type summary struct {
 	Mark  string `json:"mark,omitempty"`
 	Place string `json:"place,omitempty"`
 
-	SweptAt time.Time `json:"swept_at,omitzero"` // of the last search for files that are gone
+	// Last is the last entry of the topic when the summary was written. If the topic has more, Mark may be too low.
+	Last string `json:"last,omitempty"`
+
+	SweptAt   time.Time `json:"swept_at,omitzero"`   // of the last search for files that are gone
+	Forgotten string    `json:"forgotten,omitempty"` // the last file in order that a sweep has forgotten, for a resync
 
 	revision int64 // counts the changes, so that a slow import does not store an older summary
 }
@@ -47,7 +48,7 @@ const (
 func (s *fileSet) summaryName() string { return "\x00files:" + s.Source }
 
 // loadSummary reads the summary, and notes the files that it covers.
-func (s *fileSet) loadSummary(ctx context.Context, files []*File) error {
+func (s *fileSet) loadSummary(ctx context.Context, in Found) error {
 	stored, isKnown, err := s.Latest.Source(ctx, s.summaryName())
 	if !isKnown {
 		return err
@@ -56,58 +57,75 @@ func (s *fileSet) loadSummary(ctx context.Context, files []*File) error {
 		return errors.Join(manifest.ErrUnsupported, err)
 	}
 	s.summary.revision = stored.Lines
-	if n := s.summary.Count; n <= len(files) && digestOf(files[:n]) == s.summary.Digest {
-		for _, f := range files[:n] {
+	n := s.summary.Count
+	s.isIntact = n <= len(in.digests) && in.digest(n) == s.summary.Digest
+	if s.isIntact {
+		for _, f := range in.Files[:n] {
 			s.members[f.ID] = member{isOld: true, isRead: true}
 		}
 	}
 	return nil
 }
 
-// digestOf identifies files as they were found.
-func digestOf(files []*File) string {
-	sum := sha256.New()
-	var text []byte
-	for _, f := range files {
-		text = append(append(text[:0], f.ID...), 0)
-		for _, n := range []uint64{uint64(f.Size), f.stamp, f.changed} {
-			text = binary.LittleEndian.AppendUint64(text, n)
-		}
-		sum.Write(text)
-	}
-	return hex.EncodeToString(sum.Sum(nil)[:16])
-}
-
 // summarize adds the new summary to an edit, and the result of a sweep if one is due.
-func (s *fileSet) summarize(ctx context.Context, files []*File, edit *manifest.Append) error {
-	next := s.summary
-	next.Count = slices.IndexFunc(files, func(f *File) bool { return !s.members[f.ID].isRead })
+func (s *fileSet) summarize(ctx context.Context, in Found, edit *manifest.Append) error {
+	next := &s.summary
+	next.Count = slices.IndexFunc(in.Files, func(f *File) bool { return !s.members[f.ID].isRead })
 	if next.Count < 0 {
-		next.Count = len(files)
+		next.Count = len(in.Files)
 	}
-	next.Digest = digestOf(files[:next.Count])
-	for _, f := range slices.Backward(files) {
-		if !s.members[f.ID].isRead {
-			continue
-		}
-		if !s.isBelowMark(f) {
-			next.Mark, next.Place = f.resolved, s.place()
-		}
-		break
-	}
+	next.Digest, next.Last = in.digest(next.Count), s.seen.String()
+	s.raiseMark(s.added)
 	now := s.Topic.Now()
 	if next.SweptAt.IsZero() {
 		next.SweptAt = now
 	}
-	if s.Latest.HasManySources() && now.Sub(next.SweptAt).Abs() >= sweepEvery {
+	if s.Latest.HasManySources() && len(s.reloaded) == 0 && now.Sub(next.SweptAt).Abs() >= sweepEvery {
 		next.SweptAt = now
-		if err := s.sweep(ctx, files, now, edit); err != nil {
+		if err := s.sweep(ctx, in.Files, now, edit); err != nil {
+			return err
+		}
+		if err := s.noteForgotten(ctx, in.Files, edit.Forget); err != nil {
 			return err
 		}
 	}
-	text, err := json.Marshal(next, jsontext.AllowInvalidUTF8(true))
-	edit.Sources = append(slices.Clip(edit.Sources), manifest.Source{Name: s.summaryName(), Lines: next.revision + 1, Origin: string(text)})
-	return err
+	edit.Sources = append(slices.Clip(edit.Sources), s.nextSummary())
+	return nil
+}
+
+// nextSummary returns the source that stores the summary as it is now.
+func (s *fileSet) nextSummary() manifest.Source {
+	s.summary.revision++
+	text, _ := json.Marshal(s.summary, jsontext.AllowInvalidUTF8(true))
+	return manifest.Source{Name: s.summaryName(), Lines: s.summary.revision, Origin: string(text)}
+}
+
+// noteForgotten keeps in the summary that the topic has rows of files that it no longer knows.
+func (s *fileSet) noteForgotten(ctx context.Context, files []*File, forget []string) error {
+	if len(forget) == 0 {
+		return nil
+	}
+	v, err := s.takeInventory(ctx, files)
+	if err != nil {
+		return err
+	}
+	isForgotten := make(map[string]bool)
+	for _, name := range forget {
+		isForgotten[name] = true
+	}
+	var names []*File
+	if s.summary.Forgotten != "" {
+		names = append(names, s.standIn(s.summary.Forgotten))
+	}
+	for _, d := range v.deliveries {
+		if d.matters() && !slices.ContainsFunc(d.paths, func(k *knownFile) bool { return !isForgotten[k.state.Name] }) {
+			names = append(names, d.first)
+		}
+	}
+	if len(names) > 0 {
+		s.summary.Forgotten = ordered(names)[len(names)-1].ID
+	}
+	return nil
 }
 
 // place returns the folder that the files of the import come from, or "" if they are in the order of several arguments.
@@ -120,16 +138,6 @@ func (s *fileSet) place() string {
 		return ""
 	}
 	return rootOf(from)
-}
-
-// isBelowMark reports whether a file comes before the high-water mark. Names from another place say nothing about that.
-func (s *fileSet) isBelowMark(f *File) bool {
-	if s.summary.Place == "" || s.summary.Place != s.place() || f.resolved == s.summary.Mark {
-		return false
-	}
-	pair := []*File{{ID: f.resolved}, {ID: s.summary.Mark}}
-	sortByName(pair)
-	return fullLoadsFirst(pair)[0].ID == f.resolved
 }
 
 // sweep adds to an edit which files are gone, which are back, and which are forgotten.

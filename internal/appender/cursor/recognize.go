@@ -1,0 +1,100 @@
+package cursor
+
+import (
+	"encoding/json/v2"
+	"errors"
+	"io"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Tally follows the records of an input as the cursor of lines does, but needs no topic and adds nothing. It tells whether
+// an input has the lines that were counted under another name, and what its own cursor would be.
+type Tally struct {
+	records     *format.Reader
+	rec         format.Record
+	sums        runningSums
+	before      uint64 // the sum without the current record
+	first, last manifest.Fingerprint
+	hasBad      bool
+}
+
+// NewTally returns a Tally before the first record.
+func NewTally(records *format.Reader) *Tally { return &Tally{records: records} }
+
+// Next takes one more record, which may be a bad one. At the end it returns io.EOF.
+func (t *Tally) Next() error {
+	err := t.records.Next(&t.rec)
+	if err != nil && !errors.Is(err, format.ErrBadRecord) {
+		return err
+	}
+	t.before = t.sums.last().Digest
+	switch {
+	case err == nil:
+		t.last = manifest.Fingerprint{Line: t.rec.Line, Digest: digest(&t.rec)}
+		if t.first.Line == 0 {
+			t.first = t.last
+		}
+		if t.rec.WasBad {
+			t.sums.add(&t.rec, digestOfBad(&t.rec))
+		} else {
+			t.sums.add(&t.rec, t.last.Digest)
+		}
+	case t.rec.Line > t.Line():
+		t.hasBad = true
+		t.sums.add(&format.Record{Line: t.rec.Line}, digestOfBad(&t.rec))
+	}
+	t.sums.forget(t.Line())
+	return nil
+}
+
+// Line returns the line of the last record.
+func (t *Tally) Line() int64 { return t.sums.last().Line }
+
+// First returns the fingerprint of the first good record, and reads up to it.
+func (t *Tally) First() (manifest.Fingerprint, error) {
+	for t.first.Line == 0 {
+		if err := t.Next(); err != nil {
+			return t.first, err
+		}
+	}
+	return t.first, nil
+}
+
+// Reaches reads through the last line that a source has counted, and reports whether the input has the same lines. If the
+// last one was half written, it may have grown. Sources must be tried in the order of their Lines.
+func (t *Tally) Reaches(known manifest.Source) (bool, error) {
+	for t.Line() < known.Lines {
+		if err := t.Next(); err != nil {
+			return false, err
+		}
+	}
+	switch sum := checksumOf(&known); {
+	case t.Line() != known.Lines:
+		return false, nil
+	case sum == nil:
+		return t.first == known.First && t.last == known.Last, nil
+	default:
+		return sum.Sum == t.sums.last().Digest || sum.Unended.grewTo(&t.rec, t.before), nil
+	}
+}
+
+// HasRejects reports whether some of the lines that a source has counted were bad records.
+func HasRejects(known manifest.Source) bool {
+	sum := checksumOf(&known)
+	return sum != nil && sum.HasBad
+}
+
+// Finish reads the rest of the input, and returns the cursor that has counted all of it.
+func (t *Tally) Finish(name string) (manifest.Source, error) {
+	err := t.Next()
+	for err == nil {
+		err = t.Next()
+	}
+	if err != io.EOF {
+		return manifest.Source{}, err
+	}
+	sum, err := json.Marshal(checksum{Sum: t.sums.last().Digest, HasBad: t.hasBad})
+	return manifest.Source{Name: name, Lines: t.Line(), First: t.first, Last: t.last, Origin: string(sum)}, err
+}

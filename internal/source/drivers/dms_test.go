@@ -1,0 +1,206 @@
+package drivers
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+const (
+	load1, load2              = "LOAD00000001.csv", "LOAD00000002.csv"
+	change1, change2, change3 = "20251229-100000000.csv", "20251230-100000000.csv", "20251231-100000000.csv"
+)
+
+func inDMS(t *testing.T, test func(f *folder)) {
+	t.Helper()
+	inFolders(t, test, "delete-when=Op=D", "columns=Op,id,v")
+}
+
+func TestChangeFilesAreReadInTimeOrderUnderEveryDateLayout(t *testing.T) {
+	t.Parallel()
+	for _, sequence := range []string{"2006 01 02", "2006 01 02 15", "2006 01", "01 2006 02", "02 01 2006"} {
+		for _, delimiter := range []string{"/", "-", "_", ""} {
+			inDMS(t, func(f *folder) {
+				put := func(committed, written time.Time, value int) {
+					date := strings.ReplaceAll(committed.Format(sequence), " ", delimiter)
+					f.put(date+written.Format("/20060102-150405000.csv"), fmt.Sprintf("U,1,%d|", value))
+				}
+				newYear := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+				f.put("partition/"+load1, "1,0|")
+				put(newYear.AddDate(0, 0, -31), newYear.AddDate(0, 0, -31), 1)
+				put(newYear.Add(-time.Second), newYear.Add(2*time.Second), 2) // it is written after the next one
+				put(newYear, newYear.Add(time.Second), 3)
+				f.cycle("1=3")
+				put(newYear.AddDate(0, 1, 0), newYear.AddDate(0, 1, 0), 4)
+				f.cycle("1=4")
+				for i, m := range f.messages() {
+					if !strings.Contains(m, fmt.Sprintf(`"v":"%d"`, i)) {
+						t.Fatalf("%q with %q: the topic has %q", sequence, delimiter, f.messages())
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestANewFullLoadReplacesTheTable(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ load, want string }{
+		"other rows":       {"1,x|3,c|4,d|", "1=x 3=c 4=d 9=z"},
+		"its first rows":   {"1,a|", "1=a 9=z"},
+		"more rows":        {"1,a|2,b|3,c|4,d|", "1=a 2=b 3=c 4=d 9=z"},
+		"a row in between": {"1,a|2,x|3,c|", "1=a 2=x 3=c 9=z"},
+	} {
+		for _, keepsChanges := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, keepsChanges), func(t *testing.T) {
+				inDMS(t, func(f *folder) {
+					f.put(load1, "1,a|2,b|3,c|", change1, "U,1,a2|I,5,e|")
+					f.cycle("1=a2 2=b 3=c 5=e")
+					if !keepsChanges {
+						f.remove(change1)
+					}
+					f.put(load1, c.load, change2, "I,9,z|")
+					lost, doubts := "", []manifest.DoubtKind(nil)
+					if keepsChanges { // so the load may only have been corrected
+						lost, doubts = change1, []manifest.DoubtKind{manifest.DoubtLateFile}
+					}
+					for range 2 { // before and after the import
+						f.lacks(lost, keepsChanges)
+						f.cycle(c.want, doubts...)
+					}
+					f.put(change3, "D,9,z|")
+					f.cycle(strings.TrimSuffix(c.want, " 9=z"), doubts...)
+					f.put(load1, c.load) // as a new copy of the folder has it
+					f.cycle(strings.TrimSuffix(c.want, " 9=z"), doubts...)
+				})
+			})
+		}
+	}
+}
+
+func TestAReloadSurvivesKillsAndOverlaps(t *testing.T) {
+	t.Parallel()
+	for n := range 8 {
+		inDMS(t, func(f *folder) {
+			f.put(load1, "1,a|2,b|", load2, "3,c|", change1, "U,1,a2|")
+			f.cycle("1=a2 2=b 3=c")
+			f.remove(change1, load2)
+			f.put(load1, "1,x|4,d|", change2, "U,4,d2|")
+			if n < 4 {
+				f.kill(n)
+			} else {
+				f.overtake(n-4, func() {})
+			}
+			f.cycle("1=x 4=d2")
+		})
+	}
+}
+
+func TestThePartsOfAFullLoadMayComeOneByOne(t *testing.T) {
+	t.Parallel()
+	inDMS(t, func(f *folder) {
+		f.put(load1, "1,a|")
+		f.cycle("1=a")
+		f.move(load1, "done/"+load1)
+		f.put(load2, "2,b|", change1, "U,1,a2|")
+		f.cycle("1=a2 2=b")
+
+		f.remove(load2, change1)
+		f.put(load1, "3,c|")
+		f.cycle("3=c")
+		f.move(load1, "done/"+load1)
+		f.put(load2, "2,b|")
+		f.cycle("2=b 3=c")
+		f.put(change2, "U,3,c2|")
+		f.cycle("2=b 3=c2")
+		f.lacks("", false)
+		f.fresh().cycle("2=b 3=c2")
+	})
+}
+
+func TestALateFullLoadDoesNotWinOverItsChanges(t *testing.T) {
+	t.Parallel()
+	inDMS(t, func(f *folder) {
+		f.put(change1, "U,1,new|D,2,b|U,3,new|")
+		f.cycle("1=new 3=new")
+		f.put(load1, "1,a|2,b|4,d|")
+		f.cycle("1=new 3=new 4=d")
+		f.put(load2, "3,c|5,e|")
+		f.cycle("1=new 3=new 4=d 5=e")
+	})
+}
+
+func TestAFullLoadThatMayBeMixedWithAnOlderOneIsADoubt(t *testing.T) {
+	t.Parallel()
+	begin := func(f *folder) {
+		f.put(load1, "1,a|", load2, "2,b|", change1, "U,1,a2|")
+		f.cycle("1=a2 2=b")
+		f.clock = f.clock.Add(24 * time.Hour)
+	}
+	inDMS(t, func(f *folder) {
+		begin(f)
+		f.put(load1, "1,x|")
+		f.cycle("1=x 2=b", manifest.DoubtLateFile)
+		f.remove(load2)
+		f.fresh().cycle("1=a2", manifest.DoubtLateFile)
+	})
+	inDMS(t, func(f *folder) {
+		begin(f)
+		f.remove(load2, change1)
+		f.put(load1, "1,a|")
+		f.cycle("1=a2 2=b", manifest.DoubtInput)
+	})
+}
+
+func TestACorrectedRejectOfAFullLoadKeepsTheChanges(t *testing.T) {
+	t.Parallel()
+	inDMS(t, func(f *folder) {
+		f.put(load1, "1,a|,b|", change1, "U,1,a2|")
+		if _, err := f.try(f.from, append(f.options, "rejects=bad")...); !errors.Is(err, ingest.ErrRejected) {
+			t.Fatalf("got %v", err)
+		}
+		f.put(load1, "1,a|2,b|")
+		f.add(f.from, f.options...)
+		f.shows("1=a2 2=b")
+		f.lacks("", false)
+	})
+}
+
+func TestAReloadDeletesNoRowsOfAnotherTable(t *testing.T) {
+	t.Parallel()
+	inDMS(t, func(f *folder) {
+		f.put("eu/"+load1, "1,a|", "eu/"+change1, "U,1,a2|", "us/"+load1, "2,b|", "us/"+change1, "U,2,b2|")
+		f.cycle("1=a2 2=b2")
+		f.put("eu/"+load1, "1,x|")
+		f.refuses("--resync", f.from, f.options...)
+	})
+	inDMS(t, func(f *folder) {
+		f.put(load1, "1,a|")
+		f.cycle("1=a")
+		f.add(f.write("other.csv", "id,v|2,b|"), "source=other")
+		f.put(load1, "1,x|")
+		f.refuses(`the source "other"`, f.from, f.options...)
+	})
+}
+
+func TestFilesFromBeforeANewColumnAreRead(t *testing.T) {
+	t.Parallel()
+	for _, isKnownAtFirst := range []bool{false, true} {
+		inFolders(t, func(f *folder) {
+			f.put(load1, "1,a|2,b|", change1, "I,3,c|")
+			if !isKnownAtFirst {
+				f.add(f.from, "source=s", "key=id", "delete-when=Op=D", "columns=Op,id,v")
+			}
+			f.put(load1, "1,a|2,b|", change2, "U,1,a2|U,2,b2,hello|", change3, "U,3,c2,there|")
+			f.cycle("1=a2 2=b2,note:hello 3=c2,note:there")
+
+			f.put("20260101-100000000.csv", "U,3,the column v was dropped|")
+			f.refuses("fewer than the files before it", f.from, f.options...)
+		}, "delete-when=Op=D", "columns=Op,id,v,note")
+	}
+}

@@ -1,0 +1,107 @@
+package drivers
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestTheNewestExportIsTheState(t *testing.T) {
+	t.Parallel()
+	for _, c := range [][3]string{
+		{"", "customers-9.csv", "customers-10.csv"},
+		{"/", "2026-01-01/a.csv", "2026-01-02/a.csv"},
+		{"/*/*.csv", "2026-01-01/a.csv", "2026-01-02/a.csv"},
+		{"", "2025/12/30/a.csv", "2025/12/31/a.csv"},
+		{"/cust*", "customers-1.csv", "customers-2.csv"},
+		{"", "archive/1.csv", "archive/2.csv"},
+	} {
+		inFolders(t, func(f *folder) {
+			names := c[1:]
+			f.from += c[0]
+			f.put(names[0], "id,v|1,a|2,b|3,c|")
+			f.cycle("1=a 2=b 3=c")
+			f.put(names[1], "id,v|1,A|3,c|")
+			f.refuses("add --newest", f.from, "source=s", "snapshot")
+			f.cycle("1=A 3=c")
+			f.fresh().cycle("1=A 3=c")
+			f.remove(names[1])
+			f.cycle("1=a 2=b 3=c")
+		}, "newest")
+	}
+}
+
+func TestAFewRepeatedKeysInThePartsOfAnExportAreADoubt(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		text := "id,v|"
+		for id := range 200 {
+			text += fmt.Sprintf("%d,a|", id)
+		}
+		f.put("part-1.csv", text, "part-2.csv", "id,v|7,b|")
+		f.add(f.from, f.options...)
+		f.doubts(manifest.DoubtInput)
+	}, "snapshot")
+}
+
+func TestAnExportWaitsForItsSuccess(t *testing.T) {
+	t.Parallel()
+	for _, pattern := range []string{"", "/part-*.csv", "/*"} {
+		inFolders(t, func(f *folder) {
+			f.from += pattern
+			waits := func(want string) {
+				t.Helper()
+				if r := f.cycle(want); !r.Waits {
+					t.Errorf("%q: got %+v, want it to wait", pattern, r)
+				}
+				f.warned("_SUCCESS")
+				f.lacks("_SUCCESS", true)
+			}
+			f.put("part-1.csv", "id,v|1,a|2,b|", "part-2.csv", "id,v|3,c|")
+			f.cycle("1=a 2=b 3=c")
+			f.put("_SUCCESS", "")
+			f.cycle("1=a 2=b 3=c")
+
+			f.remove("part-2.csv", "_SUCCESS")
+			f.put("part-1.csv", "id,v|1,A|2,b|")
+			waits("1=a 2=b 3=c")
+			f.put("part-2.csv", "id,v|3,C|", "_SUCCESS", "")
+			f.cycle("1=A 2=b 3=C")
+
+			f.remove("part-2.csv") // the marker is left over
+			f.put("part-1.csv", "id,v|1,x|2,y|")
+			waits("1=A 2=b 3=C")
+			f.add(f.from, append(f.options, "allow-incomplete")...)
+			if r := f.cycle("1=x 2=y"); r.Waits {
+				t.Errorf("%q: an export that was taken still waits", pattern)
+			}
+		}, "snapshot")
+	}
+}
+
+func TestTheLastCompleteExportCounts(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		f.put("1/part-1.csv", "id,v|1,a|2,b|", "1/_SUCCESS", "", "2/part-1.csv", "id,v|1,A|")
+		f.cycle("1=a 2=b")
+		f.put("2/part-2.csv", "id,v|2,B|", "2/_SUCCESS", "", "3/part-1.csv", "id,v|1,x|", "3/_SUCCESS", "", "3/_temporary/x", "")
+		f.cycle("1=A 2=B")
+		f.remove("2/_SUCCESS", "2/part-2.csv") // it is written again
+		f.cycle("1=A 2=B")
+		f.remove("3/_temporary")
+		f.cycle("1=x")
+	}, "newest")
+}
+
+func TestExportsWhoseNamesDoNotSortByTimeAreADoubt(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		f.put("31-12-2025.csv", "id,v|1,old|")
+		f.cycle("1=old")
+		f.clock = f.clock.Add(24 * time.Hour)
+		f.put("01-01-2026.csv", "id,v|1,new|")
+		f.cycle("1=old", manifest.DoubtInput)
+	}, "newest")
+}

@@ -1,0 +1,262 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// prepare finds out what the new and changed files of a listing are, before any of them is added. Most are simply the next
+// ones. Others were moved (moves.go), are a new full load (reload.go), or come late.
+func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
+	if s == nil {
+		return nil
+	}
+	pending, err := s.pending(ctx, in.Files)
+	if err != nil || len(pending) == 0 {
+		return err
+	}
+	if err := s.loadWidth(ctx, pending); err != nil {
+		return err
+	}
+	s.findLate(in.Files)
+	areNext, err := s.areNext(ctx, pending)
+	if err != nil {
+		return err
+	}
+	if !areNext {
+		v, err := s.takeInventory(ctx, in.Files)
+		if err != nil {
+			return err
+		}
+		s.raiseMark(s.namesInPlace(v))
+		s.findLate(in.Files)
+		moves, err := s.findMoves(ctx, v, pending)
+		if err != nil {
+			return err
+		}
+		if err := s.adopt(working, v, moves); err != nil {
+			return err
+		}
+		if err := s.reloadIfDue(ctx, working, in, v); err != nil {
+			return err
+		}
+		s.findLate(in.Files)
+	}
+	s.findUnordered(slices.DeleteFunc(pending, func(f *File) bool { return s.members[f.ID].isOld }))
+	return nil
+}
+
+// pending returns the files that the topic does not have to their ends, and notes which of them it has begun.
+func (s *fileSet) pending(ctx context.Context, files []*File) ([]*File, error) {
+	pending, err := s.unfinished(ctx, files)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range pending {
+		counted, _, err := s.Latest.Source(ctx, s.source(f))
+		if err != nil {
+			return nil, err
+		}
+		m := s.members[f.ID]
+		m.hasLines = counted.Lines > 0
+		s.members[f.ID] = m
+	}
+	return pending, nil
+}
+
+// areNext reports whether the summary alone shows that files continue the set, so that no inventory is needed.
+func (s *fileSet) areNext(ctx context.Context, pending []*File) (bool, error) {
+	if s.Latest.Last.IsNone() {
+		return true, nil
+	}
+	if s.summary.Last != s.Latest.Last.String() || s.mark() == nil {
+		return false, nil // an import that was killed, for example, has not raised the mark
+	}
+	var last manifest.Source // the state of the mark
+	if !s.isIntact && pending[0].info != nil {
+		var err error
+		if last, _, err = s.Latest.Source(ctx, s.name("=", s.summary.Mark)); err != nil {
+			return false, err
+		}
+	}
+	mark := s.mark()
+	for _, f := range pending {
+		m, at := s.members[f.ID], s.standIn(f.resolved)
+		switch {
+		case f.isFullLoad():
+			return false, nil
+		case m.isOld || m.hasLines:
+		case m.precedes != "" || routeOf(at).isArchived:
+			return false, nil
+		case !s.isIntact && (!areSiblings(mark, at) || f.info != nil && f.stamp <= last.Last.Digest):
+			return false, nil // a file is gone, and this one has an unusual name or is older than the mark
+		case !areSiblings(mark, at) && isFiledAway(mark, at):
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// mark returns a stand-in for the high-water mark, or nil. Names from another place say nothing about the order.
+func (s *fileSet) mark() *File {
+	if s.summary.Mark == "" || s.summary.Place == "" || s.summary.Place != s.place() {
+		return nil
+	}
+	return s.standIn(s.summary.Mark)
+}
+
+// raiseMark moves the high-water mark to the last of some stand-ins, unless it is behind them all.
+func (s *fileSet) raiseMark(read []*File) {
+	if mark := s.mark(); mark != nil {
+		read = append(read, mark)
+	}
+	if len(read) > 0 {
+		s.summary.Mark, s.summary.Place = ordered(read)[len(read)-1].ID, s.place()
+	}
+}
+
+// namesInPlace returns stand-ins for the files that the topic has rows of, as far as they come from the folder of the import.
+func (s *fileSet) namesInPlace(v *inventory) (names []*File) {
+	for _, d := range v.deliveries {
+		if d.matters() && s.isInPlace(d.first) {
+			names = append(names, d.first)
+		}
+	}
+	return names
+}
+
+// firstName returns a stand-in for the path that gives a file its place in the order. Moving a file does not change that.
+func (s *fileSet) firstName(f *File) *File {
+	return s.standIn(cmp.Or(s.members[f.ID].From, f.resolved))
+}
+
+// findLate notes which of the pending files belong before one that the topic has read, even if that one is gone.
+func (s *fileSet) findLate(files []*File) {
+	var last *File // of the listed files that were read
+	pending := make(map[*File]*File)
+	var names []*File
+	for _, f := range slices.Backward(files) {
+		m := s.members[f.ID]
+		if !m.isRead {
+			m.precedes = ""
+			if last != nil && m.From == "" && !areOfSameTime(f, last) {
+				m.precedes = last.Name
+			}
+			s.members[f.ID] = m
+			name := s.firstName(f)
+			pending[name], names = f, append(names, name)
+		}
+		if last == nil && (m.isOld || m.hasLines) && m.note == (note{}) {
+			last = f
+		}
+	}
+	mark := s.mark()
+	if mark == nil {
+		return
+	}
+	for _, name := range ordered(append([]*File{mark}, names...)) {
+		if name == mark {
+			break
+		}
+		if m := s.members[pending[name].ID]; m.precedes == "" && !areOfSameTime(name, mark) {
+			m.precedes = mark.Name
+			s.members[pending[name].ID] = m
+		}
+	}
+}
+
+// areOfSameTime reports whether two paths are equal, or differ only in their labels and have a date, as
+// eu/2026-01-05.csv and us/2026-01-05.csv. Such files may come in any order.
+func areOfSameTime(a, b *File) bool {
+	x, y := routeOf(a), routeOf(b)
+	return a.ID == b.ID || x.rest == y.rest && isoDate.MatchString(x.rest) && !x.isArchived && !y.isArchived
+}
+
+// findUnordered notes the new files of a folder that may be older than those before them.
+func (s *fileSet) findUnordered(files []*File) {
+	if s.root == "" {
+		return // the arguments give the order
+	}
+	note := func(f *File, reason string) {
+		m := s.members[f.ID]
+		m.unordered = reason
+		s.members[f.ID] = m
+	}
+	if first, second := contradiction(files); first != nil {
+		note(second, second.Name+" was added after "+first.Name+" because of its folder, but its name is the earlier one")
+	}
+	if f, reason := leftOverOfDMS(files, s.reloaded); f != nil {
+		note(f, reason)
+	}
+}
+
+// guarded returns the input of a file, so that its run calls beforeRows.
+func (s *fileSet) guarded(f *File, input ingest.Input) ingest.Input {
+	if s == nil {
+		return input
+	}
+	f.isCounted = s.members[f.ID].hasLines
+	return ingest.Input{IsSmall: input.IsSmall, Open: func() (io.ReadCloser, ingest.Settings, error) {
+		in, settings, err := input.Open()
+		remember, way := settings.Remember, &settings.Format
+		isTimed := way.EventTime != "" || way.Name == format.Debezium || way.Value == format.Debezium
+		settings.Remember = func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
+			reading, err := remember(ctx, after, spelling)
+			if err == nil {
+				err = s.beforeRows(ctx, after, f, isTimed)
+			}
+			return reading, err
+		}
+		settings.Observer = ownCommits{settings.Observer, s}
+		return in, settings, err
+	}}
+}
+
+// beforeRows is called before rows of a file are committed behind a version. A doubt that it raises is stored with them,
+// and a file that adds nothing raises none.
+func (s *fileSet) beforeRows(ctx context.Context, after *manifest.Manifest, f *File, isTimed bool) error {
+	if after.Last != s.seen {
+		if err := cmp.Or(s.checkSameLoad(ctx, after), s.findRivals(ctx, after)); err != nil {
+			return err
+		}
+		s.seen = after.Last
+	}
+	if err := s.checkRivals(f); err != nil {
+		return err
+	}
+	m := s.members[f.ID]
+	if m.precedes != "" && !s.hasWarnedOfLate {
+		s.hasWarnedOfLate = true
+		what := "a new file"
+		if m.isOld {
+			what = "a file that has grown"
+		}
+		s.Warn(what+" comes before one that was added earlier; its messages replace newer ones of the same keys, unless the topic has order=event_time",
+			"file", f.Name, "before", m.precedes)
+	}
+	switch {
+	case isTimed && after.Settings.EventTimeOrder: // the order of the files does not matter
+	case m.precedes != "":
+		s.Doubts.Raise(manifest.DoubtLateFile, "rows of %s were added after those of %s, which is a later file", f.Name, m.precedes)
+	case m.unordered != "":
+		s.Doubts.Raise(manifest.DoubtLateFile, "%s", m.unordered)
+	}
+	return nil
+}
+
+// ownCommits lets a set tell the appends of its import from those of others.
+type ownCommits struct {
+	ingest.Observer
+	set *fileSet
+}
+
+func (o ownCommits) SegmentCommitted(e ingest.SegmentCommitted) {
+	o.set.seen = e.Range.Through
+	o.Observer.SegmentCommitted(e)
+}

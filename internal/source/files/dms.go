@@ -1,0 +1,150 @@
+package files
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// AWS DMS writes the first state of a table into numbered files, the full load. It names the files with later changes
+// by the time at which it writes them, and can put them into folders for the date of their commits:
+//
+//	stock/LOAD00000001.csv                    also SEGMENT1_LOAD00000001.csv, or in a folder for each partition
+//	stock/20251231-100000000.csv
+//	stock/01/01/2026/20260101-100000000.csv   see DatePartitionSequence and DatePartitionDelimiter
+//
+// By their paths, the changes would come before the full load, and January before December.
+
+var (
+	fullLoadName   = regexp.MustCompile(`^(SEGMENT[0-9A-Z]+_)?LOAD[0-9A-F]{8}\.`)
+	changeFileName = regexp.MustCompile(`^20[0-9]{6}-[0-9]{9,10}\.`)
+)
+
+func (f *File) isFullLoad() bool {
+	return strings.Contains(f.Base(), "LOAD") && fullLoadName.MatchString(f.Base())
+}
+
+func (f *File) isChangeFile() bool {
+	return strings.HasPrefix(f.Base(), "20") && changeFileName.MatchString(f.Base())
+}
+
+// home returns the folder of a file without the archives in it.
+func (f *File) home() string {
+	r := routeOf(f)
+	if !r.isArchived {
+		return f.folder()
+	}
+	return r.root + strings.Join(slices.DeleteFunc(strings.Split(f.folder()[len(r.root):], "/"), isArchive), "/")
+}
+
+// inOrderOfDMS sorts the change files of each table by time, and moves its full load before them and before all other
+// files in and below the folder of the load.
+func inOrderOfDMS(files []*File) (sorted []*File) {
+	loads := make(map[string][]*File)
+	var all []*File
+	for _, f := range files {
+		if f.isFullLoad() {
+			loads[f.home()] = append(loads[f.home()], f)
+			all = append(all, f)
+		}
+	}
+	tables := make(map[*File]string) // of the change files: the nearest folder with a full load, or "/"
+	owners := make(map[string]bool)
+	for _, f := range files {
+		if !f.isChangeFile() {
+			continue
+		}
+		tables[f] = "/"
+		for folder := range foldersOf(f.home()) {
+			if loads[folder] != nil {
+				tables[f] = folder
+			}
+		}
+		owners[tables[f]] = true
+	}
+	delete(owners, "/")
+	isOneTable := true // perhaps with its partitions, or with some files moved to another folder
+	for owner := range owners {
+		isOneTable = isOneTable && !slices.ContainsFunc(all, func(load *File) bool { return !strings.HasPrefix(load.home(), owner) })
+	}
+	tableOf := func(f *File) string {
+		if isOneTable && tables[f] != "" {
+			return "/"
+		}
+		return tables[f]
+	}
+	rearrange(files, tableOf, func(changes []*File) { sortBy(changes, commitKey) })
+	if len(all) == 0 {
+		return files
+	}
+
+	isPlaced := make(map[*File]bool)
+	place := func(files ...*File) {
+		for _, f := range files {
+			if !isPlaced[f] {
+				isPlaced[f] = true
+				sorted = append(sorted, f)
+			}
+		}
+	}
+	for _, f := range files {
+		for folder := range foldersOf(f.home()) {
+			place(loads[folder]...)
+			delete(loads, folder)
+		}
+		if tableOf(f) == "/" {
+			place(all...)
+			all = nil
+		}
+		place(f)
+	}
+	return sorted
+}
+
+// writtenAt returns the time in the name of a change file, or zero.
+func (f *File) writtenAt() time.Time {
+	const layout = "20060102-150405"
+	at, _ := time.Parse(layout, f.Base()[:len(layout)])
+	return at
+}
+
+// dateFolders are the values of DatePartitionSequence, each with the end of the period that such a folder has.
+var dateFolders = []struct {
+	layout string
+	end    func(time.Time) time.Time
+}{
+	{"2006010215", func(t time.Time) time.Time { return t.Add(time.Hour) }}, // YYYYMMDDHH
+	{"20060102", nextDay}, // YYYYMMDD
+	{"01200602", nextDay}, // MMYYYYDD
+	{"02012006", nextDay}, // DDMMYYYY
+	{"200601", func(t time.Time) time.Time { return t.AddDate(0, 1, 0) }}, // YYYYMM
+}
+
+func nextDay(t time.Time) time.Time { return t.AddDate(0, 0, 1) }
+
+// commitKey orders change files by the time of their commits. That is the time in the name, but no later than the end of
+// the date folder: DMS may write the last file of one day after the first file of the next. Without delimiters, the digits
+// of a folder can fit several layouts. The date nearest to the name counts.
+func commitKey(f *File) string {
+	written := f.writtenAt()
+	var end time.Time
+	date := ""
+	for _, folder := range slices.Backward(strings.Split(strings.TrimSuffix(f.home(), "/"), "/")) {
+		if strings.Trim(folder, "0123456789-_") != "" || len(date) >= len(dateFolders[0].layout) {
+			break
+		}
+		date = strings.Join(digits.FindAllString(folder, -1), "") + date
+		for _, d := range dateFolders {
+			begin, err := time.Parse(d.layout, date)
+			if err == nil && d.end(begin).Sub(written).Abs() < end.Sub(written).Abs() {
+				end = d.end(begin)
+			}
+		}
+	}
+	committed := written
+	if !end.IsZero() && !end.After(written) {
+		committed = end.Add(-time.Second)
+	}
+	return committed.Format("20060102150405") + f.Base()
+}

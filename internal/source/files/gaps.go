@@ -1,0 +1,187 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+var _ source.GapFinder = Driver{}
+
+// Gaps compares the files that a version has read with those that a first import would read now. It writes nothing.
+func (d Driver) Gaps(ctx context.Context, sourceJob *source.Job, m *manifest.Manifest) (source.Gaps, error) {
+	if d.Log != nil || !countsLines(sourceJob.Format) {
+		return source.Gaps{}, nil
+	}
+	// The cursors fit the way in which the topic was read, which the options may no longer have.
+	o := sourceJob.Options
+	o.Format = reading.Way{Format: o.Format.Name}.In(o.Format)
+	j := &job{Job: source.NewJob(o, sourceJob.Env)}
+	in, err := j.findFiles(ctx)
+	if err != nil && !errors.Is(err, source.ErrEmpty) {
+		return source.Gaps{}, err
+	}
+	if j.Snapshot {
+		return j.exportGaps(ctx, m, in)
+	}
+	if _, isSet, err := m.Source(ctx, j.Source+":"); err != nil || !isSet {
+		return source.Gaps{}, err
+	}
+	t := &target{Import: &source.Import{Job: j.Job, Latest: m}}
+	if t.Topic, err = j.Env.OpenTopic(ctx, m.Name, false); err != nil {
+		return source.Gaps{}, err
+	}
+	if t.Saved, err = reading.Begin(ctx, t.Topic, m, false); err != nil {
+		return source.Gaps{}, err
+	}
+	s, err := loadFileSet(ctx, t, in)
+	if err != nil {
+		return source.Gaps{}, err
+	}
+	return s.gaps(ctx, in.Files)
+}
+
+func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ error) {
+	pending, err := s.pending(ctx, files)
+	if err != nil {
+		return gaps, err
+	}
+	v, err := s.takeInventory(ctx, files)
+	if err != nil {
+		return gaps, err
+	}
+	s.raiseMark(s.namesInPlace(v))
+	s.findLate(files)
+	moves, err := s.findMoves(ctx, v, pending)
+	if err != nil {
+		return gaps, err
+	}
+	for _, found := range moves {
+		s.noteMove(found, v)
+	}
+	gaps.IsUnread = s.unread(v, pending)
+
+	r, err := s.findReload(ctx, files, v)
+	switch {
+	case err != nil && !blamesInput(err):
+		return gaps, err
+	case err == nil && r != nil:
+		s.supersede(r, v, new(manifest.Append))
+		s.summary.Forgotten = ""
+		pending = slices.DeleteFunc(pending, (*File).isFullLoad)
+	}
+	gaps.Lost, gaps.HasHoles = s.lostFiles(files, v)
+	if gaps.Lost == "" {
+		gaps.Lost, err = s.lostRows(ctx, pending, v)
+	}
+	return gaps, err
+}
+
+// unread returns Gaps.IsUnread. It leaves out the files that may be known ones under another name, or forgotten ones.
+func (s *fileSet) unread(v *inventory, pending []*File) func(string) bool {
+	goneSizes := make(map[int64]bool)
+	for _, d := range v.deliveries {
+		if !d.isListed() && d.paths[0].cursor.Lines > 0 {
+			goneSizes[d.paths[0].state.Last.Line] = true
+		}
+	}
+	names := make(map[string]bool)
+	for _, f := range pending {
+		mayBeOld := goneSizes[f.Size] || s.summary.Forgotten != ""
+		if v.listed[f] == nil && !(mayBeOld && s.members[f.ID].precedes != "") {
+			names[s.name(":", f.ID)] = true
+		}
+	}
+	return func(name string) bool { return names[name] }
+}
+
+// lostFiles names a file that is gone, and reports whether a first import would leave rows that are older than those of the
+// topic. That is so if it lacks a file after one that it reads, and also if it reads files in another order.
+func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles bool) {
+	var names []*File              // of all files, as they were first read
+	isGone := make(map[*File]bool) // of these
+	nameOf := make(map[*File]*File)
+	for _, d := range v.deliveries {
+		if !d.matters() {
+			continue
+		}
+		if d.isListed() || s.isInPlace(d.first) {
+			names, isGone[d.first] = append(names, d.first), !d.isListed()
+		} else {
+			lost = cmp.Or(lost, d.first.Name) // its name says nothing about its place in the order
+		}
+	}
+	if s.summary.Forgotten != "" {
+		forgotten := s.standIn(s.summary.Forgotten)
+		names, isGone[forgotten] = append(names, forgotten), true
+	}
+	for _, f := range files {
+		switch k := v.listed[f]; {
+		case k == nil || k.IsSuperseded && k.cursor.Lines == 0:
+			nameOf[f] = s.standIn(f.resolved)
+			names = append(names, nameOf[f])
+		case k.IsSuperseded:
+			return "only the files since its last full load (remove " + f.Name + " and the other files from before it)", true
+		case k.delivery.matters():
+			nameOf[f] = k.delivery.first
+		}
+	}
+
+	ranks := make(map[*File]int)
+	hasEarlier := false
+	for i, name := range ordered(names) {
+		ranks[name] = i
+		if isGone[name] && hasEarlier {
+			return name.Name, true
+		} else if isGone[name] {
+			lost = cmp.Or(lost, name.Name)
+		}
+		hasEarlier = hasEarlier || !isGone[name]
+	}
+
+	wasMoved := func(f *File) bool { return v.listed[f] != nil && v.listed[f].From != "" }
+	var before *File
+	for _, f := range files {
+		if nameOf[f] == nil {
+			continue
+		}
+		isComparable := before != nil && s.isInPlace(nameOf[f]) == s.isInPlace(nameOf[before])
+		if isComparable && ranks[nameOf[f]] < ranks[nameOf[before]] && (wasMoved(f) || wasMoved(before)) {
+			if !wasMoved(f) {
+				f = before
+			}
+			return nameOf[f].Name + " at its place in the order (it is now " + f.Name + ")", true
+		}
+		before = f
+	}
+	return lost, false
+}
+
+// lostRows names a file that was overwritten with one that begins differently, as a log after its rotation. Other changes of a
+// file are taken for corrections.
+func (s *fileSet) lostRows(ctx context.Context, pending []*File, v *inventory) (string, error) {
+	for _, f := range pending {
+		k := v.listed[f]
+		if k == nil || k.cursor.First.Line == 0 || k.state.Last == (manifest.Fingerprint{Line: f.Size, Digest: f.stamp}) {
+			continue
+		}
+		var first manifest.Fingerprint
+		err := s.tally(ctx, f, func(lines *cursor.Tally) (err error) {
+			first, err = lines.First()
+			return err
+		})
+		if err != nil && !endsComparison(err) {
+			return "", err
+		}
+		if first.Digest != k.cursor.First.Digest {
+			return "the rows that " + f.Name + " had before it was overwritten", nil
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,232 @@
+package files
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A later file replaces the rows of an earlier one, so the order of files decides the table. It comes from their paths
+// alone, because copies and uploads do not keep times.
+//
+// Paths are compared folder by folder. That is not enough for a series: files whose paths differ only in their numbers.
+// A series may lack leading zeros, and its older files may have been moved to another folder. So the files of a series
+// then change places among themselves, and all other files stay where they are:
+//
+//	by path    base.csv  day-10.csv  handled/day-8.csv  handled/day-9.csv  notes.csv
+//	in order   base.csv  handled/day-8.csv  handled/day-9.csv  day-10.csv  notes.csv
+//
+// A label is a folder below the named one that has no digit, such as "handled" or "eu". An archive is a label with one of
+// the usual names for files that were processed. dms.go has the order of the files of AWS DMS.
+
+// archives are the usual names of folders to which processed files are moved.
+var archives = []string{
+	"archive", "archived", "archives", "backup", "complete", "completed", "consumed", "done", "finished", "history",
+	"imported", "ingested", "loaded", "old", "processed",
+}
+
+func isArchive(folder string) bool {
+	return slices.ContainsFunc(archives, func(name string) bool { return strings.EqualFold(name, folder) })
+}
+
+// route is the path of a file, split into its labels and the rest.
+type route struct {
+	root       string // the named folder, with its last slash
+	rest       string // below root, without labels
+	labels     string // each with a slash at its end
+	isArchived bool
+}
+
+func routeOf(f *File) route {
+	start := len(f.ID)
+	for range f.Depth + 1 {
+		start = max(0, strings.LastIndexByte(f.ID[:start], '/'))
+	}
+	r := route{root: f.ID[:min(start+1, len(f.ID))]}
+	for part := range strings.SplitAfterSeq(f.ID[len(r.root):], "/") {
+		folder, isFolder := strings.CutSuffix(part, "/")
+		if isFolder && !hasDigit(folder) {
+			r.labels += part
+			r.isArchived = r.isArchived || isArchive(folder)
+		} else {
+			r.rest += part
+		}
+	}
+	return r
+}
+
+func hasDigit(text string) bool { return strings.ContainsAny(text, "0123456789") }
+
+// shapeOf returns a name with a 0 for each of its numbers.
+func shapeOf(name string) string {
+	shape := make([]byte, 0, len(name))
+	for _, c := range []byte(name) {
+		switch {
+		case c < '0' || c > '9':
+			shape = append(shape, c)
+		case len(shape) == 0 || shape[len(shape)-1] != '0':
+			shape = append(shape, '0')
+		}
+	}
+	return string(shape)
+}
+
+var (
+	numberColumn = regexp.MustCompile(`=[0-9]{1,20}/`)
+	digits       = regexp.MustCompile(`[0-9]+`)
+
+	// isoDate matches a date that begins with its year, so that such names sort by time.
+	isoDate = regexp.MustCompile(`(^|[^0-9])20[0-9]{2}([-_/.]|/month=)?(0[1-9]|1[0-2])([-_/.]|/day=)?[0-3][0-9]`)
+)
+
+// padded gives all numbers of a name the same length.
+func padded(name string) string {
+	return digits.ReplaceAllStringFunc(name, func(n string) string { return fmt.Sprintf("%020s", n) })
+}
+
+// sortFiles puts the files of one folder or pattern into their order.
+func sortFiles(files []*File) {
+	hasFiles := make(map[string]bool)
+	for _, f := range files {
+		hasFiles[f.folder()] = true
+	}
+	keys := make(map[*File]string, len(files))
+	for _, f := range files {
+		keys[f] = pathKey(f, hasFiles)
+	}
+	slices.SortStableFunc(files, func(a, b *File) int {
+		return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(len(b.ID), len(a.ID))) // an archived file is the older one
+	})
+	sortSeries(files)
+}
+
+// pathKey orders paths folder by folder, so a/z comes before a.csv. day=9/ comes before day=10/, because the programs that
+// write such folders add no zeros. An archive is skipped if its files can have come from the folder above it, and
+// otherwise comes before the folders beside it.
+func pathKey(f *File, hasFiles map[string]bool) string {
+	key := f.ID
+	if r := routeOf(f); r.isArchived {
+		key = r.root
+		for part := range strings.SplitAfterSeq(f.ID[len(r.root):], "/") {
+			switch folder, isFolder := strings.CutSuffix(part, "/"); {
+			case !isFolder || !isArchive(folder):
+				key += part
+			case !hasFiles[key]:
+				key += "\x01" + part
+			}
+		}
+	}
+	if strings.Contains(key, "=") {
+		key = numberColumn.ReplaceAllStringFunc(key, padded)
+	}
+	return strings.ReplaceAll(key, "/", "\x00")
+}
+
+// sortSeries orders each series of sorted files by its numbers.
+func sortSeries(files []*File) {
+	routes := make(map[*File]route, len(files))
+	for _, f := range files {
+		routes[f] = routeOf(f)
+	}
+	byNumbers := func(series []*File) {
+		length := len(routes[series[0]].rest)
+		lacksZeros := slices.ContainsFunc(series, func(f *File) bool { return len(routes[f].rest) != length })
+		sortBy(series, func(f *File) string {
+			if lacksZeros {
+				return padded(routes[f].rest)
+			}
+			return routes[f].rest
+		})
+	}
+	rearrange(files, func(f *File) string { return shapeOf(routes[f].rest) }, func(series []*File) {
+		if isOneSeries(series, routes) {
+			byNumbers(series)
+		} else {
+			rearrange(series, func(f *File) string { return routes[f].labels }, byNumbers)
+		}
+	})
+}
+
+// isOneSeries reports whether files of the same shape belong together whatever their labels are. Otherwise each label has
+// a series of its own, as in full/part-1.csv and patch/part-1.csv.
+func isOneSeries(files []*File, routes map[*File]route) bool {
+	if isoDate.MatchString(routes[files[0]].rest) || slices.ContainsFunc(files, func(f *File) bool { return routes[f].isArchived }) {
+		return true
+	}
+	sizes := make(map[string]int64)
+	for _, f := range files {
+		if size, isRepeated := sizes[routes[f].rest]; isRepeated && size != f.Size { // so it is no copy
+			return false
+		}
+		sizes[routes[f].rest] = f.Size
+	}
+	return slices.ContainsFunc(files, func(f *File) bool { return routes[f].labels == "" })
+}
+
+// rearrange lets sort reorder each group of files within the places that the group has. The group "" stays as it is.
+func rearrange(files []*File, groupOf func(*File) string, sort func([]*File)) {
+	places := make(map[string][]int)
+	for i, f := range files {
+		if group := groupOf(f); group != "" {
+			places[group] = append(places[group], i)
+		}
+	}
+	for _, indexes := range places {
+		group := make([]*File, len(indexes))
+		for n, i := range indexes {
+			group[n] = files[i]
+		}
+		sort(group)
+		for n, i := range indexes {
+			files[i] = group[n]
+		}
+	}
+}
+
+// sortBy is a stable sort that computes each key once.
+func sortBy(files []*File, keyOf func(*File) string) {
+	keys := make(map[*File]string, len(files))
+	for _, f := range files {
+		keys[f] = keyOf(f)
+	}
+	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(keys[a], keys[b]) })
+}
+
+// ordered returns files of one folder in the order of an import. It may change its argument.
+func ordered(files []*File) []*File {
+	sortFiles(files)
+	return inOrderOfDMS(files)
+}
+
+// contradiction returns two ordered files whose names say the opposite of their folders, as new/day-3.csv and
+// seen/day-1.csv. Nothing tells which is right. If there are none, it returns nil.
+func contradiction(files []*File) (first, second *File) {
+	series := make(map[string][]*File)
+	count := make(map[string]int)
+	for _, f := range files {
+		shape := shapeOf(f.Base())
+		series[shape] = append(series[shape], f)
+		count[f.Base()]++
+	}
+	for _, f := range files {
+		list := series[shapeOf(f.Base())]
+		if list[0] != f || slices.ContainsFunc(list, func(f *File) bool { return count[f.Base()] > 1 }) {
+			continue // folders that repeat the names of their files are not parts of one series
+		}
+		for i := 1; i < len(list); i++ {
+			a, b := routeOf(list[i-1]), routeOf(list[i])
+			isMerged := shapeOf(a.rest) == shapeOf(b.rest) && padded(a.rest) < padded(b.rest)
+			if a.labels != b.labels && !strings.Contains(a.labels+b.labels, "=") && !isMerged && padded(list[i-1].Base()) > padded(list[i].Base()) {
+				return list[i-1], list[i]
+			}
+		}
+	}
+	return nil, nil
+}
+
+// lacksZeros reports whether two names are in their order only because a number is short, as 10.csv and 9.csv.
+func lacksZeros(before, after string) bool {
+	return before < after && shapeOf(before) == shapeOf(after) && padded(before) > padded(after)
+}
