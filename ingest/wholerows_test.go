@@ -124,9 +124,12 @@ func TestAKeyUpdateCarriesUnsentColumnsOver(t *testing.T) {
 		w.changes(events...)
 		equal(t, what, w.state(), []string{`{"id":3}={"doc":"b"}`, `{"id":4}={"doc":"a"}`})
 	}
+	w.changes(changeLine("d", 4, "null", 20), `{"key":{"id":4},"value":null}`)
+	w.changes(changeLine("c", 6, `{"doc":`+notSent+`}`, 20))
+	equal(t, "by the log position, in two inputs", w.state(), []string{`{"id":3}={"doc":"b"}`, `{"id":6}={"doc":"a"}`})
 	w.wantLostValue("with old keys", false)
 
-	w.changes(changeLine("d", 4, "null", 8), changeLine("c", 5, `{"doc":`+notSent+`}`, 9))
+	w.changes(changeLine("d", 6, "null", 21), changeLine("c", 5, `{"doc":`+notSent+`}`, 22))
 	equal(t, "after the delete of another row", w.state(), []string{`{"id":3}={"doc":"b"}`, `{"id":5}={}`})
 	w.wantLostValue("without an old key", true)
 }
@@ -215,4 +218,31 @@ func TestEventsWithPositionsAreCompletedInPlaceAndRecognizedAgain(t *testing.T) 
 		t.Errorf("got %+v", again)
 	}
 	equal(t, "state", w.state(), []string{`1={"doc":"a","gone":null,"n":1}`, `2={"n":2}`})
+}
+
+// The cursors are those that release 4eccab7 has stored of the first three lines. Without fold=partial it has rejected
+// the second one.
+func TestAFileWithUnsentColumnsGoesOnAfterAnEarlierRelease(t *testing.T) {
+	lines := []string{
+		changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2), changeLine("c", 2, `{"doc":"b"}`, 3),
+		changeLine("c", 3, `{"doc":"c"}`, 4), changeLine("u", 3, `{"n":1,"doc":`+notSent+`}`, 5),
+	}
+	for _, setting := range []string{"fold=last", "fold=partial"} {
+		checksums := []string{`{"sum":"17096080144630526189"}`}
+		if setting == "fold=last" {
+			checksums = append(checksums, `{"sum":"12686277983940961772","has_bad":true}`)
+		}
+		for _, checksum := range checksums {
+			w := newWorld(t, setting)
+			stored := manifest.Source{
+				Name: "db", Lines: 3, Origin: checksum,
+				First: manifest.Fingerprint{Line: 1, Digest: 9177949491803380188}, Last: manifest.Fingerprint{Line: 3, Digest: 17812041769921588679},
+			}
+			_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: segments.None, Sources: []manifest.Source{stored}}})
+			w.must(ingest.Result{}, err)
+			w.must(w.as(format.Debezium, []byte(text(lines[:4])), named("db")))
+			w.must(w.as(format.Debezium, []byte(text(lines)), named("db")))
+			equal(t, setting+" "+checksum, w.state(), []string{`{"id":3}={"doc":"c","n":1}`})
+		}
+	}
 }

@@ -42,7 +42,8 @@ type Append struct {
 	// a doubt that a snapshot settles must not be raised for a record in the middle of the segments.
 	Snapshots []SnapshotStep
 
-	LostValues LostValues // is applied after Snapshots
+	LostValues LostValues  // is applied after Snapshots
+	LastDelete DeleteEvent // see Manifest.LastDelete
 
 	// CopiedFrom is the version from whose rows the segments have values, if they have any. The append conflicts with
 	// each later erasure, so that it cannot bring an erased value back.
@@ -52,6 +53,12 @@ type Append struct {
 	// Aborts are those of the new markers.
 	Transactions []txnfilter.Interval
 	Aborts       []txnfilter.Abort
+}
+
+// DeleteEvent identifies a delete of a change stream. The zero value is none.
+type DeleteEvent struct {
+	LogPosition int64           `json:"log_position,string"` // in the database
+	Key         segments.Digest `json:"key"`
 }
 
 func (Append) kind() string { return "append" }
@@ -169,7 +176,7 @@ func (e Append) addSegments(ctx context.Context, m *Manifest) error {
 		added[0].Continued = added[0].Continued || before.Continued
 		added[0].MaxPublish = max(added[0].MaxPublish, before.MaxPublish)
 	}
-	m.Last = last
+	m.Last, m.LastDelete = last, e.LastDelete
 	m.EventNanos = m.EventNanos || e.HasEventNanos
 	if err := changeList(ctx, m, &m.lists.Originals, "originals", change[Segment]{e.Segments[0].key(), endKey, e.Segments}); err != nil {
 		return err

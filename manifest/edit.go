@@ -123,6 +123,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.EventNanos = false
 	m.lists, m.Quarantined, m.Doubts = lists{}, nil, nil
 	m.Schema, m.Settings.Schema, m.Merged, m.LastLog = "", "", nil, ""
+	m.LastDelete = DeleteEvent{}
 	return nil
 }
 

@@ -152,8 +152,10 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if in.isBatched && (rec.ID.Valid || rec.Offset.Valid) {
 		return ErrNeedsOwnCommit
 	}
-	a.keyUpdates.see(rec)
 	if err := a.makeRoom(ctx, rec); err != nil {
+		return err
+	}
+	if err := a.pairKeyUpdate(ctx, rec); err != nil {
 		return err
 	}
 	if err := in.Admit(ctx, rec); err != nil {

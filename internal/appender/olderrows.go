@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -144,9 +145,6 @@ func (o *olderRows) loadLastValues(ctx context.Context, t *manifest.Topic, m *ma
 		if err != nil || len(left) == 0 {
 			return err
 		}
-		if segment.Object == "" {
-			continue // all its messages were erased
-		}
 		found, err := o.loadFrom(ctx, t, m, segment, left)
 		if err != nil {
 			return err
@@ -158,20 +156,12 @@ func (o *olderRows) loadLastValues(ctx context.Context, t *manifest.Topic, m *ma
 
 // loadFrom is loadLastValues for one segment. It returns the keys that have a value there.
 func (o *olderRows) loadFrom(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, segment *manifest.Segment, keys []segments.Digest) (map[segments.Digest]bool, error) {
-	file, err := t.OpenSegment(ctx, segment)
-	if err != nil {
-		return nil, err
-	}
-	rows, err := file.Lookup(ctx, keys)
-	if err != nil {
-		return nil, err
-	}
 	aborted, err := m.AbortedOf(ctx, segment)
 	if err != nil {
 		return nil, err
 	}
 	found := make(map[segments.Digest]bool)
-	for message, err := range file.Gather(ctx, roaring.BitmapOf(slices.Concat(rows...)...)) {
+	for message, err := range messagesOfKeys(ctx, t, segment, keys) {
 		if err != nil {
 			return nil, err
 		}
@@ -184,4 +174,24 @@ func (o *olderRows) loadFrom(ctx context.Context, t *manifest.Topic, m *manifest
 		}
 	}
 	return found, nil
+}
+
+// messagesOfKeys yields the messages that a segment has of some keys, in order. The digests must be sorted.
+func messagesOfKeys(ctx context.Context, t *manifest.Topic, segment *manifest.Segment, keys []segments.Digest) iter.Seq2[segments.Message, error] {
+	return func(yield func(segments.Message, error) bool) {
+		if segment.Object == "" {
+			return // all its messages were erased
+		}
+		file, err := t.OpenSegment(ctx, segment)
+		if err != nil {
+			yield(segments.Message{}, err)
+			return
+		}
+		rows, err := file.Lookup(ctx, keys)
+		if err != nil {
+			yield(segments.Message{}, err)
+			return
+		}
+		file.Gather(ctx, roaring.BitmapOf(slices.Concat(rows...)...))(yield)
+	}
 }

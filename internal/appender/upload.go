@@ -54,7 +54,7 @@ func (a *Appender) cut(ctx context.Context, line int64, first manifest.CommitID,
 	}
 	u.change.Try = try
 	u.edit.Reading, u.edit.Types = a.reading, a.types.all()
-	u.edit.Snapshots = a.segment.snapshots
+	u.edit.Snapshots, u.edit.LastDelete = a.segment.snapshots, a.keyUpdates.lastDelete(a.topic.Hasher())
 	a.input.Save(&u.edit, true)
 	a.tail.settle()
 	a.beginSegment()
