@@ -193,6 +193,22 @@ func (f *File) columns(i int, cols Columns, b []byte, allocate func(int64) []byt
 	return rows, nil
 }
 
+// MessagesOf yields the messages of some keys as Gather does. The digests are those of Lookup.
+func (f *File) MessagesOf(ctx context.Context, digests []Digest) iter.Seq2[Message, error] {
+	return func(yield func(Message, error) bool) {
+		found, err := f.Lookup(ctx, digests)
+		if err != nil {
+			yield(Message{}, err)
+			return
+		}
+		rows := roaring.New()
+		for _, ofKey := range found {
+			rows.AddMany(ofKey)
+		}
+		f.Gather(ctx, rows)(yield)
+	}
+}
+
 // Gather yields the rows numbered in rows, whole, in order. Blocks without a
 // wanted row are not fetched.
 func (f *File) Gather(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[Message, error] {

@@ -7,8 +7,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/RoaringBitmap/roaring/v2"
-
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -187,11 +185,6 @@ func messagesOfKeys(ctx context.Context, t *manifest.Topic, segment *manifest.Se
 			yield(segments.Message{}, err)
 			return
 		}
-		rows, err := file.Lookup(ctx, keys)
-		if err != nil {
-			yield(segments.Message{}, err)
-			return
-		}
-		file.Gather(ctx, roaring.BitmapOf(slices.Concat(rows...)...))(yield)
+		file.MessagesOf(ctx, keys)(yield)
 	}
 }

@@ -112,9 +112,7 @@ func dryRun(ctx context.Context, client *kafka.Client, partition segments.Null[i
 	doubts, err := client.DryRun(ctx, latest, kafka.DryRunSettings{
 		Source: job.Source, Partition: partition, AllowIncomplete: job.Format.AllowIncomplete, Now: job.Env.Now(),
 	})
-	found := doubt.Pending{Found: job.Env.Doubted, Warn: func(text string) {
-		job.Env.Log.Warn("after this import, "+text, "source", client.Address.Topic)
-	}}
+	found := doubt.Pending{Found: job.Env.Doubted}
 	for _, d := range doubts {
 		found.Raise(d.Kind, "%s", d.Reason)
 	}
