@@ -49,6 +49,7 @@ var features = []feature{
 	sortedSources,
 	doubts,
 	eventNanos,
+	timeUnit,
 }
 
 // eventNanos is named while parts of a millisecond decide which message of a key wins.

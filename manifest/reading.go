@@ -24,6 +24,10 @@ type Reading struct {
 	// would store other values.
 	HasCellRules bool
 
+	// HasTimeUnit says that an event time was read in the unit of the topic, although its size suggests another one. A
+	// program that does not know it would let smaller numbers win.
+	HasTimeUnit bool
+
 	// HasChangedKeys says that keys were given the spelling of the topic. A program that does not know it would give their rows second keys.
 	HasChangedKeys bool
 }
@@ -39,6 +43,8 @@ var valueMapping = feature{name: "value_mapping", need: byWriters}
 var dropColumns = feature{name: "drop_columns", need: byWriters}
 
 var cellRules = feature{name: "csv_cells", need: byWriters}
+
+var timeUnit = feature{name: "time_unit", need: byWriters}
 
 var keySpelling = feature{name: "key_spelling", need: byWriters}
 
@@ -71,6 +77,7 @@ func (r Reading) changes(m *Manifest) (all []change[Source]) {
 	m.required.set(valueMapping, r.HasMapping)
 	m.required.set(dropColumns, r.HasDrop)
 	m.required.set(cellRules, r.HasCellRules)
+	m.required.set(timeUnit, r.HasTimeUnit)
 	if r.HasChangedKeys {
 		m.require(keySpelling)
 	}

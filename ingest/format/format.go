@@ -83,6 +83,18 @@ type Record struct {
 	// so if it has no event time, it gets that of the row.
 	IsChange bool
 
+	// Timing says where the event times come from.
+	Timing Timing
+
+	// HasCounter says that the event times of the topic are numbers that count, as versions or log positions do.
+	HasCounter bool
+
+	// HasOtherUnit says that the event time is a number that was read in the unit of the topic, and looks like a time in
+	// another one.
+	HasOtherUnit bool
+
+	isTimeCut bool // the event time seems to be half written
+
 	// Event says which kind of change event of Debezium the record is.
 	Event EventKind
 
@@ -200,6 +212,10 @@ type Settings struct {
 	// TimeFormat says how event times are written, if they have several meanings: "day-first", "month-first",
 	// "excel", "s", "ms", "us", "ns", or a pattern of strptime, as in "%d/%m/%y %H:%M".
 	TimeFormat string
+
+	// IsFullLoad says that the input is the copy of a table that precedes its changes, as a LOAD file of AWS DMS is. Its
+	// messages get no event time, so every change wins over them.
+	IsFullLoad bool
 
 	// DeleteWhen has conditions as "Op=D", or "deleted_at!=" for a column that is not null. A row that meets one of them
 	// deletes its key.
@@ -383,6 +399,7 @@ type Reader struct {
 	in      *source
 	close   func()
 	speller keyspell.Speller
+	timing  Timing
 }
 
 // Open begins to read an input, which may be compressed. Settings must be valid. An input that is a
@@ -450,7 +467,20 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	if s.hasEvents() || len(s.DeleteWhen) > 0 || s.mapsValues() {
 		r.format = changeStream{r.format}
 	}
-	r.format = interruptible{r.format, r.in}
+	if s.IsFullLoad {
+		r.format = &fullLoad{format: r.format}
+	}
+	r.format, r.timing = interruptible{r.format, r.in}, s.timing()
+}
+
+// Next reads the next record into rec, which is valid until the next call. At the end of the input it returns io.EOF.
+func (r *Reader) Next(rec *Record) error {
+	err := r.format.Next(rec)
+	rec.Timing = r.timing
+	if rec.isTimeCut {
+		rec.Timing = TimingUnchecked
+	}
+	return err
 }
 
 // changeStream is a format whose records are changes of rows.

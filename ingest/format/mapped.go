@@ -36,8 +36,10 @@ type mapped struct {
 
 	conditions mapping.ConditionCheck
 
-	messages []segments.Message
-	keys     []byte
+	// Of the current record.
+	messages     []segments.Message
+	keys         []byte
+	hasOtherUnit bool
 }
 
 func newMapped(in format, s *Settings, speller *keyspell.Speller) *mapped {
@@ -70,7 +72,7 @@ func (f *mapped) Next(rec *Record) error {
 		return nil
 	}
 	f.values.Reset()
-	f.messages, f.keys = f.messages[:0], f.keys[:0]
+	f.messages, f.keys, f.hasOtherUnit = f.messages[:0], f.keys[:0], false
 	for _, m := range rec.Messages {
 		skip, err := f.message(&m)
 		switch {
@@ -91,6 +93,7 @@ func (f *mapped) Next(rec *Record) error {
 	}
 	rec.MaySkip = len(f.rules.Key) > 0 && slices.ContainsFunc(rec.Messages, func(m segments.Message) bool { return f.isNull(m.Value) })
 	rec.replace(f.messages)
+	rec.HasOtherUnit = f.hasOtherUnit
 	rec.Types = f.types.of(rec.Types)
 	return nil
 }
@@ -115,7 +118,8 @@ func (f *mapped) message(m *segments.Message) (skip, err error) {
 	}
 	m.Value = r.Value
 	if f.rules.EventTime != nil {
-		m.EventTime = r.EventTime
+		m.EventTime, m.EventNanos = r.EventTime, r.EventNanos
+		f.hasOtherUnit = f.hasOtherUnit || r.HasOtherUnit
 	}
 	if len(f.rules.Key) == 0 {
 		if m.Key == nil && m.Value == nil {
@@ -161,7 +165,7 @@ func (f *mapped) null(m *segments.Message) (skip error) {
 // gets the time of its row.
 func (f *mapped) untime(m *segments.Message) {
 	if f.rules.EventTime != nil {
-		m.EventTime = segments.Null[segments.Millis]{}
+		m.EventTime, m.EventNanos = segments.Null[segments.Millis]{}, 0
 	}
 }
 

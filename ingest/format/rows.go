@@ -30,6 +30,7 @@ type keyedRows struct {
 	hasKeys bool         // one was read
 
 	message, former [1]segments.Message
+	earlierTime     segments.Null[segments.Millis] // see mapping.Result.EarlierTime
 }
 
 // rules returns what valid settings say of rows.
@@ -38,7 +39,11 @@ func (s *Settings) rules() (r mapping.Rules) {
 	r.Value, _ = mapping.ParsePath(cmp.Or(s.Value, "."))
 	r.DeleteWhen, _ = mapping.ParseConditions(s.DeleteWhen)
 	r.HasCells, r.NullText = s.Name == CSV, s.NullText
-	if r.TimeFormat = s.TimeFormat; s.EventTime != "" {
+	r.TimeFormat = s.TimeFormat
+	if s.Findings != nil {
+		r.Unit = &s.Findings.Unit
+	}
+	if s.EventTime != "" {
 		r.EventTime, _ = mapping.ParsePath(s.EventTime)
 	}
 	for _, c := range s.Constants {
@@ -100,18 +105,31 @@ func (f *keyedRows) Next(rec *Record) error {
 	}
 	// A source counts lines, so the objects of one line are one record.
 	batch := []segments.Message{f.message[0].Clone()}
+	former := []segments.Message{f.withEarlierTime(batch[0])}
+	hasOtherUnit := rec.HasOtherUnit
 	for hasMore {
 		var failed error
 		if hasMore, failed = f.next(rec); err == nil || errors.Is(failed, ErrCutOff) {
 			err = failed
 		}
-		batch = append(batch, f.message[0].Clone())
+		m := f.message[0].Clone()
+		batch, former = append(batch, m), append(former, f.withEarlierTime(m))
+		hasOtherUnit = hasOtherUnit || rec.HasOtherUnit
 	}
 	if rec.Messages, rec.Former = nil, nil; err == nil {
 		makeBatch(batch)
-		rec.Messages, rec.Batch = batch, true
+		rec.Messages, rec.Batch, rec.HasOtherUnit = batch, true, hasOtherUnit
+		if !slices.EqualFunc(batch, former, func(a, b segments.Message) bool { return a.EventTime == b.EventTime }) {
+			rec.Former = former
+		}
 	}
 	return err
+}
+
+// withEarlierTime returns the message of the last row as the fingerprint of a line with several rows has it.
+func (f *keyedRows) withEarlierTime(m segments.Message) segments.Message {
+	m.EventTime = f.earlierTime
+	return m
 }
 
 // ofColumns begins an object whose members have a value for each number of a row.
@@ -144,7 +162,9 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 	if !f.hasKeys && f.s.Name == NDJSON && ofColumns.Match(r.JSON[:min(len(r.JSON), 1024)]) && r.IsKeyJSON && bytes.Contains(r.Key, []byte(`{"0":`)) {
 		return false, &Error{Place: f.place(r.Place), Err: errors.New(`it is an object of columns, as pandas writes by default; write rows with to_json(orient="records")`)}
 	}
-	m.Value, m.EventTime = r.Value, r.EventTime
+	m.Value, m.EventTime, m.EventNanos = r.Value, r.EventTime, r.EventNanos
+	rec.HasCounter, rec.HasOtherUnit, rec.isTimeCut = r.HasCounter, r.HasOtherUnit, r.IsTimeCut
+	f.earlierTime = r.EarlierTime
 	if r.Key != nil {
 		f.key.Bytes, f.key.IsJSON = r.Key, r.IsKeyJSON
 		m.Key, _ = f.speller.Spell(f.key) // whether other columns may be the key is for the topic to say

@@ -75,7 +75,7 @@ func (c *lines) waits(rec *appender.Record, err error) bool {
 	isOpen := rec.Line > c.source.Lines || c.isBeforeUnended()
 	switch {
 	case errors.Is(err, format.ErrCutOff), errors.Is(err, format.ErrBadRecord) && rec.Unended && isOpen:
-	case err == nil && c.run.Settings().EventTimeOrder && len(rec.Messages) == 1 && isOpen &&
+	case err == nil && c.run.Settings().EventTimeOrder && len(rec.Messages) == 1 && isOpen && !rec.HasCounter &&
 		rec.Messages[0].EventTime.V > c.run.Version().LatestPublish(c.run.Now()):
 		// Milliseconds without their last digits look like seconds of a far year. No later row could replace it.
 		err = c.settings.Unit.Bad(rec, errors.New("it has no line end, and its event time lies in the future"))
@@ -117,6 +117,9 @@ func (c *lines) correct(ctx context.Context, rec *appender.Record) error {
 	var whole *segments.Message // if it has the same key
 	if len(rec.Messages) == 1 && c.run.Topic().Hasher().Digest(rec.Messages[0].Key) == cut.Key {
 		whole = &rec.Messages[0]
+		if whole.EventTime.Valid && fold.Rank(whole).Before(cut.rank()) {
+			rec.Timing = format.TimingUnchecked // the newer row that it replaces is its own half
+		}
 		if next := c.unended; next != nil && rule.ByEvent() {
 			next.Earlier = append(slices.Clone(cut.Earlier[max(0, len(cut.Earlier)+1-maxEarlier):]), cut.Contents)
 			if next.rank().Before(cut.rank()) {

@@ -54,14 +54,26 @@ func Check(format string) error {
 
 // Time is what a text says.
 type Time struct {
-	At segments.Millis
+	At segments.Instant
 
-	// Since1970 is a number as seconds, or the smaller unit that its size suggests, if At is something else or the
-	// number was refused. It is right for a column that counts versions.
-	Since1970 segments.Null[segments.Millis]
+	// IsNumber says that the text is a number. Its meaning can depend on the topic, so At is preliminary, and
+	// Numbers.Read has the last word.
+	IsNumber bool
 
-	// IsCount says that the number is too small for any kind of date. So its column counts.
-	IsCount bool
+	// Former is the number as earlier releases have it in their fingerprints: rounded to milliseconds, and in the unit
+	// that the format names or that its own size suggests.
+	Former segments.Millis
+
+	number number
+	form   form
+}
+
+// Earlier returns the time that release 4eccab7 has stored for the text, unless its file had a version counter.
+func (t *Time) Earlier() segments.Millis {
+	if t.IsNumber && t.form != digitDate && t.form != spreadsheet {
+		return t.Former
+	}
+	return t.At.Millis
 }
 
 // common are the layouts that are read without allocating.
@@ -96,7 +108,7 @@ func (p *Parser) Parse(text []byte) (Time, error) {
 		}
 		p.layout = (p.layout + 1) % len(common)
 	}
-	if at, err := segments.ParseMillis(text); err == nil { // with years of more digits
+	if at, err := segments.ParseInstant(text); err == nil { // with years of more digits
 		return Time{At: at}, nil
 	}
 	if hasPattern {
@@ -106,7 +118,7 @@ func (p *Parser) Parse(text []byte) (Time, error) {
 	return timeOf(t), err
 }
 
-func timeOf(t time.Time) Time { return Time{At: segments.MillisOf(t)} }
+func timeOf(t time.Time) Time { return Time{At: segments.InstantOf(t)} }
 
 func (p *Parser) notATime(text string) error {
 	if p.Format != "" {

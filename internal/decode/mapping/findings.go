@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
@@ -20,6 +21,8 @@ const (
 // Findings are what the rows so far have shown about the rules. The inputs of a topic share them, and the topic
 // remembers them, because one input may be too short to show anything. The zero value knows nothing.
 type Findings struct {
+	Unit eventtime.TopicUnit // of event times that are numbers
+
 	mu      sync.Mutex
 	keys    KeyMatch
 	dropped []string // the names to drop that some row has had

@@ -22,6 +22,7 @@ type Rules struct {
 	Value      Path
 	EventTime  Path // nil: none
 	TimeFormat string
+	Unit       *eventtime.TopicUnit // of event times that are numbers; nil: the input has its own
 	DeleteWhen []Condition
 	Constants  []Constant
 
@@ -64,8 +65,16 @@ type Result struct {
 	isDelete             bool       // it meets a condition
 	otherCase            *Condition // which the row would meet, but for the case of its value
 
-	time    eventtime.Time
-	timeErr error // which the rows before can take back
+	HasCounter, HasOtherUnit bool // see eventtime.Reading
+	IsTimeCut                bool // the event time ends an unended row, and looks half written beside that of the row before
+	EventNanos               int32
+
+	// EarlierTime is the event time as release 4eccab7 has stored it. The fingerprints of lines with several rows have it.
+	EarlierTime segments.Null[segments.Millis]
+
+	time       eventtime.Time // which the unit of the topic completes
+	timeText   []byte
+	endsInTime bool // the row is unended, and timeText is its end
 }
 
 // mapper is the rows.Decoder that applies rules.
@@ -166,10 +175,16 @@ func (m *mapper) setTime(r *Result, row *rows.Object, room *[]byte) error {
 	if err != nil {
 		return fmt.Errorf("event time: %w", err)
 	}
-	if len(bytes.TrimSpace(text)) > 0 {
-		r.time, r.timeErr = m.times.Parse(text)
-		r.EventTime = segments.Some(r.time.At)
+	r.timeText = text
+	r.endsInTime = r.Unended && bytes.HasSuffix(r.Text, text) && bytes.HasSuffix(row.JSON[:len(row.JSON)-1], v.json)
+	if len(bytes.TrimSpace(text)) == 0 {
+		return nil
 	}
+	if r.time, err = m.times.Parse(text); err != nil {
+		return fmt.Errorf("event time: %w", err)
+	}
+	r.EventTime, r.EventNanos = segments.Some(r.time.At.Millis), r.time.At.Nanos
+	r.EarlierTime = segments.Some(r.time.Earlier())
 	return nil
 }
 

@@ -16,7 +16,7 @@ type Reader struct {
 
 	notes      int
 	conditions ConditionCheck
-	counter    counter
+	times      timeline
 }
 
 const shownNotes = 10
@@ -24,7 +24,7 @@ const shownNotes = 10
 // NewReader reads a file as rows.NewPipeline does.
 func NewReader(file rows.File, rules Rules, ahead int, warn func(string)) *Reader {
 	rules.Key = sorted(rules.Key)
-	return &Reader{rules: &rules, warn: warn, Pipeline: rows.NewPipeline(file, ahead, func() rows.Decoder[Result] {
+	return &Reader{rules: &rules, warn: warn, times: newTimeline(&rules), Pipeline: rows.NewPipeline(file, ahead, func() rows.Decoder[Result] {
 		return &mapper{Rules: &rules, times: eventtime.Parser{Format: rules.TimeFormat}}
 	})}
 }
@@ -48,27 +48,8 @@ func (r *Reader) Next() (*Result, error) {
 			if len(r.rules.DeleteWhen) > 0 {
 				r.conditions.See(result)
 			}
-			r.counter.decideTime(result)
+			r.times.decide(result)
 			return result, nil
 		}
-	}
-}
-
-// counter remembers whether the event times so far are a counter.
-type counter struct{ timesCount bool }
-
-// decideTime lets a column that counts, as 1, 2, 3, pass the numbers that could be dates.
-func (c *counter) decideTime(result *Result) {
-	c.timesCount = c.timesCount || result.time.IsCount
-	if since := result.time.Since1970; since.Valid {
-		if c.timesCount {
-			result.EventTime, result.timeErr = since, nil
-		} else if !result.HasFormer {
-			result.HasFormer, result.Former = true, result.Parts
-		}
-		result.Former.EventTime = since
-	}
-	if result.timeErr != nil {
-		result.Err = fmt.Errorf("event time: %w", result.timeErr)
 	}
 }

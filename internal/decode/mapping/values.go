@@ -15,7 +15,7 @@ import (
 // Values applies rules to the values of messages, one after the other. Each value is a row, as a line of a JSON file is.
 type Values struct {
 	mapper  mapper
-	counter counter
+	times   timeline
 	scanner jsonscan.Lenient
 	row     rows.Row
 	result  Result
@@ -25,7 +25,7 @@ type Values struct {
 // NewValues returns a Values for some rules.
 func NewValues(rules Rules) *Values {
 	rules.Key = sorted(rules.Key)
-	return &Values{mapper: mapper{Rules: &rules, times: eventtime.Parser{Format: rules.TimeFormat}}}
+	return &Values{mapper: mapper{Rules: &rules, times: eventtime.Parser{Format: rules.TimeFormat}}, times: newTimeline(&rules)}
 }
 
 // Reset frees the bytes of all results so far.
@@ -40,7 +40,7 @@ func (v *Values) Map(value []byte) *Result {
 	}
 	v.row = rows.Row{Object: object}
 	v.mapper.Decode(&v.result, &v.row, &v.room)
-	v.counter.decideTime(&v.result)
+	v.times.decide(&v.result)
 	return &v.result
 }
 

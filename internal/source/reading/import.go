@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -29,6 +30,7 @@ type Import struct {
 	unchecked []string
 
 	findings mapping.Findings
+	unitErr  error  // why the unit of event times is not known; nothing may be committed then
 	log      string // the Way.logName that findings has the keys of; an import reads one log
 }
 
@@ -42,7 +44,7 @@ func Begin(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reset b
 	if i.Memory, err = parse(text, m); reset {
 		i.before, i.changes = new(i.Memory), text != ""
 		i.Ways, i.Drop, i.Dropped, i.RecordKeys, i.KeyColumns = nil, nil, nil, nil, nil
-		i.Decimals = mapping.Decimals{}
+		i.Decimals, i.TimeUnit = mapping.Decimals{}, eventtime.Unit{}
 	}
 	return i, err
 }
@@ -60,6 +62,7 @@ func (i *Import) Resolve(ctx context.Context, given Way, probe Probe) (c Choice,
 		c.warn("the topic drops the column %q, which no row has had so far; if the name is misspelled, the column that was meant is stored", name)
 	}
 	c.Drop, i.log = drop, cmp.Or(i.log, c.logName())
+	i.prepareTimeUnit(ctx, c.Way)
 	switch isRekeyed := i.before != nil && i.before.checkKey(c.Way) != nil; {
 	case isRekeyed && len(i.Ways) == 0:
 		i.Spelling = ""
@@ -119,6 +122,9 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 		if err := i.join(text, after); err != nil {
 			return manifest.Reading{}, err
 		}
+	}
+	if err := i.keepTimeUnit(); err != nil {
+		return manifest.Reading{}, err
 	}
 	i.keepFindings()
 	used, _ := keyspell.Parse(spelling)

@@ -22,6 +22,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -45,6 +46,9 @@ type Memory struct {
 	KeyColumns map[string]string `json:"key_columns,omitempty"`
 
 	Decimals mapping.Decimals `json:"decimals,omitzero"` // of all CSV files so far
+
+	// TimeUnit is the unit of event times that are numbers.
+	TimeUnit eventtime.Unit `json:"time_unit,omitzero"`
 
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
@@ -102,6 +106,7 @@ func (m Memory) stored() (manifest.Reading, error) {
 		Text:          string(text),
 		HasDeleteRule: m.find(Way.deletes) != nil,
 		HasMapping:    m.find(Way.mapsValues) != nil || m.find(Way.testsForNull) != nil,
+		HasTimeUnit:   m.TimeUnit.Overrides,
 		HasDrop:       len(m.Drop) > 0,
 		HasCellRules:  m.find(func(w Way) bool { return len(w.NullText) > 0 || w.DecimalMark != "" }) != nil,
 	}, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -112,7 +113,10 @@ func IsSyntax(name string) bool {
 // earlier are the options before. What the topic remembers from elsewhere still holds, above all the spelling of its keys.
 func (m Memory) ForResync(earlier Options, changed []string) (manifest.Reading, error) {
 	if slices.ContainsFunc(changed, MakesKeys) {
-		m = Memory{Late: m.Late, Drop: m.Drop, Dropped: m.Dropped}
+		m = Memory{Late: m.Late, Drop: m.Drop, Dropped: m.Dropped, TimeUnit: m.TimeUnit}
+	}
+	if slices.Contains(changed, "event_time") || slices.Contains(changed, "time_format") {
+		m.TimeUnit = eventtime.Unit{} // otherwise it stays: the first number that the source still has may suggest another unit
 	}
 	m.RecordKeys = nil
 	if slices.Contains(changed, "drop") {
