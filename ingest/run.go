@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -44,6 +45,9 @@ type Settings struct {
 	// Doubts is for the jobs of this module, which collect the doubts of a whole import. Other programs leave it nil.
 	// A run stores the doubts that it finds in any case, and tells the Observer.
 	Doubts *doubt.Pending
+
+	// Order is for the same jobs, whose inputs share the search for older rows. Other programs leave it nil.
+	Order *order.Checker
 
 	// Omit, if it is not nil, is asked for each message of a record whether its contents are left out. The message then keeps
 	// its place, without a key and a value. source is Source, or for a file of a snapshot NUL and its index.
@@ -232,7 +236,7 @@ type decoder interface {
 func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 	o := appender.Options{
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
-		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts,
+		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Order: s.Order,
 	}
 	if unit == format.Messages {
 		o.Skip = s.Skip

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -33,6 +34,7 @@ type Appender struct {
 	types      rowTypes
 	reading    manifest.Reading // that the next commit stores
 	doubts     *doubt.Pending   // likewise
+	order      *order.Checker
 
 	upload      *upload  // of the segment before, until it is settled
 	lost        []string // objects of tries that met a conflict
@@ -94,6 +96,7 @@ func newAppender(t *manifest.Topic, base *manifest.Manifest) *Appender {
 func (a *Appender) setInput(in Reader, o Options) {
 	o.Events = o.Events.withDefaults()
 	a.doubts = cmp.Or(o.Doubts, a.doubts, &doubt.Pending{Warn: o.Events.Warn})
+	a.order = cmp.Or(o.Order, a.order, &order.Checker{MaxMemory: o.MaxMemory})
 	a.input = &input{
 		Reader: in, Options: o, rejects: NewRejects(a.topic.Name(), a.now, o.Reject, o.MaxRejects),
 		result: Result{First: segments.None, Last: segments.None, Version: a.base.Version},
@@ -257,6 +260,9 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 	}
 	a.segment.note(rec, sum)
 	a.types.add(rec)
+	if sum.rows > 0 {
+		a.checkTimes(rec)
+	}
 	in.result.Duplicates += sum.duplicates
 	if rec.Skip != nil && sum.rows > 0 {
 		a.countSkipped(rec, rec.Skipped, rec.Skip)

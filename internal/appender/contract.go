@@ -22,6 +22,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -113,6 +114,9 @@ type Options struct {
 
 	// Doubts are stored by the next commit. If it is nil, the run keeps its own, and tells them to Events.Warn.
 	Doubts *doubt.Pending
+
+	// Order lets the runs of one import share what they have read to find older rows. If it is nil, the run has its own.
+	Order *order.Checker
 
 	// Remember is called before rows are committed behind a version. What it returns is stored with them.
 	// An error ends the run. It may be nil.

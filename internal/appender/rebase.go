@@ -154,7 +154,7 @@ func (a *Appender) checkSequences(ctx context.Context, rec *Record) error {
 // record returns the record from which some rows came.
 func (o origin) record(rows []segments.Message) *Record {
 	at := rows[0].Position
-	rec := &Record{Line: o.line, Batch: o.isBatch, IsChange: o.isChange, Event: o.event}
+	rec := &Record{Line: o.line, Batch: o.isBatch, IsChange: o.isChange, Timing: o.timing, Event: o.event}
 	if o.omissions != nil {
 		rec.Omissions = *o.omissions
 	}

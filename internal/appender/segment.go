@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -18,6 +19,7 @@ type segment struct {
 	marks    map[int64]segments.Null[uint64] // Mark of each record that has one, by its Line
 	messages int64
 	gaps     int64
+	times    eventTimes
 
 	snapshots []manifest.SnapshotStep // of its change events
 
@@ -36,6 +38,7 @@ type origin struct {
 	event format.EventKind
 
 	isBatch, hasID, hasOffset, isChange bool
+	timing                              format.Timing
 
 	omissions *[]format.Omission // nil if there are none; a pointer keeps the many origins small
 }
@@ -59,7 +62,7 @@ func (o *originsOfRows) next() *origin {
 func (a *Appender) beginSegment() {
 	a.segment = segment{
 		marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(),
-		origins: make([]origin, 0, len(a.segment.origins)),
+		origins: make([]origin, 0, len(a.segment.origins)), times: eventTimes{span: order.NewSpan()},
 	}
 }
 
@@ -84,7 +87,7 @@ func (s *segment) note(rec *Record, sum added) {
 	}
 	s.origins = append(s.origins, origin{
 		line: rec.Line, rows: int32(sum.rows), event: rec.Event,
-		isBatch: rec.Batch, hasID: rec.ID.Valid, hasOffset: rec.Offset.Valid, isChange: rec.IsChange,
+		isBatch: rec.Batch, hasID: rec.ID.Valid, hasOffset: rec.Offset.Valid, isChange: rec.IsChange, timing: rec.Timing,
 	})
 	if rec.Mark.Valid {
 		s.marks[rec.Line] = rec.Mark

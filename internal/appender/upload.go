@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -27,6 +28,8 @@ type upload struct {
 	change  manifest.Change
 	edit    manifest.Append // put adds the segments and their ledgers
 	began   time.Time
+	base    *manifest.Manifest // that it continues
+	order   *order.Checker
 
 	line int64 // of the last record that it covers
 
@@ -50,7 +53,7 @@ func (a *Appender) cut(ctx context.Context, line int64, first manifest.CommitID,
 	u := &upload{
 		segment: a.segment, covers: segments.Range{After: a.base.Last, Through: a.tail.last}, line: line,
 		first: first, change: a.change(first.Again(try), nil), edit: a.tail.edit(a.base.Last), began: a.topic.Now(),
-		isContinued: a.tail.continued(), lostRows: a.base.LostRows(),
+		isContinued: a.tail.continued(), lostRows: a.base.LostRows(), base: a.base, order: a.order,
 	}
 	u.change.Try = try
 	u.edit.Reading, u.edit.Types = a.reading, a.types.all()
@@ -91,6 +94,9 @@ func (a *Appender) put(ctx context.Context, u *upload) (err error) {
 		return err
 	}
 	u.edit.Ledgers = u.sealed.Ledgers
+	if err := a.checkOrder(ctx, u); err != nil {
+		return err
+	}
 	timed, err := a.timeDeletes(ctx, u)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
@@ -33,6 +34,7 @@ type Import struct {
 	rejects *rejects       // nil: the first record that cannot be added stops the run
 	choice  reading.Choice // of the last input
 	binding *bindingChange
+	order   order.Checker
 
 	hasDoubted bool // the import has raised a doubt
 
@@ -71,7 +73,6 @@ func (j *Job) importInto(ctx context.Context, topic *manifest.Topic, add func(*I
 		err = t.keepBinding(ctx)
 	}
 	if err == nil {
-		t.warnOfOrder(ctx)
 		err = t.keepDoubts(ctx)
 	}
 	if err == nil {
@@ -166,6 +167,7 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 		return nil, Usagef("{rejects} names the topic itself, want another one or a file")
 	}
 	t = &Import{Job: j, Topic: topic}
+	t.order.MaxMemory = j.Env.MaxMemory
 	t.Doubts.Warn = func(text string) { t.Warn(strings.ReplaceAll(text, "TOPIC", shell.Quote(topic.Name()))) }
 	t.Doubts.Found = t.noteDoubt
 	if t.Latest, err = topic.Latest(ctx); err != nil {

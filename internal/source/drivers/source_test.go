@@ -127,7 +127,7 @@ func TestRowsThatMayLoseOrWinWronglyAreTold(t *testing.T) {
 	w.write("1.csv", "id,v|1,aa|")
 	w.add(".", "source=s")
 	w.warned("a file that has grown comes before")
-	w.warned("no --event-time")
+	w.warned("has no event time")
 }
 
 func TestAnotherLastRowIsNoCorrection(t *testing.T) {

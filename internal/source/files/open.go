@@ -47,9 +47,7 @@ func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadC
 	if err != nil {
 		return nil, s, errors.Join(err, in.Close())
 	}
-	if t.Latest.Settings.EventTimeOrder && !t.Latest.Last.IsNone() && !t.Snapshot && choice.IsUntimed() {
-		warn("the rows have no --event-time, so with order=event_time they replace no value that has one")
-	}
+	s.Format.IsFullLoad = f.isFullLoad()
 	for _, text := range choice.Warnings {
 		warn(text)
 	}

@@ -44,9 +44,6 @@ type Choice struct {
 // Refusal returns the ErrContradicts with which the first commit would fail, or nil.
 func (c *Choice) Refusal() error { return c.refusal }
 
-// IsUntimed reports whether the input has rows without event times.
-func (c *Choice) IsUntimed() bool { return c.isRows() && c.EventTime == "" }
-
 func (c *Choice) warn(text string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(text, args...))
 }
