@@ -52,6 +52,21 @@ func (t *Topic) Publish(ctx context.Context, o PublishOptions) (Published, error
 	return t.runner.Publish(ctx, t.topic, jobs.PublishOptions{To: o.To, Purge: o.Purge, ResetTypes: o.ResetTypes})
 }
 
+// RebuildOptions can be empty.
+type RebuildOptions struct {
+	Memory int64 // that the process may use, in bytes; 0: 512 MiB
+}
+
+// Rebuilt has the fields of compactor.RebuildResult, the Doubts that are left, and what was Published.
+type Rebuilt = jobs.Rebuilt
+
+// Rebuild computes the compacted view again from the original messages, under the current settings fold and order.
+// Tables follow with the next Publish or Sync. If the result could be wrong, as after a Trim, the error is
+// compactor.ErrCannotRebuild.
+func (t *Topic) Rebuild(ctx context.Context, o RebuildOptions) (Rebuilt, error) {
+	return t.runner.Rebuild(ctx, t.topic, compactor.Policy{Memory: o.Memory})
+}
+
 // Trim removes from Read the messages that are compacted and older than the setting retention. Latest and
 // Get stay the same. GC frees the space.
 func (t *Topic) Trim(ctx context.Context) (compactor.TrimResult, error) {

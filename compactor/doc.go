@@ -2,6 +2,7 @@
 // committed message, whatever the size of the topic or the number of its keys.
 //
 //	Run     compacts a topic as far as its limits allow
+//	Rebuild computes the compacted view again, under the current fold and order
 //	Trim    removes originals that are old enough and compacted
 //	Verify  checks a topic from its bytes
 //	Lift    lifts the quarantine of segments that are whole again
@@ -34,6 +35,8 @@
 //	task.go        results in the store, for a plan that several processes share, or that is
 //	               resumed after its run was killed
 //	quarantine.go  a segment that can't be read holds the horizon
+//
+// A rebuild takes the same steps, and commits them at once: see rebuild.go, selection.go and expiries.go.
 //
 // Other older segments stay as they are, and get a new deletion vector. So a run costs about
 // the bytes of the new originals, and 20 bytes for each row of the compacted segments: one or two for

@@ -348,6 +348,11 @@ func (w *worker) fold(ctx context.Context) (*folded, error) {
 	if err != nil {
 		return nil, err
 	}
+	return w.foldSources(ctx, sources)
+}
+
+// foldSources is fold for segments that are open.
+func (w *worker) foldSources(ctx context.Context, sources []*source) (*folded, error) {
 	v, err := w.resolveAll(ctx, sources)
 	if err != nil {
 		return nil, err
@@ -399,7 +404,7 @@ func (w *worker) edit(ctx context.Context, f *folded, all *written) (*manifest.C
 	}
 	w.moved = all.Moved
 	return &manifest.Compact{
-		From: w.plan.From, To: w.plan.To, Inputs: w.plan.Inputs, Outputs: all.Segments,
+		Was: w.m.Manifest, From: w.plan.From, To: w.plan.To, Inputs: w.plan.Inputs, Outputs: all.Segments,
 		Deletions: deletions, Reclaims: reclaims, Report: f.report,
 		RollUps: rollUps, RolledUp: through, ValuesSince: w.plan.ValuesSince, IsSaved: w.checkpoint != nil,
 	}, nil
@@ -412,9 +417,7 @@ func (w *worker) commitPlan(ctx context.Context, edit *manifest.Compact) error {
 		next, err = w.topic.Commit(ctx, manifest.Change{Commit: w.commit, Job: w.objects.job, Now: w.now, Base: next, Edit: *edit})
 	}
 	if err != nil {
-		// Only objects of a commit that has certainly lost may be deleted. If the
-		// outcome is unknown, a version may name them.
-		if errors.Is(err, manifest.ErrConflict) || errors.Is(err, manifest.ErrFenced) || errors.Is(err, manifest.ErrTopicNotFound) {
+		if hasLost(err) {
 			w.objects.discard(ctx)
 		}
 		return err
@@ -433,6 +436,12 @@ func (w *worker) commitPlan(ctx context.Context, edit *manifest.Compact) error {
 		_ = w.topic.DeleteCheckpoints(ctx, w.checkpoint.job) // what is left is deleted by a collection
 	}
 	return nil
+}
+
+// hasLost reports whether a commit with this error has certainly lost. Only then may its objects be deleted: if the
+// outcome is unknown, a version may name them.
+func hasLost(err error) bool {
+	return errors.Is(err, manifest.ErrConflict) || errors.Is(err, manifest.ErrFenced) || errors.Is(err, manifest.ErrTopicNotFound)
 }
 
 // addReport adds the account of the next step to sum.

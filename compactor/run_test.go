@@ -278,9 +278,9 @@ func TestAnUnknownCommitKeepsItsObjects(t *testing.T) {
 	w.verify()
 }
 
-// An order that changes during a run is remembered: the run has folded by event time, and
-// its commit finds a topic that is folded by position.
-func TestAnOrderThatChangesDuringARunIsRemembered(t *testing.T) {
+// The run has folded by event time, and its commit finds a topic that is ordered by position. No doubt would tell of
+// these rows, because nothing was compacted when the order changed.
+func TestARunPlansAgainIfTheOrderChangesMeanwhile(t *testing.T) {
 	w := newWorld(t, "order=event_time")
 	w.add("1:0 a=1 event=9\n1:1 a=2 event=5\n1:2 b=1")
 	topic, _ := w.hooked(func(_ int64, op fault.Op) fault.Fault {
@@ -291,7 +291,7 @@ func TestAnOrderThatChangesDuringARunIsRemembered(t *testing.T) {
 	})
 	_, err := Run(t.Context(), topic, w.job())
 	w.Must(err)
-	w.want("1:0 a=1 event=9", "1:2 b=1")
+	w.want("1:1 a=2 event=5", "1:2 b=1")
 }
 
 // perCall is how long a store call takes, in the time of a synctest bubble.

@@ -42,6 +42,7 @@ type source struct {
 
 	events   *ranks // event times of an original's rows, where they decide
 	isSpared bool   // see spare.go
+	mustCopy bool   // an original is not moved, because the fold is a step of a rebuild
 	merges   bool   // a row of an original that is left gets members of older ones
 
 	in, markers, aborted int64 // rows of an original in the plan's range, and some among them

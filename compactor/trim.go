@@ -58,6 +58,7 @@ func (r *run) trim(ctx context.Context) (TrimResult, error) {
 			return TrimResult{}, err
 		}
 		state = StateTrimmed
+		edit.Was = m
 		r.commit = r.topic.NewCommitID()
 		if m, err = r.edit(ctx, edit); err != nil {
 			return TrimResult{}, err

@@ -66,7 +66,7 @@ func (s *source) canMove(left *roaring.Bitmap, r segments.Range, settings manife
 // some of its rows. There is one such original at each end of r, so it costs little to copy them.
 // With fold=partial, all its values must also be as they were sent.
 func (s *source) isAsSent(r segments.Range) bool {
-	return !s.merges && s.segment.Range.Clip(r) == s.segment.Range
+	return !s.merges && !s.mustCopy && s.segment.Range.Clip(r) == s.segment.Range
 }
 
 // moving lists which originals in r are moved: those that move anyway, and small ones

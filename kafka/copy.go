@@ -228,6 +228,9 @@ func (c *copying) warn() {
 	if isRaw && c.isResumed && m.ValuesSince != 0 {
 		c.Warn("values that value_retention has removed after they were copied stay in Kafka")
 	}
+	if isRaw && c.isResumed && m.RebuiltIn != 0 {
+		c.Warn("keys that compact rebuild has changed after they were copied keep their earlier values in Kafka; copy to an empty topic to get the new ones")
+	}
 	if c.misplaced > 0 {
 		c.Warn(fmt.Sprintf("%d records went to another partition than Kafka's Java producers choose for their keys; --partition key places them as those do", c.misplaced))
 	}

@@ -150,8 +150,9 @@ func (t *Topic) createVersion(ctx context.Context, m *Manifest, stored map[strin
 			g.Go(func() error { return t.Put(gctx, object, bytes.NewReader(node)) })
 		}
 	}
-	// New settings may change the table, so the next run over all topics must open this one.
-	if m.Notice == m.Version || m.Kind == (Set{}).kind() && m.Settings.Publish {
+	// New settings or a rebuild may change the table, so the next run over all topics must open this one.
+	mayChangeTable := m.Kind == (Set{}).kind() || m.Kind == (Rebuild{}).kind()
+	if m.Notice == m.Version || mayChangeTable && m.Settings.Publish {
 		g.Go(func() error { return t.putNotice(gctx, m.Version) })
 	}
 	if err := g.Wait(); err != nil {

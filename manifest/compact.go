@@ -11,8 +11,12 @@ import (
 // Compact folds the originals of (From, To], or only older rows if To is From. It
 // conflicts if the horizon is not From any more, if a segment that it has read or rewritten
 // is gone, or if the deletion vector of one that it changes or rewrites has changed. Appends
-// and settings do not matter to it.
+// do not matter to it.
 type Compact struct {
+	// Was is the version that it was planned from, or nil. It also conflicts if the topic was rebuilt since, or has
+	// another fold or order.
+	Was *Manifest
+
 	From, To  segments.Position
 	Inputs    []string  // objects of the originals that it read
 	Outputs   []Segment // they cover (From, To]
@@ -57,6 +61,9 @@ type Rewritten struct {
 func (Compact) kind() string { return "compact" }
 
 func (e Compact) apply(ctx context.Context, m *Manifest) error {
+	if err := m.checkFoldsAs(e.Was); err != nil {
+		return err
+	}
 	if m.Horizon != e.From {
 		return conflict("the horizon is %s, not %s", m.Horizon, e.From)
 	}
@@ -103,7 +110,11 @@ func (e Compact) apply(ctx context.Context, m *Manifest) error {
 	if e.IsSaved {
 		m.Plans = append(slices.Clone(m.Plans[max(0, len(m.Plans)+1-maxPlans):]), m.Job)
 	}
+	staysFoldedAsSet := m.IsFoldedAsSet() && !m.hasOnlyHadDefaultFold()
 	m.Horizon = e.To
+	if staysFoldedAsSet {
+		m.recordFolded()
+	}
 	m.CompactedAt = m.Time
 	m.Report = &e.Report
 	m.ValuesSince = max(m.ValuesSince, e.ValuesSince)

@@ -35,6 +35,7 @@ const (
 	DoubtLostValue     DoubtKind = "lost_value"        // an update lacked a value, and the topic had no older one
 	DoubtLateFile      DoubtKind = "late_file"         // rows of a file may have replaced those of a later file
 	DoubtOlderRow      DoubtKind = "older_row"         // a row has replaced one with a newer event time
+	DoubtFold          DoubtKind = "changed_fold"      // rows were compacted under another fold or order
 	DoubtUntimed       DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
 	DoubtInput         DoubtKind = "unsure_input"      // an input may have been misread
 	DoubtRejects       DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
@@ -45,7 +46,7 @@ const (
 // DoubtKinds lists the kinds that this release knows.
 func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
-		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtUntimed,
+		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync,
 	}
 }
@@ -60,6 +61,8 @@ func (k DoubtKind) Remedy() string {
 		return "let the source send all rows again unless it still has them, then run " + resync
 	case DoubtOlderRow:
 		return "run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`"
+	case DoubtFold:
+		return "run `compact rebuild TOPIC`"
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput, DoubtRejects:

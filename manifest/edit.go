@@ -83,7 +83,8 @@ func broken(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrInvariant}, args...)...)
 }
 
-// Set replaces the settings. It conflicts if they are not Was any more.
+// Set replaces the settings. It conflicts if they are not Was any more. If it changes the fold or the order of a
+// topic with compacted rows, it raises DoubtFold.
 type Set struct {
 	Was, Now Settings
 }
@@ -98,7 +99,7 @@ func (e Set) apply(_ context.Context, m *Manifest) error {
 		return err
 	}
 	m.noteFold() // a compaction may be running
-	m.Settings = e.Now
+	m.changeSettings(e.Now)
 	return nil
 }
 
@@ -118,6 +119,7 @@ func (Delete) kind() string { return "delete" }
 
 func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Deleted = true
+	m.Folded = Folded{}
 	m.Last, m.MaxRead, m.Horizon = segments.None, segments.None, segments.None
 	m.RetainedAfter, m.FirstRetained, m.RolledUp = segments.None, segments.None, segments.None
 	m.EventNanos = false

@@ -75,7 +75,11 @@ func (r ExportRecord) String() string {
 
 // outcome differs between two versions if their states can differ for another reason than erasure or expiry.
 func (m *Manifest) outcome() string {
-	return fmt.Sprintf("%s/%v/%t", m.Last, m.Settings.Fold, m.Settings.EventTimeOrder)
+	outcome := fmt.Sprintf("%s/%v/%t", m.Last, m.Settings.Fold, m.Settings.EventTimeOrder)
+	if m.RebuiltIn != 0 {
+		outcome += fmt.Sprintf("/r%d", m.RebuiltIn)
+	}
+	return outcome
 }
 
 // pastExpiry differs between two versions if values have expired under a TTL that the later one no longer has.
@@ -92,14 +96,14 @@ func (m *Manifest) pastExpiry() string {
 func (r ExportRecord) Equals(e Export, m *Manifest) bool {
 	isUnchanged := r.outcome == m.outcome()+m.pastExpiry()
 	if r.sequence == 0 { // release 4eccab7 has written it, in a commit of its own
-		isUnchanged = r.firstRead.Valid && r.firstRead.V == m.Last
+		isUnchanged = r.firstRead.Valid && r.firstRead.V == m.Last && m.RebuiltIn == 0
 	}
 	lacks := func(detail string) bool { return !slices.Contains(r.Details, detail) }
 	return isUnchanged && r.Files == e.Files && !slices.ContainsFunc(e.Details, lacks)
 }
 
 // Comparison marks an Append as differences between an export and the topic. These hold only for the state that was
-// compared. So the append conflicts not only with other appends, but also with an erasure, with a change of the fold,
+// compared. So the append conflicts not only with other appends, but also with an erasure, a rebuild, a change of the fold,
 // and with any change of the record: another writer may have found that a newer export has no differences.
 type Comparison struct {
 	With *Manifest // the version that was compared
@@ -132,11 +136,12 @@ func (c *Comparison) Check(ctx context.Context, m *Manifest) error {
 }
 
 func (c *Comparison) check(ctx context.Context, m *Manifest) (ExportRecord, error) {
-	was, now := c.With.Settings, m.Settings
 	switch {
 	case m.ErasedIn != c.With.ErasedIn:
 		return ExportRecord{}, conflict("a key was erased since the snapshot was compared")
-	case now.Fold != was.Fold || now.EventTimeOrder != was.EventTimeOrder:
+	case m.RebuiltIn != c.With.RebuiltIn:
+		return ExportRecord{}, conflict("the topic was rebuilt since the snapshot was compared")
+	case !m.Settings.FoldsAs(c.With.Settings):
 		return ExportRecord{}, conflict("the fold has changed since the snapshot was compared")
 	case c.Source == "":
 		return ExportRecord{}, nil

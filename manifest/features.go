@@ -50,6 +50,7 @@ var features = []feature{
 	doubts,
 	eventNanos,
 	timeUnit,
+	rebuilt,
 }
 
 // eventNanos is named while parts of a millisecond decide which message of a key wins.

@@ -66,7 +66,7 @@ type Manifest struct {
 	// CompactedAt is when the last compaction was committed, or zero.
 	CompactedAt time.Time `json:"compacted_at,omitzero"`
 
-	// Report is that of the compaction that made this version.
+	// Report is that of the compaction or the rebuild that made this version.
 	Report *Report `json:"report,omitempty"`
 
 	// Plans lists the last jobs whose saved plans were committed. It may lack some.
@@ -86,6 +86,9 @@ type Manifest struct {
 	// Folds lists the folds other than FoldLast that compactions may have used.
 	Folds []Fold `json:"folds,omitempty"`
 
+	// Folded is zero while the topic has only had the default fold and order.
+	Folded Folded `json:"folded,omitzero"`
+
 	// Schema has the columns that were inferred for tables of the topic. They only widen.
 	Schema string `json:"schema,omitempty"`
 
@@ -104,6 +107,9 @@ type Manifest struct {
 
 	// ErasedIn is the last version that an Erase has made, or 0.
 	ErasedIn Version `json:"erased_in,string,omitempty"`
+
+	// RebuiltIn is the last version that a Rebuild has made, or 0.
+	RebuiltIn Version `json:"rebuilt_in,string,omitempty"`
 
 	// LastLog is the name of the source that has added offsets last, or empty.
 	LastLog string `json:"last_log,omitempty"`

@@ -23,6 +23,11 @@ type Moment struct {
 	EventTimeOrder         bool
 
 	Expired bool // a compaction has made the version, and dropped messages because of their age
+	Rebuilt bool // a rebuild has made the version
+
+	// ExpiredSince is the publish time before which the version has dropped values, if Expired is set. It is below
+	// ValuesSince after value_retention was raised.
+	ExpiredSince segments.Millis
 }
 
 // maxMoments bounds the timeline, so that it fits into the reserve of a full disk.
@@ -45,10 +50,27 @@ func (t *Topic) Timeline(ctx context.Context) ([]Moment, error) {
 	return t.timeline(ctx, first)
 }
 
+// TimelineThrough returns the moments of m and of the versions before it, in order. Some may be missing, as in Timeline.
+// It reads all of these versions that no collection has deleted.
+func (t *Topic) TimelineThrough(ctx context.Context, m *Manifest) ([]Moment, error) {
+	for known := 0; ; {
+		moments, err := t.timeline(ctx, m)
+		if err != nil {
+			return nil, err
+		}
+		moments = slices.DeleteFunc(moments, func(later Moment) bool { return later.Version > m.Version })
+		// A collection may have deleted versions after their saved timeline was read. It has saved a newer one before.
+		if len(moments) > int(m.Version) || len(moments) <= known {
+			return moments, nil
+		}
+		known = len(moments)
+	}
+}
+
 // timeline is the saved timeline, with the versions after it through a proven one.
 func (t *Topic) timeline(ctx context.Context, through *Manifest) ([]Moment, error) {
 	var saved, added []Moment
-	err := t.readSummary(ctx, timelineFolder, len(Moment{}.row()), func(row []int64) { saved = append(saved, momentOfRow(row)) })
+	err := t.readSummary(ctx, timelineFolder, leastMomentColumns, func(row []int64) { saved = append(saved, momentOfRow(row)) })
 	if errors.Is(err, segments.ErrCorrupt) {
 		saved = nil // its moments are missing then, and a collection replaces it
 	} else if err != nil {
@@ -123,6 +145,7 @@ func (m *Manifest) moment() Moment {
 		Version: m.Version, Time: m.Time, Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, ValuesSince: m.ValuesSince,
 		Fold: m.Settings.Fold, EventTimeOrder: m.Settings.EventTimeOrder,
 		Expired: m.Report != nil && m.Report.Rows.Expired+m.Report.Older.Expired > 0,
+		Rebuilt: m.RebuiltIn == m.Version && m.RebuiltIn != 0, ExpiredSince: min(m.ValuesSince, m.Settings.ValuesSince(m.Time)),
 	}
 }
 
@@ -132,18 +155,22 @@ const (
 	momentByEvent
 	momentPartial
 	momentFirst
+	momentRebuilt
 )
+
+// leastMomentColumns is the length of the rows that earlier releases have saved. They lack ExpiredSince.
+const leastMomentColumns = 11
 
 func (m Moment) row() []int64 {
 	var flags int64
-	for bit, is := range []bool{m.Expired, m.EventTimeOrder, m.Fold == FoldPartial, m.Fold == FoldFirst} {
+	for bit, is := range []bool{m.Expired, m.EventTimeOrder, m.Fold == FoldPartial, m.Fold == FoldFirst, m.Rebuilt} {
 		if is {
 			flags |= 1 << bit
 		}
 	}
 	return []int64{
 		int64(m.Version), m.Time.Unix(), int64(m.Time.Nanosecond()), m.Last.Ledger, m.Last.Entry,
-		m.MaxRead.Ledger, m.MaxRead.Entry, m.Horizon.Ledger, m.Horizon.Entry, int64(m.ValuesSince), flags,
+		m.MaxRead.Ledger, m.MaxRead.Entry, m.Horizon.Ledger, m.Horizon.Entry, int64(m.ValuesSince), flags, int64(m.ExpiredSince),
 	}
 }
 
@@ -151,7 +178,11 @@ func momentOfRow(n []int64) Moment {
 	m := Moment{
 		Version: Version(n[0]), Time: time.Unix(n[1], n[2]).UTC(), Last: segments.At(n[3], n[4]),
 		MaxRead: segments.At(n[5], n[6]), Horizon: segments.At(n[7], n[8]), ValuesSince: segments.Millis(n[9]),
-		Expired: n[10]&momentExpired != 0, EventTimeOrder: n[10]&momentByEvent != 0,
+		Expired: n[10]&momentExpired != 0, EventTimeOrder: n[10]&momentByEvent != 0, Rebuilt: n[10]&momentRebuilt != 0,
+		ExpiredSince: segments.Millis(n[9]),
+	}
+	if len(n) > leastMomentColumns {
+		m.ExpiredSince = segments.Millis(n[11])
 	}
 	switch {
 	case n[10]&momentPartial != 0:

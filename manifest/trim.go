@@ -13,11 +13,18 @@ type Trim struct {
 
 	// Next is the entry after Through, if that is inside a ledger. Else Through must end one.
 	Next segments.Null[segments.Position]
+
+	// Was is the version that it was planned from, or nil. Renewals were saved for the values of that version, so the
+	// trim conflicts if the topic was rebuilt since, or has another fold or order.
+	Was *Manifest
 }
 
 func (Trim) kind() string { return "trim" }
 
 func (e Trim) apply(ctx context.Context, m *Manifest) error {
+	if err := m.checkFoldsAs(e.Was); err != nil {
+		return err
+	}
 	switch {
 	case !e.Through.After(m.RetainedAfter):
 		return conflict("originals through %s are trimmed already", m.RetainedAfter)

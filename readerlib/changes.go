@@ -29,7 +29,7 @@ type Change struct {
 // tombstone or Deleted removes it.
 //
 // With order=event_time or a fold other than last, it yields of each key only the message that counts in
-// to, with its folded value. A change of these settings, or an expiry, can make an older message count:
+// to, with its folded value. A change of these settings, a rebuild or an expiry can make an older message count:
 // such messages come after the new ones.
 //
 // If from is after to, the error is ErrBadRange. If a version was deleted, it is
@@ -38,6 +38,7 @@ type Change struct {
 //
 // It reads the new messages and the headers of blocks in which rows were deleted, and looks up the keys of
 // these rows. In memory it keeps some 50 bytes for each of these keys, and what comes after the new messages.
+// Across a rebuild it looks up all keys.
 func Changes(ctx context.Context, t *manifest.Topic, from, to manifest.Version) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		if from > to {
@@ -59,6 +60,7 @@ func Changes(ctx context.Context, t *manifest.Topic, from, to manifest.Version) 
 
 // diff compares the states of two versions. The value of a key follows from its rows in the compacted view
 // and from the rule. So it can differ only if the key has a new row or has lost one, or if the rule is another.
+// After a rebuild, any key can differ.
 type diff struct {
 	old, new         *snapshot
 	oldView, newView view
@@ -73,7 +75,7 @@ func newDiff(old, now *snapshot) *diff {
 const lookupKeys = 4096
 
 // changes yields all changes, with the new messages of a view. These lie after the old max read position:
-// the old view has all others that are not deleted, and deleted rows stay deleted.
+// the old view has all others that are not deleted, and only a rebuild brings deleted rows back.
 func (d *diff) changes(ctx context.Context, v View) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		was, now := d.old.manifest, d.new.manifest
@@ -176,21 +178,25 @@ func (d *diff) others(ctx context.Context) ([]Change, error) {
 		keys = nil
 		return err
 	}
+	add := func(key []byte) error {
+		if d.see(key) {
+			keys = append(keys, bytes.Clone(key))
+		}
+		if len(keys) < lookupKeys {
+			return nil
+		}
+		return compare()
+	}
 	for r, err := range d.oldView.after(ctx, segments.None) {
 		if err == nil {
-			err = d.suspects(ctx, r, func(key []byte) error {
-				if d.see(key) {
-					keys = append(keys, bytes.Clone(key))
-				}
-				if len(keys) < lookupKeys {
-					return nil
-				}
-				return compare()
-			})
+			err = d.suspects(ctx, r, add)
 		}
 		if err != nil {
 			return nil, err
 		}
+	}
+	if err := d.rebuilt(ctx, add); err != nil {
+		return nil, err
 	}
 	if len(keys) > 0 {
 		if err := compare(); err != nil {
@@ -244,6 +250,25 @@ func (d *diff) suspects(ctx context.Context, r segmentRange, add func(key []byte
 			if err := add(b.rows.Key(i)); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// rebuilt calls add with each key of the new compacted segments, if the topic was rebuilt between the versions. Their
+// rows may be older than those of the old view, or have other values at the same positions.
+func (d *diff) rebuilt(ctx context.Context, add func(key []byte) error) error {
+	if d.new.manifest.RebuiltIn <= d.old.manifest.Version {
+		return nil
+	}
+	compacted := d.newView
+	compacted.originals = segments.Range{}
+	for m, err := range d.new.messages(ctx, compacted, segments.None, segments.Headers) {
+		if err == nil && m.Key != nil {
+			err = add(m.Key)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

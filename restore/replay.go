@@ -25,6 +25,9 @@ type past struct {
 	isGuess      bool              // the only moment is made up from publish times
 	expiredSince bool              // a value may have expired in a later version
 
+	// rebuilt is the index of the last moment that may have been a rebuild, or 0. It has folded all earlier messages again.
+	rebuilt int
+
 	mayExpire []manifest.Moment // at which something may have expired
 	expire    []manifest.Moment // at which the values before ValuesSince have expired
 }
@@ -44,10 +47,14 @@ func pastAt(ctx context.Context, t *manifest.Topic, newest *manifest.Manifest, a
 	}
 	p := &past{newest: newest, moments: all[:n]}
 	for i, m := range p.moments {
+		if m.Rebuilt || i > 0 && followsGap(all, i) && newest.RebuiltIn > all[i-1].Version {
+			p.rebuilt = i
+			p.expire = nil // the rebuild has decided anew what had expired
+		}
 		if m.Expired || followsGap(all, i) {
 			p.mayExpire = append(p.mayExpire, m)
 		}
-		if i > 0 && !followsGap(all, i) && m.ValuesSince > all[i-1].ValuesSince {
+		if i > p.rebuilt && !followsGap(all, i) && m.ValuesSince > all[i-1].ValuesSince {
 			p.expire = append(p.expire, m)
 		}
 	}
@@ -112,7 +119,7 @@ func (p *past) bounds() (through, changedAfter segments.Position) {
 	}
 	through = then.MaxRead.EndOfEntry()
 	switch {
-	case p.expiredSince:
+	case p.expiredSince, p.newest.RebuiltIn > then.Version:
 		return through, segments.None
 	case !fold.IsPlain(p.newest):
 		return through, then.Horizon.EndOfEntry() // the others may have been folded in another way since
@@ -140,6 +147,7 @@ const (
 	doubtTrimmed = "its messages before are trimmed"
 	doubtExpired = "a message of it may have expired"
 	doubtRule    = "the fold or the order has changed"
+	doubtUntimed = "a rebuild may have applied a delete of it that has no event time"
 )
 
 // add folds the next message of a key by the rule that the version has used for it.
@@ -147,13 +155,17 @@ func (p *past) add(k *replayed, m *segments.Message) {
 	entry, row := m.Position.EntryPosition(), fold.RowOf(m)
 	p.age(k, entry)
 	i := sort.Search(len(p.moments)-1, func(i int) bool { return !p.moments[i].Horizon.Before(entry) })
+	isRebuilt := p.rebuilt > 0 && i <= p.rebuilt
+	i = max(i, p.rebuilt)
 	rule, effect := ruleOf(p.moments[i]), fold.Replace
 	if len(k.parts) > 0 {
 		effect = rule.Next(k.row, row)
 	}
 	switch {
-	case followsGap(p.moments, i) && rule.HadOthers(p.newest) && (len(k.parts) > 0 || k.doubt != ""):
+	case followsGap(p.moments, i) && (isRebuilt || rule.HadOthers(p.newest)) && (len(k.parts) > 0 || k.doubt != ""):
 		k.doubt = doubtRule
+	case isRebuilt && effect == fold.Keep && row.Deletes && !m.EventTime.Valid && !k.row.Deletes:
+		k.doubt = doubtUntimed
 	case rule.Resets(row):
 		k.doubt = ""
 	case k.mayBeGone && effect != fold.Replace:

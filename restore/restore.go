@@ -56,7 +56,7 @@ func (r Result) Warnings() []string {
 	var all []string
 	if r.Ahead > 0 {
 		all = append(all, fmt.Sprintf("%d keys keep an event time in the future, up to %s, and ignore messages with earlier ones. "+
-			"To undo that, stop the ingests; run compact run, compact set order=position, this restore and compact run; then set order=event_time again",
+			"To undo that, stop the ingests; run compact run, compact set order=position, this restore and compact run; then set order=event_time again, and acknowledge changed_fold without a rebuild",
 			r.Ahead, r.AheadUntil))
 	}
 	if r.ByPublishTime {

@@ -3,6 +3,7 @@
 //	Run, Commit   compact, and publish if the topic wants a table   run.go
 //	RunTopics     Run for many topics, within one limit of memory   runs.go
 //	Publish       compact and publish, whatever the settings say    publish.go
+//	Rebuild       compute the compacted view again                  rebuild.go
 //	Trim, GC      free space                                        gc.go
 //	Erase         remove keys from every place that has them        erase.go
 //	Restore       make an earlier state the newest one              restore.go

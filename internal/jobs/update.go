@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 )
@@ -48,10 +49,12 @@ func (j *Runner) Set(ctx context.Context, t *manifest.Topic, assignments []strin
 	ctx = file.WithReserve(ctx) // with a shorter retention, trim frees space
 	var m *manifest.Manifest
 	var changes []string
+	var was manifest.Settings
 	err := j.onConflict().Retry(ctx, t, func() (err error) {
 		if m, err = t.Latest(ctx); err != nil {
 			return err
 		}
+		was = m.Settings
 		var next manifest.Settings
 		next, changes, err = Changes(m.Settings, assignments)
 		if err != nil || next == m.Settings {
@@ -63,6 +66,9 @@ func (j *Runner) Set(ctx context.Context, t *manifest.Topic, assignments []strin
 	})
 	if err != nil {
 		return nil, nil, err
+	}
+	if !m.Settings.FoldsAs(was) && m.HasDoubt(manifest.DoubtFold) {
+		j.log().Warn("the new fold and order do not apply to the rows that are compacted already; run `compact rebuild "+shell.Quote(t.Name())+"`", "topic", t.Name())
 	}
 	return m, changes, nil
 }

@@ -37,6 +37,7 @@ func Program() *program.Program {
 			status(),
 			report(),
 			restoreCommand(),
+			rebuild(),
 			eraseCommand(),
 			trim(),
 			set(),

@@ -38,6 +38,7 @@ Settings:
   columns=auto|typed|json    whether tables get the types of the inputs; auto: new tables do
   publish=false|true         update a table after each run; see compact publish --help
   table_mode=merge-on-read   or copy-on-write: tables without deletion vectors, for pandas and older engines
+After a change of fold or order, compact rebuild applies it to the rows that are compacted already.
 Durations are like 90s, 15m, 24h, 7d, or forever.`
 
 func set() program.Command {

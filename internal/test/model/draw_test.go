@@ -163,6 +163,7 @@ func newHistory(seed uint64) *history {
 			h.steps = append(h.steps, step{kind: "ingest", seed: d.Uint64()}, step{kind: "run", seed: d.Uint64()})
 		}
 	}
+	h.addRebuilds()
 	return h
 }
 

@@ -33,6 +33,8 @@ type Topic struct {
 	Erasures map[string]segments.Position // the messages of these keys are erased through this entry
 
 	ValuesSince segments.Millis // the latest publish time before which a compaction has dropped values
+
+	expiries []expiry
 }
 
 // Row is a message, a tombstone or a marker.
@@ -437,6 +439,9 @@ func (t *Topic) Compact(now time.Time) (state string, rows map[string]int64) {
 		t.ValuesSince = max(t.ValuesSince, t.Settings.ValuesSince(asOf))
 	}
 	t.Horizon = to
+	if rows["expired"]+rows["older expired"] > 0 {
+		t.NoteExpiry(now)
+	}
 	return "compacted", rows
 }
 
@@ -711,7 +716,7 @@ func (t *Topic) Changes(older *Topic) (added, gone []*Row) {
 	old, now := older.List(View{Compacted: true}), t.List(View{Compacted: true})
 	for _, r := range now {
 		switch {
-		case slices.ContainsFunc(old, func(o *Row) bool { return o.Position == r.Position }):
+		case !r.Entry().After(older.MaxRead()): // the older version has it, unless a rebuild has brought it back
 		case r.Key == nil, t.Settings.Fold == manifest.FoldLast && !t.Settings.EventTimeOrder:
 			added = append(added, r)
 		case t.winner(now, r.Key).Position == r.Position:
@@ -720,7 +725,7 @@ func (t *Topic) Changes(older *Topic) (added, gone []*Row) {
 	}
 	for _, r := range t.List(View{Latest: true}) {
 		was := older.winner(old, r.Key)
-		if t.winner(added, r.Key) == nil && (was.Position != r.Position || !bytes.Equal(was.Value, r.Value)) {
+		if t.winner(added, r.Key) == nil && (was == nil || was.Position != r.Position || !bytes.Equal(was.Value, r.Value)) {
 			added = append(added, r)
 		}
 	}

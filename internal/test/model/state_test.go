@@ -141,7 +141,7 @@ func (w *world) drawCopiedView(d dice) model.View {
 	hasOtherRule := func(v *version) bool {
 		return v.Settings.Fold != w.t.Settings.Fold || v.Settings.EventTimeOrder != w.t.Settings.EventTimeOrder
 	}
-	if d.oneIn(2) && w.t.Trimmed.IsNone() && !w.hasExpired && len(w.t.Erasures) == 0 && !slices.ContainsFunc(w.versions, hasOtherRule) {
+	if d.oneIn(2) && w.t.Trimmed.IsNone() && !w.hasExpired && !w.isRebuiltByEvent && len(w.t.Erasures) == 0 && !slices.ContainsFunc(w.versions, hasOtherRule) {
 		return model.View{}
 	}
 	return pick(d, model.View{Compacted: true}, model.View{Compacted: true}, model.View{Latest: true})

@@ -37,6 +37,9 @@ type world struct {
 	continued  map[int64]bool          // ledgers that several imports of offsets have added to
 	hasExpired bool                    // a run has dropped a message because of its age
 
+	rebuiltIn        manifest.Version // of the last rebuild, or 0
+	isRebuiltByEvent bool             // a rebuild may have applied deletes that had lost by their event time
+
 	eager, lazy followers // look after each step, and after some
 	copied      *version
 	tables      map[string]*table
@@ -158,6 +161,8 @@ func (w *world) takeNow(s *step) {
 	case "run":
 		w.policy = drawPolicy(d)
 		w.takeRun()
+	case "rebuild":
+		w.takeRebuild(d)
 	case "trim":
 		w.takeTrim()
 	case "set":

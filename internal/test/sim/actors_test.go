@@ -59,6 +59,10 @@ func (a *actor) do(job string) {
 		a.ingest(c, n)
 	case "run":
 		a.compact()
+	case "rebuild":
+		a.rebuild()
+	case "refold":
+		a.refold()
 	case "trim":
 		a.trim()
 	case "gc":
@@ -398,13 +402,18 @@ func (a *actor) collect() {
 
 // set changes a setting that changes no view.
 func (a *actor) set() {
+	a.change(func(s *manifest.Settings) { s.MaxDeadShare = float64(a.dice.IntN(100)) / 100 })
+}
+
+// change commits changed settings.
+func (a *actor) change(edit func(*manifest.Settings)) {
 	t, m, err := a.open()
 	if err != nil {
 		a.done(err)
 		return
 	}
 	now := m.Settings
-	now.MaxDeadShare = float64(a.dice.IntN(100)) / 100
+	edit(&now)
 	change := manifest.Change{Commit: a.commit(), Job: a.jobID(m), Now: a.clock(), Edit: manifest.Set{Was: m.Settings, Now: now}}
 	_, err = t.Commit(a.ctx, change)
 	if a.dead {

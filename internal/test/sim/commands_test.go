@@ -381,6 +381,10 @@ var commands = []command{
 // repairs are commands that need a damaged topic, or that take several steps.
 var repairs = []command{
 	{name: "plan, task, commit", do: onTopic((*process).compactInSteps)},
+	{name: "rebuild", begin: onTopic((*process).setFoldFirst), do: onTopic(func(h *process, t *manifest.Topic) (string, error) {
+		r, err := compactor.Rebuild(h.ctx, t, compactor.RebuildOptions{Job: oneByOne})
+		return fmt.Sprintf("%s %s %+v", r.State, r.Horizon, r.Rows), err
+	})},
 	{name: "erase", begin: onTopic((*process).untag), do: onTopic(func(h *process, t *manifest.Topic) (string, error) {
 		r, err := erase.Keys(h.ctx, t, [][]byte{[]byte("k4"), []byte("k35")}, erase.Settings{Writer: "sweep"})
 		if r.State == erase.Waiting { // for what an earlier try has left

@@ -125,6 +125,9 @@ func newProfile(seed uint64) profile {
 	if d.oneIn(4) {
 		n.withSnapshots(d)
 	}
+	if d.oneIn(3) && n.settings.ValueRetention == manifest.Forever {
+		n.withRebuilds(d)
+	}
 	return n
 }
 

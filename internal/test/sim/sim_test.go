@@ -12,6 +12,7 @@
 //	readers_test.go    what is read
 //	history_test.go    earlier versions that are loaded
 //	snapshots_test.go  exports, and the snapshots that import them
+//	rebuild_test.go    changes of the fold, and rebuilds
 //	truth_test.go      what was written, and what must hold after each write
 //	ending_test.go     what must hold in the end
 //	controls_test.go   rules broken on purpose, to see that it is found

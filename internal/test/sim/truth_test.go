@@ -49,6 +49,7 @@ type version struct {
 	originals, compacted []manifest.Segment
 	names                map[string]bool // of the objects that it names
 	erasures             []manifest.Erasure
+	foldings             []folding // in order
 }
 
 // wireManifest decodes a manifest without the code under test.
@@ -251,6 +252,7 @@ func (t *topic) claim(w *world, n manifest.Version, v *version) {
 	if parent == nil {
 		return
 	}
+	v.noteFolds(parent)
 	t.erase(v)
 	snapshot, firstRow := w.snapshots[v.Job], len(t.rows)
 	for _, s := range v.originals {
@@ -570,10 +572,14 @@ type wanted struct {
 
 // fold returns what a key has after a message. Before, it had was, which may be nil.
 func (v *version) fold(was, m *segments.Message) *segments.Message {
+	return foldUnder(v.Settings.Fold, was, m)
+}
+
+func foldUnder(f manifest.Fold, was, m *segments.Message) *segments.Message {
 	switch isFirst := was == nil || was.Kind == segments.KindTombstone || m.Kind == segments.KindTombstone; {
-	case isFirst || v.Settings.Fold == manifest.FoldLast:
+	case isFirst || f == manifest.FoldLast:
 		return m
-	case v.Settings.Fold == manifest.FoldFirst:
+	case f == manifest.FoldFirst:
 		return was
 	}
 	merged := *m
@@ -610,7 +616,7 @@ func (t *topic) list(v *version, compacted bool) []wanted {
 			}
 		default:
 			if was, ok := winner[string(m.Key)]; ok {
-				if w.Message = v.fold(list[was].Message, m); w.Message == list[was].Message {
+				if w.Message = foldUnder(v.foldAt(m.Position), list[was].Message, m); w.Message == list[was].Message {
 					continue
 				}
 				list[was].Message = nil

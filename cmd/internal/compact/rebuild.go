@@ -1,0 +1,44 @@
+package compact
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/compactor"
+)
+
+func rebuild() program.Command {
+	return program.Command{
+		Name:  "rebuild",
+		Usage: "compute the compacted view again, after a change of fold or order",
+		Args:  "TOPIC",
+		Flags: []cli.Flag{memoryFlag()},
+		Detail: `Example: compact set orders order=event_time
+         compact rebuild orders
+
+A change of fold or order applies only to messages that are not compacted yet. This command folds all
+originals again under the current settings, and replaces the compacted view in one commit. Tables
+follow with the next publish or sync. Erased keys and expired values do not come back.
+
+It refuses if originals that the result depends on are trimmed. Other jobs can run at the same time.
+If the command is interrupted, run it again.`,
+		Run: func(ctx context.Context, s *program.Session) error {
+			maxMemory, err := memory(s)
+			if err != nil {
+				return err
+			}
+			t, err := s.Topic(ctx, s.Args[0])
+			if err != nil {
+				return err
+			}
+			result, err := runner(s).Rebuild(ctx, t, compactor.Policy{Memory: maxMemory})
+			if err != nil {
+				return err
+			}
+			warnOfDoubts(s, t.Name(), result.Doubts)
+			return s.Answer(result)
+		},
+	}
+}

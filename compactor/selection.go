@@ -1,0 +1,338 @@
+package compactor
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+
+	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// selection says which messages through the horizon make up the rebuilt view: the one that each key holds under the
+// current rule, and with fold=partial those that it gets members of.
+//
+// A plain compaction of all originals would bring back what has expired. So the headers of the originals and of the
+// present view are sorted by key, in a temporary file if they exceed the memory, and each key is folded with what
+// is known of its past:
+//
+//   - A value that had expired before the next message of its key was added has no effect on that message.
+//   - A key that the present view lacks stays away if it comes to a tombstone, or to a value that is too old.
+//   - A message without a key stays if the present view has it.
+//
+// The result takes a bit of memory for each message.
+type selection struct {
+	m              *manifest.Manifest
+	rule           fold.Rule
+	isChangeStream bool
+	expiries       expiries
+
+	places map[string]int // of the originals, by object
+	kept   []rowSet       // by place
+
+	dropped  manifest.RowAccount // of the messages that are not kept
+	returned int64               // keys that get an older value back, because their delete has no event time
+}
+
+// header is what the selection needs of a message.
+type header struct {
+	fold.Row
+	at        segments.Position
+	published segments.Millis
+	isTimed   bool
+	isKeyless bool
+}
+
+// rowID is a row of an original: its place in the upper half, counted from 1, and the row in the lower half.
+type rowID uint64
+
+// shownRow is the rowID of the row that the present view has for a key. It sorts before the originals.
+const shownRow rowID = 0
+
+// selectMessages folds the headers of all messages through the horizon of m.
+func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, policy Policy, isChangeStream bool) (*selection, error) {
+	s := &selection{m: m, rule: fold.Of(m.Settings), isChangeStream: isChangeStream, places: make(map[string]int)}
+	var err error
+	if s.expiries, err = loadExpiries(ctx, t, m); err != nil {
+		return nil, err
+	}
+	sorter := &headerSorter{Sorter: spill.NewSorter(policy.withDefaults(new(version)).Memory / 16), topic: t}
+	defer sorter.Close()
+	for c, err := range m.Compacted(ctx, manifest.All) {
+		if err == nil && c.LiveRows() > 0 {
+			err = sorter.addShown(ctx, c)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for o, err := range m.Originals(ctx, segments.Range{After: segments.None, Through: m.Horizon}) {
+		if err == nil && o.Object != "" {
+			s.places[o.Object] = len(s.kept)
+			s.kept = append(s.kept, rowSet{rows: uint64(o.Info.Counts.Rows())})
+			err = sorter.addOriginal(ctx, m, o, rowID(len(s.kept))<<32)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	next, err := sorter.Sorted(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.foldKeys(ctx, next)
+}
+
+// keyState is what the messages of one key have come to so far.
+type keyState struct {
+	shown segments.Null[segments.Position] // of its row in the present view
+
+	id      rowID // of the message that it holds; 0: none
+	held    header
+	renewed segments.Millis   // the latest publish time from the held message on
+	last    segments.Position // of its last message
+	losers  int64
+
+	ignoresDelete bool // a delete without an event time has lost against the held value
+}
+
+// foldKeys reads the sorted headers, and selects the messages of one key after the other.
+func (s *selection) foldKeys(ctx context.Context, next spill.Reader) error {
+	var k keyState
+	var key [2]uint64
+	merged := roaring64.New() // the rows whose members the held message gets
+	for {
+		var r spill.Record
+		err := next(&r)
+		if err == io.EOF || err == nil && [2]uint64(r.Key[:2]) != key {
+			s.finish(&k, merged)
+			k, key = keyState{}, [2]uint64(r.Key[:2])
+		}
+		switch id := rowID(r.Key[2]); {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return err
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case id == shownRow:
+			k.shown = segments.Some(decodeHeader(r.Data).at)
+		default:
+			if err := s.add(&k, merged, id, decodeHeader(r.Data)); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// add folds the next message of a key.
+func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h header) error {
+	s.dropped.In++
+	effect := fold.Replace
+	if k.id != 0 {
+		if s.isChangeStream && h.Deletes && !h.isTimed && !k.held.Deletes {
+			h.Event = k.held.Event
+		}
+		effect = s.rule.Next(k.held.Row, h.Row)
+	}
+
+	// If the view shows an earlier message of the key, then the key has not expired since that one.
+	isProven := k.shown.Valid && !k.shown.V.After(k.last)
+	if effect != fold.Replace && !k.held.Deletes && !isProven {
+		hasExpired, err := s.expiries.between(k.last, h.at, k.renewed)
+		if err != nil {
+			return err
+		}
+		if hasExpired {
+			s.expire(k, merged)
+			effect = fold.Replace
+		}
+	}
+
+	k.last = h.at
+	switch {
+	case effect == fold.Keep:
+		k.losers++
+		k.renewed = max(k.renewed, h.published)
+		k.ignoresDelete = k.ignoresDelete || h.Deletes && !h.isTimed && !k.held.Deletes
+		return nil
+	case effect == fold.Merge:
+		merged.Add(uint64(k.id))
+	case k.id != 0:
+		k.release(merged)
+		k.losers++
+	}
+	k.id, k.held, k.renewed, k.ignoresDelete = id, h, h.published, false
+	return nil
+}
+
+// release makes losers of the rows that the held message has got members of.
+func (k *keyState) release(merged *roaring64.Bitmap) {
+	if !merged.IsEmpty() {
+		k.losers += int64(merged.GetCardinality())
+		merged.Clear()
+	}
+}
+
+// expire drops the message that a key holds.
+func (s *selection) expire(k *keyState, merged *roaring64.Bitmap) {
+	k.release(merged)
+	k.id = 0
+	s.dropped.Expired++
+}
+
+// finish keeps the messages that a key has come to, unless they have expired.
+func (s *selection) finish(k *keyState, merged *roaring64.Bitmap) {
+	switch {
+	case k.id == 0:
+		return
+	case !k.shown.Valid && k.held.isKeyless && !fold.IsOld(k.renewed, s.m.ValuesSince):
+		s.dropped.KeylessDropped++
+	case !k.shown.Valid && (k.held.Deletes || fold.IsOld(k.renewed, s.m.ValuesSince)):
+		s.expire(k, merged)
+	default:
+		s.keep(k.id)
+		if k.ignoresDelete && k.shown != segments.Some(k.held.at) {
+			s.returned++
+		}
+	}
+	if !merged.IsEmpty() {
+		for ids := merged.Iterator(); ids.HasNext(); {
+			s.keep(rowID(ids.Next()))
+		}
+		merged.Clear()
+	}
+	if k.held.Deletes {
+		s.dropped.Deleted += k.losers
+	} else {
+		s.dropped.Superseded += k.losers
+	}
+}
+
+func (s *selection) keep(id rowID) {
+	s.kept[id>>32-1].add(uint32(id))
+	s.dropped.In--
+}
+
+// restrict takes the messages that are not selected out of an open original.
+func (s *selection) restrict(original *source) {
+	others := original.rest()
+	others.AndNot(s.kept[s.places[original.segment.Object]].bitmap())
+	original.in -= int64(others.GetCardinality())
+	original.out.Or(others)
+	original.keyless.AndNot(others)
+}
+
+// doubts returns the doubts that the rebuilt view deserves.
+func (s *selection) doubts() []manifest.Doubt {
+	if s.returned == 0 {
+		return nil
+	}
+	reason := fmt.Sprintf("a rebuild has given %d deleted keys a value again, because their deletes have no event time", s.returned)
+	return []manifest.Doubt{{Kind: manifest.DoubtUntimed, Reason: reason}}
+}
+
+// headerSorter sorts headers by key, and those of one key by rowID.
+type headerSorter struct {
+	*spill.Sorter
+	topic   *manifest.Topic
+	encoded []byte
+}
+
+// addShown adds the rows that a compacted segment shows.
+func (s *headerSorter) addShown(ctx context.Context, segment *manifest.Segment) error {
+	older, err := openOlder(ctx, s.topic, segment)
+	if err != nil {
+		return err
+	}
+	shown := older.rest()
+	for rows, err := range older.headers(ctx, shown) {
+		if err != nil {
+			return older.failed(err)
+		}
+		for i := range rows.Len() {
+			if !shown.Contains(rows.First() + uint32(i)) {
+				continue
+			}
+			if err := s.add(rows, i, shownRow); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// addOriginal adds the committed messages of an original through the horizon of m. first is the id of its first row.
+func (s *headerSorter) addOriginal(ctx context.Context, m *manifest.Manifest, segment *manifest.Segment, first rowID) error {
+	aborted, err := m.AbortedOf(ctx, segment)
+	if err != nil {
+		return err
+	}
+	original := &source{topic: s.topic, segment: segment}
+	if original.file, err = s.topic.OpenSegment(ctx, segment); err != nil {
+		return original.failed(err)
+	}
+	for rows, err := range original.file.Scan(ctx, numbers(0, len(original.file.Blocks())), segments.Headers) {
+		if err != nil {
+			return original.failed(err)
+		}
+		for i := range rows.Len() {
+			if rows.Position(i).EntryPosition().After(m.Horizon) || rows.Kind(i).IsMarker() || aborted.Hides(rows.Kind(i), rows.Txn(i)) {
+				continue
+			}
+			if err := s.add(rows, i, first+rowID(rows.First())+rowID(i)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *headerSorter) add(rows *segments.Rows, i int, id rowID) error {
+	key := rows.Key(i)
+	h := header{Row: fold.RowAt(rows, i), at: rows.Position(i), published: rows.PublishTime(i), isTimed: rows.EventTime(i).Valid, isKeyless: key == nil}
+	if h.isKeyless {
+		key = []byte(h.at.String())
+	}
+	digest := s.topic.Hasher().Digest(key)
+	order := spill.Key{binary.BigEndian.Uint64(digest[:]), binary.BigEndian.Uint64(digest[8:]), uint64(id)}
+	if h.isKeyless {
+		order[0] = ^order[0] // its position stands for its key, and must not meet a key with the same text
+	}
+	s.encoded = h.append(s.encoded[:0])
+	return s.Add(order, s.encoded)
+}
+
+func (h *header) append(b []byte) []byte {
+	var flags int64
+	for bit, is := range [...]bool{h.Deletes, h.isTimed, h.isKeyless} {
+		if is {
+			flags |= 1 << bit
+		}
+	}
+	for _, n := range [...]int64{flags, int64(h.Event.Millis), int64(h.Event.Nanos), h.at.Ledger, h.at.Entry, int64(h.at.Batch), int64(h.published)} {
+		b = binary.AppendVarint(b, n)
+	}
+	return b
+}
+
+func decodeHeader(b []byte) header {
+	next := func() int64 {
+		n, size := binary.Varint(b)
+		b = b[size:]
+		return n
+	}
+	flags := next()
+	return header{
+		Row:       fold.Row{Event: segments.Instant{Millis: segments.Millis(next()), Nanos: int32(next())}, Deletes: flags&1 != 0},
+		at:        segments.Position{Ledger: next(), Entry: next(), Batch: int32(next())},
+		published: segments.Millis(next()),
+		isTimed:   flags&2 != 0,
+		isKeyless: flags&4 != 0,
+	}
+}

@@ -1,0 +1,42 @@
+package jobs
+
+import (
+	"context"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Rebuilt is what a rebuild has done.
+type Rebuilt struct {
+	compactor.RebuildResult
+	Doubts    []Doubt    `json:"doubts,omitempty"`    // that the topic still has
+	Published *Published `json:"published,omitempty"` // the setting publish wants a table
+}
+
+// Rebuild computes the compacted view of a topic again under its current fold and order, and brings its table up to
+// date if its setting publish is true. If only that fails, the result has the rebuild.
+func (j *Runner) Rebuild(ctx context.Context, t *manifest.Topic, policy compactor.Policy) (Rebuilt, error) {
+	o := RunOptions{Policy: policy}
+	result, err := j.rebuild(ctx, t, o)
+	if err != nil {
+		return Rebuilt{}, err
+	}
+	r, err := j.afterCompaction(ctx, t, compactor.Result{Manifest: result.Manifest}, o)
+	return Rebuilt{result, Explain(result.Manifest.Doubts, t.Name(), ""), r.Published}, err
+}
+
+func (j *Runner) rebuild(ctx context.Context, t *manifest.Topic, o RunOptions) (compactor.RebuildResult, error) {
+	m, err := t.Latest(ctx)
+	if err != nil {
+		return compactor.RebuildResult{}, err
+	}
+	memory, err := reading.Of(ctx, m)
+	if err != nil {
+		return compactor.RebuildResult{}, t.Diagnose(ctx, err)
+	}
+	job, done := j.compaction(t, o)
+	defer done()
+	return compactor.Rebuild(ctx, t, compactor.RebuildOptions{Job: job, IsChangeStream: memory.IsChangeStream()})
+}

@@ -1,0 +1,60 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Folded records that all messages through an entry were compacted under one fold and order. It falls behind the
+// horizon when a compaction uses another rule, or when a release that does not know it compacts the topic.
+type Folded struct {
+	Rule    string            `json:"rule"` // as in "fold=last order=event_time"
+	Through segments.Position `json:"through"`
+}
+
+// IsFoldedAsSet reports whether all compacted rows are known to follow the current fold and order.
+func (m *Manifest) IsFoldedAsSet() bool {
+	return m.Horizon.IsNone() || m.hasOnlyHadDefaultFold() || m.Folded == Folded{m.Settings.foldText(), m.Horizon}
+}
+
+func (m *Manifest) hasOnlyHadDefaultFold() bool {
+	return m.Settings.FoldsAs(Settings{}) && !m.EventOrdered && len(m.Folds) == 0
+}
+
+// recordFolded notes that all compacted rows follow the current fold and order.
+func (m *Manifest) recordFolded() { m.Folded = Folded{m.Settings.foldText(), m.Horizon} }
+
+// changeSettings gives m other settings. A new fold or order raises a doubt about the compacted rows, and the return to
+// the one under which they were all compacted settles it.
+func (m *Manifest) changeSettings(next Settings) {
+	was := m.Settings
+	isChanged := !was.FoldsAs(next) && !m.Horizon.IsNone()
+	if isChanged && m.IsFoldedAsSet() {
+		m.recordFolded()
+	}
+	m.Settings = next
+	switch {
+	case !isChanged:
+	case m.Folded == Folded{next.foldText(), m.Horizon}:
+		m.Doubts = slices.DeleteFunc(slices.Clone(m.Doubts), func(d Doubt) bool { return d.Kind == DoubtFold })
+	default:
+		reason := fmt.Sprintf("the topic was changed from %s to %s after the messages through %s were compacted", was.foldText(), next.foldText(), m.Horizon)
+		m.raise([]Doubt{{Kind: DoubtFold, Reason: reason}})
+	}
+}
+
+// FoldsAs reports whether two settings have the same fold and order.
+func (s Settings) FoldsAs(other Settings) bool {
+	return s.Fold == other.Fold && s.EventTimeOrder == other.EventTimeOrder
+}
+
+// foldText returns the fold and the order as assignments.
+func (s Settings) foldText() string {
+	text := func(name string) string {
+		i := slices.IndexFunc(settings, func(known setting) bool { return known.name == name })
+		return name + "=" + settings[i].get(&s)
+	}
+	return text("fold") + " " + text("order")
+}
