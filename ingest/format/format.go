@@ -217,6 +217,9 @@ type Settings struct {
 	// messages get no event time, so every change wins over them.
 	IsFullLoad bool
 
+	// IsReplay says that the topic has had these changes before, so their event times may go back.
+	IsReplay bool
+
 	// DeleteWhen has conditions as "Op=D", or "deleted_at!=" for a column that is not null. A row that meets one of them
 	// deletes its key.
 	DeleteWhen []string

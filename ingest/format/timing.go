@@ -7,14 +7,14 @@ type Timing uint8
 
 // The timings.
 const (
-	TimingUnchecked Timing = iota // a program, a snapshot or a full load has made the record, or its time may be half written
+	TimingUnchecked Timing = iota // a program, a snapshot, a full load or a replay has made the record, or its time may be half written
 	TimingOfRecord                // the record has its own event time, or none
 	TimingOfColumn                // Settings.EventTime names it, so the rows of a key are expected in its order
 )
 
 func (s *Settings) timing() Timing {
 	switch {
-	case s.IsFullLoad:
+	case s.IsFullLoad, s.IsReplay:
 		return TimingUnchecked
 	case s.EventTime != "":
 		return TimingOfColumn

@@ -222,9 +222,14 @@ func TestAFullLoadOfDMSDoesNotWinOverItsChanges(t *testing.T) {
 		w.write("LOAD00000001.csv", "Op,ts,id,v|I,2026-01-01 10:30:00,1,old|I,2026-01-01 10:30:00,2,old|I,2026-01-01 10:30:00,3,old|")
 		w.add(".", options...)
 		w.compact()
-		w.write("20260101-103100000.csv", "Op,ts,id,v|U,2026-01-01 10:10:00,1,new|D,2026-01-01 10:11:00,2,old|")
+		w.write("20260101-103100000.csv", "Op,ts,id,v|U,2026-01-01 10:10:00,1,new|U,2026-01-01 10:10:00,2,new|D,2026-01-01 10:11:00,2,new|I,2026-01-01 10:12:00,5,new|D,2026-01-01 10:13:00,5,new|")
 		w.add(".", options...)
 		w.has("1=new 3=old")
+		w.doubtsTimes()
+
+		w.write("LOAD00000002.csv", "Op,ts,id,v|I,2026-01-01 10:40:00,4,old|") // the changes are applied again after a late part
+		w.add(".", options...)
+		w.has("1=new 3=old 4=old")
 		w.doubtsTimes()
 	}
 }

@@ -26,8 +26,9 @@ type File struct {
 	ID    string // an absolute path with slashes, or an address
 	Depth int    // folders between it and the one that was named
 
-	isOfSet   bool // it was found in a folder or by a pattern
-	isCounted bool // the topic has lines of it, or it is only compared with a cursor
+	isOfSet    bool // it was found in a folder or by a pattern
+	isCounted  bool // the topic has lines of it, or it is only compared with a cursor
+	isReplayed bool // it has changes that are applied again after a full load
 
 	resolved, fromShell string // other spellings of ID; see resolver
 

@@ -47,7 +47,7 @@ func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadC
 	if err != nil {
 		return nil, s, errors.Join(err, in.Close())
 	}
-	s.Format.IsFullLoad = f.isFullLoad()
+	s.Format.IsFullLoad, s.Format.IsReplay = f.isFullLoad(), f.isReplayed
 	for _, text := range choice.Warnings {
 		warn(text)
 	}

@@ -147,6 +147,9 @@ func (s *fileSet) findReload(ctx context.Context, files []*File, v *inventory) (
 	default:
 		return nil, nil
 	}
+	for _, f := range r.changes {
+		f.isReplayed = true
+	}
 	return r, s.checkOneTable(ctx, r, v, states)
 }
 
