@@ -257,6 +257,9 @@ func (r *differenceReader) Save(to *manifest.Append, hasRows bool) appender.Urge
 	if hasRows && r.lineEnds != nil {
 		to.Sources = append(to.Sources, *r.lineEnds)
 	}
+	if c.IsComplete && r.settle(to) {
+		return appender.Required
+	}
 	isRecorded := c.Record.Equals(c.Export, c.With) || !c.IsComplete && c.Record.Files == c.Export.Files
 	if c.Source == "" || isRecorded || r.count == 0 && r.result.Rejected == 0 {
 		return appender.Unchanged

@@ -46,6 +46,9 @@ type Settings struct {
 	// A run stores the doubts that it finds in any case, and tells the Observer.
 	Doubts *doubt.Pending
 
+	// Name is what the reasons of doubts call the input, such as the path of its file. It may be empty.
+	Name string
+
 	// Order is for the same jobs, whose inputs share the search for older rows. Other programs leave it nil.
 	Order *order.Checker
 
@@ -236,7 +239,7 @@ type decoder interface {
 func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 	o := appender.Options{
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
-		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Order: s.Order,
+		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Order: s.Order,
 	}
 	if unit == format.Messages {
 		o.Skip = s.Skip

@@ -122,11 +122,12 @@ type snapshot struct {
 
 	spelling string // of the keys of the last input
 	rows     *spill.Sorter
-	count    uint64          // of rows
-	ends     []uint64        // the count after each input
-	types    []typesFrom     // of rows
-	unended  map[uint64]bool // numbers of last rows without a line end
-	hasBlank bool            // an input has no bytes
+	count    uint64           // of rows
+	ends     []uint64         // the count after each input
+	types    []typesFrom      // of rows
+	unended  map[uint64]bool  // numbers of last rows without a line end
+	hasBlank bool             // an input has no bytes
+	doubts   []manifest.Doubt // that the inputs give cause for
 	packed   []byte
 }
 
@@ -156,6 +157,7 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 	if unit == format.Offsets || unit == format.Entries {
 		return fmt.Errorf("%w for a snapshot: %s is a log", ErrFormat, settings.Format.Name)
 	}
+	settings.Format.IsSnapshot = true
 	records, err := opener(ctx, in, settings)(m)
 	if err != nil {
 		return err
@@ -180,7 +182,11 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 		if err == nil {
 			err = s.take(&rec, unit, m.Settings.EmptyIsTombstone)
 		}
+		if err == nil && rec.Unsure != "" {
+			s.note(manifest.DoubtInput, appender.UnsureReason(settings.Name, unit, &rec))
+		}
 		if err != nil && !errors.Is(err, format.ErrCutOff) {
+			s.note(manifest.DoubtRejects, appender.RejectReason(settings.Name, err))
 			err = rejects.Add(ctx, &rec, err)
 		}
 		if err != nil {
@@ -298,6 +304,7 @@ func (s *snapshot) applyTo(ctx context.Context, base *manifest.Manifest) (err er
 	if err := d.check(ctx, base); err != nil {
 		return err
 	}
+	d.raiseDoubts()
 	next, err := d.sorted.Sorted(ctx)
 	if err != nil {
 		return err

@@ -65,8 +65,11 @@ func (k DoubtKind) Remedy() string {
 		return "run `compact rebuild TOPIC`"
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
-	case DoubtInput, DoubtRejects:
+	case DoubtInput:
 		return "correct the input or the options for reading it, then run " + resync
+	case DoubtRejects:
+		return "correct the input or the options for reading it, then run " + resync +
+			"; or ingest the corrected rejects, then run `compact acknowledge TOPIC rejected_records`"
 	}
 	return "run " + resync
 }

@@ -119,7 +119,11 @@ func (s Source) Target() string {
 
 // replaces reports whether s is a later state of a source. Its count never goes back.
 func (s Source) replaces(known Source) bool {
-	return known.Lines < s.Lines || known.Lines == s.Lines && (known.Log == nil || known.readAt().Before(s.readAt()))
+	if known.Lines != s.Lines || known.Log == nil {
+		return known.Lines <= s.Lines
+	}
+	hasGrown := s.Log != nil && s.Log.Partitions > known.Log.Partitions && s.readAt().Equal(known.readAt())
+	return hasGrown || known.readAt().Before(s.readAt())
 }
 
 func (s Source) readAt() time.Time {

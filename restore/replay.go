@@ -240,7 +240,7 @@ func (p *past) replay(ctx context.Context, t *manifest.Topic) (state, error) {
 	}
 	slices.SortStableFunc(keys, func(a, b []byte) int { return byKey[string(a)].last.Compare(byKey[string(b)].last) })
 	values, err := readerlib.Open(ctx, t, readerlib.Options{Version: o.Version})
-	return state{keys, func(ctx context.Context, some [][]byte) ([]segments.Null[segments.Message], error) {
+	return state{keys: keys, get: func(ctx context.Context, some [][]byte) ([]segments.Null[segments.Message], error) {
 		return readValues(ctx, values, some, byKey)
 	}}, err
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -123,6 +124,8 @@ func isGone(err error) bool {
 type state struct {
 	keys [][]byte
 	get  func(context.Context, [][]byte) ([]segments.Null[segments.Message], error)
+
+	doubts []manifest.Doubt // that the topic had then, as far as that is known
 }
 
 // run appends what differs between the newest state and the one that find returns.
@@ -158,7 +161,11 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, find func(*manifest
 		result.State = Planned
 		return result, err
 	}
-	added, appendErr := ingest.Append(appending, t, changes, ingest.Settings{Writer: s.Writer, Skip: newerThan(t, newest.Snapshot())})
+	var doubts doubt.Pending // they come back with the rows that they were about
+	for _, d := range earlier.doubts {
+		doubts.Raise(d.Kind, "%s", d.Reason)
+	}
+	added, appendErr := ingest.Append(appending, t, changes, ingest.Settings{Writer: s.Writer, Skip: newerThan(t, newest.Snapshot()), Doubts: &doubts})
 	switch {
 	case err != nil:
 		return Result{}, err
@@ -291,7 +298,7 @@ func isSame(m, present *segments.Message) bool {
 
 // ofVersion returns the state of the version that old reads.
 func ofVersion(ctx context.Context, t *manifest.Topic, old *readerlib.Reader, newest *manifest.Manifest) (state, error) {
-	s, seen := state{get: old.GetMany}, map[string]bool{}
+	s, seen := state{get: old.GetMany, doubts: old.Snapshot().Doubts}, map[string]bool{}
 	for c, err := range readerlib.Changes(ctx, t, old.Snapshot().Version, newest.Version) {
 		if err != nil {
 			return state{}, err

@@ -240,7 +240,7 @@ func (f *doubtfulPoints) declare(row *declared.Type) {
 	}
 	for _, name := range f.findings.UnreportedDoubts() {
 		f.warn(fmt.Sprintf("this file or an earlier one has decimal commas, so a point in the column %q may separate thousands, and tables have the column as text; "+
-			"say which it is with --decimal-mark %s or --decimal-mark %s", name, decimalComma, decimalPoint))
+			"say which it is with `--decimal-mark %s` or `--decimal-mark %s`", name, decimalComma, decimalPoint))
 	}
 	f.declared = len(f.known.Doubtful)
 }

@@ -103,6 +103,10 @@ type Record struct {
 	Skip    error
 	Skipped int
 
+	// Unsure says why the record may have been misread, without a key or a value. An import stores that as a doubt if the
+	// record is new to its topic. So the old lines of a file that grows do not bring back a doubt that was acknowledged.
+	Unsure string
+
 	// MaySkip says that earlier records decide whether this one is skipped, so another import may have decided otherwise.
 	MaySkip bool
 
@@ -260,6 +264,9 @@ type Settings struct {
 	// returned. An import stores the reason, so it has no key and no value. It may be called from any goroutine. If it
 	// is nil, Warn gets the reason.
 	Doubt func(kind manifest.DoubtKind, reason string)
+
+	NeedsKeys  bool // the messages are for a table, so a record with a value and no key is Unsure
+	IsSnapshot bool // the input has the whole state, so it deletes keys in another spelling. Package ingest sets it
 
 	// Interrupt is called before each record, and each time that more of the input is read or decompressed. An error
 	// ends the reading. A few bytes can stand for hours of blank lines, during which Next would not return.
@@ -473,6 +480,9 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	if s.IsFullLoad {
 		r.format = &fullLoad{format: r.format}
 	}
+	if s.NeedsKeys && s.Key == "" {
+		r.format = needingKeys{r.format}
+	}
 	r.format, r.timing = interruptible{r.format, r.in}, s.timing()
 }
 
@@ -482,6 +492,19 @@ func (r *Reader) Next(rec *Record) error {
 	rec.Timing = r.timing
 	if rec.isTimeCut {
 		rec.Timing = TimingUnchecked
+	}
+	return err
+}
+
+// needingKeys is a format whose messages are lost to a table if they have no key.
+type needingKeys struct{ format }
+
+func (n needingKeys) Next(rec *Record) error {
+	err := n.format.Next(rec)
+	for i := range rec.Messages {
+		if m := &rec.Messages[i]; m.Key == nil && m.Value != nil {
+			rec.Unsure = "a record has no key, so the table has no row for it; the source needs the option key, or publish: false"
+		}
 	}
 	return err
 }

@@ -40,6 +40,7 @@ type mapped struct {
 	messages     []segments.Message
 	keys         []byte
 	hasOtherUnit bool
+	unsure       string
 }
 
 func newMapped(in format, s *Settings, speller *keyspell.Speller) *mapped {
@@ -73,6 +74,7 @@ func (f *mapped) Next(rec *Record) error {
 	}
 	f.values.Reset()
 	f.messages, f.keys, f.hasOtherUnit = f.messages[:0], f.keys[:0], false
+	f.unsure = rec.Unsure
 	for _, m := range rec.Messages {
 		skip, err := f.message(&m)
 		switch {
@@ -93,7 +95,7 @@ func (f *mapped) Next(rec *Record) error {
 	}
 	rec.MaySkip = len(f.rules.Key) > 0 && slices.ContainsFunc(rec.Messages, func(m segments.Message) bool { return f.isNull(m.Value) })
 	rec.replace(f.messages)
-	rec.HasOtherUnit = f.hasOtherUnit
+	rec.HasOtherUnit, rec.Unsure = f.hasOtherUnit, f.unsure
 	rec.Types = f.types.of(rec.Types)
 	return nil
 }
@@ -153,6 +155,9 @@ func (f *mapped) null(m *segments.Message) (skip error) {
 	key, isBare, ok := f.rowKey(m.Key)
 	switch {
 	case !ok || f.keyMatch == mapping.KeysDiffer:
+		if len(f.rules.DeleteWhen) == 0 { // otherwise deletes come as rows, and the null only lets Kafka clean its log
+			f.unsure = "a null value was skipped because its key does not identify a row, so a deleted row may stay"
+		}
 		return fmt.Errorf("it has a null value, and its key does not identify a row by %s", quote(f.settings.Key))
 	case isBare && f.keyMatch != mapping.KeysMatch:
 		return fmt.Errorf("it has a null value, and no earlier record shows that its key is the column %s", quote(f.settings.Key))
@@ -199,6 +204,7 @@ func (f *mapped) compareKeys(recordKey, key []byte) {
 		if f.keyMatch == mapping.KeysMatch {
 			f.settings.Warn(fmt.Sprintf("the key of a record is not its column %s, although that of earlier records was; null values are skipped from now on, "+
 				"and earlier ones may have deleted other rows than they meant", quote(f.settings.Key)))
+			f.unsure = "the keys of records are no longer those of their rows, so earlier null values may have deleted the wrong rows"
 		}
 		f.keyMatch = mapping.KeysDiffer
 	case isBare && f.keyMatch == "":

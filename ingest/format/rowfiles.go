@@ -69,7 +69,9 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		}
 	default:
 		if text.In, err = decode(in, s, guess.note); err == nil && s.Name == CSV {
-			file, err = rows.OpenCSV(text, s.csv())
+			csv := s.csv()
+			csv.Unsure = func(reason string) { guess.unsure = reason }
+			file, err = rows.OpenCSV(text, csv)
 		} else if err == nil {
 			file = rows.OpenJSON(text, !s.hasPaths())
 		}
@@ -98,11 +100,13 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	return guess.over(f), nil
 }
 
-// guessed takes the warning about an encoding from the goroutine that reads to that of the caller.
+// guessed takes the warning about an encoding from the goroutine that reads to that of the caller. It also gives
+// the first record what is unsure about the header.
 type guessed struct {
 	format
 	warn    func(string)
 	warning atomic.Pointer[string]
+	unsure  string
 }
 
 func (g *guessed) note(text string) { g.warning.Store(&text) }
@@ -115,6 +119,9 @@ func (g *guessed) over(f format) format {
 func (g *guessed) Next(rec *Record) error {
 	err := g.format.Next(rec)
 	g.flush()
+	if g.unsure != "" && err == nil {
+		rec.Unsure, g.unsure = g.unsure, ""
+	}
 	return err
 }
 

@@ -106,7 +106,7 @@ func (f *keyedRows) Next(rec *Record) error {
 	// A source counts lines, so the objects of one line are one record.
 	batch := []segments.Message{f.message[0].Clone()}
 	former := []segments.Message{f.withEarlierTime(batch[0])}
-	hasOtherUnit := rec.HasOtherUnit
+	hasOtherUnit, unsure := rec.HasOtherUnit, rec.Unsure
 	for hasMore {
 		var failed error
 		if hasMore, failed = f.next(rec); err == nil || errors.Is(failed, ErrCutOff) {
@@ -118,7 +118,7 @@ func (f *keyedRows) Next(rec *Record) error {
 	}
 	if rec.Messages, rec.Former = nil, nil; err == nil {
 		makeBatch(batch)
-		rec.Messages, rec.Batch, rec.HasOtherUnit = batch, true, hasOtherUnit
+		rec.Messages, rec.Batch, rec.HasOtherUnit, rec.Unsure = batch, true, hasOtherUnit, unsure
 		if !slices.EqualFunc(batch, former, func(a, b segments.Message) bool { return a.EventTime == b.EventTime }) {
 			rec.Former = former
 		}
@@ -171,6 +171,9 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 		if !f.hasKeys {
 			if doubt := f.speller.Doubt(m.Key, f.s.Name); doubt != "" {
 				f.s.Warn(fmt.Sprintf("%s: the topic may have the key %s in another spelling: %s", f.place(r.Place), quote(m.Key), doubt))
+				if !f.s.IsSnapshot {
+					rec.Unsure = "the topic may have its key in another spelling, and then has the row twice: " + doubt
+				}
 			}
 		}
 		f.hasKeys = true

@@ -235,6 +235,7 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 		return nil
 	case rec.Skip != nil && len(rec.Messages) == 0:
 		a.countSkipped(rec, max(rec.Skipped, 1), rec.Skip)
+		a.doubtIfUnsure(rec)
 		return nil
 	}
 	if err := a.tail.learn(ctx, a.base, rec); err != nil {
@@ -257,6 +258,9 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 	}
 	if err != nil {
 		return in.Unit.Bad(rec, err)
+	}
+	if sum.rows > 0 {
+		a.doubtIfUnsure(rec)
 	}
 	a.segment.note(rec, sum)
 	a.types.add(rec)
@@ -292,11 +296,21 @@ func (a *Appender) reject(ctx context.Context, rec *Record, err error) error {
 	}
 	if isOld {
 		in.result.Duplicates++
-	} else if err := in.rejects.Add(ctx, rec, err); err != nil {
-		return err
+	} else {
+		if err := in.rejects.Add(ctx, rec, err); err != nil {
+			return err
+		}
+		a.Doubt(manifest.DoubtRejects, "%s", RejectReason(in.Name, err))
 	}
 	in.line = max(in.line, rec.Line)
 	return nil
+}
+
+// doubtIfUnsure raises the doubt of a record that is new to the topic, if it has one.
+func (a *Appender) doubtIfUnsure(rec *Record) {
+	if rec.Unsure != "" {
+		a.Doubt(manifest.DoubtInput, "%s", UnsureReason(a.input.Name, a.input.Unit, rec))
+	}
 }
 
 func (a *Appender) isFull() bool { return a.segment.writer.Bytes() >= a.segmentBytes() }

@@ -114,6 +114,7 @@ type Options struct {
 
 	// Doubts are stored by the next commit. If it is nil, the run keeps its own, and tells them to Events.Warn.
 	Doubts *doubt.Pending
+	Name   string // of the input in the reasons of doubts; it may be empty
 
 	// Order lets the runs of one import share what they have read to find older rows. If it is nil, the run has its own.
 	Order *order.Checker

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -31,6 +32,13 @@ func Explain(doubts []manifest.Doubt, topic, file string) (explained []Doubt) {
 		explained = append(explained, Doubt{d, strings.NewReplacer(names...).Replace(d.Kind.Remedy())})
 	}
 	return explained
+}
+
+// WarnOfDoubts logs a warning for each doubt. The alarm of deploy/lambda.yaml looks for its text.
+func WarnOfDoubts(log *slog.Logger, topic string, doubts []Doubt) {
+	for _, d := range doubts {
+		log.Warn("the topic is suspect", "topic", topic, "doubt", d.Kind, "reason", d.Reason, "remedy", d.Remedy)
+	}
 }
 
 // Acknowledged is what Acknowledge has done.

@@ -15,7 +15,14 @@ func (t *task) see(m *manifest.Manifest) {
 	}
 }
 
-// health returns the health and the doubts of the topic at the end of the cycle. It takes no request.
+// noteDoubt takes a doubt that an import has found. That of a real import is seen in the version that stores it.
+func (t *task) noteDoubt(d manifest.Doubt) {
+	if t.DryRun {
+		t.foreseen = append(t.foreseen, d)
+	}
+}
+
+// health returns the health and the doubts of the topic at the end of the cycle, and logs the doubts. It takes no request.
 func (t *task) health(from lag.Source) (string, []jobs.Doubt) {
 	var m manifest.Manifest
 	switch {
@@ -33,5 +40,6 @@ func (t *task) health(from lag.Source) (string, []jobs.Doubt) {
 	for i := range doubts {
 		doubts[i].Reason = t.file.Hide(doubts[i].Reason)
 	}
+	jobs.WarnOfDoubts(t.log, t.result.Topic, doubts)
 	return jobs.KnownHealth(&m, from), doubts
 }

@@ -146,7 +146,10 @@ func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
 }
 
 func (t *task) inputs() source.Env {
-	return source.Env{Store: t.store, Topics: t.Topics, Writer: t.Jobs.Writer, Log: drivers.Respelling(t.log, option.Key), Bucket: t.Bucket}
+	return source.Env{
+		Store: t.store, Topics: t.Topics, Writer: t.Jobs.Writer, Log: drivers.Respelling(t.log, option.Key), Bucket: t.Bucket,
+		NeedsKeys: t.source.publishes, Doubted: t.noteDoubt,
+	}
 }
 
 func (t *task) lookAtSource(ctx context.Context, m *manifest.Manifest) error {
@@ -180,9 +183,7 @@ func (t *task) dryRun(ctx context.Context, m *manifest.Manifest, backlog source.
 			return err
 		}
 	}
-	env := t.inputs()
-	env.Doubted = func(d manifest.Doubt) { t.foreseen = append(t.foreseen, d) }
-	return t.match.DryRun(ctx, env, topic, backlog)
+	return t.match.DryRun(ctx, t.inputs(), topic, backlog)
 }
 
 func (t *task) lookAtTopic(ctx context.Context, m *manifest.Manifest) (err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -89,7 +90,7 @@ func (t *Import) keepDoubts(ctx context.Context) error {
 	if !t.Doubts.Any() {
 		return nil
 	}
-	return t.CommitState(ctx, manifest.Append{Doubts: t.Doubts.Take()})
+	return t.CommitState(ctx, manifest.Append{})
 }
 
 func (t *Import) noteDoubt(d manifest.Doubt) {
@@ -144,8 +145,10 @@ func (t *Import) LeftAfter(ctx context.Context, beyond func(context.Context, *ma
 	return left
 }
 
-// CommitState commits an append without messages.
+// CommitState commits an append without messages, and the pending doubts with it.
 func (t *Import) CommitState(ctx context.Context, edit manifest.Append) error {
+	taken := t.Doubts.Take()
+	edit.Doubts = slices.Concat(edit.Doubts, taken)
 	var reserved error // a conflict that another try would meet again
 	err := conflict.Policy{On: []error{manifest.ErrConflict}}.Retry(ctx, t.Topic, func() error {
 		base, err := t.Topic.Latest(ctx)
@@ -159,7 +162,11 @@ func (t *Import) CommitState(ctx context.Context, edit manifest.Append) error {
 		}
 		return err
 	})
-	return cmp.Or(err, reserved)
+	err = cmp.Or(err, reserved)
+	if err != nil {
+		t.Doubts.PutBack(taken)
+	}
+	return err
 }
 
 func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err error) {
@@ -168,7 +175,9 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 	}
 	t = &Import{Job: j, Topic: topic}
 	t.order.MaxMemory = j.Env.MaxMemory
-	t.Doubts.Warn = func(text string) { t.Warn(strings.ReplaceAll(text, "TOPIC", shell.Quote(topic.Name()))) }
+	if j.Env.Doubted == nil {
+		t.Doubts.Warn = func(text string) { t.Warn(strings.ReplaceAll(text, "TOPIC", shell.Quote(topic.Name()))) }
+	}
 	t.Doubts.Found = t.noteDoubt
 	if t.Latest, err = topic.Latest(ctx); err != nil {
 		return nil, err

@@ -32,8 +32,11 @@ type Env struct {
 	// Done gets the result of each topic whose input was read to its end, also with rejects.
 	Done func(*Result) error
 
-	// Doubted gets the first doubt of each kind that an import or a dry run finds. It can be nil.
+	// Doubted gets the first doubt of each kind that an import or a dry run finds. If it is nil, Log gets a warning.
 	Doubted func(manifest.Doubt)
+
+	// NeedsKeys says that the topic has a table, so records without a key are a doubt.
+	NeedsKeys bool
 
 	// Again waits until a live source is to be read again. Without it the source is read once.
 	Again func(context.Context) error

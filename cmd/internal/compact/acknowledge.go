@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -35,12 +34,5 @@ changes no row. A new case makes the topic suspect again.`,
 			}
 			return s.Answer(result)
 		},
-	}
-}
-
-// warnOfDoubts logs a warning for each doubt. The alarm of deploy/lambda.yaml looks for its text.
-func warnOfDoubts(s *program.Session, topic string, doubts []jobs.Doubt) {
-	for _, d := range doubts {
-		s.Log.Warn("the topic is suspect", "topic", topic, "doubt", d.Kind, "reason", d.Reason, "remedy", d.Remedy)
 	}
 }

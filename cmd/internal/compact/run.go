@@ -89,7 +89,7 @@ func runs(ctx context.Context, s *program.Session, store objstore.Store, names [
 					f.doubts = segments.Some(len(a.Doubts))
 				}
 				m.add(f)
-				warnOfDoubts(s, a.Topic, a.Doubts)
+				jobs.WarnOfDoubts(s.Log, a.Topic, a.Doubts)
 			}
 			if !yield(a, err) {
 				return

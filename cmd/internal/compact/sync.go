@@ -229,7 +229,6 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 	}
 	table := newSyncTable(&s, env.DryRun)
 	for _, r := range report.Results {
-		warnOfDoubts(&s, r.Topic, r.Doubts)
 		if answers = append(answers, syncAnswerOf(r)); !asJSON && isShown(&r) {
 			_ = table.Row(syncRow(r, env.DryRun)...)
 		}

@@ -72,7 +72,7 @@ func verifyTopic(ctx context.Context, s *program.Session, t *manifest.Topic, o j
 	for _, f := range v.Findings {
 		fmt.Fprintf(s.Err, "%s: %s\n", output.Escape(f.Object), output.Escape(f.Wrong))
 	}
-	warnOfDoubts(s, t.Name(), v.Doubts)
+	jobs.WarnOfDoubts(s.Log, t.Name(), v.Doubts)
 	if v.Erased != nil {
 		printHeld(s, t.Name(), v.Erased.Held)
 	}

@@ -24,6 +24,7 @@ type CSV struct {
 	HasKey          bool     // rows have keys, so an empty row, a repeated header and a total are no rows
 	IsFirstOptional bool     // a file without a header may lack the first of Columns
 	Warn            func(string)
+	Unsure          func(string) // is told by OpenCSV why it may have taken the wrong line for the header; may be nil
 
 	MayBeNarrow func(columns int) bool // with IsFirstOptional: such a file may have only so many of Columns; may be nil
 }

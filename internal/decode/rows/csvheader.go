@@ -239,6 +239,9 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 	}
 	if f.HeaderLine == 0 && f.hasHeader() && f.hasRivalHeader() {
 		f.Warn(fmt.Sprintf("line %d is taken for the header, but the row below the empty one looks like a header, too; --header-line decides", h.line))
+		if f.Unsure != nil {
+			f.Unsure("two lines look like a header, and the first is taken; the option header-line decides")
+		}
 	}
 	f.sample()
 	return nil

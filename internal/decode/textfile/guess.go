@@ -46,7 +46,7 @@ func (g *guesser) Read(p []byte) (int, error) {
 		if text, err = g.in.Peek(min(sampleBytes, g.in.Size())); isWestern(text) {
 			g.decided = transform.NewReader(g.in, western{})
 			if g.warn != nil {
-				g.warn("the text is not UTF-8, and is read as Windows-1252; if its letters come out wrong, name its encoding, as in --encoding windows-1250")
+				g.warn("the text is not UTF-8, and is read as Windows-1252; if its letters come out wrong, name its encoding, as in `--encoding windows-1250`")
 			}
 		}
 	}

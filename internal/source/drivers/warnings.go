@@ -1,8 +1,9 @@
 package drivers
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -11,7 +12,8 @@ import (
 // Respelling returns a log whose warnings name options in a style.
 //
 // Errors carry their options as data. A warning cannot, because it passes format.Settings.Warn, which takes a string.
-// So a warning names flags, and this log replaces those that Definitions has.
+// So a warning names flags, and this log replaces those that Definitions has. A flag with a value stands in
+// backquotes, as in `--decimal-mark comma`.
 func Respelling(log source.Logger, style option.Style) source.Logger {
 	return respellingLog{log, style}
 }
@@ -21,13 +23,17 @@ type respellingLog struct {
 	style option.Style
 }
 
+// flagInText matches a flag with its value in backquotes, or a flag alone.
+var flagInText = regexp.MustCompile("`--([a-z-]+) ([^`]+)`|(^| )--([a-z-]+)")
+
 func (l respellingLog) Warn(message string, attributes ...any) {
-	words := strings.Split(message, " ")
-	for i, word := range words {
-		flag := strings.TrimRight(word, ",;.:")
-		if slices.ContainsFunc(Definitions, func(d source.Definition) bool { return "--"+d.Name == flag }) {
-			words[i] = l.style.Option(strings.TrimPrefix(flag, "--"), "") + word[len(flag):]
+	message = flagInText.ReplaceAllStringFunc(message, func(text string) string {
+		parts := flagInText.FindStringSubmatch(text)
+		name, value, space := cmp.Or(parts[1], parts[4]), parts[2], parts[3]
+		if !slices.ContainsFunc(Definitions, func(d source.Definition) bool { return d.Name == name }) {
+			return text
 		}
-	}
-	l.Logger.Warn(strings.Join(words, " "), attributes...)
+		return space + l.style.Option(name, value)
+	})
+	l.Logger.Warn(message, attributes...)
 }

@@ -165,7 +165,7 @@ func (t *target) addFound(ctx context.Context, in Found) (err error) {
 }
 
 // DryRun opens the last file as the topic would read it. For a new topic it reads the first row of the first file,
-// which shows a missing permission or a wrong column.
+// which shows a missing permission or a wrong column. It reports the doubts of the file that it opens.
 func (d Driver) DryRun(ctx context.Context, sourceJob *source.Job, to *source.Import) error {
 	j := &job{sourceJob, d.Log}
 	if to == nil && (j.Schema != "" || j.Registry != "" || !countsLines(j.Format)) {
@@ -180,15 +180,16 @@ func (d Driver) DryRun(ctx context.Context, sourceJob *source.Job, to *source.Im
 		in.Files = exports[len(exports)-1].files
 	}
 	if to != nil {
-		last, _, err := (&target{Import: to, log: d.Log}).open(ctx, in.Files[len(in.Files)-1], func(string) {})
+		t := &target{Import: to, log: d.Log}
+		last, settings, err := t.open(ctx, in.Files[len(in.Files)-1], func(string) {})
 		if err != nil {
 			return err
 		}
-		return last.Close()
+		return errors.Join(t.foreseeLast(ctx, in, last, settings.Format), last.Close())
 	}
 	switch err := j.readFirstRow(ctx, in.Files[0]); {
-	case err == io.EOF, errors.Is(err, format.ErrCutOff), errors.Is(err, format.ErrBadRecord) && j.Rejects != "":
-		return nil
+	case err == nil, err == io.EOF, errors.Is(err, format.ErrCutOff), errors.Is(err, format.ErrBadRecord) && j.Rejects != "":
+		return j.foreseeFirst(ctx, in.Files[0])
 	default:
 		return in.Files[0].blame(err)
 	}

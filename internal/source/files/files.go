@@ -121,6 +121,7 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 			result.Lacks = 0
 		}
 		t.warnOf(f, &result)
+		set.doubtIfShrunk(f, &result)
 		done[i].State, done[i].Messages = result.State, result.Messages
 	}
 	return err
@@ -138,6 +139,7 @@ func (t *target) input(ctx context.Context, f *File, source string, isOfSeveral 
 	return ingest.Input{IsSmall: f.isSmall(), Open: func() (io.ReadCloser, ingest.Settings, error) {
 		in, s, err := t.open(ctx, f, warn)
 		s.Source, s.Observer, s.Format.Warn = source, progress, warn
+		s.Name = f.Name
 		s.Grows = source != "" && f.store == nil && countsLines(s.Format)
 		if isOfSeveral {
 			t.NameRejects(f.Name)

@@ -166,6 +166,16 @@ func (s *fileSet) read(f *File, result *ingest.Result) {
 	}
 }
 
+// doubtIfShrunk raises a doubt if a file of a lasting source has lost lines that the topic has. Its state is stored with the
+// doubt, so that only its next change raises it again. A file that is empty or cut off may just be written anew.
+func (s *fileSet) doubtIfShrunk(f *File, result *ingest.Result) {
+	if s == nil || s.From == "" || result.Lacks == 0 || result.Waits || f.Size == 0 {
+		return
+	}
+	s.Doubts.Raise(manifest.DoubtInput, "%s has %d lines less than the topic has read of it, so nothing of it was added", f.Name, result.Lacks)
+	s.states = append(s.states, s.state(f))
+}
+
 // save stores the states of the files that were read, and with the last batch of an import its summary.
 func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
 	if s == nil || len(s.states) == 0 && !(isLast && s.hasSaved) {

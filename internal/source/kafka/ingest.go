@@ -112,7 +112,7 @@ func (j *job) eachPartition(ctx context.Context, ends map[int32]kafka.End) error
 		to.Follows = j.Env.Again != nil
 		number := partitions[to.Topic.Name()]
 		if len(partitions) == 1 {
-			err = warnIfGrown(ctx, j.Job, to.Latest, 0, len(ends))
+			err = doubtIfGrown(ctx, to, len(ends))
 		} else if to.Latest.Last.IsNone() && ends[number].Log > 0 {
 			err = readAsSiblings(ctx, to, j.name, len(ends))
 		}
@@ -154,7 +154,7 @@ func (j *job) addNewPartitions(ctx context.Context, topic string, partitions int
 	if model == nil {
 		return nil
 	}
-	err := warnIfGrown(ctx, j.Job, model, had, partitions)
+	_, err := warnIfGrown(ctx, j.Job, model, had, partitions)
 	for p := had; p < partitions && err == nil; p++ {
 		_, err = manifest.OpenOrCreate(ctx, j.Env.Store, manifest.NewTopic{Name: name(p), Settings: model.Settings}, j.Env.Topics)
 	}

@@ -58,7 +58,7 @@ func (s partition) Backlog(ctx context.Context, job *source.Job, m *manifest.Man
 func (s partition) Import(ctx context.Context, to *source.Import) error {
 	end, partitions, err := s.end(ctx, to.Env.Now())
 	if err == nil {
-		err = warnIfGrown(ctx, to.Job, to.Latest, 0, partitions)
+		err = doubtIfGrown(ctx, to, partitions)
 	}
 	if err != nil {
 		return err
@@ -88,16 +88,36 @@ func (s partition) DryRun(ctx context.Context, job *source.Job, to *source.Impor
 	return dryRun(ctx, s.client, segments.Some(s.number), job, to)
 }
 
-// warnIfGrown warns if Kafka has more partitions than at the last import of a topic. If the topic does not know
-// how many those were, had counts, unless it is 0.
-func warnIfGrown(ctx context.Context, j *source.Job, m *manifest.Manifest, had, partitions int) error {
-	known, _, err := m.Source(ctx, m.LogName(j.Source))
-	if known.Log == nil {
+// doubtIfGrown raises a doubt if Kafka has more partitions than at the last import of a topic that has only one of them.
+// The new number is stored with the doubt, because an import without new records would not store it.
+func doubtIfGrown(ctx context.Context, to *source.Import, partitions int) error {
+	hasGrown, err := warnIfGrown(ctx, to.Job, to.Latest, 0, partitions)
+	if !hasGrown {
 		return err
 	}
-	if had = cmp.Or(known.Log.Partitions, had); 0 < had && had < partitions {
-		j.Env.Log.Warn(fmt.Sprintf("Kafka has %d partitions instead of %d, so keys have moved: the topic of a key's old partition keeps its old value, "+
-			"also after a delete. To have one value for each key, import into a new topic with --merge-partitions", partitions, had))
+	known, _, err := to.Latest.Source(ctx, to.Latest.LogName(to.Source))
+	if err != nil {
+		return err
 	}
-	return nil
+	known.Log = new(*known.Log)
+	known.Log.Partitions = partitions
+	to.Doubts.Raise(manifest.DoubtInput, "Kafka has grown to %d partitions, so keys that have moved to another one keep their old values here; "+
+		"a new topic with the option merge-partitions follows them", partitions)
+	return to.CommitState(ctx, manifest.Append{Sources: []manifest.Source{known}})
+}
+
+// warnIfGrown warns if Kafka has more partitions than at the last import of a topic. If the topic does not know
+// how many those were, had counts, unless it is 0.
+func warnIfGrown(ctx context.Context, j *source.Job, m *manifest.Manifest, had, partitions int) (hasGrown bool, _ error) {
+	known, _, err := m.Source(ctx, m.LogName(j.Source))
+	if known.Log == nil {
+		return false, err
+	}
+	had = cmp.Or(known.Log.Partitions, had)
+	if had == 0 || had >= partitions {
+		return false, nil
+	}
+	j.Env.Log.Warn(fmt.Sprintf("Kafka has %d partitions instead of %d, so keys have moved: the topic of a key's old partition keeps its old value, "+
+		"also after a delete. To have one value for each key, import into a new topic with --merge-partitions", partitions, had))
+	return true, nil
 }

@@ -79,7 +79,7 @@ func originOf(ctx context.Context, t *source.Import, parts []*files.File, want s
 		}
 	}
 	if origin == "" {
-		t.Warn("it is not known of which topic the ledgers are; give --topic-name persistent://tenant/namespace/name, or put the index object beside the file",
+		t.Warn("it is not known of which topic the ledgers are; give `--topic-name persistent://tenant/namespace/name`, or put the index object beside the file",
 			"index", cmp.Or(unknown, "none"))
 	}
 	return origin, nil

@@ -275,7 +275,7 @@ func (m Memory) rows(given Way, probe Probe) Choice {
 		case *p.path == "" && (isAsBefore || has("", p.known)):
 			*p.path = p.known
 		case *p.path == "":
-			c.warn("earlier inputs of the topic had %s %s; this one lacks the column, and is read without it", p.flag, shell.Quote(p.known))
+			c.warn("earlier inputs of the topic had `%s %s`; this one lacks the column, and is read without it", p.flag, shell.Quote(p.known))
 		case has("", p.known):
 			c.refusal = contradicts(known, given, "its messages would not fit those that are there")
 		}

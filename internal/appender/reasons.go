@@ -1,0 +1,29 @@
+package appender
+
+import (
+	"errors"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+)
+
+// RejectReason is the reason of manifest.DoubtRejects for a bad record of an input, whose name may be empty. It has
+// only the place of the error, because the rest can quote a value.
+func RejectReason(input string, err error) string {
+	place := "a record"
+	if bad, ok := errors.AsType[*format.Error](err); ok {
+		place = bad.Place
+	}
+	return placeIn(input, place) + " was rejected, so its change is missing"
+}
+
+// UnsureReason is the reason of manifest.DoubtInput for a record that is Unsure.
+func UnsureReason(input string, unit format.Unit, rec *Record) string {
+	return placeIn(input, unit.Bad(rec, errors.New(rec.Unsure)).Error())
+}
+
+func placeIn(input, place string) string {
+	if input == "" {
+		return place
+	}
+	return input + ": " + place
+}

@@ -1,0 +1,162 @@
+package pipeline
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// putText writes a file of the bucket as it is.
+func (w *world) putText(key, text string) {
+	w.ok(w.in.Delete(w.Context(), key))
+	w.ok(w.in.Put(w.Context(), key, strings.NewReader(text)))
+}
+
+// wantDoubts runs a cycle, which may fail, and checks the kinds of the doubts of its only topic. It returns their reasons.
+func (w *world) wantDoubts(env Env, want string) string {
+	w.Helper()
+	report, err := w.try(w.Context(), env)
+	w.ok(err)
+	var kinds, reasons []string
+	for _, d := range report.Results[0].Doubts {
+		kinds, reasons = append(kinds, string(d.Kind)), append(reasons, d.Reason)
+	}
+	if got := strings.Join(kinds, " "); got != want {
+		w.Fatalf("the doubts are %q, want %q; %q, %v", got, want, reasons, report.Errors())
+	}
+	return strings.Join(reasons, "\n")
+}
+
+func (w *world) acknowledge(name string) {
+	w.Helper()
+	_, err := w.runner.Acknowledge(w.Context(), w.topic(name), nil)
+	w.ok(err)
+}
+
+func TestOnlyNewRecordsRaiseADoubt(t *testing.T) {
+	for name, c := range map[string]struct{ keys, file, before, text, more, kind string }{
+		"a reject":         {"key: id, rejects: bad", "csv", "", "id,n\n1,a\n,private\n", "2,b\n", "rejected_records"},
+		"only a reject":    {"key: id, rejects: bad", "csv", "id,n\n1,a\n", "id,n\n,private\n", "2,b\n", "rejected_records"},
+		"two headers":      {"key: id", "csv", "", "id,title\n\nid,n\n1,private\n", "2,b\n", "unsure_input"},
+		"another spelling": {"key: id", "csv", "id,n\n17,a\n", "id,n\n17.0,private\n", "18,b\n", "unsure_input"},
+		"no key":           {"format: ndjson", "ndjson", "", `{"value":"private"}` + "\n", `{"key":"a","value":"b"}` + "\n", "unsure_input"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "sources: [{from: s3://in/t/, "+c.keys+"}]")
+			if c.before != "" {
+				w.putText("t/1."+c.file, c.before)
+				w.wantDoubts(Env{}, "")
+			}
+			file := "t/2." + c.file
+			w.putText(file, c.text)
+			w.wantDoubts(Env{DryRun: true}, c.kind)
+			reason := w.wantDoubts(Env{}, c.kind)
+			if !strings.Contains(reason, file+": line") || strings.Contains(reason, "private") {
+				t.Errorf("the reason is %q, want the place and no value", reason)
+			}
+			w.wantDoubts(Env{}, c.kind)
+			w.acknowledge("t")
+			w.putText(file, c.text+c.more)
+			w.wantDoubts(Env{DryRun: true}, "")
+			w.wantDoubts(Env{}, "")
+		})
+	}
+}
+
+func TestRecordsWithoutKeysAreNoDoubtWithoutATable(t *testing.T) {
+	w := newWorld(t, "sources: [{from: s3://in/t/, set: {publish: false}}]")
+	w.putText("t/1.ndjson", `{"value":"a"}`+"\n")
+	w.wantDoubts(Env{}, "")
+}
+
+func TestASkippedNullIsADoubtUnlessDeletesComeAsRows(t *testing.T) {
+	for keys, want := range map[string]string{"key: id": "unsure_input", "key: id, delete-when: op=d": ""} {
+		w := newWorld(t, "sources: [{from: 'kafka://${KAFKA}/t', "+keys+"}]")
+		b := w.startBroker("KAFKA")
+		b.create(1, "t")
+		send := func(value []byte) {
+			w.ok(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("shard-7"), Value: value}).FirstErr())
+		}
+		send([]byte(`{"id":1,"op":"c"}`))
+		w.wantDoubts(Env{}, "")
+		send(nil)
+		w.wantDoubts(Env{}, want)
+	}
+}
+
+func TestMorePartitionsAreADoubtUnlessTheyAreMerged(t *testing.T) {
+	for keys, want := range map[string]string{"merge-partitions: false": "unsure_input", "merge-partitions: true": ""} {
+		w := newWorld(t, "sources: [{from: 'kafka://${KAFKA}/t', value: debezium, "+keys+"}]")
+		b := w.startBroker("KAFKA")
+		b.create(1, "t")
+		b.send("t", 2, 1)
+		w.wantDoubts(Env{}, "")
+		_, err := b.admin.UpdatePartitions(t.Context(), 2, "t")
+		w.ok(err)
+		w.wantDoubts(Env{}, want)
+		w.acknowledge("t")
+		w.wantDoubts(Env{}, "")
+	}
+}
+
+func TestAFileThatHasShrunkIsADoubt(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	w.put("stock/1.csv", "I,a,1 I,b,2")
+	w.wantDoubts(Env{}, "")
+	w.put("stock/1.csv", "I,a,1")
+	w.wantDoubts(Env{}, "unsure_input")
+	w.acknowledge("stock")
+	w.wantDoubts(Env{}, "")
+}
+
+func TestACleanSnapshotSettlesTheDoubtOfRejectsAndARestoreBringsItBack(t *testing.T) {
+	w := newWorld(t, "sources: [{from: s3://in/t/, key: id, snapshot: true, rejects: bad}]")
+	w.put("t/all.csv", "I,a,1 I,,2")
+	w.wantDoubts(Env{}, "rejected_records")
+	suspect := w.latest("t").Version
+	w.wantDoubts(Env{}, "rejected_records")
+	w.acknowledge("t")
+	w.wantDoubts(Env{}, "")
+
+	w.put("t/all.csv", "I,a,1 I,,22")
+	w.wantDoubts(Env{}, "rejected_records")
+	w.put("t/all.csv", "I,a,1")
+	w.wantDoubts(Env{}, "")
+
+	restore := func() int {
+		_, err := w.runner.Restore(t.Context(), w.topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(suspect)})
+		w.ok(err)
+		return len(w.latest("t").Doubts)
+	}
+	w.equal("doubts after a restore that changes no row", restore(), 0)
+	w.put("t/all.csv", "I,a,1 I,b,2")
+	w.wantDoubts(Env{}, "")
+	w.equal("doubts after a restore", restore(), 1)
+}
+
+func TestWarningsNameTheKeysOfTheFile(t *testing.T) {
+	const truncate = `{"metadata":{"record-type":"control","operation":"truncate-table"}}` + "\n"
+	for _, c := range []struct{ keys, file, text, want string }{
+		{"key: id", "1.csv", "id;a;b\n1;1,5;1.200\n", "with `decimal-mark: comma` or `decimal-mark: point`"},
+		{"key: id", "1.csv", "id,name\n1,M\xfcller\n", "as in `encoding: windows-1250`"},
+		{"key: id, delete-when: Op=D", "1.csv", "id\n1\n", "of `delete-when`, so"},
+		{"key: data.id", "1.ndjson", truncate, "`rejects` goes on"},
+		{"format: ndjson", "1.ndjson", `{"value":"a"}` + "\n", "option key"},
+	} {
+		w := newWorld(t, "sources: [{from: s3://in/t/, "+c.keys+"}]")
+		w.putText("t/"+c.file, c.text)
+		report, err := w.try(t.Context(), Env{})
+		w.ok(err)
+		said := w.log.String()
+		for _, err := range report.Errors() {
+			said += err.Error()
+		}
+		if !strings.Contains(said, c.want) || strings.Contains(strings.ReplaceAll(said, "--resync", ""), "--") {
+			t.Errorf("with %s: got %s, want %s and no flag of ingest", c.keys, said, c.want)
+		}
+	}
+}
