@@ -45,6 +45,7 @@ var features = []feature{
 	dropColumns,
 	cellRules,
 	keySpelling,
+	rekeying,
 	mergedPartitions,
 	sortedSources,
 	doubts,

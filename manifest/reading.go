@@ -30,6 +30,10 @@ type Reading struct {
 
 	// HasChangedKeys says that keys were given the spelling of the topic. A program that does not know it would give their rows second keys.
 	HasChangedKeys bool
+
+	// IsRekeying says that only some rows have got their new primary key. A program that does not know it would add
+	// events that miss the others.
+	IsRekeying bool
 }
 
 // readingSource has the reading in its Origin. Release 6fcb881 would drop a new member of the manifest, and
@@ -47,6 +51,8 @@ var cellRules = feature{name: "csv_cells", need: byWriters}
 var timeUnit = feature{name: "time_unit", need: byWriters}
 
 var keySpelling = feature{name: "key_spelling", need: byWriters}
+
+var rekeying = feature{name: "rekeying", need: byWriters}
 
 // Reading returns the text of the last Reading that was appended, or "".
 func (m *Manifest) Reading(ctx context.Context) (string, error) {
@@ -78,6 +84,7 @@ func (r Reading) changes(m *Manifest) (all []change[Source]) {
 	m.required.set(dropColumns, r.HasDrop)
 	m.required.set(cellRules, r.HasCellRules)
 	m.required.set(timeUnit, r.HasTimeUnit)
+	m.required.set(rekeying, r.IsRekeying)
 	if r.HasChangedKeys {
 		m.require(keySpelling)
 	}

@@ -48,6 +48,7 @@ type change struct {
 	wrapper      *wrapper // has the schema of the value; may be nil
 	table        *table   // nil unless the value is a whole event
 	order        [2]int64 // see Record.Order; set with table
+	isUpdate     bool     // the event says that its row was there before
 	marksDeletes bool     // an unwrapped row says whether it was deleted
 }
 
@@ -187,6 +188,7 @@ func (d *eventDecoder) upsert(c *change, before, after jsontext.Value, isUpdate 
 		c.wasRefused = !d.isPartial || !isUpdate || c.oldKey != nil
 	}
 	c.kind, c.message.Value = rowChange, row
+	c.isUpdate = isUpdate && c.oldKey == nil
 	return nil
 }
 

@@ -20,6 +20,8 @@ type events struct {
 	isShared     bool  // other events are of another table
 	marksDeletes bool  // unwrapped rows say whether they were deleted
 	vanished     vanished
+	named        table // whose Record.Table is name
+	name         string
 
 	// Of the current record.
 	messages  []segments.Message
@@ -74,6 +76,7 @@ func (f *events) apply(rec *Record, c *change) error {
 	}
 	if c.table != nil {
 		rec.Order = c.order
+		rec.Table, rec.IsUpdate = f.nameOf(c.table), c.isUpdate
 		f.see(c.table)
 	}
 	f.marksDeletes = f.marksDeletes || c.marksDeletes

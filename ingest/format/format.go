@@ -126,6 +126,12 @@ type Record struct {
 	// WasBad, only the checksums of that release and earlier ones have its Text.
 	WasRefused bool
 
+	// Of a change event: its table, or "" if it names none; whether it updates a row; and whether its key has got the spelling
+	// of a file with which the topic began.
+	Table       string
+	IsUpdate    bool
+	IsRespelled bool
+
 	hasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
 
 	// Types is what the input declares of the values, or nil. It is the same pointer while they stay the same.
@@ -288,6 +294,10 @@ type Settings struct {
 	// KeysAsWritten keeps the keys of change events as the input has them, but for blanks and the schema around
 	// them, and the columns of Key in their order. Topics of release 7f1263a have such keys.
 	KeysAsWritten bool
+
+	// PassesOtherKeys is for a caller that checks the keys of change events itself. Without it, an event is refused if its key
+	// has other columns than the rows of a file in KeySpelling.
+	PassesOtherKeys bool
 
 	// NoNullKeys refuses a change event without a key of its own if a column of Key is null, as rows of files are refused.
 	NoNullKeys bool
@@ -455,7 +465,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		r.onClose(func() { decoded.close(s.Warn) })
 		r.format = decoded
 		if s.hasEvents() || s.Key == "" { // else the keys of the messages are replaced
-			r.format = &eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, keys: []byte{}}
+			r.format = &eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, passesOthers: s.PassesOtherKeys, keys: []byte{}}
 		}
 	}
 	if s.mapsValues() {

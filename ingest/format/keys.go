@@ -16,6 +16,8 @@ type eventKeys struct {
 	speller  *keyspell.Speller
 	messages []segments.Message
 	keys     []byte
+
+	passesOthers bool // see Settings.PassesOtherKeys
 }
 
 func (f *eventKeys) Next(rec *Record) error {
@@ -28,8 +30,10 @@ func (f *eventKeys) Next(rec *Record) error {
 		if written == nil {
 			continue
 		}
+		respells := f.speller.Respells(written)
 		key, fits := f.speller.SpellEvent(written)
-		if !fits && f.speller.OfRows { // without files, tables with different keys can share a topic
+		rec.IsRespelled = respells && fits
+		if !fits && f.speller.OfRows && !f.passesOthers { // without files, tables with different keys can share a topic
 			return f.unit.Bad(rec, fmt.Errorf("the event has the key %s, and the rows of the topic have the key %s, so it would change none of them; "+
 				"ingest the rows into a new topic with the key of the events, or if a time is a number here, send the events with their schema", quote(written), quote(strings.Join(f.speller.Names(), ","))))
 		}

@@ -28,6 +28,17 @@ func (f *events) see(t *table) {
 	f.isShared = f.isShared || *t != f.table
 }
 
+// nameOf returns the Record.Table of a table. It leaves out the server, whose name can change with the connector.
+func (f *events) nameOf(t *table) string {
+	if *t != f.named {
+		f.named, f.name = *t, ""
+		if t.Name != "" {
+			f.name = strings.Join([]string{t.Database, t.Schema, t.Name}, ".")
+		}
+	}
+	return f.name
+}
+
 // truncate makes rec delete the keys of a table, which was emptied: all keys, unless tables
 // share the topic. Then the transforms of Debezium that route them there have added to each key
 // the name of the topic that its table would have.

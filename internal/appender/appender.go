@@ -158,6 +158,9 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if err := a.makeRoom(ctx, rec); err != nil {
 		return err
 	}
+	if err := a.guardKeys(ctx, rec); err != nil {
+		return err
+	}
 	if err := a.pairKeyUpdate(ctx, rec); err != nil {
 		return err
 	}

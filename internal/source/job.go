@@ -90,6 +90,9 @@ type Result struct {
 	Files   []FileResult // if the input is a set of files
 
 	Doubts []manifest.Doubt // that the topic has after an import that was read to its end
+
+	// KeyChange says why RekeyOrReplace has deleted the rows, or is empty.
+	KeyChange string
 }
 
 // FileResult is what an import did with one of several files.

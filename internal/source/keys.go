@@ -22,12 +22,15 @@ func failing(err error) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) { yield(segments.Message{}, err) }
 }
 
+// allHeaders reads the keys of a topic, also those of open transactions.
+var allHeaders = readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, HeadersOnly: true}
+
 // keysOf returns a function that lists the keys of a topic that have a value, or will have one
 // if a transaction ends as it may.
 func keysOf(t *manifest.Topic) func(context.Context) iter.Seq2[[]byte, error] {
 	return func(ctx context.Context) iter.Seq2[[]byte, error] {
 		return func(yield func([]byte, error) bool) {
-			for m, err := range Read(ctx, t, readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, HeadersOnly: true}) {
+			for m, err := range Read(ctx, t, allHeaders) {
 				if hasValue := m.Key != nil && m.Kind == segments.KindMessage; (err != nil || hasValue) && !yield(m.Key, err) {
 					return
 				}

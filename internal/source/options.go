@@ -28,6 +28,7 @@ type Options struct {
 	Newest          bool // needs Snapshot
 	AllowMassDelete bool
 	ResetReading    bool
+	OnKeyChange     KeyChangePolicy // holds if it goes further than that of the Env
 
 	Format         format.Settings // without Schemas, which Schema or Registry give
 	Schema         string
@@ -118,6 +119,8 @@ var Definitions = []Definition{
 		Usage: "for debezium: values are rows without their events, as ExtractNewRecordState writes them"},
 	{Name: "unavailable-value", value: text(func(o *Options) *string { return &o.Format.Unavailable }),
 		Usage: "for debezium: its setting unavailable.value.placeholder, if you have changed it"},
+	{Name: "on-key-change", value: value{Text, setKeyChangePolicy}, Default: "stop",
+		Usage: "for debezium, if the primary key changes: stop; rekey gives the stored rows their new keys; replace also deletes them if that is not possible, until a new snapshot comes"},
 
 	{Name: "delete-when", Group: groupRows, value: list(func(o *Options) *[]string { return &o.Format.DeleteWhen }),
 		Usage: "COLUMN=VALUE: a row with this value deletes its key, as in Op=D; COLUMN!= deletes if the column is not null; can be repeated"},

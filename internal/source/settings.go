@@ -68,6 +68,11 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	if err := s.Validate(); err != nil {
 		return s, Usagef("%w", err)
 	}
+	hasEvents := s.Format.Name == format.Debezium || s.Format.Value == format.Debezium
+	if hasEvents && choice.Refusal() == nil { // the refusal says more than that the keys do not fit
+		s.Guard = newKeyGuard(t, s)
+		s.Format.PassesOtherKeys = !t.Snapshot
+	}
 	return s, nil
 }
 

@@ -86,6 +86,7 @@ var outcomes = []struct {
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
 	{ingest.ErrRejected, Corrupt, "the other records were added. Write these to a new file, correct them there, and ingest it; docs/inputs.md shows how"},
+	{source.ErrKeyChanged, Corrupt, "the events before this one were added, and no row is there twice; see docs/primary-keys.md"},
 	{ingest.ErrBadRecord, Corrupt, "segments that were committed before the error stay; nothing after them was added. Fix the input and run again, or add {rejects FILE} to go on without such records"},
 	{ingest.ErrBadInput, Corrupt, "segments that were committed before the error stay; nothing after them was added. Fix the input and run again"},
 	{ingest.ErrDoubles, Retryable, "no data is lost. `reader last-message-id TOPIC` shows what was added; run the rest of the input. If you use {source NAME} the next time, you can run the whole input again"},

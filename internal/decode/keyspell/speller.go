@@ -100,13 +100,25 @@ func (w *Speller) spell(k Key) ([]byte, bool) {
 // SpellEvent is Spell for the key of a change event, or one with a schema. The source of those tells its rows apart,
 // and for MongoDB 1 is not "1". So they change only to meet keys that may have come from a file.
 func (w *Speller) SpellEvent(key []byte) ([]byte, bool) {
-	mayBeOfRows := w.IsInferred && (w.Shape == bare || len(w.Parts) > 1) && bytes.HasPrefix(key, []byte("{"))
-	if w.Shape != "" && !w.OfRows && !mayBeOfRows {
+	if w.Shape != "" && !w.Respells(key) {
 		return key, true
 	}
 	k := w.Stored(key)
 	k.Format = ofEvents
 	return w.Spell(k)
+}
+
+// Respells reports whether the key of a change event must meet keys that may have come from a file.
+func (s Spelling) Respells(key []byte) bool {
+	mayBeOfRows := s.IsInferred && (s.Shape == bare || len(s.Parts) > 1) && bytes.HasPrefix(key, []byte("{"))
+	return s.OfRows || mayBeOfRows
+}
+
+// OfEvent returns the spelling of a topic that begins with the key of a change event.
+func OfEvent(key []byte) Spelling {
+	var w Speller
+	w.SpellEvent(key)
+	return w.Spelling
 }
 
 // isForeign reports whether a format is known to be another than that of the first key.

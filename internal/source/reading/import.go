@@ -29,6 +29,8 @@ type Import struct {
 	// name. They may be misspelled, and must not block every later import.
 	unchecked []string
 
+	hasOwnKeys bool // Keys and IsRekeying are this import's, whatever another one has stored
+
 	findings mapping.Findings
 	unitErr  error  // why the unit of event times is not known; nothing may be committed then
 	log      string // the Way.logName that findings has the keys of; an import reads one log
@@ -172,6 +174,9 @@ func (i *Import) join(text string, m *manifest.Manifest) error {
 		return fmt.Errorf("%w: another import has just read topic %q in another way", manifest.ErrConflict, m.Name)
 	}
 	other.Spelling, other.Drop = cmp.Or(other.Spelling, i.Spelling), i.Drop
+	if i.hasOwnKeys {
+		other.Keys, other.IsRekeying = i.Keys, i.IsRekeying
+	}
 	i.Memory = other
 	return nil
 }

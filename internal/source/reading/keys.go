@@ -6,8 +6,10 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -30,6 +32,35 @@ func Spelling(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (key
 		return infer(ctx, t, m)
 	}
 	return keyspell.Parse(memory.Spelling)
+}
+
+// SetKeys makes the next commit store the primary keys of the change events. It ends a re-keying.
+func (i *Import) SetKeys(keys primarykey.Tables) {
+	isKnown := !i.IsRekeying && slices.EqualFunc(keys, i.Keys, func(a, b primarykey.Group) bool {
+		return a.Equal(b.Shape) && slices.Equal(a.Names, b.Names)
+	})
+	if !isKnown {
+		i.Keys, i.IsRekeying, i.hasOwnKeys = keys, false, true
+	}
+}
+
+// BeginRekeying makes the next commit store that rows get new keys.
+func (i *Import) BeginRekeying() { i.IsRekeying, i.hasOwnKeys = true, true }
+
+// Respell makes the next commit store the spelling that the keys have after a change of the primary key. Later files of rows
+// get the new key columns.
+func (i *Import) Respell(text string) {
+	i.Spelling = text
+	spelling, _ := keyspell.Parse(text)
+	if spelling.OfRows || len(spelling.Names()) == 0 {
+		return
+	}
+	i.Ways = slices.Clone(i.Ways)
+	for n := range i.Ways {
+		if w := &i.Ways[n]; w.isRows() && w.Key != "" {
+			w.Key = strings.Join(spelling.Names(), ",")
+		}
+	}
 }
 
 // infer returns the spelling of the keys of a topic that remembers none. It reads the keys of the first block of the

@@ -25,6 +25,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -49,6 +50,10 @@ type Memory struct {
 
 	// TimeUnit is the unit of event times that are numbers.
 	TimeUnit eventtime.Unit `json:"time_unit,omitzero"`
+
+	// Keys has the primary keys of the change events. IsRekeying says that some rows have the next one already.
+	Keys       primarykey.Tables `json:"keys,omitempty"`
+	IsRekeying bool              `json:"rekeying,omitzero"`
 
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
@@ -107,6 +112,7 @@ func (m Memory) stored() (manifest.Reading, error) {
 		HasDeleteRule: m.find(Way.deletes) != nil,
 		HasMapping:    m.find(Way.mapsValues) != nil || m.find(Way.testsForNull) != nil,
 		HasTimeUnit:   m.TimeUnit.Overrides,
+		IsRekeying:    m.IsRekeying,
 		HasDrop:       len(m.Drop) > 0,
 		HasCellRules:  m.find(func(w Way) bool { return len(w.NullText) > 0 || w.DecimalMark != "" }) != nil,
 	}, err

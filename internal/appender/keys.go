@@ -1,0 +1,70 @@
+package appender
+
+import (
+	"context"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// KeyGuard keeps change events out of a topic while their keys would miss the stored rows. Its methods get ever more
+// expensive, and each is called only if the one before it has returned false.
+type KeyGuard interface {
+	// Knows reports whether the keys of a record are like those of the records before it.
+	Knows(rec *Record) bool
+
+	// Accepts reports whether a record that the topic lacks can be added as it is. The version lacks the uncommitted rows.
+	Accepts(ctx context.Context, m *manifest.Manifest, rec *Record) (bool, error)
+
+	// Resolve makes the topic ready for a record, or returns an error that ends the run. The version is the latest one, and
+	// has all earlier records. Resolve may append to the topic.
+	Resolve(ctx context.Context, m *manifest.Manifest, rec *Record) error
+}
+
+// guardKeys asks Options.Guard about a record that its cursor has not admitted yet. So a commit here ends before the record.
+func (a *Appender) guardKeys(ctx context.Context, rec *Record) error {
+	guard := a.input.Guard
+	if guard == nil || guard.Knows(rec) {
+		return nil
+	}
+	if isOld, err := a.isOld(ctx, rec); isOld || err != nil {
+		return err
+	}
+	if isAccepted, err := guard.Accepts(ctx, a.base, rec); isAccepted || err != nil {
+		return err
+	}
+	if err := a.commit(ctx); err != nil {
+		return err
+	}
+	if err := a.catchUp(ctx); err != nil {
+		return err
+	}
+	if isOld, err := a.isOld(ctx, rec); isOld || err != nil { // another import has got past it
+		return err
+	}
+	if err := guard.Resolve(ctx, a.base, rec); err != nil {
+		return err
+	}
+	return a.catchUp(ctx)
+}
+
+// isOld reports whether the topic has a record, without moving the cursor.
+func (a *Appender) isOld(ctx context.Context, rec *Record) (bool, error) {
+	if rec.ID.Valid {
+		return !rec.ID.V.EntryPosition().After(a.base.Last), nil
+	}
+	verdict, err := a.input.Lookup(ctx, &Record{Line: rec.Line, Offset: rec.Offset})
+	if verdict.IsStored || err != nil {
+		return verdict.IsStored, err
+	}
+	err = a.tail.learn(ctx, a.base, rec)
+	return a.tail.has(rec), err
+}
+
+// catchUp goes on behind the latest version. The run must have no uncommitted rows.
+func (a *Appender) catchUp(ctx context.Context) error {
+	m, err := a.topic.Latest(ctx)
+	if err != nil || m.Version == a.base.Version {
+		return err
+	}
+	return a.rebase(ctx, m)
+}
