@@ -3,6 +3,7 @@ package source
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -38,7 +39,7 @@ type passedShape struct {
 
 func newKeyGuard(into *Import, s ingest.Settings) *keyGuard {
 	spelling, _ := keyspell.Parse(s.Format.KeySpelling) // the settings are valid
-	return &keyGuard{into: into, settings: s, spelling: spelling, passed: make(map[string]passedShape)}
+	return &keyGuard{into: into, settings: s, spelling: spelling.WithTypes(nil), passed: make(map[string]passedShape)}
 }
 
 // keyedMessage returns the message with the newest key of a record, or nil.
@@ -82,13 +83,17 @@ type keyChange struct {
 	group    int              // of the event in tables, or -1
 	from, to primarykey.Shape // from is empty without a group
 	isSame   bool             // both are of one key, and to has what they know together
+	schema   keyspell.Schema
+
+	export exportedKeys // only if to.IsRespelled
 }
 
 func (g *keyGuard) compare(rec *format.Record, tables primarykey.Tables) *keyChange {
 	c := &keyChange{keyGuard: g, rec: rec, event: keyedMessage(rec), tables: tables}
-	c.table, c.to = g.tableOf(rec, c.event), primarykey.Of(c.event.Key, rec.Types)
+	c.schema = keyspell.Schema{Row: rec.Types, IsDecoded: g.settings.Format.Schemas != nil}
+	c.table, c.to = g.tableOf(rec, c.event), primarykey.Of(c.event.Key, c.schema)
 	if rec.IsRespelled {
-		c.to = primarykey.Respelled(g.spelling.Names(), rec.Types)
+		c.to = g.respelledShape(c.event, c.schema)
 	}
 	c.to, _ = c.to.OfDocuments(c.event.Value)
 	if c.group = tables.Find(c.table, c.to); c.group < 0 {
@@ -111,7 +116,10 @@ func (g *keyGuard) Accepts(ctx context.Context, m *manifest.Manifest, rec *forma
 		return false, nil
 	case c.isSame && c.to.Equal(c.from), c.group < 0 && len(c.tables) > 0:
 		// A new table has no stored rows.
-	case !m.Last.IsNone() && !c.to.IsRespelled:
+	case m.Last.IsNone():
+	case c.to.IsRespelled && c.to.HasManySpellings():
+		return false, nil
+	default:
 		hasStale, err := c.sample(ctx)
 		if hasStale || err != nil {
 			return false, err
@@ -123,6 +131,9 @@ func (g *keyGuard) Accepts(ctx context.Context, m *manifest.Manifest, rec *forma
 
 // sample reports whether one of the oldest keys is stale.
 func (c *keyChange) sample(ctx context.Context) (bool, error) {
+	if err := c.inspectExport(ctx); err != nil {
+		return false, err
+	}
 	seen := 0
 	for key, err := range keysOf(c.into.Topic)(ctx) {
 		if err != nil || c.isStale(key) {
@@ -164,7 +175,15 @@ func (c *keyChange) isOfTable(key []byte) bool {
 
 // isStale reports whether the events of the table can no longer have a stored key.
 func (c *keyChange) isStale(key []byte) bool {
-	return c.isOfTable(key) && (!c.to.MayKeep(c.from) || !c.parser.Fits(c.to, key))
+	switch {
+	case !c.isOfTable(key):
+		return false
+	case !c.to.MayKeep(c.from):
+		return true
+	case c.to.IsRespelled:
+		return c.export.isStale(key)
+	}
+	return !c.parser.Fits(c.to, key)
 }
 
 func (g *keyGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *format.Record) error {
@@ -191,6 +210,9 @@ func (g *keyGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *forma
 
 // resolve returns nil if the event can be added.
 func (c *keyChange) resolve(ctx context.Context, m *manifest.Manifest, isRekeying bool) error {
+	if err := c.inspectExport(ctx); err != nil {
+		return err
+	}
 	stale, err := c.findStale(ctx)
 	if err != nil {
 		return err
@@ -203,7 +225,12 @@ func (c *keyChange) resolve(ctx context.Context, m *manifest.Manifest, isRekeyin
 		c.to = mixed
 		return nil
 	}
-	if c.group < 0 && !isRekeying {
+	if c.to.IsRespelled && c.to.MayKeep(c.from) && !c.export.isAlien && !c.rec.ID.Valid {
+		if err := c.rewriteExport(ctx, m); !errors.Is(err, ingest.ErrSameKey) {
+			return err
+		}
+	}
+	if c.group < 0 && !isRekeying && !c.to.IsRespelled {
 		hasBoth, err := c.hasNewKeys(ctx)
 		if err != nil {
 			return err
@@ -268,9 +295,9 @@ func (c *keyChange) shapeBefore(stale []byte) primarykey.Shape {
 	case c.group >= 0 && !c.isSame:
 		return c.from
 	case c.spelling.OfRows:
-		return primarykey.Respelled(c.spelling.Names(), nil)
+		return primarykey.Respelled(c.spelling.Names(), keyspell.Schema{}, nil)
 	}
-	return primarykey.Of(stale, nil)
+	return primarykey.Of(stale, keyspell.Schema{})
 }
 
 // respell makes the topic spell its keys as the event does, unless other tables share it.

@@ -60,7 +60,7 @@ func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byt
 	switch {
 	case c.rec.ID.Valid:
 		return stop("a topic that keeps the positions of Pulsar has no room for new keys, so let the connector send a new snapshot to a new topic")
-	case policy == StopAtKeyChange && c.group < 0 && c.spelling.OfRows:
+	case policy == StopAtKeyChange && c.spelling.OfRows:
 		return stop("if a file of the topic was ingested with the wrong key, use a new topic, and if a key column is a number or base64 only in the events, "+
 			"send them with their schema; otherwise run %s, or add {on-key-change rekey}", resync)
 	case policy == StopAtKeyChange:
@@ -103,9 +103,9 @@ func (c *keyChange) convert(ctx context.Context, m *manifest.Manifest, isResumed
 	case c.rec.Offset.Valid && log.Log != nil && log.Log.Partitions > 1:
 		return uncertainError{errors.New("the topic has one of several partitions, and the new keys belong to others")}
 	case c.rec.IsRespelled:
-		return uncertainError{errors.New("the stored rows do not tell what the database has made of their times")}
+		return uncertainError{errors.New("the keys of the file with which the topic began are not those of the events")}
 	}
-	conversion := primarykey.NewConversion(c.from, c.event.Key, c.event.Value, c.rec.Types)
+	conversion := primarykey.NewConversion(c.from, c.event.Key, c.event.Value, c.schema)
 	moves := ingest.Moves{Wanted: c.event.Key}
 	moves.Move = func(row *segments.Message) (err error) {
 		switch {

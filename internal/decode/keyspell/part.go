@@ -18,6 +18,7 @@ type part struct {
 	Digits    int    `json:"digits,omitzero"`  // that a fraction of a second has at least
 	IsUnsure  bool   `json:"unsure,omitzero"`  // other times of the first input may be written otherwise
 	Case      string `json:"case,omitempty"`   // of booleans: how true is written
+	Type      Type   `json:"type,omitempty"`   // see Spelling.WithTypes
 }
 
 const (
@@ -35,6 +36,9 @@ func partOf(v value, format string) part {
 	}
 	p.Case, _ = caseOf(v.text)
 	p.setTime(v.text, format == "parquet" || format == "arrow" || format == ofEvents)
+	if s, _ := stampOf(v.text); format == ofEvents && string(s.zone) == "Z" && len(s.fraction) == 6 {
+		p.Digits, p.IsUnsure = 6, false // Debezium pads a timestamp with a zone to the precision of its column
+	}
 	return p
 }
 
@@ -60,6 +64,19 @@ func (p *part) append(dst []byte, v *value, isUntyped, isForeign bool) (_ []byte
 		return append(dst, v.text...), true
 	}
 	return spelled, !p.IsLiteral
+}
+
+// readEvent converts the value of an event without a schema, which has times as numbers and decimals as base64. It reports
+// false if the value cannot meet those of the part.
+func (p *part) readEvent(v *value) bool {
+	switch {
+	case v.isString:
+		isOfNumbers := p.IsLiteral && p.Case == "" || p.Zeros != 0
+		return !isOfNumbers || !bytes.HasSuffix(v.text, []byte("="))
+	case jsonscan.IsNumber(v.text):
+		return p.Time == "" || p.readDays(v) || p.readEpoch(v)
+	}
+	return !bytes.HasPrefix(v.text, []byte(`{"scale":`))
 }
 
 // booleans are the words of JSON, of Python and of spreadsheets.

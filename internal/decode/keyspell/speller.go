@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
 // Key is a key as its input writes it.
@@ -33,6 +34,8 @@ type Speller struct {
 	texts   []byte  // of values that have escapes
 	text    []byte  // of the current part
 	key     []byte
+
+	isOfOtherType bool // a value was not of the Type of its part
 }
 
 // value is a part of a key.
@@ -40,6 +43,8 @@ type value struct {
 	name     []byte // nil if the key is no object
 	text     []byte // without quotes
 	isString bool
+
+	hasSuffix bool // a decoded event has the bytes as base64, and says so in the name
 }
 
 // Stored describes a key of which only the bytes are known.
@@ -61,7 +66,7 @@ func (w *Speller) spell(k Key) ([]byte, bool) {
 		w.Spelling = w.spellingOf(k)
 		return k.Bytes, true
 	}
-	if w.Shape == mixed || w.Shape == bare && !k.IsJSON && !w.Parts[0].IsLiteral && w.Parts[0].Time == "" && w.Parts[0].Case == "" {
+	if w.Shape == mixed || w.Shape == bare && !k.IsJSON && !w.Parts[0].IsLiteral && w.Parts[0].Time == "" && w.Parts[0].Case == "" && w.Parts[0].Type == "" {
 		return k.Bytes, true
 	}
 	if w.split(k); len(w.values) != len(w.Parts) {
@@ -75,17 +80,28 @@ func (w *Speller) spell(k Key) ([]byte, bool) {
 		if v == nil {
 			return k.Bytes, false
 		}
-		if p.Time != "" && k.Format == ofEvents && !v.isString && jsonscan.IsNumber(v.text) && !p.readDays(v) {
+		isForeign := w.isForeign(k.Format)
+		switch {
+		case k.Format == ofEvents && !p.readEvent(v):
 			return k.Bytes, false
+		case k.Format == ofEvents || p.Type == "":
+		case p.Type.rewrite(v, k.Format, !k.IsJSON):
+			isForeign = w.Format != ""
+		default:
+			w.isOfOtherType = true
 		}
 		if w.Shape == object {
-			w.key, _ = jsontext.AppendQuote(append(w.key, before), p.Name)
+			name := p.Name
+			if v.hasSuffix && w.Format == ofEvents {
+				name += jsonvalue.BinarySuffix
+			}
+			w.key, _ = jsontext.AppendQuote(append(w.key, before), name)
 			w.key, before = append(w.key, ':'), ','
 		} else if !v.isString && !isLiteral(v.text) {
 			return k.Bytes, true // without its name, null would be the text "null"
 		}
 		var isString, ok bool
-		if w.text, isString = p.append(w.text[:0], v, k.IsUntyped, w.isForeign(k.Format)); !isString || w.Shape == bare {
+		if w.text, isString = p.append(w.text[:0], v, k.IsUntyped, isForeign); !isString || w.Shape == bare {
 			w.key = append(w.key, w.text...)
 		} else if w.key, ok = jsonscan.AppendQuote(w.key, w.text); !ok {
 			return k.Bytes, false
@@ -193,7 +209,11 @@ func (w *Speller) split(k Key) shape {
 		return mixed
 	}
 	for _, m := range w.scanner.Members {
-		add(jsonscan.Unquote(&w.texts, k.Bytes[m.NameFrom:m.NameTo]), m.Value(k.Bytes))
+		name := jsonscan.Unquote(&w.texts, k.Bytes[m.NameFrom:m.NameTo])
+		if k.Format == ofEvents && !slices.ContainsFunc(w.Parts, func(p part) bool { return p.Name == string(name) }) {
+			name = bytes.TrimSuffix(name, []byte(jsonvalue.BinarySuffix))
+		}
+		add(name, m.Value(k.Bytes))
 	}
 	return object
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strconv"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
 // stamp is a date or a timestamp, cut into what programs write differently.
@@ -109,8 +111,7 @@ func (p *part) appendTime(dst, text []byte, isForeign bool) []byte {
 	return append(dst, zone...)
 }
 
-// readDays makes a date of the days since 1970, as Debezium sends one without its schema. The number of a timestamp
-// does not show its unit.
+// readDays makes a date of the days since 1970, as Debezium sends one without its schema.
 func (p *part) readDays(v *value) bool {
 	const first, last = -719162, 2932896 // the years 1 to 9999
 	days, err := strconv.Atoi(string(v.text))
@@ -119,6 +120,22 @@ func (p *part) readDays(v *value) bool {
 	}
 	v.text, v.isString = time.Unix(0, 0).UTC().AddDate(0, 0, days).AppendFormat(nil, time.DateOnly), true
 	return true
+}
+
+// readEpoch makes a timestamp of the milliseconds, microseconds or nanoseconds since 1970. Their size shows the unit only if
+// the time is not far from the present.
+func (p *part) readEpoch(v *value) bool {
+	n, err := strconv.ParseInt(string(v.text), 10, 64)
+	if p.Time == dateOnly || err != nil {
+		return false
+	}
+	for _, t := range [...]time.Time{time.UnixMilli(n), time.UnixMicro(n), time.Unix(0, n)} {
+		if t = t.UTC(); 1990 <= t.Year() && t.Year() < 2100 {
+			v.text, v.isString = t.AppendFormat(nil, jsonvalue.Local), true
+			return true
+		}
+	}
+	return false
 }
 
 var midnight = []byte("00:00:00")

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 )
 
 // Conversion gives stored rows the key that the first event after a change has. It knows three ways to a new key column:
@@ -35,11 +35,11 @@ type Conversion struct {
 }
 
 // NewConversion returns the conversion to the key of an event. from has no columns if the earlier shape is unknown. The row
-// and its type may be nil.
-func NewConversion(from Shape, key, row []byte, rowType *declared.Type) *Conversion {
-	c := &Conversion{from: from, to: Of(key, rowType), event: new(Parser).members(key)}
-	if rowType != nil {
-		for _, f := range rowType.Fields {
+// may be nil.
+func NewConversion(from Shape, key, row []byte, schema keyspell.Schema) *Conversion {
+	c := &Conversion{from: from, to: Of(key, schema), event: new(Parser).members(key)}
+	if schema.Row != nil {
+		for _, f := range schema.Row.Fields {
 			c.columns = append(c.columns, f.Name)
 		}
 	} else if row != nil {
@@ -74,7 +74,7 @@ func (c *Conversion) Apply(key, row []byte) (newKey, newRow []byte, _ error) {
 		inRow := find(members, name)
 		if inKey := find(old, name); inKey >= 0 {
 			stored = old[inKey]
-		} else if column.Type != typeBytes {
+		} else if !column.Type.Is(keyspell.Bytes) {
 			stored = members[inRow]
 		} else {
 			return nil, nil, fmt.Errorf("rows and keys can write the bytes of the column %q differently", column.Name)
@@ -143,11 +143,11 @@ func (c *Conversion) formerName(name string, key, row []member) string {
 
 // cast returns a stored value in the type of a column. sample is the value of that column in the event.
 func (c *Conversion) cast(stored member, to Column, sample []byte) ([]byte, error) {
-	value, kind, was := stored.value, stored.kind(), ""
+	value, kind, was := stored.value, stored.kind(), keyspell.Type("")
 	if column := c.from.column(string(stored.name)); column != nil {
 		was = column.Type
 	}
-	isCastable := func(typ string) bool { return typ == "" || typ == typeText || isExact(typ) }
+	isCastable := func(typ keyspell.Type) bool { return typ == "" || typ == keyspell.Text || typ.IsExact() }
 	switch {
 	case kind == "" || kind == kindNested || to.Kind == "":
 		return nil, fmt.Errorf("the column %q is null or nested in some rows", to.Name)

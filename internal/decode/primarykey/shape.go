@@ -13,12 +13,11 @@ package primarykey
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
@@ -26,16 +25,16 @@ import (
 type Shape struct {
 	Columns []Column `json:"columns"` // in the order of the key; a key that is no JSON object has one without a name
 
-	// IsRespelled says that the keys get the spelling of a file with which the topic began. That spelling hides most
-	// differences between types, so the columns have no Kind, and only times have a Type.
+	// IsRespelled says that the keys get the spelling of a file with which the topic began. That spelling hides
+	// whether a value is a number or a text, so the columns have no Kind.
 	IsRespelled bool `json:"respelled,omitzero"`
 }
 
 // Column is a column of a key.
 type Column struct {
-	Name string `json:"name,omitempty"`
-	Kind string `json:"kind,omitempty"` // of its JSON; empty while it was only null
-	Type string `json:"type,omitempty"` // that the schema of the rows declares; empty without a schema
+	Name string        `json:"name,omitempty"`
+	Kind string        `json:"kind,omitempty"` // of its JSON; empty while it was only null
+	Type keyspell.Type `json:"type,omitempty"` // that the schema of the rows declares; empty without a schema
 
 	look string // of the value from which the column was taken; see lookOf
 }
@@ -50,101 +49,80 @@ const (
 	kindAny     = "any"      // the _id of MongoDB can have another type in each document
 )
 
-// The types. Those that give a row the same key, such as int and bigint, are one type here.
-const (
-	typeInteger     = "integer"
-	typeDecimal     = "decimal" // is followed by its scale, unless each value has its own
-	typeText        = "text"
-	typeBytes       = "bytes"
-	typeDate        = "date"
-	typeTimestamp   = "timestamp"
-	typeTimestampTZ = "timestamptz"
-)
-
-var typeNames = map[declared.Kind]string{
-	declared.Boolean: "boolean", declared.Int: typeInteger, declared.Long: typeInteger, declared.Float: "float", declared.Double: "double",
-	declared.String: typeText, declared.Binary: typeBytes, declared.Base64: typeBytes, declared.Time: "time",
-	declared.Date: typeDate, declared.LocalTimestamp: typeTimestamp, declared.Timestamp: typeTimestampTZ,
-}
-
-// typeOf returns the type of a column of a row, or "".
-func typeOf(row *declared.Type, column string) string {
-	if row == nil {
-		return ""
-	}
-	i := slices.IndexFunc(row.Fields, func(f declared.Field) bool { return f.Name == column })
-	if i < 0 {
-		return ""
-	}
-	switch t := row.Fields[i].Type; {
-	case t.Kind != declared.Decimal:
-		return typeNames[t.Kind]
-	case t.Precision == 0:
-		return typeDecimal
-	case t.Scale == 0:
-		return typeInteger
-	default:
-		return fmt.Sprintf("%s(%d)", typeDecimal, t.Scale)
-	}
-}
-
-func isExact(typ string) bool { return typ == typeInteger || strings.HasPrefix(typ, typeDecimal) }
-func isTime(typ string) bool {
-	return typ == typeDate || typ == typeTimestamp || typ == typeTimestampTZ
-}
-
-// Of returns the shape of the key of an event. row is the declared type of its row, and may be nil.
-func Of(key []byte, row *declared.Type) (s Shape) {
+// Of returns the shape of the key of an event.
+func Of(key []byte, schema keyspell.Schema) (s Shape) {
 	for _, m := range new(Parser).members(key) {
 		c := Column{Name: string(m.column()), Kind: m.kind()}
-		c.Type = typeOf(row, c.Name)
+		c.Type = schema.TypeOf(c.Name)
 		c.look = lookOf(c.Type, m.value)
 		s.Columns = append(s.Columns, c)
 	}
 	return s
 }
 
-// Respelled returns the shape of keys that get the spelling of a file with some key columns.
-func Respelled(names []string, row *declared.Type) Shape {
-	s := Shape{IsRespelled: true}
+// Respelled returns the shape of keys that get the spelling of a file with some key columns. Without a schema, the row of an
+// event still shows booleans. It may be nil.
+func Respelled(names []string, schema keyspell.Schema, row []byte) Shape {
+	s, members := Shape{IsRespelled: true}, new(Parser).members(row)
 	for _, name := range names {
-		c := Column{Name: name, Type: typeOf(row, name)}
-		if !isTime(c.Type) {
-			c.Type = ""
+		c := Column{Name: name, Type: schema.TypeOf(name)}
+		if i := find(members, name); i >= 0 && members[i].kind() == kindBoolean {
+			c.Type = keyspell.Boolean
 		}
 		s.Columns = append(s.Columns, c)
 	}
 	return s
 }
 
+// TypeOf returns the type in which the keys have a column, for keyspell.Spelling.WithTypes. A key without a schema may have it
+// in another form than its row, and then the type is unknown.
+func (s Shape) TypeOf(name string) keyspell.Type {
+	switch c := s.column(name); {
+	case c == nil || c.Kind == kindAny:
+		return ""
+	case c.Kind == kindBoolean:
+		return keyspell.Boolean
+	case s.IsRespelled || c.Kind == kindNumber && c.Type.IsNumber() || c.Kind == kindText && !c.Type.IsNumber():
+		return c.Type
+	}
+	return ""
+}
+
+// HasManySpellings reports whether a few keys of an export cannot show that all of them are written as the events have them.
+func (s Shape) HasManySpellings() bool {
+	return slices.ContainsFunc(s.Columns, func(c Column) bool {
+		return !slices.Contains([]keyspell.Type{"", keyspell.Integer, keyspell.Text, keyspell.Date}, c.Type)
+	})
+}
+
 // lookOf returns what a value shows of a type that JSON does not have: the scale of a decimal, or the parts of a time.
 // It returns "" if the value shows nothing, as "infinity" does.
-func lookOf(typ string, value []byte) string {
+func lookOf(typ keyspell.Type, value []byte) string {
 	switch {
-	case isExact(typ) && typ != typeDecimal && jsonscan.IsNumber(value):
+	case typ.IsExact() && typ != keyspell.Decimal && jsonscan.IsNumber(value):
 		_, fraction, _ := bytes.Cut(value, []byte("."))
 		return "." + strings.Repeat("0", len(fraction))
-	case !isTime(typ) || len(value) < len(`"2026-01-02"`) || value[0] != '"' || value[1] < '0' || value[1] > '9':
+	case !typ.IsTime() || len(value) < len(`"2026-01-02"`) || value[0] != '"' || value[1] < '0' || value[1] > '9':
 		return ""
 	}
 	_, clock, hasClock := bytes.Cut(value, []byte("T"))
 	switch {
 	case !hasClock && !bytes.Contains(value, []byte(" ")):
-		return typeDate
+		return "date"
 	case !hasClock:
-		return typeText
+		return "date clock"
 	case bytes.ContainsAny(clock, "Z+-"):
-		return typeTimestampTZ
+		return "dateTclock zone"
 	}
-	return typeTimestamp
+	return "dateTclock"
 }
 
 // String returns the columns as in "(id integer, region text)".
 func (s Shape) String() string {
 	var columns []string
 	for _, c := range s.Columns {
-		typ := cmp.Or(c.Type, c.Kind)
-		if c.Kind == kindNumber && isTime(typ) || c.Kind == kindText && isExact(typ) { // the key has no schema
+		typ := cmp.Or(string(c.Type), c.Kind)
+		if c.Kind == kindNumber && c.Type.IsTime() || c.Kind == kindText && c.Type.IsExact() { // the key has no schema
 			typ += " as " + c.Kind
 		}
 		columns = append(columns, strings.TrimSpace(c.Name+" "+typ))
@@ -185,7 +163,7 @@ func (s Shape) Join(next Shape) (Shape, bool) {
 }
 
 // differ reports whether two kinds or types are known, and not the same.
-func differ(a, b string) bool { return a != "" && b != "" && a != b }
+func differ[T ~string](a, b T) bool { return a != "" && b != "" && a != b }
 
 // Equal reports whether two shapes are stored alike.
 func (s Shape) Equal(other Shape) bool {
@@ -202,8 +180,11 @@ func (s Shape) MayKeep(earlier Shape) bool {
 		if was == nil || !differ(was.Type, c.Type) {
 			return false
 		}
-		losesZeros := c.Type == typeDecimal && was.Type != typeInteger // Debezium sends 1.50 as 1.5 without a fixed scale
-		return !isExact(was.Type) || !isExact(c.Type) || losesZeros
+		if s.IsRespelled { // other values are the same key in both types, or are rewritten without a loss
+			return was.Type.IsTime() && c.Type.IsTime()
+		}
+		losesZeros := c.Type == keyspell.Decimal && was.Type != keyspell.Integer // Debezium sends 1.50 as 1.5 without a fixed scale
+		return !was.Type.IsExact() || !c.Type.IsExact() || losesZeros
 	})
 }
 

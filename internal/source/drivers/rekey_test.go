@@ -18,6 +18,10 @@ import (
 // connectTypes are the schemas that Debezium gives to some types of Postgres.
 var connectTypes = map[string]string{
 	"int": `"type":"int32"`, "bigint": `"type":"int64"`, "text": `"type":"string"`, "double": `"type":"double"`,
+	"boolean": `"type":"boolean"`, "real": `"type":"float"`, "bytea": `"type":"bytes"`,
+	"date":        `"type":"int32","name":"io.debezium.time.Date"`,
+	"time":        `"type":"int64","name":"io.debezium.time.MicroTime"`,
+	"numeric":     `"type":"struct","name":"io.debezium.data.VariableScaleDecimal"`,
 	"uuid":        `"type":"string","name":"io.debezium.data.Uuid"`,
 	"timestamp":   `"type":"int64","name":"io.debezium.time.MicroTimestamp"`,
 	"timestamptz": `"type":"string","name":"io.debezium.time.ZonedTimestamp"`,
@@ -115,6 +119,8 @@ var keyChanges = []struct {
 	{"text to int", "*id:text v:int", `r "1" 0, r "2" 0`, "*id:int v:int", "d 1 0", "{id:2}={id:2,v:0}", ""},
 	{"larger scale", "*id:numeric2 v:int", `r "AJY=" 0, r "GQ==" 0`, "*id:numeric4 v:int", `u "Opg=" 1`,
 		"{id:0.2500}={id:0.2500,v:0} {id:1.5000}={id:1.5000,v:1}", ""},
+	{"no scale", "*id:numeric2 v:int", `r "AJY=" 0, r "GQ==" 0`, "*id:numeric v:int", `u {"scale":1,"value":"Dw=="} 1`,
+		"{id:0.25}={id:0.25,v:0} {id:1.5}={id:1.5,v:1}", ""},
 
 	{"new column", "*id v", "r 1 0, r 2 0", "*id v *shop", "u 1 1 7", "", `lack the column "shop"`},
 	{"dropped and added", "*id v", "r 1 0, r 2 0", "v *no", "u 1 1", "", `lack the column "no"`},
@@ -122,7 +128,7 @@ var keyChanges = []struct {
 	{"computed text", "*id v", "r 1 0, r 2 0", "*id v", `c "x3" 1`, "", `made of the column "id"`},
 	{"computed number", "*id v", "r 1 0, r 2 0", "*id v", `u "1001" 1`, "", "none of them would become"},
 	{"rounded", "*id:numeric2 v:int", `r "AJY=" 0`, "*id:numeric0 v:int", `u "Ag==" 1`, "", `made of the column "id"`},
-	{"int to double", "*id:int v:int", "r 1 0", "*id:double v:int", "u 1.0 1", "", ""},
+	{"int to double", "*id:int v:int", "r 1 0", "*id:double v:int", "u 1.0 1", "", `made of the column "id"`},
 	{"time zone", "*at:timestamp v:int", "r 0 0, r 1000000 0", "*at:timestamptz v:int", `u "1970-01-01T00:00:00.000000Z" 1`, "", `made of the column "at"`},
 	{"time zone without schemas", "*at v", "r 0 0, r 1000000 0", "*at v", `u "1970-01-01T00:00:00.000000Z" 1`, "", `made of the column "at"`},
 }
@@ -130,7 +136,7 @@ var keyChanges = []struct {
 func TestAChangedPrimaryKeyStopsTheImportUntilTheRowsAreRekeyedOrReplaced(t *testing.T) {
 	for i, c := range keyChanges {
 		for j, input := range []string{"one file", "two files", "partition", "earlier release"} {
-			if input == "earlier release" && c.name == "int to double" {
+			if input == "earlier release" && (c.name == "int to double" || c.name == "no scale") {
 				continue // only the schema shows that, and the topic has not kept it
 			}
 			t.Run(c.name+"/"+input, func(t *testing.T) {

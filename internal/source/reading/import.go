@@ -81,7 +81,7 @@ func (i *Import) SpellingFor(c Choice) string {
 	if c.refusal != nil {
 		return "" // the refusal says more than that the keys do not fit
 	}
-	return i.Spelling
+	return i.typedSpelling()
 }
 
 // Findings returns format.Settings.Findings for an input.

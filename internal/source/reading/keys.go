@@ -31,7 +31,16 @@ func Spelling(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (key
 	if memory.Spelling == "" {
 		return infer(ctx, t, m)
 	}
-	return keyspell.Parse(memory.Spelling)
+	return keyspell.Parse(memory.typedSpelling())
+}
+
+// typedSpelling returns the spelling with the types that change events have shown for its columns.
+func (m Memory) typedSpelling() string {
+	spelling, err := keyspell.Parse(m.Spelling)
+	if err != nil || len(m.Keys) != 1 {
+		return m.Spelling
+	}
+	return spelling.WithTypes(m.Keys[0].TypeOf).String()
 }
 
 // SetKeys makes the next commit store the primary keys of the change events. It ends a re-keying.
