@@ -117,6 +117,8 @@ func (g *keyGuard) Accepts(ctx context.Context, m *manifest.Manifest, rec *forma
 	case c.isSame && c.to.Equal(c.from), c.group < 0 && len(c.tables) > 0:
 		// A new table has no stored rows.
 	case m.Last.IsNone():
+	case g.into.Saved.ResetsPlainReading() && c.group < 0 && !c.to.IsRespelled:
+		// The user knows that the stored messages stay as they are.
 	case c.to.IsRespelled && c.to.HasManySpellings():
 		return false, nil
 	default:

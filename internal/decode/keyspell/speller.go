@@ -87,6 +87,9 @@ func (w *Speller) spell(k Key) ([]byte, bool) {
 		case k.Format == ofEvents || p.Type == "":
 		case p.Type.rewrite(v, k.Format, !k.IsJSON):
 			isForeign = w.Format != ""
+			if w.Format == ofEvents && p.Type.IsNumber() { // events keep their digits in such a topic
+				p = &part{Name: p.Name, IsLiteral: true, Zeros: anyZeros}
+			}
 		default:
 			w.isOfOtherType = true
 		}

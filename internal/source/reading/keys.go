@@ -43,6 +43,9 @@ func (m Memory) typedSpelling() string {
 	return spelling.WithTypes(m.Keys[0].TypeOf).String()
 }
 
+// ResetsPlainReading reports whether the import resets the reading of a topic that has decoded no values so far.
+func (i *Import) ResetsPlainReading() bool { return i.before != nil && !i.before.Decodes() }
+
 // SetKeys makes the next commit store the primary keys of the change events. It ends a re-keying.
 func (i *Import) SetKeys(keys primarykey.Tables) {
 	isKnown := !i.IsRekeying && slices.EqualFunc(keys, i.Keys, func(a, b primarykey.Group) bool {
