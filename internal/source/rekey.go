@@ -75,7 +75,7 @@ func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byt
 		return stop("the rows cannot be given their new keys, because %v. Let the connector send a new snapshot, and then run %s, "+
 			"or without a sync file add {on-key-change replace}", uncertain, resync)
 	}
-	c.into.Doubts.Raise(manifest.DoubtBeginning, "the primary key has changed from %s to %s, and the rows were deleted because %v", c.shapeBefore(stale), c.to, uncertain)
+	c.into.Doubts.Raise(manifest.DoubtBeginning, "the primary key has changed from %s to %s, and the older rows cannot be re-keyed because %v", c.shapeBefore(stale), c.to, uncertain)
 	c.into.Result.KeyChange = fmt.Sprintf("the primary key has changed from %s to %s, and %v", c.shapeBefore(stale), c.to, uncertain)
 	return c.move(ctx, m, ingest.Moves{Move: func(row *segments.Message) error {
 		if c.isOfTable(row.Key) {
@@ -144,6 +144,11 @@ func (c *keyChange) move(ctx context.Context, m *manifest.Manifest, moves ingest
 	moves.With, moves.Stored = reader.Snapshot(), reader.Messages(ctx)
 	if moves.With.Last != m.Last {
 		return fmt.Errorf("%w: another writer has appended before the rows got new keys", manifest.ErrConflict)
+	}
+	if omit := c.settings.Omit; omit != nil { // a resync must not move a row to a key that was erased
+		moves.Omit = func(ctx context.Context, oldKey []byte, row *segments.Message) (bool, error) {
+			return omit(ctx, "\x00"+string(oldKey), &format.Record{Messages: []segments.Message{*row}}, 0)
+		}
 	}
 	added, err := ingest.MoveKeys(ctx, c.into.Topic, moves, c.settings)
 	added.Lines = 0 // they are not of the input

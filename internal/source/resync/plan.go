@@ -23,6 +23,12 @@ type plan struct {
 	binding      *source.Rebinding
 	gaps         source.Gaps
 	rejected     int64
+	keyChange    string // why the scratch topic has deleted its rows at a changed primary key, or ""
+}
+
+// awaitsSnapshot reports whether rows would be deleted only because their key has changed, and are not sent again yet.
+func (p *plan) awaitsSnapshot(d ingest.Differences) bool {
+	return p.keyChange != "" && d.Deleted > 0 && p.wanted.HasDoubt(manifest.DoubtBeginning)
 }
 
 // incomplete says why the source may lack rows that are right, or returns "".
@@ -49,6 +55,10 @@ func (p *plan) mayBeStale() bool {
 
 // refusal returns an ErrRefused unless the differences are safe, or the user has said what to do.
 func (p *plan) refusal(d ingest.Differences) error {
+	if p.awaitsSnapshot(d) && p.Missing != Delete {
+		return fmt.Errorf("%w: %s. Let the connector send all rows again with a blocking snapshot, and run this command again when that is complete. "+
+			"An incremental snapshot does not mark its end: add --missing delete after it", ErrRefused, p.keyChange)
+	}
 	if p.Missing != "" {
 		return nil
 	}
@@ -124,6 +134,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	}
 	// If the topic has read the beginning, and the source has a record of each row, the loss of the beginning does not matter.
 	needsBeginning := p.base.HasDoubt(manifest.DoubtBeginning) || p.base.HasDoubt(manifest.DoubtMissedRecords) || d.Absent > 0 && p.result.Kept == 0
+	needsBeginning = needsBeginning || p.awaitsSnapshot(d)
 	for _, found := range p.wanted.Doubts {
 		if found.Kind != manifest.DoubtBeginning || needsBeginning {
 			raised = append(raised, found)

@@ -11,6 +11,7 @@
 package resync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -138,7 +139,7 @@ func (r *run) reconcile(ctx context.Context) error {
 		r.close() // a changed input would not fit what it has
 		return err
 	}
-	p := &plan{run: r, base: base, wanted: wanted, binding: &binding, gaps: r.scratch.sieve.gaps, rejected: r.scratch.rejected}
+	p := &plan{run: r, base: base, wanted: wanted, binding: &binding, gaps: r.scratch.sieve.gaps, rejected: r.scratch.rejected, keyChange: r.scratch.keyChange}
 	types, err := wanted.DeclaredTypes(ctx)
 	if err != nil {
 		return err
@@ -160,6 +161,8 @@ type scratch struct {
 	env      source.Env
 	sieve    *sieve
 	rejected int64
+
+	keyChange string // see source.Result.KeyChange
 }
 
 // newScratch returns an empty scratch topic for the version that a reader has.
@@ -256,6 +259,7 @@ func (s *scratch) holdsFor(m *manifest.Manifest) bool {
 func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 	added, err := s.match.Import(ctx, s.env, s.topic)
 	s.rejected += added.Rejected
+	s.keyChange = cmp.Or(added.KeyChange, s.keyChange)
 	if err != nil && !errors.Is(err, ingest.ErrRejected) {
 		return nil, err
 	}
