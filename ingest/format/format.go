@@ -419,7 +419,6 @@ type Reader struct {
 	in      *source
 	close   func()
 	speller keyspell.Speller
-	timing  Timing
 }
 
 // Open begins to read an input, which may be compressed. Settings must be valid. An input that is a
@@ -493,17 +492,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	if s.NeedsKeys && s.Key == "" {
 		r.format = needingKeys{r.format}
 	}
-	r.format, r.timing = interruptible{r.format, r.in}, s.timing()
-}
-
-// Next reads the next record into rec, which is valid until the next call. At the end of the input it returns io.EOF.
-func (r *Reader) Next(rec *Record) error {
-	err := r.format.Next(rec)
-	rec.Timing = r.timing
-	if rec.isTimeCut {
-		rec.Timing = TimingUnchecked
-	}
-	return err
+	r.format = interruptible{r.format, r.in, s.timing()}
 }
 
 // needingKeys is a format whose messages are lost to a table if they have no key.
@@ -528,10 +517,11 @@ func (c changeStream) Next(rec *Record) error {
 	return err
 }
 
-// interruptible is a format that ends when its input is interrupted.
+// interruptible is a format that ends when its input is interrupted. As the outermost layer, it also sets Record.Timing.
 type interruptible struct {
 	format
-	in *source
+	in     *source
+	timing Timing
 }
 
 func (r interruptible) Next(rec *Record) error {
@@ -540,6 +530,10 @@ func (r interruptible) Next(rec *Record) error {
 		return err
 	}
 	err := r.format.Next(rec)
+	rec.Timing = r.timing
+	if rec.isTimeCut {
+		rec.Timing = TimingUnchecked
+	}
 	if err == nil || err == io.EOF {
 		return err
 	}
