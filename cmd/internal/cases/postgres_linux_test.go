@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/localstack/s3server"
 )
 
 // shopTable is a table of the test. Its first column is the id. Values are expressions of a number n.
@@ -102,6 +103,8 @@ type shop struct {
 	*testing.T
 	db     *peers.Database
 	admin  *kadm.Client
+	server *s3server.Server
+	file   string // of sync
 	prefix string
 	tables []*shopTable
 	page   string
@@ -164,9 +167,9 @@ func (s *shop) drain(ended <-chan struct{}) {
 }
 
 // contents is the input of same_as_postgres.py, with the types that the page promises.
-func (s *shop) contents(table *shopTable) []string {
+func (s *shop) contents(table *shopTable, unique string) []string {
 	types := make(map[string]string)
-	for _, line := range s.db.Query("select attname, format_type(atttypid, atttypmod) from pg_attribute where attnum > 0 and attrelid = '" + table.name + "'::regclass") {
+	for _, line := range s.db.Query("select attname, format_type(atttypid, atttypmod) from pg_attribute where attnum > 0 and not attisdropped and attrelid = '" + table.name + "'::regclass") {
 		name, kind, _ := strings.Cut(line, "|")
 		promised := regexp.MustCompile("`" + regexp.QuoteMeta(kind) + "`.*\\| `(.*?)`").FindStringSubmatch(s.page)
 		if promised == nil {
@@ -175,30 +178,57 @@ func (s *shop) contents(table *shopTable) []string {
 		types[name] = promised[1]
 	}
 	head, _ := json.Marshal(types)
-	return append([]string{string(head)}, s.db.Query("select to_json(t) from "+table.name+" t order by id")...)
+	return append([]string{string(head)}, s.db.Query("select to_json(t) from "+table.name+" t order by "+unique)...)
 }
 
-// TestPostgresToAQuery does what docs/postgres.md says.
-func TestPostgresToAQuery(t *testing.T) {
-	brokers, server := peers.Kafka(t), peers.S3(t)
-	s := &shop{T: t, db: peers.StartPostgres(t), prefix: fmt.Sprint("shop", time.Now().UnixNano())}
+// compare checks that DuckDB reads from a table what Postgres has, and returns the number of rows. The arguments are those
+// of same_as_postgres.py after the address.
+func (s *shop) compare(table *shopTable, arguments ...string) int {
+	contents := s.contents(table, arguments[0])
+	script := []string{filepath.Join("testdata", "same_as_postgres.py"), "s3://" + s.server.Bucket() + "/tables/pg_" + table.name}
+	duckdb := peers.Python(s.T, append(script, arguments...)...)
+	duckdb.Env = append(append(duckdb.Env, s.server.Env()...), "AWS_ENDPOINT_URL="+s.server.Endpoint())
+	duckdb.Stdin = strings.NewReader(strings.Join(contents, "\n"))
+	if out, err := duckdb.CombinedOutput(); err != nil {
+		s.Errorf("%s: %v\n%s", table.name, err, out)
+	}
+	return len(contents) - 1
+}
+
+// openShop starts the servers, and writes the sync file of the page.
+func openShop(t *testing.T) *shop {
+	brokers := peers.Kafka(t)
+	s := &shop{T: t, server: peers.S3(t), db: peers.StartPostgres(t), prefix: fmt.Sprint("shop", time.Now().UnixNano())}
 	page, err := os.ReadFile(filepath.Join(module, "docs", "postgres.md"))
 	s.must(err)
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
 	s.must(err)
 	t.Cleanup(client.Close)
 	s.page, s.admin = string(page), kadm.NewClient(client)
+	s.file = filepath.Join(t.TempDir(), "shop.yaml")
+	s.must(os.WriteFile(s.file, []byte(s.block("yaml", "s3://lake/ledgerfold", s.server.URL(), "broker:9092", strings.Join(brokers, ","), "shop", s.prefix)), 0o600))
+	s.createTopic(s.prefix + ".test.marks")
+	s.db.Query("create sequence ids start 1000; create schema test; create table test.marks (id serial primary key)")
+	return s
+}
 
+// connect starts Debezium with the properties of the page and some more, and waits for its snapshot.
+func (s *shop) connect(properties string) (ended <-chan struct{}) {
+	ended = peers.Debezium(s.T, s.block("properties", "db.example.com", s.db.Host, "5432", s.db.Port, "PASSWORD", s.db.Password, "shop", s.prefix)+"poll.interval.ms=50\n"+properties)
+	s.drain(ended)
+	return ended
+}
+
+// TestPostgresToAQuery does what docs/postgres.md says.
+func TestPostgresToAQuery(t *testing.T) {
+	s := openShop(t)
+	server, file := s.server, s.file
 	tables := shopTables()
 	for _, table := range tables[:3] {
 		s.create(table)
 	}
-	s.createTopic(s.prefix + ".test.marks")
-	s.db.Query(s.block("sql") + "create sequence ids start 1000; create schema test; create table test.marks (id serial primary key)")
-	ended := peers.Debezium(t, s.block("properties", "db.example.com", s.db.Host, "5432", s.db.Port, "PASSWORD", s.db.Password, "shop", s.prefix)+"poll.interval.ms=50\n")
-	s.drain(ended)
-	file := filepath.Join(t.TempDir(), "shop.yaml")
-	s.must(os.WriteFile(file, []byte(s.block("yaml", "s3://lake/ledgerfold", server.URL(), "broker:9092", strings.Join(brokers, ","), "shop", s.prefix)), 0o600))
+	s.db.Query(s.block("sql"))
+	ended := s.connect("")
 	p := &programs{t, append(os.Environ(), server.Env()...)}
 	p.run("", "compact", "sync", file, "--dry-run")
 
@@ -222,14 +252,9 @@ func TestPostgresToAQuery(t *testing.T) {
 	p.run("", "compact", "sync", file)
 
 	for _, table := range s.tables {
-		contents := s.contents(table)
-		duckdb := peers.Python(t, filepath.Join("testdata", "same_as_postgres.py"), "s3://"+server.Bucket()+"/tables/pg_"+table.name)
-		duckdb.Env, duckdb.Stdin = append(append(duckdb.Env, server.Env()...), "AWS_ENDPOINT_URL="+server.Endpoint()), strings.NewReader(strings.Join(contents, "\n"))
-		if out, err := duckdb.CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", table.name, err, out)
-		}
+		rows := s.compare(table, "id")
 		records, partitions := s.records(s.topicOf(table))
-		t.Logf("%s: %d rows from %d records in %d partitions", table.name, len(contents)-1, records, partitions)
+		t.Logf("%s: %d rows from %d records in %d partitions", table.name, rows, records, partitions)
 		if table != tables[3] && partitions != 6 {
 			t.Errorf("%s: no keys have moved", table.name)
 		}

@@ -1,7 +1,8 @@
 """Compares a Delta table in S3 with a table of Postgres.
 
-The argument is the address of the table. The first line of the input has the type that each column must have in
-DuckDB, and each other line is a row as to_json writes it.
+The arguments are the address of the table and a unique column. With a third argument, the table may have further
+columns that are always null, as those that were dropped or renamed. The first line of the input has the type that each
+column must have in DuckDB, and each other line is a row as to_json writes it.
 """
 
 import datetime
@@ -48,22 +49,25 @@ def is_same(got, want):
     return got == want
 
 
-def differences(address, types, rows):
+def differences(types, rows, address, unique, *allows_empty):
     table = connect().sql(f"select * from delta_scan('{address}')")
     found = {name: str(kind) for name, kind in zip(table.columns, table.types, strict=True) if name[0] != "_"}
+    if allows_empty:
+        types = found | types
+        rows = [dict.fromkeys(found) | row for row in rows]
     for name in found | types:
         kind = found.get(name, "")
         if types.get(name) not in (kind, kind.partition("(")[0]):
             yield f"column {name} is {kind!r}, want {types.get(name)}"
-    got = table.order("id").to_arrow_table().to_pylist()
-    if [row["id"] for row in got] != [row["id"] for row in rows]:
-        yield f"{len(got)} rows, want {len(rows)}; ids of only one side: { {row['id'] for row in got} ^ {row['id'] for row in rows} }"
+    got = table.order(unique).to_arrow_table().to_pylist()
+    if [row[unique] for row in got] != [row[unique] for row in rows]:
+        yield f"{len(got)} rows, want {len(rows)}; ids of only one side: { {row[unique] for row in got} ^ {row[unique] for row in rows} }"
         return
     for mine, theirs in zip(got, rows, strict=True):
         for name, want in (theirs | {"_rest": None}).items():
             if not is_same(mine.get(name), want):
-                yield f"row {mine['id']}: {name} is {mine.get(name)!r:.100}, want {want!r:.100}"
+                yield f"row {mine[unique]}: {name} is {mine.get(name)!r:.100}, want {want!r:.100}"
 
 
 types, *rows = (json.loads(line, parse_float=decimal.Decimal) for line in sys.stdin)
-sys.exit("\n".join(list(differences(sys.argv[1], types, rows))[:20]) or None)
+sys.exit("\n".join(list(differences(types, rows, *sys.argv[1:]))[:20]) or None)
