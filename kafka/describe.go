@@ -16,6 +16,7 @@ type topicSettings struct {
 	retention time.Duration                // less than 0: forever
 	deletes   segments.Null[time.Duration] // how long a delete is kept after compaction; null if the broker does not tell
 	isCapped  bool                         // retention.bytes removes old records
+	keepsAll  bool                         // the topic is known not to be compacted
 	setsTimes bool                         // the broker gives each record the time of its arrival
 }
 
@@ -34,6 +35,7 @@ func (c *Client) describe(ctx context.Context) topicSettings {
 		switch {
 		case entry.Key == "cleanup.policy":
 			isDeleted = strings.Contains(entry.MaybeValue(), "delete")
+			t.keepsAll = !strings.Contains(entry.MaybeValue(), "compact")
 		case entry.Key == "message.timestamp.type":
 			t.setsTimes = entry.MaybeValue() == "LogAppendTime"
 		case err != nil:
@@ -52,6 +54,10 @@ func (c *Client) describe(ctx context.Context) topicSettings {
 	}
 	return t
 }
+
+// MayCompact reports whether Kafka may have removed records of the topic that later ones with their keys replace. It is true
+// if the broker does not tell.
+func (c *Client) MayCompact(ctx context.Context) bool { return !c.describe(ctx).keepsAll }
 
 // removes reports whether a record of a time is older than the retention.
 func (c topicSettings) removes(t segments.Millis, now time.Time) bool {

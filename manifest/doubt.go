@@ -41,13 +41,14 @@ const (
 	DoubtRejects       DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
 	DoubtOtherSource   DoubtKind = "other_source"      // the topic was filled from two sources
 	DoubtResync        DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
+	DoubtLaterTime     DoubtKind = "later_time"        // rows keep a later event time than their source has for them
 )
 
 // DoubtKinds lists the kinds that this release knows.
 func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
-		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync,
+		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime,
 	}
 }
 
@@ -63,6 +64,10 @@ func (k DoubtKind) Remedy() string {
 		return "run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`"
 	case DoubtFold:
 		return "run `compact rebuild TOPIC`"
+	case DoubtLaterTime:
+		return "set order=position and run " + resync + ", or give the source a new topic"
+	case DoubtResync:
+		return "let the source send what it lacks, if anything, then run " + resync
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput:

@@ -66,8 +66,8 @@ type NewTopic struct {
 	Settings Settings // zero is Defaults
 	Set      []string // changes of Settings, as "retention=30d"
 
-	// Secret is the key of the topic's digests. Zero is a random one. Only tests
-	// that need the same bytes each time set it.
+	// Secret is the key of the topic's digests. Zero is a random one. It is set for a temporary
+	// copy of a topic, and by tests that need the same bytes each time.
 	Secret [segments.SecretBytes]byte
 }
 

@@ -41,5 +41,8 @@ type Hasher struct{ secret [SecretBytes]byte }
 // NewHasher makes digests under secret, which is the topic's own and random.
 func NewHasher(secret [SecretBytes]byte) Hasher { return Hasher{secret} }
 
+// Secret returns the secret, with which another topic gets the same digests.
+func (h Hasher) Secret() [SecretBytes]byte { return h.secret }
+
 // Digest is the digest of key.
 func (h Hasher) Digest(key []byte) Digest { return highwayhash.Sum128(key, h.secret[:]) }

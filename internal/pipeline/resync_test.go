@@ -150,9 +150,7 @@ func TestAResyncDeletesNothingBecauseTheBeginningIsGone(t *testing.T) {
 			w.doubts()
 			w.resync(missing)
 			w.has("t", state)
-			if missing == resync.Keep {
-				w.doubts(manifest.DoubtResync)
-			}
+			w.equal("a doubt about kept rows", w.latest("t").HasDoubt(manifest.DoubtResync), missing == resync.Keep)
 		}
 	}
 }
@@ -168,10 +166,11 @@ func TestErasedKeysStayErasedInAResync(t *testing.T) {
 		}
 		w.put("t/2.csv", "I,b,2")
 		w.sync("t:synced")
+		w.put("t/3.csv", "I,c,3")
 		w.reads("from: s3://in/t/, delete-when: Op=D, key: " + key)
 		for range 2 {
 			w.resync("")
-			w.has("t", "b=2 d=1")
+			w.has("t", "b=2 c=3 d=1")
 		}
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -27,11 +27,17 @@ type Binding struct {
 	Place   string          `json:"place"` // digest of Match.Place
 	Options reading.Options `json:"options,omitempty"`
 
+	// Series is like Place, but the same for places whose names differ only in a date.
+	Series string `json:"series,omitempty"`
+
 	// Former is the Place before this one. If it comes back, two files take turns at one topic.
 	Former string `json:"former,omitempty"`
 
 	// HasOthers says that the topic has rows from other inputs, such as an export that came before the changes.
 	HasOthers bool `json:"has_others,omitzero"`
+
+	// HasOtherKeys says that older rows were read with options that make other keys, and that these options are forgotten.
+	HasOtherKeys bool `json:"has_other_keys,omitzero"`
 
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
@@ -59,7 +65,7 @@ func (r *Rebinding) HasOtherKeys() bool { return slices.ContainsFunc(r.Changed, 
 func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebinding, err error) {
 	way := reading.WayOf(m.Options.Format)
 	way.Schema, way.Registry = m.Options.Schema, m.Options.Registry
-	r.Next = Binding{From: m.From, Place: fmt.Sprintf("%.8x", sha256.Sum256([]byte(m.Place))), Options: reading.OptionsOf(way)}
+	r.Next = Binding{From: m.From, Place: shortDigest(m.Place), Series: shortDigest(dates().ReplaceAllString(m.Place, "")), Options: reading.OptionsOf(way)}
 	if m.Options.Snapshot {
 		r.Next.Options["snapshot"] = jsontext.Value("true")
 	}
@@ -70,7 +76,7 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 		return r, err
 	}
 	if r.text == "" {
-		r.Next.HasOthers = !m.WasSynced
+		r.Next.HasOthers = !m.WasSynced || len(r.Memory.Ways) > 1
 		if m.WasSynced {
 			r.Changed = r.Memory.Lacks(r.Next.Options)
 		}
@@ -80,6 +86,7 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 		return r, fmt.Errorf("the source of topic %q: %w: %v", version.Name, manifest.ErrUnsupported, err)
 	}
 	r.Next.Former, r.Next.HasOthers, r.Next.Unknown = r.Stored.Former, r.Stored.HasOthers, r.Stored.Unknown
+	r.Next.HasOtherKeys = r.Stored.HasOtherKeys
 	if r.HasMoved() {
 		r.Next.Former = r.Stored.Place
 	}
@@ -92,11 +99,14 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	return r, nil
 }
 
-var numbers = regexp.MustCompile(`[0-9]+`)
+var dates = lazy.Regexp(`20\d\d[-/_.]?[01]\d[-/_.:T\d]*`)
+
+func shortDigest(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }
 
 // isOtherSource reports whether the place has changed in more than a date in its name or the folder of the sync file.
 func (r *Rebinding) isOtherSource() bool {
-	return r.HasMoved() && numbers.ReplaceAllString(r.Stored.From, "0") != numbers.ReplaceAllString(r.Next.From, "0")
+	hasSameText := r.Stored.From == r.Next.From && !strings.Contains(r.Next.From, "${")
+	return r.HasMoved() && r.Stored.Series != r.Next.Series && !hasSameText
 }
 
 // Text returns the binding as a topic stores it.
@@ -145,28 +155,49 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 		t.Doubts.Raise(manifest.DoubtOtherSource, "it was filled from %s, and now from %s", r.Stored.From, r.Next.From)
 	}
 	if len(r.Changed) > 0 {
+		r.Next.HasOtherKeys = r.Next.HasOtherKeys || r.HasOtherKeys()
 		t.Doubts.Raise(manifest.DoubtInput, "its older rows were read with another %s", r.ChangedKeys())
 	}
 	t.binding = &bindingChange{was: r.text, now: r.Next.Text()}
 	return nil
 }
 
-// bindingChange has the texts of the binding before and after an import. They can be equal. Nil changes nothing.
+// bindingChange has the texts of the binding before and after an import. They can be equal.
+// It is nil for an import that is no part of a sync.
 type bindingChange struct{ was, now string }
 
 // after returns the binding that a commit behind a version must store, or "". If a cycle with another file has bound the topic
 // meanwhile, the rows of this one must not be added.
 func (c *bindingChange) after(ctx context.Context, m *manifest.Manifest) (string, error) {
-	if c == nil {
-		return "", nil
-	}
-	switch stored, err := m.Binding(ctx); {
-	case err != nil || stored == c.now:
+	stored, err := m.Binding(ctx)
+	if err != nil {
 		return "", err
-	case stored != c.was:
+	}
+	var next string
+	switch {
+	case c == nil:
+		next = withOthers(stored)
+	case stored == c.now || stored == c.was:
+		next = c.now
+	case stored == withOthers(c.now) || stored == withOthers(c.was):
+		next = withOthers(c.now)
+	default:
 		return "", fmt.Errorf("%w: a cycle with another sync file has just read topic %q", manifest.ErrConflict, m.Name)
 	}
-	return c.now, nil
+	if next == stored {
+		return "", nil
+	}
+	return next, nil
+}
+
+// withOthers returns the text of a binding after the topic has got rows from another input.
+func withOthers(text string) string {
+	var b Binding
+	if text == "" || json.Unmarshal([]byte(text), &b) != nil || b.HasOthers {
+		return text
+	}
+	b.HasOthers = true
+	return b.Text()
 }
 
 // keepBinding stores the binding if no commit of the import has done so.

@@ -12,13 +12,14 @@ type Gaps struct {
 	Lost     string // names a lost part for people; "" if nothing is lost that still matters
 	HasHoles bool   // a lost part comes after one that is still there
 
+	IsCompacted bool // only the last record of a key is certain to be there
+
 	// IsUnread reports whether the topic has certainly read nothing of the input with a cursor's name, under any name.
 	// Nil knows of no such input.
 	IsUnread func(source string) bool
 }
 
-// GapFinder is a Source whose first import cannot tell that records are gone, as with files. Other sources raise
-// manifest.DoubtBeginning then.
+// GapFinder is a Source that can lack records without its first import raising manifest.DoubtBeginning.
 type GapFinder interface {
 	Gaps(ctx context.Context, job *Job, m *manifest.Manifest) (Gaps, error)
 }

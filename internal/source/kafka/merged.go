@@ -50,6 +50,10 @@ func (s merged) importThrough(ctx context.Context, to *source.Import, ends map[i
 	return err
 }
 
+func (s merged) Gaps(ctx context.Context, _ *source.Job, _ *manifest.Manifest) (source.Gaps, error) {
+	return source.Gaps{IsCompacted: s.client.MayCompact(ctx)}, nil
+}
+
 func (s merged) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {
 	return dryRun(ctx, s.client, segments.Null[int32]{}, job, to)
 }

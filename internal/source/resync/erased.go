@@ -33,6 +33,9 @@ type sieve struct {
 	verdicts map[place]verdict           // of the first pass
 	isFirst  bool                        // pass
 
+	hasOmitted bool // a row of an erased key
+	isUnsure   bool // such a row may have been sent after the erasure
+
 	hasPositions bool                                 // the records bring their positions
 	moved        map[segments.Digest]manifest.Erasure // for the new keys of erased rows
 }
@@ -69,11 +72,12 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 		return false, nil
 	}
 	at := placeOf(source, rec, index)
-	if isRead, err := s.isRead(ctx, at, rec); err != nil || !isRead {
+	state, err := s.stateOf(ctx, at, rec)
+	if err != nil || state == unread {
 		return false, err
 	}
 	if m.Key == nil {
-		return true, nil
+		return state == read, nil
 	}
 	digest := s.topic.Hasher().Digest(m.Key)
 	erasure, isErased, err := s.version.Erasure(ctx, digest)
@@ -95,6 +99,8 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	if !omits {
 		s.passed[string(m.Key)] = true
 	}
+	s.hasOmitted = s.hasOmitted || omits && m.Value != nil
+	s.isUnsure = s.isUnsure || omits && m.Value != nil && state == behindCursor
 	if s.isFirst {
 		s.verdicts[at] = verdict{erasure, omits}
 	}
@@ -112,23 +118,41 @@ func (s *sieve) lostRows() (n int) {
 	return n
 }
 
-// isRead reports whether the topic may have read a record.
-func (s *sieve) isRead(ctx context.Context, at place, rec *format.Record) (bool, error) {
+// readState says whether the topic has read a record.
+type readState int
+
+const (
+	unread       readState = iota
+	read                   // or it cannot be told
+	behindCursor           // of a file. The record is new, unless the file was rewritten and an old one has moved there.
+)
+
+func readIf(isRead bool) readState {
+	if isRead {
+		return read
+	}
+	return unread
+}
+
+func (s *sieve) stateOf(ctx context.Context, at place, rec *format.Record) (readState, error) {
 	m := s.version
 	switch {
 	case rec.ID.Valid:
-		return !at.id.EntryPosition().After(m.Last), nil
+		return readIf(!at.id.EntryPosition().After(m.Last)), nil
 	case strings.HasPrefix(at.source, "\x00"): // a file of a snapshot; the next cycle decides whether it is a new one
-		return true, nil
+		return read, nil
 	case at.partition >= 0 && m.IsMerged(at.source):
 		merged, _, err := m.MergedSource(ctx, at.source)
-		return at.partition < int64(len(merged.Partitions)) && at.line <= merged.Partitions[at.partition].Next, err
+		return readIf(at.partition < int64(len(merged.Partitions)) && at.line <= merged.Partitions[at.partition].Next), err
 	}
 	known, isKnown, err := m.Source(ctx, m.LogName(at.source))
-	if !isKnown || known.Target() != "" || at.partition > 0 {
-		return s.gaps.IsUnread == nil || !s.gaps.IsUnread(at.source), err
+	switch {
+	case !isKnown || known.Target() != "" || at.partition > 0:
+		return readIf(s.gaps.IsUnread == nil || !s.gaps.IsUnread(at.source)), err
+	case at.line > known.Lines && !rec.Offset.Valid && at.partition < 0:
+		return behindCursor, nil
 	}
-	return at.line <= known.Lines, nil
+	return readIf(at.line <= known.Lines), nil
 }
 
 // heldBy returns the message that an erased key holds in the topic.

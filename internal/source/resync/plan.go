@@ -2,11 +2,14 @@ package resync
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -24,6 +27,49 @@ type plan struct {
 	gaps         source.Gaps
 	rejected     int64
 	keyChange    string // why the scratch topic has deleted its rows at a changed primary key, or ""
+	isRecreated  bool   // the source is a log with another id than the topic has read
+}
+
+// inspect compares what the topic and the scratch topic have read.
+func (p *plan) inspect(ctx context.Context) error {
+	if p.wanted.MaxRead != p.wanted.Last {
+		return fmt.Errorf("%w: the source ends within a transaction; try again when that has ended", ErrRefused)
+	}
+	name := p.base.LogName(p.match.Options.Source)
+	was, _, err := p.base.MergedSource(ctx, name)
+	if err != nil {
+		return err
+	}
+	now, _, err := p.wanted.MergedSource(ctx, name)
+	if err != nil {
+		return err
+	}
+	p.isRecreated = was.ID != "" && now.ID != "" && was.ID != now.ID
+	if p.scratch.sieve.hasPositions {
+		return p.findLostLedgers(ctx)
+	}
+	return nil
+}
+
+// findLostLedgers adds to the gaps the ledgers that the topic has and the source lacks.
+func (p *plan) findLostLedgers(ctx context.Context) error {
+	has, first := make(map[int64]bool), int64(math.MaxInt64)
+	for l, err := range p.wanted.Ledgers(ctx, 0) {
+		if err != nil {
+			return err
+		}
+		has[l.Ledger], first = true, min(first, l.Ledger)
+	}
+	for l, err := range p.base.Ledgers(ctx, 0) {
+		if err != nil {
+			return err
+		}
+		if !has[l.Ledger] {
+			p.gaps.Lost = fmt.Sprint("ledger ", l.Ledger)
+			p.gaps.HasHoles = p.gaps.HasHoles || l.Ledger > first
+		}
+	}
+	return nil
 }
 
 // awaitsSnapshot reports whether rows would be deleted only because their key has changed, and are not sent again yet.
@@ -46,11 +92,30 @@ func (p *plan) incomplete() string {
 	return ""
 }
 
-// mayBeStale reports whether a row of the source may be older or less complete than that of the topic.
-func (p *plan) mayBeStale() bool {
+// risk says why the differences may overwrite rows that are right, or returns "".
+func (p *plan) risk(d ingest.Differences) string {
 	lacksBeginning := p.gaps.Lost != "" || p.wanted.HasDoubt(manifest.DoubtBeginning)
-	needsHistory := !fold.Of(p.base.Settings).IsPlain() || p.wanted.HasDoubt(manifest.DoubtLostValue)
-	return p.gaps.HasHoles || lacksBeginning && needsHistory
+	needsHistory := !fold.Of(p.base.Settings).IsPlain()
+	hasExpired := p.base.ValuesSince != 0
+	switch {
+	case p.gaps.HasHoles:
+		return p.incomplete() + ", so its rows may be older than those of the topic"
+	case hasExpired && d.Added > 0 && !p.match.IsLog && !p.match.Options.Snapshot:
+		return "rows of the topic have expired, and files do not tell which of theirs these were"
+	case d.Changed == 0:
+		return ""
+	case p.wanted.HasDoubt(manifest.DoubtLostValue):
+		return "the source has no value for some unsent columns, which the topic may still have"
+	case p.rejected > 0:
+		return fmt.Sprintf("%d records are rejected, so the rows of the source may be older than those of the topic", p.rejected)
+	case needsHistory && lacksBeginning:
+		return p.incomplete() + ", which the topic's fold needs"
+	case needsHistory && p.gaps.IsCompacted:
+		return "the source may have been compacted, and the topic's fold needs the older records of a key"
+	case needsHistory && hasExpired:
+		return "values of the topic have expired, which the fold would take from the source again"
+	}
+	return ""
 }
 
 // refusal returns an ErrRefused unless the differences are safe, or the user has said what to do.
@@ -59,15 +124,26 @@ func (p *plan) refusal(d ingest.Differences) error {
 		return fmt.Errorf("%w: %s. Let the connector send all rows again with a blocking snapshot, and run this command again when that is complete. "+
 			"An incremental snapshot does not mark its end: add --missing delete after it", ErrRefused, p.keyChange)
 	}
+	// Differences get the positions behind the last one, and only an offloaded ledger is certain to end there.
+	mayGrow := p.scratch.sieve.hasPositions && p.match.Options.Format.Name != format.PulsarOffload
+	if r := p.result; mayGrow && r.Added+r.Changed+r.Deleted > 0 {
+		return fmt.Errorf("%w: the source assigns the positions, so none is free for the differences; give it a new topic", ErrRefused)
+	}
 	if p.Missing != "" {
 		return nil
 	}
 	const choices = "add --missing keep to keep them, or --missing delete to delete them"
 	live := d.Changed + d.Unchanged + d.Deleted + d.Absent
+	goOn := "add --missing keep"
+	if d.Absent > 0 {
+		goOn = fmt.Sprintf("say what becomes of the %d rows that it has no record of: %s", d.Absent, choices)
+	}
 	switch why := p.incomplete(); {
-	case p.gaps.HasHoles || p.mayBeStale() && d.Changed > 0:
-		return fmt.Errorf("%w: %s, so its rows may be older than those of the topic; restore what it lacks. Or take its rows all the same, "+
-			"and say what becomes of the %d rows that it has no record of: %s", ErrRefused, why, d.Absent, choices)
+	case p.mayUnerase():
+		return fmt.Errorf("%w: keys were erased, and the options that made them were reset, so their rows would come back with other keys. "+
+			"To take the rows of the source and erase them again, %s", ErrRefused, goOn)
+	case p.risk(d) != "":
+		return fmt.Errorf("%w: %s; correct the source or let it send a new snapshot. To take its rows all the same, %s", ErrRefused, p.risk(d), goOn)
 	case d.Absent == 0:
 	case why != "":
 		return fmt.Errorf("%w: the source has no record of %d of %d rows, which may be right because %s; restore what it lacks or let it send a new snapshot, or %s",
@@ -81,11 +157,15 @@ func (p *plan) refusal(d ingest.Differences) error {
 	return nil
 }
 
+// mayUnerase reports whether the sieve cannot tell which records had the erased keys.
+func (p *plan) mayUnerase() bool { return p.base.ErasedIn > 0 && p.binding.Stored.HasOtherKeys }
+
 // decide is ingest.ReconcileSettings.Decide.
 func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	keeps := p.Missing == Keep
 	r := &p.result
 	r.Added, r.Changed, r.Unchanged, r.Deleted, r.Kept = d.Added, d.Changed, d.Unchanged, d.Deleted+d.Absent, 0
+	r.Rejected = p.rejected
 	if keeps {
 		r.Deleted, r.Kept = d.Deleted, d.Absent
 	}
@@ -99,12 +179,12 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 
 func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 	next := p.binding.Next
-	next.HasOthers = keepsRows
+	next.HasOthers, next.HasOtherKeys = keepsRows, false
 	t := &manifest.Takeover{
 		From: p.wanted, Sources: []manifest.Source{manifest.BindingSource(next.Text())},
 		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)),
 	}
-	if _, hasFiles := p.match.Source.(source.GapFinder); hasFiles && !keepsRows && !p.match.Options.Snapshot {
+	if !p.match.IsLog && !keepsRows && !p.match.Options.Snapshot {
 		name := cmp.Or(p.match.Options.Source, "files")
 		t.Replaces = []string{name + ":", name + "="} // files that are gone no longer matter
 	}
@@ -116,15 +196,21 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	add := func(reason string, args ...any) {
 		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtResync, Reason: fmt.Sprintf(reason, args...)})
 	}
-	switch {
+	switch sieve := p.scratch.sieve; {
+	case p.mayUnerase():
+		add("a resync may have brought erased rows back with other keys; erase them again")
 	case p.result.Kept > 0:
 		add("a resync has kept %d rows of which the source has no record", p.result.Kept)
-	case p.gaps.HasHoles || p.mayBeStale() && d.Changed > 0:
-		add("a resync has taken the rows of an incomplete source: %s", p.incomplete())
-	case p.binding.HasOtherKeys() && p.scratch.sieve.lostRows() > 0:
-		add("%d rows that the source had sent again after their erasure could not be given new keys; let it send them once more", p.scratch.sieve.lostRows())
-	case d.Ahead > 0:
-		add("%d rows keep a later event time than the source has for them, and ignore changes before that time", d.Ahead)
+	case p.risk(d) != "":
+		add("a resync has taken the rows of the source although %s", p.risk(d))
+	case len(p.binding.Changed) > 0 && sieve.lostRows() > 0:
+		add("%d rows that the source had sent again after their erasure could not be read with the new options", sieve.lostRows())
+	case sieve.isUnsure || sieve.hasOmitted && p.isRecreated:
+		add("a resync has left out rows of erased keys, which the source may have sent after the erasure")
+	}
+	if d.Ahead > 0 {
+		reason := fmt.Sprintf("%d rows keep a later event time than the source has for them, and ignore changes before that time", d.Ahead)
+		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtLaterTime, Reason: reason})
 	}
 	settled = []manifest.DoubtKind{manifest.DoubtResync}
 	if p.result.Kept == 0 && !p.gaps.HasHoles {
@@ -132,13 +218,6 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 			settled = append(settled, known.Kind)
 		}
 	}
-	// If the topic has read the beginning, and the source has a record of each row, the loss of the beginning does not matter.
-	needsBeginning := p.base.HasDoubt(manifest.DoubtBeginning) || p.base.HasDoubt(manifest.DoubtMissedRecords) || d.Absent > 0 && p.result.Kept == 0
-	needsBeginning = needsBeginning || p.awaitsSnapshot(d)
-	for _, found := range p.wanted.Doubts {
-		if found.Kind != manifest.DoubtBeginning || needsBeginning {
-			raised = append(raised, found)
-		}
-	}
-	return settled, raised
+	// That includes a missing beginning: nothing proves that the topic has read the records that are gone.
+	return settled, append(raised, p.wanted.Doubts...)
 }

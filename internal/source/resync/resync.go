@@ -51,6 +51,8 @@ type Result struct {
 	Unchanged int64 `json:"unchanged"`
 	Kept      int64 `json:"kept,omitempty"` // although the source has no record of them
 
+	Rejected int64 `json:"rejected,omitempty"` // records, not keys
+
 	Messages int64 `json:"-"` // that were appended, also by the import that has come first
 }
 
@@ -140,6 +142,9 @@ func (r *run) reconcile(ctx context.Context) error {
 		return err
 	}
 	p := &plan{run: r, base: base, wanted: wanted, binding: &binding, gaps: r.scratch.sieve.gaps, rejected: r.scratch.rejected, keyChange: r.scratch.keyChange}
+	if err := p.inspect(ctx); err != nil {
+		return err
+	}
 	types, err := wanted.DeclaredTypes(ctx)
 	if err != nil {
 		return err
@@ -236,7 +241,7 @@ func (r *run) openScratch(ctx context.Context, sieve *sieve, o source.Options, m
 	if r.DryRun || base.ErasedIn > 0 { // the rejects of erased keys must not come back
 		s.env.RejectsOf.Topic = nil
 	}
-	s.topic, err = manifest.Create(ctx, s.store, manifest.NewTopic{Name: base.Name, Settings: base.Settings}, s.env.Topics)
+	s.topic, err = manifest.Create(ctx, s.store, manifest.NewTopic{Name: base.Name, Settings: base.Settings, Secret: r.topic.Hasher().Secret()}, s.env.Topics)
 	if err == nil {
 		_, err = s.topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: segments.None, Reading: memory}})
 	}

@@ -1,0 +1,137 @@
+package pipeline
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// write replaces an object of the bucket. A | ends a line.
+func (w *world) write(key, text string) {
+	w.ok(w.in.Delete(w.Context(), key))
+	w.ok(w.in.Put(w.Context(), key, strings.NewReader(strings.ReplaceAll(text, "|", "\n"))))
+}
+
+func TestAResyncOfACompactedLogLosesNoOlderFields(t *testing.T) {
+	const unsent = `{"op":"u","after":{"id":1,"v":2,"n":"__debezium_unavailable_value"}}`
+	for keys, values := range map[string][]string{
+		"set: {fold: partial}": {`{"id":1,"n":7}`, `{"id":1,"v":2}`},
+		"value: debezium":      {`{"op":"c","after":{"id":1,"v":1,"n":7}}`, unsent},
+	} {
+		w := newWorld(t, "")
+		b := w.startBroker("BROKER")
+		_, err := b.admin.CreateTopics(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "t")
+		w.ok(err)
+		for _, value := range append(values, values[1]) {
+			w.ok(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte(`{"id":1}`), Value: []byte(value)}).FirstErr())
+		}
+		w.reads("from: kafka://${BROKER}/t, " + keys)
+		w.sync("t:synced")
+		w.resync("")
+		b.Compact()
+		w.fails(Env{Resync: "t"}, resync.ErrRefused, "new snapshot")
+		w.has("t", "1=7")
+	}
+}
+
+func TestAResyncDoesNotHideRecordsThatExpiredUnread(t *testing.T) {
+	w := newWorld(t, "")
+	b := w.startBroker("BROKER")
+	b.create(1, "t")
+	b.send("t", 1, 1)
+	w.reads("from: kafka://${BROKER}/t, value: debezium")
+	w.sync("t:synced")
+	b.send("t", 3, 2)
+	b.send("t", 1, 3)
+	b.expire("t", 4)
+	w.sync("t:failed")
+	w.resync("")
+	w.doubts(manifest.DoubtBeginning)
+}
+
+func TestAnErasedRowDoesNotReturnAfterAReset(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1 I,b,2")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:synced")
+	w.erase("a")
+	w.reads("from: s3://in/t/, key: n, reset-reading: true")
+	w.syncWith(Env{}, "")
+	w.reads("from: s3://in/t/, key: n")
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "keys were erased")
+	w.has("t", "b=2")
+}
+
+func TestAnErasedRowDoesNotReturnFromARewrittenFile(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1 I,b,1")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:synced")
+	w.erase("b")
+	w.put("t/1.csv", "I,c,1 I,a,1 I,b,1")
+	w.resync("")
+	w.has("t", "a=1 c=1")
+	w.doubts(manifest.DoubtResync)
+}
+
+func TestAResyncWaitsForAnOpenTransactionOfTheSource(t *testing.T) {
+	w := newWorld(t, "")
+	w.write("t/1.ndjson", `{"key":"a","value":{"id":"a","n":1,"x":1}}|`)
+	w.reads("from: s3://in/t/")
+	w.sync("t:synced")
+	w.write("t/2.ndjson", `{"key":"b","value":{"id":"b","n":1},"txn":"1,1"}|`)
+	w.reads("from: s3://in/t/, drop: [x]")
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "within a transaction")
+}
+
+func TestAResyncTakesNoPositionsOfTheSource(t *testing.T) {
+	w := newWorld(t, "")
+	w.write("t/1.ndjson", `{"id":"1:0","key":"a","value":{"id":"a","n":1,"x":1}}|`)
+	w.reads("from: s3://in/t/")
+	w.sync("t:synced")
+	w.reads("from: s3://in/t/, drop: [x]")
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "assigns the positions")
+}
+
+func TestAResyncRollsNoRowBackForAReject(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,2026-01-01 U,a,soon")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:synced")
+	w.reads("from: s3://in/t/, key: id, event-time: n, rejects: bad")
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "1 records are rejected")
+	w.has("t", "a=soon")
+}
+
+func TestAResyncKeepsTheRowsOfAnotherImport(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1 I,b,1 I,c,1")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:synced")
+	env := source.Env{Store: w.store, Stdin: strings.NewReader(`{"id":"d","n":1}` + "\n")}
+	var o source.Options
+	o.Files, o.Format.Key = []string{"-"}, "id"
+	w.ok(drivers.Ingest(t.Context(), "t", o, env))
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "other inputs")
+}
+
+func TestAVariableCanNameAnotherSourceOrAnotherDay(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: 's3://in/${NAME}.csv', key: id")
+	cycle := func(name string) {
+		w.variables["NAME"] = name
+		w.put(name+".csv", "I,a,"+name)
+		w.sync("t:synced")
+	}
+	cycle("eu1-2026-01-31")
+	cycle("eu1-2026-02-01")
+	w.doubts()
+	cycle("eu2-2026-02-01")
+	w.doubts(manifest.DoubtOtherSource)
+}
