@@ -134,6 +134,20 @@ func TestAKeyUpdateCarriesUnsentColumnsOver(t *testing.T) {
 	w.wantLostValue("without an old key", true)
 }
 
+func TestAKeyUpdateThatOvertakesChangesOfItsOldKeyIsADoubt(t *testing.T) {
+	const insert = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
+	update, deleted := changeLine("u", 1, `{"doc":"b"}`, 2), changeLine("d", 1, "null", 3)
+	for _, c := range []struct {
+		after   []string
+		isDoubt bool
+	}{{nil, true}, {[]string{update, deleted}, true}, {[]string{deleted}, false}} {
+		w := newWorld(t)
+		w.changes(changeLine("c", 1, `{"doc":"a"}`, 1))
+		w.must(w.as(format.NDJSON, []byte(text(append([]string{insert}, c.after...))), changeEvents))
+		w.wantLostValue(fmt.Sprint(c.after), c.isDoubt)
+	}
+}
+
 func TestWithFoldFirstAnUnsentColumnHasTheValueOfTheLastEvent(t *testing.T) {
 	w := newWorld(t, "fold=first")
 	w.changes(changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":"b"}`, 2))

@@ -36,6 +36,10 @@ type olderRow struct {
 	hasDeleteEvent bool // the segment has deleted the row, so far
 	wasLost        bool // the topic's doubt names the key
 	isLost         bool // the row lacks a value
+
+	// heir is the row of a key update that has taken values from this one before its delete came. The two can be in different
+	// partitions. The values are right only if the delete is the next message of this key.
+	heir *olderRow
 }
 
 // want adds a key, which holds nothing until load.

@@ -162,6 +162,10 @@ func (w *wholeRows) rewrite(ctx context.Context, add func(*segments.Message) err
 
 // apply returns what is stored for a message, and updates the row of its key.
 func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message, from *origin) (stored []segments.Message, err error) {
+	if row.heir != nil {
+		row.heir.isLost = row.heir.isLost || m.Kind != segments.KindTombstone
+		row.heir = nil
+	}
 	var lacking []string
 	if omission := from.omissionOf(&m); omission != nil && m.Kind == segments.KindMessage {
 		if m.Value, lacking, err = w.inherit(ctx, row, &m, omission); err != nil {
@@ -212,6 +216,9 @@ func (w *wholeRows) inherit(ctx context.Context, own *olderRow, m *segments.Mess
 				return nil, nil, err
 			}
 		}
+		if !old.Deletes && old != own {
+			old.heir = own
+		}
 		before = slices.Insert(before, 0, old)
 	}
 	value, lacking = m.Value, omission.Columns
@@ -244,6 +251,11 @@ func (w *wholeRows) overwrite(held *segments.Message, m segments.Message, from *
 
 // lostValues returns which rows lack a value at the end of the segment, and which no longer do.
 func (w *wholeRows) lostValues() (lost manifest.LostValues) {
+	for _, row := range w.older.byKey {
+		if row.heir != nil && !row.heir.Deletes {
+			row.heir.isLost = true
+		}
+	}
 	for _, key := range w.older.keys {
 		switch row := w.older.byKey[key]; {
 		case row.isLost && !row.wasLost:
@@ -252,7 +264,11 @@ func (w *wholeRows) lostValues() (lost manifest.LostValues) {
 			lost.Repaired = append(lost.Repaired, w.topic.Hasher().Digest([]byte(key)))
 		}
 	}
-	if len(lost.Rows) > 0 {
+	switch {
+	case len(lost.Rows) == 0:
+	case w.column == "":
+		lost.Reason = "an update of a primary key came before the last events of the old key, so its unsent columns may have older values"
+	default:
 		lost.Reason = fmt.Sprintf("an update has not sent the column %q, and the topic has no older value for it", w.column)
 	}
 	return lost
