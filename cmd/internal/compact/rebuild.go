@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 func rebuild() program.Command {
@@ -37,7 +38,7 @@ If the command is interrupted, run it again.`,
 			if err != nil {
 				return err
 			}
-			warnOfDoubts(s, t.Name(), result.Doubts)
+			jobs.WarnOfDoubts(s.Log, t.Name(), result.Doubts)
 			return s.Answer(result)
 		},
 	}
