@@ -31,6 +31,7 @@ type differences struct {
 
 	live, same, deletes int64 // keys: with a value in the topic; that stay as they are; that the snapshot lacks
 	updates             int64 // messages before these deletes
+	wanted              int64 // keys of the inputs
 	repeated, erased    int64 // keys: in several inputs; that come back after an erasure
 	older               int64 // rows that would have lost by their event time
 
@@ -116,6 +117,9 @@ func (d *differences) join(ctx context.Context, messages iter.Seq2[segments.Mess
 			} else {
 				held.add(d.rule, &r)
 			}
+		}
+		if want.message.Key != nil {
+			d.wanted++
 		}
 		if isRepeated {
 			d.repeated++

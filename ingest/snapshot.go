@@ -63,9 +63,9 @@ type SnapshotSettings struct {
 	// It is asked before each comparison, and may be nil.
 	CheckCurrent func(context.Context) error
 
-	// CheckRepeated is asked if some keys are in several inputs, which have so many rows together. Its error ends the call.
+	// CheckRepeated is asked if some keys are in several inputs, which have so many different keys together. Its error ends the call.
 	// If it is nil, such keys get a warning.
-	CheckRepeated func(keys, rows int64) error
+	CheckRepeated func(keys, all int64) error
 
 	Unfinished string // name of a part of the export that is still written, or ""; it counts as cut off
 
@@ -351,7 +351,7 @@ func (d *differences) check(ctx context.Context, base *manifest.Manifest) error 
 		return err
 	}
 	if d.repeated > 0 && d.CheckRepeated != nil {
-		if err := d.CheckRepeated(d.repeated, int64(d.count)); err != nil {
+		if err := d.CheckRepeated(d.repeated, d.wanted); err != nil {
 			return err
 		}
 	}

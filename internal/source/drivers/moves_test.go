@@ -307,7 +307,8 @@ func TestAFirstImportOrdersFilesOrSaysThatItCannot(t *testing.T) {
 		{names: []string{"done/2025/12/a.csv", "2026/01/a.csv"}},
 		{names: []string{"full/part-1.csv", "full/part-2.csv", "patch/part-1.csv"}},
 		{names: []string{"09.csv", "0a.csv", "10.csv"}},
-		{names: []string{"new/day-3.csv", "seen/day-1.csv"}, doubts: []manifest.DoubtKind{manifest.DoubtLateFile}},
+		{names: []string{"seen/day-1.csv", "new/day-3.csv"}},
+		{names: []string{"new/3.csv", "seen/1.csv"}, doubts: []manifest.DoubtKind{manifest.DoubtLateFile}},
 	} {
 		inFolders(t, func(f *folder) {
 			var want []string

@@ -12,7 +12,7 @@ import (
 )
 
 // prepare finds out what the new and changed files of a listing are, before any of them is added. Most are simply the next
-// ones. Others were moved (moves.go), are a new full load (reload.go), or come late.
+// ones. Others were moved (moves.go), are a new full load (reload.go), or come late (lanes.go).
 func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 	if s == nil {
 		return nil
@@ -29,9 +29,9 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 	if err != nil {
 		return err
 	}
+	var v *inventory
 	if !areNext {
-		v, err := s.takeInventory(ctx, in.Files)
-		if err != nil {
+		if v, err = s.takeInventory(ctx, in.Files); err != nil {
 			return err
 		}
 		s.raiseMark(s.namesInPlace(v))
@@ -48,8 +48,10 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		}
 		s.findLate(in.Files)
 	}
-	s.findUnordered(slices.DeleteFunc(pending, func(f *File) bool { return s.members[f.ID].isOld }))
-	return nil
+	if err := s.clearParallel(ctx, in.Files, v); err != nil {
+		return err
+	}
+	return s.findUnordered(ctx, slices.DeleteFunc(pending, func(f *File) bool { return s.members[f.ID].isOld }), in.Files)
 }
 
 // pending returns the files that the topic does not have to their ends, and notes which of them it has begun.
@@ -94,7 +96,7 @@ func (s *fileSet) areNext(ctx context.Context, pending []*File) (bool, error) {
 		case m.isOld || m.hasLines:
 		case m.precedes != "" || routeOf(at).isArchived:
 			return false, nil
-		case !s.isIntact && (!areSiblings(mark, at) || f.info != nil && f.stamp <= last.Last.Digest):
+		case !s.isIntact && (!areSiblings(mark, at) || hasOtherWord(mark.Base(), at.Base()) || f.info != nil && f.stamp <= last.Last.Digest):
 			return false, nil // a file is gone, and this one has an unusual name or is older than the mark
 		case !areSiblings(mark, at) && isFiledAway(mark, at):
 			return false, nil
@@ -172,16 +174,21 @@ func (s *fileSet) findLate(files []*File) {
 }
 
 // areOfSameTime reports whether two paths are equal, or differ only in their labels and have a date, as
-// eu/2026-01-05.csv and us/2026-01-05.csv. Such files may come in any order.
+// eu/2026-01-05.csv and us/2026-01-05.csv, or differ in their random ids. Such files may come in any order.
 func areOfSameTime(a, b *File) bool {
+	if group := randomGroupOf(a); group != "" && group == randomGroupOf(b) {
+		_, x := cutRandomID(a.Base())
+		_, y := cutRandomID(b.Base())
+		return x != y || a.ID == b.ID
+	}
 	x, y := routeOf(a), routeOf(b)
-	return a.ID == b.ID || x.rest == y.rest && isoDate.MatchString(x.rest) && !x.isArchived && !y.isArchived
+	return a.ID == b.ID || x.rest == y.rest && isDated(x.rest) && !x.isArchived && !y.isArchived
 }
 
 // findUnordered notes the new files of a folder that may be older than those before them.
-func (s *fileSet) findUnordered(files []*File) {
+func (s *fileSet) findUnordered(ctx context.Context, files, listing []*File) error {
 	if s.root == "" {
-		return // the arguments give the order
+		return nil // the arguments give the order
 	}
 	note := func(f *File, reason string) {
 		m := s.members[f.ID]
@@ -189,11 +196,20 @@ func (s *fileSet) findUnordered(files []*File) {
 		s.members[f.ID] = m
 	}
 	if first, second := contradiction(files); first != nil {
-		note(second, second.Name+" was added after "+first.Name+" because of its folder, but its name is the earlier one")
+		if other, _ := contradiction(listing); other != nil && s.summary.Parallel[laneGroupOf(s.firstName(first))] < parallelAfter {
+			matters, err := s.shareKeys(ctx, files)
+			if err != nil {
+				return err
+			}
+			if matters {
+				note(second, second.Name+" was added after "+first.Name+" because of its folder, but its name is the earlier one")
+			}
+		}
 	}
 	if f, reason := leftOverOfDMS(files, s.reloaded); f != nil {
 		note(f, reason)
 	}
+	return nil
 }
 
 // guarded returns the input of a file, so that its run calls beforeRows.

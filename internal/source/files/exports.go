@@ -45,6 +45,8 @@ type choice struct {
 	waiting     []*File // of later exports
 	waitsFor    string  // what the last of these lacks
 
+	hasReturned bool // the topic has had a later export, which is gone
+
 	doubt, warning string // for the import that applies the export
 }
 
@@ -52,6 +54,8 @@ type choice struct {
 const (
 	detailName    = "name"    // export.name in hexadecimal digits
 	detailWritten = "written" // when the last of its files and markers was written, in nanoseconds
+
+	detailReturned = "returned" // choice.hasReturned; it has no value
 )
 
 // detailOf returns the value of a detail, or "".
@@ -109,7 +113,11 @@ func (j *job) chooseExport(ctx context.Context, m *manifest.Manifest, in Found) 
 		c.details = append(c.details, fmt.Sprint(detailWritten, written.UnixNano()))
 	}
 	if j.Newest {
+		c.hasReturned = slices.Contains(record.Details, detailReturned) && j.exportAs(record, c.files, m).Files == record.Files
 		c.checkNewest(exports, string(nameOfApplied))
+	}
+	if c.hasReturned {
+		c.details = append(c.details, detailReturned)
 	}
 	return c, nil
 }
@@ -123,6 +131,7 @@ func (c *choice) checkNewest(exports []*export, applied string) {
 			c.export = nil // the later one is being written again
 			return
 		}
+		c.hasReturned = true
 		c.warning = fmt.Sprintf("the export %s is gone, so the topic goes back to %s", applied, c.name)
 	}
 	if isoDate.MatchString(c.name) {
@@ -201,9 +210,9 @@ func (j *job) exportsOf(in Found) (exports []*export) {
 
 // checkRepeated is ingest.SnapshotSettings.CheckRepeated for the files of one folder or pattern. The parts of one export share
 // no keys. If many keys are in several files, these are several exports, and together they would never delete a row.
-func (t *target) checkRepeated(keys, rows int64) error {
+func (t *target) checkRepeated(keys, all int64) error {
 	switch {
-	case keys*100 < rows:
+	case keys*100 < all:
 		t.Doubts.Raise(manifest.DoubtInput, "%d keys are in several files of the snapshot, and the last file has won", keys)
 		return nil
 	case t.Newest:

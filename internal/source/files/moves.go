@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -30,8 +31,9 @@ const (
 	moved
 )
 
-// relationOf returns what a new file is, if it has the contents of a known one. at is its stand-in.
-func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished bool) relation {
+// relationOf returns what a new file is, if it has the contents of a known one. at is its stand-in. isNext says that
+// the import reads no other file before it.
+func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished, isNext bool) relation {
 	was := k.delivery.first
 	keepsTime := f.info != nil && k.state.Last.Digest == f.stamp // as in a rename
 	switch {
@@ -46,7 +48,7 @@ func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished bool) relati
 		return deliveredAgain
 	case keepsTime, isFiledAway(was, at), keepsName(was, at) && hasDigit(was.Base()), s.members[f.ID].precedes != "":
 		return moved
-	case was.ID == s.summary.Mark:
+	case was.ID == s.summary.Mark && isNext:
 		return moved // no file came between the two, so the rows would change nothing
 	}
 	return maybeMoved
@@ -55,10 +57,33 @@ func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished bool) relati
 // areSiblings reports whether two paths look like different files of one series.
 func areSiblings(a, b *File) bool {
 	if a.folder() == b.folder() && len(a.ID) == len(b.ID) && path.Ext(a.ID) == path.Ext(b.ID) {
-		return a.ID != b.ID // they are counted with letters, or have random names
+		isRelabeled := hasOtherWord(a.Base(), b.Base()) && slices.Equal(digits.FindAllString(a.ID, -1), digits.FindAllString(b.ID, -1))
+		return a.ID != b.ID && !isRelabeled // they are counted with letters, or have random names
 	}
 	x, y := routeOf(a), routeOf(b)
-	return x.root+x.rest != y.root+y.rest && shapeOf(x.root+x.rest) == shapeOf(y.root+y.rest)
+	shape := func(r route) string {
+		folder, name := path.Split(r.root + r.rest)
+		name, _ = cutRandomID(name)
+		return shapeOf(folder + name)
+	}
+	return x.root+x.rest != y.root+y.rest && shape(x) == shape(y)
+}
+
+// hasOtherWord reports whether two names have their digits in the same places, and differ in a word, as new-1.csv and old-2.csv.
+func hasOtherWord(a, b string) bool {
+	if len(a) != len(b) || !hasDigit(a) {
+		return false
+	}
+	differences := 0
+	for i := range len(a) {
+		switch isDigit := hasDigit(a[i : i+1]); {
+		case isDigit != hasDigit(b[i:i+1]):
+			return false
+		case !isDigit && a[i] != b[i]:
+			differences++
+		}
+	}
+	return differences > 2
 }
 
 // keepsName reports whether the name of a file has that of an earlier one in it, with all its numbers and those of its folders.
@@ -123,7 +148,7 @@ func (s *fileSet) findMoves(ctx context.Context, v *inventory, pending []*File) 
 		}
 		readAhead(ctx, copies)
 		for i, f := range some {
-			found, err := s.recognize(ctx, copies[i], byFirstLine, vanished)
+			found, err := s.recognize(ctx, copies[i], byFirstLine, vanished, f == pending[len(moves)])
 			if err != nil {
 				return nil, err
 			}
@@ -146,7 +171,7 @@ func (s *fileSet) findMoves(ctx context.Context, v *inventory, pending []*File) 
 }
 
 // recognize compares a new file with the known ones that have its first line. If it is none of them, the move is zero.
-func (s *fileSet) recognize(ctx context.Context, f *File, byFirstLine map[manifest.Fingerprint][]*knownFile, vanished map[*delivery]bool) (best move, _ error) {
+func (s *fileSet) recognize(ctx context.Context, f *File, byFirstLine map[manifest.Fingerprint][]*knownFile, vanished map[*delivery]bool, isNext bool) (best move, _ error) {
 	err := s.tally(ctx, f, func(lines *cursor.Tally) error {
 		first, err := lines.First()
 		if err != nil {
@@ -155,7 +180,7 @@ func (s *fileSet) recognize(ctx context.Context, f *File, byFirstLine map[manife
 		var possible []move
 		at := s.standIn(f.resolved)
 		for _, k := range byFirstLine[first] {
-			if r := s.relationOf(f, at, k, vanished[k.delivery]); r != deliveredAgain {
+			if r := s.relationOf(f, at, k, vanished[k.delivery], isNext); r != deliveredAgain {
 				possible = append(possible, move{from: k, relation: r})
 			}
 		}
@@ -192,6 +217,11 @@ func endsComparison(err error) bool { return err == io.EOF || errors.Is(err, ing
 
 // tally opens a file as the import reads it, and lets look follow its lines.
 func (s *fileSet) tally(ctx context.Context, f *File, look func(*cursor.Tally) error) error {
+	return s.lookAt(ctx, f, func(records *format.Reader) error { return look(cursor.NewTally(records)) })
+}
+
+// lookAt opens a file as the import reads it, for a caller that adds nothing.
+func (s *fileSet) lookAt(ctx context.Context, f *File, look func(*format.Reader) error) error {
 	defer func(width int) { s.width = width }(s.width)
 	compared := *f
 	compared.isCounted = true
@@ -206,7 +236,7 @@ func (s *fileSet) tally(ctx context.Context, f *File, look func(*cursor.Tally) e
 		return err
 	}
 	defer records.Close()
-	return look(cursor.NewTally(records))
+	return look(records)
 }
 
 // adopt gives moved files their cursors. Those that have not grown need not be read again.

@@ -6,10 +6,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A later file replaces the rows of an earlier one, so the order of files decides the table. It comes from their paths
-// alone, because copies and uploads do not keep times.
+// wherever these tell it, because copies and uploads do not keep times.
 //
 // Paths are compared folder by folder. That is not enough for a series: files whose paths differ only in their numbers.
 // A series may lack leading zeros, and its older files may have been moved to another folder. So the files of a series
@@ -79,7 +80,31 @@ var (
 
 	// isoDate matches a date that begins with its year, so that such names sort by time.
 	isoDate = regexp.MustCompile(`(^|[^0-9])20[0-9]{2}([-_/.]|/month=)?(0[1-9]|1[0-2])([-_/.]|/day=)?[0-3][0-9]`)
+
+	countedDay = regexp.MustCompile(`(?i)(^|[^a-z])(day|week)[-_]?[0-9]`)
+
+	// randomID matches a UUID that does not begin with a time, with or without its dashes.
+	randomID = regexp.MustCompile(`(?i)[0-9a-f]{8}-?[0-9a-f]{4}-?[0-68-9a-f][0-9a-f]{3}-?[0-9a-f]{4}-?[0-9a-f]{12}`)
 )
+
+// isDated reports whether the numbers of a path are a time, so that they can be compared with those in other folders.
+func isDated(path string) bool { return isoDate.MatchString(path) || countedDay.MatchString(path) }
+
+// cutRandomID returns the part of a name before its random id, and that id. The number of a part is left out too, since it
+// starts again with each id. A name without an id is returned as it is.
+func cutRandomID(name string) (before, id string) {
+	if len(name) < 32 {
+		return name, ""
+	}
+	at := randomID.FindStringIndex(name)
+	if at == nil || !strings.ContainsAny(name[at[0]:at[1]], "abcdefABCDEF") {
+		return name, ""
+	}
+	if strings.HasPrefix(name, "part-") {
+		return "part-", name[at[0]:at[1]]
+	}
+	return name[:at[0]], name[at[0]:at[1]]
+}
 
 // padded gives all numbers of a name the same length.
 func padded(name string) string {
@@ -100,6 +125,64 @@ func sortFiles(files []*File) {
 		return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(len(b.ID), len(a.ID))) // an archived file is the older one
 	})
 	sortSeries(files)
+	rearrange(files, randomGroupOf, sortByTimes)
+}
+
+// randomGroupOf returns what the paths of files have in common that only their random ids tell apart, or "".
+func randomGroupOf(f *File) string {
+	before, id := cutRandomID(f.Base())
+	if id == "" {
+		return ""
+	}
+	return f.home() + before
+}
+
+// sortByTimes orders files with random ids, as Spark writes them with each append. Those with the same id stay together.
+func sortByTimes(files []*File) {
+	ids := make(map[*File]string, len(files))
+	began := make(map[string]time.Time)
+	for _, f := range files {
+		_, id := cutRandomID(f.Base())
+		ids[f] = id
+		if at, isKnown := began[id]; !isKnown || f.modified.Before(at) {
+			began[id] = f.modified
+		}
+	}
+	slices.SortStableFunc(files, func(a, b *File) int {
+		if a.folder() != b.folder() && routeOf(a).isArchived != routeOf(b).isArchived { // a move may have renewed the time
+			if routeOf(a).isArchived {
+				return -1
+			}
+			return 1
+		}
+		return cmp.Or(began[ids[a]].Compare(began[ids[b]]), cmp.Compare(ids[a], ids[b]))
+	})
+}
+
+// inFormerOrder returns the files of a folder or a pattern in the order of release 4eccab7, on which the digests of its
+// exports depend.
+func inFormerOrder(files []*File) (sorted []*File) {
+	files = slices.Clone(files)
+	sortBy(files, func(f *File) string {
+		return strings.ReplaceAll(numberColumn.ReplaceAllStringFunc(f.ID, padded), "/", "\x00")
+	})
+	isLoad := func(f *File) bool { return f.isFullLoad() && strings.HasPrefix(f.Base(), "LOAD") }
+	loads := make(map[string][]*File)
+	for _, f := range files {
+		if isLoad(f) {
+			loads[f.folder()] = append(loads[f.folder()], f)
+		}
+	}
+	for _, f := range files {
+		for folder := range foldersOf(f.ID) {
+			sorted = append(sorted, loads[folder]...)
+			delete(loads, folder)
+		}
+		if !isLoad(f) {
+			sorted = append(sorted, f)
+		}
+	}
+	return sorted
 }
 
 // pathKey orders paths folder by folder, so a/z comes before a.csv. day=9/ comes before day=10/, because the programs that
@@ -152,7 +235,7 @@ func sortSeries(files []*File) {
 // isOneSeries reports whether files of the same shape belong together whatever their labels are. Otherwise each label has
 // a series of its own, as in full/part-1.csv and patch/part-1.csv.
 func isOneSeries(files []*File, routes map[*File]route) bool {
-	if isoDate.MatchString(routes[files[0]].rest) || slices.ContainsFunc(files, func(f *File) bool { return routes[f].isArchived }) {
+	if isDated(routes[files[0]].rest) || slices.ContainsFunc(files, func(f *File) bool { return routes[f].isArchived }) {
 		return true
 	}
 	sizes := make(map[string]int64)
@@ -200,8 +283,8 @@ func ordered(files []*File) []*File {
 	return inOrderOfDMS(files)
 }
 
-// contradiction returns two ordered files whose names say the opposite of their folders, as new/day-3.csv and
-// seen/day-1.csv. Nothing tells which is right. If there are none, it returns nil.
+// contradiction returns two ordered files whose names say the opposite of their folders, as new/3.csv and
+// seen/1.csv. Nothing tells which is right. If there are none, it returns nil.
 func contradiction(files []*File) (first, second *File) {
 	series := make(map[string][]*File)
 	count := make(map[string]int)

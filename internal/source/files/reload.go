@@ -32,6 +32,8 @@ type reload struct {
 	parts   []*File
 	changes []*File // that the topic has read already, and that still come after the load
 	doubt   string  // why the result may be wrong, or ""
+
+	isNew bool // DMS has sent all rows again. Otherwise the load is the old one, with a late or corrected part
 }
 
 func (r *reload) files() []*File { return slices.Concat(r.parts, r.changes) }
@@ -132,6 +134,10 @@ func (s *fileSet) findReload(ctx context.Context, files []*File, v *inventory) (
 			r.parts = slices.DeleteFunc(r.parts, isFiled)
 		}
 		r.replace(files, v, states)
+		r.isNew = r.isNew && begins
+		if !r.isNew && !hasAll {
+			r.doubt = cmp.Or(r.doubt, r.lostChanges())
+		}
 	case has(partNew) && hasChanges && (hasAll || isAllNew):
 		// The load, or a part of it, comes late. All changes are applied again after it.
 		r.changes = slices.DeleteFunc(slices.Clone(files), func(f *File) bool {
@@ -139,7 +145,7 @@ func (s *fileSet) findReload(ctx context.Context, files []*File, v *inventory) (
 		})
 		_, r.doubt = leftOverOfDMS(r.changes, r.parts)
 		if !hasAll {
-			r.doubt = fmt.Sprintf("%s has replaced the rows of change files that are gone, and that may have been newer", r.parts[0].Name)
+			r.doubt = r.lostChanges()
 		}
 	case has(partRewritten) && begins && !hasAll:
 		s.suspectReload(r.parts[0], v)
@@ -153,10 +159,15 @@ func (s *fileSet) findReload(ctx context.Context, files []*File, v *inventory) (
 	return r, s.checkOneTable(ctx, r, v, states)
 }
 
+func (r *reload) lostChanges() string {
+	return fmt.Sprintf("%s has replaced the rows of files that are gone, and that may have been newer", r.parts[0].Name)
+}
+
 // replace completes a reload whose files were written again.
 func (r *reload) replace(files []*File, v *inventory, states map[*File]partState) {
 	first := r.parts[slices.IndexFunc(r.parts, func(f *File) bool { return states[f] != partUntouched })]
 	isCorrection := v.listed[first] != nil && cursor.HasRejects(v.listed[first].cursor)
+	r.isNew = !isCorrection
 	for _, f := range files {
 		k := v.listed[f]
 		if k == nil || k.IsSuperseded || !f.isChangeFile() {
@@ -257,6 +268,9 @@ func (s *fileSet) reloadIfDue(ctx, working context.Context, in Found, v *invento
 	s.width = 0
 	settings := s.snapshotSettings(ctx)
 	settings.AllowMassDelete = true
+	if !r.isNew {
+		settings.FirstRead = beforeAllErasures
+	}
 	settings.CheckRepeated = func(int64, int64) error { return nil }
 	settings.CheckCurrent = func(context.Context) error { return s.checkLoadIsCurrent(ctx, in) }
 	result, err := s.applySnapshot(ctx, working, r.files(), settings, true)

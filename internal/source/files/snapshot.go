@@ -43,6 +43,9 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	}
 	settings := t.snapshotSettings(ctx)
 	settings.Unfinished = c.unfinished
+	if c.hasReturned {
+		settings.FirstRead = beforeAllErasures
+	}
 	settings.CheckCurrent = func(context.Context) error { return t.checkCurrent(ctx, in, c.export) }
 	if len(t.Files) <= 1 { // who names several inputs lets the later ones correct the earlier ones
 		settings.CheckRepeated = t.checkRepeated
@@ -64,6 +67,9 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	_, err = t.applySnapshot(ctx, working, c.files, settings, in.isSet)
 	return err
 }
+
+// beforeAllErasures is the FirstRead of files that are applied again, so that they bring back no erased key.
+var beforeAllErasures = segments.Some(segments.None)
 
 // snapshotSettings returns what all snapshots of an import have in common. Reading ends with ctx.
 func (t *target) snapshotSettings(ctx context.Context) ingest.SnapshotSettings {
@@ -150,15 +156,17 @@ func (j *job) findExport(ctx context.Context, m *manifest.Manifest, files []*Fil
 	return export, export.Files == record.Files && record.Equals(export, m), nil
 }
 
-// exportAs is exportOf with the spelling of paths that fits a record, or else with resolved paths.
+// exportAs is exportOf with the spelling and the order of paths that fit a record, or else with resolved paths.
 func (j *job) exportAs(record manifest.ExportRecord, files []*File, m *manifest.Manifest) manifest.Export {
 	resolved := j.exportOf(files, m, func(f *File) string { return f.resolved })
-	for _, spell := range spellings {
-		if resolved.Files == record.Files || !slices.ContainsFunc(files, func(f *File) bool { return spell(f) != f.resolved }) {
-			continue
-		}
-		if export := j.exportOf(files, m, spell); export.Files == record.Files {
-			return export
+	if record.Files == "" || record.Files == resolved.Files {
+		return resolved
+	}
+	for _, order := range slices.CompactFunc([][]*File{files, inFormerOrder(files)}, slices.Equal) {
+		for _, spell := range spellings {
+			if export := j.exportOf(order, m, spell); export.Files == record.Files {
+				return export
+			}
 		}
 	}
 	return resolved

@@ -32,6 +32,9 @@ type summary struct {
 	// Last is the last entry of the topic when the summary was written. If the topic has more, Mark may be too low.
 	Last string `json:"last,omitempty"`
 
+	// Parallel counts the imports in which the lanes of a group have shared no key; see lanes.go.
+	Parallel map[string]int `json:"parallel,omitempty"`
+
 	SweptAt   time.Time `json:"swept_at,omitzero"`   // of the last search for files that are gone
 	Forgotten string    `json:"forgotten,omitempty"` // the last file in order that a sweep has forgotten, for a resync
 
