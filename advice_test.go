@@ -24,7 +24,7 @@ func TestAdviceNamesOptionsAsTheCallerSetsThem(t *testing.T) {
 		{"a.csv", []string{"{\"id\":1}\n"}, []string{"format=csv"}, `use "format=ndjson"`, "use `format: ndjson`"},
 		{"a.ndjson", []string{"{\"id\":\"" + strings.Repeat("x", 5000) + "\"}\n"}, []string{"max-line=2KiB"}, `"max-line" allows`, "`max-line` allows"},
 		{"a.ndjson", []string{"{\"id\":\"\xe4\"}\n"}, []string{"encoding=utf-8"}, `"encoding=windows-1252"`, "`encoding: windows-1252`"},
-		{"a.csv", []string{"id,name\n1,M\xfcller\n"}, nil, `as in "encoding"`, "as in `encoding`"},
+		{"a.csv", []string{"id,name\n1,M\xfcller\n"}, nil, `as in "encoding=windows-1250"`, "as in `encoding: windows-1250`"},
 	} {
 		ctx, dir := t.Context(), t.TempDir()
 		store := ledgerfold.New(new(mem.Store), manifest.Env{})

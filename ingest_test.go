@@ -19,7 +19,7 @@ func TestATopicIngestsAsTheCommandDoes(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(file, []byte("id,v\n1,a\n2,b\n,c\n3"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := topic.Ingest(ctx, file, "key=id", "source=s", "rejects=bad"); !errors.Is(err, ledgerfold.ErrRejected) || r.Messages != 2 || !r.Waits || len(r.Warnings) != 1 {
+	if r, err := topic.Ingest(ctx, file, "key=id", "source=s", "rejects=bad"); !errors.Is(err, ledgerfold.ErrRejected) || r.Messages != 2 || !r.Waits || len(r.Warnings) != 2 || len(r.Doubts) != 1 {
 		t.Errorf("got %+v, %v", r, err)
 	}
 	if r, err := topic.IngestReader(ctx, strings.NewReader(`{"id":"1","v":"a"}`), "snapshot"); err != nil || r.Messages != 1 || r.Deleted != 1 {
