@@ -61,7 +61,7 @@ func (k DoubtKind) Remedy() string {
 	case DoubtMissedRecords:
 		return "let the source send all rows again unless it still has them, then run " + resync
 	case DoubtOlderRow:
-		return "run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`"
+		return "run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`; if the sync file sets order, change it there too"
 	case DoubtFold:
 		return "run `compact rebuild TOPIC`"
 	case DoubtLaterTime:

@@ -289,7 +289,10 @@ func (t *task) finish() Result {
 	t.store.bypass()
 	r := t.result
 	t.remaining.HasMoved = r.Messages > 0
-	if r.Topic != "" {
+	switch {
+	case t.needs.resync: // no import has followed it, so a source that was failing still is
+		r.Health, r.Doubts = t.health(t.lag.Last(r.Topic, r.Source, t.Topics.Now()))
+	case r.Topic != "":
 		r.Health, r.Doubts = t.health(t.lag.Imported(r.Topic, r.Source, t.Topics.Now(), t.remaining, t.importErr))
 	}
 	if !t.published.IsZero() {

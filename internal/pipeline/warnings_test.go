@@ -160,3 +160,15 @@ func TestWarningsNameTheKeysOfTheFile(t *testing.T) {
 		}
 	}
 }
+
+func TestAResyncThatFailsLeavesTheHealthAsItWas(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	w.put("stock/1.csv", "I,a,1")
+	w.sync("stock:synced")
+	w.ok(w.in.Delete(t.Context(), "stock/1.csv"))
+	w.equal("the health", w.syncWith(Env{Resync: "stock"}, "stock:failed")[0].Health, "ok")
+	w.text = "sources: [{from: s3://in/stock/, key: n}]"
+	w.sync("stock:failed")
+	w.equal("the health", w.syncWith(Env{Resync: "stock"}, "stock:failed")[0].Health, "failing")
+	w.equal("the health after a dry run", w.syncWith(Env{Resync: "stock", DryRun: true}, "stock:failed")[0].Health, "failing")
+}

@@ -58,19 +58,33 @@ func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err er
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := pair{topic, from}
-	was, isKnown := b.sources[p]
-	if !isKnown {
-		was = Source{Topic: p.topic, From: p.from}
-		for _, s := range b.earlier.of(p.topic, now) {
-			if s.From == p.from {
-				was = s
-			}
-		}
-	}
+	was, isKnown := b.known(p, now)
 	s := was.after(now.UTC(), left, err)
 	was.Checked, was.Progress = s.Checked, s.Progress
 	b.sources[p], b.hasNews = s, b.hasNews || !isKnown || left.HasMoved || s != was
 	return s.at(now, StuckAfter)
+}
+
+// Last returns a source as its last import has left it.
+func (b *Board) Last(topic, from string, now time.Time) Source {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s, _ := b.known(pair{topic, from}, now)
+	return s.at(now, StuckAfter)
+}
+
+// known returns what the board, or else an earlier report, has of a source. isOwn says that the board has it.
+func (b *Board) known(p pair, now time.Time) (s Source, isOwn bool) {
+	if s, isOwn = b.sources[p]; isOwn {
+		return s, true
+	}
+	s = Source{Topic: p.topic, From: p.from}
+	for _, earlier := range b.earlier.of(p.topic, now) {
+		if earlier.From == p.from {
+			s = earlier
+		}
+	}
+	return s, false
 }
 
 // Published notes that the table of a topic has got a version.
