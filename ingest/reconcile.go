@@ -34,6 +34,10 @@ type ReconcileSettings struct {
 	// again keeps it if the log has no message of it, since the log lacks the older messages of erased keys.
 	HasOtherKeys bool
 
+	// HadRecord reports whether the source has a record of an erased key, which the log may lack. A key without any is absent
+	// like every other. If it is nil, all erased keys had one.
+	HadRecord func(key []byte) bool
+
 	// ContinuesLedger adds the differences to the last ledger, because later ledgers belong to the source.
 	ContinuesLedger bool
 
@@ -74,7 +78,10 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	defer s.rows.Close()
 	d := &differences{snapshot: s, rule: fold.Of(base.Settings), sorted: s.newSorter(), comparison: &manifest.Comparison{With: base}}
 	defer d.sorted.Close()
-	r := &reconciliation{differenceReader: differenceReader{differences: d, types: s.types}, continuesLedger: settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys}
+	r := &reconciliation{
+		differenceReader: differenceReader{differences: d, types: s.types},
+		continuesLedger:  settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys, hadRecord: settings.HadRecord,
+	}
 	if err := r.read(settings.Wanted); err != nil {
 		return Result{}, err
 	}
@@ -97,6 +104,7 @@ type reconciliation struct {
 	differenceReader
 	continuesLedger bool
 	hasOtherKeys    bool
+	hadRecord       func(key []byte) bool
 
 	counts   Differences
 	decision Decision
@@ -130,7 +138,9 @@ func (r *reconciliation) compare(ctx context.Context, topic, log *side) error {
 		case err != nil:
 			return err
 		case isErased && want.Key == nil:
-			*want = *held
+			if r.hadRecord == nil || r.hadRecord(held.Key) {
+				*want = *held
+			}
 		case isErased && r.rule.Merges():
 			*want = r.rule.Apply(*held, *want)
 		}
@@ -139,7 +149,7 @@ func (r *reconciliation) compare(ctx context.Context, topic, log *side) error {
 	if r.rule.ByEvent() && fold.HasValue(want) {
 		later = fold.Rank(want).Compare(fold.Rank(held))
 	}
-	if later < 0 {
+	if later < 0 && want.EventTime.Valid { // a full load of DMS has no times, and the changes after it have later ones
 		r.counts.Ahead++
 	}
 	key := spill.Key{partRows, log.number}

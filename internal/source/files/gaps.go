@@ -77,9 +77,10 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 		pending = slices.DeleteFunc(pending, (*File).isFullLoad)
 	}
 	gaps.Lost, gaps.HasHoles = s.lostFiles(files, v)
-	if gaps.Lost == "" {
-		gaps.Lost, err = s.lostRows(ctx, pending, v)
+	if gaps.Lost != "" {
+		return gaps, nil
 	}
+	gaps.Lost, err = s.lostRows(ctx, pending, v)
 	return gaps, err
 }
 

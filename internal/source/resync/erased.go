@@ -107,6 +107,12 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	return omits, err
 }
 
+// hasMet reports whether the source has a record of an erased key that the topic has read.
+func (s *sieve) hasMet(key []byte) bool {
+	_, isKnown := s.held[string(key)]
+	return isKnown
+}
+
 // lostRows counts the erased keys that have got a value again, which no single record has. Their rows are missing from
 // the scratch topic.
 func (s *sieve) lostRows() (n int) {

@@ -151,8 +151,8 @@ func (r *run) reconcile(ctx context.Context) error {
 	}
 	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
 		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), Types: &types,
-		HasOtherKeys: binding.HasOtherKeys(),
-		Decide:       p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
+		HasOtherKeys: binding.HasOtherKeys(), HadRecord: r.scratch.sieve.hasMet,
+		Decide: p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})
 	r.result.Messages += added.Messages
 	return err
