@@ -1,0 +1,72 @@
+package changes_test
+
+import (
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold"
+)
+
+// repair does what a cycle has advised, as a user would who reads nothing but that text. It never acknowledges a doubt.
+func (w *world) repair(r ledgerfold.Synced) {
+	var advice string
+	if r.Err != nil {
+		advice = r.Err.Error()
+	} else {
+		advice = r.Doubts[0].Remedy
+	}
+	names := func(text string) bool { return strings.Contains(advice, text) }
+	resends := names("send all rows again") || names("new snapshot")
+	switch {
+	case names("`newest: true`"):
+		w.entry["newest"] = "true"
+	case names("compact rebuild"):
+		if names("order=event_time") {
+			w.order = "event_time"
+			w.cycle(ledgerfold.SyncOptions{})
+		}
+		w.rebuild()
+	case names("--resync"):
+		if resends {
+			w.feed.resend()
+		}
+		w.resync(advice)
+	case names("use a new `source`"):
+		w.entry["source"] = w.newName()
+	case resends:
+		w.feed.resend()
+	default:
+		w.fail("the advice names no remedy: %s", advice)
+	}
+}
+
+func (w *world) rebuild() {
+	_, err := w.topic().Rebuild(w.Context(), ledgerfold.RebuildOptions{})
+	w.tell("rebuild: %v", err)
+	w.must(err)
+}
+
+// resync runs one, perhaps after one that was killed. If it is refused, the source first gets back what it lacks. Then the
+// user knows that it is complete, and may say that the other rows are deleted.
+func (w *world) resync(advice string) {
+	o := ledgerfold.SyncOptions{Resync: "t"}
+	if strings.Contains(advice, "--resync t --missing delete") {
+		o.Missing = "delete"
+	}
+	if w.oneIn(3) {
+		w.kill(o)
+	}
+	r := w.cycle(o)
+	failsWith := func(text string) bool { return r.Err != nil && strings.Contains(r.Err.Error(), text) }
+	if failsWith("`newest: true`") {
+		w.entry["newest"] = "true"
+		r = w.cycle(o)
+	}
+	if failsWith("new snapshot") || failsWith("send all rows again") || failsWith("there are no such files") {
+		w.feed.resend()
+		r = w.cycle(o)
+	}
+	if failsWith("--missing delete") {
+		o.Missing = "delete"
+		w.cycle(o)
+	}
+}
