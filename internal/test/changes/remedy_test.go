@@ -1,17 +1,22 @@
 package changes_test
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/kafka"
 )
 
 // repair does what a cycle has advised, as a user would who reads nothing but that text. It never acknowledges a doubt.
 func (w *world) repair(r ledgerfold.Synced) {
 	var advice string
-	if r.Err != nil {
+	switch {
+	case errors.Is(r.Err, kafka.ErrRemoved):
+		advice = "--resync" // the command adds that to this error as its hint
+	case r.Err != nil:
 		advice = r.Err.Error()
-	} else {
+	default:
 		advice = r.Doubts[0].Remedy
 	}
 	names := func(text string) bool { return strings.Contains(advice, text) }
