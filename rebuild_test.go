@@ -1,6 +1,7 @@
 package ledgerfold_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"testing/fstest"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -80,5 +83,43 @@ func TestTheCycleAfterARebuildComparesTheExportAgain(t *testing.T) {
 	m, err := topic.Get(t.Context(), []byte("1"))
 	if want := `{"id":"1","v":"newer"}`; err != nil || string(m.Value) != want {
 		t.Errorf("got %s, %v, want %s", m.Value, err, want)
+	}
+}
+
+func TestChangeEventsKeepTheirUnsentColumnsWhenFoldPartialEnds(t *testing.T) {
+	f, ctx := rebuiltFolder{t, t.TempDir()}, t.Context()
+	f.must(os.CopyFS(f.dir, fstest.MapFS{"in/1.json": {Data: []byte(`{"op":"c","after":{"id":1,"large":"x"}}` + "\n")}}))
+	const keys = "from: in, format: debezium"
+	f.sync(keys + ", set: {fold: partial}")
+	store, err := ledgerfold.Open(ctx, filepath.Join(f.dir, "store"))
+	f.must(err)
+	topic, err := store.Topic(ctx, "t")
+	f.must(err)
+	var key []byte
+	for m, err := range topic.Latest(ctx) {
+		f.must(err)
+		key = slices.Clone(m.Key)
+	}
+
+	// Release 4eccab7 has stored an update without its unsent column. This one is not compacted yet.
+	f.must(topic.Append(ctx, ledgerfold.Message{Key: key, Value: []byte(`{"id":1,"n":2}`)}))
+	runner := new(jobs.Runner)
+	_, _, err = runner.Set(ctx, topic.Manifest(), []string{"min_lag=1h"})
+	f.must(err)
+	if _, _, err := runner.Set(ctx, topic.Manifest(), []string{"fold=last"}); !errors.Is(err, manifest.ErrSetting) {
+		t.Errorf("while the update cannot be compacted: %v", err)
+	}
+	_, _, err = runner.Set(ctx, topic.Manifest(), []string{"min_lag=0s"})
+	f.must(err)
+	f.sync(keys + ", set: {fold: last}")
+	if _, err := topic.Rebuild(ctx, ledgerfold.RebuildOptions{}); !errors.Is(err, compactor.ErrCannotRebuild) {
+		t.Errorf("the rebuild came to %v", err)
+	}
+	version, err := topic.Manifest().Latest(ctx)
+	f.must(err)
+	m, err := topic.Get(ctx, key)
+	f.must(err)
+	if want := `{"id":1,"n":2,"large":"x"}`; string(m.Value) != want || len(version.Doubts) > 0 || version.Settings.Fold != manifest.FoldLast {
+		t.Errorf("got %s with the doubts %v and fold=%v, want %s", m.Value, version.Doubts, version.Settings.Fold, want)
 	}
 }

@@ -149,11 +149,15 @@ func (s *source) loadExpired(ctx context.Context, since segments.Millis, any boo
 
 // headers yields the headers of the blocks that have any of some rows.
 func (s *source) headers(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[*segments.Rows, error] {
-	var blocks []int
+	return s.file.Scan(ctx, s.blocksWith(rows), segments.Headers)
+}
+
+// blocksWith returns the blocks that have some rows.
+func (s *source) blocksWith(rows *roaring.Bitmap) (blocks []int) {
 	for b, block := range s.file.Blocks() {
 		if rows.IntersectsWithInterval(uint64(block.FirstRow), uint64(block.FirstRow)+uint64(block.Rows)) {
 			blocks = append(blocks, b)
 		}
 	}
-	return s.file.Scan(ctx, blocks, segments.Headers)
+	return blocks
 }

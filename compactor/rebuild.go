@@ -21,6 +21,10 @@ type RebuildOptions struct {
 	// IsChangeStream says that the messages are changes of rows. With order=event_time, a delete without an event time
 	// then counts with the time of the row that it deletes, as if it had been ingested under that order.
 	IsChangeStream bool
+
+	// HasEvents says that the messages are change events, each of which stands for a whole row. The rebuild then refuses
+	// to take columns from a row that fold=partial has completed, and to merge removed fields back into a row.
+	HasEvents bool
 }
 
 // RebuildState is what a rebuild has come to.
@@ -78,7 +82,7 @@ func rebuildTopic(ctx context.Context, t *manifest.Topic, o RebuildOptions) (Reb
 	}
 	var b *rebuild
 	err = r.retry(ctx, func() error {
-		b = &rebuild{run: r, isChangeStream: o.IsChangeStream}
+		b = &rebuild{run: r, options: o}
 		return t.Diagnose(ctx, b.do(ctx))
 	})
 	if err != nil {
@@ -113,7 +117,7 @@ func checkRebuild(m *manifest.Manifest) error {
 // starved by frequent runs.
 type rebuild struct {
 	*run
-	isChangeStream bool
+	options RebuildOptions
 
 	base  *manifest.Manifest  // whose view is replaced; after the commit, the version that has the result
 	draft []*manifest.Segment // in order, without gaps
@@ -135,7 +139,7 @@ func (b *rebuild) do(ctx context.Context) (err error) {
 	}
 	b.state = StateRebuilt
 	b.objects.begin(b.job.ID, "")
-	selected, err := selectMessages(ctx, b.topic, b.base, b.job.Policy, b.isChangeStream)
+	selected, err := selectMessages(ctx, b.topic, b.base, b.job.Policy, b.options)
 	if err != nil {
 		return err
 	}

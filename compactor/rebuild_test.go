@@ -198,6 +198,64 @@ func TestADeleteWithoutATimeHoldsInAChangeStreamAndIsADoubtElsewhere(t *testing.
 	}
 }
 
+func TestTheNullAfterALateDeleteEventDeletesNothingInARebuild(t *testing.T) {
+	w := newWorld(t)
+	w.add("0:0 a=1 event=5\n0:1 a event=2\n0:2 a")
+	w.run()
+	w.Set("order=event_time")
+	r, err := Rebuild(context.Background(), w.Topic.Topic, RebuildOptions{IsChangeStream: true})
+	w.Must(err)
+	w.wantValues("a=1")
+	if len(r.Manifest.Doubts) > 0 {
+		t.Errorf("the topic has the doubts %v", r.Manifest.Doubts)
+	}
+}
+
+func TestARowWithoutATimeThatLosesInARebuildIsADoubt(t *testing.T) {
+	for messages, want := range map[string]bool{
+		"0:0 a=1 event=5\n0:1 a=2":                  true,
+		"0:0 a event=5\n0:1 a=2":                    true,
+		"0:0 a=1\n0:1 a=2 event=5":                  false,
+		"0:0 a=1 event=5\n0:1 a=2\n0:2 a=3 event=5": false,
+	} {
+		w := newWorld(t)
+		w.add(messages)
+		w.run()
+		w.Set("order=event_time")
+		if got := w.rebuild().Manifest.HasDoubt(manifest.DoubtUntimed); got != want {
+			t.Errorf("%q: the topic has a doubt: %v", messages, got)
+		}
+	}
+}
+
+func TestARebuildRefusesToChangeTheColumnsOfChangeEvents(t *testing.T) {
+	const fewer, same = `{"a":2}`, `{"b":2,"a":2}`
+	for _, c := range []struct {
+		was, now, update string
+		isRefused        bool
+		want             string
+	}{
+		{"fold=partial", "fold=last", fewer, true, `k={"a":2,"b":1}`},
+		{"fold=partial", "order=event_time", fewer, true, `k={"a":2,"b":1}`},
+		{"fold=last", "fold=partial", fewer, true, `k={"a":2}`},
+		{"fold=partial", "fold=partial", fewer, false, `k={"a":2,"b":1}`},
+		{"fold=partial", "fold=first", fewer, false, `k={"a":1,"b":1}`},
+		{"fold=last", "order=event_time", fewer, false, `k={"a":2}`},
+		{"fold=partial", "fold=last", same, false, "k=" + same},
+		{"fold=last", "fold=partial", same, false, "k=" + same},
+	} {
+		w := newWorld(t, c.was)
+		w.add(`0:0 k={"a":1,"b":1} event=1`, "1:0 k="+c.update+" event=2")
+		w.run()
+		w.Set("fold=last", c.now)
+		_, err := Rebuild(context.Background(), w.Topic.Topic, RebuildOptions{IsChangeStream: true, HasEvents: true})
+		if errors.Is(err, ErrCannotRebuild) != c.isRefused || err != nil && !c.isRefused {
+			t.Errorf("%+v: got %v", c, err)
+		}
+		w.wantValues(c.want)
+	}
+}
+
 func TestARebuildThatIsKilledAtAnyRequestLeavesOneOfTheTwoViews(t *testing.T) {
 	for killAt, isDone := int64(0), false; !isDone; killAt++ {
 		w := misordered(t)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
@@ -36,7 +37,7 @@ type selection struct {
 	kept   []rowSet       // by place
 
 	dropped  manifest.RowAccount // of the messages that are not kept
-	returned int64               // keys that get an older value back, because their delete has no event time
+	returned int64               // keys that get an earlier state back, because a later message has no event time
 }
 
 // header is what the selection needs of a message.
@@ -46,6 +47,10 @@ type header struct {
 	published segments.Millis
 	isTimed   bool
 	isKeyless bool
+
+	// These are set only if columns are compared; see wholerows.go.
+	isObject bool
+	columns  columnSet
 }
 
 // rowID is a row of an original: its place in the upper half, counted from 1, and the row in the lower half.
@@ -55,14 +60,17 @@ type rowID uint64
 const shownRow rowID = 0
 
 // selectMessages folds the headers of all messages through the horizon of m.
-func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, policy Policy, isChangeStream bool) (*selection, error) {
-	s := &selection{m: m, rule: fold.Of(m.Settings), isChangeStream: isChangeStream, places: make(map[string]int)}
+func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, policy Policy, o RebuildOptions) (*selection, error) {
+	s := &selection{m: m, rule: fold.Of(m.Settings), isChangeStream: o.IsChangeStream, places: make(map[string]int)}
 	var err error
 	if s.expiries, err = loadExpiries(ctx, t, m); err != nil {
 		return nil, err
 	}
-	sorter := &headerSorter{Sorter: spill.NewSorter(policy.withDefaults(new(version)).Memory / 16), topic: t}
+	sorter := &headerSorter{Sorter: spill.NewSorter(policy.withDefaults(new(version)).Memory / 16), topic: t, reads: segments.Headers}
 	defer sorter.Close()
+	if o.HasEvents && mayChangeColumns(m) {
+		sorter.reads = segments.All
+	}
 	for c, err := range m.Compacted(ctx, manifest.All) {
 		if err == nil && c.LiveRows() > 0 {
 			err = sorter.addShown(ctx, c)
@@ -90,7 +98,7 @@ func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest
 
 // keyState is what the messages of one key have come to so far.
 type keyState struct {
-	shown segments.Null[segments.Position] // of its row in the present view
+	shown segments.Null[header] // its row in the present view
 
 	id      rowID // of the message that it holds; 0: none
 	held    header
@@ -98,7 +106,8 @@ type keyState struct {
 	last    segments.Position // of its last message
 	losers  int64
 
-	ignoresDelete bool // a delete without an event time has lost against the held value
+	followsDelete  bool // the last message is a delete with an event time
+	ignoresUntimed bool // a change without an event time has lost against the held message
 }
 
 // foldKeys reads the sorted headers, and selects the messages of one key after the other.
@@ -110,7 +119,9 @@ func (s *selection) foldKeys(ctx context.Context, next spill.Reader) error {
 		var r spill.Record
 		err := next(&r)
 		if err == io.EOF || err == nil && [2]uint64(r.Key[:2]) != key {
-			s.finish(&k, merged)
+			if err := s.finish(&k, merged); err != nil {
+				return err
+			}
 			k, key = keyState{}, [2]uint64(r.Key[:2])
 		}
 		switch id := rowID(r.Key[2]); {
@@ -121,7 +132,7 @@ func (s *selection) foldKeys(ctx context.Context, next spill.Reader) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case id == shownRow:
-			k.shown = segments.Some(decodeHeader(r.Data).at)
+			k.shown = segments.Some(decodeHeader(r.Data))
 		default:
 			if err := s.add(&k, merged, id, decodeHeader(r.Data)); err != nil {
 				return err
@@ -134,15 +145,18 @@ func (s *selection) foldKeys(ctx context.Context, next spill.Reader) error {
 func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h header) error {
 	s.dropped.In++
 	effect := fold.Replace
+	// The null that follows a delete event says no more than the event, and must not win where that has lost.
+	repeatsDelete := h.Deletes && (k.held.Deletes || s.isChangeStream && k.followsDelete)
+	k.followsDelete = h.Deletes && h.isTimed
 	if k.id != 0 {
-		if s.isChangeStream && h.Deletes && !h.isTimed && !k.held.Deletes {
+		if s.isChangeStream && h.Deletes && !h.isTimed && !repeatsDelete {
 			h.Event = k.held.Event
 		}
 		effect = s.rule.Next(k.held.Row, h.Row)
 	}
 
 	// If the view shows an earlier message of the key, then the key has not expired since that one.
-	isProven := k.shown.Valid && !k.shown.V.After(k.last)
+	isProven := k.shown.Valid && !k.shown.V.at.After(k.last)
 	if effect != fold.Replace && !k.held.Deletes && !isProven {
 		hasExpired, err := s.expiries.between(k.last, h.at, k.renewed)
 		if err != nil {
@@ -159,15 +173,18 @@ func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h heade
 	case effect == fold.Keep:
 		k.losers++
 		k.renewed = max(k.renewed, h.published)
-		k.ignoresDelete = k.ignoresDelete || h.Deletes && !h.isTimed && !k.held.Deletes
+		k.ignoresUntimed = k.ignoresUntimed || s.rule.ByEvent() && !h.isTimed && !repeatsDelete
 		return nil
 	case effect == fold.Merge:
 		merged.Add(uint64(k.id))
+		if h.isObject {
+			h.columns = h.columns.with(k.held.columns)
+		}
 	case k.id != 0:
 		k.release(merged)
 		k.losers++
 	}
-	k.id, k.held, k.renewed, k.ignoresDelete = id, h, h.published, false
+	k.id, k.held, k.renewed, k.ignoresUntimed = id, h, h.published, false
 	return nil
 }
 
@@ -187,17 +204,23 @@ func (s *selection) expire(k *keyState, merged *roaring64.Bitmap) {
 }
 
 // finish keeps the messages that a key has come to, unless they have expired.
-func (s *selection) finish(k *keyState, merged *roaring64.Bitmap) {
+func (s *selection) finish(k *keyState, merged *roaring64.Bitmap) error {
+	if k.id == 0 {
+		return nil
+	}
+	if k.shown.Valid {
+		if err := checkColumns(s.rule, &k.shown.V, &k.held); err != nil {
+			return err
+		}
+	}
 	switch {
-	case k.id == 0:
-		return
 	case !k.shown.Valid && k.held.isKeyless && !fold.IsOld(k.renewed, s.m.ValuesSince):
 		s.dropped.KeylessDropped++
 	case !k.shown.Valid && (k.held.Deletes || fold.IsOld(k.renewed, s.m.ValuesSince)):
 		s.expire(k, merged)
 	default:
 		s.keep(k.id)
-		if k.ignoresDelete && k.shown != segments.Some(k.held.at) {
+		if k.ignoresUntimed && (!k.shown.Valid || k.shown.V.at != k.held.at) {
 			s.returned++
 		}
 	}
@@ -212,6 +235,7 @@ func (s *selection) finish(k *keyState, merged *roaring64.Bitmap) {
 	} else {
 		s.dropped.Superseded += k.losers
 	}
+	return nil
 }
 
 func (s *selection) keep(id rowID) {
@@ -233,7 +257,7 @@ func (s *selection) doubts() []manifest.Doubt {
 	if s.returned == 0 {
 		return nil
 	}
-	reason := fmt.Sprintf("a rebuild has given %d deleted keys a value again, because their deletes have no event time", s.returned)
+	reason := fmt.Sprintf("a rebuild has given %d keys an earlier state again, because their later rows or deletes have no event time", s.returned)
 	return []manifest.Doubt{{Kind: manifest.DoubtUntimed, Reason: reason}}
 }
 
@@ -241,6 +265,7 @@ func (s *selection) doubts() []manifest.Doubt {
 type headerSorter struct {
 	*spill.Sorter
 	topic   *manifest.Topic
+	reads   segments.Columns // All if columns are compared
 	encoded []byte
 }
 
@@ -251,7 +276,7 @@ func (s *headerSorter) addShown(ctx context.Context, segment *manifest.Segment) 
 		return err
 	}
 	shown := older.rest()
-	for rows, err := range older.headers(ctx, shown) {
+	for rows, err := range older.file.Scan(ctx, older.blocksWith(shown), s.reads) {
 		if err != nil {
 			return older.failed(err)
 		}
@@ -277,7 +302,7 @@ func (s *headerSorter) addOriginal(ctx context.Context, m *manifest.Manifest, se
 	if original.file, err = s.topic.OpenSegment(ctx, segment); err != nil {
 		return original.failed(err)
 	}
-	for rows, err := range original.file.Scan(ctx, numbers(0, len(original.file.Blocks())), segments.Headers) {
+	for rows, err := range original.file.Scan(ctx, numbers(0, len(original.file.Blocks())), s.reads) {
 		if err != nil {
 			return original.failed(err)
 		}
@@ -299,6 +324,9 @@ func (s *headerSorter) add(rows *segments.Rows, i int, id rowID) error {
 	if h.isKeyless {
 		key = []byte(h.at.String())
 	}
+	if s.reads == segments.All {
+		h.columns, h.isObject = columnsOf(rows.Message(i).Value)
+	}
 	digest := s.topic.Hasher().Digest(key)
 	order := spill.Key{binary.BigEndian.Uint64(digest[:]), binary.BigEndian.Uint64(digest[8:]), uint64(id)}
 	if h.isKeyless {
@@ -310,13 +338,16 @@ func (s *headerSorter) add(rows *segments.Rows, i int, id rowID) error {
 
 func (h *header) append(b []byte) []byte {
 	var flags int64
-	for bit, is := range [...]bool{h.Deletes, h.isTimed, h.isKeyless} {
+	for bit, is := range [...]bool{h.Deletes, h.isTimed, h.isKeyless, h.isObject} {
 		if is {
 			flags |= 1 << bit
 		}
 	}
 	for _, n := range [...]int64{flags, int64(h.Event.Millis), int64(h.Event.Nanos), h.at.Ledger, h.at.Entry, int64(h.at.Batch), int64(h.published)} {
 		b = binary.AppendVarint(b, n)
+	}
+	for _, column := range h.columns {
+		b = binary.LittleEndian.AppendUint32(b, column)
 	}
 	return b
 }
@@ -328,11 +359,16 @@ func decodeHeader(b []byte) header {
 		return n
 	}
 	flags := next()
-	return header{
+	h := header{
 		Row:       fold.Row{Event: segments.Instant{Millis: segments.Millis(next()), Nanos: int32(next())}, Deletes: flags&1 != 0},
 		at:        segments.Position{Ledger: next(), Entry: next(), Batch: int32(next())},
 		published: segments.Millis(next()),
 		isTimed:   flags&2 != 0,
 		isKeyless: flags&4 != 0,
+		isObject:  flags&8 != 0,
 	}
+	for column := range slices.Chunk(b, 4) {
+		h.columns = append(h.columns, binary.LittleEndian.Uint32(column))
+	}
+	return h
 }

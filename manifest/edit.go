@@ -87,6 +87,9 @@ func broken(format string, args ...any) error {
 // topic with compacted rows, it raises DoubtFold.
 type Set struct {
 	Was, Now Settings
+
+	// KeepsRows says that the compacted rows are also right under the new fold, so that no doubt is raised.
+	KeepsRows bool
 }
 
 func (Set) kind() string { return "set" }
@@ -99,7 +102,7 @@ func (e Set) apply(_ context.Context, m *Manifest) error {
 		return err
 	}
 	m.noteFold() // a compaction may be running
-	m.changeSettings(e.Now)
+	m.changeSettings(e.Now, e.KeepsRows)
 	return nil
 }
 

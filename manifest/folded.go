@@ -28,7 +28,7 @@ func (m *Manifest) recordFolded() { m.Folded = Folded{m.Settings.foldText(), m.H
 
 // changeSettings gives m other settings. A new fold or order raises a doubt about the compacted rows, and the return to
 // the one under which they were all compacted settles it.
-func (m *Manifest) changeSettings(next Settings) {
+func (m *Manifest) changeSettings(next Settings, keepsRows bool) {
 	was := m.Settings
 	isChanged := !was.FoldsAs(next) && !m.Horizon.IsNone()
 	if isChanged && m.IsFoldedAsSet() {
@@ -39,7 +39,7 @@ func (m *Manifest) changeSettings(next Settings) {
 	case !isChanged:
 	case m.Folded == Folded{next.foldText(), m.Horizon}:
 		m.Doubts = slices.DeleteFunc(slices.Clone(m.Doubts), func(d Doubt) bool { return d.Kind == DoubtFold })
-	default:
+	case !keepsRows:
 		reason := fmt.Sprintf("the topic was changed from %s to %s after the messages through %s were compacted", was.foldText(), next.foldText(), m.Horizon)
 		m.raise([]Doubt{{Kind: DoubtFold, Reason: reason}})
 	}

@@ -38,5 +38,5 @@ func (j *Runner) rebuild(ctx context.Context, t *manifest.Topic, o RunOptions) (
 	}
 	job, done := j.compaction(t, o)
 	defer done()
-	return compactor.Rebuild(ctx, t, compactor.RebuildOptions{Job: job, IsChangeStream: memory.IsChangeStream()})
+	return compactor.Rebuild(ctx, t, compactor.RebuildOptions{Job: job, IsChangeStream: memory.IsChangeStream(), HasEvents: memory.HasEvents()})
 }

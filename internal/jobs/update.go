@@ -46,7 +46,6 @@ func Changes(s manifest.Settings, assignments []string) (_ manifest.Settings, ch
 // Set changes the settings of a topic. It returns the version that has them, and the assignments that have
 // changed something.
 func (j *Runner) Set(ctx context.Context, t *manifest.Topic, assignments []string) (*manifest.Manifest, []string, error) {
-	ctx = file.WithReserve(ctx) // with a shorter retention, trim frees space
 	var m *manifest.Manifest
 	var changes []string
 	var was manifest.Settings
@@ -61,7 +60,11 @@ func (j *Runner) Set(ctx context.Context, t *manifest.Topic, assignments []strin
 			changes = nil
 			return err
 		}
-		m, err = t.Commit(ctx, manifest.Change{Edit: manifest.Set{Was: m.Settings, Now: next}})
+		edit, err := j.prepareSet(ctx, t, m, next)
+		if err != nil {
+			return err
+		}
+		m, err = t.Commit(file.WithReserve(ctx), manifest.Change{Edit: edit}) // with a shorter retention, trim frees space
 		return err
 	})
 	if err != nil {

@@ -95,7 +95,7 @@ var outcomes = []struct {
 	{compactor.ErrNoTask, Usage, ""},
 	{compactor.ErrNotDone, Retryable, "no data is lost. Run these tasks with `compact task PLAN INDEX`, then run the same command again"},
 	{compactor.ErrVoid, Conflict, "no data is lost: another run compacted the topic, or its settings have changed. Make another plan with `compact plan TOPIC --save`"},
-	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. `compact sync FILE --resync TOPIC` repairs the topic from its source; or ingest the source into a new topic. If the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
+	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. `compact sync FILE --resync TOPIC` repairs the topic from its source; or ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
 	{compactor.ErrQuarantined, Corrupt, "messages before the segment are compacted, and other data is not affected. Restore the object from a backup; the next run continues by itself"},
 
 	{kafka.ErrSettings, Usage, "nothing was done. docs/kafka.md has examples"},

@@ -53,6 +53,15 @@ func IsObject(value []byte) bool {
 	return ok
 }
 
+// Names returns the names of the top-level members of an object, or nil for another value.
+func Names(object []byte) (names [][]byte) {
+	all, _ := membersOf(object)
+	for _, m := range all {
+		names = append(names, m.name)
+	}
+	return names
+}
+
 // HaveSameMembers reports whether two values are objects whose members differ at most in their order.
 func HaveSameMembers(a, b []byte) bool {
 	x, isObject := membersOf(a)

@@ -5,3 +5,6 @@ package reading
 func (m Memory) IsChangeStream() bool {
 	return m.find(func(w Way) bool { return w.hasEvents() || w.deletes() || w.mapsValues() || w.EventTime != "" }) != nil
 }
+
+// HasEvents reports whether some input of the topic had change events of Debezium.
+func (m Memory) HasEvents() bool { return m.find(Way.hasEvents) != nil }

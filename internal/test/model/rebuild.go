@@ -22,7 +22,7 @@ func (t *Topic) NoteExpiry(now time.Time) {
 }
 
 // Rebuild folds all messages through the horizon again, under the current settings. What has expired stays away. In a
-// change stream, a delete without an event time has that of the value before it.
+// change stream, a delete without an event time has that of the value before it, unless it follows a delete that has one.
 func (t *Topic) Rebuild(now time.Time, isChangeStream bool) {
 	byKey := map[string][]*Row{}
 	for _, r := range t.List(View{}) {
@@ -50,7 +50,8 @@ func (t *Topic) refold(rows []*Row, isChangeStream bool) *Row {
 	}
 	for i, r := range rows {
 		hasValue := held != nil && held.Kind != segments.KindTombstone
-		if hasValue && isChangeStream && r.Kind == segments.KindTombstone && !r.EventTime.Valid {
+		followsDelete := i > 0 && rows[i-1].Kind == segments.KindTombstone && rows[i-1].EventTime.Valid
+		if hasValue && isChangeStream && r.Kind == segments.KindTombstone && !r.EventTime.Valid && !followsDelete {
 			timed := *held
 			timed.Position, timed.Kind, timed.Value = r.Position, r.Kind, r.Value
 			held = &timed

@@ -1,15 +1,18 @@
 package model_test
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // addRebuilds puts rebuilds between the steps of some histories. Most of these keep their originals.
@@ -64,11 +67,22 @@ func (w *world) takeRebuild(d dice) {
 		w.reach("refused: a rebuild after a trim")
 		return
 	}
-	must(err)
+	isRefused := errors.Is(err, compactor.ErrCannotRebuild)
+	if !isRefused {
+		must(err)
+	}
 	if state, _ := w.compacted(); state == "compacted" {
 		m, err := w.At(ctx, w.newest().number)
 		must(err)
 		maps.Copy(w.named, testtopic.ObjectsOf(m))
+	}
+	same("a rebuild is refused for the columns of change events", isRefused, !isTrimmed && w.wouldChangeColumns())
+	if isRefused {
+		w.catchUp()
+		if w.t.Settings.Publish {
+			w.takeRun()
+		}
+		return
 	}
 	same("there is nothing to rebuild", result.State == compactor.StateNothingToRebuild, isPlain || isTrimmed || w.t.Horizon.IsNone())
 	same("the doubt about the fold is left", result.Manifest.HasDoubt(manifest.DoubtFold), false)
@@ -79,6 +93,45 @@ func (w *world) takeRebuild(d dice) {
 	if w.t.Settings.Publish {
 		w.published("")
 	}
+}
+
+// wouldChangeColumns reports whether a rebuild would take columns from a change event of a topic that has had fold=partial,
+// or merge others into it.
+func (w *world) wouldChangeColumns() bool {
+	memory, err := reading.Of(ctx, w.Head())
+	must(err)
+	if !memory.HasEvents() || !slices.ContainsFunc(w.versions, func(v *version) bool { return v.Settings.Fold == manifest.FoldPartial }) {
+		return false
+	}
+	values := func(t *model.Topic) map[string]*model.Row {
+		byKey := map[string]*model.Row{}
+		for _, r := range t.List(model.View{Compacted: true}) {
+			if r.Key != nil && r.Kind == segments.KindMessage && !r.Entry().After(t.Horizon) {
+				byKey[string(r.Key)] = r
+			}
+		}
+		return byKey
+	}
+	lacks := func(r, other *model.Row) bool {
+		return slices.ContainsFunc(partial.Names(other.Value), func(name []byte) bool {
+			return !slices.ContainsFunc(partial.Names(r.Value), func(own []byte) bool { return bytes.Equal(own, name) })
+		})
+	}
+	rebuilt := w.t.Clone()
+	rebuilt.Rebuild(w.Now, true)
+	shown := values(w.t)
+	for key, now := range values(rebuilt) {
+		switch was := shown[key]; {
+		case was == nil, was.Position != now.Position && w.t.Settings.Fold != manifest.FoldLast:
+		case w.t.Settings.Fold == manifest.FoldPartial:
+			if lacks(was, now) {
+				return true
+			}
+		case lacks(now, was):
+			return true
+		}
+	}
+	return false
 }
 
 // rebuilt rebuilds the model. hasOneRule says that the fold and the order have never changed.
