@@ -97,6 +97,8 @@ func checkRebuild(m *manifest.Manifest) error {
 	switch {
 	case len(m.Quarantined) > 0:
 		return fmt.Errorf("%w: %s", ErrQuarantined, m.Quarantined[0].Cause)
+	case m.MayUndoResync():
+		return fmt.Errorf("%w: a resync has corrected rows under another fold or order, and the messages that it replaced could win again", ErrCannotRebuild)
 	case !m.RetainedAfter.IsNone() && !m.IsFoldedAsSet():
 		return fmt.Errorf("%w: the originals through %s are trimmed, and under the current fold and order they may give a key another value",
 			ErrCannotRebuild, m.RetainedAfter)

@@ -116,6 +116,9 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if err := m.changeSources(ctx, slices.Concat(e.Sources, records), e.Forget, own); err != nil {
 		return err
 	}
+	if e.Takeover != nil && e.Comparison != nil && m.Last != e.Comparison.With.Last {
+		m.noteResync()
+	}
 	return e.Takeover.apply(ctx, m)
 }
 

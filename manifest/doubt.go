@@ -65,7 +65,7 @@ func (k DoubtKind) Remedy() string {
 	case DoubtFold:
 		return "run `compact rebuild TOPIC`"
 	case DoubtLaterTime:
-		return "set order=position and run " + resync + ", or give the source a new topic"
+		return "give the source a new topic; or, if its rows come in order, set order=position and run " + resync
 	case DoubtResync:
 		return "let the source send what it lacks, if anything, then run " + resync
 	case DoubtUntimed:

@@ -108,6 +108,9 @@ type Manifest struct {
 	// ErasedIn is the last version that an Erase has made, or 0.
 	ErasedIn Version `json:"erased_in,string,omitempty"`
 
+	// ResyncedAs lists the folds and orders under which resyncs have added differences.
+	ResyncedAs []string `json:"resynced_as,omitempty"`
+
 	// RebuiltIn is the last version that a Rebuild has made, or 0.
 	RebuiltIn Version `json:"rebuilt_in,string,omitempty"`
 

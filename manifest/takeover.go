@@ -13,7 +13,7 @@ import (
 // other appends, a cursor can go back.
 type Takeover struct {
 	// From is the version of the other topic. Its sources, and what it remembers of reading them, replace those with the
-	// same names. Records of exports are left out, because they hold only for their own topic.
+	// same names. The topic keeps its own records of exports, because these hold only for one topic.
 	From *Manifest
 
 	// Replaces has prefixes of names. The sources with these are deleted, unless From has them.
@@ -63,8 +63,20 @@ func (e *Takeover) sources(ctx context.Context, m *Manifest) (map[string]Source,
 		if err != nil {
 			return nil, err
 		}
-		if isExport := strings.HasSuffix(s.Name, "=") && s.Last == (Fingerprint{}); isExport || s.Name == typesSource {
+		if s.Name == typesSource {
 			continue
+		}
+		if isExport := strings.HasSuffix(s.Name, "=") && s.Last == (Fingerprint{}); isExport {
+			_, isKnown, err := m.Source(ctx, s.Name)
+			if err != nil {
+				return nil, err
+			}
+			if isKnown {
+				continue
+			}
+			// The topic may have read these files as plain rows. So they count as older than all its erasures.
+			files, _, _ := strings.Cut(s.Origin, " ")
+			s.Origin = files + " #1 ^0"
 		}
 		if s.Log != nil {
 			known, _, err := m.Source(ctx, s.Name)
@@ -106,4 +118,26 @@ func (e *Takeover) takeFeatures(m *Manifest) {
 			m.require(f)
 		}
 	}
+}
+
+// noteResync records that the differences of a resync were added under the current settings.
+func (m *Manifest) noteResync() {
+	if rule := m.ruleName(); !slices.Contains(m.ResyncedAs, rule) {
+		m.ResyncedAs = append(slices.Clip(m.ResyncedAs), rule)
+	}
+}
+
+func (m *Manifest) ruleName() string {
+	order := "position"
+	if m.Settings.EventTimeOrder {
+		order = "event_time"
+	}
+	return cmp.Or(string(m.Settings.Fold), "last") + "/" + order
+}
+
+// MayUndoResync reports whether the current fold and order could let older messages win over the differences of a resync,
+// which were chosen to win under other ones. The last message always wins under the default settings.
+func (m *Manifest) MayUndoResync() bool {
+	isDefault := m.Settings.Fold == FoldLast && !m.Settings.EventTimeOrder
+	return !isDefault && slices.ContainsFunc(m.ResyncedAs, func(rule string) bool { return rule != m.ruleName() })
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -222,7 +223,10 @@ func (f *mapped) keep(key []byte) []byte {
 	return f.keys[from:len(f.keys):len(f.keys)]
 }
 
-func (f *mapped) close() { f.conditions.Report(&f.rules, f.settings.Warn) }
+func (f *mapped) close() { f.conditions.Report(&f.rules, f.settings.Warn, f.settings.doubtInput) }
+
+// doubtInput raises the doubt that the input may have been misread.
+func (s *Settings) doubtInput(reason string) { s.Doubt(manifest.DoubtInput, reason) }
 
 // replace gives a record other messages. Its fingerprint stays that of the messages that it had, so a source can go on
 // with other options.

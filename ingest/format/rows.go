@@ -59,7 +59,7 @@ func (s *Settings) rules() (r mapping.Rules) {
 func newKeyedRows(file rows.File, s *Settings, ahead int, speller *keyspell.Speller) *keyedRows {
 	rules := s.rules()
 	f := &keyedRows{
-		rowErrors: rowErrors{s: s}, types: typeOfValues(file.Types(), &rules), results: mapping.NewReader(file, rules, ahead, s.Warn),
+		rowErrors: rowErrors{s: s}, types: typeOfValues(file.Types(), &rules), results: mapping.NewReader(file, rules, ahead, s.Warn, s.doubtInput),
 		speller: speller, key: keyspell.Key{IsUntyped: s.Name == CSV, IsOfRow: true, Format: s.Name},
 	}
 	if s.Partial {

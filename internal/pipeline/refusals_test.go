@@ -1,11 +1,14 @@
 package pipeline
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
@@ -134,4 +137,58 @@ func TestAVariableCanNameAnotherSourceOrAnotherDay(t *testing.T) {
 	w.doubts()
 	cycle("eu2-2026-02-01")
 	w.doubts(manifest.DoubtOtherSource)
+}
+
+func TestAFileThatBecomesASnapshotBringsNoErasedKeyBack(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1 I,b,1")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:synced")
+	w.erase("b")
+	w.reads("from: s3://in/t/, key: id, snapshot: true")
+	w.resync("")
+	w.has("t", "a=1")
+	w.put("t/1.csv", "I,a,1 I,b,22")
+	w.sync("t:synced")
+	w.has("t", "a=1 b=22")
+}
+
+func TestASecondResyncDoesNotForgetAFileThatIsGone(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1")
+	w.put("t/2.csv", "U,a,2")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:synced")
+	w.ok(w.in.Delete(t.Context(), "t/2.csv"))
+	w.resync(resync.Keep)
+	w.doubts(manifest.DoubtResync)
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "2.csv")
+	w.resync(resync.Delete)
+	w.doubts()
+	w.resync("")
+}
+
+func TestARebuildDoesNotUndoAResync(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1")
+	w.reads("from: s3://in/t/, key: id")
+	w.sync("t:synced")
+	w.reads("from: s3://in/t/, key: id, drop: [n]")
+	w.resync("")
+	w.reads("from: s3://in/t/, key: id, drop: [n], set: {fold: partial}")
+	w.syncWith(Env{}, "")
+	w.doubts(manifest.DoubtFold)
+	_, err := w.runner.Rebuild(t.Context(), w.topic("t"), compactor.Policy{})
+	w.equal(fmt.Sprint(err), errors.Is(err, compactor.ErrCannotRebuild), true)
+	w.resync("")
+	w.has("t", "a=<nil>")
+	w.doubts()
+}
+
+func TestADeleteMarkerInAnotherCaseIsADoubt(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("t/1.csv", "I,a,1 D,a,1")
+	w.reads("from: s3://in/t/, key: id, delete-when: Op=d")
+	w.sync("t:synced")
+	w.doubts(manifest.DoubtInput)
 }

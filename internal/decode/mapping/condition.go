@@ -87,13 +87,14 @@ func (c *ConditionCheck) See(r *Result) {
 	c.otherCase = cmp.Or(c.otherCase, r.otherCase)
 }
 
-// Report warns of what the rows so far have shown, and forgets it.
-func (c *ConditionCheck) Report(rules *Rules, warn func(string)) {
+// Report tells what the rows so far have shown, and forgets it. A missing column is only a warning, because the export that
+// comes before the changes has none.
+func (c *ConditionCheck) Report(rules *Rules, warn, doubt func(string)) {
 	if c.hasRows && !c.hasMarker {
 		warn(rules.NoMarker() + "; the first row has " + List(c.columns))
 	}
 	if c.otherCase != nil && !c.hasDeletes {
-		warn(fmt.Sprintf("the column %q has the value %q in another case; such rows were stored, and delete nothing", c.otherCase.Path, c.otherCase.value))
+		doubt(fmt.Sprintf("the column %q has the value %q in another case; such rows were stored, and delete nothing", c.otherCase.Path, c.otherCase.value))
 	}
 	*c = ConditionCheck{}
 }

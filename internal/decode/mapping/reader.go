@@ -13,6 +13,7 @@ type Reader struct {
 	*rows.Pipeline[Result]
 	rules *Rules
 	warn  func(string)
+	doubt func(reason string)
 
 	notes      int
 	conditions ConditionCheck
@@ -22,9 +23,9 @@ type Reader struct {
 const shownNotes = 10
 
 // NewReader reads a file as rows.NewPipeline does.
-func NewReader(file rows.File, rules Rules, ahead int, warn func(string)) *Reader {
+func NewReader(file rows.File, rules Rules, ahead int, warn, doubt func(string)) *Reader {
 	rules.Key = sorted(rules.Key)
-	return &Reader{rules: &rules, warn: warn, times: newTimeline(&rules), Pipeline: rows.NewPipeline(file, ahead, func() rows.Decoder[Result] {
+	return &Reader{rules: &rules, warn: warn, doubt: doubt, times: newTimeline(&rules), Pipeline: rows.NewPipeline(file, ahead, func() rows.Decoder[Result] {
 		return &mapper{Rules: &rules, times: eventtime.Parser{Format: rules.TimeFormat}}
 	})}
 }
@@ -35,7 +36,7 @@ func (r *Reader) Next() (*Result, error) {
 		result, err := r.Pipeline.Next()
 		if err != nil {
 			if err == io.EOF {
-				r.conditions.Report(r.rules, r.warn)
+				r.conditions.Report(r.rules, r.warn, r.doubt)
 			}
 			return nil, err
 		}

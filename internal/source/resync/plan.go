@@ -87,7 +87,7 @@ func (p *plan) incomplete() string {
 	case p.match.Options.Snapshot:
 		return ""
 	case p.binding.Next.HasOthers || p.binding.HasMoved():
-		return "the topic was also filled from other inputs"
+		return "the topic also has rows from other inputs, or from a resync that kept them"
 	}
 	return ""
 }
@@ -157,6 +157,15 @@ func (p *plan) refusal(d ingest.Differences) error {
 	return nil
 }
 
+// hasHoles reports whether records are missing in the middle of the source. They no longer count once the user has said
+// that the source is the whole truth.
+func (p *plan) hasHoles() bool { return p.gaps.HasHoles && p.Missing != Delete }
+
+// becomesSnapshot reports whether files that were read as plain rows are exports from now on.
+func (p *plan) becomesSnapshot() bool {
+	return p.match.Options.Snapshot && slices.Contains(p.binding.Changed, "snapshot")
+}
+
 // mayUnerase reports whether the sieve cannot tell which records had the erased keys.
 func (p *plan) mayUnerase() bool { return p.base.ErasedIn > 0 && p.binding.Stored.HasOtherKeys }
 
@@ -184,7 +193,7 @@ func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 		From: p.wanted, Sources: []manifest.Source{manifest.BindingSource(next.Text())},
 		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)),
 	}
-	if !p.match.IsLog && !keepsRows && !p.match.Options.Snapshot {
+	if !p.match.IsLog && !keepsRows && !p.hasHoles() && !p.match.Options.Snapshot {
 		name := cmp.Or(p.match.Options.Source, "files")
 		t.Replaces = []string{name + ":", name + "="} // files that are gone no longer matter
 	}
@@ -201,11 +210,12 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		add("a resync may have brought erased rows back with other keys; erase them again")
 	case p.result.Kept > 0:
 		add("a resync has kept %d rows of which the source has no record", p.result.Kept)
+	case p.gaps.HasHoles && p.Missing == Delete:
 	case p.risk(d) != "":
 		add("a resync has taken the rows of the source although %s", p.risk(d))
 	case len(p.binding.Changed) > 0 && sieve.lostRows() > 0:
 		add("%d rows that the source had sent again after their erasure could not be read with the new options", sieve.lostRows())
-	case sieve.isUnsure || sieve.hasOmitted && p.isRecreated:
+	case sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot()):
 		add("a resync has left out rows of erased keys, which the source may have sent after the erasure")
 	}
 	if d.Ahead > 0 {
@@ -213,7 +223,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtLaterTime, Reason: reason})
 	}
 	settled = []manifest.DoubtKind{manifest.DoubtResync}
-	if p.result.Kept == 0 && !p.gaps.HasHoles {
+	if p.result.Kept == 0 && !p.hasHoles() {
 		for _, known := range p.base.Doubts {
 			settled = append(settled, known.Kind)
 		}
