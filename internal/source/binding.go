@@ -90,8 +90,10 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	if r.HasMoved() {
 		r.Next.Former = r.Stored.Place
 	}
-	if !r.isOtherSource() { // another source may need other options
-		r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
+	r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
+	if r.isOtherSource() { // another source may need other options, but its rows must have the same keys
+		hasKeys := r.Stored.Options["key"] != nil && r.Next.Options["key"] != nil
+		r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return name != "key" || !hasKeys })
 	}
 	if m.Options.Snapshot { // the ordinary import applies the export again, as it is written now
 		r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return reading.IsSyntax(name) && r.Next.Options[name] != nil })
