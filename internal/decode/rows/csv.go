@@ -23,6 +23,7 @@ type CSV struct {
 	Wanted          []string // columns that the header should have
 	HasKey          bool     // rows have keys, so an empty row, a repeated header and a total are no rows
 	IsFirstOptional bool     // a file without a header may lack the first of Columns
+	IsFullLoad      bool     // with IsFirstOptional: a first cell that is no operation belongs to the second of Columns
 	Warn            func(string)
 	Unsure          func(string) // is told by OpenCSV why it may have taken the wrong line for the header; may be nil
 
@@ -141,11 +142,15 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 	return false
 }
 
+const appendColumn = "if a column was added to the table, append its name to {columns}"
+
 func (t *table) wrongWidth(cells int) error {
 	switch {
 	case t.isNarrowed:
 		return option.Errorf("it has %d cells, fewer than the files before it, and {columns} names %d; if a column was dropped, "+
-			"the cells cannot be named: let the source write headers and load the table again", cells, len(t.columns))
+			"the cells cannot be named: let the source write headers and load the table again. If the file is from before the last full load, remove it", cells, len(t.columns))
+	case cells > len(t.columns) && t.IsFirstOptional && t.HeaderLine == 0:
+		return option.Errorf("it has %d cells, and {columns} names %d; "+appendColumn, cells, len(t.columns))
 	case len(t.Columns) > 0:
 		return option.Errorf("it has %d cells, and {columns} names %d", cells, len(t.columns))
 	case len(t.columns) == 1:

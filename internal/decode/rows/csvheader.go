@@ -209,6 +209,10 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 		}
 	} else {
 		f.header = []byte(strings.Join(names, string(f.delimiter)))
+		if f.hasValuesForOperations(h) {
+			return errorAt(h.line, "the rows of this full load do not begin with an operation for %.64q, so they have %d columns, and {columns} names only %d others; "+appendColumn,
+				names[0], len(h.cells), len(names)-1)
+		}
 		lacking = f.lackingColumns(h)
 		if f.lacksOperation(h, lacking) {
 			f.Warn(fmt.Sprintf("the rows have one cell less than --columns names, and are read without %q, as a full load of AWS DMS", names[0]))
@@ -255,6 +259,27 @@ func (f *csvFile) hasRivalHeader() bool {
 
 // isOperation reports whether a cell has the letter with which a change file begins its rows.
 func isOperation(c cell) bool { return slices.Contains([]string{"I", "U", "D"}, string(c.text)) }
+
+// hasValuesForOperations reports whether a full load has a cell for each of Columns although most of its first rows lack the
+// operation. Then the table has got a column, and each cell would be read under the name of the one before it.
+func (f *csvFile) hasValuesForOperations(h *candidate) bool {
+	if !f.IsFullLoad || !f.IsFirstOptional || h.err != nil || len(h.cells) < len(f.Columns) {
+		return false
+	}
+	var r record
+	rows, values := 0, 0
+	for text := f.rest[:min(len(f.rest), max(h.size, chunkBytes/2))]; rows < sampleRows && len(text) > 0; text = text[r.size:] {
+		f.read(&r, text)
+		if r.isBlank() || r.err != nil || len(r.cells) < len(f.Columns) || strings.EqualFold(string(r.cells[0].text), f.Columns[0]) {
+			continue
+		}
+		rows++
+		if first := r.cells[0]; !isOperation(first) && !first.isBlank() && !strings.EqualFold(string(first.text), "insert") {
+			values++
+		}
+	}
+	return values > 0 && 2*values >= rows
+}
 
 // lackingColumns returns how many of the last Columns a file without a header may lack, because they were added later.
 // Later rows of the file can have them.

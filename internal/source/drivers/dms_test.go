@@ -3,12 +3,15 @@ package drivers
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 const (
@@ -203,4 +206,66 @@ func TestFilesFromBeforeANewColumnAreRead(t *testing.T) {
 			f.refuses("fewer than the files before it", f.from, f.options...)
 		}, "delete-when=Op=D", "columns=Op,id,v,note")
 	}
+}
+
+func TestAFullLoadWithANewColumnStopsUntilItIsNamed(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		narrow := append(slices.Clone(f.options), "columns=Op,id,v")
+		f.put(load1, "1,a|2,b|", change1, "U,1,A|")
+		f.add(f.from, narrow...)
+		f.put(change2, "U,1,A,x|")
+		f.refuses("append its name to --columns", f.from, narrow...)
+		f.remove(change1, change2)
+		f.put(load1, "1,A,x|2,b,y|")
+		f.refuses("append its name to --columns", f.from, narrow...)
+		f.fresh().refuses("append its name to --columns", f.from, narrow...)
+		f.shows("1=A 2=b")
+		f.options = append(f.options, "columns=Op,id,v,n")
+		f.cycle("1=A,n:x 2=b,n:y")
+	}, "delete-when=Op=D")
+}
+
+func TestAnEmptyTopicThatRemembersColumnsReadsNarrowFiles(t *testing.T) {
+	t.Parallel()
+	inFolders(t, func(f *folder) {
+		f.put(load1, "1,a|", change1, "I,2,b,x|")
+		f.cycle("1=a 2=b,n:x")
+		memory, err := reading.Of(t.Context(), f.latest())
+		f.ok(err)
+		remembered, err := memory.ForResync(nil, nil)
+		f.ok(err)
+		scratch := f.fresh()
+		topic, err := scratch.env.OpenTopic(t.Context(), "t", false)
+		f.ok(err)
+		_, err = topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: segments.None, Reading: remembered}})
+		f.ok(err)
+		scratch.cycle("1=a 2=b,n:x")
+	}, "delete-when=Op=D", "columns=Op,id,v,n")
+}
+
+func TestFilesThatAreLeftFromAnEarlierLoadStopAResyncUntilTheyAreRemoved(t *testing.T) {
+	t.Parallel()
+	const load3 = "LOAD00000003.csv"
+	inDMS(t, func(f *folder) {
+		f.put(load1, "1,a|", load2, "2,b|", load3, "3,c|")
+		f.cycle("1=a 2=b 3=c")
+		f.clock = f.clock.Add(24 * time.Hour)
+		f.put(load1, "1,x|")
+		f.lacks("is older than the last full load", true)
+		for _, topic := range []*folder{f, f.fresh()} {
+			topic.cycle("1=x 2=b 3=c", manifest.DoubtLateFile)
+			topic.lacks(load2, true)
+		}
+		f.remove(load2, load3)
+		f.lacks("", false)
+	})
+	inDMS(t, func(f *folder) {
+		f.put(change1, "U,1,old|", change2, "U,1,older|")
+		f.clock = f.clock.Add(24 * time.Hour)
+		f.put(load1, "1,new|")
+		f.cycle("1=older", manifest.DoubtLateFile)
+		f.remove(change1, change2)
+		f.lacks("", false)
+	})
 }

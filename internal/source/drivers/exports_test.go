@@ -3,7 +3,6 @@ package drivers
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -97,11 +96,43 @@ func TestTheLastCompleteExportCounts(t *testing.T) {
 
 func TestExportsWhoseNamesDoNotSortByTimeAreADoubt(t *testing.T) {
 	t.Parallel()
-	inFolders(t, func(f *folder) {
-		f.put("31-12-2025.csv", "id,v|1,old|")
-		f.cycle("1=old")
-		f.clock = f.clock.Add(24 * time.Hour)
-		f.put("01-01-2026.csv", "id,v|1,new|")
-		f.cycle("1=old", manifest.DoubtInput)
-	}, "newest")
+	for _, names := range [][2]string{
+		{"Nov_30.csv", "Dec_01.csv"}, {"31-12-25.csv", "01-01-26.csv"}, {"export.csv", "export-2026-12-02.csv"},
+		{"export_2026-12-01.csv", "customers_2026-12-02.csv"}, {"c_2026-12-01.csv", "C_2026-12-02.csv"},
+		{"c_2026-12-01.csv", "c_2026-12-01 (1).csv"}, {"2026-12-01_9am.csv", "2026-12-01_3pm.csv"}, {"2026-12-01_10am.csv", "2026-12-01_03pm.csv"},
+	} {
+		t.Run(names[1], func(t *testing.T) {
+			inFolders(t, func(f *folder) {
+				f.put(names[0], "id,v|1,old|")
+				f.cycle("1=old")
+				f.put(names[1], "id,v|1,new|")
+				f.cycle("1=old", manifest.DoubtInput)
+				f.remove(names[0])
+				f.fresh().cycle("1=new")
+			}, "newest")
+		})
+	}
+}
+
+func TestExportsWhoseNamesTellTheirOrderAreNoDoubt(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][2]string{
+		{"31-12-2025.csv", "01-01-2026.csv"}, {"2026-12-01_v1.csv", "2026-12-01_v2.csv"},
+		{"2026-12-01T10-59-59.csv", "2026-12-01T11-00-00.csv"}, {"2026-12-01-part0.csv", "2026-12-02-part0.csv"},
+	} {
+		inFolders(t, func(f *folder) {
+			f.put(names[0], "id,v|1,old|", names[1], "id,v|1,new|")
+			f.cycle("1=new")
+		}, "newest")
+	}
+}
+
+func TestAnExportThatMayBeOnlyAPartIsADoubt(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][2]string{{"2026-12-01-part0.csv", "2026-12-01-part1.csv"}, {"2026-12-01-eu.csv", "2026-12-01-us.csv"}} {
+		inFolders(t, func(f *folder) {
+			f.put(names[0], "id,v|1,a|", names[1], "id,v|2,b|")
+			f.cycle("2=b", manifest.DoubtInput)
+		}, "newest")
+	}
 }

@@ -405,3 +405,46 @@ func TestAFolderThatBehavesWellIsRightAndNeverSuspect(t *testing.T) {
 		})
 	}
 }
+
+func TestDatesThatEndWithTheirYearsAreReadInTheirOrder(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][]string{
+		{"30-11-2026.csv", "01-12-2026.csv", "31-12-2026.csv", "01-01-2027.csv"},
+		{"c_30.11.2026.csv", "c_1.12.2026.csv", "c_10.12.2026.csv"},
+		{"11-30-2026.csv", "12-01-2026.csv", "01-01-2027.csv"},
+	} {
+		inFolders(t, func(f *folder) {
+			for i, name := range names {
+				f.put(name, fmt.Sprintf("id,v|1,%d|", i))
+				f.cycle(fmt.Sprint("1=", i))
+			}
+			f.copy(names[0], names[0])
+			f.lacks("", false)
+			f.fresh().cycle(fmt.Sprint("1=", len(names)-1))
+		})
+	}
+}
+
+func TestNamesThatDoNotSortByTimeAreDoubtedIfTheirOrderMatters(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][2]string{
+		{"part-f3a9.csv", "part-ab7c.csv"}, {"30-Nov.csv", "01-Dec.csv"}, {"30-11-26.csv", "01-12-26.csv"},
+		{"30112026.csv", "01122026.csv"}, {"05-01-2026.csv", "03-02-2026.csv"},
+	} {
+		t.Run(names[0], func(t *testing.T) {
+			inFolders(t, func(f *folder) {
+				f.put(names[0], "id,v|1,old|")
+				f.cycle("1=old")
+				f.put(names[1], "id,v|1,new|")
+				f.cycle("1=new", manifest.DoubtLateFile)
+				f.lacks(names[1], true)
+				f.fresh().cycle("1=old", manifest.DoubtLateFile)
+
+				f.put(names[1], "id,v|2,new|")
+				other := f.fresh()
+				other.cycle("1=old 2=new")
+				other.lacks("", false)
+			})
+		})
+	}
+}

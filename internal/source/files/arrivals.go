@@ -206,10 +206,19 @@ func (s *fileSet) findUnordered(ctx context.Context, files, listing []*File) err
 			}
 		}
 	}
-	if f, reason := leftOverOfDMS(files, s.reloaded); f != nil {
-		note(f, reason)
+	for i, left := range leftOversOfDMS(files, s.reloaded) {
+		if i == 0 {
+			note(left.file, left.reason)
+		}
+		m := s.members[left.file.ID]
+		m.IsLeftOver = left.isOlder
+		s.members[left.file.ID] = m
 	}
-	return nil
+	f, reason, err := s.findMisordered(ctx, files)
+	if f != nil {
+		note(f, reason+"; give the files names that sort by time")
+	}
+	return err
 }
 
 // guarded returns the input of a file, so that its run calls beforeRows.

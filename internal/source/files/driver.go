@@ -202,7 +202,7 @@ func (j *job) readFirstRow(ctx context.Context, f *File) error {
 	}
 	defer in.Close()
 	s := j.formatOf(ctx, f)
-	s.Partial, s.MayBeNarrow = true, new(target).mayBeNarrow(f)
+	s.Partial, s.IsFullLoad, s.MayBeNarrow = true, f.isFullLoad(), new(target).mayBeNarrow(f)
 	records, err := format.Open(in, s)
 	if err != nil {
 		return err

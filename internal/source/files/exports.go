@@ -125,7 +125,7 @@ func (j *job) chooseExport(ctx context.Context, m *manifest.Manifest, in Found) 
 // checkNewest looks for signs that the chosen export is not the newest one. applied is the name of the one that the topic has.
 func (c *choice) checkNewest(exports []*export, applied string) {
 	c.details = append(c.details, detailName+hex.EncodeToString([]byte(c.name)))
-	pair := []*File{{ID: "/" + applied, Depth: strings.Count(applied, "/")}, {ID: "/" + c.name, Depth: strings.Count(c.name, "/")}}
+	pair := []*File{exportPath(applied), exportPath(c.name)}
 	if applied != "" && applied != c.name && shapeOf(applied) == shapeOf(c.name) && ordered(pair)[0].ID == "/"+c.name {
 		if len(c.waiting) > 0 {
 			c.export = nil // the later one is being written again
@@ -134,15 +134,60 @@ func (c *choice) checkNewest(exports []*export, applied string) {
 		c.hasReturned = true
 		c.warning = fmt.Sprintf("the export %s is gone, so the topic goes back to %s", applied, c.name)
 	}
-	if isoDate.MatchString(c.name) {
-		return
+	var rival *export // the one that was written last, so that each new one raises the doubt again
+	for _, e := range exports[:slices.Index(exports, c.export)] {
+		if doubt := c.doubtAbout(e); doubt != "" && (rival == nil || !e.modified().Before(rival.modified())) {
+			rival, c.doubt = e, doubt
+		}
 	}
-	// Names such as 31-12-2025 or monday do not sort by time.
-	last := slices.MaxFunc(exports[:slices.Index(exports, c.export)+1], func(a, b *export) int { return a.modified().Compare(b.modified()) })
-	if last.modified().Sub(c.modified()) > copyTime {
-		c.doubt = fmt.Sprintf("%s is the last export by its name, but %s was written later; give exports names that sort by time", c.name, last.name)
-		c.details = append(c.details, "later"+hex.EncodeToString([]byte(last.name)))
+	if rival != nil {
+		c.details = append(c.details, "later"+hex.EncodeToString([]byte(rival.name)))
 	}
+}
+
+// exportPath returns a stand-in for the name of an export.
+func exportPath(name string) *File { return &File{ID: "/" + name, Depth: strings.Count(name, "/")} }
+
+var (
+	partWord     = regexp.MustCompile(`(?i)(?:^|[^a-z])(?:part|chunk|shard|slice)[-_]?[0-9]+`)
+	revisionWord = regexp.MustCompile(`(?i)(^|[^a-z])((v|rev|run|version)[-_]?[0-9]|corr|fix|final)|\([0-9]+\)`)
+)
+
+// partsTime is how close together two files of one date are written if they may be parts of one export.
+const partsTime = 5 * time.Minute
+
+// doubtAbout says why an export may not replace one that sorts before it, or returns "".
+func (e *export) doubtAbout(other *export) string {
+	path, otherPath := exportPath(e.name), exportPath(other.name)
+	name, otherName := routeOf(path).rest, routeOf(otherPath).rest
+	lead := e.modified().Sub(other.modified())
+	areDated := moment.MatchString(name) && moment.MatchString(otherName)
+	areFiles := !strings.HasSuffix(e.name, "/") && !strings.HasSuffix(other.name, "/")
+	var mayBeNewer, mayBePart bool
+	switch {
+	case routeOf(otherPath).isArchived && !routeOf(path).isArchived: // a move may have renewed its time
+	case areFiles && name != otherName && partWord.ReplaceAllString(name, "") == partWord.ReplaceAllString(otherName, ""):
+		mayBePart = true
+	case areUnsortable(otherName, name):
+		mayBeNewer = lead <= 0
+	case shapeOf(name) == shapeOf(otherName) && yearFirst([]string{otherName, name}) != nil:
+	case areDated && isDatedBefore(otherPath, path):
+	case areDated && isDatedBefore(path, otherPath):
+		mayBeNewer = true
+	case areDated:
+		mayBeNewer, mayBePart = lead < 0, lead < partsTime && !revisionWord.MatchString(name)
+	case shapeOf(e.name) != shapeOf(other.name):
+		mayBeNewer = lead < 0
+	default:
+		mayBeNewer = lead < -copyTime
+	}
+	switch {
+	case mayBeNewer:
+		return fmt.Sprintf("%s is the last export by its name, but %s may be newer; remove the older one, and give exports names that sort by time", e.name, other.name)
+	case mayBePart:
+		return fmt.Sprintf("%s was taken for a whole export, but %s may be another part of it; put the parts of each export into a folder of their own", e.name, other.name)
+	}
+	return ""
 }
 
 func (e *export) modified() time.Time {

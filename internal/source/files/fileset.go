@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -156,6 +157,7 @@ func (s *fileSet) read(f *File, result *ingest.Result) {
 	m := s.members[f.ID]
 	m.IsEmpty = result.State == ingest.Empty && !m.hasLines
 	m.IsSuperseded = m.IsSuperseded && result.Messages == 0
+	m.IsLeftOver = m.IsLeftOver && !m.isOld // it was written again
 	m.isRead = result.Lacks == 0 && !result.Waits
 	s.members[f.ID] = m
 	if m.isRead {
@@ -200,7 +202,8 @@ func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
 func (s *fileSet) explain(f *File, err error) error {
 	if s != nil && s.members[f.ID].isOld && errors.Is(err, ingest.ErrBadInput) && !errors.Is(err, ingest.ErrBadRecord) {
 		return fmt.Errorf("%w\nif %s was overwritten, rename it only if all its rows are new: a file with a new name and other rows is added whole. "+
-			"Otherwise restore the rows that were added, and append the new ones", err, f.Name)
+			"If it was corrected, run `compact sync FILE --resync %s`. Otherwise restore the rows that were added, and append the new ones",
+			err, f.Name, shell.Quote(s.Topic.Name()))
 	}
 	return err
 }

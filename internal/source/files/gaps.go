@@ -71,12 +71,24 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 	switch {
 	case err != nil && !blamesInput(err):
 		return gaps, err
+	case err == nil && r != nil && len(r.older) > 0:
+		gaps.Lost, gaps.HasHoles = mixedLoads(r.older[0]), true
+		return gaps, nil
 	case err == nil && r != nil:
 		s.supersede(r, v, new(manifest.Append))
 		s.summary.Forgotten = ""
 		pending = slices.DeleteFunc(pending, (*File).isFullLoad)
 	}
 	gaps.Lost, gaps.HasHoles = s.lostFiles(files, v)
+	if !gaps.HasHoles && s.root != "" && !s.Latest.Settings.EventTimeOrder {
+		f, reason, err := s.findMisordered(ctx, files)
+		if err != nil {
+			return gaps, err
+		}
+		if f != nil {
+			gaps.Lost, gaps.HasHoles = "names that tell the order of its files ("+reason+")", true
+		}
+	}
 	if gaps.Lost != "" {
 		return gaps, nil
 	}
@@ -109,7 +121,7 @@ func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles 
 	isGone := make(map[*File]bool) // of these
 	nameOf := make(map[*File]*File)
 	for _, d := range v.deliveries {
-		if !d.matters() {
+		if !d.matters() || d.isLeftOver() && !d.isListed() {
 			continue
 		}
 		if d.isListed() || s.isInPlace(d.first) {
@@ -127,8 +139,8 @@ func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles 
 		case k == nil || k.IsSuperseded && k.cursor.Lines == 0:
 			nameOf[f] = s.standIn(f.resolved)
 			names = append(names, nameOf[f])
-		case k.IsSuperseded:
-			return "only the files since its last full load (remove " + f.Name + " and the other files from before it)", true
+		case k.IsSuperseded, k.IsLeftOver && f.isFullLoad() && s.members[f.ID].isRead:
+			return mixedLoads(f), true
 		case k.delivery.matters():
 			nameOf[f] = k.delivery.first
 		}
@@ -162,6 +174,11 @@ func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles 
 		before = f
 	}
 	return lost, false
+}
+
+// mixedLoads is the Gaps.Lost of a source that still has a file from before its last full load.
+func mixedLoads(f *File) string {
+	return "a consistent set of files (" + f.Name + " is older than the last full load; remove all such files)"
 }
 
 // lostRows names a file that was overwritten with one that begins differently, as a log after its rotation. Other changes of a

@@ -19,6 +19,7 @@ type note struct {
 	From         string `json:"from,omitempty"`      // the path under which the file was first read, if it was moved since
 	IsEmpty      bool   `json:"empty,omitzero"`      // it has no records
 	IsSuperseded bool   `json:"superseded,omitzero"` // a later full load has replaced its rows
+	IsLeftOver   bool   `json:"left_over,omitzero"`  // it seems older than the full load that it was added after, and the user was told to remove it
 }
 
 func noteOf(state manifest.Source) (n note) {
@@ -77,6 +78,9 @@ func (d *delivery) furthest() *knownFile {
 func (d *delivery) matters() bool {
 	return slices.ContainsFunc(d.paths, func(k *knownFile) bool { return !k.IsSuperseded && (!k.IsEmpty || k.cursor.Lines > 0) })
 }
+
+// isLeftOver reports whether the file seems to be from before the full load that it was added after.
+func (d *delivery) isLeftOver() bool { return d.furthest().IsLeftOver }
 
 // key returns the part of the names of a file's sources that stands for its path.
 func (s *fileSet) key(id string) string { return s.name("=", id)[len(s.Source)+1:] }

@@ -214,7 +214,15 @@ func sortSeries(files []*File) {
 		routes[f] = routeOf(f)
 	}
 	byNumbers := func(series []*File) {
-		length := len(routes[series[0]].rest)
+		names := make([]string, len(series))
+		for i, f := range series {
+			names[i] = routes[f].rest
+		}
+		if rewrite := yearFirst(names); rewrite != nil {
+			sortBy(series, func(f *File) string { return padded(rewrite(routes[f].rest)) })
+			return
+		}
+		length := len(names[0])
 		lacksZeros := slices.ContainsFunc(series, func(f *File) bool { return len(routes[f].rest) != length })
 		sortBy(series, func(f *File) string {
 			if lacksZeros {
@@ -311,5 +319,5 @@ func contradiction(files []*File) (first, second *File) {
 
 // lacksZeros reports whether two names are in their order only because a number is short, as 10.csv and 9.csv.
 func lacksZeros(before, after string) bool {
-	return before < after && shapeOf(before) == shapeOf(after) && padded(before) > padded(after)
+	return before < after && shapeOf(before) == shapeOf(after) && padded(before) > padded(after) && !yearLastDate.MatchString(before)
 }

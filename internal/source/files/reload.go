@@ -32,6 +32,7 @@ type reload struct {
 	parts   []*File
 	changes []*File // that the topic has read already, and that still come after the load
 	doubt   string  // why the result may be wrong, or ""
+	older   []*File // the last parts, if they may be left from the old load
 
 	isNew bool // DMS has sent all rows again. Otherwise the load is the old one, with a late or corrected part
 }
@@ -143,7 +144,9 @@ func (s *fileSet) findReload(ctx context.Context, files []*File, v *inventory) (
 		r.changes = slices.DeleteFunc(slices.Clone(files), func(f *File) bool {
 			return f.isFullLoad() || v.listed[f] == nil || v.listed[f].IsSuperseded
 		})
-		_, r.doubt = leftOverOfDMS(r.changes, r.parts)
+		if left := leftOversOfDMS(r.changes, r.parts); len(left) > 0 {
+			r.doubt = left[0].reason
+		}
 		if !hasAll {
 			r.doubt = r.lostChanges()
 		}
@@ -187,10 +190,16 @@ func (r *reload) replace(files []*File, v *inventory, states map[*File]partState
 			r.doubt = fmt.Sprintf("%s was taken for a new full load, so %s and the other files from before it no longer count; if that is right, remove them", first.Name, f.Name)
 		}
 	}
-	last := r.parts[len(r.parts)-1]
-	if states[last] == partUntouched && last.modified.Before(first.modified) {
-		r.doubt = fmt.Sprintf("%s is older than %s, and was taken for a part of the same full load; remove it if it is none", last.Name, first.Name)
+	for _, f := range slices.Backward(r.parts) {
+		if states[f] != partUntouched || !f.modified.Before(first.modified) {
+			break
+		}
+		r.older, r.doubt = append(r.older, f), olderPart(f, first)
 	}
+}
+
+func olderPart(f, first *File) string {
+	return fmt.Sprintf("%s is older than %s, and was taken for a part of the same full load; remove it if it is none", f.Name, first.Name)
 }
 
 // suspectReload raises a doubt about a full load that was written again with the same rows, if the files after it are
@@ -343,6 +352,7 @@ func (s *fileSet) commitReload(ctx context.Context, r *reload, v *inventory) err
 		}
 		m := s.members[f.ID]
 		m.isOld, m.isRead, m.IsSuperseded, m.IsEmpty = true, true, false, false
+		m.IsLeftOver = slices.Contains(r.older, f)
 		s.members[f.ID] = m
 		edit.Sources = append(edit.Sources, s.state(f))
 	}
@@ -414,29 +424,40 @@ func (s *fileSet) supersede(r *reload, v *inventory, edit *manifest.Append) {
 // copyTime is how much earlier than its full load a change file may have been written, if the folder is a copy.
 const copyTime = time.Hour
 
-// leftOverOfDMS returns one of some files that is added after a full load although it seems to be older, and why. The load
-// is among the files, or in applied. If there is no such file, it returns nil.
-func leftOverOfDMS(files, applied []*File) (*File, string) {
+// strayFile is a file that does not seem to belong to the full load that it is added after.
+type strayFile struct {
+	file    *File
+	reason  string
+	isOlder bool // otherwise it is not known which of the two is older
+}
+
+// leftOversOfDMS returns those of some files that do not seem to belong to their full load. The load is among the files, or in applied.
+func leftOversOfDMS(files, applied []*File) (found []strayFile) {
 	parts := make(map[string]*File)
 	firsts := make(map[string]*File) // by their folders
-	for _, f := range slices.Concat(applied, files) {
+	for i, f := range slices.Concat(applied, files) {
 		if f.isFullLoad() {
-			if other := parts[f.home()+f.Base()]; other != nil && other.Size != f.Size {
-				return f, fmt.Sprintf("%s and %s are of different full loads; remove the files of the older one", other.Name, f.Name)
+			other, first := parts[f.home()+f.Base()], firsts[f.home()]
+			switch {
+			case other != nil && other.Size != f.Size:
+				found = append(found, strayFile{f, fmt.Sprintf("%s and %s are of different full loads; remove the files of the older one", other.Name, f.Name), false})
+			case f.isFirstPart() && !routeOf(f).isArchived:
+				firsts[f.home()] = f
+			case i >= len(applied) && first != nil && first.modified.Sub(f.modified) > copyTime:
+				found = append(found, strayFile{f, olderPart(f, first), true})
 			}
 			parts[f.home()+f.Base()] = f
-			if f.isFirstPart() && !routeOf(f).isArchived {
-				firsts[f.home()] = f
-			}
 		}
 		if len(firsts) == 0 || !f.isChangeFile() {
 			continue
 		}
 		for folder := range foldersOf(f.home()) {
 			if load := firsts[folder]; load != nil && load.modified.Sub(f.modified) > copyTime && f.writtenAt().Before(load.modified) {
-				return f, fmt.Sprintf("%s is older than the full load %s, and was added after it; remove the files from before that load", f.Name, load.Name)
+				reason := fmt.Sprintf("%s is older than the full load %s, and was added after it; remove the files from before that load", f.Name, load.Name)
+				found = append(found, strayFile{f, reason, true})
+				break
 			}
 		}
 	}
-	return nil, ""
+	return found
 }

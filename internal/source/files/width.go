@@ -35,13 +35,14 @@ func (t *target) mayBeNarrow(f *File) func(columns int) bool {
 }
 
 // loadWidth reads the width of the files so far. Earlier releases have stored none, and took only files with all columns.
+// An empty topic has had no files, even if it remembers columns, as the scratch topic of a resync does.
 func (s *fileSet) loadWidth(ctx context.Context, pending []*File) error {
 	if pending[0].format() != "csv" && s.Format.Name != "csv" || !pending[0].isChangeFile() && !pending[0].isFullLoad() {
 		return nil
 	}
 	stored, isKnown, err := s.Latest.Source(ctx, s.widthName())
 	s.width, s.storedWidth = int(stored.Lines), int(stored.Lines)
-	if !isKnown && !s.members[pending[0].ID].hasLines {
+	if !isKnown && !s.Latest.Last.IsNone() && !s.members[pending[0].ID].hasLines {
 		for _, way := range s.Saved.Ways {
 			s.width = max(s.width, len(way.Columns))
 		}
