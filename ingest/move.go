@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -62,7 +63,7 @@ func MoveKeys(ctx context.Context, t *manifest.Topic, moves Moves, s Settings) (
 		return Result{}, err
 	}
 	o := s.options(format.Messages, m)
-	o.Skip, o.Reject, o.Guard, o.Omit = nil, nil, nil, nil
+	o.Skip, o.Reject, o.Guards, o.Omit = nil, nil, nil, nil
 	added, err := appender.RunAfter(ctx, t, moves.With, m, o)
 	return resultOf(added, nil, err), withAdvice(err, errRunAgain)
 }
@@ -227,6 +228,7 @@ func (m *mover) move(ctx context.Context, oldKey []byte, row segments.Message) (
 		if bytes.Equal(m.held.Key, row.Key) { // a delete, whose event time may be later than that of the row
 			held = &m.held
 		}
+		m.messages[0].Producer = segments.Some(primarykey.Mover)
 		m.messages = append(m.messages, m.rule.Overwrite(held, &row)...)
 	}
 	for i := range m.messages {

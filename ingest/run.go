@@ -56,8 +56,8 @@ type Settings struct {
 	// its place, without a key and a value. source is Source, or for a file of a snapshot NUL and its index.
 	Omit func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
 
-	// Guard is for the jobs of this module, which stop at a changed primary key. Other programs leave it nil.
-	Guard appender.KeyGuard
+	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
+	Guards []appender.Guard
 
 	// Keys yields the keys that have a value in the topic when it is called, and may yield others.
 	// Without it, an input that empties a table is refused.
@@ -244,7 +244,7 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
 		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Order: s.Order,
 	}
-	o.Guard = s.Guard
+	o.Guards = s.Guards
 	if unit == format.Messages {
 		o.Skip = s.Skip
 	}

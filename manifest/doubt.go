@@ -42,13 +42,14 @@ const (
 	DoubtOtherSource   DoubtKind = "other_source"      // the topic was filled from two sources
 	DoubtResync        DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
 	DoubtLaterTime     DoubtKind = "later_time"        // rows keep a later event time than their source has for them
+	DoubtReusedColumn  DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
 )
 
 // DoubtKinds lists the kinds that this release knows.
 func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
-		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime,
+		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
 	}
 }
 
@@ -56,7 +57,7 @@ func DoubtKinds() []DoubtKind {
 func (k DoubtKind) Remedy() string {
 	const resync = "`compact sync FILE --resync TOPIC`"
 	switch k {
-	case DoubtBeginning, DoubtLostValue:
+	case DoubtBeginning, DoubtLostValue, DoubtReusedColumn:
 		return "let the source send all rows again, as with a new blocking snapshot of Debezium"
 	case DoubtMissedRecords:
 		return "let the source send all rows again unless it still has them, then run " + resync

@@ -7,8 +7,8 @@ import (
 )
 
 // Resending tracks how far a change stream has come in sending the rows that a topic lacks. It is part of a Doubt of the
-// kind DoubtBeginning or DoubtLostValue, which a complete snapshot settles. A snapshot can span many commits, and its
-// last row alone proves nothing, because the lost records may include its first rows.
+// kind DoubtBeginning, DoubtLostValue or DoubtReusedColumn, which a complete snapshot settles. A snapshot can span many commits,
+// and its last row alone proves nothing, because the lost records may include its first rows.
 type Resending struct {
 	// NotBefore is the publish time before which records may have been lost. Partitions expire one by one, so an
 	// older snapshot can have its first and its last row, and still lack others. It is 0 if the order of the
@@ -43,7 +43,7 @@ func (m *Manifest) followSnapshots(steps []SnapshotStep) {
 	var left []Doubt
 	for _, d := range m.Doubts {
 		isRepaired := false
-		if d.Kind == DoubtBeginning || d.Kind == DoubtLostValue {
+		if d.Kind == DoubtBeginning || d.Kind == DoubtLostValue || d.Kind == DoubtReusedColumn {
 			d.Resending, isRepaired = d.Resending.after(steps)
 		}
 		if !isRepaired {

@@ -45,11 +45,13 @@ type change struct {
 	wasRefused bool      // see Record.WasRefused
 
 	// These fields are also set for an event that is refused, as far as it was understood.
-	wrapper      *wrapper // has the schema of the value; may be nil
-	table        *table   // nil unless the value is a whole event
-	order        [2]int64 // see Record.Order; set with table
-	isUpdate     bool     // the event says that its row was there before
-	marksDeletes bool     // an unwrapped row says whether it was deleted
+	wrapper      *wrapper        // has the schema of the value; may be nil
+	table        *table          // nil unless the value is a whole event
+	order        [2]int64        // see Record.Order; set with table
+	columns      ColumnRule      // set with table
+	changedAt    segments.Millis // likewise
+	isUpdate     bool            // the event says that its row was there before
+	marksDeletes bool            // an unwrapped row says whether it was deleted
 }
 
 type changeKind uint8
@@ -92,6 +94,10 @@ func (d *eventDecoder) interpret(c *change) error {
 	setTimes(&c.message, e.Time, e.Source.Time)
 	refineEventTime(&c.message, e.Source.Time, e.Source.Micros, e.Source.Nanos)
 	c.order, c.table = e.order(), e.table
+	c.columns = e.columnRule(c.table)
+	if e.Source.Time != nil {
+		c.changedAt = *e.Source.Time
+	}
 	c.event = eventKindOf(e.Op, e.Source.Snapshot)
 	switch e.Op {
 	case "c", "r", "u":

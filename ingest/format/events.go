@@ -77,6 +77,7 @@ func (f *events) apply(rec *Record, c *change) error {
 	if c.table != nil {
 		rec.Order = c.order
 		rec.Table, rec.IsUpdate = f.nameOf(c.table), c.isUpdate
+		rec.Columns, rec.ChangedAt = c.columns, c.changedAt
 		f.see(c.table)
 	}
 	f.marksDeletes = f.marksDeletes || c.marksDeletes

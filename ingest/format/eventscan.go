@@ -24,6 +24,7 @@ const (
 	eventLSN
 	eventPos
 	eventSnapshot
+	eventConnector
 	eventTable  // and three more, in the order of table
 	eventBefore = eventTable + 4
 )
@@ -62,7 +63,7 @@ func valuePaths(s *Settings) [][]string {
 	paths := [][]string{
 		eventOp: {"op"}, eventAfter: {"after"}, eventTime: {"ts_ms"}, eventNanos: {"ts_ns"},
 		eventSourceTime: {"source", "ts_ms"}, eventLSN: {"source", "lsn"}, eventPos: {"source", "pos"}, eventSnapshot: {"source", "snapshot"},
-		eventSourceMicros: {"source", "ts_us"}, eventSourceNanos: {"source", "ts_ns"},
+		eventSourceMicros: {"source", "ts_us"}, eventSourceNanos: {"source", "ts_ns"}, eventConnector: {"source", "connector"},
 		eventTable: {"source", "name"}, {"source", "db"}, {"source", "schema"}, {"source", "table"},
 		eventBefore: {"before"},
 	}
@@ -151,7 +152,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 	e.Time, e.Source.Time = times[0], times[1]
 	e.Source.Micros, e.Source.Nanos = v[eventSourceMicros], v[eventSourceNanos]
 	e.Nanos, e.Source.LSN, e.Source.Pos = v[eventNanos], v[eventLSN], v[eventPos]
-	e.Source.Snapshot = v[eventSnapshot]
+	e.Source.Snapshot, e.Source.Connector = v[eventSnapshot], v[eventConnector]
 	if p.hasKeyColumns {
 		e.Before = v[eventBefore]
 	}

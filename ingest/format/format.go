@@ -132,6 +132,11 @@ type Record struct {
 	IsUpdate    bool
 	IsRespelled bool
 
+	// Also of a change event: what its columns tell, and when the database has made the change, or 0. Unlike the event
+	// time, that is never taken from the row.
+	Columns   ColumnRule
+	ChangedAt segments.Millis
+
 	hasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
 
 	// Types is what the input declares of the values, or nil. It is the same pointer while they stay the same.

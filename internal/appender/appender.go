@@ -158,8 +158,10 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if err := a.makeRoom(ctx, rec); err != nil {
 		return err
 	}
-	if err := a.guardKeys(ctx, rec); err != nil {
-		return err
+	for _, guard := range in.Guards {
+		if err := a.ask(ctx, guard, rec); err != nil {
+			return err
+		}
 	}
 	if err := a.pairKeyUpdate(ctx, rec); err != nil {
 		return err

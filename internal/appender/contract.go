@@ -123,8 +123,8 @@ type Options struct {
 	// An error ends the run. It may be nil.
 	Remember func(ctx context.Context, after *manifest.Manifest) (manifest.Reading, error)
 
-	// Guard is asked about each record before its cursor is. It may be nil.
-	Guard KeyGuard
+	// Guards are asked about each record, in order, before its cursor is.
+	Guards []Guard
 
 	// Keys yields the keys that have a value in the topic when it is called, and may yield others.
 	// Without it, a record that empties a table is refused.

@@ -17,7 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// keyGuard is the appender.KeyGuard of an input with change events.
+// keyGuard is the appender.Guard that stops change events whose keys would miss the stored rows.
 //
 // The topic remembers the shape of its keys, so an event with that shape costs no request. An event with another shape is
 // compared with the stored keys, and is a change only if some row would be left behind: after a TRUNCATE, any key is fine.
@@ -215,7 +215,7 @@ func (c *keyChange) resolve(ctx context.Context, m *manifest.Manifest, isRekeyin
 	if err := c.inspectExport(ctx); err != nil {
 		return err
 	}
-	stale, err := c.findStale(ctx)
+	stale, err := findRow(ctx, c.into.Topic, allHeaders, func(m *segments.Message) bool { return c.isStale(m.Key) })
 	if err != nil {
 		return err
 	}
@@ -249,26 +249,26 @@ func (c *keyChange) resolve(ctx context.Context, m *manifest.Manifest, isRekeyin
 	return nil
 }
 
-// findStale returns a row with a stale key, or nil.
-func (c *keyChange) findStale(ctx context.Context) (*segments.Message, error) {
-	headers, err := readerlib.Open(ctx, c.into.Topic, allHeaders)
+// findRow returns a current row of a topic that matches, or nil. The options say which parts of the messages the search needs.
+func findRow(ctx context.Context, t *manifest.Topic, o readerlib.Options, matches func(*segments.Message) bool) (*segments.Message, error) {
+	reader, err := readerlib.Open(ctx, t, o)
 	if err != nil {
 		return nil, err
 	}
-	var keys [][]byte
+	var keys [][]byte // of messages that match, and that later ones may have replaced
 	lookUp := func() (*segments.Message, error) {
-		rows, err := headers.GetMany(ctx, keys)
+		rows, err := reader.GetMany(ctx, keys)
 		keys = keys[:0]
-		if i := slices.IndexFunc(rows, func(row segments.Null[segments.Message]) bool { return row.Valid }); i >= 0 {
+		if i := slices.IndexFunc(rows, func(row segments.Null[segments.Message]) bool { return row.Valid && matches(&row.V) }); i >= 0 {
 			return &rows[i].V, err
 		}
 		return nil, err
 	}
-	for m, err := range headers.Messages(ctx) {
+	for m, err := range reader.Messages(ctx) {
 		if err != nil {
 			return nil, err
 		}
-		if m.Key != nil && m.Kind == segments.KindMessage && c.isStale(m.Key) {
+		if m.Key != nil && m.Kind == segments.KindMessage && matches(&m) {
 			keys = append(keys, bytes.Clone(m.Key))
 		}
 		if len(keys) < sampleKeys {

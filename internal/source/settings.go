@@ -6,6 +6,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
@@ -70,7 +71,7 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	}
 	hasEvents := s.Format.Name == format.Debezium || s.Format.Value == format.Debezium
 	if hasEvents && choice.Refusal() == nil { // the refusal says more than that the keys do not fit
-		s.Guard = newKeyGuard(t, s)
+		s.Guards = []appender.Guard{newColumnGuard(t), newKeyGuard(t, s)} // a re-keying can rename columns, so it comes last
 		s.Format.PassesOtherKeys = !t.Snapshot
 	}
 	return s, nil

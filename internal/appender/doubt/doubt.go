@@ -27,10 +27,14 @@ type Pending struct {
 
 // Raise notes a doubt. Its reason must name no key and no value; see manifest.Doubt.
 func (p *Pending) Raise(kind manifest.DoubtKind, reason string, args ...any) {
-	d := manifest.Doubt{Kind: kind, Reason: fmt.Sprintf(reason, args...)}
+	p.Add(manifest.Doubt{Kind: kind, Reason: fmt.Sprintf(reason, args...)})
+}
+
+// Add is Raise for a doubt that has more than a reason.
+func (p *Pending) Add(d manifest.Doubt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.ContainsFunc(p.pending, func(known manifest.Doubt) bool { return known.Kind == kind }) {
+	if !slices.ContainsFunc(p.pending, func(known manifest.Doubt) bool { return known.Kind == d.Kind }) {
 		p.pending = append(p.pending, d)
 	}
 	p.warn(d)

@@ -12,6 +12,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 )
 
+// Mover is the producer of the delete with which a row leaves its old key. The value in the same entry has the new key, so an
+// erasure can get from one to the other.
+const Mover = "ledgerfold.rekey"
+
 // Conversion gives stored rows the key that the first event after a change has. It knows three ways to a new key column:
 //
 //   - The row has the column. That is all it takes if the key has more, fewer or other columns.
@@ -37,17 +41,7 @@ type Conversion struct {
 // NewConversion returns the conversion to the key of an event. from has no columns if the earlier shape is unknown. The row
 // may be nil.
 func NewConversion(from Shape, key, row []byte, schema keyspell.Schema) *Conversion {
-	c := &Conversion{from: from, to: Of(key, schema), event: new(Parser).members(key)}
-	if schema.Row != nil {
-		for _, f := range schema.Row.Fields {
-			c.columns = append(c.columns, f.Name)
-		}
-	} else if row != nil {
-		for _, m := range new(Parser).members(row) {
-			c.columns = append(c.columns, string(m.name))
-		}
-	}
-	return c
+	return &Conversion{from: from, to: Of(key, schema), event: new(Parser).members(key), columns: ColumnsOf(schema.Row, row)}
 }
 
 // Apply returns the new key of a row, and the row with the new names and types of its key columns. Both are valid until the

@@ -6,8 +6,9 @@
 //	Shape        the columns of a key                                 shape.go
 //	Tables       the shapes that a topic remembers                    tables.go
 //	Conversion   the new key of a stored row, if it can be known      conversion.go
+//	Layout       the other columns, whose names can be used again     columns.go
 //
-// The package reads nothing. internal/source/rekey.go acts on its answers.
+// The package reads nothing. rekey.go and columnguard.go in internal/source act on its answers.
 package primarykey
 
 import (

@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -30,6 +31,8 @@ type Import struct {
 	unchecked []string
 
 	hasOwnKeys bool // Keys and IsRekeying are this import's, whatever another one has stored
+
+	newLayouts map[string]primarykey.Layout // of the tables whose columns this import has seen change
 
 	findings mapping.Findings
 	unitErr  error  // why the unit of event times is not known; nothing may be committed then
@@ -129,6 +132,7 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 		return manifest.Reading{}, err
 	}
 	i.keepFindings()
+	i.keepLayouts()
 	used, _ := keyspell.Parse(spelling)
 	kept, _ := keyspell.Parse(i.Spelling)
 	if used.HasChanged {

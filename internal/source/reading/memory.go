@@ -55,6 +55,9 @@ type Memory struct {
 	Keys       primarykey.Tables `json:"keys,omitempty"`
 	IsRekeying bool              `json:"rekeying,omitzero"`
 
+	// Layouts has the columns of each table that the change events name.
+	Layouts map[string]primarykey.Layout `json:"layouts,omitempty"`
+
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
 

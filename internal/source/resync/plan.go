@@ -225,7 +225,10 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	settled = []manifest.DoubtKind{manifest.DoubtResync}
 	if p.result.Kept == 0 && !p.hasHoles() {
 		for _, known := range p.base.Doubts {
-			settled = append(settled, known.Kind)
+			// Kafka's compaction can remove the events that show a reused column, and keep those with its old values.
+			if known.Kind != manifest.DoubtReusedColumn || !p.match.IsLog || p.isRecreated || p.binding.HasMoved() {
+				settled = append(settled, known.Kind)
+			}
 		}
 	}
 	// That includes a missing beginning: nothing proves that the topic has read the records that are gone.

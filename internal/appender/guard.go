@@ -6,10 +6,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// KeyGuard keeps change events out of a topic while their keys would miss the stored rows. Its methods get ever more
+// Guard compares change events with the stored rows when their table has other keys or columns. Its methods get ever more
 // expensive, and each is called only if the one before it has returned false.
-type KeyGuard interface {
-	// Knows reports whether the keys of a record are like those of the records before it.
+type Guard interface {
+	// Knows reports whether a record is like the records before it.
 	Knows(rec *Record) bool
 
 	// Accepts reports whether a record that the topic lacks can be added as it is. The version lacks the uncommitted rows.
@@ -20,10 +20,9 @@ type KeyGuard interface {
 	Resolve(ctx context.Context, m *manifest.Manifest, rec *Record) error
 }
 
-// guardKeys asks Options.Guard about a record that its cursor has not admitted yet. So a commit here ends before the record.
-func (a *Appender) guardKeys(ctx context.Context, rec *Record) error {
-	guard := a.input.Guard
-	if guard == nil || guard.Knows(rec) {
+// ask asks a guard about a record that its cursor has not admitted yet. So a commit here ends before the record.
+func (a *Appender) ask(ctx context.Context, guard Guard, rec *Record) error {
+	if guard.Knows(rec) {
 		return nil
 	}
 	if isOld, err := a.isOld(ctx, rec); isOld || err != nil {

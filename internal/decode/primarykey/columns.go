@@ -1,0 +1,126 @@
+package primarykey
+
+import (
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+)
+
+// Layout is what a topic remembers of the columns of one table, in order to notice that a name is used again.
+//
+// ALTER TABLE changes no stored row. So after DROP COLUMN and ADD COLUMN with the same name, the rows that have had no event
+// since show the values of the old column under the name of the new one. A Layout is not changed after it is made.
+type Layout struct {
+	Columns []string `json:"columns"`           // of the newest event, in order
+	Dropped []string `json:"dropped,omitempty"` // that older events had, the latest last
+
+	// Since is the Sighting.At of the first event with these columns. Older events are replays, and show no change.
+	Since [2]int64 `json:"since,omitzero"`
+}
+
+// maxDropped bounds Layout.Dropped, for tables that get a column for each day.
+const maxDropped = 256
+
+// Sighting is what an event shows of the columns of its table.
+type Sighting struct {
+	Columns []string
+	Unsent  []string // columns whose place is unknown
+	At      [2]int64 // the time of the change and its place in the log of the database; what is unknown is 0
+
+	IsStreamed bool // the event is no row of a snapshot
+	KeepsOrder bool // the database cannot move a column, so one that has moved was dropped and added
+}
+
+// After returns the layout after an event, and the names that now belong to another column.
+//
+// The row of a snapshot reuses no name. Its snapshot replaces the older rows, and it has the generated columns that the
+// log of Postgres lacks.
+func (l Layout) After(s Sighting) (next Layout, reused []string) {
+	columns := l.withUnsent(s)
+	if slices.Equal(columns, l.Columns) || l.IsAfter(s.At) {
+		return l, nil
+	}
+	latest := -1 // the last of the old places so far
+	for _, name := range columns {
+		place := slices.Index(l.Columns, name)
+		hasMoved := s.KeepsOrder && place >= 0 && place < latest && !slices.Contains(s.Unsent, name)
+		if s.IsStreamed && (hasMoved || slices.Contains(l.Dropped, name)) {
+			reused = append(reused, name)
+		}
+		if !slices.Contains(s.Unsent, name) {
+			latest = max(latest, place)
+		}
+	}
+	dropped := slices.DeleteFunc(slices.Concat(l.Dropped, l.Columns), func(name string) bool { return slices.Contains(columns, name) })
+	return Layout{Columns: columns, Dropped: dropped[max(0, len(dropped)-maxDropped):], Since: s.At}, reused
+}
+
+// IsAfter reports whether the columns are newer than an event. The time comes first, because MySQL counts each file of its
+// log from 0.
+func (l Layout) IsAfter(at [2]int64) bool {
+	for i := range at {
+		if at[i] != 0 && l.Since[i] != 0 && at[i] != l.Since[i] {
+			return at[i] < l.Since[i]
+		}
+	}
+	return false
+}
+
+// withUnsent returns the columns of an event, with each unsent one behind the column that it has followed so far. One that is
+// new waits for an event that shows its place.
+func (l Layout) withUnsent(s Sighting) []string {
+	columns, next := slices.Clone(s.Columns), 0
+	for _, name := range l.Columns {
+		if at := slices.Index(columns, name); at >= 0 {
+			next = at + 1
+		} else if slices.Contains(s.Unsent, name) {
+			columns = slices.Insert(columns, next, name)
+			next++
+		}
+	}
+	return columns
+}
+
+// Equal reports whether two layouts are stored alike.
+func (l Layout) Equal(other Layout) bool {
+	return l.Since == other.Since && slices.Equal(l.Columns, other.Columns) && slices.Equal(l.Dropped, other.Dropped)
+}
+
+// ColumnsOf returns the columns of a row in order, or nil if they are unknown. The schema and the row may be nil.
+func ColumnsOf(schema *declared.Type, row []byte) (names []string) {
+	if schema != nil {
+		for _, f := range schema.Fields {
+			names = append(names, f.Name)
+		}
+		return names
+	}
+	for _, m := range new(Parser).members(row) {
+		if m.name != nil {
+			names = append(names, string(m.column()))
+		}
+	}
+	return names
+}
+
+// HasColumns reports whether a row has just these columns in this order, apart from the unsent ones. It allocates nothing.
+func (p *Parser) HasColumns(row []byte, columns, unsent []string) bool {
+	members := p.members(row)
+	for _, name := range columns {
+		if len(members) > 0 && string(members[0].column()) == name {
+			members = members[1:]
+		} else if !slices.Contains(unsent, name) {
+			return false
+		}
+	}
+	return len(members) == 0
+}
+
+// FirstValued returns one of some columns that is not null in a row, or "".
+func (p *Parser) FirstValued(row []byte, columns []string) string {
+	for _, m := range p.members(row) {
+		if name := string(m.column()); m.name != nil && m.kind() != "" && slices.Contains(columns, name) {
+			return name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,122 @@
+package source
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// columnGuard is the appender.Guard that raises the doubt reused_column; see primarykey.Layout. It reads stored rows only
+// when a name is used again, to see whether any has a value of the old column.
+type columnGuard struct {
+	into   *Import
+	parser primarykey.Parser
+	passed map[string]passedColumns // by table
+}
+
+// passedColumns is what the newest event of a table has shown.
+type passedColumns struct {
+	names []string
+	types *declared.Type
+}
+
+func newColumnGuard(into *Import) *columnGuard {
+	return &columnGuard{into: into, passed: make(map[string]passedColumns)}
+}
+
+func (g *columnGuard) Knows(rec *format.Record) bool {
+	event := keyedMessage(rec)
+	if event == nil || event.Value == nil || rec.Columns == format.FreeColumns {
+		return true
+	}
+	switch last, ok := g.passed[rec.Table]; {
+	case !ok:
+		return false
+	case rec.Types != nil:
+		return rec.Types == last.types
+	default:
+		return g.parser.HasColumns(event.Value, last.names, rec.Unsent)
+	}
+}
+
+func (g *columnGuard) Accepts(ctx context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
+	c, err := g.compare(ctx, m, rec)
+	if err != nil || len(c.reused) > 0 {
+		return false, err
+	}
+	g.remember(rec, c)
+	return true, nil
+}
+
+func (g *columnGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *format.Record) error {
+	c, err := g.compare(ctx, m, rec)
+	if err != nil {
+		return err
+	}
+	if len(c.reused) > 0 { // else another import has dealt with the change
+		if err := g.doubtOldValues(ctx, rec, c.reused); err != nil {
+			return err
+		}
+	}
+	g.remember(rec, c)
+	return nil
+}
+
+// columnChange is what an event changes about the layout of its table.
+type columnChange struct {
+	from, to primarykey.Layout
+	shown    []string // by the event; to has others if it is a replay
+	reused   []string
+}
+
+func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *format.Record) (c columnChange, err error) {
+	if c.from, err = g.into.Saved.LayoutOf(ctx, m, rec.Table); err != nil {
+		return c, err
+	}
+	c.shown = primarykey.ColumnsOf(rec.Types, keyedMessage(rec).Value)
+	c.to, c.reused = c.from.After(primarykey.Sighting{
+		Columns: c.shown, Unsent: rec.Unsent, At: [2]int64{int64(rec.ChangedAt), rec.Order[1]},
+		IsStreamed: rec.Event == format.StreamedEvent, KeepsOrder: rec.Columns == format.OrderedColumns,
+	})
+	return c, nil
+}
+
+// remember lets the events with the new layout pass. The next commit stores it.
+func (g *columnGuard) remember(rec *format.Record, c columnChange) {
+	passed := passedColumns{names: c.to.Columns}
+	if slices.Equal(c.shown, c.to.Columns) {
+		passed.types = rec.Types
+	}
+	g.passed[rec.Table] = passed
+	if !c.to.Equal(c.from) {
+		g.into.Saved.SetLayout(rec.Table, c.to)
+	}
+}
+
+// doubtOldValues raises the doubt if a row of the event's table has a value in one of some columns. The event replaces its own row.
+func (g *columnGuard) doubtOldValues(ctx context.Context, rec *format.Record, columns []string) error {
+	key := keyedMessage(rec).Key
+	route := string(g.parser.Route(key))
+	options := readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted}
+	row, err := findRow(ctx, g.into.Topic, options, func(m *segments.Message) bool {
+		return !bytes.Equal(m.Key, key) && string(g.parser.Route(m.Key)) == route && g.parser.FirstValued(m.Value, columns) != ""
+	})
+	if row == nil || err != nil {
+		return err
+	}
+	g.into.Doubts.Add(manifest.Doubt{
+		Kind: manifest.DoubtReusedColumn,
+		Reason: fmt.Sprintf("the column %q was dropped and added again, and rows that have not changed since show its old values",
+			g.parser.FirstValued(row.Value, columns)),
+		Resending: manifest.Resending{IsReady: true}, // the event is outside of snapshots, so the next one is read from its first row
+	})
+	return nil
+}

@@ -1,0 +1,87 @@
+package drivers
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// eventsAt returns events of a connector, each written as "LSN OP TABLE ID ROW". The op of a snapshot's row is its mark.
+func eventsAt(connector string, events ...string) (lines []string) {
+	for _, event := range events {
+		w := strings.Fields(event)
+		op, snapshot, row := w[1], "false", w[4]
+		if len(op) > 1 {
+			op, snapshot = "r", op
+		}
+		row = strings.ReplaceAll(row, "UNSENT", `"__debezium_unavailable_value"`)
+		lines = append(lines, fmt.Sprintf(`{"key":{"id":%s},"value":{"op":%q,"after":%s,"source":{"connector":%q,"table":%q,"lsn":%s,"snapshot":%q}}}|`,
+			w[3], op, row, connector, w[2], w[0], snapshot))
+	}
+	return lines
+}
+
+func TestAColumnNameThatIsUsedAgainIsADoubtUntilASnapshot(t *testing.T) {
+	const pg = "postgresql"
+	start := []string{`1 first t 1 {"a":1,"b":1}`, `1 last t 2 {"a":1,"b":1}`}
+	for name, c := range map[string]struct {
+		connector string
+		events    []string
+		isSuspect bool
+	}{
+		"dropped and added":     {"mysql", []string{`2 u t 1 {"a":2}`, `3 u t 1 {"a":2,"b":null}`}, true},
+		"renamed and added":     {pg, []string{`2 u t 1 {"a":2,"c":1}`, `3 u t 1 {"a":2,"c":1,"b":2}`}, true},
+		"without an event":      {pg, []string{`2 u t 1 {"b":1,"a":null}`}, true},
+		"beside unsent columns": {pg, []string{`2 u t 1 {"a":UNSENT}`, `3 u t 1 {"a":UNSENT,"b":null}`}, true},
+		"after a replay":        {pg, []string{`2 u t 1 {"a":1,"b":2}`, `3 u t 1 {"a":2}`, `2 u t 1 {"a":1,"b":2}`, `4 u t 1 {"a":2,"b":3}`}, true},
+
+		"added":            {pg, []string{`2 u t 1 {"a":1,"b":1,"c":1}`}, false},
+		"dropped":          {pg, []string{`2 u t 1 {"b":1}`}, false},
+		"moved in MySQL":   {"mysql", []string{`2 u t 1 {"b":1,"a":1}`}, false},
+		"no old values":    {pg, []string{`2 u t 2 {"a":1,"b":null}`, `3 u t 1 {"a":2}`, `4 u t 1 {"a":2,"b":2}`}, false},
+		"documents":        {"mongodb", []string{`2 u t 1 {"a":2}`, `3 u t 1 {"b":2,"a":2}`}, false},
+		"unsent":           {pg, []string{`2 u t 1 {"a":UNSENT,"b":2}`, `3 u t 1 {"a":2,"b":UNSENT,"c":1}`, `4 u t 1 {"a":2,"b":2,"c":1}`}, false},
+		"two tables":       {pg, []string{`2 c other 3 {"a":1}`, `3 u t 1 {"a":2,"b":2}`, `4 c other 4 {"a":1}`}, false},
+		"replayed drop":    {pg, []string{`2 u t 1 {"a":1,"b":2}`, `3 u t 1 {"a":2}`, `2 u t 1 {"a":1,"b":2}`, `3 u t 1 {"a":2}`}, false},
+		"replayed add":     {pg, []string{`2 u t 1 {"a":2,"b":1}`, `3 u t 2 {"a":1,"b":1,"c":1}`, `2 u t 1 {"a":2,"b":1}`, `4 u t 1 {"a":2,"b":1,"c":1}`}, false},
+		"generated column": {pg, []string{`2 u t 1 {"a":2}`, `3 incremental t 1 {"a":2,"b":4}`, `4 u t 1 {"a":3}`}, false},
+	} {
+		lines := eventsAt(c.connector, append(start[:2:2], c.events...)...)
+		for _, perImport := range []int{1, len(lines)} {
+			t.Run(fmt.Sprint(name, "/", perImport), func(t *testing.T) {
+				w := newWorld(t)
+				add := func(lines []string) { w.add(w.write("in", strings.Join(lines, "")), "format=debezium", "source=s") }
+				for n := perImport; n <= len(lines); n += perImport {
+					add(lines[:n])
+				}
+				if !c.isSuspect {
+					w.doubts()
+					return
+				}
+				w.doubts(manifest.DoubtReusedColumn)
+				all := append(lines[:len(lines):len(lines)], eventsAt(c.connector, `8 first t 1 {"b":5,"a":5}`, `8 last t 2 {"b":5,"a":5}`, `9 u t 1 {"b":6,"a":6}`)...)
+				add(all[:len(lines)+1])
+				w.doubts(manifest.DoubtReusedColumn)
+				add(all)
+				w.doubts()
+			})
+		}
+	}
+}
+
+func TestASchemaShowsThatAColumnNameIsUsedAgain(t *testing.T) {
+	w := newWorld(t)
+	lines := dbTable{"t", "*id:int v:int"}.events("c 1 1, c 2 2") + dbTable{"t", "*id:int"}.events("u 1") + dbTable{"t", "*id:int v:text"}.events(`u 1 "a"`)
+	w.add(w.write("in", asKcat(lines)), "format=kcat", "value=debezium")
+	w.doubts(manifest.DoubtReusedColumn)
+}
+
+func TestAKeyColumnThatGetsItsOldNameBackIsNoDoubt(t *testing.T) {
+	w := newWorld(t)
+	lines := dbTable{"t", "*id v"}.events("c 1 0, c 2 0") + dbTable{"t", "*no v"}.events("u 1 1") + dbTable{"t", "*id v"}.events("u 1 2")
+	w.add(w.write("in", lines), "format=debezium", "on-key-change=rekey")
+	w.has("{id:1}={id:1,v:2} {id:2}={id:2,v:0}")
+	w.doubts()
+}
