@@ -35,6 +35,7 @@ type speller struct {
 	newest    *manifest.Manifest
 	spelling  keyspell.Spelling
 	normalize func(key []byte) []byte
+	hasEvents bool // so its primary key may have changed
 }
 
 // spell returns the keys of the topic that are meant by keys and by the list of o.
@@ -61,7 +62,10 @@ func (s *speller) spell(ctx context.Context, keys [][]byte, o EraseOptions) (all
 	for _, key := range keys {
 		all = append(all, s.key(key))
 	}
-	return all, s.choose(ctx, all)
+	if err := s.choose(ctx, all); err != nil || !s.hasEvents {
+		return all, err
+	}
+	return all, s.followMoves(ctx, all)
 }
 
 // load reads how the topic spells its keys.
@@ -76,7 +80,7 @@ func (s *speller) load(ctx context.Context) (err error) {
 	if s.spelling, err = reading.Spelling(ctx, s.topic, s.newest); err != nil {
 		return err
 	}
-	s.normalize = s.spelling.Normalize
+	s.normalize, s.hasEvents = s.spelling.Normalize, len(memory.Keys) > 0
 	if memory.Spelling == "" { // the keys may not be made of columns, and then 17 is not {"id":17}
 		s.normalize = keyspell.AsWritten.Normalize
 	}

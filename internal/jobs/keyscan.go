@@ -100,6 +100,15 @@ func segmentsOfAllVersions(ctx context.Context, t *manifest.Topic, m *manifest.M
 
 // eachKey calls do for each key of a segment, also of its deleted rows.
 func eachKey(ctx context.Context, t *manifest.Topic, s *manifest.Segment, do func(key []byte)) error {
+	return eachRow(ctx, t, s, func(rows *segments.Rows, i int) {
+		if key := rows.Key(i); key != nil {
+			do(key)
+		}
+	})
+}
+
+// eachRow calls do with the headers of each row of a segment.
+func eachRow(ctx context.Context, t *manifest.Topic, s *manifest.Segment, do func(rows *segments.Rows, i int)) error {
 	file, err := t.OpenSegment(ctx, s)
 	if err != nil {
 		return err
@@ -113,9 +122,7 @@ func eachKey(ctx context.Context, t *manifest.Topic, s *manifest.Segment, do fun
 			return err
 		}
 		for i := range rows.Len() {
-			if key := rows.Key(i); key != nil {
-				do(key)
-			}
+			do(rows, i)
 		}
 	}
 	return nil

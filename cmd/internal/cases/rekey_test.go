@@ -104,3 +104,21 @@ func TestAResyncReplacesTheRowsOnlyAfterACompleteSnapshot(t *testing.T) {
 	f.expect(0, "", "compact", "sync", f.file)
 	f.has("B")
 }
+
+func TestAnErasureFindsARowUnderAllItsKeys(t *testing.T) {
+	f := newEventFolder(t)
+	f.write("sync.yaml", "sources: [{topic: t, from: in, format: debezium, on-key-change: rekey}]")
+	f.send(`c false {"id":1} {"id":1,"v":"a"}`, `c false {"id":2} {"id":2,"v":"b"}`, `c false {"id":3} {"id":3,"v":"c"}`, `c false {"id":4} {"id":4,"v":"d"}`)
+	f.send(`c false {"no":5} {"no":5,"v":"e"}`, `c false {"nr":6} {"nr":6,"v":"f"}`)
+	f.send(`d false {"nr":3} null`, `c false {"nr":3} {"nr":3,"v":"other"}`)
+	f.expect(0, "", "compact", "sync", f.file)
+
+	f.expect(0, "", "compact", "erase", "t", "--key", `{"id":1}`, "--key", `{"nr":2}`)
+	if log := f.expect(0, "", "reader", "read", "t"); strings.Contains(log, `\":1`) || strings.Contains(log, `\":2`) || !strings.Contains(log, `\":4`) {
+		t.Errorf("the log after the erasure:\n%s", log)
+	}
+	f.expect(0, "deleted and written again", "compact", "erase", "t", "--key", `{"id":3}`)
+	f.has("d", "e", "f", "other")
+	f.expect(0, "", "compact", "sync", f.file, "--resync", "t")
+	f.has("d", "e", "f", "other")
+}
