@@ -16,8 +16,11 @@ import (
 
 // columnGuard is the appender.Guard that raises the doubt reused_column; see primarykey.Layout. It reads stored rows only
 // when a name is used again, to see whether any has a value of the old column.
+//
+// If that column is part of the key, a snapshot would add its rows beside the old ones. So this counts as a changed primary key.
 type columnGuard struct {
 	into   *Import
+	keys   *keyGuard
 	parser primarykey.Parser
 	passed map[string]passedColumns // by table
 }
@@ -28,8 +31,8 @@ type passedColumns struct {
 	types *declared.Type
 }
 
-func newColumnGuard(into *Import) *columnGuard {
-	return &columnGuard{into: into, passed: make(map[string]passedColumns)}
+func newColumnGuard(keys *keyGuard) *columnGuard {
+	return &columnGuard{into: keys.into, keys: keys, passed: make(map[string]passedColumns)}
 }
 
 func (g *columnGuard) Knows(rec *format.Record) bool {
@@ -49,7 +52,7 @@ func (g *columnGuard) Knows(rec *format.Record) bool {
 
 func (g *columnGuard) Accepts(ctx context.Context, m *manifest.Manifest, rec *format.Record) (bool, error) {
 	c, err := g.compare(ctx, m, rec)
-	if err != nil || len(c.reused) > 0 {
+	if err != nil || len(c.reusedInKey)+len(c.reused) > 0 {
 		return false, err
 	}
 	g.remember(rec, c)
@@ -61,10 +64,11 @@ func (g *columnGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *fo
 	if err != nil {
 		return err
 	}
-	if len(c.reused) > 0 { // else another import has dealt with the change
-		if err := g.doubtOldValues(ctx, rec, c.reused); err != nil {
-			return err
-		}
+	if err := g.replaceOldKeys(ctx, m, rec, c.reusedInKey); err != nil {
+		return err
+	}
+	if err := g.doubtOldValues(ctx, rec, c.reused); err != nil {
+		return err
 	}
 	g.remember(rec, c)
 	return nil
@@ -74,7 +78,8 @@ func (g *columnGuard) Resolve(ctx context.Context, m *manifest.Manifest, rec *fo
 type columnChange struct {
 	from, to primarykey.Layout
 	shown    []string // by the event; to has others if it is a replay
-	reused   []string
+
+	reusedInKey, reused []string // columns of the event's key, and others
 }
 
 func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *format.Record) (c columnChange, err error) {
@@ -82,10 +87,20 @@ func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *fo
 		return c, err
 	}
 	c.shown = primarykey.ColumnsOf(rec.Types, keyedMessage(rec).Value)
-	c.to, c.reused = c.from.After(primarykey.Sighting{
+	var reused []string
+	c.to, reused = c.from.After(primarykey.Sighting{
 		Columns: c.shown, Unsent: rec.Unsent, At: [2]int64{int64(rec.ChangedAt), rec.Order[1]},
-		IsStreamed: rec.Event == format.StreamedEvent, KeepsOrder: rec.Columns == format.OrderedColumns,
+		KeepsOrder: rec.Columns == format.OrderedColumns && rec.Order[1] != 0, // without an LSN, some program has rewritten the event
 	})
+	for _, name := range reused {
+		switch {
+		case slices.Contains(g.keys.compare(rec, nil).to.Names(), name):
+			c.reusedInKey = append(c.reusedInKey, name)
+		case rec.Event == format.StreamedEvent:
+			// A snapshot replaces the older rows, and it has the generated columns that the log of Postgres lacks.
+			c.reused = append(c.reused, name)
+		}
+	}
 	return c, nil
 }
 
@@ -101,14 +116,33 @@ func (g *columnGuard) remember(rec *format.Record, c columnChange) {
 	}
 }
 
-// doubtOldValues raises the doubt if a row of the event's table has a value in one of some columns. The event replaces its own row.
-func (g *columnGuard) doubtOldValues(ctx context.Context, rec *format.Record, columns []string) error {
+// findOldValue returns a row of the event's table with a value in one of some columns, or nil. The event replaces its own row.
+func (g *columnGuard) findOldValue(ctx context.Context, rec *format.Record, columns []string) (*segments.Message, error) {
+	if len(columns) == 0 {
+		return nil, nil
+	}
 	key := keyedMessage(rec).Key
 	route := string(g.parser.Route(key))
 	options := readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted}
-	row, err := findRow(ctx, g.into.Topic, options, func(m *segments.Message) bool {
+	return findRow(ctx, g.into.Topic, options, func(m *segments.Message) bool {
 		return !bytes.Equal(m.Key, key) && string(g.parser.Route(m.Key)) == route && g.parser.FirstValued(m.Value, columns) != ""
 	})
+}
+
+// replaceOldKeys applies the policy for a changed primary key if a row has an old value in one of some key columns.
+func (g *columnGuard) replaceOldKeys(ctx context.Context, m *manifest.Manifest, rec *format.Record, columns []string) error {
+	row, err := g.findOldValue(ctx, rec, columns)
+	if row == nil || err != nil {
+		return err
+	}
+	change := g.keys.compare(rec, g.into.Saved.Keys)
+	change.reusedColumn = g.parser.FirstValued(row.Value, columns)
+	return change.rekey(ctx, m, row.Key, false)
+}
+
+// doubtOldValues raises the doubt if a row has an old value in one of some columns.
+func (g *columnGuard) doubtOldValues(ctx context.Context, rec *format.Record, columns []string) error {
+	row, err := g.findOldValue(ctx, rec, columns)
 	if row == nil || err != nil {
 		return err
 	}

@@ -86,6 +86,8 @@ type keyChange struct {
 	schema   keyspell.Schema
 
 	export exportedKeys // only if to.IsRespelled
+
+	reusedColumn string // a key column that was dropped and added again, or ""
 }
 
 func (g *keyGuard) compare(rec *format.Record, tables primarykey.Tables) *keyChange {

@@ -53,9 +53,13 @@ type uncertainError struct{ error }
 func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byte, isResumed bool) error {
 	policy := max(c.into.OnKeyChange, c.into.Env.OnKeyChange)
 	resync := fmt.Sprintf("`compact sync FILE --resync %s`", shell.Quote(m.Name))
+	change := fmt.Sprintf("from %s to %s", c.shapeBefore(stale), c.to)
+	if c.reusedColumn != "" {
+		change += fmt.Sprintf(" with a new column %q", c.reusedColumn)
+	}
 	stop := func(advice string, args ...any) error {
-		args = append([]any{ErrKeyChanged, c.shapeBefore(stale), c.to}, args...)
-		return c.errorAtEvent(option.Errorf("%w from %s to %s, so the event would miss its row; "+advice, args...))
+		args = append([]any{ErrKeyChanged, change}, args...)
+		return c.errorAtEvent(option.Errorf("%w %s, so the event would miss its row; "+advice, args...))
 	}
 	switch {
 	case c.rec.ID.Valid:
@@ -75,8 +79,8 @@ func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byt
 		return stop("the rows cannot be given their new keys, because %v. Let the connector send a new snapshot, and then run %s, "+
 			"or without a sync file add {on-key-change replace}", uncertain, resync)
 	}
-	c.into.Doubts.Raise(manifest.DoubtBeginning, "the primary key has changed from %s to %s, and the older rows cannot be re-keyed because %v", c.shapeBefore(stale), c.to, uncertain)
-	c.into.Result.KeyChange = fmt.Sprintf("the primary key has changed from %s to %s, and %v", c.shapeBefore(stale), c.to, uncertain)
+	c.into.Doubts.Raise(manifest.DoubtBeginning, "the primary key has changed %s, and the older rows cannot be re-keyed because %v", change, uncertain)
+	c.into.Result.KeyChange = fmt.Sprintf("the primary key has changed %s, and %v", change, uncertain)
 	return c.move(ctx, m, ingest.Moves{Move: func(row *segments.Message) error {
 		if c.isOfTable(row.Key) {
 			row.Key = nil
@@ -100,6 +104,8 @@ func (c *keyChange) convert(ctx context.Context, m *manifest.Manifest, isResumed
 	switch {
 	case err != nil:
 		return err
+	case c.reusedColumn != "" || m.HasDoubt(manifest.DoubtReusedColumn):
+		return uncertainError{errors.New("they have the values of a dropped column whose name is used again")}
 	case c.rec.Offset.Valid && log.Log != nil && log.Log.Partitions > 1:
 		return uncertainError{errors.New("the topic has one of several partitions, and the new keys belong to others")}
 	case c.rec.IsRespelled:

@@ -71,7 +71,8 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	}
 	hasEvents := s.Format.Name == format.Debezium || s.Format.Value == format.Debezium
 	if hasEvents && choice.Refusal() == nil { // the refusal says more than that the keys do not fit
-		s.Guards = []appender.Guard{newColumnGuard(t), newKeyGuard(t, s)} // a re-keying can rename columns, so it comes last
+		keys := newKeyGuard(t, s)
+		s.Guards = []appender.Guard{newColumnGuard(keys), keys} // a re-keying can rename columns, so it comes last
 		s.Format.PassesOtherKeys = !t.Snapshot
 	}
 	return s, nil

@@ -27,14 +27,10 @@ type Sighting struct {
 	Unsent  []string // columns whose place is unknown
 	At      [2]int64 // the time of the change and its place in the log of the database; what is unknown is 0
 
-	IsStreamed bool // the event is no row of a snapshot
 	KeepsOrder bool // the database cannot move a column, so one that has moved was dropped and added
 }
 
 // After returns the layout after an event, and the names that now belong to another column.
-//
-// The row of a snapshot reuses no name. Its snapshot replaces the older rows, and it has the generated columns that the
-// log of Postgres lacks.
 func (l Layout) After(s Sighting) (next Layout, reused []string) {
 	columns := l.withUnsent(s)
 	if slices.Equal(columns, l.Columns) || l.IsAfter(s.At) {
@@ -44,7 +40,7 @@ func (l Layout) After(s Sighting) (next Layout, reused []string) {
 	for _, name := range columns {
 		place := slices.Index(l.Columns, name)
 		hasMoved := s.KeepsOrder && place >= 0 && place < latest && !slices.Contains(s.Unsent, name)
-		if s.IsStreamed && (hasMoved || slices.Contains(l.Dropped, name)) {
+		if hasMoved || slices.Contains(l.Dropped, name) {
 			reused = append(reused, name)
 		}
 		if !slices.Contains(s.Unsent, name) {

@@ -85,3 +85,29 @@ func TestAKeyColumnThatGetsItsOldNameBackIsNoDoubt(t *testing.T) {
 	w.has("{id:1}={id:1,v:2} {id:2}={id:2,v:0}")
 	w.doubts()
 }
+
+func TestRowsDoNotKeepOrGetKeysFromTheValuesOfADroppedColumn(t *testing.T) {
+	before := dbTable{"t", "*id shop"}.events("c 1 7, c 2 7") + dbTable{"t", "*id"}.events("u 1")
+	rekeyed := dbTable{"t", "*id *shop"}.events("u 1 8")
+	for name, c := range map[string]struct{ lines, want string }{
+		"with the key":   {before + rekeyed, "{id:1,shop:8}={id:1,shop:8}"},
+		"before the key": {before + dbTable{"t", "*id shop"}.events("u 1 8") + rekeyed, "{id:1,shop:8}={id:1,shop:8}"},
+		"renumbered": {
+			strings.Join(eventsAt("postgresql", `1 c t 5 {"id":5,"v":1}`, `2 c t 6 {"id":6,"v":2}`, `3 first t 1 {"v":1,"id":1}`), ""), "{id:1}={v:1,id:1}",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.write("in", c.lines)
+			for range 2 {
+				w.stops("the primary key has changed", "in", "format=debezium", "source=s")
+			}
+			w.stops("used again", "in", "format=debezium", "source=s", "on-key-change=rekey")
+			w.add("in", "format=debezium", "source=s", "on-key-change=replace")
+			w.has(c.want)
+			if m := w.latest(); !m.HasDoubt(manifest.DoubtBeginning) {
+				t.Errorf("doubts: %v", m.Doubts)
+			}
+		})
+	}
+}
