@@ -15,7 +15,7 @@ type broker struct {
 	address string
 	client  *kgo.Client
 	admin   *kadm.Client
-	began   time.Time
+	sentAt  time.Time // of the last record
 
 	topic string
 	sent  []*kgo.Record // to the topic, in order
@@ -29,7 +29,7 @@ func newBroker(w *world) *broker {
 	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.ProducerLinger(0))
 	w.must(err)
 	w.Cleanup(client.Close)
-	return &broker{w: w, address: cluster.ListenAddrs()[0], client: client, admin: kadm.NewClient(client), began: time.Now().Add(-time.Hour)}
+	return &broker{w: w, address: cluster.ListenAddrs()[0], client: client, admin: kadm.NewClient(client)}
 }
 
 func (b *broker) start() {
@@ -44,7 +44,7 @@ func (b *broker) start() {
 func (b *broker) send(list []event) {
 	var records []*kgo.Record
 	for _, e := range list {
-		r := &kgo.Record{Topic: b.topic, Key: e.key, Value: e.value, Timestamp: b.began.Add(time.Duration(b.w.next()) * time.Millisecond)}
+		r := &kgo.Record{Topic: b.topic, Key: e.key, Value: e.value, Timestamp: b.nextTime()}
 		for name, value := range e.headers {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 		}
@@ -85,4 +85,13 @@ func (b *broker) expire(n int) {
 	if b.gone > b.read {
 		b.w.misbehave("the sync may have read only %d", b.read)
 	}
+}
+
+// nextTime returns the time of a record, in a later millisecond than that of the last one. It follows the real clock, because
+// an import compares it with the time at which it found a partition empty.
+func (b *broker) nextTime() time.Time {
+	b.w.next()
+	time.Sleep(time.Until(b.sentAt.Add(time.Millisecond)))
+	b.sentAt = time.Now()
+	return b.sentAt
 }

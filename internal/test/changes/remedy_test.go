@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/kafka"
 )
 
@@ -47,6 +48,10 @@ func (w *world) repair(r ledgerfold.Synced) {
 func (w *world) rebuild() {
 	_, err := w.topic().Rebuild(w.Context(), ledgerfold.RebuildOptions{})
 	w.tell("rebuild: %v", err)
+	if errors.Is(err, compactor.ErrCannotRebuild) {
+		w.resync("") // the command adds that to this error as its hint
+		return
+	}
 	w.must(err)
 }
 

@@ -266,6 +266,9 @@ func (w *world) erase() {
 // resyncWithoutCause resyncs a topic that is right. It may be refused, but it must do no harm.
 func (w *world) resyncWithoutCause() {
 	w.check(false)
+	if w.excuse != "" {
+		return // it is behind
+	}
 	r := w.cycle(ledgerfold.SyncOptions{Resync: "t"})
 	if r.Err != nil && !errors.Is(r.Err, ledgerfold.ErrResyncRefused) {
 		w.fail("the resync of a healthy topic has failed: %v", r.Err)
@@ -284,6 +287,9 @@ func (w *world) check(isLazy bool) {
 	const maxRemedies = 4
 	for round := 0; ; round++ {
 		r := w.quietCycle()
+		if r.State == "behind" && w.excuse != "" && len(r.Doubts) == 0 {
+			return // it waits for the rest of an export, and only then can find what is wrong with the folder
+		}
 		if r.Err == nil && len(r.Doubts) == 0 {
 			w.wantRows(w.feed.want())
 			w.excuse = ""
