@@ -91,14 +91,29 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 		r.Next.Former = r.Stored.Place
 	}
 	r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
-	if r.isOtherSource() { // another source may need other options, but its rows must have the same keys
-		hasKeys := r.Stored.Options["key"] != nil && r.Next.Options["key"] != nil
-		r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return name != "key" || !hasKeys })
+	if r.isOtherSource() {
+		r.Changed = slices.DeleteFunc(r.Changed, r.belongsToSource)
 	}
 	if m.Options.Snapshot { // the ordinary import applies the export again, as it is written now
 		r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return reading.IsSyntax(name) && r.Next.Options[name] != nil })
 	}
 	return r, nil
+}
+
+// belongsToSource reports whether a changed option may just be what another source needs. That is not so for the columns of the
+// key, nor for an option that was removed, and that the topic would go on applying from its memory.
+func (r *Rebinding) belongsToSource(name string) bool {
+	hasKeys := r.Stored.Options["key"] != nil && r.Next.Options["key"] != nil
+	isRemoved := r.Next.Options[name] == nil
+	switch name {
+	case "key":
+		return !hasKeys
+	case "drop":
+		return false
+	case "value", "event_time", "delete_when", "null_text":
+		return !hasKeys || !isRemoved
+	}
+	return true
 }
 
 var dates = lazy.Regexp(`20\d\d[-/_.]?[01]\d[-/_.:T\d]*`)
