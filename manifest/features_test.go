@@ -141,7 +141,7 @@ func TestANewSettingIsAFeatureWhileItIsUsed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := mustCommit(t, topic, fmt.Sprint(i+1), Set{latest(t, topic).Settings, now})
+		m := mustCommit(t, topic, fmt.Sprint(i+1), Set{Was: latest(t, topic).Settings, Now: now})
 		for _, key := range []string{versionKey(topic, m.Version), defaultsChain(s, env()).key(uint64(i))} {
 			text := textOf(t, s, key)
 			isNew := strings.HasPrefix(text, `{"format":2,"writer_required":["later"]`) && strings.Contains(text, `"later":"yes"`)
