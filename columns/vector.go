@@ -8,6 +8,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
 
 // vector collects the values of a column, or of a part of one. Unlike the builders of Arrow, it keeps its
@@ -38,7 +40,7 @@ func newVector(t arrow.DataType) *vector {
 }
 
 func (v *vector) addNumber(n int64) {
-	v.numbers = append(v.numbers, n)
+	v.numbers = append(grow.Room(v.numbers, 1), n)
 	v.len++
 }
 
@@ -50,8 +52,8 @@ func (v *vector) addDecimal(low, high int64) {
 }
 
 func (v *vector) addBytes(b []byte) {
-	v.starts = append(v.starts, int32(len(v.bytes)))
-	v.bytes = append(v.bytes, b...)
+	v.starts = append(grow.Room(v.starts, 1), int32(len(v.bytes)))
+	v.bytes = append(grow.Room(v.bytes, len(b)), b...)
 	v.len++
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -369,7 +370,7 @@ func (t *table) findOrAdd(hi, lo uint64) *slot {
 			t.insert(i)
 		}
 	}
-	t.slots = append(t.slots, slot{hi: hi, lo: lo, n: len(t.slots)})
+	t.slots = append(grow.Room(t.slots, 1), slot{hi: hi, lo: lo, n: len(t.slots)})
 	t.insert(len(t.slots) - 1)
 	return &t.slots[len(t.slots)-1]
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/parquet-go/parquet-go"
@@ -58,11 +59,11 @@ func (t *Table) writeCheckpoint(ctx context.Context, s *State, kept []*removed) 
 // decodeCheckpoint returns the actions of a checkpoint. If that is a whole Parquet file of another engine
 // that cannot be read here, the error is ErrUnsupported: it need not be damaged.
 func decodeCheckpoint(body []byte) (actions []action, err error) {
-	file, err := parquet.OpenFile(bytes.NewReader(body), int64(len(body)))
+	file, err := parquet.OpenFile(bytes.NewReader(body), int64(len(body)), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
 	if err != nil {
 		return nil, err
 	}
-	actions, err = parquet.Read[action](bytes.NewReader(body), int64(len(body)))
+	actions, err = readActions(file)
 	if err != nil && !strings.Contains(file.Metadata().CreatedBy, "parquet-go") {
 		err = fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
@@ -70,4 +71,16 @@ func decodeCheckpoint(body []byte) (actions []action, err error) {
 		return nil, err
 	}
 	return actions, nil
+}
+
+// readActions is parquet.Read for a file that is already open.
+func readActions(file *parquet.File) ([]action, error) {
+	reader := parquet.NewGenericReader[action](file)
+	defer reader.Close()
+	actions := make([]action, file.NumRows())
+	n, err := reader.Read(actions)
+	if err == io.EOF {
+		err = nil
+	}
+	return actions[:n], err
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
 
 // columns gathers rows into the buffers of one record batch. Most rows are null in most columns, and the
@@ -105,8 +107,8 @@ func (c *columns) add(m *Message) {
 	}
 }
 
-func (b *buffers) add64(n int64) { b.data = little.AppendUint64(b.data, uint64(n)) }
-func (b *buffers) add32(n int32) { b.data = little.AppendUint32(b.data, uint32(n)) }
+func (b *buffers) add64(n int64) { b.data = little.AppendUint64(grow.Room(b.data, 8), uint64(n)) }
+func (b *buffers) add32(n int32) { b.data = little.AppendUint32(grow.Room(b.data, 4), uint32(n)) }
 
 // mark notes that value i is not null.
 func (b *buffers) mark(i int) {
@@ -130,7 +132,7 @@ func (b *buffers) begin(i, offset int) {
 		b.offsets = padded(b.offsets, 4*i)
 	}
 	for len(b.offsets) <= 4*i {
-		b.offsets = little.AppendUint32(b.offsets, uint32(offset))
+		b.offsets = little.AppendUint32(grow.Room(b.offsets, 4), uint32(offset))
 	}
 }
 

@@ -69,6 +69,19 @@ func (p IndexPage) check(before IndexPage, rows int64) error {
 		hi, lo = before.Digest(n - 1)
 		row = uint64(before.Row(n-1)) + 1
 	}
+	// Where each key has one row, the first words alone show the order.
+	var last IndexPage
+	for ; len(p) >= entryBytes; p = p[entryBytes:] {
+		nextHi, _ := p.Digest(0)
+		if nextHi <= hi || int64(p.Row(0)) >= rows {
+			break
+		}
+		hi, last = nextHi, p
+	}
+	if last != nil {
+		_, lo = last.Digest(0)
+		row = uint64(last.Row(0)) + 1
+	}
 	for ; len(p) >= entryBytes; p = p[entryBytes:] {
 		nextHi, nextLo := p.Digest(0)
 		next := uint64(p.Row(0))

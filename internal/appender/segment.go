@@ -6,6 +6,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -85,7 +86,7 @@ func (s *segment) note(rec *Record, sum added) {
 		}
 		return
 	}
-	s.origins = append(s.origins, origin{
+	s.origins = append(grow.Room(s.origins, 1), origin{
 		line: rec.Line, rows: int32(sum.rows), event: rec.Event,
 		isBatch: rec.Batch, hasID: rec.ID.Valid, hasOffset: rec.Offset.Valid, isChange: rec.IsChange, timing: rec.Timing,
 	})
