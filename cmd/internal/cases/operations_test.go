@@ -216,8 +216,10 @@ func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
 				must("compact", "set", topic, "retention=0s")
 				must("compact", "trim", topic, "--now", "2026-04-01T00:00:00Z")
 				switch name {
-				case "compact run", "compact plan --save":
+				case "compact run", "compact plan --save", "compact rebuild":
 					must("compact", "ingest", topic)
+				case "compact acknowledge":
+					must("compact", "set", topic, "fold=first")
 				case "compact task", "compact commit":
 					must("compact", "ingest", topic)
 					var p struct{ Plan string }
