@@ -57,7 +57,7 @@ func (w *world) takeSnapshot(d dice) {
 		value := jsontext.Value(l.Messages[0].Value)
 		return value.Kind() != '{' || !value.IsValid()
 	}
-	if w.drops && (!w.hasDropped || slices.ContainsFunc(lines, isNoRow)) {
+	if w.drops && slices.ContainsFunc(lines, isNoRow) {
 		same("a snapshot that may have a dropped column is refused", errors.Is(err, ingest.ErrBadInput), true)
 		w.reach("refused: a snapshot that may have a dropped column")
 		return

@@ -104,7 +104,6 @@ func (w *world) envelope(d dice, s *dialect, m *segments.Message) (key, value []
 		return key, nil
 	}
 	w.keysAgree = w.keysAgree || isPlain
-	w.hasDropped = w.hasDropped || m.Value != nil
 	if m.Value == nil {
 		return key, fmt.Appendf(nil, `{"id":%q,"gone":%s,"row":{"mail":"m"}}`, m.Key, pick(d, `"2026-01-01"`, "0", "false"))
 	}

@@ -20,6 +20,9 @@ import (
 // last cycle have done, and whatever this one skips, the topic must be compacted and published afterwards.
 func (w *world) takeSync(d dice) {
 	s, from, to := w.nature.source, "from: s3://empty/", pick(d, "", "", lake)
+	if w.drops { // a file that lost this key would stop the topic
+		from += ", drop: [row.mail]"
+	}
 	var want []model.Line
 	isRespelled := s.has&(changes|mapped) != 0 && w.imported.IsNone() && !w.t.Last().IsNone() // as the keys that the topic has
 	if s.format.Name == format.KafkaLog && !isRespelled && !d.oneIn(3) {

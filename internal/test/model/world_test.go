@@ -33,7 +33,6 @@ type world struct {
 	imported   segments.Position       // of the last record of an import
 	keysAgree  bool                    // a record of a mapped log has had the plain key of its row
 	drops      bool                    // the topic remembers the drop of a mapped source
-	hasDropped bool                    // a row has had that column
 	continued  map[int64]bool          // ledgers that several imports of offsets have added to
 	hasExpired bool                    // a run has dropped a message because of its age
 
