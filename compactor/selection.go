@@ -302,7 +302,7 @@ func (s *headerSorter) addOriginal(ctx context.Context, m *manifest.Manifest, se
 	if original.file, err = s.topic.OpenSegment(ctx, segment); err != nil {
 		return original.failed(err)
 	}
-	for rows, err := range original.file.Scan(ctx, numbers(0, len(original.file.Blocks())), s.reads) {
+	for rows, err := range original.file.ScanAll(ctx, s.reads) {
 		if err != nil {
 			return original.failed(err)
 		}

@@ -122,6 +122,15 @@ func (f *File) Info() Info { return f.info }
 // Blocks lists the record batches, in order. The slice is not to be changed.
 func (f *File) Blocks() []Block { return f.blocks }
 
+// ScanAll is Scan for all blocks of the file.
+func (f *File) ScanAll(ctx context.Context, cols Columns) iter.Seq2[*Rows, error] {
+	blocks := make([]int, len(f.blocks))
+	for i := range blocks {
+		blocks[i] = i
+	}
+	return f.Scan(ctx, blocks, cols)
+}
+
 // Scan yields the rows of the blocks numbered in blocks, which go up, block by
 // block in order. Neighbours are fetched together, in ranged reads of at most
 // 8 MiB, or one block if that is larger. While one is looked at, up to eight

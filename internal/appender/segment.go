@@ -142,11 +142,7 @@ func messagesOf(ctx context.Context, sealed *segments.Sealed, cols segments.Colu
 			yield(segments.Message{}, err)
 			return
 		}
-		blocks := make([]int, len(file.Blocks()))
-		for i := range blocks {
-			blocks[i] = i
-		}
-		for rows, err := range file.Scan(ctx, blocks, cols) {
+		for rows, err := range file.ScanAll(ctx, cols) {
 			if err != nil {
 				yield(segments.Message{}, err)
 				return

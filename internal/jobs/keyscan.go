@@ -113,11 +113,7 @@ func eachRow(ctx context.Context, t *manifest.Topic, s *manifest.Segment, do fun
 	if err != nil {
 		return err
 	}
-	blocks := make([]int, len(file.Blocks()))
-	for i := range blocks {
-		blocks[i] = i
-	}
-	for rows, err := range file.Scan(ctx, blocks, segments.Headers) {
+	for rows, err := range file.ScanAll(ctx, segments.Headers) {
 		if err != nil {
 			return err
 		}

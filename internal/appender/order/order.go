@@ -190,12 +190,8 @@ func (c *Checker) addToIndex(ctx context.Context, t *manifest.Topic, s *manifest
 	if err != nil {
 		return err
 	}
-	blocks := make([]int, len(file.Blocks()))
-	for i := range blocks {
-		blocks[i] = i
-	}
 	hasher := t.Hasher()
-	for rows, err := range file.Scan(ctx, blocks, segments.Headers) {
+	for rows, err := range file.ScanAll(ctx, segments.Headers) {
 		if err != nil {
 			return err
 		}

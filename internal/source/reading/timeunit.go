@@ -67,17 +67,13 @@ func newestTime(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, pa
 	if err != nil {
 		return stored, err
 	}
-	blocks := make([]int, len(file.Blocks()))
-	for b := range blocks {
-		blocks[b] = b
-	}
 	// The value may be a part of the record that the path was written for, so only the last name is looked for.
 	names, _ := mapping.ParsePath(path)
 	if len(names) == 0 {
 		return stored, nil
 	}
 	member := regexp.MustCompile(`(?i)"` + regexp.QuoteMeta(names[len(names)-1]) + `"\s*:\s*"?\s*([-+.\de]+)\s*[",}]`)
-	for rows, err := range file.Scan(ctx, blocks, segments.All) {
+	for rows, err := range file.ScanAll(ctx, segments.All) {
 		if err != nil {
 			return stored, err
 		}

@@ -289,11 +289,7 @@ func (t *Topic) Rows(list []*manifest.Segment) []segments.Message {
 		t.Must(err)
 		deleted, err := t.Deletions(ctx, s)
 		t.Must(err)
-		blocks := make([]int, len(file.Blocks()))
-		for b := range blocks {
-			blocks[b] = b
-		}
-		for rows, err := range file.Scan(ctx, blocks, segments.All) {
+		for rows, err := range file.ScanAll(ctx, segments.All) {
 			t.Must(err)
 			for r := range rows.Len() {
 				if !deleted.Contains(rows.First() + uint32(r)) {
