@@ -122,22 +122,14 @@ func (e *Takeover) takeFeatures(m *Manifest) {
 
 // noteResync records that the differences of a resync were added under the current settings.
 func (m *Manifest) noteResync() {
-	if rule := m.ruleName(); !slices.Contains(m.ResyncedAs, rule) {
+	if rule := m.Settings.foldText(); !slices.Contains(m.ResyncedAs, rule) {
 		m.ResyncedAs = append(slices.Clip(m.ResyncedAs), rule)
 	}
-}
-
-func (m *Manifest) ruleName() string {
-	order := "position"
-	if m.Settings.EventTimeOrder {
-		order = "event_time"
-	}
-	return cmp.Or(string(m.Settings.Fold), "last") + "/" + order
 }
 
 // MayUndoResync reports whether the current fold and order could let older messages win over the differences of a resync,
 // which were chosen to win under other ones. The last message always wins under the default settings.
 func (m *Manifest) MayUndoResync() bool {
-	isDefault := m.Settings.Fold == FoldLast && !m.Settings.EventTimeOrder
-	return !isDefault && slices.ContainsFunc(m.ResyncedAs, func(rule string) bool { return rule != m.ruleName() })
+	current := m.Settings.foldText()
+	return !m.Settings.FoldsAs(Settings{}) && slices.ContainsFunc(m.ResyncedAs, func(rule string) bool { return rule != current })
 }

@@ -32,7 +32,7 @@ func newDecoding(records format, in io.Reader, s *Settings) *decoding {
 	if s.Schemas != nil {
 		f.schemas = newSchemas(s)
 	}
-	if s.hasEvents() {
+	if s.HasEvents() {
 		f.events = newEvents(s)
 	}
 	f.ahead = readAhead{in: records, pool: ahead.NewPool[*chunk](), newWorker: func() *worker { return newWorker(s) }}

@@ -173,7 +173,7 @@ func outcomes(s Settings, in []byte, chunks int, isBatched bool) (all []string) 
 // oracleOf decodes the input of f without workers, and its change events with the oracle.
 func oracleOf(f *decoding, s Settings) format {
 	in := plainDecoding{f}
-	if !s.hasEvents() {
+	if !s.HasEvents() {
 		return in
 	}
 	o := newOracle(in, &s)

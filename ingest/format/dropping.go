@@ -30,7 +30,7 @@ type dropping struct {
 
 func newDropping(in format, s *Settings, checksAtEnd bool) *dropping {
 	var value mapping.Path
-	if !s.hasEvents() {
+	if !s.HasEvents() {
 		value = s.rules().Value
 	}
 	f := &dropping{format: in, settings: s, checksAtEnd: checksAtEnd, keys: mapping.NewKeyChecker(s.Drop, value)}
@@ -121,7 +121,7 @@ func (f *dropping) copiedFromDeletedRow(rec *Record, key []byte) string {
 }
 
 // keepsRecordKeys reports whether messages have the keys of their records. mapping.CheckDrop has checked the others.
-func (f *dropping) keepsRecordKeys() bool { return f.settings.Key == "" || f.settings.hasEvents() }
+func (f *dropping) keepsRecordKeys() bool { return f.settings.Key == "" || f.settings.HasEvents() }
 
 // keyMember returns a name to drop that is a member of a key of the record, or "".
 func (f *dropping) keyMember(rec *Record) string {

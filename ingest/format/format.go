@@ -353,7 +353,7 @@ func (s Settings) Validate() error {
 	refuse(!known, "%w %q (want one of %s)", ErrFormat, name, strings.Join(Names(), ", "))
 	refuse(s.Partition.Valid && name != Kcat && name != Rpk && name != Pulsar, "format %s has no partitions to choose from", name)
 	refuse(s.Partition.V < 0, "partition is %d, want 0 or more", s.Partition.V)
-	refuse(!s.hasEvents() && (s.Unwrapped || s.Unavailable != ""),
+	refuse(!s.HasEvents() && (s.Unwrapped || s.Unavailable != ""),
 		"unwrapped rows and unavailable values are those of change events; set the format or the value to %s", Debezium)
 	refuse(s.Schemas != nil && (name == CSV || name == Debezium), "format %s is text, and has no values in Avro or Protobuf", name)
 	err := mapping.CheckDrop(s.Drop, s.rules())
@@ -378,13 +378,13 @@ func (s Settings) Validate() error {
 	return errors.Join(errs...)
 }
 
-// hasEvents reports whether the values are change events.
-func (s Settings) hasEvents() bool { return s.Name == Debezium || s.Value == Debezium }
+// HasEvents reports whether the values are change events.
+func (s Settings) HasEvents() bool { return s.Name == Debezium || s.Value == Debezium }
 
 // hasMessages reports whether the input has messages with keys of their own, whatever the paths say. Other inputs
 // have rows if there are paths.
 func (s Settings) hasMessages() bool {
-	return s.hasEvents() || s.Schemas != nil || s.Unit() != Lines && s.Unit() != Rows
+	return s.HasEvents() || s.Schemas != nil || s.Unit() != Lines && s.Unit() != Rows
 }
 
 // hasPaths reports whether paths say where a row of a file has its key, value and event time.
@@ -394,7 +394,7 @@ func (s Settings) hasPaths() bool {
 
 // mapsValues reports whether paths or conditions apply to the values of messages.
 func (s Settings) mapsValues() bool {
-	return s.hasMessages() && (s.EventTime != "" || len(s.DeleteWhen) > 0 || !s.hasEvents() && (s.Key != "" || s.Value != ""))
+	return s.hasMessages() && (s.EventTime != "" || len(s.DeleteWhen) > 0 || !s.HasEvents() && (s.Key != "" || s.Value != ""))
 }
 
 func (s Settings) withDefaults() Settings {
@@ -464,11 +464,11 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	if s.Findings == nil {
 		s.Findings = new(mapping.Findings)
 	}
-	if s.hasEvents() || s.Schemas != nil {
+	if s.HasEvents() || s.Schemas != nil {
 		decoded := newDecoding(r.format, in, s)
 		r.onClose(func() { decoded.close(s.Warn) })
 		r.format = decoded
-		if s.hasEvents() || s.Key == "" { // else the keys of the messages are replaced
+		if s.HasEvents() || s.Key == "" { // else the keys of the messages are replaced
 			r.format = &eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, passesOthers: s.PassesOtherKeys, keys: []byte{}}
 		}
 	}
@@ -488,7 +488,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	if len(s.Drop) > 0 {
 		r.format = newDropping(r.format, s, checksDropAtEnd)
 	}
-	if s.hasEvents() || len(s.DeleteWhen) > 0 || s.mapsValues() {
+	if s.HasEvents() || len(s.DeleteWhen) > 0 || s.mapsValues() {
 		r.format = changeStream{r.format}
 	}
 	if s.IsFullLoad {

@@ -47,7 +47,7 @@ type mapped struct {
 func newMapped(in format, s *Settings, speller *keyspell.Speller) *mapped {
 	f := &mapped{format: in, settings: s, rules: s.rules(), speller: speller, keys: []byte{}}
 	f.rules.Constants = nil
-	if s.hasEvents() { // the layer of events has found the key and the row
+	if s.HasEvents() { // the layer of events has found the key and the row
 		f.rules.Key, f.rules.Value = nil, mapping.Path{}
 	}
 	f.values = mapping.NewValues(f.rules)

@@ -25,7 +25,7 @@ type schemas struct {
 func newSchemas(s *Settings) *schemas {
 	style := schema.Style{
 		BytesByContent: s.BytesByContent, IsMerged: s.Partial, IsUnsent: unsentFor(s.Unavailable).isIn, MaxBytes: s.MaxLineBytes,
-		UnsetIsNull: s.hasEvents(), // other producers leave out what has not changed
+		UnsetIsNull: s.HasEvents(), // other producers leave out what has not changed
 	}
 	if rules := s.rules(); len(rules.DeleteWhen) > 0 {
 		style.DefaultIsNull = rules.TestsForNull

@@ -39,7 +39,7 @@ func newWorker(s *Settings) *worker {
 		w.schemas.reader = w.schemas.reader.Ahead(workerBytes)
 		w.schemas.keyOf = w.decodedKey
 	}
-	if s.hasEvents() {
+	if s.HasEvents() {
 		w.events = newEventDecoder(s)
 		w.selection.Paths = valuePaths(s)
 	}

@@ -69,8 +69,7 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	if err := s.Validate(); err != nil {
 		return s, Usagef("%w", err)
 	}
-	hasEvents := s.Format.Name == format.Debezium || s.Format.Value == format.Debezium
-	if hasEvents && choice.Refusal() == nil { // the refusal says more than that the keys do not fit
+	if s.Format.HasEvents() && choice.Refusal() == nil { // the refusal says more than that the keys do not fit
 		keys := newKeyGuard(t, s)
 		s.Guards = []appender.Guard{newColumnGuard(keys), keys} // a re-keying can rename columns, so it comes last
 		s.Format.PassesOtherKeys = !t.Snapshot

@@ -84,7 +84,7 @@ func (c *lines) findPassed(ctx context.Context) error {
 	}
 	place := c.placeOf(lacking[0].line)
 	f := &c.settings.Format
-	mayDiffer := c.known == nil && (f.Name == format.Debezium || f.Value == format.Debezium || f.Schemas != nil) // in earlier releases
+	mayDiffer := c.known == nil && (f.HasEvents() || f.Schemas != nil) // in earlier releases
 	if base.RetainedAfter.IsNone() && base.ErasedIn == 0 && !c.run.MaySkip() && !mayDiffer {
 		return c.errOtherInput(place, adviceForLines)
 	}

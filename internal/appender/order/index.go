@@ -3,9 +3,9 @@ package order
 import (
 	"encoding/binary"
 	"fmt"
-	"os"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -18,7 +18,7 @@ type index struct {
 	keys     int64
 
 	memory []byte
-	file   *os.File // has no name, and is closed by the garbage collector
+	file   *spill.File // is closed by the garbage collector
 	buffer [bucketBytes]byte
 }
 
@@ -139,10 +139,10 @@ func (x *index) allocate() (err error) {
 		x.memory = make([]byte, size)
 		return nil
 	}
-	if x.file, err = os.CreateTemp("", "ledgerfold-order-"); err != nil {
+	x.file, err = spill.NewFile()
+	if err != nil {
 		return fileError(err)
 	}
-	_ = os.Remove(x.file.Name()) // it stays until it is closed
 	return fileError(x.file.Truncate(size))
 }
 

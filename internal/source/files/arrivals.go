@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -230,7 +229,7 @@ func (s *fileSet) guarded(f *File, input ingest.Input) ingest.Input {
 	return ingest.Input{IsSmall: input.IsSmall, Open: func() (io.ReadCloser, ingest.Settings, error) {
 		in, settings, err := input.Open()
 		remember, way := settings.Remember, &settings.Format
-		isTimed := way.EventTime != "" || way.Name == format.Debezium || way.Value == format.Debezium
+		isTimed := way.EventTime != "" || way.HasEvents()
 		settings.Remember = func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 			reading, err := remember(ctx, after, spelling)
 			if err == nil {

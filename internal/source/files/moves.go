@@ -262,7 +262,7 @@ func (s *fileSet) adopt(ctx context.Context, v *inventory, moves []move) error {
 	if err := s.saveAliases(ctx); err != nil {
 		return err
 	}
-	s.hasSaved, edit.Doubts = true, s.Doubts.Take()
+	s.hasSaved = true
 	return s.CommitState(ctx, edit)
 }
 

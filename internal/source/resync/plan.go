@@ -25,9 +25,7 @@ type plan struct {
 	base, wanted *manifest.Manifest // of the topic, and of the scratch topic
 	binding      *source.Rebinding
 	gaps         source.Gaps
-	rejected     int64
-	keyChange    string // why the scratch topic has deleted its rows at a changed primary key, or ""
-	isRecreated  bool   // the source is a log with another id than the topic has read
+	isRecreated  bool // the source is a log with another id than the topic has read
 }
 
 // inspect compares what the topic and the scratch topic have read.
@@ -74,7 +72,7 @@ func (p *plan) findLostLedgers(ctx context.Context) error {
 
 // awaitsSnapshot reports whether rows would be deleted only because their key has changed, and are not sent again yet.
 func (p *plan) awaitsSnapshot(d ingest.Differences) bool {
-	return p.keyChange != "" && d.Deleted > 0 && p.wanted.HasDoubt(manifest.DoubtBeginning)
+	return p.scratch.keyChange != "" && d.Deleted > 0 && p.wanted.HasDoubt(manifest.DoubtBeginning)
 }
 
 // incomplete says why the source may lack rows that are right, or returns "".
@@ -106,8 +104,8 @@ func (p *plan) risk(d ingest.Differences) string {
 		return ""
 	case p.wanted.HasDoubt(manifest.DoubtLostValue):
 		return "the source has no value for some unsent columns, which the topic may still have"
-	case p.rejected > 0:
-		return fmt.Sprintf("%d records are rejected, so the rows of the source may be older than those of the topic", p.rejected)
+	case p.scratch.rejected > 0:
+		return fmt.Sprintf("%d records are rejected, so the rows of the source may be older than those of the topic", p.scratch.rejected)
 	case needsHistory && lacksBeginning:
 		return p.incomplete() + ", which the topic's fold needs"
 	case needsHistory && p.gaps.IsCompacted:
@@ -122,7 +120,7 @@ func (p *plan) risk(d ingest.Differences) string {
 func (p *plan) refusal(d ingest.Differences) error {
 	if p.awaitsSnapshot(d) && p.Missing != Delete {
 		return fmt.Errorf("%w: %s. Let the connector send all rows again with a blocking snapshot, and run this command again when that is complete. "+
-			"An incremental snapshot does not mark its end: add --missing delete after it", ErrRefused, p.keyChange)
+			"An incremental snapshot does not mark its end: add --missing delete after it", ErrRefused, p.scratch.keyChange)
 	}
 	// Differences get the positions behind the last one, and only an offloaded ledger is certain to end there.
 	mayGrow := p.scratch.sieve.hasPositions && p.match.Options.Format.Name != format.PulsarOffload
@@ -148,9 +146,9 @@ func (p *plan) refusal(d ingest.Differences) error {
 	case why != "":
 		return fmt.Errorf("%w: the source has no record of %d of %d rows, which may be right because %s; restore what it lacks or let it send a new snapshot, or %s",
 			ErrRefused, d.Absent, live, why, choices)
-	case p.rejected > 0:
+	case p.scratch.rejected > 0:
 		return fmt.Errorf("%w: the source has no good record of %d of %d rows, which may be among its %d rejects; correct these, or %s",
-			ErrRefused, d.Absent, live, p.rejected, choices)
+			ErrRefused, d.Absent, live, p.scratch.rejected, choices)
 	case d.Absent-d.Added > live/2 && !p.match.Options.AllowMassDelete: // new keys replace the old ones
 		return fmt.Errorf("%w: the source has no record of %d of %d rows, which is more than half; %s", ErrRefused, d.Absent, live, choices)
 	}
@@ -174,7 +172,7 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	keeps := p.Missing == Keep
 	r := &p.result
 	r.Added, r.Changed, r.Unchanged, r.Deleted, r.Kept = d.Added, d.Changed, d.Unchanged, d.Deleted+d.Absent, 0
-	r.Rejected = p.rejected
+	r.Rejected = p.scratch.rejected
 	if keeps {
 		r.Deleted, r.Kept = d.Deleted, d.Absent
 	}

@@ -141,7 +141,7 @@ func (r *run) reconcile(ctx context.Context) error {
 		r.close() // a changed input would not fit what it has
 		return err
 	}
-	p := &plan{run: r, base: base, wanted: wanted, binding: &binding, gaps: r.scratch.sieve.gaps, rejected: r.scratch.rejected, keyChange: r.scratch.keyChange}
+	p := &plan{run: r, base: base, wanted: wanted, binding: &binding, gaps: r.scratch.sieve.gaps}
 	if err := p.inspect(ctx); err != nil {
 		return err
 	}
