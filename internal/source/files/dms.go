@@ -1,10 +1,11 @@
 package files
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // AWS DMS writes the first state of a table into numbered files, the full load. It names the files with later changes
@@ -17,16 +18,16 @@ import (
 // By their paths, the changes would come before the full load, and January before December.
 
 var (
-	fullLoadName   = regexp.MustCompile(`^(SEGMENT[0-9A-Z]+_)?LOAD[0-9A-F]{8}\.`)
-	changeFileName = regexp.MustCompile(`^20[0-9]{6}-[0-9]{9,10}\.`)
+	fullLoadName   = lazy.Regexp(`^(SEGMENT[0-9A-Z]+_)?LOAD[0-9A-F]{8}\.`)
+	changeFileName = lazy.Regexp(`^20[0-9]{6}-[0-9]{9,10}\.`)
 )
 
 func (f *File) isFullLoad() bool {
-	return strings.Contains(f.Base(), "LOAD") && fullLoadName.MatchString(f.Base())
+	return strings.Contains(f.Base(), "LOAD") && fullLoadName().MatchString(f.Base())
 }
 
 func (f *File) isChangeFile() bool {
-	return strings.HasPrefix(f.Base(), "20") && changeFileName.MatchString(f.Base())
+	return strings.HasPrefix(f.Base(), "20") && changeFileName().MatchString(f.Base())
 }
 
 // home returns the folder of a file without the archives in it.
@@ -134,7 +135,7 @@ func commitKey(f *File) string {
 		if strings.Trim(folder, "0123456789-_") != "" || len(date) >= len(dateFolders[0].layout) {
 			break
 		}
-		date = strings.Join(digits.FindAllString(folder, -1), "") + date
+		date = strings.Join(digits().FindAllString(folder, -1), "") + date
 		for _, d := range dateFolders {
 			begin, err := time.Parse(d.layout, date)
 			if err == nil && d.end(begin).Sub(written).Abs() < end.Sub(written).Abs() {

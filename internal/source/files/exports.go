@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -149,8 +149,8 @@ func (c *choice) checkNewest(exports []*export, applied string) {
 func exportPath(name string) *File { return &File{ID: "/" + name, Depth: strings.Count(name, "/")} }
 
 var (
-	partWord     = regexp.MustCompile(`(?i)(?:^|[^a-z])(?:part|chunk|shard|slice)[-_]?[0-9]+`)
-	revisionWord = regexp.MustCompile(`(?i)(^|[^a-z])((v|rev|run|version)[-_]?[0-9]|corr|fix|final)|\([0-9]+\)`)
+	partWord     = lazy.Regexp(`(?i)(?:^|[^a-z])(?:part|chunk|shard|slice)[-_]?[0-9]+`)
+	revisionWord = lazy.Regexp(`(?i)(^|[^a-z])((v|rev|run|version)[-_]?[0-9]|corr|fix|final)|\([0-9]+\)`)
 )
 
 // partsTime is how close together two files of one date are written if they may be parts of one export.
@@ -161,12 +161,12 @@ func (e *export) doubtAbout(other *export) string {
 	path, otherPath := exportPath(e.name), exportPath(other.name)
 	name, otherName := routeOf(path).rest, routeOf(otherPath).rest
 	lead := e.modified().Sub(other.modified())
-	areDated := moment.MatchString(name) && moment.MatchString(otherName)
+	areDated := moment().MatchString(name) && moment().MatchString(otherName)
 	areFiles := !strings.HasSuffix(e.name, "/") && !strings.HasSuffix(other.name, "/")
 	var mayBeNewer, mayBePart bool
 	switch {
 	case routeOf(otherPath).isArchived && !routeOf(path).isArchived: // a move may have renewed its time
-	case areFiles && name != otherName && partWord.ReplaceAllString(name, "") == partWord.ReplaceAllString(otherName, ""):
+	case areFiles && name != otherName && partWord().ReplaceAllString(name, "") == partWord().ReplaceAllString(otherName, ""):
 		mayBePart = true
 	case areUnsortable(otherName, name):
 		mayBeNewer = lead <= 0
@@ -175,7 +175,7 @@ func (e *export) doubtAbout(other *export) string {
 	case areDated && isDatedBefore(path, otherPath):
 		mayBeNewer = true
 	case areDated:
-		mayBeNewer, mayBePart = lead < 0, lead < partsTime && !revisionWord.MatchString(name)
+		mayBeNewer, mayBePart = lead < 0, lead < partsTime && !revisionWord().MatchString(name)
 	case shapeOf(e.name) != shapeOf(other.name):
 		mayBeNewer = lead < 0
 	default:
@@ -218,7 +218,7 @@ func (e *export) success(markers map[string]time.Time, applied time.Time) (writt
 }
 
 // exportFolder matches the folder of an export. That of a date can have several levels, as in 2026/12/01/.
-var exportFolder = regexp.MustCompile(`^(?:(?:year=)?20[0-9]{2}/(?:(?:month=)?[0-9]{1,2}/)?)?[^/]+/`)
+var exportFolder = lazy.Regexp(`^(?:(?:year=)?20[0-9]{2}/(?:(?:month=)?[0-9]{1,2}/)?)?[^/]+/`)
 
 // exportsOf returns the exports among some files, in their order.
 func (j *job) exportsOf(in Found) (exports []*export) {
@@ -234,7 +234,7 @@ func (j *job) exportsOf(in Found) (exports []*export) {
 		if !isBelow || !isArchive(archive) {
 			below = name
 		}
-		if folder := exportFolder.FindString(below); folder != "" {
+		if folder := exportFolder().FindString(below); folder != "" {
 			name = name[:len(name)-len(below)] + folder
 		}
 		if len(j.Files) > 1 && f.isOfSet { // each argument is one, as when a shell has expanded a pattern

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // Many folders have several writers, each with its own keys: a region, a shard, or a partition of Kafka. The files of one
@@ -33,21 +33,21 @@ const (
 
 var (
 	// moment matches a date that begins with its year, and the time after it.
-	moment = regexp.MustCompile(`(?:^|[^0-9])20[0-9]{2}` +
+	moment = lazy.Regexp(`(?:^|[^0-9])20[0-9]{2}` +
 		`(?:[-_/.]?(?:0[1-9]|1[0-2])[-_/.]?[0-3][0-9]|/month=[0-9]{1,2}(?:/day=[0-9]{1,2})?)` +
 		`(?:(?:[-_/.:T ]|/hour=|/minute=)?[0-9]{2}){0,3}[0-9]*`)
 
-	lastNumber  = regexp.MustCompile(`[0-9]+([^0-9]*)$`)
-	columnValue = regexp.MustCompile(`=[^/]*/`)
+	lastNumber  = lazy.Regexp(`[0-9]+([^0-9]*)$`)
+	columnValue = lazy.Regexp(`=[^/]*/`)
 )
 
 // laneOf returns what the paths of one lane have in common: all but their dates and their last number.
 func laneOf(f *File) string {
 	folder, name := f.home(), f.Base()
 	stem, _, _ := strings.Cut(name, ".")
-	lane := moment.ReplaceAllString(folder+name, "*")
-	if hasDigit(moment.ReplaceAllString(stem, "")) || lane == folder+name {
-		lane = lastNumber.ReplaceAllString(lane, "*$1")
+	lane := moment().ReplaceAllString(folder+name, "*")
+	if hasDigit(moment().ReplaceAllString(stem, "")) || lane == folder+name {
+		lane = lastNumber().ReplaceAllString(lane, "*$1")
 	}
 	return lane
 }
@@ -55,13 +55,13 @@ func laneOf(f *File) string {
 // laneGroupOf returns what lanes that belong together have in common, such as the partitions of a table.
 func laneGroupOf(f *File) string {
 	name, _ := cutRandomID(f.Base())
-	return shapeOf(columnValue.ReplaceAllString(f.home(), "=/") + name)
+	return shapeOf(columnValue().ReplaceAllString(f.home(), "=/") + name)
 }
 
 // isDatedBefore reports whether both paths have a date, and that of a is the earlier one.
 func isDatedBefore(a, b *File) bool {
 	dateOf := func(f *File) (date string) {
-		for _, number := range digits.FindAllString(moment.FindString(routeOf(f).rest), -1) {
+		for _, number := range digits().FindAllString(moment().FindString(routeOf(f).rest), -1) {
 			date += strings.Repeat("0", len(number)%2) + number
 		}
 		return date
@@ -193,14 +193,14 @@ func (s *fileSet) endangered(ctx context.Context, f, name *File, later []success
 }
 
 // partitionName matches the paths that Kafka Connect, and programs that follow Hive, give to partitions.
-var partitionName = regexp.MustCompile(`\+[0-9]+\+[0-9]+\.|=[^/0-9][^/]*/|partition=[0-9]+/`)
+var partitionName = lazy.Regexp(`\+[0-9]+\+[0-9]+\.|=[^/0-9][^/]*/|partition=[0-9]+/`)
 
 // areAbreast reports whether the names alone suggest that a file is no older than a later one of another lane.
 func areAbreast(f, later *File) bool {
 	if isDatedBefore(f, later) {
 		return false
 	}
-	if laneGroupOf(f) == laneGroupOf(later) && partitionName.MatchString(f.ID[len(routeOf(f).root):]) {
+	if laneGroupOf(f) == laneGroupOf(later) && partitionName().MatchString(f.ID[len(routeOf(f).root):]) {
 		return true
 	}
 	x, y := routeOf(f), routeOf(later)

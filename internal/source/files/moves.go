@@ -57,7 +57,7 @@ func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished, isNext bool
 // areSiblings reports whether two paths look like different files of one series.
 func areSiblings(a, b *File) bool {
 	if a.folder() == b.folder() && len(a.ID) == len(b.ID) && path.Ext(a.ID) == path.Ext(b.ID) {
-		isRelabeled := hasOtherWord(a.Base(), b.Base()) && slices.Equal(digits.FindAllString(a.ID, -1), digits.FindAllString(b.ID, -1))
+		isRelabeled := hasOtherWord(a.Base(), b.Base()) && slices.Equal(digits().FindAllString(a.ID, -1), digits().FindAllString(b.ID, -1))
 		return a.ID != b.ID && !isRelabeled // they are counted with letters, or have random names
 	}
 	x, y := routeOf(a), routeOf(b)
@@ -89,8 +89,8 @@ func hasOtherWord(a, b string) bool {
 // keepsName reports whether the name of a file has that of an earlier one in it, with all its numbers and those of its folders.
 func keepsName(was, now *File) bool {
 	stem, _, _ := strings.Cut(was.Base(), ".")
-	numbers := digits.FindAllString(now.ID, -1)
-	for _, number := range digits.FindAllString(routeOf(was).rest, -1) {
+	numbers := digits().FindAllString(now.ID, -1)
+	for _, number := range digits().FindAllString(routeOf(was).rest, -1) {
 		i := slices.Index(numbers, number)
 		if i < 0 {
 			return false

@@ -3,10 +3,11 @@ package files
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // A later file replaces the rows of an earlier one, so the order of files decides the table. It comes from their paths
@@ -75,20 +76,20 @@ func shapeOf(name string) string {
 }
 
 var (
-	numberColumn = regexp.MustCompile(`=[0-9]{1,20}/`)
-	digits       = regexp.MustCompile(`[0-9]+`)
+	numberColumn = lazy.Regexp(`=[0-9]{1,20}/`)
+	digits       = lazy.Regexp(`[0-9]+`)
 
 	// isoDate matches a date that begins with its year, so that such names sort by time.
-	isoDate = regexp.MustCompile(`(^|[^0-9])20[0-9]{2}([-_/.]|/month=)?(0[1-9]|1[0-2])([-_/.]|/day=)?[0-3][0-9]`)
+	isoDate = lazy.Regexp(`(^|[^0-9])20[0-9]{2}([-_/.]|/month=)?(0[1-9]|1[0-2])([-_/.]|/day=)?[0-3][0-9]`)
 
-	countedDay = regexp.MustCompile(`(?i)(^|[^a-z])(day|week)[-_]?[0-9]`)
+	countedDay = lazy.Regexp(`(?i)(^|[^a-z])(day|week)[-_]?[0-9]`)
 
 	// randomID matches a UUID that does not begin with a time, with or without its dashes.
-	randomID = regexp.MustCompile(`(?i)[0-9a-f]{8}-?[0-9a-f]{4}-?[0-68-9a-f][0-9a-f]{3}-?[0-9a-f]{4}-?[0-9a-f]{12}`)
+	randomID = lazy.Regexp(`(?i)[0-9a-f]{8}-?[0-9a-f]{4}-?[0-68-9a-f][0-9a-f]{3}-?[0-9a-f]{4}-?[0-9a-f]{12}`)
 )
 
 // isDated reports whether the numbers of a path are a time, so that they can be compared with those in other folders.
-func isDated(path string) bool { return isoDate.MatchString(path) || countedDay.MatchString(path) }
+func isDated(path string) bool { return isoDate().MatchString(path) || countedDay().MatchString(path) }
 
 // cutRandomID returns the part of a name before its random id, and that id. The number of a part is left out too, since it
 // starts again with each id. A name without an id is returned as it is.
@@ -96,7 +97,7 @@ func cutRandomID(name string) (before, id string) {
 	if len(name) < 32 {
 		return name, ""
 	}
-	at := randomID.FindStringIndex(name)
+	at := randomID().FindStringIndex(name)
 	if at == nil || !strings.ContainsAny(name[at[0]:at[1]], "abcdefABCDEF") {
 		return name, ""
 	}
@@ -108,7 +109,7 @@ func cutRandomID(name string) (before, id string) {
 
 // padded gives all numbers of a name the same length.
 func padded(name string) string {
-	return digits.ReplaceAllStringFunc(name, func(n string) string { return fmt.Sprintf("%020s", n) })
+	return digits().ReplaceAllStringFunc(name, func(n string) string { return fmt.Sprintf("%020s", n) })
 }
 
 // sortFiles puts the files of one folder or pattern into their order.
@@ -164,7 +165,7 @@ func sortByTimes(files []*File) {
 func inFormerOrder(files []*File) (sorted []*File) {
 	files = slices.Clone(files)
 	sortBy(files, func(f *File) string {
-		return strings.ReplaceAll(numberColumn.ReplaceAllStringFunc(f.ID, padded), "/", "\x00")
+		return strings.ReplaceAll(numberColumn().ReplaceAllStringFunc(f.ID, padded), "/", "\x00")
 	})
 	isLoad := func(f *File) bool { return f.isFullLoad() && strings.HasPrefix(f.Base(), "LOAD") }
 	loads := make(map[string][]*File)
@@ -202,7 +203,7 @@ func pathKey(f *File, hasFiles map[string]bool) string {
 		}
 	}
 	if strings.Contains(key, "=") {
-		key = numberColumn.ReplaceAllStringFunc(key, padded)
+		key = numberColumn().ReplaceAllStringFunc(key, padded)
 	}
 	return strings.ReplaceAll(key, "/", "\x00")
 }
@@ -319,5 +320,5 @@ func contradiction(files []*File) (first, second *File) {
 
 // lacksZeros reports whether two names are in their order only because a number is short, as 10.csv and 9.csv.
 func lacksZeros(before, after string) bool {
-	return before < after && shapeOf(before) == shapeOf(after) && padded(before) > padded(after) && !yearLastDate.MatchString(before)
+	return before < after && shapeOf(before) == shapeOf(after) && padded(before) > padded(after) && !yearLastDate().MatchString(before)
 }

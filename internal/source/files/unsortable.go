@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // Some names do not sort by time. A date that ends with its year, as in 30-11-2026.csv, can usually be put into its order.
@@ -14,21 +16,21 @@ import (
 // is doubted unless the times of the files confirm it.
 
 var (
-	yearLastDate = regexp.MustCompile(`(?:^|[^0-9])([0-9]{1,2})[-_/.]([0-9]{1,2})[-_/.](20[0-9]{2})(?:[^0-9]|$)`)
+	yearLastDate = lazy.Regexp(`(?:^|[^0-9])([0-9]{1,2})[-_/.]([0-9]{1,2})[-_/.](20[0-9]{2})(?:[^0-9]|$)`)
 
 	// looseDates match three numbers that may be a date in any order.
-	looseDates = []*regexp.Regexp{
+	looseDates = []func() *regexp.Regexp{
 		yearLastDate,
-		regexp.MustCompile(`(?:^|[^0-9])([0-3]?[0-9])[-_/.]([0-3]?[0-9])[-_/.]([0-9]{2})(?:[^0-9]|$)`),
-		regexp.MustCompile(`(?:^|[^0-9])([0-3][0-9])([0-3][0-9])(20[0-9]{2})(?:[^0-9]|$)`),
+		lazy.Regexp(`(?:^|[^0-9])([0-3]?[0-9])[-_/.]([0-3]?[0-9])[-_/.]([0-9]{2})(?:[^0-9]|$)`),
+		lazy.Regexp(`(?:^|[^0-9])([0-3][0-9])([0-3][0-9])(20[0-9]{2})(?:[^0-9]|$)`),
 	}
 
-	letters      = regexp.MustCompile(`[A-Za-z]+`)
-	calendarWord = regexp.MustCompile(`(?i)^(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|` +
+	letters      = lazy.Regexp(`[A-Za-z]+`)
+	calendarWord = lazy.Regexp(`(?i)^(jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|` +
 		`(nov|dec)(ember)?|(mon|fri|sun)(day)?|tue(sday)?|wed(nesday)?|thu(rsday)?|sat(urday)?|[ap]m)$`)
 
-	alphanumeric = regexp.MustCompile(`[0-9A-Za-z]+`)
-	hexadecimal  = regexp.MustCompile(`^[0-9A-Fa-f]+$`)
+	alphanumeric = lazy.Regexp(`[0-9A-Za-z]+`)
+	hexadecimal  = lazy.Regexp(`^[0-9A-Fa-f]+$`)
 )
 
 func exceedsMonths(number string) bool {
@@ -39,19 +41,19 @@ func exceedsMonths(number string) bool {
 // yearFirst returns a function that rewrites the dates of a series so that they begin with their years, or nil if they do not
 // end with them. The day comes first if one of the names proves that.
 func yearFirst(series []string) func(string) string {
-	if !yearLastDate.MatchString(series[0]) || !slices.ContainsFunc(series, func(name string) bool { return !isoDate.MatchString(name) }) {
+	if !yearLastDate().MatchString(series[0]) || !slices.ContainsFunc(series, func(name string) bool { return !isoDate().MatchString(name) }) {
 		return nil
 	}
 	isDayFirst := false
 	for _, name := range series {
-		date := yearLastDate.FindStringSubmatch(name)
+		date := yearLastDate().FindStringSubmatch(name)
 		if date == nil {
 			return nil
 		}
 		isDayFirst = isDayFirst || exceedsMonths(date[1])
 	}
 	return func(name string) string {
-		at := yearLastDate.FindStringSubmatchIndex(name)
+		at := yearLastDate().FindStringSubmatchIndex(name)
 		month, day, year := name[at[2]:at[3]], name[at[4]:at[5]], name[at[6]:at[7]]
 		if isDayFirst {
 			month, day = day, month
@@ -67,15 +69,16 @@ func areUnsortable(a, b string) bool {
 
 // haveAmbiguousDates reports whether the order of two paths depends on which of their numbers is the day.
 func haveAmbiguousDates(a, b string) bool {
-	for _, pattern := range looseDates {
+	for _, compiled := range looseDates {
+		pattern := compiled()
 		x, y := pattern.FindStringSubmatch(a), pattern.FindStringSubmatch(b)
 		if x == nil || y == nil {
 			continue
 		}
-		if iso := isoDate.FindStringIndex(a); iso != nil && iso[0] <= pattern.FindStringIndex(a)[0] {
+		if iso := isoDate().FindStringIndex(a); iso != nil && iso[0] <= pattern.FindStringIndex(a)[0] {
 			return false
 		}
-		if pattern == yearLastDate && yearFirst([]string{a, b}) != nil {
+		if pattern == yearLastDate() && yearFirst([]string{a, b}) != nil {
 			return x[3] == y[3] && x[1] != y[1] && x[2] != y[2] && !slices.ContainsFunc([]string{x[1], x[2], y[1], y[2]}, exceedsMonths)
 		}
 		differences := 0
@@ -91,11 +94,11 @@ func haveAmbiguousDates(a, b string) bool {
 
 // differInCalendarWords reports whether two paths have different months, weekdays or halves of a day, and no date that decides.
 func differInCalendarWords(a, b string) bool {
-	if shapeOf(a) == shapeOf(b) || isoDate.FindString(a) != isoDate.FindString(b) {
+	if shapeOf(a) == shapeOf(b) || isoDate().FindString(a) != isoDate().FindString(b) {
 		return false
 	}
-	x, y := firstDifference(letters, a, b)
-	return calendarWord.MatchString(x) && calendarWord.MatchString(y)
+	x, y := firstDifference(letters(), a, b)
+	return calendarWord().MatchString(x) && calendarWord().MatchString(y)
 }
 
 // differInRandomWord reports whether two paths first differ in what looks like a short random id, as f3a9 and ab7c.
@@ -103,7 +106,7 @@ func differInRandomWord(a, b string) bool {
 	if shapeOf(a) == shapeOf(b) {
 		return false
 	}
-	x, y := firstDifference(alphanumeric, a, b)
+	x, y := firstDifference(alphanumeric(), a, b)
 	if len(x) < 4 || len(x) != len(y) || shapeOf(x) == shapeOf(y) {
 		return false
 	}
@@ -111,7 +114,7 @@ func differInRandomWord(a, b string) bool {
 		return false
 	}
 	isMixed := func(word string) bool { return strings.Count(shapeOf(word), "0") > 1 }
-	return hexadecimal.MatchString(x) && hexadecimal.MatchString(y) || isMixed(x) || isMixed(y)
+	return hexadecimal().MatchString(x) && hexadecimal().MatchString(y) || isMixed(x) || isMixed(y)
 }
 
 // firstDifference returns the first matches of a pattern in which two texts differ, or empty strings.
