@@ -98,7 +98,8 @@ func (g *keyGuard) compare(rec *format.Record, tables primarykey.Tables) *keyCha
 		c.to = g.respelledShape(c.event, c.schema)
 	}
 	c.to, _ = c.to.OfDocuments(c.event.Value)
-	if c.group = tables.Find(c.table, c.to); c.group < 0 {
+	c.group = tables.Find(c.table, c.to)
+	if c.group < 0 {
 		return c
 	}
 	c.from = tables[c.group].Shape

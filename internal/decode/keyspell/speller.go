@@ -104,9 +104,13 @@ func (w *Speller) spell(k Key) ([]byte, bool) {
 			return k.Bytes, true // without its name, null would be the text "null"
 		}
 		var isString, ok bool
-		if w.text, isString = p.append(w.text[:0], v, k.IsUntyped, isForeign); !isString || w.Shape == bare {
+		w.text, isString = p.append(w.text[:0], v, k.IsUntyped, isForeign)
+		if !isString || w.Shape == bare {
 			w.key = append(w.key, w.text...)
-		} else if w.key, ok = jsonscan.AppendQuote(w.key, w.text); !ok {
+			continue
+		}
+		w.key, ok = jsonscan.AppendQuote(w.key, w.text)
+		if !ok {
 			return k.Bytes, false
 		}
 	}

@@ -616,7 +616,8 @@ func (t *topic) list(v *version, compacted bool) []wanted {
 			}
 		default:
 			if was, ok := winner[string(m.Key)]; ok {
-				if w.Message = foldUnder(v.foldAt(m.Position), list[was].Message, m); w.Message == list[was].Message {
+				w.Message = foldUnder(v.foldAt(m.Position), list[was].Message, m)
+				if w.Message == list[was].Message {
 					continue
 				}
 				list[was].Message = nil
