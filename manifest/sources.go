@@ -99,8 +99,10 @@ func (m *Manifest) changeSources(ctx context.Context, sources []Source, forget [
 			m.LastLog = s.Name
 		}
 	}
-	if len(forget) > 0 && !m.HasManySources() {
-		return broken("source %q cannot be forgotten", forget[0])
+	for _, name := range forget {
+		if !m.HasManySources() || !isSortable(name) {
+			return broken("source %q cannot be forgotten", name)
+		}
 	}
 	return m.putSources(ctx, later, forget, unsorted)
 }
