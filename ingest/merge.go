@@ -2,11 +2,9 @@ package ingest
 
 import (
 	"context"
-	"fmt"
 	"io"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -32,13 +30,9 @@ var ErrSourceMoved = cursor.ErrSourceMoved
 // the next offset of every partition. After ErrSourceMoved, call it again with a new input.
 func Merge(ctx context.Context, t *manifest.Topic, in Partitions, s Settings) (Result, error) {
 	s.Format.Name = format.KafkaLog
-	if err := s.Validate(); err != nil {
-		return Result{}, fmt.Errorf("settings of ingest: %w", err)
-	}
 	merged := &cursor.Merged{In: in, Source: s.Source, Decode: func(pieces io.Reader, m *manifest.Manifest) (*format.Reader, error) {
-		return opener(ctx, pieces, s)(m)
+		return s.OpenDecoder(ctx, pieces, m)
 	}}
 	defer merged.Close()
-	added, err := appender.Run(ctx, t, merged, s.options(format.Messages, merged))
-	return resultOf(added, nil, err), withAdvice(err, errRunAgain)
+	return RunLive(ctx, t, merged, s)
 }

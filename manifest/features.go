@@ -47,6 +47,7 @@ var features = []feature{
 	keySpelling,
 	rekeying,
 	mergedPartitions,
+	pulsarCursor,
 	sortedSources,
 	doubts,
 	eventNanos,

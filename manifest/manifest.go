@@ -121,7 +121,7 @@ type Manifest struct {
 	// an update of a primary key. It is optional: one that is out of date matches no later event.
 	LastDelete DeleteEvent `json:"last_delete,omitzero"`
 
-	// Merged are the sources that have all partitions of a topic of Kafka. The one that was committed last is at the end.
+	// Merged are the sources that have all partitions of a topic of Kafka or Pulsar. The one that was committed last is at the end.
 	Merged []Merged `json:"merged,omitempty"`
 
 	// Notice is the number of the notice that tells runs of the topic, or 0 if there is nothing
@@ -347,7 +347,7 @@ func (m *Manifest) Columns() (columns.Schema, error) {
 	if err == nil && m.Schema != "" {
 		inferred, err = columns.ParseInferred(m.Schema)
 	}
-	if len(m.Merged) > 0 {
+	if slices.ContainsFunc(m.Merged, func(source Merged) bool { return source.Pulsar == nil }) {
 		s = s.WithOffsets()
 	}
 	if !s.CanWiden() {

@@ -10,8 +10,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Merged is a source that is all partitions of a topic of Kafka. A program that does not know it would
-// add their records again.
+// Merged is a source that is all partitions of a topic of Kafka, or a live topic of Pulsar. A program that does not
+// know it would add their records again.
 type Merged struct {
 	Name string `json:"name"`
 
@@ -19,9 +19,11 @@ type Merged struct {
 	// orders, so each commit must be made from the one before it.
 	Turn int64 `json:"turn"`
 
-	Topic      string      `json:"topic"`        // in Kafka
+	Topic      string      `json:"topic"`        // in Kafka or Pulsar
 	ID         string      `json:"id,omitempty"` // of that topic; empty: unknown
 	Partitions []Partition `json:"partitions"`   // by their numbers
+
+	Pulsar *Pulsar `json:"pulsar,omitempty"` // has the partitions of Pulsar; nil for Kafka
 
 	Lag Lag `json:"lag"`
 }
@@ -60,7 +62,7 @@ func (m *Manifest) MergedSource(ctx context.Context, name string) (_ Merged, ok 
 	name = m.LogName(name)
 	if i := m.mergedAt(name); i >= 0 {
 		s := m.Merged[i]
-		s.Partitions = slices.Clone(s.Partitions)
+		s.Partitions, s.Pulsar = slices.Clone(s.Partitions), s.Pulsar.Clone()
 		return s, true, nil
 	}
 	known, exists, err := m.Source(ctx, name)

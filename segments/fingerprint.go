@@ -44,3 +44,9 @@ func (f Fingerprint) Is(m *Message, hasTime bool) bool {
 	}
 	return f == other
 }
+
+// HasTime reports whether f can be the fingerprint of a row with a publish time.
+func (f Fingerprint) HasTime(published Millis) bool {
+	const mask = 1<<timeBits - 1
+	return f == 0 || f&mask == FingerprintOf(&Message{PublishTime: published})&mask
+}

@@ -50,6 +50,10 @@ type Record struct {
 	// batch makes, or of the marker.
 	ID segments.Null[segments.Position]
 
+	// Copy is set for a record of a live log whose cursor alone tells whether it is new. Its producer and its sequence are only
+	// stored. Its source gives it another position than ID if the topic has passed that one.
+	Copy segments.Null[LogPlace]
+
 	// Offset is the record's place in a partition of Kafka, which becomes its entry.
 	// The transactions of such a record have no sequence.
 	Offset segments.Null[int64]
@@ -137,6 +141,8 @@ type Record struct {
 	Columns   ColumnRule
 	ChangedAt segments.Millis
 
+	HasSchema bool // the format has decoded its key or its value by a schema that the input names
+
 	hasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
 
 	// Types is what the input declares of the values, or nil. It is the same pointer while they stay the same.
@@ -165,6 +171,12 @@ type Record struct {
 	Txn   segments.TxnID
 	Mark  segments.Null[uint64]
 	Epoch int32
+}
+
+// LogPlace is where a message is in a topic of Pulsar.
+type LogPlace struct {
+	Partition int32 // index in manifest.Pulsar.Partitions
+	ID        segments.Position
 }
 
 // Untimed is the PublishTime of a message that has none.
@@ -436,7 +448,7 @@ func Open(in io.Reader, s Settings) (*Reader, error) {
 		return nil, readError("line 1", err)
 	}
 	s = s.withDefaults()
-	pieces, _ := in.(*Fetched)
+	pieces, _ := in.(piecewise)
 	switch r.close = stop; {
 	case len(s.DeleteWhen) > 0 && s.Key == "" && !s.hasMessages():
 		err = &Error{Place: "input", Err: option.Errorf("{delete-when} is for rows with a {key}; message lines have deletes of their own")}
@@ -457,20 +469,25 @@ func Open(in io.Reader, s Settings) (*Reader, error) {
 	return r, nil
 }
 
+// piecewise is an input that its caller hands to a Reader piece by piece.
+type piecewise interface{ open(*Settings) format }
+
 // addLayers puts the decodings and mappings over the format. No layer knows which format brings its records.
 func (r *Reader) addLayers(in io.Reader, s *Settings) {
-	_, isFetched := in.(*Fetched)
-	checksDropAtEnd := s.Findings == nil && !isFetched
+	_, isPiecewise := in.(piecewise)
+	_, namesSchemas := in.(*PulsarEntries)
+	checksDropAtEnd := s.Findings == nil && !isPiecewise
 	if s.Findings == nil {
 		s.Findings = new(mapping.Findings)
 	}
-	if s.HasEvents() || s.Schemas != nil {
+	decodes := s.HasEvents() || s.Schemas != nil
+	if decodes {
 		decoded := newDecoding(r.format, in, s)
 		r.onClose(func() { decoded.close(s.Warn) })
 		r.format = decoded
-		if s.HasEvents() || s.Key == "" { // else the keys of the messages are replaced
-			r.format = &eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, passesOthers: s.PassesOtherKeys, keys: []byte{}}
-		}
+	}
+	if (decodes || namesSchemas) && (s.HasEvents() || s.Key == "") { // else the keys of the messages are replaced
+		r.format = &eventKeys{format: r.format, unit: s.Unit(), speller: &r.speller, passesOthers: s.PassesOtherKeys, keys: []byte{}}
 	}
 	if s.mapsValues() {
 		values := newMapped(r.format, s, &r.speller)

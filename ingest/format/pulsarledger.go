@@ -26,7 +26,7 @@ import (
 // SingleMessageMetadata, that, and its own payload. The ledger is in order and has every
 // position once, so positions are kept, and tell what was added already.
 type pulsarLedger struct {
-	object   offload
+	object   entrySource
 	inflater inflater
 	chunks   chunks
 	first    segments.Null[int64] // ledger of the input
@@ -43,21 +43,29 @@ type pulsarLedger struct {
 	producer string
 }
 
+// entrySource has the entries that a pulsarLedger decodes.
+type entrySource interface {
+	next() ([]byte, error) // io.EOF after the last
+	position() segments.Position
+	placeOfEntry() string // for errors
+}
+
 // The numbers of fields in Pulsar's MessageMetadata.
 const (
-	producerName = 1
-	sequenceID   = 2
-	publishTime  = 3
-	compression  = 8
-	uncompressed = 9
-	numMessages  = 11
-	encryption   = 13
-	markerType   = 20
-	txnLeast     = 22
-	txnMost      = 23
-	chunkUUID    = 26
-	numChunks    = 27
-	chunkID      = 29
+	producerName  = 1
+	sequenceID    = 2
+	publishTime   = 3
+	compression   = 8
+	uncompressed  = 9
+	numMessages   = 11
+	encryption    = 13
+	schemaVersion = 16
+	markerType    = 20
+	txnLeast      = 22
+	txnMost       = 23
+	chunkUUID     = 26
+	numChunks     = 27
+	chunkID       = 29
 )
 
 // The numbers of fields in SingleMessageMetadata alone.
@@ -121,7 +129,7 @@ func (f *fields) includes(field int) bool { return f.has>>field&1 == 1 }
 
 func newPulsarLedger(in *bufio.Reader, s *Settings) format {
 	return &pulsarLedger{
-		object:   offload{in: in, max: s.MaxLineBytes, ledgers: s.Ledgers, salvages: s.AllowIncomplete},
+		object:   &offload{in: in, max: s.MaxLineBytes, ledgers: s.Ledgers, salvages: s.AllowIncomplete},
 		inflater: newInflater(s),
 		chunks:   chunks{max: s.MaxInflateBytes, known: make(map[string]*chunked)},
 	}
@@ -135,8 +143,9 @@ func (f *pulsarLedger) Next(rec *Record) error {
 			if rest, err = f.object.next(); err != nil {
 				return err
 			}
-			if f.read++; !f.first.Valid {
-				f.first = f.object.ledger
+			f.read++
+			if !f.first.Valid {
+				f.first = segments.Some(f.object.position().Ledger)
 			}
 			isOne, err = f.entry(rest, rec)
 		}
@@ -164,7 +173,7 @@ func (f *pulsarLedger) bad(rec *Record, isOne bool, rest []byte, err error) erro
 	}
 	rec.Line = f.read
 	return &Error{
-		Place: fmt.Sprintf("entry %s, at byte %d", at, f.object.at), Err: err,
+		Place: f.object.placeOfEntry(), Err: err,
 		IsRecord: !errors.As(err, new(damaged)) && !f.metadata.includes(markerType),
 	}
 }
@@ -211,7 +220,7 @@ func (f *pulsarLedger) entry(b []byte, rec *Record) (isOne bool, err error) {
 		return false, fmt.Errorf("it is encrypted, by the key %q; only a client that has it can read the value", key.text[1])
 	case chunks > 1:
 		var one *chunked
-		if one, err = f.chunks.join(m, payload); one == nil {
+		if one, err = f.chunks.join(m, payload, f.object.position()); one == nil {
 			return false, err
 		}
 		if payload = one.payload; one.isCut {
@@ -372,95 +381,4 @@ func notNil(b []byte) []byte {
 		return []byte{}
 	}
 	return b
-}
-
-// chunks joins messages that were larger than an entry may be, which a producer has cut
-// into chunks. Those of several producers may lie among each other, and some may come
-// twice. The joined message is at the position of its last chunk.
-type chunks struct {
-	max   int64 // bytes
-	bytes int64
-	known map[string]*chunked // by the id that its producer gave the message
-	old   []*chunked          // those of known, and some that were replaced, in order of their first chunk
-}
-
-// chunked is a message of which chunks have come.
-type chunked struct {
-	id       string
-	payload  []byte // of those
-	next     int64  // chunk
-	count    int64
-	hasBegin bool // the first chunk has come
-	isCut    bool // a chunk before next is missing
-}
-
-// bytes is about what one takes in memory, beside its payload.
-func (one *chunked) bytes() int64 { return 200 + int64(len(one.id)) }
-
-// MissingChunks says that the input has the last chunk of a message, and not all others.
-type MissingChunks struct {
-	Count  int64                // chunks that the message has
-	Before segments.Null[int64] // the first ledger of the input, if the message begins before it
-}
-
-func (e *MissingChunks) Error() string {
-	if e.Before.Valid {
-		return fmt.Sprintf("a message of %d chunks ends here, and it begins before ledger %d", e.Count, e.Before.V)
-	}
-	return fmt.Sprintf("a message of %d chunks ends here, and Pulsar has lost some of them", e.Count)
-}
-
-// join adds the payload of a chunk. With the last it returns the message, else nil.
-func (c *chunks) join(m *fields, payload []byte) (*chunked, error) {
-	id, chunk, count := string(m.text[chunkUUID]), int64(m.number[chunkID]), int64(m.number[numChunks])
-	if chunk < 0 || chunk >= count || id == "" {
-		return nil, fmt.Errorf("it is chunk %d of %d of the message %q", chunk, count, id)
-	}
-	one := c.known[id]
-	if one == nil || chunk == 0 {
-		// Also if there is one: a producer that was started anew may have counted to the
-		// same id, and one that lost its connection sends again.
-		c.forget(one)
-		one = &chunked{id: id, count: count, hasBegin: chunk == 0}
-		c.known[id], c.old = one, append(c.old, one)
-		c.bytes += one.bytes()
-	}
-	switch {
-	case count != one.count:
-		return nil, fmt.Errorf("it is a chunk of a message that has %d of them, or %d", one.count, count)
-	case chunk < one.next:
-		return nil, nil // it came before
-	}
-	one.isCut = one.isCut || chunk > one.next
-	one.next = chunk + 1
-	if !one.isCut {
-		one.payload = append(one.payload, payload...)
-		c.bytes += int64(len(payload))
-	}
-	for c.bytes > c.max {
-		if c.old[0] == one {
-			return nil, fmt.Errorf("messages in chunks take more than the %d bytes allowed", c.max)
-		}
-		c.forget(c.old[0]) // its producer has died, or it was whole long ago
-		c.bytes -= c.old[0].bytes()
-		c.old = c.old[1:]
-	}
-	if one.next < one.count {
-		return nil, nil
-	}
-	whole := *one
-	c.free(one)
-	return &whole, nil
-}
-
-func (c *chunks) forget(one *chunked) {
-	if one != nil && c.known[one.id] == one {
-		delete(c.known, one.id)
-		c.free(one)
-	}
-}
-
-func (c *chunks) free(one *chunked) {
-	c.bytes -= int64(len(one.payload))
-	one.payload = nil
 }

@@ -257,3 +257,5 @@ func (o *offload) place() string { return fmt.Sprintf("at byte %d", o.at) }
 
 // position is that of the entry that was read last.
 func (o *offload) position() segments.Position { return segments.At(o.ledger.V, o.entry) }
+
+func (o *offload) placeOfEntry() string { return fmt.Sprintf("entry %s, %s", o.position(), o.place()) }

@@ -68,13 +68,21 @@ func (f *schemas) decodeKey(rec *Record, m *segments.Message) error {
 	}
 	decoded := *m
 	key, err := f.reader.Key(m.Key, takeHeader(&decoded, schema.KeyHeader), m.Value)
-	if err == nil && key.JSON != nil {
-		if m.Key, m.Properties = key.Bare, decoded.Properties; key.Bare == nil {
-			m.Key, err = f.keyOf(key.JSON)
-		}
-		rec.hasTypedKeys = key.JSON[0] != '"' // a text is the key, whatever it spells
-		rec.IsRevised = rec.IsRevised || key.IsRevised
+	if err != nil || key.JSON == nil {
+		return err
 	}
+	m.Properties = decoded.Properties
+	return f.setKey(rec, m, key)
+}
+
+// setKey gives a message a key that was decoded.
+func (f *schemas) setKey(rec *Record, m *segments.Message, key schema.Decoded) (err error) {
+	m.Key = key.Bare
+	if key.Bare == nil {
+		m.Key, err = f.keyOf(key.JSON)
+	}
+	rec.hasTypedKeys = key.JSON[0] != '"' // a text is the key, whatever it spells
+	rec.IsRevised = rec.IsRevised || key.IsRevised
 	return err
 }
 

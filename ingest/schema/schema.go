@@ -100,6 +100,15 @@ func Open(path string) (*Decoder, error) {
 	return &Decoder{file: d}, nil
 }
 
+// AvroTypes returns the types that a schema of Avro declares. The error says what is wrong with its text.
+func AvroTypes(text string) (*declared.Type, error) {
+	d, err := newAvro(Text{Text: text})
+	if err != nil {
+		return nil, err
+	}
+	return &d.types, nil
+}
+
 // Value returns the JSON of a value, with Style.BytesByContent. A Reader has the other styles, and reads headers.
 func (d *Decoder) Value(data []byte) ([]byte, error) {
 	r := Reader{Decoder: d, Style: Style{BytesByContent: true}}

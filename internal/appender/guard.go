@@ -48,6 +48,9 @@ func (a *Appender) ask(ctx context.Context, guard Guard, rec *Record) error {
 
 // isOld reports whether the topic has a record, without moving the cursor.
 func (a *Appender) isOld(ctx context.Context, rec *Record) (bool, error) {
+	if rec.Copy.Valid {
+		return false, nil // its source reads only what the topic lacks
+	}
 	if rec.ID.Valid {
 		return !rec.ID.V.EntryPosition().After(a.base.Last), nil
 	}

@@ -138,7 +138,7 @@ func (a *Appender) addAgain(ctx context.Context, sealed *segments.Sealed, lost s
 func (a *Appender) checkSequences(ctx context.Context, rec *Record) error {
 	for i := range rec.Messages {
 		m := &rec.Messages[i]
-		if rec.Offset.Valid || !m.Producer.Valid || !m.Sequence.Valid || a.MaySkip() {
+		if !hasProducers(rec) || !m.Producer.Valid || !m.Sequence.Valid || a.MaySkip() {
 			continue
 		}
 		if err := a.tail.learnProducer(ctx, a.base, m.Producer.V); err != nil {
@@ -155,6 +155,7 @@ func (a *Appender) checkSequences(ctx context.Context, rec *Record) error {
 func (o origin) record(rows []segments.Message) *Record {
 	at := rows[0].Position
 	rec := &Record{Line: o.line, Batch: o.isBatch, IsChange: o.isChange, Timing: o.timing, Event: o.event}
+	rec.Copy.Valid = o.isCopy
 	if o.omissions != nil {
 		rec.Omissions = *o.omissions
 	}

@@ -38,8 +38,8 @@ type origin struct {
 	rows  int32
 	event format.EventKind
 
-	isBatch, hasID, hasOffset, isChange bool
-	timing                              format.Timing
+	isBatch, hasID, hasOffset, isCopy, isChange bool
+	timing                                      format.Timing
 
 	omissions *[]format.Omission // nil if there are none; a pointer keeps the many origins small
 }
@@ -88,7 +88,7 @@ func (s *segment) note(rec *Record, sum added) {
 	}
 	s.origins = append(grow.Room(s.origins, 1), origin{
 		line: rec.Line, rows: int32(sum.rows), event: rec.Event,
-		isBatch: rec.Batch, hasID: rec.ID.Valid, hasOffset: rec.Offset.Valid, isChange: rec.IsChange, timing: rec.Timing,
+		isBatch: rec.Batch, hasID: rec.ID.Valid, hasOffset: rec.Offset.Valid, isCopy: rec.Copy.Valid, isChange: rec.IsChange, timing: rec.Timing,
 	})
 	if rec.Mark.Valid {
 		s.marks[rec.Line] = rec.Mark

@@ -98,8 +98,12 @@ func (t *tail) has(rec *Record) bool {
 // IsDeduplicated reports whether the producer of a message tells whether it is new. A message that comes with its
 // position and its publish time is a copy, whose log has left out the duplicates before.
 func IsDeduplicated(rec *Record, m *segments.Message) bool {
-	return !rec.Offset.Valid && !(rec.ID.Valid && m.PublishTime != format.Untimed)
+	return hasProducers(rec) && !(rec.ID.Valid && m.PublishTime != format.Untimed)
 }
+
+// hasProducers reports whether the topic follows the sequences of a record's producers. Those of a live log count in one
+// of its partitions, and mean nothing outside of it.
+func hasProducers(rec *Record) bool { return !rec.Offset.Valid && !rec.Copy.Valid }
 
 // current is the open transaction of a producer whose records have offsets, or its next one. Such records do not
 // number their transactions, so the tail counts them from 0.
@@ -221,7 +225,7 @@ func (t *tail) addMessage(rec *Record, m *segments.Message, at segments.Position
 			return false, err
 		}
 	}
-	if rec.Offset.Valid {
+	if !hasProducers(rec) {
 		return false, w.Append(m)
 	}
 	return t.producers.note(m, t.now), w.Append(m)
@@ -327,7 +331,7 @@ func (t *tail) learn(ctx context.Context, m *manifest.Manifest, rec *Record) err
 	}
 	for i := range rec.Messages {
 		message := &rec.Messages[i]
-		if message.Producer.Valid && !rec.Offset.Valid {
+		if message.Producer.Valid && hasProducers(rec) {
 			if err := t.learnProducer(ctx, m, message.Producer.V); err != nil {
 				return err
 			}

@@ -41,6 +41,11 @@ func (a *Appender) ContinueLedger(ledger int64) {
 	a.tail.ledger = segments.Null[int64]{V: ledger, Valid: ledger >= 0 && ledger == a.base.Last.Ledger}
 }
 
+// HasRoomAt reports whether the next record can have a position.
+func (a *Appender) HasRoomAt(at segments.Position) bool {
+	return a.tail.continues(at) || at.EntryPosition().After(a.tail.last)
+}
+
 // Ledger returns the ledger in which the run assigns positions, or null before its first row.
 func (a *Appender) Ledger() segments.Null[int64] { return a.tail.ledger }
 

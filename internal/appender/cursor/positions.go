@@ -46,6 +46,12 @@ type positions struct {
 // originSource is the source that keeps the origin of a topic's ledgers.
 const originSource = "pulsar ledgers"
 
+// OriginOf returns the topic of Pulsar whose offloaded ledgers a version has, or "" if it knows of none.
+func OriginOf(ctx context.Context, m *manifest.Manifest) (string, error) {
+	known, _, err := m.Source(ctx, originSource)
+	return known.Origin, err
+}
+
 func (p *positions) Load(ctx context.Context, a *appender.Appender) (err error) {
 	m := a.Version()
 	p.closeStored()
@@ -80,6 +86,9 @@ func (p *positions) next(_ context.Context, from *Stream, rec *appender.Record) 
 func (p *positions) Admit(_ context.Context, rec *appender.Record) error {
 	if !rec.ID.V.After(p.at) {
 		return p.settings.Unit.Bad(rec, fmt.Errorf("position %s does not lie above %s, which came before it", rec.ID.V, p.at))
+	}
+	if p.settings.Unit == format.Entries && p.isAbove(rec.ID.V) && p.run.Version().ReadsPulsar() {
+		return p.settings.Unit.Bad(rec, errors.New("the topic is read from a broker of Pulsar by now, which would add this entry again"))
 	}
 	p.at = rec.ID.V
 	return nil

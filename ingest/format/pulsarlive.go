@@ -1,0 +1,146 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// PulsarEntries is an input of the format PulsarOffload whose entries come one by one, of any partitions: the messages of
+// brokers. Give it to Open. The Reader returns io.EOF at the end of each entry, and goes on after the next Set.
+//
+// A broker sends only committed messages and no markers, so the records belong to no transaction. Their ID has the
+// message id, but is not Valid: the caller decides which positions they get.
+type PulsarEntries struct {
+	// Schema returns a version of the topic's schema. Each is asked for once, and none if Settings.Schemas is set.
+	Schema func(version []byte) (PulsarSchema, error)
+
+	settings   *Settings
+	partitions map[int]*pulsarLedger // each has its own chunks
+	current    *pulsarLedger
+	schemas    map[string]*pulsarDecoder // by version
+	header     pulsarLedger              // of which Inspect uses the metadata
+
+	entry []byte // until it was taken
+	at    segments.Position
+	after segments.Position
+}
+
+// PulsarHeader is what an entry says about itself. Of a corrupt entry it has only the checksum, and one message.
+type PulsarHeader struct {
+	Checksum    uint32 // of the entry without what a broker adds; never 0
+	Messages    int    // that it has, as flow control counts them
+	PublishTime segments.Millis
+	Sequence    int64 // of its first message
+}
+
+// Read has nothing: the entries come by Set.
+func (f *PulsarEntries) Read([]byte) (int, error) { return 0, io.EOF }
+
+func (f *PulsarEntries) open(s *Settings) format {
+	f.settings, f.partitions, f.schemas = s, make(map[int]*pulsarLedger), make(map[string]*pulsarDecoder)
+	return pulsarLive{f}
+}
+
+// Inspect reads the metadata of an entry. It can be called before Open.
+func (f *PulsarEntries) Inspect(entry []byte) PulsarHeader {
+	payload, err := f.header.open(entry)
+	if err != nil {
+		return PulsarHeader{Checksum: crc32.Checksum(entry, castagnoli) | 1, Messages: 1}
+	}
+	m := &f.header.metadata
+	return PulsarHeader{
+		Checksum:    crc32.Update(uint32(m.number[publishTime]), castagnoli, payload) | 1,
+		Messages:    int(min(max(1, m.number[numMessages]), math.MaxInt32)),
+		PublishTime: segments.Millis(m.number[publishTime]),
+		Sequence:    int64(m.number[sequenceID]),
+	}
+}
+
+// Set makes an entry the next piece of the input. The Reader must have reached the end of the one before it. Messages with
+// ids through after are passed over; their chunks still count for later messages.
+func (f *PulsarEntries) Set(partition int, at segments.Position, entry []byte, after segments.Position) {
+	if f.partitions[partition] == nil {
+		ledger := newPulsarLedger(nil, f.settings).(*pulsarLedger)
+		ledger.object = f
+		f.partitions[partition] = ledger
+	}
+	next := f.partitions[partition]
+	if f.current != nil && f.current != next { // one entry is decoded at a time, so all partitions share the buffers
+		next.inflater, f.current.inflater = f.current.inflater, next.inflater
+	}
+	f.current, f.entry, f.at, f.after = next, entry, at, after
+}
+
+// FirstUnfinished returns the first entry of a partition that has a chunk of an incomplete message, or None. It gives up on
+// messages that were published before a time.
+func (f *PulsarEntries) FirstUnfinished(partition int, since segments.Millis) segments.Position {
+	if f.partitions[partition] == nil {
+		return segments.None
+	}
+	return f.partitions[partition].chunks.firstUnfinished(since)
+}
+
+func (f *PulsarEntries) next() ([]byte, error) {
+	entry := f.entry
+	if entry == nil {
+		return nil, io.EOF
+	}
+	f.entry = nil
+	return entry, nil
+}
+
+func (f *PulsarEntries) position() segments.Position { return f.at }
+
+func (f *PulsarEntries) placeOfEntry() string { return fmt.Sprint("entry ", f.at) }
+
+type pulsarLive struct{ *PulsarEntries }
+
+func (f pulsarLive) Next(rec *Record) error {
+	for {
+		err := f.current.Next(rec)
+		if err != nil && !errors.Is(err, ErrBadRecord) {
+			return err
+		}
+		isOld := !rec.ID.V.After(f.after) && (err == nil || f.after == f.after.EndOfEntry() || rec.ID.V.Batch >= 0)
+		if isOld || rec.Kind.IsMarker() {
+			continue
+		}
+		rec.ID.Valid = false
+		if len(rec.Messages) == 0 {
+			return err
+		}
+		rec.Messages[0].Txn = segments.Null[segments.TxnID]{}
+		if err != nil {
+			return err
+		}
+		return f.applySchema(rec)
+	}
+}
+
+// applySchema decodes the message of a record by the schema that its entry names.
+func (f pulsarLive) applySchema(rec *Record) error {
+	version := f.current.metadata.text[schemaVersion]
+	if len(version) == 0 || f.settings.Schemas != nil {
+		return nil
+	}
+	decoder := f.schemas[string(version)]
+	if decoder == nil {
+		schema, err := f.Schema(version)
+		if err != nil {
+			return fmt.Errorf("entry %s: %w", rec.ID.V, err)
+		}
+		decoder = newPulsarDecoder(schema, f.settings)
+		f.schemas[string(version)] = decoder
+	}
+	asSent := rec.Messages[0]
+	if err := decoder.decode(rec); err != nil {
+		rec.Messages[0] = asSent
+		return Entries.BadRecord(rec, err)
+	}
+	return nil
+}
