@@ -87,10 +87,20 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	}
 	r.Next.Former, r.Next.HasOthers, r.Next.Unknown = r.Stored.Former, r.Stored.HasOthers, r.Stored.Unknown
 	r.Next.HasOtherKeys = r.Stored.HasOtherKeys
+	r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
+	if successor, ok := m.Source.(Successor); ok && r.HasMoved() {
+		continues, err := successor.Continues(ctx, version)
+		if err != nil {
+			return r, err
+		}
+		if continues {
+			r.Stored.Place = r.Next.Place
+			r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return name == "format" })
+		}
+	}
 	if r.HasMoved() {
 		r.Next.Former = r.Stored.Place
 	}
-	r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
 	if r.isOtherSource() {
 		r.Changed = slices.DeleteFunc(r.Changed, r.belongsToSource)
 	}

@@ -92,7 +92,7 @@ type keyChange struct {
 
 func (g *keyGuard) compare(rec *format.Record, tables primarykey.Tables) *keyChange {
 	c := &keyChange{keyGuard: g, rec: rec, event: keyedMessage(rec), tables: tables}
-	c.schema = keyspell.Schema{Row: rec.Types, IsDecoded: g.settings.Format.Schemas != nil}
+	c.schema = keyspell.Schema{Row: rec.Types, IsDecoded: rec.HasSchema || g.settings.Format.Schemas != nil}
 	c.table, c.to = g.tableOf(rec, c.event), primarykey.Of(c.event.Key, c.schema)
 	if rec.IsRespelled {
 		c.to = g.respelledShape(c.event, c.schema)

@@ -98,11 +98,11 @@ var Definitions = []Definition{
 	{Name: "reset-reading", value: onOff(func(o *Options) *bool { return &o.ResetReading }),
 		Usage: "forget how the topic was read (key, event time, decoding), and remember the flags of this command"},
 	{Name: "from", value: text(func(o *Options) *string { return &o.From }),
-		Usage: "add what the topic lacks of kafka://HOST:PORT/TOPIC, of a folder, or of s3://bucket/prefix; for pulsar-offload the bucket of the offloader"},
+		Usage: "add what the topic lacks of kafka://HOST:PORT/TOPIC, of pulsar://HOST:PORT/TENANT/NAMESPACE/TOPIC, of a folder, or of s3://bucket/prefix; for pulsar-offload the bucket of the offloader"},
 	{Name: "partition", value: number(0, math.MaxInt32, func(o *Options, n int64) { o.Format.Partition = segments.Some(int32(n)) }),
 		Usage: "for --from, kcat, rpk and pulsar: the partition to add, if there are several", Default: "the only one; with --from all, to topics named TOPIC-partition-N"},
 	{Name: "merge-partitions", value: onOff(func(o *Options) *bool { return &o.MergePartitions }),
-		Usage: "for --from kafka://...: add all partitions to this one topic, merged by the times of their records"},
+		Usage: "for Kafka and Pulsar: add all partitions to this one topic, merged by the times of their records"},
 	{Name: "max-line", value: value{Text, setMaxLine},
 		Usage: "longest line (default 256MiB, at most 2GiB); reading a line takes about five times its length in memory"},
 	{Name: "null", value: text(func(o *Options) *string { return &o.Format.Null }),
@@ -110,7 +110,7 @@ var Definitions = []Definition{
 	{Name: "ledger", value: number(0, math.MaxInt64, func(o *Options, n int64) { o.Format.Ledgers = []int64{n} }),
 		Usage: "for pulsar-offload: number of the ledger, if neither the file name nor the input has it", Default: "from the file name"},
 	{Name: "allow-incomplete", value: onOff(func(o *Options) *bool { return &o.Format.AllowIncomplete }),
-		Usage: "accept that parts are missing: of Kafka offsets, of pulsar-offload the end of a ledger or chunks of a message, of a snapshot the last line end or _SUCCESS"},
+		Usage: "accept that parts are missing: of Kafka offsets, of Pulsar expired messages, of pulsar-offload the end of a ledger or chunks of a message, of a snapshot the last line end or _SUCCESS"},
 	{Name: "rejects", value: text(func(o *Options) *string { return &o.Rejects }),
 		Usage: "file or topic for records that cannot be added; without it the first one stops the run"},
 	{Name: "rejects-max", value: number(1, math.MaxInt64, func(o *Options, n int64) { o.MaxRejects = n }),
@@ -203,7 +203,7 @@ func (o *Options) RefuseSnapshot() error {
 }
 
 // ErrNotMergeable is the error for the option merge-partitions with a source that has no partitions to merge.
-var ErrNotMergeable = Usagef("{merge-partitions} needs {from kafka://...}, and no {partition}")
+var ErrNotMergeable = Usagef("{merge-partitions} needs a broker of Kafka or Pulsar in {from}, and no {partition}")
 
 // CheckFormat returns an error if the options fit no input, whatever its name is and its topic remembers.
 func (o *Options) CheckFormat() error {

@@ -62,7 +62,7 @@ func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byt
 		return c.errorAtEvent(option.Errorf("%w %s, so the event would miss its row; "+advice, args...))
 	}
 	switch {
-	case c.rec.ID.Valid:
+	case c.rec.ID.Valid && !c.rec.Copy.Valid:
 		return stop("a topic that keeps the positions of Pulsar has no room for new keys, so let the connector send a new snapshot to a new topic")
 	case policy == StopAtKeyChange && c.spelling.OfRows:
 		return stop("if a file of the topic was ingested with the wrong key, use a new topic, and if a key column is a number or base64 only in the events, "+

@@ -82,6 +82,19 @@ type Source interface {
 	DryRun(ctx context.Context, job *Job, to *Import) error
 }
 
+// Successor is a Source that can take over where another one has stopped, as a broker does after offloaded ledgers.
+type Successor interface {
+	// Continues reports whether it goes on with the same log that a version has from another source.
+	Continues(ctx context.Context, m *manifest.Manifest) (bool, error)
+}
+
+// Subscriber is a Source whose system keeps records until an import acknowledges them.
+type Subscriber interface {
+	// Unsubscribe removes what makes the system keep them, and returns its name. m is nil if the topic does not exist.
+	// The next Import subscribes again.
+	Unsubscribe(ctx context.Context, job *Job, m *manifest.Manifest) (name string, _ error)
+}
+
 // Backlog is what a topic lacks of a source.
 type Backlog struct {
 	lag.Backlog

@@ -47,6 +47,7 @@ func Program() *program.Program {
 			verify(),
 			quarantine(),
 			acknowledge(),
+			unsubscribe(),
 			upgrade(),
 			deleteTopic(),
 			doctorCommand(),

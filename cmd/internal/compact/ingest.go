@@ -25,7 +25,7 @@ func ingestCommand() program.Command {
 		Args:  "TOPIC [FILE...]",
 		Flags: slices.Concat([]cli.Flag{
 			boolFlag("create", "create the topic if it does not exist"),
-			boolFlag("follow", "with --from kafka://...: go on with new records; stop it with a signal"),
+			boolFlag("follow", "with a broker of Kafka or Pulsar: go on with new records; stop it with a signal"),
 			&cli.StringFlag{Name: "interval", Value: "10s", Usage: "with --follow: time between two commits"},
 		}, program.OptionFlags(drivers.Definitions), []cli.Flag{memoryFlag()}, metricsFlags()),
 		Detail: `Examples: compact ingest customers customers.csv --key id --create
@@ -35,6 +35,7 @@ func ingestCommand() program.Command {
           compact ingest events 'events/2026-12-*.ndjson.gz' --key .id --source events
           compact ingest orders --from kafka://broker:9092/orders --create
           compact ingest orders --from kafka://broker:9092/orders --registry http://registry:8081
+          compact ingest orders --from pulsar://broker:6650/public/default/orders --create
 
 FILE can be a pattern, or a folder, which stands for all files below it, also in a bucket. They
 are added in the order of their names. Without FILE it reads standard input. gzip and zstd are
@@ -58,7 +59,7 @@ Other formats (docs/inputs.md describes them):
   kafka-log        the folder of a partition on a broker, or its .log files
   debezium         change events of a database, one a line; for those in Kafka records use
                    --value debezium with the format of the records
-  pulsar           what pulsar-client prints with --print-metadata
+  pulsar           what pulsar-client prints with --print-metadata; deprecated, use --from pulsar://...
   pulsar-offload   ledgers that Pulsar has offloaded: FILEs named <uuid>-ledger-<number>
   arrow            an Arrow file or stream with columns key and value`,
 		Run: runIngest,

@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -97,6 +98,11 @@ var outcomes = []struct {
 	{compactor.ErrVoid, Conflict, "no data is lost: another run compacted the topic, or its settings have changed. Make another plan with `compact plan TOPIC --save`"},
 	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. `compact sync FILE --resync TOPIC` repairs the topic from its source; or ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
 	{compactor.ErrQuarantined, Corrupt, "messages before the segment are compacted, and other data is not affected. Restore the object from a backup; the next run continues by itself"},
+
+	{failure.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check the address; then run the same command again"},
+	{failure.ErrDenied, Usage, "earlier commits are kept. Check the login, and whether it may read the source"},
+	{failure.ErrLost, Corrupt, "nothing was added after them"},
+	{failure.ErrProtocol, Failed, "no data is lost, and earlier commits are kept"},
 
 	{kafka.ErrSettings, Usage, "nothing was done. docs/kafka.md has examples"},
 	{kafka.ErrDenied, Usage, "earlier commits are kept. Check {kafka-user}, LEDGERFOLD_KAFKA_PASSWORD and {kafka-sasl}, and what the user may do (kafka-acls.sh --list)"},

@@ -11,10 +11,13 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/files"
 	"github.com/ledgerfold/ledgerfold/internal/source/kafka"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/broker"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 )
 
 // table has all drivers. The first one that accepts options gets them.
 var table = []source.Driver{
+	broker.Driver{},
 	kafka.Driver{},
 	pulsar.Offload{},
 	kafka.LogFiles,
@@ -62,7 +65,7 @@ func Assign(o *source.Options, option string) error {
 // SetInput gives options an address that can be that of a service or that of files.
 func SetInput(o *source.Options, address string) {
 	o.From = address
-	if !(kafka.Driver{}).Accepts(o) && !pulsar.NamesOffloader(o) {
+	if !Outline(source.Options{From: address}).IsBroker && !pulsar.NamesOffloader(o) {
 		o.From, o.Files = "", []string{address}
 	}
 }
@@ -102,4 +105,44 @@ func Ingest(ctx context.Context, topic string, o source.Options, env source.Env)
 		return err
 	}
 	return For(&o).Ingest(ctx, source.NewJob(o, env), topic)
+}
+
+// Unsubscribe removes the subscription that a topic has at a source, and returns its name. If the partitions of the source go to
+// topics of their own, it removes those of all. The topics need not exist if the options name the subscription. Errors
+// are a source.UsageError, source.ErrMissing, and those of package failure.
+func Unsubscribe(ctx context.Context, topic string, o source.Options, env source.Env) (removed []string, _ error) {
+	if err := Validate(&o); err != nil {
+		return nil, err
+	}
+	if names.IsPattern(Outline(o).Name) {
+		return nil, source.Usagef("{from} is a pattern; name the source of this topic")
+	}
+	job := source.NewJob(o, env)
+	whole, err := job.LatestOf(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	o.MergePartitions = whole != nil && !o.Format.Partition.Valid
+	var shared source.Shared
+	defer shared.Close()
+	matches, err := For(&o).Discover(ctx, o, &shared)
+	if err != nil {
+		return nil, err
+	}
+	for _, match := range matches {
+		subscriber, ok := match.Source.(source.Subscriber)
+		if !ok {
+			return nil, source.Usagef("{from} names a source that has no subscriptions")
+		}
+		latest, err := job.LatestOf(ctx, topic+match.Suffix)
+		if err != nil {
+			return removed, err
+		}
+		name, err := subscriber.Unsubscribe(ctx, job, latest)
+		if err != nil {
+			return removed, err
+		}
+		removed = append(removed, name)
+	}
+	return slices.Compact(removed), nil
 }

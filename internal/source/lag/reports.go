@@ -152,6 +152,9 @@ func (all Reports) StatusOf(m *manifest.Manifest, now time.Time) (st Status) {
 	for _, merged := range m.Merged {
 		l := merged.Lag
 		s := Source{From: "kafka:///" + merged.Topic, Records: segments.Some(l.Records), Checked: l.At, Since: l.Failing, Failing: l.Failing}
+		if merged.Pulsar != nil {
+			s.From = merged.Topic
+		}
 		if l.Oldest.Valid {
 			s.Since = l.Oldest.V.Time()
 		} else if l.Records > 0 {

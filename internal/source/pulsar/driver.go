@@ -1,4 +1,5 @@
 // Package pulsar has the drivers for the ledgers that Pulsar has offloaded: in the offloader's bucket, and as files.
+// Package broker has the driver for live topics.
 package pulsar
 
 import (
@@ -56,11 +57,13 @@ func patternOf(o *source.Options) string {
 	return pulsarTopic(cmp.Or(o.Value(topicOption), "persistent://*"))
 }
 
+// ShortName returns the default topic for the full name of a topic of Pulsar.
+func ShortName(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, "persistent://"), "public/default/")
+}
+
 func (Offload) Describe(o source.Options) (source.Description, error) {
-	shortName := func(name string) string {
-		return strings.TrimPrefix(strings.TrimPrefix(name, "persistent://"), "public/default/")
-	}
-	return source.Description{Name: patternOf(&o), Service: o.From, TopicName: shortName}, cmp.Or(o.CheckFormat(), files.CheckAddress(o.From))
+	return source.Description{Name: patternOf(&o), Service: o.From, TopicName: ShortName}, cmp.Or(o.CheckFormat(), files.CheckAddress(o.From))
 }
 
 func (Offload) Discover(ctx context.Context, o source.Options, shared *source.Shared) (matches []*source.Match, _ error) {

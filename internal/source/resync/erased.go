@@ -55,6 +55,9 @@ type verdict struct {
 
 func placeOf(source string, rec *format.Record, index int) place {
 	at := place{source: source, partition: -1, line: rec.Line, id: rec.ID.V, index: index}
+	if rec.Copy.Valid {
+		return place{source: source, partition: int64(rec.Copy.V.Partition), id: rec.Copy.V.ID, index: index}
+	}
 	properties := rec.Messages[index].Properties
 	if n := len(properties) - 2; n >= 0 && !rec.Offset.Valid && properties[n].Key == kafka.PartitionProperty && properties[n+1].Key == kafka.OffsetProperty {
 		at.partition, _ = strconv.ParseInt(string(properties[n].Value), 10, 32)
@@ -66,7 +69,7 @@ func placeOf(source string, rec *format.Record, index int) place {
 
 // omits is an ingest.Settings.Omit.
 func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, index int) (bool, error) {
-	s.hasPositions = s.hasPositions || rec.ID.Valid
+	s.hasPositions = s.hasPositions || rec.ID.Valid && !rec.Copy.Valid
 	m := &rec.Messages[index]
 	if m.Key != nil && s.version.ErasedIn == 0 || rec.Truncates != nil {
 		return false, nil
@@ -143,6 +146,12 @@ func readIf(isRead bool) readState {
 func (s *sieve) stateOf(ctx context.Context, at place, rec *format.Record) (readState, error) {
 	m := s.version
 	switch {
+	case rec.Copy.Valid:
+		merged, _, err := m.MergedSource(ctx, at.source)
+		if merged.Pulsar == nil {
+			return read, err
+		}
+		return readIf(at.partition < int64(len(merged.Pulsar.Partitions)) && merged.Pulsar.Partitions[at.partition].Has(at.id)), nil
 	case rec.ID.Valid:
 		return readIf(!at.id.EntryPosition().After(m.Last)), nil
 	case strings.HasPrefix(at.source, "\x00"): // a file of a snapshot; the next cycle decides whether it is a new one

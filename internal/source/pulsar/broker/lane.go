@@ -1,0 +1,175 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// The last two properties of a message of merged partitions say where it was.
+const (
+	PartitionProperty = "pulsar.partition"
+	IDProperty        = "pulsar.id"
+)
+
+// chunksWait is how long the first chunks of a message are kept for its last one, by the publish times of later entries.
+// Pulsar's own consumers wait for a minute.
+const chunksWait = segments.Millis(10 * time.Minute / time.Millisecond)
+
+// lane has the decoded records of one entry of a partition, which wait for their turn.
+type lane struct {
+	*partition
+	number int
+	goal   segments.Position // the pass ends when all lanes are beyond theirs
+
+	entry     entry
+	queue     []queued
+	eventTime manifest.Instant // of the last change event
+
+	// The memory of the queue is used again for the next entry.
+	slots    []queued
+	messages arena.Messages
+}
+
+// queued is a record that waits for its turn.
+type queued struct {
+	format.Record
+	err   error // why it is a bad record
+	time  manifest.Instant
+	parts []format.Record // of which it is joined, or nil; see batch.go
+
+	isAhead bool // it is a reject that comes before the joined record, so it does not move the cursor
+}
+
+func (l *lane) isBehind() bool { return !l.entry.At.After(l.goal) }
+
+func (l *lane) compare(other *lane) int {
+	return cmp.Or(l.queue[0].time.Compare(other.queue[0].time), cmp.Compare(l.number, other.number))
+}
+
+// fill decodes entries until the lane has a record. It stays empty at the end of the partition.
+func (m *merger) fill(ctx context.Context, l *lane) (err error) {
+	for len(l.queue) == 0 {
+		if l.entry, err = l.next(ctx); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		m.bytes += int64(len(l.entry.Data))
+		if err := m.decode(l); err != nil {
+			return err
+		}
+		if len(l.queue) == 0 {
+			m.passEntry(l)
+		}
+	}
+	return nil
+}
+
+// decode queues the records of the lane's entry that the cursor has not passed.
+func (m *merger) decode(l *lane) error {
+	after := l.cursor.Last
+	if !l.entry.At.After(wholeThrough(l.cursor)) {
+		after = l.entry.At.EndOfEntry()
+	}
+	m.entries.Set(l.number, l.entry.At, l.entry.Data, after)
+	l.entry.Data = nil
+	l.messages.Reset()
+	clear(l.slots)
+	l.slots = l.slots[:0]
+	var place []segments.Property
+	if !m.keepsIDs() {
+		place = []segments.Property{{Key: PartitionProperty, Value: strconv.AppendInt(nil, int64(l.number), 10)}, {Key: IDProperty}}
+	}
+	for {
+		l.slots = slices.Grow(l.slots, 1)
+		q := &l.slots[:len(l.slots)+1][len(l.slots)]
+		q.err = m.decoder.Next(&q.Record)
+		if q.err == io.EOF {
+			break
+		}
+		if bad, ok := errors.AsType[*format.Error](q.err); ok && !m.keepsIDs() {
+			bad.Place = fmt.Sprintf("partition %d, %s", l.number, bad.Place)
+		}
+		if q.err != nil && !errors.Is(q.err, format.ErrBadRecord) {
+			return q.err
+		}
+		if q.Missing != nil {
+			m.reportIncomplete(l, q)
+		}
+		if place != nil {
+			place[1].Value = append(place[1].Value[:0], q.ID.V.String()...)
+		}
+		q.Former, q.Messages = nil, l.messages.Clone(q.Messages, place...)
+		q.Copy = segments.Some(format.LogPlace{Partition: int32(l.number), ID: q.ID.V})
+		q.time = l.timeOf(q)
+		l.slots = l.slots[:len(l.slots)+1]
+	}
+	l.queue = l.slots
+	if m.keepsIDs() && slices.ContainsFunc(l.queue, outgrowsBatch) {
+		l.queue = joinBatch(l.queue)
+	}
+	return nil
+}
+
+// reportIncomplete skips a message that lacks chunks. No import can get them any more, so stopping would not help.
+func (m *merger) reportIncomplete(l *lane, q *queued) {
+	q.Skip = fmt.Errorf("entry %s ends a message of %d chunks, and Pulsar no longer has all of them", q.ID.V, q.Missing.Count)
+	if l.cursor.IsCompacted {
+		q.Skip = fmt.Errorf("%w, because its compaction keeps only the last one", q.Skip)
+	}
+	q.Missing = nil
+	m.raise(manifest.Doubt{Kind: manifest.DoubtMissedRecords, Reason: fmt.Sprintf("%s: %v", l.name, q.Skip)})
+}
+
+// timeOf returns the time by which a record is merged. All messages of a batch have the publish time of the first one, so
+// change events go by their own times. A tombstone has none, and directly follows its delete.
+func (l *lane) timeOf(q *queued) manifest.Instant {
+	if q.Order[0] != 0 {
+		l.eventTime = manifest.Instant{Nanos: q.Order[0], LogPosition: q.Order[1]}
+	}
+	return cmp.Or(l.eventTime, manifest.Instant{Nanos: int64(l.entry.PublishTime) * int64(time.Millisecond)})
+}
+
+// pass moves the cursor past the first record of a lane.
+func (m *merger) pass(l *lane) {
+	q := &l.queue[0]
+	l.queue = l.queue[1:]
+	switch {
+	case len(l.queue) == 0:
+		m.passEntry(l)
+	case !q.isAhead:
+		l.moveTo(q.ID.V, l.entry.At)
+	}
+}
+
+// passEntry moves the cursor past the whole entry of a lane, unless that was only read again.
+func (m *merger) passEntry(l *lane) {
+	at := l.entry.At
+	if at.Before(l.cursor.Last.EntryPosition()) {
+		return
+	}
+	l.moveTo(at, at.NextEntry())
+	l.cursor.Unfinished = m.entries.FirstUnfinished(l.number, l.entry.PublishTime-chunksWait)
+}
+
+func (l *lane) moveTo(last, next segments.Position) {
+	c := &l.cursor
+	if c.First.IsNone() {
+		c.First = l.entry.At
+	}
+	c.Last, c.Next, c.Checksum = last, later(c.Next, next), l.entry.Checksum
+	if c.IsCompacted {
+		c.Checksum = 0 // a compaction rewrites batches
+	}
+}

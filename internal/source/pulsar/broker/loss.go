@@ -1,0 +1,103 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// A reader whose start has been trimmed gets no error: it begins at the first entry that is left. Ids have gaps anyway, so
+// they do not show a loss. Pulsar trims whole ledgers from the front, and only behind all durable subscriptions. Expiry and
+// backlog quotas move a subscription forward. So nothing is lost if one of these holds:
+//
+//   - The reader gets an entry of the cursor's ledger, or of an earlier one.
+//   - The durable subscription is where the last import has left it.
+//   - No entry was written after the cursor.
+//
+// Otherwise a subscription at a later entry shows that Pulsar has expired unread messages. One at the beginning of a later
+// ledger shows nothing, because Pulsar also moves it there when a ledger is closed. That is a doubt.
+
+// checkEnd compares the end with the cursor, if there is no entry to read.
+func (p *partition) checkEnd(ctx context.Context) error {
+	switch {
+	case p.end.IsNone():
+		return p.judgeGap(ctx, segments.None)
+	case p.cursor.Checksum != 0 && p.end.Before(p.cursor.Last.EntryPosition()):
+		return errReplaced(p.name, fmt.Sprintf("it ends at %s, and was read through %s", p.end, p.cursor.Last))
+	}
+	return nil
+}
+
+// checkContinuity looks at each original that the reader gets. If it reports false, the reader was closed to start again.
+func (p *partition) checkContinuity(ctx context.Context, e entry) (isNext bool, _ error) {
+	c := &p.cursor
+	isOther := e.At == c.Last.EntryPosition() && c.Checksum != 0 && e.Checksum != c.Checksum ||
+		e.At == segments.At(p.offloaded.Ledger, p.offloaded.First) && !p.offloaded.FirstRow.HasTime(e.PublishTime)
+	switch {
+	case isOther:
+		return false, errReplaced(p.name, fmt.Sprintf("its entry %s is not the one that the topic has", e.At))
+	case e.At.Ledger <= c.Next.Ledger:
+	case !p.isContinuous:
+		if err := p.judgeGap(ctx, e.At); err != nil {
+			return false, err
+		}
+	case e.At.Ledger != p.checkedLedger:
+		// A trim also moves a reader that is under way, if the durable subscription is ahead of it.
+		if _, err := p.look(ctx); err != nil {
+			return false, err
+		}
+		p.checkedLedger = e.At.Ledger
+		if p.acknowledged.After(before(c.Next)) {
+			p.closeReader()
+			return false, nil
+		}
+	}
+	p.isContinuous = true
+	return true, nil
+}
+
+// judgeGap is called if Pulsar has no entry in the cursor's ledger. first is the one that it has next, or None.
+func (p *partition) judgeGap(ctx context.Context, first segments.Position) error {
+	if _, err := p.look(ctx); err != nil {
+		return err
+	}
+	held, passed := p.acknowledged, before(p.cursor.Next)
+	if !held.Before(needless(p.cursor)) && !held.After(passed) {
+		return nil
+	}
+	next := first
+	if first.IsNone() {
+		next = later(held, passed).NextEntry()
+		_, written, err := p.ask(ctx, wire.Subscription{IsAtEnd: true})
+		if err != nil {
+			return err
+		}
+		if !written.After(passed) {
+			p.cursor.Next = next
+			return nil
+		}
+	}
+	reason := fmt.Sprintf("Pulsar has trimmed %s beyond entry %s, and does not tell whether unread messages have expired there or the topic "+
+		"was created again; a retention policy keeps the proof", p.name, passed)
+	if held.After(passed) && held.Entry >= 0 {
+		reason = fmt.Sprintf("Pulsar has expired entries of %s after %s, through %s, before they were read", p.name, passed, held)
+		if !p.allowsLoss {
+			return option.Errorf("%w: %s. {allow-incomplete} goes on without them, as does `compact sync FILE --resync TOPIC`; "+
+				"import more often, or raise the message TTL, the backlog quota or the retention", failure.ErrLost, reason)
+		}
+	}
+	p.doubt(manifest.Doubt{Kind: manifest.DoubtMissedRecords, Reason: reason})
+	p.cursor.Next, p.cursor.Unfinished = next, segments.None
+	return nil
+}
+
+// errReplaced is the error for a topic of Pulsar that does not continue the cursor.
+func errReplaced(name, why string) error {
+	return option.Errorf("%w: %s is not the topic that was read before: %s. `compact sync FILE --resync TOPIC` makes the topic equal to "+
+		"what Pulsar has now; to add all of that behind what the topic has instead, use a new {source}", failure.ErrLost, name, why)
+}

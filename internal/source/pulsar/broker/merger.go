@@ -1,0 +1,299 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// merger is the appender.Reader of one pass over a topic of Pulsar. It always takes the earliest of the first records of the
+// partitions, so wherever it stops, the next pass goes on in the same order.
+//
+// A topic without partitions keeps Pulsar's message ids as positions. That is not possible for a message whose id the topic has
+// passed, because a restore, a resync or another input has appended there. Such a message gets the next free position, and
+// its id as a property, as the messages of merged partitions do.
+type merger struct {
+	appender.NoCursor
+	*topic
+	to       *source.Import
+	settings ingest.Settings
+
+	*progress
+	run     *appender.Appender
+	through segments.Position // the topic's last entry when the pass began
+	entries format.PulsarEntries
+	decoder *format.Reader
+
+	lanes   []*lane // by partition
+	waiting []*lane // those with records, in order
+	taken   *queued // by the last Next; it is still the first record of the first lane
+	records int64
+	bytes   int64
+
+	marked       manifest.Merged
+	markedDoubts []manifest.Doubt
+	doubts       []manifest.Doubt // since the mark
+}
+
+// Load opens the partitions the first time. Two imports can merge the same records in different orders, and an id is kept only
+// if it is free. So the records cannot be rebased behind those of another import, and the pass must begin again.
+func (m *merger) Load(ctx context.Context, a *appender.Appender) (err error) {
+	version := a.Version()
+	if m.progress != nil {
+		known, err := m.storedIn(ctx, m.to.Job, version)
+		if err != nil {
+			return err
+		}
+		hasGrown := version.Last != m.through && version.Last != a.LastCommitted()
+		if known.Turn != m.stored.Turn || hasGrown && m.keepsIDs() {
+			return ingest.ErrSourceMoved
+		}
+	} else if err := m.open(ctx, a); err != nil {
+		return err
+	}
+	if m.keepsIDs() {
+		ledger := version.Last.Ledger
+		if ledger <= m.lanes[0].cursor.Last.Ledger {
+			ledger = -1 // its entries belong to Pulsar
+		}
+		a.ContinueLedger(ledger)
+	}
+	return nil
+}
+
+func (m *merger) keepsIDs() bool { return !m.state.IsPartitioned }
+
+func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
+	m.run, m.through = a, a.Version().Last
+	m.entries.Schema = func(version []byte) (format.PulsarSchema, error) { return m.schema(ctx, version) }
+	if m.decoder, err = m.settings.OpenDecoder(ctx, &m.entries, a.Version()); err != nil {
+		return err
+	}
+	if m.progress, err = m.load(ctx, m.to.Job, a.Version()); err != nil {
+		return err
+	}
+	m.compareWithLastImport()
+	for number, p := range m.partitions {
+		p.doubt = m.raise
+		if err := p.open(ctx); err != nil {
+			return err
+		}
+		m.lanes = append(m.lanes, &lane{partition: p, number: number, goal: later(p.end, p.cursor.Next)})
+	}
+	// The ends are not of one instant. A key's message in its old partition must not be left for the next pass while the one
+	// in its new partition is taken. So the pass also takes what has come since, if it is earlier than a message that it must take.
+	for _, l := range m.lanes {
+		if len(m.lanes) > 1 {
+			if err := l.extend(ctx); err != nil {
+				return err
+			}
+		}
+		if err := m.enter(ctx, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareWithLastImport tells the user what has changed about the partitions and the subscription.
+func (m *merger) compareWithLastImport() {
+	last := m.stored.Pulsar
+	m.state.Siblings = m.siblings
+	if last == nil {
+		return
+	}
+	if last.Siblings > 0 && m.siblings > last.Siblings {
+		m.raise(manifest.Doubt{Kind: manifest.DoubtInput, Reason: fmt.Sprintf("Pulsar has grown to %d partitions, so keys that have moved to another "+
+			"one keep their old values here; a new topic with the option merge-partitions follows them", m.siblings)})
+	}
+	if last.Subscription != m.state.Subscription {
+		m.to.Warn(fmt.Sprintf("the earlier subscription %s still keeps all new messages in Pulsar; remove it with `compact unsubscribe`", last.Subscription))
+	}
+}
+
+func (m *merger) schema(ctx context.Context, version []byte) (format.PulsarSchema, error) {
+	found, err := m.client.Schema(ctx, m.name, version)
+	if isDecoded := found.Type == "AVRO" || found.Type == "KEY_VALUE"; isDecoded && m.lanes[0].offloaded != (segments.Ledger{}) {
+		m.raise(manifest.Doubt{Kind: manifest.DoubtInput, Reason: "the messages of the broker are decoded by their schema, and those of the offloaded ledgers were not"})
+	}
+	return format.PulsarSchema(found), err
+}
+
+// raise notes a doubt, which is committed with the cursor that has passed its cause.
+func (m *merger) raise(d manifest.Doubt) {
+	if d.Kind == manifest.DoubtBeginning && len(m.partitions) > 1 { // partitions are trimmed one by one, so only a new snapshot is whole
+		d.Resending.NotBefore = segments.MillisOf(m.to.Env.Now())
+	}
+	if !slices.ContainsFunc(m.doubts, func(known manifest.Doubt) bool { return known.Kind == d.Kind }) {
+		m.doubts = append(m.doubts, d)
+	}
+}
+
+// enter gives a lane its place among those that wait, unless it is at its end.
+func (m *merger) enter(ctx context.Context, l *lane) error {
+	if err := m.fill(ctx, l); err != nil || len(l.queue) == 0 {
+		return err
+	}
+	at, _ := slices.BinarySearchFunc(m.waiting, l, (*lane).compare)
+	m.waiting = slices.Insert(m.waiting, at, l)
+	return nil
+}
+
+func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
+	if m.taken != nil {
+		l := m.waiting[0]
+		m.checkTruncation(m.taken)
+		m.taken, m.waiting = nil, slices.Delete(m.waiting, 0, 1)
+		m.pass(l)
+		if stop := m.to.Env.Stop; len(l.queue) == 0 && stop != nil && stop() {
+			return io.EOF
+		}
+		if err := m.enter(ctx, l); err != nil {
+			return err
+		}
+	}
+	if !slices.ContainsFunc(m.waiting, (*lane).isBehind) {
+		return io.EOF
+	}
+	m.records++
+	m.taken = &m.waiting[0].queue[0]
+	*rec = m.taken.Record
+	rec.Line = m.records
+	rec.ID.Valid = m.keepsIDs() && m.run.HasRoomAt(rec.ID.V)
+	return m.taken.err
+}
+
+// checkTruncation raises a doubt if a TRUNCATE and an event of another partition were added in the wrong order. That
+// happens if the earlier one had not reached Pulsar when an import read the later one.
+func (m *merger) checkTruncation(q *queued) {
+	if len(m.lanes) == 1 || q.Order[0] == 0 {
+		return
+	}
+	s := &m.state
+	if q.time.Compare(s.Truncated) < 0 || q.Truncates != nil && q.time.Compare(s.Latest) < 0 {
+		m.raise(manifest.Doubt{Kind: manifest.DoubtInput, Reason: "a TRUNCATE and an event in another partition have reached Pulsar in the wrong order"})
+	}
+	if q.time.Compare(s.Latest) > 0 {
+		s.Latest = q.time
+	}
+	if q.Truncates != nil {
+		s.Truncated = s.Latest
+	}
+}
+
+// Admit completes a record when all that came before it has its place.
+func (m *merger) Admit(ctx context.Context, rec *appender.Record) error {
+	if m.taken.parts != nil && rec.Truncates != nil {
+		if err := expandTruncations(rec, m.taken.parts, m.settings.Keys(ctx)); err != nil {
+			return err
+		}
+	}
+	rec.ID.Valid = rec.ID.Valid && m.run.HasRoomAt(rec.ID.V) // a guard may have committed a part of its batch
+	if rec.ID.Valid {
+		return nil
+	}
+	for i := range rec.Messages {
+		message := &rec.Messages[i]
+		if !rec.Batch {
+			message.BatchSize = 1
+		}
+		if m.keepsIDs() {
+			message.Properties = append(slices.Clip(message.Properties), segments.Property{Key: IDProperty, Value: []byte(rec.ID.V.String())})
+		}
+	}
+	return nil
+}
+
+// Mark notes the cursors before the record that Next has returned last.
+func (m *merger) Mark() {
+	state := m.state
+	state.Partitions = nil
+	for _, p := range m.partitions {
+		state.Partitions = append(state.Partitions, p.cursor)
+	}
+	m.marked = manifest.Merged{
+		Name: m.stored.Name, Turn: m.stored.Turn + 1, Topic: m.name, Pulsar: &state,
+		Lag: manifest.Lag{At: m.run.Now().UTC(), Records: m.entriesLeft()},
+	}
+	m.markedDoubts, m.doubts = append(m.markedDoubts, m.doubts...), nil
+}
+
+func (m *merger) Save(to *manifest.Append, hasRows bool) appender.Urgency {
+	if !hasRows && len(m.markedDoubts) == 0 && reflect.DeepEqual(m.marked.Pulsar, m.stored.Pulsar) {
+		return appender.Unchanged
+	}
+	to.Merged, to.Doubts = new(m.marked), append(to.Doubts, m.markedDoubts...)
+	return appender.Required
+}
+
+// Committed acknowledges. If that fails, the next commit or the end of the import tries again.
+func (m *merger) Committed(ctx context.Context) {
+	m.stored, m.markedDoubts = m.marked, nil
+	_ = m.acknowledge(ctx)
+}
+
+// acknowledge moves the durable subscription to the stored cursor. The scratch topic of a resync is not durable.
+func (m *merger) acknowledge(ctx context.Context) error {
+	if m.to.Env.ResyncOf != nil {
+		return nil
+	}
+	for number, stored := range m.stored.Pulsar.Partitions {
+		if err := m.partitions[number].acknowledge(ctx, stored); err != nil {
+			return fmt.Errorf("the messages are stored, but Pulsar still keeps them: %w", err)
+		}
+	}
+	return nil
+}
+
+// entriesLeft returns at least how many entries the pass has left of those that it had to take.
+func (m *merger) entriesLeft() (n int64) {
+	for _, l := range m.lanes {
+		read := wholeThrough(l.cursor)
+		end := l.end
+		if end.After(l.goal) {
+			end = l.goal
+		}
+		switch {
+		case l.cursor.IsCompacted:
+			n += max(1, end.Entry+1)
+		case !end.After(read):
+		case end.Ledger == read.Ledger:
+			n += end.Entry - read.Entry
+		default:
+			n += end.Entry + 1
+		}
+	}
+	return n
+}
+
+// isOvertaken reports whether another import has committed since this one did.
+func (m *merger) isOvertaken(ctx context.Context) bool {
+	latest, err := m.to.Topic.Latest(ctx)
+	if err != nil || m.progress == nil {
+		return false
+	}
+	known, err := m.storedIn(ctx, m.to.Job, latest)
+	return err == nil && known.Turn != m.stored.Turn
+}
+
+func (m *merger) Bytes() int64 { return m.bytes }
+
+func (m *merger) KeySpelling() string { return m.decoder.KeySpelling() }
+
+func (m *merger) close() {
+	if m.decoder != nil {
+		m.decoder.Close()
+	}
+	if m.progress != nil {
+		m.progress.close()
+	}
+}

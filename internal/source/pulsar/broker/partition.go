@@ -1,0 +1,364 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// partition reads the entries of a topic without partitions, or of one partition, in order and without a gap. Its consumers
+// are attached when they are needed, and again after an unload or a lost connection.
+type partition struct {
+	client       *wire.Client
+	name         string
+	subscription string
+	queueBytes   int64
+	mayBeAbsent  bool // Pulsar creates a partition when it is first used
+	allowsLoss   bool
+	isDryRun     bool
+	doubt        func(manifest.Doubt)
+
+	// cursor is moved by whoever takes the entries. It has passed each entry before the next one is asked for.
+	cursor    manifest.PulsarPartition
+	offloaded segments.Ledger // that the cursor continues, or zero
+
+	end          segments.Position // last entry of this import
+	received     segments.Position // by this import, or None
+	acknowledged segments.Position // as far as is known
+
+	holder *wire.Consumer // of the durable subscription; it never gets an entry
+	reader *wire.Consumer
+
+	viewEnd         segments.Position // of the compacted view, while the reader reads that
+	isContinuous    bool              // the reader has shown that nothing is missing behind the cursor
+	checkedLedger   int64             // the last one whose beginning was checked for a gap
+	beginningIsLost bool              // unless the compacted view has it
+
+	entries format.PulsarEntries // only to inspect them
+}
+
+// entry is an entry with what it says about itself.
+type entry struct {
+	wire.Entry
+	format.PulsarHeader
+}
+
+// before returns the position before an entry. That of entry 0 is the beginning of its ledger, as Pulsar has it.
+func before(at segments.Position) segments.Position { return segments.At(at.Ledger, at.Entry-1) }
+
+func later(a, b segments.Position) segments.Position {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// wholeThrough returns the last entry of which a cursor has all messages.
+func wholeThrough(c manifest.PulsarPartition) segments.Position {
+	if c.Last.Batch >= 0 {
+		return before(c.Last)
+	}
+	return c.Last
+}
+
+// needless returns the entry through which Pulsar need not keep anything for a cursor, or None.
+func needless(c manifest.PulsarPartition) segments.Position {
+	switch {
+	case c.IsCompacted || c.Next.IsNone():
+		return segments.None
+	case !c.Unfinished.IsNone():
+		return before(c.Unfinished)
+	}
+	return before(c.Next)
+}
+
+// continueAfter starts the cursor behind an offloaded ledger. That ledger is read again, which shows that nothing is
+// missing after it, and has the first chunks of the next message.
+func (p *partition) continueAfter(l segments.Ledger) {
+	p.offloaded = l
+	p.cursor.First = segments.At(0, 0) // earlier ledgers may have been trimmed from the topic, too
+	p.cursor.Last, p.cursor.Next = segments.At(l.Ledger, l.Last), segments.At(l.Ledger, l.Last+1)
+	p.cursor.Unfinished = segments.At(l.Ledger, l.First)
+}
+
+// retry calls work again with new consumers while it is interrupted.
+func (p *partition) retry(ctx context.Context, work func() error) error {
+	return p.client.Retry(ctx, func() error {
+		err := work()
+		if errors.Is(err, wire.ErrInterrupted) {
+			p.detach()
+		}
+		return err
+	})
+}
+
+func (p *partition) detach() {
+	p.closeReader()
+	if p.holder != nil {
+		p.holder.Close()
+		p.holder = nil
+	}
+}
+
+func (p *partition) closeReader() {
+	if p.reader != nil {
+		p.reader.Close()
+		p.reader = nil
+	}
+}
+
+// subscribe attaches a consumer that leaves no trace. Its name begins like that of the durable subscription, since
+// Pulsar can grant permissions by prefix.
+func (p *partition) subscribe(ctx context.Context, s wire.Subscription) (*wire.Consumer, error) {
+	s.Topic, s.Name, s.QueueBytes = p.name, fmt.Sprintf("%s-reader-%x", p.subscription, rand.Uint64()), p.queueBytes
+	return p.client.Subscribe(ctx, s)
+}
+
+// ask returns what Consumer.Last says for a consumer that is closed at once.
+func (p *partition) ask(ctx context.Context, s wire.Subscription) (last, acknowledged segments.Position, _ error) {
+	c, err := p.subscribe(ctx, s)
+	if err != nil {
+		return last, acknowledged, err
+	}
+	defer c.Close()
+	return c.Last(ctx)
+}
+
+func (p *partition) hold(ctx context.Context) (err error) {
+	if p.holder == nil {
+		p.holder, err = p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: p.subscription, IsDurable: true})
+	}
+	return err
+}
+
+// look returns the last readable entry, and notes where the durable subscription is. A dry run cannot know that.
+func (p *partition) look(ctx context.Context) (last segments.Position, err error) {
+	if p.isDryRun {
+		last, _, err = p.ask(ctx, wire.Subscription{IsAtEnd: true})
+		return last, err
+	}
+	if err := p.hold(ctx); err != nil {
+		return last, err
+	}
+	last, p.acknowledged, err = p.holder.Last(ctx)
+	return last, err
+}
+
+// isAbsent reports whether an error only says that a partition was never used.
+func (p *partition) isAbsent(err error) bool {
+	return p.mayBeAbsent && p.cursor.Next.IsNone() && errors.Is(err, wire.ErrNoTopic)
+}
+
+// open makes sure that the durable subscription exists, and sets the end.
+func (p *partition) open(ctx context.Context) error {
+	p.end, p.received, p.acknowledged = segments.None, segments.None, segments.None
+	err := p.retry(ctx, func() (err error) {
+		if p.cursor.Next.IsNone() {
+			return p.beginFirstImport(ctx)
+		}
+		if p.end, err = p.look(ctx); err != nil {
+			return err
+		}
+		return p.checkEnd(ctx)
+	})
+	if p.isAbsent(err) {
+		return nil
+	}
+	return err
+}
+
+// extend moves the end to the entry that is the last one now.
+func (p *partition) extend(ctx context.Context) error {
+	if p.cursor.Next.IsNone() {
+		return p.open(ctx)
+	}
+	return p.retry(ctx, func() error {
+		last, err := p.look(ctx)
+		if err == nil {
+			p.end = later(p.end, last)
+		}
+		return err
+	})
+}
+
+// next returns the next entry, or io.EOF behind the end. It begins with the entries that the cursor needs to see again.
+func (p *partition) next(ctx context.Context) (e entry, _ error) {
+	err := p.retry(ctx, func() (err error) {
+		if p.cursor.IsCompacted {
+			if e, err = p.nextCompacted(ctx); err != io.EOF {
+				return err
+			}
+			p.leaveCompactedView()
+		}
+		e, err = p.nextOriginal(ctx)
+		return err
+	})
+	if err == nil {
+		p.received = e.At
+	}
+	return e, err
+}
+
+func (p *partition) nextOriginal(ctx context.Context) (e entry, err error) {
+	for p.end.After(wholeThrough(p.cursor)) {
+		if p.reader == nil {
+			if p.reader, err = p.subscribe(ctx, wire.Subscription{From: p.start()}); err != nil {
+				return e, err
+			}
+			p.isContinuous = false
+		}
+		e, err = p.receive(ctx, p.reader, &p.end)
+		if err == io.EOF { // the end has been trimmed
+			return e, orEOF(p.judgeGap(ctx, segments.None))
+		}
+		if err != nil {
+			return e, err
+		}
+		isNext, err := p.checkContinuity(ctx, e)
+		if err != nil || isNext && e.At.After(p.received) {
+			return e, err
+		}
+	}
+	p.passHidden(ctx)
+	return e, io.EOF
+}
+
+func orEOF(err error) error {
+	if err != nil {
+		return err
+	}
+	return io.EOF
+}
+
+// start returns the entry with which a reader begins. If Pulsar sends that one again, nothing after it is missing.
+func (p *partition) start() segments.Position {
+	switch {
+	case !p.received.IsNone():
+		return p.received
+	case !p.cursor.Unfinished.IsNone():
+		return p.cursor.Unfinished
+	}
+	return p.cursor.Last.EntryPosition()
+}
+
+// receive returns the next entry of a consumer. A compaction or a trim can remove the end that was asked for, so after a
+// silence it asks again. It moves the end back, and returns io.EOF if the cursor has reached that.
+func (p *partition) receive(ctx context.Context, c *wire.Consumer, end *segments.Position) (entry, error) {
+	wait := p.client.Patience() / 30
+	for silent := time.Duration(0); silent < p.client.Patience(); silent += wait {
+		got, err := c.Receive(ctx, wait)
+		if err == nil {
+			e := entry{got, p.entries.Inspect(got.Data)}
+			c.Took(got, e.Messages)
+			return e, nil
+		}
+		if !errors.Is(err, wire.ErrSilence) {
+			return entry{}, err
+		}
+		last, _, err := c.Last(ctx)
+		if err != nil {
+			return entry{}, err
+		}
+		if last.Before(*end) {
+			*end = last
+		}
+		if !end.After(wholeThrough(p.cursor)) {
+			return entry{}, io.EOF
+		}
+	}
+	return entry{}, fmt.Errorf("%w: %s has entries through %s, and has sent none for %s; a dispatch rate or an entry filter may hold them back",
+		failure.ErrUnreachable, p.name, *end, p.client.Patience())
+}
+
+// passHidden moves the cursor past the markers and aborted messages that follow the last entry. Left in the backlog, they
+// would count against a quota by age. The broker has acknowledged them for the reader, so that one's position tells where they
+// end, unless a trim has moved it. Nothing depends on this, so errors are ignored.
+func (p *partition) passHidden(ctx context.Context) {
+	if p.reader == nil || p.received.IsNone() {
+		return
+	}
+	defer p.closeReader()
+	if p.reader.Acknowledge(ctx, p.received) != nil {
+		return
+	}
+	_, passed, err := p.reader.Last(ctx)
+	if err != nil || !passed.After(p.received) {
+		return
+	}
+	if _, err := p.look(ctx); err == nil && !p.acknowledged.After(p.received) {
+		p.cursor.Next = later(p.cursor.Next, passed.NextEntry())
+	}
+}
+
+// acknowledge lets Pulsar trim what a stored cursor no longer needs.
+func (p *partition) acknowledge(ctx context.Context, stored manifest.PulsarPartition) error {
+	through := needless(stored)
+	if !through.After(p.acknowledged) {
+		return nil
+	}
+	return p.retry(ctx, func() error {
+		err := p.hold(ctx)
+		if err == nil {
+			err = p.holder.Acknowledge(ctx, through)
+		}
+		if err == nil {
+			p.acknowledged = through
+		}
+		return err
+	})
+}
+
+// backlog returns the last readable entry, and about how many entries lie between the cursor and that one.
+func (p *partition) backlog(ctx context.Context) (last segments.Position, entries int64, _ error) {
+	err := p.retry(ctx, func() error {
+		c, err := p.subscribe(ctx, wire.Subscription{From: p.cursor.Next})
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		if last, _, err = c.Last(ctx); err != nil || !last.After(wholeThrough(p.cursor)) && !p.cursor.IsCompacted {
+			return err
+		}
+		entries, err = c.Backlog(ctx)
+		entries = max(entries, 1)
+		return err
+	})
+	if p.isAbsent(err) {
+		return segments.None, 0, nil
+	}
+	return last, entries, err
+}
+
+// dryRun meets the errors and the doubts with which an import would begin.
+func (p *partition) dryRun(ctx context.Context) error {
+	err := p.open(ctx)
+	if err == nil {
+		_, err = p.next(ctx)
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+func (p *partition) unsubscribe(ctx context.Context) error {
+	err := p.retry(ctx, func() error {
+		if err := p.hold(ctx); err != nil {
+			return err
+		}
+		return p.holder.Unsubscribe(ctx)
+	})
+	if p.isAbsent(err) {
+		return nil
+	}
+	return err
+}
