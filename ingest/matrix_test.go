@@ -2,6 +2,7 @@ package ingest_test
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/csv"
@@ -23,6 +24,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/broker"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	live "github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -232,6 +236,30 @@ func liveSource(broker *kfake.Cluster, merges bool) matrixSource {
 	}
 }
 
+// brokerSource is liveSource for Pulsar. schemaFiles has the file of each decoder.
+func brokerSource(server *brokertest.Broker, schemaFiles map[*schema.Decoder]string) matrixSource {
+	topics := make(map[string]string) // by the first value
+	return func(w *world, values []string, s ingest.Settings) (result ingest.Result, _ error) {
+		if topics[values[0]] == "" {
+			topics[values[0]] = fmt.Sprint("t", len(topics))
+			var batch []brokertest.Message
+			for i, value := range values {
+				batch = append(batch, brokertest.Text(changes[i].key(), value))
+			}
+			server.Create(topics[values[0]], 0)
+			server.Send(topics[values[0]], brokertest.Batch(batch...))
+		}
+		o := source.Options{From: server.Address(topics[values[0]]), Format: s.Format, Schema: schemaFiles[s.Format.Schemas]}
+		env := source.Env{Store: w.topic.Objects(), Each: func(_ context.Context, _ []string, work source.Work) error {
+			added, err := work(w.topic)
+			result = added.Result
+			return err
+		}}
+		err := broker.Driver{}.Ingest(w.t.(*testing.T).Context(), source.NewJob(o, env), w.topic.Name())
+		return result, err
+	}
+}
+
 // lastValues returns the last value of each key.
 func (w *world) lastValues() string {
 	last := make(map[string]string)
@@ -256,6 +284,7 @@ func (w *world) lastValues() string {
 func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 	broker := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "true0", "true1", "true2", "false0", "false1", "false2"))
 	defer broker.Close()
+	schemaFiles := make(map[*schema.Decoder]string)
 	sources := map[string]matrixSource{
 		"JSON file": ofFile(format.NDJSON, func(_ int, key, value string, s format.Settings) string {
 			if wantsRows(s) {
@@ -288,6 +317,7 @@ func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 		}),
 		"Kafka partition": liveSource(broker, false),
 		"Kafka merged":    liveSource(broker, true),
+		"Pulsar broker":   brokerSource(brokertest.Start(t, nil), schemaFiles),
 		"Pulsar ledger":   pulsarSource,
 		"Pulsar client": ofFile(format.Pulsar, func(i int, key, value string, _ format.Settings) string {
 			return printed(head(key, "") + value + detail(fmt.Sprintf("3:%d:-1", i), fmt.Sprint(i)))
@@ -319,6 +349,7 @@ func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 			if decoder, openErr = schema.Open(path); cmp.Or(err, openErr) != nil {
 				t.Fatal(err, openErr)
 			}
+			schemaFiles[decoder] = path
 		}
 		var values []string
 		for _, c := range changes {

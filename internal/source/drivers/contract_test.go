@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/internal/source/sourcetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/offload"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -32,6 +33,8 @@ func TestEverySourceKeepsTheContract(t *testing.T) {
 		"a snapshot":                    withoutReplace(inFile(row, "key=id", "snapshot")),
 		"a partition":                   inKafka(1, "partition=0"),
 		"partitions, merged":            inKafka(2, "merge-partitions"),
+		"a topic of Pulsar":             inPulsar(0),
+		"partitions of Pulsar, merged":  inPulsar(2),
 		"offloaded by Pulsar":           inOffloader,
 		"files of ledgers":              inLedgerFiles,
 		"a segment of Kafka that grows": inSegments(false),
@@ -95,6 +98,31 @@ func inFolder(t *testing.T) sourcetest.System {
 		s.Append(keys)
 	}
 	return s
+}
+
+func inPulsar(partitions int) func(*testing.T) sourcetest.System {
+	return func(t *testing.T) sourcetest.System {
+		broker := brokertest.Start(t, nil)
+		broker.Create("in", partitions)
+		topics, sent := []string{"in"}, 0
+		if partitions > 0 {
+			topics = []string{"in-partition-0", "in-partition-1"}
+		}
+		s := systemAt(t, broker.Address("in"), "merge-partitions")
+		s.Append = func(keys []string) {
+			for _, key := range keys {
+				broker.Send(topics[sent%len(topics)], brokertest.Single(brokertest.Text(key, "v")))
+				sent++
+			}
+		}
+		s.Replace = func(keys []string) {
+			for _, topic := range topics {
+				broker.Clear(topic)
+			}
+			s.Append(keys)
+		}
+		return s
+	}
 }
 
 // inOffloader has no Replace: the objects of a closed ledger never change, so an import does not read them again.
