@@ -7,8 +7,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// settledBySnapshot are the doubts about earlier inputs that a snapshot without rejects repairs, since it replaces all rows.
-var settledBySnapshot = []manifest.DoubtKind{manifest.DoubtRejects, manifest.DoubtInput}
+// settledBySnapshot are the doubts about earlier changes that a snapshot without rejects repairs, since it replaces all rows.
+var settledBySnapshot = []manifest.DoubtKind{manifest.DoubtRejects, manifest.DoubtInput, manifest.DoubtRestored}
 
 // note keeps the first doubt of each kind until the comparison has shown whether the inputs are new.
 func (s *snapshot) note(kind manifest.DoubtKind, reason string) {

@@ -43,6 +43,7 @@ const (
 	DoubtResync        DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
 	DoubtLaterTime     DoubtKind = "later_time"        // rows keep a later event time than their source has for them
 	DoubtReusedColumn  DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
+	DoubtRestored      DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
 )
 
 // DoubtKinds lists the kinds that this release knows.
@@ -50,6 +51,7 @@ func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
+		DoubtRestored,
 	}
 }
 
@@ -69,6 +71,8 @@ func (k DoubtKind) Remedy() string {
 		return "give the source a new topic; or, if its rows come in order, set order=position and run " + resync
 	case DoubtResync:
 		return "let the source send what it lacks, if anything, then run " + resync
+	case DoubtRestored:
+		return "run `compact acknowledge TOPIC restored` to keep the restored rows, or " + resync + " to return to those of the source"
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput:

@@ -12,11 +12,13 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -50,6 +52,9 @@ type Result struct {
 
 	// ByPublishTime says that the version of the time was not known, see ToTime.
 	ByPublishTime bool `json:"by_publish_time,omitempty"`
+
+	// IsSuspect says that a sync fills the topic, so the changed rows give it the doubt manifest.DoubtRestored.
+	IsSuspect bool `json:"suspect,omitempty"`
 }
 
 // Warnings says what may not be as the caller expects, and what to do about it.
@@ -63,6 +68,10 @@ func (r Result) Warnings() []string {
 	if r.ByPublishTime {
 		all = append(all, "no version of that time is on record, so publish times decided: old messages that were added later may stay. "+
 			"Check them with reader read --from @TIME, or restore a --tag")
+	}
+	if r.IsSuspect {
+		remedy := strings.ReplaceAll(manifest.DoubtRestored.Remedy(), "TOPIC", shell.Quote(r.Topic))
+		all = append(all, "a sync fills the topic, so the restore makes it suspect; "+remedy)
 	}
 	return all
 }
@@ -143,6 +152,11 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, find func(*manifest
 		return Result{}, err
 	}
 	result := Result{Topic: t.Name(), State: NothingToDo, Version: newest.Snapshot().Version}
+	binding, err := newest.Snapshot().Binding(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	var doubts doubt.Pending
 	appending, stop := context.WithCancel(ctx)
 	defer stop()
 	changes := func(yield func(segments.Message) bool) {
@@ -150,6 +164,10 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, find func(*manifest
 			if err = changeErr; err != nil {
 				stop() // the segment that is being written must not be committed
 				return
+			}
+			if binding != "" && !result.IsSuspect {
+				result.IsSuspect = true
+				doubts.Raise(manifest.DoubtRestored, "a restore has given rows earlier values, which their source no longer has")
 			}
 			if !yield(m) {
 				return
@@ -161,8 +179,7 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, find func(*manifest
 		result.State = Planned
 		return result, err
 	}
-	var doubts doubt.Pending // they come back with the rows that they were about
-	for _, d := range earlier.doubts {
+	for _, d := range earlier.doubts { // they come back with the rows that they were about
 		doubts.Raise(d.Kind, "%s", d.Reason)
 	}
 	added, appendErr := ingest.Append(appending, t, changes, ingest.Settings{Writer: s.Writer, Skip: newerThan(t, newest.Snapshot()), Doubts: &doubts})

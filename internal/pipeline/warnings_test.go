@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
@@ -135,7 +136,8 @@ func TestACleanSnapshotSettlesTheDoubtOfRejectsAndARestoreBringsItBack(t *testin
 	w.equal("doubts after a restore that changes no row", restore(), 0)
 	w.put("t/all.csv", "I,a,1 I,b,2")
 	w.wantDoubts(Env{}, "")
-	w.equal("doubts after a restore", restore(), 1)
+	w.equal("doubts after a restore", restore(), 2)
+	w.doubts(manifest.DoubtRejects, manifest.DoubtRestored)
 }
 
 func TestWarningsNameTheKeysOfTheFile(t *testing.T) {
