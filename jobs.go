@@ -99,6 +99,10 @@ type EraseOptions struct {
 	Ages     *Ages // nil: 24 hours, and a week for holds
 	DryRun   bool  // change nothing
 	Mentions bool  // also erase rejects whose key cannot be read, if their text has one of the keys
+
+	// BothKeys says that the keys include the earlier and the present key of each row. After a resync has changed the
+	// key of the topic, Erase returns ErrHeld without it.
+	BothKeys bool
 }
 
 // Erase removes all messages of some keys for good: from the topic, its Delta tables, dead letters and
@@ -108,7 +112,7 @@ type EraseOptions struct {
 // If the error is nil, and this is no dry run, none of these places has the keys. With ErrHeld, Held says
 // what is left. With erase.ErrTagged, nothing was changed.
 func (t *Topic) Erase(ctx context.Context, keys [][]byte, o EraseOptions) (erase.Result, error) {
-	r, err := t.runner.Erase(ctx, t.topic, keys, jobs.EraseOptions{Ages: new(o.Ages.orDefault()), DryRun: o.DryRun, Mentions: o.Mentions})
+	r, err := t.runner.Erase(ctx, t.topic, keys, jobs.EraseOptions{Ages: new(o.Ages.orDefault()), DryRun: o.DryRun, Mentions: o.Mentions, BothKeys: o.BothKeys})
 	return r.Result, err
 }
 

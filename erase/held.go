@@ -18,7 +18,7 @@ import (
 
 // Held is something that still has one of the keys, or may have it.
 type Held struct {
-	By      string           `json:"by"`                       // reader, tag, job, version, segment, or a manifest.PlaceKind
+	By      string           `json:"by"`                       // reader, tag, job, version, segment, other_key, or a manifest.PlaceKind
 	Version manifest.Version `json:"version,string,omitempty"` // that a reader or a tag holds
 	Tag     string           `json:"tag,omitempty"`
 	Job     manifest.JobID   `json:"job,omitempty"`  // one that has not committed, and may be running

@@ -39,7 +39,27 @@ type Binding struct {
 	// HasOtherKeys says that older rows were read with options that make other keys, and that these options are forgotten.
 	HasOtherKeys bool `json:"has_other_keys,omitzero"`
 
+	// HasEarlierKeys says that the log has rows under keys that the source no longer gives them. A resync repairs only the
+	// state, so this stays set. An erasure needs it.
+	HasEarlierKeys bool `json:"has_earlier_keys,omitzero"`
+
 	Unknown jsontext.Value `json:",embed"` // of later releases
+}
+
+// BindingOf returns the binding of a version, which is zero if no sync fills the topic.
+func BindingOf(ctx context.Context, m *manifest.Manifest) (b Binding, _ error) {
+	text, err := m.Binding(ctx)
+	if err != nil || text == "" {
+		return b, err
+	}
+	return parseBinding(text, m)
+}
+
+func parseBinding(text string, m *manifest.Manifest) (b Binding, _ error) {
+	if err := json.Unmarshal([]byte(text), &b); err != nil {
+		return b, fmt.Errorf("the source of topic %q: %w: %v", m.Name, manifest.ErrUnsupported, err)
+	}
+	return b, nil
 }
 
 // ErrRebound says that a topic was filled from another source or with other options than its sync file has now.
@@ -82,11 +102,13 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 		}
 		return r, nil
 	}
-	if err := json.Unmarshal([]byte(r.text), &r.Stored); err != nil {
-		return r, fmt.Errorf("the source of topic %q: %w: %v", version.Name, manifest.ErrUnsupported, err)
+	r.Stored, err = parseBinding(r.text, version)
+	if err != nil {
+		return r, err
 	}
 	r.Next.Former, r.Next.HasOthers, r.Next.Unknown = r.Stored.Former, r.Stored.HasOthers, r.Stored.Unknown
 	r.Next.HasOtherKeys = r.Stored.HasOtherKeys
+	r.Next.HasEarlierKeys = r.Stored.HasEarlierKeys
 	r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
 	if successor, ok := m.Source.(Successor); ok && r.HasMoved() {
 		continues, err := successor.Continues(ctx, version)
@@ -183,6 +205,7 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 	}
 	if len(r.Changed) > 0 {
 		r.Next.HasOtherKeys = r.Next.HasOtherKeys || r.HasOtherKeys()
+		r.Next.HasEarlierKeys = r.Next.HasEarlierKeys || r.HasOtherKeys()
 		t.Doubts.Raise(manifest.DoubtInput, "its older rows were read with another %s", r.ChangedKeys())
 	}
 	t.binding = &bindingChange{was: r.text, now: r.Next.Text()}

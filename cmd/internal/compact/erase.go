@@ -32,6 +32,7 @@ func eraseCommand() program.Command {
 			stringFlag("keys-from", "file with a key in each line, or CSV with a header; - is standard input"),
 			stringFlag("key-column", "the columns of --keys-from that have the key (default: those that the topic remembers)"),
 			boolFlag("key-base64", "the keys are base64"),
+			boolFlag("both-keys", "if a resync has changed the key of the topic: the keys include the earlier and the present one of each row"),
 			boolFlag("dry-run", "only say what would be erased"),
 			boolFlag("finish", "do what is left of earlier erasures; it needs no keys, and their later messages stay"),
 			boolFlag("mentions", "also erase rejects whose key cannot be read, if their text has one of the keys"),
@@ -41,7 +42,7 @@ func eraseCommand() program.Command {
 			&cli.StringFlag{Name: "keep-age", Value: "24h", Usage: "keep objects of unfinished jobs that began within this time; must be longer than any job"},
 			&cli.StringFlag{Name: "hold-age", Value: "168h", Usage: "keep versions that a reader holds with --hold, up to this age"},
 		},
-		Explicit: []string{"all", "key", "keys-from", "key-column", "key-base64", "mentions", "forget"},
+		Explicit: []string{"all", "key", "keys-from", "key-column", "key-base64", "both-keys", "mentions", "forget"},
 		Detail: `Examples: compact erase orders --key customer-17 --dry-run
           compact erase --all --keys-from customers.txt
 
@@ -82,7 +83,7 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 	}
 	o := jobs.EraseOptions{
 		Ages: &ages, DryRun: s.Flags.Bool("dry-run"), Mentions: s.Flags.Bool("mentions"), Finish: s.Flags.Bool("finish"),
-		Exact: s.Flags.Bool("key-base64"), Survey: new(erase.Survey),
+		Exact: s.Flags.Bool("key-base64"), BothKeys: s.Flags.Bool("both-keys"), Survey: new(erase.Survey),
 	}
 	var keys [][]byte
 	if !o.Finish {

@@ -184,9 +184,16 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	return decision, nil
 }
 
+// changesKeys reports whether the differences give rows other keys. They may add no row if a killed resync has done that.
+func (p *plan) changesKeys() bool {
+	mayChange := p.binding.HasOtherKeys() || p.scratch.keyChange != ""
+	return slices.Contains(p.binding.Changed, "key") || mayChange && (p.result.Added > 0 || p.base.HasDoubt(manifest.DoubtResync))
+}
+
 func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 	next := p.binding.Next
 	next.HasOthers, next.HasOtherKeys = keepsRows, false
+	next.HasEarlierKeys = next.HasEarlierKeys || p.changesKeys()
 	t := &manifest.Takeover{
 		From: p.wanted, Sources: []manifest.Source{manifest.BindingSource(next.Text())},
 		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)),

@@ -259,7 +259,7 @@ func (w *world) erase() {
 		r.isErased = r.isErased || r.row["id"] == id
 	}
 	w.tell("erase %s", keys)
-	_, err := w.topic().Erase(w.Context(), keys, ledgerfold.EraseOptions{Ages: &ledgerfold.Ages{}})
+	_, err := w.topic().Erase(w.Context(), keys, ledgerfold.EraseOptions{Ages: &ledgerfold.Ages{}, BothKeys: true})
 	w.must(err)
 }
 
