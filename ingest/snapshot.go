@@ -54,6 +54,10 @@ type SnapshotSettings struct {
 	// back no key that was erased since.
 	FirstRead segments.Null[segments.Position]
 
+	// IsOld says that the topic has had these inputs at some unknown time, so they bring back no erased key. Each commit
+	// stores that in the record of the export, where it also holds for a call that continues this one.
+	IsOld bool
+
 	// Source is the name under which the topic records Export, in the commits of its differences. The record
 	// makes FirstRead unnecessary. If Source is "", nothing is recorded.
 	Source string
@@ -290,7 +294,7 @@ func (s *snapshot) apply(ctx context.Context) error {
 func (s *snapshot) applyTo(ctx context.Context, base *manifest.Manifest) (err error) {
 	d := &differences{
 		snapshot: s, rule: fold.Of(base.Settings), renews: renewsBefore(base.Settings, s.topic.Now()), sorted: s.newSorter(),
-		comparison: &manifest.Comparison{With: base, Source: s.Source, Export: s.Export, ReadAfter: s.began},
+		comparison: &manifest.Comparison{With: base, Source: s.Source, Export: s.Export, ReadAfter: s.began, IsOld: s.IsOld},
 	}
 	defer d.sorted.Close()
 	if s.Source != "" {

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,6 +16,9 @@ type Export struct {
 	// Files is a digest of the names and contents of the files.
 	Files string
 
+	// Name tells the export from the others of its source. It may be empty.
+	Name string
+
 	// Details are digests of whatever else decides the rows, such as the options for reading the files.
 	// They contain no spaces, and begin with a letter or a digit.
 	Details []string
@@ -25,9 +29,9 @@ type Export struct {
 //
 // It is stored as the Origin of a Source, in a form that release 4eccab7 also understands:
 //
-//	<files> <details>... =<outcome> #<sequence> ^<version> @<position>
+//	<files> name<hex> <details>... =<outcome> #<sequence> ^<version> @<position>
 //
-// While an export is only partly applied, the record has neither details nor an outcome.
+// While an export is only partly applied, the record has its name, but neither details nor an outcome.
 type ExportRecord struct {
 	Export
 
@@ -40,6 +44,9 @@ type ExportRecord struct {
 	sequence uint64 // counts the changes of the record, so that no two are equal
 }
 
+// namePrefix begins the word of a record that has Export.Name in hexadecimal digits.
+const namePrefix = "name"
+
 // ExportRecord returns the record that is stored under the name of a source.
 func (m *Manifest) ExportRecord(ctx context.Context, source string) (ExportRecord, error) {
 	s, _, err := m.Source(ctx, source)
@@ -48,6 +55,9 @@ func (m *Manifest) ExportRecord(ctx context.Context, source string) (ExportRecor
 		switch {
 		case i == 0:
 			r.Files = word
+		case strings.HasPrefix(word, namePrefix):
+			name, _ := hex.DecodeString(word[len(namePrefix):])
+			r.Name = string(name)
 		case word[0] == '=':
 			r.outcome = word[1:]
 		case word[0] == '#':
@@ -66,7 +76,11 @@ func (m *Manifest) ExportRecord(ctx context.Context, source string) (ExportRecor
 }
 
 func (r ExportRecord) String() string {
-	words := append([]string{r.Files}, r.Details...)
+	words := []string{r.Files}
+	if r.Name != "" {
+		words = append(words, namePrefix+hex.EncodeToString([]byte(r.Name)))
+	}
+	words = append(words, r.Details...)
 	if r.outcome != "" {
 		words = append(words, "="+r.outcome)
 	}
@@ -117,13 +131,14 @@ type Comparison struct {
 	Export     Export
 	IsComplete bool    // with this append, the state of the topic is that of the export
 	ReadAfter  Version // the latest version before the export was read
+	IsOld      bool    // the export was also read at some unknown time, so it counts as older than all erasures
 }
 
 // Predates reports whether the export was read before an erasure, in this import or in an earlier one. Then the export
 // must not bring the key back.
 func (c *Comparison) Predates(e Erasure) bool {
 	r := c.Record
-	if e.In > c.ReadAfter {
+	if c.IsOld || e.In > c.ReadAfter {
 		return true
 	}
 	return r.Files == c.Export.Files && (r.readAfter.Valid && e.In > r.readAfter.V || r.firstRead.Valid && e.Has(r.firstRead.V))
@@ -164,7 +179,7 @@ func (c *Comparison) apply(ctx context.Context, m *Manifest) ([]Source, error) {
 		return nil, err
 	}
 	next := ExportRecord{
-		Export: Export{Files: c.Export.Files}, sequence: was.sequence + 1,
+		Export: Export{Files: c.Export.Files, Name: c.Export.Name}, sequence: was.sequence + 1,
 		readAfter: segments.Some(c.ReadAfter), firstRead: segments.Some(m.Last),
 	}
 	if was.Files == next.Files && was.readAfter.Valid {
@@ -172,6 +187,10 @@ func (c *Comparison) apply(ctx context.Context, m *Manifest) ([]Source, error) {
 	}
 	if was.Files == next.Files && was.firstRead.Valid {
 		next.firstRead = was.firstRead
+	}
+	if c.IsOld {
+		next.readAfter = segments.Some(Version(0))
+		next.firstRead = segments.Some(segments.None)
 	}
 	if c.IsComplete {
 		// Rows that were compared may have expired since, and then the next comparison must add them.

@@ -2,6 +2,7 @@ package drivers
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -134,5 +135,37 @@ func TestAnExportThatMayBeOnlyAPartIsADoubt(t *testing.T) {
 			f.put(names[0], "id,v|1,a|", names[1], "id,v|2,b|")
 			f.cycle("2=b", manifest.DoubtInput)
 		}, "newest")
+	}
+}
+
+func TestGoingBackToAnOlderExportBringsBackNoErasedKeyAfterAnyKill(t *testing.T) {
+	t.Parallel()
+	export := func(value string, keys ...int) string {
+		text := "id,v|"
+		for _, key := range keys {
+			text += fmt.Sprintf("%d,%s|", key, strings.Repeat(value, 600<<10))
+		}
+		return text
+	}
+	for _, killsReturn := range []bool{false, true} {
+		w := newWorld(t, "segment_bytes=1MiB") // so that the differences take several commits
+		f := &folder{world: w, from: "in", options: []string{"source=s", "key=id", "newest"}}
+		f.put("1.csv", export("a", 2, 3, 4, 5, 6, 1), "2.csv", export("b", 2, 3, 4, 5, 6, 1))
+		f.add(f.from, f.options...)
+		f.erase("1")
+		if killsReturn {
+			f.remove("2.csv")
+			f.kill(1)
+		} else {
+			f.put("3.csv", export("c", 2, 3, 4, 5, 6))
+			f.kill(1)
+			f.remove("2.csv", "3.csv")
+		}
+		if f.add(f.from, f.options...).Messages == 0 {
+			t.Fatal("the import was not killed between two commits")
+		}
+		if state := f.state(); strings.Contains(state, "id:1") || strings.Count(state, "v:a") != 5 {
+			t.Errorf("killed while going back: %t; the erased key is back, or rows are not those of the first export", killsReturn)
+		}
 	}
 }

@@ -50,13 +50,8 @@ type choice struct {
 	doubt, warning string // for the import that applies the export
 }
 
-// The details of an export that say what it was chosen by.
-const (
-	detailName    = "name"    // export.name in hexadecimal digits
-	detailWritten = "written" // when the last of its files and markers was written, in nanoseconds
-
-	detailReturned = "returned" // choice.hasReturned; it has no value
-)
+// detailWritten is the detail of an export that says when the last of its files and markers was written, in nanoseconds.
+const detailWritten = "written"
 
 // detailOf returns the value of a detail, or "".
 func detailOf(record manifest.ExportRecord, name string) string {
@@ -86,13 +81,12 @@ func (j *job) chooseExport(ctx context.Context, m *manifest.Manifest, in Found) 
 	if n, err := strconv.ParseInt(detailOf(record, detailWritten), 10, 64); err == nil {
 		applied = time.Unix(0, n)
 	}
-	nameOfApplied, _ := hex.DecodeString(detailOf(record, detailName))
 
 	exports, needsSuccess := j.exportsOf(in), knowsSuccess
 	var written time.Time
 	for _, e := range exports {
 		at, lacks := e.success(in.markers, applied)
-		isKnown := needsSuccess && lacks != "" && e.name == string(nameOfApplied) && j.exportAs(record, e.files, m).Files == record.Files
+		isKnown := needsSuccess && lacks != "" && e.name == record.Name && j.exportAs(record, e.files, m).Files == record.Files
 		switch {
 		case j.Format.AllowIncomplete, isKnown:
 		case j.Newest && e.unfinished != "":
@@ -113,18 +107,13 @@ func (j *job) chooseExport(ctx context.Context, m *manifest.Manifest, in Found) 
 		c.details = append(c.details, fmt.Sprint(detailWritten, written.UnixNano()))
 	}
 	if j.Newest {
-		c.hasReturned = slices.Contains(record.Details, detailReturned) && j.exportAs(record, c.files, m).Files == record.Files
-		c.checkNewest(exports, string(nameOfApplied))
-	}
-	if c.hasReturned {
-		c.details = append(c.details, detailReturned)
+		c.checkNewest(exports, record.Name)
 	}
 	return c, nil
 }
 
 // checkNewest looks for signs that the chosen export is not the newest one. applied is the name of the one that the topic has.
 func (c *choice) checkNewest(exports []*export, applied string) {
-	c.details = append(c.details, detailName+hex.EncodeToString([]byte(c.name)))
 	pair := []*File{exportPath(applied), exportPath(c.name)}
 	if applied != "" && applied != c.name && shapeOf(applied) == shapeOf(c.name) && ordered(pair)[0].ID == "/"+c.name {
 		if len(c.waiting) > 0 {

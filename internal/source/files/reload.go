@@ -277,9 +277,7 @@ func (s *fileSet) reloadIfDue(ctx, working context.Context, in Found, v *invento
 	s.width = 0
 	settings := s.snapshotSettings(ctx)
 	settings.AllowMassDelete = true
-	if !r.isNew {
-		settings.FirstRead = beforeAllErasures
-	}
+	settings.IsOld = !r.isNew
 	settings.CheckRepeated = func(int64, int64) error { return nil }
 	settings.CheckCurrent = func(context.Context) error { return s.checkLoadIsCurrent(ctx, in) }
 	result, err := s.applySnapshot(ctx, working, r.files(), settings, true)

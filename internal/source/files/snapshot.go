@@ -43,15 +43,14 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	}
 	settings := t.snapshotSettings(ctx)
 	settings.Unfinished = c.unfinished
-	if c.hasReturned {
-		settings.FirstRead = beforeAllErasures
-	}
+	settings.IsOld = c.hasReturned
 	settings.CheckCurrent = func(context.Context) error { return t.checkCurrent(ctx, in, c.export) }
 	if len(t.Files) <= 1 { // who names several inputs lets the later ones correct the earlier ones
 		settings.CheckRepeated = t.checkRepeated
 	}
 	if t.Source != "" && !in.hasStream() {
 		export, isApplied, err := j.findExport(ctx, t.Latest, c.files, c.details)
+		export.Name = c.name
 		settings.Source, settings.Export = j.snapshotSource(), export
 		if err != nil || isApplied && !t.ResetReading {
 			t.Result.State = ingest.AlreadyIngested
@@ -67,9 +66,6 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	_, err = t.applySnapshot(ctx, working, c.files, settings, in.isSet)
 	return err
 }
-
-// beforeAllErasures is the FirstRead of files that are applied again, so that they bring back no erased key.
-var beforeAllErasures = segments.Some(segments.None)
 
 // snapshotSettings returns what all snapshots of an import have in common. Reading ends with ctx.
 func (t *target) snapshotSettings(ctx context.Context) ingest.SnapshotSettings {
