@@ -44,6 +44,7 @@ const (
 	DoubtLaterTime     DoubtKind = "later_time"        // rows keep a later event time than their source has for them
 	DoubtReusedColumn  DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
 	DoubtRestored      DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
+	DoubtDeleteColumn  DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
 )
 
 // DoubtKinds lists the kinds that this release knows.
@@ -51,7 +52,7 @@ func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
-		DoubtRestored,
+		DoubtRestored, DoubtDeleteColumn,
 	}
 }
 
@@ -73,6 +74,8 @@ func (k DoubtKind) Remedy() string {
 		return "let the source send what it lacks, if anything, then run " + resync
 	case DoubtRestored:
 		return "run `compact acknowledge TOPIC restored` to keep the restored rows, or " + resync + " to return to those of the source"
+	case DoubtDeleteColumn:
+		return "correct or remove delete-when, then run " + resync + "; if the name is right, the first input with the column ends the doubt"
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput:

@@ -36,6 +36,7 @@ type mapped struct {
 	hasKeyless bool // some record had a row, and no key of its own
 
 	conditions mapping.ConditionCheck
+	markers    mapping.MarkerCheck
 
 	// Of the current record.
 	messages     []segments.Message
@@ -77,7 +78,7 @@ func (f *mapped) Next(rec *Record) error {
 	f.messages, f.keys, f.hasOtherUnit = f.messages[:0], f.keys[:0], false
 	f.unsure = rec.Unsure
 	for _, m := range rec.Messages {
-		skip, err := f.message(&m)
+		skip, err := f.message(&m, rec.Types)
 		switch {
 		case err != nil:
 			return f.settings.Unit().BadRecord(rec, err)
@@ -102,7 +103,7 @@ func (f *mapped) Next(rec *Record) error {
 }
 
 // message maps one message in place, or returns why it is skipped.
-func (f *mapped) message(m *segments.Message) (skip, err error) {
+func (f *mapped) message(m *segments.Message, row *declared.Type) (skip, err error) {
 	if f.isNull(m.Value) {
 		return f.null(m), nil
 	}
@@ -118,6 +119,7 @@ func (f *mapped) message(m *segments.Message) (skip, err error) {
 	}
 	if len(f.rules.DeleteWhen) > 0 {
 		f.conditions.See(r)
+		f.settings.doubtMarker(f.markers.See(&f.rules, r, row, f.settings.Findings))
 	}
 	m.Value = r.Value
 	if f.rules.EventTime != nil {
@@ -227,6 +229,14 @@ func (f *mapped) close() { f.conditions.Report(&f.rules, f.settings.Warn, f.sett
 
 // doubtInput raises the doubt that the input may have been misread.
 func (s *Settings) doubtInput(reason string) { s.Doubt(manifest.DoubtInput, reason) }
+
+// doubtMarker raises the doubt about a column of DeleteWhen that no input has had, unless it is nil. A full load of DMS has no
+// such column.
+func (s *Settings) doubtMarker(missing mapping.Path) {
+	if missing != nil && !s.IsFullLoad {
+		s.Doubt(manifest.DoubtDeleteColumn, fmt.Sprintf("no input has had the column %q that marks deletes, so deleted rows may be stored", missing))
+	}
+}
 
 // replace gives a record other messages. Its fingerprint stays that of the messages that it had, so a source can go on
 // with other options.

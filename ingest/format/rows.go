@@ -24,6 +24,9 @@ type keyedRows struct {
 	rowErrors
 	results *mapping.Reader
 	types   *declared.Type
+	rules   mapping.Rules
+	row     *declared.Type // as the file declares it; can be nil
+	markers mapping.MarkerCheck
 	twins   *twins // can be nil
 	speller *keyspell.Speller
 	key     keyspell.Key // what all keys have in common
@@ -60,6 +63,7 @@ func newKeyedRows(file rows.File, s *Settings, ahead int, speller *keyspell.Spel
 	rules := s.rules()
 	f := &keyedRows{
 		rowErrors: rowErrors{s: s}, types: typeOfValues(file.Types(), &rules), results: mapping.NewReader(file, rules, ahead, s.Warn, s.doubtInput),
+		rules: rules, row: file.Types(),
 		speller: speller, key: keyspell.Key{IsUntyped: s.Name == CSV, IsOfRow: true, Format: s.Name},
 	}
 	if s.Partial {
@@ -144,6 +148,9 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 	if err != nil {
 		*rec = Record{}
 		return false, f.ofFile(err)
+	}
+	if len(f.rules.DeleteWhen) > 0 {
+		f.s.doubtMarker(f.markers.See(&f.rules, r, f.row, f.s.Findings))
 	}
 	continuesLine := f.line == r.Line
 	f.begin(rec, r.Line, r.Text, r.JSON, r.Unended)

@@ -77,6 +77,9 @@ func (j *Job) importInto(ctx context.Context, topic *manifest.Topic, add func(*I
 		err = t.keepDoubts(ctx)
 	}
 	if err == nil {
+		err = t.settleDeleteColumn(ctx)
+	}
+	if err == nil {
 		err = t.listDoubts(ctx)
 	}
 	if err == nil {
@@ -91,6 +94,19 @@ func (t *Import) keepDoubts(ctx context.Context) error {
 		return nil
 	}
 	return t.CommitState(ctx, manifest.Append{})
+}
+
+// settleDeleteColumn removes the doubt about the columns of delete-when once inputs have had them all.
+func (t *Import) settleDeleteColumn(ctx context.Context) error {
+	mayHaveDoubt := t.hasDoubted || t.Latest.HasDoubt(manifest.DoubtDeleteColumn)
+	if !mayHaveDoubt || !t.Saved.Findings().Markers().AreFound() {
+		return nil
+	}
+	m, err := t.Topic.Recent(ctx)
+	if err != nil || !m.HasDoubt(manifest.DoubtDeleteColumn) {
+		return err
+	}
+	return t.CommitState(ctx, manifest.Append{Settles: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtDeleteColumn}, Through: m.Version}})
 }
 
 func (t *Import) noteDoubt(d manifest.Doubt) {

@@ -87,8 +87,8 @@ func (c *ConditionCheck) See(r *Result) {
 	c.otherCase = cmp.Or(c.otherCase, r.otherCase)
 }
 
-// Report tells what the rows so far have shown, and forgets it. A missing column is only a warning, because the export that
-// comes before the changes has none.
+// Report tells what the rows so far have shown, and forgets it. A column that this input lacks is only a warning, because
+// other inputs may have it; see Markers.
 func (c *ConditionCheck) Report(rules *Rules, warn, doubt func(string)) {
 	if c.hasRows && !c.hasMarker {
 		warn(rules.NoMarker() + "; the first row has " + List(c.columns))

@@ -34,6 +34,8 @@ type Findings struct {
 	keyColumn      string // a name to drop whose value was the plain key of a record
 	hasEarlyDelete bool   // a delete with a plain key came before the rows that could show keyColumn
 
+	markers Markers
+
 	decimals       Decimals
 	reportedDoubts int // of decimals.Doubtful
 }

@@ -50,6 +50,7 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 	if err := set.prepare(ctx, working, in); err != nil {
 		return err
 	}
+	t.findMarkers(ctx, in.Files)
 	files := make([]source.FileResult, len(in.Files))
 	if in.isSet {
 		t.Result.Files = files

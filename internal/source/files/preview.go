@@ -16,7 +16,7 @@ import (
 // preview reads the records of an input until isDone reports true. It passes over bad records. findings gets what the
 // records show.
 func preview(in io.Reader, s format.Settings, findings *mapping.Findings, isDone func() bool) error {
-	s.Findings, s.Warn, s.Partial = findings, nil, true
+	s.Findings, s.Warn, s.Doubt, s.Partial = findings, nil, nil, true
 	records, err := format.Open(in, s)
 	if err != nil {
 		return err
@@ -61,6 +61,29 @@ func (t *target) findDropped(ctx context.Context, files []*File) error {
 	t.Saved.Findings().Add("", known...)
 	t.Saved.Findings().AddKeyColumn(found.KeyColumn())
 	return nil
+}
+
+// findMarkers reads the first row of the last file before the first import of a topic. If it has the columns of delete-when,
+// an export without them at the beginning of the folder raises no doubt that the same import would settle.
+func (t *target) findMarkers(ctx context.Context, files []*File) {
+	last := *files[len(files)-1]
+	if len(t.Format.DeleteWhen) == 0 || !t.Latest.Last.IsNone() || len(files) == 1 || files[0].isFullLoad() || last.stream != nil {
+		return
+	}
+	defer func(width int) { t.width = width }(t.width)
+	in, s, err := t.open(ctx, &last, func(string) {})
+	if err != nil {
+		return // the import reports that in its turn
+	}
+	defer in.Close()
+	found, rows := new(mapping.Findings), 0
+	isDone := func() bool {
+		rows++
+		return rows > 1
+	}
+	if preview(in, s.Format, found, isDone) == nil && found.Markers().AreFound() {
+		t.Saved.Findings().AddMarkers(found.Markers())
+	}
 }
 
 // checkDecimalMark returns an error if a file contradicts the decimal comma that the topic remembers. The import would

@@ -92,6 +92,7 @@ func (i *Import) Findings() *mapping.Findings {
 	i.findings.Add(i.RecordKeys[i.log], i.Dropped...)
 	i.findings.AddKeyColumn(i.KeyColumns[i.log])
 	i.findings.AddDecimals(i.Decimals)
+	i.findings.AddMarkers(i.Markers)
 	return &i.findings
 }
 
@@ -151,6 +152,7 @@ func (i *Import) Remember(ctx context.Context, after *manifest.Manifest, c Choic
 func (i *Import) keepFindings() {
 	keys, dropped := i.Findings().Known()
 	i.Dropped, i.Decimals = dropped, i.findings.Decimals()
+	i.Markers = i.findings.Markers()
 	i.addKeyColumn(i.log, i.findings.KeyColumn())
 	if keys == "" {
 		return

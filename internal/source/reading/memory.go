@@ -46,6 +46,8 @@ type Memory struct {
 	// KeyColumns has the mapping.Findings.KeyColumn of each log that has one.
 	KeyColumns map[string]string `json:"key_columns,omitempty"`
 
+	Markers mapping.Markers `json:"delete_columns,omitempty"`
+
 	Decimals mapping.Decimals `json:"decimals,omitzero"` // of all CSV files so far
 
 	// TimeUnit is the unit of event times that are numbers.

@@ -119,6 +119,8 @@ func (m Memory) ForResync(earlier Options, changed []string) (manifest.Reading, 
 		m.TimeUnit = eventtime.Unit{} // otherwise it stays: the first number that the source still has may suggest another unit
 	}
 	m.RecordKeys = nil
+	m.Markers = maps.Clone(m.Markers)
+	maps.DeleteFunc(m.Markers, func(_ string, isFound bool) bool { return !isFound })
 	if slices.Contains(changed, "drop") {
 		m.Drop = slices.DeleteFunc(slices.Clone(m.Drop), func(path string) bool { return slices.Contains(earlier.list("drop"), path) })
 	}

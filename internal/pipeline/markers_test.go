@@ -1,0 +1,58 @@
+package pipeline
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestAMisspelledDeleteColumnIsADoubtUntilAResync(t *testing.T) {
+	for _, conditions := range []string{"Opp=D", "[n=0, Opp=D]"} {
+		w := newWorld(t, "")
+		w.reads("from: s3://in/t/, key: id, delete-when: " + conditions)
+		w.put("t/1.csv", "I,a,1 I,b,1 D,b,1")
+		w.sync("t:synced")
+		w.doubts(manifest.DoubtDeleteColumn)
+		w.reads("from: s3://in/t/, key: id, delete-when: op=D")
+		w.resync("")
+		w.has("t", "a=1")
+		w.doubts()
+	}
+}
+
+func TestInputsMayLackTheDeleteColumnIfOthersHaveIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, text string
+		doubts      []manifest.DoubtKind // after the first file
+	}{
+		"JSON":      {"1.ndjson", `{"id":"a","n":1}` + "\n", nil},
+		"full load": {"LOAD00000001.csv", "id,n\na,1\n", nil},
+		"export":    {"1.csv", "id,n\na,1\n", []manifest.DoubtKind{manifest.DoubtDeleteColumn}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "")
+			w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
+			w.ok(w.in.Put(w.Context(), "t/"+c.first, strings.NewReader(c.text)))
+			w.sync("t:synced")
+			w.doubts(c.doubts...)
+			w.put("t/20260101-000000000.csv", "I,b,1 D,a,1")
+			w.sync("t:synced")
+			w.doubts()
+			w.ok(w.in.Put(w.Context(), "t/20260102-000000000.csv", strings.NewReader("id,n\nc,1\n")))
+			w.sync("t:synced")
+			w.has("t", "b=1 c=1")
+			w.doubts()
+		})
+	}
+}
+
+func TestAnExportThatComesWithItsChangesIsNeverSuspect(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
+	w.ok(w.in.Put(w.Context(), "t/1.csv", strings.NewReader("id,n\na,1\n")))
+	w.put("t/2.csv", "I,b,1 D,a,1")
+	w.sync("t:synced")
+	w.has("t", "b=1")
+	w.equal("a warning in "+w.log.String(), strings.Contains(w.log.String(), "suspect"), false)
+}
