@@ -45,6 +45,7 @@ const (
 	DoubtReusedColumn  DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
 	DoubtRestored      DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
 	DoubtDeleteColumn  DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
+	DoubtFileOrder     DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
 )
 
 // DoubtKinds lists the kinds that this release knows.
@@ -52,7 +53,7 @@ func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
-		DoubtRestored, DoubtDeleteColumn,
+		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder,
 	}
 }
 
@@ -76,6 +77,8 @@ func (k DoubtKind) Remedy() string {
 		return "run `compact acknowledge TOPIC restored` to keep the restored rows, or " + resync + " to return to those of the source"
 	case DoubtDeleteColumn:
 		return "correct or remove delete-when, then run " + resync + "; if the name is right, the first input with the column ends the doubt"
+	case DoubtFileOrder:
+		return "set file-order to time if the file that was written last is the newest, or to name if the last path is; then run " + resync
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput:

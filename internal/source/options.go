@@ -26,6 +26,7 @@ type Options struct {
 
 	Snapshot        bool
 	Newest          bool // needs Snapshot
+	FileOrder       FileOrder
 	AllowMassDelete bool
 	ResetReading    bool
 	OnKeyChange     KeyChangePolicy // holds if it goes further than that of the Env
@@ -93,6 +94,8 @@ var Definitions = []Definition{
 		Usage: "the input is the whole state: changed rows are added, and missing keys are deleted"},
 	{Name: "newest", value: value{Switch, setNewest},
 		Usage: "each file or subfolder of the input is a whole export, and the last complete one is the state; implies --snapshot"},
+	{Name: "file-order", value: value{Text, setFileOrder},
+		Usage: "name or time: whether the paths or the modification times of files tell which is newer", Default: "their paths, with a doubt if these do not tell and the times disagree"},
 	{Name: "allow-mass-delete", value: onOff(func(o *Options) *bool { return &o.AllowMassDelete }),
 		Usage: "with --snapshot: accept that more than half of the keys are deleted"},
 	{Name: "reset-reading", value: onOff(func(o *Options) *bool { return &o.ResetReading }),
@@ -184,6 +187,8 @@ func (o *Options) Validate() error {
 		return Usagef("{schema} and {registry} can't be used together")
 	case o.Newest && !o.Snapshot:
 		return Usagef("{newest} needs {snapshot}")
+	case o.FileOrder != "" && o.Snapshot:
+		return Usagef("{file-order} and {snapshot} can't be used together")
 	case o.AllowMassDelete && !o.Snapshot:
 		return Usagef("{allow-mass-delete} needs {snapshot}")
 	case o.MaxRejects != 0 && o.Rejects == "":
@@ -194,10 +199,13 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// RefuseSnapshot is part of Driver.Validate for a log.
+// RefuseSnapshot is part of Driver.Validate for a log. It refuses the options that only files with rows have.
 func (o *Options) RefuseSnapshot() error {
 	if o.Snapshot {
 		return Usagef("{snapshot} takes files with the whole state, and a log of Kafka or Pulsar has changes")
+	}
+	if o.FileOrder != "" {
+		return Usagef("{file-order} is not for a log of Kafka or Pulsar, which has its own order")
 	}
 	return nil
 }
@@ -274,6 +282,24 @@ func setNewest(o *Options, text string) error {
 	err := onOff(func(o *Options) *bool { return &o.Newest }).set(o, text)
 	o.Snapshot = o.Snapshot || o.Newest
 	return err
+}
+
+// FileOrder says what tells the order of files. Without one the paths do, and the times must confirm them where they are
+// only words or random ids.
+type FileOrder string
+
+// The orders of files.
+const (
+	ByName FileOrder = "name"
+	ByTime FileOrder = "time"
+)
+
+func setFileOrder(o *Options, text string) error {
+	o.FileOrder = FileOrder(text)
+	if o.FileOrder != ByName && o.FileOrder != ByTime {
+		return fmt.Errorf("it is %q, want name or time", text)
+	}
+	return nil
 }
 
 func setFormat(o *Options, name string) error {

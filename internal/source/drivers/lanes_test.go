@@ -90,7 +90,11 @@ func TestAFileIsLateIfItsWriterOrItsKeysHaveALaterOne(t *testing.T) {
 				}
 				f.put(c.late, "id,v|"+c.key+",old|")
 				f.add(f.from, f.options...)
-				f.doubts(manifest.DoubtLateFile)
+				if c.late == "a.csv" || c.late == "full/part-3.csv" { // words do not tell which file is newer
+					f.doubts(manifest.DoubtFileOrder)
+				} else {
+					f.doubts(manifest.DoubtLateFile)
+				}
 			})
 		})
 	}

@@ -308,7 +308,7 @@ func TestAFirstImportOrdersFilesOrSaysThatItCannot(t *testing.T) {
 		{names: []string{"full/part-1.csv", "full/part-2.csv", "patch/part-1.csv"}},
 		{names: []string{"09.csv", "0a.csv", "10.csv"}},
 		{names: []string{"seen/day-1.csv", "new/day-3.csv"}},
-		{names: []string{"new/3.csv", "seen/1.csv"}, doubts: []manifest.DoubtKind{manifest.DoubtLateFile}},
+		{names: []string{"new/3.csv", "seen/1.csv"}, doubts: []manifest.DoubtKind{manifest.DoubtFileOrder}},
 	} {
 		inFolders(t, func(f *folder) {
 			var want []string
@@ -436,9 +436,9 @@ func TestNamesThatDoNotSortByTimeAreDoubtedIfTheirOrderMatters(t *testing.T) {
 				f.put(names[0], "id,v|1,old|")
 				f.cycle("1=old")
 				f.put(names[1], "id,v|1,new|")
-				f.cycle("1=new", manifest.DoubtLateFile)
+				f.cycle("1=new", manifest.DoubtFileOrder)
 				f.lacks(names[1], true)
-				f.fresh().cycle("1=old", manifest.DoubtLateFile)
+				f.fresh().cycle("1=old", manifest.DoubtFileOrder)
 
 				f.put(names[1], "id,v|2,new|")
 				other := f.fresh()

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -47,10 +49,16 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		}
 		s.findLate(in.Files)
 	}
-	if err := s.clearParallel(ctx, in.Files, v); err != nil {
+	return s.checkOrder(ctx, pending, in.Files, v)
+}
+
+// checkOrder decides which of the pending files cause a doubt, once those that were moved are known. v may be nil.
+func (s *fileSet) checkOrder(ctx context.Context, pending, listing []*File, v *inventory) error {
+	if err := s.clearParallel(ctx, listing, v); err != nil {
 		return err
 	}
-	return s.findUnordered(ctx, slices.DeleteFunc(pending, func(f *File) bool { return s.members[f.ID].isOld }), in.Files)
+	isOld := func(f *File) bool { return s.members[f.ID].isOld }
+	return s.findUnordered(ctx, slices.DeleteFunc(slices.Clone(pending), isOld), listing)
 }
 
 // pending returns the files that the topic does not have to their ends, and notes which of them it has begun.
@@ -93,7 +101,7 @@ func (s *fileSet) areNext(ctx context.Context, pending []*File) (bool, error) {
 		case f.isFullLoad():
 			return false, nil
 		case m.isOld || m.hasLines:
-		case m.precedes != "" || routeOf(at).isArchived:
+		case m.precedes != nil || routeOf(at).isArchived:
 			return false, nil
 		case !s.isIntact && (!areSiblings(mark, at) || hasOtherWord(mark.Base(), at.Base()) || f.info != nil && f.stamp <= last.Last.Digest):
 			return false, nil // a file is gone, and this one has an unusual name or is older than the mark
@@ -139,15 +147,19 @@ func (s *fileSet) firstName(f *File) *File {
 
 // findLate notes which of the pending files belong before one that the topic has read, even if that one is gone.
 func (s *fileSet) findLate(files []*File) {
+	if s.FileOrder == source.ByTime {
+		s.findLateByTime(files)
+		return
+	}
 	var last *File // of the listed files that were read
 	pending := make(map[*File]*File)
 	var names []*File
 	for _, f := range slices.Backward(files) {
 		m := s.members[f.ID]
 		if !m.isRead {
-			m.precedes = ""
+			m.precedes = nil
 			if last != nil && m.From == "" && !areOfSameTime(f, last) {
-				m.precedes = last.Name
+				m.precedes = last
 			}
 			s.members[f.ID] = m
 			name := s.firstName(f)
@@ -165,8 +177,8 @@ func (s *fileSet) findLate(files []*File) {
 		if name == mark {
 			break
 		}
-		if m := s.members[pending[name].ID]; m.precedes == "" && !areOfSameTime(name, mark) {
-			m.precedes = mark.Name
+		if m := s.members[pending[name].ID]; m.precedes == nil && !areOfSameTime(name, mark) {
+			m.precedes = mark
 			s.members[pending[name].ID] = m
 		}
 	}
@@ -189,33 +201,34 @@ func (s *fileSet) findUnordered(ctx context.Context, files, listing []*File) err
 	if s.root == "" {
 		return nil // the arguments give the order
 	}
-	note := func(f *File, reason string) {
+	note := func(f *File, d manifest.Doubt) {
 		m := s.members[f.ID]
-		m.unordered = reason
+		m.unordered = d
 		s.members[f.ID] = m
 	}
-	if first, second := contradiction(files); first != nil {
+	if first, second := contradiction(files); first != nil && s.FileOrder == "" {
 		if other, _ := contradiction(listing); other != nil && s.summary.Parallel[laneGroupOf(s.firstName(first))] < parallelAfter {
 			matters, err := s.shareKeys(ctx, files)
 			if err != nil {
 				return err
 			}
 			if matters {
-				note(second, second.Name+" was added after "+first.Name+" because of its folder, but its name is the earlier one")
+				reason := second.Name + " was added after " + first.Name + " because of its folder, but its name is the earlier one"
+				note(second, manifest.Doubt{Kind: manifest.DoubtFileOrder, Reason: reason})
 			}
 		}
 	}
 	for i, left := range leftOversOfDMS(files, s.reloaded) {
 		if i == 0 {
-			note(left.file, left.reason)
+			note(left.file, manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: left.reason})
 		}
 		m := s.members[left.file.ID]
 		m.IsLeftOver = left.isOlder
 		s.members[left.file.ID] = m
 	}
-	f, reason, err := s.findMisordered(ctx, files)
-	if f != nil {
-		note(f, reason+"; give the files names that sort by time")
+	found, err := s.findMisordered(ctx, s.readSince(files, listing), files)
+	if found != nil {
+		note(found.second, s.doubtOf(*found))
 	}
 	return err
 }
@@ -229,11 +242,10 @@ func (s *fileSet) guarded(f *File, input ingest.Input) ingest.Input {
 	return ingest.Input{IsSmall: input.IsSmall, Open: func() (io.ReadCloser, ingest.Settings, error) {
 		in, settings, err := input.Open()
 		remember, way := settings.Remember, &settings.Format
-		isTimed := way.EventTime != "" || way.HasEvents()
 		settings.Remember = func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 			reading, err := remember(ctx, after, spelling)
 			if err == nil {
-				err = s.beforeRows(ctx, after, f, isTimed)
+				err = s.beforeRows(ctx, after, f, way)
 			}
 			return reading, err
 		}
@@ -244,7 +256,7 @@ func (s *fileSet) guarded(f *File, input ingest.Input) ingest.Input {
 
 // beforeRows is called before rows of a file are committed behind a version. A doubt that it raises is stored with them,
 // and a file that adds nothing raises none.
-func (s *fileSet) beforeRows(ctx context.Context, after *manifest.Manifest, f *File, isTimed bool) error {
+func (s *fileSet) beforeRows(ctx context.Context, after *manifest.Manifest, f *File, way *format.Settings) error {
 	if after.Last != s.seen {
 		if err := cmp.Or(s.checkSameLoad(ctx, after), s.findRivals(ctx, after)); err != nil {
 			return err
@@ -255,23 +267,31 @@ func (s *fileSet) beforeRows(ctx context.Context, after *manifest.Manifest, f *F
 		return err
 	}
 	m := s.members[f.ID]
-	if m.precedes != "" && !s.hasWarnedOfLate {
+	if m.precedes != nil && !s.hasWarnedOfLate {
 		s.hasWarnedOfLate = true
 		what := "a new file"
 		if m.isOld {
 			what = "a file that has grown"
 		}
 		s.Warn(what+" comes before one that was added earlier; its messages replace newer ones of the same keys, unless the topic has order=event_time",
-			"file", f.Name, "before", m.precedes)
+			"file", f.Name, "before", m.precedes.Name)
 	}
-	switch {
-	case isTimed && after.Settings.EventTimeOrder: // the order of the files does not matter
-	case m.precedes != "":
-		s.Doubts.Raise(manifest.DoubtLateFile, "rows of %s were added after those of %s, which is a later file", f.Name, m.precedes)
-	case m.unordered != "":
-		s.Doubts.Raise(manifest.DoubtLateFile, "%s", m.unordered)
+	if d := s.orderDoubt(f, after, way); d.Kind != "" {
+		s.Doubts.Add(d)
 	}
 	return nil
+}
+
+// orderDoubt returns the doubt that rows of a file cause if they are added behind a version, or the zero value.
+func (s *fileSet) orderDoubt(f *File, after *manifest.Manifest, way *format.Settings) manifest.Doubt {
+	m, isTimed := s.members[f.ID], way.EventTime != "" || way.HasEvents()
+	switch {
+	case isTimed && after.Settings.EventTimeOrder: // the order of the files does not matter
+		return manifest.Doubt{}
+	case m.precedes != nil:
+		return s.doubtOfLate(f, m.precedes)
+	}
+	return m.unordered
 }
 
 // ownCommits lets a set tell the appends of its import from those of others.

@@ -157,7 +157,7 @@ func (e *export) doubtAbout(other *export) string {
 	case routeOf(otherPath).isArchived && !routeOf(path).isArchived: // a move may have renewed its time
 	case areFiles && name != otherName && partWord().ReplaceAllString(name, "") == partWord().ReplaceAllString(otherName, ""):
 		mayBePart = true
-	case areUnsortable(otherName, name):
+	case haveAmbiguousTimes(otherName, name):
 		mayBeNewer = lead <= 0
 	case shapeOf(name) == shapeOf(otherName) && yearFirst([]string{otherName, name}) != nil:
 	case areDated && isDatedBefore(otherPath, path):
@@ -166,7 +166,7 @@ func (e *export) doubtAbout(other *export) string {
 	case areDated:
 		mayBeNewer, mayBePart = lead < 0, lead < partsTime && !revisionWord().MatchString(name)
 	case shapeOf(e.name) != shapeOf(other.name):
-		mayBeNewer = lead < 0
+		mayBeNewer = lead <= 0
 	default:
 		mayBeNewer = lead < -copyTime
 	}

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -57,8 +58,8 @@ type member struct {
 	isRead   bool // the topic has all of it as it is now; this also follows the import
 	hasLines bool // it is not read, but the topic has counted lines of it
 
-	precedes  string // the name of a later file that the topic has read, or ""
-	unordered string // why it may be older than a file that comes before it, or ""
+	precedes  *File          // a later file that the topic has read, or a stand-in for it; can be nil
+	unordered manifest.Doubt // why it may be older than a file that comes before it; can be zero
 }
 
 // loadFileSet returns the set of the target's source, for an import that has found some files.
@@ -165,6 +166,9 @@ func (s *fileSet) read(f *File, result *ingest.Result) {
 	}
 	if !m.IsEmpty && !m.IsSuperseded {
 		s.added = append(s.added, s.firstName(f))
+		if s.FileOrder == source.ByTime && f.modified.After(s.summary.Written) {
+			s.summary.Written = f.modified.UTC()
+		}
 	}
 }
 

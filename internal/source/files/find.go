@@ -105,6 +105,9 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		all.Files = inOrderOfDMS(all.Files)
 		err = refuseTables(ctx, all.Files)
 	}
+	if j.FileOrder == source.ByTime {
+		slices.SortStableFunc(all.Files, compareTimes)
+	}
 	if !j.Snapshot {
 		all.digests = digestsOf(all.Files)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
@@ -30,6 +31,9 @@ func (t *target) foreseeLast(ctx context.Context, found Found, in io.Reader, s f
 	if err != nil {
 		return err
 	}
+	if err := set.foreseeOrder(ctx, found.Files, &s); err != nil {
+		return err
+	}
 	if isUnchanged, err := set.has(ctx, last); isUnchanged || err != nil {
 		return err
 	}
@@ -38,6 +42,37 @@ func (t *target) foreseeLast(ctx context.Context, found Found, in io.Reader, s f
 		t.job().foresee(last, in, s, counted.Lines)
 	}
 	return err
+}
+
+// foreseeOrder tells the doubts about the order of the new files of a listing, which are read in some way. It leaves out files
+// that have changed, since they may add no row, and a listing with a new full load, which replaces the earlier files.
+func (s *fileSet) foreseeOrder(ctx context.Context, listing []*File, way *format.Settings) error {
+	if s.Env.Doubted == nil {
+		return nil
+	}
+	pending, err := s.pending(ctx, listing)
+	if err != nil || len(pending) == 0 || slices.ContainsFunc(pending, (*File).isFullLoad) {
+		return err
+	}
+	if err := s.loadWidth(ctx, pending); err != nil {
+		return err
+	}
+	v, err := s.survey(ctx, pending, listing)
+	if err != nil {
+		return err
+	}
+	pending = slices.DeleteFunc(pending, func(f *File) bool { return f.Size == 0 || v.listed[f] != nil })
+	if err := s.checkOrder(ctx, pending, listing, v); err != nil {
+		return err
+	}
+	told := map[manifest.DoubtKind]bool{"": true}
+	for _, f := range pending {
+		if d := s.orderDoubt(f, s.Latest, way); !told[d.Kind] {
+			told[d.Kind] = true
+			s.Env.Doubted(d)
+		}
+	}
+	return nil
 }
 
 // foreseeFirst tells the doubts that the first import of a topic would raise for a file.

@@ -52,18 +52,9 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 	if err != nil {
 		return gaps, err
 	}
-	v, err := s.takeInventory(ctx, files)
+	v, err := s.survey(ctx, pending, files)
 	if err != nil {
 		return gaps, err
-	}
-	s.raiseMark(s.namesInPlace(v))
-	s.findLate(files)
-	moves, err := s.findMoves(ctx, v, pending)
-	if err != nil {
-		return gaps, err
-	}
-	for _, found := range moves {
-		s.noteMove(found, v)
 	}
 	gaps.IsUnread = s.unread(v, pending)
 
@@ -81,12 +72,13 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 	}
 	gaps.Lost, gaps.HasHoles = s.lostFiles(files, v)
 	if !gaps.HasHoles && s.root != "" && !s.Latest.Settings.EventTimeOrder {
-		f, reason, err := s.findMisordered(ctx, files)
+		found, err := s.findMisordered(ctx, nil, files)
 		if err != nil {
 			return gaps, err
 		}
-		if f != nil {
-			gaps.Lost, gaps.HasHoles = "names that tell the order of its files ("+reason+")", true
+		if found != nil {
+			gaps.Lost = "a known order (" + s.doubtOf(*found).Reason + "; set `file-order` to time or name)"
+			gaps.HasHoles = true
 		}
 	}
 	if gaps.Lost != "" {
@@ -94,6 +86,24 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 	}
 	gaps.Lost, err = s.lostRows(ctx, pending, v)
 	return gaps, err
+}
+
+// survey takes an inventory in which the moved files are known. It writes nothing.
+func (s *fileSet) survey(ctx context.Context, pending, listing []*File) (*inventory, error) {
+	v, err := s.takeInventory(ctx, listing)
+	if err != nil {
+		return nil, err
+	}
+	s.raiseMark(s.namesInPlace(v))
+	s.findLate(listing)
+	moves, err := s.findMoves(ctx, v, pending)
+	if err != nil {
+		return nil, err
+	}
+	for _, found := range moves {
+		s.noteMove(found, v)
+	}
+	return v, nil
 }
 
 // unread returns Gaps.IsUnread. It leaves out the files that may be known ones under another name, or forgotten ones.
@@ -107,7 +117,7 @@ func (s *fileSet) unread(v *inventory, pending []*File) func(string) bool {
 	names := make(map[string]bool)
 	for _, f := range pending {
 		mayBeOld := goneSizes[f.Size] || s.summary.Forgotten != ""
-		if v.listed[f] == nil && !(mayBeOld && s.members[f.ID].precedes != "") {
+		if v.listed[f] == nil && !(mayBeOld && s.members[f.ID].precedes != nil) {
 			names[s.name(":", f.ID)] = true
 		}
 	}
@@ -146,6 +156,17 @@ func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles 
 		}
 	}
 
+	wasMoved := func(f *File) bool { return v.listed[f] != nil && v.listed[f].From != "" }
+	if s.FileOrder == source.ByTime { // the set does not remember the times that files had
+		if i := slices.IndexFunc(names, func(name *File) bool { return isGone[name] }); i >= 0 {
+			return names[i].Name, true
+		}
+		if i := slices.IndexFunc(files, wasMoved); i >= 0 {
+			return "the time that " + files[i].Name + " had before it was moved", true
+		}
+		return lost, lost != ""
+	}
+
 	ranks := make(map[*File]int)
 	hasEarlier := false
 	for i, name := range ordered(names) {
@@ -158,7 +179,6 @@ func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles 
 		hasEarlier = hasEarlier || !isGone[name]
 	}
 
-	wasMoved := func(f *File) bool { return v.listed[f] != nil && v.listed[f].From != "" }
 	var before *File
 	for _, f := range files {
 		if nameOf[f] == nil {

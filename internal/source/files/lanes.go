@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
@@ -22,7 +23,7 @@ import (
 //
 // A file that comes before a later one of its own lane is late. Between lanes the names cannot tell, so the keys decide: the
 // order of two files does not matter if they share no key. That costs reads. Once lanes have shared no key in several imports,
-// they count as parallel, and their files are compared only if the dates in their paths are in the wrong order.
+// they count as parallel. Their files are still compared, but one that is gone or too large for that causes no doubt.
 
 const (
 	comparedFiles  = 32      // later files that a new one is compared with
@@ -79,7 +80,7 @@ type successor struct {
 
 // clearParallel takes back the lateness of files whose order does not matter. v may be nil.
 func (s *fileSet) clearParallel(ctx context.Context, files []*File, v *inventory) (err error) {
-	isLate := func(f *File) bool { return !s.members[f.ID].isRead && s.members[f.ID].precedes != "" }
+	isLate := func(f *File) bool { return !s.members[f.ID].isRead && s.members[f.ID].precedes != nil }
 	if !slices.ContainsFunc(files, isLate) {
 		return nil
 	}
@@ -87,6 +88,10 @@ func (s *fileSet) clearParallel(ctx context.Context, files []*File, v *inventory
 		if v, err = s.takeInventory(ctx, files); err != nil {
 			return err
 		}
+	}
+	if s.FileOrder == source.ByTime {
+		s.clearLateByTime(files, v)
+		return nil
 	}
 	names, read, late := s.timeline(files, v, isLate)
 	var later []successor // the nearest one is the last
@@ -100,7 +105,7 @@ func (s *fileSet) clearParallel(ctx context.Context, files []*File, v *inventory
 			m := s.members[f.ID]
 			_, randomID := cutRandomID(name.Base())
 			if own := lanes[lane]; own != nil && randomID == "" && !areOfSameTime(name, own) {
-				m.precedes = own.Name
+				m.precedes = own
 			} else if m.precedes, err = s.endangered(ctx, f, name, later, &keys, isDisjoint); err != nil {
 				return err
 			}
@@ -154,42 +159,46 @@ func (s *fileSet) timeline(files []*File, v *inventory, isLate func(*File) bool)
 	return ordered(names), read, late
 }
 
-// endangered returns the name of a later file of another lane whose rows a new file may replace, or "". name stands for f.
+// endangered returns a later file of another lane whose rows a new file may replace, or nil. name stands for f.
 // isDisjoint gets what the keys have shown about the group of f.
-func (s *fileSet) endangered(ctx context.Context, f, name *File, later []successor, keys *keySets, isDisjoint map[string]bool) (string, error) {
+func (s *fileSet) endangered(ctx context.Context, f, name *File, later []successor, keys *keySets, isDisjoint map[string]bool) (*File, error) {
 	group := laneGroupOf(name)
 	isParallel := s.summary.Parallel[group] >= parallelAfter
-	var compared []successor
+	var newer, others []successor // by the dates in their paths
 	for _, next := range later {
 		if areOfSameTime(name, next.name) {
 			continue
 		}
 		isNewer := isDatedBefore(name, next.name)
 		switch {
-		case isParallel && !isNewer:
-		case next.listed == nil && !isNewer && areAbreast(name, next.name):
-		case next.listed == nil, isNewer && len(compared) == comparedFiles:
-			return next.name.Name, nil
-		case len(compared) < comparedFiles:
-			compared = append(compared, next)
+		case next.listed == nil && !isNewer && (isParallel || areAbreast(name, next.name)):
+		case next.listed == nil, isNewer && len(newer) == comparedFiles:
+			return next.name, nil
+		case isNewer:
+			newer = append(newer, next)
+		default:
+			others = append(others, next)
 		}
 	}
-	for _, next := range compared {
+	slices.SortStableFunc(others, func(a, b successor) int { return compareTimes(b.listed, a.listed) })
+	compared := slices.Concat(newer, others[:min(len(others), comparedFiles-len(newer))])
+	for i, next := range compared {
 		areShared, areWhole, err := keys.compare(ctx, f, next.listed)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		if areShared {
 			isDisjoint[group] = false
 		}
-		if areShared || !areWhole && !areAbreast(name, next.name) {
-			return next.listed.Name, nil
+		isTrusted := isParallel && i >= len(newer) || areAbreast(name, next.name)
+		if areShared || !areWhole && !isTrusted {
+			return next.listed, nil
 		}
 	}
 	if _, isKnown := isDisjoint[group]; !isKnown && len(compared) > 0 {
 		isDisjoint[group] = true
 	}
-	return "", nil
+	return nil, nil
 }
 
 // partitionName matches the paths that Kafka Connect, and programs that follow Hive, give to partitions.

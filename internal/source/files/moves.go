@@ -46,7 +46,7 @@ func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished, isNext bool
 		return moved // or copied, which in a bucket is the first half of a move
 	case !hasVanished:
 		return deliveredAgain
-	case keepsTime, isFiledAway(was, at), keepsName(was, at) && hasDigit(was.Base()), s.members[f.ID].precedes != "":
+	case keepsTime, isFiledAway(was, at), keepsName(was, at) && hasDigit(was.Base()), s.members[f.ID].precedes != nil:
 		return moved
 	case was.ID == s.summary.Mark && isNext:
 		return moved // no file came between the two, so the rows would change nothing

@@ -29,6 +29,9 @@ type summary struct {
 	Mark  string `json:"mark,omitempty"`
 	Place string `json:"place,omitempty"`
 
+	// Written is the high-water mark with file-order=time: the latest time of a file that was read.
+	Written time.Time `json:"written,omitzero"`
+
 	// Last is the last entry of the topic when the summary was written. If the topic has more, Mark may be too low.
 	Last string `json:"last,omitempty"`
 

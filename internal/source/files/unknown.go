@@ -1,0 +1,197 @@
+package files
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Words, random ids and the counters of different writers sort, but not by time. Such files are added in the order of their
+// paths all the same, since a copy of a folder keeps no times. One rule says when that order is not good enough:
+//
+//	The order of two files is unknown if they share a key, and neither their names nor their times confirm it.
+//
+// Only the user knows whether the names or the times are right then. The option file-order says it.
+
+var extensions = lazy.Regexp(`(\.[A-Za-z][A-Za-z0-9]*)+$`)
+
+// namesTellOrder reports whether the paths of two files show that first is the older one.
+func namesTellOrder(first, second *File) bool {
+	x, y := routeOf(first), routeOf(second)
+	isOfDMS := func(f *File) bool { return f.isChangeFile() || f.isFullLoad() }
+	switch {
+	case isOfDMS(first), isOfDMS(second), x.isArchived && !y.isArchived:
+		return true
+	case haveAmbiguousTimes(x.rest, y.rest):
+		return false
+	case isDatedBefore(first, second):
+		return true
+	}
+	a, b := extensions().ReplaceAllString(x.rest, ""), extensions().ReplaceAllString(y.rest, "")
+	if shapeOf(a) != shapeOf(b) {
+		return false
+	}
+	if rewrite := yearFirst([]string{a, b}); rewrite != nil {
+		return padded(rewrite(a)) < padded(rewrite(b))
+	}
+	haveOneWriter := x.labels == y.labels || x.labels == "" || y.labels == ""
+	return padded(a) < padded(b) && (isDated(a) || haveOneWriter && countsUp(a, b))
+}
+
+// countsUp reports whether no number falls from one path to a later one of the same shape, unless a year has risen before it.
+// So shard-0/9.csv may be newer than shard-1/8.csv.
+func countsUp(a, b string) bool {
+	later := digits().FindAllString(b, -1)
+	for i, number := range digits().FindAllString(a, -1) {
+		order := strings.Compare(padded(number), padded(later[i]))
+		isYear := len(number) == 4 && strings.HasPrefix(number, "20")
+		if order > 0 || order < 0 && isYear {
+			return order < 0
+		}
+	}
+	return true
+}
+
+// mayBeNewer reports whether a file may be newer than one that is added after it.
+func (s *fileSet) mayBeNewer(f, next *File) bool {
+	switch {
+	case s.FileOrder == source.ByName, f.modified.Before(next.modified):
+		return false
+	case s.FileOrder == source.ByTime && f.modified.After(next.modified):
+		return true
+	}
+	return !namesTellOrder(f, next)
+}
+
+// misorder is two files in the order in which they are added, although the first may be the newer one.
+type misorder struct{ first, second *File }
+
+// doubtOf returns the doubt that the rows of the second file cause.
+func (s *fileSet) doubtOf(m misorder) manifest.Doubt {
+	if s.FileOrder == source.ByTime && m.first.modified.After(m.second.modified) {
+		return lateFile(m.second, m.first)
+	}
+	reason := fmt.Sprintf("the names of %s and %s do not tell which is newer, and their times do not confirm this order", m.first.Name, m.second.Name)
+	return manifest.Doubt{Kind: manifest.DoubtFileOrder, Reason: reason}
+}
+
+// doubtOfLate returns the doubt about a new file that comes before one that the topic has read.
+func (s *fileSet) doubtOfLate(f, later *File) manifest.Doubt {
+	if s.FileOrder != "" || s.root == "" || f.modified.Before(later.modified) || namesTellOrder(s.firstName(f), later) {
+		return lateFile(f, later)
+	}
+	reason := fmt.Sprintf("%s sorts before %s but came after it, and the names do not tell which is newer", f.Name, later.Name)
+	return manifest.Doubt{Kind: manifest.DoubtFileOrder, Reason: reason}
+}
+
+func lateFile(f, later *File) manifest.Doubt {
+	reason := fmt.Sprintf("rows of %s were added after those of %s, which is a later file", f.Name, later.Name)
+	return manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason}
+}
+
+// findMisordered returns one of some new files that may replace rows of a newer file, or nil. read has files that the topic has
+// added before them. Keys are read only if names and times leave an order open.
+func (s *fileSet) findMisordered(ctx context.Context, read, files []*File) (*misorder, error) {
+	all := slices.Concat(read, files)
+	open := s.openOrders(all, len(read))
+	if len(open) == 0 {
+		return nil, nil
+	}
+	lastWith := make(map[uint64]*File)
+	for i, f := range all {
+		keys, err := s.keysOf(ctx, f, comparedKeys-len(lastWith))
+		if err != nil {
+			return nil, err
+		}
+		isCompared := map[*File]bool{nil: true, f: true}
+		for _, hash := range keys.hashes {
+			earlier := lastWith[hash]
+			if i >= len(read) && !isCompared[earlier] && s.mayBeNewer(earlier, f) {
+				return &misorder{earlier, f}, nil
+			}
+			isCompared[earlier] = true
+			lastWith[hash] = f
+		}
+		if !keys.isWhole {
+			return firstOfOneWriter(open), nil
+		}
+	}
+	return nil, nil
+}
+
+// openOrders compares each file from an index on with its predecessor, and with the most recently written file before it.
+func (s *fileSet) openOrders(files []*File, from int) (open []misorder) {
+	var newest *File
+	for i := 1; i < len(files); i++ {
+		if newest == nil || !files[i-1].modified.Before(newest.modified) {
+			newest = files[i-1]
+		}
+		if i < from {
+			continue
+		}
+		for _, before := range slices.Compact([]*File{files[i-1], newest}) {
+			if s.mayBeNewer(before, files[i]) {
+				open = append(open, misorder{before, files[i]})
+			}
+		}
+	}
+	return open
+}
+
+// firstOfOneWriter decides for files with too many keys to compare. Only parallel writers are trusted to share none.
+func firstOfOneWriter(open []misorder) *misorder {
+	for _, m := range open {
+		if !areAbreast(m.first, m.second) && !areAbreast(m.second, m.first) {
+			return &m
+		}
+	}
+	return nil
+}
+
+// readSince returns the listed files that the topic has read, and that were written after one of some new files. The time of a
+// file that was moved says nothing.
+func (s *fileSet) readSince(files, listing []*File) (read []*File) {
+	if len(files) == 0 {
+		return nil
+	}
+	oldest := slices.MinFunc(files, compareTimes)
+	for _, f := range listing {
+		if m := s.members[f.ID]; m.isRead && m.note == (note{}) && f.modified.After(oldest.modified) {
+			read = append(read, f)
+		}
+	}
+	slices.SortStableFunc(read, compareTimes)
+	return read
+}
+
+func compareTimes(a, b *File) int { return a.modified.Compare(b.modified) }
+
+// findLateByTime is findLate for file-order=time, where the high-water mark is a time.
+func (s *fileSet) findLateByTime(files []*File) {
+	for _, f := range files {
+		m := s.members[f.ID]
+		if !m.isRead && f.modified.Before(s.summary.Written) {
+			m.precedes = &File{Name: "a file of " + s.summary.Written.Format(time.RFC3339)}
+			s.members[f.ID] = m
+		}
+	}
+}
+
+// clearLateByTime is clearParallel for file-order=time. While no file is gone, findMisordered can tell from the keys whether
+// a late file matters.
+func (s *fileSet) clearLateByTime(files []*File, v *inventory) {
+	if slices.ContainsFunc(v.deliveries, func(d *delivery) bool { return d.matters() && !d.isListed() }) {
+		return
+	}
+	for _, f := range files {
+		m := s.members[f.ID]
+		m.precedes = nil
+		s.members[f.ID] = m
+	}
+}
