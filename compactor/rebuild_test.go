@@ -389,3 +389,15 @@ func TestARebuildSortsMoreKeysThanFitIntoItsMemory(t *testing.T) {
 		t.Errorf("the account is %+v, want %+v", r.Rows, want)
 	}
 }
+
+func TestAnOlderChangeDoesNotUndoADeleteThatARebuildHasTimed(t *testing.T) {
+	w := newWorld(t)
+	w.add("0:0 a=1 event=5\n0:1 a\n0:2 b=1 event=5\n0:3 b\n0:4 c=1\n0:5 c")
+	w.run()
+	w.Set("order=event_time")
+	_, err := Rebuild(context.Background(), w.Topic.Topic, RebuildOptions{IsChangeStream: true})
+	w.Must(err)
+	w.add("1:0 a=older event=4\n1:1 b=newer event=6\n1:2 c=again")
+	w.run()
+	w.wantValues("a b=newer c=again")
+}

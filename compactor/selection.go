@@ -26,7 +26,7 @@ import (
 //   - A key that the present view lacks stays away if it comes to a tombstone, or to a value that is too old.
 //   - A message without a key stays if the present view has it.
 //
-// The result takes a bit of memory for each message.
+// The result takes a bit of memory for each message, and an entry of a map for each kept delete that gets an event time.
 type selection struct {
 	m              *manifest.Manifest
 	rule           fold.Rule
@@ -35,6 +35,10 @@ type selection struct {
 
 	places map[string]int // of the originals, by object
 	kept   []rowSet       // by place
+
+	// times has the event times that kept deletes get from their rows, by place and row. Their copies in the view must have
+	// them, or an older change that comes after the rebuild would bring the key back.
+	times map[int]map[uint32]segments.Instant
 
 	dropped  manifest.RowAccount // of the messages that are not kept
 	returned int64               // keys that get an earlier state back, because a later message has no event time
@@ -61,7 +65,7 @@ const shownRow rowID = 0
 
 // selectMessages folds the headers of all messages through the horizon of m.
 func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, policy Policy, o RebuildOptions) (*selection, error) {
-	s := &selection{m: m, rule: fold.Of(m.Settings), isChangeStream: o.IsChangeStream, places: make(map[string]int)}
+	s := &selection{m: m, rule: fold.Of(m.Settings), isChangeStream: o.IsChangeStream, places: make(map[string]int), times: make(map[int]map[uint32]segments.Instant)}
 	var err error
 	if s.expiries, err = loadExpiries(ctx, t, m); err != nil {
 		return nil, err
@@ -220,6 +224,9 @@ func (s *selection) finish(k *keyState, merged *roaring64.Bitmap) error {
 		s.expire(k, merged)
 	default:
 		s.keep(k.id)
+		if s.rule.ByEvent() && !k.held.isTimed && k.held.Event != fold.Untimed {
+			s.keepTime(k.id, k.held.Event)
+		}
 		if k.ignoresUntimed && (!k.shown.Valid || k.shown.V.at != k.held.at) {
 			s.returned++
 		}
@@ -243,13 +250,22 @@ func (s *selection) keep(id rowID) {
 	s.dropped.In--
 }
 
-// restrict takes the messages that are not selected out of an open original.
+func (s *selection) keepTime(id rowID, at segments.Instant) {
+	place := int(id>>32 - 1)
+	if s.times[place] == nil {
+		s.times[place] = make(map[uint32]segments.Instant)
+	}
+	s.times[place][uint32(id)] = at
+}
+
+// restrict takes the messages that are not selected out of an open original, and gives its deletes their times.
 func (s *selection) restrict(original *source) {
 	others := original.rest()
 	others.AndNot(s.kept[s.places[original.segment.Object]].bitmap())
 	original.in -= int64(others.GetCardinality())
 	original.out.Or(others)
 	original.keyless.AndNot(others)
+	original.deleteTimes = s.times[s.places[original.segment.Object]]
 }
 
 // doubts returns the doubts that the rebuilt view deserves.

@@ -45,6 +45,8 @@ type source struct {
 	mustCopy bool   // an original is not moved, because the fold is a step of a rebuild
 	merges   bool   // a row of an original that is left gets members of older ones
 
+	deleteTimes map[uint32]segments.Instant // that a rebuild gives to the copies of some rows; see selection
+
 	in, markers, aborted int64 // rows of an original in the plan's range, and some among them
 }
 

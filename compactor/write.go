@@ -358,6 +358,9 @@ func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error 
 				return err
 			}
 		}
+		if at, ok := m.from.deleteTimes[m.row]; ok {
+			m.SetEventTime(at)
+		}
 		if err := w.Append(&m.Message); err != nil {
 			return fmt.Errorf("write %s: %w", o.covers, err)
 		}

@@ -50,6 +50,9 @@ type Row struct {
 	Erased    bool                  // nothing is left of it but its position
 	Noted     bool                  // a trim has saved its time for value_retention
 	Folded    []byte                // the value that it has in the compacted tier
+
+	// Timed is the event time that a rebuild has given to a delete in the compacted tier.
+	Timed segments.Null[segments.Instant]
 }
 
 // View names a list of messages that a reader can see. Latest excludes Compacted.
@@ -489,6 +492,9 @@ func (t *Topic) expires(r *Row, now time.Time, to segments.Position) bool {
 func (r *Row) folded() *Row {
 	c := *r
 	c.Value = r.Folded
+	if r.Timed.Valid {
+		c.SetEventTime(r.Timed.V)
+	}
 	return &c
 }
 

@@ -34,8 +34,12 @@ func (t *Topic) Rebuild(now time.Time, isChangeStream bool) {
 		winner := t.refold(rows, isChangeStream)
 		for _, r := range rows {
 			r.Live, r.Folded = false, nil
+			r.Timed = segments.Null[segments.Instant]{}
 			if winner != nil && r.Position == winner.Position {
 				r.Live, r.Folded, r.Compacted = true, winner.Value, now
+				if t.Settings.EventTimeOrder && !r.EventTime.Valid && winner.EventTime.Valid {
+					r.Timed = segments.Some(segments.Instant{Millis: winner.EventTime.V, Nanos: winner.EventNanos})
+				}
 			}
 		}
 	}
