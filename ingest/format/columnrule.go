@@ -1,5 +1,7 @@
 package format
 
+import "encoding/json/jsontext"
+
 // ColumnRule says what the columns of a change event tell about its table.
 type ColumnRule uint8
 
@@ -21,4 +23,15 @@ func (e *envelope) columnRule(t *table) ColumnRule {
 		return FixedColumns
 	}
 	return FreeColumns
+}
+
+// tableName returns the JSON string with which an unwrapped row names its table, or nil. Such a row has FixedColumns. Any
+// other may be a document, or of one of several tables that share the topic.
+func (a *addedMembers) tableName() jsontext.Value {
+	for _, name := range [...]jsontext.Value{a.Table, a.SourceTable} {
+		if name.Kind() == '"' {
+			return name
+		}
+	}
+	return nil
 }

@@ -49,7 +49,8 @@ type change struct {
 	table        *table          // nil unless the value is a whole event
 	order        [2]int64        // see Record.Order; set with table
 	columns      ColumnRule      // set with table
-	changedAt    segments.Millis // likewise
+	changedAt    segments.Millis // set with table or addedTable
+	addedTable   jsontext.Value  // see addedMembers.tableName
 	isUpdate     bool            // the event says that its row was there before
 	marksDeletes bool            // an unwrapped row says whether it was deleted
 }
@@ -155,6 +156,10 @@ func (d *eventDecoder) unwrappedRow(c *change) error {
 	setTimes(&c.message, added.Time, added.SourceTime)
 	refineEventTime(&c.message, added.SourceTime, added.SourceMicros, added.SourceNanos)
 	c.marksDeletes = added.Deleted != nil
+	c.addedTable = added.tableName()
+	if added.SourceTime != nil {
+		c.changedAt = *added.SourceTime
+	}
 	c.event = eventKindOf(string(bytes.Trim(added.Op, `"`)), added.Snapshot)
 	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
 		return d.delete(c, "row", row)

@@ -89,6 +89,10 @@ type addedMembers struct {
 	SourceMicros jsontext.Value `json:"__source_ts_us"`
 	SourceNanos  jsontext.Value `json:"__source_ts_ns"`
 
+	// The table, as add.fields has it from "table" or "source.table".
+	Table       jsontext.Value `json:"__table"`
+	SourceTable jsontext.Value `json:"__source_table"`
+
 	// A value with these two members was not unwrapped.
 	PlainOp jsontext.Value `json:"op"`
 	Source  jsontext.Value `json:"source"`

@@ -78,7 +78,12 @@ func (f *events) apply(rec *Record, c *change) error {
 		rec.Order = c.order
 		rec.Table, rec.IsUpdate = f.nameOf(c.table), c.isUpdate
 		rec.Columns, rec.ChangedAt = c.columns, c.changedAt
+		rec.ColumnsOf = rec.Table
 		f.see(c.table)
+	}
+	if c.addedTable != nil {
+		rec.Columns, rec.ChangedAt = FixedColumns, c.changedAt
+		rec.ColumnsOf = f.addedName(c.addedTable)
 	}
 	f.marksDeletes = f.marksDeletes || c.marksDeletes
 	if c.oldKey != nil {

@@ -38,6 +38,8 @@ const (
 	rowSourceMicros
 	rowSourceNanos
 	rowSnapshot
+	rowTable
+	rowSourceTable
 	rowPlainOp
 	rowValue
 	rowSchema
@@ -57,6 +59,7 @@ func valuePaths(s *Settings) [][]string {
 		return [][]string{
 			rowDeleted: {"__deleted"}, rowOp: {"__op"}, rowTime: {"__ts_ms"}, rowSourceTime: {"__source_ts_ms"},
 			rowSourceMicros: {"__source_ts_us"}, rowSourceNanos: {"__source_ts_ns"},
+			rowTable: {"__table"}, rowSourceTable: {"__source_table"},
 			rowSnapshot: {"__source_snapshot"}, rowPlainOp: {"op"}, rowValue: {"value"}, rowSchema: {"schema"}, rowWhole: {},
 		}
 	}
@@ -137,6 +140,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 		e.payload = v[rowWhole]
 		e.added = addedMembers{Deleted: v[rowDeleted], Op: v[rowOp], Time: times[0], SourceTime: times[1], Snapshot: v[rowSnapshot]}
 		e.added.SourceMicros, e.added.SourceNanos = v[rowSourceMicros], v[rowSourceNanos]
+		e.added.Table, e.added.SourceTable = v[rowTable], v[rowSourceTable]
 		return true
 	}
 	// Events without a row are told apart by members that are not scanned.

@@ -139,6 +139,7 @@ type Record struct {
 	// Also of a change event: what its columns tell, and when the database has made the change, or 0. Unlike the event
 	// time, that is never taken from the row.
 	Columns   ColumnRule
+	ColumnsOf string // Table, or the table that an unwrapped row names
 	ChangedAt segments.Millis
 
 	HasSchema bool // the format has decoded its key or its value by a schema that the input names

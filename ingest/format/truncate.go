@@ -39,6 +39,14 @@ func (f *events) nameOf(t *table) string {
 	return f.name
 }
 
+// addedName returns the text of the JSON string with which an unwrapped row names its table. It allocates only for a new name.
+func (f *events) addedName(quoted []byte) string {
+	if name := quoted[1 : len(quoted)-1]; string(name) != f.name {
+		f.name = string(name)
+	}
+	return f.name
+}
+
 // truncate makes rec delete the keys of a table, which was emptied: all keys, unless tables
 // share the topic. Then the transforms of Debezium that route them there have added to each key
 // the name of the topic that its table would have.

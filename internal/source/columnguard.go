@@ -40,7 +40,7 @@ func (g *columnGuard) Knows(rec *format.Record) bool {
 	if event == nil || event.Value == nil || rec.Columns == format.FreeColumns {
 		return true
 	}
-	switch last, ok := g.passed[rec.Table]; {
+	switch last, ok := g.passed[rec.ColumnsOf]; {
 	case !ok:
 		return false
 	case rec.Types != nil:
@@ -83,7 +83,7 @@ type columnChange struct {
 }
 
 func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *format.Record) (c columnChange, err error) {
-	if c.from, err = g.into.Saved.LayoutOf(ctx, m, rec.Table); err != nil {
+	if c.from, err = g.into.Saved.LayoutOf(ctx, m, rec.ColumnsOf); err != nil {
 		return c, err
 	}
 	c.shown = primarykey.ColumnsOf(rec.Types, keyedMessage(rec).Value)
@@ -110,9 +110,9 @@ func (g *columnGuard) remember(rec *format.Record, c columnChange) {
 	if slices.Equal(c.shown, c.to.Columns) {
 		passed.types = rec.Types
 	}
-	g.passed[rec.Table] = passed
+	g.passed[rec.ColumnsOf] = passed
 	if !c.to.Equal(c.from) {
-		g.into.Saved.SetLayout(rec.Table, c.to)
+		g.into.Saved.SetLayout(rec.ColumnsOf, c.to)
 	}
 }
 

@@ -111,3 +111,31 @@ func TestRowsDoNotKeepOrGetKeysFromTheValuesOfADroppedColumn(t *testing.T) {
 		})
 	}
 }
+
+func TestUnwrappedRowsShowAReusedColumnIfTheyNameTheirTable(t *testing.T) {
+	rows := []string{`1,"b":1`, `2,"b":1`, `1`, `1,"b":2`}
+	for name, c := range map[string]struct {
+		member    string
+		tables    string // a letter for each row
+		times     [4]int
+		isSuspect bool
+	}{
+		"table":        {"__table", "tttt", [4]int{1, 2, 3, 4}, true},
+		"source.table": {"__source_table", "tttt", [4]int{1, 2, 3, 4}, true},
+		"two tables":   {"__table", "ttut", [4]int{1, 2, 3, 4}, false},
+		"a replay":     {"__table", "tttt", [4]int{1, 2, 4, 3}, false},
+		"documents":    {"__collection", "tttt", [4]int{1, 2, 3, 4}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			var text string
+			for i, row := range rows {
+				text += fmt.Sprintf(`{"id":%s,"__op":"u",%q:"%c","__source_ts_ms":%d}|`, row, c.member, c.tables[i], c.times[i])
+			}
+			w.add(w.write("in", text), "format=debezium", "unwrapped", "key=id")
+			if got := w.latest().HasDoubt(manifest.DoubtReusedColumn); got != c.isSuspect {
+				t.Errorf("the topic has the doubts %v", w.latest().Doubts)
+			}
+		})
+	}
+}
