@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -255,19 +254,18 @@ func (t *Import) keepBinding(ctx context.Context) error {
 	if t.binding == nil || t.binding.was == t.binding.now {
 		return nil
 	}
-	return conflict.Policy{On: []error{manifest.ErrConflict}, MaxTries: 5}.Retry(ctx, t.Topic, func() error {
-		base, err := t.Topic.Recent(ctx)
-		if err != nil {
-			return err
-		}
-		text, err := t.binding.after(ctx, base)
-		if err != nil || text == "" {
-			return err
-		}
-		edit := manifest.Append{After: base.Last, Reading: manifest.Reading{Binding: text}, Doubts: t.Doubts.Take()}
-		if _, err = t.Topic.Commit(ctx, manifest.Change{Base: base, Edit: edit}); err != nil {
-			t.Doubts.PutBack(edit.Doubts)
-		}
+	recent, err := t.Topic.Recent(ctx)
+	if err != nil {
 		return err
+	}
+	if text, err := t.binding.after(ctx, recent); err != nil || text == "" {
+		return err
+	}
+	return t.CommitStateFor(ctx, func(base *manifest.Manifest) (manifest.Append, error) {
+		text, err := t.binding.after(ctx, base)
+		if err == nil && text == "" { // a cycle with the same file was faster, and an edit must not be empty
+			text, err = base.Binding(ctx)
+		}
+		return manifest.Append{Reading: manifest.Reading{Binding: text}}, err
 	})
 }

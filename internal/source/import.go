@@ -163,22 +163,34 @@ func (t *Import) LeftAfter(ctx context.Context, beyond func(context.Context, *ma
 
 // CommitState commits an append without messages, and the pending doubts with it.
 func (t *Import) CommitState(ctx context.Context, edit manifest.Append) error {
+	return t.CommitStateFor(ctx, func(*manifest.Manifest) (manifest.Append, error) { return edit, nil })
+}
+
+// CommitStateFor is CommitState for an edit that depends on the latest version. After a conflict it calls editFor again.
+// An error of editFor ends the call, even if it is a conflict.
+func (t *Import) CommitStateFor(ctx context.Context, editFor func(base *manifest.Manifest) (manifest.Append, error)) error {
 	taken := t.Doubts.Take()
-	edit.Doubts = slices.Concat(edit.Doubts, taken)
-	var reserved error // a conflict that another try would meet again
+	var final error // an error that another try would meet again
 	err := conflict.Policy{On: []error{manifest.ErrConflict}}.Retry(ctx, t.Topic, func() error {
 		base, err := t.Topic.Latest(ctx)
 		if err != nil {
 			return err
 		}
+		edit, err := editFor(base)
+		if err != nil {
+			final = err
+			return nil
+		}
 		edit.After = base.Last
+		edit.Doubts = slices.Concat(edit.Doubts, taken)
 		_, err = t.Topic.Commit(ctx, manifest.Change{Base: base, Edit: edit})
 		if errors.Is(err, manifest.ErrReserved) {
-			reserved, err = err, nil
+			final = err
+			return nil
 		}
 		return err
 	})
-	err = cmp.Or(err, reserved)
+	err = cmp.Or(err, final)
 	if err != nil {
 		t.Doubts.PutBack(taken)
 	}

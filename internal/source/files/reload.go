@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -362,32 +360,19 @@ func (s *fileSet) commitReload(ctx context.Context, r *reload, v *inventory) err
 	}
 	s.raiseMark(names)
 	edit.Sources = append(edit.Sources, s.nextSummary())
-	edit.Doubts = s.Doubts.Take()
 
-	var overtaken error // a conflict that another try would meet again
-	err := conflict.Policy{On: []error{manifest.ErrConflict}}.Retry(ctx, s.Topic, func() error {
-		base, err := s.Topic.Latest(ctx)
-		if err == nil {
-			err = s.checkSameLoad(ctx, base)
-		}
-		if errors.Is(err, errReloaded) {
-			overtaken = err
-			return nil
-		} else if err != nil {
-			return err
+	err := s.CommitStateFor(ctx, func(base *manifest.Manifest) (manifest.Append, error) {
+		if err := s.checkSameLoad(ctx, base); err != nil {
+			return manifest.Append{}, err
 		}
 		loads, _, err := base.Source(ctx, s.loadsName())
-		if err != nil {
-			return err
-		}
+		s.seen = base.Last
 		counted := edit
-		counted.After, s.seen = base.Last, base.Last
 		counted.Sources = append(slices.Clip(edit.Sources), manifest.Source{Name: s.loadsName(), Lines: loads.Lines + 1})
-		_, err = s.Topic.Commit(ctx, manifest.Change{Base: base, Edit: counted})
-		return err
+		return counted, err
 	})
 	s.reloaded, s.storedWidth, s.hasSaved = r.parts, s.width, true
-	return cmp.Or(err, overtaken)
+	return err
 }
 
 // supersede adds to an edit that the files from before a load no longer matter. Parts of the old load that are gone lose their
