@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
 // reads gives the world a file with one source, for the topic t.
@@ -151,6 +152,57 @@ func TestAResyncDeletesNothingBecauseTheBeginningIsGone(t *testing.T) {
 			w.resync(missing)
 			w.has("t", state)
 			w.equal("a doubt about kept rows", w.latest("t").HasDoubt(manifest.DoubtResync), missing == resync.Keep)
+			lacksRows := missing == resync.Delete && strings.Contains(from, "kafka")
+			w.equal("a doubt about the beginning", w.latest("t").HasDoubt(manifest.DoubtBeginning), lacksRows)
+		}
+	}
+}
+
+func TestAResyncDoubtsTheBeginningOnlyIfTheTopicMayLackIt(t *testing.T) {
+	restoreFirstRow := func(w *world, first manifest.Version) {
+		_, err := w.runner.Restore(w.Context(), w.topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})
+		w.ok(err)
+	}
+	bindAsEarlierRelease := func(w *world, _ manifest.Version) {
+		m := w.latest("t")
+		text, err := m.Binding(w.Context())
+		w.ok(err)
+		edit := manifest.Append{After: m.Last, Reading: manifest.Reading{Binding: strings.Replace(text, `,"from_start":true`, "", 1)}}
+		_, err = w.topic("t").Commit(w.Context(), manifest.Change{Base: m, Edit: edit})
+		w.ok(err)
+	}
+	for _, c := range []struct {
+		name      string
+		meanwhile func(w *world, first manifest.Version)
+		unread    int64 // records that expire before a cycle has read them
+		doubts    []manifest.DoubtKind
+	}{
+		{name: "it has read all"},
+		{name: "a record has expired unread", unread: 1, doubts: []manifest.DoubtKind{manifest.DoubtBeginning}},
+		{name: "it was restored", meanwhile: restoreFirstRow, doubts: []manifest.DoubtKind{manifest.DoubtBeginning}},
+		{name: "an earlier release has begun it", meanwhile: bindAsEarlierRelease, doubts: []manifest.DoubtKind{manifest.DoubtBeginning}},
+	} {
+		for _, keys := range []string{"", ", merge-partitions: false"} {
+			t.Run(c.name+keys, func(t *testing.T) {
+				w := newWorld(t, "")
+				w.reads("from: kafka://${BROKER}/t, value: debezium" + keys)
+				b := w.startBroker("BROKER")
+				b.create(1, "t")
+				b.send("t", 1, 1)
+				w.sync("t:synced")
+				first := w.latest("t").Version
+				b.send("t", 2, 2)
+				w.sync("t:synced")
+				if c.meanwhile != nil {
+					c.meanwhile(w, first)
+				}
+				b.send("t", int(c.unread), 3)
+				b.send("t", 2, 4)
+				b.expire("t", 3+c.unread)
+				w.resync("")
+				w.has("t", "0=4 1=4")
+				w.doubts(c.doubts...)
+			})
 		}
 	}
 }

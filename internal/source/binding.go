@@ -42,6 +42,10 @@ type Binding struct {
 	// state, so this stays set. An erasure needs it.
 	HasEarlierKeys bool `json:"has_earlier_keys,omitzero"`
 
+	// IsFromStart says that the first import of the topic, or a resync, was made from this place. Whatever the source had
+	// lost by then has raised a doubt. It is false for a topic that an earlier release has begun, since that stored no doubts.
+	IsFromStart bool `json:"from_start,omitzero"`
+
 	Unknown jsontext.Value `json:",embed"` // of later releases
 }
 
@@ -88,6 +92,7 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	if m.Options.Snapshot {
 		r.Next.Options["snapshot"] = jsontext.Value("true")
 	}
+	r.Next.IsFromStart = version.Last.IsNone()
 	if r.text, err = version.Binding(ctx); err != nil || version.Last.IsNone() {
 		return r, err // without messages there is nothing to contradict
 	}
@@ -119,6 +124,7 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 			r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return name == "format" })
 		}
 	}
+	r.Next.IsFromStart = r.Stored.IsFromStart && !r.HasMoved()
 	if r.HasMoved() {
 		r.Next.Former = r.Stored.Place
 	}

@@ -17,6 +17,10 @@ type Gaps struct {
 	// IsUnread reports whether the topic has certainly read nothing of the input with a cursor's name, under any name.
 	// Nil knows of no such input.
 	IsUnread func(source string) bool
+
+	// HasReadRemoved reports whether the cursors of the topic have passed all records that a log has removed by now.
+	// Nil cannot tell.
+	HasReadRemoved func(context.Context) (bool, error)
 }
 
 // GapFinder is a Source that can lack records without its first import raising manifest.DoubtBeginning.

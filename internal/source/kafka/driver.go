@@ -4,6 +4,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -117,4 +118,16 @@ func dryRun(ctx context.Context, client *kafka.Client, partition segments.Null[i
 		found.Raise(d.Kind, "%s", d.Reason)
 	}
 	return err
+}
+
+// gapsOf is source.GapFinder.Gaps for one partition, or for all if that is null.
+func gapsOf(ctx context.Context, client *kafka.Client, partition segments.Null[int32], job *source.Job, m *manifest.Manifest) source.Gaps {
+	hasReadRemoved := func(ctx context.Context) (bool, error) {
+		doubts, err := client.DryRun(ctx, m, kafka.DryRunSettings{Source: job.Source, Partition: partition, AllowIncomplete: true, Now: job.Env.Now()})
+		if errors.Is(err, kafka.ErrLost) {
+			return false, nil
+		}
+		return err == nil && len(doubts) == 0, err
+	}
+	return source.Gaps{IsCompacted: client.MayCompact(ctx), HasReadRemoved: hasReadRemoved}
 }

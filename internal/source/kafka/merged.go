@@ -50,8 +50,8 @@ func (s merged) importThrough(ctx context.Context, to *source.Import, ends map[i
 	return err
 }
 
-func (s merged) Gaps(ctx context.Context, _ *source.Job, _ *manifest.Manifest) (source.Gaps, error) {
-	return source.Gaps{IsCompacted: s.client.MayCompact(ctx)}, nil
+func (s merged) Gaps(ctx context.Context, job *source.Job, m *manifest.Manifest) (source.Gaps, error) {
+	return gapsOf(ctx, s.client, segments.Null[int32]{}, job, m), nil
 }
 
 func (s merged) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {

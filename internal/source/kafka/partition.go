@@ -84,8 +84,8 @@ func (s partition) importThrough(ctx context.Context, to *source.Import, end kaf
 	return err
 }
 
-func (s partition) Gaps(ctx context.Context, _ *source.Job, _ *manifest.Manifest) (source.Gaps, error) {
-	return source.Gaps{IsCompacted: s.client.MayCompact(ctx)}, nil
+func (s partition) Gaps(ctx context.Context, job *source.Job, m *manifest.Manifest) (source.Gaps, error) {
+	return gapsOf(ctx, s.client, segments.Some(s.number), job, m), nil
 }
 
 func (s partition) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {

@@ -26,6 +26,7 @@ type plan struct {
 	binding      *source.Rebinding
 	gaps         source.Gaps
 	isRecreated  bool // the source is a log with another id than the topic has read
+	hadBeginning bool // the topic has the rows of the records that the source has lost at its beginning
 }
 
 // inspect compares what the topic and the scratch topic have read.
@@ -43,10 +44,25 @@ func (p *plan) inspect(ctx context.Context) error {
 		return err
 	}
 	p.isRecreated = was.ID != "" && now.ID != "" && was.ID != now.ID
+	if p.hadBeginning, err = p.provesBeginning(ctx); err != nil {
+		return err
+	}
 	if p.scratch.sieve.hasPositions {
 		return p.findLostLedgers(ctx)
 	}
 	return nil
+}
+
+// provesBeginning reports whether the topic has the rows of the first records, which the scratch topic could not read any more.
+// That is so if it has followed this source alone from the start, with these options and without a doubt, and its cursors
+// have passed those records. The source is asked after it was read, because retention goes on meanwhile.
+func (p *plan) provesBeginning(ctx context.Context) (bool, error) {
+	b := p.binding
+	hasFollowed := b.Next.IsFromStart && !b.Next.HasOthers && len(b.Changed) == 0 && len(p.base.Doubts) == 0
+	if !hasFollowed || p.gaps.HasReadRemoved == nil || !p.wanted.HasDoubt(manifest.DoubtBeginning) {
+		return false, nil
+	}
+	return p.gaps.HasReadRemoved(ctx)
 }
 
 // findLostLedgers adds to the gaps the ledgers that the topic has and the source lacks.
@@ -194,6 +210,7 @@ func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 	next := p.binding.Next
 	next.HasOthers, next.HasOtherKeys = keepsRows, false
 	next.HasEarlierKeys = next.HasEarlierKeys || p.changesKeys()
+	next.IsFromStart = true
 	t := &manifest.Takeover{
 		From: p.wanted, Sources: []manifest.Source{manifest.BindingSource(next.Text())},
 		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)),
@@ -236,6 +253,12 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 			}
 		}
 	}
-	// That includes a missing beginning: nothing proves that the topic has read the records that are gone.
-	return settled, append(raised, p.wanted.Doubts...)
+	// The topic gets the doubts of a first import. But it lacks no beginning if it had one, and no row is deleted for want of a record.
+	losesRows := d.Absent > p.result.Kept || p.scratch.keyChange != "" && d.Deleted > 0
+	for _, found := range p.wanted.Doubts {
+		if found.Kind != manifest.DoubtBeginning || !p.hadBeginning || losesRows {
+			raised = append(raised, found)
+		}
+	}
+	return settled, raised
 }

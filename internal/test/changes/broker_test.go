@@ -57,8 +57,6 @@ func (b *broker) send(list []event) {
 	b.sent = append(b.sent, records...)
 }
 
-func (b *broker) hasLostRecords() bool { return b.gone > 0 }
-
 func (b *broker) synced() { b.read = len(b.sent) }
 
 func (b *broker) steps() []step {

@@ -96,8 +96,6 @@ func (f *changeFiles) resend() {
 	}
 }
 
-func (*changeFiles) hasLostRecords() bool { return false }
-
 func (f *changeFiles) synced() {
 	for _, file := range f.files {
 		file.isRead = !file.isHeld

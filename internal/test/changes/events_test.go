@@ -28,7 +28,6 @@ type transport interface {
 	start() // makes a new source, and points the sync file at it
 	send([]event)
 	steps() []step
-	hasLostRecords() bool
 	synced()
 }
 
@@ -75,8 +74,6 @@ func (f *events) want() []row {
 }
 
 func (f *events) resend() { f.snapshot() }
-
-func (f *events) hasLostRecords() bool { return f.to.hasLostRecords() }
 
 func (f *events) synced() { f.to.synced() }
 
@@ -219,6 +216,5 @@ func (t *eventFiles) send(list []event) {
 	t.w.put(fmt.Sprintf("%s/%05d.json", t.folder, t.w.next()), string(text))
 }
 
-func (*eventFiles) steps() []step        { return nil }
-func (*eventFiles) synced()              {}
-func (*eventFiles) hasLostRecords() bool { return false }
+func (*eventFiles) steps() []step { return nil }
+func (*eventFiles) synced()       {}

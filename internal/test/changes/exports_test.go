@@ -50,8 +50,6 @@ func (f *exports) want() []row {
 	return fold(f.last, f.w.keyColumns(), func(r *record) bool { return f.w.entry["delete-when"] != "" && r.row["state"] == "gone" })
 }
 
-func (*exports) hasLostRecords() bool { return false }
-
 func (f *exports) resend() { f.export() }
 func (f *exports) synced() { f.isSynced = true }
 

@@ -32,8 +32,6 @@ type feed interface {
 
 	// resend does what a remedy means by a new snapshot, or by restoring what the source lacks.
 	resend()
-	// hasLostRecords reports whether retention has removed any.
-	hasLostRecords() bool
 	// synced tells the feed that the topic has read all of it.
 	synced()
 }
@@ -272,9 +270,6 @@ func (w *world) resyncWithoutCause() {
 	r := w.cycle(ledgerfold.SyncOptions{Resync: "t"})
 	if r.Err != nil && !errors.Is(r.Err, ledgerfold.ErrResyncRefused) {
 		w.fail("the resync of a healthy topic has failed: %v", r.Err)
-	}
-	if w.feed.hasLostRecords() && len(r.Doubts) == 1 && r.Doubts[0].Kind == manifest.DoubtBeginning {
-		w.misbehave("the resync cannot prove that the topic has read the records that are gone")
 	}
 	w.check(false)
 	if r.Messages > 0 {
