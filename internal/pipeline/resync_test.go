@@ -207,6 +207,37 @@ func TestAResyncDoubtsTheBeginningOnlyIfTheTopicMayLackIt(t *testing.T) {
 	}
 }
 
+func TestANewFullLoadIsToldFromOneThatAResyncHasForgotten(t *testing.T) {
+	const load, change = "t/LOAD00000001.csv", "t/20240301-100000001.csv"
+	for _, c := range []struct {
+		name, rows, state string
+		doubts            []manifest.DoubtKind
+	}{
+		{name: "new", rows: "I,a,3", state: "a=3"},
+		{name: "grown", rows: "I,a,1 I,b,3", state: "a=1 b=3"},
+		{name: "old", rows: "I,a,1", state: "a=1", doubts: []manifest.DoubtKind{manifest.DoubtLateFile}},
+	} {
+		for _, keys := range []string{"", ", delete-when: Op=I2, event-time: n"} {
+			t.Run(c.name+keys, func(t *testing.T) {
+				w := newWorld(t, "")
+				w.reads("from: s3://in/t/, key: id")
+				w.put(load, "I,a,1")
+				w.put(change, "U,a,2 I,c,2")
+				w.sync("t:synced")
+				w.ok(w.in.Delete(t.Context(), load))
+				w.reads("from: s3://in/t/, key: id" + keys)
+				w.resync("")
+				w.resync("")
+				w.ok(w.in.Delete(t.Context(), change))
+				w.put(load, c.rows)
+				w.sync("t:synced")
+				w.has("t", c.state)
+				w.doubts(c.doubts...)
+			})
+		}
+	}
+}
+
 func TestErasedKeysStayErasedInAResync(t *testing.T) {
 	for _, key := range []string{"id", "[id, Op]"} {
 		w := newWorld(t, "")

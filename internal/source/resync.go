@@ -14,6 +14,8 @@ type Gaps struct {
 
 	IsCompacted bool // only the last record of a key is certain to be there
 
+	Notes []manifest.Source // what the topic must still know of the lost parts after a resync has forgotten their cursors
+
 	// IsUnread reports whether the topic has certainly read nothing of the input with a cursor's name, under any name.
 	// Nil knows of no such input.
 	IsUnread func(source string) bool

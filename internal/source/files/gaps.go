@@ -19,10 +19,7 @@ func (d Driver) Gaps(ctx context.Context, sourceJob *source.Job, m *manifest.Man
 	if d.Log != nil || !countsLines(sourceJob.Format) {
 		return source.Gaps{}, nil
 	}
-	// The cursors fit the way in which the topic was read, which the options may no longer have.
-	o := sourceJob.Options
-	o.Format = reading.Way{Format: o.Format.Name}.In(o.Format)
-	j := &job{Job: source.NewJob(o, sourceJob.Env)}
+	j := withoutOptions(sourceJob)
 	in, err := j.findFiles(ctx)
 	if err != nil && !errors.Is(err, source.ErrEmpty) {
 		return source.Gaps{}, err
@@ -33,11 +30,12 @@ func (d Driver) Gaps(ctx context.Context, sourceJob *source.Job, m *manifest.Man
 	if _, isSet, err := m.Source(ctx, j.Source+":"); err != nil || !isSet {
 		return source.Gaps{}, err
 	}
-	t := &target{Import: &source.Import{Job: j.Job, Latest: m}}
-	if t.Topic, err = j.Env.OpenTopic(ctx, m.Name, false); err != nil {
+	topic, err := j.Env.OpenTopic(ctx, m.Name, false)
+	if err != nil {
 		return source.Gaps{}, err
 	}
-	if t.Saved, err = reading.Begin(ctx, t.Topic, m, false); err != nil {
+	t, err := j.targetFor(ctx, topic, m)
+	if err != nil {
 		return source.Gaps{}, err
 	}
 	s, err := loadFileSet(ctx, t, in)
@@ -45,6 +43,19 @@ func (d Driver) Gaps(ctx context.Context, sourceJob *source.Job, m *manifest.Man
 		return source.Gaps{}, err
 	}
 	return s.gaps(ctx, in.Files)
+}
+
+// withoutOptions returns a job that reads files as the topic remembers. The cursors fit that way, which the options may no longer have.
+func withoutOptions(given *source.Job) *job {
+	o := given.Options
+	o.Format = reading.Way{Format: o.Format.Name}.In(o.Format)
+	return &job{Job: source.NewJob(o, given.Env)}
+}
+
+// targetFor returns a target for looking at files. Nothing may be added to it.
+func (j *job) targetFor(ctx context.Context, topic *manifest.Topic, m *manifest.Manifest) (*target, error) {
+	saved, err := reading.Begin(ctx, topic, m, false)
+	return &target{Import: &source.Import{Job: j.Job, Topic: topic, Latest: m, Saved: saved}}, err
 }
 
 func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ error) {
@@ -57,6 +68,9 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 		return gaps, err
 	}
 	gaps.IsUnread = s.unread(v, pending)
+	if gaps.Notes, err = s.forgottenLoads(v); err != nil {
+		return gaps, err
+	}
 
 	r, err := s.findReload(ctx, files, v)
 	switch {

@@ -53,7 +53,9 @@ func (s *fileSet) partStateOf(ctx context.Context, f *File, k *knownFile) (partS
 	switch {
 	case s.members[f.ID].isRead:
 		return partUntouched, nil
-	case k == nil || k.cursor.Lines == 0:
+	case k == nil:
+		return s.stateAfterResync(ctx, f)
+	case k.cursor.Lines == 0:
 		return partNew, nil
 	case k.cursor.First.Line == 0, routeOf(f).isArchived:
 		return partUntouched, nil // the ordinary import compares it

@@ -218,6 +218,7 @@ func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 	if !p.match.IsLog && !keepsRows && !p.hasHoles() && !p.match.Options.Snapshot {
 		name := cmp.Or(p.match.Options.Source, "files")
 		t.Replaces = []string{name + ":", name + "="} // files that are gone no longer matter
+		t.Sources = append(t.Sources, p.gaps.Notes...)
 	}
 	return t
 }

@@ -24,7 +24,6 @@ type csvFile struct {
 	isHeld    bool // it has not arrived yet
 	isRead    bool
 	isRemoved bool
-	resyncs   int // of the world when it was removed
 }
 
 func newChangeFiles(w *world) *changeFiles {
@@ -109,9 +108,6 @@ func (f *changeFiles) load() {
 
 // reload is a restart of the task of DMS, which empties the folder first.
 func (f *changeFiles) reload() {
-	if load := f.files[0]; load.isRemoved && load.resyncs < f.w.resyncs {
-		f.w.misbehave("a resync has forgotten the old full load, so the new one may be that one, coming late")
-	}
 	f.w.remove(f.folder)
 	f.db.write()
 	f.load()
@@ -179,7 +175,7 @@ func (f *changeFiles) move() {
 
 func (f *changeFiles) clearAway() {
 	if file := f.oldest(); file != nil {
-		file.isRemoved, file.resyncs = true, f.w.resyncs
+		file.isRemoved = true
 		f.w.remove(path.Join(f.folder, file.name))
 	}
 }

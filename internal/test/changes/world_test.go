@@ -50,8 +50,6 @@ type world struct {
 	entry map[string]string // of the sync file
 	order string            // its setting, or ""
 
-	resyncs int // that have begun
-
 	behaves bool   // no step of the history misbehaves
 	excuse  string // why the topic may be stopped or suspect now, or ""
 }
@@ -141,9 +139,6 @@ func (w *world) syncFile() string {
 // sync runs a cycle or a resync on a store, and returns the result of the topic.
 func (w *world) sync(ctx context.Context, store objstore.Store, o ledgerfold.SyncOptions) (ledgerfold.Synced, error) {
 	o.Text = []byte(w.syncFile())
-	if o.Resync != "" {
-		w.resyncs++
-	}
 	results, err := ledgerfold.New(store, manifest.Env{}).Sync(ctx, w.path("sync.yaml"), o)
 	if len(results) != 1 {
 		return ledgerfold.Synced{}, errors.Join(fmt.Errorf("%d results", len(results)), err)
