@@ -258,6 +258,19 @@ func TestErasedKeysStayErasedInAResync(t *testing.T) {
 	}
 }
 
+func TestAResyncTakesAnErasedKeyFromANewFullLoad(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id")
+	w.put("t/LOAD00000001.csv", "I,a,1 I,b,1")
+	w.sync("t:synced")
+	w.erase("a")
+	w.put("t/LOAD00000001.csv", "I,a,2 I,b,2")
+	w.reads("from: s3://in/t/, key: id, drop: [Op]")
+	w.resync("")
+	w.has("t", "a=2 b=2")
+	w.doubts()
+}
+
 func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true")

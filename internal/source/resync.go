@@ -16,6 +16,9 @@ type Gaps struct {
 
 	Notes []manifest.Source // what the topic must still know of the lost parts after a resync has forgotten their cursors
 
+	// Reloaded has the names of the cursors whose files are a new full load, which the topic has not applied yet.
+	Reloaded []string
+
 	// IsUnread reports whether the topic has certainly read nothing of the input with a cursor's name, under any name.
 	// Nil knows of no such input.
 	IsUnread func(source string) bool

@@ -80,6 +80,11 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 		gaps.Lost, gaps.HasHoles = mixedLoads(r.older[0]), true
 		return gaps, nil
 	case err == nil && r != nil:
+		if r.isNew && r.doubt == "" {
+			for _, f := range r.parts {
+				gaps.Reloaded = append(gaps.Reloaded, s.name(":", f.ID))
+			}
+		}
 		s.supersede(r, v, new(manifest.Append))
 		s.summary.Forgotten = ""
 		pending = slices.DeleteFunc(pending, (*File).isFullLoad)

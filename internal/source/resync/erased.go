@@ -2,6 +2,7 @@ package resync
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,7 +72,7 @@ func placeOf(source string, rec *format.Record, index int) place {
 func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, index int) (bool, error) {
 	s.hasPositions = s.hasPositions || rec.ID.Valid && !rec.Copy.Valid
 	m := &rec.Messages[index]
-	if m.Key != nil && s.version.ErasedIn == 0 || rec.Truncates != nil {
+	if m.Key != nil && s.version.ErasedIn == 0 || rec.Truncates != nil || slices.Contains(s.gaps.Reloaded, source) {
 		return false, nil
 	}
 	at := placeOf(source, rec, index)
