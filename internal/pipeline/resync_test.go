@@ -271,6 +271,20 @@ func TestAResyncTakesAnErasedKeyFromANewFullLoad(t *testing.T) {
 	w.doubts()
 }
 
+func TestAResyncDoubtsTheDeleteOfAnErasedKeyThatIsARowNow(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
+	w.put("t/1.csv", "I,a,1 I,b,1")
+	w.sync("t:synced")
+	w.erase("a")
+	w.put("t/2.csv", "D,a,2")
+	w.sync("t:synced")
+	w.reads("from: s3://in/t/, key: id")
+	w.resync("")
+	w.has("t", "b=1")
+	w.doubts(manifest.DoubtResync)
+}
+
 func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true")

@@ -52,6 +52,7 @@ type place struct {
 type verdict struct {
 	erasure manifest.Erasure
 	omits   bool
+	deletes bool // under the earlier options
 }
 
 func placeOf(source string, rec *format.Record, index int) place {
@@ -93,6 +94,8 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 			v.erasure.Digest = digest
 			s.moved[digest] = v.erasure
 		}
+		// A delete that is a row now may have come after the erasure. The topic keeps nothing that tells.
+		s.isUnsure = s.isUnsure || v.deletes && m.Value != nil
 		return v.omits, nil
 	}
 	if !isErased {
@@ -106,7 +109,7 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	s.hasOmitted = s.hasOmitted || omits && m.Value != nil
 	s.isUnsure = s.isUnsure || omits && m.Value != nil && state == behindCursor
 	if s.isFirst {
-		s.verdicts[at] = verdict{erasure, omits}
+		s.verdicts[at] = verdict{erasure, omits, m.Value == nil}
 	}
 	return omits, err
 }

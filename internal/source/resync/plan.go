@@ -233,8 +233,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		add("a resync may have brought erased rows back with other keys; erase them again")
 	case p.result.Kept > 0:
 		add("a resync has kept %d rows of which the source has no record", p.result.Kept)
-	case p.gaps.HasHoles && p.Missing == Delete:
-	case p.risk(d) != "":
+	case p.risk(d) != "" && !(p.gaps.HasHoles && p.Missing == Delete):
 		add("a resync has taken the rows of the source although %s", p.risk(d))
 	case len(p.binding.Changed) > 0 && sieve.lostRows() > 0:
 		add("%d rows that the source had sent again after their erasure could not be read with the new options", sieve.lostRows())

@@ -50,6 +50,8 @@ type world struct {
 	entry map[string]string // of the sync file
 	order string            // its setting, or ""
 
+	erased []string // ids
+
 	behaves bool   // no step of the history misbehaves
 	excuse  string // why the topic may be stopped or suspect now, or ""
 }
@@ -140,6 +142,9 @@ func (w *world) syncFile() string {
 func (w *world) sync(ctx context.Context, store objstore.Store, o ledgerfold.SyncOptions) (ledgerfold.Synced, error) {
 	o.Text = []byte(w.syncFile())
 	results, err := ledgerfold.New(store, manifest.Env{}).Sync(ctx, w.path("sync.yaml"), o)
+	if o.Resync != "" {
+		w.acceptLeftOutRows()
+	}
 	if len(results) != 1 {
 		return ledgerfold.Synced{}, errors.Join(fmt.Errorf("%d results", len(results)), err)
 	}
@@ -251,9 +256,35 @@ func (w *world) erase() {
 	for _, r := range w.feed.records() {
 		r.isErased = r.isErased || r.row["id"] == id
 	}
+	w.erased = append(w.erased, id)
 	w.tell("erase %s", keys)
 	_, err := w.topic().Erase(w.Context(), keys, ledgerfold.EraseOptions{Ages: &ledgerfold.Ages{}, BothKeys: true})
 	w.must(err)
+}
+
+// acceptLeftOutRows follows a resync. If the deletes of an erased id count as rows now, the topic cannot tell whether they came after
+// the erasure. It leaves them out and says so, and from then on they are erased, too.
+func (w *world) acceptLeftOutRows() {
+	if len(w.erased) == 0 {
+		return
+	}
+	health, err := w.topic().Health(w.Context())
+	w.must(err)
+	if !strings.Contains(fmt.Sprint(health.Doubts), "left out rows of erased keys") {
+		return
+	}
+	rows := slices.Collect(maps.Values(w.latest()))
+	for _, id := range w.erased {
+		records := slices.DeleteFunc(slices.Clone(w.feed.records()), func(r *record) bool { return r.row["id"] != id })
+		if len(records) == 0 || slices.ContainsFunc(rows, func(r row) bool { return r["id"] == id }) {
+			continue
+		}
+		if last := records[len(records)-1]; last.deletes || last.row["state"] == "gone" {
+			for _, r := range records {
+				r.isErased = true
+			}
+		}
+	}
 }
 
 // resyncWithoutCause resyncs a topic that is right. It may be refused, but it must do no harm.
