@@ -94,7 +94,7 @@ type Set struct {
 
 func (Set) kind() string { return "set" }
 
-func (e Set) apply(_ context.Context, m *Manifest) error {
+func (e Set) apply(ctx context.Context, m *Manifest) error {
 	if m.Settings != e.Was {
 		return conflict("the settings have changed")
 	}
@@ -103,6 +103,9 @@ func (e Set) apply(_ context.Context, m *Manifest) error {
 	}
 	m.noteFold() // a compaction may be running
 	m.changeSettings(e.Now, e.KeepsRows)
+	if e.Was.EventTimeOrder {
+		return m.doubtLateRows(ctx)
+	}
 	return nil
 }
 

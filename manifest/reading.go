@@ -11,6 +11,9 @@ type Reading struct {
 	// Binding says which entry of a sync file fills the topic, as package internal/source writes it. It is stored apart from Text.
 	Binding string
 
+	// IsOutOfOrder says that the rows come from a late file, which is harmless only as long as the topic orders by event time.
+	IsOutOfOrder bool
+
 	// HasDeleteRule says that some rows delete their key. A program that does not know it would add them as values.
 	HasDeleteRule bool
 
@@ -75,6 +78,9 @@ func (m *Manifest) Binding(ctx context.Context) (string, error) {
 func (r Reading) changes(m *Manifest) (all []change[Source]) {
 	if r.Binding != "" {
 		all = append(all, put(BindingSource(r.Binding)))
+	}
+	if r.IsOutOfOrder {
+		all = append(all, put(Source{Name: outOfOrderSource, Lines: 1}))
 	}
 	if r.Text == "" {
 		return all

@@ -58,6 +58,9 @@ func (e Rebuild) apply(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	m.raise(e.Doubts)
+	if err := m.doubtLateRows(ctx); err != nil {
+		return err
+	}
 	return changeList(ctx, m, &m.lists.Compacted, "compacted", change[Segment]{key{}, endKey, joinEmpty(e.Outputs)})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
@@ -236,6 +237,29 @@ func TestANewFullLoadIsToldFromOneThatAResyncHasForgotten(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestALateFileIsADoubtOnceTheTopicOrdersByPosition(t *testing.T) {
+	w := newWorld(t, "")
+	const from = "from: s3://in/t/, key: id, event-time: n, "
+	w.reads(from + "set: {order: event_time}")
+	w.put("t/2.csv", "U,a,2")
+	w.sync("t:synced")
+	w.put("t/1.csv", "I,a,1")
+	w.sync("t:synced")
+	w.doubts()
+	w.reads(from + "set: {order: position}")
+	w.sync("t:synced")
+	w.doubts(manifest.DoubtFold, manifest.DoubtLateFile)
+	w.resync("")
+	w.doubts()
+
+	_, err := w.runner.Rebuild(t.Context(), w.topic("t"), compactor.Policy{})
+	w.ok(err)
+	w.doubts(manifest.DoubtLateFile)
+	w.resync("")
+	w.has("t", "a=2")
+	w.doubts()
 }
 
 func TestErasedKeysStayErasedInAResync(t *testing.T) {

@@ -247,6 +247,8 @@ func (s *fileSet) guarded(f *File, input ingest.Input) ingest.Input {
 			if err == nil {
 				err = s.beforeRows(ctx, after, f, way)
 			}
+			m := s.members[f.ID]
+			reading.IsOutOfOrder = after.Settings.EventTimeOrder && (m.precedes != "" || m.unordered != "")
 			return reading, err
 		}
 		settings.Observer = ownCommits{settings.Observer, s}
