@@ -29,6 +29,8 @@ type columnGuard struct {
 type passedColumns struct {
 	names []string
 	types *declared.Type
+
+	hasUnplaced bool // see primarykey.Layout.Unplaced
 }
 
 func newColumnGuard(keys *keyGuard) *columnGuard {
@@ -41,7 +43,7 @@ func (g *columnGuard) Knows(rec *format.Record) bool {
 		return true
 	}
 	switch last, ok := g.passed[rec.ColumnsOf]; {
-	case !ok:
+	case !ok, last.hasUnplaced && len(rec.Unsent) == 0:
 		return false
 	case rec.Types != nil:
 		return rec.Types == last.types
@@ -106,7 +108,7 @@ func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *fo
 
 // remember lets the events with the new layout pass. The next commit stores it.
 func (g *columnGuard) remember(rec *format.Record, c columnChange) {
-	passed := passedColumns{names: c.to.Columns}
+	passed := passedColumns{names: c.to.Columns, hasUnplaced: len(c.to.Unplaced) > 0}
 	if slices.Equal(c.shown, c.to.Columns) {
 		passed.types = rec.Types
 	}

@@ -14,6 +14,9 @@ type Layout struct {
 	Columns []string `json:"columns"`           // of the newest event, in order
 	Dropped []string `json:"dropped,omitempty"` // that older events had, the latest last
 
+	// Unplaced are new columns that may come before an unsent one, although Columns has them behind it. The next whole row tells.
+	Unplaced []string `json:"unplaced,omitempty"`
+
 	// Since is the Sighting.At of the first event with these columns. Older events are replays, and show no change.
 	Since [2]int64 `json:"since,omitzero"`
 }
@@ -33,12 +36,16 @@ type Sighting struct {
 // After returns the layout after an event, and the names that now belong to another column.
 func (l Layout) After(s Sighting) (next Layout, reused []string) {
 	columns := l.withUnsent(s)
-	if slices.Equal(columns, l.Columns) || l.IsAfter(s.At) {
+	unplaced := l.unplacedIn(columns, s.Unsent)
+	if slices.Equal(columns, l.Columns) && slices.Equal(unplaced, l.Unplaced) || l.IsAfter(s.At) {
 		return l, nil
 	}
 	latest := -1 // the last of the old places so far
 	for _, name := range columns {
 		place := slices.Index(l.Columns, name)
+		if slices.Contains(l.Unplaced, name) {
+			place = -1
+		}
 		hasMoved := s.KeepsOrder && place >= 0 && place < latest && !slices.Contains(s.Unsent, name)
 		if hasMoved || slices.Contains(l.Dropped, name) {
 			reused = append(reused, name)
@@ -48,7 +55,7 @@ func (l Layout) After(s Sighting) (next Layout, reused []string) {
 		}
 	}
 	dropped := slices.DeleteFunc(slices.Concat(l.Dropped, l.Columns), func(name string) bool { return slices.Contains(columns, name) })
-	return Layout{Columns: columns, Dropped: dropped[max(0, len(dropped)-maxDropped):], Since: s.At}, reused
+	return Layout{Columns: columns, Dropped: dropped[max(0, len(dropped)-maxDropped):], Unplaced: unplaced, Since: s.At}, reused
 }
 
 // IsAfter reports whether the columns are newer than an event. The time comes first, because MySQL counts each file of its
@@ -77,9 +84,26 @@ func (l Layout) withUnsent(s Sighting) []string {
 	return columns
 }
 
+// unplacedIn returns Layout.Unplaced for the result of withUnsent. A new name behind an unsent column is either an added
+// column, or the renamed one before it.
+func (l Layout) unplacedIn(columns, unsent []string) (unplaced []string) {
+	followsUnsent := false
+	for _, name := range columns {
+		switch {
+		case slices.Contains(unsent, name):
+			followsUnsent = true
+		case slices.Contains(l.Columns, name) && !slices.Contains(l.Unplaced, name):
+			followsUnsent = false
+		case followsUnsent:
+			unplaced = append(unplaced, name)
+		}
+	}
+	return unplaced
+}
+
 // Equal reports whether two layouts are stored alike.
 func (l Layout) Equal(other Layout) bool {
-	return l.Since == other.Since && slices.Equal(l.Columns, other.Columns) && slices.Equal(l.Dropped, other.Dropped)
+	return l.Since == other.Since && slices.Equal(l.Columns, other.Columns) && slices.Equal(l.Dropped, other.Dropped) && slices.Equal(l.Unplaced, other.Unplaced)
 }
 
 // ColumnsOf returns the columns of a row in order, or nil if they are unknown. The schema and the row may be nil.
