@@ -246,6 +246,7 @@ func TestALateFileIsADoubtOnceTheTopicOrdersByPosition(t *testing.T) {
 	w.put("t/2.csv", "U,a,2")
 	w.sync("t:synced")
 	w.put("t/1.csv", "I,a,1")
+	w.put("t/3.csv", "I,b,3")
 	w.sync("t:synced")
 	w.doubts()
 	w.reads(from + "set: {order: position}")
@@ -258,7 +259,7 @@ func TestALateFileIsADoubtOnceTheTopicOrdersByPosition(t *testing.T) {
 	w.ok(err)
 	w.doubts(manifest.DoubtLateFile)
 	w.resync("")
-	w.has("t", "a=2")
+	w.has("t", "a=2 b=3")
 	w.doubts()
 }
 

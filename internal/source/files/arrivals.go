@@ -247,8 +247,7 @@ func (s *fileSet) guarded(f *File, input ingest.Input) ingest.Input {
 			if err == nil {
 				err = s.beforeRows(ctx, after, f, way)
 			}
-			m := s.members[f.ID]
-			reading.IsOutOfOrder = after.Settings.EventTimeOrder && (m.precedes != "" || m.unordered != "")
+			reading.IsOutOfOrder = s.isOutOfOrder
 			return reading, err
 		}
 		settings.Observer = ownCommits{settings.Observer, s}
@@ -278,6 +277,7 @@ func (s *fileSet) beforeRows(ctx context.Context, after *manifest.Manifest, f *F
 		s.Warn(what+" comes before one that was added earlier; its messages replace newer ones of the same keys, unless the topic has order=event_time",
 			"file", f.Name, "before", m.precedes.Name)
 	}
+	s.isOutOfOrder = s.isOutOfOrder || after.Settings.EventTimeOrder && (m.precedes != nil || m.unordered.Kind != "")
 	if d := s.orderDoubt(f, after, way); d.Kind != "" {
 		s.Doubts.Add(d)
 	}

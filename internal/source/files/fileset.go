@@ -45,6 +45,7 @@ type fileSet struct {
 	seen            segments.Position // the last append that is this import's own, or that it has looked at
 	rivals          []*File           // see findRivals
 	hasWarnedOfLate bool
+	isOutOfOrder    bool // see manifest.Reading; one commit can have the rows of several files
 }
 
 // member is what the topic had of a file before the import.
