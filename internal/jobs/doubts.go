@@ -34,6 +34,11 @@ func Explain(doubts []manifest.Doubt, topic, file string) (explained []Doubt) {
 	return explained
 }
 
+// NameSyncFile returns the text of an error with the sync file and the topic in the commands that it advises.
+func NameSyncFile(text, topic, file string) string {
+	return strings.NewReplacer("`compact sync FILE", "`compact sync "+shell.Quote(file), "--resync TOPIC", "--resync "+shell.Quote(topic)).Replace(text)
+}
+
 // WarnOfDoubts logs a warning for each doubt. The alarm of deploy/lambda.yaml looks for its text.
 func WarnOfDoubts(log *slog.Logger, topic string, doubts []Doubt) {
 	for _, d := range doubts {

@@ -307,7 +307,8 @@ func (t *task) finish() Result {
 	switch err := errors.Join(t.sourceErr, r.Err); {
 	case err != nil:
 		r.State = Failed
-		r.Err = t.file.HideIn(fmt.Errorf("%s: %w", place(t.file.Name, t.source.line), option.Key.Respell(err)))
+		err = fmt.Errorf("%s: %w", place(t.file.Name, t.source.line), option.Key.Respell(err))
+		r.Err = t.file.HideIn(rewordedError{jobs.NameSyncFile(err.Error(), r.Topic, t.file.Name), err})
 	case t.needs.any() && t.DryRun:
 		r.State = Planned
 	case t.needs.any():

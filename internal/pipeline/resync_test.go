@@ -80,7 +80,7 @@ func TestACorrectedFileStopsItsTopicUntilAResync(t *testing.T) {
 				w.sync("t:synced")
 				w.reads(from + c.after)
 				for _, env := range []Env{{}, {DryRun: true}, {}} {
-					w.fails(env, source.ErrRebound, c.names+"; run `compact sync FILE --resync t`")
+					w.fails(env, source.ErrRebound, c.names+"; run `compact sync f.yaml --resync t`")
 				}
 				before := w.objects("")
 				plan := *w.syncWith(Env{Resync: "t", DryRun: true}, "t:planned")[0].Resync

@@ -13,16 +13,17 @@ func (f *File) HideIn(err error) error {
 	if err == nil {
 		return nil
 	}
-	return hiddenError{f.Hide(err.Error()), err}
+	return rewordedError{f.Hide(err.Error()), err}
 }
 
-type hiddenError struct {
+// rewordedError is an error with another text.
+type rewordedError struct {
 	text string
 	err  error
 }
 
-func (e hiddenError) Error() string { return e.text }
-func (e hiddenError) Unwrap() error { return e.err }
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.err }
 
 // Logger returns a logger whose records pass Hide before they reach to, which can be nil.
 func (f *File) Logger(to *slog.Logger) *slog.Logger {

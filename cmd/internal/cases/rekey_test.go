@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
 // eventFolder is a sync of a folder with change events.
@@ -75,7 +77,7 @@ func TestAResyncRekeysTheRowsAndKeepsThemErased(t *testing.T) {
 	f.expect(0, "", "compact", "sync", f.file)
 	f.expect(0, "", "compact", "erase", "t", "--key", `{"id":4}`)
 	f.send(`u false {"no":1} {"no":1,"v":"new"}`)
-	f.expect(6, "`compact sync FILE --resync t`", "compact", "sync", f.file)
+	f.expect(6, "`compact sync "+shell.Quote(f.file)+" --resync t`", "compact", "sync", f.file)
 	f.expect(0, "", "compact", "sync", f.file, "--resync", "t")
 	f.has("b", "c", "new")
 
