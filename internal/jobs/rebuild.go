@@ -2,9 +2,12 @@ package jobs
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -20,6 +23,9 @@ type Rebuilt struct {
 func (j *Runner) Rebuild(ctx context.Context, t *manifest.Topic, policy compactor.Policy) (Rebuilt, error) {
 	o := RunOptions{Policy: policy}
 	result, err := j.rebuild(ctx, t, o)
+	if errors.Is(err, compactor.ErrCannotRebuild) {
+		err = fmt.Errorf("%w; `compact sync FILE --resync %s` repairs the topic from its source", err, shell.Quote(t.Name()))
+	}
 	if err != nil {
 		return Rebuilt{}, err
 	}

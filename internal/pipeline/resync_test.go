@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -155,6 +156,22 @@ func TestAResyncDeletesNothingBecauseTheBeginningIsGone(t *testing.T) {
 			w.equal("a doubt about kept rows", w.latest("t").HasDoubt(manifest.DoubtResync), missing == resync.Keep)
 			lacksRows := missing == resync.Delete && strings.Contains(from, "kafka")
 			w.equal("a doubt about the beginning", w.latest("t").HasDoubt(manifest.DoubtBeginning), lacksRows)
+		}
+	}
+}
+
+func TestTheStopAtRemovedRecordsNamesTheResync(t *testing.T) {
+	for _, keys := range []string{"", ", merge-partitions: false"} {
+		w := newWorld(t, "")
+		w.reads("from: kafka://${BROKER}/t, value: debezium" + keys)
+		b := w.startBroker("BROKER")
+		b.create(1, "t")
+		b.send("t", 1, 1)
+		w.sync("t:synced")
+		b.send("t", 2, 2)
+		b.expire("t", 2)
+		for _, env := range []Env{{DryRun: true}, {}} {
+			w.fails(env, kafka.ErrRemoved, "`compact sync f.yaml --resync t` goes on without them")
 		}
 	}
 }

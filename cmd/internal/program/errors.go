@@ -96,7 +96,7 @@ var outcomes = []struct {
 	{compactor.ErrNoTask, Usage, ""},
 	{compactor.ErrNotDone, Retryable, "no data is lost. Run these tasks with `compact task PLAN INDEX`, then run the same command again"},
 	{compactor.ErrVoid, Conflict, "no data is lost: another run compacted the topic, or its settings have changed. Make another plan with `compact plan TOPIC --save`"},
-	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. `compact sync FILE --resync TOPIC` repairs the topic from its source; or ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
+	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. Without a sync file, ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
 	{compactor.ErrQuarantined, Corrupt, "messages before the segment are compacted, and other data is not affected. Restore the object from a backup; the next run continues by itself"},
 
 	{failure.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check the address; then run the same command again"},
@@ -111,8 +111,8 @@ var outcomes = []struct {
 	{kafka.ErrRegistry, Retryable, "no data is lost, and earlier commits are kept. Check {registry} and LEDGERFOLD_REGISTRY_SECRET; then run the same command again"},
 	{kafka.ErrNotEmpty, Conflict, "nothing was written. Use an empty topic"},
 	{kafka.ErrExpired, Usage, "messages that were committed before stay. Keep them: `kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name TOPIC --add-config retention.ms=-1`; then run the same command again"},
-	{kafka.ErrLost, Corrupt, "nothing was added. `compact sync FILE --resync TOPIC` makes the topic equal to what Kafka has now. To add all of that behind what the topic has instead, use a new {source}"},
-	{kafka.ErrRemoved, Corrupt, "nothing was added after them. If they are lost, {allow-incomplete} goes on without them, as does `compact sync FILE --resync TOPIC`. Ingest more often, or let Kafka keep records for longer (retention.ms)"},
+	{kafka.ErrLost, Corrupt, "nothing was added. To add all that Kafka has now behind what the topic has, use a new {source}"},
+	{kafka.ErrRemoved, Corrupt, "nothing was added after them. If they are lost, {allow-incomplete} goes on without them, too. Ingest more often, or let Kafka keep records for longer (retention.ms)"},
 	{kafka.ErrTakenOver, Conflict, "no data is lost, and the other run continues"},
 
 	{erase.ErrTagged, Usage, "nothing was erased. Delete the tags with `compact tag TOPIC NAME --delete`; then run the same command again"},

@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -117,7 +118,10 @@ func dryRun(ctx context.Context, client *kafka.Client, partition segments.Null[i
 	for _, d := range doubts {
 		found.Raise(d.Kind, "%s", d.Reason)
 	}
-	return err
+	if to == nil {
+		return err
+	}
+	return adviseResync(err, to)
 }
 
 // gapsOf is source.GapFinder.Gaps for one partition, or for all if that is null.
@@ -130,4 +134,18 @@ func gapsOf(ctx context.Context, client *kafka.Client, partition segments.Null[i
 		return err == nil && len(doubts) == 0, err
 	}
 	return source.Gaps{IsCompacted: client.MayCompact(ctx), HasReadRemoved: hasReadRemoved}
+}
+
+// adviseResync adds the way out to an error about records that Kafka no longer has.
+func adviseResync(err error, to *source.Import) error {
+	var effect string
+	switch {
+	case errors.Is(err, kafka.ErrLost):
+		effect = "makes the topic equal to what Kafka has now"
+	case errors.Is(err, kafka.ErrRemoved):
+		effect = "goes on without them"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w; `compact sync FILE --resync %s` %s", err, shell.Quote(to.Topic.Name()), effect)
 }

@@ -47,7 +47,7 @@ func (s merged) importThrough(ctx context.Context, to *source.Import, ends map[i
 	to.Result.Lag = to.LeftAfter(ctx, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
 		return recordsBeyond(ctx, m, to.Source, ends)
 	})
-	return err
+	return adviseResync(err, to)
 }
 
 func (s merged) Gaps(ctx context.Context, job *source.Job, m *manifest.Manifest) (source.Gaps, error) {

@@ -81,7 +81,7 @@ func (s partition) importThrough(ctx context.Context, to *source.Import, end kaf
 		known, knownErr := ingest.KnownLog(ctx, to.Topic, to.Source)
 		to.Result.Lag = lag.Backlog{IsKnown: knownErr == nil, Records: max(0, end.Log-known.Lines)}
 	}
-	return err
+	return adviseResync(err, to)
 }
 
 func (s partition) Gaps(ctx context.Context, job *source.Job, m *manifest.Manifest) (source.Gaps, error) {

@@ -1,23 +1,17 @@
 package changes_test
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold"
-	"github.com/ledgerfold/ledgerfold/compactor"
-	"github.com/ledgerfold/ledgerfold/kafka"
 )
 
 // repair does what a cycle has advised, as a user would who reads nothing but that text. It never acknowledges a doubt.
 func (w *world) repair(r ledgerfold.Synced) {
 	var advice string
-	switch {
-	case errors.Is(r.Err, kafka.ErrRemoved):
-		advice = "--resync" // the command adds that to this error as its hint
-	case r.Err != nil:
+	if r.Err != nil {
 		advice = r.Err.Error()
-	default:
+	} else {
 		advice = r.Doubts[0].Remedy
 	}
 	names := func(text string) bool { return strings.Contains(advice, text) }
@@ -48,8 +42,8 @@ func (w *world) repair(r ledgerfold.Synced) {
 func (w *world) rebuild() {
 	_, err := w.topic().Rebuild(w.Context(), ledgerfold.RebuildOptions{})
 	w.tell("rebuild: %v", err)
-	if errors.Is(err, compactor.ErrCannotRebuild) {
-		w.resync("") // the command adds that to this error as its hint
+	if err != nil && strings.Contains(err.Error(), "--resync") {
+		w.resync(err.Error())
 		return
 	}
 	w.must(err)
