@@ -93,6 +93,8 @@ type Result struct {
 
 	Doubts []manifest.Doubt // that the topic has after an import that was read to its end
 
+	Rekeyed int64 // rows that have got a new primary key
+
 	// KeyChange says why RekeyOrReplace has deleted the rows, or is empty.
 	KeyChange string
 }

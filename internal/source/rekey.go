@@ -112,6 +112,7 @@ func (c *keyChange) convert(ctx context.Context, m *manifest.Manifest, isResumed
 		return uncertainError{errors.New("the keys of the file with which the topic began are not those of the events")}
 	}
 	conversion := primarykey.NewConversion(c.from, c.event.Key, c.event.Value, c.schema)
+	var converted int64
 	moves := ingest.Moves{Wanted: c.event.Key}
 	moves.Move = func(row *segments.Message) (err error) {
 		switch {
@@ -120,6 +121,7 @@ func (c *keyChange) convert(ctx context.Context, m *manifest.Manifest, isResumed
 			if row.Key, row.Value, err = conversion.Apply(row.Key, row.Value); err != nil {
 				return uncertainError{err}
 			}
+			converted++
 		case !isResumed && !c.parser.Fits(c.from, row.Key):
 			// An earlier release has read events with the new key, and their deletes have missed.
 			return uncertainError{errors.New("some rows have the new key already")}
@@ -135,6 +137,9 @@ func (c *keyChange) convert(ctx context.Context, m *manifest.Manifest, isResumed
 		return nil
 	}
 	err = c.move(ctx, m, moves)
+	if err == nil {
+		c.into.Result.Rekeyed += converted
+	}
 	if errors.Is(err, ingest.ErrSameKey) {
 		return uncertainError{err}
 	}

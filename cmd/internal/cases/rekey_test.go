@@ -78,7 +78,7 @@ func TestAResyncRekeysTheRowsAndKeepsThemErased(t *testing.T) {
 	f.expect(0, "", "compact", "erase", "t", "--key", `{"id":4}`)
 	f.send(`u false {"no":1} {"no":1,"v":"new"}`)
 	f.expect(6, "`compact sync "+shell.Quote(f.file)+" --resync t`", "compact", "sync", f.file)
-	f.expect(0, "", "compact", "sync", f.file, "--resync", "t")
+	f.expect(0, `"rekeyed":3`, "compact", "sync", f.file, "--resync", "t")
 	f.has("b", "c", "new")
 
 	// The source has this row only under its old key.

@@ -235,12 +235,24 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 	}
 	_ = table.Close()
 	for _, r := range report.Results {
-		if c := r.Resync; c != nil && !asJSON {
-			fmt.Fprintf(s.Out, "resync: %d rows added, %d changed, %d deleted, %d unchanged, %d kept without a record\n", c.Added, c.Changed, c.Deleted, c.Unchanged, c.Kept)
+		if r.Resync != nil && !asJSON {
+			fmt.Fprintln(s.Out, "resync:", resyncCounts(r.Resync))
 		}
 	}
 	_ = s.Out.Flush()
 	return answers, failures
+}
+
+// resyncCounts says what a resync has done. One that has only re-keyed the rows has compared none.
+func resyncCounts(r *resync.Result) string {
+	var parts []string
+	if r.Rekeyed > 0 {
+		parts = append(parts, fmt.Sprintf("%d rows re-keyed", r.Rekeyed))
+	}
+	if r.Rekeyed == 0 || r.Added+r.Changed+r.Deleted+r.Unchanged+r.Kept > 0 {
+		parts = append(parts, fmt.Sprintf("%d rows added, %d changed, %d deleted, %d unchanged, %d kept without a record", r.Added, r.Changed, r.Deleted, r.Unchanged, r.Kept))
+	}
+	return strings.Join(parts, "; then ")
 }
 
 // measure publishes the metrics of a cycle. Failures that are of no topic, as its own, are those of the topic "*".

@@ -51,6 +51,10 @@ type Result struct {
 	Unchanged int64 `json:"unchanged"`
 	Kept      int64 `json:"kept,omitempty"` // although the source has no record of them
 
+	// Rekeyed counts the rows that have got a new primary key. If that was all that the topic needed, nothing was
+	// compared, and the counts above are 0.
+	Rekeyed int64 `json:"rekeyed,omitempty"`
+
 	Rejected int64 `json:"rejected,omitempty"` // records, not keys
 
 	Messages int64 `json:"-"` // that were appended, also by the import that has come first
@@ -107,6 +111,7 @@ func (r *run) catchUp(ctx context.Context) (isDone bool, _ error) {
 	env.OnKeyChange = source.Rekey
 	added, err = r.match.Import(ctx, env, r.topic)
 	r.result.Messages += added.Messages
+	r.result.Rekeyed = added.Rekeyed
 	if err != nil {
 		return false, context.Cause(ctx)
 	}
