@@ -66,7 +66,8 @@ func (k DoubtKind) Remedy() string {
 	case DoubtMissedRecords:
 		return "let the source send all rows again unless it still has them, then run " + resync
 	case DoubtOlderRow:
-		return "run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`; if the sync file sets order, change it there too"
+		return "run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`; if the sync file sets order, change it there too. " +
+			"That order needs fold=last: a topic that needs fold=partial must get the rows of its source in order, and then " + resync
 	case DoubtFold:
 		return "run `compact rebuild TOPIC`"
 	case DoubtLaterTime:

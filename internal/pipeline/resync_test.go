@@ -280,6 +280,19 @@ func TestALateFileIsADoubtOnceTheTopicOrdersByPosition(t *testing.T) {
 	w.doubts()
 }
 
+func TestAnOlderRowUnderAPartialFoldIsRepairedByAResync(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id, event-time: n, set: {fold: partial}")
+	w.put("t/1.csv", "I,b,1 U,a,2 U,a,1")
+	remedy := w.sync("t:synced")[0].Doubts[0].Remedy
+	w.doubts(manifest.DoubtOlderRow)
+	w.equal(remedy, strings.HasSuffix(remedy, "in order, and then `compact sync f.yaml --resync t`"), true)
+	w.put("t/1.csv", "I,b,1 U,a,1 U,a,2")
+	w.resync("")
+	w.has("t", "a=2 b=1")
+	w.doubts()
+}
+
 func TestErasedKeysStayErasedInAResync(t *testing.T) {
 	for _, key := range []string{"id", "[id, Op]"} {
 		w := newWorld(t, "")
