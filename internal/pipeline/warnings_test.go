@@ -174,3 +174,23 @@ func TestAResyncThatFailsLeavesTheHealthAsItWas(t *testing.T) {
 	w.equal("the health", w.syncWith(Env{Resync: "stock"}, "stock:failed")[0].Health, "failing")
 	w.equal("the health after a dry run", w.syncWith(Env{Resync: "stock", DryRun: true}, "stock:failed")[0].Health, "failing")
 }
+
+func TestRecordsWithoutTheKeysOfTheirRowsAreADoubtUnlessPartitionsAreMerged(t *testing.T) {
+	for _, c := range []struct {
+		partitions int32
+		keys, want string
+	}{
+		{2, ", merge-partitions: false", "unsure_input"},
+		{1, ", merge-partitions: false", ""},
+		{2, "", ""},
+	} {
+		w := newWorld(t, "sources: [{from: 'kafka://${BROKER}/t', key: id"+c.keys+"}]")
+		b := w.startBroker("BROKER")
+		b.create(c.partitions, "t")
+		for range 2 {
+			w.ok(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(`{"id":1}`)}).FirstErr())
+		}
+		w.wantDoubts(Env{}, c.want)
+		w.wantDoubts(Env{}, c.want)
+	}
+}

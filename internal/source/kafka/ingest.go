@@ -119,13 +119,9 @@ func (j *job) eachPartition(ctx context.Context, ends map[int32]kafka.End) error
 		if err != nil {
 			return err
 		}
-		err = partition{j.client, number}.importThrough(ctx, to, ends[number])
+		err = partition{j.client, number}.importThrough(ctx, to, ends[number], len(ends))
 		if errors.Is(err, kafka.ErrUnreachable) {
 			unreachable = err
-		}
-		if len(partitions) > 1 && to.Saved.Findings().HasOtherKeys() {
-			to.Warn("the records are not keyed as their rows are, so later changes of a row may be in the topic of another partition; " +
-				"add all partitions to one topic with --merge-partitions")
 		}
 		j.done[number] = ends[number]
 		return err

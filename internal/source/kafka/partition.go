@@ -63,13 +63,16 @@ func (s partition) Import(ctx context.Context, to *source.Import) error {
 	if err != nil {
 		return err
 	}
-	return s.importThrough(ctx, to, end)
+	return s.importThrough(ctx, to, end, partitions)
 }
 
-// importThrough imports the records below an end.
-func (s partition) importThrough(ctx context.Context, to *source.Import, end kafka.End) error {
+// importThrough imports the records below an end. Kafka has so many partitions.
+func (s partition) importThrough(ctx context.Context, to *source.Import, end kafka.End, partitions int) error {
 	settings, err := to.LogSettings(ctx, liveFormat(to.Format))
 	if err == nil {
+		if partitions > 1 {
+			doubtOtherKeys(to, &settings)
+		}
 		reading, done := to.Stoppable(ctx)
 		var result ingest.Result
 		result, err = s.client.Import(reading, to.Topic, s.number, end, settings)
@@ -90,6 +93,19 @@ func (s partition) Gaps(ctx context.Context, job *source.Job, m *manifest.Manife
 
 func (s partition) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {
 	return dryRun(ctx, s.client, segments.Some(s.number), job, to)
+}
+
+// doubtOtherKeys makes each commit of an import raise a doubt if the records are not keyed as their rows are. Kafka
+// chooses the partition by the key of the record, so the changes of one row can then be in several.
+func doubtOtherKeys(to *source.Import, settings *ingest.Settings) {
+	remember := settings.Remember
+	settings.Remember = func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
+		if to.Saved.Findings().HasOtherKeys() {
+			to.Doubts.Raise(manifest.DoubtInput, "the records are not keyed as their rows are, so later changes of a row may be in the topic of another partition; "+
+				"a new topic with the option merge-partitions has all of them")
+		}
+		return remember(ctx, after, spelling)
+	}
 }
 
 // doubtIfGrown raises a doubt if Kafka has more partitions than at the last import of a topic that has only one of them.
