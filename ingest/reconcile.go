@@ -34,6 +34,10 @@ type ReconcileSettings struct {
 	// again keeps it if the log has no message of it, since the log lacks the older messages of erased keys.
 	HasOtherKeys bool
 
+	// AddsTimedDeletes also adds the deletes of keys that have no value, if they have a later event time than the topic
+	// has for the key. They change no row and are not counted, but with order=event_time an older row that comes late loses against them.
+	AddsTimedDeletes bool
+
 	// HadRecord reports whether the source has a record of an erased key, which the log may lack. A key without any is absent
 	// like every other. If it is nil, all erased keys had one.
 	HadRecord func(key []byte) bool
@@ -81,6 +85,7 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	r := &reconciliation{
 		differenceReader: differenceReader{differences: d, types: s.types},
 		continuesLedger:  settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys, hadRecord: settings.HadRecord,
+		addsTimedDeletes: settings.AddsTimedDeletes,
 	}
 	if err := r.read(settings.Wanted); err != nil {
 		return Result{}, err
@@ -102,9 +107,10 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 // reconciliation is a call of Reconcile, and the appender.Reader of its differences.
 type reconciliation struct {
 	differenceReader
-	continuesLedger bool
-	hasOtherKeys    bool
-	hadRecord       func(key []byte) bool
+	continuesLedger  bool
+	hasOtherKeys     bool
+	addsTimedDeletes bool
+	hadRecord        func(key []byte) bool
 
 	counts   Differences
 	decision Decision
@@ -154,6 +160,7 @@ func (r *reconciliation) compare(ctx context.Context, topic, log *side) error {
 	}
 	key := spill.Key{partRows, log.number}
 	switch {
+	case r.addsTimedDeletes && !fold.HasValue(held) && !fold.HasValue(want) && fold.Rank(held).Before(fold.Rank(want)):
 	case !fold.HasValue(held) && (!fold.HasValue(want) || fold.IsOld(log.published, base.ValuesSince)):
 		return nil // it is deleted, or has expired
 	case want.Key == nil:

@@ -293,6 +293,20 @@ func TestAnOlderRowUnderAPartialFoldIsRepairedByAResync(t *testing.T) {
 	w.doubts()
 }
 
+func TestALateRowLosesAgainstADeleteFromBeforeTheKeyHasChanged(t *testing.T) {
+	w := newWorld(t, "")
+	const from = "from: s3://in/t/, delete-when: Op=D, event-time: n, set: {order: event_time}, "
+	w.reads(from + "key: [id, n]")
+	w.put("t/2.csv", "D,a,2 I,b,2")
+	w.sync("t:synced")
+	w.reads(from + "key: id")
+	w.resync("")
+	w.put("t/1.csv", "I,a,1")
+	w.sync("t:synced")
+	w.has("t", "b=2")
+	w.doubts()
+}
+
 func TestErasedKeysStayErasedInAResync(t *testing.T) {
 	for _, key := range []string{"id", "[id, Op]"} {
 		w := newWorld(t, "")

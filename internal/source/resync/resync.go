@@ -157,7 +157,8 @@ func (r *run) reconcile(ctx context.Context) error {
 	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
 		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), Types: &types,
 		HasOtherKeys: binding.HasOtherKeys(), HadRecord: r.scratch.sieve.hasMet,
-		Decide: p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
+		AddsTimedDeletes: len(binding.Changed) > 0 && !r.scratch.sieve.hasPositions, // otherwise the topic has had them
+		Decide:           p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})
 	r.result.Messages += added.Messages
 	return err
