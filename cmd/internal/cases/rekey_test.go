@@ -89,6 +89,17 @@ func TestAResyncRekeysTheRowsAndKeepsThemErased(t *testing.T) {
 	f.has("new")
 }
 
+func TestALostValueStaysADoubtWhenItsRowIsRekeyed(t *testing.T) {
+	f := newEventFolder(t)
+	f.send(`u false {"id":1} {"id":1,"v":"a","doc":"__debezium_unavailable_value"}`)
+	f.expect(0, "lost_value", "compact", "sync", f.file)
+	f.send(`c false {"id":"2"} {"id":"2","v":"b","doc":"y"}`)
+	f.expect(0, "lost_value", "compact", "sync", f.file, "--resync", "t")
+	f.send(`r first {"id":"1"} {"id":"1","v":"a","doc":"x"}`, `r last {"id":"2"} {"id":"2","v":"b","doc":"y"}`)
+	f.expect(0, "", "compact", "sync", f.file)
+	f.has("a", "b")
+}
+
 func TestAResyncReplacesTheRowsOnlyAfterACompleteSnapshot(t *testing.T) {
 	f := newEventFolder(t)
 	f.send(`r first {"at":1} {"at":1,"v":"a"}`, `r true {"at":2} {"at":2,"v":"b"}`, `r last {"at":3} {"at":3,"v":"c"}`)

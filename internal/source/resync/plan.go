@@ -253,12 +253,23 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 			}
 		}
 	}
-	// The topic gets the doubts of a first import. But it lacks no beginning if it had one, and no row is deleted for want of a record.
-	losesRows := d.Absent > p.result.Kept || p.scratch.keyChange != "" && d.Deleted > 0
 	for _, found := range p.wanted.Doubts {
-		if found.Kind != manifest.DoubtBeginning || !p.hadBeginning || losesRows {
+		if !p.isDisproved(found.Kind, d) {
 			raised = append(raised, found)
 		}
 	}
 	return settled, raised
+}
+
+// isDisproved reports whether a doubt of the scratch topic is only due to first records that the topic has read, and
+// whose rows the differences leave alone.
+func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
+	losesRows := d.Absent > p.result.Kept || p.scratch.keyChange != "" && d.Deleted > 0
+	switch kind {
+	case manifest.DoubtBeginning:
+		return p.hadBeginning && !losesRows
+	case manifest.DoubtLostValue:
+		return p.hadBeginning && d.Added+d.Changed == 0
+	}
+	return false
 }
