@@ -100,6 +100,17 @@ func TestALostValueStaysADoubtWhenItsRowIsRekeyed(t *testing.T) {
 	f.has("a", "b")
 }
 
+func TestAResyncKeepsARowThatWasErasedAndSentAgainAndRekeyed(t *testing.T) {
+	f := newEventFolder(t)
+	f.send(`r first {"id":1} {"id":1,"v":"a"}`, `r true {"id":2} {"id":2,"v":"b"}`, `r last {"id":3} {"id":3,"v":"c"}`)
+	f.expect(0, "", "compact", "sync", f.file)
+	f.expect(0, "", "compact", "erase", "t", "--key", `{"id":1}`)
+	f.send(`u false {"id":1} {"id":1,"v":"again"}`, `u false {"no":2} {"no":2,"v":"new"}`)
+	f.expect(0, "", "compact", "sync", f.file, "--resync", "t")
+	f.expect(6, "no record of 1 of 3 rows", "compact", "sync", f.file, "--resync", "t")
+	f.has("again", "c", "new")
+}
+
 func TestAResyncReplacesTheRowsOnlyAfterACompleteSnapshot(t *testing.T) {
 	f := newEventFolder(t)
 	f.send(`r first {"at":1} {"at":1,"v":"a"}`, `r true {"at":2} {"at":2,"v":"b"}`, `r last {"at":3} {"at":3,"v":"c"}`)

@@ -102,8 +102,17 @@ func (p *plan) incomplete() string {
 		return ""
 	case p.binding.Next.HasOthers || p.binding.HasMoved():
 		return "the topic also has rows from other inputs, or from a resync that kept them"
+	case p.mayLackMovedRows():
+		return "the records of erased keys are left out, and their rows may have been sent again before the primary key changed"
 	}
 	return ""
+}
+
+// mayLackMovedRows reports whether the sieve may have left out a row that the topic has under a later primary key. It
+// knows a row that was sent again only as long as the erased key holds it.
+func (p *plan) mayLackMovedRows() bool {
+	mayBeRekeyed := p.scratch.hasRekeyed || p.binding.Memory.HasEvents() && !p.binding.HasOtherKeys()
+	return p.scratch.sieve.hasOmitted && mayBeRekeyed
 }
 
 // risk says why the differences may overwrite rows that are right, or returns "".

@@ -173,7 +173,8 @@ type scratch struct {
 	sieve    *sieve
 	rejected int64
 
-	keyChange string // see source.Result.KeyChange
+	hasRekeyed bool
+	keyChange  string // see source.Result.KeyChange
 }
 
 // newScratch returns an empty scratch topic for the version that a reader has.
@@ -270,6 +271,7 @@ func (s *scratch) holdsFor(m *manifest.Manifest) bool {
 func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 	added, err := s.match.Import(ctx, s.env, s.topic)
 	s.rejected += added.Rejected
+	s.hasRekeyed = s.hasRekeyed || added.Rekeyed > 0
 	s.keyChange = cmp.Or(added.KeyChange, s.keyChange)
 	if err != nil && !errors.Is(err, ingest.ErrRejected) {
 		return nil, err
