@@ -307,6 +307,16 @@ func TestALateRowLosesAgainstADeleteFromBeforeTheKeyHasChanged(t *testing.T) {
 	w.doubts()
 }
 
+func TestAResyncOfAnEmptyFolderIsRefused(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id")
+	w.put("t/1.csv", "I,a,1")
+	w.sync("t:synced")
+	w.ok(w.in.Delete(t.Context(), "t/1.csv"))
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "there are no such files")
+	w.has("t", "a=1")
+}
+
 func TestErasedKeysStayErasedInAResync(t *testing.T) {
 	for _, key := range []string{"id", "[id, Op]"} {
 		w := newWorld(t, "")

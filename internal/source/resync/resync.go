@@ -144,6 +144,9 @@ func (r *run) reconcile(ctx context.Context) error {
 	wanted, err := r.scratch.fill(ctx)
 	if err != nil {
 		r.close() // a changed input would not fit what it has
+		if errors.Is(err, source.ErrEmpty) {
+			return fmt.Errorf("%w: %w", ErrRefused, err)
+		}
 		return err
 	}
 	p := &plan{run: r, base: base, wanted: wanted, binding: &binding, gaps: r.scratch.sieve.gaps}
