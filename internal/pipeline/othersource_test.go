@@ -1,9 +1,11 @@
 package pipeline
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 )
 
@@ -42,4 +44,33 @@ func TestAResyncAfterANewFullLoadDoubtsNoEventTime(t *testing.T) {
 	w.wantDoubts(Env{}, "")
 	w.wantDoubts(Env{Resync: "t"}, "")
 	w.has("t", "a=3")
+}
+
+func TestAnOptionThatLeavesWithTheSourceOfChangeEventsIsNotApplied(t *testing.T) {
+	w := newWorld(t, "")
+	const event = `{"key":{"id":1},"value":{"op":"c","after":{"id":1,"n":%d}}}` + "\n"
+	w.putText("one/1.json", fmt.Sprintf(event, 1))
+	w.reads("from: s3://in/one/, format: debezium, delete-when: n=2")
+	w.sync("t:synced")
+	w.putText("two/1.json", fmt.Sprintf(event, 2))
+	w.reads("from: s3://in/two/, format: debezium")
+	w.fails(Env{}, source.ErrRebound, "`delete-when`")
+	w.resync(resync.Delete)
+	w.has("t", "1=2")
+	w.doubts()
+}
+
+func TestAResyncForgetsAllOptionsOfTheEarlierSource(t *testing.T) {
+	w := newWorld(t, "")
+	b := w.startBroker("BROKER")
+	b.create(1, "one", "two")
+	b.send("one", 1, 1)
+	b.send("two", 1, 2)
+	w.reads("from: kafka://${BROKER}/one")
+	w.sync("t:synced")
+	w.reads("from: kafka://${BROKER}/two, value: debezium, drop: [n]")
+	w.fails(Env{}, source.ErrRebound, "`drop`, `value`")
+	w.resync(resync.Delete)
+	w.has("t", "0=<nil>")
+	w.doubts()
 }

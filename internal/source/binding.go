@@ -128,8 +128,8 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	if r.HasMoved() {
 		r.Next.Former = r.Stored.Place
 	}
-	if r.isOtherSource() {
-		r.Changed = slices.DeleteFunc(r.Changed, r.belongsToSource)
+	if r.isOtherSource() && !slices.ContainsFunc(r.Changed, r.concernsTopic) {
+		r.Changed = nil // otherwise the resync that is due must forget the earlier values of all of them
 	}
 	if m.Options.Snapshot { // the ordinary import applies the export again, as it is written now
 		r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return reading.IsSyntax(name) && r.Next.Options[name] != nil })
@@ -137,20 +137,22 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	return r, nil
 }
 
-// belongsToSource reports whether a changed option may just be what another source needs. That is not so for the columns of the
-// key, nor for an option that was removed, and that the topic would go on applying from its memory.
-func (r *Rebinding) belongsToSource(name string) bool {
-	hasKeys := r.Stored.Options["key"] != nil && r.Next.Options["key"] != nil
-	isRemoved := r.Next.Options[name] == nil
+// concernsTopic reports whether a changed option is more than what another source may need. That is so for the columns of the
+// key, and for an option that was removed, and that the topic would go on applying from its memory.
+func (r *Rebinding) concernsTopic(name string) bool {
+	was, now := r.Stored.Options, r.Next.Options
+	stays := func(name string) bool { return was[name] != nil && was.Text(name) == now.Text(name) }
+	hasKeys := was["key"] != nil && now["key"] != nil
+	isRemoved := now[name] == nil
 	switch name {
 	case "key":
-		return !hasKeys
+		return hasKeys
 	case "drop":
-		return false
+		return true
 	case "value", "event_time", "delete_when", "null_text":
-		return !hasKeys || !isRemoved
+		return isRemoved && (hasKeys || stays("format") || stays("value"))
 	}
-	return true
+	return false
 }
 
 var dates = lazy.Regexp(`20\d\d[-/_.]?[01]\d[-/_.:T\d]*`)
