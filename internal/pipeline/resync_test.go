@@ -364,6 +364,29 @@ func TestAResyncDoubtsTheDeleteOfAnErasedKeyThatIsARowNow(t *testing.T) {
 	w.doubts(manifest.DoubtResync)
 }
 
+func TestARepeatedResyncKeepsTheDoubtAboutARowThatItCannotRead(t *testing.T) {
+	w := newWorld(t, "")
+	send := func(file, row string) {
+		w.putText("t/"+file, `{"key":{"id":1},"value":{"op":"u","after":{"id":1,`+row+"}}}\n")
+	}
+	w.reads("from: s3://in/t/, format: debezium")
+	send("1.json", `"n":1,"doc":"a"`)
+	w.sync("t:synced")
+	w.erase(`{"id":1}`)
+	send("2.json", `"n":2,"doc":"b"`)
+	send("3.json", `"n":3,"doc":"__debezium_unavailable_value"`)
+	w.sync("t:synced")
+	w.reads("from: s3://in/t/, format: debezium, drop: [n]")
+	for range 2 {
+		w.resync("")
+		w.doubts(manifest.DoubtResync)
+	}
+	send("4.json", `"n":3,"doc":"b"`)
+	w.resync("")
+	w.has("t", "1=<nil>")
+	w.doubts()
+}
+
 func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true")

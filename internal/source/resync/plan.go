@@ -244,8 +244,8 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		add("a resync has kept %d rows of which the source has no record", p.result.Kept)
 	case p.risk(d) != "" && !(p.gaps.HasHoles && p.Missing == Delete):
 		add("a resync has taken the rows of the source although %s", p.risk(d))
-	case len(p.binding.Changed) > 0 && sieve.lostRows() > 0:
-		add("%d rows that the source had sent again after their erasure could not be read with the new options", sieve.lostRows())
+	case sieve.lostRows() > 0 && (len(p.binding.Changed) > 0 || p.base.HasDoubt(manifest.DoubtResync)): // a second resync reads them no better
+		add("%d rows that the source had sent again after their erasure could not be read with the new options; let it send all rows again", sieve.lostRows())
 	case sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot()):
 		add("a resync has left out rows of erased keys, which the source may have sent after the erasure")
 	}

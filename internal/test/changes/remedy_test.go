@@ -6,13 +6,13 @@ import (
 	"github.com/ledgerfold/ledgerfold"
 )
 
-// repair does what a cycle has advised, as a user would who reads nothing but that text. It never acknowledges a doubt.
+// repair does what a cycle has advised, as a user would who reads nothing but its text. It never acknowledges a doubt.
 func (w *world) repair(r ledgerfold.Synced) {
 	var advice string
 	if r.Err != nil {
 		advice = r.Err.Error()
 	} else {
-		advice = r.Doubts[0].Remedy
+		advice = r.Doubts[0].Reason + "; " + r.Doubts[0].Remedy
 	}
 	names := func(text string) bool { return strings.Contains(advice, text) }
 	resends := names("send all rows again") || names("new snapshot")
