@@ -110,7 +110,13 @@ func (f *changeFiles) load() {
 func (f *changeFiles) reload() {
 	f.w.remove(f.folder)
 	f.db.write()
+	old := f.files[0]
+	hasChanges := slices.ContainsFunc(f.files[1:], func(file *csvFile) bool { return file.isRead })
 	f.load()
+	if !hasChanges && strings.HasPrefix(f.files[0].text, old.text) {
+		// Nothing tells this load from the old file with a row appended, whose other rows were not sent again.
+		copy(f.files[0].records, old.records)
+	}
 }
 
 // write changes some rows, and returns their file, which has not been delivered.

@@ -72,5 +72,9 @@ func (w *world) resync(advice string) {
 	if failsWith("--missing delete") {
 		o.Missing = "delete"
 		w.cycle(o)
+	} else if failsWith("--missing keep") {
+		// A partition that retention has emptied does not tell that the snapshot is later than its records.
+		o.Missing = "keep"
+		w.cycle(o)
 	}
 }
