@@ -387,6 +387,24 @@ func TestARepeatedResyncKeepsTheDoubtAboutARowThatItCannotRead(t *testing.T) {
 	w.doubts()
 }
 
+func TestAResyncMovesALiveRowToAKeyThatWasOnceErased(t *testing.T) {
+	w := newWorld(t, "")
+	event := func(id string, n int) string {
+		return fmt.Sprintf(`{"key":{"id":%s},"value":{"op":"c","after":{"id":%[1]s,"n":%d}}}`+"\n", id, n)
+	}
+	w.reads("from: s3://in/t/, format: debezium")
+	w.putText("t/1.json", event(`"1"`, 1))
+	w.sync("t:synced")
+	w.erase(`{"id":"1"}`)
+	w.putText("t/2.json", event(`1`, 2))
+	w.sync("t:synced")
+	w.putText("t/3.json", event(`"2"`, 3))
+	w.reads("from: s3://in/t/, format: debezium, delete-when: n=0")
+	w.resync("")
+	w.has("t", "1=2 2=3")
+	w.doubts()
+}
+
 func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true")

@@ -101,6 +101,9 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	if !isErased {
 		return false, nil
 	}
+	if isLive, err := s.movesLiveRow(ctx, source); isLive || err != nil {
+		return false, err
+	}
 	held, err := s.heldBy(ctx, m.Key)
 	omits := m.Value == nil || !fold.IsSameRow(&held, m)
 	if !omits {
@@ -112,6 +115,17 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 		s.verdicts[at] = verdict{erasure, omits, m.Value == nil}
 	}
 	return omits, err
+}
+
+// movesLiveRow reports whether a record is the re-keying of a row that the topic still has under its old key. An erasure of the
+// new key was not meant for that row. The source of such a record is a NUL and the old key.
+func (s *sieve) movesLiveRow(ctx context.Context, source string) (bool, error) {
+	oldKey, isMove := strings.CutPrefix(source, "\x00")
+	if !isMove {
+		return false, nil
+	}
+	_, isLive, err := s.reader.Get(ctx, []byte(oldKey))
+	return isLive, err
 }
 
 // hasMet reports whether the source has a record of an erased key that the topic has read.
