@@ -46,6 +46,7 @@ const (
 	DoubtRestored      DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
 	DoubtDeleteColumn  DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
 	DoubtFileOrder     DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
+	DoubtErasedRows    DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
 )
 
 // DoubtKinds lists the kinds that this release knows.
@@ -53,7 +54,7 @@ func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
-		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder,
+		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder, DoubtErasedRows,
 	}
 }
 
@@ -80,6 +81,8 @@ func (k DoubtKind) Remedy() string {
 		return "correct or remove delete-when, then run " + resync + "; if the name is right, the first input with the column ends the doubt"
 	case DoubtFileOrder:
 		return "set file-order to time if the file that was written last is the newest, or to name if the last path is; then run " + resync
+	case DoubtErasedRows:
+		return "let the source send all rows again if it still has rows of erased keys, then run `compact acknowledge TOPIC erased_rows`"
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput:

@@ -80,7 +80,7 @@ func TestAnErasedRowDoesNotReturnFromARewrittenFile(t *testing.T) {
 	w.put("t/1.csv", "I,c,1 I,a,1 I,b,1")
 	w.resync("")
 	w.has("t", "a=1 c=1")
-	w.doubts(manifest.DoubtResync)
+	w.doubts(manifest.DoubtErasedRows)
 }
 
 func TestAResyncWaitsForAnOpenTransactionOfTheSource(t *testing.T) {

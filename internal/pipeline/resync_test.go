@@ -359,9 +359,11 @@ func TestAResyncDoubtsTheDeleteOfAnErasedKeyThatIsARowNow(t *testing.T) {
 	w.put("t/2.csv", "D,a,2")
 	w.sync("t:synced")
 	w.reads("from: s3://in/t/, key: id")
-	w.resync("")
-	w.has("t", "b=1")
-	w.doubts(manifest.DoubtResync)
+	for range 2 {
+		w.resync("")
+		w.has("t", "b=1")
+		w.doubts(manifest.DoubtErasedRows)
+	}
 }
 
 func TestARepeatedResyncKeepsTheDoubtAboutARowThatItCannotRead(t *testing.T) {

@@ -237,7 +237,8 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	add := func(reason string, args ...any) {
 		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtResync, Reason: fmt.Sprintf(reason, args...)})
 	}
-	switch sieve := p.scratch.sieve; {
+	sieve := p.scratch.sieve
+	switch {
 	case p.mayUnerase():
 		add("a resync may have brought erased rows back with other keys; erase them again")
 	case p.result.Kept > 0:
@@ -246,8 +247,10 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		add("a resync has taken the rows of the source although %s", p.risk(d))
 	case sieve.lostRows() > 0 && (len(p.binding.Changed) > 0 || p.base.HasDoubt(manifest.DoubtResync)): // a second resync reads them no better
 		add("%d rows that the source had sent again after their erasure could not be read with the new options; let it send all rows again", sieve.lostRows())
-	case sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot()):
-		add("a resync has left out rows of erased keys, which the source may have sent after the erasure")
+	}
+	if sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot()) {
+		const reason = "a resync has left out rows of erased keys, which the source may have sent after the erasure"
+		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtErasedRows, Reason: reason})
 	}
 	if d.Ahead > 0 {
 		reason := fmt.Sprintf("%d rows keep a later event time than the source has for them, and ignore changes before that time", d.Ahead)
@@ -256,8 +259,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	settled = []manifest.DoubtKind{manifest.DoubtResync}
 	if p.result.Kept == 0 && !p.hasHoles() {
 		for _, known := range p.base.Doubts {
-			// Kafka's compaction can remove the events that show a reused column, and keep those with its old values.
-			if known.Kind != manifest.DoubtReusedColumn || !p.match.IsLog || p.isRecreated || p.binding.HasMoved() {
+			if p.repairs(known.Kind) {
 				settled = append(settled, known.Kind)
 			}
 		}
@@ -268,6 +270,17 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		}
 	}
 	return settled, raised
+}
+
+// repairs reports whether reading the whole source again removes the cause of a doubt.
+func (p *plan) repairs(kind manifest.DoubtKind) bool {
+	switch kind {
+	case manifest.DoubtErasedRows: // the cursors have passed these records, so each later resync leaves them out, too
+		return false
+	case manifest.DoubtReusedColumn: // Kafka's compaction can remove the events that show it, and keep those with its old values
+		return !p.match.IsLog || p.isRecreated || p.binding.HasMoved()
+	}
+	return true
 }
 
 // isDisproved reports whether a doubt of the scratch topic is only due to first records that the topic has read, and

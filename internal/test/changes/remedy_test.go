@@ -6,7 +6,8 @@ import (
 	"github.com/ledgerfold/ledgerfold"
 )
 
-// repair does what a cycle has advised, as a user would who reads nothing but its text. It never acknowledges a doubt.
+// repair does what a cycle has advised, as a user would who reads nothing but its text. It acknowledges only erased_rows,
+// which nothing else settles.
 func (w *world) repair(r ledgerfold.Synced) {
 	var advice string
 	if r.Err != nil {
@@ -19,6 +20,10 @@ func (w *world) repair(r ledgerfold.Synced) {
 	switch {
 	case names("`newest: true`"):
 		w.entry["newest"] = "true"
+	case names("compact acknowledge t erased_rows"):
+		w.feed.resend()
+		w.cycle(ledgerfold.SyncOptions{})
+		w.acceptLeftOutRows()
 	case names("compact rebuild"):
 		if names("order=event_time") {
 			w.order = "event_time"

@@ -142,9 +142,6 @@ func (w *world) syncFile() string {
 func (w *world) sync(ctx context.Context, store objstore.Store, o ledgerfold.SyncOptions) (ledgerfold.Synced, error) {
 	o.Text = []byte(w.syncFile())
 	results, err := ledgerfold.New(store, manifest.Env{}).Sync(ctx, w.path("sync.yaml"), o)
-	if o.Resync != "" {
-		w.acceptLeftOutRows()
-	}
 	if len(results) != 1 {
 		return ledgerfold.Synced{}, errors.Join(fmt.Errorf("%d results", len(results)), err)
 	}
@@ -262,17 +259,12 @@ func (w *world) erase() {
 	w.must(err)
 }
 
-// acceptLeftOutRows follows a resync. If the deletes of an erased id count as rows now, the topic cannot tell whether they came after
-// the erasure. It leaves them out and says so, and from then on they are erased, too.
+// acceptLeftOutRows acknowledges the doubt erased_rows. If the deletes of an erased id count as rows now, the topic cannot tell
+// whether they came after the erasure. It has left them out and said so, and from now on they are erased, too.
 func (w *world) acceptLeftOutRows() {
-	if len(w.erased) == 0 {
-		return
-	}
-	health, err := w.topic().Health(w.Context())
+	_, err := w.topic().Acknowledge(w.Context(), manifest.DoubtErasedRows)
 	w.must(err)
-	if !strings.Contains(fmt.Sprint(health.Doubts), "left out rows of erased keys") {
-		return
-	}
+	w.tell("acknowledge erased_rows")
 	rows := slices.Collect(maps.Values(w.latest()))
 	for _, id := range w.erased {
 		records := slices.DeleteFunc(slices.Clone(w.feed.records()), func(r *record) bool { return r.row["id"] != id })
