@@ -13,7 +13,10 @@ func (w *world) repair(r ledgerfold.Synced) {
 	if r.Err != nil {
 		advice = r.Err.Error()
 	} else {
-		advice = r.Doubts[0].Reason + "; " + r.Doubts[0].Remedy
+		advice = r.Doubts[0].Remedy
+		if _, asked, ok := strings.Cut(r.Doubts[0].Reason, "; let it "); ok {
+			advice += "; " + asked
+		}
 	}
 	names := func(text string) bool { return strings.Contains(advice, text) }
 	resends := names("send all rows again") || names("new snapshot")
