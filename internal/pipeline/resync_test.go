@@ -407,6 +407,22 @@ func TestAResyncMovesALiveRowToAKeyThatWasOnceErased(t *testing.T) {
 	w.doubts()
 }
 
+func TestALateRowOfAnErasedKeyLosesAgainstItsDeleteInAResync(t *testing.T) {
+	w := newWorld(t, "")
+	const from = "from: s3://in/t/, key: id, delete-when: Op=D, event-time: n, set: {order: event_time}"
+	w.reads(from)
+	w.put("t/1.csv", "I,a,1 I,b,1")
+	w.sync("t:synced")
+	w.erase("a")
+	w.put("t/3.csv", "D,a,3")
+	w.sync("t:synced")
+	w.put("t/2.csv", "U,a,2")
+	w.reads(from + ", null-text: none")
+	w.resync("")
+	w.has("t", "b=1")
+	w.doubts()
+}
+
 func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true")

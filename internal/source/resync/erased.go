@@ -95,7 +95,7 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 			s.moved[digest] = v.erasure
 		}
 		// A delete that is a row now may have come after the erasure. The topic keeps nothing that tells.
-		s.isUnsure = s.isUnsure || v.deletes && m.Value != nil
+		s.isUnsure = s.isUnsure || v.omits && v.deletes && m.Value != nil
 		return v.omits, nil
 	}
 	if !isErased {
@@ -105,7 +105,7 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 		return false, err
 	}
 	held, err := s.heldBy(ctx, m.Key)
-	omits := m.Value == nil || !fold.IsSameRow(&held, m)
+	omits := !isHeld(&held, m)
 	if !omits {
 		s.passed[string(m.Key)] = true
 	}
@@ -115,6 +115,14 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 		s.verdicts[at] = verdict{erasure, omits, m.Value == nil}
 	}
 	return omits, err
+}
+
+// isHeld reports whether a message is the one that an erased key holds. Only its event time tells one delete from another.
+func isHeld(held, m *segments.Message) bool {
+	if m.Value == nil {
+		return !fold.HasValue(held) && m.EventTime.Valid && fold.Rank(held) == fold.Rank(m)
+	}
+	return fold.IsSameRow(held, m)
 }
 
 // movesLiveRow reports whether a record is the re-keying of a row that the topic still has under its old key. An erasure of the
@@ -194,7 +202,7 @@ func (s *sieve) heldBy(ctx context.Context, key []byte) (segments.Message, error
 		return held, nil
 	}
 	held := fold.NoValue()
-	found, err := s.reader.GetMany(ctx, [][]byte{key})
+	found, err := s.reader.Winners(ctx, [][]byte{key})
 	if err != nil {
 		return held, err
 	}
