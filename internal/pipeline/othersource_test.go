@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestAResyncDeletesAnErasedKeyThatOnlyTheFormerSourceHasSentAgain(t *testing.T) {
@@ -73,4 +74,21 @@ func TestAResyncForgetsAllOptionsOfTheEarlierSource(t *testing.T) {
 	w.resync(resync.Delete)
 	w.has("t", "0=<nil>")
 	w.doubts()
+}
+
+func TestARowOfAnErasedKeyThatLostAgainstTheEarlierSourceIsADoubt(t *testing.T) {
+	w := newWorld(t, "")
+	const keys = ", key: id, delete-when: Op=D, event-time: n, set: {order: event_time}"
+	w.reads("from: s3://in/one/" + keys)
+	w.put("one/1.csv", "I,a,5")
+	w.sync("t:synced")
+	w.erase("a")
+	w.put("one/2.csv", "D,a,6")
+	w.sync("t:synced")
+	w.reads("from: s3://in/two/" + keys)
+	w.put("two/1.csv", "I,a,1 I,b,1")
+	w.sync("t:synced")
+	w.resync(resync.Delete)
+	w.has("t", "b=1")
+	w.doubts(manifest.DoubtErasedRows)
 }

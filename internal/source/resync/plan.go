@@ -189,6 +189,12 @@ func (p *plan) becomesSnapshot() bool {
 	return p.match.Options.Snapshot && slices.Contains(p.binding.Changed, "snapshot")
 }
 
+// mayIgnoreRows reports whether rows of the source may have lost against the later event times of an earlier source. An erased
+// key then does not hold the row that was sent again.
+func (p *plan) mayIgnoreRows() bool {
+	return p.base.Settings.EventTimeOrder && p.base.HasDoubt(manifest.DoubtOtherSource)
+}
+
 // mayUnerase reports whether the sieve cannot tell which records had the erased keys.
 func (p *plan) mayUnerase() bool { return p.base.ErasedIn > 0 && p.binding.Stored.HasOtherKeys }
 
@@ -248,7 +254,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 	case sieve.lostRows() > 0 && (len(p.binding.Changed) > 0 || p.base.HasDoubt(manifest.DoubtResync)): // a second resync reads them no better
 		add("%d rows that the source had sent again after their erasure could not be read with the new options; let it send all rows again", sieve.lostRows())
 	}
-	if sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot()) {
+	if sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot() || p.mayIgnoreRows()) {
 		const reason = "a resync has left out rows of erased keys, which the source may have sent after the erasure"
 		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtErasedRows, Reason: reason})
 	}

@@ -259,22 +259,19 @@ func (w *world) erase() {
 	w.must(err)
 }
 
-// acceptLeftOutRows acknowledges the doubt erased_rows. If the deletes of an erased id count as rows now, the topic cannot tell
-// whether they came after the erasure. It has left them out and said so, and from now on they are erased, too.
+// acceptLeftOutRows acknowledges the doubt erased_rows. The topic could not tell whether the records of an erased id came after
+// the erasure. It has left them out and said so. Unless the source has just sent the row again, they are erased, too.
 func (w *world) acceptLeftOutRows() {
 	_, err := w.topic().Acknowledge(w.Context(), manifest.DoubtErasedRows)
 	w.must(err)
 	w.tell("acknowledge erased_rows")
 	rows := slices.Collect(maps.Values(w.latest()))
 	for _, id := range w.erased {
-		records := slices.DeleteFunc(slices.Clone(w.feed.records()), func(r *record) bool { return r.row["id"] != id })
-		if len(records) == 0 || slices.ContainsFunc(rows, func(r row) bool { return r["id"] == id }) {
+		if slices.ContainsFunc(rows, func(r row) bool { return r["id"] == id }) {
 			continue
 		}
-		if last := records[len(records)-1]; last.deletes || last.row["state"] == "gone" {
-			for _, r := range records {
-				r.isErased = true
-			}
+		for _, r := range w.feed.records() {
+			r.isErased = r.isErased || r.row["id"] == id
 		}
 	}
 }
