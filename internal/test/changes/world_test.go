@@ -297,8 +297,9 @@ func (w *world) check(isLazy bool) {
 	const maxRemedies = 4
 	for round := 0; ; round++ {
 		r := w.quietCycle()
-		if r.State == "behind" && w.excuse != "" && len(r.Doubts) == 0 {
-			return // it waits for the rest of an export, and only then can find what is wrong with the folder
+		lacksNewest := w.entry["snapshot"] != "" && w.entry["newest"] == ""
+		if r.State == "behind" && lacksNewest && w.excuse != "" && len(r.Doubts) == 0 {
+			return // the whole folder is one export to it, so it waits for the rest, and only then can find the repeated keys
 		}
 		if r.Err == nil && len(r.Doubts) == 0 {
 			w.wantRows(w.feed.want())
