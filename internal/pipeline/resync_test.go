@@ -423,6 +423,17 @@ func TestALateRowOfAnErasedKeyLosesAgainstItsDeleteInAResync(t *testing.T) {
 	w.doubts()
 }
 
+func TestTheFilesOfASnapshotAreNotTakenForMovesOfKeysWithTheirNumbers(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id, snapshot: true")
+	w.put("t/part-0.csv", "I,0,1 I,1,1 I,2,1")
+	w.put("t/part-1.csv", "I,5,1")
+	w.sync("t:synced")
+	w.erase("5")
+	w.resync("")
+	w.has("t", "0=1 1=1 2=1")
+}
+
 func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true")

@@ -158,6 +158,9 @@ func (c *keyChange) keepLostValues(m *manifest.Manifest) {
 	}
 }
 
+// MovePrefix and the old key of a row are the source with which a re-keying calls Env.Omit. No input has such a name.
+const MovePrefix = "\x00move:"
+
 // move completes moves for a version, and adds them to the topic and to the result.
 func (c *keyChange) move(ctx context.Context, m *manifest.Manifest, moves ingest.Moves) error {
 	reader, err := readerlib.Open(ctx, c.into.Topic, readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted})
@@ -170,7 +173,7 @@ func (c *keyChange) move(ctx context.Context, m *manifest.Manifest, moves ingest
 	}
 	if omit := c.settings.Omit; omit != nil { // a resync must not move a row to a key that was erased
 		moves.Omit = func(ctx context.Context, oldKey []byte, row *segments.Message) (bool, error) {
-			return omit(ctx, "\x00"+string(oldKey), &format.Record{Messages: []segments.Message{*row}}, 0)
+			return omit(ctx, MovePrefix+string(oldKey), &format.Record{Messages: []segments.Message{*row}}, 0)
 		}
 	}
 	added, err := ingest.MoveKeys(ctx, c.into.Topic, moves, c.settings)

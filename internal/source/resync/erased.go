@@ -126,9 +126,9 @@ func isHeld(held, m *segments.Message) bool {
 }
 
 // movesLiveRow reports whether a record is the re-keying of a row that the topic still has under its old key. An erasure of the
-// new key was not meant for that row. The source of such a record is a NUL and the old key.
-func (s *sieve) movesLiveRow(ctx context.Context, source string) (bool, error) {
-	oldKey, isMove := strings.CutPrefix(source, "\x00")
+// new key was not meant for that row.
+func (s *sieve) movesLiveRow(ctx context.Context, name string) (bool, error) {
+	oldKey, isMove := strings.CutPrefix(name, source.MovePrefix)
 	if !isMove {
 		return false, nil
 	}
