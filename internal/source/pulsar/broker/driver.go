@@ -7,6 +7,7 @@
 //	partition.go  the entries of one partition
 //	first.go      its first import, which begins in the compacted view
 //	loss.go       whether Pulsar has removed entries that were not read
+//	hidden.go     the markers and aborted messages at its end
 //	merger.go     the records of all partitions in one order, and their cursor
 //	lane.go       the decoded records of one partition
 //	batch.go      batches whose change events delete other keys

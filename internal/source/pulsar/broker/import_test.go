@@ -36,6 +36,16 @@ func TestMessagesKeepTheirIDsAndAreAcknowledgedWithTheirMarkers(t *testing.T) {
 	w.equal("the features", w.latest().Features(), "[merged_partitions pulsar_cursor]")
 }
 
+func TestHiddenEntriesAreAcknowledgedWithoutANewMessage(t *testing.T) {
+	w := newWorld(t, 0)
+	w.Send("in", brokertest.Single(brokertest.Text("a", "1")))
+	w.add()
+	w.Send("in", brokertest.Hidden(), brokertest.Hidden())
+	w.add()
+	w.isAcknowledged("13:2")
+	w.hasDoubts()
+}
+
 func TestNothingIsAcknowledgedBeforeItsCommit(t *testing.T) {
 	w := newWorld(t, 0)
 	w.send("a=1")

@@ -228,7 +228,8 @@ func (p *partition) nextOriginal(ctx context.Context) (e entry, err error) {
 			return e, err
 		}
 	}
-	p.passHidden(ctx)
+	p.closeReader()
+	_ = p.passHidden(ctx) // the next import tries again
 	return e, io.EOF
 }
 
@@ -277,26 +278,6 @@ func (p *partition) receive(ctx context.Context, c *wire.Consumer, end *segments
 	}
 	return entry{}, fmt.Errorf("%w: %s has entries through %s, and has sent none for %s; a dispatch rate or an entry filter may hold them back",
 		failure.ErrUnreachable, p.name, *end, p.client.Patience())
-}
-
-// passHidden moves the cursor past the markers and aborted messages that follow the last entry. Left in the backlog, they
-// would count against a quota by age. The broker has acknowledged them for the reader, so that one's position tells where they
-// end, unless a trim has moved it. Nothing depends on this, so errors are ignored.
-func (p *partition) passHidden(ctx context.Context) {
-	if p.reader == nil || p.received.IsNone() {
-		return
-	}
-	defer p.closeReader()
-	if p.reader.Acknowledge(ctx, p.received) != nil {
-		return
-	}
-	_, passed, err := p.reader.Last(ctx)
-	if err != nil || !passed.After(p.received) {
-		return
-	}
-	if _, err := p.look(ctx); err == nil && !p.acknowledged.After(p.received) {
-		p.cursor.Next = later(p.cursor.Next, passed.NextEntry())
-	}
 }
 
 // acknowledge lets Pulsar trim what a stored cursor no longer needs.

@@ -147,11 +147,14 @@ func (c *consumer) readable() []stored {
 	return c.entries
 }
 
-// dispatch sends entries while there are permits, which count messages.
+// dispatch sends entries while there are permits, which count messages. It acknowledges hidden entries for a reader.
 func (s *Session) dispatch(id int64, c *consumer) {
 	for _, e := range after(c.readable(), c.sent) {
-		if e.messages > 0 && c.permits <= 0 {
+		if c.permits <= 0 {
 			return
+		}
+		if e.messages == 0 && !c.acknowledged.Before(c.sent) {
+			c.acknowledged = e.at
 		}
 		c.sent = e.at
 		c.permits -= int64(e.messages)
@@ -161,19 +164,9 @@ func (s *Session) dispatch(id int64, c *consumer) {
 	}
 }
 
-// acknowledge moves a cursor forward. That of a reader also passes the hidden entries that follow.
+// acknowledge moves a durable cursor forward.
 func (c *consumer) acknowledge(through segments.Position) {
-	if c.isDurable {
-		if through.After(c.cursors[c.subscription]) {
-			c.cursors[c.subscription] = through
-		}
-		return
-	}
-	c.acknowledged = through
-	for _, e := range after(c.entries, through) {
-		if e.messages > 0 || e.at.After(c.sent) {
-			return
-		}
-		c.acknowledged = e.at
+	if c.isDurable && through.After(c.cursors[c.subscription]) {
+		c.cursors[c.subscription] = through
 	}
 }
