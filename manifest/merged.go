@@ -90,6 +90,8 @@ func (e Append) setMerged(ctx context.Context, m *Manifest) error {
 		return conflict("source %q is at turn %d, not %d", known.Name, known.Turn, e.Merged.Turn-1)
 	}
 	m.Merged = append(slices.DeleteFunc(slices.Clone(m.Merged), func(s Merged) bool { return s.Name == known.Name }), *e.Merged)
-	m.LastLog = known.Name
+	if e.Merged.Pulsar == nil { // Pulsar has a default name of its own
+		m.LastLog = known.Name
+	}
 	return nil
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
+// PulsarIDProperty is the last property of a message from Pulsar whose position is not its message id, and has that id.
+const PulsarIDProperty = "pulsar.id"
+
 // Pulsar is the cursor of a live topic of Pulsar.
 type Pulsar struct {
 	Subscription string            `json:"subscription"` // that keeps Pulsar from deleting what the topic lacks
@@ -36,7 +39,7 @@ func (i Instant) Compare(other Instant) int {
 
 // PulsarPartition is how far one partition has been read. Its positions are message ids of Pulsar, or None.
 type PulsarPartition struct {
-	First segments.Position `json:"first"` // entry that was ever read
+	First segments.Position `json:"first"` // entry that was ever read; 0:0 if earlier ones were missed
 
 	// Last is the last entry that was read. If only a part of its batch was added, it has the index of the last such message.
 	Last     segments.Position `json:"last"`
@@ -48,6 +51,9 @@ type PulsarPartition struct {
 	// Next is the first entry after Last that can have a message. Between them are only markers, aborted messages, ends
 	// of ledgers, and what a doubt has reported as lost.
 	Next segments.Position `json:"next"`
+
+	// EventTime is that of the last change event of a merged partition. A tombstone after it has none of its own.
+	EventTime Instant `json:"event_time,omitzero"`
 
 	// IsCompacted says that the first import is not done with the compacted view, which has the messages before Next.
 	IsCompacted bool `json:"compacted,omitzero"`
@@ -79,6 +85,16 @@ func (p *Pulsar) Clone() *Pulsar {
 // ReadsPulsar reports whether the topic has the cursor of a live topic of Pulsar.
 func (m *Manifest) ReadsPulsar() bool {
 	return slices.ContainsFunc(m.Merged, func(s Merged) bool { return s.Pulsar != nil })
+}
+
+// Subscriptions describes those that the topic has in Pulsar, for people.
+func (m *Manifest) Subscriptions() (list []string) {
+	for _, s := range m.Merged {
+		if s.Pulsar != nil {
+			list = append(list, s.Pulsar.Subscription+" at "+s.Topic)
+		}
+	}
+	return list
 }
 
 var pulsarCursor = feature{name: "pulsar_cursor", need: byWriters, isUsed: (*Manifest).ReadsPulsar}

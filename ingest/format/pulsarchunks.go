@@ -2,6 +2,7 @@ package format
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -77,7 +78,9 @@ func (c *chunks) join(m *fields, payload []byte, at segments.Position) (*chunked
 		if c.old[0] == one {
 			return nil, fmt.Errorf("messages in chunks take more than the %d bytes allowed", c.max)
 		}
-		c.dropOldest() // its producer has died, or it was whole long ago
+		c.forget(c.old[0]) // its producer has died, or it was whole long ago
+		c.bytes -= c.old[0].bytes()
+		c.old = c.old[1:]
 	}
 	if one.next < one.count {
 		return nil, nil
@@ -99,21 +102,26 @@ func (c *chunks) free(one *chunked) {
 	one.payload = nil
 }
 
-// firstUnfinished returns the first entry of the messages that still lack their last chunk, or None. It gives up on
+// firstUnfinished returns the first entry of the messages that still lack their last chunk, or None. It leaves out
 // messages that were published before a time.
 func (c *chunks) firstUnfinished(since segments.Millis) segments.Position {
-	for len(c.old) > 0 {
-		one := c.old[0]
-		if c.known[one.id] == one && one.next < one.count && one.published >= since {
+	// A producer that reconnects can send the last chunks of a whole message again, so the latest ones stay known.
+	const keptWhole = 256
+	if surplus := len(c.old) - keptWhole; surplus > keptWhole {
+		c.old = slices.DeleteFunc(c.old, func(one *chunked) bool {
+			surplus--
+			isDropped := surplus >= 0 && (one.next == one.count || c.known[one.id] != one)
+			if isDropped {
+				c.forget(one)
+				c.bytes -= one.bytes()
+			}
+			return isDropped
+		})
+	}
+	for _, one := range c.old {
+		if one.next < one.count && one.published >= since && c.known[one.id] == one {
 			return one.at
 		}
-		c.dropOldest()
 	}
 	return segments.None
-}
-
-func (c *chunks) dropOldest() {
-	c.forget(c.old[0])
-	c.bytes -= c.old[0].bytes()
-	c.old = c.old[1:]
 }

@@ -76,7 +76,7 @@ func (f *PulsarEntries) Set(partition int, at segments.Position, entry []byte, a
 	f.current, f.entry, f.at, f.after = next, entry, at, after
 }
 
-// FirstUnfinished returns the first entry of a partition that has a chunk of an incomplete message, or None. It gives up on
+// FirstUnfinished returns the first entry of a partition that has a chunk of an incomplete message, or None. It leaves out
 // messages that were published before a time.
 func (f *PulsarEntries) FirstUnfinished(partition int, since segments.Millis) segments.Position {
 	if f.partitions[partition] == nil {

@@ -22,6 +22,11 @@ type PulsarSchema struct {
 	Properties map[string]string
 }
 
+// ChangesBytes reports whether keys or values are stored otherwise than they were sent.
+func (s PulsarSchema) ChangesBytes() bool {
+	return s.Type == "AVRO" || s.Type == "KEY_VALUE" || pulsarSizes[s.Type] > 0
+}
+
 // pulsarDecoder decodes the messages of one PulsarSchema. Records of Avro become JSON, and numbers become text. All else
 // stays as it is.
 type pulsarDecoder struct {

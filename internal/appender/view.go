@@ -46,6 +46,9 @@ func (a *Appender) HasRoomAt(at segments.Position) bool {
 	return a.tail.continues(at) || at.EntryPosition().After(a.tail.last)
 }
 
+// CommitSoFar commits the records before the next one. A Reader may call it in Next.
+func (a *Appender) CommitSoFar(ctx context.Context) error { return a.commit(ctx) }
+
 // Ledger returns the ledger in which the run assigns positions, or null before its first row.
 func (a *Appender) Ledger() segments.Null[int64] { return a.tail.ledger }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -46,9 +47,7 @@ func IsSameRow(a, b *segments.Message) bool {
 	switch {
 	case !HasValue(a) || !HasValue(b):
 		return HasValue(a) == HasValue(b)
-	case len(b.Properties) > 0 && !slices.EqualFunc(a.Properties, b.Properties, func(a, b segments.Property) bool {
-		return a.Key == b.Key && bytes.Equal(a.Value, b.Value)
-	}):
+	case len(b.Properties) > 0 && !hasProperties(a, b.Properties):
 		return false // rows have no properties, and say nothing of them
 	case bytes.Equal(a.Value, b.Value):
 		return true
@@ -60,6 +59,16 @@ func IsSameRow(a, b *segments.Message) bool {
 		return partial.HaveSameMembers(a.Value, b.Value) // they may be almost JSON
 	}
 	return bytes.Equal(x, y)
+}
+
+// hasProperties reports whether a stored message has the properties of another one. It may also have its id in Pulsar, if that
+// could not be its position.
+func hasProperties(m *segments.Message, wanted []segments.Property) bool {
+	own := m.Properties
+	if len(own) == len(wanted)+1 && own[len(wanted)].Key == manifest.PulsarIDProperty {
+		own = own[:len(wanted)]
+	}
+	return slices.EqualFunc(own, wanted, func(a, b segments.Property) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
 }
 
 // byteSum is the same for the same bytes in any order. It saves parsing most values that differ.

@@ -49,6 +49,10 @@ On a terminal, it asks before it deletes something. ` + patternHelp,
 				} else if err != nil {
 					return nil, err
 				}
+				if m, err := t.Recent(ctx); err == nil && m.ReadsPulsar() {
+					s.Log.Warn("Pulsar keeps all new messages until you run `compact unsubscribe` with --pulsar-subscription",
+						"topic", t.Name(), "subscriptions", m.Subscriptions())
+				}
 				if err := t.Delete(ctx, manifest.Change{}); err != nil {
 					return nil, err
 				}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -61,7 +62,11 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w.behaves = w.oneIn(3)
 	switch seed % 4 {
 	case 0:
-		w.feed = newEvents(w, newBroker(w))
+		if seed%8 == 0 {
+			w.feed = newEvents(w, newBroker(w))
+		} else {
+			w.feed = newEvents(w, &pulsarBroker{Broker: brokertest.Start(t, nil), w: w})
+		}
 	case 1:
 		w.feed = newEvents(w, &eventFiles{w: w})
 	case 2:
@@ -288,7 +293,7 @@ func (w *world) resyncWithoutCause() {
 	}
 	w.check(false)
 	if r.Messages > 0 {
-		w.fail("the resync of a topic that was right has added %d messages", r.Messages)
+		w.fail("the resync of a topic that was right has added %d messages: %+v", r.Messages, r.Resync)
 	}
 }
 

@@ -1,111 +1,113 @@
 package broker
 
 import (
-	"errors"
-	"iter"
+	"context"
 	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // A change event can stand for several messages: an update of the key also deletes the old key, and a TRUNCATE deletes all
-// keys. Inside a batch of Pulsar there are no free ids for these. So the whole batch becomes one record, whose messages are
-// numbered anew. It keeps the id of its entry, and all other entries are not affected.
+// keys. Inside a batch of Pulsar there are no free ids for these. So the messages of such a batch are numbered anew. It keeps
+// the id of its entry, and all other entries are not affected. Each message stays a record of its own, so that guards and
+// unsent columns see the events one by one.
 
 // outgrowsBatch reports whether a record is one message of a batch, and needs more than one place.
 func outgrowsBatch(q queued) bool {
 	return q.err == nil && q.ID.V.Batch >= 0 && (q.Truncates != nil || len(q.Messages) > 1)
 }
 
-// joinBatch returns the bad records of an entry, and then one record for all others. If it has a TRUNCATE, the deletes
-// are missing until expandTruncations.
-func joinBatch(records []queued) (queue []queued) {
-	var joined queued
-	for _, q := range records {
-		if q.err != nil {
-			q.isAhead = true
-			queue = append(queue, q)
-		} else {
-			joined.parts = append(joined.parts, q.Record)
-		}
-	}
-	joined.Record, _ = join(joined.parts, nil) // only the keys can fail
-	for _, part := range joined.parts {
-		if part.Truncates != nil {
-			joined.Truncates = part.Truncates // so the appender commits all that came before
-		}
-	}
-	return append(queue, joined)
-}
+// renumbering gives the messages of an entry their new batch indexes. The zero value leaves them as they are.
+type renumbering struct{ next, size int32 }
 
-// expandTruncations gives a joined record its deletes. stored yields the keys of the topic.
-func expandTruncations(rec *format.Record, parts []format.Record, stored iter.Seq2[[]byte, error]) error {
-	keys := make(map[string]bool)
-	for key, err := range stored {
-		if err != nil {
+// renumber makes room in the lane's entry for all deletes, before its first record is taken. If a TRUNCATE is a bad record,
+// the entry stays as it is, and its messages get other positions.
+func (m *merger) renumber(ctx context.Context, l *lane) error {
+	keys := make(map[string]bool) // that may have a value
+	if slices.ContainsFunc(l.queue, func(q queued) bool { return q.Truncates != nil }) {
+		if err := m.run.CommitSoFar(ctx); err != nil {
 			return err
 		}
-		keys[string(key)] = true
+		for key, err := range m.settings.Keys(ctx) {
+			if err != nil {
+				return err
+			}
+			keys[string(key)] = true
+		}
 	}
-	whole, err := join(parts, keys)
-	if err != nil {
-		return format.Entries.Bad(rec, err)
+	deletes, size := make([][]string, len(l.queue)), 0
+	for i, q := range l.queue {
+		switch {
+		case q.err != nil:
+		case q.Truncates != nil:
+			var isBad bool
+			if deletes[i], isBad = truncated(q.Truncates, keys); isBad {
+				l.losesIDs = true
+				return nil
+			}
+			size += len(deletes[i])
+		default:
+			size += len(q.Messages)
+			for _, message := range q.Messages {
+				if message.Key != nil {
+					keys[string(message.Key)] = true
+				}
+			}
+		}
 	}
-	rec.Messages, rec.Omissions, rec.Truncates = whole.Messages, whole.Omissions, nil
+	for i := range l.queue {
+		q := &l.queue[i]
+		switch {
+		case q.err != nil:
+		case q.Truncates != nil && len(deletes[i]) == 0:
+			q.Truncates, q.Messages = nil, nil
+		case q.Truncates != nil:
+			q.Truncates, q.deletes, q.isTruncation = nil, deletes[i], true
+		case len(q.Messages) > 1: // the delete of the old key, and the row
+			q.deletes, q.Messages, q.Batch = []string{string(q.Messages[0].Key)}, q.Messages[1:], false
+		}
+	}
+	l.numbers.size = int32(size)
 	return nil
 }
 
-// join makes one record of several. keys are those that have a value before them; if it is nil, a TRUNCATE adds nothing.
-func join(parts []format.Record, keys map[string]bool) (format.Record, error) {
-	whole := parts[0]
-	for _, part := range parts {
-		if len(part.Messages) > 0 && part.Truncates == nil {
-			whole = part // the guards look at the newest row
-		}
-	}
-	whole.ID.V, whole.Copy.V.ID = whole.ID.V.EntryPosition(), whole.ID.V.EntryPosition()
-	whole.Messages, whole.Omissions, whole.Unsent, whole.Truncates, whole.Skip, whole.Skipped = nil, nil, nil, nil, nil, 0
-	for _, part := range parts {
-		whole.Event, whole.Unsure = max(whole.Event, part.Event), max(whole.Unsure, part.Unsure)
-		whole.Skip, whole.Skipped = errors.Join(whole.Skip, part.Skip), whole.Skipped+part.Skipped
-		if part.Truncates != nil {
-			if err := addDeletes(&whole, &part, keys); err != nil {
-				return whole, err
-			}
-			continue
-		}
-		for _, omission := range part.Omissions {
-			omission.Batch = int32(len(whole.Messages) + len(part.Messages) - 1) // the row comes after the delete of its old key
-			whole.Omissions = append(whole.Omissions, omission)
-		}
-		whole.Messages = append(whole.Messages, part.Messages...)
-		for _, m := range part.Messages {
-			if keys != nil && m.Key != nil {
-				keys[string(m.Key)] = true
-			}
-		}
-	}
-	whole.Batch = true
-	for i := range whole.Messages {
-		whole.Messages[i].Position.Batch, whole.Messages[i].BatchSize = int32(i), int32(len(whole.Messages))
-	}
-	return whole, nil
-}
-
-// addDeletes adds a delete for each key that a TRUNCATE removes, and takes it from keys.
-func addDeletes(to, truncation *format.Record, keys map[string]bool) error {
+// truncated returns the keys that a TRUNCATE deletes in order, and takes them from the set.
+func truncated(deletes func(key []byte) (bool, error), keys map[string]bool) (list []string, isBad bool) {
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		isDeleted, err := truncation.Truncates([]byte(key))
+		isDeleted, err := deletes([]byte(key))
 		if err != nil {
-			return err
+			return nil, true
 		}
 		if isDeleted {
-			m := truncation.Messages[0]
-			m.Key = []byte(key)
-			to.Messages = append(to.Messages, m)
+			list = append(list, key)
 			delete(keys, key)
 		}
 	}
-	return nil
+	return list, false
+}
+
+// nextDelete makes rec the first of the deletes that a queued record still has.
+func (q *queued) nextDelete(rec *format.Record) {
+	deleted := q.Messages[0]
+	deleted.Key, deleted.Value = []byte(q.deletes[0]), nil
+	rec.Messages, rec.Omissions, rec.Unsent = []segments.Message{deleted}, nil, nil
+}
+
+// passDelete notes that a delete was taken, and reports whether the record has more to give.
+func (q *queued) passDelete() (hasMore bool) {
+	if len(q.deletes) == 0 {
+		return false
+	}
+	q.deletes = q.deletes[1:]
+	return len(q.deletes) > 0 || !q.isTruncation
+}
+
+// place gives a record the next index.
+func (r *renumbering) place(rec *format.Record) {
+	if r.size > 0 && len(rec.Messages) == 1 {
+		rec.ID.V.Batch, rec.Messages[0].BatchSize = r.next, r.size
+		r.next++
+	}
 }

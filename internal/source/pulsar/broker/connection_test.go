@@ -30,7 +30,7 @@ func TestAddresses(t *testing.T) {
 		"pulsar://a:1/cdc/x":                     "does not end with a topic",
 		"pulsar://a:1/*/cdc/x":                   "only the topic can have wildcards",
 		"pulsar://a:port/x":                      "its port is wrong",
-		"pulsar+tls://a/x":                       "scheme is unknown",
+		"pulsar+tls://a/x":                       "the scheme of a broker",
 		"pulsar://a/non-persistent://shop/cdc/x": "keeps no messages",
 		"pulsar://me:hunter2@a/x":                "it has a user",
 	} {

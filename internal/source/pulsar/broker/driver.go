@@ -3,14 +3,15 @@
 // An import holds a durable subscription, which only keeps Pulsar from trimming. It reads with another subscription from
 // the cursor in the topic up to the last message id, commits, and then acknowledges.
 //
-//	source.go     the source.Source: one topic of Pulsar, or one of its partitions
-//	partition.go  the entries of one partition
-//	first.go      its first import, which begins in the compacted view
-//	loss.go       whether Pulsar has removed entries that were not read
-//	hidden.go     the markers and aborted messages at its end
-//	merger.go     the records of all partitions in one order, and their cursor
-//	lane.go       the decoded records of one partition
-//	batch.go      batches whose change events delete other keys
+//	source.go       the source.Source: one topic of Pulsar, or one of its partitions
+//	partition.go    the entries of one partition
+//	first.go        its first import, which begins in the compacted view
+//	predecessor.go  the same if the topic has offloaded ledgers
+//	loss.go         whether Pulsar has removed entries that were not read
+//	hidden.go       the markers and aborted messages at its end
+//	merger.go       the records of all partitions in one order, and their cursor
+//	lane.go         the decoded records of one partition
+//	batch.go        batches whose change events delete other keys
 package broker
 
 import (
@@ -38,7 +39,7 @@ type Driver struct {
 	Timeout time.Duration // see wire.Client
 }
 
-var scheme = regexp.MustCompile(`^(?i:pulsar(\+\w+)?:/)`)
+var scheme = regexp.MustCompile(`^(?i:(pulsar(\+\w+)?|(non-)?persistent):/)`)
 
 func (Driver) Accepts(o *source.Options) bool { return scheme.MatchString(o.From) }
 
@@ -85,6 +86,7 @@ func (d Driver) Discover(ctx context.Context, o source.Options, shared *source.S
 	if err != nil {
 		return nil, err
 	}
+	o.Source = cmp.Or(o.Source, defaultSource) // or a resync would take the name of the log that was read last
 	topics, err := topicsOf(ctx, client, a)
 	if err != nil {
 		return nil, explain(err)

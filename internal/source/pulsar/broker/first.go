@@ -20,7 +20,18 @@ import (
 // The durable subscription is made first. So a key that a later compaction removes from the view has its delete among
 // the originals that Pulsar keeps for the import.
 
-// beginFirstImport sets the cursor of a partition of which nothing was read. It stays unset if there is nothing to read.
+// lostBeginning is the First of a cursor that has not read the first entries of its partition. It precedes them all.
+var lostBeginning = segments.At(0, 0)
+
+// isTrimmed reports whether Pulsar has trimmed entries that a cursor has read or missed. first is the first original, or None.
+func isTrimmed(c manifest.PulsarPartition, first segments.Position) bool {
+	if c.First.IsNone() {
+		return false
+	}
+	return first.IsNone() || first.After(c.First)
+}
+
+// beginFirstImport sets the cursor of a partition that has none.
 func (p *partition) beginFirstImport(ctx context.Context) error {
 	if _, err := p.look(ctx); err != nil {
 		return err
@@ -30,56 +41,37 @@ func (p *partition) beginFirstImport(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	first, err := p.firstOriginal(ctx)
+	_, written, err := p.ask(ctx, wire.Subscription{IsAtEnd: true})
+	if err != nil {
+		return err
+	}
+	_, beginning, err := p.ask(ctx, wire.Subscription{From: segments.None})
+	if err != nil {
+		return err
+	}
+	first, err := p.probe(ctx, wire.Subscription{From: segments.None})
 	if err != nil {
 		return err
 	}
 	end, err := p.look(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !first.At.IsNone():
-		p.cursor.Next, p.end, p.beginningIsLost = first.At, later(end, first.At), first.followsOthers
-	case !viewEnd.IsNone():
-		p.cursor.Next = later(viewEnd, p.acknowledged).NextEntry()
-	default:
-		return nil
 	}
-	p.cursor.IsCompacted = true
+	// Brokers do not tell whether they have trimmed a topic, but these things show it.
+	hasWrittenMore := written.Entry >= 0 && written.Ledger < beginning.Ledger
+	hasExpired := p.acknowledged.Entry >= 0 && !p.resynced.Next.IsNone() && p.resynced.First.IsNone() && beginning.Ledger > p.resynced.Next.Ledger
+	p.beginningIsLost = hasWrittenMore || hasExpired || isTrimmed(p.resynced, first.At)
+
+	p.end, p.cursor.IsCompacted = later(end, first.At), true
+	p.cursor.Next, p.firstTime = first.At, first.PublishTime
+	if first.At.IsNone() {
+		held := p.acknowledged
+		if p.isDryRun {
+			held = beginning
+		}
+		p.cursor.Next = later(viewEnd, held).NextEntry()
+	}
 	return nil
-}
-
-// original is the first entry that Pulsar has outside of the compacted view.
-type original struct {
-	At segments.Position // None if there is none
-
-	// followsOthers says that its producer has sent earlier messages. Brokers do not tell whether they have trimmed a topic,
-	// but producers count from 0.
-	followsOthers bool
-}
-
-func (p *partition) firstOriginal(ctx context.Context) (original, error) {
-	first := original{At: segments.None}
-	err := p.retry(ctx, func() error {
-		c, err := p.subscribe(ctx, wire.Subscription{From: segments.None})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		end, beginning, err := c.Last(ctx)
-		if err != nil || end.IsNone() {
-			return err
-		}
-		e, err := p.receive(ctx, c, &end)
-		if err == nil { // hidden entries before it could be those earlier messages
-			first = original{At: e.At, followsOthers: e.Sequence > 0 && e.At == beginning.NextEntry()}
-		}
-		return err
-	})
-	if err == io.EOF || p.isAbsent(err) {
-		err = nil
-	}
-	return first, err
 }
 
 // nextCompacted returns the next entry of the compacted view before the originals, or io.EOF.
@@ -111,7 +103,20 @@ func (p *partition) leaveCompactedView() {
 	// A later compaction may have removed the rest of a batch of which a part was read.
 	p.cursor.IsCompacted, p.cursor.Last, p.cursor.Unfinished = false, p.cursor.Last.EntryPosition(), segments.None
 	if p.beginningIsLost && p.cursor.Last.IsNone() {
-		reason := fmt.Sprintf("%s begins at entry %s, whose producer had sent earlier messages that Pulsar no longer has", p.name, p.cursor.Next)
-		p.doubt(manifest.Doubt{Kind: manifest.DoubtBeginning, Reason: reason})
+		p.doubtBeginning(p.firstTime, fmt.Sprintf("Pulsar has trimmed the entries of %s before %s", p.name, p.cursor.Next))
 	}
+}
+
+// checkSequence raises a doubt if the first entry of all begins a ledger, and is not the first of its producer. Producers count
+// from 0. Later in a ledger, aborted messages could be the earlier ones.
+func (p *partition) checkSequence(e entry) {
+	if p.cursor.First.IsNone() && e.At.Entry == 0 && e.Sequence > 0 {
+		p.doubtBeginning(e.PublishTime, fmt.Sprintf("%s begins at entry %s, whose producer had sent earlier messages that Pulsar no longer has", p.name, e.At))
+	}
+}
+
+// doubtBeginning raises the doubt that a snapshot settles. until is the time of the first entry that is left, or 0.
+func (p *partition) doubtBeginning(until segments.Millis, reason string) {
+	p.cursor.First = lostBeginning
+	p.doubt(manifest.Doubt{Kind: manifest.DoubtBeginning, Reason: reason, Resending: manifest.Resending{NotBefore: until}})
 }

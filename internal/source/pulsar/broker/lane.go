@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -19,11 +20,11 @@ import (
 // The last two properties of a message of merged partitions say where it was.
 const (
 	PartitionProperty = "pulsar.partition"
-	IDProperty        = "pulsar.id"
+	IDProperty        = manifest.PulsarIDProperty
 )
 
-// chunksWait is how long the first chunks of a message are kept for its last one, by the publish times of later entries.
-// Pulsar's own consumers wait for a minute.
+// chunksWait is how long the first chunks of a message stay unacknowledged for the sake of its last one. Pulsar's own consumers
+// wait for a minute. If the rest comes later all the same, and in a later import, that is a doubt.
 const chunksWait = segments.Millis(10 * time.Minute / time.Millisecond)
 
 // lane has the decoded records of one entry of a partition, which wait for their turn.
@@ -36,6 +37,11 @@ type lane struct {
 	queue     []queued
 	eventTime manifest.Instant // of the last change event
 
+	// Of the entry, in a topic that keeps ids; see batch.go.
+	needsRoom bool
+	losesIDs  bool
+	numbers   renumbering
+
 	// The memory of the queue is used again for the next entry.
 	slots    []queued
 	messages arena.Messages
@@ -44,11 +50,12 @@ type lane struct {
 // queued is a record that waits for its turn.
 type queued struct {
 	format.Record
-	err   error // why it is a bad record
-	time  manifest.Instant
-	parts []format.Record // of which it is joined, or nil; see batch.go
+	err  error // why it is a bad record
+	time manifest.Instant
 
-	isAhead bool // it is a reject that comes before the joined record, so it does not move the cursor
+	// In a renumbered batch, each of these keys gets a delete before the record. A TRUNCATE is nothing but them.
+	deletes      []string
+	isTruncation bool
 }
 
 func (l *lane) isBehind() bool { return !l.entry.At.After(l.goal) }
@@ -61,6 +68,7 @@ func (l *lane) compare(other *lane) int {
 func (m *merger) fill(ctx context.Context, l *lane) (err error) {
 	for len(l.queue) == 0 {
 		if l.entry, err = l.next(ctx); err == io.EOF {
+			m.noteUnfinished(l, math.MaxInt64)
 			return nil
 		} else if err != nil {
 			return err
@@ -116,9 +124,8 @@ func (m *merger) decode(l *lane) error {
 		l.slots = l.slots[:len(l.slots)+1]
 	}
 	l.queue = l.slots
-	if m.keepsIDs() && slices.ContainsFunc(l.queue, outgrowsBatch) {
-		l.queue = joinBatch(l.queue)
-	}
+	l.needsRoom = m.keepsIDs() && slices.ContainsFunc(l.queue, outgrowsBatch)
+	l.losesIDs, l.numbers = false, renumbering{}
 	return nil
 }
 
@@ -145,10 +152,12 @@ func (l *lane) timeOf(q *queued) manifest.Instant {
 func (m *merger) pass(l *lane) {
 	q := &l.queue[0]
 	l.queue = l.queue[1:]
-	switch {
-	case len(l.queue) == 0:
+	if !m.keepsIDs() && l.eventTime != (manifest.Instant{}) {
+		l.cursor.EventTime = q.time
+	}
+	if len(l.queue) == 0 {
 		m.passEntry(l)
-	case !q.isAhead:
+	} else {
 		l.moveTo(q.ID.V, l.entry.At)
 	}
 }
@@ -160,7 +169,13 @@ func (m *merger) passEntry(l *lane) {
 		return
 	}
 	l.moveTo(at, at.NextEntry())
-	l.cursor.Unfinished = m.entries.FirstUnfinished(l.number, l.entry.PublishTime-chunksWait)
+	m.noteUnfinished(l, l.entry.PublishTime)
+}
+
+// noteUnfinished sets the first chunk that must be read again, for a lane that has all entries published until a time.
+func (m *merger) noteUnfinished(l *lane, until segments.Millis) {
+	until = min(until, segments.MillisOf(m.run.Now()))
+	l.cursor.Unfinished = m.entries.FirstUnfinished(l.number, until-chunksWait)
 }
 
 func (l *lane) moveTo(last, next segments.Position) {

@@ -36,8 +36,7 @@ func (p *partition) checkEnd(ctx context.Context) error {
 // checkContinuity looks at each original that the reader gets. If it reports false, the reader was closed to start again.
 func (p *partition) checkContinuity(ctx context.Context, e entry) (isNext bool, _ error) {
 	c := &p.cursor
-	isOther := e.At == c.Last.EntryPosition() && c.Checksum != 0 && e.Checksum != c.Checksum ||
-		e.At == segments.At(p.offloaded.Ledger, p.offloaded.First) && !p.offloaded.FirstRow.HasTime(e.PublishTime)
+	isOther := e.At == c.Last.EntryPosition() && c.Checksum != 0 && e.Checksum != c.Checksum
 	switch {
 	case isOther:
 		return false, errReplaced(p.name, fmt.Sprintf("its entry %s is not the one that the topic has", e.At))
@@ -77,22 +76,27 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 		if err != nil {
 			return err
 		}
-		if !written.After(passed) {
+		// An unload replaces the empty ledger of a partition that has never had a message, whatever the retention is.
+		isStillEmpty := p.cursor.First.IsNone() && written.Entry < 0
+		if !written.After(passed) || isStillEmpty {
 			p.cursor.Next = next
 			return nil
 		}
 	}
 	reason := fmt.Sprintf("Pulsar has trimmed %s beyond entry %s, and does not tell whether unread messages have expired there or the topic "+
 		"was created again; a retention policy keeps the proof", p.name, passed)
-	if held.After(passed) && held.Entry >= 0 {
-		reason = fmt.Sprintf("Pulsar has expired entries of %s after %s, through %s, before they were read", p.name, passed, held)
+	switch {
+	case p.isDryRun:
+		reason = fmt.Sprintf("Pulsar has trimmed %s beyond entry %s; the import stops or is suspect unless its subscription shows that nothing has expired", p.name, passed)
+	case held.After(passed) && held.Entry >= 0:
+		reason = fmt.Sprintf("Pulsar has expired unread entries of %s after %s, through %s, and has trimmed the ledger that was read last", p.name, passed, held)
 		if !p.allowsLoss {
-			return option.Errorf("%w: %s. {allow-incomplete} goes on without them, as does `compact sync FILE --resync TOPIC`; "+
-				"import more often, or raise the message TTL, the backlog quota or the retention", failure.ErrLost, reason)
+			return option.Errorf("%w: %s. Let the source send all rows again, then run `compact sync FILE --resync TOPIC`; or go on without the entries by "+
+				"{allow-incomplete}. Import more often, or raise the message TTL, the backlog quota or the retention", failure.ErrLost, reason)
 		}
 	}
 	p.doubt(manifest.Doubt{Kind: manifest.DoubtMissedRecords, Reason: reason})
-	p.cursor.Next, p.cursor.Unfinished = next, segments.None
+	p.cursor.First, p.cursor.Next, p.cursor.Unfinished = lostBeginning, next, segments.None
 	return nil
 }
 

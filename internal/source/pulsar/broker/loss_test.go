@@ -177,3 +177,36 @@ func TestATopicThatEndsBeforeTheCursorIsAnotherOne(t *testing.T) {
 	w.send("c=1")
 	w.fails(failure.ErrLost, "it ends at 13:0, and was read through 13:1")
 }
+
+func TestExpiryAfterAnImportOfAnEmptyTopicIsADoubt(t *testing.T) {
+	for _, later := range []string{"", "b=1"} {
+		w := newWorld(t, 0)
+		w.add()
+		w.send("a=1")
+		w.Expire("in")
+		w.trim()
+		w.send(later)
+		w.add()
+		if !w.latest().HasDoubt(manifest.DoubtMissedRecords) {
+			t.Errorf("with the later messages %q, the doubts are %v", later, w.latest().Doubts)
+		}
+	}
+}
+
+func TestAnEmptyTopicStaysHealthyWhenItsLedgerIsReplaced(t *testing.T) {
+	w := newWorld(t, 0)
+	w.add()
+	w.trim()
+	w.add()
+	w.send("a=1")
+	w.add()
+	w.hasDoubts()
+}
+
+func TestATopicWhoseEntriesAreAllTrimmedLacksItsBeginning(t *testing.T) {
+	w := newWorld(t, 0)
+	w.send("a=1")
+	w.trim()
+	w.add()
+	w.hasDoubts(manifest.DoubtBeginning)
+}

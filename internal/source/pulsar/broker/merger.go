@@ -74,20 +74,26 @@ func (m *merger) keepsIDs() bool { return !m.state.IsPartitioned }
 
 func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 	m.run, m.through = a, a.Version().Last
-	m.entries.Schema = func(version []byte) (format.PulsarSchema, error) { return m.schema(ctx, version) }
+	m.entries.Schema = func(version []byte) (format.PulsarSchema, error) {
+		found, err := m.client.Schema(ctx, m.name, version)
+		return format.PulsarSchema(found), err
+	}
 	if m.decoder, err = m.settings.OpenDecoder(ctx, &m.entries, a.Version()); err != nil {
 		return err
 	}
 	if m.progress, err = m.load(ctx, m.to.Job, a.Version()); err != nil {
 		return err
 	}
-	m.compareWithLastImport()
+	m.noteSiblings()
 	for number, p := range m.partitions {
 		p.doubt = m.raise
 		if err := p.open(ctx); err != nil {
 			return err
 		}
-		m.lanes = append(m.lanes, &lane{partition: p, number: number, goal: later(p.end, p.cursor.Next)})
+		m.lanes = append(m.lanes, &lane{partition: p, number: number, goal: later(p.end, p.cursor.Next), eventTime: p.cursor.EventTime})
+	}
+	if err := m.takeOver(ctx); err != nil {
+		return err
 	}
 	// The ends are not of one instant. A key's message in its old partition must not be left for the next pass while the one
 	// in its new partition is taken. So the pass also takes what has come since, if it is earlier than a message that it must take.
@@ -104,38 +110,41 @@ func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 	return nil
 }
 
-// compareWithLastImport tells the user what has changed about the partitions and the subscription.
-func (m *merger) compareWithLastImport() {
-	last := m.stored.Pulsar
-	m.state.Siblings = m.siblings
-	if last == nil {
-		return
-	}
-	if last.Siblings > 0 && m.siblings > last.Siblings {
+// noteSiblings raises a doubt if the source is one partition, and there are more of them than at the last import.
+func (m *merger) noteSiblings() {
+	if was := m.state.Siblings; was > 0 && m.siblings > was {
 		m.raise(manifest.Doubt{Kind: manifest.DoubtInput, Reason: fmt.Sprintf("Pulsar has grown to %d partitions, so keys that have moved to another "+
 			"one keep their old values here; a new topic with the option merge-partitions follows them", m.siblings)})
 	}
-	if last.Subscription != m.state.Subscription {
-		m.to.Warn(fmt.Sprintf("the earlier subscription %s still keeps all new messages in Pulsar; remove it with `compact unsubscribe`", last.Subscription))
-	}
+	m.state.Siblings = m.siblings
 }
 
-func (m *merger) schema(ctx context.Context, version []byte) (format.PulsarSchema, error) {
-	found, err := m.client.Schema(ctx, m.name, version)
-	if isDecoded := found.Type == "AVRO" || found.Type == "KEY_VALUE"; isDecoded && m.lanes[0].offloaded != (segments.Ledger{}) {
-		m.raise(manifest.Doubt{Kind: manifest.DoubtInput, Reason: "the messages of the broker are decoded by their schema, and those of the offloaded ledgers were not"})
+// takeOver does what is due once the subscription holds the partitions. An earlier subscription would keep all messages for ever.
+func (m *merger) takeOver(ctx context.Context) error {
+	switch last := m.stored.Pulsar; {
+	case m.continuesCopy:
+		return m.doubtSchema(ctx)
+	case last != nil && last.Subscription != m.state.Subscription:
+		return m.unsubscribe(ctx, last.Subscription)
 	}
-	return format.PulsarSchema(found), err
+	return nil
 }
 
 // raise notes a doubt, which is committed with the cursor that has passed its cause.
 func (m *merger) raise(d manifest.Doubt) {
-	if d.Kind == manifest.DoubtBeginning && len(m.partitions) > 1 { // partitions are trimmed one by one, so only a new snapshot is whole
-		d.Resending.NotBefore = segments.MillisOf(m.to.Env.Now())
+	switch {
+	case d.Kind != manifest.DoubtBeginning:
+	case len(m.partitions) == 1: // the order of its entries shows whether a snapshot is whole
+		d.Resending.NotBefore = 0
+	case d.Resending.NotBefore == 0:
+		d.Resending.NotBefore = segments.MillisOf(m.run.Now())
 	}
-	if !slices.ContainsFunc(m.doubts, func(known manifest.Doubt) bool { return known.Kind == d.Kind }) {
+	i := slices.IndexFunc(m.doubts, func(known manifest.Doubt) bool { return known.Kind == d.Kind })
+	if i < 0 {
 		m.doubts = append(m.doubts, d)
+		return
 	}
+	m.doubts[i].Resending.NotBefore = max(m.doubts[i].Resending.NotBefore, d.Resending.NotBefore)
 }
 
 // enter gives a lane its place among those that wait, unless it is at its end.
@@ -149,7 +158,7 @@ func (m *merger) enter(ctx context.Context, l *lane) error {
 }
 
 func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
-	if m.taken != nil {
+	if m.taken != nil && !m.taken.passDelete() {
 		l := m.waiting[0]
 		m.checkTruncation(m.taken)
 		m.taken, m.waiting = nil, slices.Delete(m.waiting, 0, 1)
@@ -164,11 +173,24 @@ func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
 	if !slices.ContainsFunc(m.waiting, (*lane).isBehind) {
 		return io.EOF
 	}
+	l := m.waiting[0]
+	if l.needsRoom && m.run.HasRoomAt(l.entry.At) {
+		l.needsRoom = false
+		if err := m.renumber(ctx, l); err != nil {
+			return err
+		}
+	}
 	m.records++
-	m.taken = &m.waiting[0].queue[0]
+	m.taken = &l.queue[0]
 	*rec = m.taken.Record
 	rec.Line = m.records
-	rec.ID.Valid = m.keepsIDs() && m.run.HasRoomAt(rec.ID.V)
+	if len(m.taken.deletes) > 0 {
+		m.taken.nextDelete(rec)
+	}
+	if m.taken.err == nil {
+		l.numbers.place(rec)
+	}
+	rec.ID.Valid = m.keepsIDs() && !l.losesIDs && !l.needsRoom && m.run.HasRoomAt(rec.ID.V)
 	return m.taken.err
 }
 
@@ -190,16 +212,14 @@ func (m *merger) checkTruncation(q *queued) {
 	}
 }
 
-// Admit completes a record when all that came before it has its place.
-func (m *merger) Admit(ctx context.Context, rec *appender.Record) error {
-	if m.taken.parts != nil && rec.Truncates != nil {
-		if err := expandTruncations(rec, m.taken.parts, m.settings.Keys(ctx)); err != nil {
-			return err
-		}
-	}
+// Admit decides whether a record keeps its id, when all that came before it has its place.
+func (m *merger) Admit(_ context.Context, rec *appender.Record) error {
 	rec.ID.Valid = rec.ID.Valid && m.run.HasRoomAt(rec.ID.V) // a guard may have committed a part of its batch
 	if rec.ID.Valid {
 		return nil
+	}
+	if m.waiting[0].numbers.size > 0 && len(rec.Messages) > 0 {
+		return ingest.ErrSourceMoved // the guard may have changed the keys for which the later deletes of the batch were made
 	}
 	for i := range rec.Messages {
 		message := &rec.Messages[i]
@@ -207,7 +227,7 @@ func (m *merger) Admit(ctx context.Context, rec *appender.Record) error {
 			message.BatchSize = 1
 		}
 		if m.keepsIDs() {
-			message.Properties = append(slices.Clip(message.Properties), segments.Property{Key: IDProperty, Value: []byte(rec.ID.V.String())})
+			message.Properties = append(slices.Clip(message.Properties), segments.Property{Key: IDProperty, Value: []byte(rec.Copy.V.ID.String())})
 		}
 	}
 	return nil
@@ -273,6 +293,20 @@ func (m *merger) entriesLeft() (n int64) {
 		}
 	}
 	return n
+}
+
+// heldBack returns how many entries wait behind open transactions, in the partitions that were read to their ends.
+func (m *merger) heldBack(ctx context.Context) (n int64, _ error) {
+	for _, l := range m.lanes {
+		found, err := l.backlog(ctx)
+		if err != nil {
+			return 0, err
+		}
+		if !l.cursor.IsCompacted && !found.last.After(wholeThrough(l.cursor)) {
+			n += found.entries
+		}
+	}
+	return n, nil
 }
 
 // isOvertaken reports whether another import has committed since this one did.

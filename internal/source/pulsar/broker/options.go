@@ -118,7 +118,7 @@ func parseAddress(text string) (a address, _ error) {
 	a.hasTLS = strings.EqualFold(scheme, "pulsar+ssl")
 	switch {
 	case !a.hasTLS && !strings.EqualFold(scheme, "pulsar"):
-		return wrong("its scheme is unknown")
+		return wrong("it does not begin with the scheme of a broker")
 	case strings.Contains(hosts, "@"):
 		return wrong("it has a user, but logins have options of their own")
 	case strings.HasPrefix(path, "non-persistent:"):

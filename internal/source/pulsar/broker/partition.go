@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,8 +29,8 @@ type partition struct {
 	doubt        func(manifest.Doubt)
 
 	// cursor is moved by whoever takes the entries. It has passed each entry before the next one is asked for.
-	cursor    manifest.PulsarPartition
-	offloaded segments.Ledger // that the cursor continues, or zero
+	cursor   manifest.PulsarPartition
+	resynced manifest.PulsarPartition // the cursor of the real topic, if this one is that of a scratch topic
 
 	end          segments.Position // last entry of this import
 	received     segments.Position // by this import, or None
@@ -41,7 +42,8 @@ type partition struct {
 	viewEnd         segments.Position // of the compacted view, while the reader reads that
 	isContinuous    bool              // the reader has shown that nothing is missing behind the cursor
 	checkedLedger   int64             // the last one whose beginning was checked for a gap
-	beginningIsLost bool              // unless the compacted view has it
+	firstTime       segments.Millis   // of the first original in a first import, or 0
+	beginningIsLost bool              // is known, unless the compacted view has it
 
 	entries format.PulsarEntries // only to inspect them
 }
@@ -81,13 +83,12 @@ func needless(c manifest.PulsarPartition) segments.Position {
 	return before(c.Next)
 }
 
-// continueAfter starts the cursor behind an offloaded ledger. That ledger is read again, which shows that nothing is
-// missing after it, and has the first chunks of the next message.
-func (p *partition) continueAfter(l segments.Ledger) {
-	p.offloaded = l
-	p.cursor.First = segments.At(0, 0) // earlier ledgers may have been trimmed from the topic, too
-	p.cursor.Last, p.cursor.Next = segments.At(l.Ledger, l.Last), segments.At(l.Ledger, l.Last+1)
-	p.cursor.Unfinished = segments.At(l.Ledger, l.First)
+// seenThrough returns the last entry that this import need not receive any more.
+func (p *partition) seenThrough() segments.Position {
+	if p.cursor.Unfinished.IsNone() {
+		return wholeThrough(p.cursor)
+	}
+	return p.received
 }
 
 // retry calls work again with new consumers while it is interrupted.
@@ -209,7 +210,7 @@ func (p *partition) next(ctx context.Context) (e entry, _ error) {
 }
 
 func (p *partition) nextOriginal(ctx context.Context) (e entry, err error) {
-	for p.end.After(wholeThrough(p.cursor)) {
+	for p.end.After(p.seenThrough()) {
 		if p.reader == nil {
 			if p.reader, err = p.subscribe(ctx, wire.Subscription{From: p.start()}); err != nil {
 				return e, err
@@ -218,11 +219,12 @@ func (p *partition) nextOriginal(ctx context.Context) (e entry, err error) {
 		}
 		e, err = p.receive(ctx, p.reader, &p.end)
 		if err == io.EOF { // the end has been trimmed
-			return e, orEOF(p.judgeGap(ctx, segments.None))
+			return e, cmp.Or(p.judgeGap(ctx, segments.None), io.EOF)
 		}
 		if err != nil {
 			return e, err
 		}
+		p.checkSequence(e)
 		isNext, err := p.checkContinuity(ctx, e)
 		if err != nil || isNext && e.At.After(p.received) {
 			return e, err
@@ -231,13 +233,6 @@ func (p *partition) nextOriginal(ctx context.Context) (e entry, err error) {
 	p.closeReader()
 	_ = p.passHidden(ctx) // the next import tries again
 	return e, io.EOF
-}
-
-func orEOF(err error) error {
-	if err != nil {
-		return err
-	}
-	return io.EOF
 }
 
 // start returns the entry with which a reader begins. If Pulsar sends that one again, nothing after it is missing.
@@ -272,7 +267,7 @@ func (p *partition) receive(ctx context.Context, c *wire.Consumer, end *segments
 		if last.Before(*end) {
 			*end = last
 		}
-		if !end.After(wholeThrough(p.cursor)) {
+		if !end.After(p.seenThrough()) {
 			return entry{}, io.EOF
 		}
 	}
@@ -298,37 +293,56 @@ func (p *partition) acknowledge(ctx context.Context, stored manifest.PulsarParti
 	})
 }
 
-// backlog returns the last readable entry, and about how many entries lie between the cursor and that one.
-func (p *partition) backlog(ctx context.Context) (last segments.Position, entries int64, _ error) {
+// backlog is what lies behind the cursor.
+type backlog struct {
+	last      segments.Position // readable entry
+	beginning segments.Position // the entry before the first one that Pulsar has behind the cursor
+	entries   int64             // also markers, and those that an open transaction holds back
+}
+
+func (p *partition) backlog(ctx context.Context) (b backlog, _ error) {
 	err := p.retry(ctx, func() error {
 		c, err := p.subscribe(ctx, wire.Subscription{From: p.cursor.Next})
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		if last, _, err = c.Last(ctx); err != nil || !last.After(wholeThrough(p.cursor)) && !p.cursor.IsCompacted {
+		if b.entries, err = c.Backlog(ctx); err != nil { // first, so that a message which arrives now is not taken for one that is held back
 			return err
 		}
-		entries, err = c.Backlog(ctx)
-		entries = max(entries, 1)
+		b.last, b.beginning, err = c.Last(ctx)
 		return err
 	})
 	if p.isAbsent(err) {
-		return segments.None, 0, nil
+		return backlog{last: segments.None, beginning: segments.None}, nil
 	}
-	return last, entries, err
+	if p.cursor.IsCompacted || b.last.After(wholeThrough(p.cursor)) {
+		b.entries = max(b.entries, 1)
+	}
+	return b, err
 }
 
-// dryRun meets the errors and the doubts with which an import would begin.
-func (p *partition) dryRun(ctx context.Context) error {
-	err := p.open(ctx)
-	if err == nil {
-		_, err = p.next(ctx)
+// probe returns the first entry that a subscription gets. Its position is None if there is none.
+func (p *partition) probe(ctx context.Context, s wire.Subscription) (entry, error) {
+	none := entry{Entry: wire.Entry{At: segments.None}}
+	found := none
+	err := p.retry(ctx, func() error {
+		c, err := p.subscribe(ctx, s)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		end, _, err := c.Last(ctx)
+		if err != nil || end.IsNone() || end.Before(s.From) {
+			return err
+		}
+		found, err = p.receive(ctx, c, &end)
+		return err
+	})
+	if err == io.EOF || p.isAbsent(err) {
+		return none, nil
 	}
-	if err == io.EOF {
-		return nil
-	}
-	return err
+	return found, err
 }
 
 func (p *partition) unsubscribe(ctx context.Context) error {

@@ -7,8 +7,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
-	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // The types of schemas in the protocol.
@@ -83,45 +81,4 @@ func TestKeyValueSchemasGiveKeyAndValue(t *testing.T) {
 			w.hasLog(fmt.Sprintf(`13:0 %s={"id":7}, 13:1 %[1]s=-`, c.want))
 		}
 	}
-}
-
-// event returns a change event of Debezium, made at a time, in which the id of a row goes from one number to another.
-func event(op string, at, from, to int) brokertest.Message {
-	source := fmt.Sprintf(`"source":{"connector":"postgresql","name":"s","db":"d","schema":"p","table":"t","lsn":%d},"ts_ms":%[1]d`, at)
-	if op == "t" {
-		return brokertest.Message{Value: fmt.Appendf(nil, `{"op":"t","before":null,"after":null,%s}`, source)}
-	}
-	return brokertest.Message{Value: fmt.Appendf(nil, `{"op":%q,"before":{"id":%d},"after":{"id":%d},%s}`, op, from, to, source)}
-}
-
-func TestABatchHasRoomForTheDeletesOfItsEvents(t *testing.T) {
-	w := newWorld(t, 0, "value=debezium", "key=id")
-	w.Send("in",
-		brokertest.Single(event("c", 1, 1, 1)),
-		brokertest.Batch(event("c", 2, 2, 2), event("t", 3, 0, 0), event("c", 4, 3, 3)),
-		brokertest.Batch(event("u", 5, 3, 4), event("c", 6, 5, 5)),
-		brokertest.Batch(event("c", 7, 6, 6)))
-	w.add()
-	w.hasLog(`13:0 {"id":1}={"id":1}, ` +
-		`13:1:0 {"id":2}={"id":2}, 13:1:1 {"id":1}=-, 13:1:2 {"id":2}=-, 13:1:3 {"id":3}={"id":3}, ` +
-		`13:2:0 {"id":3}=-, 13:2:1 {"id":4}={"id":4}, 13:2:2 {"id":5}={"id":5}, ` +
-		`13:3:0 {"id":6}={"id":6}`)
-}
-
-func TestATruncateIsMergedByTheTimeOfItsEvent(t *testing.T) {
-	w := newWorld(t, 2, "value=debezium", "key=id")
-	w.Send("in-partition-0", brokertest.Batch(event("c", 1, 1, 1), event("c", 3, 2, 2)))
-	w.Send("in-partition-1", brokertest.Single(event("t", 2, 0, 0)))
-	w.add()
-	w.hasState(`{"id":2}={"id":2}`)
-	w.hasDoubts()
-
-	w.Send("in-partition-1", brokertest.Single(event("t", 5, 0, 0)))
-	w.add()
-	w.Send("in-partition-0", brokertest.Single(event("c", 4, 3, 3)))
-	w.add()
-	w.hasDoubts(manifest.DoubtInput)
-	w.ok(w.resync(resync.Options{}))
-	w.hasState("")
-	w.hasDoubts()
 }

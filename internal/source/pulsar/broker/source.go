@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -34,6 +34,8 @@ type progress struct {
 	stored     manifest.Merged // its Pulsar is nil before the first import
 	state      manifest.Pulsar // without the cursors, which the partitions have
 	partitions []*partition
+
+	continuesCopy bool // the topic has ledgers of Pulsar from another source, and no cursor yet
 }
 
 // load reads the cursor of a version, which is nil if there is no topic yet. The caller closes the result.
@@ -43,12 +45,8 @@ func (t *topic) load(ctx context.Context, job *source.Job, m *manifest.Manifest)
 		return nil, err
 	}
 	p := &progress{state: manifest.Pulsar{IsPartitioned: count > 0}}
-	var offloaded segments.Null[segments.Ledger]
 	if m != nil {
 		if p.stored, err = t.storedIn(ctx, job, m); err != nil {
-			return nil, err
-		}
-		if offloaded, err = t.lastOffloaded(ctx, m); err != nil {
 			return nil, err
 		}
 	}
@@ -66,13 +64,30 @@ func (t *topic) load(ctx context.Context, job *source.Job, m *manifest.Manifest)
 		}
 		if number < len(p.state.Partitions) {
 			next.cursor = p.state.Partitions[number]
-		} else if offloaded.Valid {
-			next.continueAfter(offloaded.V)
 		}
+		next.resynced = resyncedCursor(job, number)
 		next.allowsLoss, next.queueBytes = job.Format.AllowIncomplete, queueBytes(job.Env.MaxMemory, max(count, 1))
 		p.partitions = append(p.partitions, next)
 	}
-	return p, nil
+	if m == nil || m.Last.IsNone() || m.ReadsPulsar() {
+		return p, nil
+	}
+	hasOrigin, err := t.checkOrigin(ctx, m)
+	if err == nil && count == 0 {
+		p.continuesCopy, err = p.partitions[0].continueCopy(ctx, m, hasOrigin)
+	}
+	return p, err
+}
+
+// resyncedCursor returns the cursor that the real topic has for a partition, if the job fills the scratch topic of a resync.
+func resyncedCursor(job *source.Job, partition int) manifest.PulsarPartition {
+	if job.Env.ResyncOf != nil {
+		known := cursorIn(job.Env.ResyncOf, func(s manifest.Merged) bool { return s.Name == sourceName(job) })
+		if known != nil && partition < len(known.Partitions) {
+			return known.Partitions[partition]
+		}
+	}
+	return manifest.NewPulsarPartition()
 }
 
 func (p *progress) close() {
@@ -87,7 +102,9 @@ func queueBytes(maxMemory int64, partitions int) int64 {
 	return max(min(cmp.Or(maxMemory/32, most), most)/int64(partitions), least)
 }
 
-func sourceName(job *source.Job) string { return cmp.Or(job.Source, "pulsar") }
+const defaultSource = "pulsar"
+
+func sourceName(job *source.Job) string { return cmp.Or(job.Source, defaultSource) }
 
 // storedIn returns the cursor that a version has under the name of the job's source.
 func (t *topic) storedIn(ctx context.Context, job *source.Job, m *manifest.Manifest) (manifest.Merged, error) {
@@ -105,43 +122,20 @@ func subscriptionOf(job *source.Job, m *manifest.Manifest) string {
 	if given := job.Value(subscriptionOption); given != "" || m == nil {
 		return cmp.Or(given, "ledgerfold")
 	}
-	for _, known := range m.Merged {
-		if known.Name == sourceName(job) && known.Pulsar != nil {
-			return known.Pulsar.Subscription
-		}
+	if known := cursorIn(m, func(s manifest.Merged) bool { return s.Name == sourceName(job) }); known != nil {
+		return known.Subscription
 	}
 	return "ledgerfold-" + strings.ToLower(string(m.Topic))
 }
 
-// lastOffloaded returns the last ledger of a version that has only offloaded ledgers of this topic so far.
-func (t *topic) lastOffloaded(ctx context.Context, m *manifest.Manifest) (last segments.Null[segments.Ledger], _ error) {
-	if m.Last.IsNone() || m.ReadsPulsar() {
-		return last, nil
+// cursorIn returns the first cursor of Pulsar that a version has for some sources, or nil.
+func cursorIn(m *manifest.Manifest, isWanted func(manifest.Merged) bool) *manifest.Pulsar {
+	for _, known := range m.Merged {
+		if known.Pulsar != nil && isWanted(known) {
+			return known.Pulsar
+		}
 	}
-	origin, err := cursor.OriginOf(ctx, m)
-	refuse := func(why string, args ...any) (segments.Null[segments.Ledger], error) {
-		return last, &format.Error{Place: t.name, Err: option.Errorf(why, args...)}
-	}
-	switch {
-	case err != nil || origin == "":
-		return last, err
-	case partitionSuffix().ReplaceAllString(origin, "") == t.name && origin != t.name:
-		return refuse("the topic has the offloaded ledgers of %s alone; go on with {merge-partitions false}", origin)
-	case origin != t.name:
-		return refuse("the topic has the offloaded ledgers of %s; read this one into another topic", origin)
-	case m.MaxRead != m.Last:
-		return refuse("the offloaded ledgers end within a transaction, and a broker never sends its end; import more ledgers until none is open, or use a new topic")
-	}
-	for l, err := range m.Ledgers(ctx, m.Last.Ledger) {
-		return segments.Some(l), err
-	}
-	return last, nil
-}
-
-// Continues implements source.Successor.
-func (t *topic) Continues(ctx context.Context, m *manifest.Manifest) (bool, error) {
-	origin, err := cursor.OriginOf(ctx, m)
-	return origin == t.name, err
+	return nil
 }
 
 func (t *topic) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, isImported func(string) bool) (b source.Backlog, _ error) {
@@ -152,14 +146,19 @@ func (t *topic) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 	// Each hour an import looks at the subscription, even if no message has come.
 	b.State = fmt.Sprintln(t.siblings, job.Env.Now().Truncate(time.Hour).Unix())
 	for _, partition := range p.partitions {
-		end, entries, err := partition.backlog(ctx)
+		found, err := partition.backlog(ctx)
 		if err != nil {
 			return b, explain(err)
 		}
-		b.State += end.String() + " "
-		b.Records += entries
+		b.State += found.last.String() + " "
+		if found.last.IsNone() { // the import must see an unload before a message comes; see judgeGap
+			b.State += found.beginning.String() + " "
+		}
+		b.Records += found.entries
+		b.HasWork = b.HasWork || !partition.cursor.Unfinished.IsNone()
 	}
-	b.IsKnown, b.HasWork = true, b.Records > 0 || !isImported(b.State)
+	b.IsKnown = true
+	b.HasWork = b.HasWork || b.Records > 0 || !isImported(b.State)
 	return b, nil
 }
 
@@ -182,8 +181,12 @@ func (t *topic) Import(ctx context.Context, to *source.Import) error {
 		if err != nil {
 			return err
 		}
-		to.Result.Lag = lag.Backlog{IsKnown: true, Records: m.entriesLeft()}
-		return m.acknowledge(ctx)
+		if err := m.acknowledge(ctx); err != nil {
+			return err
+		}
+		held, err := m.heldBack(ctx)
+		to.Result.Lag = lag.Backlog{IsKnown: true, Records: m.entriesLeft() + held}
+		return err
 	}))
 }
 
@@ -196,23 +199,32 @@ func (t *topic) DryRun(ctx context.Context, job *source.Job, to *source.Import) 
 		}
 		latest = to.Latest
 	}
-	p, err := t.load(ctx, job, latest)
+	found := doubt.Pending{Found: job.Env.Doubted}
+	return explain(t.try(ctx, job, latest, found.Add))
+}
+
+// try meets the errors and the doubts with which an import behind a version would begin.
+func (t *topic) try(ctx context.Context, job *source.Job, m *manifest.Manifest, doubt func(manifest.Doubt)) error {
+	p, err := t.load(ctx, job, m)
 	if err != nil {
-		return explain(err)
+		return err
 	}
 	defer p.close()
-	found := doubt.Pending{Found: job.Env.Doubted}
 	for _, partition := range p.partitions {
-		partition.isDryRun, partition.doubt = true, found.Add
-		if err := partition.dryRun(ctx); err != nil {
-			return explain(err)
+		partition.isDryRun, partition.doubt = true, doubt
+		err := partition.open(ctx)
+		if err == nil {
+			_, err = partition.next(ctx)
+		}
+		if err != nil && err != io.EOF {
+			return err
 		}
 	}
 	return nil
 }
 
-// Gaps implements source.GapFinder. A compacted view is no proof that nothing is lost, since compaction may have been
-// turned on after a trim.
+// Gaps implements source.GapFinder. The scratch topic raises a doubt if the originals lack their beginning, unless a compacted
+// view precedes them. That view is no proof either, since compaction may have been turned on after a trim.
 func (t *topic) Gaps(ctx context.Context, job *source.Job, m *manifest.Manifest) (gaps source.Gaps, _ error) {
 	p, err := t.load(ctx, job, m)
 	if errors.Is(err, failure.ErrLost) || errors.Is(err, ingest.ErrBadInput) {
@@ -222,34 +234,62 @@ func (t *topic) Gaps(ctx context.Context, job *source.Job, m *manifest.Manifest)
 		return gaps, explain(err)
 	}
 	for _, partition := range p.partitions {
-		first, err := partition.firstOriginal(ctx)
-		if err != nil {
+		original, err := partition.probe(ctx, wire.Subscription{From: segments.None})
+		compacted, viewErr := partition.probe(ctx, wire.Subscription{From: segments.None, IsCompacted: true})
+		if err := cmp.Or(err, viewErr); err != nil {
 			return gaps, explain(err)
 		}
-		if read := partition.cursor; !read.Last.IsNone() && (first.At.IsNone() || first.At.After(read.First)) {
-			gaps.Lost, gaps.IsCompacted = "the first entries of "+partition.name, true
+		hasOlderKeys := !compacted.At.IsNone() && (original.At.IsNone() || compacted.At.Before(original.At))
+		if hasOlderKeys || p.continuesCopy && isTrimmed(partition.cursor, original.At) {
+			gaps.Lost, gaps.IsCompacted = "the first entries of "+partition.name, hasOlderKeys
 		}
+	}
+	gaps.HasReadRemoved = func(ctx context.Context) (bool, error) {
+		hasDoubt := false
+		err := t.try(ctx, job, m, func(manifest.Doubt) { hasDoubt = true })
+		if errors.Is(err, failure.ErrLost) {
+			return false, nil
+		}
+		return !hasDoubt, explain(err)
 	}
 	return gaps, nil
 }
 
-// Unsubscribe implements source.Subscriber.
+// Unsubscribe implements source.Subscriber. Pulsar does not tell whether a subscription has existed, so the name must be
+// the one that the topic has stored, if it has any.
 func (t *topic) Unsubscribe(ctx context.Context, job *source.Job, m *manifest.Manifest) (name string, _ error) {
-	if m == nil && job.Value(subscriptionOption) == "" {
+	name = job.Value(subscriptionOption)
+	switch {
+	case m == nil && name == "":
 		return "", source.Usagef("the topic does not exist, so {pulsar-subscription} must name its subscription").
 			WithHint("`pulsar-admin topics subscriptions %s` lists them", t.name)
+	case m == nil || !m.ReadsPulsar(): // the first import may have been killed
+		name = subscriptionOf(job, m)
+	default:
+		known := cursorIn(m, func(s manifest.Merged) bool {
+			return s.Topic == t.name && cmp.Or(name, s.Pulsar.Subscription) == s.Pulsar.Subscription
+		})
+		if known == nil {
+			return "", source.Usagef("topic %q has no such subscription at %s, but %s", m.Name, t.name, strings.Join(m.Subscriptions(), ", "))
+		}
+		name = known.Subscription
 	}
 	p, err := t.load(ctx, job, nil)
 	if err != nil {
 		return "", explain(err)
 	}
-	defer p.close()
-	name = subscriptionOf(job, m)
-	for _, partition := range p.partitions {
-		partition.subscription = name
-		if err := partition.unsubscribe(ctx); err != nil {
-			return "", explain(err)
+	return name, explain(p.unsubscribe(ctx, name))
+}
+
+// unsubscribe removes a subscription from all partitions.
+func (p *progress) unsubscribe(ctx context.Context, name string) error {
+	for _, each := range p.partitions {
+		other := &partition{client: each.client, name: each.name, subscription: name, mayBeAbsent: each.mayBeAbsent, cursor: manifest.NewPulsarPartition()}
+		err := other.unsubscribe(ctx)
+		other.detach()
+		if err != nil {
+			return err
 		}
 	}
-	return name, nil
+	return nil
 }

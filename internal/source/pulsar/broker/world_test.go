@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
@@ -19,6 +20,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
+// firstPublishTime is that of the first entry that a broker gets.
+const firstPublishTime segments.Millis = 1767225600001
+
 // world is a broker with the topic "in", whose first ledger is 13, and a topic in memory.
 type world struct {
 	*testing.T
@@ -27,6 +31,7 @@ type world struct {
 	options source.Options
 	env     source.Env
 	topic   *manifest.Topic
+	now     time.Time
 }
 
 func newWorld(t *testing.T, partitions int, options ...string) *world {
@@ -35,9 +40,10 @@ func newWorld(t *testing.T, partitions int, options ...string) *world {
 
 func worldAt(t *testing.T, b *brokertest.Broker, partitions int, options ...string) *world {
 	w := &world{T: t, Broker: b, options: source.Options{From: b.Address("in"), MergePartitions: true}}
+	w.now = firstPublishTime.Time().Add(time.Second)
 	w.Create("in", partitions)
 	w.env = source.Env{Store: new(mem.Store), Topics: manifest.Env{
-		Now:   func() time.Time { return time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC) },
+		Now:   func() time.Time { return w.now },
 		Sleep: func(context.Context, time.Duration) error { return nil },
 	}}
 	w.set(options...)
@@ -197,4 +203,10 @@ func (w *world) isAcknowledged(want ...string) {
 func (w *world) trim() {
 	w.Roll("in")
 	w.Trim("in")
+}
+
+// appendOwn adds a message that is not from Pulsar, as a restore does.
+func (w *world) appendOwn(key string) {
+	_, err := ingest.Append(w.Context(), w.topic, slices.Values([]segments.Message{{Key: []byte(key), Value: []byte("1")}}), ingest.Settings{})
+	w.ok(err)
 }

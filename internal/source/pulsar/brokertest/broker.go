@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -133,6 +134,9 @@ func (b *Broker) Send(name string, entries ...Entry) {
 	})
 }
 
+// SetTime makes the next entries have publish times from one on, unless they have passed it.
+func (b *Broker) SetTime(at time.Time) { b.locked(func() { b.now = max(b.now, at.UnixMilli()-1) }) }
+
 // Clear removes the entries of a topic, so that later ones get the same ids, as in another cluster.
 func (b *Broker) Clear(name string) {
 	b.change(name, func(t *topic) {
@@ -140,10 +144,13 @@ func (b *Broker) Clear(name string) {
 	})
 }
 
-// Roll begins a new ledger.
+// Roll begins a new ledger. Only an unload replaces an empty one, after which a broker has forgotten trimmed entries.
 func (b *Broker) Roll(name string) {
 	b.change(name, func(t *topic) {
 		b.lastLedger += 3
+		if len(t.entries) == 0 {
+			t.written = segments.At(b.lastLedger, -1)
+		}
 		t.next = segments.At(b.lastLedger, 0)
 	})
 }

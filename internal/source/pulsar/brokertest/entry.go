@@ -3,13 +3,17 @@ package brokertest
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
 )
 
 // Message is what a producer sends. A nil Key is none, and a nil Value is null.
-type Message struct{ Key, Value []byte }
+type Message struct {
+	Key, Value []byte
+	Properties map[string]string
+}
 
 // Text returns a message. The value "-" stands for null.
 func Text(key, value string) Message {
@@ -26,6 +30,7 @@ type Entry struct {
 	messages int
 	key      []byte // by which a compaction keeps it
 	isDelete bool
+	isOpen   bool
 }
 
 // Single returns the entry of one message.
@@ -35,6 +40,7 @@ func Single(m Message) Entry {
 	if m.Key != nil {
 		e.metadata = e.metadata.WithBytes(6, m.Key)
 	}
+	e.metadata = withProperties(e.metadata, 4, m.Properties)
 	return e
 }
 
@@ -46,9 +52,16 @@ func Batch(messages ...Message) Entry {
 		if m.Key != nil {
 			single = single.WithBytes(2, m.Key)
 		}
-		e.payload = slices.Concat(e.payload, withLength(single), m.Value)
+		e.payload = slices.Concat(e.payload, withLength(withProperties(single, 1, m.Properties)), m.Value)
 	}
 	return e
+}
+
+func withProperties(to wire.Fields, field int, properties map[string]string) wire.Fields {
+	for _, name := range slices.Sorted(maps.Keys(properties)) {
+		to = to.WithBytes(field, wire.Fields(nil).WithText(1, name).WithText(2, properties[name]))
+	}
+	return to
 }
 
 // Chunks returns the entries of a message with one byte of its value in each.
@@ -63,6 +76,9 @@ func Chunks(m Message) (entries []Entry) {
 
 // Hidden is an entry that the broker never sends, as a marker or an aborted message.
 func Hidden() Entry { return Entry{} }
+
+// Open is an entry of a transaction that never ends. The broker sends nothing from there on.
+func Open() Entry { return Entry{isOpen: true} }
 
 // InTransaction returns the entry as a part of a committed transaction.
 func (e Entry) InTransaction() Entry {

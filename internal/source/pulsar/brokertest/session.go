@@ -74,7 +74,15 @@ func (s *Session) handle(command wire.Command, in wire.Fields) {
 		}
 		s.Send(wire.TopicsAnswer, out.WithInt(1, in.Int(1)))
 	case wire.GetSchema:
-		s.Send(wire.GetSchemaAnswer, out.WithInt(1, in.Int(1)).WithBytes(4, b.schemas[in.Bytes(3)[0]]))
+		version := len(b.schemas) - 1
+		if in.Has(3) {
+			version = int(in.Bytes(3)[0])
+		}
+		if version < 0 {
+			s.Send(wire.GetSchemaAnswer, out.WithInt(1, in.Int(1)).WithInt(2, wire.CodeTopicNotFound))
+		} else {
+			s.Send(wire.GetSchemaAnswer, out.WithInt(1, in.Int(1)).WithBytes(4, b.schemas[version]))
+		}
 	case wire.Subscribe:
 		s.subscribe(in)
 	case wire.Stats:
@@ -97,7 +105,8 @@ func (s *Session) subscribe(in wire.Fields) {
 	c := &consumer{topic: t, subscription: in.Text(2), isDurable: in.Int(8) == 1, isCompacted: in.Int(11) == 1, sent: segments.None}
 	beginning := segments.At(t.first, -1)
 	switch start := in.Position(9); {
-	case in.Int(13) == 0:
+	case c.isDurable:
+	case !in.Has(9) || start.After(t.written.NextEntry()):
 		c.sent, beginning = t.written, t.written
 	case !start.IsNone():
 		c.sent = segments.At(start.Ledger, start.Entry-1)
@@ -140,11 +149,16 @@ func (s *Session) handleFor(id int64, c *consumer, command wire.Command, in wire
 	}
 }
 
+// readable returns the entries before the first open transaction.
 func (c *consumer) readable() []stored {
+	entries := c.entries
 	if c.isCompacted {
-		return c.view()
+		entries = c.view()
 	}
-	return c.entries
+	if i := slices.IndexFunc(entries, func(e stored) bool { return e.isOpen }); i >= 0 {
+		return entries[:i]
+	}
+	return entries
 }
 
 // dispatch sends entries while there are permits, which count messages. It acknowledges hidden entries for a reader.

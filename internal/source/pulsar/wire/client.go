@@ -160,9 +160,13 @@ var schemaTypes = map[int64]string{
 	11: "DOUBLE", 12: "DATE", 13: "TIME", 14: "TIMESTAMP", 15: "KEY_VALUE", 20: "PROTOBUF_NATIVE",
 }
 
-// Schema returns the version that an entry names.
+// Schema returns the version that an entry names, or the latest one for nil. The error is ErrNoTopic if there is none.
 func (c *Client) Schema(ctx context.Context, topic string, version []byte) (Schema, error) {
-	answer, err := c.ask(ctx, GetSchema, Fields(nil).WithText(2, topic).WithBytes(3, version))
+	request := Fields(nil).WithText(2, topic)
+	if version != nil {
+		request = request.WithBytes(3, version)
+	}
+	answer, err := c.ask(ctx, GetSchema, request)
 	if err != nil {
 		return Schema{}, fmt.Errorf("get version %x of the schema of %s: %w", version, topic, err)
 	}

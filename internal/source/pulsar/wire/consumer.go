@@ -20,7 +20,7 @@ type Subscription struct {
 	IsDurable bool
 
 	// The other fields are for subscriptions that are not durable.
-	From        segments.Position // the first entry, or the next one that exists; None for the earliest one
+	From        segments.Position // the first entry, or the next one that is or will be there; None for the earliest one
 	IsAtEnd     bool              // in place of From: behind the last entry that was ever written
 	IsCompacted bool              // read the compacted view
 	QueueBytes  int64             // of the entries that wait for Receive
@@ -78,7 +78,7 @@ func (s Subscription) command(consumer int64) Fields {
 		exclusive, failover                                           = 0, 2
 	)
 	body := Fields(nil).WithText(1, s.Topic).WithText(2, s.Name).WithInt(4, consumer).
-		WithBool(durable, s.IsDurable).WithBool(isEarliest, !s.IsAtEnd).WithBool(mayCreate, false)
+		WithBool(durable, s.IsDurable).WithBool(isEarliest, s.IsDurable).WithBool(mayCreate, false)
 	switch {
 	case s.IsDurable:
 		return body.WithInt(subType, failover) // an exclusive one would refuse a second job
