@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -111,4 +112,19 @@ func TestADryRunReportsALateFileButNoMovedOne(t *testing.T) {
 	version := w.latest("t").Version
 	w.wantDoubts(Env{DryRun: true}, "late_file")
 	w.equal("the version after the dry run", w.latest("t").Version, version)
+}
+
+func TestACorrectedFileOrderIsNoticedWithoutNewFiles(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id, file-order: name")
+	w.putAt(1, "zebra.csv", "I,a,old")
+	w.putAt(2, "apple.csv", "U,a,new")
+	w.sync("t:synced")
+	for _, c := range []struct{ order, want string }{{"time", "a=new"}, {"name", "a=old"}} {
+		w.reads("from: s3://in/t/, key: id, file-order: " + c.order)
+		w.fails(Env{}, source.ErrRebound, "`file-order`")
+		w.resync("")
+		w.has("t", c.want)
+		w.doubts()
+	}
 }

@@ -92,6 +92,9 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	if m.Options.Snapshot {
 		r.Next.Options["snapshot"] = jsontext.Value("true")
 	}
+	if m.Options.FileOrder == ByTime { // otherwise files are added in the order of their paths, with or without the option
+		r.Next.Options["file_order"] = jsontext.Value(`"time"`)
+	}
 	r.Next.IsFromStart = version.Last.IsNone()
 	if r.text, err = version.Binding(ctx); err != nil || version.Last.IsNone() {
 		return r, err // without messages there is nothing to contradict
