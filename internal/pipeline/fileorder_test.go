@@ -128,3 +128,22 @@ func TestACorrectedFileOrderIsNoticedWithoutNewFiles(t *testing.T) {
 		w.doubts()
 	}
 }
+
+func TestNamesThatTellTheOrderNeedNoTimes(t *testing.T) {
+	for _, names := range [][2]string{
+		{"orders_2026-01-31.csv", "orders_2026-02-01.csv"}, {"2026/01/31/b.csv", "2026/02/01/a.csv"},
+		{"year=2026/month=1/day=31/part-1.csv", "year=2026/month=2/day=1/part-0.csv"},
+		{"2026-01/part-3.csv", "2026-02/part-0.csv"}, {"month=202601/part-3.csv", "month=202602/part-0.csv"},
+		{"LOAD00000001.csv", "20260101-000000000.csv"},
+	} {
+		t.Run(names[0], func(t *testing.T) {
+			w := newWorld(t, "")
+			w.reads("from: s3://in/t/, key: id")
+			w.putAt(2, names[0], "I,a,old") // a copy of the folder has mixed up the times
+			w.putAt(1, names[1], "U,a,new")
+			w.sync("t:synced")
+			w.has("t", "a=new")
+			w.doubts()
+		})
+	}
+}

@@ -30,7 +30,7 @@ func namesTellOrder(first, second *File) bool {
 		return true
 	case haveAmbiguousTimes(x.rest, y.rest):
 		return false
-	case isDatedBefore(first, second):
+	case isDatedBefore(first, second), isOfEarlierMonth(x, y):
 		return true
 	}
 	a, b := extensions().ReplaceAllString(x.rest, ""), extensions().ReplaceAllString(y.rest, "")
@@ -42,6 +42,16 @@ func namesTellOrder(first, second *File) bool {
 	}
 	haveOneWriter := x.labels == y.labels || x.labels == "" || y.labels == ""
 	return padded(a) < padded(b) && (isDated(a) || haveOneWriter && countsUp(a, b))
+}
+
+// monthFolder matches a first folder that is a month, as 2026-01/, 202601/ or month=2026-01/. A number such as that in
+// 2026/01/ may as well count the writers.
+var monthFolder = lazy.Regexp(`^([A-Za-z_]+=)?20[0-9]{2}-?(?:0[1-9]|1[0-2])/`)
+
+// isOfEarlierMonth reports whether both paths are in the folder of a month, and that of a is the earlier one.
+func isOfEarlierMonth(a, b route) bool {
+	x, y := monthFolder().FindString(a.rest), monthFolder().FindString(b.rest)
+	return x != "" && shapeOf(x) == shapeOf(y) && x < y
 }
 
 // countsUp reports whether no number falls from one path to a later one of the same shape, unless a year has risen before it.
