@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestAnErasureNeedsBothKeysAfterTheKeyHasChanged(t *testing.T) {
@@ -46,4 +47,23 @@ func TestAResyncThatKeepsTheKeysDoesNotHoldUpAnErasure(t *testing.T) {
 	w.resync("")
 	w.erase("a")
 	w.has("t", "")
+}
+
+func TestARowWhoseNewKeyWasErasedForAnotherRowIsADoubt(t *testing.T) {
+	w := newWorld(t, "")
+	w.reads("from: s3://in/t/, key: id")
+	w.put("t/1.csv", "I,1,7 I,2,1 I,3,8")
+	w.sync("t:synced")
+	w.erase("1")
+	w.reads("from: s3://in/t/, key: n")
+	w.resync("")
+	w.has("t", "3=8")
+	w.doubts(manifest.DoubtErasedRows)
+
+	w.put("t/2.csv", "U,2,1")
+	w.sync("t:synced")
+	w.acknowledge("t")
+	w.resync("")
+	w.has("t", "2=1 3=8")
+	w.doubts()
 }

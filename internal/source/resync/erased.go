@@ -34,8 +34,10 @@ type sieve struct {
 	verdicts map[place]verdict           // of the first pass
 	isFirst  bool                        // pass
 
+	hasOtherKeys bool // the options of the second pass can give a record another key than those of the first
+
 	hasOmitted bool // a row of an erased key
-	isUnsure   bool // such a row may have been sent after the erasure
+	isUnsure   bool // such a row may have been sent after the erasure, or not be the erased one
 
 	hasPositions bool                                 // the records bring their positions
 	moved        map[segments.Digest]manifest.Erasure // for the new keys of erased rows
@@ -110,7 +112,10 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 		s.passed[string(m.Key)] = true
 	}
 	s.hasOmitted = s.hasOmitted || omits && m.Value != nil
-	s.isUnsure = s.isUnsure || omits && m.Value != nil && state == behindCursor
+	// The first pass has no verdict, so the key that the record had was not erased. Its new key may have been erased for
+	// this row, or for another row that had the same value in the earlier key column.
+	mayBeOtherRow := s.hasOtherKeys && !s.isFirst
+	s.isUnsure = s.isUnsure || omits && m.Value != nil && (state == behindCursor || mayBeOtherRow)
 	if s.isFirst {
 		s.verdicts[at] = verdict{erasure, omits, m.Value == nil}
 	}

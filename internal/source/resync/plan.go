@@ -255,7 +255,7 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		add("%d rows that the source had sent again after their erasure could not be read with the new options; let it send all rows again", sieve.lostRows())
 	}
 	if sieve.isUnsure || sieve.hasOmitted && (p.isRecreated || p.becomesSnapshot() || p.mayIgnoreRows()) {
-		const reason = "a resync has left out rows of erased keys, which the source may have sent after the erasure"
+		const reason = "a resync has left out rows of erased keys, which the source may have sent after the erasure or under other keys"
 		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtErasedRows, Reason: reason})
 	}
 	if d.Ahead > 0 {

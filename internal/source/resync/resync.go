@@ -184,7 +184,7 @@ type scratch struct {
 func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding *source.Rebinding) (_ *scratch, err error) {
 	base := reader.Snapshot()
 	s := &sieve{
-		topic: r.topic, version: base, reader: reader,
+		topic: r.topic, version: base, reader: reader, hasOtherKeys: binding.HasOtherKeys(),
 		passed: make(map[string]bool), held: make(map[string]segments.Message), verdicts: make(map[place]verdict), moved: make(map[segments.Digest]manifest.Erasure),
 	}
 	if finder, ok := r.match.Source.(source.GapFinder); ok {
