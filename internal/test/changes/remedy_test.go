@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // repair does what a cycle has advised, as a user would who reads nothing but its text. It acknowledges only erased_rows,
@@ -24,9 +25,12 @@ func (w *world) repair(r ledgerfold.Synced) {
 	case names("`newest: true`"):
 		w.entry["newest"] = "true"
 	case names("compact acknowledge t erased_rows"):
+		w.acceptLeftOutRows()
 		w.feed.resend()
 		w.cycle(ledgerfold.SyncOptions{})
-		w.acceptLeftOutRows()
+		_, err := w.topic().Acknowledge(w.Context(), manifest.DoubtErasedRows)
+		w.must(err)
+		w.tell("acknowledge erased_rows")
 	case names("compact rebuild"):
 		if names("order=event_time") {
 			w.order = "event_time"

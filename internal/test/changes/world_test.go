@@ -264,12 +264,9 @@ func (w *world) erase() {
 	w.must(err)
 }
 
-// acceptLeftOutRows acknowledges the doubt erased_rows. The topic could not tell whether the records of an erased id came after
-// the erasure. It has left them out and said so. Unless the source has just sent the row again, they are erased, too.
+// acceptLeftOutRows is for the doubt erased_rows. The topic could not tell whether the records of an erased id came after the
+// erasure. It has left them out and said so, so they count as erased. What the source sends from now on must arrive.
 func (w *world) acceptLeftOutRows() {
-	_, err := w.topic().Acknowledge(w.Context(), manifest.DoubtErasedRows)
-	w.must(err)
-	w.tell("acknowledge erased_rows")
 	rows := slices.Collect(maps.Values(w.latest()))
 	for _, id := range w.erased {
 		if slices.ContainsFunc(rows, func(r row) bool { return r["id"] == id }) {
