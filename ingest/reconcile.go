@@ -66,6 +66,8 @@ type Decision struct {
 	Takeover *manifest.Takeover
 	Settles  []manifest.DoubtKind
 	Doubts   []manifest.Doubt
+
+	Interim []manifest.Source // are stored with each commit before the last one
 }
 
 // Reconcile makes the state of a topic that of another log, by adding the differences. It is Snapshot for a resync. While
@@ -200,6 +202,7 @@ func (r *reconciliation) Save(to *manifest.Append, _ bool) appender.Urgency {
 	to.Comparison = r.comparison
 	if !r.completesExport {
 		to.Doubts = []manifest.Doubt{{Kind: manifest.DoubtResync, Reason: "a resync has added only a part of its differences"}}
+		to.Sources = append(to.Sources, r.decision.Interim...)
 		return appender.Required
 	}
 	to.Takeover, to.Doubts = r.decision.Takeover, r.decision.Doubts

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
@@ -480,6 +482,8 @@ func TestAResyncCanBeKilledAtEachRequest(t *testing.T) {
 		if w.latest("t").HasDoubt(manifest.DoubtResync) {
 			sawPartial = true
 			w.fails(Env{}, source.ErrRebound, "--resync")
+			r, _ := w.runner.Erase(t.Context(), w.topic("t"), [][]byte{[]byte("10")}, jobs.EraseOptions{DryRun: true})
+			w.equal("an erasure asks for both keys", slices.ContainsFunc(r.Held, func(h erase.Held) bool { return h.By == "other_key" }), true)
 		}
 		w.resync("")
 		w.has("t", strings.Join(state, " "))

@@ -212,6 +212,10 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	}
 	decision := ingest.Decision{IsDryRun: p.DryRun, DeletesAbsent: !keeps, Takeover: p.takeover(r.Kept > 0)}
 	decision.Settles, decision.Doubts = p.doubts(d)
+	if stored := p.binding.Stored; stored.Place != "" && p.changesKeys() {
+		stored.HasEarlierKeys = true // an erasure must know that even if the resync is killed
+		decision.Interim = []manifest.Source{manifest.BindingSource(stored.Text())}
+	}
 	return decision, nil
 }
 
