@@ -7,12 +7,10 @@ import org.apache.bookkeeper.conf.ServerConfiguration;
 import org.apache.bookkeeper.mledger.LedgerOffloader;
 import org.apache.pulsar.broker.PulsarService;
 import org.apache.pulsar.broker.ServiceConfiguration;
-import org.apache.pulsar.broker.authentication.AuthenticationService;
 import org.apache.pulsar.client.admin.PulsarAdmin;
 import org.apache.pulsar.client.api.AuthenticationFactory;
 import org.apache.pulsar.client.api.PulsarClient;
 import org.apache.pulsar.client.impl.auth.AuthenticationToken;
-import org.apache.pulsar.common.configuration.PulsarConfigurationLoader;
 import org.apache.pulsar.common.naming.SystemTopicNames;
 import org.apache.pulsar.common.partition.PartitionedTopicMetadata;
 import org.apache.pulsar.common.policies.data.AuthAction;
@@ -27,7 +25,7 @@ import org.apache.pulsar.proxy.server.ProxyService;
  * A bookie, a broker and a proxy in this process, on free ports of the loopback interface.
  *
  * Everybody may consume in the tenant "public". In the tenant "secure" only the role "reader" may, which a client
- * proves with a token or a certificate. Neither has any other permission.
+ * proves with a token or a certificate. Neither has any other permission. The proxy always needs a token.
  */
 class Cluster {
     static final String LOOPBACK = "127.0.0.1";
@@ -141,6 +139,7 @@ class Cluster {
         // Data goes away only when a test asks for it.
         c.setDefaultRetentionTimeInMinutes(-1);
         c.setDefaultRetentionSizeInMB(-1);
+        c.setManagedLedgerDefaultMarkDeleteRateLimit(0); // a trim sees only the acknowledgements that are stored
         c.setBrokerDeleteInactiveTopicsEnabled(false);
         c.setPreciseTimeBasedBacklogQuotaCheck(true);
 
@@ -181,9 +180,7 @@ class Cluster {
         c.setAuthenticationRefreshCheckSeconds(1);
         c.setForwardAuthorizationCredentials(true);
         c.getProperties().setProperty("tokenSecretKey", logins.secretAddress());
-        c.setAnonymousUserRole("anonymous");
-        ProxyService service = new ProxyService(c, new AuthenticationService(PulsarConfigurationLoader.convertFrom(c)),
-            AuthenticationFactory.token(logins.token("proxy", 0)));
+        ProxyService service = new Proxy(c, logins.token("proxy", 0));
         service.start();
         return service;
     }

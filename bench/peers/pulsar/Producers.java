@@ -18,6 +18,7 @@ import org.apache.pulsar.client.api.Schema;
 import org.apache.pulsar.client.api.TypedMessageBuilder;
 import org.apache.pulsar.client.api.schema.KeyValueSchema;
 import org.apache.pulsar.client.api.transaction.Transaction;
+import org.apache.pulsar.client.impl.transaction.TransactionImpl;
 import org.apache.pulsar.common.api.proto.MessageMetadata;
 import org.apache.pulsar.common.protocol.Commands;
 import org.apache.pulsar.common.schema.KeyValue;
@@ -39,7 +40,7 @@ class Producers {
         int batch = request.path("batch").asInt();
         ProducerBuilder<Object> settings = cluster.client.newProducer(schema).topic(Topics.name(request).toString())
             .compressionType(CompressionType.valueOf(request.path("compression").asText("NONE"))).compressionMinMsgBodySize(0)
-            .blockIfQueueFull(true).enableBatching(batch > 0);
+            .initialSequenceId(request.path("firstSequence").asLong() - 1).blockIfQueueFull(true).enableBatching(batch > 0);
         if (batch > 0) {
             settings.batchingMaxMessages(batch).batchingMaxBytes(1 << 20).batchingMaxPublishDelay(1, TimeUnit.MINUTES);
         }
@@ -50,6 +51,12 @@ class Producers {
             settings.producerName(request.get("producer").asText());
         }
         Transaction transaction = request.has("transaction") ? transaction(request.get("transaction").asText()) : null;
+        if (transaction != null) {
+            // Otherwise the producer adds messages to a batch only after it has done this, which can be after the flush.
+            for (String partition : cluster.client.getPartitionsForTopic(Topics.name(request).toString(), false).get(1, TimeUnit.MINUTES)) {
+                ((TransactionImpl) transaction).registerProducedTopic(partition).get(1, TimeUnit.MINUTES);
+            }
+        }
 
         try (Producer<Object> producer = settings.create()) {
             List<CompletableFuture<MessageId>> sent = new ArrayList<>();

@@ -107,13 +107,28 @@ class Topics {
             ManagedLedgerConfig settings = log.getConfig();
             settings.setRetentionTime(0, TimeUnit.SECONDS);
             settings.setRetentionSizeInMB(0);
-            CompletableFuture<Void> trimmed = new CompletableFuture<>();
-            log.trimConsumedLedgersInBackground(trimmed);
-            trimmed.get(1, TimeUnit.MINUTES);
+            // A trim sees an acknowledgement only when that is stored, and spares the ledgers of readers that are closing.
+            await("the trim", () -> {
+                CompletableFuture<Void> trimmed = new CompletableFuture<>();
+                log.trimConsumedLedgersInBackground(trimmed);
+                trimmed.get(1, TimeUnit.MINUTES);
+                return isFirstLedgerNeeded(log);
+            });
             settings.setRetentionTime(-1, TimeUnit.SECONDS);
             settings.setRetentionSizeInMB(-1);
         }
         return null;
+    }
+
+    private static boolean isFirstLedgerNeeded(ManagedLedgerImpl log) {
+        var first = log.getLedgersInfo().firstEntry().getValue();
+        Position end = PositionFactory.create(first.getLedgerId(), first.getEntries() - 1);
+        for (ManagedCursor cursor : log.getCursors()) {
+            if (cursor.isDurable() && cursor.getMarkDeletedPosition().compareTo(end) < 0) {
+                return true;
+            }
+        }
+        return log.getLedgersInfo().size() == 1;
     }
 
     /** Moves the durable subscriptions past some entries, or past all, as a TTL or an evicting backlog quota does. */
@@ -129,16 +144,20 @@ class Topics {
         return null;
     }
 
-    /** Makes a namespace refuse producers while a backlog is older than some seconds, and checks the backlogs now. */
+    /** Makes a namespace refuse producers while a backlog is older than some seconds, and returns whether the topic refuses them now. */
     Object quota(JsonNode request) throws Exception {
         BacklogQuota quota = BacklogQuota.builder().limitTime(request.get("seconds").asInt())
             .retentionPolicy(BacklogQuota.RetentionPolicy.producer_exception).build();
         admin.namespaces().setBacklogQuota(name(request).getNamespace(), quota, BacklogQuota.BacklogQuotaType.message_age);
+        boolean isBlocked = false;
         for (PersistentTopic topic : load(request)) {
             await("the quota", () -> topic.getBacklogQuota(BacklogQuota.BacklogQuotaType.message_age).getLimitTime() == quota.getLimitTime());
             topic.updateOldPositionInfo().get(1, TimeUnit.MINUTES);
+            // The broker makes this check for each new producer. The Java producer would try again for a minute.
+            isBlocked |= topic.checkBacklogQuotaExceeded("new", BacklogQuota.BacklogQuotaType.message_age)
+                .handle((nothing, refusal) -> refusal != null).get(1, TimeUnit.MINUTES);
         }
-        return null;
+        return isBlocked;
     }
 
     /** Rolls, offloads all closed ledgers, and copies their objects into a folder. */

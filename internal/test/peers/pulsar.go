@@ -23,7 +23,7 @@ import (
 // any client that lets it, and deletes data only when a test asks.
 type PulsarCluster struct {
 	Plain, TLS      string // addresses of the broker, such as pulsar://127.0.0.1:6650
-	Proxy, ProxyTLS string // addresses of the proxy
+	Proxy, ProxyTLS string // addresses of the proxy, which always needs a token
 	CA, Cert, Key   string // PEM files: the authority of both servers, and the certificate and key of a client
 
 	control string // host and port that take commands

@@ -64,6 +64,8 @@ type PulsarSend struct {
 	Producer    string          `json:"producer,omitempty"`    // the broker chooses a name otherwise
 	Schema      *PulsarSchema   `json:"schema,omitempty"`
 
+	FirstSequence int64 `json:"firstSequence,omitempty"` // lets the producer continue an earlier one
+
 	// Transaction names a transaction of this topic, which begins at its first use and is open until Commit or Abort.
 	Transaction string `json:"transaction,omitempty"`
 
@@ -210,10 +212,12 @@ func (p *PulsarTopic) Expire(entries int) {
 	p.do("expire", map[string]any{"entries": entries}, nil)
 }
 
-// LimitBacklog makes the topic's namespace refuse producers while a backlog is older than some seconds.
-func (p *PulsarTopic) LimitBacklog(seconds int) {
+// LimitBacklog makes the topic's namespace refuse producers while a backlog is older than some seconds. It reports
+// whether the topic refuses them now.
+func (p *PulsarTopic) LimitBacklog(seconds int) (isBlocked bool) {
 	p.t.Helper()
-	p.do("quota", map[string]any{"seconds": seconds}, nil)
+	p.do("quota", map[string]any{"seconds": seconds}, &isBlocked)
+	return isBlocked
 }
 
 // Offload rolls, offloads all closed ledgers with Pulsar's offloader, and copies their objects into a folder.
