@@ -142,6 +142,20 @@ func TestTLSChecksBothCertificates(t *testing.T) {
 	w.hasState("a=1")
 }
 
+func TestAProxyRefusesAMissingTopicWithTheAnswerOfALookup(t *testing.T) {
+	w := newWorld(t, 0)
+	w.Intercept(func(s *brokertest.Session, f wire.Frame) bool {
+		if f.Command == wire.Partitions {
+			const failed = 2
+			s.Send(wire.LookupAnswer, wire.Fields(nil).WithInt(3, failed).WithInt(4, f.Body.Int(2)).WithInt(6, wire.CodeTopicNotFound))
+		}
+		return f.Command == wire.Partitions
+	})
+	if _, err := w.try(); !errors.Is(err, source.ErrMissing) {
+		t.Errorf("got %v, want that the topic does not exist", err)
+	}
+}
+
 func TestALookupFollowsRedirectsAndProxies(t *testing.T) {
 	for _, isProxy := range []bool{false, true} {
 		w := newWorld(t, 0)

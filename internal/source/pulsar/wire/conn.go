@@ -280,7 +280,9 @@ func (c *conn) request(ctx, consumer context.Context, command Command, body Fiel
 		c.fail(fmt.Errorf("%w: %s has left a request unanswered for %s", failure.ErrUnreachable, c.name, c.timeout))
 		return nil, context.Cause(c.ctx)
 	}
-	if f.Command != Error && f.Command != requests[command].answer {
+	// Pulsar's proxy refuses a request for partitions with the answer of a lookup.
+	isRefusal := f.Command == Error || f.Command == LookupAnswer && c.errorOf(f) != nil
+	if !isRefusal && f.Command != requests[command].answer {
 		return nil, garbage("%s answers command %d with %d", c.name, command, f.Command)
 	}
 	return f.Body, c.errorOf(f)
