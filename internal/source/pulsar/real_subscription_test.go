@@ -1,0 +1,192 @@
+package pulsar_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+)
+
+// The broker creates topics for any client that lets it, as by Pulsar's default.
+func TestRealTopicsAreNeverCreated(t *testing.T) {
+	m := newMirror(t, 2)
+	before, token := m.namespace.Topics(), m.cluster.Token(t, 0)
+	for _, service := range []string{m.cluster.Plain, m.cluster.Proxy} {
+		for _, name := range []string{"missing", "missing-partition-0", "orders-partition-7"} {
+			from := service + "/" + m.namespace.Name + "/" + name
+			for _, option := range []string{"merge-partitions=false", "merge-partitions=true"} {
+				if _, err := m.topic().Ingest(t.Context(), from, option, "pulsar-token="+token); !errors.Is(err, fs.ErrNotExist) {
+					t.Errorf("ingest %s with %s: got %v, want that it does not exist", from, option, err)
+				}
+			}
+			for _, isDryRun := range []bool{true, false} {
+				file := []byte("sources: [{from: '" + from + "', pulsar-token: " + token + "}]")
+				if _, err := storeOn(m.store).Sync(t.Context(), "sync.yaml", ledgerfold.SyncOptions{Text: file, DryRun: isDryRun}); err == nil || !strings.Contains(err.Error(), "creates no topics") {
+					t.Errorf("a sync of %s, as a dry run %t: got %v, want that the topic does not exist", from, isDryRun, err)
+				}
+			}
+		}
+	}
+	if after := m.namespace.Topics(); !slices.Equal(after, before) {
+		t.Errorf("Pulsar has the topics %q, and had %q", after, before)
+	}
+	for name, err := range storeOn(m.store).Topics(t.Context()) {
+		if name != "t" {
+			t.Errorf("the store has got the topic %q, %v", name, err)
+		}
+	}
+}
+
+func TestRealAcknowledgementsFollowTheCommit(t *testing.T) {
+	m := newMirror(t, 0)
+	m.send("a=1")
+	m.ingest()
+	stored := m.source.State().Last
+	m.send("b=2 c=3")
+
+	// After a lost reply the import cannot know that it has committed.
+	for _, outcome := range []fault.Fault{fault.Before, fault.After} {
+		isDead := false
+		_, err := m.tryWith(func(op fault.Op) fault.Fault {
+			switch {
+			case isDead:
+				return fault.Before
+			case isCommit(op):
+				isDead = true
+				return outcome
+			}
+			return fault.None
+		})
+		if cursor := m.acknowledged(); err == nil || cursor != stored {
+			t.Fatalf("after a commit that has ended with %v the cursor is %v, want %v", err, cursor, stored)
+		}
+	}
+	m.ingest()
+	m.has("a=1 b=2 c=3")
+	if cursor, last := m.acknowledged(), m.source.State().Last; cursor != last {
+		t.Errorf("the cursor is %v, want %v", cursor, last)
+	}
+}
+
+// An entry that stayed in the backlog would let a quota by age block the producers of an idle topic.
+func TestRealImportsLeaveNoBacklogForAQuota(t *testing.T) {
+	peers.Pulsar(t)
+	for name, end := range map[string]func(*mirror){
+		"a message":       func(*mirror) {},
+		"a commit marker": func(m *mirror) { m.produceIn("x", "b=2"); m.source.Commit("x") },
+		"aborted entries": func(m *mirror) { m.produceIn("x", "b=2"); m.source.Abort("x") },
+		"entries that are aborted after an import": func(m *mirror) {
+			m.produceIn("x", "b=2")
+			m.ingest()
+			m.source.Abort("x")
+		},
+		"aborted entries in a new ledger": func(m *mirror) {
+			m.ingest()
+			m.source.Unload()
+			m.produceIn("x", "b=2")
+			m.source.Abort("x")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMirror(t, 0)
+			m.send("a=1")
+			end(m)
+			// An import waits only briefly for the broker to pass hidden entries, and leaves the rest to the next one.
+			for imports := 0; imports == 0 || m.acknowledged() != m.source.State().Last; imports++ {
+				if imports == 10 {
+					t.Fatalf("the cursor stays at %v, before the last entry %v", m.acknowledged(), m.source.State().Last)
+				}
+				m.ingest()
+			}
+			time.Sleep(2 * time.Second) // so that a backlog would be too old
+			if m.source.LimitBacklog(1) {
+				t.Error("the quota blocks the producers")
+			}
+		})
+	}
+}
+
+func TestRealQuotasBlockProducersWhileImportsDoNotRun(t *testing.T) {
+	m := newMirror(t, 0)
+	m.ingest()
+	m.send("a=1")
+	time.Sleep(2 * time.Second) // so that the backlog is too old
+	if !m.source.LimitBacklog(1) {
+		t.Fatal("the quota does not block the producers")
+	}
+	m.ingest()
+	if m.source.LimitBacklog(1) {
+		t.Fatal("the quota still blocks the producers after an import")
+	}
+	m.send("c=3")
+	m.ingest()
+	m.has("a=1 c=3")
+}
+
+func TestRealDryRunsMakeNoSubscription(t *testing.T) {
+	m := newMirror(t, 0)
+	m.send("a=1 b=2")
+	results, err := storeOn(m.store).Sync(t.Context(), "sync.yaml", ledgerfold.SyncOptions{Text: m.syncFile(), DryRun: true})
+	m.must(err)
+	if cursors := m.source.State().Cursors; len(cursors) > 0 {
+		t.Errorf("a dry run has left the subscriptions %v", cursors)
+	}
+	if backlog := results[0].Backlog.Records; backlog != 2 {
+		t.Errorf("the backlog has %d records, want 2", backlog)
+	}
+	m.has("")
+}
+
+func TestRealPatternsTakeEachTopicOnce(t *testing.T) {
+	m := newMirror(t, 3)
+	m.send("a=1 b=2 c=3 d=4")
+	other := m.namespace.Create("users", 0)
+	other.Produce(peers.PulsarSend{Messages: written("e=5"), Transaction: "x"}) // so Pulsar has system topics here
+	other.Commit("x")
+	file := []byte("sources: [{from: '" + m.service + "/" + m.namespace.Name + "/*'}]")
+	results, err := storeOn(m.store).Sync(t.Context(), "sync.yaml", ledgerfold.SyncOptions{Text: file})
+	m.must(err)
+	got := make(map[string]int64)
+	for _, r := range results {
+		got[r.Topic] = r.Messages
+	}
+	if want := map[string]int64{m.source.Name: 4, other.Name: 1}; !maps.Equal(got, want) {
+		t.Errorf("the topics have got %v messages, want %v", got, want)
+	}
+}
+
+func TestRealUnsubscribeRemovesOnlyTheSubscriptionOfItsTopic(t *testing.T) {
+	peers.Pulsar(t)
+	for _, partitions := range []int{0, 2} {
+		t.Run(fmt.Sprint("partitions=", partitions), func(t *testing.T) {
+			m := newMirror(t, partitions)
+			m.send("a=1 b=2")
+			m.sync()
+			m.withNewStore().ingest("merge-partitions")
+			for range 2 {
+				_, err := drivers.Unsubscribe(t.Context(), "t", source.Options{From: m.from()}, source.Env{Store: m.store})
+				m.must(err)
+				for _, partition := range m.logs() {
+					if left := slices.Collect(maps.Keys(partition.State().Cursors)); !slices.Equal(left, []string{mirrorSubscription}) {
+						t.Errorf("%s has the subscriptions %q, want only %s", partition.Name, left, mirrorSubscription)
+					}
+				}
+			}
+			m.send("c=3")
+			m.sync()
+			m.hasLive("a=1 b=2 c=3")
+			m.hasDoubts()
+		})
+	}
+}
