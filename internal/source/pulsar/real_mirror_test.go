@@ -115,6 +115,19 @@ func (m *mirror) ingest(options ...string) ledgerfold.Ingested {
 	return added
 }
 
+// ingestUntilAcknowledged wants the subscription to reach the last entry. An import waits only briefly for the broker to
+// pass hidden entries, and leaves the rest to the next one.
+func (m *mirror) ingestUntilAcknowledged() {
+	m.Helper()
+	for range 10 {
+		m.ingest()
+		if m.acknowledged() == m.source.State().Last {
+			return
+		}
+	}
+	m.Fatalf("the cursor stays at %v, before the last entry %v", m.acknowledged(), m.source.State().Last)
+}
+
 // syncFile has the mirror's source, with more of its options in YAML.
 func (m *mirror) syncFile(options ...string) []byte {
 	return fmt.Appendf(nil, "sources: [{topic: t, from: '%s', %s}]", m.from(), strings.Join(options, ", "))

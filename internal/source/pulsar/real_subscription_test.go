@@ -102,13 +102,7 @@ func TestRealImportsLeaveNoBacklogForAQuota(t *testing.T) {
 			m := newMirror(t, 0)
 			m.send("a=1")
 			end(m)
-			// An import waits only briefly for the broker to pass hidden entries, and leaves the rest to the next one.
-			for imports := 0; imports == 0 || m.acknowledged() != m.source.State().Last; imports++ {
-				if imports == 10 {
-					t.Fatalf("the cursor stays at %v, before the last entry %v", m.acknowledged(), m.source.State().Last)
-				}
-				m.ingest()
-			}
+			m.ingestUntilAcknowledged()
 			time.Sleep(2 * time.Second) // so that a backlog would be too old
 			if m.source.LimitBacklog(1) {
 				t.Error("the quota blocks the producers")

@@ -291,3 +291,19 @@ func TestRealLargeBatchesAndMessagesArrive(t *testing.T) {
 	m.ingest()
 	m.equalsReader()
 }
+
+// The ledger of the last message is gone here. But the cursor is in a later one, which has only hidden entries and still exists.
+func TestRealLedgersWithoutMessagesProveThatNothingIsLost(t *testing.T) {
+	m := newMirror(t, 0)
+	m.produceIn("x", "a=1")
+	m.source.Roll()
+	m.source.Commit("x")
+	m.ingestUntilAcknowledged()
+	m.produceIn("y", "undone=1")
+	m.source.Abort("y")
+	m.source.Trim()
+	m.source.Expire(0)
+	m.send("b=2")
+	m.ingest()
+	m.has("a=1 b=2")
+}

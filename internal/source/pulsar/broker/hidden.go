@@ -36,8 +36,7 @@ func (p *partition) passHidden(ctx context.Context) error {
 		return err
 	}
 	if p.acknowledged.After(read) {
-		_, beginning, err := p.ask(ctx, wire.Subscription{From: segments.None})
-		if err != nil || beginning.Ledger > read.Ledger {
+		if isKept, err := p.keepsLedger(ctx, read.Ledger, written); !isKept {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 // backlog quotas move a subscription forward. So nothing is lost if one of these holds:
 //
 //   - The reader gets an entry of the cursor's ledger, or of an earlier one.
+//   - That ledger still exists, although the reader gets nothing of it.
 //   - The durable subscription is where the last import has left it.
 //   - No entry was written after the cursor.
 //
@@ -60,7 +61,7 @@ func (p *partition) checkContinuity(ctx context.Context, e entry) (isNext bool, 
 	return true, nil
 }
 
-// judgeGap is called if Pulsar has no entry in the cursor's ledger. first is the one that it has next, or None.
+// judgeGap is called if Pulsar has no message in the cursor's ledger. first is the one that it has next, or None.
 func (p *partition) judgeGap(ctx context.Context, first segments.Position) error {
 	if _, err := p.look(ctx); err != nil {
 		return err
@@ -69,19 +70,22 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 	if !held.Before(needless(p.cursor)) && !held.After(passed) {
 		return nil
 	}
+	_, written, err := p.ask(ctx, wire.Subscription{IsAtEnd: true})
+	if err != nil {
+		return err
+	}
 	next := first
 	if first.IsNone() {
 		next = later(held, passed).NextEntry()
-		_, written, err := p.ask(ctx, wire.Subscription{IsAtEnd: true})
-		if err != nil {
-			return err
-		}
 		// An unload replaces the empty ledger of a partition that has never had a message, whatever the retention is.
 		isStillEmpty := p.cursor.First.IsNone() && written.Entry < 0
 		if !written.After(passed) || isStillEmpty {
 			p.cursor.Next = next
 			return nil
 		}
+	}
+	if isKept, err := p.keepsLedger(ctx, passed.Ledger, written); isKept || err != nil {
+		return err
 	}
 	reason := fmt.Sprintf("Pulsar has trimmed %s beyond entry %s, and does not tell whether unread messages have expired there or the topic "+
 		"was created again; a retention policy keeps the proof", p.name, passed)
@@ -98,6 +102,16 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 	p.doubt(manifest.Doubt{Kind: manifest.DoubtMissedRecords, Reason: reason})
 	p.cursor.First, p.cursor.Next, p.cursor.Unfinished = lostBeginning, next, segments.None
 	return nil
+}
+
+// keepsLedger reports whether Pulsar certainly has not trimmed a ledger. written is the last entry as of an earlier request.
+// A topic that is trimmed to nothing still names the ledger of its last entry as its beginning, so that one proves nothing.
+func (p *partition) keepsLedger(ctx context.Context, ledger int64, written segments.Position) (bool, error) {
+	if written.Ledger <= ledger {
+		return false, nil
+	}
+	_, beginning, err := p.ask(ctx, wire.Subscription{From: segments.None})
+	return err == nil && !beginning.IsNone() && beginning.Ledger <= ledger, err
 }
 
 // errReplaced is the error for a topic of Pulsar that does not continue the cursor.
