@@ -34,7 +34,7 @@ func TestRealHistoriesEqualTheJavaReader(t *testing.T) {
 			doubts += h.doubts
 		})
 	}
-	t.Logf("%d histories from seed %d, with %d messages and %d doubts after trims", *historyCount, *firstSeed, compared, doubts)
+	t.Logf("%d histories from seed %d, with %d messages and %d doubts where Pulsar had no proof", *historyCount, *firstSeed, compared, doubts)
 }
 
 // realHistory is a random life of a topic that never loses a message before it is imported.
@@ -46,6 +46,7 @@ type realHistory struct {
 	doubts    int      // that were raised where Pulsar had no proof
 	finish    func()   // writes the last chunk of an unfinished message, or is nil
 
+	wasTrimmed   bool
 	isSubscribed bool                     // so a trim keeps what the mirror lacks
 	seen         [][]peers.PulsarReceived // by the Java reader in each partition, including what was trimmed since
 }
@@ -217,6 +218,7 @@ func (h *realHistory) trim() {
 	if h.isSubscribed {
 		h.readWithJava()
 		h.source.Trim()
+		h.wasTrimmed = true
 	}
 }
 
@@ -227,7 +229,8 @@ func (h *realHistory) lacksProof(version *manifest.Manifest) bool {
 		for n, cursor := range source.Pulsar.Partitions {
 			state := h.logs()[n].State()
 			hasMoved := !segments.At(state.Last.Ledger, state.Last.Entry).Before(cursor.Next)
-			if !cursor.Next.IsNone() && state.Ledgers[0] > cursor.Next.Ledger && hasMoved {
+			mayBeDeleted := h.wasTrimmed || cursor.Last.IsNone() // an unload deletes an empty ledger
+			if !cursor.Next.IsNone() && mayBeDeleted && state.Ledgers[0] > cursor.Next.Ledger && hasMoved {
 				return true
 			}
 		}

@@ -253,6 +253,19 @@ func TestRealUnloadsAloneAreNoDoubt(t *testing.T) {
 	m.has("a=1 b=2")
 }
 
+// An unload deletes the empty ledger in which the first import has found the topic, also with unlimited retention.
+// The broker then looks as if messages had expired in that ledger.
+func TestRealUnloadsBeforeTheFirstMessageAreADoubt(t *testing.T) {
+	m := newMirror(t, 0)
+	m.ingest()
+	m.source.Unload()
+	m.send("a=1")
+	_, err := m.try()
+	m.must(err)
+	m.has("a=1")
+	m.hasDoubts(manifest.DoubtMissedRecords)
+}
+
 // An import that finds nothing written behind the trimmed ledger has the proof that nothing is lost. After the next
 // message there is none: the broker then looks exactly as in TestRealExpiryIsNeverSilent.
 func TestRealTrimsOfAnIdleTopicAreADoubtUnlessAnImportSeesItIdle(t *testing.T) {
