@@ -57,6 +57,7 @@ var benchmarks = []benchmark{
 	{"dispatch", "messages a second through 8 workers, and memory when one is stuck; 100-byte values", 5_000_000, runDispatch, false},
 	{"scale", "a plan shared by 1 to 8 machines, in simulated time", 10_000_000, runScale, true},
 	{"kafka-sync", "compact sync from a real Kafka to a table on an S3 server, against a consumer that only reads", 2_000_000, runStream, true},
+	{"pulsar-sync", "compact sync --max-memory 256MiB from a real Pulsar to a table on an S3 server, against a Java reader that only reads", 2_000_000, runPulsarSync, true},
 }
 
 // report is what a benchmark has measured.
