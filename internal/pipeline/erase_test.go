@@ -67,3 +67,24 @@ func TestARowWhoseNewKeyWasErasedForAnotherRowIsADoubt(t *testing.T) {
 	w.has("t", "2=1 3=8")
 	w.doubts()
 }
+
+func TestAnErasureNeedsBothKeysAfterACycleHasReplacedTheRows(t *testing.T) {
+	const before = `{"key":{"id":"a"},"value":{"op":"r","after":{"id":"a","n":1},"source":{"table":"t","ts_ms":5}}}` + "\n"
+	const after = `{"key":{"k":7},"value":{"op":"r","after":{"k":7,"id":"a","n":1},"source":{"table":"t","ts_ms":6}}}` + "\n"
+	for _, arrival := range []string{"together", "in turn"} {
+		w := newWorld(t, "")
+		w.reads("from: s3://in/t/, format: debezium, on-key-change: replace")
+		w.putText("t/1.json", before)
+		if arrival == "in turn" {
+			w.sync("t:synced")
+		}
+		w.putText("t/2.json", after)
+		w.sync("t:synced")
+		w.sync("t:up_to_date")
+		w.has("t", "a=1")
+		_, err := w.runner.Erase(w.Context(), w.topic("t"), [][]byte{[]byte(`{"k":7}`)}, jobs.EraseOptions{})
+		if !errors.Is(err, erase.ErrHeld) {
+			t.Errorf("%s: got %v, want %v", arrival, err, erase.ErrHeld)
+		}
+	}
+}

@@ -224,7 +224,20 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 
 // bindingChange has the texts of the binding before and after an import. They can be equal.
 // It is nil for an import that is no part of a sync.
-type bindingChange struct{ was, now string }
+type bindingChange struct {
+	was, now string
+	interim  string // what now was before noteEarlierKeys, and what the import may have stored already
+}
+
+// noteEarlierKeys makes the next commit store Binding.HasEarlierKeys.
+func (c *bindingChange) noteEarlierKeys() {
+	var b Binding
+	if c == nil || json.Unmarshal([]byte(c.now), &b) != nil || b.HasEarlierKeys {
+		return
+	}
+	b.HasEarlierKeys = true
+	c.interim, c.now = c.now, b.Text()
+}
 
 // after returns the binding that a commit behind a version must store, or "". If a cycle with another file has bound the topic
 // meanwhile, the rows of this one must not be added.
@@ -237,7 +250,7 @@ func (c *bindingChange) after(ctx context.Context, m *manifest.Manifest) (string
 	switch {
 	case c == nil:
 		next = withOthers(stored)
-	case stored == c.now || stored == c.was:
+	case stored == c.now || stored == c.was || stored == c.interim && stored != "":
 		next = c.now
 	case stored == withOthers(c.now) || stored == withOthers(c.was):
 		next = withOthers(c.now)

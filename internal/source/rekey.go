@@ -80,6 +80,7 @@ func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byt
 			"or without a sync file add {on-key-change replace}", uncertain, resync)
 	}
 	c.into.Doubts.Raise(manifest.DoubtBeginning, "the primary key has changed %s, and the older rows cannot be re-keyed because %v", change, uncertain)
+	c.into.binding.noteEarlierKeys() // unlike a move, a delete does not lead an erasure to the other key
 	c.into.Result.KeyChange = fmt.Sprintf("the primary key has changed %s, and %v", change, uncertain)
 	return c.move(ctx, m, ingest.Moves{Move: func(row *segments.Message) error {
 		if c.isOfTable(row.Key) {
