@@ -131,8 +131,10 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	if r.HasMoved() {
 		r.Next.Former = r.Stored.Place
 	}
+	// Another source may need other options, and that is no change. But if one of them calls for a resync, all of them count,
+	// because the resync must forget the earlier value of each.
 	if r.isOtherSource() && !slices.ContainsFunc(r.Changed, r.concernsTopic) {
-		r.Changed = nil // otherwise the resync that is due must forget the earlier values of all of them
+		r.Changed = nil
 	}
 	if m.Options.Snapshot { // the ordinary import applies the export again, as it is written now
 		r.Changed = slices.DeleteFunc(r.Changed, func(name string) bool { return reading.IsSyntax(name) && r.Next.Options[name] != nil })

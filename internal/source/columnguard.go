@@ -85,7 +85,8 @@ type columnChange struct {
 }
 
 func (g *columnGuard) compare(ctx context.Context, m *manifest.Manifest, rec *format.Record) (c columnChange, err error) {
-	if c.from, err = g.into.Saved.LayoutOf(ctx, m, rec.ColumnsOf); err != nil {
+	c.from, err = g.into.Saved.LayoutOf(ctx, m, rec.ColumnsOf)
+	if err != nil {
 		return c, err
 	}
 	c.shown = primarykey.ColumnsOf(rec.Types, keyedMessage(rec).Value)

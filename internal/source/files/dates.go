@@ -83,3 +83,13 @@ func haveAmbiguousDates(a, b string) bool {
 	}
 	return false
 }
+
+// monthFolder matches a first folder that is a month, as 2026-01/, 202601/ or month=2026-01/. A number such as that in
+// 2026/01/ may as well count the writers.
+var monthFolder = lazy.Regexp(`^([A-Za-z_]+=)?20[0-9]{2}-?(?:0[1-9]|1[0-2])/`)
+
+// isOfEarlierMonth reports whether both paths are in the folder of a month, and that of a is the earlier one.
+func isOfEarlierMonth(a, b route) bool {
+	x, y := monthFolder().FindString(a.rest), monthFolder().FindString(b.rest)
+	return x != "" && shapeOf(x) == shapeOf(y) && x < y
+}

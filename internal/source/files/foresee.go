@@ -44,7 +44,7 @@ func (t *target) foreseeLast(ctx context.Context, found Found, in io.Reader, s f
 	return err
 }
 
-// foreseeOrder tells the doubts about the order of the new files of a listing, which are read in some way. It leaves out files
+// foreseeOrder reports, for a dry run, the doubts that the order of the new files would raise. It leaves out files
 // that have changed, since they may add no row, and a listing with a new full load, which replaces the earlier files.
 func (s *fileSet) foreseeOrder(ctx context.Context, listing []*File, way *format.Settings) error {
 	if s.Env.Doubted == nil {

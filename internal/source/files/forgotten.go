@@ -57,7 +57,8 @@ func (s *fileSet) stateAfterResync(ctx context.Context, f *File) (partState, err
 		return partNew, nil // the file may be a correction
 	}
 	then := *s
-	if then.target, err = withoutOptions(s.Job).targetFor(ctx, s.Topic, s.Latest); err != nil {
+	then.target, err = withoutOptions(s.Job).targetFor(ctx, s.Topic, s.Latest)
+	if err != nil {
 		return partNew, err
 	}
 	then.Saved.Memory = old.Memory

@@ -68,7 +68,8 @@ func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ 
 		return gaps, err
 	}
 	gaps.IsUnread = s.unread(v, pending)
-	if gaps.Notes, err = s.forgottenLoads(v); err != nil {
+	gaps.Notes, err = s.forgottenLoads(v)
+	if err != nil {
 		return gaps, err
 	}
 

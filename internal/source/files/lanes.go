@@ -106,8 +106,11 @@ func (s *fileSet) clearParallel(ctx context.Context, files []*File, v *inventory
 			_, randomID := cutRandomID(name.Base())
 			if own := lanes[lane]; own != nil && randomID == "" && !areOfSameTime(name, own) {
 				m.precedes = own
-			} else if m.precedes, err = s.endangered(ctx, f, name, later, &keys, isDisjoint); err != nil {
-				return err
+			} else {
+				m.precedes, err = s.endangered(ctx, f, name, later, &keys, isDisjoint)
+				if err != nil {
+					return err
+				}
 			}
 			s.members[f.ID] = m
 		}

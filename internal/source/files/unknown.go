@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
@@ -42,16 +41,6 @@ func namesTellOrder(first, second *File) bool {
 	}
 	haveOneWriter := x.labels == y.labels || x.labels == "" || y.labels == ""
 	return padded(a) < padded(b) && (isDated(a) || haveOneWriter && countsUp(a, b))
-}
-
-// monthFolder matches a first folder that is a month, as 2026-01/, 202601/ or month=2026-01/. A number such as that in
-// 2026/01/ may as well count the writers.
-var monthFolder = lazy.Regexp(`^([A-Za-z_]+=)?20[0-9]{2}-?(?:0[1-9]|1[0-2])/`)
-
-// isOfEarlierMonth reports whether both paths are in the folder of a month, and that of a is the earlier one.
-func isOfEarlierMonth(a, b route) bool {
-	x, y := monthFolder().FindString(a.rest), monthFolder().FindString(b.rest)
-	return x != "" && shapeOf(x) == shapeOf(y) && x < y
 }
 
 // countsUp reports whether no number falls from one path to a later one of the same shape, unless a year has risen before it.
@@ -105,8 +94,9 @@ func lateFile(f, later *File) manifest.Doubt {
 	return manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: reason}
 }
 
-// findMisordered returns one of some new files that may replace rows of a newer file, or nil. read has files that the topic has
-// added before them. Keys are read only if names and times leave an order open.
+// findMisordered returns a new file and a possibly newer one whose rows it would replace, or nil. files are the new files in
+// their order, and read are files that the topic has added before them.
+// Keys are read only if names and times leave an order open.
 func (s *fileSet) findMisordered(ctx context.Context, read, files []*File) (*misorder, error) {
 	all := slices.Concat(read, files)
 	open := s.openOrders(all, len(read))
@@ -135,7 +125,8 @@ func (s *fileSet) findMisordered(ctx context.Context, read, files []*File) (*mis
 	return nil, nil
 }
 
-// openOrders compares each file from an index on with its predecessor, and with the most recently written file before it.
+// openOrders returns the pairs whose order neither names nor times confirm. It compares each of files[from:] with its
+// predecessor, and with the most recently written file before it.
 func (s *fileSet) openOrders(files []*File, from int) (open []misorder) {
 	var newest *File
 	for i := 1; i < len(files); i++ {
@@ -178,30 +169,4 @@ func (s *fileSet) readSince(files, listing []*File) (read []*File) {
 	}
 	slices.SortStableFunc(read, compareTimes)
 	return read
-}
-
-func compareTimes(a, b *File) int { return a.modified.Compare(b.modified) }
-
-// findLateByTime is findLate for file-order=time, where the high-water mark is a time.
-func (s *fileSet) findLateByTime(files []*File) {
-	for _, f := range files {
-		m := s.members[f.ID]
-		if !m.isRead && f.modified.Before(s.summary.Written) {
-			m.precedes = &File{Name: "a file of " + s.summary.Written.Format(time.RFC3339)}
-			s.members[f.ID] = m
-		}
-	}
-}
-
-// clearLateByTime is clearParallel for file-order=time. While no file is gone, findMisordered can tell from the keys whether
-// a late file matters.
-func (s *fileSet) clearLateByTime(files []*File, v *inventory) {
-	if slices.ContainsFunc(v.deliveries, func(d *delivery) bool { return d.matters() && !d.isListed() }) {
-		return
-	}
-	for _, f := range files {
-		m := s.members[f.ID]
-		m.precedes = nil
-		s.members[f.ID] = m
-	}
 }

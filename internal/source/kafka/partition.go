@@ -66,7 +66,7 @@ func (s partition) Import(ctx context.Context, to *source.Import) error {
 	return s.importThrough(ctx, to, end, partitions)
 }
 
-// importThrough imports the records below an end. Kafka has so many partitions.
+// importThrough imports the records below an end. partitions is the number that the Kafka topic has.
 func (s partition) importThrough(ctx context.Context, to *source.Import, end kafka.End, partitions int) error {
 	settings, err := to.LogSettings(ctx, liveFormat(to.Format))
 	if err == nil {

@@ -46,6 +46,7 @@ type Memory struct {
 	// KeyColumns has the mapping.Findings.KeyColumn of each log that has one.
 	KeyColumns map[string]string `json:"key_columns,omitempty"`
 
+	// Markers says which columns of delete-when an input has had.
 	Markers mapping.Markers `json:"delete_columns,omitempty"`
 
 	Decimals mapping.Decimals `json:"decimals,omitzero"` // of all CSV files so far

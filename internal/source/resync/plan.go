@@ -44,7 +44,8 @@ func (p *plan) inspect(ctx context.Context) error {
 		return err
 	}
 	p.isRecreated = was.ID != "" && now.ID != "" && was.ID != now.ID
-	if p.hadBeginning, err = p.provesBeginning(ctx); err != nil {
+	p.hadBeginning, err = p.provesBeginning(ctx)
+	if err != nil {
 		return err
 	}
 	if p.scratch.sieve.hasPositions {

@@ -157,11 +157,12 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// With unchanged options, the topic has had the deletes of the source and their times already.
+	addsTimedDeletes := len(binding.Changed) > 0 && !r.scratch.sieve.hasPositions
 	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
 		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), Types: &types,
-		HasOtherKeys: binding.HasOtherKeys(), HadRecord: r.scratch.sieve.hasMet,
-		AddsTimedDeletes: len(binding.Changed) > 0 && !r.scratch.sieve.hasPositions, // otherwise the topic has had them
-		Decide:           p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
+		HasOtherKeys: binding.HasOtherKeys(), HadRecord: r.scratch.sieve.hasMet, AddsTimedDeletes: addsTimedDeletes,
+		Decide: p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})
 	r.result.Messages += added.Messages
 	return err
