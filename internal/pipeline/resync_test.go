@@ -391,6 +391,27 @@ func TestARepeatedResyncKeepsTheDoubtAboutARowThatItCannotRead(t *testing.T) {
 	w.doubts()
 }
 
+func TestAResyncLeavesNoOnceErasedRowUnderAnEarlierPrimaryKey(t *testing.T) {
+	w := newWorld(t, "")
+	send := func(file, id, row string) {
+		w.putText("t/"+file, fmt.Sprintf(`{"key":{"id":%s},"value":{"op":"u","after":{"id":%[1]s,%s}}}`+"\n", id, row))
+	}
+	w.reads("from: s3://in/t/, format: debezium")
+	send("1.json", `1`, `"n":1,"doc":"a"`)
+	w.sync("t:synced")
+	w.erase(`{"id":1}`)
+	send("2.json", `1`, `"n":2,"doc":"b"`)
+	send("3.json", `1`, `"n":3,"doc":"__debezium_unavailable_value"`)
+	w.sync("t:synced")
+	send("4.json", `"1"`, `"n":4,"doc":"c"`)
+	w.reads("from: s3://in/t/, format: debezium, drop: [doc]")
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "before the primary key changed")
+	w.resync(resync.Delete)
+	w.has("t", "1=4")
+	w.resync("")
+	w.doubts()
+}
+
 func TestAResyncMovesALiveRowToAKeyThatWasOnceErased(t *testing.T) {
 	w := newWorld(t, "")
 	event := func(id string, n int) string {

@@ -30,6 +30,12 @@ func (t Tables) Find(table string, s Shape) int {
 	})
 }
 
+// Allow reports whether the events of some table can have a key. While no shape is known, they can have any.
+func (t Tables) Allow(key []byte) bool {
+	var p Parser
+	return len(t) == 0 || slices.ContainsFunc(t, func(g Group) bool { return p.Fits(g.Shape, key) })
+}
+
 // With returns the tables after a table got a shape. i is what Find has returned for it. The other tables of that group get
 // the shape too if all is set, as the partitions of one table do.
 func (t Tables) With(i int, table string, s Shape, all bool) Tables {

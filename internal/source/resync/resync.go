@@ -157,11 +157,17 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	memory, err := reading.Of(ctx, wanted)
+	if err != nil {
+		return err
+	}
+	// No event replaces or deletes a row under an earlier primary key, so an erased key must not keep one there.
+	hadRecord := func(key []byte) bool { return r.scratch.sieve.hasMet(key) && memory.Keys.Allow(key) }
 	// With unchanged options, the topic has had the deletes of the source and their times already.
 	addsTimedDeletes := len(binding.Changed) > 0 && !r.scratch.sieve.hasPositions
 	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
 		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), Types: &types,
-		HasOtherKeys: binding.HasOtherKeys(), HadRecord: r.scratch.sieve.hasMet, AddsTimedDeletes: addsTimedDeletes,
+		HasOtherKeys: binding.HasOtherKeys(), HadRecord: hadRecord, AddsTimedDeletes: addsTimedDeletes,
 		Decide: p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})
 	r.result.Messages += added.Messages
