@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -131,5 +132,27 @@ func TestATombstoneAtTheStartOfAPassKeepsTheOrderOfEvents(t *testing.T) {
 			w.hasDoubts()
 			w.hasState(`{"id":2}={"id":2,"n":2}`)
 		})
+	}
+}
+
+func TestATruncateWithoutTheTimeOfItsEventGoesByThatOfTheDatabaseOrIsADoubt(t *testing.T) {
+	for _, hasTime := range []bool{true, false} {
+		at := func(op string, lsn, id int) brokertest.Message {
+			m := event(op, lsn, id, id)
+			text, _, _ := strings.Cut(string(m.Value), `},"ts_ms"`)
+			if hasTime {
+				text += fmt.Sprint(`,"ts_ms":`, lsn)
+			}
+			m.Value = []byte(text + "}}")
+			return m
+		}
+		w := newWorld(t, 2, "value=debezium", "key=id")
+		w.Send("in-partition-0", brokertest.Batch(at("c", 1, 1), at("c", 3, 2)))
+		w.Send("in-partition-1", brokertest.Single(at("t", 2, 0)))
+		w.add()
+		if hasTime {
+			w.hasState(`{"id":2}={"id":2}`)
+		}
+		w.equal("a doubt", w.latest().HasDoubt(manifest.DoubtInput), !hasTime)
 	}
 }

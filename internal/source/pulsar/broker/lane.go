@@ -142,10 +142,15 @@ func (m *merger) reportIncomplete(l *lane, q *queued) {
 // timeOf returns the time by which a record is merged. All messages of a batch have the publish time of the first one, so
 // change events go by their own times. A tombstone has none, and directly follows its delete.
 func (l *lane) timeOf(q *queued) manifest.Instant {
-	if q.Order[0] != 0 {
-		l.eventTime = manifest.Instant{Nanos: q.Order[0], LogPosition: q.Order[1]}
+	if nanos := q.eventNanos(); nanos != 0 {
+		l.eventTime = manifest.Instant{Nanos: nanos, LogPosition: q.Order[1]}
 	}
 	return cmp.Or(l.eventTime, manifest.Instant{Nanos: int64(l.entry.PublishTime) * int64(time.Millisecond)})
+}
+
+// eventNanos returns when the connector has made a change event, or else when the database has made the change, or 0.
+func (q *queued) eventNanos() int64 {
+	return cmp.Or(q.Order[0], int64(q.ChangedAt)*int64(time.Millisecond))
 }
 
 // pass moves the cursor past the first record of a lane.

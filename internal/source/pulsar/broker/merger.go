@@ -197,7 +197,13 @@ func (m *merger) Next(ctx context.Context, rec *appender.Record) error {
 // checkTruncation raises a doubt if a TRUNCATE and an event of another partition were added in the wrong order. That
 // happens if the earlier one had not reached Pulsar when an import read the later one.
 func (m *merger) checkTruncation(q *queued) {
-	if len(m.lanes) == 1 || q.Order[0] == 0 {
+	if len(m.lanes) == 1 {
+		return
+	}
+	if q.eventNanos() == 0 {
+		if q.Truncates != nil {
+			m.raise(manifest.Doubt{Kind: manifest.DoubtInput, Reason: "a TRUNCATE has no time, so its place among the events of other partitions is unknown"})
+		}
 		return
 	}
 	s := &m.state
