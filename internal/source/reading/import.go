@@ -18,6 +18,9 @@ import (
 
 // Import is the memory of a topic during one import. It is not safe for concurrent use.
 type Import struct {
+	// HasNamedLog says that the input is a log with a name of its own. Like each source of Kafka, it has its own way of reading.
+	HasNamedLog bool
+
 	Memory // with what the import has added
 
 	topic   *manifest.Topic
@@ -56,7 +59,7 @@ func Begin(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reset b
 
 // Resolve returns how an input is read for which some options are given. Afterwards Spelling is that of its keys.
 func (i *Import) Resolve(ctx context.Context, given Way, probe Probe) (c Choice, err error) {
-	if given.system() != "Kafka" {
+	if given.system() != "Kafka" && !i.HasNamedLog {
 		given.Source = ""
 	}
 	drop := union(i.Drop, given.Drop)

@@ -2,8 +2,10 @@ package changes_test
 
 import (
 	"hash/crc32"
+	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 )
 
@@ -67,4 +69,16 @@ func (b *pulsarBroker) expire() {
 		b.Trim(log)
 	})()
 	b.w.misbehave("the sync may not have read all")
+}
+
+func TestChangeEventsFromAnotherPulsarTopicNameTheRemedy(t *testing.T) {
+	const seedOfPulsar = 4
+	w := newWorld(t, seedOfPulsar)
+	w.behaves = true // so that start leaves the sync file alone
+	w.entry["event-time"], w.order = "", ""
+	w.feed.start()
+	w.entry["value"] = ""
+	w.cycle(ledgerfold.SyncOptions{})
+	w.changeSource()
+	w.check(false)
 }

@@ -163,7 +163,7 @@ func (t *topic) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 }
 
 func (t *topic) Import(ctx context.Context, to *source.Import) error {
-	settings, err := to.LogSettings(ctx, liveFormat(to.Format))
+	settings, err := settingsOf(ctx, to)
 	if err != nil {
 		return err
 	}
@@ -190,11 +190,17 @@ func (t *topic) Import(ctx context.Context, to *source.Import) error {
 	}))
 }
 
+// settingsOf returns how a topic reads the source. Under the default name that is as it has read offloaded ledgers.
+func settingsOf(ctx context.Context, to *source.Import) (ingest.Settings, error) {
+	to.Saved.HasNamedLog = sourceName(to.Job) != defaultSource
+	return to.LogSettings(ctx, liveFormat(to.Format))
+}
+
 // DryRun reads the first new entry of each partition. It makes no durable subscription.
 func (t *topic) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {
 	var latest *manifest.Manifest
 	if to != nil {
-		if _, err := to.LogSettings(ctx, liveFormat(to.Format)); err != nil {
+		if _, err := settingsOf(ctx, to); err != nil {
 			return err
 		}
 		latest = to.Latest
