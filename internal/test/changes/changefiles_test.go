@@ -15,6 +15,8 @@ type changeFiles struct {
 	db     *database
 	folder string
 	files  []*csvFile // since the last full load, in the order in which they were made
+
+	onlyRead *csvFile // the last full load that the topic has read, unless it has read changes after it
 }
 
 type csvFile struct {
@@ -53,6 +55,7 @@ func (d *database) dump() (records []*record) {
 }
 
 func (f *changeFiles) start() {
+	f.onlyRead = nil
 	*f.db, f.folder = *newDatabase(f.w), f.w.newName()
 	f.w.entry["from"] = f.folder
 	f.load()
@@ -112,10 +115,18 @@ func (f *changeFiles) reload() {
 	f.db.write()
 	old := f.files[0]
 	hasChanges := slices.ContainsFunc(f.files[1:], func(file *csvFile) bool { return file.isRead })
+	if hasChanges {
+		old = nil
+	}
+	if f.files[0].isRead {
+		f.onlyRead = old
+	}
 	f.load()
-	if !hasChanges && strings.HasPrefix(f.files[0].text, old.text) {
-		// Nothing tells this load from the old file with a row appended, whose other rows were not sent again.
-		copy(f.files[0].records, old.records)
+	for _, earlier := range []*csvFile{f.onlyRead, old} {
+		if earlier != nil && strings.HasPrefix(f.files[0].text, earlier.text) {
+			// Nothing tells this load from the old file with a row appended, whose other rows were not sent again.
+			copy(f.files[0].records, earlier.records)
+		}
 	}
 }
 
