@@ -96,7 +96,10 @@ func splitKeyValue(b []byte) (key, value []byte, err error) {
 	for _, part := range []*[]byte{&key, &value} {
 		if bytes.HasPrefix(b, []byte{0xff, 0xff, 0xff, 0xff}) {
 			b = b[4:]
-		} else if *part, b, err = cut(b); err != nil {
+			continue
+		}
+		*part, b, err = cut(b)
+		if err != nil {
 			return nil, nil, fmt.Errorf("it is no pair of a key and a value: %w", err)
 		}
 	}
@@ -118,7 +121,8 @@ func (d *pulsarDecoder) decode(rec *Record) (err error) {
 		return nil // a delete, whose key is that of the message
 	}
 	if d.isInline {
-		if m.Key, m.Value, err = splitKeyValue(m.Value); err != nil {
+		m.Key, m.Value, err = splitKeyValue(m.Value)
+		if err != nil {
 			return err
 		}
 	}

@@ -3,15 +3,14 @@
 // An import holds a durable subscription, which only keeps Pulsar from trimming. It reads with another subscription from
 // the cursor in the topic up to the last message id, commits, and then acknowledges.
 //
-//	source.go       the source.Source: one topic of Pulsar, or one of its partitions
-//	partition.go    the entries of one partition
-//	first.go        its first import, which begins in the compacted view
-//	predecessor.go  the same if the topic has offloaded ledgers
-//	loss.go         whether Pulsar has removed entries that were not read
-//	hidden.go       the markers and aborted messages at its end
-//	merger.go       the records of all partitions in one order, and their cursor
-//	lane.go         the decoded records of one partition
-//	batch.go        batches whose change events delete other keys
+//	source.go        the source.Source: one topic of Pulsar, or one of its partitions
+//	progress.go      its stored cursor
+//	merger.go        the records of all partitions in one order; lane.go has those of one, and batch.go renumbers a batch
+//	partition.go     the entries of one partition
+//	first.go         its first import, which begins in the compacted view
+//	predecessor.go   the same if the topic has offloaded ledgers
+//	loss.go          whether Pulsar has removed entries that were not read
+//	subscription.go  the durable subscription; hidden.go moves it past markers and aborted messages
 package broker
 
 import (

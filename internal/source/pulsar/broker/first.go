@@ -77,10 +77,12 @@ func (p *partition) beginFirstImport(ctx context.Context) error {
 // nextCompacted returns the next entry of the compacted view before the originals, or io.EOF.
 func (p *partition) nextCompacted(ctx context.Context) (e entry, err error) {
 	if p.reader == nil {
-		if p.reader, err = p.subscribe(ctx, wire.Subscription{From: p.start(), IsCompacted: true}); err != nil {
+		p.reader, err = p.subscribe(ctx, wire.Subscription{From: p.start(), IsCompacted: true})
+		if err != nil {
 			return e, err
 		}
-		if p.viewEnd, _, err = p.reader.Last(ctx); err != nil {
+		p.viewEnd, _, err = p.reader.Last(ctx)
+		if err != nil {
 			return e, err
 		}
 	}

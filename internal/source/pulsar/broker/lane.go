@@ -67,10 +67,12 @@ func (l *lane) compare(other *lane) int {
 // fill decodes entries until the lane has a record. It stays empty at the end of the partition.
 func (m *merger) fill(ctx context.Context, l *lane) (err error) {
 	for len(l.queue) == 0 {
-		if l.entry, err = l.next(ctx); err == io.EOF {
+		l.entry, err = l.next(ctx)
+		if err == io.EOF {
 			m.noteUnfinished(l, math.MaxInt64)
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		m.bytes += int64(len(l.entry.Data))

@@ -78,10 +78,12 @@ func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 		found, err := m.client.Schema(ctx, m.name, version)
 		return format.PulsarSchema(found), err
 	}
-	if m.decoder, err = m.settings.OpenDecoder(ctx, &m.entries, a.Version()); err != nil {
+	m.decoder, err = m.settings.OpenDecoder(ctx, &m.entries, a.Version())
+	if err != nil {
 		return err
 	}
-	if m.progress, err = m.load(ctx, m.to.Job, a.Version()); err != nil {
+	m.progress, err = m.load(ctx, m.to.Job, a.Version())
+	if err != nil {
 		return err
 	}
 	m.noteSiblings()
@@ -278,41 +280,6 @@ func (m *merger) acknowledge(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// entriesLeft returns at least how many entries the pass has left of those that it had to take.
-func (m *merger) entriesLeft() (n int64) {
-	for _, l := range m.lanes {
-		read := wholeThrough(l.cursor)
-		end := l.end
-		if end.After(l.goal) {
-			end = l.goal
-		}
-		switch {
-		case l.cursor.IsCompacted:
-			n += max(1, end.Entry+1)
-		case !end.After(read):
-		case end.Ledger == read.Ledger:
-			n += end.Entry - read.Entry
-		default:
-			n += end.Entry + 1
-		}
-	}
-	return n
-}
-
-// heldBack returns how many entries wait behind open transactions, in the partitions that were read to their ends.
-func (m *merger) heldBack(ctx context.Context) (n int64, _ error) {
-	for _, l := range m.lanes {
-		found, err := l.backlog(ctx)
-		if err != nil {
-			return 0, err
-		}
-		if !l.cursor.IsCompacted && !found.last.After(wholeThrough(l.cursor)) {
-			n += found.entries
-		}
-	}
-	return n, nil
 }
 
 // isOvertaken reports whether another import has committed since this one did.

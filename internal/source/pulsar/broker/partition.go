@@ -72,17 +72,6 @@ func wholeThrough(c manifest.PulsarPartition) segments.Position {
 	return c.Last
 }
 
-// needless returns the entry through which Pulsar need not keep anything for a cursor, or None.
-func needless(c manifest.PulsarPartition) segments.Position {
-	switch {
-	case c.IsCompacted || c.Next.IsNone():
-		return segments.None
-	case !c.Unfinished.IsNone():
-		return before(c.Unfinished)
-	}
-	return before(c.Next)
-}
-
 // seenThrough returns the last entry that this import need not receive any more.
 func (p *partition) seenThrough() segments.Position {
 	if p.cursor.Unfinished.IsNone() {
@@ -134,13 +123,6 @@ func (p *partition) ask(ctx context.Context, s wire.Subscription) (last, acknowl
 	return c.Last(ctx)
 }
 
-func (p *partition) hold(ctx context.Context) (err error) {
-	if p.holder == nil {
-		p.holder, err = p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: p.subscription, IsDurable: true})
-	}
-	return err
-}
-
 // look returns the last readable entry, and notes where the durable subscription is. A dry run cannot know that.
 func (p *partition) look(ctx context.Context) (last segments.Position, err error) {
 	if p.isDryRun {
@@ -166,7 +148,8 @@ func (p *partition) open(ctx context.Context) error {
 		if p.cursor.Next.IsNone() {
 			return p.beginFirstImport(ctx)
 		}
-		if p.end, err = p.look(ctx); err != nil {
+		p.end, err = p.look(ctx)
+		if err != nil {
 			return err
 		}
 		return p.checkEnd(ctx)
@@ -212,7 +195,8 @@ func (p *partition) next(ctx context.Context) (e entry, _ error) {
 func (p *partition) nextOriginal(ctx context.Context) (e entry, err error) {
 	for p.end.After(p.seenThrough()) {
 		if p.reader == nil {
-			if p.reader, err = p.subscribe(ctx, wire.Subscription{From: p.start()}); err != nil {
+			p.reader, err = p.subscribe(ctx, wire.Subscription{From: p.start()})
+			if err != nil {
 				return e, err
 			}
 			p.isContinuous = false
@@ -275,53 +259,6 @@ func (p *partition) receive(ctx context.Context, c *wire.Consumer, end *segments
 		failure.ErrUnreachable, p.name, *end, p.client.Patience())
 }
 
-// acknowledge lets Pulsar trim what a stored cursor no longer needs.
-func (p *partition) acknowledge(ctx context.Context, stored manifest.PulsarPartition) error {
-	through := needless(stored)
-	if !through.After(p.acknowledged) {
-		return nil
-	}
-	return p.retry(ctx, func() error {
-		err := p.hold(ctx)
-		if err == nil {
-			err = p.holder.Acknowledge(ctx, through)
-		}
-		if err == nil {
-			p.acknowledged = through
-		}
-		return err
-	})
-}
-
-// backlog is what lies behind the cursor.
-type backlog struct {
-	last      segments.Position // readable entry
-	beginning segments.Position // the entry before the first one that Pulsar has behind the cursor
-	entries   int64             // also markers, and those that an open transaction holds back
-}
-
-func (p *partition) backlog(ctx context.Context) (b backlog, _ error) {
-	err := p.retry(ctx, func() error {
-		c, err := p.subscribe(ctx, wire.Subscription{From: p.cursor.Next})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		if b.entries, err = c.Backlog(ctx); err != nil { // first, so that a message which arrives now is not taken for one that is held back
-			return err
-		}
-		b.last, b.beginning, err = c.Last(ctx)
-		return err
-	})
-	if p.isAbsent(err) {
-		return backlog{last: segments.None, beginning: segments.None}, nil
-	}
-	if p.cursor.IsCompacted || b.last.After(wholeThrough(p.cursor)) {
-		b.entries = max(b.entries, 1)
-	}
-	return b, err
-}
-
 // probe returns the first entry that a subscription gets. Its position is None if there is none.
 func (p *partition) probe(ctx context.Context, s wire.Subscription) (entry, error) {
 	none := entry{Entry: wire.Entry{At: segments.None}}
@@ -343,17 +280,4 @@ func (p *partition) probe(ctx context.Context, s wire.Subscription) (entry, erro
 		return none, nil
 	}
 	return found, err
-}
-
-func (p *partition) unsubscribe(ctx context.Context) error {
-	err := p.retry(ctx, func() error {
-		if err := p.hold(ctx); err != nil {
-			return err
-		}
-		return p.holder.Unsubscribe(ctx)
-	})
-	if p.isAbsent(err) {
-		return nil
-	}
-	return err
 }

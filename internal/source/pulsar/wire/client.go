@@ -194,7 +194,8 @@ func (c *Client) owner(ctx context.Context, topic string) (*conn, error) {
 			return nil, err
 		}
 		var to route
-		if to.host, err = c.hostIn(answer); err != nil {
+		to.host, err = c.hostIn(answer)
+		if err != nil {
 			return nil, err
 		}
 		if answer.Int(isProxied) != 0 {

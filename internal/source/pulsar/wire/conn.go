@@ -57,7 +57,8 @@ type route struct {
 func dial(ctx context.Context, to route, login *Login, timeout time.Duration) (*conn, error) {
 	c := &conn{name: to.host, login: login, timeout: timeout, waiting: make(map[int64]chan Frame), consumers: make(map[int64]*Consumer)}
 	var err error
-	if c.socket, err = (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", to.host); err != nil {
+	c.socket, err = (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", to.host)
+	if err != nil {
 		return nil, orCause(ctx, fmt.Errorf("%w: %w", ErrInterrupted, err))
 	}
 	if login.TLS != nil {

@@ -128,7 +128,8 @@ func (o *oauth) get(ctx context.Context) (_ string, err error) {
 		return o.token.AccessToken, nil
 	}
 	if o.endpoint == "" {
-		if o.endpoint, err = o.discover(ctx); err != nil {
+		o.endpoint, err = o.discover(ctx)
+		if err != nil {
 			return "", err
 		}
 	}
