@@ -292,7 +292,7 @@ type Settings struct {
 	NeedsKeys  bool // the messages are for a table, so a record with a value and no key is Unsure
 	IsSnapshot bool // the input has the whole state, so it deletes keys in another spelling. Package ingest sets it
 
-	// Interrupt is called before each record, and each time that more of the input is read or decompressed. An error
+	// Interrupt is called every few records, and each time that more of the input is read or decompressed. An error
 	// ends the reading. A few bytes can stand for hours of blank lines, during which Next would not return.
 	// decompressed is how many bytes gzip or zstd have yielded so far. Interrupt may be called from several
 	// goroutines, must go on failing once it has failed, and may be nil.
@@ -515,7 +515,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	if s.NeedsKeys && s.Key == "" {
 		r.format = needingKeys{r.format}
 	}
-	r.format = interruptible{r.format, r.in, s.timing()}
+	r.format = &interruptible{format: r.format, in: r.in, timing: s.timing()}
 }
 
 // needingKeys is a format whose messages are lost to a table if they have no key.
@@ -543,15 +543,23 @@ func (c changeStream) Next(rec *Record) error {
 // interruptible is a format that ends when its input is interrupted. As the outermost layer, it also sets Record.Timing.
 type interruptible struct {
 	format
-	in     *source
-	timing Timing
+	in        *source
+	timing    Timing
+	unchecked int // records that may still be read before the next check
 }
 
-func (r interruptible) Next(rec *Record) error {
-	if err := r.in.interrupted(); err != nil {
-		*rec = Record{}
-		return err
+// checkEvery is how many records share a check for an interruption.
+const checkEvery = 32
+
+func (r *interruptible) Next(rec *Record) error {
+	if r.unchecked == 0 {
+		if err := r.in.interrupted(); err != nil {
+			*rec = Record{}
+			return err
+		}
+		r.unchecked = checkEvery
 	}
+	r.unchecked--
 	err := r.format.Next(rec)
 	rec.Timing = r.timing
 	if rec.isTimeCut {

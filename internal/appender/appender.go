@@ -163,14 +163,18 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 			return err
 		}
 	}
-	if err := a.pairKeyUpdate(ctx, rec); err != nil {
-		return err
+	if rec.Event != format.NoEvent {
+		if err := a.pairKeyUpdate(ctx, rec); err != nil {
+			return err
+		}
 	}
 	if err := in.Admit(ctx, rec); err != nil {
 		return err
 	}
-	if err := a.omit(ctx, rec); err != nil {
-		return err
+	if in.Omit != nil {
+		if err := a.omit(ctx, rec); err != nil {
+			return err
+		}
 	}
 	err := a.Add(ctx, rec)
 	if a.upload != nil && errors.Is(err, format.ErrBadRecord) {
@@ -187,7 +191,7 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 
 // omit empties the messages of a record that Options.Omit chooses.
 func (a *Appender) omit(ctx context.Context, rec *Record) error {
-	for i := 0; a.input.Omit != nil && i < len(rec.Messages); i++ {
+	for i := range rec.Messages {
 		omits, err := a.input.Omit(ctx, rec, i)
 		if err != nil {
 			return err
@@ -203,12 +207,13 @@ func (a *Appender) omit(ctx context.Context, rec *Record) error {
 
 // makeRoom ends the segment before a record if it is full, or if the record needs the topic to be up to date.
 func (a *Appender) makeRoom(ctx context.Context, rec *Record) error {
-	if a.upload != nil && (a.upload.isOver.Load() || a.isFull()) {
+	isFull := a.isFull()
+	if a.upload != nil && (isFull || a.upload.isOver.Load()) {
 		if err := a.awaitCommit(ctx); err != nil {
 			return err
 		}
+		isFull = a.isFull() // a rebase makes the segment again
 	}
-	isFull := a.isFull()
 	staysInSegment := a.pair.holds(rec, isFull)
 	if rec.Truncates != nil && (a.upload != nil || a.segment.writer.Rows() > 0) {
 		return a.commit(ctx) // Options.Keys must see all that came before
@@ -258,22 +263,21 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 		a.segment.noteTimes(rec, a.tail.now)
 	}
 	sum, err := a.tail.add(rec, a.segment.writer)
-	if _, isRefusal := errors.AsType[refusal](err); isRefusal {
-		return in.Unit.BadRecord(rec, err)
-	}
 	if err != nil {
+		if _, isRefusal := errors.AsType[refusal](err); isRefusal {
+			return in.Unit.BadRecord(rec, err)
+		}
 		return in.Unit.Bad(rec, err)
-	}
-	if sum.rows > 0 {
-		a.doubtIfUnsure(rec)
 	}
 	a.segment.note(rec, sum)
 	a.types.add(rec)
-	if sum.rows > 0 {
-		a.checkTimes(rec)
-	}
 	in.result.Duplicates += sum.duplicates
-	if rec.Skip != nil && sum.rows > 0 {
+	if sum.rows == 0 {
+		return nil
+	}
+	a.doubtIfUnsure(rec)
+	a.checkTimes(rec)
+	if rec.Skip != nil {
 		a.countSkipped(rec, rec.Skipped, rec.Skip)
 	}
 	return nil
@@ -314,8 +318,13 @@ func (a *Appender) reject(ctx context.Context, rec *Record, err error) error {
 // doubtIfUnsure raises the doubt of a record that is new to the topic, if it has one.
 func (a *Appender) doubtIfUnsure(rec *Record) {
 	if rec.Unsure != "" {
-		a.Doubt(manifest.DoubtInput, "%s", UnsureReason(a.input.Name, a.input.Unit, rec))
+		a.doubtUnsure(rec)
 	}
+}
+
+// doubtUnsure is apart from doubtIfUnsure, so that the test is inlined for each record.
+func (a *Appender) doubtUnsure(rec *Record) {
+	a.Doubt(manifest.DoubtInput, "%s", UnsureReason(a.input.Name, a.input.Unit, rec))
 }
 
 func (a *Appender) isFull() bool { return a.segment.writer.Bytes() >= a.segmentBytes() }

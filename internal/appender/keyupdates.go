@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -25,10 +24,10 @@ type deleteEvent struct {
 	key         []byte
 }
 
-// pairKeyUpdate takes each record of a run, in order. It sets the old key of an insert that lacks columns.
+// pairKeyUpdate takes each change event of a run, in order. It sets the old key of an insert that lacks columns.
 func (a *Appender) pairKeyUpdate(ctx context.Context, rec *Record) (err error) {
 	logPosition := rec.Order[1]
-	if rec.Event == format.NoEvent || logPosition == 0 || len(rec.Messages) != 1 {
+	if logPosition == 0 || len(rec.Messages) != 1 {
 		return nil
 	}
 	k, m := &a.keyUpdates, &rec.Messages[0]

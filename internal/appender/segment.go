@@ -86,10 +86,12 @@ func (s *segment) note(rec *Record, sum added) {
 		}
 		return
 	}
-	s.origins = append(grow.Room(s.origins, 1), origin{
-		line: rec.Line, rows: int32(sum.rows), event: rec.Event,
-		isBatch: rec.Batch, hasID: rec.ID.Valid, hasOffset: rec.Offset.Valid, isCopy: rec.Copy.Valid, isChange: rec.IsChange, timing: rec.Timing,
-	})
+	// The fields are set in place. A literal would be built byte by byte and then copied, which stalls the processor.
+	s.origins = append(grow.Room(s.origins, 1), origin{})
+	o := &s.origins[len(s.origins)-1]
+	o.line, o.rows, o.event, o.timing = rec.Line, int32(sum.rows), rec.Event, rec.Timing
+	o.isBatch, o.isChange = rec.Batch, rec.IsChange
+	o.hasID, o.hasOffset, o.isCopy = rec.ID.Valid, rec.Offset.Valid, rec.Copy.Valid
 	if rec.Mark.Valid {
 		s.marks[rec.Line] = rec.Mark
 	}
@@ -97,7 +99,7 @@ func (s *segment) note(rec *Record, sum added) {
 		s.noteSnapshot(manifest.SnapshotStep{IsEnd: rec.Event == format.SnapshotEnd, Time: rec.Messages[0].PublishTime})
 	}
 	if len(rec.Omissions) > 0 {
-		s.origins[len(s.origins)-1].omissions = new(rec.Omissions)
+		o.omissions = new(rec.Omissions)
 	}
 }
 

@@ -49,7 +49,9 @@ func (r *Reader) Next() (*Result, error) {
 			if len(r.rules.DeleteWhen) > 0 {
 				r.conditions.See(result)
 			}
-			r.times.decide(result)
+			if r.rules.EventTime != nil {
+				r.times.decide(result)
+			}
 			return result, nil
 		}
 	}
