@@ -136,7 +136,7 @@ func outcomes(s Settings, in []byte, chunks int, isBatched bool) (all []string) 
 		return []string{err.Error()}
 	}
 	defer r.Close()
-	inner := r.format.(interruptible).format
+	inner := r.format.(*interruptible).format
 	if changes, ok := inner.(changeStream); ok {
 		inner = changes.format
 	}
