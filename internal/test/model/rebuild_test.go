@@ -57,7 +57,11 @@ func (w *world) takeRebuild(d dice) {
 		return hasFolded && !v.Settings.FoldsAs(w.t.Settings)
 	})
 	isTrimmed := !w.t.Trimmed.IsNone()
-	same("the topic has a doubt about its fold", w.Head().HasDoubt(manifest.DoubtFold), isMixed)
+	isRestored := w.foldDoubtRestoredIn > w.rebuiltIn
+	maySettle := isRestored && slices.ContainsFunc(w.versions[w.foldDoubtRestoredIn:], func(v *version) bool { return !v.Settings.FoldsAs(w.t.Settings) })
+	if isMixed || !maySettle { // a return to the rule of all compacted rows settles a restored doubt, too
+		same("the topic has a doubt about its fold", w.Head().HasDoubt(manifest.DoubtFold), isMixed || isRestored)
+	}
 
 	w.tell("rebuild, %+v", w.policy)
 	result, err := w.jobs.Rebuild(ctx, w.Topic.Topic, w.policy)

@@ -42,6 +42,7 @@ func (w *world) takeRestore(d dice) {
 		through, isErased := w.t.Erasures[string(m.Key)]
 		return isErased && !m.Position.EntryPosition().After(through)
 	}))
+	hadFoldDoubt := w.kept(to.number) && w.open(readerlib.Options{Version: readerlib.Numbered(to.number)}).Snapshot().HasDoubt(manifest.DoubtFold)
 	dry := o
 	dry.DryRun = true
 	plan, _ := w.jobs.Restore(ctx, w.Topic.Topic, dry)
@@ -53,6 +54,10 @@ func (w *world) takeRestore(d dice) {
 		added = append(added, model.Line{ID: segments.Some(m.Position), Messages: []segments.Message{m}})
 	}
 	w.appended(added)
+	if hadFoldDoubt && len(added) > 0 { // the doubt comes back with the rows that it was about
+		same("a restored doubt about the fold", w.Head().HasDoubt(manifest.DoubtFold), true)
+		w.foldDoubtRestoredIn = w.newest().number
+	}
 	for _, v := range w.versions[before.number+1:] {
 		was, now := before.state(), v.state()
 		for _, key := range keys {

@@ -36,8 +36,11 @@ type world struct {
 	continued  map[int64]bool          // ledgers that several imports of offsets have added to
 	hasExpired bool                    // a run has dropped a message because of its age
 
-	rebuiltIn        manifest.Version // of the last rebuild, or 0
-	isRebuiltByEvent bool             // a rebuild may have applied deletes that had lost by their event time
+	rebuiltIn manifest.Version // of the last rebuild, or 0
+
+	foldDoubtRestoredIn manifest.Version // of the last restore that has brought the doubt changed_fold back, or 0
+
+	isRebuiltByEvent bool // a rebuild may have applied deletes that had lost by their event time
 
 	eager, lazy followers // look after each step, and after some
 	copied      *version
