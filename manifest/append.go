@@ -31,6 +31,15 @@ type Append struct {
 	Merged  *Merged       // the next turn of such a source, or nil
 	Types   declared.Type // of the rows, as far as their input declares them
 
+	Postgres *Postgres // the next turn of that cursor, or nil
+
+	// ReplacesTypes says that all live rows have Types after this append. Tables then lose the columns and types of earlier rows.
+	ReplacesTypes bool
+
+	// ConsistentAt says that with this append the committed messages come to the state that their source had at a position
+	// of its log, such as an LSN. From then on, tables show only such states. It is empty if the append ends anywhere else.
+	ConsistentAt string
+
 	Comparison *Comparison // nil unless the rows are differences of a snapshot
 	Takeover   *Takeover   // nil unless they are the last differences of a resync
 
@@ -70,7 +79,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Reading == (Reading{}) && e.Comparison == nil {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil {
 		return broken("an append without segments")
 	}
 	if len(e.Segments) > 0 {
@@ -82,6 +91,9 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	if err := e.setMerged(ctx, m); err != nil {
+		return err
+	}
+	if err := e.setPostgres(m); err != nil {
 		return err
 	}
 	if err := e.Settles.apply(ctx, m); err != nil {

@@ -47,6 +47,8 @@ const (
 	DoubtDeleteColumn  DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
 	DoubtFileOrder     DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
 	DoubtErasedRows    DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
+	DoubtLogGap        DoubtKind = "log_gap"           // the log lacks changes of a database; its rows are repaired
+	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
 )
 
 // DoubtKinds lists the kinds that this release knows.
@@ -54,7 +56,7 @@ func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
-		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder, DoubtErasedRows,
+		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder, DoubtErasedRows, DoubtLogGap, DoubtUnerased,
 	}
 }
 
@@ -83,6 +85,10 @@ func (k DoubtKind) Remedy() string {
 		return "set file-order to time if the file that was written last is the newest, or to name if the last path is; then run " + resync
 	case DoubtErasedRows:
 		return "let the source send all rows again if it still has rows of erased keys, then run `compact acknowledge TOPIC erased_rows`"
+	case DoubtLogGap:
+		return "sync repairs the rows by itself, but the missed changes are not in the log; run `compact acknowledge TOPIC log_gap`"
+	case DoubtUnerased:
+		return "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput:

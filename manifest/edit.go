@@ -132,6 +132,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.lists, m.Quarantined, m.Doubts = lists{}, nil, nil
 	m.Schema, m.Settings.Schema, m.Merged, m.LastLog = "", "", nil, ""
 	m.LastDelete = DeleteEvent{}
+	m.Postgres = nil
 	return nil
 }
 

@@ -124,6 +124,9 @@ type Manifest struct {
 	// Merged are the sources that have all partitions of a topic of Kafka or Pulsar. The one that was committed last is at the end.
 	Merged []Merged `json:"merged,omitempty"`
 
+	// Postgres is the cursor of the table of Postgres that fills the topic, or nil.
+	Postgres *Postgres `json:"postgres,omitempty"`
+
 	// Notice is the number of the notice that tells runs of the topic, or 0 if there is nothing
 	// to compact (see notice.go).
 	Notice Version `json:"notice,string,omitempty"`

@@ -108,6 +108,10 @@ func (e *Takeover) takeLogs(m *Manifest, taken map[string]Source) {
 		m.Merged = append(m.Merged, s)
 	}
 	m.LastLog = cmp.Or(e.From.LastLog, m.LastLog)
+	if next := e.From.Postgres.Clone(); next != nil {
+		next.Turn = m.postgresTurn() + 1
+		m.Postgres = next
+	}
 }
 
 // takeFeatures names the features that the reading of the other topic needs.

@@ -27,6 +27,8 @@ type Backlog struct {
 	Files   int64 // that are new or changed; their records are not counted before they are read
 	Bytes   int64 // of these files
 
+	Retained int64 // bytes of WAL that a replication slot keeps in Postgres; 0: none, or unknown
+
 	Oldest time.Time // of these records or files; zero: unknown
 }
 

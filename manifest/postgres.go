@@ -1,0 +1,111 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// LSN is a position in the write-ahead log of Postgres. Its text, also in JSON, is that of Postgres, as in 0/16B3748.
+type LSN uint64
+
+func (l LSN) String() string { return fmt.Sprintf("%X/%X", uint32(l>>32), uint32(l)) }
+
+// MarshalText returns the text of Postgres.
+func (l LSN) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
+
+// UnmarshalText reads the text of Postgres.
+func (l *LSN) UnmarshalText(text []byte) error {
+	var high, low uint32
+	if _, err := fmt.Sscanf(string(text)+"\n", "%X/%X\n", &high, &low); err != nil {
+		return fmt.Errorf("%.32q is no position in the log of Postgres", text)
+	}
+	*l = LSN(high)<<32 | LSN(low)
+	return nil
+}
+
+// Postgres is the cursor of a table of Postgres. A topic has at most one.
+type Postgres struct {
+	// Turn rises by one with each commit of the cursor, so each must be made from the one before it.
+	Turn int64 `json:"turn"`
+
+	System string `json:"system"` // identifier of the cluster
+	Slot   string `json:"slot"`
+
+	// The topic has all changes of the transactions that commit before Position, and so many Changes of the table's next one.
+	Position LSN   `json:"position"`
+	Changes  int64 `json:"changes,omitzero"`
+
+	// Last is the last of these transactions that has changed the table. Without a time it says that none has from its LSN on.
+	Last PostgresCommit `json:"last"`
+
+	// EventTime is that of the last change. Event times never go back, although the clock of the server may.
+	EventTime segments.Millis `json:"event_time"`
+
+	Table PostgresTable `json:"table"`
+
+	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
+	Copy PostgresCopy `json:"copy,omitzero"`
+}
+
+// PostgresCommit identifies a transaction.
+type PostgresCommit struct {
+	LSN    LSN   `json:"lsn"`                    // of its commit record
+	Micros int64 `json:"micros,string,omitzero"` // its time, since 1970
+}
+
+// PostgresTable has digests of what the catalog says of a table. Postgres sends nothing when these change.
+type PostgresTable struct {
+	Membership string `json:"membership"` // the table and its place in the publication; the log has a gap if this changes
+	Key        string `json:"key"`        // the columns of the key, and their types
+	Shape      string `json:"shape"`      // all else that decides the rows, but for columns after the first Columns
+	Columns    int    `json:"columns"`    // that the table ever had, dropped ones included
+
+	// Parts has the files of the table, or of its partitions, whose rows the topic has. They are sorted.
+	Parts []string `json:"parts,omitempty"`
+}
+
+// PostgresCopy is the progress of copying the parts that PostgresTable.Parts lacks.
+type PostgresCopy struct {
+	IsActive bool `json:"active,omitzero"`
+
+	// The rows of one part are copied through a row id, which is its page times 65536 plus its item.
+	Part string `json:"part,omitempty"`
+	Row  uint64 `json:"row,string,omitzero"`
+
+	Compares bool `json:"compares,omitzero"` // the topic may have the rows already, so only differences are added
+	Sweeps   bool `json:"sweeps,omitzero"`   // the topic may have rows that the table lacks
+}
+
+// Clone returns a copy that shares no memory, or nil for nil.
+func (p *Postgres) Clone() *Postgres {
+	if p == nil {
+		return nil
+	}
+	c := *p
+	c.Table.Parts = slices.Clone(p.Table.Parts)
+	return &c
+}
+
+var postgresCursor = feature{name: "postgres_cursor", need: byWriters, isUsed: func(m *Manifest) bool { return m.Postgres != nil }}
+
+// postgresTurn returns the turn of the cursor, or 0 if there is none.
+func (m *Manifest) postgresTurn() int64 {
+	if m.Postgres == nil {
+		return 0
+	}
+	return m.Postgres.Turn
+}
+
+// setPostgres stores the cursor of the append, if it has one.
+func (e Append) setPostgres(m *Manifest) error {
+	if e.Postgres == nil {
+		return nil
+	}
+	if turn := m.postgresTurn(); e.Postgres.Turn != turn+1 {
+		return conflict("its cursor of Postgres is at turn %d, not %d", turn, e.Postgres.Turn-1)
+	}
+	m.Postgres = e.Postgres.Clone()
+	return nil
+}
