@@ -199,7 +199,7 @@ func NewPlan(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, job J
 		return nil, fmt.Errorf("plan %q: %w", t.Name(), err)
 	}
 	policy := job.Policy.withDefaults(v)
-	return newPlan(v, reach(v, goal, memory(v, policy)), goal, expired, now, policy), nil
+	return newPlan(v, preferPoint(v, reach(v, goal, memory(v, policy))), goal, expired, now, policy), nil
 }
 
 // newPlan plans the step that moves the horizon of m so far, on the way to a goal. expired are the

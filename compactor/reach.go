@@ -21,6 +21,7 @@ const (
 	StopMinLag          Stop = "min_lag"
 	StopMemory          Stop = "memory"
 	StopDeadline        Stop = "deadline"
+	StopConsistentPoint Stop = "consistent_point" // the later messages are an unfinished repair or resync
 )
 
 // version is a version of a topic with the segments that a run has to know.
@@ -75,7 +76,32 @@ func reach(m *version, limits ...Reach) Reach {
 func goalOf(ctx context.Context, t *manifest.Topic, m *version, now time.Time) (Reach, error) {
 	settled := reach(m, openTransaction(m), quarantined(m))
 	lag, err := minLag(ctx, t, m, settled, now)
-	return reach(m, settled, lag), err
+	return lastPoint(m, reach(m, settled, lag)), err
+}
+
+// lastPoint rounds a goal down to a consistent point, if the topic has any. Tables are published only there, and a horizon
+// that had left the last point could not come back when a table needs a purge or a repair.
+func lastPoint(m *version, goal Reach) Reach {
+	if len(m.Points) == 0 {
+		return goal
+	}
+	through := m.Horizon
+	if p, ok := m.PointThrough(goal.Through); ok && p.Through.After(through) {
+		through = p.Through
+	}
+	if through != goal.Through && goal.Stop == StopEnd {
+		return Reach{through, StopConsistentPoint}
+	}
+	return Reach{through, goal.Stop}
+}
+
+// preferPoint ends a step at the last consistent point that it passes, if there is one. So tables also advance while
+// runs lack the time to reach their goal.
+func preferPoint(m *version, step Reach) Reach {
+	if p, ok := m.PointThrough(step.Through); ok && p.Through.After(m.Horizon) {
+		return Reach{p.Through, step.Stop}
+	}
+	return step
 }
 
 // openTransaction: the first message of a transaction that is open holds the horizon.

@@ -244,7 +244,7 @@ func (r *run) compact(ctx, work context.Context, latest *manifest.Manifest) (don
 	}
 	began, policy := r.timeLeft(), r.job.Policy.withDefaults(m)
 	budget := int64(min(r.pace*began.Seconds()/2, unlimited))
-	to := reach(m, *r.goal, quarantined(m), memory(m, policy), timeLimit(m, budget))
+	to := preferPoint(m, reach(m, *r.goal, quarantined(m), memory(m, policy), timeLimit(m, budget)))
 	expired, err := findExpired(work, r.topic, m, to.Through, r.now)
 	if err != nil {
 		return false, err

@@ -157,6 +157,7 @@ type Change struct {
 	App        string            // name of the writer
 	AppVersion int64             // how far the writer is
 	OtherApps  map[string]int64  // more numbers that are recorded like AppVersion
+	Info       map[string]string // is added to the commitInfo, which engines show as the history of the table
 	Remove     []*File
 	Add        []*File
 
@@ -178,6 +179,9 @@ func (t *Table) Commit(ctx context.Context, s *State, c Change) (*State, error) 
 		"timestamp": ms, "operation": "MERGE", "operationParameters": map[string]any{}, "engineInfo": "Ledgerfold", "txnId": c.ID,
 		"isBlindAppend": false,
 	}}}
+	for key, value := range c.Info {
+		actions[0].Info[key] = value
+	}
 	if p := s.changedProtocol(c); p != nil {
 		actions = append(actions, action{Protocol: p})
 	} else if len(s.Damage) > 0 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -283,7 +284,7 @@ func (t *table) clear(ctx context.Context) error {
 	if !t.hasKeys && (t.finder.lastJob() == "" || t.isOfOtherTopic(ctx)) {
 		return clearLog(ctx, t.objects)
 	}
-	r, err := publish.Run(ctx, t.finder.topic, t.objects, publish.Options{Replace: t.Address == "", Purge: true, Place: t.Place})
+	r, err := t.purge(ctx)
 	if err == nil {
 		t.purged = &r
 	}
@@ -291,6 +292,20 @@ func (t *table) clear(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// purge publishes the table with a purge. If a compaction has stopped inside a transaction of the source, it first
+// compacts on, because a table must not show half of one.
+func (t *table) purge(ctx context.Context) (publish.Result, error) {
+	topic, o := t.finder.topic, publish.Options{Replace: t.Address == "", Purge: true, Place: t.Place}
+	r, err := publish.Run(ctx, topic, t.objects, o)
+	if !errors.Is(err, publish.ErrInconsistent) {
+		return r, err
+	}
+	if _, err := compactor.Run(ctx, topic, compactor.Job{Writer: t.settings.Writer}); err != nil {
+		return r, err
+	}
+	return publish.Run(ctx, topic, t.objects, o)
 }
 
 func (t *table) report(r *Result) {

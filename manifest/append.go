@@ -79,7 +79,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" {
 		return broken("an append without segments")
 	}
 	if len(e.Segments) > 0 {
@@ -131,7 +131,11 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.Takeover != nil && e.Comparison != nil && m.Last != e.Comparison.With.Last {
 		m.noteResync()
 	}
-	return e.Takeover.apply(ctx, m)
+	if err := e.Takeover.apply(ctx, m); err != nil {
+		return err
+	}
+	e.notePoint(m)
+	return nil
 }
 
 func (e Append) addTransactions(ctx context.Context, m *Manifest) error {

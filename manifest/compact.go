@@ -112,6 +112,7 @@ func (e Compact) apply(ctx context.Context, m *Manifest) error {
 	}
 	staysFoldedAsSet := m.IsFoldedAsSet() && !m.hasOnlyHadDefaultFold()
 	m.Horizon = e.To
+	m.forgetPassedPoints()
 	if staysFoldedAsSet {
 		m.recordFolded()
 	}

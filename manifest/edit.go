@@ -133,6 +133,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Schema, m.Settings.Schema, m.Merged, m.LastLog = "", "", nil, ""
 	m.LastDelete = DeleteEvent{}
 	m.Postgres = nil
+	m.Points = nil
 	return nil
 }
 

@@ -49,6 +49,7 @@ var features = []feature{
 	mergedPartitions,
 	pulsarCursor,
 	postgresCursor,
+	consistentPoints,
 	sortedSources,
 	doubts,
 	eventNanos,

@@ -28,6 +28,11 @@ func (m *Manifest) check() error {
 			return broken("%s is quarantined twice", q.Object)
 		}
 	}
+	for i, p := range m.Points {
+		if p.Through.After(m.MaxRead) || i > 0 && !p.Through.After(m.Points[i-1].Through) {
+			return broken("the consistent point at %s is out of order", p.Through)
+		}
+	}
 	return m.lists.check()
 }
 

@@ -127,6 +127,9 @@ type Manifest struct {
 	// Postgres is the cursor of the table of Postgres that fills the topic, or nil.
 	Postgres *Postgres `json:"postgres,omitempty"`
 
+	// Points are the entries from the horizon on at which tables may be published, in order (see points.go).
+	Points []Point `json:"points,omitempty"`
+
 	// Notice is the number of the notice that tells runs of the topic, or 0 if there is nothing
 	// to compact (see notice.go).
 	Notice Version `json:"notice,string,omitempty"`

@@ -59,7 +59,7 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	c := &Change{
 		ID: r.id, Time: r.topic.Now(), Topic: string(r.topic.ID()), Name: r.topic.Name(), TopicVersion: int64(r.m.Version), Put: r.store,
 		Schema: r.schema.Encode(), Columns: r.columns(), Purge: r.options.Purge, IsCopyOnWrite: r.m.Settings.CopyOnWrite, erased: erased,
-		TopicCommit: digestOf(r.m.Commit), ErasedIn: int64(r.m.ErasedIn),
+		TopicCommit: digestOf(r.m.Commit), ErasedIn: int64(r.m.ErasedIn), SourcePosition: r.result.SourcePosition,
 	}
 	stays := make(map[*File]bool)
 	for _, p := range pairs {

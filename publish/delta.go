@@ -104,6 +104,9 @@ func (l deltaLog) Commit(ctx context.Context, s *Snapshot, c Change) (*Snapshot,
 		App: DeltaApp, AppVersion: c.TopicVersion,
 		OtherApps: map[string]int64{appCommit: c.TopicCommit, appCommitVersion: c.TopicVersion},
 	}
+	if c.SourcePosition != "" {
+		next.Info = map[string]string{KeySourcePosition: c.SourcePosition}
+	}
 	next.DropVectors, next.AllowVectors = c.IsCopyOnWrite && !s.IsCopyOnWrite, s.IsCopyOnWrite && !c.IsCopyOnWrite
 	for _, f := range c.Remove {
 		next.Remove = append(next.Remove, known[f.Path]...)

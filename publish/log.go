@@ -160,6 +160,9 @@ type Change struct {
 	Mark         []Marked
 	Purge        bool // no reader may need an older version any more
 
+	// SourcePosition is recorded with the version under KeySourcePosition, unless it is empty.
+	SourcePosition string
+
 	// IsCopyOnWrite says that the table is for readers that know no deletion vectors. It has none after the change.
 	IsCopyOnWrite bool
 

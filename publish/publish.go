@@ -17,7 +17,8 @@
 //
 // To read the code: change.go finds out what is new, file.go makes a Parquet file, complete.go makes many at
 // a time, mark.go finds their deleted rows, owned.go tells them from those of others, history.go and check.go
-// decide which of them can be trusted, erased.go deals with erasures, and log.go has what a format must do.
+// decide which of them can be trusted, erased.go deals with erasures, points.go with transactions of a database, and
+// log.go has what a format must do.
 package publish
 
 import (
@@ -90,10 +91,14 @@ type Result struct {
 	Topic        string            `json:"topic"`
 	State        State             `json:"state"`
 	Version      manifest.Version  `json:"version,string"` // of the topic
-	Horizon      segments.Position `json:"horizon"`        // the table has the messages up to here
+	Horizon      segments.Position `json:"horizon"`        // the table has the messages up to here, unless the state is one of waiting
 	Last         segments.Position `json:"last"`           // the topic has messages up to here
 	TableVersion int64             `json:"table_version"`
 	Rows         int64             `json:"rows"` // of the table
+
+	// SourcePosition is the position in the log of the source whose state the table has, such as an LSN of Postgres. It is
+	// empty if the source has no such positions, if another writer has changed the topic since, and in a state of waiting.
+	SourcePosition string `json:"source_position,omitempty"`
 
 	// Keyless counts the compacted messages without a key. They have no row.
 	Keyless int64 `json:"keyless,omitempty"`
@@ -153,10 +158,21 @@ type State string
 const (
 	StatePublished        State = "published"
 	StateAlreadyPublished State = "already_published" // the table had everything
+
+	// In these states the compacted rows are no state that the source ever had, so the run has left the table as it
+	// was, or has made none. Without a table, Result.TableVersion is -1.
+	StateAwaitingSnapshot   State = "awaiting_snapshot"   // the first snapshot of the source is not complete
+	StateAwaitingCompaction State = "awaiting_compaction" // the compaction has stopped between two consistent points
 )
+
+// IsWaiting reports whether the run could not bring the table up to date yet.
+func (s State) IsWaiting() bool { return s == StateAwaitingSnapshot || s == StateAwaitingCompaction }
 
 // Run brings a table up to date with what is compacted of a topic. Its files are in the store to.
 // If that has no table yet, but other files, the error is ErrUsedFolder. Run deletes only files of the table.
+//
+// A topic with consistent points (see manifest.Point) is published only while its horizon is at one. Otherwise the state
+// of the result is one of waiting, or with Options.Purge or Options.Rebuild the error is ErrInconsistent.
 func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (Result, error) {
 	if o.MaxTries == 0 {
 		o.MaxTries = 5
@@ -194,7 +210,9 @@ func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (
 	}); err != nil {
 		return Result{}, fmt.Errorf("publish %q: %w", t.Name(), err)
 	}
-	a.needsPurge = false
+	if !r.result.State.IsWaiting() { // otherwise the announcement stays, and the upkeep of sync purges the table
+		a.needsPurge = false
+	}
 	return r.result, nil
 }
 
@@ -258,6 +276,11 @@ func (r *run) run(ctx context.Context) error {
 		return err
 	}
 	r.result = Result{Topic: r.topic.Name(), State: StateAlreadyPublished, Version: r.m.Version, Horizon: r.m.Horizon, Last: r.m.Last}
+	point, isConsistent := r.m.HorizonPoint()
+	if !isConsistent {
+		return r.wait()
+	}
+	r.result.SourcePosition = point.Source
 	r.noteDamage(r.snapshot.Damage)
 	r.mustCommit = len(r.snapshot.Damage) > 0 || r.options.Rebuild
 	if err := r.recordPlace(ctx); err != nil {
@@ -329,7 +352,7 @@ func (r *run) fence(ctx context.Context, s *Snapshot) error {
 	_, err := r.log.Commit(ctx, s, Change{
 		ID: runID(r.topic.NewCommitID(), s.Version+1), Time: r.topic.Now(), Topic: s.Topic, Name: r.topic.Name(),
 		TopicVersion: int64(r.m.Version), TopicCommit: digestOf(r.m.Commit), ErasedIn: int64(r.m.ErasedIn),
-		Schema: s.Schema, Columns: schema, IsCopyOnWrite: s.IsCopyOnWrite, Put: r.store,
+		Schema: s.Schema, Columns: schema, IsCopyOnWrite: s.IsCopyOnWrite, Put: r.store, SourcePosition: r.result.SourcePosition,
 	})
 	return err
 }

@@ -84,3 +84,23 @@ func TestAPurgeComparesNoClocks(t *testing.T) {
 func TestAnOvertakenRunLeavesNoErasedKey(t *testing.T) {
 	tabletest.AnOvertakenRunLeavesNoErasedKey(t, deltaTables)
 }
+
+func TestAFirstSnapshotMakesNoTableUntilItIsComplete(t *testing.T) {
+	tabletest.AFirstSnapshotMakesNoTableUntilItIsComplete(t, deltaTables)
+}
+
+func TestATableHasOnlyStatesOfItsSource(t *testing.T) {
+	tabletest.ATableHasOnlyStatesOfItsSource(t, deltaTables)
+}
+
+func TestAVersionRecordsItsSourcePosition(t *testing.T) {
+	tabletest.AVersionRecordsItsSourcePosition(t, deltaTables)
+}
+
+func TestRowsOfOtherWritersArePublishedUnlessARepairIsUnderWay(t *testing.T) {
+	tabletest.RowsOfOtherWritersArePublishedUnlessARepairIsUnderWay(t, deltaTables)
+}
+
+func TestMinLagStopsAtAPoint(t *testing.T) {
+	tabletest.MinLagStopsAtAPoint(t, deltaTables)
+}

@@ -115,6 +115,9 @@ func openInCatalog(ctx context.Context, s *program.Session, t *manifest.Topic, t
 	if err != nil {
 		return at, nil, err
 	}
+	if _, isConsistent := m.HorizonPoint(); !isConsistent {
+		return at, nil, publish.ErrInconsistent // asking for the place of a table creates it, without rows
+	}
 	catalog.IsCopyOnWrite = m.Settings.CopyOnWrite
 	open := func(ctx context.Context, location string) (objstore.Store, error) {
 		return program.OpenStore(ctx, cmp.Or(to, location), catalog.Environment(os.Getenv))

@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -19,7 +20,8 @@ import (
 type TableFormat struct {
 	Kind manifest.PlaceKind
 
-	// Open returns where the table of a topic is, if the user has chosen at, and its log.
+	// Open returns where the table of a topic is, if the user has chosen at, and its log. A format that has to create
+	// the table for that returns publish.ErrInconsistent while the topic cannot be published.
 	Open func(ctx context.Context, t *manifest.Topic, at TablePlace) (TablePlace, publish.Log, error)
 }
 
@@ -67,6 +69,10 @@ func (j *Runner) Publish(ctx context.Context, t *manifest.Topic, o PublishOption
 	result, err := j.publish(ctx, t, o, compacted)
 	switch {
 	case err != nil:
+	case result.State == publish.StateAwaitingSnapshot:
+		j.log().Warn("the table is published when the first snapshot of its source is complete", "topic", t.Name())
+	case result.State == publish.StateAwaitingCompaction:
+		j.log().Warn("the table is unchanged, because the compaction has stopped inside a transaction of the source", "topic", t.Name(), "reason", compacted.Stop)
 	case result.Horizon != result.Last && compacted.Stop != compactor.StopEnd:
 		j.log().Warn("the newest messages are not in the table, because they could not be compacted", "topic", t.Name(), "reason", compacted.Stop)
 	case result.Rows == 0 && result.Keyless == 0 && !result.Last.IsNone():
@@ -108,6 +114,9 @@ func (j *Runner) location() string {
 // publish brings a table up to date with what is compacted.
 func (j *Runner) publish(ctx context.Context, t *manifest.Topic, o PublishOptions, compacted compactor.Result) (Published, error) {
 	at, options, err := j.openTable(ctx, t, o)
+	if errors.Is(err, publish.ErrInconsistent) && !o.Purge && !o.Rebuild {
+		return Published{Result: publish.Waiting(compacted.Manifest)}, nil
+	}
 	if err != nil {
 		return Published{}, err
 	}

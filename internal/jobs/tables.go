@@ -140,6 +140,9 @@ func (j *Runner) HeldAfterPublishes(ctx context.Context, t *manifest.Topic) ([]e
 func (j *Runner) PurgeHeld(ctx context.Context, t *manifest.Topic, o PublishOptions, held []erase.Held) (*Published, error) {
 	o.Purge = true
 	at, options, err := j.openTable(ctx, t, o)
+	if errors.Is(err, publish.ErrInconsistent) {
+		return nil, erase.ErrHeld
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +155,7 @@ func (j *Runner) PurgeHeld(ctx context.Context, t *manifest.Topic, o PublishOpti
 	}
 	table, err := j.publishTo(ctx, t, at, options)
 	switch {
-	case errors.Is(err, publish.ErrKept), err == nil && table.IsPurgePending:
+	case errors.Is(err, publish.ErrKept), errors.Is(err, publish.ErrInconsistent), err == nil && table.IsPurgePending:
 		return nil, erase.ErrHeld
 	case err != nil:
 		return nil, err

@@ -98,3 +98,23 @@ func TestAPurgeComparesNoClocks(t *testing.T) {
 func TestAnOvertakenRunLeavesNoErasedKey(t *testing.T) {
 	tabletest.AnOvertakenRunLeavesNoErasedKey(t, icebergTables)
 }
+
+func TestAFirstSnapshotMakesNoTableUntilItIsComplete(t *testing.T) {
+	tabletest.AFirstSnapshotMakesNoTableUntilItIsComplete(t, icebergTables)
+}
+
+func TestATableHasOnlyStatesOfItsSource(t *testing.T) {
+	tabletest.ATableHasOnlyStatesOfItsSource(t, icebergTables)
+}
+
+func TestAVersionRecordsItsSourcePosition(t *testing.T) {
+	tabletest.AVersionRecordsItsSourcePosition(t, icebergTables)
+}
+
+func TestRowsOfOtherWritersArePublishedUnlessARepairIsUnderWay(t *testing.T) {
+	tabletest.RowsOfOtherWritersArePublishedUnlessARepairIsUnderWay(t, icebergTables)
+}
+
+func TestMinLagStopsAtAPoint(t *testing.T) {
+	tabletest.MinLagStopsAtAPoint(t, icebergTables)
+}

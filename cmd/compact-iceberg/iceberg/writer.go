@@ -203,6 +203,9 @@ func (w *writer) summary() *table.Summary {
 	} {
 		p[name] = strconv.FormatInt(n, 10)
 	}
+	if w.change.SourcePosition != "" {
+		p[publish.KeySourcePosition] = w.change.SourcePosition
+	}
 	operation := table.OpOverwrite
 	if w.files.removed+w.vectors.added+w.vectors.removed == 0 {
 		operation = table.OpAppend // incremental readers follow only these

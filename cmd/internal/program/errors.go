@@ -122,6 +122,7 @@ var outcomes = []struct {
 
 	// It is a publish.ErrOtherTable, too.
 	{publish.ErrOtherHistory, Failed, "the table was not changed, and may have rows that this store lacks. If another copy of the store publishes to it, give this one a table of its own. Otherwise run `compact publish` once with --rebuild, which gives it the rows of this store"},
+	{publish.ErrInconsistent, Retryable, "the table was not changed, because it would show half of a transaction. Let `compact sync` catch up; then run the same command again"},
 	{publish.ErrDamaged, Corrupt, "no message is lost: a table can be written again from its topic; see docs/tables.md"},
 	{publish.ErrOtherTable, Conflict, "nothing was changed. Publish to another folder, or delete this one if nobody needs the table"},
 	{publish.ErrUsedFolder, Conflict, "nothing was changed. Give the table a folder of its own, as in {to FOLDER/TOPIC}"},
