@@ -18,6 +18,8 @@ type origin struct {
 
 	// hint is the declared type of the field, if the JSON of its values does not tell it. Else it is Any.
 	hint declared.Type
+
+	isFixed bool // no value widens the column; see OnlyDeclared. It is not stored
 }
 
 func (o origin) equal(p origin) bool { return o.member == p.member && o.hint.Equal(p.hint) }
@@ -39,7 +41,7 @@ func (s *Schema) WithDeclared(row declared.Type) Schema {
 		}
 		switch {
 		case i < 0:
-			all.addFor(origin{f.Name, hint}, first)
+			all.addFor(origin{member: f.Name, hint: hint}, first)
 		case all.columns[i].IsGiven:
 			if first == Binary && all.columns[i].Type == Binary {
 				all.origins[i].hint = hint
@@ -55,6 +57,35 @@ func (s *Schema) WithDeclared(row declared.Type) Schema {
 		}
 	}
 	return all
+}
+
+// OnlyDeclared returns a schema that has exactly the columns and types of row, besides the key and the given columns
+// of s. Other fields, and values of other types, go into _rest. Only a column whose type the declaration leaves open,
+// such as a decimal without a precision, keeps the type that it has in s and can still widen.
+func (s *Schema) OnlyDeclared(row declared.Type) Schema {
+	all := s.only(func(c Column) bool { return c.IsGiven || c.Name == keyColumn })
+	all = all.WithDeclared(row)
+	all.hasOnlyDeclared = true
+	for _, f := range row.Fields {
+		i := all.exact([]byte(f.Name))
+		if i < 0 || isReserved(f.Name) || all.columns[i].IsGiven {
+			continue
+		}
+		c, was := &all.columns[i], s.exact([]byte(f.Name))
+		all.origins[i].isFixed = !isOpen(f.Type)
+		switch {
+		case c.Type == Int53:
+			c.Type = Long
+		case isOpen(f.Type) && was >= 0 && s.origins[was].equal(all.origins[i]):
+			c.Type = wider(c.Type, s.columns[was].Type)
+		}
+	}
+	return all
+}
+
+// isOpen reports whether the values of a declared field decide the type of its column.
+func isOpen(t declared.Type) bool {
+	return t.Kind == declared.Any || t.Kind == declared.Cell || t.Kind == declared.Decimal && !isFixed(t)
 }
 
 // WithoutTypes returns s as if the columns of some fields had had no value yet. They keep their names and places.

@@ -75,6 +75,13 @@ func TestDeclaredTypesMakeTheColumns(t *testing.T) {
 		{of(declared.List, of(declared.Timestamp)), `["2026-01-02T03:04:05.0000019Z"]`, `x nested; ["2026-01-02T03:04:05.000001Z"]|{"x":["2026-01-02T03:04:05.0000019Z"]}`},
 		{of(declared.Map, long, money), `[[1,2]] [[1]] [[null,1]]`, `x nested; {"1":2.00}; |{"x":[[1]]}; |{"x":[[null,1]]}`},
 		{of(declared.Date), `"2026-01-02Z"`, "x date; 2026-01-02"},
+		{of(declared.Date), `"infinity" "-infinity" "never"`, `x date; 9999-12-31|{"x":"infinity"}; 0001-01-01|{"x":"-infinity"}; |{"x":"never"}`},
+		{of(declared.Timestamp), `"infinity"`, `x timestamp; 9999-12-31T23:59:59.999999Z|{"x":"infinity"}`},
+		{of(declared.LocalTimestamp), `"-infinity"`, `x timestamp; 0001-01-01T00:00:00.000Z|{"x":"-infinity"}`},
+		{of(declared.List, of(declared.Date)), `["infinity"]`, `x nested; ["9999-12-31"]|{"x":["infinity"]}`},
+		{of(declared.Float), `"Infinity" "-Infinity"`, "x float; +Inf; -Inf"},
+		{money, `"NaN" 1`, `x decimal(4,2); |{"x":"NaN"}; 1.00`},
+		{of(declared.Decimal), `"Infinity" "-Infinity" 1`, `x decimal(18,2); |{"x":"Infinity"}; |{"x":"-Infinity"}; 1.00`},
 		{cell, `"2026-01-02" "2026-01-02T03:04:05"`, "x timestamp; 2026-01-02T00:00:00.000Z; 2026-01-02T03:04:05.000Z"},
 		{cell.Join(of(declared.Base64)), `"test"`, "x string; test"},
 		{money.Join(declared.Type{Kind: declared.Decimal, Precision: 38}), `1`, "x decimal(38,2); 1.00"},
@@ -139,5 +146,20 @@ func TestAHugeListStaysJSON(t *testing.T) {
 	}
 	if x := b.Batch().Column(0); b.Unfit() != 1 || x.IsValid(0) || string(textOf(x, 1)) != "[1,1,1]" {
 		t.Errorf("%d rows do not fit, and the second one is %s", b.Unfit(), textOf(x, 1))
+	}
+}
+
+func TestOnlyOpenTypesWidenInASchemaOfDeclaredColumns(t *testing.T) {
+	money := declared.Type{Kind: declared.Decimal, Precision: 4, Scale: 2}
+	was := Widener{Schema: new(Schema).WithDeclared(of(declared.Struct, of(declared.String), money, of(declared.Decimal)))}
+	was.Add(&segments.Message{Value: []byte(`{"x":"a","y":123.456,"z":0.1234,"dropped":1}`)})
+	s := was.Schema.OnlyDeclared(of(declared.Struct, of(declared.Long), money, of(declared.Decimal)))
+	if got, want := s.String(), "x long, y decimal(4,2), z decimal(20,4), *"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	got := tableOf(t, s, `{"x":9007199254740993,"y":1,"z":0.12345}`, `{"x":"a","y":123.456,"dropped":1}`)
+	want := `x long, y decimal(4,2), z decimal(21,5); 9007199254740993|1.00|0.12345; |||{"x":"a","y":123.456,"dropped":1}`
+	if got != want {
+		t.Errorf(" got %s\nwant %s", got, want)
 	}
 }

@@ -46,6 +46,8 @@ type Schema struct {
 
 	hasOffsets bool // see WithOffsets
 	isTyped    bool // see WithDeclared
+
+	hasOnlyDeclared bool // see OnlyDeclared
 }
 
 // The names of the columns that don't come from a value. See Schema.Arrow.
@@ -82,7 +84,7 @@ func (s *Schema) Clone() Schema { return s.only(func(Column) bool { return true 
 
 // only returns a copy of s with some of its columns.
 func (s *Schema) only(keeps func(Column) bool) Schema {
-	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, isTyped: s.isTyped}
+	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared}
 	for i, column := range s.columns {
 		if keeps(column) {
 			c.insert(column, s.origins[i])
@@ -130,11 +132,14 @@ func (s *Schema) widen(f *field, i int) bool {
 		return false
 	}
 	if i < 0 {
+		if s.hasOnlyDeclared && string(f.name) != keyColumn {
+			return false
+		}
 		return s.addFor(origin{member: string(f.name)}, f.typ)
 	}
 	c := &s.columns[i]
 	was := c.Type
-	if !c.IsGiven {
+	if !c.IsGiven && !s.origins[i].isFixed {
 		c.Type = wider(was, needs(s.origins[i].hint.Kind, f))
 	}
 	return c.Type != was

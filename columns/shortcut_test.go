@@ -25,7 +25,7 @@ func FuzzShortcutsAddWhatAddersAdd(f *testing.F) {
 		for _, hint := range []declared.Kind{declared.Any, declared.Cell, declared.Decimal, declared.Timestamp} {
 			for _, isGiven := range []bool{false, true} {
 				var s Schema
-				s.insert(Column{"x", typ, isGiven}, origin{"x", of(hint)})
+				s.insert(Column{"x", typ, isGiven}, origin{member: "x", hint: of(hint)})
 				schemas = append(schemas, s)
 			}
 		}

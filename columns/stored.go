@@ -77,7 +77,7 @@ func Decode(text string) (s Schema, err error) {
 		if !ok {
 			return Schema{}, fmt.Errorf("%w: column %q: unknown type %q", ErrSchema, c.Name, c.Type)
 		}
-		s.insert(Column{Name: c.Name, Type: t}, origin{*cmp.Or(c.Member, &c.Name), c.Hint})
+		s.insert(Column{Name: c.Name, Type: t}, origin{member: *cmp.Or(c.Member, &c.Name), hint: c.Hint})
 	}
 	return s, nil
 }

@@ -36,15 +36,30 @@ func adderOf(c Column, hint declared.Type, to *vector, s *splitter) adder {
 	}
 }
 
-// readCut reads a declared time without its nanoseconds, which tables do not have. A null would be further
-// from the truth.
+// readCut reads the nearest value for a declared date or time that tables cannot have: one with nanoseconds, or an
+// infinite one. A null would be further from the truth. The field goes into _rest, too.
 func readCut(hint declared.Kind, f *field, v *value) bool {
-	if hint != declared.Timestamp && hint != declared.LocalTimestamp {
+	isTimestamp := hint == declared.Timestamp || hint == declared.LocalTimestamp
+	if !isTimestamp && hint != declared.Date {
 		return false
 	}
-	at, ok := timeOf(f)
-	v.n, f.isCut = at.UnixMicro(), ok
+	at, ok := infiniteTimes[string(f.bytes)]
+	if !ok && isTimestamp {
+		at, ok = timeOf(f)
+	}
+	if isTimestamp {
+		v.n = at.UnixMicro()
+	} else {
+		v.n = at.Unix() / secondsPerDay
+	}
+	f.isCut = ok
 	return ok
+}
+
+// infiniteTimes has the last and the first instant that all engines can show, for the infinite times of Postgres.
+var infiniteTimes = map[string]time.Time{
+	"infinity":  time.Date(9999, time.December, 31, 23, 59, 59, 999_999_000, time.UTC),
+	"-infinity": time.Date(1, time.January, 1, 0, 0, 0, 0, time.UTC),
 }
 
 // isInferred reports whether a column takes only what it would have been inferred from.

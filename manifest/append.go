@@ -33,7 +33,8 @@ type Append struct {
 
 	Postgres *Postgres // the next turn of that cursor, or nil
 
-	// ReplacesTypes says that all live rows have Types after this append. Tables then lose the columns and types of earlier rows.
+	// ReplacesTypes says that all live rows have Types after this append. Once the append is compacted, tables have
+	// exactly these columns and types, and those that later appends declare. Types must be a struct.
 	ReplacesTypes bool
 
 	// ConsistentAt says that with this append the committed messages come to the state that their source had at a position
@@ -79,7 +80,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes {
 		return broken("an append without segments")
 	}
 	if len(e.Segments) > 0 {
@@ -111,7 +112,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if err := changeList(ctx, m, &m.lists.Producers, "producers", producers...); err != nil {
 		return err
 	}
-	own, err := m.declare(ctx, e.Types)
+	own, err := e.declare(ctx, m)
 	if err != nil {
 		return err
 	}

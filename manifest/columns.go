@@ -38,6 +38,11 @@ func (s *Settings) setColumns(text string) error {
 type types struct {
 	Declared declared.Type `json:"declared,omitzero"` // holds the rows of all inputs
 	Columns  string        `json:"columns,omitempty"` // that its tables have got, see columns.Schema.Encode
+
+	// IsExact says that tables have no other columns and types than Declared. Next are the later values of Declared,
+	// for which the horizon is not far enough yet. See exacttypes.go.
+	IsExact bool        `json:"exact,omitempty"`
+	Next    []nextTypes `json:"next,omitempty"`
 }
 
 // typesSource has the types in its Origin, for the reason that readingSource gives.
@@ -51,7 +56,7 @@ func (m *Manifest) types(ctx context.Context) (t types, err error) {
 	if err := json.Unmarshal([]byte(s.Origin), &t); err != nil {
 		return t, fmt.Errorf("types of topic %q: %w: %w", m.Name, segments.ErrCorrupt, err)
 	}
-	return t, nil
+	return t.at(m.Horizon), nil
 }
 
 func (t types) changes() ([]change[Source], error) {
@@ -62,7 +67,7 @@ func (t types) changes() ([]change[Source], error) {
 // DeclaredTypes returns what the inputs of the topic have declared of their rows. It may read a node of the manifest.
 func (m *Manifest) DeclaredTypes(ctx context.Context) (declared.Type, error) {
 	t, err := m.types(ctx)
-	return t.Declared, err
+	return t.newest(), err
 }
 
 // declare returns what adds the type of some rows to m.
@@ -71,9 +76,12 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 		return nil, nil
 	}
 	t, err := m.types(ctx)
-	all := t.Declared.Join(rows).Bounded()
-	if err != nil || all.Equal(t.Declared) {
+	all := t.newest().Join(rows).Bounded()
+	if err != nil || all.Equal(t.newest()) {
 		return nil, err
+	}
+	if t.wasReplaced() {
+		return t.withNext(m.Last, all).changes()
 	}
 	replaced := make(map[string]bool)
 	for i, f := range all.Fields {
@@ -108,12 +116,15 @@ func (m *Manifest) isTyped(t types) bool {
 	if m.Settings.Columns != ColumnsAuto {
 		return m.Settings.Columns == ColumnsTyped
 	}
-	return m.Schema == "" || t.Columns != "" && !m.hasLostTypes(t)
+	return t.IsExact || m.Schema == "" || t.Columns != "" && !m.hasLostTypes(t)
 }
 
 // inferred returns the columns that are known without the setting schema.
 func (t types) inferred() (columns.Schema, error) {
 	s, err := columns.Decode(cmp.Or(t.Columns, "*"))
+	if t.IsExact {
+		return s.OnlyDeclared(t.Declared), err
+	}
 	return s.WithDeclared(t.Declared), err
 }
 
@@ -126,7 +137,7 @@ func (m *Manifest) HasLostTypes(ctx context.Context) (bool, error) {
 
 // hasLostTypes relies on Widen: Schema is empty while the columns are not plain, and that release fills it.
 func (m *Manifest) hasLostTypes(t types) bool {
-	if m.Settings.Columns != ColumnsAuto || m.Schema == "" || t.Columns == "" {
+	if m.Settings.Columns != ColumnsAuto || m.Schema == "" || t.Columns == "" || t.IsExact {
 		return false
 	}
 	typed, err := columns.Decode(t.Columns)
@@ -148,6 +159,9 @@ func (m *Manifest) TableColumns(ctx context.Context) (columns.Schema, error) {
 	s := plain.Given()
 	s = s.WithDeclared(declared.Type{})
 	s = s.Join(&inferred)
+	if t.IsExact {
+		return s.OnlyDeclared(t.Declared), err
+	}
 	s = s.WithDeclared(t.Declared)
 	if s.IsPlain() { // then release 6fcb881 infers the same columns, and may have widened them
 		s = s.Join(&plain)
@@ -192,8 +206,9 @@ func (m *Manifest) widenTyped(ctx context.Context, s *columns.Schema) (all colum
 }
 
 // ResetTypes makes the topic learn the types of its columns again: inferred ones from the rows that it has now,
-// and declared ones from the next input that has values for them. It conflicts with nothing. If the
-// tables of the topic are not typed, the error is ErrUntyped.
+// and declared ones from the next input that has values for them. It also ends the effect of Append.ReplacesTypes, so
+// fields that are not declared get columns again. It conflicts with nothing. If the tables of the topic are not typed,
+// the error is ErrUntyped.
 type ResetTypes struct{}
 
 // ErrUntyped says that the tables of a topic have the columns of release 6fcb881.
@@ -205,6 +220,9 @@ func (ResetTypes) apply(ctx context.Context, m *Manifest) error {
 	t, err := m.types(ctx)
 	if err != nil || !m.isTyped(t) {
 		return cmp.Or(err, ErrUntyped)
+	}
+	if t.wasReplaced() {
+		t = types{Declared: t.newest()}
 	}
 	t.Declared = t.Declared.Emptied()
 	changes, err := m.forget(t, func(string) bool { return true })

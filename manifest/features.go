@@ -50,6 +50,7 @@ var features = []feature{
 	pulsarCursor,
 	postgresCursor,
 	consistentPoints,
+	exactTypes,
 	sortedSources,
 	doubts,
 	eventNanos,

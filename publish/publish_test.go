@@ -104,3 +104,11 @@ func TestRowsOfOtherWritersArePublishedUnlessARepairIsUnderWay(t *testing.T) {
 func TestMinLagStopsAtAPoint(t *testing.T) {
 	tabletest.MinLagStopsAtAPoint(t, deltaTables)
 }
+
+func TestReplacedTypesAreThoseOfTheNextVersion(t *testing.T) {
+	tabletest.ReplacedTypesAreThoseOfTheNextVersion(t, deltaTables)
+}
+
+func TestReplacedTypesWaitForTheirRows(t *testing.T) {
+	tabletest.ReplacedTypesWaitForTheirRows(t, deltaTables)
+}

@@ -118,3 +118,11 @@ func TestRowsOfOtherWritersArePublishedUnlessARepairIsUnderWay(t *testing.T) {
 func TestMinLagStopsAtAPoint(t *testing.T) {
 	tabletest.MinLagStopsAtAPoint(t, icebergTables)
 }
+
+func TestReplacedTypesAreThoseOfTheNextVersion(t *testing.T) {
+	tabletest.ReplacedTypesAreThoseOfTheNextVersion(t, icebergTables)
+}
+
+func TestReplacedTypesWaitForTheirRows(t *testing.T) {
+	tabletest.ReplacedTypesWaitForTheirRows(t, icebergTables)
+}

@@ -2,7 +2,7 @@
 //
 // To read the code: tabletest.go compares what engines read from a table with what readers read from
 // its topic, world.go looks into tables itself while requests fail, and damage.go while objects are lost, stores
-// are restored and clocks are wrong.
+// are restored and clocks are wrong. points.go and types.go have the tables of a database.
 package tabletest
 
 import (
@@ -62,9 +62,9 @@ type Format struct {
 	Catalog func(objstore.Store) http.Handler
 }
 
-// Compare changes a topic ten times, with updates, deletes, segments that are written again, and
-// columns that are new or get another type. Each time the engines have the rows and a join that the
-// reader has. It does so in a folder and on an S3 server.
+// Compare changes a topic many times, with updates, deletes, segments that are written again, and
+// columns that are new or get another type. In the end it replaces the types. Each time the engines have the rows
+// and a join that the reader has. It does so in a folder and on an S3 server.
 func Compare(t *testing.T, f Format) {
 	t.Run("folder", func(t *testing.T) {
 		folder := t.TempDir()
@@ -114,17 +114,22 @@ func compare(t *testing.T, f Format, address string, getenv func(string) string,
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	rewritten := false
-	for run := range 10 {
+	for run := range 11 {
 		if run == 5 {
 			must(setSchema(ctx, orders.Manifest(), strings.Replace(given, "decimal(9,2)", "decimal(11,2)", 1)))
 		}
-		must(orders.Append(ctx, changes(random, run)...))
+		isReplaced := run == 10
+		if isReplaced {
+			must(replaceAll(ctx, orders))
+		} else {
+			must(orders.Append(ctx, changes(random, run)...))
+		}
 		result, err := orders.Compact(ctx)
 		must(err)
 		rewritten = rewritten || result.Wrote.Objects > 2
 		published, err := publish.Run(ctx, orders.Manifest(), folder, publish.Options{Log: f.Log(folder, url)})
 		must(err)
-		if published.Wrote.Unfit > 0 {
+		if published.Wrote.Unfit > 0 && !isReplaced {
 			t.Fatalf("run %d: %d rows do not fit the columns", run, published.Wrote.Unfit)
 		}
 		file := filepath.Join(files, fmt.Sprintf("want-%d.parquet", run))

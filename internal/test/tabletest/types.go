@@ -1,0 +1,154 @@
+package tabletest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/publish"
+)
+
+// rowType returns the type of rows with fields such as "id long".
+func rowType(fields ...string) declared.Type {
+	row := declared.Type{Kind: declared.Struct}
+	for _, text := range fields {
+		name, kind, _ := strings.Cut(text, " ")
+		f := declared.Field{Name: name}
+		_ = f.Type.Kind.UnmarshalText([]byte(kind)) // it knows no errors
+		row.Fields = append(row.Fields, f)
+	}
+	return row
+}
+
+// replaceTypes completes a repair after which all rows have these fields.
+func (w *world) replaceTypes(position string, fields ...string) {
+	w.Helper()
+	w.commitCursor(manifest.Append{ConsistentAt: position, ReplacesTypes: true, Types: rowType(fields...)}, false)
+}
+
+// wantTable publishes, and compares the columns of the table and the rows of its files, from _key through _rest.
+func (w *world) wantTable(schema string, want ...string) {
+	w.Helper()
+	_, err := w.publish(w.table)
+	w.Must(err)
+	ctx := context.Background()
+	snapshot, err := w.format.Log(w.table, Address).Latest(ctx)
+	w.Must(err)
+	s, err := columns.Decode(snapshot.Schema)
+	w.Must(err)
+	if got := s.String(); got != "_key string, "+schema+", *" {
+		w.Fatalf("the table has the columns %s, want %s", got, schema)
+	}
+	vectors, err := w.format.Vectors(ctx, w.table, snapshot)
+	w.Must(err)
+	var got []string
+	for _, f := range snapshot.Files {
+		body, err := w.table.Get(ctx, f.Path, 1<<30)
+		w.Must(err)
+		rows, err := parquet.Read[any](bytes.NewReader(body), int64(len(body)))
+		w.Must(err)
+		for i, row := range rows {
+			if deleted := vectors[f.Path]; deleted != nil && deleted.Contains(uint64(i)) {
+				continue
+			}
+			var cells []string
+			for _, name := range s.Names()[:len(s.Columns())+1] {
+				if cell := row.(map[string]any)[name]; cell != nil {
+					cells = append(cells, fmt.Sprintf("%s=%#v", name, cell))
+				}
+			}
+			got = append(got, strings.Join(cells, " "))
+		}
+	}
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		w.Fatalf("the table has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+// ReplacedTypesAreThoseOfTheNextVersion drops, renames, changes and adds columns.
+func ReplacedTypesAreThoseOfTheNextVersion(t *testing.T, format Format) {
+	w := newWorld(t, format)
+	w.copyRows(`a={"n":1,"s":"2","old":"x","gone":true}`, `b={"gone":false}`)
+	w.commitCursor(manifest.Append{ConsistentAt: "0/1", Types: rowType("n long", "s string", "old string", "gone boolean")}, false)
+	w.compact()
+	w.wantTable("n int53, s string, old string, gone boolean", `_key="a" n=1 s="2" old="x" gone=true`, `_key="b" gone=false`)
+	stale, err := w.Head().TableColumns(t.Context())
+	w.Must(err)
+
+	w.copyRows(`a={"n":"1","s":2,"new":"x"}`)
+	w.replaceTypes("0/2", "n string", "s long", "new string")
+	w.compact()
+	w.Apply(manifest.Widen{Schema: stale}) // as a slow publish does
+	w.wantTable("n string, s long, new string", `_key="a" n="1" s=2 new="x"`, `_key="b" _rest="{\"gone\":false}"`)
+
+	w.copyRows(`b={"added":1.5}`)
+	w.commitCursor(manifest.Append{ConsistentAt: "0/3", Types: rowType("n string", "s long", "new string", "added double")}, false)
+	w.compact()
+	w.wantTable("n string, s long, new string, added double", `_key="a" n="1" s=2 new="x"`, `_key="b" added=1.5`)
+
+	w.replaceTypes("0/4", "n string", "s long", "new string", "added double")
+	w.wantState(publish.StateAlreadyPublished, "0/4")
+
+	w.Apply(manifest.ResetTypes{})
+	w.add(`b={"other":true}`)
+	w.wantTable("n string, s int53, new string, added double, other boolean", `_key="a" n="1" s=2 new="x"`, `_key="b" other=true`)
+}
+
+// ReplacedTypesWaitForTheirRows tests that a table keeps its columns during a repair, and while min_lag holds the new rows back.
+func ReplacedTypesWaitForTheirRows(t *testing.T, format Format) {
+	w := newWorld(t, format, "min_lag=1h")
+	w.copyRows(`a={"n":1,"old":"x"}`)
+	w.replaceTypes("0/1", "n long", "old string")
+	w.Now = w.Now.Add(2 * time.Hour)
+	w.compact()
+	w.wantTable("n long, old string", `_key="a" n=1 old="x"`)
+
+	w.copyRows(`a={"n":"one","new":"x"}`)
+	w.commitCursor(manifest.Append{Types: rowType("n string", "new string")}, true)
+	w.wantState(publish.StateAlreadyPublished, "0/1")
+	w.replaceTypes("0/2", "n string", "new string")
+	for i := range 20 { // more than a topic remembers
+		name := fmt.Sprint("c", i)
+		w.copyRows(fmt.Sprintf(`a={%q:true}`, name))
+		w.replaceTypes(fmt.Sprintf("1/%X", i), name+" boolean")
+	}
+	w.compact()
+	w.wantState(publish.StateAlreadyPublished, "0/1")
+
+	w.Now = w.Now.Add(2 * time.Hour)
+	w.compact()
+	w.wantTable("c19 boolean", `_key="a" c19=true`)
+}
+
+// replaceAll gives all keys of Compare new rows, and replaces the types. One column goes, one is renamed, two get
+// other types, and three have values that are not finite.
+func replaceAll(ctx context.Context, topic *ledgerfold.Topic) error {
+	var list []ledgerfold.Message
+	for key := range 400 {
+		sign := []string{"", "-"}[key%2]
+		value := fmt.Appendf(nil, `{"number":%d,"parent":"k%d","mixed":%[2]d,"remark":"näh","until":"%[3]sinfinity","ends":"%[3]sinfinity","ratio":"%[3]sInfinity"}`,
+			key, key/2, sign)
+		list = append(list, ledgerfold.Message{Key: fmt.Appendf(nil, "k%d", key), Value: value})
+	}
+	if err := topic.Append(ctx, list...); err != nil {
+		return err
+	}
+	types := rowType("number long", "parent string", "mixed long", "remark string", "until date", "ends timestamp", "ratio double")
+	m, err := topic.Manifest().Latest(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = topic.Manifest().Commit(ctx, manifest.Change{Edit: manifest.Append{After: m.Last, Types: types, ReplacesTypes: true}})
+	return err
+}
