@@ -1,4 +1,4 @@
-# One alarm for all faults of Ledgerfold, one for stuck sources and one for suspect topics, for Prometheus (rule_files).
+# One alarm for all faults of Ledgerfold, and one each for stuck sources, retained WAL and suspect topics, for Prometheus (rule_files).
 # docs/operations.md lists the faults, and what to do. The metrics are those of --metrics-file and --metrics-push.
 groups:
   - name: ledgerfold
@@ -26,6 +26,13 @@ groups:
         annotations:
           summary: topic {{ $labels.topic }} gets nothing from {{ $labels.source }}
           description: "`compact status {{ $labels.topic }}` shows the lag and its cause."
+      - alert: LedgerfoldRetainedWAL
+        # Postgres keeps its log until all topics of the source have it, so a slot can fill the disk of the database.
+        # All these topics have the same value, and one alarm is enough.
+        expr: max without (topic) (ledgerfold_retained_wal_bytes) > 10 * 1024 ^ 3
+        annotations:
+          summary: a replication slot retains {{ $value | humanize1024 }}B of WAL
+          description: "`compact sync FILE` names the topic that fails or is behind; see docs/lag.md."
       - alert: LedgerfoldSuspect
         # It fires until the topic is repaired, or its doubts are acknowledged.
         expr: ledgerfold_doubts > 0

@@ -101,6 +101,9 @@ type Result struct {
 	Collected int64  `json:"collected_bytes,omitempty"`  // by gc
 	Repaired  int    `json:"repaired_objects,omitempty"` // of the table, that were missing or damaged
 
+	// RetainedWAL is how many bytes of its log Postgres keeps for the replication slot of the source. All topics of the source have it.
+	RetainedWAL int64 `json:"retained_wal_bytes,omitempty"`
+
 	Resync *resync.Result `json:"resync,omitempty"` // what a resync has done, or would do
 
 	Actual jobs.Actual `json:"actual"`

@@ -288,6 +288,7 @@ func (t *task) clock() func() {
 func (t *task) finish() Result {
 	t.store.bypass()
 	r := t.result
+	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
 	switch {
 	case t.needs.resync: // no import has followed it, so a source that was failing still is

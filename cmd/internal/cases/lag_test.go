@@ -98,3 +98,26 @@ func TestAStuckSourceIsToldFromAnIdleOne(t *testing.T) {
 	sync(ago(5), cluster.ListenAddrs()[0])
 	want("stuck 2 - 7200, failing - 1 6600, ok 0 - 0", "bad")
 }
+
+func TestOneAlarmFiresForASlotThatRetainsMoreThanTenGiB(t *testing.T) {
+	t.Parallel()
+	alarm, file := newPrometheus(t), filepath.Join(t.TempDir(), "ledgerfold.prom")
+	for retained, want := range map[int64]int{10 << 30: 0, 10<<30 + 1: 1} {
+		text := "# TYPE ledgerfold_retained_wal_bytes gauge\n"
+		for _, topic := range []string{"public.orders", "public.stock"} {
+			text += fmt.Sprintf("ledgerfold_retained_wal_bytes{command=\"sync\",topic=%q} %d\n", topic, retained)
+		}
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		fired := 0
+		for _, a := range alarm.alerts(t, filepath.Join(module, "deploy", "alerts.yaml"), file) {
+			if a.Alert == "LedgerfoldRetainedWAL" {
+				fired++
+			}
+		}
+		if fired != want {
+			t.Errorf("%d alarms fire for %d bytes, want %d", fired, retained, want)
+		}
+	}
+}

@@ -49,6 +49,9 @@ type figures struct {
 	// doubts is how many the topic has. Only commands that run on a schedule set it: the series of another one would
 	// raise the alarm long after the repair.
 	doubts segments.Null[int]
+
+	// retainedWAL is null if a sync could not ask its source. The last value then stays, and so does its alarm.
+	retainedWAL segments.Null[int64]
 }
 
 // outcomes count rows by what happened to them.
@@ -93,6 +96,9 @@ func (f *figures) registerAs(r prometheus.Registerer, rename func(name, help str
 	}
 	if f.doubts.Valid {
 		set("doubts", "Reasons why the topic may differ from its source; with any, its health is suspect.", float64(f.doubts.V), nil)
+	}
+	if f.retainedWAL.Valid {
+		set("retained_wal_bytes", "Bytes of WAL that Postgres keeps for the replication slot of the topic's source.", float64(f.retainedWAL.V), nil)
 	}
 	for outcome, n := range f.rows {
 		set("rows", "Rows that the command last processed, by outcome.", float64(n), prometheus.Labels{"outcome": outcome})
@@ -154,6 +160,7 @@ func (m *metrics) add(f figures) {
 		}
 	}
 	f.doubts = cmp.Or(f.doubts, m.latest[f.topic].doubts)
+	f.retainedWAL = cmp.Or(f.retainedWAL, m.latest[f.topic].retainedWAL)
 	m.latest[f.topic] = f
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // series returns the parts of a metrics file that match pattern at the start of a line.
@@ -104,5 +105,29 @@ func TestEachCommandOnATopicIsAGroupOfThePushgateway(t *testing.T) {
 	want := []string{"POST[clients command run topic]", "POST[command orders run topic]"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestTheRetainedWALStaysWhileItsSourceFails(t *testing.T) {
+	m := newMetrics(nil, "sync")
+	m.latest = make(map[string]figures)
+	for _, c := range []struct {
+		retained segments.Null[int64]
+		want     float64
+	}{{segments.Some[int64](11 << 30), 11 << 30}, {segments.Null[int64]{}, 11 << 30}, {segments.Some[int64](0), 0}} {
+		m.add(figures{topic: "orders", exists: true, retainedWAL: c.retained})
+		families, err := m.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []float64
+		for _, f := range families {
+			if f.GetName() == "ledgerfold_retained_wal_bytes" {
+				got = append(got, f.Metric[0].GetGauge().GetValue())
+			}
+		}
+		if !slices.Equal(got, []float64{c.want}) {
+			t.Errorf("after %v: got %v, want %v", c.retained, got, c.want)
+		}
 	}
 }

@@ -263,6 +263,9 @@ func (y *syncer) measure(ctx context.Context, shard pipeline.Shard, report pipel
 			if r.Health != "" {
 				f.doubts = segments.Some(len(r.Doubts))
 			}
+			if r.Err == nil || r.RetainedWAL > 0 {
+				f.retainedWAL = segments.Some(r.RetainedWAL)
+			}
 			y.metrics.add(f)
 		} else {
 			err = errors.Join(err, r.Err)

@@ -242,11 +242,13 @@ function sourcesTable({sources, table}) {
 	if (!sources && !table) return null;
 	const head = (name, right = true) => h("th", {scope: "col", class: right && "right"}, name);
 	const left = from => from.lag_files ? `${plural(from.lag_files, "file")}, ${bytes(from.lag_bytes || 0)}` : from.lag_records === null ? "not known" : plural(from.lag_records, "record");
+	const hasSlot = sources?.some(from => from.retained_wal_bytes) || null;
 	return h("section", {class: "card section"},
 		h("header", null, h("h2", null, sources ? "Sources" : "Table"), table && h("span", {class: "soft"}, "The table got its last version ", time(Date.parse(table.published_at)))),
-		sources && h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("Source", false), head("State", false), head("Behind"), head("Seconds behind"), head("Read"))),
+		sources && h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("Source", false), head("State", false), head("Behind"), head("Seconds behind"), hasSlot && head("Retained WAL"), head("Read"))),
 			h("tbody", null, sources.map(from => h("tr", null, h("td", null, plain(from.source)), h("td", null, pill(from.state)),
-				h("td", {class: "right even"}, left(from)), h("td", {class: "right"}, count(from.lag_seconds)), h("td", {class: "right even"}, time(Date.parse(from.checked_at)))))))));
+				h("td", {class: "right even"}, left(from)), h("td", {class: "right"}, count(from.lag_seconds)),
+				hasSlot && h("td", {class: "right even"}, bytes(from.retained_wal_bytes || 0)), h("td", {class: "right even"}, time(Date.parse(from.checked_at)))))))));
 }
 
 async function showTopics() {
