@@ -18,7 +18,7 @@ func TestTheFormatPageIsTrue(t *testing.T) {
 	}
 	for title, v := range map[string]any{
 		"## Manifest": wireManifest{}, "### Segment": Segment{}, "### Producer": Producer{}, "### Quarantined": Quarantined{},
-		"### Transactions": interval{}, "### Abort": abort{},
+		"### Transactions": interval{}, "### Abort": abort{}, "### Cursor of Postgres": Postgres{}, "### Consistent points": Point{},
 	} {
 		got, want := tableFields(string(page), title), jsonFields(reflect.TypeOf(v))
 		slices.Sort(got)
