@@ -49,6 +49,8 @@ var features = []feature{
 	mergedPartitions,
 	pulsarCursor,
 	postgresCursor,
+	consistentPoints,
+	exactTypes,
 	sortedSources,
 	doubts,
 	eventNanos,
