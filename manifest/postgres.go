@@ -62,17 +62,17 @@ type PostgresTable struct {
 	Shape      string `json:"shape"`      // all else that decides the rows, but for columns after the first Columns
 	Columns    int    `json:"columns"`    // that the table ever had, dropped ones included
 
-	// Parts has the files of the table, or of its partitions, whose rows the topic has. They are sorted.
+	// Parts identifies the files of the table, or of its partitions. They are sorted.
 	Parts []string `json:"parts,omitempty"`
 }
 
-// PostgresCopy is the progress of copying the parts that PostgresTable.Parts lacks.
+// PostgresCopy is the progress of copying the rows of a table.
 type PostgresCopy struct {
 	IsActive bool `json:"active,omitzero"`
 
-	// The rows of one part are copied through a row id, which is its page times 65536 plus its item.
-	Part string `json:"part,omitempty"`
-	Row  uint64 `json:"row,string,omitzero"`
+	// Parts are left to copy. The first one is copied through a row id, which is its page times 65536 plus its item.
+	Parts []string `json:"parts,omitempty"`
+	Row   uint64   `json:"row,string,omitzero"`
 
 	Compares bool `json:"compares,omitzero"` // the topic may have the rows already, so only differences are added
 	Sweeps   bool `json:"sweeps,omitzero"`   // the topic may have rows that the table lacks
@@ -85,6 +85,7 @@ func (p *Postgres) Clone() *Postgres {
 	}
 	c := *p
 	c.Table.Parts = slices.Clone(p.Table.Parts)
+	c.Copy.Parts = slices.Clone(p.Copy.Parts)
 	return &c
 }
 

@@ -12,6 +12,7 @@ import (
 type Omission struct {
 	Batch   int32    // index of the message, if the record is a batch
 	Columns []string // in order of name
+	Order   []string // all columns, as the whole row has them; nil: the unsent ones come last
 
 	// IsInsert says that the row has a new key: Debezium sends an update of a primary key as a delete and an insert.
 	// OldKey is the key that the row had before, or nil if the record does not tell.

@@ -70,7 +70,7 @@ func (a *Appender) commitCursor(ctx context.Context) error {
 			if err := a.remember(ctx); err != nil {
 				return err
 			}
-			edit.Reading, edit.Types = a.reading, a.types.all()
+			edit.Reading, edit.Types = a.reading, edit.Types.Join(a.types.all())
 		}
 		m, err := a.commitWithDoubts(ctx, a.change(a.topic.NewCommitID(), nil), edit)
 		switch {

@@ -110,7 +110,9 @@ func (w *wholeRows) write(ctx context.Context, edit *manifest.Append, add func(*
 	if err != nil {
 		return err
 	}
-	edit.CopiedFrom = segments.Some(w.version.Version)
+	if !edit.CopiedFrom.Valid { // that of a cursor is older
+		edit.CopiedFrom = segments.Some(w.version.Version)
+	}
 	edit.LostValues = w.lostValues()
 	return nil
 }
@@ -229,7 +231,7 @@ func (w *wholeRows) inherit(ctx context.Context, own *olderRow, m *segments.Mess
 		}
 		value, lacking = partial.Inherit(older, value, lacking, jsonvalue.BinarySuffix)
 	}
-	return value, lacking, nil
+	return partial.InOrder(value, omission.Order), lacking, nil
 }
 
 // overwrite returns the messages after which a key has only the fields of m, although the rule merges. A delete and m

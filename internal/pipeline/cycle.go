@@ -151,6 +151,7 @@ type cycle struct {
 
 	mu     sync.Mutex
 	owners map[string]*spec // by topic
+	groups []readGroup
 
 	surveying sync.Mutex
 	survey    erase.Survey
@@ -180,12 +181,14 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	if err := c.list(closing); err != nil {
 		return report, f.HideIn(jobs.WithCause(closing, err))
 	}
-	c.takeTurns(work, c.lookAtAll(work), func(t *task) {
+	done := func(t *task) {
 		report.Results = append(report.Results, t.finish())
 		if c.Done != nil {
 			c.Done(&report.Results[len(report.Results)-1])
 		}
-	})
+	}
+	c.takeTurns(work, c.lookAtAll(work), done)
+	c.acknowledge(closing, done)
 	slices.SortFunc(report.Results, func(a, b Result) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Source, b.Source)) })
 	if c.Resync != "" && len(report.Results) == 0 {
 		return report, fmt.Errorf("%w: no source of %s has the topic %q", manifest.ErrTopicNotFound, f.Name, c.Resync)
@@ -200,9 +203,9 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	return report, nil
 }
 
-// takes reports whether a topic is a part of the cycle.
-func (c *cycle) takes(topic string) bool {
-	return c.Shard.has(topic) && (c.Resync == "" || c.Resync == topic)
+// takes reports whether a topic of a source is a part of the cycle. All topics of a group belong to one shard.
+func (c *cycle) takes(s *spec, topic string) bool {
+	return c.Shard.has(cmp.Or(s.Group, topic)) && (c.Resync == "" || c.Resync == topic)
 }
 
 func (c *cycle) markFolder(topic string) string {
@@ -267,10 +270,14 @@ func (c *cycle) lookAtAll(ctx context.Context) <-chan *task {
 		defer close(looked)
 		var wg sync.WaitGroup
 		finds := make([]find, len(c.file.sources))
-		for _, i := range rand.Perm(len(finds)) {
+		for _, together := range c.file.passes() {
 			wg.Go(func() {
-				finds[i] = c.find(ctx, c.file.sources[i])
-				look(finds[i].tasks)
+				var tasks []*task
+				for _, i := range together {
+					finds[i] = c.find(ctx, c.file.sources[i])
+					tasks = append(tasks, finds[i].tasks...)
+				}
+				look(c.readGroup(ctx, c.file.sources[together[0]], tasks))
 			})
 		}
 		wg.Wait()
@@ -292,7 +299,7 @@ type find struct {
 
 func (c *cycle) find(ctx context.Context, s *spec) find {
 	f := find{topics: make(map[string]bool)}
-	if s.isSingle() && !c.takes(s.topicFor(s.Name)) {
+	if s.isSingle() && !c.takes(s, s.topicFor(s.Name)) || s.Group != "" && !c.Shard.has(s.Group) {
 		return f
 	}
 	if c.Every > 0 && s.IsBroker { // the next cycle of the others must not wait long for dead brokers
@@ -314,7 +321,7 @@ func (c *cycle) find(ctx context.Context, s *spec) find {
 			topic += match.Suffix
 		}
 		f.topics[topic] = true
-		if !s.takes(match.Name) || c.file.yields(s, match.Name) || !c.takes(topic) {
+		if !s.takes(match.Name) || c.file.yields(s, match.Name) || !c.takes(s, topic) {
 			continue
 		}
 		if err := c.claim(s, topic); err != nil {
@@ -357,11 +364,12 @@ func (c *cycle) claim(s *spec, topic string) error {
 // published and trimmed. A source without any topic gets a task that only reports that.
 func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 	for _, topic := range c.listing.Names() {
-		if c.marks[c.markFolder(topic)].source == s.id() && !f.topics[topic] && c.owners[topic] == nil && c.takes(topic) {
+		if c.marks[c.markFolder(topic)].source == s.id() && !f.topics[topic] && c.owners[topic] == nil && c.takes(s, topic) {
 			tasks = append(tasks, c.newTask(s, topic, nil, f.err))
 		}
 	}
-	if len(tasks)+len(f.topics) == 0 && (c.Resync == "" || f.err != nil) {
+	isOfShard := s.Group == "" || c.Shard.has(s.Group)
+	if len(tasks)+len(f.topics) == 0 && isOfShard && (c.Resync == "" || f.err != nil) {
 		tasks = append(tasks, c.newTask(s, "", nil, f.err))
 	}
 	return tasks

@@ -19,6 +19,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/util/blocking"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -265,6 +266,15 @@ func (f *File) readSource(d *document, line int, own, defaults keys) *spec {
 // login matches the user and the password in an address.
 var login = regexp.MustCompile(`://([^/@]*)@`)
 
+var (
+	// passwordParameter matches a password among the parameters of a connection string of Postgres.
+	passwordParameter = lazy.Regexp(`((?:^|[?&\s])(?:ssl)?password\s*=\s*)('(?:[^'\\]|\\.)*'|[^&\s]+)`)
+	userOfDatabase    = lazy.Regexp(`^postgres(ql)?://[^/@:]*@[^@]*$`)
+)
+
+// isUserOfDatabase reports whether the login of an address is only the name of a role. In other addresses it may be a token.
+func isUserOfDatabase(address string) bool { return userOfDatabase().MatchString(address) }
+
 func (s *spec) setOption(d *document, e entry) (isSecret bool) {
 	definition := drivers.Definitions[slices.IndexFunc(drivers.Definitions, func(o source.Definition) bool { return o.Name == e.key })]
 	if definition.Kind != source.List && d.text(e) == "" {
@@ -273,15 +283,21 @@ func (s *spec) setOption(d *document, e entry) (isSecret bool) {
 	for _, text := range d.texts(e) {
 		if m := login.FindStringSubmatch(text); definition.IsSecret {
 			d.hide(text)
-		} else if m != nil {
+		} else if m != nil && !isUserOfDatabase(text) {
 			d.hide(m[1])
+		}
+		for _, m := range passwordParameter().FindAllStringSubmatch(text, -1) {
+			d.hide(strings.Trim(m[2], "'"))
 		}
 		if err := definition.Set(&s.options, text); err != nil {
 			d.wrong(e.line, "%s", option.PlainKey.Respell(err))
 		}
 	}
 	if e.key == "from" {
-		s.from = login.ReplaceAllString(e.written(), "://***@")
+		s.from = passwordParameter().ReplaceAllString(e.written(), "${1}***")
+		if !isUserOfDatabase(s.from) {
+			s.from = login.ReplaceAllString(s.from, "://***@")
+		}
 	}
 	return definition.IsSecret
 }

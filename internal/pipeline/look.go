@@ -170,7 +170,7 @@ func (t *task) lookAtSource(ctx context.Context, m *manifest.Manifest) error {
 	}
 	if b.IsEmpty && (m == nil || t.source.options.Snapshot) { // files with changes may be deleted after they were read
 		t.result.State = Waiting
-		t.log.Warn("the source has no files", "topic", t.result.Topic, "source", t.source.from)
+		t.log.Warn(cmp.Or(b.Absence, "the source has no files"), "topic", t.result.Topic, "source", t.source.from)
 	}
 	return nil
 }

@@ -253,7 +253,7 @@ func (t *turn) ingest(ctx context.Context) error {
 	switch {
 	case stop.hasStopped:
 		t.imported = importPaused
-	case !hasSucceeded:
+	case !hasSucceeded, r.IsUnfinished:
 		t.imported = importPending
 	case r.Waits:
 		t.imported = importWaiting

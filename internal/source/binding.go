@@ -231,6 +231,9 @@ type bindingChange struct {
 	interim  string // what now was before noteEarlierKeys, and what the import may have stored already
 }
 
+// NoteEarlierKeys makes the next commit store that the log has rows under keys that the source no longer gives them.
+func (t *Import) NoteEarlierKeys() { t.binding.noteEarlierKeys() }
+
 // noteEarlierKeys makes the next commit store Binding.HasEarlierKeys.
 func (c *bindingChange) noteEarlierKeys() {
 	var b Binding

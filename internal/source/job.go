@@ -91,6 +91,8 @@ type Result struct {
 	Lag     lag.Backlog  // what it has left in the input, also after an error
 	Files   []FileResult // if the input is a set of files
 
+	IsUnfinished bool // the import has succeeded, and has left work for the next cycle
+
 	Doubts []manifest.Doubt // that the topic has after an import that was read to its end
 
 	Rekeyed int64 // rows that have got a new primary key

@@ -101,7 +101,7 @@ var Definitions = []Definition{
 	{Name: "reset-reading", value: onOff(func(o *Options) *bool { return &o.ResetReading }),
 		Usage: "forget how the topic was read (key, event time, decoding), and remember the flags of this command"},
 	{Name: "from", value: text(func(o *Options) *string { return &o.From }),
-		Usage: "add what the topic lacks of kafka://HOST:PORT/TOPIC, of pulsar://HOST:PORT/TENANT/NAMESPACE/TOPIC, of a folder, or of s3://bucket/prefix; for pulsar-offload the bucket of the offloader"},
+		Usage: "add what the topic lacks of kafka://HOST:PORT/TOPIC, of pulsar://HOST:PORT/TENANT/NAMESPACE/TOPIC, of a table of postgres://USER@HOST:PORT/DATABASE, of a folder, or of s3://bucket/prefix; for pulsar-offload the bucket of the offloader"},
 	{Name: "partition", value: number(0, math.MaxInt32, func(o *Options, n int64) { o.Format.Partition = segments.Some(int32(n)) }),
 		Usage: "for --from, kcat, rpk and pulsar: the partition to add, if there are several", Default: "the only one; with --from all, to topics named TOPIC-partition-N"},
 	{Name: "merge-partitions", value: onOff(func(o *Options) *bool { return &o.MergePartitions }),

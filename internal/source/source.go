@@ -53,6 +53,9 @@ type Description struct {
 	// Service is equal for sources that are discovered in the same place.
 	Service string
 
+	// Group is equal for sources that are read in one pass, and empty for others. It is the key of their Group in Shared.
+	Group string
+
 	// Account tells two services apart that have the same address in a sync file. It may be empty.
 	Account string
 
@@ -95,12 +98,21 @@ type Subscriber interface {
 	Unsubscribe(ctx context.Context, job *Job, m *manifest.Manifest) (name string, _ error)
 }
 
+// Unsubscriber is a Driver whose sources share what makes their system keep records.
+type Unsubscriber interface {
+	// Unsubscribe removes that, and returns its name. topic may be empty, or not exist.
+	Unsubscribe(ctx context.Context, job *Job, topic string) (name string, _ error)
+}
+
 // Backlog is what a topic lacks of a source.
 type Backlog struct {
 	lag.Backlog
 	HasWork bool   // an import has something to add, to note or to refuse
 	IsEmpty bool   // the source has nothing so far, as a folder without files
 	State   string // stays the same as long as the source does
+
+	Absence  string // why it is empty, unless it is a folder
+	Position string // in the log of a database, at which the topic stands once it has the backlog
 }
 
 // Match is a source that a driver has discovered.

@@ -49,9 +49,8 @@ On a terminal, it asks before it deletes something. ` + patternHelp,
 				} else if err != nil {
 					return nil, err
 				}
-				if m, err := t.Recent(ctx); err == nil && m.ReadsPulsar() {
-					s.Log.Warn("Pulsar keeps all new messages until you run `compact unsubscribe` with --pulsar-subscription",
-						"topic", t.Name(), "subscriptions", m.Subscriptions())
+				if m, err := t.Recent(ctx); err == nil {
+					warnOfSubscriptions(s, m)
 				}
 				if err := t.Delete(ctx, manifest.Change{}); err != nil {
 					return nil, err
@@ -95,4 +94,16 @@ func confirmDelete(ctx context.Context, s *program.Session, names []string) erro
 		return program.Usagef("the answer was not yes").WithHint("nothing was deleted")
 	}
 	return nil
+}
+
+// warnOfSubscriptions tells what goes on keeping records for a topic that is deleted.
+func warnOfSubscriptions(s *program.Session, m *manifest.Manifest) {
+	if m.ReadsPulsar() {
+		s.Log.Warn("Pulsar keeps all new messages until you run `compact unsubscribe` with --pulsar-subscription",
+			"topic", m.Name, "subscriptions", m.Subscriptions())
+	}
+	if m.Postgres != nil {
+		s.Log.Warn("if no sync reads the slot any more, Postgres keeps its log until you run `compact unsubscribe` with --slot",
+			"topic", m.Name, "slot", m.Postgres.Slot)
+	}
 }

@@ -102,6 +102,24 @@ func Inherit(older, newer []byte, names []string, suffix string) (object []byte,
 	return join(all), lacking
 }
 
+// InOrder returns an object with its members in the order of some names, and those with other names first. Without names it returns
+// the object as it is.
+func InOrder(object []byte, names []string) []byte {
+	if len(names) == 0 {
+		return object
+	}
+	all, isObject := membersOf(object)
+	if !isObject {
+		return object
+	}
+	rank := make(map[string]int, len(names))
+	for i, name := range names {
+		rank[name] = i + 1
+	}
+	slices.SortStableFunc(all, func(a, b member) int { return rank[string(a.name)] - rank[string(b.name)] })
+	return join(all)
+}
+
 // WithNulls returns the newer object, followed by a null for each member that only the older one has.
 func WithNulls(older, newer []byte) []byte {
 	was, _ := membersOf(older)

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/files"
 	"github.com/ledgerfold/ledgerfold/internal/source/kafka"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/broker"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
@@ -17,6 +18,7 @@ import (
 
 // table has all drivers. The first one that accepts options gets them.
 var table = []source.Driver{
+	postgres.Driver{},
 	broker.Driver{},
 	kafka.Driver{},
 	pulsar.Offload{},
@@ -111,8 +113,15 @@ func Ingest(ctx context.Context, topic string, o source.Options, env source.Env)
 // topics of their own, it removes those of all. The topics need not exist if the options name the subscription. Errors
 // are a source.UsageError, source.ErrMissing, and those of package failure.
 func Unsubscribe(ctx context.Context, topic string, o source.Options, env source.Env) (removed []string, _ error) {
+	if driver, ok := For(&o).(source.Unsubscriber); ok {
+		name, err := driver.Unsubscribe(ctx, source.NewJob(o, env), topic)
+		return []string{name}, err
+	}
 	if err := Validate(&o); err != nil {
 		return nil, err
+	}
+	if topic == "" {
+		return nil, source.Usagef("the topic is missing")
 	}
 	if names.IsPattern(Outline(o).Name) {
 		return nil, source.Usagef("{from} is a pattern; name the source of this topic")

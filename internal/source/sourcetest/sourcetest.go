@@ -181,8 +181,8 @@ func (w *world) copyOf(from objstore.Store) objstore.Store {
 	return to
 }
 
-// withMatch discovers the source anew, as each cycle of a sync does.
-func (w *world) withMatch(use func(*source.Match) error) error {
+// withMatch discovers the source anew and reads its group, as each cycle of a sync does.
+func (w *world) withMatch(store objstore.Store, use func(*source.Match) error) error {
 	var shared source.Shared
 	defer shared.Close()
 	matches, err := w.Driver.Discover(w.Context(), w.Options, &shared)
@@ -192,11 +192,26 @@ func (w *world) withMatch(use func(*source.Match) error) error {
 	if len(matches) != 1 {
 		return fmt.Errorf("the options name %d sources", len(matches))
 	}
-	return use(matches[0])
+	description, err := w.Driver.Describe(w.Options)
+	if err != nil {
+		return err
+	}
+	group := shared.Group(description.Group)
+	if group == nil {
+		return use(matches[0])
+	}
+	latest := func(ctx context.Context) (*manifest.Manifest, error) {
+		return source.NewJob(w.Options, env(store)).LatestOf(ctx, topicName)
+	}
+	err = group.Read(w.Context(), source.NewPass(env(store), source.Member{Source: matches[0].Source, Topic: topicName, Latest: latest}))
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(matches[0]), group.Acknowledge(w.Context()))
 }
 
 func (w *world) importInto(store objstore.Store) error {
-	return w.withMatch(func(m *source.Match) error {
+	return w.withMatch(store, func(m *source.Match) error {
 		topic, err := env(store).OpenTopic(w.Context(), topicName, false)
 		if err == nil {
 			_, err = m.Import(w.Context(), env(store), topic)
@@ -207,7 +222,7 @@ func (w *world) importInto(store objstore.Store) error {
 
 // backlog returns the backlog for a caller who knows that the topic has all of the state imported.
 func (w *world) backlog(store objstore.Store, imported string) (b source.Backlog) {
-	w.must(w.withMatch(func(m *source.Match) (err error) {
+	w.must(w.withMatch(store, func(m *source.Match) (err error) {
 		b, err = m.Backlog(w.Context(), env(store), w.latest(store), func(state string) bool { return state == imported })
 		return err
 	}))

@@ -1,0 +1,84 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+)
+
+// passes returns the indexes of the sources, with those of one source.Group together. The order is random, since time may end before
+// the last ones.
+func (f *File) passes() (all [][]int) {
+	at := make(map[string]int)
+	for i, s := range f.sources {
+		pass, isKnown := at[s.Group]
+		if !isKnown || s.Group == "" {
+			pass = len(all)
+			at[s.Group] = pass
+			all = append(all, nil)
+		}
+		all[pass] = append(all[pass], i)
+	}
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+// readGroup is a group that the cycle has read, with its first entry in the file.
+type readGroup struct {
+	source.Group
+	first *spec
+}
+
+// readGroup reads the log of a group for its tasks, and returns them. It does nothing for a source without a group.
+func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*task {
+	group := c.shared.Group(first.Group)
+	if group == nil {
+		return tasks
+	}
+	whole := c.newTask(first, "", nil, nil)
+	whole.store.bypass()
+	pass := source.NewPass(whole.inputs())
+	pass.IsDryRun, pass.IsResync = c.DryRun, c.Resync != ""
+	for _, t := range tasks {
+		if t.match != nil {
+			pass.Members = append(pass.Members, source.Member{Source: t.match.Source, Topic: t.result.Topic, Latest: t.latest})
+		}
+	}
+	if pass.IsResync && len(pass.Members) == 0 {
+		return tasks
+	}
+	err := group.Read(ctx, pass)
+	if err == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.groups = append(c.groups, readGroup{group, first})
+		return tasks
+	}
+	if ctx.Err() != nil {
+		err = fmt.Errorf("it did not answer in time: %w", ctx.Err())
+	}
+	for _, t := range tasks {
+		if t.match != nil {
+			t.match, t.sourceErr = nil, err
+		}
+	}
+	if len(pass.Members) == 0 {
+		whole.sourceErr = err
+		return append(tasks, whole)
+	}
+	return tasks
+}
+
+// acknowledge tells the groups that the turns are over. It calls done with a task for each that fails.
+func (c *cycle) acknowledge(ctx context.Context, done func(*task)) {
+	if c.DryRun || c.Resync != "" {
+		return
+	}
+	for _, group := range c.groups {
+		if err := group.Acknowledge(ctx); err != nil && ctx.Err() == nil {
+			done(c.newTask(group.first, "", nil, fmt.Errorf("the topics are committed, but the source still keeps their changes: %w", err)))
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+)
+
+// refusalOf returns Table.Refusal.
+func refusalOf(root *relation, leaves []*relation) string {
+	if root.HidesRows {
+		return fmt.Sprintf("row security would hide rows of %s from the snapshot. Run: ALTER ROLE %s BYPASSRLS;", root.SQLName, root.Role)
+	}
+	for _, leaf := range leaves {
+		switch {
+		case leaf.Kind == "f":
+			return fmt.Sprintf("the partition %s is a foreign table, whose changes Postgres does not log; publish the other partitions one by one", leaf.SQLName)
+		case !leaf.IsLogged:
+			return fmt.Sprintf("%s is unlogged, so Postgres does not send its changes. Run: ALTER TABLE %[1]s SET LOGGED;", leaf.SQLName)
+		}
+	}
+	return ""
+}
+
+// breaks returns Table.Breaks for a leaf whose changes have the columns and the filter of sender.
+func (rel *relation) breaks(sender *relation) string {
+	identity := rel.identity()
+	switch isFull := rel.Identity == "f"; {
+	case isFull && sender.HasColumnSet:
+		return fmt.Sprintf("%s has a column list and REPLICA IDENTITY FULL; remove one of them", rel.SQLName)
+	case isFull:
+	case identity == nil:
+		return fmt.Sprintf("%s has no replica identity; give it a primary key that is not deferrable, or run: ALTER TABLE %[1]s REPLICA IDENTITY FULL;", rel.SQLName)
+	case sender.HasColumnSet && !containsAll(sender.Published, identity):
+		return fmt.Sprintf("the column list of %s lacks a part of its replica identity (%s); add it", sender.SQLName, strings.Join(identity, ", "))
+	case !containsAll(identity, sender.FilterUses):
+		return fmt.Sprintf("the row filter of %s uses columns outside of its replica identity; run: ALTER TABLE %s REPLICA IDENTITY FULL;", sender.SQLName, rel.SQLName)
+	}
+	return ""
+}
+
+// Setup is what a server and a role need before anything can be replicated.
+type Setup struct {
+	Role         string // with quotes where they are needed
+	IsLogical    bool   // wal_level
+	MayReplicate bool   // by its attributes; hosted services grant this in other ways
+}
+
+// ReadSetup asks for it.
+func ReadSetup(ctx context.Context, c *server.Conn) (Setup, error) {
+	rows, err := server.Select[Setup](ctx, c, `
+		select quote_ident(current_user) as role, current_setting('wal_level') = 'logical' as isLogical,
+			(select rolreplication or rolsuper from pg_roles where rolname = current_user) as mayReplicate`)
+	if err != nil {
+		return Setup{}, err
+	}
+	return rows[0], nil
+}
+
+// Candidate is a table that a new publication could have.
+type Candidate struct {
+	Name, SQLName string
+	Lacking       []string // SQL names of the table or its partitions that have no replica identity
+	IsReadable    bool
+	SQLSchema     string
+}
+
+// ReadCandidates returns the logged tables of users, without partitions.
+func ReadCandidates(ctx context.Context, c *server.Conn) ([]Candidate, error) {
+	return server.Select[Candidate](ctx, c, `
+		with recursive tree as (
+			select oid as root, oid from pg_class where relkind in ('r', 'p') and relpersistence = 'p' and not relispartition and oid >= 16384
+			union select root, inhrelid from tree join pg_inherits on inhparent = tree.oid join pg_class c on c.oid = inhrelid where relispartition
+		), lacking as (
+			select root, array_agg(c.oid::regclass::text order by c.oid) as names from tree join pg_class c using (oid)
+			where relkind = 'r' and relreplident <> 'f' and not exists (select from pg_index where indrelid = c.oid and indimmediate
+				and (relreplident = 'd' and indisprimary or relreplident = 'i' and indisreplident))
+			group by root
+		)
+		select nspname || '.' || relname as name, c.oid::regclass::text as sqlName, quote_ident(nspname) as sqlSchema, names as lacking,
+			has_table_privilege(c.oid, 'select') and has_schema_privilege(n.oid, 'usage') as isReadable
+		from tree join pg_class c using (oid) join pg_namespace n on n.oid = relnamespace left join lacking using (root)
+		where root = c.oid order by 1`)
+}
+
+// Grant returns the statements that let a role read a table.
+func Grant(role, schema, table string) string {
+	return fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT ON %s TO %[2]s;", schema, role, table)
+}

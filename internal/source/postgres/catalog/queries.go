@@ -1,0 +1,184 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+)
+
+// The queries take no lock on the tables of users, so no migration makes them wait. Columns that older versions lack are read through
+// to_jsonb. An xmin changes with each update of its row, so it also tells of a change that was taken back.
+
+// publication is a row of pg_publication.
+type publication struct {
+	OID      uint32
+	Database uint32
+	Name     string
+	Xmin     string
+	HasAll   bool
+	Lacks    []string // actions that it does not publish
+	Schemas  map[uint32]uint32
+}
+
+const publicationsQuery = `
+	select p.oid::int8, d.oid::int8 as database, pubname as name, p.xmin::text, puballtables as hasAll,
+		array_remove(array[case when not pubinsert then 'insert' end, case when not pubupdate then 'update' end,
+			case when not pubdelete then 'delete' end], null) as lacks,
+		%s as schemas
+	from pg_publication p, pg_database d where datname = current_database() order by pubname`
+
+const schemasQuery = `(select json_object_agg(pnnspid, n.oid::int8) from pg_publication_namespace n where pnpubid = p.oid)`
+
+func readPublications(ctx context.Context, c *server.Conn) ([]publication, error) {
+	schemas := "null"
+	if c.Version >= 15 {
+		schemas = schemasQuery
+	}
+	return server.Select[publication](ctx, c, fmt.Sprintf(publicationsQuery, schemas))
+}
+
+// relation is a row of pg_class, with its place in the publication.
+type relation struct {
+	OID, FileNode, Schema uint32
+	Name, SQLName         string
+	SQLSchema, Role       string
+	Kind                  string // r: it has rows; p: it has partitions; f: it is foreign
+	IsLogged              bool
+	Rows                  int64
+	SchemaXmin            string
+
+	Parent       uint32 // if it is a partition
+	ParentXmin   string
+	Entry        uint32   // OID of the row that names it in the publication, or 0
+	IsListed     bool     // changes arrive under its OID
+	Published    []string // columns, if it is listed; nil: all that are not generated
+	Filter       string
+	Identity     string // d: the primary key; i: an index; f: the whole row; n: none
+	PrimaryKey   []string
+	IdentityKey  []string
+	IsReadable   bool
+	HidesRows    bool
+	FilterUses   []string // columns; only with a row filter
+	HasColumnSet bool
+}
+
+// relationsQuery has all tables that the publication may cover: those that it lists, their ancestors and descendants, and unlogged ones.
+const relationsQuery = `
+	with recursive listed as materialized (
+		select c.oid, to_jsonb(t) as facts from pg_publication_tables t
+		join pg_namespace n on nspname = schemaname join pg_class c on relnamespace = n.oid and relname = tablename where pubname = $1
+	), links as materialized (
+		select i.inhrelid as child, i.inhparent as parent, i.xmin::text from pg_inherits i join pg_class c on c.oid = inhrelid where relispartition
+	), up as (
+		select oid from listed union select prrelid from pg_publication_rel where prpubid = $2::oid
+		union select parent from links join up on child = up.oid
+	), down as (
+		select oid from up union select oid from pg_class where relkind = 'p' or relkind = 'r' and relpersistence = 'u'
+		union select child from links join down on parent = down.oid
+	)
+	select c.oid::int8, relfilenode::int8 as fileNode, relnamespace::int8 as schema, nspname || '.' || relname as name,
+		quote_ident(nspname) || '.' || quote_ident(relname) as sqlName, quote_ident(nspname) as sqlSchema, quote_ident(current_user) as role,
+		relkind as kind, relpersistence = 'p' as isLogged,
+		greatest(reltuples::int8, pg_stat_get_live_tuples(c.oid)) as rows,
+		(select max(d.xmin::text) from pg_depend d where classid = 'pg_class'::regclass and objid = c.oid and refclassid = 'pg_namespace'::regclass) as schemaXmin,
+		links.parent::int8, links.xmin as parentXmin, r.oid::int8 as entry, listed.oid is not null as isListed,
+		facts->'attnames' as published, facts->>'rowfilter' as filter, relreplident as identity,
+		(select array_agg(attname order by attname::text collate "C") from pg_index, pg_attribute
+			where indrelid = c.oid and indisprimary and indimmediate and indisvalid
+			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as primaryKey,
+		(select array_agg(attname order by attname::text collate "C") from pg_index, pg_attribute
+			where indrelid = c.oid and indisreplident and indisvalid
+			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as identityKey,
+		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
+		row_security_active(c.oid) as hidesRows,
+		(select array_agg(attname) from pg_attribute where attrelid = c.oid
+			and to_jsonb(r)->>'prqual' like '%:varattno ' || attnum || ' %') as filterUses,
+		to_jsonb(r)->>'prattrs' is not null as hasColumnSet
+	from down join pg_class c using (oid) join pg_namespace n on n.oid = relnamespace
+	left join listed on listed.oid = c.oid left join links on child = c.oid
+	left join pg_publication_rel r on prrelid = c.oid and prpubid = $2::oid
+	where relkind in ('r', 'p', 'f') and relpersistence <> 't' order by c.oid`
+
+const attributesQuery = `
+	select attrelid::int8 as table, attnum as number, attname as name, atttypid::int8 as type, atttypmod as modifier, attndims as dimensions,
+		attisdropped as isDropped, atthasmissing as isFilled, attgenerated <> '' as isGenerated,
+		has_column_privilege(attrelid, attnum, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable
+	from pg_attribute join pg_class c on c.oid = attrelid where attrelid = any($1::oid[]) and attnum > 0 order by attrelid, attnum`
+
+// typeRow is a row of pg_type.
+type typeRow struct {
+	OID, Base, Element uint32
+	Modifier           int32
+	Dimensions         int
+	Delimiter          string
+	Parts              []uint32 // the types that it is made of
+	Definition         string   // what decides the text of an enum or of a composite type
+}
+
+const typesQuery = `
+	select t.oid::int8, typbasetype::int8 as base, typtypmod as modifier, typndims as dimensions,
+		case when typinput = 'array_in'::regproc then typelem::int8 end as element,
+		(select e.typdelim from pg_type e where e.oid = t.typelem) as delimiter,
+		array(select atttypid::int8 from pg_attribute where attrelid = typrelid and attnum > 0 and not attisdropped
+			union select rngsubtype::int8 from pg_range where t.oid in (rngtypid, rngmultitypid) order by 1) as parts,
+		concat((select string_agg(enumlabel || e.xmin::text, ',' order by e.oid) from pg_enum e where enumtypid = t.oid),
+			(select string_agg(attnum || ':' || atttypid, ',' order by attnum) from pg_attribute where attrelid = typrelid and attnum > 0)) as definition
+	from pg_type t where t.oid = any($1::oid[])`
+
+// types has the rows of some types and of all that these are made of.
+type types map[uint32]typeRow
+
+// read adds the types with some OIDs.
+func (known types) read(ctx context.Context, c *server.Conn, oids []uint32) error {
+	var lacking []uint32
+	for _, oid := range oids {
+		if _, isKnown := known[oid]; !isKnown && oid != 0 {
+			known[oid] = typeRow{}
+			lacking = append(lacking, oid)
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	rows, err := server.Select[typeRow](ctx, c, typesQuery, arrayOf(lacking))
+	if err != nil {
+		return err
+	}
+	var parts []uint32
+	for _, row := range rows {
+		row.Parts = append(row.Parts, row.Base, row.Element)
+		known[row.OID] = row
+		parts = append(parts, row.Parts...)
+	}
+	return known.read(ctx, c, parts)
+}
+
+// definitionOf returns the definitions of all enums and composite types in a type.
+func (known types) definitionOf(oid uint32) string {
+	text := known[oid].Definition
+	for _, part := range known[oid].Parts {
+		text += known.definitionOf(part)
+	}
+	return text
+}
+
+func (known types) definitions() pgtype.Definitions {
+	all := make(pgtype.Definitions)
+	for oid, row := range known {
+		delimiter := (row.Delimiter + ",")[0]
+		all[oid] = pgtype.Definition{Base: row.Base, Modifier: row.Modifier, Dimensions: row.Dimensions, Element: row.Element, Delimiter: delimiter}
+	}
+	return all
+}
+
+func arrayOf(oids []uint32) string {
+	texts := make([]string, len(oids))
+	for i, oid := range oids {
+		texts[i] = strconv.FormatUint(uint64(oid), 10)
+	}
+	return "{" + strings.Join(texts, ",") + "}"
+}

@@ -1,0 +1,258 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+)
+
+// Catalog has the tables of a publication.
+type Catalog struct {
+	Tables map[string]*Table // by name
+	Types  pgtype.Definitions
+}
+
+// ErrNoPublication says that the database has no publication with a name.
+var ErrNoPublication = errors.New("there is no such publication")
+
+// Read returns the catalog as a connection sees it, which should be in a transaction with one snapshot. timeline is that of the server.
+// Errors are ErrNoPublication, server.ErrSetup, and those of the connection.
+func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog, error) {
+	r := reader{timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
+	r.sendsGenerated = c.Version >= 18
+	if err := r.readPublication(ctx, c, name); err != nil {
+		return nil, err
+	}
+	if err := r.readRelations(ctx, c); err != nil {
+		return nil, err
+	}
+	catalog := &Catalog{Tables: make(map[string]*Table), Types: r.types.definitions()}
+	leaves := r.leavesByRoot()
+	for _, oid := range slices.Sorted(maps.Keys(leaves)) {
+		root := r.relations[oid]
+		table := r.table(root, leaves[oid], catalog.Types)
+		if other := catalog.Tables[table.Name]; other != nil {
+			table.Refusal = fmt.Sprintf("%s and %s have the same name without quotes; rename one, or exclude both", other.SQLName, table.SQLName)
+		}
+		catalog.Tables[table.Name] = table
+	}
+	return catalog, nil
+}
+
+// reader has the rows of the system catalog.
+type reader struct {
+	timeline       string
+	sendsGenerated bool // the server can publish generated columns
+
+	publication publication
+	relations   map[uint32]*relation
+	attributes  map[uint32][]attribute // by relation
+	types       types
+}
+
+func (r *reader) readPublication(ctx context.Context, c *server.Conn, name string) error {
+	all, err := readPublications(ctx, c)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, p := range all {
+		names = append(names, server.Quote(p.Name))
+		if p.Name == name {
+			r.publication = p
+		}
+	}
+	switch p := r.publication; {
+	case p.OID == 0:
+		return fmt.Errorf("%w: %q; the database has %s", ErrNoPublication, name, cmp.Or(strings.Join(names, ", "), "none"))
+	case len(p.Lacks) > 0:
+		return fmt.Errorf("%w: the publication %q does not publish %s, so its tables would be wrong. Run: ALTER PUBLICATION %s SET (publish = 'insert, update, delete, truncate');",
+			server.ErrSetup, name, strings.Join(p.Lacks, " and "), server.Quote(name))
+	}
+	return nil
+}
+
+func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
+	relations, err := server.Select[*relation](ctx, c, relationsQuery, r.publication.Name, fmt.Sprint(r.publication.OID))
+	if err != nil {
+		return err
+	}
+	for _, rel := range relations {
+		r.relations[rel.OID] = rel
+	}
+	attributes, err := server.Select[attribute](ctx, c, attributesQuery, arrayOf(slices.Collect(maps.Keys(r.relations))))
+	if err != nil {
+		return err
+	}
+	var oids []uint32
+	for _, a := range attributes {
+		r.attributes[a.Table] = append(r.attributes[a.Table], a)
+		oids = append(oids, a.Type)
+	}
+	return r.types.read(ctx, c, oids)
+}
+
+// lineage returns a relation and the partitioned tables above it, from the bottom up.
+func (r *reader) lineage(rel *relation) (line []*relation) {
+	for ; rel != nil; rel = r.relations[rel.Parent] {
+		line = append(line, rel)
+	}
+	return line
+}
+
+// covers reports whether the publication names a relation, its schema, or all tables.
+func (r *reader) covers(rel *relation) bool {
+	return r.publication.HasAll || rel.Entry != 0 || r.publication.Schemas[rel.Schema] != 0 || rel.IsListed
+}
+
+// leavesByRoot returns the relations with rows below each topmost relation that is published.
+func (r *reader) leavesByRoot() map[uint32][]*relation {
+	leaves := make(map[uint32][]*relation)
+	for _, rel := range r.relations {
+		for _, root := range slices.Backward(r.lineage(rel)) {
+			if !r.covers(root) {
+				continue
+			}
+			list := leaves[root.OID]
+			if rel.Kind != "p" {
+				list = append(list, rel)
+			}
+			leaves[root.OID] = list
+			break
+		}
+	}
+	return leaves
+}
+
+func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.Definitions) *Table {
+	slices.SortFunc(leaves, func(a, b *relation) int { return cmp.Compare(a.OID, b.OID) })
+	t := &Table{OID: root.OID, Name: root.Name, SQLName: root.SQLName, Membership: r.membership(root), timeline: r.timeline}
+	for _, a := range r.attributes[root.OID] {
+		a.isPublished = !a.IsDropped && r.publishes(root, leaves, a)
+		a.IsFilled = slices.ContainsFunc(leaves, func(leaf *relation) bool { return r.isFilled(leaf, a.Name) })
+		a.definition = r.types.definitionOf(a.Type)
+		t.attributes = append(t.attributes, a)
+		if !a.isPublished {
+			continue
+		}
+		t.Columns = append(t.Columns, Column{Name: a.Name, TypeOID: a.Type, Modifier: a.Modifier, Type: definitions.Of(a.Type, a.Modifier, a.Dimensions)})
+		if !a.IsReadable {
+			t.Grant = Grant(root.Role, root.SQLSchema, root.SQLName)
+		}
+	}
+	t.From, t.IsUnlogged = root.from(), root.Kind == "r" && !root.IsLogged
+	t.Key = t.chooseKey(root, leaves)
+	t.Refusal = refusalOf(root, leaves)
+	for _, leaf := range leaves {
+		t.Parts = append(t.Parts, r.part(root, leaf))
+		t.Rows += leaf.Rows
+		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(leaf)))
+	}
+	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
+	return t
+}
+
+func (r *reader) membership(root *relation) string {
+	p := r.publication
+	facts := []any{p.Database, p.OID, p.Xmin, root.OID}
+	switch {
+	case p.HasAll:
+	case p.Schemas[root.Schema] != 0:
+		facts = append(facts, p.Schemas[root.Schema], root.SchemaXmin)
+	default:
+		facts = append(facts, root.Entry)
+	}
+	return digest(facts...)
+}
+
+// sender returns the relation whose column list and row filter hold for the changes of a leaf.
+func (r *reader) sender(leaf *relation) *relation {
+	for _, rel := range slices.Backward(r.lineage(leaf)) {
+		if rel.IsListed {
+			return rel
+		}
+	}
+	return leaf
+}
+
+// publishes reports whether the changes of all leaves have a column.
+func (r *reader) publishes(root *relation, leaves []*relation, a attribute) bool {
+	has := func(sender *relation) bool {
+		switch {
+		case a.IsGenerated && !r.sendsGenerated: // the view of some versions lists them all the same
+			return false
+		case sender.Published == nil:
+			return !a.IsGenerated
+		}
+		return slices.Contains(sender.Published, a.Name)
+	}
+	if len(leaves) == 0 {
+		return has(root)
+	}
+	return !slices.ContainsFunc(leaves, func(leaf *relation) bool { return !has(r.sender(leaf)) })
+}
+
+func (r *reader) isFilled(leaf *relation, column string) bool {
+	return slices.ContainsFunc(r.attributes[leaf.OID], func(a attribute) bool { return a.IsFilled && a.Name == column })
+}
+
+// chooseKey returns the primary key, or else the index of the replica identity. A key must be published, and a part of the identity
+// of each leaf: otherwise an update could change it without telling the old one.
+func (t *Table) chooseKey(root *relation, leaves []*relation) []string {
+	var published []string
+	for _, c := range t.Columns {
+		published = append(published, c.Name)
+	}
+	for _, key := range [][]string{root.PrimaryKey, root.IdentityKey} {
+		hidesOldKey := func(leaf *relation) bool { return leaf.identity() != nil && !containsAll(leaf.identity(), key) }
+		if key != nil && containsAll(published, key) && !slices.ContainsFunc(leaves, hidesOldKey) {
+			return key
+		}
+	}
+	return nil
+}
+
+func containsAll(set, names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(set, name) })
+}
+
+// identity returns the columns of the replica identity, or nil if that is the whole row or nothing.
+func (rel *relation) identity() []string {
+	switch rel.Identity {
+	case "d":
+		return rel.PrimaryKey
+	case "i":
+		return rel.IdentityKey
+	}
+	return nil
+}
+
+func (r *reader) part(root, leaf *relation) Part {
+	sender := r.sender(leaf)
+	facts := []any{leaf.OID, leaf.FileNode, sender.Filter}
+	for _, rel := range r.lineage(leaf) {
+		if rel == root {
+			break
+		}
+		facts = append(facts, rel.ParentXmin, rel.Entry)
+	}
+	p := Part{ID: digest(facts...), OID: leaf.OID, FileNode: leaf.FileNode, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true")}
+	if !leaf.IsReadable || leaf.HidesRows {
+		p.From, p.FromOID = root.from(), root.OID
+	}
+	return p
+}
+
+func (rel *relation) from() string {
+	if rel.Kind == "p" {
+		return rel.SQLName
+	}
+	return "only " + rel.SQLName
+}

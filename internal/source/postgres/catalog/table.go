@@ -1,0 +1,122 @@
+// Package catalog reads what the system catalog of Postgres says of the tables of a publication. Many changes of a table send nothing
+// through logical replication, so each cycle compares digests of these facts with those in the table's cursor.
+package catalog
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
+)
+
+// Table is a published table. The partitions of a partitioned table are its Parts, however the publication names them.
+type Table struct {
+	OID     uint32
+	Name    string   // SCHEMA.TABLE, without quotes
+	SQLName string   // the same, with quotes where they are needed
+	Columns []Column // that are published, in order
+	Key     []string // names of the columns that identify a row, sorted; nil: none do
+	Parts   []Part   // in the order of their IDs
+	Rows    int64    // an estimate
+	From    string   // what a query selects from, so that it gets no rows of tables that inherit from this one
+
+	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
+
+	// Refusal says why the table cannot be replicated rightly, and what to do. It is "" if it can.
+	Refusal string
+
+	// Grant is the statement that lets the role read the table. It is "" if the role can.
+	Grant string
+
+	// Breaks says why Postgres refuses updates and deletes of the table while it is published, and what to do. It is "" if it does not.
+	Breaks string
+
+	Membership string // a digest that changes if the table is replaced, or was not published for a while
+
+	attributes []attribute // all columns that the table ever had
+	timeline   string
+}
+
+// Column is a published column.
+type Column struct {
+	Name     string
+	TypeOID  uint32
+	Modifier int32
+	Type     pgtype.Type
+}
+
+// Part is a table without partitions, or a leaf partition.
+type Part struct {
+	ID       string // a digest that changes if it is rewritten, truncated, or detached and attached again
+	OID      uint32
+	FileNode uint32
+
+	From    string // what a query selects from: the part, or the partitioned table if the role may read only that
+	FromOID uint32
+	Filter  string // the condition for the published rows
+}
+
+// attribute is a row of pg_attribute.
+type attribute struct {
+	Table       uint32
+	Number      int
+	Name        string
+	Type        uint32
+	Modifier    int32
+	Dimensions  int
+	IsDropped   bool
+	IsFilled    bool // it was added with a default, which the older rows have without a rewrite
+	IsGenerated bool
+	IsReadable  bool
+
+	isPublished bool
+	definition  string // of the enums and composite types in its type
+}
+
+// ColumnCount returns how many columns the table ever had. Postgres does not reuse their numbers.
+func (t *Table) ColumnCount() int { return len(t.attributes) }
+
+// Shape returns a digest of all that decides the values of rows, given that the table had so many columns when they were read.
+// It stays the same if later columns are null in those rows. So Shape(n) equals an earlier Shape(n) if these rows are still right.
+func (t *Table) Shape(columns int) string {
+	facts := []any{t.timeline} // a promoted standby may lack transactions
+	for i, a := range t.attributes {
+		switch isNew := i >= columns; {
+		case isNew && (a.IsDropped || a.IsFilled && a.isPublished):
+			facts = append(facts, a.Number)
+		case !isNew && a.isPublished:
+			facts = append(facts, a.Number, a.Name, a.Type, a.Modifier, a.Dimensions, a.definition)
+		}
+	}
+	return digest(facts...)
+}
+
+// KeyDigest changes with the columns of the key and their types.
+func (t *Table) KeyDigest() string {
+	var facts []any
+	for _, a := range t.attributes {
+		switch {
+		case !a.isPublished || !slices.Contains(t.Key, a.Name):
+		case len(t.Key) == 1: // the key is the bare value
+			facts = append(facts, a.Number, a.Type, a.Modifier)
+		default:
+			facts = append(facts, a.Name, a.Type, a.Modifier)
+		}
+	}
+	return digest(facts...)
+}
+
+// HasColumn reports whether the table has a column, published or not.
+func (t *Table) HasColumn(name string) bool {
+	return slices.ContainsFunc(t.attributes, func(a attribute) bool { return a.Name == name })
+}
+
+// HasPart reports whether an OID is that of the table or of one of its parts.
+func (t *Table) HasPart(oid uint32) bool {
+	return oid == t.OID || slices.ContainsFunc(t.Parts, func(p Part) bool { return p.OID == oid })
+}
+
+func digest(facts ...any) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%#v", facts)))
+}

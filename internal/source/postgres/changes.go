@@ -1,0 +1,206 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// change is a change in the spool that the topic lacks.
+type change struct {
+	pgoutput.Message
+	layout *layout
+	commit manifest.PostgresCommit
+	number int64 // among the changes of the table in its transaction, from 0
+}
+
+// eachChange calls use for the changes after the cursor with which the import has begun.
+func (r *importer) eachChange(use func(*change) error) error {
+	from := &r.plan.next
+	if !r.lane.hasChangesFrom(from.Position) {
+		return nil
+	}
+	layouts, widths := make(map[uint32]*layout), make(map[uint32]int)
+	var c change
+	for data, err := range r.lane.queue.all() {
+		if err == nil {
+			err = c.Parse(data)
+		}
+		if err != nil {
+			return err
+		}
+		switch c.Kind {
+		case pgoutput.Begin:
+			c.commit, c.number = c.Commit, 0
+			continue
+		case pgoutput.Relation:
+			layouts[c.Table], widths[c.Table] = layoutOfRelation(&c.Message, r.definition, r.feed.catalog.Types, r.drop), len(c.Columns)
+			continue
+		}
+		c.layout = layouts[c.Table]
+		if !c.HasWidth(widths[c.Table]) {
+			return fmt.Errorf("%w: a change of %s has other columns than its description", failure.ErrProtocol, r.definition.Name)
+		}
+		if c.commit.LSN > from.Position || c.commit.LSN == from.Position && c.number >= from.Changes {
+			if err := use(&c); err != nil {
+				return err
+			}
+		}
+		c.number++
+	}
+	return nil
+}
+
+// addChanges adds the changes of the window, and moves the cursor to its end.
+func (r *importer) addChanges(ctx context.Context) error {
+	twins, err := r.findTwins(ctx)
+	if err != nil {
+		return err
+	}
+	var current manifest.PostgresCommit
+	err = r.eachChange(func(c *change) error {
+		if current.LSN != 0 && current != c.commit {
+			r.cursor.Last = current
+		}
+		current = c.commit
+		r.cursor.Position, r.cursor.Changes = c.commit.LSN, c.number
+		r.cursor.EventTime = max(r.cursor.EventTime, segments.Millis(c.commit.Micros/1000))
+		if err := r.nextStep(ctx, true); err != nil {
+			return err
+		}
+		c.fillFromOld()
+		switch {
+		case c.Kind == pgoutput.Truncate:
+			return r.truncate(ctx)
+		case len(c.layout.key) == 0:
+			return r.addKeyless(ctx, c, twins)
+		}
+		return r.addKeyed(ctx, c)
+	})
+	if err != nil {
+		return err
+	}
+	if r.lane.hasChangesFrom(r.plan.next.Position) {
+		r.cursor.Last = r.lane.last
+	}
+	r.cursor.Position, r.cursor.Changes = r.feed.window.end, 0
+	return nil
+}
+
+// fillFromOld gives the new row of an update the unsent values that the old row has.
+func (c *change) fillFromOld() {
+	for i := range min(len(c.Old), len(c.New)) {
+		if c.New[i].IsUnsent && c.Old[i].Text != nil {
+			c.New[i] = c.Old[i]
+		}
+	}
+}
+
+// addKeyed adds an insert, an update or a delete. An update of the key is a delete and an insert.
+func (r *importer) addKeyed(ctx context.Context, c *change) error {
+	l := c.layout
+	hasOld, hasNew := len(c.Old) > 0, len(c.New) > 0
+	if hasOld && !l.hasKey(c.Old) || hasNew && !l.hasKey(c.New) {
+		repair(&r.cursor)
+		return nil
+	}
+	if !hasNew {
+		r.key = l.appendKey(r.key[:0], c.Old)
+		return r.add(ctx, r.key, nil, nil)
+	}
+	r.key = l.appendKey(r.key[:0], c.New)
+	var oldKey []byte
+	if hasOld {
+		oldKey = l.appendKey(nil, c.Old)
+		if bytes.Equal(oldKey, r.key) {
+			oldKey = nil
+		}
+	}
+	if oldKey != nil {
+		if err := r.add(ctx, oldKey, nil, nil); err != nil {
+			return err
+		}
+	}
+	omission, err := r.omissionOf(ctx, c, oldKey)
+	if err != nil {
+		return err
+	}
+	r.value = l.appendValue(r.value[:0], c.New)
+	return r.add(ctx, r.key, r.value, omission)
+}
+
+// omissionOf tells the appender which columns it must take from the row before an update. During a copy, the topic may not have that
+// row yet, and the update may have moved it to where the copy has been. So the values are then taken from the snapshot.
+func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*format.Omission, error) {
+	unsent := c.layout.unsent(c.New)
+	if len(unsent) == 0 {
+		return nil, nil
+	}
+	if r.cursor.Copy.IsActive && c.layout.fits && r.feed.snapshot != nil {
+		if isFound, err := r.fillFromSnapshot(ctx, c, unsent); isFound || err != nil {
+			return nil, err
+		}
+	}
+	columns := slices.Sorted(slices.Values(namesOf(unsent)))
+	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
+}
+
+// fillFromSnapshot reports whether the snapshot has the row. If a later change has given it other values, that change follows.
+func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []field) (isFound bool, _ error) {
+	conn, err := r.inSnapshot(ctx)
+	if err != nil {
+		return false, err
+	}
+	var conditions []string
+	var key [][]byte
+	for i, f := range c.layout.key {
+		conditions = append(conditions, fmt.Sprintf("%s = $%d", server.Quote(f.name), i+1))
+		key = append(key, c.New[f.at].Text)
+	}
+	query := fmt.Sprintf("select %s from %s where %s", selectList(unsent), r.definition.From, strings.Join(conditions, " and "))
+	err = conn.Rows(ctx, query, key, func(values [][]byte) error {
+		isFound = true
+		for i, f := range unsent {
+			c.New[f.at] = pgoutput.Value{Text: bytes.Clone(values[i])}
+		}
+		return nil
+	})
+	if errors.Is(err, server.ErrUndefined) {
+		return false, errOvertakenByDDL
+	}
+	return isFound, err
+}
+
+// errOvertakenByDDL says that the table was altered after the snapshot was taken.
+var errOvertakenByDDL = fmt.Errorf("%w: the table was altered while it was read", manifest.ErrConflict)
+
+// truncate deletes all rows. The cursor stays before the change until the last one is deleted, so a later import deletes the rest.
+func (r *importer) truncate(ctx context.Context) error {
+	stored, err := r.readStored(ctx, false)
+	if err != nil {
+		return err
+	}
+	defer stored.close()
+	for {
+		row, err := stored.next()
+		if row == nil || err != nil {
+			return err
+		}
+		if err := r.nextStep(ctx, false); err != nil {
+			return err
+		}
+		if err := r.add(ctx, row.key, nil, nil); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// A copy reads the rows of each part in the order of their ids (ctid), and can go on in a later snapshot. A row that has not changed
+// in between still has its id, so the copy does not miss it. Any other row comes with its change. A rewrite gives rows other ids, and
+// makes another part of them.
+
+// place is that of a row in a region. Places ascend as a scan goes on.
+type place struct {
+	part int
+	row  uint64 // see manifest.PostgresCopy.Row
+}
+
+func (p place) isAfter(q place) bool { return p.part > q.part || p.part == q.part && p.row > q.row }
+
+// region is the rows of some parts.
+type region struct {
+	parts []catalog.Part
+	after uint64 // the id of a row in the first part
+}
+
+// regionLeft returns the rows that the cursor has yet to copy.
+func (r *importer) regionLeft() region {
+	left := region{after: r.cursor.Copy.Row}
+	for _, id := range r.cursor.Copy.Parts {
+		i, _ := slices.BinarySearchFunc(r.definition.Parts, id, func(p catalog.Part, id string) int { return strings.Compare(p.ID, id) })
+		left.parts = append(left.parts, r.definition.Parts[i])
+	}
+	return left
+}
+
+// copy does what the cursor has left of its copy, or returns errPaused.
+func (r *importer) copy(ctx context.Context) error {
+	if !r.feed.canCopy() {
+		return errPaused
+	}
+	r.usesTxn = true
+	r.cursor.EventTime = max(r.cursor.EventTime, segments.MillisOf(r.feed.snapshot.Time))
+	job := &r.cursor.Copy
+	var err error
+	if job.Compares {
+		err = r.compareParts(ctx)
+	} else {
+		err = r.copyParts(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	job.Parts, job.Row = nil, 0
+	if job.Sweeps {
+		if err := r.sweep(ctx); err != nil {
+			return err
+		}
+	}
+	*job = manifest.PostgresCopy{}
+	return nil
+}
+
+// copyParts adds all rows that are left.
+func (r *importer) copyParts(ctx context.Context) error {
+	left, ids := r.regionLeft(), r.cursor.Copy.Parts
+	return r.scan(ctx, left, r.layout, func(at place, row []pgoutput.Value) error {
+		if err := r.nextStep(ctx, true); err != nil {
+			return err
+		}
+		if err := r.addCopied(ctx, left.parts[at.part].OID, at.row, row, true); err != nil {
+			return err
+		}
+		r.cursor.Copy.Parts, r.cursor.Copy.Row = ids[at.part:], at.row
+		return nil
+	})
+}
+
+// addCopied adds a row of the snapshot. An erased key stays erased, unless a change has brought it back into the topic.
+func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []pgoutput.Value, isAbsent bool) error {
+	r.value = r.layout.appendValue(r.value[:0], row)
+	if len(r.layout.key) == 0 {
+		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
+		return r.add(ctx, r.key, r.value, nil)
+	}
+	r.key = r.layout.appendKey(r.key[:0], row)
+	if isAbsent && r.start.ErasedIn > 0 {
+		_, isErased, err := r.start.Erasure(ctx, r.run.Topic().Hasher().Digest(r.key))
+		if isErased || err != nil {
+			return err
+		}
+	}
+	return r.add(ctx, r.key, r.value, nil)
+}
+
+// scan calls use for each row of a region, with the columns of a layout.
+func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(place, []pgoutput.Value) error) error {
+	conn, err := r.inSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	row := make([]pgoutput.Value, len(l.fields))
+	for i, part := range rows.parts {
+		last := place{part: i}
+		if i == 0 {
+			last.row = rows.after
+		}
+		query, err := r.beginScan(ctx, conn, part, last.row, selectList(l.fields))
+		if err != nil {
+			return err
+		}
+		err = conn.Rows(ctx, query, nil, func(values [][]byte) error {
+			at := place{i, parseRowID(values[len(row)])}
+			if !at.isAfter(last) {
+				return fmt.Errorf("%w: the rows of %s do not come in the order of their ids", failure.ErrProtocol, r.definition.Name)
+			}
+			last = at
+			for column := range row {
+				row[column].Text = values[column]
+			}
+			return use(at, row)
+		})
+		if err != nil {
+			return pauseAfterDDL(err)
+		}
+	}
+	return nil
+}
+
+// pauseAfterDDL leaves a table that has lost a column or its name since the snapshot to the next cycle.
+func pauseAfterDDL(err error) error {
+	if errors.Is(err, server.ErrUndefined) {
+		return errPaused
+	}
+	return err
+}
+
+// beginScan returns the query for the rows of a part after an id. Some statements, such as TRUNCATE and a rewrite, make a table look
+// empty to older snapshots. So it locks the part against them, and returns errPaused if one has come first.
+func (r *importer) beginScan(ctx context.Context, conn *server.Conn, part catalog.Part, after uint64, columns string) (query string, _ error) {
+	const inOrder = "set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off; "
+	if err := conn.Exec(ctx, inOrder+"select from "+part.From+" limit 0"); err != nil {
+		return "", pauseAfterDDL(err)
+	}
+	type check struct {
+		IsSame bool
+		Bounds string
+	}
+	checks, err := server.Select[check](ctx, conn, fmt.Sprintf(`
+		select pg_relation_filenode(%d) = %d and to_regclass($1) = %d::oid as isSame, pg_get_partition_constraintdef(%[1]d) as bounds`,
+		part.OID, part.FileNode, part.FromOID), strings.TrimPrefix(part.From, "only "))
+	if err != nil {
+		return "", err
+	}
+	if !checks[0].IsSame {
+		return "", errPaused
+	}
+	if columns != "" {
+		columns += ", "
+	}
+	query = fmt.Sprintf("select %sctid from %s where (%s) and tableoid = %d", columns, part.From, part.Filter, part.OID)
+	if after > 0 {
+		query += fmt.Sprintf(" and ctid > '(%d,%d)'", after>>16, after&0xffff)
+	}
+	if part.FromOID != part.OID && checks[0].Bounds != "" { // spares the scans of the other partitions
+		query += " and " + checks[0].Bounds
+	}
+	return query, nil
+}
+
+func selectList(fields []field) string {
+	names := namesOf(fields)
+	for i, name := range names {
+		names[i] = server.Quote(name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// parseRowID reads a ctid, as in (12,3).
+func parseRowID(text []byte) uint64 {
+	number := func(digits []byte) (n uint64) {
+		for _, digit := range digits {
+			n = 10*n + uint64(digit-'0')
+		}
+		return n
+	}
+	page, item, _ := bytes.Cut(bytes.Trim(text, "()"), []byte(","))
+	return number(page)<<16 | number(item)
+}

@@ -1,0 +1,239 @@
+// Package postgres is the driver for logical replication from Postgres. Each table of a publication is a source, and all of them share
+// one replication slot:
+//
+//	slot ---- one stream ----> spool --+--> changes --+
+//	                                   |              +--> topic --> all topics have committed --> the slot advances
+//	snapshot (only if needed) ---------+--> copy -----+
+//
+// A cycle has one end position. Each topic first gets the changes of its table through that position. If it lacks rows that no change
+// brings, it then copies or compares them in a snapshot at the same position. That is the first import as well as each repair.
+//
+//	feed.go        the source.Group: connection, slot and snapshot of a cycle; slot.go finds, creates and advances the slot
+//	progress.go    what the store knows of the slot, and of topics that had nothing to commit
+//	router.go      divides the stream among the tables; spool.go keeps their parts
+//	plan.go        what a cursor needs: nothing, changes, a copy, or a repair after a gap
+//	table.go       the source.Source; importer.go is one import, with its cursor and its transaction
+//	changes.go     the messages of changes; keyless.go has those of tables without a key
+//	copy.go        the rows of a snapshot; compare.go finds those that differ from the rows of stored.go
+//	layout.go      keys and values
+//	advice.go      the SQL that a database still needs
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
+)
+
+// Driver is the source.Driver for connection strings of Postgres.
+type Driver struct{}
+
+const publicationOption, tableOption, slotOption = "publication", "table", "slot"
+
+var (
+	keywordString = lazy.Regexp(`^\s*(host|hostaddr|port|dbname|user|password|sslmode|service)\s*=`)
+	slotName      = lazy.Regexp(`^[a-z0-9_]{1,63}$`)
+	notInSlotName = lazy.Regexp(`[^a-z0-9_]`)
+)
+
+// Accepts takes a string such as host=db only with an option of Postgres, because a folder can have that name, too.
+func (Driver) Accepts(o *source.Options) bool {
+	if strings.HasPrefix(o.From, "postgres://") || strings.HasPrefix(o.From, "postgresql://") {
+		return true
+	}
+	return (o.HasValue(publicationOption) || o.HasValue(slotOption)) && keywordString().MatchString(o.From)
+}
+
+func (Driver) Definitions() []source.Definition {
+	const group = "Flags of Postgres:"
+	return []source.Definition{
+		{Name: publicationOption, Group: group, Usage: "the publication whose tables are replicated; it must exist"},
+		{Name: tableOption, Group: group, Default: "all of the publication", Usage: "the table, as SCHEMA.TABLE; in a sync also a pattern, as in sales.*"},
+		{Name: slotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "the replication slot, which the first import creates; each store needs its own"},
+	}
+}
+
+func (Driver) Validate(o *source.Options) error {
+	_, err := parse(o)
+	switch {
+	case err != nil:
+		return err
+	case o.Value(publicationOption) == "":
+		return source.Usagef("{publication} is missing").WithHint("name one with {publication lake}; if it does not exist, the error has the SQL that creates it")
+	case o.Source != "" || o.Snapshot || o.FileOrder != "" || o.MergePartitions || o.Schema != "" || o.Registry != "" || o.Rejects != "" || o.OnKeyChange != 0,
+		!reflect.DeepEqual(o.Format, format.Settings{Drop: o.Format.Drop}):
+		return source.Usagef("keys, values and event times come from the database, so of the options for reading, Postgres takes only {drop}")
+	}
+	return nil
+}
+
+func (Driver) Complete(*source.Options, string, func(string) string) {}
+
+// target is what options name.
+type target struct {
+	address           server.Address
+	publication, slot string
+	tables            string // a name or a pattern
+}
+
+func parse(o *source.Options) (t target, err error) {
+	if t.address, err = server.Parse(o.From); err != nil {
+		return t, source.Usagef("{from} is no connection string of Postgres: %v", err)
+	}
+	t.publication = o.Value(publicationOption)
+	t.slot = cmp.Or(o.Value(slotOption), defaultSlot(t.address.Database(), t.publication))
+	if !slotName().MatchString(t.slot) {
+		return t, source.Usagef("{slot} is %q, want at most 63 lower-case letters, digits and underscores", t.slot)
+	}
+	t.tables = cmp.Or(o.Value(tableOption), "*")
+	if !strings.Contains(t.tables, ".") && !strings.HasPrefix(t.tables, "*") {
+		t.tables = "public." + t.tables
+	}
+	return t, nil
+}
+
+func defaultSlot(database, publication string) string {
+	name := "ledgerfold_" + database + "_" + publication
+	if slotName().MatchString(name) {
+		return name
+	}
+	return fmt.Sprintf("%.54s_%.4x", notInSlotName().ReplaceAllString(strings.ToLower(name), "_"), sha256.Sum256([]byte(name)))
+}
+
+// group is equal for all targets that share a slot.
+func (t target) group() string { return "postgres " + t.address.String() + " " + t.slot }
+
+func (Driver) Describe(o source.Options) (source.Description, error) {
+	t, err := parse(&o)
+	if err != nil {
+		return source.Description{IsBroker: true}, err
+	}
+	return source.Description{Name: t.tables, Service: t.group(), Group: t.group(), IsBroker: true}, nil
+}
+
+// Discover returns a match for each table. They must be read as a source.Group before any of them is used.
+func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Shared) (matches []*source.Match, _ error) {
+	t, err := parse(&o)
+	if err != nil {
+		return nil, err
+	}
+	f, err := source.Once(shared, t.group(), func() (*feed, error) { return openFeed(ctx, t) })
+	if err != nil {
+		return nil, err
+	}
+	if f.publication != t.publication {
+		return nil, source.Usagef("another source reads the publication %q through the slot %s; give each publication a {slot} of its own", f.publication, f.slot)
+	}
+	all := slices.Sorted(maps.Keys(f.catalog.Tables))
+	pattern := names.Pattern(t.tables)
+	var siblings []*table
+	for _, name := range all {
+		if pattern.MatchString(name) {
+			siblings = append(siblings, &table{feed: f, definition: f.catalog.Tables[name], isNamed: name == t.tables})
+		}
+	}
+	if len(siblings) == 0 && !names.IsPattern(t.tables) {
+		return nil, source.Missing(fmt.Errorf("the publication %q has no table %s; it has %s", t.publication, t.tables, shortList(all)))
+	}
+	unknown := unknownColumns(siblings, o.Format.Drop)
+	for _, one := range siblings {
+		one.unknownDrops = unknown
+		matches = append(matches, &source.Match{Name: one.definition.Name, Options: o, Source: one})
+	}
+	return matches, nil
+}
+
+// unknownColumns returns the names that are a column of none of some tables.
+func unknownColumns(tables []*table, columns []string) []string {
+	return slices.DeleteFunc(slices.Clone(columns), func(name string) bool {
+		return slices.ContainsFunc(tables, func(t *table) bool { return t.definition.HasColumn(name) })
+	})
+}
+
+func shortList(list []string) string {
+	const most = 10
+	if len(list) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(list[:most], ", "), len(list)-most)
+	}
+	return cmp.Or(strings.Join(list, ", "), "none")
+}
+
+// Ingest adds one table. With Env.Again it does so again and again.
+func (d Driver) Ingest(ctx context.Context, job *source.Job, topic string) error {
+	for {
+		if err := d.ingestOnce(ctx, job, topic); err != nil || job.Env.Again == nil {
+			return err
+		}
+		if err := job.Env.Again(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func (d Driver) ingestOnce(ctx context.Context, job *source.Job, topic string) error {
+	var shared source.Shared
+	defer shared.Close()
+	matches, err := d.Discover(ctx, job.Options, &shared)
+	if err != nil {
+		return err
+	}
+	if len(matches) != 1 {
+		return source.Usagef("a topic takes one table, and this source has %d", len(matches)).WithHint("name one with {table SCHEMA.TABLE}, or let compact sync take all")
+	}
+	one := matches[0].Source.(*table)
+	if err := one.refusal(); err != nil {
+		return err
+	}
+	return job.Into(ctx, []string{topic}, func(to *source.Import) error {
+		to.Follows = job.Env.Again != nil
+		pass := source.NewPass(job.Env, source.Member{Source: one, Topic: topic, Latest: to.Topic.Latest})
+		pass.HasOtherMembers = true
+		if err := one.feed.Read(ctx, pass); err != nil {
+			return err
+		}
+		if err := one.Import(ctx, to); err != nil {
+			return err
+		}
+		return one.feed.Acknowledge(ctx)
+	})
+}
+
+// Unsubscribe drops the slot that the options name, or else the one of the topic. It needs no publication.
+func (Driver) Unsubscribe(ctx context.Context, job *source.Job, topic string) (name string, _ error) {
+	t, err := parse(&job.Options)
+	if err != nil {
+		return "", err
+	}
+	if job.Value(slotOption) == "" && t.publication == "" {
+		if t.slot, err = slotOfTopic(ctx, job, topic); err != nil {
+			return "", err
+		}
+	}
+	return t.slot, dropSlot(ctx, job.Env.Store, t)
+}
+
+func slotOfTopic(ctx context.Context, job *source.Job, topic string) (string, error) {
+	missing := source.Usagef("name the slot with {publication} or {slot}, or with a topic that reads it")
+	if topic == "" {
+		return "", missing
+	}
+	m, err := job.LatestOf(ctx, topic)
+	if err != nil {
+		return "", err
+	}
+	if m == nil || m.Postgres == nil {
+		return "", missing
+	}
+	return m.Postgres.Slot, nil
+}

@@ -1,0 +1,248 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// feed is one cycle of one slot. Read fills it; afterwards its members use it at the same time, and change only themselves.
+type feed struct {
+	target
+	conn     *server.Conn
+	identity server.Identity
+	catalog  *catalog.Catalog // is never older than identity
+
+	pass     source.Pass
+	members  []*table
+	progress *progress
+	window   window
+	retained int64 // bytes of WAL
+	spool    *spool
+	isCut    bool // the time was too short to read through the end of the log
+
+	snapshot    *server.Snapshot // nil: no member needs one, or snapshotErr
+	snapshotErr error
+	copying     chan struct{} // has an element for each connection that reads the snapshot
+
+	// hasStrangers says that tables have joined the publication since the matches were made. Another cycle may be copying them.
+	hasStrangers bool
+}
+
+// maxCopies is how many tables are copied at a time.
+const maxCopies = 4
+
+// openFeed connects, and reads the end of the log and the catalog. It changes nothing.
+func openFeed(ctx context.Context, t target) (*feed, error) {
+	conn, err := t.address.Connect(ctx)
+	if err != nil {
+		return nil, classify(err)
+	}
+	f := &feed{target: t, conn: conn, spool: new(spool), copying: make(chan struct{}, maxCopies)}
+	if err := f.inspect(ctx); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func (f *feed) inspect(ctx context.Context) error {
+	setup, err := catalog.ReadSetup(ctx, f.conn)
+	if err != nil {
+		return err
+	}
+	var identifyErr, catalogErr error
+	f.identity, identifyErr = f.conn.Identify(ctx)
+	if err := f.conn.BeginReading(ctx); err != nil {
+		return err
+	}
+	f.catalog, catalogErr = catalog.Read(ctx, f.conn, f.publication, f.identity.Timeline)
+	if err := f.advise(ctx, setup, identifyErr, catalogErr); err != nil {
+		return err
+	}
+	return f.conn.EndReading(ctx)
+}
+
+// Close ends the connection and frees the spool.
+func (f *feed) Close() {
+	f.conn.Close()
+	f.spool.close()
+}
+
+// errSlotMoved says that another cycle has advanced the slot after this one had looked at it.
+var errSlotMoved = fmt.Errorf("%w: another cycle has advanced the replication slot", manifest.ErrConflict)
+
+// Read is that of source.Group.
+func (f *feed) Read(ctx context.Context, pass source.Pass) error {
+	f.pass = pass
+	for _, m := range pass.Members {
+		t := m.Source.(*table)
+		t.Member = m
+		f.members = append(f.members, t)
+	}
+	const maxTries = 3
+	err := f.read(ctx, false)
+	for try := 1; try < maxTries && (errors.Is(err, errSlotMoved) || errors.Is(err, errSlotUseless)); try++ {
+		err = f.read(ctx, errors.Is(err, errSlotUseless))
+	}
+	if err != nil {
+		return classify(err)
+	}
+	for _, t := range f.members {
+		t.note(t.loaded)
+	}
+	return nil
+}
+
+// read is one try. The slot is read before the store, and other cycles write the store before they move the slot. So the store
+// is never found behind the slot because of a race.
+func (f *feed) read(ctx context.Context, replacesSlot bool) error {
+	if f.snapshot != nil {
+		f.snapshot = nil
+		if err := f.conn.EndReading(ctx); err != nil {
+			return err
+		}
+	}
+	slot, err := f.findSlot(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f.loadStore(ctx, slot); err != nil {
+		return err
+	}
+	slot.IsLost = slot.IsLost || replacesSlot
+	if err := f.openWindow(ctx, slot); err != nil {
+		return err
+	}
+	if err := f.snapshotIfNeeded(ctx); err != nil {
+		return err
+	}
+	if err := f.stream(ctx); err != nil || !f.lacksSnapshot() {
+		return err
+	}
+	if err := f.snapshotIfNeeded(ctx); err != nil || f.snapshot == nil { // the changes have shown that a table needs a repair
+		return err
+	}
+	return f.stream(ctx)
+}
+
+// loadStore reads the progress of the slot, and then the topics.
+func (f *feed) loadStore(ctx context.Context, slot server.Slot) (err error) {
+	load := func() (*progress, error) { return loadProgress(ctx, f.pass.Env.Store, f.identity.System, f.slot) }
+	f.progress, err = load()
+	if err == nil && slot.Exists && slot.Confirmed > f.progress.Through { // a listing can miss a record that is just being replaced
+		f.progress, err = load()
+	}
+	if err != nil {
+		return err
+	}
+	var loading errgroup.Group
+	loading.SetLimit(16)
+	for _, t := range f.members {
+		loading.Go(func() error {
+			t.load(ctx)
+			return nil
+		})
+	}
+	_ = loading.Wait() // a topic that cannot be read fails alone
+	return ctx.Err()
+}
+
+// lacksSnapshot reports whether a member needs a snapshot that was not asked for yet.
+func (f *feed) lacksSnapshot() bool {
+	if f.snapshot != nil || f.snapshotErr != nil {
+		return false
+	}
+	needsCopy := func(t *table) bool { return t.isReadable() && t.plan(t.loaded).next.Copy.IsActive }
+	return f.pass.IsResync || !f.pass.IsDryRun && slices.ContainsFunc(f.members, needsCopy)
+}
+
+// snapshotIfNeeded moves the end of the cycle to a new snapshot, and reads the catalog again in it. If the server cannot make
+// one, only the tables that need it fail.
+func (f *feed) snapshotIfNeeded(ctx context.Context) (err error) {
+	if !f.lacksSnapshot() {
+		return nil
+	}
+	var s server.Snapshot
+	if f.pass.IsDryRun {
+		s, f.snapshotErr = f.conn.TakeLooseSnapshot(ctx, f.window.end)
+	} else {
+		s, f.snapshotErr = f.conn.TakeSnapshot(ctx)
+	}
+	if f.snapshotErr != nil {
+		return ctx.Err()
+	}
+	f.snapshot = &s
+	f.window.end = s.At
+	before := f.catalog
+	if f.catalog, err = catalog.Read(ctx, f.conn, f.publication, f.identity.Timeline); err != nil {
+		return err
+	}
+	for name := range f.catalog.Tables {
+		f.hasStrangers = f.hasStrangers || before.Tables[name] == nil
+	}
+	for _, t := range f.members {
+		now := f.catalog.Tables[t.definition.Name]
+		t.hasLeft = now == nil
+		if now != nil {
+			t.definition = now
+		}
+	}
+	return nil
+}
+
+// maxSpoolBytes bounds the changes that a cycle with a deadline takes, as they are compressed in its temporary file. A Lambda function
+// has 512 MiB for such files.
+const maxSpoolBytes = 256 << 20
+
+// stream reads the changes of the window into the spool. If they are too many for this cycle, the window ends earlier.
+func (f *feed) stream(ctx context.Context) error {
+	f.spool.close()
+	r := newRouter(f.spool, f.catalog.Types)
+	for _, t := range f.members {
+		t.lane = &lane{table: t.definition, from: f.window.end}
+		if t.isReadable() && t.loaded.cursor != nil {
+			t.lane.from = t.plan(t.loaded).next.Position
+			r.add(t.lane)
+		}
+	}
+	if len(r.lanes) == 0 || f.window.confirmed >= f.window.end {
+		return nil
+	}
+	stream, err := f.conn.Stream(ctx, f.slot, f.publication, f.window.confirmed)
+	if err != nil {
+		return f.explainStream(ctx, err)
+	}
+	defer stream.Close()
+	if stream.Confirmed > f.window.confirmed {
+		return errSlotMoved
+	}
+	isEnough := func() bool { return false }
+	if deadline, ends := ctx.Deadline(); ends && !f.pass.IsResync {
+		until := time.Now().Add(time.Until(deadline) / 4)
+		isEnough = func() bool { return f.spool.size > maxSpoolBytes || time.Now().After(until) }
+	}
+	reached, err := r.read(stream, f.window.end, isEnough)
+	if err != nil {
+		stream.Close()
+		return f.explainStream(ctx, err)
+	}
+	f.isCut = reached < f.window.end
+	f.window.end = reached
+	for _, t := range f.members {
+		t.checkHistory()
+	}
+	return nil
+}
+
+// canCopy reports whether the snapshot has the tables as they are at the end of the window.
+func (f *feed) canCopy() bool { return f.snapshot != nil && f.snapshot.At == f.window.end }

@@ -1,0 +1,246 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// importer is one import of a table, and its cursor. It adds the changes in the spool, and then what the plan wants of the snapshot.
+//
+// Nobody may see half of that. A small import is therefore one commit. Any other is one transaction of the topic, which stays open
+// through kills and across cycles, until an import reaches the end of its window with nothing left to copy.
+type importer struct {
+	appender.NoCursor
+	*table
+	to   *source.Import
+	drop []string
+
+	run    *appender.Appender
+	start  *manifest.Manifest // the version that the import began with
+	state  state
+	plan   plan
+	layout *layout // of the table as it is now
+
+	cursor     manifest.Postgres // through the last message that was added
+	isComplete bool              // the topic has all of the window
+	usesTxn    bool
+	marked     mark
+	turn       int64 // of the last commit
+
+	conn    *server.Conn // in the snapshot; nil until it is needed
+	line    int64
+	bytes   int64
+	steps   int
+	record  format.Record
+	message [1]segments.Message
+	key     []byte
+	value   []byte
+}
+
+// mark is what the next commit stores.
+type mark struct {
+	cursor     *manifest.Postgres // nil: there is nothing to commit
+	isComplete bool
+}
+
+// Load plans the import. It cannot go on behind another writer, since what it has compared may have changed. So it starts again then.
+func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
+	if r.run != nil {
+		return ingest.ErrSourceMoved
+	}
+	r.run, r.start = a, a.Version()
+	if r.state, err = stateOf(ctx, r.start, r.feed.progress); err != nil {
+		return err
+	}
+	r.noteIfOwn(r.state)
+	r.plan = r.table.plan(r.state)
+	r.cursor, r.turn = *r.plan.next.Clone(), r.state.turn()
+	r.layout = layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
+	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {
+		return errOvertaken // the spool lacks changes that this cursor needs
+	}
+	return nil
+}
+
+// noteIfOwn is table.note, unless the topic is the scratch topic of a resync.
+func (r *importer) noteIfOwn(s state) {
+	if r.to.Env.ResyncOf == nil {
+		r.note(s)
+	}
+}
+
+func (r *importer) hasWork() bool {
+	awaitsSnapshot := r.state.cursor == nil && !r.feed.canCopy()
+	return !r.plan.isAhead && !awaitsSnapshot && (r.plan.mustCommit || r.lane.hasChangesFrom(r.plan.next.Position))
+}
+
+// errPaused ends an import whose time is over, or whose snapshot is of no use. What it has added is committed.
+var errPaused = errors.New("the import continues later")
+
+// Next adds all messages by itself, and then reports the end of the input.
+func (r *importer) Next(ctx context.Context, _ *format.Record) error {
+	if !r.hasWork() {
+		r.isComplete = r.state.cursor != nil
+		return cmp.Or(r.snapshotFailure(), io.EOF)
+	}
+	err := r.addAll(ctx)
+	if err == errPaused {
+		return io.EOF
+	}
+	return cmp.Or(err, io.EOF)
+}
+
+func (r *importer) snapshotFailure() error {
+	if r.cursor.Copy.IsActive && !r.plan.isAhead {
+		return r.feed.snapshotErr
+	}
+	return nil
+}
+
+// maxSmallBytes is the size of the changes, as Postgres sends them, up to which an import is one commit.
+const maxSmallBytes = 1 << 20
+
+func (r *importer) addAll(ctx context.Context) error {
+	if err := r.snapshotFailure(); err != nil {
+		return err
+	}
+	r.raiseDoubts()
+	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)
+	r.usesTxn = r.state.isOpen || r.cursor.Copy.IsActive || r.lane.hasTruncate || isLarge
+	if err := r.addChanges(ctx); err != nil {
+		return err
+	}
+	if r.cursor.Copy.IsActive {
+		if err := r.copy(ctx); err != nil {
+			return err
+		}
+	}
+	if r.state.isOpen {
+		r.line++
+		if err := r.run.Take(ctx, &format.Record{Line: r.line, Kind: segments.KindCommit, Txn: r.state.txn}); err != nil {
+			return err
+		}
+	}
+	r.isComplete = true
+	return nil
+}
+
+func (r *importer) raiseDoubts() {
+	if r.plan.gap != "" {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", r.plan.gap)
+	}
+	if r.plan.rekeys {
+		r.to.NoteEarlierKeys()
+	}
+	if r.plan.rekeys && r.start.ErasedIn > 0 {
+		r.to.Doubts.Raise(manifest.DoubtUnerased, "the key of the table has changed, so erased rows that the database still has are added again")
+	}
+}
+
+// nextStep begins a change or a copied row. A segment, and the import, can end between two steps of a transaction of the topic.
+func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
+	const checkEvery = 1024
+	r.steps++
+	if r.usesTxn || r.line == 0 {
+		r.line++
+	}
+	if r.steps%checkEvery != 0 {
+		return nil
+	}
+	if mayPause && r.usesTxn && r.to.Env.Stop != nil && r.to.Env.Stop() {
+		return errPaused
+	}
+	return ctx.Err()
+}
+
+// add adds a message, which is a delete if value is nil. omission may be nil.
+func (r *importer) add(ctx context.Context, key, value []byte, omission *format.Omission) error {
+	m, rec := &r.message[0], &r.record
+	*m = segments.Message{
+		BatchSize: 1, Key: key, Value: value, PublishTime: format.Untimed, EventTime: segments.Some(r.cursor.EventTime),
+		Txn: segments.Null[segments.TxnID]{V: r.state.txn, Valid: r.usesTxn},
+	}
+	rec.Line, rec.Messages, rec.Omissions = r.line, r.message[:], nil
+	rec.Event = format.OtherEvent // so the row replaces the older one under every fold
+	if omission != nil {
+		rec.Omissions = []format.Omission{*omission}
+	}
+	r.state.isOpen = r.usesTxn
+	r.bytes += int64(len(value))
+	return r.run.Take(ctx, rec)
+}
+
+func (r *importer) Mark() {
+	if r.hasWork() {
+		r.marked = mark{r.cursor.Clone(), r.isComplete}
+	}
+}
+
+func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
+	if r.marked.cursor == nil {
+		return appender.Unchanged
+	}
+	to.Postgres = r.marked.cursor
+	to.Postgres.Turn = r.turn + 1
+	if r.usesTxn {
+		to.CopiedFrom = segments.Some(r.start.Version) // a copy knows only of the erasures through that version
+	}
+	if r.state.hasLostValue && r.plan.comparesAll {
+		to.Settles = manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLostValue}, Through: r.start.Version}
+	}
+	if r.marked.isComplete {
+		to.ConsistentAt = r.feed.window.end.String()
+		to.Types = r.layout.declared()
+		to.ReplacesTypes = r.plan.next.Copy.IsActive
+	}
+	return appender.Required
+}
+
+func (r *importer) Committed(context.Context) {
+	r.turn++
+	s := r.state
+	s.cursor, s.through = r.marked.cursor, 0
+	r.noteIfOwn(s)
+}
+
+// Bytes is that of ingest.Live.
+func (r *importer) Bytes() int64 { return r.bytes }
+
+// KeySpelling is that of ingest.Live.
+func (r *importer) KeySpelling() string { return "" }
+
+// inSnapshot returns a connection that reads the snapshot of the feed.
+func (r *importer) inSnapshot(ctx context.Context) (_ *server.Conn, err error) {
+	if r.conn != nil {
+		return r.conn, nil
+	}
+	select {
+	case r.feed.copying <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if r.conn, err = r.feed.conn.Again(ctx); err != nil {
+		<-r.feed.copying
+		return nil, err
+	}
+	return r.conn, r.conn.Enter(ctx, *r.feed.snapshot)
+}
+
+func (r *importer) leaveSnapshot() {
+	if r.conn != nil {
+		r.conn.Close()
+		r.conn = nil
+		<-r.feed.copying
+	}
+}

@@ -1,0 +1,134 @@
+package postgres
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// A table without a key can have equal rows, which are called twins here. The key of such a row is the digest of its values, followed by
+// where it was first read. A delete tells the whole old row, and removes any one of its twins.
+
+func (r *importer) digestOf(l *layout, value []byte) segments.Digest {
+	return r.run.Topic().Hasher().Digest(l.essence(value))
+}
+
+// appendRowKey adds the key of a row that was read at a position of the log. The numbers tell apart the rows of one position.
+func appendRowKey(dst []byte, values segments.Digest, at manifest.LSN, numbers ...uint64) []byte {
+	dst = hex.AppendEncode(dst, values[:])
+	dst = append(dst, '-')
+	dst = strconv.AppendUint(dst, uint64(at), 16)
+	for _, n := range numbers {
+		dst = append(dst, '.')
+		dst = strconv.AppendUint(dst, n, 16)
+	}
+	return dst
+}
+
+// digestInKey returns the digest with which a key begins, or false if it has none.
+func digestInKey(key []byte) (d segments.Digest, ok bool) {
+	if len(key) <= 2*len(d) || key[2*len(d)] != '-' {
+		return d, false
+	}
+	_, err := hex.Decode(d[:], key[:2*len(d)])
+	return d, err == nil
+}
+
+// twins has the keys of the rows that the changes of an import delete, by their digests.
+type twins map[segments.Digest][]string
+
+// maxTwins bounds the memory of twins. Beyond it, a repair deletes the rows.
+const maxTwins = 200_000
+
+var errTooManyTwins = errors.New("too many rows are deleted")
+
+// findTwins reads the keys of the topic if the spool deletes rows without a key.
+func (r *importer) findTwins(ctx context.Context) (twins, error) {
+	if r.definition.Key != nil {
+		return nil, nil // changes from before it had one are repaired anyway
+	}
+	found := make(twins)
+	err := r.eachChange(func(c *change) error {
+		if len(c.Old) > 0 && len(c.layout.key) == 0 {
+			r.value = c.layout.appendValue(r.value[:0], c.Old)
+			found[r.digestOf(c.layout, r.value)] = nil
+		}
+		if len(found) > maxTwins {
+			return errTooManyTwins
+		}
+		return nil
+	})
+	if len(found) == 0 || err != nil && err != errTooManyTwins {
+		return nil, err
+	}
+	isDeleted := make(map[string]bool)
+	for m, err := range source.Read(ctx, r.run.Topic(), storedView(false)) {
+		if err != nil {
+			return nil, err
+		}
+		digest, hasDigest := digestInKey(m.Key)
+		if keys, isWanted := found[digest]; hasDigest && isWanted {
+			if _, isKnown := isDeleted[string(m.Key)]; !isKnown {
+				found[digest] = append(keys, string(m.Key))
+			}
+			isDeleted[string(m.Key)] = m.Kind != segments.KindMessage
+		}
+	}
+	for digest, keys := range found {
+		found[digest] = slices.DeleteFunc(keys, func(key string) bool { return isDeleted[key] })
+	}
+	return found, nil
+}
+
+// addKeyless adds an insert, an update or a delete. An update is a delete and an insert.
+func (r *importer) addKeyless(ctx context.Context, c *change, known twins) error {
+	if r.cursor.Copy.IsActive { // the copy may bring the row once more, or may not have brought it yet
+		r.cursor.Copy.Sweeps = true
+	}
+	if c.Kind != pgoutput.Insert {
+		if err := r.deleteTwin(ctx, c, known); err != nil {
+			return err
+		}
+	}
+	if c.Kind == pgoutput.Delete {
+		return nil
+	}
+	if len(c.layout.unsent(c.New)) > 0 {
+		r.sweepLater()
+		return nil
+	}
+	r.value = c.layout.appendValue(r.value[:0], c.New)
+	digest := r.digestOf(c.layout, r.value)
+	r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.number))
+	if keys, isWanted := known[digest]; isWanted {
+		known[digest] = append(keys, string(r.key))
+	}
+	return r.add(ctx, r.key, r.value, nil)
+}
+
+func (r *importer) deleteTwin(ctx context.Context, c *change, known twins) error {
+	var digest segments.Digest
+	if len(c.Old) > 0 {
+		r.value = c.layout.appendValue(r.value[:0], c.Old)
+		digest = r.digestOf(c.layout, r.value)
+	}
+	keys := known[digest]
+	if len(keys) == 0 {
+		r.sweepLater()
+		return nil
+	}
+	known[digest] = keys[:len(keys)-1]
+	return r.add(ctx, []byte(keys[len(keys)-1]), nil, nil)
+}
+
+// sweepLater leaves a change to the comparison of all rows with which a copy of such a table ends.
+func (r *importer) sweepLater() {
+	r.cursor.Copy.IsActive, r.cursor.Copy.Sweeps = true, true
+}

@@ -1,0 +1,190 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/txnfilter"
+)
+
+// window is the part of a log that a cycle can read: the transactions that commit from confirmed on, and before end.
+type window struct {
+	system, slot   string
+	confirmed, end manifest.LSN
+	flushed        manifest.LSN // the end of the log after the topics were read
+	isNewSlot      bool
+}
+
+// state is what a plan needs to know of a topic. The zero value is that of a topic that does not exist.
+type state struct {
+	topic   manifest.TopicID
+	cursor  *manifest.Postgres
+	through manifest.LSN // by the progress of the slot; it may be before the cursor
+
+	hasRows      bool
+	hasLostValue bool // an update has lacked a value that the topic did not have
+
+	txn    segments.TxnID // the open one of this source, or its next one
+	isOpen bool
+
+	// What the stream has shown.
+	isDiverged bool         // the log has other transactions before the cursor than the topic has got
+	misfit     manifest.LSN // see lane.misfit
+}
+
+// coordinator is the first half of the ids of this source's transactions in a topic. It spells "postgres".
+const coordinator = 0x706f737467726573
+
+func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _ error) {
+	if m == nil {
+		return s, nil
+	}
+	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), hasLostValue: m.HasDoubt(manifest.DoubtLostValue)}
+	if s.cursor != nil {
+		s.through = p.throughOf(m.Topic, s.cursor.Last)
+	}
+	var txns txnfilter.State
+	s.txn.Most = coordinator
+	for range 2 { // the ended ones tell the next id, and those around that id whether it is open
+		around, err := m.Transactions(ctx, s.txn)
+		if err != nil {
+			return s, err
+		}
+		for _, interval := range around {
+			txns.Learn(interval)
+		}
+		s.txn.Least = txns.Next(coordinator)
+	}
+	s.isOpen = txns.IsOpen(s.txn)
+	return s, nil
+}
+
+// position returns the position before which the topic has all transactions.
+func (s *state) position() manifest.LSN {
+	switch {
+	case s.cursor == nil:
+		return 0
+	case s.cursor.Changes > 0:
+		return s.cursor.Position
+	}
+	return max(s.cursor.Position, s.through)
+}
+
+func (s *state) turn() int64 {
+	if s.cursor == nil {
+		return 0
+	}
+	return s.cursor.Turn
+}
+
+// fingerprint is what the catalog says of a table now.
+type fingerprint struct {
+	manifest.PostgresTable
+	shapeOf func(columns int) string // see catalog.Table.Shape
+}
+
+func fingerprintOf(t *catalog.Table) fingerprint {
+	columns := t.ColumnCount()
+	f := fingerprint{manifest.PostgresTable{Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns}, t.Shape}
+	for _, part := range t.Parts {
+		f.Parts = append(f.Parts, part.ID)
+	}
+	return f
+}
+
+// plan is what a topic needs, apart from the changes in the spool.
+type plan struct {
+	next manifest.Postgres // the cursor with which an import begins
+
+	isAhead     bool   // another cycle has brought the topic beyond the window, so this one knows less and leaves it alone
+	mustCommit  bool   // there is work even without changes
+	gap         string // why the log lacks changes; "" if it does not
+	rekeys      bool   // the rows get other keys
+	comparesAll bool   // a repair of the whole table begins
+}
+
+// plan compares a topic with the window and with its table. It reads and changes nothing.
+func (w *window) plan(s state, table fingerprint) (p plan) {
+	if s.cursor == nil {
+		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
+		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: s.hasRows}
+		p.mustCommit, p.comparesAll = true, s.hasRows
+		return p
+	}
+	p.next = *s.cursor.Clone()
+	next := &p.next
+	next.Position = s.position()
+	p.gap = w.gapOf(s)
+	if p.gap != "" {
+		next.Position, next.Changes, next.Last = w.confirmed, 0, manifest.PostgresCommit{LSN: w.confirmed}
+	} else if next.Position > w.end || next.Position == w.end && next.Changes > 0 {
+		p.isAhead = true
+		return p
+	}
+	was := s.cursor.Table
+	if p.gap == "" && was.Membership != table.Membership {
+		p.gap = "the table was replaced, or its place in the publication has changed, so it may not have been published for a while"
+	}
+	p.rekeys = was.Key != table.Key
+	next.Table = table.PostgresTable
+	hasOtherParts := followParts(next, was.Parts)
+	switch {
+	case p.gap != "", p.rekeys, was.Shape != table.shapeOf(was.Columns), s.misfit >= next.Position,
+		s.hasLostValue && !s.cursor.Copy.IsActive,
+		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
+		repair(next)
+		p.comparesAll = true
+	}
+	p.mustCommit = next.Copy.IsActive || s.isOpen || was.Shape != table.Shape || was.Columns != table.Columns || next.Slot != w.slot
+	next.System, next.Slot = w.system, w.slot
+	return p
+}
+
+// gapOf says why the window does not continue a cursor, or returns "".
+func (w *window) gapOf(s state) string {
+	switch at := s.position(); {
+	case s.cursor.System != w.system:
+		return "the table is now read from another cluster of Postgres"
+	case at > w.flushed, s.isDiverged:
+		return "the log of Postgres is not the one that the topic has read, as after a restore of the database"
+	case at < w.confirmed && w.isNewSlot:
+		return fmt.Sprintf("the replication slot %s was lost or is new, so the changes from %s to %s cannot be read", w.slot, at, w.confirmed)
+	case at < w.confirmed:
+		return fmt.Sprintf("the replication slot %s is at %s and the topic at %s, as after a restore of the store, or if two stores share the slot", w.slot, w.confirmed, at)
+	}
+	return ""
+}
+
+// followParts makes a cursor copy the parts that are new, and sweep the rows of those that are gone. It reports whether there are any.
+func followParts(c *manifest.Postgres, had []string) (hasChanged bool) {
+	isIn := func(sorted []string) func(id string) bool {
+		return func(id string) bool {
+			_, isThere := slices.BinarySearch(sorted, id)
+			return isThere
+		}
+	}
+	stays := isIn(c.Table.Parts)
+	gone := slices.DeleteFunc(slices.Clone(had), stays)
+	added := slices.DeleteFunc(slices.Clone(c.Table.Parts), isIn(had))
+	if len(gone)+len(added) == 0 {
+		return false
+	}
+	job := &c.Copy
+	if len(job.Parts) > 0 && !stays(job.Parts[0]) {
+		job.Row = 0
+	}
+	job.Parts = append(slices.DeleteFunc(job.Parts, isIn(gone)), added...)
+	job.Sweeps = job.Sweeps || len(gone) > 0
+	job.Compares = job.Compares || job.Sweeps || !job.IsActive
+	job.IsActive = true
+	return true
+}
+
+// repair makes a cursor compare the whole table with the topic.
+func repair(c *manifest.Postgres) {
+	c.Copy = manifest.PostgresCopy{IsActive: true, Parts: c.Table.Parts, Compares: true, Sweeps: true}
+}

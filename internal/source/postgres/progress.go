@@ -1,0 +1,165 @@
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// progress is what a store knows of a slot. The topic of an idle table commits nothing, so its cursor falls behind the slot, just as it
+// does in a restored store. What tells the two apart is a record of how far each topic was found complete.
+//
+// A cycle writes its record before it advances the slot. Records are never changed, and all that they say stays true. So a cycle joins
+// all that it finds, and deletes only those that it has read. A lost record costs a repair, and never a row.
+type progress struct {
+	record
+
+	store  objstore.Store
+	folder string
+	keys   []string // of the records that were read
+	stored []byte   // the only one of them, or nil
+}
+
+// record is an object in slots/SYSTEM/SLOT/. That it exists says that the slot belongs to this store.
+type record struct {
+	Through   manifest.LSN `json:"through"`            // this store may have advanced the slot so far; 0: the slot is new
+	Overtaken int          `json:"overtaken,omitzero"` // cycles in a row that have found it further
+	Topics    []fact       `json:"topics"`
+}
+
+// fact says that a topic whose last transaction is Last lacks no change that commits before Through.
+type fact struct {
+	Name    string                  `json:"name"`
+	Topic   manifest.TopicID        `json:"topic"`
+	Last    manifest.PostgresCommit `json:"last"`
+	Through manifest.LSN            `json:"through"`
+}
+
+const maxRecordBytes = 64 << 20
+
+func loadProgress(ctx context.Context, store objstore.Store, system, slot string) (*progress, error) {
+	for try := 1; ; try++ {
+		p := &progress{store: store, folder: path.Join("slots", manifest.EscapeName(system), slot) + "/"}
+		err := p.load(ctx)
+		switch {
+		case err == nil:
+			return p, nil
+		case !errors.Is(err, objstore.ErrNotFound):
+			return nil, fmt.Errorf("read %s: %w", p.folder, err)
+		case try == 5:
+			return nil, errSlotMoved
+		}
+	}
+}
+
+func (p *progress) load(ctx context.Context) error {
+	for e, err := range p.store.List(ctx, p.folder, "") {
+		if err != nil {
+			return err
+		}
+		data, err := p.store.Get(ctx, e.Key, maxRecordBytes)
+		if err != nil {
+			return err
+		}
+		p.keys = append(p.keys, e.Key)
+		p.stored = data
+		var r record
+		if json.Unmarshal(data, &r) == nil { // a damaged one counts as lost
+			p.join(r)
+		}
+	}
+	if len(p.keys) > 1 {
+		p.stored = nil
+	}
+	return nil
+}
+
+func (p *progress) exists() bool { return len(p.keys) > 0 }
+
+func (r *record) join(other record) {
+	if other.Through >= r.Through {
+		r.Through, r.Overtaken = other.Through, other.Overtaken
+	}
+	for _, f := range other.Topics {
+		r.add(f)
+	}
+}
+
+func compareFacts(a, b fact) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Last.LSN, b.Last.LSN), cmp.Compare(a.Last.Micros, b.Last.Micros))
+}
+
+func (r *record) add(f fact) {
+	i, isKnown := slices.BinarySearchFunc(r.Topics, f, compareFacts)
+	if isKnown {
+		r.Topics[i].Through = max(r.Topics[i].Through, f.Through)
+	} else {
+		r.Topics = slices.Insert(r.Topics, i, f)
+	}
+}
+
+// throughOf returns how far a topic with a last transaction is known to be complete, or 0.
+func (r *record) throughOf(topic manifest.TopicID, last manifest.PostgresCommit) manifest.LSN {
+	if i, isKnown := slices.BinarySearchFunc(r.Topics, fact{Topic: topic, Last: last}, compareFacts); isKnown {
+		return r.Topics[i].Through
+	}
+	return 0
+}
+
+// furthest returns the fact with the last transaction of each topic.
+func (r *record) furthest() (facts []fact) {
+	for i, f := range r.Topics {
+		if i+1 == len(r.Topics) || r.Topics[i+1].Topic != f.Topic {
+			facts = append(facts, f)
+		}
+	}
+	return facts
+}
+
+// advance notes that the slot moves to a position, and forgets the facts that are of no use then.
+func (r *record) advance(to manifest.LSN) {
+	r.Through = max(r.Through, to)
+	r.Topics = slices.DeleteFunc(r.furthest(), func(f fact) bool { return f.Through < to })
+}
+
+func (p *progress) saveIfChanged(ctx context.Context) error {
+	if data, _ := json.Marshal(p.record); bytes.Equal(data, p.stored) {
+		return nil
+	}
+	return p.save(ctx)
+}
+
+// save writes the record in place of those that were read.
+func (p *progress) save(ctx context.Context) error {
+	data, err := json.Marshal(p.record)
+	if err != nil {
+		return err
+	}
+	key := fmt.Sprintf("%s%016x-%.8s.json", p.folder, uint64(p.Through), rand.Text())
+	if err := objstore.PutOnce(ctx, p.store, key, data); err != nil {
+		return fmt.Errorf("put %s: %w", key, err)
+	}
+	if err := p.deleteRecords(ctx); err != nil {
+		return err
+	}
+	p.keys, p.stored = []string{key}, data
+	return nil
+}
+
+func (p *progress) deleteRecords(ctx context.Context) error {
+	for _, key := range p.keys {
+		if err := p.store.Delete(ctx, key); err != nil {
+			return fmt.Errorf("delete %s: %w", key, err)
+		}
+	}
+	return nil
+}

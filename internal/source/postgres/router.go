@@ -1,0 +1,227 @@
+package postgres
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// lane is one table's part of the stream.
+type lane struct {
+	table *catalog.Table
+	from  manifest.LSN // the topic has the transactions that commit before it
+
+	// queue has the changes, each behind the Begin of its transaction and the Relation that describes it. It is nil without any.
+	queue          *queue
+	changes, bytes int64
+	first, last    manifest.PostgresCommit // of the queue
+	before         manifest.PostgresCommit // the last transaction before from that the stream has had
+
+	// misfit is the last transaction in the queue that shows what the catalog no longer does, or 0: other columns or another key, a partition
+	// that has come and gone, or a truncated one. The table then needs a repair.
+	misfit manifest.LSN
+
+	hasTruncate bool
+	described   map[uint32]*relation // what the queue last said of each OID
+}
+
+// relation is a Relation message.
+type relation struct {
+	message []byte
+	fits    bool // see layout.fits
+}
+
+// router divides a stream among the lanes of its tables.
+type router struct {
+	spool *spool
+	types pgtype.Definitions
+	lanes map[uint32][]*lane // by the OIDs of their tables and partitions
+
+	relations map[uint32]*relation // the latest for each OID
+	describes uint32               // OID of the message before if that was a Relation, else 0
+	begin     []byte               // of the transaction that is arriving; empty between two
+	commit    manifest.PostgresCommit
+	message   pgoutput.Message
+}
+
+func newRouter(s *spool, types pgtype.Definitions) *router {
+	return &router{spool: s, types: types, lanes: make(map[uint32][]*lane), relations: make(map[uint32]*relation)}
+}
+
+func (r *router) add(l *lane) {
+	r.lanes[l.table.OID] = append(r.lanes[l.table.OID], l)
+	for _, part := range l.table.Parts {
+		if part.OID != l.table.OID {
+			r.lanes[part.OID] = append(r.lanes[part.OID], l)
+		}
+	}
+}
+
+// messages is a server.Stream.
+type messages interface {
+	Next() (message []byte, passed manifest.LSN, _ error)
+}
+
+// read routes the transactions that commit before end, and returns end. It returns an earlier position if isEnough says so between two
+// transactions, but only one that takes each lane forward.
+func (r *router) read(stream messages, end manifest.LSN, isEnough func() bool) (reached manifest.LSN, _ error) {
+	least := r.furthestBefore(end)
+	var stall stall
+	for {
+		data, passed, err := stream.Next()
+		if err == nil && data != nil {
+			passed, err = r.route(data)
+		}
+		if err != nil {
+			return 0, err
+		}
+		isBetween := len(r.begin) == 0 || data != nil && r.message.Kind == pgoutput.Begin
+		switch {
+		case !isBetween:
+		case passed >= end:
+			return end, nil
+		case passed > least && isEnough(), passed >= least && data == nil && stall.isAt(passed, end):
+			return passed, nil
+		}
+	}
+}
+
+// furthestBefore returns the greatest position before end from which a lane begins.
+func (r *router) furthestBefore(end manifest.LSN) (furthest manifest.LSN) {
+	for _, lanes := range r.lanes {
+		for _, l := range lanes {
+			if l.from < end {
+				furthest = max(furthest, l.from+1)
+			}
+		}
+	}
+	return furthest
+}
+
+// stall notices that the end of the log lies inside a record. Postgres flushes whole pages, and the rest of such a record may be
+// flushed only much later. No commit waits for it.
+type stall struct {
+	at    manifest.LSN
+	since time.Time
+}
+
+func (s *stall) isAt(passed, end manifest.LSN) bool {
+	const pageBytes, patience = 8192, time.Second
+	if passed != s.at {
+		s.at, s.since = passed, time.Now()
+	}
+	return end%pageBytes == 0 && end-passed < 16*pageBytes && time.Since(s.since) > patience
+}
+
+// route takes a message. For a Begin or a Commit it returns a position before which all transactions have arrived.
+func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
+	m := &r.message
+	if err := m.Parse(data); err != nil {
+		return 0, fmt.Errorf("%w: %w", failure.ErrProtocol, err)
+	}
+	describes := r.describes
+	r.describes = 0
+	switch m.Kind {
+	case pgoutput.Begin:
+		r.begin, r.commit = append(r.begin[:0], data...), m.Commit
+		return m.Commit.LSN, nil
+	case pgoutput.Commit:
+		r.begin = r.begin[:0]
+		return m.End, nil
+	case pgoutput.Relation:
+		r.describes = m.Table
+		if lanes := r.lanes[m.Table]; len(lanes) > 0 {
+			r.relations[m.Table] = &relation{bytes.Clone(data), layoutOfRelation(m, lanes[0].table, r.types, nil).fits}
+		}
+	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
+		for _, l := range r.lanes[m.Table] {
+			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
+			if err := r.addChange(l, data, describes == 0 || l.table.HasPart(describes)); err != nil {
+				return 0, err
+			}
+		}
+	case pgoutput.Truncate:
+		return 0, r.addTruncate(data)
+	}
+	return 0, nil
+}
+
+// enter makes a lane ready for a message of the transaction. It reports false if the topic has that transaction.
+func (r *router) enter(l *lane) (isNew bool, _ error) {
+	switch {
+	case len(r.begin) == 0:
+		return false, fmt.Errorf("%w: a change outside of a transaction", failure.ErrProtocol)
+	case r.commit.LSN < l.from:
+		l.before = r.commit
+		return false, nil
+	case l.queue == nil:
+		l.queue, l.first, l.described = r.spool.newQueue(), r.commit, make(map[uint32]*relation)
+	case l.last == r.commit:
+		return true, nil
+	}
+	l.last = r.commit
+	return true, l.queue.add(r.begin)
+}
+
+func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
+	if isNew, err := r.enter(l); !isNew || err != nil {
+		return err
+	}
+	oid := r.message.Table
+	rel := r.relations[oid]
+	if rel == nil {
+		return fmt.Errorf("%w: a change of %s before its description", failure.ErrProtocol, l.table.Name)
+	}
+	if l.described[oid] != rel {
+		l.described[oid] = rel
+		if err := l.queue.add(rel.message); err != nil {
+			return err
+		}
+	}
+	if !rel.fits || !isOfPart {
+		l.misfit = r.commit.LSN
+	}
+	l.changes++
+	l.bytes += int64(len(data))
+	return l.queue.add(data)
+}
+
+// addTruncate queues a TRUNCATE of a whole table. That of a partition does not tell which rows are gone.
+func (r *router) addTruncate(data []byte) error {
+	for _, oid := range r.message.Tables {
+		for _, l := range r.lanes[oid] {
+			isNew, err := r.enter(l)
+			switch {
+			case err != nil:
+				return err
+			case !isNew:
+			case oid != l.table.OID:
+				l.misfit = r.commit.LSN
+			default:
+				l.hasTruncate = true
+				l.changes++
+				if err := l.queue.add(data); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// hasChangesFrom reports whether a transaction in the queue commits at a position or later.
+func (l *lane) hasChangesFrom(at manifest.LSN) bool { return l.queue != nil && l.last.LSN >= at }
+
+// contradicts reports whether the stream, which began at confirmed, has had other transactions before from than a topic with a last one.
+func (l *lane) contradicts(last manifest.PostgresCommit, confirmed manifest.LSN) bool {
+	if last.Micros != 0 && last.LSN >= confirmed {
+		return l.before != last
+	}
+	return l.before.LSN >= last.LSN
+}

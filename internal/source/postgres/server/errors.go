@@ -1,0 +1,89 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+var (
+	// ErrSetup says that the server or the database must be configured otherwise.
+	ErrSetup = errors.New("the database is not set up for this source")
+
+	// ErrBusy says that another process uses or creates the slot. It is a manifest.ErrConflict.
+	ErrBusy = fmt.Errorf("%w: another process uses the replication slot", manifest.ErrConflict)
+
+	// ErrWaited says that other transactions have held a lock for too long. It is a failure.ErrUnreachable.
+	ErrWaited = fmt.Errorf("%w in time, because a long transaction is in the way (see pg_stat_activity)", failure.ErrUnreachable)
+
+	// ErrUndefined says that a slot, a publication, a table or a column does not exist, or no longer.
+	ErrUndefined = errors.New("it is gone")
+)
+
+// explain gives an error of pgconn its kind.
+func explain(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	answer, isAnswer := errors.AsType[*pgconn.PgError](err)
+	if !isAnswer {
+		return fmt.Errorf("%w: %v", failure.ErrUnreachable, err)
+	}
+	text := "Postgres says: " + answer.Message
+	for _, more := range []string{answer.Detail, answer.Hint} {
+		if more != "" {
+			text = strings.TrimSuffix(text, ".") + ". " + strings.TrimSuffix(more, ".")
+		}
+	}
+	if kind := kindOf(answer.Code); kind != nil {
+		return fmt.Errorf("%w: %s", kind, text)
+	}
+	return fmt.Errorf("%s (SQLSTATE %s)", text, answer.Code)
+}
+
+// kindOf returns the kind of an SQLSTATE, or nil.
+func kindOf(code string) error {
+	switch code {
+	case "55006", "42710": // the slot is in use, or was just created
+		return ErrBusy
+	case "55P03", "40P01":
+		return ErrWaited
+	case "42704", "42P01", "42703":
+		return ErrUndefined
+	case "42501":
+		return failure.ErrDenied
+	case "3D000", "53400": // no such database, or no free slot
+		return ErrSetup
+	}
+	switch code[:min(2, len(code))] {
+	case "28":
+		return failure.ErrDenied
+	case "08", "40", "53", "57": // connection, recovery, resources, shutdown
+		return failure.ErrUnreachable
+	}
+	return nil
+}
+
+func explainConnect(ctx context.Context, a Address, err error) error {
+	_, isAnswer := errors.AsType[*pgconn.PgError](err)
+	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	text := strings.Join(strings.Fields(err.Error()), " ") // it has a line for each attempt
+	isRefused := isUntrusted || strings.Contains(text, "x509:") || strings.Contains(text, "server refused TLS")
+	switch {
+	case isAnswer || ctx.Err() != nil:
+		return fmt.Errorf("connect to %s: %w", a, explain(ctx, err))
+	case isRefused:
+		return fmt.Errorf("%w: %s", failure.ErrDenied, text)
+	}
+	return fmt.Errorf("%w: %s", failure.ErrUnreachable, text)
+}

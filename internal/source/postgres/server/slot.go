@@ -1,0 +1,182 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Identity is what a server says of its log.
+type Identity struct {
+	System   string
+	Timeline string
+	Flushed  manifest.LSN // the end of the log
+}
+
+// withSender calls use with a new replication connection.
+func (c *Conn) withSender(ctx context.Context, use func(sender *Conn) error) error {
+	sender, err := c.same.connect(ctx, true)
+	if err != nil {
+		return err
+	}
+	defer sender.Close()
+	return use(sender)
+}
+
+// command returns the one row of a replication command, which has at least so many columns.
+func (c *Conn) command(ctx context.Context, text string, columns int) ([][]byte, error) {
+	results, err := c.conn.Exec(ctx, text).ReadAll()
+	if err != nil {
+		return nil, explain(ctx, err)
+	}
+	if len(results) == 0 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) < columns {
+		return nil, fmt.Errorf("%w: no result of %s", failure.ErrProtocol, text)
+	}
+	return results[0].Rows[0], nil
+}
+
+// Identify asks for the end of the log. It fails if the role may not replicate.
+func (c *Conn) Identify(ctx context.Context) (id Identity, _ error) {
+	err := c.withSender(ctx, func(sender *Conn) error {
+		row, err := sender.command(ctx, "IDENTIFY_SYSTEM", 3)
+		if err != nil {
+			return err
+		}
+		id.System, id.Timeline = string(row[0]), string(row[1])
+		return id.Flushed.UnmarshalText(row[2])
+	})
+	return id, err
+}
+
+// Slot is the state of a replication slot.
+type Slot struct {
+	Exists   bool
+	IsUsable bool // it is a slot of pgoutput in this database
+	IsLost   bool // Postgres has invalidated it
+
+	Confirmed manifest.LSN // no earlier commit can be read; 0 while the slot is being created
+	Restart   manifest.LSN // Postgres keeps the log from here
+}
+
+// Slot looks a slot up.
+func (c *Conn) Slot(ctx context.Context, name string) (Slot, error) {
+	slots, err := Select[Slot](ctx, c, `
+		select true as exists, coalesce(plugin = 'pgoutput' and database = current_database(), false) as isUsable,
+			coalesce(wal_status = 'lost' or to_jsonb(s)->>'invalidation_reason' is not null or to_jsonb(s)->>'conflicting' = 'true', false) as isLost,
+			coalesce(confirmed_flush_lsn, '0/0') as confirmed, coalesce(restart_lsn, '0/0') as restart
+		from pg_replication_slots s where slot_name = $1`, name)
+	if len(slots) == 0 {
+		return Slot{}, err
+	}
+	return slots[0], err
+}
+
+// SettledSlot is Slot, but waits a moment for a slot that is being created. Then its error is ErrBusy.
+func (c *Conn) SettledSlot(ctx context.Context, name string) (slot Slot, _ error) {
+	err := whenFree(ctx, func() (err error) {
+		slot, err = c.Slot(ctx, name)
+		if slot.IsUsable && !slot.IsLost && slot.Confirmed == 0 {
+			return ErrBusy
+		}
+		return err
+	})
+	return slot, err
+}
+
+// CreateSlot creates a permanent slot. That waits for all transactions that have written something. With Postgres 17 and later,
+// standbys can keep a copy of the slot for a failover.
+func (c *Conn) CreateSlot(ctx context.Context, name string) error {
+	options := "NOEXPORT_SNAPSHOT"
+	if c.Version >= 17 && c.conn.ParameterStatus("in_hot_standby") != "on" {
+		options = "(SNAPSHOT 'nothing', FAILOVER true)"
+	}
+	return c.withSender(ctx, func(sender *Conn) error {
+		_, err := sender.createSlot(ctx, Quote(name)+" LOGICAL pgoutput "+options)
+		return err
+	})
+}
+
+func (c *Conn) createSlot(ctx context.Context, arguments string) ([][]byte, error) {
+	if err := c.limitWaits(ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*maxWait, ErrWaited) // a standby waits for its primary without a lock
+	defer cancel()
+	row, err := c.command(ctx, "CREATE_REPLICATION_SLOT "+arguments, 3)
+	if err != nil {
+		return nil, fmt.Errorf("create a replication slot: %w", err)
+	}
+	return row, nil
+}
+
+// DropSlot drops a slot, so that Postgres no longer keeps its log.
+func (c *Conn) DropSlot(ctx context.Context, name string) error {
+	return whenFree(ctx, func() error { return c.Exec(ctx, "select pg_drop_replication_slot("+Literal(name)+")") })
+}
+
+// Snapshot is a state of the database that any number of connections can read.
+type Snapshot struct {
+	At   manifest.LSN // it has exactly the transactions that commit before this position
+	Time time.Time
+	name string
+}
+
+// TakeSnapshot makes c read the database as it is now, until c is closed or calls EndReading. It needs a temporary slot for a moment,
+// because only that tells the position of a snapshot in the log.
+func (c *Conn) TakeSnapshot(ctx context.Context) (s Snapshot, _ error) {
+	err := c.withSender(ctx, func(sender *Conn) error {
+		row, err := sender.createSlot(ctx, "ledgerfold_snapshot_"+strings.ToLower(rand.Text())+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
+		if err != nil {
+			return err
+		}
+		if err := s.At.UnmarshalText(row[1]); err != nil {
+			return err
+		}
+		return c.Enter(ctx, Snapshot{name: string(row[2])})
+	})
+	if err != nil {
+		return s, err
+	}
+	return c.export(ctx, s.At)
+}
+
+// TakeLooseSnapshot is TakeSnapshot without a slot, for a dry run. The position is only taken to be that of the snapshot.
+func (c *Conn) TakeLooseSnapshot(ctx context.Context, at manifest.LSN) (Snapshot, error) {
+	if err := c.BeginReading(ctx); err != nil {
+		return Snapshot{}, err
+	}
+	return c.export(ctx, at)
+}
+
+const beginReading = "begin isolation level repeatable read read only"
+
+func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
+	type exported struct {
+		Name string
+		Time time.Time
+	}
+	rows, err := Select[exported](ctx, c, "select pg_export_snapshot() as name, now() as time")
+	if err != nil {
+		return Snapshot{}, err
+	}
+	return Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name}, nil
+}
+
+// Enter makes c read a snapshot that another connection holds.
+func (c *Conn) Enter(ctx context.Context, s Snapshot) error {
+	if err := c.limitWaits(ctx); err != nil {
+		return err
+	}
+	return c.Exec(ctx, beginReading+"; set transaction snapshot "+Literal(s.name))
+}
+
+// BeginReading makes c read the database as it is at the next query.
+func (c *Conn) BeginReading(ctx context.Context) error { return c.Exec(ctx, beginReading) }
+
+// EndReading ends the snapshot that c reads, so that vacuum can remove its rows.
+func (c *Conn) EndReading(ctx context.Context) error { return c.Exec(ctx, "rollback") }

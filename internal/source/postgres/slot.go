@@ -1,0 +1,226 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// findSlot returns the slot as it is. It refuses one of another kind.
+func (f *feed) findSlot(ctx context.Context) (server.Slot, error) {
+	slot, err := f.conn.SettledSlot(ctx, f.slot)
+	if err == nil && slot.Exists && !slot.IsUsable {
+		err = errForeignSlot(f.slot)
+	}
+	return slot, err
+}
+
+func errForeignSlot(name string) error {
+	return source.Usagef("the replication slot %s is of another database or another program; name another with {slot}", name)
+}
+
+// maxOvertaken is in how many cycles in a row the slot may be found ahead of the store. A restored store finds it so once.
+const maxOvertaken = 2
+
+// openWindow makes sure that this store has a slot of its own, and notes what the cycle can read through it.
+func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
+	f.window = window{system: f.identity.System, slot: f.slot, end: f.identity.Flushed, flushed: f.identity.Flushed}
+	if slot.Exists && !f.ownsSlot() {
+		return source.Usagef("the replication slot %s exists, and this store has not created it. Two stores must not share a slot, because each would miss "+
+			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with compact unsubscribe")
+	}
+	if slot.Exists && !slot.IsLost {
+		err = f.countOvertaking(ctx, slot)
+	} else {
+		f.window.isNewSlot = true
+		slot, err = f.replaceSlot(ctx, slot)
+	}
+	if err != nil {
+		return err
+	}
+	f.window.confirmed = slot.Confirmed
+	if slot.Restart != 0 && slot.Restart < f.window.end {
+		f.retained = int64(f.window.end - slot.Restart)
+	}
+	isAhead := func(t *table) bool { return t.loaded.position() > f.window.flushed }
+	if slices.ContainsFunc(f.members, isAhead) { // another cycle has been there since, or the server has gone back in time
+		now, err := f.conn.Identify(ctx)
+		f.window.flushed = now.Flushed
+		return err
+	}
+	return nil
+}
+
+func (f *feed) ownsSlot() bool {
+	return f.progress.exists() || slices.ContainsFunc(f.members, func(t *table) bool {
+		return t.loaded.cursor != nil && t.loaded.cursor.System == f.identity.System && t.loaded.cursor.Slot == f.slot
+	})
+}
+
+// countOvertaking refuses a slot that something else keeps advancing, such as a copy of this store.
+func (f *feed) countOvertaking(ctx context.Context, slot server.Slot) error {
+	p := f.progress
+	if p.Through == 0 || slot.Confirmed <= p.Through {
+		p.Overtaken = 0
+		return nil
+	}
+	p.Overtaken++
+	p.Through = slot.Confirmed
+	if p.Overtaken <= maxOvertaken {
+		return nil
+	}
+	if !f.pass.IsDryRun {
+		if err := p.save(ctx); err != nil { // so this store goes on once the other reader has stopped
+			return err
+		}
+	}
+	return source.Usagef("something else keeps advancing the replication slot %s, such as a copy of this store or another sync file", f.slot).
+		WithHint("give each of them a {slot} of its own")
+}
+
+// replaceSlot creates the slot, in place of a lost one if there is one. The store claims it first, so a kill cannot leave a slot
+// without an owner.
+func (f *feed) replaceSlot(ctx context.Context, old server.Slot) (server.Slot, error) {
+	isWanted := slices.ContainsFunc(f.members, (*table).isReadable)
+	if f.pass.IsDryRun && isWanted {
+		f.pass.Env.Log.Warn("the next cycle creates a replication slot, which makes Postgres keep its log until a cycle has read it", "slot", f.slot)
+	}
+	if f.pass.IsDryRun || !isWanted {
+		return server.Slot{Confirmed: f.window.end + 1}, nil // where a new one would begin at the earliest
+	}
+	f.progress.Through, f.progress.Overtaken = 0, 0
+	if err := f.progress.save(ctx); err != nil {
+		return old, err
+	}
+	if old.Exists {
+		if err := f.conn.DropSlot(ctx, f.slot); err != nil && !errors.Is(err, server.ErrUndefined) {
+			return old, err
+		}
+	}
+	err := f.conn.CreateSlot(ctx, f.slot)
+	if errors.Is(err, server.ErrBusy) {
+		return old, errSlotMoved
+	} else if err != nil {
+		return old, err
+	}
+	return f.findSlot(ctx)
+}
+
+// errSlotUseless says that Postgres cannot decode the log from the position of the slot, now or later.
+var errSlotUseless = errors.New("the replication slot cannot be read")
+
+// explainStream finds out whether an error of the stream needs a new slot. That is so if Postgres has invalidated the slot, or if the
+// publication did not exist at some time since its position.
+func (f *feed) explainStream(ctx context.Context, err error) error {
+	if ctx.Err() != nil || errors.Is(err, server.ErrBusy) {
+		return err
+	}
+	slot, slotErr := f.conn.Slot(ctx, f.slot)
+	switch {
+	case slotErr != nil:
+		return err
+	case !slot.Exists || slot.Confirmed > f.window.confirmed:
+		return errSlotMoved
+	case slot.IsLost || errors.Is(err, server.ErrUndefined):
+		return fmt.Errorf("%w: %w", errSlotUseless, err)
+	}
+	return err
+}
+
+// Acknowledge is that of source.Group. It advances the slot as far as all topics have come.
+func (f *feed) Acknowledge(ctx context.Context) error {
+	if f.snapshot != nil {
+		if err := f.conn.EndReading(ctx); err != nil {
+			return err
+		}
+	}
+	through := f.window.end
+	if f.hasStrangers {
+		through = min(through, f.identity.Flushed)
+	}
+	if !f.progress.exists() && len(f.members) == 0 {
+		return nil
+	}
+	for _, t := range f.members {
+		through = min(through, t.needsFrom())
+		if t.reached.Topic != "" {
+			f.progress.add(t.reached)
+		}
+	}
+	if f.pass.HasOtherMembers {
+		others, err := f.neededByOthers(ctx)
+		if err != nil {
+			return err
+		}
+		through = min(through, others)
+	}
+	if f.window.isNewSlot && through < f.window.confirmed {
+		return nil
+	}
+	f.progress.advance(max(through, f.window.confirmed))
+	if err := f.progress.saveIfChanged(ctx); err != nil || through <= f.window.confirmed {
+		return err
+	}
+	err := f.conn.Advance(ctx, f.slot, f.publication, through)
+	if errors.Is(err, server.ErrBusy) || errors.Is(err, server.ErrUndefined) {
+		return nil // another cycle has it, or it was dropped
+	}
+	return err
+}
+
+// neededByOthers returns the position from which topics outside of the pass need the log.
+func (f *feed) neededByOthers(ctx context.Context) (manifest.LSN, error) {
+	needed := f.window.end
+	job := source.NewJob(source.Options{}, f.pass.Env)
+	for _, other := range f.progress.furthest() {
+		isMember := slices.ContainsFunc(f.members, func(t *table) bool { return t.Topic == other.Name })
+		if isMember || other.Through < f.window.confirmed || other.Through >= needed {
+			continue
+		}
+		m, err := job.LatestOf(ctx, other.Name)
+		if err != nil {
+			return 0, err
+		}
+		if m != nil && m.Topic == other.Topic {
+			needed = other.Through
+			f.pass.Env.Log.Info("Postgres keeps its log for another topic of the slot", "slot", f.slot, "topic", other.Name)
+		}
+	}
+	return needed, nil
+}
+
+// dropSlot drops a slot, and what the store knows of it.
+func dropSlot(ctx context.Context, store objstore.Store, t target) error {
+	conn, err := t.address.Connect(ctx)
+	if err != nil {
+		return classify(err)
+	}
+	defer conn.Close()
+	slot, err := conn.Slot(ctx, t.slot)
+	switch {
+	case err != nil:
+		return err
+	case !slot.Exists:
+		return source.Missing(fmt.Errorf("there is no replication slot %s; the view pg_replication_slots lists those that exist", t.slot))
+	case !slot.IsUsable:
+		return errForeignSlot(t.slot)
+	}
+	identity, err := conn.Identify(ctx)
+	if err != nil {
+		return err
+	}
+	p, err := loadProgress(ctx, store, identity.System, t.slot)
+	if err != nil {
+		return err
+	}
+	if err := conn.DropSlot(ctx, t.slot); err != nil {
+		return err
+	}
+	return p.deleteRecords(ctx)
+}

@@ -1,0 +1,121 @@
+package postgres
+
+import (
+	"encoding/binary"
+	"fmt"
+	"iter"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+)
+
+// spool keeps the messages of one stream until the topics take their turns. Each table has a queue in it. Few messages stay in memory,
+// and the others go to one temporary file, in compressed chunks. After the stream has ended, queues can be read at the same time.
+type spool struct {
+	file     *spill.File // nil until it is needed
+	size     int64       // of the file
+	queues   []*queue
+	buffered int // bytes of all queues
+	room     []byte
+}
+
+const chunkBytes, bufferedBytes = 1 << 20, 8 << 20
+
+// queue has the messages of one table, each behind its length.
+type queue struct {
+	spool  *spool
+	chunks []chunk
+	buffer []byte // what comes after the chunks
+}
+
+type chunk struct {
+	offset int64
+	size   int
+}
+
+func (s *spool) newQueue() *queue {
+	q := &queue{spool: s}
+	s.queues = append(s.queues, q)
+	return q
+}
+
+// close frees all messages. The spool is empty afterwards, and can be used again.
+func (s *spool) close() {
+	if s.file != nil {
+		_ = s.file.Close() // nothing in it is needed
+	}
+	*s = spool{}
+}
+
+func (q *queue) add(message []byte) error {
+	s, before := q.spool, len(q.buffer)
+	q.buffer = binary.AppendUvarint(q.buffer, uint64(len(message)))
+	q.buffer = append(q.buffer, message...)
+	s.buffered += len(q.buffer) - before
+	if len(q.buffer) >= chunkBytes {
+		return q.flush()
+	}
+	if s.buffered < bufferedBytes {
+		return nil
+	}
+	for _, other := range s.queues {
+		if err := other.flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (q *queue) flush() (err error) {
+	s := q.spool
+	if len(q.buffer) == 0 {
+		return nil
+	}
+	if s.file == nil {
+		if s.file, err = spill.NewFile(); err != nil {
+			return err
+		}
+	}
+	s.room = s2.Encode(s.room[:cap(s.room)], q.buffer)
+	if _, err := s.file.Write(s.room); err != nil {
+		return err
+	}
+	q.chunks = append(q.chunks, chunk{s.size, len(s.room)})
+	s.size += int64(len(s.room))
+	s.buffered -= len(q.buffer)
+	q.buffer = nil
+	return nil
+}
+
+// all yields the messages. Each is valid until the next one.
+func (q *queue) all() iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		yieldAll := func(data []byte) bool {
+			for len(data) > 0 {
+				size, from := binary.Uvarint(data)
+				if !yield(data[from:from+int(size)], nil) {
+					return false
+				}
+				data = data[from+int(size):]
+			}
+			return true
+		}
+		var packed, data []byte
+		for _, c := range q.chunks {
+			packed = append(packed[:0], make([]byte, c.size)...)
+			_, err := q.spool.file.ReadAt(packed, c.offset)
+			if err == nil {
+				data, err = s2.Decode(data[:cap(data)], packed)
+			}
+			if err != nil {
+				yield(nil, fmt.Errorf("read the temporary file with the changes: %w", err))
+				return
+			}
+			if !yieldAll(data) {
+				return
+			}
+		}
+		yieldAll(q.buffer)
+	}
+}

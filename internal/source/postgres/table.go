@@ -1,0 +1,230 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// table is the source.Source of one table, and a member of its feed.
+type table struct {
+	source.Member
+	feed       *feed
+	definition *catalog.Table
+
+	isNamed      bool     // by the options, and not only matched by their pattern
+	unknownDrops []string // columns to drop that no table of its pattern has
+
+	loaded  state // of the topic when the feed read it
+	loadErr error
+	hasLeft bool // the publication, during the cycle
+	lane    *lane
+	reached fact // what is known of the topic; zero: it has no cursor that the slot continues
+}
+
+func (t *table) load(ctx context.Context) {
+	t.lane = &lane{table: t.definition}
+	var m *manifest.Manifest
+	m, t.loadErr = t.Latest(ctx)
+	if t.loadErr == nil {
+		t.loaded, t.loadErr = stateOf(ctx, m, t.feed.progress)
+	}
+}
+
+// refusal returns why the table cannot be replicated, or nil.
+func (t *table) refusal() error {
+	switch d := t.definition; {
+	case t.hasLeft:
+		return source.Missing(fmt.Errorf("%s has just left the publication", d.SQLName))
+	case d.Refusal != "":
+		return source.Usagef("%s", d.Refusal)
+	case d.Grant != "":
+		return fmt.Errorf("%w: the role may not read %s. Its owner can run: %s", failure.ErrDenied, d.SQLName, d.Grant)
+	}
+	return nil
+}
+
+func (t *table) isReadable() bool { return t.loadErr == nil && t.refusal() == nil }
+
+// plan returns what a topic needs. What the stream has shown of the cursor that was loaded holds only for that one.
+func (t *table) plan(s state) plan {
+	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
+	s.misfit = t.lane.misfit
+	w := t.feed.window
+	if s.turn() != t.loaded.turn() { // it was committed after the end of the log was asked for
+		w.flushed = max(w.flushed, s.position())
+	}
+	return w.plan(s, fingerprintOf(t.definition))
+}
+
+// checkHistory compares the cursor with the transactions before it that the stream has sent again. A server that was restored from a
+// backup, slot included, has others at the same positions.
+func (t *table) checkHistory() {
+	c, w := t.loaded.cursor, &t.feed.window
+	if c == nil || !t.isReadable() || t.lane.from > w.end {
+		return
+	}
+	hasSameParts := slices.Equal(c.Table.Parts, fingerprintOf(t.definition).Parts) // or other changes are taken for those of the table
+	if hasSameParts && t.plan(t.loaded).gap == "" && t.lane.contradicts(c.Last, w.confirmed) {
+		t.loaded.isDiverged = true
+	}
+}
+
+// note remembers how far a topic is complete, which decides how far the slot may advance.
+func (t *table) note(s state) {
+	t.reached = fact{}
+	p := t.plan(s)
+	if s.cursor == nil || p.next.Last != s.cursor.Last || s.cursor.System != t.feed.window.system {
+		return // a gap
+	}
+	t.reached = fact{Name: t.Topic, Topic: s.topic, Last: s.cursor.Last, Through: s.position()}
+	if t.isReadable() && t.lane.from <= s.position() && !t.lane.hasChangesFrom(s.position()) {
+		t.reached.Through = max(t.reached.Through, t.feed.window.end)
+	}
+}
+
+// needsFrom returns the position from which Postgres must keep its log for the topic.
+func (t *table) needsFrom() manifest.LSN {
+	switch {
+	case t.reached.Topic != "" && !t.hasLeft && !t.definition.IsUnlogged:
+		return t.reached.Through
+	case t.refusal() != nil:
+		return t.feed.window.end
+	}
+	return 0 // another cycle may be copying the table from a snapshot of its own
+}
+
+// check returns why the table cannot be imported with some options.
+func (t *table) check(drop, dropped []string) error {
+	if err := errors.Join(t.loadErr, t.refusal()); err != nil {
+		return err
+	}
+	for _, name := range drop {
+		switch {
+		case slices.Contains(t.definition.Key, name):
+			return source.Usagef("{drop} has the column %q, which is a part of the key of %s", name, t.definition.Name)
+		case slices.Contains(t.unknownDrops, name) && !slices.Contains(dropped, name):
+			return source.Usagef("no table of the source has the column %q of {drop}, which takes whole columns", name)
+		}
+	}
+	return nil
+}
+
+func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (b source.Backlog, err error) {
+	if t.definition.IsUnlogged && m == nil && !t.isNamed {
+		return source.Backlog{Backlog: lag.None, IsEmpty: true, Absence: t.definition.Refusal}, nil
+	}
+	var memory reading.Memory
+	if m != nil && len(t.unknownDrops) > 0 {
+		if memory, err = reading.Of(ctx, m); err != nil {
+			return b, err
+		}
+	}
+	b.Retained = t.feed.retained
+	if err := t.check(job.Format.Drop, memory.Dropped); err != nil {
+		return b, err
+	}
+	s, err := stateOf(ctx, m, t.feed.progress)
+	if err != nil {
+		return b, err
+	}
+	p := t.plan(s)
+	b.Backlog = t.backlog(&p)
+	b.HasWork = !p.isAhead && (p.mustCommit || t.lane.hasChangesFrom(p.next.Position) || t.feed.isCut)
+	b.Position = max(t.feed.window.end, p.next.Position).String()
+	if p.next.Copy.IsActive && !p.isAhead {
+		return b, t.feed.snapshotErr
+	}
+	return b, nil
+}
+
+// backlog counts the changes in the spool, and estimates the rows to copy.
+func (t *table) backlog(p *plan) lag.Backlog {
+	b := lag.Backlog{IsKnown: true, Retained: t.feed.retained}
+	if p.isAhead {
+		return b
+	}
+	if t.lane.hasChangesFrom(p.next.Position) {
+		b.Records, b.Oldest = t.lane.changes, time.UnixMicro(t.lane.first.Micros)
+	}
+	if p.next.Copy.IsActive {
+		b.Records += max(t.definition.Rows, 1)
+	}
+	if t.feed.isCut {
+		b.Records = max(b.Records, 1)
+	}
+	return b
+}
+
+func (t *table) DryRun(ctx context.Context, job *source.Job, to *source.Import) error {
+	if t.definition.Breaks != "" {
+		job.Env.Log.Warn("Postgres refuses updates and deletes of a published table: "+t.definition.Breaks, "topic", t.Topic)
+	}
+	if to == nil {
+		return nil
+	}
+	s, err := stateOf(ctx, to.Latest, t.feed.progress)
+	if err != nil {
+		return err
+	}
+	if gap := t.plan(s).gap; gap != "" {
+		to.Doubts.Raise(manifest.DoubtLogGap, "%s", gap)
+	}
+	return nil
+}
+
+// errOvertaken says that another cycle has changed the topic so that this one cannot continue it.
+var errOvertaken = fmt.Errorf("%w: another cycle is reading the same table", manifest.ErrConflict)
+
+func (t *table) Import(ctx context.Context, to *source.Import) error {
+	settings, err := to.LogSettings(ctx, to.Format)
+	if err != nil {
+		return err
+	}
+	drop := settings.Format.Drop
+	if err := errors.Join(t.check(drop, to.Saved.Dropped), t.checkResync(to.Env.ResyncOf)); err != nil {
+		return err
+	}
+	to.Saved.Findings().Add("", to.Format.Drop...)
+	var r *importer
+	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
+		r = &importer{table: t, to: to, drop: drop}
+		defer r.leaveSnapshot()
+		added, err := ingest.RunLive(ctx, to.Topic, r, settings)
+		to.Add(&added)
+		return err
+	})
+	if err == nil && to.Result.State == ingest.Empty && r.turn > 0 {
+		to.Result.State = ingest.AlreadyIngested
+	}
+	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
+	to.Result.IsUnfinished = err == nil && (!r.isComplete || t.feed.isCut)
+	if err != nil || to.Result.IsUnfinished {
+		to.Result.Lag = t.backlog(&r.plan)
+		to.Result.Lag.Records = max(to.Result.Lag.Records, 1)
+	}
+	return err
+}
+
+// checkResync returns an error if the snapshot cannot replace the rows of a version, which is nil outside of a resync.
+func (t *table) checkResync(m *manifest.Manifest) error {
+	switch {
+	case m == nil || m.Postgres == nil:
+	case m.MaxRead != m.Last:
+		return errors.New("an import of the topic is unfinished; let cycles with the earlier options complete it first")
+	case m.Postgres.Position > t.feed.window.end && m.Postgres.System == t.feed.window.system:
+		return errOvertaken
+	}
+	return nil
+}
