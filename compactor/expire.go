@@ -19,7 +19,7 @@ import (
 //
 // In order of event time, an older value may come after the last message of its key. So that
 // message stays while such a value may wait behind the horizon: until the last step of a run,
-// until no transaction or quarantine holds the horizon, and for min_lag longer.
+// until no transaction, quarantine or consistent point holds the horizon, and for min_lag longer.
 //
 // With a fold other than last, a value also matters for those after it. So nothing expires before
 // the last step of a run, and the steps do not change the result.

@@ -21,7 +21,7 @@ const (
 	StopMinLag          Stop = "min_lag"
 	StopMemory          Stop = "memory"
 	StopDeadline        Stop = "deadline"
-	StopConsistentPoint Stop = "consistent_point" // the later messages are an unfinished repair or resync
+	StopConsistentPoint Stop = "consistent_point" // the next point is not there yet, or is younger than min_lag
 )
 
 // version is a version of a topic with the segments that a run has to know.
@@ -89,8 +89,8 @@ func lastPoint(m *version, goal Reach) Reach {
 	if p, ok := m.PointThrough(goal.Through); ok && p.Through.After(through) {
 		through = p.Through
 	}
-	if through != goal.Through && goal.Stop == StopEnd {
-		return Reach{through, StopConsistentPoint}
+	if through != goal.Through && (goal.Stop == StopEnd || goal.Stop == StopMinLag) {
+		return Reach{through, StopConsistentPoint} // messages wait that are older than min_lag; see ageLimit
 	}
 	return Reach{through, goal.Stop}
 }

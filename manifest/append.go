@@ -83,6 +83,7 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes {
 		return broken("an append without segments")
 	}
+	e.keepHorizon(m)
 	if len(e.Segments) > 0 {
 		if err := e.addSegments(ctx, m); err != nil {
 			return err

@@ -78,6 +78,16 @@ func (e *Takeover) abandonsImport(m *Manifest) bool {
 	return e != nil && e.From.Postgres == nil && (m.AwaitsSnapshot() || m.isInsideImport())
 }
 
+// keepHorizon makes the horizon a point if the append brings points to a topic that was compacted without them. Its tables
+// have that state already, and could not be purged or repaired otherwise until the source is at a point. m is still unchanged.
+func (e Append) keepHorizon(m *Manifest) {
+	_, isTaken := e.Takeover.lastPoint()
+	bringsPoints := e.Postgres != nil || e.ConsistentAt != "" || isTaken
+	if bringsPoints && m.Postgres == nil && len(m.Points) == 0 && !m.Horizon.IsNone() {
+		m.Points = []Point{{Through: m.Horizon, Version: m.Version}}
+	}
+}
+
 // notePoint adds the point that the append has reached, if any. m has the rest of the append already.
 func (e Append) notePoint(m *Manifest) {
 	if e.Takeover.abandonsImport(m) {

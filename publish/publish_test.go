@@ -112,3 +112,11 @@ func TestReplacedTypesAreThoseOfTheNextVersion(t *testing.T) {
 func TestReplacedTypesWaitForTheirRows(t *testing.T) {
 	tabletest.ReplacedTypesWaitForTheirRows(t, deltaTables)
 }
+
+func TestATableFromBeforeTheSnapshotCanBePurged(t *testing.T) {
+	tabletest.ATableFromBeforeTheSnapshotCanBePurged(t, deltaTables)
+}
+
+func TestADamagedTableIsRepairedAtAPoint(t *testing.T) {
+	tabletest.ADamagedTableIsRepairedAtAPoint(t, deltaTables)
+}

@@ -126,3 +126,11 @@ func TestReplacedTypesAreThoseOfTheNextVersion(t *testing.T) {
 func TestReplacedTypesWaitForTheirRows(t *testing.T) {
 	tabletest.ReplacedTypesWaitForTheirRows(t, icebergTables)
 }
+
+func TestATableFromBeforeTheSnapshotCanBePurged(t *testing.T) {
+	tabletest.ATableFromBeforeTheSnapshotCanBePurged(t, icebergTables)
+}
+
+func TestADamagedTableIsRepairedAtAPoint(t *testing.T) {
+	tabletest.ADamagedTableIsRepairedAtAPoint(t, icebergTables)
+}

@@ -205,3 +205,50 @@ func MinLagStopsAtAPoint(t *testing.T, format Format) {
 		t.Errorf("the table has %d rows, want 1", r.Rows)
 	}
 }
+
+// ATableFromBeforeTheSnapshotCanBePurged tests a topic that had another source first.
+func ATableFromBeforeTheSnapshotCanBePurged(t *testing.T, format Format) {
+	w := newWorld(t, format)
+	w.add("a=1")
+	w.mustPublish()
+	w.copyRows("b=1")
+	w.compact()
+	w.purge()
+	if rows := w.rows(); !maps.Equal(rows, map[string]string{"a": "0:0"}) {
+		t.Errorf("during the snapshot the table has %v", rows)
+	}
+}
+
+// ADamagedTableIsRepairedAtAPoint loses all files of a table, first while a repair of the source is under way, and then
+// while the horizon is between two points.
+func ADamagedTableIsRepairedAtAPoint(t *testing.T, format Format) {
+	w := newWorld(t, format)
+	repair := func() publish.Result {
+		for key := range w.objects() {
+			if publish.SegmentOf(key) != "" {
+				w.Must(w.table.Delete(t.Context(), key))
+			}
+		}
+		r, err := w.run(w.table, publish.Options{Check: publish.CheckSizes})
+		w.Must(err)
+		return r
+	}
+	w.copyRows("a=1")
+	w.reach("0/1")
+	w.compact()
+	w.mustPublish()
+	w.copyRows("b=1", "c=1")
+	w.compact()
+	if r := repair(); r.Repaired != 1 || r.SourcePosition != "0/1" || len(w.rows()) != 1 {
+		t.Fatalf("during the repair of the source: %+v", r)
+	}
+	w.reach("0/2")
+	w.compactOneSegment()
+	if r := repair(); r.State != publish.StateAwaitingCompaction {
+		t.Fatalf("between two points: %+v", r)
+	}
+	w.compact()
+	if r := repair(); r.SourcePosition != "0/2" || len(w.rows()) != 3 {
+		t.Fatalf("at the next point: %+v", r)
+	}
+}
