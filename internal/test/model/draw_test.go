@@ -164,6 +164,7 @@ func newHistory(seed uint64) *history {
 		}
 	}
 	h.addRebuilds()
+	h.addPoints()
 	return h
 }
 

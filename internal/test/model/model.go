@@ -34,6 +34,8 @@ type Topic struct {
 
 	ValuesSince segments.Millis // the latest publish time before which a compaction has dropped values
 
+	Points []segments.Position // if there are any, a compaction ends only at one of them; the slice is never changed
+
 	expiries []expiry
 }
 
@@ -379,6 +381,8 @@ func (t *Topic) Compact(now time.Time) (state string, rows map[string]int64) {
 		young := t.Settings.MinLag > 0 && !r.Erased && t.isYoung(&r.Message, t.Settings.MinLag, now)
 		return r.Entry().After(t.Horizon) && (r.Open || young)
 	})
+	mayExpire := !t.Settings.EventTimeOrder || t.lastPoint(to) == to // older events may wait for the next point
+	to = t.lastPoint(to)
 	fold, rows := []*Row{}, map[string]int64{}
 	for i := range t.Rows {
 		r := &t.Rows[i]
@@ -411,7 +415,7 @@ func (t *Topic) Compact(now time.Time) (state string, rows map[string]int64) {
 			fate = "deleted"
 		case loses:
 			fate = "superseded"
-		case t.expires(r, now, to):
+		case mayExpire && t.expires(r, now, to):
 			fate = "expired"
 		}
 		if fate == "kept" {
@@ -438,7 +442,7 @@ func (t *Topic) Compact(now time.Time) (state string, rows map[string]int64) {
 			r.Live, r.Folded = false, nil
 		}
 	}
-	if asOf, may := t.ageAsOf(now, to); may {
+	if asOf, may := t.ageAsOf(now, to); may && mayExpire {
 		t.ValuesSince = max(t.ValuesSince, t.Settings.ValuesSince(asOf))
 	}
 	t.Horizon = to
@@ -446,6 +450,20 @@ func (t *Topic) Compact(now time.Time) (state string, rows map[string]int64) {
 		t.NoteExpiry(now)
 	}
 	return "compacted", rows
+}
+
+// lastPoint returns the last consistent point through an entry, or the horizon if that is later. Without points it is the entry.
+func (t *Topic) lastPoint(through segments.Position) segments.Position {
+	if len(t.Points) == 0 {
+		return through
+	}
+	last := t.Horizon
+	for _, p := range t.Points {
+		if p.After(last) && !p.After(through) {
+			last = p
+		}
+	}
+	return last
 }
 
 // ageAsOf is the time from which a run through an entry counts ages, if anything may expire. In order of

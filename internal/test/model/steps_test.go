@@ -167,6 +167,7 @@ func (w *world) wantRefused(err error, bad int, after *model.Topic, l model.Line
 
 // compacted compacts the model.
 func (w *world) compacted() (state string, account map[string]int64) {
+	w.learnPoints()
 	t := w.t.Clone()
 	if state, account = w.fold(t, w.Now); state == "compacted" {
 		w.commit(t)
