@@ -101,6 +101,10 @@ type Result struct {
 	Collected int64  `json:"collected_bytes,omitempty"`  // by gc
 	Repaired  int    `json:"repaired_objects,omitempty"` // of the table, that were missing or damaged
 
+	// SourcePosition is the LSN of Postgres at which the topic stands after the cycle. It is the same for all topics of the source, and
+	// empty for one that is behind or has failed.
+	SourcePosition string `json:"source_position,omitempty"`
+
 	// RetainedWAL is how many bytes of its log Postgres keeps for the replication slot of the source. All topics of the source have it.
 	RetainedWAL int64 `json:"retained_wal_bytes,omitempty"`
 

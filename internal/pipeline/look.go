@@ -315,6 +315,9 @@ func (t *task) finish() Result {
 	case t.needs.any():
 		r.State = Behind
 	}
+	if r.State == Synced || r.State == UpToDate {
+		r.SourcePosition = t.backlog.Position
+	}
 	r.Table = t.file.Hide(r.Table)
 	r.Actual.Cost = t.used()
 	r.Set = slices.Clone(r.Set)

@@ -335,7 +335,9 @@ func (t *task) note(r jobs.RunResult) {
 		return
 	}
 	t.result.Table = table.Table
-	t.result.Rows = &table.Rows
+	if table.State != publish.StateAwaitingSnapshot {
+		t.result.Rows = &table.Rows
+	}
 	t.result.Repaired += table.Repaired
 	t.mark.due = instantOf(table.Due)
 	t.mark.table = uint64(table.LogVersion + 1)

@@ -61,6 +61,7 @@ func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err er
 	was, isKnown := b.known(p, now)
 	s := was.after(now.UTC(), left, err)
 	was.Checked, was.Progress = s.Checked, s.Progress
+	was.Retained = s.Retained // it changes with each write to the database, so it waits for the heartbeat
 	b.sources[p], b.hasNews = s, b.hasNews || !isKnown || left.HasMoved || s != was
 	return s.at(now, StuckAfter)
 }

@@ -62,6 +62,8 @@ type Source struct {
 	Files   int64                `json:"lag_files,omitempty"`
 	Bytes   int64                `json:"lag_bytes,omitempty"`
 
+	Retained int64 `json:"retained_wal_bytes,omitempty"` // of that Backlog, too
+
 	Checked  time.Time `json:"checked_at"`            // by the last import
 	Progress time.Time `json:"progress_at,omitzero"`  // when one last added something, or found nothing to add
 	Since    time.Time `json:"behind_since,omitzero"` // the topic may lack what is newer; zero: it lacks nothing
@@ -88,6 +90,9 @@ func (s Source) after(now time.Time, left Backlog, err error) Source {
 	}
 	if left.IsKnown {
 		s.Records, s.Files, s.Bytes = segments.Null[int64]{V: left.Records, Valid: left.Files == 0}, left.Files, left.Bytes
+	}
+	if left.IsKnown || left.Retained > 0 {
+		s.Retained = left.Retained
 	}
 	if s.Failing, s.Cause = cmp.Or(s.Failing, now), causeOf(err); s.Cause == "" {
 		s.Failing = time.Time{}

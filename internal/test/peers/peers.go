@@ -74,10 +74,21 @@ func Kubernetes(t *testing.T) string {
 	return programs(t, "etcd==3.4.16", "jq==1.8.2", "kubernetes-client==1.34.3", "kubernetes-server==1.34.3")
 }
 
-// Postgres returns a folder with the programs of PostgreSQL.
+// The oldest and the newest release of PostgreSQL that are tested.
+const (
+	OldestPostgres = "14.23"
+	NewestPostgres = "18.6"
+)
+
+// Postgres returns a folder with the programs of the newest PostgreSQL.
 func Postgres(t *testing.T) string {
 	t.Helper()
-	return programs(t, "postgresql==18.6")
+	return postgresRelease(t, NewestPostgres)
+}
+
+func postgresRelease(t *testing.T, release string) string {
+	t.Helper()
+	return programs(t, "postgresql=="+release)
 }
 
 // Shell returns the path of bash, fish, pwsh or zsh.

@@ -3,6 +3,7 @@ package peers
 import (
 	"bufio"
 	"crypto/rand"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,67 +12,111 @@ import (
 	"testing"
 )
 
-// Database is a server of PostgreSQL with logical replication. Its user and its database are called postgres.
+// Database is a database in a server of PostgreSQL with logical replication. Its user is called postgres, and logs in with SCRAM.
 type Database struct {
 	Host, Port, Password string
+	Name                 string
+	Data                 string // the folder of the server
 
-	t   *testing.T
-	bin string
+	t      *testing.T
+	bin    string
+	server *exec.Cmd // nil while it is stopped
 }
 
-// StartPostgres starts a server for a test. Postgres does not run as root, so it runs in a namespace with
-// another user.
-func StartPostgres(t *testing.T) *Database {
-	db := &Database{t: t, Password: rand.Text(), bin: Postgres(t)}
+// StartPostgres starts a server of the newest release for a test. Its database is called postgres.
+func StartPostgres(t *testing.T) *Database { return StartPostgresRelease(t, NewestPostgres) }
+
+// StartPostgresRelease is StartPostgres for a release, with settings such as "max_wal_senders=50".
+func StartPostgresRelease(t *testing.T, release string, settings ...string) *Database {
+	db := &Database{t: t, Name: "postgres", Password: rand.Text(), Data: filepath.Join(t.TempDir(), "data"), bin: postgresRelease(t, release)}
 	db.Host, db.Port, _ = strings.Cut(FreeAddress(t), ":")
-	as := &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if os.Getuid() == 0 {
-		as.Cloneflags = syscall.CLONE_NEWUSER
-		as.UidMappings = []syscall.SysProcIDMap{{ContainerID: 1000, HostID: 0, Size: 1}}
-	}
-	data := filepath.Join(t.TempDir(), "data")
 	password := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(password, []byte(db.Password), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	create := exec.CommandContext(t.Context(), filepath.Join(db.bin, "initdb"), "-D", data, "-U", "postgres", "-A", "password", "--pwfile", password, "-E", "UTF8", "--no-locale", "--no-sync")
-	create.SysProcAttr = as
+	create := db.Command("initdb", "-D", db.Data, "-U", "postgres", "-A", "scram-sha-256", "--pwfile", password, "-E", "UTF8", "--no-locale", "--no-sync")
 	if out, err := create.CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
 	}
-	server := exec.Command(filepath.Join(db.bin, "postgres"), "-D", data, "-k", "", "-h", db.Host, "-p", db.Port, "-c", "wal_level=logical", "-c", "fsync=off")
-	server.SysProcAttr = as
+	t.Cleanup(db.Stop)
+	db.Start(settings...)
+	return db
+}
+
+// Command returns a program of the release, such as pgbench, with the variables that lead it to the database. Postgres does not run
+// as root, so its programs run in a namespace with another user.
+func (db *Database) Command(program string, arguments ...string) *exec.Cmd {
+	cmd := exec.Command(filepath.Join(db.bin, program), arguments...)
+	cmd.Env = []string{
+		"PGHOST=" + db.Host, "PGPORT=" + db.Port, "PGUSER=postgres", "PGPASSWORD=" + db.Password, "PGDATABASE=" + db.Name, "PGCLIENTENCODING=UTF8", "PGTZ=UTC",
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if os.Getuid() == 0 {
+		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
+		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 1000, HostID: 0, Size: 1}}
+	}
+	return cmd
+}
+
+// Start starts the server from its folder, and returns when it accepts connections.
+func (db *Database) Start(settings ...string) {
+	arguments := []string{"-D", db.Data, "-k", "", "-h", db.Host, "-p", db.Port, "-c", "wal_level=logical", "-c", "fsync=off"}
+	for _, setting := range settings {
+		arguments = append(arguments, "-c", setting)
+	}
+	server := db.Command("postgres", arguments...)
+	server.Env = nil
 	log, err := server.StderrPipe()
 	if err == nil {
 		err = server.Start()
 	}
 	if err != nil {
-		t.Fatal(err)
+		db.t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		_ = server.Process.Signal(syscall.SIGINT) // it ends its connections
-		_ = server.Wait()
-	})
+	db.server = server
+	var printed []string
 	lines := bufio.NewScanner(log)
+	lines.Buffer(nil, 1<<30)
 	for lines.Scan() {
-		if strings.Contains(lines.Text(), "ready to accept connections") {
+		printed = append(printed, lines.Text())
+		if strings.Contains(lines.Text(), "ready to accept") {
 			go func() {
 				for lines.Scan() { // or the server would wait
 				}
 			}()
-			return db
+			return
 		}
 	}
-	t.Fatal("Postgres has ended")
-	return nil
+	db.t.Fatalf("Postgres has ended:\n%s", strings.Join(printed, "\n"))
 }
 
-// Query runs a statement, and returns the lines that it prints.
+// Stop shuts the server down, if it runs.
+func (db *Database) Stop() {
+	if db.server != nil {
+		_ = db.server.Process.Signal(syscall.SIGINT) // it ends its connections
+		_ = db.server.Wait()
+		db.server = nil
+	}
+}
+
+// Create returns a new database in the same server, for another test.
+func (db *Database) Create(t *testing.T) *Database {
+	other := &Database{Host: db.Host, Port: db.Port, Password: db.Password, Name: db.Name, t: t, bin: db.bin}
+	name := "db" + strings.ToLower(rand.Text()[:12])
+	other.Query("create database " + name + " template template0")
+	other.Name = name
+	return other
+}
+
+// Address returns the connection string, with the password.
+func (db *Database) Address() string {
+	return fmt.Sprintf("postgres://postgres:%s@%s:%s/%s", db.Password, db.Host, db.Port, db.Name)
+}
+
+// Query runs statements as one transaction, and returns the lines that they print.
 func (db *Database) Query(sql string) []string {
 	db.t.Helper()
-	psql := exec.CommandContext(db.t.Context(), filepath.Join(db.bin, "psql"), "-X", "-h", db.Host, "-p", db.Port, "-U", "postgres", "-v", "ON_ERROR_STOP=1", "-Atqc", sql)
-	psql.Env = []string{"PGPASSWORD=" + db.Password, "PGCLIENTENCODING=UTF8", "PGTZ=UTC"}
-	out, err := psql.CombinedOutput()
+	out, err := db.Command("psql", "-X", "-v", "ON_ERROR_STOP=1", "-Atqc", sql).CombinedOutput()
 	if err != nil {
 		db.t.Fatalf("%s: %v\n%s", sql, err, out)
 	}

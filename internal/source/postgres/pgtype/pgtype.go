@@ -6,9 +6,11 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
+	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
 // Settings returns those of a session that decide the text of values. They override the settings of the database and the role.
@@ -95,7 +97,11 @@ func (t *Type) AppendJSON(dst, text []byte) []byte {
 			return append(dst, "true"...)
 		}
 		return append(dst, "false"...)
-	case declared.Float, declared.Double, declared.Decimal:
+	case declared.Float:
+		return appendFloat(dst, text, 32)
+	case declared.Double:
+		return appendFloat(dst, text, 64)
+	case declared.Decimal:
 		if endsWithDigit(text) {
 			return append(dst, text...)
 		}
@@ -118,6 +124,15 @@ func (t *Type) AppendJSON(dst, text []byte) []byte {
 	}
 	dst, _ = jsonscan.AppendQuote(dst, text) // the server has checked that it is UTF-8
 	return dst
+}
+
+// appendFloat spells a number as the other sources do. Postgres also writes the fewest digits, but uses exponents sooner.
+func appendFloat(dst, text []byte, bits int) []byte {
+	if endsWithDigit(text) && bytes.IndexByte(text, 'e') < 0 {
+		return append(dst, text...)
+	}
+	f, _ := strconv.ParseFloat(string(text), bits) // it reads NaN and Infinity, too
+	return jsonvalue.AppendFloat(dst, f, bits)
 }
 
 func endsWithDigit(text []byte) bool { return len(text) > 0 && text[len(text)-1]-'0' <= 9 }
