@@ -128,7 +128,9 @@ func (r *importer) addAll(ctx context.Context) error {
 	}
 	if r.state.isOpen {
 		r.line++
-		if err := r.run.Take(ctx, &format.Record{Line: r.line, Kind: segments.KindCommit, Txn: r.state.txn}); err != nil {
+		marker := format.Record{Line: r.line, Kind: segments.KindCommit, Txn: r.state.txn}
+		marker.Mark = segments.Some(r.state.txn.Least) // so the topic keeps one interval for all that have ended
+		if err := r.run.Take(ctx, &marker); err != nil {
 			return err
 		}
 	}
