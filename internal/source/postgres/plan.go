@@ -126,7 +126,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		return p
 	}
 	was := s.cursor.Table
-	if p.gap == "" && was.Membership != table.Membership {
+	if was.Membership != table.Membership && !w.isNewSlot && next.System == w.system {
 		p.gap = "the table was replaced, or its place in the publication has changed, so it may not have been published for a while"
 	}
 	p.rekeys = was.Key != table.Key
@@ -154,7 +154,8 @@ func (w *window) gapOf(s state) string {
 	case at < w.confirmed && w.isNewSlot:
 		return fmt.Sprintf("the replication slot %s was lost or is new, so the changes from %s to %s cannot be read", w.slot, at, w.confirmed)
 	case at < w.confirmed:
-		return fmt.Sprintf("the replication slot %s is at %s and the topic at %s, as after a restore of the store, or if two stores share the slot", w.slot, w.confirmed, at)
+		return fmt.Sprintf("the replication slot %s is at %s and the topic at %s, as after a restore of the store, "+
+			"if the table was left out for a while, or if two stores share the slot", w.slot, w.confirmed, at)
 	}
 	return ""
 }

@@ -71,7 +71,7 @@ type messages interface {
 // read routes the transactions that commit before end, and returns end. It returns an earlier position if isEnough says so between two
 // transactions, but only one that takes each lane forward.
 func (r *router) read(stream messages, end manifest.LSN, isEnough func() bool) (reached manifest.LSN, _ error) {
-	least := r.furthestBefore(end)
+	least := r.firstProgress(end)
 	var stall stall
 	for {
 		data, passed, err := stream.Next()
@@ -86,14 +86,14 @@ func (r *router) read(stream messages, end manifest.LSN, isEnough func() bool) (
 		case !isBetween:
 		case passed >= end:
 			return end, nil
-		case passed > least && isEnough(), passed >= least && data == nil && stall.isAt(passed, end):
+		case passed >= least && (isEnough() || data == nil && stall.isAt(passed, end)):
 			return passed, nil
 		}
 	}
 }
 
-// furthestBefore returns the greatest position before end from which a lane begins.
-func (r *router) furthestBefore(end manifest.LSN) (furthest manifest.LSN) {
+// firstProgress returns the least position that takes each lane forward, of those that begin before end.
+func (r *router) firstProgress(end manifest.LSN) (furthest manifest.LSN) {
 	for _, lanes := range r.lanes {
 		for _, l := range lanes {
 			if l.from < end {

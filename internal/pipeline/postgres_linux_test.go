@@ -1,0 +1,174 @@
+package pipeline
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/publish"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// database is a world whose file reads the publication lake of a database of its own.
+type database struct {
+	*world
+	db      *peers.Database
+	isOld   bool // the release has neither column lists nor row filters
+	bigText string
+}
+
+// eachRelease runs each case on the oldest and the newest Postgres.
+func eachRelease(t *testing.T, cases map[string]func(*database)) {
+	t.Parallel()
+	for _, release := range []string{peers.OldestPostgres, peers.NewestPostgres} {
+		t.Run(release, func(t *testing.T) {
+			server := peers.StartPostgresRelease(t, release, "max_replication_slots=100", "autovacuum=off")
+			for _, name := range slices.Sorted(maps.Keys(cases)) {
+				t.Run(name, func(t *testing.T) {
+					d := newDatabase(t, server.Create(t))
+					d.isOld = release == peers.OldestPostgres
+					cases[name](d)
+				})
+			}
+		})
+	}
+}
+
+func newDatabase(t *testing.T, db *peers.Database) *database {
+	d := &database{world: newWorld(t, ""), db: db, bigText: "(select string_agg(md5(g::text), '') from generate_series(1, 300) g)"}
+	d.read("")
+	return d
+}
+
+// read sets further keys of the source.
+func (d *database) read(keys string) {
+	d.text = fmt.Sprintf("sources: [{from: '%s', publication: lake, %s}]", d.db.Address(), keys)
+}
+
+// sql runs each argument as one transaction.
+func (d *database) sql(transactions ...string) {
+	d.Helper()
+	for _, text := range transactions {
+		d.db.Query(text)
+	}
+}
+
+// begin publishes a table t with the rows 1 to 3, and syncs it.
+func (d *database) begin() {
+	d.Helper()
+	d.sql("create table t (id int primary key, v text); insert into t select g, 'v' || g from generate_series(1, 3) g; create publication lake for table t")
+	d.cycle("t", 3)
+}
+
+// cycle runs one, after which a table must be right and healthy, and have got so many messages.
+func (d *database) cycle(table string, messages int64) Result {
+	d.Helper()
+	r := d.resultOf(table, d.sync(""))
+	d.matches(table, "select * from "+table)
+	d.equal("the health and the messages", []any{r.Health, r.Doubts, r.Messages}, []any{"ok", "[]", messages})
+	return r
+}
+
+// cycleWithGap is cycle for a topic that must get the doubt log_gap, which it then acknowledges.
+func (d *database) cycleWithGap(table string, messages int64, reason string) {
+	d.Helper()
+	r := d.resultOf(table, d.sync(""))
+	d.matches(table, "select * from "+table)
+	d.equal("the health and the messages", []any{r.Health, len(r.Doubts), r.Messages}, []any{"suspect", 1, messages})
+	m := d.latest(r.Topic)
+	if m.Doubts[0].Kind != manifest.DoubtLogGap || !strings.Contains(m.Doubts[0].Reason, reason) {
+		d.Fatalf("the doubt is %v, want log_gap with %q", m.Doubts[0], reason)
+	}
+	_, err := d.topic(r.Topic).Commit(d.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
+	d.ok(err)
+	d.cycle(table, 0)
+}
+
+func (d *database) resultOf(table string, results []Result) Result {
+	d.Helper()
+	i := slices.IndexFunc(results, func(r Result) bool { return r.Topic == "public."+table })
+	if i < 0 {
+		d.Fatalf("%s has no result among %+v", table, results)
+	}
+	return results[i]
+}
+
+// fails runs a cycle whose error must have some texts.
+func (d *database) fails(env Env, texts ...string) error {
+	d.Helper()
+	report, err := d.try(d.Context(), env)
+	err = errors.Join(append(report.Errors(), err)...)
+	for _, text := range texts {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			d.Fatalf("the error is %v, want one with %q", err, text)
+		}
+	}
+	if strings.Contains(fmt.Sprint(err, report, d.log.String()), d.db.Password) {
+		d.Fatalf("the password is shown: %v", err)
+	}
+	return err
+}
+
+// values returns the state of the topic of a table.
+func (d *database) values(table string) (values []string) {
+	d.Helper()
+	r, err := readerlib.Open(d.Context(), d.topic("public."+table), readerlib.Options{View: readerlib.Latest})
+	d.ok(err)
+	for m, err := range r.Messages(d.Context()) {
+		d.ok(err)
+		values = append(values, string(m.Value))
+	}
+	slices.Sort(values)
+	return values
+}
+
+// matches checks that the topic of a table has the rows and the columns of a query, and that all of it is published.
+func (d *database) matches(table, query string) {
+	d.Helper()
+	withoutNulls := func(rows []string) (plain []string) {
+		for _, text := range slices.DeleteFunc(rows, func(text string) bool { return text == "" }) {
+			var row map[string]any
+			d.ok(json.Unmarshal([]byte(text), &row))
+			maps.DeleteFunc(row, func(_ string, value any) bool { return value == nil })
+			plain = append(plain, fmt.Sprintf("%#v", row))
+		}
+		slices.Sort(plain)
+		return plain
+	}
+	want := withoutNulls(d.db.Query("select to_json(q) from (" + query + ") q"))
+	d.equal("the rows of "+table, withoutNulls(d.values(table)), want)
+
+	types, err := d.latest("public." + table).DeclaredTypes(d.Context())
+	d.ok(err)
+	var columns []string
+	for _, f := range types.Fields {
+		columns = append(columns, f.Name)
+	}
+	d.equal("its columns", columns, d.db.Query("select json_object_keys(to_json(r)) from (select q.* from (select) one left join ("+query+" limit 0) q on true) r"))
+
+	published, err := d.runner.Publish(d.Context(), d.topic("public."+table), jobs.PublishOptions{})
+	d.ok(err)
+	d.equal("its table", []any{published.State, published.Rows}, []any{publish.StateAlreadyPublished, len(want)})
+}
+
+// slot returns an expression of the row of the database's only permanent slot.
+func (d *database) slot(expression string) string {
+	d.Helper()
+	return strings.Join(d.db.Query("select "+expression+" from pg_replication_slots where database = current_database() and not temporary"), " ")
+}
+
+// whenSlotIsFree runs a statement that needs the slot, which Postgres frees a moment after a cycle.
+func (d *database) whenSlotIsFree(expression string) {
+	d.Helper()
+	for d.slot("active") == "t" {
+		d.sql("select pg_sleep(0.01)")
+	}
+	d.slot(expression)
+}

@@ -1,0 +1,239 @@
+package pipeline
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/restore"
+)
+
+// hold runs statements in a transaction that stays open until the result is called.
+func (d *database) hold(statements string) (commit func()) {
+	psql := d.db.Command("psql", "-XAtq")
+	in, err := psql.StdinPipe()
+	d.ok(err)
+	out, err := psql.StdoutPipe()
+	d.ok(errors.Join(err, psql.Start()))
+	fmt.Fprintf(in, "begin; %s; select 'held';\n", statements)
+	line, err := bufio.NewReader(out).ReadString('\n')
+	d.equal("psql says", []any{line, err}, []any{"held\n", nil})
+	return func() {
+		_, err := io.WriteString(in, "commit;\n")
+		d.ok(errors.Join(err, in.Close(), psql.Wait()))
+	}
+}
+
+func TestTheSlotOfPostgres(t *testing.T) {
+	eachRelease(t, map[string]func(*database){
+		"idle tables commit nothing, and the slot advances": func(d *database) {
+			d.begin()
+			version := d.latest("public.t").Version
+			for range 3 {
+				d.sql("create table if not exists other (n int); insert into other select generate_series(1, 1000)")
+				end := d.db.Query("select pg_current_wal_flush_lsn()")[0]
+				r := d.cycle("t", 0)
+				d.equal("the slot", d.slot(fmt.Sprintf("confirmed_flush_lsn >= '%s' and confirmed_flush_lsn = '%s'", end, r.SourcePosition)), "t")
+				d.equal("WAL is retained", r.RetainedWAL > 50_000, true)
+			}
+			d.equal("the version and the records", []any{d.latest("public.t").Version, len(d.objects("slots/"))}, []any{version, 1})
+			for range 3 {
+				d.sql("checkpoint")
+				d.cycle("t", 0)
+			}
+			d.equal("little WAL is retained", d.cycle("t", 0).RetainedWAL < 5000, true)
+		},
+		"a failing topic holds the slot": func(d *database) {
+			d.begin()
+			d.sql("create table u (id int primary key); alter publication lake add table u")
+			d.cycle("u", 0)
+			d.sql("insert into t values (4, 'v4'); insert into u values (1)")
+			id := string(d.latest("public.t").Topic)
+			refusing := fault.New(d.store, func(op fault.Op) fault.Fault {
+				if op.Verb == fault.Put && strings.Contains(op.Key, id) {
+					return fault.Denied
+				}
+				return fault.None
+			})
+			d.syncWith(Env{Store: refusing}, "public.t:failed public.u:synced")
+			d.sql("insert into u values (2)")
+			d.syncWith(Env{Store: refusing}, "public.t:failed public.u:synced")
+			d.cycle("t", 1)
+			d.cycle("u", 0)
+		},
+		"the slot is dropped": func(d *database) {
+			d.begin()
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			d.sql("delete from t where id < 3")
+			planned := d.syncWith(Env{DryRun: true}, "public.t:planned")
+			d.equal("the dry run", []any{planned[0].Health, d.slot("slot_name")}, "[suspect ]")
+			d.cycleWithGap("t", 2, "was lost")
+		},
+		"the publication is created again": func(d *database) {
+			d.begin()
+			d.sql("drop publication lake", "delete from t where id = 1", "create publication lake for table t")
+			d.cycleWithGap("t", 1, "was lost")
+		},
+		"a dry run changes nothing, and names what a publication breaks": func(d *database) {
+			d.sql("create table t (id int primary key deferrable); create table u (id int primary key, v int); create publication lake for table t")
+			if !d.isOld {
+				d.sql("alter publication lake add table u where (v > 0)")
+			}
+			d.syncWith(Env{DryRun: true}, "")
+			d.equal("slots and objects", []any{d.slot("slot_name"), len(d.objects(""))}, "[ 0]")
+			d.equal("the warnings", []bool{strings.Contains(d.log.String(), "public.t has no replica identity"), strings.Contains(d.log.String(), "the row filter of public.u")},
+				[]bool{true, !d.isOld})
+		},
+		"an open writer delays only the tables that need a snapshot": func(d *database) {
+			d.begin()
+			d.sql("create table u (id int primary key); alter publication lake add table u", "insert into t values (4, 'v4')")
+			commit := d.hold("insert into u values (1)")
+			ctx, cancel := context.WithTimeout(d.Context(), 6*time.Second)
+			defer cancel()
+			report, err := d.try(ctx, Env{})
+			commit()
+			d.ok(err)
+			d.equal("the results", []any{report.Results[0].Messages, errors.Is(report.Results[1].Err, failure.ErrUnreachable)}, "[1 true]")
+			d.cycle("u", 1)
+		},
+		"a transaction that is open during a cycle arrives whole": func(d *database) {
+			d.begin()
+			commit := d.hold("update t set v = 'late'")
+			d.sql("insert into t values (4, 'v4')")
+			d.cycle("t", 1)
+			commit()
+			d.cycle("t", 3)
+		},
+		"topic, exclude, drop and set": func(d *database) {
+			d.sql("create table a (id int primary key, n int, email text); create table b (id int primary key, n int); create table c (id int primary key)",
+				"insert into a values (1, 1, 'ann@example.com'); insert into b values (2, 2); create publication lake for all tables")
+			d.read("table: 'public.*', topic: 'pg_*', exclude: public.c, drop: emial")
+			d.fails(Env{}, `no table of the source has the column "emial"`)
+			d.read("table: 'public.*', topic: 'pg_*', exclude: public.c, drop: id")
+			d.fails(Env{}, "a part of the key")
+			d.read("table: 'public.*', topic: 'pg_*', exclude: public.c, drop: email, set: {compression: none}")
+			d.sync("pg_a:synced pg_b:synced")
+			d.sql("update a set n = 3")
+			d.sync("pg_a:synced pg_b:up_to_date")
+			d.has("pg_a", "1=3")
+			for key, body := range d.objects("") {
+				d.equal(key+" has the address", strings.Contains(string(body), "ann@") || strings.Contains(string(body), d.db.Password), false)
+			}
+		},
+		"two entries share the slot, and a shard has all of it": func(d *database) {
+			d.sql("create table a (id int primary key, n int); create table b (like a including all); create publication lake for all tables")
+			d.text = fmt.Sprintf("defaults: {publication: lake}\nsources: [{from: '%s'}, {from: '%[1]s', table: b, topic: bee}]", d.db.Address())
+			for n := range 2 {
+				d.sql(fmt.Sprintf("insert into a values (%d, 1); insert into b values (%[1]d, 2)", n))
+				first, second := d.syncWith(Env{Shard: Shard{0, 2}}, ""), d.syncWith(Env{Shard: Shard{1, 2}}, "")
+				d.equal("the topics of the shards", []int{len(first) * len(second), len(first) + len(second)}, "[0 2]")
+			}
+			d.has("bee", "0=2 1=2")
+			d.equal("slots and doubts", []any{d.slot("count(*)"), d.latest("bee").Doubts}, "[1 []]")
+		},
+		"an erased key stays erased through repairs and a resync": func(d *database) {
+			d.begin()
+			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1"), []byte("2")}, jobs.EraseOptions{})
+			d.ok(err)
+			d.sql("update t set v = 'again' where id = 2", "alter table t add n int default 1")
+			d.sync("")
+			d.matches("t", "select * from t where id > 1")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.matches("t", "select * from t where id > 1")
+			d.sql("alter table t drop constraint t_pkey, add primary key (v)")
+			d.equal("the doubt", d.sync("")[0].Doubts[0].Kind, manifest.DoubtUnerased)
+		},
+		"an update of an erased row lacks a large column": func(d *database) {
+			d.sql("create table t (id int primary key, big text, n int); insert into t values (1, " + d.bigText + ", 0); create publication lake for table t")
+			d.cycle("t", 1)
+			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
+			d.ok(err)
+			d.sql("update t set n = 1")
+			d.equal("the health", d.sync("")[0].Health, "suspect")
+			d.cycle("t", 1)
+		},
+		"a resync undoes a restore, and applies another drop": func(d *database) {
+			d.begin()
+			version := d.latest("public.t").Version
+			d.sql("update t set v = 'w' where id = 1")
+			d.cycle("t", 1)
+			_, err := restore.ToVersion(d.Context(), d.topic("public.t"), readerlib.Numbered(version), restore.Settings{})
+			d.ok(err)
+			d.equal("the health", d.sync("")[0].Health, "suspect")
+			d.equal("the dry run", d.syncWith(Env{Resync: "public.t", DryRun: true}, "")[0].Resync.Changed, 1)
+			d.sql("insert into t values (4, 'v4')")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.cycle("t", 0)
+			d.read("drop: v")
+			d.fails(Env{}, "--resync")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.sql("insert into t values (5, 'v5')")
+			d.equal("the health", d.sync("")[0].Health, "ok")
+			d.matches("t", "select id from t")
+		},
+		"every fold and order": func(d *database) {
+			d.sql("create table t (id int primary key, a int, big text); create publication lake for table t")
+			for i, settings := range []string{"fold: partial", "order: event_time"} {
+				d.sql("truncate t; alter table t add b int default 1; insert into t values (1, 1, " + d.bigText + "), (2, 2, null)")
+				store := newDatabase(d.T, d.db)
+				store.read(fmt.Sprintf("slot: %s_%d, set: {%s}", d.db.Name, i, settings))
+				store.cycle("t", 2)
+				d.sql("update t set a = null where id = 1; delete from t where id = 2; insert into t values (2, 3)", "alter table t drop b")
+				store.sync("")
+				store.cycle("t", 0)
+			}
+		},
+	})
+}
+
+// The server loses transactions that the topic has, and then writes more than it had before. Its slot is restored with it.
+func TestARestoredDatabaseIsRepaired(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	d.begin()
+	backup := t.TempDir() + "/backup"
+	d.db.Stop()
+	d.ok(exec.Command("cp", "-a", d.db.Data, backup).Run())
+	d.equal("a stopped server", errors.Is(d.fails(Env{}, "does not answer"), failure.ErrUnreachable), true)
+	d.db.Start()
+	d.sql("insert into t values (4, 'lost')")
+	d.cycle("t", 1)
+	d.db.Stop()
+	d.ok(errors.Join(os.RemoveAll(d.db.Data), os.Rename(backup, d.db.Data)))
+	d.db.Start()
+	d.sql("create table other as select generate_series(1, 10000)")
+	d.cycleWithGap("t", 1, "restore of the database")
+}
+
+func TestAnInvalidatedSlotIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, release := range []string{peers.OldestPostgres, peers.NewestPostgres} {
+		d := newDatabase(t, peers.StartPostgresRelease(t, release, "max_slot_wal_keep_size=1MB"))
+		d.begin()
+		d.sql("delete from t where id = 1")
+		for range 3 {
+			d.sql("update t set v = v || '+' where id = 2", "select pg_switch_wal()", "checkpoint")
+		}
+		d.equal("the slot", d.slot("wal_status"), "lost")
+		d.cycleWithGap("t", 2, "was lost")
+	}
+}
+
+func TestAServerWithoutLogicalDecodingGetsItsSQL(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgresRelease(t, peers.NewestPostgres, "wal_level=replica"))
+	d.fails(Env{DryRun: true}, "ALTER SYSTEM SET wal_level = logical;", `CREATE PUBLICATION "lake";`)
+}

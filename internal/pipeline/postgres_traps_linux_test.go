@@ -1,0 +1,243 @@
+package pipeline
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+)
+
+const partitioned = `
+	create table t (id int primary key, v text) partition by range (id);
+	create table t1 partition of t for values from (0) to (10);
+	create table t2 (v text, id int not null); alter table t attach partition t2 for values from (10) to (20);
+	insert into t select g, 'v' || g from generate_series(8, 12) g;`
+
+// Each case is one in which Postgres gives wrong data without an error.
+func TestTheTrapsOfPostgres(t *testing.T) {
+	partitions := func(options string) func(*database) {
+		return func(d *database) {
+			d.sql(partitioned + "create publication lake for table t " + options)
+			d.equal("the topics", len(d.sync("")), 1)
+			d.sql("update t set id = 15 where id = 8; update t set v = 'w' where id = 11")
+			d.cycle("t", 3)
+			d.sql("truncate t1")
+			d.cycle("t", 1)
+			d.sql("alter table t detach partition t2")
+			d.cycle("t", 4)
+			d.sql("delete from t2 where id = 10; alter table t attach partition t2 for values from (10) to (20)")
+			d.cycle("t", 3)
+			d.sql("alter table t detach partition t2", "update t2 set v = 'x' where id = 12", "alter table t attach partition t2 for values from (10) to (20)")
+			d.cycle("t", 1)
+			d.sql("create table t3 partition of t for values from (20) to (30)", "insert into t values (21, 'gone')", "drop table t3")
+			d.sync("")
+			d.cycle("t", 0)
+			d.sql("truncate t", "insert into t values (1, 'new')")
+			d.cycle("t", 4)
+		}
+	}
+	eachRelease(t, map[string]func(*database){
+		"the slot is ahead of a restored store": func(d *database) {
+			d.begin()
+			backup := d.objects("")
+			d.sql("delete from t where id = 1; insert into t values (4, 'skipped')")
+			d.cycle("t", 2)
+			d.replace("", backup)
+			d.cycleWithGap("t", 2, "restore of the store")
+		},
+		"a second store": func(d *database) {
+			d.begin()
+			other := newDatabase(d.T, d.db)
+			_, isUsage := errors.AsType[*source.UsageError](other.fails(Env{}, "Two stores must not share a slot"))
+			d.equal("a usage error, and the objects", []any{isUsage, len(other.objects("topics/"))}, "[true 0]")
+			other.read("slot: " + d.db.Name)
+			other.cycle("t", 3)
+		},
+		"a copy of the store": func(d *database) {
+			d.begin()
+			other := newDatabase(d.T, d.db)
+			other.replace("", d.objects(""))
+			for i, store := range []*database{d, other, d, other, d} {
+				d.sql(fmt.Sprintf("update t set v = '%d' where id = 1", i))
+				store.sync("")
+				store.matches("t", "select * from t")
+			}
+			other.fails(Env{}, "keeps advancing the replication slot")
+			other.sync("") // the first one has not run since
+			other.matches("t", "select * from t")
+		},
+		"a misspelt publication": func(d *database) {
+			d.sql("create table t (id int primary key); create table log (line text); create publication laek for table t")
+			d.fails(Env{}, `the database has "laek"`, "ALTER TABLE public.log REPLICA IDENTITY FULL;", `CREATE PUBLICATION "lake" FOR TABLE public.log, public.t;`)
+			d.equal("the slots", d.slot("slot_name"), "")
+		},
+		"a publication without deletes": func(d *database) {
+			d.begin()
+			d.sql("alter publication lake set (publish = 'insert, update')", "delete from t where id = 1")
+			d.fails(Env{}, "does not publish delete")
+			d.sql("alter publication lake set (publish = 'insert, update, delete')")
+			d.cycleWithGap("t", 1, "its place in the publication")
+			d.sql("truncate t") // which it still lacks
+			d.cycle("t", 2)
+		},
+		"columns change": func(d *database) {
+			d.begin()
+			d.sql("alter table t add empty int")
+			d.cycle("t", 0)
+			d.sql("vacuum full t")
+			d.cycle("t", 0)
+			d.sql("alter table t add n int default 7", "alter table t alter n drop default")
+			d.cycle("t", 3)
+			d.sql("update t set n = 8 where id = 1", "alter table t alter n type text")
+			d.cycle("t", 4)
+			d.sql("alter table t alter v type text using case when id = 2 then 'other' else v end")
+			d.cycle("t", 1)
+			d.sql("alter table t rename v to w")
+			d.cycle("t", 3)
+			d.sql("alter table t rename w to x", "update t set x = 'x' where id = 3", "alter table t rename x to w")
+			d.cycle("t", 2)
+			d.sql("alter table t drop n")
+			d.cycle("t", 3)
+			d.sql("alter table t add n int", "update t set n = 1 where id = 1", "alter table t drop n", "alter table t add n int")
+			d.cycle("t", 2)
+		},
+		"a label of an enum is renamed": func(d *database) {
+			d.sql("create type mood as enum ('sad', 'ok'); create table t (id int primary key, m mood[]); insert into t values (1, '{sad}'), (2, '{ok}')",
+				"create publication lake for table t")
+			d.cycle("t", 2)
+			d.sql("alter type mood rename value 'sad' to 'blue'")
+			d.cycle("t", 1)
+		},
+		"the primary key changes": func(d *database) {
+			d.begin()
+			d.sql("delete from t where id = 3", "alter table t drop constraint t_pkey, add primary key (v, id)", "update t set v = 'w' where id = 1")
+			d.cycle("t", 6)
+			d.sql("alter table t drop constraint t_pkey, replica identity full")
+			d.cycle("t", 4)
+			d.sql("delete from t where id = 2", "alter table t add k serial primary key")
+			d.cycle("t", 3)
+		},
+		"a table is dropped, renamed or replaced": func(d *database) {
+			d.begin()
+			d.sql("alter table t rename to u")
+			d.sync("public.t:gone public.u:synced")
+			d.cycle("u", 0)
+			d.sql("create table t (id int primary key, v text); insert into t values (1, 'v1'); alter publication lake add table t")
+			d.cycleWithGap("t", 2, "the table was replaced")
+			d.sql("drop table t, u")
+			before := d.slot("confirmed_flush_lsn")
+			d.sync("public.t:gone public.u:gone")
+			d.equal("the slot has advanced", d.slot("confirmed_flush_lsn > '"+before+"'"), "t")
+		},
+		"a table leaves and joins again": func(d *database) {
+			d.begin()
+			d.sql("alter publication lake drop table t", "delete from t where id = 1", "alter publication lake add table t", "insert into t values (4, 'v4')")
+			d.cycleWithGap("t", 2, "its place in the publication")
+		},
+		"partitions under the name of their table": partitions("with (publish_via_partition_root = true)"),
+		"partitions under their own names":         partitions(""),
+		"a large column is not sent": func(d *database) {
+			d.sql("create table t (id int primary key, big text, n int); insert into t values (1, " + d.bigText + ", 0); create publication lake for table t")
+			d.cycle("t", 1)
+			snapshot := d.values("t")
+			d.sql("update t set n = 1", "update t set n = 0")
+			d.cycle("t", 2)
+			d.equal("the bytes of the value", d.values("t"), snapshot)
+			d.sql("update t set id = 2")
+			d.cycle("t", 2)
+			d.sql("insert into t values (5, 'x' || "+d.bigText+", 0)", "update t set id = 6 where id = 5", "update t set id = 5 where id = 2", "update t set id = 2 where id = 6")
+			d.cycle("t", 7)
+		},
+		"the replica identity is the whole row, or an index": func(d *database) {
+			d.begin()
+			d.sql("alter table t replica identity full", "update t set v = 'w' where id = 1")
+			d.cycle("t", 1)
+			d.sql("alter table t alter v set not null; create unique index by_v on t (v); alter table t replica identity using index by_v", "update t set id = 9 where id = 2")
+			d.sync("")
+			d.cycle("t", 0)
+		},
+		"a table without a key": func(d *database) {
+			d.sql("create table t (a int, big text); alter table t replica identity full; create publication lake for table t",
+				"insert into t values (1, null), (1, null), (2, "+d.bigText+")")
+			d.cycle("t", 3)
+			d.sql("insert into t values (1, null)", "delete from t where ctid in (select ctid from t where a = 1 limit 2)", "update t set a = 3 where a = 2")
+			d.cycle("t", 5)
+			d.sql("alter table t add b int", "update t set b = 1 where a = 1")
+			d.cycle("t", 2)
+			d.sql("vacuum full t")
+			d.cycle("t", 0)
+		},
+		"a deferrable primary key": func(d *database) {
+			d.sql("create table t (id int primary key deferrable, v text); alter table t replica identity full; insert into t values (1, 'a'), (2, 'b')",
+				"create publication lake for table t")
+			d.cycle("t", 2)
+			d.sql("update t set id = 3 - id")
+			d.cycle("t", 4)
+		},
+		"a generated column": func(d *database) {
+			d.sql("create table t (id int primary key, twice int generated always as (2 * id) stored); insert into t values (1); create publication lake for table t")
+			d.sync("")
+			d.sql("insert into t values (2)")
+			d.sync("")
+			d.matches("t", "select id from t")
+			if !d.isOld {
+				d.sql("alter publication lake set (publish_generated_columns = stored)", "insert into t values (3)")
+				d.cycleWithGap("t", 3, "its place in the publication")
+			}
+		},
+		"row security": func(d *database) {
+			role := d.db.Name
+			d.sql("create role "+role+" login password '"+d.db.Password+"'", partitioned+"create publication lake for table t",
+				"alter table t enable row level security; create policy some_rows on t using (id = 8)")
+			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
+			d.fails(Env{}, "ALTER ROLE "+role+" REPLICATION;")
+			d.sql("alter role " + role + " replication")
+			d.fails(Env{}, "row security would hide rows", "ALTER ROLE "+role+" BYPASSRLS;")
+			d.sql("alter role " + role + " bypassrls")
+			d.equal("it is denied", errors.Is(d.fails(Env{}, "GRANT SELECT ON public.t TO "+role+";"), failure.ErrDenied), true)
+			d.equal("the slots", d.slot("slot_name"), "")
+			d.sql("grant select on t to " + role) // and not on its partitions
+			d.cycle("t", 5)
+		},
+		"the settings of the database": func(d *database) {
+			for _, setting := range []string{"datestyle = 'SQL, DMY'", "extra_float_digits = -3", "bytea_output = escape", "timezone = 'Asia/Kolkata'",
+				"intervalstyle = iso_8601", "default_transaction_isolation = serializable", "client_encoding = latin1"} {
+				d.sql("alter database " + d.db.Name + " set " + setting)
+			}
+			const row = `'2026-01-02', '2026-01-02 03:04:05.6+00', 0.1::float8 + 0.2::float8, '\x00ff', '1 day', 'é'`
+			d.sql("create table t (id int primary key, d date, at timestamptz, f float8, b bytea, i interval, s text); create publication lake for table t",
+				"insert into t values (1, "+row+")")
+			d.sync("")
+			d.sql("insert into t values (2, " + row + ")")
+			d.sync("")
+			const want = `,"d":"2026-01-02","at":"2026-01-02T03:04:05.6Z","f":0.30000000000000004,"b":"AP8=","i":"1 day","s":"é"}`
+			d.equal("the values", d.values("t"), []string{`{"id":1` + want, `{"id":2` + want})
+		},
+		"an unlogged table": func(d *database) {
+			d.sql("create unlogged table t (id int primary key); insert into t values (1); create publication lake for all tables")
+			d.sync("public.t:waiting")
+			d.equal("the warning", strings.Contains(d.log.String(), "public.t is unlogged"), true)
+			d.sql("alter table t set logged")
+			d.cycle("t", 1)
+			d.sql("alter table t set unlogged")
+			d.fails(Env{}, "ALTER TABLE public.t SET LOGGED;")
+			d.sql("insert into t values (2)", "alter table t set logged")
+			d.cycleWithGap("t", 1, "left out for a while")
+		},
+		"a column list and a row filter": func(d *database) {
+			if d.isOld {
+				d.begin() // Postgres 14 has neither
+				return
+			}
+			d.sql("create table t (id int primary key, v text, secret text); insert into t select g, 'v', 's' from generate_series(1, 4) g",
+				"create publication lake for table t (id, v) where (id > 2)")
+			d.sync("")
+			d.sql("update t set id = 9 where id = 1; update t set id = 0 where id = 3; alter table t add other int default 1")
+			d.equal("the messages", d.sync("")[0].Messages, 2)
+			d.matches("t", "select id, v from t where id > 2")
+		},
+	})
+}

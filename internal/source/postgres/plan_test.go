@@ -1,0 +1,77 @@
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestWhatACursorNeeds(t *testing.T) {
+	type facts struct {
+		window
+		state
+		table fingerprint
+	}
+	const idle, whole = "100+0", "100+0 copy [a b]@0 compare sweep commit"
+	copying := func(f *facts) { f.cursor.Copy = manifest.PostgresCopy{IsActive: true, Parts: []string{"b"}, Row: 7} }
+	for name, c := range map[string]struct {
+		change    func(*facts)
+		want, gap string
+	}{
+		"nothing has changed":         {func(*facts) {}, idle, ""},
+		"a new topic":                 {func(f *facts) { f.cursor = nil }, "200+0 copy [a b]@0 commit", ""},
+		"a topic of another source":   {func(f *facts) { f.cursor, f.hasRows = nil, true }, "200+0 copy [a b]@0 compare sweep commit", ""},
+		"an idle table":               {func(f *facts) { f.confirmed, f.through = 150, 150 }, "150+0", ""},
+		"a restored store":            {func(f *facts) { f.confirmed, f.through = 150, 149 }, "150+0 copy [a b]@0 compare sweep commit", "restore of the store"},
+		"a new slot":                  {func(f *facts) { f.confirmed, f.isNewSlot = 150, true }, "150+0 copy [a b]@0 compare sweep commit", "was lost"},
+		"a slot that has gone back":   {func(f *facts) { f.confirmed = 50 }, idle, ""},
+		"another cluster":             {func(f *facts) { f.system = "other" }, whole, "another cluster"},
+		"a log that has gone back":    {func(f *facts) { f.cursor.Position = 300 }, whole, "restore of the database"},
+		"another history":             {func(f *facts) { f.isDiverged = true }, whole, "restore of the database"},
+		"a later cycle was faster":    {func(f *facts) { f.cursor.Position, f.flushed, f.table.Key = 300, 300, "k2" }, "ahead", ""},
+		"half of a transaction":       {func(f *facts) { f.cursor.Changes, f.isOpen = 5, true }, "100+5 commit", ""},
+		"the same, behind the slot":   {func(f *facts) { f.cursor.Changes, f.confirmed, f.through = 5, 150, 150 }, "150+0 copy [a b]@0 compare sweep commit", "restore of the store"},
+		"the same, with other parts":  {func(f *facts) { f.cursor.Changes, f.table.Parts = 5, []string{"a"} }, "100+5 copy [a]@0 compare sweep commit", ""},
+		"the table has rejoined":      {func(f *facts) { f.table.Membership = "m2" }, whole, "publication"},
+		"another key":                 {func(f *facts) { f.table.Key = "k2" }, whole + " rekey", ""},
+		"a column with a default":     {func(f *facts) { f.table.shapeOf = func(int) string { return "s2" } }, whole, ""},
+		"a column without a default":  {func(f *facts) { f.table.Columns, f.table.Shape = 3, "s2" }, idle + " commit", ""},
+		"a change that does not fit":  {func(f *facts) { f.misfit = 100 }, whole, ""},
+		"the same, before the cursor": {func(f *facts) { f.misfit = 99 }, idle, ""},
+		"a lost value":                {func(f *facts) { f.hasLostValue = true }, whole, ""},
+		"a new partition":             {func(f *facts) { f.table.Parts = []string{"a", "b", "c"} }, "100+0 copy [c]@0 compare commit", ""},
+		"a detached partition":        {func(f *facts) { f.table.Parts = []string{"a"} }, "100+0 copy []@0 compare sweep commit", ""},
+		"a snapshot goes on":          {copying, "100+0 copy [b]@7 commit", ""},
+		"the same, with a new part":   {func(f *facts) { copying(f); f.table.Parts = []string{"0", "a", "b"} }, "100+0 copy [b 0]@7 commit", ""},
+		"its part has been rewritten": {func(f *facts) { copying(f); f.table.Parts = []string{"a", "c"} }, "100+0 copy [c]@0 compare sweep commit", ""},
+	} {
+		table := manifest.PostgresTable{Membership: "m", Key: "k", Shape: "s", Columns: 2, Parts: []string{"a", "b"}}
+		f := facts{
+			window{system: "sys", slot: "slot", confirmed: 100, end: 200, flushed: 200},
+			state{cursor: &manifest.Postgres{System: "sys", Slot: "slot", Position: 100, Last: manifest.PostgresCommit{LSN: 90, Micros: 1}, Table: table}},
+			fingerprint{table, func(int) string { return "s" }},
+		}
+		c.change(&f)
+		p := f.plan(f.state, f.table)
+		if got := describe(p); got != c.want || !strings.Contains(p.gap, c.gap) || (p.gap == "") != (c.gap == "") {
+			t.Errorf("%s: got %q and the gap %q, want %q and %q", name, got, p.gap, c.want, c.gap)
+		}
+	}
+}
+
+func describe(p plan) string {
+	if p.isAhead {
+		return "ahead"
+	}
+	job := p.next.Copy
+	text := fmt.Sprintf("%d+%d", uint64(p.next.Position), p.next.Changes)
+	words := []string{fmt.Sprintf(" copy %v@%d", job.Parts, job.Row), " compare", " sweep", " commit", " rekey"}
+	for i, holds := range []bool{job.IsActive, job.Compares, job.Sweeps, p.mustCommit, p.rekeys} {
+		if holds {
+			text += words[i]
+		}
+	}
+	return text
+}
