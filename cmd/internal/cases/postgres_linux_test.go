@@ -199,7 +199,7 @@ func (s *shop) compare(table *shopTable, arguments ...string) int {
 func openShop(t *testing.T) *shop {
 	brokers := peers.Kafka(t)
 	s := &shop{T: t, server: peers.S3(t), db: peers.StartPostgres(t), prefix: fmt.Sprint("shop", time.Now().UnixNano())}
-	page, err := os.ReadFile(filepath.Join(module, "docs", "postgres.md"))
+	page, err := os.ReadFile(filepath.Join(module, "docs", "postgres-debezium.md"))
 	s.must(err)
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
 	s.must(err)
@@ -219,7 +219,7 @@ func (s *shop) connect(properties string) (ended <-chan struct{}) {
 	return ended
 }
 
-// TestPostgresToAQuery does what docs/postgres.md says.
+// TestPostgresToAQuery does what docs/postgres-debezium.md says.
 func TestPostgresToAQuery(t *testing.T) {
 	s := openShop(t)
 	server, file := s.server, s.file

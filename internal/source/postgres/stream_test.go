@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -173,7 +175,7 @@ func importScript(t *testing.T, store objstore.Store, s script) (*table, error) 
 	}
 	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: window{confirmed: 10, end: 100, flushed: 100}}
 	one := &table{feed: f, definition: l.table, lane: l}
-	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{})
+	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Sleep: func(context.Context, time.Duration) error { return nil }})
 	if err == nil {
 		_, err = (&source.Match{Source: one}).Import(t.Context(), source.Env{Store: store}, topic)
 	}
