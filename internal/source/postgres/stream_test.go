@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -175,7 +174,7 @@ func importScript(t *testing.T, store objstore.Store, s script) (*table, error) 
 	}
 	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: window{confirmed: 10, end: 100, flushed: 100}}
 	one := &table{feed: f, definition: l.table, lane: l}
-	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Sleep: func(context.Context, time.Duration) error { return nil }})
+	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Pause: func(context.Context, int) error { return errors.New("gave up") }})
 	if err == nil {
 		_, err = (&source.Match{Source: one}).Import(t.Context(), source.Env{Store: store}, topic)
 	}
