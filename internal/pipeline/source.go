@@ -66,7 +66,7 @@ func (s *spec) check(earlier []*spec) (err error) {
 			continue // it is wrong itself
 		}
 		switch {
-		case topic == other.ownTopic && (!isPattern || s.from == other.from && s.Name == other.Name && other.exclude == nil):
+		case topic == other.ownTopic && (!isPattern || s.from == other.from && s.Group == other.Group && s.Name == other.Name && other.exclude == nil):
 			return fmt.Errorf("the source in line %d has the topic %q, too; a topic takes one source, so name another with topic", other.line, topic)
 		case s.to != "" && s.ownTable == other.ownTable:
 			return fmt.Errorf("the source in line %d has the same table", other.line)
