@@ -95,7 +95,7 @@ func Describe(o source.Options) (source.Description, error) {
 		return source.Description{}, err
 	}
 	d, err := For(&o).Describe(o)
-	d.Account = o.Value(kafka.ConfigOption) // for any driver, because stored marks have it if it is a default of the file
+	d.Account = cmp.Or(d.Account, o.Value(kafka.ConfigOption)) // for any driver, because stored marks have it if it is a default of the file
 	return d, err
 }
 

@@ -119,7 +119,7 @@ func (Driver) Describe(o source.Options) (source.Description, error) {
 	if err != nil {
 		return source.Description{IsBroker: true}, err
 	}
-	return source.Description{Name: t.tables, Service: t.group(), Group: t.group(), IsBroker: true}, nil
+	return source.Description{Name: t.tables, Service: t.group(), Group: t.group(), Account: t.publication, IsBroker: true}, nil
 }
 
 // Discover returns a match for each table. They must be read as a source.Group before any of them is used.
