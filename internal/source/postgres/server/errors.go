@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -78,7 +79,8 @@ func explainConnect(ctx context.Context, a Address, err error) error {
 	_, isAnswer := errors.AsType[*pgconn.PgError](err)
 	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	text := strings.Join(strings.Fields(err.Error()), " ") // it has a line for each attempt
-	isRefused := isUntrusted || strings.Contains(text, "x509:") || strings.Contains(text, "server refused TLS")
+	triesPlain := slices.ContainsFunc(a.config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	isRefused := isUntrusted || strings.Contains(text, "x509:") || strings.Contains(text, "server refused TLS") && !triesPlain
 	switch {
 	case isAnswer || ctx.Err() != nil:
 		return fmt.Errorf("connect to %s: %w", a, explain(ctx, err))
