@@ -218,7 +218,27 @@ func (f *feed) stream(ctx context.Context) error {
 	if len(r.lanes) == 0 || f.window.confirmed >= f.window.end {
 		return nil
 	}
-	stream, err := f.conn.Stream(ctx, f.slot, f.publication, f.window.confirmed)
+	isEnough := func() bool { return false }
+	if deadline, ends := ctx.Deadline(); ends && !f.pass.IsResync {
+		until := time.Now().Add(time.Until(deadline) / 4)
+		isEnough = func() bool { return f.spool.size > maxSpoolBytes || time.Now().After(until) }
+	}
+	f.isCut = false
+	if err := f.route(ctx, r, f.window.confirmed, isEnough); err != nil {
+		return err
+	}
+	if err := f.restreamPartitioned(ctx); err != nil {
+		return err
+	}
+	for _, t := range f.members {
+		t.checkHistory()
+	}
+	return nil
+}
+
+// route gives a router the stream from a position on. The window ends where the router does.
+func (f *feed) route(ctx context.Context, r *router, from manifest.LSN, isEnough func() bool) error {
+	stream, err := f.conn.Stream(ctx, f.slot, f.publication, from)
 	if err != nil {
 		return f.explainStream(ctx, err)
 	}
@@ -226,20 +246,42 @@ func (f *feed) stream(ctx context.Context) error {
 	if stream.Confirmed > f.window.confirmed {
 		return errSlotMoved
 	}
-	isEnough := func() bool { return false }
-	if deadline, ends := ctx.Deadline(); ends && !f.pass.IsResync {
-		until := time.Now().Add(time.Until(deadline) / 4)
-		isEnough = func() bool { return f.spool.size > maxSpoolBytes || time.Now().After(until) }
-	}
 	reached, err := r.read(stream, f.window.end, isEnough)
 	if err != nil {
 		stream.Close()
 		return f.explainStream(ctx, err)
 	}
-	f.isCut = reached < f.window.end
+	f.isCut = f.isCut || reached < f.window.end
 	f.window.end = reached
+	return nil
+}
+
+// restreamPartitioned reads the changes of partitioned tables that are ahead of the slot again, each from its own position.
+//
+// Postgres 14 decides at the first change of a table whether a stream has it, and keeps to that after ATTACH or DETACH PARTITION. Such
+// a statement after the position of a topic is harmless, because the catalog shows it and the partition is compared. One before that
+// position was handled by an earlier cycle, so the stream must not begin before it.
+func (f *feed) restreamPartitioned(ctx context.Context) error {
+	if f.conn.Version > 14 {
+		return nil
+	}
+	routers := make(map[manifest.LSN]*router)
 	for _, t := range f.members {
-		t.checkHistory()
+		from := t.lane.from
+		isPartitioned := slices.ContainsFunc(t.definition.Parts, func(p catalog.Part) bool { return p.OID != t.definition.OID })
+		if !isPartitioned || !t.isReadable() || t.loaded.cursor == nil || from <= f.window.confirmed || from >= f.window.end {
+			continue
+		}
+		if routers[from] == nil {
+			routers[from] = newRouter(f.spool, f.catalog.Types)
+		}
+		t.lane = &lane{table: t.definition, from: from, before: t.lane.before}
+		routers[from].add(t.lane)
+	}
+	for from, r := range routers {
+		if err := f.route(ctx, r, from, func() bool { return false }); err != nil {
+			return err
+		}
 	}
 	return nil
 }
