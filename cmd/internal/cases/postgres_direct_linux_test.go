@@ -99,6 +99,7 @@ func (r *replica) sync(ctx context.Context, flags ...string) result {
 type topicResult struct {
 	Topic, State string
 	Messages     int64
+	Doubts       []struct{ Kind string }
 	Position     string `json:"source_position"`
 	RetainedWAL  int64  `json:"retained_wal_bytes"`
 }
