@@ -3,6 +3,7 @@
 package pytools
 
 import (
+	"context"
 	_ "embed"
 	"os"
 	"os/exec"
@@ -45,9 +46,18 @@ func Programs(t *testing.T, packages ...string) string {
 	if _, err := exec.LookPath("micromamba"); err != nil || testing.Short() {
 		tier.Missing(t, "no micromamba to install other programs with, or -short")
 	}
-	return tier.Installed(t, packages, func(folder string) []string {
+	return tier.Installed(t, packages, micromamba(packages))
+}
+
+// InstallPrograms is Programs for a benchmark.
+func InstallPrograms(ctx context.Context, packages ...string) (string, error) {
+	return tier.Install(ctx, packages, micromamba(packages))
+}
+
+func micromamba(packages []string) func(folder string) []string {
+	return func(folder string) []string {
 		return append([]string{"micromamba", "create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix", folder}, packages...)
-	})
+	}
 }
 
 // Spark returns the command of a Python that has Apache Spark. It needs Java 17. Spark takes a gigabyte of the

@@ -2,14 +2,18 @@ package peers
 
 import (
 	"bufio"
+	"context"
 	"crypto/rand"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/segments/pytools"
 )
 
 // Database is a database in a server of PostgreSQL with logical replication. Its user is called postgres, and logs in with SCRAM.
@@ -28,19 +32,43 @@ func StartPostgres(t *testing.T) *Database { return StartPostgresRelease(t, Newe
 
 // StartPostgresRelease is StartPostgres for a release, with settings such as "max_wal_senders=50".
 func StartPostgresRelease(t *testing.T, release string, settings ...string) *Database {
-	db := &Database{t: t, Name: "postgres", Password: rand.Text(), Data: filepath.Join(t.TempDir(), "data"), bin: postgresRelease(t, release)}
-	db.Host, db.Port, _ = strings.Cut(FreeAddress(t), ":")
-	password := filepath.Join(t.TempDir(), "password")
-	if err := os.WriteFile(password, []byte(db.Password), 0o600); err != nil {
+	db, err := launchPostgres(postgresRelease(t, release), t.TempDir(), FreeAddress(t), settings)
+	if err != nil {
 		t.Fatal(err)
+	}
+	db.t = t
+	t.Cleanup(db.Stop)
+	return db
+}
+
+// LaunchPostgres is StartPostgres for a benchmark. The server keeps its files in dir, and the caller stops it. Start and Query need a test.
+func LaunchPostgres(ctx context.Context, dir string, settings ...string) (*Database, error) {
+	folder, err := pytools.InstallPrograms(ctx, "postgresql=="+NewestPostgres)
+	if err != nil {
+		return nil, fmt.Errorf("install Postgres: %w", err)
+	}
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	if err := free.Close(); err != nil {
+		return nil, err
+	}
+	return launchPostgres(filepath.Join(folder, "bin"), dir, free.Addr().String(), settings)
+}
+
+func launchPostgres(bin, dir, address string, settings []string) (*Database, error) {
+	db := &Database{Name: "postgres", Password: rand.Text(), Data: filepath.Join(dir, "data"), bin: bin}
+	db.Host, db.Port, _ = strings.Cut(address, ":")
+	password := filepath.Join(dir, "password")
+	if err := os.WriteFile(password, []byte(db.Password), 0o600); err != nil {
+		return nil, err
 	}
 	create := db.Command("initdb", "-D", db.Data, "-U", "postgres", "-A", "scram-sha-256", "--pwfile", password, "-E", "UTF8", "--no-locale", "--no-sync")
 	if out, err := create.CombinedOutput(); err != nil {
-		t.Fatalf("initdb: %v\n%s", err, out)
+		return nil, fmt.Errorf("initdb: %w\n%s", err, out)
 	}
-	t.Cleanup(db.Stop)
-	db.Start(settings...)
-	return db
+	return db, db.start(settings)
 }
 
 // Command returns a program of the release, such as pgbench, with the variables that lead it to the database. Postgres does not run
@@ -60,6 +88,12 @@ func (db *Database) Command(program string, arguments ...string) *exec.Cmd {
 
 // Start starts the server from its folder, and returns when it accepts connections.
 func (db *Database) Start(settings ...string) {
+	if err := db.start(settings); err != nil {
+		db.t.Fatal(err)
+	}
+}
+
+func (db *Database) start(settings []string) error {
 	arguments := []string{"-D", db.Data, "-k", "", "-h", db.Host, "-p", db.Port, "-c", "wal_level=logical", "-c", "fsync=off"}
 	for _, setting := range settings {
 		arguments = append(arguments, "-c", setting)
@@ -71,7 +105,7 @@ func (db *Database) Start(settings ...string) {
 		err = server.Start()
 	}
 	if err != nil {
-		db.t.Fatal(err)
+		return err
 	}
 	db.server = server
 	var printed []string
@@ -84,11 +118,14 @@ func (db *Database) Start(settings ...string) {
 				for lines.Scan() { // or the server would wait
 				}
 			}()
-			return
+			return nil
 		}
 	}
-	db.t.Fatalf("Postgres has ended:\n%s", strings.Join(printed, "\n"))
+	return fmt.Errorf("the server of Postgres has ended:\n%s", strings.Join(printed, "\n"))
 }
+
+// PID returns the process id of the running server. Each connection is a child of that process.
+func (db *Database) PID() int { return db.server.Process.Pid }
 
 // Stop shuts the server down, if it runs.
 func (db *Database) Stop() {

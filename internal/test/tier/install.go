@@ -17,14 +17,15 @@ import (
 // list of pins, and the command runs once for it, also if several processes ask. A failure is as for [Missing].
 func Installed(t testing.TB, pins []string, command func(folder string) []string) string {
 	t.Helper()
-	folder, err := install(t.Context(), pins, command)
+	folder, err := Install(t.Context(), pins, command)
 	if err != nil {
 		Missing(t, "install tools for the test: %v", err)
 	}
 	return folder
 }
 
-func install(ctx context.Context, pins []string, command func(folder string) []string) (string, error) {
+// Install is Installed for a program that is not a test.
+func Install(ctx context.Context, pins []string, command func(folder string) []string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
