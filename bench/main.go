@@ -89,7 +89,7 @@ func main() {
 func run(ctx context.Context, out io.Writer, args []string) error {
 	if len(args) == 0 || args[0] == "list" {
 		for _, b := range benchmarks {
-			fmt.Fprintf(out, "%-13s %s (%d rows)\n", b.name, b.about, b.rows)
+			fmt.Fprintf(out, "%-20s %s (%d rows)\n", b.name, b.about, b.rows)
 		}
 		return nil
 	}

@@ -46,9 +46,9 @@ type times struct {
 // measure runs act, from a heap without garbage.
 func measure(act func() error) (times, error) {
 	runtime.GC()
-	cpu, children, began := processorTime("self"), childrenTime(), time.Now()
+	cpu, children, began := processorTime("self"), childrenTime("self"), time.Now()
 	err := act()
-	return times{seconds(time.Since(began)), processorTime("self") - cpu, childrenTime() - children}, err
+	return times{seconds(time.Since(began)), processorTime("self") - cpu, childrenTime("self") - children}, err
 }
 
 // compare measures a and b in turn, so that other work of the machine slows down both. It
@@ -89,19 +89,28 @@ func median[T any, V seconds | size | int64 | float64](list []T, field func(T) V
 // processorTime returns the processor time of a process, to 10 ms. It is 0 for a process
 // that has ended, and without /proc.
 func processorTime(pid string) seconds {
+	own, _ := processorTimes(pid)
+	return own
+}
+
+// processorTimes returns the processor time of a process, and that of its children that have ended.
+func processorTimes(pid string) (own, ended seconds) {
 	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
 	// The name of the program is in parentheses and can contain anything.
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	if len(fields) < 13 {
-		return 0
+	if len(fields) < 15 {
+		return 0, 0
 	}
-	user, _ := strconv.ParseInt(fields[11], 10, 64)
-	system, _ := strconv.ParseInt(fields[12], 10, 64)
-	return seconds(time.Duration(user+system) * 10 * time.Millisecond)
+	field := func(i int) seconds {
+		ticks, _ := strconv.ParseInt(fields[i], 10, 64)
+		return seconds(time.Duration(ticks) * 10 * time.Millisecond)
+	}
+	return field(11) + field(12), field(13) + field(14)
 }
 
-func childrenTime() (sum seconds) {
-	lists, _ := filepath.Glob("/proc/self/task/*/children")
+// childrenTime returns the processor time of the running children of a process.
+func childrenTime(parent string) (sum seconds) {
+	lists, _ := filepath.Glob("/proc/" + parent + "/task/*/children")
 	for _, list := range lists {
 		pids, _ := os.ReadFile(list) // the thread may have ended
 		for _, pid := range strings.Fields(string(pids)) {
