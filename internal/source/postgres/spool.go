@@ -16,7 +16,7 @@ type spool struct {
 	file     *spill.File // nil until it is needed
 	size     int64       // of the file
 	queues   []*queue
-	buffered int // bytes of all queues
+	buffered int // capacity of the buffers of all queues
 	room     []byte
 }
 
@@ -49,12 +49,14 @@ func (s *spool) close() {
 }
 
 func (q *queue) add(message []byte) error {
-	s, before := q.spool, len(q.buffer)
+	s, before := q.spool, cap(q.buffer)
 	q.buffer = binary.AppendUvarint(q.buffer, uint64(len(message)))
 	q.buffer = append(q.buffer, message...)
-	s.buffered += len(q.buffer) - before
+	s.buffered += cap(q.buffer) - before
 	if len(q.buffer) >= chunkBytes {
-		return q.flush()
+		if err := q.flush(); err != nil {
+			return err
+		}
 	}
 	if s.buffered < bufferedBytes {
 		return nil
@@ -63,10 +65,13 @@ func (q *queue) add(message []byte) error {
 		if err := other.flush(); err != nil {
 			return err
 		}
+		other.buffer = nil
 	}
+	s.buffered = 0
 	return nil
 }
 
+// flush writes the buffer as a chunk, and keeps its memory for the next one.
 func (q *queue) flush() (err error) {
 	s := q.spool
 	if len(q.buffer) == 0 {
@@ -83,8 +88,7 @@ func (q *queue) flush() (err error) {
 	}
 	q.chunks = append(q.chunks, chunk{s.size, len(s.room)})
 	s.size += int64(len(s.room))
-	s.buffered -= len(q.buffer)
-	q.buffer = nil
+	q.buffer = q.buffer[:0]
 	return nil
 }
 
