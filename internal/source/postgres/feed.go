@@ -32,14 +32,11 @@ type feed struct {
 
 	snapshot    *server.Snapshot // nil: no member needs one, or snapshotErr
 	snapshotErr error
-	copying     chan struct{} // has an element for each connection that reads the snapshot
+	copiers     copiers
 
 	// hasStrangers says that tables have joined the publication since the matches were made. Another cycle may be copying them.
 	hasStrangers bool
 }
-
-// maxCopies is how many tables are copied at a time.
-const maxCopies = 4
 
 // openFeed connects, and reads the end of the log and the catalog. It changes nothing.
 func openFeed(ctx context.Context, t target) (*feed, error) {
@@ -47,7 +44,7 @@ func openFeed(ctx context.Context, t target) (*feed, error) {
 	if err != nil {
 		return nil, classify(err)
 	}
-	f := &feed{target: t, conn: conn, spool: new(spool), copying: make(chan struct{}, maxCopies)}
+	f := &feed{target: t, conn: conn, spool: new(spool), copiers: newCopiers()}
 	if err := f.inspect(ctx); err != nil {
 		f.Close()
 		return nil, err
@@ -72,9 +69,10 @@ func (f *feed) inspect(ctx context.Context) error {
 	return f.conn.EndReading(ctx)
 }
 
-// Close ends the connection and frees the spool.
+// Close ends the connections and frees the spool.
 func (f *feed) Close() {
 	f.conn.Close()
+	f.copiers.close()
 	f.spool.close()
 }
 

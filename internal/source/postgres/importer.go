@@ -224,25 +224,15 @@ func (r *importer) KeySpelling() string { return "" }
 
 // inSnapshot returns a connection that reads the snapshot of the feed.
 func (r *importer) inSnapshot(ctx context.Context) (_ *server.Conn, err error) {
-	if r.conn != nil {
-		return r.conn, nil
+	if r.conn == nil {
+		r.conn, err = r.feed.copiers.enter(ctx, r.feed.conn, *r.feed.snapshot)
 	}
-	select {
-	case r.feed.copying <- struct{}{}:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	if r.conn, err = r.feed.conn.Again(ctx); err != nil {
-		<-r.feed.copying
-		return nil, err
-	}
-	return r.conn, r.conn.Enter(ctx, *r.feed.snapshot)
+	return r.conn, err
 }
 
 func (r *importer) leaveSnapshot() {
 	if r.conn != nil {
-		r.conn.Close()
+		r.feed.copiers.leave(r.conn)
 		r.conn = nil
-		<-r.feed.copying
 	}
 }
