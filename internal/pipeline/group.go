@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // passes returns the indexes of the sources, with those of one source.Group together. The order is random, since time may end before
@@ -43,7 +44,7 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 	pass.IsDryRun, pass.IsResync = c.DryRun, c.Resync != ""
 	for _, t := range tasks {
 		if t.match != nil {
-			pass.Members = append(pass.Members, source.Member{Source: t.match.Source, Topic: t.result.Topic, Latest: t.latest})
+			pass.Members = append(pass.Members, source.Member{Source: t.match.Source, Topic: t.result.Topic, Latest: t.latestForGroup})
 		}
 	}
 	if pass.IsResync && len(pass.Members) == 0 {
@@ -69,6 +70,16 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 		return append(tasks, whole)
 	}
 	return tasks
+}
+
+// latestForGroup is latest, and keeps a small version for the look. The version may be old by then, but a turn reads the topic again.
+func (t *task) latestForGroup(ctx context.Context) (*manifest.Manifest, error) {
+	m, err := t.latest(ctx)
+	t.grouped = nil
+	if err == nil && !t.hasReadMuch() {
+		t.grouped = m
+	}
+	return m, err
 }
 
 // acknowledge tells the groups that the turns are over. It calls done with a task for each that fails.

@@ -30,6 +30,8 @@ type task struct {
 	used   func() compactor.Cost
 	mark   marks
 
+	grouped *manifest.Manifest // the version that its group has read, until the look takes it; can be nil
+
 	needs    needs
 	rank     instant     // the lowest gets the next turn
 	outcome  turnOutcome // of its last turn
@@ -87,8 +89,9 @@ func (t *task) look(ctx context.Context) {
 	if t.result.Topic == "" {
 		return
 	}
-	var m *manifest.Manifest
-	if !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
+	m := t.grouped
+	t.grouped = nil
+	if m == nil && !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
 		return
 	}
 	t.see(m)
@@ -113,7 +116,7 @@ func (t *task) look(ctx context.Context) {
 	if m != nil && t.needs.ingest {
 		t.store.expect(ctx, m)
 	}
-	if t.used().ReadBytes > 128<<10 { // a thousand tasks may wait
+	if t.hasReadMuch() {
 		t.store.bypass()
 	}
 	t.rank = t.mark.turn
@@ -127,6 +130,9 @@ func (t *task) look(ctx context.Context) {
 		t.result.Table = cmp.Or(t.source.tableFor(t.result.Topic), t.Jobs.TableAddress(t.result.Topic))
 	}
 }
+
+// hasReadMuch reports whether the task has read more than it may keep while it waits, since a thousand tasks may wait.
+func (t *task) hasReadMuch() bool { return t.used().ReadBytes > 128<<10 }
 
 func (t *task) open(ctx context.Context) (*manifest.Topic, error) {
 	return t.listing.Open(ctx, t.store, t.result.Topic, manifest.Version(t.mark.version), t.Topics)
