@@ -144,6 +144,7 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 	b.HasWork = !p.isAhead && (p.mustCommit || t.lane.hasChangesFrom(p.next.Position) || t.feed.isCut)
 	b.Position = max(t.feed.window.end, p.next.Position).String()
 	if p.next.Copy.IsActive && !p.isAhead {
+		b.RecordBytes = 2 * t.definition.RowBytes // as JSON
 		return b, t.feed.snapshotErr
 	}
 	return b, nil

@@ -48,7 +48,7 @@ type relation struct {
 	SQLSchema, Role       string
 	Kind                  string // r: it has rows; p: it has partitions; f: it is foreign
 	IsLogged              bool
-	Rows                  int64
+	Rows, RowBytes        int64
 	SchemaXmin            string
 
 	Parent       uint32 // if it is a partition
@@ -84,6 +84,9 @@ const relationsQuery = `
 		quote_ident(nspname) || '.' || quote_ident(relname) as sqlName, quote_ident(nspname) as sqlSchema, quote_ident(current_user) as role,
 		relkind as kind, relpersistence = 'p' as isLogged,
 		greatest(reltuples::int8, pg_stat_get_live_tuples(c.oid)) as rows,
+		case when reltuples > 0 and pg_stat_get_live_tuples(reltoastrelid) = 0
+			and not exists (select from pg_class toast where toast.oid = c.reltoastrelid and toast.relpages > 0)
+			then ceil(relpages * current_setting('block_size')::float8 / reltuples)::int8 end as rowBytes,
 		(select max(d.xmin::text) from pg_depend d where classid = 'pg_class'::regclass and objid = c.oid and refclassid = 'pg_namespace'::regclass) as schemaXmin,
 		links.parent::int8, links.xmin as parentXmin, r.oid::int8 as entry, listed.oid is not null as isListed,
 		facts->'attnames' as published, facts->>'rowfilter' as filter, relreplident as identity,

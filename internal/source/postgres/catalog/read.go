@@ -150,6 +150,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	t.From, t.IsUnlogged = root.from(), root.Kind == "r" && !root.IsLogged
 	t.Key = t.chooseKey(root, leaves)
 	t.Refusal = refusalOf(root, leaves)
+	t.RowBytes = rowBytesOf(leaves)
 	for _, leaf := range leaves {
 		t.Parts = append(t.Parts, r.part(root, leaf))
 		t.Rows += leaf.Rows
@@ -157,6 +158,17 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	}
 	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
 	return t
+}
+
+// rowBytesOf returns the greatest estimate of the leaves that have rows, or 0 if one of them has no estimate.
+func rowBytesOf(leaves []*relation) (most int64) {
+	for _, leaf := range leaves {
+		if leaf.Rows > 0 && leaf.RowBytes == 0 {
+			return 0
+		}
+		most = max(most, leaf.RowBytes)
+	}
+	return most
 }
 
 func (r *reader) membership(root *relation) string {

@@ -21,6 +21,9 @@ type Table struct {
 	Rows    int64    // an estimate
 	From    string   // what a query selects from, so that it gets no rows of tables that inherit from this one
 
+	// RowBytes estimates the mean size of a row. It is 0 without statistics, and if values are stored outside of their rows (TOAST).
+	RowBytes int64
+
 	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
 
 	// Refusal says why the table cannot be replicated rightly, and what to do. It is "" if it can.
