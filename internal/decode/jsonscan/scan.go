@@ -48,8 +48,18 @@ func (s *Scanner) Value(text []byte) (int, error) {
 	if at(text, i) == '}' {
 		return i + 1, nil
 	}
-	// Most time goes into this loop. It has the usual forms of a member in place, and calls for the others.
-	for most := cmp.Or(s.MaxMembers, limits.Columns); at(text, i) == '"'; {
+	most := cmp.Or(s.MaxMembers, limits.Columns)
+	for {
+		if !s.IsSpaced {
+			var n int
+			n, i = simpleMembers(s.Members[len(s.Members):min(most, cap(s.Members))], text, i)
+			s.Members = s.Members[:len(s.Members)+n]
+			i = s.skip(text, i)
+		}
+		// The last member is read here, as is any member that is not simple.
+		if at(text, i) != '"' {
+			break
+		}
 		nameFrom := i
 		if i = plainWords(text, i+1); at(text, i) == '"' {
 			i++
@@ -95,6 +105,47 @@ func (s *Scanner) Value(text []byte) (int, error) {
 		i = s.skip(text, i+1)
 	}
 	return 0, ErrSyntax
+}
+
+// simpleMembers fills room with the members from i on, as long as they are simple: a plain name, a plain string or a
+// number that begins with 1 to 9 and has no exponent, and a comma, without white space in between. It returns their
+// number, and the place after the last comma.
+//
+// Most members are simple. This loop calls no function that is not inlined, so its variables stay in registers.
+func simpleMembers(room []Member, text []byte, i int) (n, next int) {
+	for n := range room {
+		if at(text, i) != '"' {
+			return n, i
+		}
+		quote := plainWords(text, i+1)
+		if at(text, quote) != '"' || at(text, quote+1) != ':' {
+			return n, i
+		}
+		from := quote + len(`":`)
+		var to int
+		switch c := at(text, from); {
+		case c == '"':
+			to = plainWords(text, from+1)
+			if at(text, to) != '"' {
+				return n, i
+			}
+			to++
+		case c-'1' < 9:
+			to = digitWords(text, from)
+			if at(text, to) == '.' && at(text, to+1)-'0' < 10 {
+				to = digitWords(text, to+1)
+			}
+		default:
+			return n, i
+		}
+		if at(text, to) != ',' {
+			return n, i
+		}
+		m := &room[n]
+		m.NameFrom, m.NameTo, m.From, m.To = int32(i), int32(quote+1), int32(from), int32(to)
+		i = to + 1
+	}
+	return len(room), i
 }
 
 // valueEnd returns the end of the value at i, which may have so many levels.

@@ -27,9 +27,19 @@ func TestTheDepthIsThatOfJSONText(t *testing.T) {
 	}
 }
 
+func TestTheMembersAreLimitedWhateverRoomTheScannerHas(t *testing.T) {
+	text := []byte(`{"a":1,"b":2,"c":3,"d":"the last one"}`)
+	for most, want := range map[int]error{1: limits.ErrColumns, 3: limits.ErrColumns, 4: nil} {
+		s := Scanner{Members: make([]Member, 0, 8), MaxMembers: most}
+		if _, err := s.Value(text); err != want {
+			t.Errorf("with at most %d members: %v, want %v", most, err, want)
+		}
+	}
+}
+
 // The scanner looks at eight bytes at once, so the place of a byte matters.
 func TestEachByteAtEachPlaceIsReadAsJSONTextReadsIt(t *testing.T) {
-	for _, text := range []string{`{"a long name":"a long value","n":1234567890,"f":1.2345678901e10,"z":"end"}`, `the text of a cell`, `short`} {
+	for _, text := range []string{`{"a long name":"a long value","n":1234567890,"f":1.2345678901e10,"z":"end"}`, `{"a":10.25,"b":"","c":7,"d":"the end"}`, `the text of a cell`, `short`} {
 		for i := range 256 * len(text) {
 			changed := []byte(text)
 			changed[i/256] = byte(i)
@@ -50,7 +60,7 @@ func compare(t *testing.T, text []byte) {
 		return jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowDuplicateNames(true))
 	}
 	want, wantErr := open().ReadValue()
-	var s Scanner
+	s := Scanner{Members: make([]Member, 0, 4)} // simpleMembers needs room, which a scanner has after its first object
 	n, err := s.Value(text)
 	if (err == nil) != (wantErr == nil) || n != len(want) {
 		t.Fatalf("got %d bytes, %v; want %d, %v", n, err, len(want), wantErr)
