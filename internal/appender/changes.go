@@ -43,25 +43,22 @@ func (a *Appender) lookUp(ctx context.Context, keys []string, do func(key string
 // timeDeletes returns the segment with an event time for each delete of a change stream that would lose without
 // one. It gets that of its row: a later one, as that of its record, would also beat the next insert.
 func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed, error) {
-	sealed, origins := u.sealed, u.segment.origins
-	hasChanges := slices.ContainsFunc(origins, func(o origin) bool { return o.isChange })
+	sealed := u.sealed
+	hasChanges := slices.ContainsFunc(u.segment.origins, func(o origin) bool { return o.isChange })
 	if !fold.Of(a.settings).ByEvent() || sealed.Info.Counts.Tombstones == 0 || !hasChanges {
 		return sealed, nil
 	}
 	untimed, times := make(map[segments.Position]bool), make(map[string]segments.Instant)
 	timed := make(map[string]bool) // keys whose last message is a delete with a time: the null after it says no more
-	rowsOfOrigin := int32(0)
+	origins := originsOfRows{left: u.segment.origins}
 	for m, err := range messagesOf(ctx, sealed, segments.Headers) {
-		if rowsOfOrigin == origins[0].rows {
-			origins, rowsOfOrigin = origins[1:], 0
-		}
-		rowsOfOrigin++
+		from := origins.next()
 		switch deletes := m.Kind == segments.KindTombstone; {
 		case err != nil:
 			return nil, err
 		case deletes && m.EventTime.Valid:
 			timed[string(m.Key)] = true
-		case deletes && origins[0].isChange && !timed[string(m.Key)]:
+		case deletes && from.isChange && !timed[string(m.Key)]:
 			untimed[m.Position], times[string(m.Key)] = true, fold.Untimed
 		default:
 			delete(timed, string(m.Key))

@@ -100,11 +100,12 @@ func (a *Appender) addAgain(ctx context.Context, sealed *segments.Sealed, lost s
 	}
 	hasDropped := a.input.result.Duplicates > 0
 	var messages []segments.Message
+	origins := originsOfRows{left: lost.origins}
 	for m, err := range messagesOf(ctx, sealed, segments.All) {
-		if err != nil || len(lost.origins) == 0 { // a record that has failed may have left rows
+		from := origins.next()
+		if err != nil || from == nil { // a record that has failed may have left rows
 			return err
 		}
-		from := lost.origins[0]
 		if from.hasID && m.PublishTime == a.tail.now && !lost.timedNow[m.Position] {
 			m.PublishTime = format.Untimed
 		}
@@ -127,7 +128,7 @@ func (a *Appender) addAgain(ctx context.Context, sealed *segments.Sealed, lost s
 				return err
 			}
 		}
-		messages, lost.origins = messages[:0], lost.origins[1:]
+		messages = messages[:0]
 	}
 	return addSkipped(math.MaxInt64)
 }

@@ -32,31 +32,69 @@ type segment struct {
 	skipped []Record
 }
 
-// origin is the record from which some rows of a segment came.
+// origin is the record from which some rows of a segment came. It also stands for the records on the lines that follow
+// directly, if they differ in nothing else. So most segments need only one origin.
 type origin struct {
-	line  int64
-	rows  int32
-	event format.EventKind
+	line    int64  // of the first record
+	repeats uint32 // how many records follow the first
+	rows    int32  // of each record
+	event   format.EventKind
 
 	isBatch, hasID, hasOffset, isCopy, isChange bool
 	timing                                      format.Timing
 
-	omissions *[]format.Omission // nil if there are none; a pointer keeps the many origins small
+	omissions *[]format.Omission // nil if there are none; a pointer keeps origins small
+}
+
+// appendOrigin adds the origin of one record to a list.
+func appendOrigin(list []origin, o *origin) []origin {
+	if len(list) > 0 {
+		last := &list[len(list)-1]
+		if o.line == last.line+int64(last.repeats)+1 && o.isLike(last) {
+			last.repeats++
+			return list
+		}
+	}
+	return append(grow.Room(list, 1), *o)
+}
+
+// isLike reports whether two origins differ at most in their lines.
+func (o *origin) isLike(other *origin) bool {
+	return o.rows == other.rows && o.event == other.event && o.timing == other.timing && o.omissions == other.omissions &&
+		o.isBatch == other.isBatch && o.hasID == other.hasID && o.hasOffset == other.hasOffset &&
+		o.isCopy == other.isCopy && o.isChange == other.isChange
+}
+
+// repeat returns the origin of only the record that lies n lines after the first.
+func (o origin) repeat(n uint32) origin {
+	o.line += int64(n)
+	o.repeats = 0
+	return o
 }
 
 // originsOfRows follows the rows of a segment in order.
 type originsOfRows struct {
-	left []origin
-	rows int32 // that the first of these has had
+	left    []origin
+	records uint32 // of left[0] that were begun
+
+	record origin // of the last row
+	rows   int32  // that record has had
 }
 
-// next returns the origin of the next row.
+// next returns the origin of the next row's record, or nil after the last row. It is valid until the next call.
 func (o *originsOfRows) next() *origin {
-	if o.rows == o.left[0].rows {
-		o.left, o.rows = o.left[1:], 0
+	if o.rows == o.record.rows {
+		if len(o.left) == 0 {
+			return nil
+		}
+		o.record, o.rows = o.left[0].repeat(o.records), 0
+		o.records++
+		if o.records > o.left[0].repeats {
+			o.left, o.records = o.left[1:], 0
+		}
 	}
 	o.rows++
-	return &o.left[0]
+	return &o.record
 }
 
 // beginSegment makes an empty segment.
@@ -86,20 +124,19 @@ func (s *segment) note(rec *Record, sum added) {
 		}
 		return
 	}
-	// The fields are set in place. A literal would be built byte by byte and then copied, which stalls the processor.
-	s.origins = append(grow.Room(s.origins, 1), origin{})
-	o := &s.origins[len(s.origins)-1]
+	var o origin
 	o.line, o.rows, o.event, o.timing = rec.Line, int32(sum.rows), rec.Event, rec.Timing
 	o.isBatch, o.isChange = rec.Batch, rec.IsChange
 	o.hasID, o.hasOffset, o.isCopy = rec.ID.Valid, rec.Offset.Valid, rec.Copy.Valid
+	if len(rec.Omissions) > 0 {
+		o.omissions = new(rec.Omissions)
+	}
+	s.origins = appendOrigin(s.origins, &o)
 	if rec.Mark.Valid {
 		s.marks[rec.Line] = rec.Mark
 	}
 	if rec.Event >= format.StreamedEvent {
 		s.noteSnapshot(manifest.SnapshotStep{IsEnd: rec.Event == format.SnapshotEnd, Time: rec.Messages[0].PublishTime})
-	}
-	if len(rec.Omissions) > 0 {
-		o.omissions = new(rec.Omissions)
 	}
 }
 
