@@ -72,6 +72,12 @@ type Result struct {
 	// EarlierTime is the event time as release 4eccab7 has stored it. The fingerprints of lines with several rows have it.
 	EarlierTime segments.Null[segments.Millis]
 
+	written *writtenTime // nil without Rules.EventTime; may be nil with Err
+}
+
+// writtenTime is the event time of a row before the timeline completes it. It lies outside of Result, since each byte
+// of a result moves from one core to another, and most rows have no event time.
+type writtenTime struct {
 	time       eventtime.Time // which the unit of the topic completes
 	timeText   []byte
 	endsInTime bool // the row is unended, and timeText is its end
@@ -83,9 +89,10 @@ type mapper struct {
 	finder
 	times   eventtime.Parser
 	members []jsonscan.Member
+	written []writtenTime // of the results so far
 }
 
-func (m *mapper) Reset() {}
+func (m *mapper) Reset() { m.written = m.written[:0] }
 
 func (m *mapper) Held() int { return 0 }
 
@@ -175,16 +182,19 @@ func (m *mapper) setTime(r *Result, row *rows.Object, room *[]byte) error {
 	if err != nil {
 		return fmt.Errorf("event time: %w", err)
 	}
-	r.timeText = text
-	r.endsInTime = r.Unended && bytes.HasSuffix(r.Text, text) && bytes.HasSuffix(row.JSON[:len(row.JSON)-1], v.json)
+	m.written = append(m.written, writtenTime{})
+	w := &m.written[len(m.written)-1]
+	r.written = w
+	w.timeText = text
+	w.endsInTime = r.Unended && bytes.HasSuffix(r.Text, text) && bytes.HasSuffix(row.JSON[:len(row.JSON)-1], v.json)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return nil
 	}
-	if r.time, err = m.times.Parse(text); err != nil {
+	if w.time, err = m.times.Parse(text); err != nil {
 		return fmt.Errorf("event time: %w", err)
 	}
-	r.EventTime, r.EventNanos = segments.Some(r.time.At.Millis), r.time.At.Nanos
-	r.EarlierTime = segments.Some(r.time.Earlier())
+	r.EventTime, r.EventNanos = segments.Some(w.time.At.Millis), w.time.At.Nanos
+	r.EarlierTime = segments.Some(w.time.Earlier())
 	return nil
 }
 

@@ -21,17 +21,18 @@ func newTimeline(rules *Rules) timeline {
 }
 
 func (t *timeline) decide(r *Result) {
-	if r.Err != nil {
+	w := r.written
+	if r.Err != nil || w == nil {
 		return
 	}
-	isShorter := r.endsInTime && len(r.timeText) < len(t.last)
-	mayBeCut := isShorter || r.endsInTime && len(t.last) == 0
-	r.IsTimeCut = isShorter && bytes.HasPrefix(t.last, r.timeText)
-	t.last = append(t.last[:0], r.timeText...)
-	if !r.time.IsNumber {
+	isShorter := w.endsInTime && len(w.timeText) < len(t.last)
+	mayBeCut := isShorter || w.endsInTime && len(t.last) == 0
+	r.IsTimeCut = isShorter && bytes.HasPrefix(t.last, w.timeText)
+	t.last = append(t.last[:0], w.timeText...)
+	if !w.time.IsNumber {
 		return
 	}
-	read, err := t.numbers.Read(&r.time, mayBeCut)
+	read, err := t.numbers.Read(&w.time, mayBeCut)
 	if err != nil {
 		r.Err = fmt.Errorf("event time: %w", err)
 		return
@@ -40,8 +41,8 @@ func (t *timeline) decide(r *Result) {
 	r.HasCounter, r.HasOtherUnit = read.HasCounter, read.HasOtherUnit
 	r.WasBad = r.WasBad || read.WasBad
 	r.IsTimeCut = r.IsTimeCut || isShorter && !read.HasCounter // a time with fewer digits would be decades older
-	if !r.HasFormer && read.At.Millis != r.time.Former {
+	if !r.HasFormer && read.At.Millis != w.time.Former {
 		r.HasFormer, r.Former = true, r.Parts
 	}
-	r.Former.EventTime = segments.Some(r.time.Former)
+	r.Former.EventTime = segments.Some(w.time.Former)
 }

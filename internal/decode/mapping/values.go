@@ -39,6 +39,7 @@ func (v *Values) Map(value []byte) *Result {
 		return &v.result
 	}
 	v.row = rows.Row{Object: object}
+	v.mapper.Reset()
 	v.mapper.Decode(&v.result, &v.row, &v.room)
 	v.times.decide(&v.result)
 	return &v.result
