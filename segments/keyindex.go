@@ -53,6 +53,10 @@ func compareEntries(a, b entry) int {
 	return cmp.Compare(a.row, b.row)
 }
 
+func (e *entry) hasLowerDigest(than *entry) bool {
+	return e.hi < than.hi || e.hi == than.hi && e.lo < than.lo
+}
+
 // indexPart is what a key index has of some neighbouring rows, such as those of a
 // record batch. The parts of a segment can be filled at the same time.
 type indexPart struct {
@@ -107,17 +111,32 @@ func (s *sorter) sort(parts []indexPart) []entry {
 	}
 	// The rows of a key have kept their order, so only digests can be out of place.
 	for i := 1; i < n; i++ {
-		if a, b := &sorted[i-1], &sorted[i]; a.hi < b.hi || a.hi == b.hi && a.lo <= b.lo {
+		if a, b := &sorted[i-1], &sorted[i]; !b.hasLowerDigest(a) {
 			continue
 		}
 		bucket, begin := sorted[i].hi>>shift, uint32(0)
 		if bucket > 0 {
 			begin = ends[bucket-1]
 		}
-		slices.SortFunc(sorted[begin:ends[bucket]], compareEntries)
+		sortBucket(sorted[begin:ends[bucket]])
 		i = int(ends[bucket])
 	}
 	return sorted
+}
+
+// sortBucket sorts entries that are in order of row. Most buckets have so few that an insertion sort without calls
+// is several times as fast as the library.
+func sortBucket(entries []entry) {
+	const few = 12
+	if len(entries) > few {
+		slices.SortFunc(entries, compareEntries)
+		return
+	}
+	for i := 1; i < len(entries); i++ {
+		for j := i; j > 0 && entries[j].hasLowerDigest(&entries[j-1]); j-- {
+			entries[j], entries[j-1] = entries[j-1], entries[j]
+		}
+	}
 }
 
 // writeIndex makes the key index of a segment from its parts, which are in order of row. The head
