@@ -12,8 +12,9 @@ const maxDictionary = 1 << 20
 // dictionary has each value of a column chunk once, in the order in which they come.
 type dictionary[T cmp.Ordered] struct {
 	entries []T
-	indexes []int32 // of the entry of each value
-	slots   []int32 // a hash table of indexes plus one
+	indexes []int32  // of the entry of each value
+	slots   []int32  // a hash table of indexes plus one
+	hashes  []uint64 // of the entries
 }
 
 // build makes the dictionary of values, and reports whether it pays: if a value comes back about three times.
@@ -26,18 +27,20 @@ func (d *dictionary[T]) build(values []T, p *physical[T]) bool {
 	shift := bits.LeadingZeros64(uint64(2*most + 1))
 	slots := append(d.slots[:0], make([]int32, 1<<(64-shift))...)
 	entries, indexes := slices.Grow(d.entries[:0], most), slices.Grow(d.indexes[:0], len(values))[:len(values)]
-	d.slots, d.entries, d.indexes = slots, entries[:most], indexes
+	hashes := slices.Grow(d.hashes[:0], most)
+	d.slots, d.entries, d.indexes, d.hashes = slots, entries[:most], indexes, hashes
 	sample, runs := max(len(values)/16, 2048), 0
 	for i, v := range values {
 		if i == sample && len(entries) > i-i/20 {
 			return false // values that pay would have come back more often by now
 		}
-		if i > 0 && v == values[i-1] {
+		hash := p.hash(v)
+		if i > 0 && hash == hashes[indexes[i-1]] {
 			indexes[i] = indexes[i-1]
 			continue
 		}
-		at := int(p.hash(v) >> shift)
-		for slots[at] != 0 && entries[slots[at]-1] != v {
+		at := int(hash >> shift)
+		for slots[at] != 0 && hashes[slots[at]-1] != hash {
 			at = (at + 1) & (len(slots) - 1)
 		}
 		if slots[at] == 0 {
@@ -45,11 +48,26 @@ func (d *dictionary[T]) build(values []T, p *physical[T]) bool {
 				return false
 			}
 			entries = append(entries, v)
+			hashes = append(hashes, hash)
 			slots[at] = int32(len(entries))
 		}
 		indexes[i] = slots[at] - 1
 		runs++
 	}
 	d.entries = entries
-	return len(entries) <= max(runs/2, len(values)/64) && p.fit(entries, maxDictionary) == len(entries)
+	pays := len(entries) <= max(runs/2, len(values)/64) && p.fit(entries, maxDictionary) == len(entries)
+	return pays && d.holds(values)
+}
+
+// holds reports whether each index leads to its value. It does unless two values have the same hash of 64 bits.
+//
+// Values are compared only here, because the texts of entries lie far apart in memory. A search would wait for each
+// of them, also in a column that gets no dictionary in the end.
+func (d *dictionary[T]) holds(values []T) bool {
+	for i, v := range values {
+		if d.entries[d.indexes[i]] != v {
+			return false
+		}
+	}
+	return true
 }
