@@ -136,18 +136,11 @@ func (r *Rows) EventNanos(i int) int32 {
 }
 
 // Message is row i; without Value and Properties where only Headers were read.
-func (r *Rows) Message(i int) Message {
-	m := Message{
-		Position:    r.Position(i),
-		BatchSize:   r.batchSize[i],
-		Kind:        r.Kind(i),
-		Key:         r.Key(i),
-		Txn:         r.Txn(i),
-		PublishTime: r.PublishTime(i),
-		EventTime:   r.EventTime(i),
-		EventNanos:  r.EventNanos(i),
-		OrderingKey: bytesAt(r.orderingKey, i),
-	}
+func (r *Rows) Message(i int) (m Message) {
+	// The fields are set in place. A literal would be built beside the result, and copied twice.
+	m.Position, m.BatchSize, m.Kind = r.Position(i), r.batchSize[i], r.Kind(i)
+	m.Key, m.OrderingKey, m.Txn = r.Key(i), bytesAt(r.orderingKey, i), r.Txn(i)
+	m.PublishTime, m.EventTime, m.EventNanos = r.PublishTime(i), r.EventTime(i), r.EventNanos(i)
 	if r.producer.IsValid(i) {
 		m.Producer = Some(r.producer.Value(i))
 	}
@@ -312,7 +305,9 @@ func (r *Rows) checkRow(i int) error {
 	if r.txnMost.IsValid(i) != r.txnLeast.IsValid(i) {
 		return fmt.Errorf("row %d has half a transaction", i)
 	}
-	m := Message{Position: r.Position(i), BatchSize: r.batchSize[i], Kind: r.Kind(i), Key: r.Key(i), Txn: r.Txn(i), EventNanos: r.EventNanos(i)}
+	var m Message // a literal with fields would be built beside it, and copied
+	m.Position, m.BatchSize, m.Kind = r.Position(i), r.batchSize[i], r.Kind(i)
+	m.Key, m.Txn, m.EventNanos = r.Key(i), r.Txn(i), r.EventNanos(i)
 	if r.cols == All {
 		m.Value = bytesAt(r.value, i)
 	}
