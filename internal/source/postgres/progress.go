@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
@@ -144,7 +143,7 @@ func (p *progress) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	key := fmt.Sprintf("%s%016x-%.8s.json", p.folder, uint64(p.Through), rand.Text())
+	key := p.folder + manifest.NewID() + ".json"
 	if err := objstore.PutOnce(ctx, p.store, key, data); err != nil {
 		return fmt.Errorf("put %s: %w", key, err)
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"strings"
 	"time"
@@ -130,7 +129,7 @@ type Snapshot struct {
 // because only that tells the position of a snapshot in the log.
 func (c *Conn) TakeSnapshot(ctx context.Context) (s Snapshot, _ error) {
 	err := c.withSender(ctx, func(sender *Conn) error {
-		row, err := sender.createSlot(ctx, "ledgerfold_snapshot_"+strings.ToLower(rand.Text())+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
+		row, err := sender.createSlot(ctx, "ledgerfold_snapshot_"+strings.ToLower(manifest.NewID())+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
 		if err != nil {
 			return err
 		}
