@@ -120,6 +120,12 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("delete from t where id = 2", "alter table t add k serial primary key")
 			d.cycle("t", 3)
 		},
+		"the primary key is dropped for a while": func(d *database) {
+			d.begin()
+			d.sql("alter table t drop constraint t_pkey, replica identity full", "insert into t values (1, 'twin')", "delete from t where v = 'twin'",
+				"alter table t add primary key (id)")
+			d.cycle("t", 3)
+		},
 		"a table is dropped, renamed or replaced": func(d *database) {
 			d.begin()
 			d.sql("alter table t rename to u")
@@ -237,6 +243,9 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sync("")
 			d.sql("update t set id = 9 where id = 1; update t set id = 0 where id = 3; alter table t add other int default 1")
 			d.equal("the messages", d.sync("")[0].Messages, 2)
+			d.matches("t", "select id, v from t where id > 2")
+			d.sql("update t set v = "+d.bigText+" where id = 2", "update t set id = 20 where id = 2")
+			d.equal("the health", d.sync("")[0].Health, "ok")
 			d.matches("t", "select id, v from t where id > 2")
 		},
 	})

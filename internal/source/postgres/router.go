@@ -3,6 +3,7 @@ package postgres
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -24,7 +25,7 @@ type lane struct {
 	before         manifest.PostgresCommit // the last transaction before from that the stream has had
 
 	// misfit is the last transaction in the queue that shows what the catalog no longer does, or 0: other columns or another key, a partition
-	// that has come and gone, or a truncated one. The table then needs a repair.
+	// that has come and gone, or a truncated one. The table then needs a repair, as it does for a new row that lacks values.
 	misfit manifest.LSN
 
 	hasTruncate bool
@@ -184,7 +185,9 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 			return err
 		}
 	}
-	if !rel.fits || !isOfPart {
+	// An update that brings a row into a row filter arrives as an insert, and still lacks the unchanged large columns.
+	lacksValues := r.message.Kind == pgoutput.Insert && slices.ContainsFunc(r.message.New, func(v pgoutput.Value) bool { return v.IsUnsent })
+	if !rel.fits || !isOfPart || lacksValues {
 		l.misfit = r.commit.LSN
 	}
 	l.changes++

@@ -136,15 +136,16 @@ func TestWhichChangesCallForARepair(t *testing.T) {
 		messages []any
 		want     manifest.LSN
 	}{
-		"the columns of the table": {[]any{described, describeTable(partOID, "id"), insert("1 a b")}, 0},
-		"in another order":         {[]any{describeTable(tableOID, "id", "b", "a"), insert("1 b a")}, 0},
-		"before a new column":      {[]any{describeTable(tableOID, "id", "a"), insert("1 a")}, 0},
-		"a truncated table":        {[]any{described, truncateTable(tableOID)}, 0},
-		"a truncated partition":    {[]any{truncateTable(partOID)}, 49},
-		"a column in the middle":   {[]any{describeTable(tableOID, "id", "b"), insert("1 b")}, 49},
-		"another name":             {[]any{describeTable(tableOID, "id", "a", "c"), insert("1 a b")}, 49},
-		"another key":              {[]any{describeTable(tableOID, "a", "id", "b"), insert("a 1 b")}, 49},
-		"a partition that is gone": {[]any{described, describeTable(7, "id", "a", "b"), insert("1 a b")}, 49},
+		"the columns of the table":  {[]any{described, describeTable(partOID, "id"), insert("1 a b")}, 0},
+		"in another order":          {[]any{describeTable(tableOID, "id", "b", "a"), insert("1 b a")}, 0},
+		"before a new column":       {[]any{describeTable(tableOID, "id", "a"), insert("1 a")}, 0},
+		"a truncated table":         {[]any{described, truncateTable(tableOID)}, 0},
+		"a truncated partition":     {[]any{truncateTable(partOID)}, 49},
+		"an insert without a value": {[]any{described, insert("1 ~ b")}, 49},
+		"a column in the middle":    {[]any{describeTable(tableOID, "id", "b"), insert("1 b")}, 49},
+		"another name":              {[]any{describeTable(tableOID, "id", "a", "c"), insert("1 a b")}, 49},
+		"another key":               {[]any{describeTable(tableOID, "a", "id", "b"), insert("a 1 b")}, 49},
+		"a partition that is gone":  {[]any{described, describeTable(7, "id", "a", "b"), insert("1 a b")}, 49},
 	} {
 		if l, _, err := route(t, txn(49, c.messages...), 50, false); err != nil || l.misfit != c.want {
 			t.Errorf("%s: the misfit is at %d, %v; want %d", name, l.misfit, err, c.want)

@@ -60,6 +60,7 @@ type relation struct {
 	Identity     string // d: the primary key; i: an index; f: the whole row; n: none
 	PrimaryKey   []string
 	IdentityKey  []string
+	KeyIndexes   []uint32 // OIDs of the indexes of these two
 	IsReadable   bool
 	HidesRows    bool
 	FilterUses   []string // columns; only with a row filter
@@ -96,6 +97,7 @@ const relationsQuery = `
 		(select array_agg(attname order by attname::text collate "C") from pg_index, pg_attribute
 			where indrelid = c.oid and indisreplident and indisvalid
 			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as identityKey,
+		(select array_agg(indexrelid::int8 order by indexrelid) from pg_index where indrelid = c.oid and (indisprimary or indisreplident)) as keyIndexes,
 		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
 		row_security_active(c.oid) as hidesRows,
 		(select array_agg(attname) from pg_attribute where attrelid = c.oid

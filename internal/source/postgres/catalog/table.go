@@ -39,6 +39,7 @@ type Table struct {
 
 	attributes []attribute // all columns that the table ever had
 	timeline   string
+	keyIndexes []uint32
 }
 
 // Column is a published column.
@@ -83,7 +84,8 @@ func (t *Table) ColumnCount() int { return len(t.attributes) }
 // Shape returns a digest of all that decides the values of rows, given that the table had so many columns when they were read.
 // It stays the same if later columns are null in those rows. So Shape(n) equals an earlier Shape(n) if these rows are still right.
 func (t *Table) Shape(columns int) string {
-	facts := []any{t.timeline} // a promoted standby may lack transactions
+	// A promoted standby may lack transactions, and a key that was dropped and added again may not have been unique in between.
+	facts := []any{t.timeline, t.keyIndexes}
 	for i, a := range t.attributes {
 		switch isNew := i >= columns; {
 		case isNew && (a.IsDropped || a.IsFilled && a.isPublished):
