@@ -30,7 +30,8 @@ var (
 // TestPostgresTablesSurviveKillsAndDDL syncs while the rows and the definitions of tables change. A repair hides all earlier
 // mistakes, so the tables are compared after every ten kills, and not only at the end.
 //
-// A seed decides the statements and the kinds of cycles. Where a kill hits also depends on the machine.
+// A seed decides all random choices. Where a kill hits, and so how many rounds there are, also depends on the machine. A failure
+// therefore prints the DDL and the cycles that have led to it.
 func TestPostgresTablesSurviveKillsAndDDL(t *testing.T) {
 	tier.Second(t)
 	iceberg := filepath.Join(t.TempDir(), "compact-iceberg")
@@ -81,11 +82,7 @@ func newOrdeal(t *testing.T, release string, seed uint64, iceberg string) *ordea
 }
 
 func (o *ordeal) run() {
-	snapshotCycles := o.copyBulkInParts()
-	o.compareAll()
-	o.query(o.work.addColumn(o.work.pick("bulk"), true))
-	repairCycles := o.copyBulkInParts()
-	o.compareAll()
+	snapshotCycles, repairCycles := o.spanCycles()
 
 	const stages, killsPerStage = 5, 10
 	dropsSlot := o.random.IntN(stages - 1) // the last stage shows that the new slot works
@@ -234,27 +231,42 @@ func (o *ordeal) write(conn *pgconn.PgConn, statements []string, length time.Dur
 	}
 }
 
-// copyBulkInParts runs cycles under load until the table bulk has all of its snapshot or repair. They begin too short for anything, and
+// spanCycles makes a snapshot and a repair take several cycles each, and returns how many. A cycle may get through a whole table if the
+// machine suddenly has more time. A larger table then follows.
+func (o *ordeal) spanCycles() (snapshot, repair int) {
+	for rows := bulkRows; snapshot < 2 || repair < 2; rows *= 2 {
+		if rows > 16*bulkRows {
+			o.Fatalf("snapshots took at most %d cycles and repairs %d, want several", snapshot, repair)
+		}
+		bulk, sql := o.work.addBulk(rows)
+		o.query(sql)
+		snapshot = max(snapshot, o.copyInParts(bulk.name))
+		o.compareAll()
+		o.query(o.work.addColumn(bulk, true))
+		repair = max(repair, o.copyInParts(bulk.name))
+		o.compareAll()
+		o.query(bulk.shrink())
+	}
+	return snapshot, repair
+}
+
+// copyInParts runs cycles under load until a topic has all of its snapshot or repair. They begin too short for anything, and
 // get longer while they copy nothing. It returns how many have copied rows.
-func (o *ordeal) copyBulkInParts() (parts int) {
+func (o *ordeal) copyInParts(topic string) (parts int) {
 	const manyMessages = 500 // more than the changes bring
 	limit := 50 * time.Millisecond
 	for range 100 {
-		bulk := topicResults(o.T, o.round(o.statements(0), plannedCycle{maxDuration: limit})[0])["bulk"]
-		if bulk.Messages > manyMessages {
+		r := topicResults(o.T, o.round(o.statements(0), plannedCycle{maxDuration: limit})[0])[topic]
+		if r.Messages > manyMessages {
 			parts++
 		} else {
-			limit = limit * 4 / 3
+			limit = min(limit*4/3, time.Minute)
 		}
-		if bulk.Position == "" {
-			continue
+		if r.Position != "" {
+			return parts
 		}
-		if parts < 2 {
-			o.Errorf("bulk was copied in %d cycles, want several", parts)
-		}
-		return parts
 	}
-	o.Errorf("bulk is not complete after 100 cycles, of which %d have copied rows", parts)
+	o.Errorf("%s is not complete after 100 cycles, of which %d have copied rows", topic, parts)
 	o.stopIfFailed()
 	return parts
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
-	"github.com/ledgerfold/ledgerfold/localstack/s3server"
 )
 
 // The tests of postgres_direct* replicate Postgres without Debezium. This file has what they share.
@@ -27,11 +26,13 @@ func onEachPostgres(t *testing.T, test func(t *testing.T, release string)) {
 	}
 }
 
-// replica is a database, a store in S3, and a sync file that connects them.
+// replica is a database, a store, and a sync file that connects them.
 type replica struct {
 	*testing.T
 	db     *peers.Database
-	server *s3server.Server
+	store  string   // its address
+	tables string   // the same for DuckDB
+	login  []string // variables for the store
 	file   string
 	conn   *pgconn.PgConn
 
@@ -40,11 +41,17 @@ type replica struct {
 }
 
 // openReplica starts the servers. The sync file has a source for each publication, and gives each topic the name of its table.
+// The store is in S3 for the newest release, and in a folder for the others.
 func openReplica(t *testing.T, release, defaults string, publications ...string) *replica {
-	r := &replica{T: t, server: peers.S3(t), file: filepath.Join(t.TempDir(), "sync.yaml")}
+	folder := t.TempDir()
+	r := &replica{T: t, store: folder, tables: folder, file: filepath.Join(t.TempDir(), "sync.yaml")}
+	if release == peers.NewestPostgres {
+		server := peers.S3(t)
+		r.store, r.tables, r.login = server.URL(), "s3://"+server.Bucket(), append(server.Env(), "AWS_ENDPOINT_URL="+server.Endpoint())
+	}
 	r.db = peers.StartPostgresRelease(t, release, "max_wal_senders=30", "max_replication_slots=30", "deadlock_timeout=50ms")
 	r.conn = r.connect()
-	text := fmt.Sprintf("store: %s\ndefaults: {%s}\nsources:\n", r.server.URL(), defaults)
+	text := fmt.Sprintf("store: %s\ndefaults: {%s}\nsources:\n", r.store, defaults)
 	for _, name := range publications {
 		text += fmt.Sprintf("  - {from: '%s', publication: %s, table: 'public.*', topic: '*'}\n", r.db.Address(), name)
 	}
@@ -87,7 +94,7 @@ func (r *replica) query(sql string) (rows [][]*string) {
 }
 
 func (r *replica) env() []string {
-	return append(r.server.Env(), "LEDGERFOLD_STORE="+r.server.URL())
+	return append([]string{"LEDGERFOLD_STORE=" + r.store, "GOGC=400"}, r.login...) // short processes are faster with fewer collections
 }
 
 // sync runs a cycle, and kills it when ctx ends.
@@ -120,7 +127,7 @@ func topicResults(t *testing.T, cycle result) map[string]topicResult {
 
 func (r *replica) startDuckDB() {
 	duckdb := peers.Python(r.T, filepath.Join("testdata", "query_replica.py"))
-	duckdb.Env = append(append(duckdb.Env, r.server.Env()...), "AWS_ENDPOINT_URL="+r.server.Endpoint())
+	duckdb.Env = append(duckdb.Env, r.login...)
 	duckdb.Stderr = r.Output()
 	in, inErr := duckdb.StdinPipe()
 	out, outErr := duckdb.StdoutPipe()
@@ -149,11 +156,11 @@ func (r *replica) askDuckDB(request duckRequest) (lines []string) {
 }
 
 func (r *replica) deltaScan(topic string) string {
-	return fmt.Sprintf("delta_scan('s3://%s/tables/%s')", r.server.Bucket(), topic)
+	return fmt.Sprintf("delta_scan('%s/tables/%s')", r.tables, topic)
 }
 
 func (r *replica) icebergScan(topic string) string {
-	return fmt.Sprintf("iceberg_scan('s3://%s/iceberg/%s')", r.server.Bucket(), topic)
+	return fmt.Sprintf("iceberg_scan('%s/iceberg/%s')", r.tables, topic)
 }
 
 // duckTypes has the types of Postgres that are not a VARCHAR in DuckDB. A DECIMAL without digits may have any.

@@ -120,5 +120,5 @@ func (r *replica) equalSums() (sum, transactions int64) {
 func (r *replica) recordedPosition(topic string) string {
 	return r.askDuckDB(duckRequest{SQL: fmt.Sprintf(`
 		select regexp_extract(content, '"commitInfo":.*"ledgerfold.source-position":"([^"]*)"', 1)
-		from read_text('s3://%s/tables/%s/_delta_log/*.json') order by filename desc limit 1`, r.server.Bucket(), topic)})[0]
+		from read_text('%s/tables/%s/_delta_log/*.json') order by filename desc limit 1`, r.tables, topic)})[0]
 }

@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// workload draws the statements of TestPostgresTablesSurviveKillsAndDDL. It never looks at the database, so a seed always gives the
-// same statements.
+// workload draws the statements of TestPostgresTablesSurviveKillsAndDDL. It never looks at the database.
 type workload struct {
 	random *rand.Rand
 	tables []*busyTable
@@ -29,7 +28,7 @@ type busyTable struct {
 const (
 	busyIDs      = 90
 	partitionIDs = busyIDs / 3
-	bulkRows     = 20_000
+	bulkRows     = 12_000
 )
 
 // oneOf is an expression that chooses among values by n.
@@ -105,7 +104,6 @@ func newWorkload(random *rand.Rand, hasFilters bool) (*workload, string) {
 		create(name, "id", "", usual())
 	}
 	create("everything", "id", "", columnsOfAllTypes())
-	create("bulk", "id", "", [][3]string{{"id", "int", "k"}, {"v", "int", "n"}, {"notes", "text", noise("(n % 500 = 0 or k < 90)::int * 150")}}).ids = bulkRows
 	create("keyless", "", "", [][3]string{{"id", "int", "k % 20"}, {"v", "int", "nullif(n % 3, 0)"}, {"notes", "text", "(select " + noise("n * 150") + " from (select n % 2 n) few)"}})
 	sql.WriteString("alter table keyless replica identity full;")
 	for _, name := range []string{"by_leaf", "by_root"} {
@@ -123,9 +121,23 @@ func newWorkload(random *rand.Rand, hasFilters bool) (*workload, string) {
 	for _, t := range w.tables {
 		sql.WriteString(t.insertRange(0, t.ids*9/10, 77))
 	}
-	fmt.Fprintf(&sql, `create publication lake for table documents, altered, rekeyed, visitor, everything, bulk, keyless, by_leaf%s;
+	fmt.Fprintf(&sql, `create publication lake for table documents, altered, rekeyed, visitor, everything, keyless, by_leaf%s;
 		create publication rooted for table by_root with (publish_via_partition_root)`, filtered)
 	return w, sql.String()
+}
+
+// addBulk returns a new table whose copy takes a while, and the statements that create and publish it.
+func (w *workload) addBulk(rows int) (*busyTable, string) {
+	columns := [][3]string{{"id", "int", "k"}, {"v", "int", "n"}, {"notes", "text", noise("(n % 500 = 0 or k < 90)::int * 150")}}
+	t := &busyTable{shopTable: shopTable{fmt.Sprint("bulk", rows), "id", columns}, ids: rows}
+	w.tables = append(w.tables, t)
+	return t, fmt.Sprintf("create table %s (%s, primary key (id)); %s alter publication lake add table %[1]s", t.name, t.part("%[1]s %[2]s"), t.insertRange(0, rows*9/10, 77))
+}
+
+// shrink deletes most rows of a large table, which makes later cycles and comparisons cheap.
+func (t *busyTable) shrink() string {
+	t.ids = 2000
+	return fmt.Sprintf("delete from %s where id >= %d", t.name, t.ids)
 }
 
 func attach(table string, partition int) string {
@@ -218,7 +230,7 @@ var alterationKinds = []func(*workload) string{
 	func(w *workload) string { return w.detachOrAttach(w.pick("by_leaf")) },
 	func(w *workload) string { return w.detachOrAttach(w.pick("by_root")) },
 	func(w *workload) string {
-		return "vacuum full " + w.pick("altered", "keyless", "bulk", "by_leaf", "by_root").name
+		return "vacuum full " + w.pick("altered", "keyless", "by_leaf", "by_root").name
 	},
 }
 

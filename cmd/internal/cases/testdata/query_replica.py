@@ -31,6 +31,8 @@ def connect():
         c.execute(f"load '{next(folder.rglob('*.duckdb_extension'))}'")
     c.execute("set timezone = 'UTC'; set enable_external_file_cache = false")
     env = os.environ
+    if "AWS_ENDPOINT_URL" not in env:
+        return c
     c.execute(
         f"""create secret (type s3, key_id '{env["AWS_ACCESS_KEY_ID"]}', secret '{env["AWS_SECRET_ACCESS_KEY"]}', region '{env["AWS_REGION"]}',
         endpoint '{env["AWS_ENDPOINT_URL"].removeprefix("http://")}', url_style 'path', use_ssl false)"""
