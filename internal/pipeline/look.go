@@ -30,6 +30,8 @@ type task struct {
 	used   func() compactor.Cost
 	mark   marks
 
+	grouped *manifest.Manifest // the version that its group has read, until the look takes it; can be nil
+
 	needs    needs
 	rank     instant     // the lowest gets the next turn
 	outcome  turnOutcome // of its last turn
@@ -87,8 +89,9 @@ func (t *task) look(ctx context.Context) {
 	if t.result.Topic == "" {
 		return
 	}
-	var m *manifest.Manifest
-	if !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
+	m := t.grouped
+	t.grouped = nil
+	if m == nil && !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
 		return
 	}
 	t.see(m)
@@ -113,12 +116,12 @@ func (t *task) look(ctx context.Context) {
 	if m != nil && t.needs.ingest {
 		t.store.expect(ctx, m)
 	}
-	if t.used().ReadBytes > 128<<10 { // a thousand tasks may wait
+	if t.hasReadMuch() {
 		t.store.bypass()
 	}
 	t.rank = t.mark.turn
 	t.wasEmpty = m == nil || m.Last.IsNone()
-	t.memory = memoryFor(t.result.Backlog, m)
+	t.memory = memoryFor(t.result.Backlog, t.backlog.RecordBytes, m)
 	if t.needs.resync {
 		t.memory = math.MaxInt64
 	}
@@ -127,6 +130,9 @@ func (t *task) look(ctx context.Context) {
 		t.result.Table = cmp.Or(t.source.tableFor(t.result.Topic), t.Jobs.TableAddress(t.result.Topic))
 	}
 }
+
+// hasReadMuch reports whether the task has read more than it may keep while it waits, since a thousand tasks may wait.
+func (t *task) hasReadMuch() bool { return t.used().ReadBytes > 128<<10 }
 
 func (t *task) open(ctx context.Context) (*manifest.Topic, error) {
 	return t.listing.Open(ctx, t.store, t.result.Topic, manifest.Version(t.mark.version), t.Topics)
@@ -211,10 +217,11 @@ func (t *task) settledDigest(m *manifest.Manifest) uint64 {
 	return digest(m.Commit, t.source.publishes, t.source.to, t.Catalog)
 }
 
-// memoryFor guesses how much memory a turn can make use of, rather too much. m is nil for a new topic.
-func memoryFor(b Backlog, m *manifest.Manifest) int64 {
+// memoryFor guesses how much memory a turn can make use of, rather too much. recordBytes is 0 if the source does not tell it, and m is nil
+// for a new topic.
+func memoryFor(b Backlog, recordBytes int64, m *manifest.Manifest) int64 {
 	const copies = 8                        // of each byte: unpacked, and in the buffers of segments and tables
-	bytes, record := b.Bytes, int64(16<<10) // Kafka does not tell the size of records
+	bytes, record := b.Bytes, cmp.Or(recordBytes, 16<<10)
 	if m != nil {
 		originals := m.OriginalTotals()
 		if bytes += m.CompactedTotals().Bytes + originals.Bytes; originals.Counts.Rows() > 0 {
