@@ -220,7 +220,7 @@ func (t *task) settledDigest(m *manifest.Manifest) uint64 {
 // memoryFor guesses how much memory a turn can make use of, rather too much. recordBytes is 0 if the source does not tell it, and m is nil
 // for a new topic.
 func memoryFor(b Backlog, recordBytes int64, m *manifest.Manifest) int64 {
-	const copies = 8                        // of each byte: unpacked, and in the buffers of segments and tables
+	const copies = 8 // of each byte: unpacked, and in the buffers of segments and tables
 	bytes, record := b.Bytes, cmp.Or(recordBytes, 16<<10)
 	if m != nil {
 		originals := m.OriginalTotals()
