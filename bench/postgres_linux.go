@@ -140,6 +140,7 @@ func runPostgresTables(ctx context.Context, dir string, rows int) (report, error
 	b.begin("idle")
 	b.sync(0)
 	b.report.atMost("commits of an idle cycle", b.last.commits, 0)
+	b.report.atMost("requests of an idle cycle", b.last.requests, 5*count)
 	b.report.ratio = float64(ratio(b.last.wall, first.wall))
 	return b.report, b.err
 }
