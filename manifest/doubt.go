@@ -64,7 +64,9 @@ func DoubtKinds() []DoubtKind {
 func (k DoubtKind) Remedy() string {
 	const resync = "`compact sync FILE --resync TOPIC`"
 	switch k {
-	case DoubtBeginning, DoubtLostValue, DoubtReusedColumn:
+	case DoubtLostValue:
+		return "let the source send all rows again, as with a new blocking snapshot of Debezium; if sync reads Postgres directly, its next cycle does that"
+	case DoubtBeginning, DoubtReusedColumn:
 		return "let the source send all rows again, as with a new blocking snapshot of Debezium"
 	case DoubtMissedRecords:
 		return "let the source send all rows again unless it still has them, then run " + resync

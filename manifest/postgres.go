@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -45,6 +46,9 @@ type Postgres struct {
 
 	Table PostgresTable `json:"table"`
 
+	// Dropped has the columns that are not stored, with their numbers in the table. So a new name of such a column is noticed.
+	Dropped map[string]int `json:"dropped,omitempty"`
+
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`
 }
@@ -57,6 +61,7 @@ type PostgresCommit struct {
 
 // PostgresTable has digests of what the catalog says of a table. Postgres sends nothing when these change.
 type PostgresTable struct {
+	OID        uint32 `json:"oid"`
 	Membership string `json:"membership"` // the table and its place in the publication; the log has a gap if this changes
 	Key        string `json:"key"`        // the columns of the key, and their types
 	Shape      string `json:"shape"`      // all else that decides the rows, but for columns after the first Columns
@@ -86,6 +91,7 @@ func (p *Postgres) Clone() *Postgres {
 	c := *p
 	c.Table.Parts = slices.Clone(p.Table.Parts)
 	c.Copy.Parts = slices.Clone(p.Copy.Parts)
+	c.Dropped = maps.Clone(p.Dropped)
 	return &c
 }
 

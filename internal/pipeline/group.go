@@ -93,3 +93,13 @@ func (c *cycle) acknowledge(ctx context.Context, done func(*task)) {
 		}
 	}
 }
+
+// mayPublish reports whether the topic gets its table. That of a database gets none before its first commit, since an empty table
+// would be a state that the database may never have had.
+func (t *turn) mayPublish(ctx context.Context) (bool, error) {
+	if !t.source.publishes || t.source.Group == "" {
+		return t.source.publishes, nil
+	}
+	m, err := t.topic.Recent(ctx)
+	return err == nil && (m.Postgres != nil || !m.Last.IsNone()), err
+}

@@ -100,13 +100,16 @@ func TestTheSlotOfPostgres(t *testing.T) {
 		"an open writer delays only the tables that need a snapshot": func(d *database) {
 			d.begin()
 			d.sql("create table u (id int primary key); alter publication lake add table u", "insert into t values (4, 'v4')")
+			_, err := manifest.Create(d.Context(), d.store, manifest.NewTopic{Name: "public.u"}, manifest.Env{})
+			d.ok(err)
 			commit := d.hold("insert into u values (1)")
 			ctx, cancel := context.WithTimeout(d.Context(), 6*time.Second)
 			defer cancel()
 			report, err := d.try(ctx, Env{})
 			commit()
 			d.ok(err)
-			d.equal("the results", []any{report.Results[0].Messages, errors.Is(report.Results[1].Err, failure.ErrUnreachable)}, "[1 true]")
+			d.equal("the results", []any{report.Results[0].Messages, errors.Is(report.Results[1].Err, failure.ErrBlocked)}, "[1 true]")
+			d.equal("the objects of its table", len(d.objects("tables/public.u/")), 0)
 			d.cycle("u", 1)
 		},
 		"a transaction that is open during a cycle arrives whole": func(d *database) {
@@ -124,11 +127,16 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.fails(Env{}, `no table of the source has the column "emial"`)
 			d.read("table: 'public.*', topic: 'pg_*', exclude: public.c, drop: id")
 			d.fails(Env{}, "a part of the key")
-			d.read("table: 'public.*', topic: 'pg_*', exclude: public.c, drop: email, set: {compression: none}")
+			d.read("table: 'public.*', topic: 'pg_*', exclude: c, drop: email, set: {compression: none}")
 			d.sync("pg_a:synced pg_b:synced")
 			d.sql("update a set n = 3")
 			d.sync("pg_a:synced pg_b:up_to_date")
 			d.has("pg_a", "1=3")
+			d.sql("alter table a rename email to mail", "update a set n = 4")
+			d.fails(Env{}, `the column "email" of`, `is now called "mail"`)
+			d.sql("alter table a rename mail to email")
+			d.sync("pg_a:synced pg_b:up_to_date")
+			d.has("pg_a", "1=4")
 			for key, body := range d.objects("") {
 				d.equal(key+" has the address", strings.Contains(string(body), "ann@") || strings.Contains(string(body), d.db.Password), false)
 			}

@@ -47,6 +47,8 @@ func (s *spec) check(earlier []*spec) (err error) {
 	switch stars := strings.Count(s.topic, "*"); {
 	case s.Name == "" && s.topic == "":
 		return errors.New("topic is missing, and from has no name that it could take")
+	case s.Group != "" && s.Name == "*" && s.topic != "" && stars != 1:
+		return errors.New("each table gets a topic of its own, so topic needs one * for SCHEMA.TABLE; or name one table with table")
 	case s.isPattern() && s.topic != "" && (stars != s.pattern.NumSubexp() || strings.Contains(s.Name, "?")):
 		return errors.New("each match gets a topic of its own, so topic needs a * for each * of the pattern, which must have no ?; or leave topic out")
 	case !s.isPattern() && stars > 0:
@@ -89,7 +91,8 @@ func (s *spec) takes(name string) bool {
 }
 
 func (s *spec) excludes(name string) bool {
-	return slices.ContainsFunc(s.exclude, func(e *regexp.Regexp) bool { return e.MatchString(name) })
+	short := strings.TrimPrefix(name, s.DefaultPrefix)
+	return slices.ContainsFunc(s.exclude, func(e *regexp.Regexp) bool { return e.MatchString(name) || e.MatchString(short) })
 }
 
 // topicFor returns the topic of a match with a name that the pattern matches.

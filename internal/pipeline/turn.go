@@ -298,7 +298,11 @@ func (t *turn) compactAndPublish(ctx context.Context) updateState {
 			o.Until, cancel = context.WithTimeout(ctx, timeLeft(ctx)/2) // the rest is for the table
 			defer cancel()
 		}
-		r, err := t.Jobs.Update(ctx, t.topic, o, t.source.publishes)
+		publishes, err := t.mayPublish(ctx)
+		if err != nil {
+			return err
+		}
+		r, err := t.Jobs.Update(ctx, t.topic, o, publishes)
 		t.note(r)
 		switch {
 		case err != nil:

@@ -50,6 +50,9 @@ type Description struct {
 	// Name is the name or the pattern that the source's own system has for it. It can be empty.
 	Name string
 
+	// DefaultPrefix is a beginning of names that people may leave out, as the schema public of Postgres.
+	DefaultPrefix string
+
 	// Service is equal for sources that are discovered in the same place.
 	Service string
 

@@ -100,6 +100,7 @@ var outcomes = []struct {
 	{compactor.ErrQuarantined, Corrupt, "messages before the segment are compacted, and other data is not affected. Restore the object from a backup; the next run continues by itself"},
 
 	{failure.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check the address; then run the same command again"},
+	{failure.ErrBlocked, Retryable, "no data is lost, and earlier commits are kept. Run the same command again"},
 	{failure.ErrDenied, Usage, "earlier commits are kept. Check the login, and whether it may read the source"},
 	{failure.ErrLost, Corrupt, "nothing was added after them"},
 	{failure.ErrProtocol, Failed, "no data is lost, and earlier commits are kept"},

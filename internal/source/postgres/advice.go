@@ -31,7 +31,7 @@ func (f *feed) advise(ctx context.Context, setup catalog.Setup, identifyErr, cat
 		if err != nil {
 			return err
 		}
-		causes = append(causes, catalogErr.Error())
+		causes = append(causes, catalogErr.Error()+", so check the name first")
 		statements = append(statements, publishing...)
 	}
 	if len(causes) == 0 {

@@ -42,7 +42,10 @@ type Driver struct{}
 
 const publicationOption, tableOption, slotOption = "publication", "table", "slot"
 
+const defaultSchema = "public."
+
 var (
+	anyScheme     = lazy.Regexp(`^(?i:(jdbc:)?postgres(ql)?(\+\w+)?://)`) // also as other programs write it
 	keywordString = lazy.Regexp(`^\s*(host|hostaddr|port|dbname|user|password|sslmode|service)\s*=`)
 	slotName      = lazy.Regexp(`^[a-z0-9_]{1,63}$`)
 	notInSlotName = lazy.Regexp(`[^a-z0-9_]`)
@@ -50,7 +53,7 @@ var (
 
 // Accepts takes a string such as host=db only with an option of Postgres, because a folder can have that name, too.
 func (Driver) Accepts(o *source.Options) bool {
-	if strings.HasPrefix(o.From, "postgres://") || strings.HasPrefix(o.From, "postgresql://") {
+	if anyScheme().MatchString(o.From) {
 		return true
 	}
 	return (o.HasValue(publicationOption) || o.HasValue(slotOption)) && keywordString().MatchString(o.From)
@@ -99,7 +102,7 @@ func parse(o *source.Options) (t target, err error) {
 	}
 	t.tables = cmp.Or(o.Value(tableOption), "*")
 	if !strings.Contains(t.tables, ".") && !strings.HasPrefix(t.tables, "*") {
-		t.tables = "public." + t.tables
+		t.tables = defaultSchema + t.tables
 	}
 	return t, nil
 }
@@ -120,7 +123,7 @@ func (Driver) Describe(o source.Options) (source.Description, error) {
 	if err != nil {
 		return source.Description{IsBroker: true}, err
 	}
-	return source.Description{Name: t.tables, Service: t.group(), Group: t.group(), Account: t.publication, IsBroker: true}, nil
+	return source.Description{Name: t.tables, Service: t.group(), Group: t.group(), DefaultPrefix: defaultSchema, Account: t.publication, IsBroker: true}, nil
 }
 
 // Discover returns a match for each table. They must be read as a source.Group before any of them is used.
@@ -158,7 +161,7 @@ func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Sha
 // unknownColumns returns the names that are a column of none of some tables.
 func unknownColumns(tables []*table, columns []string) []string {
 	return slices.DeleteFunc(slices.Clone(columns), func(name string) bool {
-		return slices.ContainsFunc(tables, func(t *table) bool { return t.definition.HasColumn(name) })
+		return slices.ContainsFunc(tables, func(t *table) bool { return t.definition.NumberOf(name) > 0 })
 	})
 }
 
@@ -221,7 +224,8 @@ func (Driver) Unsubscribe(ctx context.Context, job *source.Job, topic string) (n
 			return "", err
 		}
 	}
-	return t.slot, dropSlot(ctx, job.Env.Store, t)
+	isNamed := job.Value(slotOption) != "" || t.publication == ""
+	return t.slot, dropSlot(ctx, job.Env.Store, t, isNamed)
 }
 
 func slotOfTopic(ctx context.Context, job *source.Job, topic string) (string, error) {

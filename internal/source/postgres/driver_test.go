@@ -18,6 +18,9 @@ func TestOptionsOfPostgres(t *testing.T) {
 		{from: address, want: "--publication is missing"},
 		{from: address, publication: "lake", key: "id", want: "takes only --drop"},
 		{from: address + "?sslmode=always", publication: "lake", want: "sslmode is invalid"},
+		{from: "postgres://lake:a@secret/secret secret@127.0.0.1/shop", publication: "lake", want: "%40 for an @"},
+		{from: "host=127.0.0.1 password=a secret", publication: "lake", want: "host=HOST"},
+		{from: "jdbc:postgresql://127.0.0.1/shop", publication: "lake", want: "want postgres://"},
 		{from: "postgres://lake:secret@127.0.0.1:port/shop", publication: "lake", want: "no connection string"},
 	} {
 		o := source.Options{From: c.from}

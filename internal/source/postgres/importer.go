@@ -66,6 +66,7 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	r.noteIfOwn(r.state)
 	r.plan = r.table.plan(r.state)
 	r.cursor, r.turn = *r.plan.next.Clone(), r.state.turn()
+	r.cursor.Dropped = r.numbersOf(r.drop)
 	r.layout = layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
 	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {
 		return errOvertaken // the spool lacks changes that this cursor needs

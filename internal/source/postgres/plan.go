@@ -89,7 +89,7 @@ type fingerprint struct {
 
 func fingerprintOf(t *catalog.Table) fingerprint {
 	columns := t.ColumnCount()
-	f := fingerprint{manifest.PostgresTable{Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns}, t.Shape}
+	f := fingerprint{manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns}, t.Shape}
 	for _, part := range t.Parts {
 		f.Parts = append(f.Parts, part.ID)
 	}

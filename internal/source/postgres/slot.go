@@ -33,7 +33,7 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 	f.window = window{system: f.identity.System, slot: f.slot, end: f.identity.Flushed, flushed: f.identity.Flushed}
 	if slot.Exists && !f.ownsSlot() {
 		return source.Usagef("the replication slot %s exists, and this store has not created it. Two stores must not share a slot, because each would miss "+
-			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with compact unsubscribe")
+			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)
 	}
 	if slot.Exists && !slot.IsLost {
 		err = f.countOvertaking(ctx, slot)
@@ -195,8 +195,8 @@ func (f *feed) neededByOthers(ctx context.Context) (manifest.LSN, error) {
 	return needed, nil
 }
 
-// dropSlot drops a slot, and what the store knows of it.
-func dropSlot(ctx context.Context, store objstore.Store, t target) error {
+// dropSlot drops a slot, and what the store knows of it. It drops that of another store only if the user has named it.
+func dropSlot(ctx context.Context, store objstore.Store, t target, isNamed bool) error {
 	conn, err := t.address.Connect(ctx)
 	if err != nil {
 		return classify(err)
@@ -218,6 +218,9 @@ func dropSlot(ctx context.Context, store objstore.Store, t target) error {
 	p, err := loadProgress(ctx, store, identity.System, t.slot)
 	if err != nil {
 		return err
+	}
+	if !p.exists() && !isNamed {
+		return source.Usagef("the replication slot %s does not belong to this store", t.slot).WithHint("check the store; to drop the slot all the same, add {slot %s}", t.slot)
 	}
 	if err := conn.DropSlot(ctx, t.slot); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -105,13 +106,16 @@ func (t *table) needsFrom() manifest.LSN {
 	return 0 // another cycle may be copying the table from a snapshot of its own
 }
 
-// check returns why the table cannot be imported with some options.
+// check returns why the table cannot be imported with some options. dropped are the columns of drop that the topic has met before.
 func (t *table) check(drop, dropped []string) error {
 	if err := errors.Join(t.loadErr, t.refusal()); err != nil {
 		return err
 	}
 	for _, name := range drop {
-		switch {
+		switch now := t.nameNow(name); {
+		case now != "" && !slices.Contains(drop, now):
+			return source.Usagef("the column %q of {drop} is now called %q in %s, and would be stored", name, now, t.definition.Name).
+				WithHint("put the new name into {drop}, and run `compact sync FILE --resync %s`", shell.Quote(t.Topic))
 		case slices.Contains(t.definition.Key, name):
 			return source.Usagef("{drop} has the column %q, which is a part of the key of %s", name, t.definition.Name)
 		case slices.Contains(t.unknownDrops, name) && !slices.Contains(dropped, name):
@@ -119,6 +123,26 @@ func (t *table) check(drop, dropped []string) error {
 		}
 	}
 	return nil
+}
+
+// nameNow returns the name that a dropped column has now, or "".
+func (t *table) nameNow(dropped string) string {
+	c := t.loaded.cursor
+	if c == nil || c.Table.OID != t.definition.OID {
+		return ""
+	}
+	return t.definition.NameOf(c.Dropped[dropped])
+}
+
+// numbersOf returns manifest.Postgres.Dropped.
+func (t *table) numbersOf(drop []string) map[string]int {
+	numbers := make(map[string]int)
+	for _, name := range drop {
+		if number := t.definition.NumberOf(name); number > 0 {
+			numbers[name] = number
+		}
+	}
+	return numbers
 }
 
 func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (b source.Backlog, err error) {

@@ -112,9 +112,17 @@ func (t *Table) KeyDigest() string {
 	return digest(facts...)
 }
 
-// HasColumn reports whether the table has a column, published or not.
-func (t *Table) HasColumn(name string) bool {
-	return slices.ContainsFunc(t.attributes, func(a attribute) bool { return a.Name == name })
+// NumberOf returns the number of a column, published or not, or 0 if the table lacks it.
+func (t *Table) NumberOf(name string) int {
+	return 1 + slices.IndexFunc(t.attributes, func(a attribute) bool { return a.Name == name })
+}
+
+// NameOf returns the name of the published column with a number, or "".
+func (t *Table) NameOf(number int) string {
+	if number < 1 || number > len(t.attributes) || !t.attributes[number-1].isPublished {
+		return ""
+	}
+	return t.attributes[number-1].Name
 }
 
 // HasPart reports whether an OID is that of the table or of one of its parts.

@@ -11,18 +11,17 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 var (
 	// ErrSetup says that the server or the database must be configured otherwise.
 	ErrSetup = errors.New("the database is not set up for this source")
 
-	// ErrBusy says that another process uses or creates the slot. It is a manifest.ErrConflict.
-	ErrBusy = fmt.Errorf("%w: another process uses the replication slot", manifest.ErrConflict)
+	// ErrBusy says that another process uses or creates the slot. It is a failure.ErrBlocked.
+	ErrBusy = fmt.Errorf("%w by another process that uses the replication slot", failure.ErrBlocked)
 
-	// ErrWaited says that other transactions have held a lock for too long. It is a failure.ErrUnreachable.
-	ErrWaited = fmt.Errorf("%w in time, because a long transaction is in the way (see pg_stat_activity)", failure.ErrUnreachable)
+	// ErrWaited says that other transactions have held a lock for too long. It is a failure.ErrBlocked.
+	ErrWaited = fmt.Errorf("%w by a long transaction, which pg_stat_activity shows", failure.ErrBlocked)
 
 	// ErrUndefined says that a slot, a publication, a table or a column does not exist, or no longer.
 	ErrUndefined = errors.New("it is gone")
@@ -76,16 +75,20 @@ func kindOf(code string) error {
 }
 
 func explainConnect(ctx context.Context, a Address, err error) error {
-	_, isAnswer := errors.AsType[*pgconn.PgError](err)
+	answer, isAnswer := errors.AsType[*pgconn.PgError](err)
 	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	text := strings.Join(strings.Fields(err.Error()), " ") // it has a line for each attempt
 	triesPlain := slices.ContainsFunc(a.config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	isRefused := isUntrusted || strings.Contains(text, "x509:") || strings.Contains(text, "server refused TLS") && !triesPlain
 	switch {
+	case isAnswer && answer.Code == "42704":
+		return fmt.Errorf("%w: Postgres does not know a parameter of the connection string: %s", ErrSetup, answer.Message)
+	case isAnswer && answer.Code == "28P01" && a.config.Password == "":
+		return fmt.Errorf("connect to %s: %w; neither the address, PGPASSWORD nor the password file has a password", a, explain(ctx, err))
 	case isAnswer || ctx.Err() != nil:
 		return fmt.Errorf("connect to %s: %w", a, explain(ctx, err))
 	case isRefused:
-		return fmt.Errorf("%w: %s", failure.ErrDenied, text)
+		return fmt.Errorf("%w: %s", failure.ErrDenied, text+"; check sslmode and sslrootcert")
 	}
 	return fmt.Errorf("%w: %s", failure.ErrUnreachable, text)
 }

@@ -35,11 +35,8 @@ var sessionSettings = map[string]string{
 // Parse reads a connection string as psql does, together with the PG* variables and the password and service files.
 // Its error has no password.
 func Parse(text string) (Address, error) {
-	config, err := pgconn.ParseConfig(text)
-	if parseErr, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
-		parseErr.ConnString = ""
-		return Address{}, errors.New(strings.TrimPrefix(parseErr.Error(), "cannot parse ``: "))
-	} else if err != nil {
+	config, err := parseConfig(text)
+	if err != nil {
 		return Address{}, err
 	}
 	config.Database = cmp.Or(config.Database, config.User)
@@ -53,6 +50,30 @@ func Parse(text string) (Address, error) {
 	maps.Copy(settings, pgtype.Settings())
 	config.RuntimeParams = settings
 	return Address{config}, nil
+}
+
+var errSyntax = errors.New("want postgres://USER:PASSWORD@HOST:PORT/DATABASE, with %40 for an @ in the password, %2F for a / and so on, or host=HOST dbname=DATABASE")
+
+// parseConfig never quotes a text that it cannot divide, since any part of that may be the password.
+func parseConfig(text string) (*pgconn.Config, error) {
+	if scheme, rest, isURL := strings.Cut(text, "://"); isURL && !strings.Contains(scheme, "=") {
+		rest, _, _ = strings.Cut(rest, "?")
+		server, database, _ := strings.Cut(rest, "/")
+		if scheme != "postgres" && scheme != "postgresql" || strings.Count(server, "@") > 1 || strings.Contains(database, "@") {
+			return nil, errSyntax
+		}
+	}
+	config, err := pgconn.ParseConfig(text)
+	parseErr, isParseErr := errors.AsType[*pgconn.ParseConfigError](err)
+	if !isParseErr {
+		return config, err
+	}
+	parseErr.ConnString = ""
+	cause := strings.TrimPrefix(parseErr.Error(), "cannot parse ``: ")
+	if strings.HasPrefix(cause, "failed to parse as") || strings.HasPrefix(cause, "invalid port") {
+		return nil, errSyntax
+	}
+	return nil, errors.New(cause)
 }
 
 // Database returns the name of the database.
