@@ -46,6 +46,9 @@ type Postgres struct {
 
 	Table PostgresTable `json:"table"`
 
+	// PartsFrom is the position from which the table has had its parts. Earlier changes of these may have been those of other tables.
+	PartsFrom LSN `json:"parts_from,omitzero"`
+
 	// Dropped has the columns that are not stored, with their numbers in the table. So a new name of such a column is noticed.
 	Dropped map[string]int `json:"dropped,omitempty"`
 
@@ -81,6 +84,11 @@ type PostgresCopy struct {
 
 	Compares bool `json:"compares,omitzero"` // the topic may have the rows already, so only differences are added
 	Sweeps   bool `json:"sweeps,omitzero"`   // the topic may have rows that the table lacks
+}
+
+// IsAfter reports whether the cursor has passed another one in the same log. Either can be nil.
+func (p *Postgres) IsAfter(other *Postgres) bool {
+	return p != nil && other != nil && p.System == other.System && p.Position > other.Position
 }
 
 // Clone returns a copy that shares no memory, or nil for nil.

@@ -8,11 +8,15 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -35,6 +39,43 @@ func (d *database) hold(statements string) (commit func()) {
 		_, err := io.WriteString(in, "commit;\n")
 		d.ok(errors.Join(err, in.Close(), psql.Wait()))
 	}
+}
+
+// refusing returns an environment in which the topic of a table cannot be written.
+func (d *database) refusing(table string) Env {
+	id := string(d.latest("public." + table).Topic)
+	return Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+		if op.Verb == fault.Put && strings.Contains(op.Key, id) {
+			return fault.Denied
+		}
+		return fault.None
+	})}
+}
+
+// overtakeResync runs a statement and a cycle when a resync writes its first differences.
+func (d *database) overtakeResync(statement string) {
+	d.begin()
+	version := d.latest("public.t").Version
+	d.sql("update t set v = 'w' where id = 1")
+	d.cycle("t", 1)
+	_, err := restore.ToVersion(d.Context(), d.topic("public.t"), readerlib.Numbered(version), restore.Settings{})
+	d.ok(err)
+	var once sync.Once
+	report, err := d.try(d.Context(), Env{Resync: "public.t", Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+		if op.Verb == fault.Put && strings.Contains(op.Key, "/x/") {
+			once.Do(func() {
+				d.sql(statement)
+				d.sync("")
+			})
+		}
+		return fault.None
+	})})
+	d.ok(err)
+	if errors.Is(report.Results[0].Err, manifest.ErrConflict) {
+		d.equal("the rows after a conflict", len(d.values("t")), d.db.Query("select count(*) from t")[0])
+		d.syncWith(Env{Resync: "public.t"}, "")
+	}
+	d.cycle("t", 0)
 }
 
 func TestTheSlotOfPostgres(t *testing.T) {
@@ -61,18 +102,57 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.sql("create table u (id int primary key); alter publication lake add table u")
 			d.cycle("u", 0)
 			d.sql("insert into t values (4, 'v4'); insert into u values (1)")
-			id := string(d.latest("public.t").Topic)
-			refusing := fault.New(d.store, func(op fault.Op) fault.Fault {
-				if op.Verb == fault.Put && strings.Contains(op.Key, id) {
-					return fault.Denied
-				}
-				return fault.None
-			})
-			d.syncWith(Env{Store: refusing}, "public.t:failed public.u:synced")
+			refusing := d.refusing("t")
+			d.syncWith(refusing, "public.t:failed public.u:synced")
 			d.sql("insert into u values (2)")
-			d.syncWith(Env{Store: refusing}, "public.t:failed public.u:synced")
+			d.syncWith(refusing, "public.t:failed public.u:synced")
 			d.cycle("t", 1)
 			d.cycle("u", 0)
+		},
+		"a partition is detached while the slot is held": func(d *database) {
+			d.sql(partitioned + "create table u (id int primary key); create publication lake for table t, u")
+			d.sync("")
+			d.sql("insert into u values (1)", "update t set v = 'a' where id = 8", "update t set v = 'b' where id = 11")
+			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed")
+			d.sql("alter table t detach partition t2")
+			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed")
+			d.cycle("t", 0)
+		},
+		"a migration of one table delays no other": func(d *database) {
+			d.begin()
+			d.sql("create table u (id int primary key); alter publication lake add table u")
+			d.sync("")
+			d.sql("insert into t values (4, 'v4')")
+			defer d.hold("alter table u add n int")()
+			d.cycle("t", 1)
+		},
+		"an idle cycle overtakes a resync": func(d *database) { d.overtakeResync("create table other (n int)") },
+		"a busy cycle overtakes a resync":  func(d *database) { d.overtakeResync("insert into t values (4, 'v4')") },
+		"a resync cannot keep a row without a key erased": func(d *database) {
+			d.sql("create table t (n int); insert into t values (1); create publication lake for table t")
+			d.cycle("t", 1)
+			for m, err := range source.Read(d.Context(), d.topic("public.t"), readerlib.Options{}) {
+				d.ok(err)
+				_, err = d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{m.Key}, jobs.EraseOptions{})
+				d.ok(err)
+				break
+			}
+			d.equal("the doubt", d.syncWith(Env{Resync: "public.t"}, "")[0].Doubts[0].Kind, manifest.DoubtUnerased)
+		},
+		"trim, gc and rebuild": func(d *database) {
+			d.begin()
+			d.sql("update t set v = 'w' where id = 1")
+			d.cycle("t", 1)
+			_, err := compactor.Rebuild(d.Context(), d.topic("public.t"), compactor.RebuildOptions{})
+			d.ok(err)
+			d.read("set: {retention: 1h}")
+			for _, statement := range []string{"delete from t where id = 2", "vacuum full t", "alter table t add n int default 1"} {
+				d.advance(30 * 24 * time.Hour)
+				d.sql(statement)
+				d.equal("the steps have trim", slices.Contains(d.sync("")[0].Steps, "trim"), true)
+				d.cycle("t", 0)
+			}
+			d.equal("the log is trimmed", d.latest("public.t").FirstRetained.Ledger > 0, true)
 		},
 		"the slot is dropped": func(d *database) {
 			d.begin()

@@ -176,6 +176,30 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("vacuum full t")
 			d.cycle("t", 0)
 		},
+		"only the partitions have keys": func(d *database) {
+			d.sql("create table t (id int, v text) partition by range (id); create table t1 partition of t (primary key (id)) for values from (0) to (10)",
+				"insert into t values (1, 'a'); create publication lake for table t")
+			d.cycle("t", 1)
+			d.sql("insert into t values (2, 'b'), (3, 'c')")
+			d.cycle("t", 2)
+			d.sql("delete from t where id = 1; update t set v = 'x' where id = 2")
+			d.cycle("t", 3)
+		},
+		"a key of a type without a built-in operator": func(d *database) {
+			d.sql("create type e as enum ('a'); create domain k as e; create type pair as (a int, b int)",
+				"create table t (id k, p pair, big text, n int, primary key (id, p)); insert into t values ('a', '(1,2)', "+d.bigText+", 0); create publication lake for table t")
+			d.sync("")
+			d.sql("update t set n = 1", "vacuum full t")
+			d.sync("")
+			d.matches("t", "select id, p::text, big, n from t")
+		},
+		"two columns swap their names, and back": func(d *database) {
+			const swap = "alter table t rename a to x; alter table t rename b to a; alter table t rename x to b"
+			d.sql("create table t (id int primary key, a text, b text); insert into t values (1, 'a', 'b'); create publication lake for table t")
+			d.cycle("t", 1)
+			d.sql(swap, "update t set b = 'q'", swap)
+			d.cycle("t", 2)
+		},
 		"a deferrable primary key": func(d *database) {
 			d.sql("create table t (id int primary key deferrable, v text); alter table t replica identity full; insert into t values (1, 'a'), (2, 'b')",
 				"create publication lake for table t")

@@ -67,6 +67,7 @@ func (r *importer) addChanges(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.usesTxn = r.usesTxn || twins != nil // a twin that is missing makes the import a repair
 	var current manifest.PostgresCommit
 	err = r.eachChange(func(c *change) error {
 		if current.LSN != 0 && current != c.commit {
@@ -164,7 +165,11 @@ func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []fie
 	var conditions []string
 	var key [][]byte
 	for i, f := range c.layout.key {
-		conditions = append(conditions, fmt.Sprintf("%s = $%d", server.Quote(f.name), i+1))
+		column := server.Quote(f.name)
+		if !f.typ.IsBuiltIn { // its operators may be outside of the search path
+			column = "format('%s', " + column + ")"
+		}
+		conditions = append(conditions, fmt.Sprintf("%s = $%d", column, i+1))
 		key = append(key, c.New[f.at].Text)
 	}
 	query := fmt.Sprintf("select %s from %s where %s", selectList(unsent), r.definition.From, strings.Join(conditions, " and "))

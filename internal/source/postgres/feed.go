@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -218,8 +219,9 @@ func (f *feed) stream(ctx context.Context) error {
 	}
 	isEnough := func() bool { return false }
 	if deadline, ends := ctx.Deadline(); ends && !f.pass.IsResync {
-		until := time.Now().Add(time.Until(deadline) / 4)
-		isEnough = func() bool { return f.spool.size > maxSpoolBytes || time.Now().After(until) }
+		// The time counts from the first question. Before it, the stream repeats what most topics have.
+		until := sync.OnceValue(func() time.Time { return time.Now().Add(time.Until(deadline) / 4) })
+		isEnough = func() bool { return f.spool.size > maxSpoolBytes || time.Now().After(until()) }
 	}
 	f.isCut = false
 	if err := f.route(ctx, r, f.window.confirmed, isEnough); err != nil {

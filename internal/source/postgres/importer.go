@@ -66,6 +66,9 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	r.noteIfOwn(r.state)
 	r.plan = r.table.plan(r.state)
 	r.cursor, r.turn = *r.plan.next.Clone(), r.state.turn()
+	if r.to.Env.ResyncOf != nil && r.reached.Through >= r.cursor.Position { // what the slot's progress says of the topic stays of use
+		r.cursor.Last = r.reached.Last
+	}
 	r.cursor.Dropped = r.numbersOf(r.drop)
 	r.layout = layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
 	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {
@@ -82,8 +85,7 @@ func (r *importer) noteIfOwn(s state) {
 }
 
 func (r *importer) hasWork() bool {
-	awaitsSnapshot := r.state.cursor == nil && !r.feed.canCopy()
-	return !r.plan.isAhead && !awaitsSnapshot && (r.plan.mustCommit || r.lane.hasChangesFrom(r.plan.next.Position))
+	return !r.plan.isAhead && (r.plan.mustCommit || r.lane.hasChangesFrom(r.plan.next.Position))
 }
 
 // errPaused ends an import whose time is over, or whose snapshot is of no use. What it has added is committed.
@@ -92,8 +94,8 @@ var errPaused = errors.New("the import continues later")
 // Next adds all messages by itself, and then reports the end of the input.
 func (r *importer) Next(ctx context.Context, _ *format.Record) error {
 	if !r.hasWork() {
-		r.isComplete = r.state.cursor != nil
-		return cmp.Or(r.snapshotFailure(), io.EOF)
+		r.isComplete = true
+		return io.EOF
 	}
 	err := r.addAll(ctx)
 	if err == errPaused {
@@ -102,19 +104,12 @@ func (r *importer) Next(ctx context.Context, _ *format.Record) error {
 	return cmp.Or(err, io.EOF)
 }
 
-func (r *importer) snapshotFailure() error {
-	if r.cursor.Copy.IsActive && !r.plan.isAhead {
-		return r.feed.snapshotErr
-	}
-	return nil
-}
-
 // maxSmallBytes is the size of the changes, as Postgres sends them, up to which an import is one commit.
 const maxSmallBytes = 1 << 20
 
 func (r *importer) addAll(ctx context.Context) error {
-	if err := r.snapshotFailure(); err != nil {
-		return err
+	if r.cursor.Copy.IsActive && r.feed.snapshotErr != nil {
+		return r.feed.snapshotErr
 	}
 	r.raiseDoubts()
 	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)
@@ -148,6 +143,9 @@ func (r *importer) raiseDoubts() {
 	}
 	if r.plan.rekeys && r.start.ErasedIn > 0 {
 		r.to.Doubts.Raise(manifest.DoubtUnerased, "the key of the table has changed, so erased rows that the database still has are added again")
+	}
+	if of := r.to.Env.ResyncOf; of != nil && of.ErasedIn > 0 && of.Postgres != nil && (r.definition.Key == nil || of.Postgres.Table.Key != r.cursor.Table.Key) {
+		r.to.Doubts.Raise(manifest.DoubtUnerased, "a resync has given the rows other keys, so erased rows that the database still has are added again")
 	}
 }
 
@@ -205,7 +203,7 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 	if r.marked.isComplete {
 		to.ConsistentAt = r.feed.window.end.String()
 		to.Types = r.layout.declared()
-		to.ReplacesTypes = r.plan.next.Copy.IsActive
+		to.ReplacesTypes = r.plan.next.Copy.IsActive && r.run.Settings().Fold != manifest.FoldFirst // that keeps the older rows
 	}
 	return appender.Required
 }

@@ -49,7 +49,7 @@ const maxTwins = 200_000
 
 var errTooManyTwins = errors.New("too many rows are deleted")
 
-// findTwins reads the keys of the topic if the spool deletes rows without a key.
+// findTwins reads the keys of the topic if the spool deletes rows without a key. Otherwise it returns nil.
 func (r *importer) findTwins(ctx context.Context) (twins, error) {
 	if r.definition.Key != nil {
 		return nil, nil // changes from before it had one are repaired anyway
@@ -80,6 +80,9 @@ func (r *importer) findTwins(ctx context.Context) (twins, error) {
 			}
 			isDeleted[string(m.Key)] = m.Kind != segments.KindMessage
 		}
+		if len(isDeleted) > 2*maxTwins {
+			return twins{}, nil
+		}
 	}
 	for digest, keys := range found {
 		found[digest] = slices.DeleteFunc(keys, func(key string) bool { return isDeleted[key] })
@@ -107,7 +110,7 @@ func (r *importer) addKeyless(ctx context.Context, c *change, known twins) error
 	r.value = c.layout.appendValue(r.value[:0], c.New)
 	digest := r.digestOf(c.layout, r.value)
 	r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.number))
-	if keys, isWanted := known[digest]; isWanted {
+	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins {
 		known[digest] = append(keys, string(r.key))
 	}
 	return r.add(ctx, r.key, r.value, nil)

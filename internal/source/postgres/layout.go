@@ -85,7 +85,7 @@ func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, types pgtype.Defini
 		key = nil
 	}
 	l := newLayout(all, key, drop)
-	l.fits = fits && slices.Equal(key, t.Key)
+	l.fits = fits && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
 	return l
 }
 
@@ -96,7 +96,9 @@ func keyOfChanges(key, columns, identity []string, isFull bool) []string {
 		told = columns
 	}
 	switch {
-	case key != nil && !slices.ContainsFunc(key, func(name string) bool { return !slices.Contains(told, name) }):
+	case key == nil:
+		return nil
+	case !slices.ContainsFunc(key, func(name string) bool { return !slices.Contains(told, name) }):
 		return key
 	case isFull:
 		return nil

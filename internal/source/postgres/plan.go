@@ -132,6 +132,9 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	p.rekeys = was.Key != table.Key
 	next.Table = table.PostgresTable
 	hasOtherParts := followParts(next, was.Parts)
+	if hasOtherParts {
+		next.PartsFrom = w.end
+	}
 	switch {
 	case p.gap != "", p.rekeys, was.Shape != table.shapeOf(was.Columns), s.misfit >= next.Position,
 		s.hasLostValue && !s.cursor.Copy.IsActive,

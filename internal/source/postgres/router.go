@@ -34,8 +34,9 @@ type lane struct {
 
 // relation is a Relation message.
 type relation struct {
-	message []byte
-	fits    bool // see layout.fits
+	message  []byte
+	fits     bool // see layout.fits
+	tellsRow bool // an update or a delete says which row it has changed
 }
 
 // router divides a stream among the lanes of its tables.
@@ -138,7 +139,8 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 	case pgoutput.Relation:
 		r.describes = m.Table
 		if lanes := r.lanes[m.Table]; len(lanes) > 0 {
-			r.relations[m.Table] = &relation{bytes.Clone(data), layoutOfRelation(m, lanes[0].table, r.types, nil).fits}
+			l := layoutOfRelation(m, lanes[0].table, r.types, nil)
+			r.relations[m.Table] = &relation{message: bytes.Clone(data), fits: l.fits, tellsRow: len(l.key) > 0 || m.HasFullIdentity}
 		}
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
 		for _, l := range r.lanes[m.Table] {
@@ -187,7 +189,7 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	}
 	// An update that brings a row into a row filter arrives as an insert, and still lacks the unchanged large columns.
 	lacksValues := r.message.Kind == pgoutput.Insert && slices.ContainsFunc(r.message.New, func(v pgoutput.Value) bool { return v.IsUnsent })
-	if !rel.fits || !isOfPart || lacksValues {
+	if !rel.fits || !isOfPart || lacksValues || r.message.Kind != pgoutput.Insert && !rel.tellsRow {
 		l.misfit = r.commit.LSN
 	}
 	l.changes++

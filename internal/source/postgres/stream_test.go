@@ -270,6 +270,20 @@ func TestAKilledImportGoesOnInsideItsTransaction(t *testing.T) {
 	}
 }
 
+// A cycle whose time ends before it reaches its snapshot cannot copy. A new table must not hold the slot then, or no later cycle would get further.
+func TestANewTableGetsItsCursorWithoutACopy(t *testing.T) {
+	store := new(mem.Store)
+	topic, err := manifest.Create(t.Context(), store, manifest.NewTopic{Name: "t"}, manifest.Env{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	one, importErr := importScript(t, store, nil)
+	m, err := topic.Latest(t.Context())
+	if err := errors.Join(importErr, err); err != nil || !m.AwaitsSnapshot() || one.needsFrom() != 100 {
+		t.Errorf("the cursor is %+v, and the slot may go to %d; %v", m.Postgres, one.needsFrom(), err)
+	}
+}
+
 func TestTheSpoolKeepsEachQueueInOrder(t *testing.T) {
 	var s spool
 	defer s.close()

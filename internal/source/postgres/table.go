@@ -76,8 +76,7 @@ func (t *table) checkHistory() {
 	if c == nil || !t.isReadable() || t.lane.from > w.end {
 		return
 	}
-	hasSameParts := slices.Equal(c.Table.Parts, fingerprintOf(t.definition).Parts) // or other changes are taken for those of the table
-	if hasSameParts && t.plan(t.loaded).gap == "" && t.lane.contradicts(c.Last, w.confirmed) {
+	if p := t.plan(t.loaded); p.gap == "" && p.next.PartsFrom <= w.confirmed && t.lane.contradicts(c.Last, w.confirmed) {
 		t.loaded.isDiverged = true
 	}
 }
@@ -218,7 +217,7 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		return err
 	}
 	drop := settings.Format.Drop
-	if err := errors.Join(t.check(drop, to.Saved.Dropped), t.checkResync(to.Env.ResyncOf)); err != nil {
+	if err := errors.Join(t.check(drop, to.Saved.Dropped), checkResync(to.Env.ResyncOf)); err != nil {
 		return err
 	}
 	to.Saved.Findings().Add("", to.Format.Drop...)
@@ -243,13 +242,9 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 }
 
 // checkResync returns an error if the snapshot cannot replace the rows of a version, which is nil outside of a resync.
-func (t *table) checkResync(m *manifest.Manifest) error {
-	switch {
-	case m == nil || m.Postgres == nil:
-	case m.MaxRead != m.Last:
+func checkResync(m *manifest.Manifest) error {
+	if m != nil && m.Postgres != nil && m.MaxRead != m.Last {
 		return errors.New("an import of the topic is unfinished; let cycles with the earlier options complete it first")
-	case m.Postgres.Position > t.feed.window.end && m.Postgres.System == t.feed.window.system:
-		return errOvertaken
 	}
 	return nil
 }

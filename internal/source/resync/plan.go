@@ -34,6 +34,9 @@ func (p *plan) inspect(ctx context.Context) error {
 	if p.wanted.MaxRead != p.wanted.Last {
 		return fmt.Errorf("%w: the source ends within a transaction; try again when that has ended", ErrRefused)
 	}
+	if p.base.Postgres.IsAfter(p.wanted.Postgres) {
+		return fmt.Errorf("%w: a cycle has brought the topic beyond the snapshot of the resync", manifest.ErrConflict)
+	}
 	name := p.base.LogName(p.match.Options.Source)
 	was, _, err := p.base.MergedSource(ctx, name)
 	if err != nil {

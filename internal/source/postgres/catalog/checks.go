@@ -28,12 +28,12 @@ func refusalOf(root *relation, leaves []*relation) string {
 func (rel *relation) breaks(sender *relation) string {
 	identity := rel.identity()
 	switch isFull := rel.Identity == "f"; {
-	case isFull && sender.HasColumnSet:
+	case isFull && sender.Published != nil:
 		return fmt.Sprintf("%s has a column list and REPLICA IDENTITY FULL; remove one of them", rel.SQLName)
 	case isFull:
 	case identity == nil:
 		return fmt.Sprintf("%s has no replica identity; give it a primary key that is not deferrable, or run: ALTER TABLE %[1]s REPLICA IDENTITY FULL;", rel.SQLName)
-	case sender.HasColumnSet && !containsAll(sender.Published, identity):
+	case sender.Published != nil && !containsAll(sender.Published, identity):
 		return fmt.Sprintf("the column list of %s lacks a part of its replica identity (%s); add it", sender.SQLName, strings.Join(identity, ", "))
 	case !containsAll(identity, sender.FilterUses):
 		return fmt.Sprintf("the row filter of %s uses columns outside of its replica identity; run: ALTER TABLE %s REPLICA IDENTITY FULL;", sender.SQLName, rel.SQLName)

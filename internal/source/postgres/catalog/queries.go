@@ -10,22 +10,26 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 )
 
-// The queries take no lock on the tables of users, so no migration makes them wait. Columns that older versions lack are read through
-// to_jsonb. An xmin changes with each update of its row, so it also tells of a change that was taken back.
+// The queries lock only tables that have a row filter, so migrations seldom make them wait. That is why they do not use the view
+// pg_publication_tables. Columns that older versions lack are read through to_jsonb. An xmin changes with each update of its row, so it also
+// tells of a change that was taken back.
 
 // publication is a row of pg_publication.
 type publication struct {
-	OID      uint32
-	Database uint32
-	Name     string
-	Xmin     string
-	HasAll   bool
-	Lacks    []string // actions that it does not publish
-	Schemas  map[uint32]uint32
+	OID          uint32
+	Database     uint32
+	Name         string
+	Xmin         string
+	HasAll       bool
+	IsViaRoot    bool     // changes of partitions arrive as those of their table
+	HasGenerated bool     // it publishes stored generated columns
+	Lacks        []string // actions that it does not publish
+	Schemas      map[uint32]uint32
 }
 
 const publicationsQuery = `
 	select p.oid::int8, d.oid::int8 as database, pubname as name, p.xmin::text, puballtables as hasAll,
+		pubviaroot as isViaRoot, to_jsonb(p)->>'pubgencols' = 's' as hasGenerated,
 		array_remove(array[case when not pubinsert then 'insert' end, case when not pubupdate then 'update' end,
 			case when not pubdelete then 'delete' end], null) as lacks,
 		%s as schemas
@@ -51,34 +55,28 @@ type relation struct {
 	Rows, RowBytes        int64
 	SchemaXmin            string
 
-	Parent       uint32 // if it is a partition
-	ParentXmin   string
-	Entry        uint32   // OID of the row that names it in the publication, or 0
-	IsListed     bool     // changes arrive under its OID
-	Published    []string // columns, if it is listed; nil: all that are not generated
-	Filter       string
-	Identity     string // d: the primary key; i: an index; f: the whole row; n: none
-	PrimaryKey   []string
-	IdentityKey  []string
-	KeyIndexes   []uint32 // OIDs of the indexes of these two
-	IsReadable   bool
-	HidesRows    bool
-	FilterUses   []string // columns; only with a row filter
-	HasColumnSet bool
+	Parent      uint32 // if it is a partition
+	ParentXmin  string
+	Entry       uint32   // OID of the row that names it in the publication, or 0
+	Published   []string // its column list, or nil
+	Filter      string
+	Identity    string // d: the primary key; i: an index; f: the whole row; n: none
+	PrimaryKey  []string
+	IdentityKey []string
+	KeyIndexes  []uint32 // OIDs of the indexes of these two
+	IsReadable  bool
+	HidesRows   bool
+	FilterUses  []string // columns; only with a row filter
 }
 
-// relationsQuery has all tables that the publication may cover: those that it lists, their ancestors and descendants, and unlogged ones.
+// relationsQuery has the tables that a publication covers, unlogged ones included, and their partitions. Its arguments are the OID of the
+// publication, whether that has all tables, and its schemas. Its verbs are the column list and the row filter, which Postgres 14 lacks.
 const relationsQuery = `
-	with recursive listed as materialized (
-		select c.oid, to_jsonb(t) as facts from pg_publication_tables t
-		join pg_namespace n on nspname = schemaname join pg_class c on relnamespace = n.oid and relname = tablename where pubname = $1
-	), links as materialized (
+	with recursive links as materialized (
 		select i.inhrelid as child, i.inhparent as parent, i.xmin::text from pg_inherits i join pg_class c on c.oid = inhrelid where relispartition
-	), up as (
-		select oid from listed union select prrelid from pg_publication_rel where prpubid = $2::oid
-		union select parent from links join up on child = up.oid
 	), down as (
-		select oid from up union select oid from pg_class where relkind = 'p' or relkind = 'r' and relpersistence = 'u'
+		select prrelid as oid from pg_publication_rel where prpubid = $1::oid
+		union select oid from pg_class where relkind in ('r', 'p') and oid >= 16384 and ($2::bool or relnamespace = any($3::oid[]))
 		union select child from links join down on parent = down.oid
 	)
 	select c.oid::int8, relfilenode::int8 as fileNode, relnamespace::int8 as schema, nspname || '.' || relname as name,
@@ -89,8 +87,10 @@ const relationsQuery = `
 			and not exists (select from pg_class toast where toast.oid = c.reltoastrelid and toast.relpages > 0)
 			then ceil(relpages * current_setting('block_size')::float8 / reltuples)::int8 end as rowBytes,
 		(select max(d.xmin::text) from pg_depend d where classid = 'pg_class'::regclass and objid = c.oid and refclassid = 'pg_namespace'::regclass) as schemaXmin,
-		links.parent::int8, links.xmin as parentXmin, r.oid::int8 as entry, listed.oid is not null as isListed,
-		facts->'attnames' as published, facts->>'rowfilter' as filter, relreplident as identity,
+		links.parent::int8, links.xmin as parentXmin, r.oid::int8 as entry,
+		(select array_agg(attname) from pg_attribute where attrelid = c.oid
+			and attnum = any((%[1]s::int2vector)::int2[])) as published,
+		pg_get_expr(%[2]s::pg_node_tree, c.oid) as filter, relreplident as identity,
 		(select array_agg(attname order by attname::text collate "C") from pg_index, pg_attribute
 			where indrelid = c.oid and indisprimary and indimmediate and indisvalid
 			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as primaryKey,
@@ -101,16 +101,15 @@ const relationsQuery = `
 		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
 		row_security_active(c.oid) as hidesRows,
 		(select array_agg(attname) from pg_attribute where attrelid = c.oid
-			and to_jsonb(r)->>'prqual' like '%:varattno ' || attnum || ' %') as filterUses,
-		to_jsonb(r)->>'prattrs' is not null as hasColumnSet
+			and strpos(%[2]s::text, ':varattno ' || attnum || ' ') > 0) as filterUses
 	from down join pg_class c using (oid) join pg_namespace n on n.oid = relnamespace
-	left join listed on listed.oid = c.oid left join links on child = c.oid
-	left join pg_publication_rel r on prrelid = c.oid and prpubid = $2::oid
+	left join links on child = c.oid
+	left join pg_publication_rel r on prrelid = c.oid and prpubid = $1::oid
 	where relkind in ('r', 'p', 'f') and relpersistence <> 't' order by c.oid`
 
 const attributesQuery = `
 	select attrelid::int8 as table, attnum as number, attname as name, atttypid::int8 as type, atttypmod as modifier, attndims as dimensions,
-		attisdropped as isDropped, atthasmissing as isFilled, attgenerated <> '' as isGenerated,
+		attisdropped as isDropped, atthasmissing as isFilled, attgenerated as generated,
 		has_column_privilege(attrelid, attnum, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable
 	from pg_attribute join pg_class c on c.oid = attrelid where attrelid = any($1::oid[]) and attnum > 0 order by attrelid, attnum`
 

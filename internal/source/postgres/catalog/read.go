@@ -26,7 +26,6 @@ var ErrNoPublication = errors.New("there is no such publication")
 // Errors are ErrNoPublication, server.ErrSetup, and those of the connection.
 func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog, error) {
 	r := reader{timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
-	r.sendsGenerated = c.Version >= 18
 	if err := r.readPublication(ctx, c, name); err != nil {
 		return nil, err
 	}
@@ -48,9 +47,7 @@ func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog,
 
 // reader has the rows of the system catalog.
 type reader struct {
-	timeline       string
-	sendsGenerated bool // the server can publish generated columns
-
+	timeline    string
 	publication publication
 	relations   map[uint32]*relation
 	attributes  map[uint32][]attribute // by relation
@@ -80,11 +77,19 @@ func (r *reader) readPublication(ctx context.Context, c *server.Conn, name strin
 }
 
 func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
-	relations, err := server.Select[*relation](ctx, c, relationsQuery, r.publication.Name, fmt.Sprint(r.publication.OID))
+	query := fmt.Sprintf(relationsQuery, "null", "null")
+	if c.Version >= 15 {
+		query = fmt.Sprintf(relationsQuery, "r.prattrs", "r.prqual")
+	}
+	p := r.publication
+	relations, err := server.Select[*relation](ctx, c, query, fmt.Sprint(p.OID), fmt.Sprint(p.HasAll), arrayOf(slices.Collect(maps.Keys(p.Schemas))))
 	if err != nil {
 		return err
 	}
 	for _, rel := range relations {
+		if p.Schemas[rel.Schema] != 0 { // then Postgres ignores a row filter
+			rel.Filter, rel.FilterUses = "", nil
+		}
 		r.relations[rel.OID] = rel
 	}
 	attributes, err := server.Select[attribute](ctx, c, attributesQuery, arrayOf(slices.Collect(maps.Keys(r.relations))))
@@ -109,7 +114,7 @@ func (r *reader) lineage(rel *relation) (line []*relation) {
 
 // covers reports whether the publication names a relation, its schema, or all tables.
 func (r *reader) covers(rel *relation) bool {
-	return r.publication.HasAll || rel.Entry != 0 || r.publication.Schemas[rel.Schema] != 0 || rel.IsListed
+	return r.publication.HasAll || rel.Entry != 0 || r.publication.Schemas[rel.Schema] != 0
 }
 
 // leavesByRoot returns the relations with rows below each topmost relation that is published.
@@ -147,6 +152,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 			t.Grant = Grant(root.Role, root.SQLSchema, root.SQLName)
 		}
 	}
+	t.layouts = map[uint32][]attribute{root.OID: t.attributes}
 	t.From, t.IsUnlogged = root.from(), root.Kind == "r" && !root.IsLogged
 	t.Key = t.chooseKey(root, leaves)
 	t.Refusal = refusalOf(root, leaves)
@@ -154,7 +160,8 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	for _, leaf := range leaves {
 		t.Parts = append(t.Parts, r.part(root, leaf))
 		t.Rows += leaf.Rows
-		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(leaf)))
+		t.layouts[leaf.OID] = r.attributes[leaf.OID]
+		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)))
 	}
 	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
 	return t
@@ -185,11 +192,9 @@ func (r *reader) membership(root *relation) string {
 }
 
 // sender returns the relation whose column list and row filter hold for the changes of a leaf.
-func (r *reader) sender(leaf *relation) *relation {
-	for _, rel := range slices.Backward(r.lineage(leaf)) {
-		if rel.IsListed {
-			return rel
-		}
+func (r *reader) sender(root, leaf *relation) *relation {
+	if r.publication.IsViaRoot {
+		return root
 	}
 	return leaf
 }
@@ -197,18 +202,15 @@ func (r *reader) sender(leaf *relation) *relation {
 // publishes reports whether the changes of all leaves have a column.
 func (r *reader) publishes(root *relation, leaves []*relation, a attribute) bool {
 	has := func(sender *relation) bool {
-		switch {
-		case a.IsGenerated && !r.sendsGenerated: // the view of some versions lists them all the same
-			return false
-		case sender.Published == nil:
-			return !a.IsGenerated
+		if sender.Published == nil {
+			return a.Generated == "" || a.Generated == "s" && r.publication.HasGenerated
 		}
 		return slices.Contains(sender.Published, a.Name)
 	}
 	if len(leaves) == 0 {
 		return has(root)
 	}
-	return !slices.ContainsFunc(leaves, func(leaf *relation) bool { return !has(r.sender(leaf)) })
+	return !slices.ContainsFunc(leaves, func(leaf *relation) bool { return !has(r.sender(root, leaf)) })
 }
 
 func (r *reader) isFilled(leaf *relation, column string) bool {
@@ -247,7 +249,7 @@ func (rel *relation) identity() []string {
 }
 
 func (r *reader) part(root, leaf *relation) Part {
-	sender := r.sender(leaf)
+	sender := r.sender(root, leaf)
 	facts := []any{leaf.OID, leaf.FileNode, sender.Filter}
 	for _, rel := range r.lineage(leaf) {
 		if rel == root {

@@ -37,7 +37,8 @@ type Table struct {
 
 	Membership string // a digest that changes if the table is replaced, or was not published for a while
 
-	attributes []attribute // all columns that the table ever had
+	attributes []attribute            // all columns that the table ever had
+	layouts    map[uint32][]attribute // the same of the table and of each partition, by OID
 	timeline   string
 	keyIndexes []uint32
 }
@@ -63,16 +64,16 @@ type Part struct {
 
 // attribute is a row of pg_attribute.
 type attribute struct {
-	Table       uint32
-	Number      int
-	Name        string
-	Type        uint32
-	Modifier    int32
-	Dimensions  int
-	IsDropped   bool
-	IsFilled    bool // it was added with a default, which the older rows have without a rewrite
-	IsGenerated bool
-	IsReadable  bool
+	Table      uint32
+	Number     int
+	Name       string
+	Type       uint32
+	Modifier   int32
+	Dimensions int
+	IsDropped  bool
+	IsFilled   bool   // it was added with a default, which the older rows have without a rewrite
+	Generated  string // s: stored; v: virtual
+	IsReadable bool
 
 	isPublished bool
 	definition  string // of the enums and composite types in its type
@@ -123,6 +124,17 @@ func (t *Table) NameOf(number int) string {
 		return ""
 	}
 	return t.attributes[number-1].Name
+}
+
+// IsInOrder reports whether the table, or its partition with an OID, has some columns in this order.
+func (t *Table) IsInOrder(oid uint32, columns []string) bool {
+	own, isKnown := t.layouts[oid]
+	for _, a := range own {
+		if len(columns) > 0 && a.Name == columns[0] {
+			columns = columns[1:]
+		}
+	}
+	return !isKnown || len(columns) == 0
 }
 
 // HasPart reports whether an OID is that of the table or of one of its parts.

@@ -43,7 +43,8 @@ var kinds = map[uint32]declared.Kind{
 
 // Type is the type of a column, with its domains resolved.
 type Type struct {
-	Declared declared.Type
+	Declared  declared.Type
+	IsBuiltIn bool // and no array
 
 	element   *Type // of an array, whatever its dimensions are
 	delimiter byte
@@ -68,9 +69,10 @@ func (d Definitions) Of(oid uint32, modifier int32, dimensions int) Type {
 	case !isKnown:
 		kind = declared.String
 	case kind == declared.Decimal && modifier >= 4:
-		return Type{Declared: decimal(modifier - 4)}
+		return Type{Declared: decimal(modifier - 4), IsBuiltIn: true}
 	}
-	return Type{Declared: declared.Type{Kind: kind}}
+	const firstUserOID = 10000
+	return Type{Declared: declared.Type{Kind: kind}, IsBuiltIn: oid < firstUserOID}
 }
 
 // decimal returns the type of numeric(p,s). Postgres 15 and later allow a scale below 0 or above the precision.

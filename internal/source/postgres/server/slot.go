@@ -175,7 +175,12 @@ func (c *Conn) Enter(ctx context.Context, s Snapshot) error {
 }
 
 // BeginReading makes c read the database as it is at the next query.
-func (c *Conn) BeginReading(ctx context.Context) error { return c.Exec(ctx, beginReading) }
+func (c *Conn) BeginReading(ctx context.Context) error {
+	if err := c.limitWaits(ctx); err != nil {
+		return err
+	}
+	return c.Exec(ctx, beginReading)
+}
 
 // EndReading ends the snapshot that c reads, so that vacuum can remove its rows.
 func (c *Conn) EndReading(ctx context.Context) error { return c.Exec(ctx, "rollback") }
