@@ -231,6 +231,23 @@ func TestADamagedOriginalIsReplaced(t *testing.T) {
 	}
 }
 
+// A merged value is not the message that was written, so it cannot stand in for a lost original.
+func TestAMergedValueReplacesNoOriginal(t *testing.T) {
+	topic := newTopic(t, "fold=partial", "max_dead_share=0.1")
+	topic.Add(`1:0 a={"x":1}`, `1:1 a={"y":2}`)
+	topic.compact()
+	original := testtopic.Tier(topic.Head().Originals).All()[0]
+	f := topic.fetcher(fault.New(topic.Store, func(op fault.Op) fault.Fault {
+		if strings.HasSuffix(op.Key, original.Object) {
+			return fault.Before
+		}
+		return fault.None
+	}), Settings{})
+	if got, want := fetch(f, "1:0 1:1"), "failed 1:0..1:1"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // Without its original a message is found in the compacted segment, if it is still there.
 // An object that is missing or cannot be read hides nothing of the others.
 func TestALostObjectHidesLittle(t *testing.T) {

@@ -96,9 +96,10 @@ func (p *plan) in(ctx context.Context, tier tier, within segments.Range, compact
 }
 
 // others returns the compacted ranges that may have messages of an original that could
-// not be read.
+// not be read. After fold=partial there are none: a compacted message has the merged value of its key.
 func (p *plan) others(ctx context.Context, m *manifest.Manifest, lost segmentRange) ([]segmentRange, error) {
-	if lost.compacted {
+	mayBeMerged := m.Settings.Fold == manifest.FoldPartial || slices.Contains(m.Folds, manifest.FoldPartial)
+	if lost.compacted || mayBeMerged {
 		return nil, nil
 	}
 	others, err := p.in(ctx, m.Compacted, lost.clip, true)
