@@ -200,6 +200,9 @@ func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
 			if name == "compact doctor" {
 				continue // it needs all rights, and more than this service can do
 			}
+			if name == "compact unsubscribe" {
+				continue // it needs a broker or a database, and the tests of those run it
+			}
 			n++
 			topic := fmt.Sprint("topic", n)
 			var plan []string
