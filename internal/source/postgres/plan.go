@@ -89,7 +89,7 @@ type fingerprint struct {
 
 func fingerprintOf(t *catalog.Table) fingerprint {
 	columns := t.ColumnCount()
-	f := fingerprint{manifest.PostgresTable{Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns}, t.Shape}
+	f := fingerprint{manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns}, t.Shape}
 	for _, part := range t.Parts {
 		f.Parts = append(f.Parts, part.ID)
 	}
@@ -132,6 +132,9 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	p.rekeys = was.Key != table.Key
 	next.Table = table.PostgresTable
 	hasOtherParts := followParts(next, was.Parts)
+	if hasOtherParts {
+		next.PartsFrom = w.end
+	}
 	switch {
 	case p.gap != "", p.rekeys, was.Shape != table.shapeOf(was.Columns), s.misfit >= next.Position,
 		s.hasLostValue && !s.cursor.Copy.IsActive,

@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -75,8 +76,7 @@ func (t *table) checkHistory() {
 	if c == nil || !t.isReadable() || t.lane.from > w.end {
 		return
 	}
-	hasSameParts := slices.Equal(c.Table.Parts, fingerprintOf(t.definition).Parts) // or other changes are taken for those of the table
-	if hasSameParts && t.plan(t.loaded).gap == "" && t.lane.contradicts(c.Last, w.confirmed) {
+	if p := t.plan(t.loaded); p.gap == "" && p.next.PartsFrom <= w.confirmed && t.lane.contradicts(c.Last, w.confirmed) {
 		t.loaded.isDiverged = true
 	}
 }
@@ -105,13 +105,16 @@ func (t *table) needsFrom() manifest.LSN {
 	return 0 // another cycle may be copying the table from a snapshot of its own
 }
 
-// check returns why the table cannot be imported with some options.
+// check returns why the table cannot be imported with some options. dropped are the columns of drop that the topic has met before.
 func (t *table) check(drop, dropped []string) error {
 	if err := errors.Join(t.loadErr, t.refusal()); err != nil {
 		return err
 	}
 	for _, name := range drop {
-		switch {
+		switch now := t.nameNow(name); {
+		case now != "" && !slices.Contains(drop, now):
+			return source.Usagef("the column %q of {drop} is now called %q in %s, and would be stored", name, now, t.definition.Name).
+				WithHint("put the new name into {drop}, and run `compact sync FILE --resync %s`", shell.Quote(t.Topic))
 		case slices.Contains(t.definition.Key, name):
 			return source.Usagef("{drop} has the column %q, which is a part of the key of %s", name, t.definition.Name)
 		case slices.Contains(t.unknownDrops, name) && !slices.Contains(dropped, name):
@@ -119,6 +122,26 @@ func (t *table) check(drop, dropped []string) error {
 		}
 	}
 	return nil
+}
+
+// nameNow returns the name that a dropped column has now, or "".
+func (t *table) nameNow(dropped string) string {
+	c := t.loaded.cursor
+	if c == nil || c.Table.OID != t.definition.OID {
+		return ""
+	}
+	return t.definition.NameOf(c.Dropped[dropped])
+}
+
+// numbersOf returns manifest.Postgres.Dropped.
+func (t *table) numbersOf(drop []string) map[string]int {
+	numbers := make(map[string]int)
+	for _, name := range drop {
+		if number := t.definition.NumberOf(name); number > 0 {
+			numbers[name] = number
+		}
+	}
+	return numbers
 }
 
 func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (b source.Backlog, err error) {
@@ -194,7 +217,7 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		return err
 	}
 	drop := settings.Format.Drop
-	if err := errors.Join(t.check(drop, to.Saved.Dropped), t.checkResync(to.Env.ResyncOf)); err != nil {
+	if err := errors.Join(t.check(drop, to.Saved.Dropped), checkResync(to.Env.ResyncOf)); err != nil {
 		return err
 	}
 	to.Saved.Findings().Add("", to.Format.Drop...)
@@ -219,13 +242,9 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 }
 
 // checkResync returns an error if the snapshot cannot replace the rows of a version, which is nil outside of a resync.
-func (t *table) checkResync(m *manifest.Manifest) error {
-	switch {
-	case m == nil || m.Postgres == nil:
-	case m.MaxRead != m.Last:
+func checkResync(m *manifest.Manifest) error {
+	if m != nil && m.Postgres != nil && m.MaxRead != m.Last {
 		return errors.New("an import of the topic is unfinished; let cycles with the earlier options complete it first")
-	case m.Postgres.Position > t.feed.window.end && m.Postgres.System == t.feed.window.system:
-		return errOvertaken
 	}
 	return nil
 }

@@ -37,8 +37,10 @@ type Table struct {
 
 	Membership string // a digest that changes if the table is replaced, or was not published for a while
 
-	attributes []attribute // all columns that the table ever had
+	attributes []attribute            // all columns that the table ever had
+	layouts    map[uint32][]attribute // the same of the table and of each partition, by OID
 	timeline   string
+	keyIndexes []uint32
 }
 
 // Column is a published column.
@@ -62,16 +64,16 @@ type Part struct {
 
 // attribute is a row of pg_attribute.
 type attribute struct {
-	Table       uint32
-	Number      int
-	Name        string
-	Type        uint32
-	Modifier    int32
-	Dimensions  int
-	IsDropped   bool
-	IsFilled    bool // it was added with a default, which the older rows have without a rewrite
-	IsGenerated bool
-	IsReadable  bool
+	Table      uint32
+	Number     int
+	Name       string
+	Type       uint32
+	Modifier   int32
+	Dimensions int
+	IsDropped  bool
+	IsFilled   bool   // it was added with a default, which the older rows have without a rewrite
+	Generated  string // s: stored; v: virtual
+	IsReadable bool
 
 	isPublished bool
 	definition  string // of the enums and composite types in its type
@@ -83,7 +85,8 @@ func (t *Table) ColumnCount() int { return len(t.attributes) }
 // Shape returns a digest of all that decides the values of rows, given that the table had so many columns when they were read.
 // It stays the same if later columns are null in those rows. So Shape(n) equals an earlier Shape(n) if these rows are still right.
 func (t *Table) Shape(columns int) string {
-	facts := []any{t.timeline} // a promoted standby may lack transactions
+	// A promoted standby may lack transactions, and a key that was dropped and added again may not have been unique in between.
+	facts := []any{t.timeline, t.keyIndexes}
 	for i, a := range t.attributes {
 		switch isNew := i >= columns; {
 		case isNew && (a.IsDropped || a.IsFilled && a.isPublished):
@@ -110,9 +113,28 @@ func (t *Table) KeyDigest() string {
 	return digest(facts...)
 }
 
-// HasColumn reports whether the table has a column, published or not.
-func (t *Table) HasColumn(name string) bool {
-	return slices.ContainsFunc(t.attributes, func(a attribute) bool { return a.Name == name })
+// NumberOf returns the number of a column, published or not, or 0 if the table lacks it.
+func (t *Table) NumberOf(name string) int {
+	return 1 + slices.IndexFunc(t.attributes, func(a attribute) bool { return a.Name == name })
+}
+
+// NameOf returns the name of the published column with a number, or "".
+func (t *Table) NameOf(number int) string {
+	if number < 1 || number > len(t.attributes) || !t.attributes[number-1].isPublished {
+		return ""
+	}
+	return t.attributes[number-1].Name
+}
+
+// IsInOrder reports whether the table, or its partition with an OID, has some columns in this order.
+func (t *Table) IsInOrder(oid uint32, columns []string) bool {
+	own, isKnown := t.layouts[oid]
+	for _, a := range own {
+		if len(columns) > 0 && a.Name == columns[0] {
+			columns = columns[1:]
+		}
+	}
+	return !isKnown || len(columns) == 0
 }
 
 // HasPart reports whether an OID is that of the table or of one of its parts.
