@@ -9,7 +9,6 @@ import (
 
 	flatbuffers "github.com/google/flatbuffers/go"
 	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
 )
 
 // The writer of arrow-go compresses one batch after the other, and only behind the schema, which a segment
@@ -29,7 +28,7 @@ const reusedBytes = 4 << 20
 // encoder makes the messages of record batches.
 type encoder struct {
 	body bytes.Buffer
-	lz4  *lz4.Writer
+	lz4  *lz4Encoder
 	zstd map[int]*zstd.Encoder // by window
 
 	window int // of Zstandard, for this batch
@@ -144,14 +143,10 @@ func (e *encoder) add(buffer []byte, codec byte) error {
 func (e *encoder) compress(buffer []byte, codec byte) (err error) {
 	if codec == codecLZ4 {
 		if e.lz4 == nil {
-			e.lz4 = lz4.NewWriter(nil)
-			if err := e.lz4.Apply(lz4.ChecksumOption(false), lz4.BlockSizeOption(lz4.Block64Kb)); err != nil {
-				return err
-			}
+			e.lz4 = new(lz4Encoder)
 		}
-		e.lz4.Reset(&e.body)
-		_, err = e.lz4.Write(buffer)
-		return cmp.Or(err, e.lz4.Close())
+		e.body.Write(e.lz4.appendFrame(e.body.AvailableBuffer(), buffer))
+		return nil
 	}
 	z := e.zstd[e.window]
 	if z == nil {
