@@ -47,7 +47,7 @@ func (t *table) load(ctx context.Context) {
 func (t *table) refusal() error {
 	switch d := t.definition; {
 	case t.hasLeft:
-		return source.Missing(fmt.Errorf("%s has just left the publication", d.SQLName))
+		return fmt.Errorf("%w: %s has just left the publication", manifest.ErrConflict, d.SQLName)
 	case d.Refusal != "":
 		return source.Usagef("%s", d.Refusal)
 	case d.Grant != "":
