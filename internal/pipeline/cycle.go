@@ -313,9 +313,7 @@ func (c *cycle) find(ctx context.Context, s *spec) find {
 	}
 	var matches []*source.Match
 	matches, f.err = drivers.For(&s.options).Discover(ctx, s.options, &c.shared)
-	if f.err != nil && ctx.Err() != nil {
-		f.err = fmt.Errorf("it did not answer in time: %w", ctx.Err())
-	}
+	f.err = orTimeout(ctx, f.err)
 	if f.err != nil && s.isSingle() {
 		f.tasks = append(f.tasks, c.newTask(s, s.topicFor(s.Name), nil, f.err))
 	}
@@ -377,4 +375,12 @@ func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 		tasks = append(tasks, c.newTask(s, "", nil, f.err))
 	}
 	return tasks
+}
+
+// orTimeout replaces the error of a source, which can be nil, if the time for its answer is over.
+func orTimeout(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("it did not answer in time: %w", ctx.Err())
+	}
+	return err
 }

@@ -57,9 +57,7 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 		c.groups = append(c.groups, readGroup{group, first})
 		return tasks
 	}
-	if ctx.Err() != nil {
-		err = fmt.Errorf("it did not answer in time: %w", ctx.Err())
-	}
+	err = orTimeout(ctx, err)
 	for _, t := range tasks {
 		if t.match != nil {
 			t.match, t.sourceErr = nil, err
@@ -101,5 +99,9 @@ func (t *turn) mayPublish(ctx context.Context) (bool, error) {
 		return t.source.publishes, nil
 	}
 	m, err := t.topic.Recent(ctx)
-	return err == nil && (m.Postgres != nil || !m.Last.IsNone()), err
+	if err != nil {
+		return false, err
+	}
+	hasBegun := m.AwaitsSnapshot() || len(m.Points) > 0 || !m.Last.IsNone()
+	return hasBegun, nil
 }

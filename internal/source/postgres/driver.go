@@ -144,7 +144,9 @@ func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Sha
 	var siblings []*table
 	for _, name := range all {
 		if pattern.MatchString(name) {
-			siblings = append(siblings, &table{feed: f, definition: f.catalog.Tables[name], isNamed: name == t.tables})
+			one := &table{feed: f, isNamed: name == t.tables}
+			one.define(f.catalog.Tables[name])
+			siblings = append(siblings, one)
 		}
 	}
 	if len(siblings) == 0 && !names.IsPattern(t.tables) {

@@ -193,7 +193,7 @@ func (f *feed) snapshotIfNeeded(ctx context.Context) (err error) {
 		now := f.catalog.Tables[t.definition.Name]
 		t.hasLeft = now == nil
 		if now != nil {
-			t.definition = now
+			t.define(now)
 		}
 	}
 	return nil

@@ -174,7 +174,8 @@ func importScript(t *testing.T, store objstore.Store, s script) (*table, error) 
 		t.Fatal(err)
 	}
 	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: window{confirmed: 10, end: 100, flushed: 100}}
-	one := &table{feed: f, definition: l.table, lane: l}
+	one := &table{feed: f, lane: l}
+	one.define(l.table)
 	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Pause: func(context.Context, int) error { return errors.New("gave up") }})
 	if err == nil {
 		_, err = (&source.Match{Source: one}).Import(t.Context(), source.Env{Store: store}, topic)

@@ -22,7 +22,8 @@ import (
 type table struct {
 	source.Member
 	feed       *feed
-	definition *catalog.Table
+	definition *catalog.Table // see define
+	current    fingerprint    // of the definition
 
 	isNamed      bool     // by the options, and not only matched by their pattern
 	unknownDrops []string // columns to drop that no table of its pattern has
@@ -32,6 +33,12 @@ type table struct {
 	hasLeft bool // the publication, during the cycle
 	lane    *lane
 	reached fact // what is known of the topic; zero: it has no cursor that the slot continues
+}
+
+// define sets what the catalog says of the table.
+func (t *table) define(d *catalog.Table) {
+	t.definition = d
+	t.current = fingerprintOf(d)
 }
 
 func (t *table) load(ctx context.Context) {
@@ -66,7 +73,7 @@ func (t *table) plan(s state) plan {
 	if s.turn() != t.loaded.turn() { // it was committed after the end of the log was asked for
 		w.flushed = max(w.flushed, s.position())
 	}
-	return w.plan(s, fingerprintOf(t.definition))
+	return w.plan(s, t.current)
 }
 
 // checkHistory compares the cursor with the transactions before it that the stream has sent again. A server that was restored from a

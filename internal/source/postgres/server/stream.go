@@ -34,18 +34,9 @@ func whenFree(ctx context.Context, use func() error) error {
 		if err := use(); !errors.Is(err, ErrBusy) || time.Since(began) > busyFor {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := manifest.Sleep(ctx, pause); err != nil {
 			return err
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
 	}
 }
 
@@ -99,7 +90,7 @@ func (c *Conn) start(ctx context.Context, command string) error {
 // watch asks the server for its position, which it would not tell while it skips the log of other tables. It also ends a
 // waiting Next, which spares that the cost of watching a context for each message.
 func (s *Stream) watch() {
-	for sleep(s.ctx, 100*time.Millisecond) == nil {
+	for manifest.Sleep(s.ctx, 100*time.Millisecond) == nil {
 		if s.report(0) != nil {
 			return // Next meets the same fault
 		}
@@ -183,7 +174,7 @@ func (c *Conn) Advance(ctx context.Context, slot, publication string, to manifes
 		if err != nil || !state.Exists || state.Confirmed >= to {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := manifest.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}
