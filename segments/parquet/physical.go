@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"math"
-	"math/bits"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -105,10 +104,12 @@ var (
 	numberSeed = maphash.String(textSeed, "numbers")
 )
 
+// hashNumber gives each number a different hash, because each of its steps can be reversed. A collision would cost
+// the chunk its dictionary, with some seeds and not with others.
 func hashNumber(n int64) uint64 {
 	const golden = 0x9e3779b97f4a7c15
-	high, low := bits.Mul64(uint64(n)^numberSeed, golden)
-	return (high ^ low) * golden
+	product := (uint64(n) ^ numberSeed) * golden
+	return (product ^ product>>32) * golden
 }
 
 func fitNumbers(values []int64, bytes int) int { return min(len(values), bytes/8) }
