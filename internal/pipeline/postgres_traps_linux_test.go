@@ -145,6 +145,17 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 		},
 		"partitions under the name of their table": partitions("with (publish_via_partition_root = true)"),
 		"partitions under their own names":         partitions(""),
+		"a concurrent detach is interrupted": func(d *database) {
+			d.sql(partitioned + "create publication lake for table t")
+			d.cycle("t", 5)
+			commit := d.hold("do 'begin perform from t; end'")
+			err := d.db.Command("psql", "-X", "-c", "set lock_timeout = 50", "-c", "alter table t detach partition t2 concurrently").Run()
+			commit()
+			d.equal("it has failed, and is pending", []any{err != nil, d.db.Query("select count(*) from pg_inherits where inhdetachpending")}, "[true [1]]")
+			d.cycle("t", 3)
+			d.sql("alter table t detach partition t2 finalize")
+			d.cycle("t", 0)
+		},
 		"a large column is not sent": func(d *database) {
 			d.sql("create table t (id int primary key, big text, n int); insert into t values (1, " + d.bigText + ", 0); create publication lake for table t")
 			d.cycle("t", 1)

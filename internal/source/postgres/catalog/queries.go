@@ -71,9 +71,11 @@ type relation struct {
 
 // relationsQuery has the tables that a publication covers, unlogged ones included, and their partitions. Its arguments are the OID of the
 // publication, whether that has all tables, and its schemas. Its verbs are the column list and the row filter, which Postgres 14 lacks.
+// After the first half of DETACH PARTITION CONCURRENTLY, neither queries nor the stream of a table have the partition any more.
 const relationsQuery = `
 	with recursive links as materialized (
-		select i.inhrelid as child, i.inhparent as parent, i.xmin::text from pg_inherits i join pg_class c on c.oid = inhrelid where relispartition
+		select i.inhrelid as child, i.inhparent as parent, i.xmin::text from pg_inherits i join pg_class c on c.oid = inhrelid
+		where relispartition and not inhdetachpending
 	), down as (
 		select prrelid as oid from pg_publication_rel where prpubid = $1::oid
 		union select oid from pg_class where relkind in ('r', 'p') and oid >= 16384 and ($2::bool or relnamespace = any($3::oid[]))
