@@ -145,6 +145,14 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 		},
 		"partitions under the name of their table": partitions("with (publish_via_partition_root = true)"),
 		"partitions under their own names":         partitions(""),
+		"a table is a partition for a while": func(d *database) {
+			d.sql(partitioned + "create table u (like t including all); insert into u values (21, 'a'); create publication lake for table t, u with (publish_via_partition_root)")
+			d.cycle("u", 1)
+			d.sql("alter table t attach partition u for values from (20) to (30)", "update t set v = 'b' where id = 21", "alter table t detach partition u")
+			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed") // so the slot must keep the only evidence
+			d.cycle("u", 1)
+			d.cycle("t", 0)
+		},
 		"a concurrent detach is interrupted": func(d *database) {
 			d.sql(partitioned + "create publication lake for table t")
 			d.cycle("t", 5)

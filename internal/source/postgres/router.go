@@ -24,8 +24,8 @@ type lane struct {
 	first, last    manifest.PostgresCommit // of the queue
 	before         manifest.PostgresCommit // the last transaction before from that the stream has had
 
-	// misfit is the last transaction in the queue that shows what the catalog no longer does, or 0: other columns or another key, a partition
-	// that has come and gone, or a truncated one. The table then needs a repair, as it does for a new row that lacks values.
+	// misfit is the last transaction that shows what the catalog no longer does, or 0: other columns or another key, a partition that has come
+	// and gone, a truncated one, or that the table was a partition itself. The table then needs a repair, as it does for a new row that lacks values.
 	misfit manifest.LSN
 
 	hasTruncate bool
@@ -143,6 +143,7 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 			r.relations[m.Table] = &relation{message: bytes.Clone(data), fits: l.fits, tellsRow: len(l.key) > 0 || m.HasFullIdentity}
 		}
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
+		r.noteDiverted(describes, m.Table)
 		for _, l := range r.lanes[m.Table] {
 			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
 			if err := r.addChange(l, data, describes == 0 || l.table.HasPart(describes)); err != nil {
@@ -153,6 +154,16 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 		return 0, r.addTruncate(data)
 	}
 	return 0, nil
+}
+
+// noteDiverted takes the OIDs of a description and of the change right behind it. If they belong to different tables, the described one
+// was a partition of the other for a while, and its own lane lacks the changes of that time.
+func (r *router) noteDiverted(described, changed uint32) {
+	for _, l := range r.lanes[described] {
+		if !l.table.HasPart(changed) && r.commit.LSN >= l.from {
+			l.misfit = r.commit.LSN
+		}
+	}
 }
 
 // enter makes a lane ready for a message of the transaction. It reports false if the topic has that transaction.

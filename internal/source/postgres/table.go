@@ -96,7 +96,7 @@ func (t *table) note(s state) {
 		return // a gap
 	}
 	t.reached = fact{Name: t.Topic, Topic: s.topic, Last: s.cursor.Last, Through: s.position()}
-	if t.isReadable() && t.lane.from <= s.position() && !t.lane.hasChangesFrom(s.position()) {
+	if t.isReadable() && t.lane.from <= s.position() && !t.lane.hasChangesFrom(s.position()) && t.lane.misfit < s.position() {
 		t.reached.Through = max(t.reached.Through, t.feed.window.end)
 	}
 }
