@@ -237,6 +237,19 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 				d.cycleWithGap("t", 3, "its place in the publication")
 			}
 		},
+		"only a partition generates a column": func(d *database) {
+			if !d.isOld {
+				d.begin() // Postgres 16 and later refuse that
+				return
+			}
+			d.sql("create table t (id int primary key, twice int) partition by range (id); create table t1 (id int not null, twice int generated always as (2 * id) stored)",
+				"alter table t attach partition t1 for values from (0) to (10); insert into t values (1); create publication lake for table t")
+			d.fails(Env{}, `public.t1 generates the column "twice"`, "publish_via_partition_root = true")
+			d.sql("alter publication lake set (publish_via_partition_root = true)")
+			d.cycle("t", 1)
+			d.sql("insert into t values (2)")
+			d.cycle("t", 1)
+		},
 		"row security": func(d *database) {
 			role := d.db.Name
 			d.sql("create role "+role+" login password '"+d.db.Password+"'", partitioned+"create publication lake for table t",

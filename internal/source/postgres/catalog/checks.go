@@ -24,6 +24,25 @@ func refusalOf(root *relation, leaves []*relation) string {
 	return ""
 }
 
+// unsentColumn returns Table.Refusal if the changes of a leaf lack a column that only the leaf generates. Postgres 14 and 15 allow that.
+func (r *reader) unsentColumn(t *Table, leaves []*relation) string {
+	if r.publication.IsViaRoot {
+		return ""
+	}
+	for _, leaf := range leaves {
+		for _, a := range r.attributes[leaf.OID] {
+			if a.Generated == "" {
+				continue
+			}
+			if number := t.NumberOf(a.Name); t.NameOf(number) != "" && t.attributes[number-1].Generated == "" {
+				return fmt.Sprintf("the partition %s generates the column %q, so its changes lack it. Run: ALTER PUBLICATION %s SET (publish_via_partition_root = true);",
+					leaf.SQLName, a.Name, server.Quote(r.publication.Name))
+			}
+		}
+	}
+	return ""
+}
+
 // breaks returns Table.Breaks for a leaf whose changes have the columns and the filter of sender.
 func (rel *relation) breaks(sender *relation) string {
 	identity := rel.identity()

@@ -155,7 +155,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	t.layouts = map[uint32][]attribute{root.OID: t.attributes}
 	t.From, t.IsUnlogged = root.from(), root.Kind == "r" && !root.IsLogged
 	t.Key = t.chooseKey(root, leaves)
-	t.Refusal = refusalOf(root, leaves)
+	t.Refusal = cmp.Or(refusalOf(root, leaves), r.unsentColumn(t, leaves))
 	t.RowBytes = rowBytesOf(leaves)
 	for _, leaf := range leaves {
 		t.Parts = append(t.Parts, r.part(root, leaf))
