@@ -264,6 +264,18 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("grant select on t to " + role) // and not on its partitions
 			d.cycle("t", 5)
 		},
+		"the role may read only columns": func(d *database) {
+			role := d.db.Name
+			d.sql("create role "+role+" login replication password '"+d.db.Password+"'",
+				"create table t (id int primary key, v text); insert into t values (1, 'a'); create publication lake for table t; grant select (id, v) on t to "+role)
+			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
+			grant := "GRANT SELECT (ctid, tableoid) ON public.t TO " + role + ";"
+			d.fails(Env{DryRun: true}, grant)
+			d.fails(Env{}, grant)
+			d.equal("the slots", d.slot("slot_name"), "")
+			d.sql(grant)
+			d.cycle("t", 1)
+		},
 		"the settings of the database": func(d *database) {
 			for _, setting := range []string{"datestyle = 'SQL, DMY'", "extra_float_digits = -3", "bytea_output = escape", "timezone = 'Asia/Kolkata'",
 				"intervalstyle = iso_8601", "default_transaction_isolation = serializable", "client_encoding = latin1"} {

@@ -65,6 +65,7 @@ type relation struct {
 	IdentityKey []string
 	KeyIndexes  []uint32 // OIDs of the indexes of these two
 	IsReadable  bool
+	ShowsRowIDs bool // the role may read the system columns that a copy needs; a grant of some columns does not cover them
 	HidesRows   bool
 	FilterUses  []string // columns; only with a row filter
 }
@@ -101,6 +102,7 @@ const relationsQuery = `
 			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as identityKey,
 		(select array_agg(indexrelid::int8 order by indexrelid) from pg_index where indrelid = c.oid and (indisprimary or indisreplident)) as keyIndexes,
 		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
+		(has_column_privilege(c.oid, 'ctid', 'select') and has_column_privilege(c.oid, 'tableoid', 'select')) is not false as showsRowIDs,
 		row_security_active(c.oid) as hidesRows,
 		(select array_agg(attname) from pg_attribute where attrelid = c.oid
 			and strpos(%[2]s::text, ':varattno ' || attnum || ' ') > 0) as filterUses

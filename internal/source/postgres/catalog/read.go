@@ -159,6 +159,9 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	t.RowBytes = rowBytesOf(leaves)
 	for _, leaf := range leaves {
 		t.Parts = append(t.Parts, r.part(root, leaf))
+		if !root.ShowsRowIDs && (!leaf.IsReadable || leaf.HidesRows) {
+			t.Grant = cmp.Or(t.Grant, fmt.Sprintf("GRANT SELECT (ctid, tableoid) ON %s TO %s;", root.SQLName, root.Role))
+		}
 		t.Rows += leaf.Rows
 		t.layouts[leaf.OID] = r.attributes[leaf.OID]
 		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)))
