@@ -177,6 +177,12 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.equal("the warnings", []bool{strings.Contains(d.log.String(), "public.t has no replica identity"), strings.Contains(d.log.String(), "the row filter of public.u")},
 				[]bool{true, !d.isOld})
 		},
+		"a dry run names a generated column in a replica identity": func(d *database) {
+			d.sql("create table t (id int, twice int generated always as (2 * id) stored); alter table t replica identity full; create publication lake for table t")
+			d.syncWith(Env{DryRun: true}, "")
+			isRefused := d.db.Command("psql", "-Xc", "delete from t").Run() != nil
+			d.equal("the warning, and the refusal", []bool{strings.Contains(d.log.String(), "has the generated column"), isRefused}, []bool{!d.isOld, !d.isOld})
+		},
 		"an open writer delays only the tables that need a snapshot": func(d *database) {
 			d.begin()
 			d.sql("create table u (id int primary key); alter publication lake add table u", "insert into t values (4, 'v4')")

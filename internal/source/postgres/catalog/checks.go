@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -56,6 +57,21 @@ func (rel *relation) breaks(sender *relation) string {
 		return fmt.Sprintf("the column list of %s lacks a part of its replica identity (%s); add it", sender.SQLName, strings.Join(identity, ", "))
 	case !containsAll(identity, sender.FilterUses):
 		return fmt.Sprintf("the row filter of %s uses columns outside of its replica identity; run: ALTER TABLE %s REPLICA IDENTITY FULL;", sender.SQLName, rel.SQLName)
+	}
+	return ""
+}
+
+// unpublishedIdentity returns Table.Breaks if the replica identity of a leaf has a generated column that is not published.
+func (r *reader) unpublishedIdentity(root, leaf *relation) string {
+	if r.version < 18 {
+		return ""
+	}
+	for _, a := range r.attributes[leaf.OID] {
+		isInIdentity := leaf.Identity == "f" || slices.Contains(leaf.identity(), a.Name)
+		if a.Generated != "" && !a.IsDropped && isInIdentity && !r.publishes(root, []*relation{leaf}, a) {
+			return fmt.Sprintf("the replica identity of %s has the generated column %q, which is not published; "+
+				"choose another identity, or set publish_generated_columns = stored in the publication", leaf.SQLName, a.Name)
+		}
 	}
 	return ""
 }

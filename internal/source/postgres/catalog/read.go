@@ -25,7 +25,7 @@ var ErrNoPublication = errors.New("there is no such publication")
 // Read returns the catalog as a connection sees it, which should be in a transaction with one snapshot. timeline is that of the server.
 // Errors are ErrNoPublication, server.ErrSetup, and those of the connection.
 func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog, error) {
-	r := reader{timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
+	r := reader{version: c.Version, timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
 	if err := r.readPublication(ctx, c, name); err != nil {
 		return nil, err
 	}
@@ -47,6 +47,7 @@ func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog,
 
 // reader has the rows of the system catalog.
 type reader struct {
+	version     int
 	timeline    string
 	publication publication
 	relations   map[uint32]*relation
@@ -164,7 +165,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		}
 		t.Rows += leaf.Rows
 		t.layouts[leaf.OID] = r.attributes[leaf.OID]
-		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)))
+		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)), r.unpublishedIdentity(root, leaf))
 	}
 	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
 	return t
