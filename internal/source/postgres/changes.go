@@ -44,7 +44,8 @@ func (r *importer) eachChange(use func(*change) error) error {
 			c.commit, c.number = c.Commit, 0
 			continue
 		case pgoutput.Relation:
-			layouts[c.Table], widths[c.Table] = layoutOfRelation(&c.Message, r.definition, r.feed.catalog.Types, r.drop), len(c.Columns)
+			layouts[c.Table] = layoutOfRelation(&c.Message, r.definition, r.feed.catalog.Types, r.dropOfRelation(&c.Message, r.drop))
+			widths[c.Table] = len(c.Columns)
 			continue
 		}
 		c.layout = layouts[c.Table]

@@ -17,6 +17,7 @@
 //	copiers.go     the connections that read the snapshot
 //	copy.go        the rows of a snapshot; compare.go finds those that differ from the rows of stored.go
 //	layout.go      keys and values
+//	drop.go        follows the columns that are never stored through changes of names
 //	advice.go      the SQL that a database still needs
 package postgres
 

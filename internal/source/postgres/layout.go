@@ -64,15 +64,11 @@ func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, types pgtype.Defini
 	var all []field
 	var names, identity []string
 	fits := true
-	hasDropped := slices.ContainsFunc(drop, func(name string) bool { return t.NumberOf(name) > 0 })
 	for at, c := range m.Columns {
 		i, isKnown := place[c.Name]
 		fits = fits && isKnown && i < len(m.Columns) && t.Columns[i].TypeOID == c.Type && t.Columns[i].Modifier == c.Modifier
 		all = append(all, newField(c.Name, types.Of(c.Type, c.Modifier, 0), at))
 		names = append(names, c.Name)
-		if !isKnown && hasDropped { // it may be a dropped one under an earlier name
-			drop = append(slices.Clip(drop), c.Name)
-		}
 		if c.IsIdentity {
 			identity = append(identity, c.Name)
 		}

@@ -118,7 +118,7 @@ func (t *table) check(drop, dropped []string) error {
 		return err
 	}
 	for _, name := range drop {
-		switch now := t.nameNow(name); {
+		switch now := t.definition.NameOf(t.droppedBefore()[name]); {
 		case now != "" && !slices.Contains(drop, now):
 			return source.Usagef("the column %q of {drop} is now called %q in %s, and would be stored", name, now, t.definition.Name).
 				WithHint("put the new name into {drop}, and run `compact sync FILE --resync %s`", shell.Quote(t.Topic))
@@ -129,26 +129,6 @@ func (t *table) check(drop, dropped []string) error {
 		}
 	}
 	return nil
-}
-
-// nameNow returns the name that a dropped column has now, or "".
-func (t *table) nameNow(dropped string) string {
-	c := t.loaded.cursor
-	if c == nil || c.Table.OID != t.definition.OID {
-		return ""
-	}
-	return t.definition.NameOf(c.Dropped[dropped])
-}
-
-// numbersOf returns manifest.Postgres.Dropped.
-func (t *table) numbersOf(drop []string) map[string]int {
-	numbers := make(map[string]int)
-	for _, name := range drop {
-		if number := t.definition.NumberOf(name); number > 0 {
-			numbers[name] = number
-		}
-	}
-	return numbers
 }
 
 func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (b source.Backlog, err error) {
