@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -13,6 +14,11 @@ func (d *database) lacksAddress() {
 	for key, body := range d.objects("") {
 		d.equal(key+" has the address", strings.Contains(string(body), "ann@"), false)
 	}
+}
+
+// readWithAndWithoutDrop reads t without its column email, further entries, and then all other tables whole.
+func (d *database) readWithAndWithoutDrop(entries string) {
+	d.text = fmt.Sprintf("defaults: {from: '%s', publication: lake, set: {compression: none}}\nsources: [{table: t, drop: email}, %s {table: '*'}]", d.db.Address(), entries)
 }
 
 func TestADroppedColumnOfPostgresIsNeverStored(t *testing.T) {
@@ -31,6 +37,32 @@ func TestADroppedColumnOfPostgresIsNeverStored(t *testing.T) {
 	eachRelease(t, map[string]func(*database){
 		"it is renamed, and then removed": after("select id, v from t", "alter table t rename email to old", "update t set v = 'w'", "alter table t drop old"),
 		"it swaps its name, and back":     after("select id, v from t", swap, "update t set id = 2", swap),
+		"its table is renamed": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename to old; create table t (like old including all)")
+			for range 2 { // the second time, no cursor has the table any more
+				d.fails(Env{}, `public.old was read as public.t with the column "email"`)
+			}
+			d.readWithAndWithoutDrop("{table: old, drop: email},")
+			d.sync("")
+			d.matches("old", "select id, v from old")
+			d.lacksAddress()
+
+			d.readWithAndWithoutDrop("{table: old},")
+			d.syncWith(Env{Resync: "public.old"}, "")
+			d.cycle("old", 0)
+		},
+		"its partition is detached": func(d *database) {
+			d.sql("create table t (id int primary key, email text, v text) partition by range (id); create table t1 (v text, id int not null, email text)",
+				"alter table t attach partition t1 for values from (0) to (10); insert into t values (1, 'ann@example.com', 'v'); create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t detach partition t1")
+			d.fails(Env{}, `public.t1 was read as public.t with the column "email"`)
+			d.lacksAddress()
+		},
 		"it is renamed outside of the column list": func(d *database) {
 			if d.isOld {
 				d.begin() // Postgres 14 has no column lists

@@ -19,6 +19,7 @@ import (
 //
 // A cycle writes its record before it advances the slot. Records are never changed, and all that they say stays true. So a cycle joins
 // all that it finds, and deletes only those that it has read. A lost record costs a repair, and never a row.
+// Only Drops can change: each cycle writes them again from the cursors.
 type progress struct {
 	record
 
@@ -33,6 +34,9 @@ type record struct {
 	Through   manifest.LSN `json:"through"`            // this store may have advanced the slot so far; 0: the slot is new
 	Overtaken int          `json:"overtaken,omitzero"` // cycles in a row that have found it further
 	Topics    []fact       `json:"topics"`
+
+	// Drops has the tables and partitions whose topics leave out columns, by OID. It outlasts their names; see drop.go.
+	Drops map[uint32]tableDrop `json:"drops,omitempty"`
 }
 
 // fact says that a topic whose last transaction is Last lacks no change that commits before Through.
@@ -91,6 +95,9 @@ func (r *record) join(other record) {
 	for _, f := range other.Topics {
 		r.add(f)
 	}
+	for oid, d := range other.Drops {
+		r.setDrop(oid, d)
+	}
 }
 
 func compareFacts(a, b fact) int {
@@ -131,7 +138,7 @@ func (r *record) advance(to manifest.LSN) {
 }
 
 func (p *progress) saveIfChanged(ctx context.Context) error {
-	if data, _ := json.Marshal(p.record); bytes.Equal(data, p.stored) {
+	if data, _ := json.Marshal(p.record, json.Deterministic(true)); bytes.Equal(data, p.stored) {
 		return nil
 	}
 	return p.save(ctx)
@@ -139,7 +146,7 @@ func (p *progress) saveIfChanged(ctx context.Context) error {
 
 // save writes the record in place of those that were read.
 func (p *progress) save(ctx context.Context) error {
-	data, err := json.Marshal(p.record)
+	data, err := json.Marshal(p.record, json.Deterministic(true))
 	if err != nil {
 		return err
 	}

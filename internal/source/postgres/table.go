@@ -33,6 +33,8 @@ type table struct {
 	hasLeft bool // the publication, during the cycle
 	lane    *lane
 	reached fact // what is known of the topic; zero: it has no cursor that the slot continues
+
+	committed *manifest.Postgres // the latest cursor that is known of the topic; can be nil
 }
 
 // define sets what the catalog says of the table.
@@ -90,7 +92,7 @@ func (t *table) checkHistory() {
 
 // note remembers how far a topic is complete, which decides how far the slot may advance.
 func (t *table) note(s state) {
-	t.reached = fact{}
+	t.reached, t.committed = fact{}, s.cursor
 	p := t.plan(s)
 	if s.cursor == nil || p.next.Last != s.cursor.Last || s.cursor.System != t.feed.window.system {
 		return // a gap
@@ -128,7 +130,7 @@ func (t *table) check(drop, dropped []string) error {
 			return source.Usagef("no table of the source has the column %q of {drop}, which takes whole columns", name)
 		}
 	}
-	return nil
+	return t.checkEarlierDrop(drop)
 }
 
 func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (b source.Backlog, err error) {

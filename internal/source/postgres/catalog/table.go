@@ -5,6 +5,8 @@ package catalog
 import (
 	"crypto/sha256"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
@@ -125,6 +127,17 @@ func (t *Table) NameOf(number int) string {
 	}
 	return t.attributes[number-1].Name
 }
+
+// NumberIn returns the number that a column of the table has in its part with an OID, or 0.
+func (t *Table) NumberIn(oid uint32, number int) int {
+	if number < 1 || number > len(t.attributes) || t.attributes[number-1].IsDropped {
+		return 0
+	}
+	return 1 + slices.IndexFunc(t.layouts[oid], func(a attribute) bool { return a.Name == t.attributes[number-1].Name })
+}
+
+// OIDs returns those of the table and of its parts, in no order.
+func (t *Table) OIDs() iter.Seq[uint32] { return maps.Keys(t.layouts) }
 
 // IsInOrder reports whether the table, or its partition with an OID, has some columns in this order.
 func (t *Table) IsInOrder(oid uint32, columns []string) bool {
