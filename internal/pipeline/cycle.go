@@ -18,6 +18,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -226,7 +228,7 @@ func (c *cycle) list(ctx context.Context) (err error) {
 	}
 	id := fmt.Sprint(c.Shard, c.markFolder(""))
 	for _, s := range c.file.sources {
-		id += fmt.Sprintln(s.id(), s.exclude)
+		id += fmt.Sprintln(s.id(), s.excluded)
 	}
 	c.lag = lag.Open(ctx, c.Store, id)
 	return nil
@@ -285,6 +287,7 @@ func (c *cycle) lookAtAll(ctx context.Context) <-chan *task {
 			})
 		}
 		wg.Wait()
+		c.warnOfUnknownExcludes(finds)
 		for i, s := range c.file.sources {
 			if !s.isSingle() {
 				look(c.withoutMatches(s, finds[i]))
@@ -298,6 +301,7 @@ func (c *cycle) lookAtAll(ctx context.Context) <-chan *task {
 type find struct {
 	tasks  []*task
 	topics map[string]bool // of all its matches, also of those that it leaves out
+	names  []string        // of all its matches, with and without the default prefix
 	err    error
 }
 
@@ -323,6 +327,7 @@ func (c *cycle) find(ctx context.Context, s *spec) find {
 			topic += match.Suffix
 		}
 		f.topics[topic] = true
+		f.names = append(f.names, match.Name, strings.TrimPrefix(match.Name, s.DefaultPrefix))
 		if !s.takes(match.Name) || c.file.yields(s, match.Name) || !c.takes(s, topic) {
 			continue
 		}
@@ -375,6 +380,34 @@ func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 		tasks = append(tasks, c.newTask(s, "", nil, f.err))
 	}
 	return tasks
+}
+
+// warnOfUnknownExcludes reports the names in exclude that leave nothing out, since they may be misspelt. That is no error: an excluded
+// table can be dropped. A name counts as known if any source has it, because several can share it through defaults.
+func (c *cycle) warnOfUnknownExcludes(finds []find) {
+	isKnown, isFound := make(map[string]bool), make(map[string]bool)
+	for _, f := range finds {
+		for _, name := range f.names {
+			isKnown[name] = true
+		}
+		maps.Copy(isFound, f.topics)
+	}
+	for i, s := range c.file.sources {
+		if s.exclude == nil || !s.isPattern() || len(finds[i].names) == 0 {
+			continue
+		}
+		for _, topic := range c.listing.Names() {
+			if !isFound[topic] { // exclude also ends the alarm of a topic that is gone
+				isKnown[topic], isKnown[strings.TrimPrefix(topic, s.DefaultPrefix)] = true, true
+			}
+		}
+		for _, name := range s.exclude {
+			if !names.IsPattern(name) && !isKnown[name] {
+				c.log.Warn("a name in exclude matches nothing; check its spelling", "name", name, "source", s.from)
+				isKnown[name] = true
+			}
+		}
+	}
 }
 
 // orTimeout replaces the error of a source, which can be nil, if the time for its answer is over.

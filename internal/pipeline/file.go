@@ -242,7 +242,8 @@ func (f *File) readSource(d *document, line int, own, defaults keys) *spec {
 			s.to = source.InFolder(f.folder, d.text(e))
 		case "exclude":
 			for _, text := range d.texts(e) {
-				s.exclude = append(s.exclude, names.Pattern(text))
+				s.exclude = append(s.exclude, text)
+				s.excluded = append(s.excluded, names.Pattern(text))
 			}
 		default:
 			if isSecret := s.setOption(d, e); !isSecret && len(d.mistakes) == 0 { // a wrong list may be huge

@@ -227,6 +227,18 @@ func TestTheSlotOfPostgres(t *testing.T) {
 				d.equal(key+" has the address", strings.Contains(string(body), "ann@") || strings.Contains(string(body), d.db.Password), false)
 			}
 		},
+		"a misspelt name in exclude is reported": func(d *database) {
+			d.sql("create table a (id int primary key); create table b (like a); create table c (like a); create table secret (like a); create publication lake for all tables")
+			d.read("exclude: [b, public.c, 'tmp_*', secert]")
+			d.syncWith(Env{DryRun: true}, "public.a:planned public.secret:planned")
+			d.equal("the warnings", []int{strings.Count(d.log.String(), "exclude matches nothing"), strings.Count(d.log.String(), "name=secert")}, "[1 1]")
+			d.read("exclude: [b, c]")
+			d.sync("")
+			d.sql("drop table secret")
+			d.read("exclude: [b, c, secret]")
+			d.sync("public.a:up_to_date public.secret:gone")
+			d.equal("the warnings", strings.Count(d.log.String(), "exclude matches nothing"), 1)
+		},
 		"two entries share the slot, and a shard has all of it": func(d *database) {
 			d.sql("create table a (id int primary key, n int); create table b (like a including all); create publication lake for all tables")
 			d.text = fmt.Sprintf("defaults: {publication: lake}\nsources: [{from: '%s'}, {from: '%[1]s', table: b, topic: bee}]", d.db.Address())

@@ -25,8 +25,9 @@ type spec struct {
 	way       string // all options as they are written, without secrets
 	options   source.Options
 	topic, to string
-	exclude   []*regexp.Regexp
-	settings  []string // as name=value
+	exclude   []string
+	excluded  []*regexp.Regexp // of exclude
+	settings  []string         // as name=value
 	publishes bool
 
 	source.Description
@@ -92,7 +93,7 @@ func (s *spec) takes(name string) bool {
 
 func (s *spec) excludes(name string) bool {
 	short := strings.TrimPrefix(name, s.DefaultPrefix)
-	return slices.ContainsFunc(s.exclude, func(e *regexp.Regexp) bool { return e.MatchString(name) || e.MatchString(short) })
+	return slices.ContainsFunc(s.excluded, func(e *regexp.Regexp) bool { return e.MatchString(name) || e.MatchString(short) })
 }
 
 // topicFor returns the topic of a match with a name that the pattern matches.
