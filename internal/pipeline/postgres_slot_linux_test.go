@@ -118,6 +118,27 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed")
 			d.cycle("t", 0)
 		},
+		"a detached partition changes while the slot is held": func(d *database) {
+			d.sql(partitioned + "create table u (id int primary key); create publication lake for all tables with (publish_via_partition_root)")
+			d.sync("")
+			d.sql("insert into u values (1)", "update t set v = 'a' where id = 11", "alter table t detach partition t2", "update t2 set v = 'b' where id = 11")
+			d.syncWith(d.refusing("u"), "public.t:synced public.t2:synced public.u:failed")
+			d.sql("update t2 set v = 'c' where id = 12")
+			d.syncWith(d.refusing("u"), "public.t:up_to_date public.t2:synced public.u:failed")
+			d.cycle("t2", 0)
+			d.cycle("t", 0)
+		},
+		"a table was a partition for a while, and the slot is held": func(d *database) {
+			d.sql(partitioned+"create table u (id int primary key); create table p (like t including all); insert into p values (21, 'a')",
+				"create publication lake for table t, u, p with (publish_via_partition_root)")
+			d.sync("")
+			d.sql("insert into u values (1)", "alter table t attach partition p for values from (20) to (30)", "update p set v = 'b'", "alter table t detach partition p")
+			d.syncWith(d.refusing("u"), "public.p:synced public.t:synced public.u:failed")
+			d.sql("update p set v = 'c'")
+			d.syncWith(d.refusing("u"), "public.p:synced public.t:up_to_date public.u:failed")
+			d.cycle("t", 0)
+			d.cycle("p", 0)
+		},
 		"a migration of one table delays no other": func(d *database) {
 			d.begin()
 			d.sql("create table u (id int primary key); alter publication lake add table u")

@@ -256,11 +256,11 @@ func (f *feed) route(ctx context.Context, r *router, from manifest.LSN, isEnough
 	return nil
 }
 
-// restreamPartitioned reads the changes of partitioned tables that are ahead of the slot again, each from its own position.
+// restreamPartitioned reads the changes of partitioned tables and former partitions that are ahead of the slot again, each from its own position.
 //
-// Postgres 14 decides at the first change of a table whether a stream has it, and keeps to that after ATTACH or DETACH PARTITION. Such
-// a statement after the position of a topic is harmless, because the catalog shows it and the partition is compared. One before that
-// position was handled by an earlier cycle, so the stream must not begin before it.
+// Postgres 14 decides at the first change of a table whether a stream has it and under which name, and keeps to that after ATTACH or
+// DETACH PARTITION. Such a statement after the position of a topic is harmless, because the catalog shows it and the partition is
+// compared. One before that position was handled by an earlier cycle, so the stream must not begin before it.
 func (f *feed) restreamPartitioned(ctx context.Context) error {
 	if f.conn.Version > 14 {
 		return nil
@@ -269,13 +269,13 @@ func (f *feed) restreamPartitioned(ctx context.Context) error {
 	for _, t := range f.members {
 		from := t.lane.from
 		isPartitioned := slices.ContainsFunc(t.definition.Parts, func(p catalog.Part) bool { return p.OID != t.definition.OID })
-		if !isPartitioned || !t.isReadable() || t.loaded.cursor == nil || from <= f.window.confirmed || from >= f.window.end {
+		if !isPartitioned && !t.lane.wasDiverted || !t.isReadable() || t.loaded.cursor == nil || from <= f.window.confirmed || from >= f.window.end {
 			continue
 		}
 		if routers[from] == nil {
 			routers[from] = newRouter(f.spool, f.catalog.Types)
 		}
-		t.lane = &lane{table: t.definition, from: from, before: t.lane.before}
+		t.lane = &lane{table: t.definition, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted}
 		routers[from].add(t.lane)
 	}
 	for from, r := range routers {

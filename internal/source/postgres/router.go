@@ -28,6 +28,10 @@ type lane struct {
 	// and gone, a truncated one, or that the table was a partition itself. The table then needs a repair, as it does for a new row that lacks values.
 	misfit manifest.LSN
 
+	// wasDiverted says that changes before from have arrived under the name of a table that their partition has left since, and that this
+	// is one of the two. Then before does not tell what the topic has got.
+	wasDiverted bool
+
 	hasTruncate bool
 	described   map[uint32]*relation // what the queue last said of each OID
 }
@@ -160,7 +164,11 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 // was a partition of the other for a while, and its own lane lacks the changes of that time.
 func (r *router) noteDiverted(described, changed uint32) {
 	for _, l := range r.lanes[described] {
-		if !l.table.HasPart(changed) && r.commit.LSN >= l.from {
+		switch {
+		case l.table.HasPart(changed):
+		case r.commit.LSN < l.from:
+			l.wasDiverted = true
+		default:
 			l.misfit = r.commit.LSN
 		}
 	}
@@ -185,6 +193,7 @@ func (r *router) enter(l *lane) (isNew bool, _ error) {
 
 func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	if isNew, err := r.enter(l); !isNew || err != nil {
+		l.wasDiverted = l.wasDiverted || !isOfPart
 		return err
 	}
 	oid := r.message.Table

@@ -82,7 +82,7 @@ func (t *table) plan(s state) plan {
 // backup, slot included, has others at the same positions.
 func (t *table) checkHistory() {
 	c, w := t.loaded.cursor, &t.feed.window
-	if c == nil || !t.isReadable() || t.lane.from > w.end {
+	if c == nil || !t.isReadable() || t.lane.from > w.end || t.lane.wasDiverted {
 		return
 	}
 	if p := t.plan(t.loaded); p.gap == "" && p.next.PartsFrom <= w.confirmed && t.lane.contradicts(c.Last, w.confirmed) {
