@@ -118,6 +118,27 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed")
 			d.cycle("t", 0)
 		},
+		"a detached partition changes while the slot is held": func(d *database) {
+			d.sql(partitioned + "create table u (id int primary key); create publication lake for all tables with (publish_via_partition_root)")
+			d.sync("")
+			d.sql("insert into u values (1)", "update t set v = 'a' where id = 11", "alter table t detach partition t2", "update t2 set v = 'b' where id = 11")
+			d.syncWith(d.refusing("u"), "public.t:synced public.t2:synced public.u:failed")
+			d.sql("update t2 set v = 'c' where id = 12")
+			d.syncWith(d.refusing("u"), "public.t:up_to_date public.t2:synced public.u:failed")
+			d.cycle("t2", 0)
+			d.cycle("t", 0)
+		},
+		"a table was a partition for a while, and the slot is held": func(d *database) {
+			d.sql(partitioned+"create table u (id int primary key); create table p (like t including all); insert into p values (21, 'a')",
+				"create publication lake for table t, u, p with (publish_via_partition_root)")
+			d.sync("")
+			d.sql("insert into u values (1)", "alter table t attach partition p for values from (20) to (30)", "update p set v = 'b'", "alter table t detach partition p")
+			d.syncWith(d.refusing("u"), "public.p:synced public.t:synced public.u:failed")
+			d.sql("update p set v = 'c'")
+			d.syncWith(d.refusing("u"), "public.p:synced public.t:up_to_date public.u:failed")
+			d.cycle("t", 0)
+			d.cycle("p", 0)
+		},
 		"a migration of one table delays no other": func(d *database) {
 			d.begin()
 			d.sql("create table u (id int primary key); alter publication lake add table u")
@@ -177,6 +198,12 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.equal("the warnings", []bool{strings.Contains(d.log.String(), "public.t has no replica identity"), strings.Contains(d.log.String(), "the row filter of public.u")},
 				[]bool{true, !d.isOld})
 		},
+		"a dry run names a generated column in a replica identity": func(d *database) {
+			d.sql("create table t (id int, twice int generated always as (2 * id) stored); alter table t replica identity full; create publication lake for table t")
+			d.syncWith(Env{DryRun: true}, "")
+			isRefused := d.db.Command("psql", "-Xc", "delete from t").Run() != nil
+			d.equal("the warning, and the refusal", []bool{strings.Contains(d.log.String(), "has the generated column"), isRefused}, []bool{!d.isOld, !d.isOld})
+		},
 		"an open writer delays only the tables that need a snapshot": func(d *database) {
 			d.begin()
 			d.sql("create table u (id int primary key); alter publication lake add table u", "insert into t values (4, 'v4')")
@@ -220,6 +247,18 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			for key, body := range d.objects("") {
 				d.equal(key+" has the address", strings.Contains(string(body), "ann@") || strings.Contains(string(body), d.db.Password), false)
 			}
+		},
+		"a misspelt name in exclude is reported": func(d *database) {
+			d.sql("create table a (id int primary key); create table b (like a); create table c (like a); create table secret (like a); create publication lake for all tables")
+			d.read("exclude: [b, public.c, 'tmp_*', secert]")
+			d.syncWith(Env{DryRun: true}, "public.a:planned public.secret:planned")
+			d.equal("the warnings", []int{strings.Count(d.log.String(), "exclude matches nothing"), strings.Count(d.log.String(), "name=secert")}, "[1 1]")
+			d.read("exclude: [b, c]")
+			d.sync("")
+			d.sql("drop table secret")
+			d.read("exclude: [b, c, secret]")
+			d.sync("public.a:up_to_date public.secret:gone")
+			d.equal("the warnings", strings.Count(d.log.String(), "exclude matches nothing"), 1)
 		},
 		"two entries share the slot, and a shard has all of it": func(d *database) {
 			d.sql("create table a (id int primary key, n int); create table b (like a including all); create publication lake for all tables")

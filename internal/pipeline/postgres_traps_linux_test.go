@@ -145,6 +145,25 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 		},
 		"partitions under the name of their table": partitions("with (publish_via_partition_root = true)"),
 		"partitions under their own names":         partitions(""),
+		"a table is a partition for a while": func(d *database) {
+			d.sql(partitioned + "create table u (like t including all); insert into u values (21, 'a'); create publication lake for table t, u with (publish_via_partition_root)")
+			d.cycle("u", 1)
+			d.sql("alter table t attach partition u for values from (20) to (30)", "update t set v = 'b' where id = 21", "alter table t detach partition u")
+			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed") // so the slot must keep the only evidence
+			d.cycle("u", 1)
+			d.cycle("t", 0)
+		},
+		"a concurrent detach is interrupted": func(d *database) {
+			d.sql(partitioned + "create publication lake for table t")
+			d.cycle("t", 5)
+			commit := d.hold("do 'begin perform from t; end'")
+			err := d.db.Command("psql", "-X", "-c", "set lock_timeout = 50", "-c", "alter table t detach partition t2 concurrently").Run()
+			commit()
+			d.equal("it has failed, and is pending", []any{err != nil, d.db.Query("select count(*) from pg_inherits where inhdetachpending")}, "[true [1]]")
+			d.cycle("t", 3)
+			d.sql("alter table t detach partition t2 finalize")
+			d.cycle("t", 0)
+		},
 		"a large column is not sent": func(d *database) {
 			d.sql("create table t (id int primary key, big text, n int); insert into t values (1, " + d.bigText + ", 0); create publication lake for table t")
 			d.cycle("t", 1)
@@ -218,6 +237,19 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 				d.cycleWithGap("t", 3, "its place in the publication")
 			}
 		},
+		"only a partition generates a column": func(d *database) {
+			if !d.isOld {
+				d.begin() // Postgres 16 and later refuse that
+				return
+			}
+			d.sql("create table t (id int primary key, twice int) partition by range (id); create table t1 (id int not null, twice int generated always as (2 * id) stored)",
+				"alter table t attach partition t1 for values from (0) to (10); insert into t values (1); create publication lake for table t")
+			d.fails(Env{}, `public.t1 generates the column "twice"`, "publish_via_partition_root = true")
+			d.sql("alter publication lake set (publish_via_partition_root = true)")
+			d.cycle("t", 1)
+			d.sql("insert into t values (2)")
+			d.cycle("t", 1)
+		},
 		"row security": func(d *database) {
 			role := d.db.Name
 			d.sql("create role "+role+" login password '"+d.db.Password+"'", partitioned+"create publication lake for table t",
@@ -231,6 +263,18 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.equal("the slots", d.slot("slot_name"), "")
 			d.sql("grant select on t to " + role) // and not on its partitions
 			d.cycle("t", 5)
+		},
+		"the role may read only columns": func(d *database) {
+			role := d.db.Name
+			d.sql("create role "+role+" login replication password '"+d.db.Password+"'",
+				"create table t (id int primary key, v text); insert into t values (1, 'a'); create publication lake for table t; grant select (id, v) on t to "+role)
+			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
+			grant := "GRANT SELECT (ctid, tableoid) ON public.t TO " + role + ";"
+			d.fails(Env{DryRun: true}, grant)
+			d.fails(Env{}, grant)
+			d.equal("the slots", d.slot("slot_name"), "")
+			d.sql(grant)
+			d.cycle("t", 1)
 		},
 		"the settings of the database": func(d *database) {
 			for _, setting := range []string{"datestyle = 'SQL, DMY'", "extra_float_digits = -3", "bytea_output = escape", "timezone = 'Asia/Kolkata'",

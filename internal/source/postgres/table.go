@@ -33,6 +33,8 @@ type table struct {
 	hasLeft bool // the publication, during the cycle
 	lane    *lane
 	reached fact // what is known of the topic; zero: it has no cursor that the slot continues
+
+	committed *manifest.Postgres // the latest cursor that is known of the topic; can be nil
 }
 
 // define sets what the catalog says of the table.
@@ -80,7 +82,7 @@ func (t *table) plan(s state) plan {
 // backup, slot included, has others at the same positions.
 func (t *table) checkHistory() {
 	c, w := t.loaded.cursor, &t.feed.window
-	if c == nil || !t.isReadable() || t.lane.from > w.end {
+	if c == nil || !t.isReadable() || t.lane.from > w.end || t.lane.wasDiverted {
 		return
 	}
 	if p := t.plan(t.loaded); p.gap == "" && p.next.PartsFrom <= w.confirmed && t.lane.contradicts(c.Last, w.confirmed) {
@@ -90,13 +92,13 @@ func (t *table) checkHistory() {
 
 // note remembers how far a topic is complete, which decides how far the slot may advance.
 func (t *table) note(s state) {
-	t.reached = fact{}
+	t.reached, t.committed = fact{}, s.cursor
 	p := t.plan(s)
 	if s.cursor == nil || p.next.Last != s.cursor.Last || s.cursor.System != t.feed.window.system {
 		return // a gap
 	}
 	t.reached = fact{Name: t.Topic, Topic: s.topic, Last: s.cursor.Last, Through: s.position()}
-	if t.isReadable() && t.lane.from <= s.position() && !t.lane.hasChangesFrom(s.position()) {
+	if t.isReadable() && t.lane.from <= s.position() && !t.lane.hasChangesFrom(s.position()) && t.lane.misfit < s.position() {
 		t.reached.Through = max(t.reached.Through, t.feed.window.end)
 	}
 }
@@ -118,7 +120,7 @@ func (t *table) check(drop, dropped []string) error {
 		return err
 	}
 	for _, name := range drop {
-		switch now := t.nameNow(name); {
+		switch now := t.definition.NameOf(t.droppedBefore()[name]); {
 		case now != "" && !slices.Contains(drop, now):
 			return source.Usagef("the column %q of {drop} is now called %q in %s, and would be stored", name, now, t.definition.Name).
 				WithHint("put the new name into {drop}, and run `compact sync FILE --resync %s`", shell.Quote(t.Topic))
@@ -128,27 +130,7 @@ func (t *table) check(drop, dropped []string) error {
 			return source.Usagef("no table of the source has the column %q of {drop}, which takes whole columns", name)
 		}
 	}
-	return nil
-}
-
-// nameNow returns the name that a dropped column has now, or "".
-func (t *table) nameNow(dropped string) string {
-	c := t.loaded.cursor
-	if c == nil || c.Table.OID != t.definition.OID {
-		return ""
-	}
-	return t.definition.NameOf(c.Dropped[dropped])
-}
-
-// numbersOf returns manifest.Postgres.Dropped.
-func (t *table) numbersOf(drop []string) map[string]int {
-	numbers := make(map[string]int)
-	for _, name := range drop {
-		if number := t.definition.NumberOf(name); number > 0 {
-			numbers[name] = number
-		}
-	}
-	return numbers
+	return t.checkEarlierDrop(drop)
 }
 
 func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (b source.Backlog, err error) {

@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -24,6 +25,25 @@ func refusalOf(root *relation, leaves []*relation) string {
 	return ""
 }
 
+// unsentColumn returns Table.Refusal if the changes of a leaf lack a column that only the leaf generates. Postgres 14 and 15 allow that.
+func (r *reader) unsentColumn(t *Table, leaves []*relation) string {
+	if r.publication.IsViaRoot {
+		return ""
+	}
+	for _, leaf := range leaves {
+		for _, a := range r.attributes[leaf.OID] {
+			if a.Generated == "" {
+				continue
+			}
+			if number := t.NumberOf(a.Name); t.NameOf(number) != "" && t.attributes[number-1].Generated == "" {
+				return fmt.Sprintf("the partition %s generates the column %q, so its changes lack it. Run: ALTER PUBLICATION %s SET (publish_via_partition_root = true);",
+					leaf.SQLName, a.Name, server.Quote(r.publication.Name))
+			}
+		}
+	}
+	return ""
+}
+
 // breaks returns Table.Breaks for a leaf whose changes have the columns and the filter of sender.
 func (rel *relation) breaks(sender *relation) string {
 	identity := rel.identity()
@@ -37,6 +57,21 @@ func (rel *relation) breaks(sender *relation) string {
 		return fmt.Sprintf("the column list of %s lacks a part of its replica identity (%s); add it", sender.SQLName, strings.Join(identity, ", "))
 	case !containsAll(identity, sender.FilterUses):
 		return fmt.Sprintf("the row filter of %s uses columns outside of its replica identity; run: ALTER TABLE %s REPLICA IDENTITY FULL;", sender.SQLName, rel.SQLName)
+	}
+	return ""
+}
+
+// unpublishedIdentity returns Table.Breaks if the replica identity of a leaf has a generated column that is not published.
+func (r *reader) unpublishedIdentity(root, leaf *relation) string {
+	if r.version < 18 {
+		return ""
+	}
+	for _, a := range r.attributes[leaf.OID] {
+		isInIdentity := leaf.Identity == "f" || slices.Contains(leaf.identity(), a.Name)
+		if a.Generated != "" && !a.IsDropped && isInIdentity && !r.publishes(root, []*relation{leaf}, a) {
+			return fmt.Sprintf("the replica identity of %s has the generated column %q, which is not published; "+
+				"choose another identity, or set publish_generated_columns = stored in the publication", leaf.SQLName, a.Name)
+		}
 	}
 	return ""
 }

@@ -65,15 +65,18 @@ type relation struct {
 	IdentityKey []string
 	KeyIndexes  []uint32 // OIDs of the indexes of these two
 	IsReadable  bool
+	ShowsRowIDs bool // the role may read the system columns that a copy needs; a grant of some columns does not cover them
 	HidesRows   bool
 	FilterUses  []string // columns; only with a row filter
 }
 
 // relationsQuery has the tables that a publication covers, unlogged ones included, and their partitions. Its arguments are the OID of the
 // publication, whether that has all tables, and its schemas. Its verbs are the column list and the row filter, which Postgres 14 lacks.
+// After the first half of DETACH PARTITION CONCURRENTLY, neither queries nor the stream of a table have the partition any more.
 const relationsQuery = `
 	with recursive links as materialized (
-		select i.inhrelid as child, i.inhparent as parent, i.xmin::text from pg_inherits i join pg_class c on c.oid = inhrelid where relispartition
+		select i.inhrelid as child, i.inhparent as parent, i.xmin::text from pg_inherits i join pg_class c on c.oid = inhrelid
+		where relispartition and not inhdetachpending
 	), down as (
 		select prrelid as oid from pg_publication_rel where prpubid = $1::oid
 		union select oid from pg_class where relkind in ('r', 'p') and oid >= 16384 and ($2::bool or relnamespace = any($3::oid[]))
@@ -99,6 +102,7 @@ const relationsQuery = `
 			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as identityKey,
 		(select array_agg(indexrelid::int8 order by indexrelid) from pg_index where indrelid = c.oid and (indisprimary or indisreplident)) as keyIndexes,
 		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
+		(has_column_privilege(c.oid, 'ctid', 'select') and has_column_privilege(c.oid, 'tableoid', 'select')) is not false as showsRowIDs,
 		row_security_active(c.oid) as hidesRows,
 		(select array_agg(attname) from pg_attribute where attrelid = c.oid
 			and strpos(%[2]s::text, ':varattno ' || attnum || ' ') > 0) as filterUses

@@ -25,7 +25,7 @@ var ErrNoPublication = errors.New("there is no such publication")
 // Read returns the catalog as a connection sees it, which should be in a transaction with one snapshot. timeline is that of the server.
 // Errors are ErrNoPublication, server.ErrSetup, and those of the connection.
 func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog, error) {
-	r := reader{timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
+	r := reader{version: c.Version, timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
 	if err := r.readPublication(ctx, c, name); err != nil {
 		return nil, err
 	}
@@ -47,6 +47,7 @@ func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog,
 
 // reader has the rows of the system catalog.
 type reader struct {
+	version     int
 	timeline    string
 	publication publication
 	relations   map[uint32]*relation
@@ -155,13 +156,16 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	t.layouts = map[uint32][]attribute{root.OID: t.attributes}
 	t.From, t.IsUnlogged = root.from(), root.Kind == "r" && !root.IsLogged
 	t.Key = t.chooseKey(root, leaves)
-	t.Refusal = refusalOf(root, leaves)
+	t.Refusal = cmp.Or(refusalOf(root, leaves), r.unsentColumn(t, leaves))
 	t.RowBytes = rowBytesOf(leaves)
 	for _, leaf := range leaves {
 		t.Parts = append(t.Parts, r.part(root, leaf))
+		if !root.ShowsRowIDs && (!leaf.IsReadable || leaf.HidesRows) {
+			t.Grant = cmp.Or(t.Grant, fmt.Sprintf("GRANT SELECT (ctid, tableoid) ON %s TO %s;", root.SQLName, root.Role))
+		}
 		t.Rows += leaf.Rows
 		t.layouts[leaf.OID] = r.attributes[leaf.OID]
-		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)))
+		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)), r.unpublishedIdentity(root, leaf))
 	}
 	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
 	return t
