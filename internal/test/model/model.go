@@ -580,7 +580,8 @@ func (t *Topic) Trim(now time.Time, through segments.Position) error {
 	last, lastMessage := t.Last(), t.LastMessage()
 	least := t.before(func(r *Row) bool {
 		stays := func(o Row) bool {
-			young := t.isYoung(&o.Message, t.Settings.Retention, now) && !(o.Erased && t.hasAhead(o.Position.Ledger, now))
+			young := t.isYoung(&o.Message, t.Settings.Retention, now) && !(o.Erased && t.hasAhead(o.Position.Ledger, now)) ||
+				t.Settings.Retention == manifest.Forever
 			return o.Position.Ledger == r.Position.Ledger && (young || o.Entry().After(t.Horizon) || o.Entry() == last || o.Entry() == lastMessage)
 		}
 		return r.Entry().After(t.Trimmed) && slices.ContainsFunc(t.Rows, stays)
