@@ -142,6 +142,9 @@ func (f *follower) next() {
 	has, hasErr := f.r.HasMessageAvailable(ctx)
 	m, err := f.r.Next(ctx)
 	switch {
+	case errors.Is(err, readerlib.ErrSnapshotExpired) && hasErr == nil && !has:
+		f.mustHaveAll() // the reader knew its last message, but Next reads the hidden rows behind it
+		return
 	case errors.Is(err, io.EOF):
 		f.mustHaveAll() // only Follow moves to the end, past what a later order may show again
 	case !errors.Is(err, readerlib.ErrSnapshotExpired):
