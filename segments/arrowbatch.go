@@ -64,3 +64,42 @@ func (r *ArrowReader) readAll(m message) (*ArrowRows, error) {
 	r.batch++
 	return &ArrowRows{len: int(rows), all: array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, rows)}, nil
 }
+
+// findValues prepares to read a segment with LayoutColumns.
+func (r *ArrowReader) findValues(all []column) (err error) {
+	if r.values, err = newValueSchema(all, r.dictionaries); err != nil {
+		return err
+	}
+	for i := range r.values.fields {
+		if err := r.findDictionaries(&r.values.fields[i]); err != nil {
+			return err
+		}
+	}
+	fields := Schema(All).Fields()
+	if r.values.hasNanos {
+		fields = fieldsWithNanos()
+	}
+	return r.findColumns(fields, nil)
+}
+
+// readShredded reads a record batch of such a segment into memory of its own.
+func (r *ArrowReader) readShredded(m message) (*ArrowRows, error) {
+	body, err := r.readBody(m, nil)
+	if err != nil {
+		return nil, err
+	}
+	d := decoding{cols: All, maxBytes: r.max, allocate: newBytes, lacksNanos: !r.values.hasNanos, values: r.values, maxValueBytes: r.max}
+	decoded, err := d.rows(m, body)
+	if err != nil {
+		return nil, err
+	}
+	rows := &ArrowRows{object: r.object, batch: r.batch, len: decoded.Len(), maxBytes: r.max}
+	copy(rows.columns[:], decoded.batch.Columns())
+	if r.values.hasNanos {
+		rows.columns[columnNanos] = nanosArray(arrow.GetBytes(decoded.nanos))
+	}
+	n := len(r.schema)
+	rows.all = array.NewRecordBatch(arrow.NewSchema(fieldsWithNanos()[:n], nil), rows.columns[:n], int64(rows.len))
+	r.batch++
+	return rows, nil
+}

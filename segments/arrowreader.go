@@ -46,6 +46,8 @@ type ArrowReader struct {
 
 	dictionaries map[int64]*dictionary // of the wanted columns
 	left         int64                 // bytes that dictionaries may still take
+
+	values *valueSchema // of a segment with LayoutColumns, which is read as if it had LayoutRows
 }
 
 // columnNanos is the number of the optional column event_nanos among fieldsWithNanos.
@@ -219,6 +221,9 @@ func (r *ArrowReader) begin() error {
 	}
 	if !stream.Schema().IsNativeEndian() {
 		return errors.New("it is big-endian")
+	}
+	if layout, _ := stream.Schema().Metadata().GetValue(MetadataLayout); layout == string(LayoutColumns) && stream.Schema().HasField(shapesColumnName) {
+		return r.findValues(columnsOf(stream.Schema().Fields(), m.header.tables(1)))
 	}
 	return r.findColumns(stream.Schema().Fields(), m.header.tables(1))
 }
@@ -431,6 +436,9 @@ func (r *ArrowReader) readDictionary(m message) (err error) {
 
 // readRows reads a record batch.
 func (r *ArrowReader) readRows(m message) (*ArrowRows, error) {
+	if r.values != nil {
+		return r.readShredded(m)
+	}
 	if r.wantsAll {
 		return r.readAll(m)
 	}

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"context"
 	"errors"
 	"io"
 	"iter"
@@ -50,6 +51,16 @@ func (b *Buffer) ReadAt(p []byte, off int64) (int, error) {
 		return n, io.EOF
 	}
 	return n, nil
+}
+
+// Source returns the buffer as a Source.
+func (b *Buffer) Source() Source { return bufferSource{b} }
+
+type bufferSource struct{ *Buffer }
+
+func (s bufferSource) ReadAt(_ context.Context, p []byte, off int64) error {
+	_, err := s.Buffer.ReadAt(p, off)
+	return err
 }
 
 // Size is the number of bytes.

@@ -184,9 +184,15 @@ func (c *columns) kind(row int) Kind { return Kind(c.arrays[columnKind].data[row
 // finish brings array i to its length, and returns its buffers as Arrow lists them.
 func (c *columns) finish(i int) (b *buffers, list [][]byte) {
 	b = &c.arrays[i]
-	if b.length = c.rows; i >= arrayProperty {
-		b.length = c.properties
+	if i >= arrayProperty {
+		return b, b.finish(c.properties, c.properties)
 	}
+	return b, b.finish(c.rows, c.properties)
+}
+
+// finish brings the array to a length, and returns its buffers. A list has so many items.
+func (b *buffers) finish(length, items int) [][]byte {
+	b.length = length
 	var valid []byte
 	if b.nulls() > 0 {
 		unit := 4 // bytes, as arrow-go pads a small bitmap
@@ -199,15 +205,25 @@ func (c *columns) finish(i int) (b *buffers, list [][]byte) {
 	switch t := b.field.Type.(type) {
 	case arrow.FixedWidthDataType:
 		b.data = padded(b.data, b.length*t.Bytes())
-		return b, [][]byte{valid, b.data}
+		return [][]byte{valid, b.data}
 	case arrow.BinaryDataType:
 		b.begin(b.length, len(b.data))
-		return b, [][]byte{valid, b.offsets, b.data}
+		return [][]byte{valid, b.offsets, b.data}
 	case *arrow.ListType:
-		b.begin(b.length, c.properties)
-		return b, [][]byte{valid, b.offsets}
+		b.begin(b.length, items)
+		return [][]byte{valid, b.offsets}
 	}
-	return b, [][]byte{valid}
+	return [][]byte{valid}
+}
+
+const offsetBytes = 4
+
+// width returns the bytes of each number in the second buffer, which has the values or their offsets.
+func (b *buffers) width() int {
+	if t, ok := b.field.Type.(arrow.FixedWidthDataType); ok {
+		return t.Bytes()
+	}
+	return offsetBytes
 }
 
 func (b *buffers) nulls() int {

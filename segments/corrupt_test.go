@@ -68,8 +68,17 @@ func readWhole(s *stored) error {
 			touch(rows)
 		}
 	}
+	f.UseHasher(testHasher())
 	everything := roaring.New()
 	everything.AddRange(0, uint64(f.head.Rows))
+	for row, err := range f.GatherTyped(ctx, everything) {
+		if err == nil {
+			_, err = row.Rebuilt(new([]byte))
+		}
+		if err != nil {
+			return err
+		}
+	}
 	var p Picks
 	if err := p.Read(ctx, f, everything); err != nil {
 		return err
@@ -150,7 +159,7 @@ func TestCorruptArrowIsNamedAndHarmless(t *testing.T) {
 	seeds, _ := arrowSeeds(t)
 	good := [][]byte{writeArrow(t, someRows(seed, 30))}
 	for _, c := range compressions() {
-		good = append(good, store(t, WriterSettings{BatchBytes: 3000, Compression: c}, someRows(seed, 30)).data.bytes)
+		good = append(good, store(t, WriterSettings{BatchBytes: 3000, Compression: c}, someRows(seed, 30)).data.bytes, shreddedSegment(t, c).data.bytes)
 	}
 	for _, name := range slices.Sorted(maps.Keys(seeds)) {
 		good = append(good, seeds[name])
@@ -163,6 +172,16 @@ func TestCorruptArrowIsNamedAndHarmless(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d refused", refused, *mutations)
+}
+
+// shreddedSegment returns a small segment with layout=columns that has each type of column, and whole values.
+func shreddedSegment(t *testing.T, c Compression) *stored {
+	return store(t, WriterSettings{Layout: LayoutColumns, BatchBytes: 3000, Compression: c}, repeated(150, func(i int) string {
+		if i%40 == 0 {
+			return "whole"
+		}
+		return fmt.Sprintf(`{"id":"k%d","n":%d,"x":%d.5,"o":{"s":"a\\n%d","b":%v},"l":[%d]}`, i, i, i, i%3, i%2 == 0, i)
+	}))
 }
 
 // mutate changes data in one of the ways that disks, networks and fuzzers
@@ -232,6 +251,9 @@ func reseal(tb testing.TB, s *stored) {
 		b := &h.Blocks[i]
 		b.HeaderCRC, b.CRC = crc(b.byteRange(Headers)), crc(b.byteRange(All))
 	}
+	if h.Front.Bytes > 0 {
+		h.Front.CRC = crc(byteRange{0, h.Front.Bytes})
+	}
 	text, err := h.marshal()
 	if err != nil {
 		tb.Fatal(err)
@@ -254,14 +276,14 @@ func TestCorruptSegmentsAreNamedAndHarmless(t *testing.T) {
 	var good []*stored
 	for _, c := range compressions() {
 		// Small, so that every byte has its turn.
-		good = append(good, store(t, WriterSettings{Topic: "topic", BatchBytes: 4000, Compression: c}, someRows(seed, 60)))
+		good = append(good, store(t, WriterSettings{Topic: "topic", BatchBytes: 4000, Compression: c}, someRows(seed, 60)), shreddedSegment(t, c))
 	}
 	forged, refused := 0, 0
 	for i := range *mutations {
 		s := good[i%len(good)]
 		bad := &stored{data: s.data, index: s.index, info: s.info}
 		var what string
-		inIndex := i%4 == 0
+		inIndex := i/len(good)%4 == 0
 		if inIndex {
 			bad.index = new(source)
 			bad.index.bytes, what = mutate(rnd, s.index.bytes)

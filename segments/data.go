@@ -3,7 +3,6 @@ package segments
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"hash/crc32"
@@ -14,56 +13,90 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// writeData writes the batches into the Arrow file of s, and tells where they
+// writeData writes the batches into the Arrow file of s. It returns the part of the head that tells where they
 // lie in it and what vouches for them.
-func (w *Writer) writeData(s *Sealed, r Range) ([]headBlock, error) {
+func (w *Writer) writeData(s *Sealed, r Range) (h head, err error) {
+	for i, b := range w.batches {
+		if b.encoding.Wait(); b.err != nil {
+			return h, fmt.Errorf("write batch %d: %w", i, b.err)
+		}
+	}
+	schema, dictionaries, err := w.schema(r)
+	if err != nil {
+		return h, err
+	}
+	file, err := fileAround(schema, len(w.batches))
+	if err != nil {
+		return h, fmt.Errorf("write the schema: %w", err)
+	}
+	sum := sha256.New()
+	add := func(parts ...[]byte) {
+		for _, b := range parts {
+			sum.Write(b)
+			s.Data.adopt(b)
+		}
+	}
+	addMessage := func(m *batchMessage, places *[]byte) (offset int64) {
+		offset, parts := s.Data.Size(), m.parts()
+		add(parts...)
+		for _, n := range []int{int(offset), len(parts[0]), m.bodyBytes} {
+			little.PutUint64(*places, uint64(n))
+			*places = (*places)[8:]
+		}
+		return offset
+	}
+	add(file.head)
+	for _, m := range dictionaries {
+		addMessage(m, &file.dictionaries)
+	}
+	for i, b := range w.batches {
+		m, err := b.message.message(w.hasNanos)
+		if err != nil {
+			return h, fmt.Errorf("write batch %d: %w", i, err)
+		}
+		block, err := survey(s.Data, addMessage(m, &file.batches))
+		if err != nil {
+			return h, fmt.Errorf("survey batch %d: %w", i, err)
+		}
+		block.describe(b.Block)
+		block.Values = int64(b.message.valueBytes)
+		h.Blocks = append(h.Blocks, block)
+	}
+	add(file.end)
+	s.Info.Bytes = s.Data.Size()
+	s.Info.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	if w.shredder != nil {
+		h.Front, err = surveyFront(s.Data)
+		h.Front.HasNanos = w.hasNanos
+	}
+	return h, err
+}
+
+// schema returns the schema and the dictionaries of the segment, whose batches are encoded.
+func (w *Writer) schema(r Range) (*arrow.Schema, []*batchMessage, error) {
 	schema := fileSchema(w.settings, r)
 	if w.hasNanos {
 		schema = fileSchema(w.settings, r, nanosField)
 	}
-	head, end, places, err := fileAround(schema, len(w.batches))
+	if w.shredder == nil {
+		return schema, nil, nil
+	}
+	fields, err := w.settleTypes()
 	if err != nil {
-		return nil, fmt.Errorf("write the schema: %w", err)
+		return nil, nil, err
 	}
-	sum := sha256.New()
-	add := func(b []byte) {
-		sum.Write(b)
-		s.Data.adopt(b)
-	}
-	add(head)
-	var blocks []headBlock
-	for i, b := range w.batches {
-		if b.encoding.Wait(); b.err != nil {
-			return nil, fmt.Errorf("write batch %d: %w", i, b.err)
-		}
-		parts, err := b.message.parts(w.hasNanos)
-		if err != nil {
-			return nil, fmt.Errorf("write batch %d: %w", i, err)
-		}
-		start := s.Data.Size()
-		for _, part := range parts {
-			add(part)
-		}
-		block, err := survey(s.Data, start)
-		if err != nil {
-			return nil, fmt.Errorf("survey batch %d: %w", i, err)
-		}
-		block.describe(b.Block)
-		blocks = append(blocks, block)
-		for _, n := range []int64{block.Offset, block.Metadata, block.Body} {
-			little.PutUint64(places, uint64(n))
-			places = places[8:]
-		}
-	}
-	add(end)
-	s.Info.Bytes = s.Data.Size()
-	s.Info.SHA256 = hex.EncodeToString(sum.Sum(nil))
-	return blocks, nil
+	dictionaries, err := dictionaryMessages(fields, w.settings.Compression)
+	return columnsSchema(schema, fields), dictionaries, err
 }
 
-// fileAround returns what stands before and after the batches of an Arrow file, from one whose batches
-// are empty. places is the part of its footer that says where they lie.
-func fileAround(schema *arrow.Schema, batches int) (head, end, places []byte, err error) {
+// fileFrame is what stands before and after the dictionaries and batches of an Arrow file.
+type fileFrame struct {
+	head, end             []byte
+	dictionaries, batches []byte // the parts of end that say where they lie
+}
+
+// fileAround takes the frame from a file whose batches are empty.
+func fileAround(schema *arrow.Schema, batches int) (f fileFrame, err error) {
 	var out bytes.Buffer
 	columns := newColumns().batch().Columns()
 	for _, optional := range schema.Fields()[len(columns):] {
@@ -71,9 +104,8 @@ func fileAround(schema *arrow.Schema, batches int) (head, end, places []byte, er
 	}
 	file, err := ipc.NewFileWriter(&out, ipc.WithSchema(schema), ipc.WithAllocator(memory.NewGoAllocator()))
 	for empty := array.NewRecordBatch(schema, columns, 0); err == nil && batches > 0; batches-- {
-		if err = file.Write(empty); err == nil && head == nil {
-			const magic = 8
-			head = bytes.Clone(out.Bytes()[:magic+frameBytes+little.Uint32(out.Bytes()[magic+4:])])
+		if err = file.Write(empty); err == nil && f.head == nil {
+			f.head = bytes.Clone(out.Bytes()[:magicBytes+frameBytes+little.Uint32(out.Bytes()[magicBytes+4:])])
 		}
 		out.Reset()
 	}
@@ -81,39 +113,80 @@ func fileAround(schema *arrow.Schema, batches int) (head, end, places []byte, er
 		err = file.Close()
 	}
 	if err != nil {
-		return nil, nil, nil, err
+		return f, err
 	}
 	const placeBytes = 24 // Block of Arrow's File.fbs
-	return head, out.Bytes(), rootOf(out.Bytes()[frameBytes:]).vector(3, placeBytes), nil
+	f.end = out.Bytes()
+	footer := rootOf(f.end[frameBytes:])
+	f.dictionaries, f.batches = footer.vector(2, placeBytes), footer.vector(3, placeBytes)
+	return f, nil
+}
+
+// messageAt returns the message at an offset, and the offset of its body.
+func messageAt(data *Buffer, off int64) (m message, body int64, err error) {
+	length := int64(little.Uint32(data.copyAt(off+4, 4)))
+	if length == 0 {
+		return message{kind: messageEnd}, off + frameBytes, nil
+	}
+	m, err = parseMessage(data.copyAt(off+frameBytes, length))
+	return m, off + frameBytes + length, err
+}
+
+// decodedSizes returns the size of each buffer of a record batch when it is decompressed.
+func decodedSizes(data *Buffer, batch table, body int64) []int64 {
+	buffers := batch.vector(2, pairBytes)
+	_, isCompressed := batch.table(3)
+	sizes := make([]int64, len(buffers)/pairBytes)
+	for i := range sizes {
+		start, n := pair(buffers, i)
+		sizes[i] = n
+		if n > 0 && isCompressed {
+			sizes[i] = int64(little.Uint64(data.copyAt(body+start, lengthBytes)))
+		}
+		if sizes[i] == notCompressed {
+			sizes[i] = n - lengthBytes
+		}
+	}
+	return sizes
+}
+
+// surveyFront finds out where the first record batch begins, and how large the dictionaries before it are when decoded.
+func surveyFront(data *Buffer) (f headFront, err error) {
+	defer recoverAs(&err)
+	for f.Bytes = magicBytes; ; {
+		m, body, err := messageAt(data, f.Bytes)
+		if err != nil || m.kind == messageRecordBatch || m.kind == messageEnd {
+			f.CRC = crcOf(0, data, 0, f.Bytes)
+			return f, err
+		}
+		if m.kind == messageDictionary {
+			batch, _ := m.header.table(1)
+			for _, n := range decodedSizes(data, batch, body) {
+				f.Decoded += n
+			}
+		}
+		f.Bytes = body + m.bodyBytes
+	}
 }
 
 // survey finds out where in the record batch message at off, the last one
 // written, the headers end, how large it is when decoded, and its checksums.
 func survey(data *Buffer, off int64) (b headBlock, err error) {
 	defer recoverAs(&err)
-	length := int64(binary.LittleEndian.Uint32(data.copyAt(off+4, 4)))
-	m, err := parseMessage(data.copyAt(off+frameBytes, length))
+	m, body, err := messageAt(data, off)
 	if err != nil {
 		return headBlock{}, err
 	}
-	b = headBlock{Offset: off, Metadata: frameBytes + length, Body: m.bodyBytes}
+	b = headBlock{Offset: off, Metadata: body - off, Body: m.bodyBytes}
 	buffers := m.header.vector(2, pairBytes)
-	_, compressed := m.header.table(3)
 	payload := newLoader(m, m.header, nil)
 	for i := range headerColumns {
 		payload.load(&rowColumns()[i], false)
 	}
-	for i := range len(buffers) / pairBytes {
-		start, n := pair(buffers, i)
+	for i, n := range decodedSizes(data, m.header, body) {
 		if i == (len(buffers)-len(payload.buffers))/pairBytes {
-			b.Header, b.HeaderDecoded = start, b.Decoded
-		}
-		if n > 0 && compressed {
-			raw := int64(binary.LittleEndian.Uint64(data.copyAt(off+b.Metadata+start, lengthBytes)))
-			if raw == notCompressed {
-				raw = n - lengthBytes
-			}
-			n = raw
+			b.Header, _ = pair(buffers, i)
+			b.HeaderDecoded = b.Decoded
 		}
 		b.Decoded += n
 	}

@@ -126,8 +126,10 @@ func TestTheFormatPageHasTheNumbers(t *testing.T) {
 	page := strings.Join(strings.Fields(formatPage(t)), " ")
 	empty := Message{}
 	for _, want := range []string{
-		fmt.Sprintf("format version %d.", FormatVersion),
-		fmt.Sprintf("`format` | %d; a reader refuses any other", FormatVersion),
+		fmt.Sprintf("`rows` is format version %d,", FormatVersion),
+		fmt.Sprintf("`columns` is version %d,", formatOf(LayoutColumns)),
+		fmt.Sprintf("or %d with the layout `columns`, and the last page", smallPageEntries),
+		fmt.Sprintf("from %d to 2,%03d,", maxFields(1), mostFields-2000),
 		fmt.Sprintf("(%d MiB where none is set)", DefaultBatchBytes>>20),
 		fmt.Sprintf("counted as %d bytes a row", empty.Bytes()),
 		fmt.Sprintf("never more than %d bytes", int64(maxBatchBytes)),

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"slices"
 	"sync"
 
-	flatbuffers "github.com/google/flatbuffers/go"
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/ledgerfold/ledgerfold/segments/internal/stride"
 )
 
 // The writer of arrow-go compresses one batch after the other, and only behind the schema, which a segment
@@ -27,14 +28,23 @@ const reusedBytes = 4 << 20
 
 // encoder makes the messages of record batches.
 type encoder struct {
-	body bytes.Buffer
-	lz4  *lz4Encoder
-	zstd map[int]*zstd.Encoder // by window
+	body   bytes.Buffer
+	lz4    *lz4Encoder
+	stride stride.Encoder
+	zstd   map[int]*zstd.Encoder // by window
 
 	window int // of Zstandard, for this batch
 }
 
 var encoders = sync.Pool{New: func() any { return &encoder{zstd: make(map[int]*zstd.Encoder)} }}
+
+// newEncoder returns an encoder with an empty body. The caller puts it back into encoders.
+func newEncoder(window int) *encoder {
+	e := encoders.Get().(*encoder)
+	e.body.Reset()
+	e.window = window
+	return e
+}
 
 var codecs = map[Compression]byte{CompressionNone: codecNone, CompressionLZ4: codecLZ4, CompressionZstd: codecZstd}
 
@@ -43,6 +53,8 @@ var codecs = map[Compression]byte{CompressionNone: codecNone, CompressionLZ4: co
 const (
 	nearWindow = 16 << 10
 	farWindow  = DefaultBatchBytes
+
+	columnWindow = farWindow
 )
 
 // bestWindow returns the window with which the values of a batch become smaller.
@@ -52,7 +64,7 @@ func bestWindow(values []byte) int {
 	sizeWith := func(window int) int {
 		e.body.Reset()
 		e.window = window
-		_ = e.compress(values[:min(len(values), farWindow)], codecZstd) // encode reports it
+		_ = e.compress(values[:min(len(values), farWindow)], 0, codecZstd) // encode reports it
 		return e.body.Len()
 	}
 	if near, far := sizeWith(nearWindow), sizeWith(farWindow); near < far-far/64 {
@@ -69,18 +81,28 @@ type encodedBatch struct {
 	payload       int     // index in places of the first buffer of the payload
 	body          []byte
 	nanos         []byte // see nanos.go; nil if all are 0
+
+	// Only with LayoutColumns.
+	values     *encodedValues // nil until it is settled, if all values are whole
+	valueBytes int            // of the shredded values
 }
 
-// parts returns the message of the batch, in pieces.
-func (b *encodedBatch) parts(hasNanos bool) ([][]byte, error) {
-	if hasNanos {
-		return b.partsWithNanos()
+// message puts the batch together.
+func (b *encodedBatch) message(hasNanos bool) (*batchMessage, error) {
+	m := &batchMessage{rows: b.rows, codec: b.codec, nodes: b.nodes, places: b.places}
+	if !hasNanos {
+		m.addToBody(b.body)
+	} else if err := m.addWithNanos(b); err != nil {
+		return nil, err
 	}
-	return [][]byte{batchMetadata(b.rows, b.nodes, b.places, b.codec, len(b.body)), b.body}, nil
+	if b.values != nil {
+		m.addValues(b.values)
+	}
+	return m, nil
 }
 
 // encode compresses a record batch, whose rows have a size (Message.Bytes).
-func encode(c *columns, size int64, compression Compression, window int) (*encodedBatch, error) {
+func encode(c *columns, size int64, compression Compression, window int, layout Layout) (*encodedBatch, error) {
 	codec, ok := codecs[compression]
 	if !ok {
 		return nil, fmt.Errorf("compression %q is none of none, lz4, zstd", compression)
@@ -92,10 +114,9 @@ func encode(c *columns, size int64, compression Compression, window int) (*encod
 			return nil, err
 		}
 	}
-	e := encoders.Get().(*encoder)
+	e := newEncoder(window)
 	defer encoders.Put(e)
-	e.window = window
-	if e.body.Reset(); size > reusedBytes {
+	if size > reusedBytes {
 		e.body = *bytes.NewBuffer(make([]byte, 0, size+size/64)) // pages that are never written cost nothing
 	}
 	for i := range arrayCount {
@@ -104,9 +125,12 @@ func encode(c *columns, size int64, compression Compression, window int) (*encod
 		}
 		b, list := c.finish(i)
 		out.nodes = append(out.nodes, int64(b.length), int64(b.nulls()))
-		for _, buffer := range list {
-			from := e.body.Len()
-			if err := e.add(buffer, codec); err != nil {
+		for n, buffer := range list {
+			from, width := e.body.Len(), 0
+			if layout == LayoutColumns && len(buffer) > 0 {
+				width = widthAt(list, n, b.width())
+			}
+			if err := e.add(buffer, width, codec); err != nil {
 				return nil, fmt.Errorf("compress column %s: %w", b.field.Name, err)
 			}
 			out.places = append(out.places, int64(from), int64(e.body.Len()-from))
@@ -123,12 +147,60 @@ func encode(c *columns, size int64, compression Compression, window int) (*encod
 	return out, nil
 }
 
-// add appends a buffer to the body.
-func (e *encoder) add(buffer []byte, codec byte) error {
+// widthAt returns the bytes of each element of buffer n of an array, or 0 if they differ. width is that of the second buffer.
+func widthAt(buffers [][]byte, n, width int) int {
+	switch n {
+	case 1:
+		return width
+	case 2:
+		if width := textWidth(arrow.GetData[int32](buffers[1])); stride.SuitsTexts(buffers[2], width) {
+			return width
+		}
+	}
+	return 0
+}
+
+// textWidth returns the length that all texts but empty ones have, as times and hashes do, or 0. Longer texts may repeat themselves.
+func textWidth(offsets []int32) int {
+	const longest = 40
+	var width int32
+	for i := 1; i < len(offsets); i++ {
+		length := offsets[i] - offsets[i-1]
+		if length == width || length == 0 {
+			continue
+		}
+		if width != 0 || length > longest {
+			return 0
+		}
+		width = length
+	}
+	return int(width)
+}
+
+// array compresses the buffers of an array into memory of their own. width is that of the second one.
+func (e *encoder) array(length, nulls, width int, codec byte, buffers ...[]byte) (encodedArray, error) {
+	a := encodedArray{length: length, nulls: nulls}
+	for i, buffer := range buffers {
+		e.body.Reset()
+		if err := e.add(buffer, widthAt(buffers, i, width), codec); err != nil {
+			return a, err
+		}
+		size := e.body.Len()
+		e.body.Write(zeros[:-size&7])
+		a.buffers = append(a.buffers, &encodedBuffer{bytes.Clone(e.body.Bytes()), size})
+	}
+	if e.body.Cap() > 2*reusedBytes {
+		e.body = bytes.Buffer{}
+	}
+	return a, nil
+}
+
+// add appends a buffer to the body. width is the bytes of each of its elements, or 0.
+func (e *encoder) add(buffer []byte, width int, codec byte) error {
 	addLength := func(n int) { e.body.Write(little.AppendUint64(e.body.AvailableBuffer(), uint64(n))) }
 	if from := e.body.Len(); codec != codecNone && len(buffer) >= minCompressed {
 		addLength(len(buffer))
-		if err := e.compress(buffer, codec); err != nil || float64(e.body.Len()-from-lengthBytes) <= (1-minSavings)*float64(len(buffer)) {
+		if err := e.compress(buffer, width, codec); err != nil || float64(e.body.Len()-from-lengthBytes) <= (1-minSavings)*float64(len(buffer)) {
 			return err
 		}
 		e.body.Truncate(from)
@@ -140,12 +212,16 @@ func (e *encoder) add(buffer []byte, codec byte) error {
 	return nil
 }
 
-func (e *encoder) compress(buffer []byte, codec byte) (err error) {
+func (e *encoder) compress(buffer []byte, width int, codec byte) (err error) {
 	if codec == codecLZ4 {
 		if e.lz4 == nil {
 			e.lz4 = new(lz4Encoder)
 		}
 		e.body.Write(e.lz4.appendFrame(e.body.AvailableBuffer(), buffer))
+		return nil
+	}
+	if stride.Suits(buffer, width) {
+		e.body.Write(e.stride.AppendFrame(e.body.AvailableBuffer(), buffer, width))
 		return nil
 	}
 	z := e.zstd[e.window]
@@ -160,40 +236,4 @@ func (e *encoder) compress(buffer []byte, codec byte) (err error) {
 	z.ResetContentSize(&e.body, int64(len(buffer)))
 	_, err = z.Write(buffer)
 	return cmp.Or(err, z.Close())
-}
-
-// batchMetadata is the frame and the metadata of a record batch, as Arrow's Message.fbs describes it.
-func batchMetadata(rows int, nodes, places []int64, codec byte, bodyBytes int) []byte {
-	b := flatbuffers.NewBuilder(1200)
-	nodeList, placeList := addPairs(b, nodes), addPairs(b, places)
-	var compression flatbuffers.UOffsetT
-	if codec != codecNone {
-		b.StartObject(2)
-		b.PrependByteSlot(0, codec, codecLZ4)
-		compression = b.EndObject()
-	}
-	b.StartObject(4)
-	b.PrependInt64Slot(0, int64(rows), 0)
-	b.PrependUOffsetTSlot(1, nodeList, 0)
-	b.PrependUOffsetTSlot(2, placeList, 0)
-	b.PrependUOffsetTSlot(3, compression, 0)
-	batch := b.EndObject()
-
-	b.StartObject(4)
-	b.PrependInt16Slot(0, metadataV5, 0)
-	b.PrependByteSlot(1, messageRecordBatch, 0)
-	b.PrependUOffsetTSlot(2, batch, 0)
-	b.PrependInt64Slot(3, int64(bodyBytes), 0)
-	b.Finish(b.EndObject())
-	metadata := b.FinishedBytes() // a multiple of 8 bytes, as its largest numbers have
-	return append(little.AppendUint32(little.AppendUint32(nil, continuation), uint32(len(metadata))), metadata...)
-}
-
-// addPairs adds a list of pairs.
-func addPairs(b *flatbuffers.Builder, numbers []int64) flatbuffers.UOffsetT {
-	b.StartVector(pairBytes, len(numbers)/2, 8)
-	for _, n := range slices.Backward(numbers) {
-		b.PrependInt64(n)
-	}
-	return b.EndVector(len(numbers) / 2)
 }

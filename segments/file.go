@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2"
 )
@@ -25,6 +26,10 @@ type Columns int
 const (
 	Headers Columns = iota
 	All
+
+	// Typed reads the same bytes as All, and leaves shredded values in their columns. It is for Rows.Row: in
+	// Rows.Message and Rows.RecordBatch these values are empty.
+	Typed
 )
 
 // Block describes one record batch of a segment, as the key index's head
@@ -36,7 +41,7 @@ type Block struct {
 	Last       Position // of its last row
 	MaxPublish Millis
 	Bytes      int64 // as it is stored
-	Decoded    int64 // what its columns come to, not compressed
+	Decoded    int64 // what its columns come to, not compressed, and with the values that are rebuilt of them
 }
 
 // File is one segment opened for reading. Every byte is checked against a
@@ -50,14 +55,17 @@ type Block struct {
 //	    headers, of each block, of each page of entries, of the tombstones
 //	Info.SHA256 -> the segment as a whole, for Verify
 //
-// No Arrow footer or schema is ever read: the head knows where the blocks lie,
-// and the schema is always the same.
+// No Arrow footer is ever read: the head knows where the blocks lie. The schema is
+// read only for the values of LayoutColumns, and the head has its CRC-32C, too.
 type File struct {
 	object      string
 	data, index Source
 	info        Info
 	head        *head
 	blocks      []Block
+
+	values atomic.Pointer[valueSchema] // nil until the front is read
+	hasher *Hasher
 }
 
 // Open reads the head of the key index, in one ranged read. object names the
@@ -136,19 +144,31 @@ func (f *File) ScanAll(ctx context.Context, cols Columns) iter.Seq2[*Rows, error
 // 8 MiB, or one block if that is larger. While one is looked at, up to eight
 // others of together no more than 8 MiB are under way; none is when Scan ends.
 func (f *File) Scan(ctx context.Context, blocks []int, cols Columns) iter.Seq2[*Rows, error] {
+	return f.scan(ctx, blocks, cols, nil)
+}
+
+// scan is Scan. If wanted is not nil, other rows may lack their values.
+func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roaring.Bitmap) iter.Seq2[*Rows, error] {
 	return func(yield func(*Rows, error) bool) {
 		if err := f.checkBlocks(blocks); err != nil {
 			yield(nil, fmt.Errorf("scan %s: %w", f.object, err))
 			return
 		}
 		each, reads := f.together(blocks, cols, fetchGap)
+		if f.lacksFront(cols) {
+			each, reads = f.withFront(each, reads)
+		}
 		for bytes, err := range fetchAhead(ctx, f.data, reads) {
 			if err != nil {
 				yield(nil, fmt.Errorf("scan %s: %w", f.object, err))
 				return
 			}
+			if err := f.takeFront(bytes); err != nil {
+				yield(nil, err)
+				return
+			}
 			for _, b := range each[0] {
-				rows, err := f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)))
+				rows, err := f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)), wanted)
 				if err != nil {
 					yield(nil, corruptBlock(f.object, b, err))
 					return
@@ -163,8 +183,8 @@ func (f *File) Scan(ctx context.Context, blocks []int, cols Columns) iter.Seq2[*
 }
 
 // decode makes rows of the bytes of block i, and checks them all.
-func (f *File) decode(i int, cols Columns, b []byte) (*Rows, error) {
-	rows, err := f.columns(i, cols, b, newBytes)
+func (f *File) decode(i int, cols Columns, b []byte, wanted *roaring.Bitmap) (*Rows, error) {
+	rows, err := f.columns(i, cols, b, wanted, newBytes)
 	if err == nil {
 		err = rows.check()
 	}
@@ -177,8 +197,8 @@ func (f *File) decode(i int, cols Columns, b []byte) (*Rows, error) {
 func newBytes(n int64) []byte { return make([]byte, n) }
 
 // columns makes rows of the bytes of block i, which it leaves as they are. The
-// rules of rows are left to check.
-func (f *File) columns(i int, cols Columns, b []byte, allocate func(int64) []byte) (*Rows, error) {
+// rules of rows are left to check. wanted is that of scan.
+func (f *File) columns(i int, cols Columns, b []byte, wanted *roaring.Bitmap, allocate func(int64) []byte) (*Rows, error) {
 	block := &f.head.Blocks[i]
 	want, decoded := block.CRC, block.Decoded
 	if cols == Headers {
@@ -191,14 +211,21 @@ func (f *File) columns(i int, cols Columns, b []byte, allocate func(int64) []byt
 	if err != nil {
 		return nil, err
 	}
-	rows, err := decodeRows(m, b[block.Metadata:], cols, decoded, allocate)
+	d := decoding{cols: cols, maxBytes: decoded, allocate: allocate}
+	if front := f.head.Front; front.Bytes > 0 {
+		d.lacksNanos, d.values, d.maxValueBytes = !front.HasNanos, f.values.Load(), block.Values
+		if wanted != nil && cols == All {
+			d.wanted = within(wanted, block.FirstRow, block.Rows)
+		}
+	}
+	rows, err := d.rows(m, b[block.Metadata:])
 	if err != nil {
 		return nil, err
 	}
 	if rows.Len() != int(block.Rows) || rows.Position(0) != block.First || rows.Position(rows.Len()-1) != block.Last {
 		return nil, fmt.Errorf("it has %d rows, want %d from %s to %s", rows.Len(), block.Rows, block.First, block.Last)
 	}
-	rows.first = block.FirstRow
+	rows.first, rows.object = block.FirstRow, f.object
 	return rows, nil
 }
 
@@ -222,22 +249,41 @@ func (f *File) MessagesOf(ctx context.Context, digests []Digest) iter.Seq2[Messa
 // wanted row are not fetched.
 func (f *File) Gather(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
-		if rows.IsEmpty() {
-			return
-		}
-		if err := f.checkRows(rows); err != nil {
-			yield(Message{}, fmt.Errorf("gather from %s: %w", f.object, err))
-			return
-		}
-		blocks := f.holding(rows)
-		wanted := rows.Iterator()
-		for batch, err := range f.Scan(ctx, blocks, All) {
+		for row, err := range f.gather(ctx, rows, All) {
 			if err != nil {
 				yield(Message{}, err)
 				return
 			}
-			for wanted.HasNext() && wanted.PeekNext()-batch.first < uint32(batch.Len()) {
-				if !yield(batch.Message(int(wanted.Next()-batch.first)), nil) {
+			if !yield(row.Message, nil) {
+				return
+			}
+		}
+	}
+}
+
+// GatherTyped is Gather for a caller that can use the columns of shredded values. A Row is valid until the next one.
+func (f *File) GatherTyped(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[*Row, error] {
+	return f.gather(ctx, rows, Typed)
+}
+
+func (f *File) gather(ctx context.Context, rows *roaring.Bitmap, cols Columns) iter.Seq2[*Row, error] {
+	return func(yield func(*Row, error) bool) {
+		if rows.IsEmpty() {
+			return
+		}
+		if err := f.checkRows(rows); err != nil {
+			yield(nil, fmt.Errorf("gather from %s: %w", f.object, err))
+			return
+		}
+		var row Row
+		for batch, err := range f.scan(ctx, f.holding(rows), cols, rows) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, i := range within(rows, batch.first, uint32(batch.Len())) {
+				batch.Row(i, &row)
+				if !yield(&row, nil) {
 					return
 				}
 			}

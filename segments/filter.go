@@ -32,7 +32,38 @@ func newFilter(entries []entry) Filter {
 			keys++
 		}
 	}
-	f := make(Filter, (keys+filterBlockKeys-1)/filterBlockKeys*filterBlockBytes)
+	f := emptyFilter(keys)
+	f.add(entries)
+	return f
+}
+
+// newFilterOfParts is the filter of entries in any order. It counts their keys by 8 to 16 bits of a bitmap for each entry, which
+// misses at most one key in 16.
+func newFilterOfParts(parts []indexPart) Filter {
+	width := bits.Len(uint(countEntries(parts))) + 3
+	seen := make([]uint64, max(1, 1<<width/64))
+	for _, p := range parts {
+		for i := range p.entries {
+			bit := p.entries[i].hi >> (64 - width)
+			seen[bit/64] |= 1 << (bit % 64)
+		}
+	}
+	keys := 0
+	for _, word := range seen {
+		keys += bits.OnesCount64(word)
+	}
+	f := emptyFilter(keys)
+	for _, p := range parts {
+		f.add(p.entries)
+	}
+	return f
+}
+
+func emptyFilter(keys int) Filter {
+	return make(Filter, (keys+filterBlockKeys-1)/filterBlockKeys*filterBlockBytes)
+}
+
+func (f Filter) add(entries []entry) {
 	for _, e := range entries {
 		block := f.block(e.hi)
 		for word := range filterWords {
@@ -40,7 +71,6 @@ func newFilter(entries []entry) Filter {
 			binary.LittleEndian.PutUint64(at, binary.LittleEndian.Uint64(at)|filterBit(e.lo, word))
 		}
 	}
-	return f
 }
 
 // MayHold reports whether the key index may have entries of d.

@@ -3,6 +3,7 @@ package segments
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -40,7 +41,7 @@ func TestGoldenSegmentsStayReadable(t *testing.T) {
 			writeGolden(t, name, fresh)
 		}
 		golden := readGolden(t, name)
-		readsGolden(t, golden)
+		readsGolden(t, golden, goldenRows())
 		if settings.Compression != CompressionNone {
 			continue // a new release of a compressor may do better
 		}
@@ -53,15 +54,39 @@ func TestGoldenSegmentsStayReadable(t *testing.T) {
 	}
 }
 
+// goldenValues has each kind of piece and column of layout=columns. It never changes.
+func goldenValues() []Message {
+	return repeated(200, func(i int) string {
+		switch i % 50 {
+		case 1:
+			return ` { "x" : -1.50, "s":"\u00E9\/\u0008\uD83D\uDE00" }`
+		case 2:
+			return `{"s":"\u003c\n","n":1e3,"o":{},"x":9223372036854775807}`
+		case 3:
+			return "whole"
+		}
+		return fmt.Sprintf(`{"id":"k%d","n":%d,"x":%d.0,"o":{"few":"t%d","b":%v,"none":null},"l":[%d]}`, i, i*i, i, i%3, i%2 == 0, i)
+	})
+}
+
+func TestGoldenSegmentsInColumnsStayReadable(t *testing.T) {
+	name := filepath.Join("testdata", "golden-v2")
+	if *update {
+		settings := WriterSettings{Writer: "ledgerfold golden", Layout: LayoutColumns, BatchBytes: 4000, Compression: CompressionLZ4, IsOriginal: true}
+		writeGolden(t, name, store(t, settings, goldenValues()))
+	}
+	readsGolden(t, readGolden(t, name), goldenValues())
+}
+
 // readsGolden reads golden, and makes its key index anew.
-func readsGolden(t *testing.T, golden *stored) {
+func readsGolden(t *testing.T, golden *stored, rows []Message) {
 	t.Helper()
 	f := golden.open(t)
 	batches, err := collect(f.Scan(t.Context(), blockNumbers(f), All))
 	if err != nil {
 		t.Fatal(err)
 	}
-	sameRows(t, "golden", messages(batches), goldenRows())
+	sameRows(t, "golden", messages(batches), rows)
 	if err := f.Verify(t.Context()); err != nil {
 		t.Fatal(err)
 	}

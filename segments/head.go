@@ -22,7 +22,19 @@ type head struct {
 	Fences     []fence        `json:"fences"`
 	Tombstones headTombstones `json:"tombstones"`
 	Filter     headFilter     `json:"filter,omitzero"`
+	Front      headFront      `json:"front,omitzero"`
 }
+
+// headFront describes the bytes before the first block of a segment with LayoutColumns; see front.go.
+type headFront struct {
+	Bytes    int64  `json:"bytes"`
+	CRC      uint32 `json:"crc32c"`
+	Decoded  int64  `json:"decoded"`               // bytes of the dictionaries' buffers, not compressed
+	HasNanos bool   `json:"event_nanos,omitempty"` // so that headers can be read without the schema
+}
+
+// outline returns what the head says of the segment, without what it says of the index.
+func (h *head) outline() head { return head{Blocks: h.Blocks, Front: h.Front} }
 
 // headBlock is one record batch. Its message is, from Offset in the segment,
 // Metadata bytes, and Body bytes of which the first Header are the buffers of
@@ -41,6 +53,8 @@ type headBlock struct {
 	CRC           uint32   `json:"crc32c"`         // of metadata and body
 	HeaderDecoded int64    `json:"header_decoded"` // bytes of the headers' buffers, not compressed
 	Decoded       int64    `json:"decoded"`        // bytes of all buffers, not compressed
+
+	Values int64 `json:"values,omitempty"` // bytes of the values in columns when they are rebuilt
 }
 
 // describe puts in what Block tells.
@@ -53,7 +67,7 @@ func (b *headBlock) describe(d Block) {
 func (b *headBlock) block() Block {
 	return Block{
 		FirstRow: b.FirstRow, Rows: b.Rows, First: b.First, Last: b.Last, MaxPublish: b.MaxPublish,
-		Bytes: b.Metadata + b.Body, Decoded: b.Decoded,
+		Bytes: b.Metadata + b.Body, Decoded: b.Decoded + b.Values,
 	}
 }
 
@@ -106,13 +120,13 @@ func parseHead(b []byte, info Info) (*head, error) {
 	if err := json.Unmarshal(b, h); err != nil {
 		return nil, err
 	}
-	if h.Format != FormatVersion {
-		return nil, fmt.Errorf("it has format version %d, want %d", h.Format, FormatVersion)
+	if want := formatOf(info.Layout); h.Format != want {
+		return nil, fmt.Errorf("it has format version %d, want %d", h.Format, want)
 	}
 	if err := h.checkBlocks(info); err != nil {
 		return nil, err
 	}
-	if err := h.checkPages(info.Index.Bytes - int64(len(b))); err != nil {
+	if err := h.checkPages(info.Index.Bytes-int64(len(b)), info.Index.HasNoPages); err != nil {
 		return nil, err
 	}
 	return h, nil
@@ -124,7 +138,11 @@ func (h *head) checkBlocks(info Info) error {
 	if h.Rows != info.Counts.Rows() || h.Rows < 1 || h.Rows > math.MaxUint32 {
 		return fmt.Errorf("it has %d rows, want %d", h.Rows, info.Counts.Rows())
 	}
-	var row, end int64
+	front := h.Front
+	if (front.Bytes > magicBytes) != (info.Layout == LayoutColumns) || min(front.Bytes, front.Decoded) < 0 || max(front.Bytes, front.Decoded) > maxFrontBytes {
+		return fmt.Errorf("its schema and dictionaries have %d bytes, and decode to %d", front.Bytes, front.Decoded)
+	}
+	row, end := int64(0), front.Bytes
 	last := None
 	for i := range h.Blocks {
 		b := &h.Blocks[i]
@@ -136,7 +154,7 @@ func (h *head) checkBlocks(info Info) error {
 		case b.Offset < end || b.Metadata <= 0 || b.Header < 0 || b.Body < b.Header ||
 			b.Offset > info.Bytes || b.Metadata > info.Bytes-b.Offset || b.Body > info.Bytes-b.Offset-b.Metadata:
 			return fmt.Errorf("block %d has no place at %d after %d, with %d and %d of %d bytes", i, b.Offset, end, b.Metadata, b.Body, info.Bytes)
-		case b.HeaderDecoded < 0 || b.Decoded < b.HeaderDecoded || b.Decoded > maxDecoded:
+		case b.HeaderDecoded < 0 || b.Decoded < b.HeaderDecoded || b.Decoded > maxDecoded || b.Values < 0 || b.Values > maxBatchBytes:
 			return fmt.Errorf("block %d decodes to %d bytes, %d of them headers", i, b.Decoded, b.HeaderDecoded)
 		}
 		row += int64(b.Rows)
@@ -151,7 +169,7 @@ func (h *head) checkBlocks(info Info) error {
 
 // checkPages checks that the pages and the tombstones fill the rest bytes
 // behind the head, and that a filter follows, if there is one.
-func (h *head) checkPages(rest int64) error {
+func (h *head) checkPages(rest int64, hasNoPages bool) error {
 	var count, end int64
 	for i := range h.Fences {
 		f := &h.Fences[i]
@@ -163,6 +181,9 @@ func (h *head) checkPages(rest int64) error {
 		}
 		count += f.Count
 		end += f.Count * entryBytes
+	}
+	if hasNoPages && count == 0 {
+		count = max(h.Entries, 0)
 	}
 	if count != h.Entries || count > h.Rows {
 		return fmt.Errorf("its pages have %d entries, want %d, of %d rows", count, h.Entries, h.Rows)

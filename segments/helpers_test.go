@@ -50,6 +50,7 @@ func (s *stored) open(tb rapid.TB) *File {
 	if err != nil {
 		tb.Fatalf("open: %v", err)
 	}
+	f.UseHasher(testHasher())
 	return f
 }
 

@@ -100,6 +100,7 @@ type Info struct {
 	MinEvent   Null[Millis] `json:"min_event"`
 	MaxEvent   Null[Millis] `json:"max_event"`
 	Index      IndexInfo    `json:"index"`
+	Layout     Layout       `json:"layout,omitempty"`
 }
 
 // IndexInfo is what a manifest carries of a segment's key index. Head is the
@@ -112,4 +113,7 @@ type IndexInfo struct {
 	HeadSHA256 string `json:"head_sha256"` // in hexadecimal
 
 	FilterBytes int64 `json:"filter_bytes,omitempty"`
+
+	// HasNoPages says that only the filter tells of the keys; see WriterSettings.IsOriginal and File.UseHasher.
+	HasNoPages bool `json:"no_pages,omitempty"`
 }

@@ -28,7 +28,8 @@ import (
 // recovered, and with as much memory as the data asks for.
 
 const (
-	fileMagic       = "ARROW1"   // begins and ends a file; padded to 8 bytes at the beginning
+	fileMagic       = "ARROW1" // begins and ends a file; padded to 8 bytes at the beginning
+	magicBytes      = 8
 	continuation    = 0xFFFFFFFF // begins a message
 	frameBytes      = 8          // continuation and length
 	maxMetadata     = 16 << 20   // bytes in one message
@@ -279,7 +280,7 @@ func (e *columnError) Error() string { return "column " + e.column + ": " + e.er
 func (e *columnError) Unwrap() error { return e.err }
 
 // zeros stands for the values of arrays without any.
-var zeros [64 << 10]byte
+var zeros [256 << 10]byte
 
 // load makes the next array, which is of column c. Where it is not wanted, it is
 // passed over, and the result is nil.
@@ -298,10 +299,14 @@ func (l *loader) load(c *column, wanted bool) arrow.ArrayData {
 			buffers = append(buffers, nil)
 			continue
 		}
-		if i > 0 && nulls == length && length < int64(len(zeros)/8) {
+		if i > 0 && nulls == length && length < int64(len(zeros)/max(spec.ByteWidth, 8)) {
 			// Most optional columns are all null. Nobody looks at their values.
 			l.next(false)
-			buffers = append(buffers, memory.NewBufferBytes(zeros[:max(spec.ByteWidth, 0)*int(length+1)]))
+			size := max(spec.ByteWidth, 0) * int(length+1)
+			if spec.Kind == arrow.KindBitmap {
+				size = int(length+7) / 8
+			}
+			buffers = append(buffers, memory.NewBufferBytes(zeros[:size]))
 			continue
 		}
 		buffers = append(buffers, l.next(wanted && (i > 0 || nulls > 0)))
@@ -369,21 +374,25 @@ func (l *loader) next(wanted bool) *memory.Buffer {
 	if l.left -= length; l.left < 0 {
 		panic(errors.New("its buffers decompress to more than is allowed for one batch; write smaller batches"))
 	}
-	to := l.allocate(length)
+	to := l.allocate(length + zstdSlack)[: length : length+zstdSlack]
 	if err := decompress(l.codec, to, b); err != nil {
 		panic(fmt.Errorf("decompress a buffer: %w", err))
 	}
-	return memory.NewBufferBytes(to)
+	return memory.NewBufferBytes(to[:length:length])
 }
 
+// With so much room behind its output, the decoder of Zstandard copies whole words.
+const zstdSlack = 32
+
 var (
-	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
-	zstdDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
-		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderLowmem(true), zstd.WithDecodeAllCapLimit(true))
-	})
+	lz4Readers = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
+
+	// The decoder has a channel. If it were made at its first use, it could belong to a bubble of testing/synctest, and end
+	// the tests of a program at its next use. Only wrong options are an error.
+	zstdDecoder, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderLowmem(true), zstd.WithDecodeAllCapLimit(true))
 )
 
-// decompress fills to with what from decompresses to.
+// decompress fills to with what from decompresses to. It may use all of its capacity.
 func decompress(codec byte, to, from []byte) error {
 	switch codec {
 	case codecLZ4:
@@ -398,11 +407,7 @@ func decompress(codec byte, to, from []byte) error {
 		}
 		return nil
 	case codecZstd:
-		decoder, err := zstdDecoder()
-		if err != nil {
-			return err
-		}
-		got, err := decoder.DecodeAll(from, to[:0:len(to)])
+		got, err := zstdDecoder.DecodeAll(from, to[:0])
 		if err == nil && len(got) != len(to) {
 			err = fmt.Errorf("it decompresses to %d bytes, not %d", len(got), len(to))
 		}

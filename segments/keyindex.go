@@ -19,7 +19,18 @@ import (
 const (
 	pageEntries = 4096
 	entryBytes  = 20
+
+	// With LayoutColumns, a page has fewer. A compaction of a few new keys reads one page for each.
+	smallPageEntries = 1024
 )
+
+// PageBytes is the size of a full page in the key index of a segment with this layout.
+func (l Layout) PageBytes() int64 {
+	if l == LayoutColumns {
+		return smallPageEntries * entryBytes
+	}
+	return pageEntries * entryBytes
+}
 
 // entry is an IndexEntry as it is sorted: two comparisons of words instead of
 // one of bytes.
@@ -74,6 +85,13 @@ func (p *indexPart) add(h *Hasher, key []byte, kind Kind, row uint32) {
 	}
 }
 
+func countEntries(parts []indexPart) (n int) {
+	for _, p := range parts {
+		n += len(p.entries)
+	}
+	return n
+}
+
 // sorter is the memory in which the entries of a segment are sorted.
 type sorter struct {
 	entries []entry
@@ -85,10 +103,7 @@ var sorters = sync.Pool{New: func() any { return new(sorter) }}
 // sort returns the entries of parts in order, until its next call. Digests are spread evenly,
 // so a counting sort by their first bits leaves one or two keys in each bucket.
 func (s *sorter) sort(parts []indexPart) []entry {
-	n := 0
-	for _, p := range parts {
-		n += len(p.entries)
-	}
+	n := countEntries(parts)
 	width := bits.Len(uint(n / 2))
 	buckets, shift := 1<<width, 64-width
 	s.entries, s.ends = slices.Grow(s.entries[:0], n), slices.Grow(s.ends[:0], buckets+1)
@@ -139,19 +154,36 @@ func sortBucket(entries []entry) {
 	}
 }
 
-// writeIndex makes the key index of a segment from its parts, which are in order of row. The head
+// indexStyle says what a key index has beside its head and the tombstones.
+type indexStyle int
+
+const (
+	pagesAndFilter indexStyle = iota
+	onlyFilter
+	onlyPages // for an index that is not stored
+)
+
+// writeIndex makes the key index of a segment from its parts, which are in order of row, and the outline of its head. The head
 // goes first, and has the checksums of the pages, so these are made twice rather than kept.
-func writeIndex(parts []indexPart, blocks []headBlock) (*Buffer, IndexInfo, error) {
-	memory := sorters.Get().(*sorter)
-	defer sorters.Put(memory)
-	sorted := memory.sort(parts)
-	h := head{Format: FormatVersion, Blocks: blocks, Entries: int64(len(sorted)), Fences: []fence{}}
-	for i := range blocks {
-		h.Rows += int64(blocks[i].Rows)
+func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo, error) {
+	var sorted []entry
+	if style != onlyFilter {
+		memory := sorters.Get().(*sorter)
+		defer sorters.Put(memory)
+		sorted = memory.sort(parts)
+	}
+	layout := LayoutRows
+	if h.Front.Bytes > 0 {
+		layout = LayoutColumns
+	}
+	h.Format, h.Entries, h.Fences = formatOf(layout), int64(countEntries(parts)), []fence{}
+	perPage := int(layout.PageBytes() / entryBytes)
+	for i := range h.Blocks {
+		h.Rows += int64(h.Blocks[i].Rows)
 	}
 	var end int64
 	var page []byte
-	for entries := range slices.Chunk(sorted, pageEntries) {
+	for entries := range slices.Chunk(sorted, perPage) {
 		page = storePage(page, entries)
 		h.Fences = append(h.Fences, fence{
 			Digest: entries[0].digest(),
@@ -176,8 +208,14 @@ func writeIndex(parts []indexPart, blocks []headBlock) (*Buffer, IndexInfo, erro
 
 	end += int64(tombstones.Len())
 	var filter Filter
-	if len(sorted) > 0 {
+	switch {
+	case h.Entries == 0:
+	case style == pagesAndFilter:
 		filter = newFilter(sorted)
+	case style == onlyFilter:
+		filter = newFilterOfParts(parts)
+	}
+	if filter != nil {
 		h.Filter = headFilter{Offset: end, Bytes: int64(len(filter)), CRC: crc32c(filter)}
 	}
 
@@ -187,7 +225,7 @@ func writeIndex(parts []indexPart, blocks []headBlock) (*Buffer, IndexInfo, erro
 	}
 	index := new(Buffer)
 	index.Write(text)
-	for entries := range slices.Chunk(sorted, pageEntries) {
+	for entries := range slices.Chunk(sorted, perPage) {
 		page = storePage(page, entries)
 		index.Write(page)
 	}
@@ -201,6 +239,7 @@ func writeIndex(parts []indexPart, blocks []headBlock) (*Buffer, IndexInfo, erro
 		HeadSHA256: hex.EncodeToString(sum[:]),
 
 		FilterBytes: int64(len(filter)),
+		HasNoPages:  style == onlyFilter,
 	}, nil
 }
 

@@ -41,7 +41,7 @@ func BenchmarkKeyIndex(b *testing.B) {
 		for row, key := range keys {
 			part.add(&h, key, KindMessage, uint32(row))
 		}
-		if _, _, err := writeIndex([]indexPart{part}, nil); err != nil {
+		if _, _, err := writeIndex([]indexPart{part}, head{}, pagesAndFilter); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -3,6 +3,7 @@ package segments
 import (
 	"context"
 	"fmt"
+	"slices"
 )
 
 // Scan in steps, for callers that cache stored blocks, or that schedule reads themselves:
@@ -20,31 +21,48 @@ func (f *File) Reads(blocks []int) [][]int {
 }
 
 // Load fetches the stored bytes of the numbered blocks, which go up, in one
-// ranged read. Nothing of them is checked: that is for Decode.
+// ranged read. Nothing of them is checked: that is for Decode. With LayoutColumns,
+// each result begins with the schema and the dictionaries, which can take a second read.
 func (f *File) Load(ctx context.Context, blocks []int) ([][]byte, error) {
 	if err := f.checkBlocks(blocks); err != nil || len(blocks) == 0 {
 		return nil, err
 	}
 	whole := f.head.Blocks[blocks[0]].byteRange(All)
 	whole.bytes = f.head.Blocks[blocks[len(blocks)-1]].byteRange(All).end() - whole.off
-	bytes, err := fetch(ctx, f.data, whole)
-	if err != nil {
-		return nil, fmt.Errorf("load from %s: %w", f.object, err)
+	reads := []byteRange{whole}
+	if f.head.Front.Bytes > 0 {
+		_, reads = f.withFront([][]int{blocks}, reads)
+	}
+	var got []fetched
+	for bytes, err := range fetchAhead(ctx, f.data, reads) {
+		if err != nil {
+			return nil, fmt.Errorf("load from %s: %w", f.object, err)
+		}
+		got = append(got, bytes)
 	}
 	stored := make([][]byte, len(blocks))
 	for i, b := range blocks {
-		stored[i] = bytes.at(f.head.Blocks[b].byteRange(All))
+		stored[i] = got[len(got)-1].at(f.head.Blocks[b].byteRange(All))
+		if n := f.head.Front.Bytes; n > 0 {
+			stored[i] = slices.Concat(got[0].bytes[:n], stored[i])
+		}
 	}
 	return stored, nil
 }
 
-// Decode makes rows of the stored bytes of a block, wherever they were kept.
+// LoadBytes is the size of what Load returns for a block.
+func (f *File) LoadBytes(block int) int64 { return f.head.Front.Bytes + f.blocks[block].Bytes }
+
+// Decode makes rows of what Load has returned for a block, wherever it was kept.
 // Other bytes than those are a CorruptError. The rows share their memory.
 func (f *File) Decode(block int, stored []byte) (*Rows, error) {
 	if err := f.checkBlocks([]int{block}); err != nil {
 		return nil, err
 	}
-	rows, err := f.decode(block, All, stored)
+	if err := f.takeFront(fetched{0, stored}); err != nil {
+		return nil, err
+	}
+	rows, err := f.decode(block, All, stored[min(f.head.Front.Bytes, int64(len(stored))):], nil)
 	if err != nil {
 		return nil, corruptBlock(f.object, block, err)
 	}

@@ -109,7 +109,8 @@ func (p IndexPage) Clip(r DigestRange) IndexPage {
 // row. All keyed messages and tombstones are in the index, whatever became of
 // their transactions; markers and keyless messages are not. No page is empty.
 // They are fetched as they are needed, at most so many bytes at once, and 1 MiB,
-// but one page at least.
+// but one page at least. If the index has no pages, each call makes all of them in
+// memory, as MakePages does.
 func (f *File) Pages(ctx context.Context, r DigestRange, most int64) iter.Seq2[IndexPage, error] {
 	return f.pagesIn(ctx, r, most, newBytes)
 }
@@ -131,6 +132,11 @@ var pageReads = sync.Pool{New: func() any { return new([]byte) }}
 
 func (f *File) pagesIn(ctx context.Context, r DigestRange, most int64, allocate func(int64) []byte) iter.Seq2[IndexPage, error] {
 	return func(yield func(IndexPage, error) bool) {
+		f, err := f.paged(ctx)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
 		var numbers []int
 		for i, end := f.pages(r); i < end; i++ {
 			numbers = append(numbers, i)
@@ -153,19 +159,16 @@ func (f *File) readPages(ctx context.Context, numbers []int, most int64, allocat
 	return func(yield func(IndexPage, error) bool) {
 		var last IndexPage
 		for len(numbers) > 0 {
-			n, whole := reach(len(numbers), func(i int) byteRange { return f.behindHead(f.head.Fences[numbers[i]].byteRange()) }, bound{most, fetchGap})
+			n, whole := f.nextPages(numbers, most)
 			read := fetched{whole.off, allocate(whole.bytes)}
 			if err := read.fill(ctx, f.index); err != nil {
 				yield(nil, fmt.Errorf("read key index of %s: %w", f.object, err))
 				return
 			}
 			for _, i := range numbers[:n] {
-				page, err := f.page(i, read)
-				if err == nil {
-					err = page.check(last, f.head.Rows)
-				}
+				page, err := f.page(i, read, last)
 				if err != nil {
-					yield(nil, f.corrupt(fmt.Errorf("key index page %d: %w", i, err)))
+					yield(nil, err)
 					return
 				}
 				last = bytes.Clone(page[len(page)-entryBytes:]) // so that page is not kept in memory
@@ -176,6 +179,11 @@ func (f *File) readPages(ctx context.Context, numbers []int, most int64, allocat
 			numbers = numbers[n:]
 		}
 	}
+}
+
+// nextPages returns how many of some pages one read of at most so many bytes gets, and its range.
+func (f *File) nextPages(numbers []int, most int64) (int, byteRange) {
+	return reach(len(numbers), func(i int) byteRange { return f.behindHead(f.head.Fences[numbers[i]].byteRange()) }, bound{most, fetchGap})
 }
 
 // Entries yields the entries of Pages one by one.
@@ -211,15 +219,21 @@ func (f *File) pages(r DigestRange) (first, end int) {
 	return max(first-1, 0), end
 }
 
-// page is the stored entries of page i, checked against its fence.
-func (f *File) page(i int, from fetched) (IndexPage, error) {
+// page is the stored entries of page i, checked against its fence and against an earlier page, which can be nil.
+func (f *File) page(i int, from fetched, before IndexPage) (IndexPage, error) {
 	fence := &f.head.Fences[i]
 	page := IndexPage(from.at(f.behindHead(fence.byteRange())))
-	if crc := crc32c(page); crc != fence.CRC {
-		return nil, fmt.Errorf("its CRC-32C is %08x, want %08x", crc, fence.CRC)
+	var err error
+	switch crc := crc32c(page); {
+	case crc != fence.CRC:
+		err = fmt.Errorf("its CRC-32C is %08x, want %08x", crc, fence.CRC)
+	case page.Entry(0).Digest != fence.Digest:
+		err = errors.New("it does not begin with the digest that its fence tells")
+	default:
+		err = page.check(before, f.head.Rows)
 	}
-	if page.Entry(0).Digest != fence.Digest {
-		return nil, errors.New("it does not begin with the digest that its fence tells")
+	if err != nil {
+		return nil, f.corrupt(fmt.Errorf("key index page %d: %w", i, err))
 	}
 	return page, nil
 }
@@ -232,27 +246,54 @@ func (f *File) behindHead(e byteRange) byteRange {
 
 // Lookup is, for each of digests, the rows whose key has it, going up. Digests
 // go up too. It reads the pages that can have one of them, each once, and
-// neighbours together: one ranged read for one digest.
+// neighbours together: one ranged read for one digest. If the index has no pages,
+// it reads the filter, and then the headers of all rows unless that rules out all digests.
 func (f *File) Lookup(ctx context.Context, digests []Digest) ([][]uint32, error) {
+	if f.info.Index.HasNoPages {
+		return f.lookUpInKeys(ctx, digests)
+	}
 	found := make([][]uint32, len(digests))
-	for page, err := range f.readPages(ctx, f.pagesOf(digests), pageFetchBytes, newBytes) {
+	var each [][]int
+	var reads []byteRange
+	for numbers := f.pagesOf(digests); len(numbers) > 0; {
+		n, whole := f.nextPages(numbers, pageFetchBytes)
+		each, reads, numbers = append(each, numbers[:n]), append(reads, whole), numbers[n:]
+	}
+	var last IndexPage
+	for read, err := range fetchAhead(ctx, f.index, reads) {
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("read key index of %s: %w", f.object, err)
 		}
-		last := page.Entry(page.Len() - 1).Digest
-		from, _ := slices.BinarySearchFunc(digests, page.Entry(0).Digest, Digest.Compare)
-		for i := from; i < len(digests) && digests[i].Compare(last) <= 0; i++ {
-			part := page.Clip(DigestRange{From: digests[i], Through: digests[i]})
-			for j := range part.Len() {
-				found[i] = append(found[i], part.Row(j))
+		for _, number := range each[0] {
+			page, err := f.page(number, read, last)
+			if err != nil {
+				return nil, err
 			}
+			page.find(digests, found)
+			last = page
 		}
+		each = each[1:]
 	}
 	return found, nil
 }
 
-// LookupBytes is how many bytes of pages a Lookup of digests reads.
+// find adds the rows that the page has of each digest to its list.
+func (p IndexPage) find(digests []Digest, found [][]uint32) {
+	last := p.Entry(p.Len() - 1).Digest
+	from, _ := slices.BinarySearchFunc(digests, p.Entry(0).Digest, Digest.Compare)
+	for i := from; i < len(digests) && digests[i].Compare(last) <= 0; i++ {
+		part := p.Clip(DigestRange{From: digests[i], Through: digests[i]})
+		for j := range part.Len() {
+			found[i] = append(found[i], part.Row(j))
+		}
+	}
+}
+
+// LookupBytes is how many bytes of pages a Lookup of digests reads. Without pages, it is the size of the segment.
 func (f *File) LookupBytes(digests []Digest) (n int64) {
+	if f.info.Index.HasNoPages && len(digests) > 0 {
+		return f.info.Bytes
+	}
 	for _, i := range f.pagesOf(digests) {
 		n += f.head.Fences[i].byteRange().bytes
 	}

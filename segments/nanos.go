@@ -32,43 +32,46 @@ const nanosBytes = 4 // of a row
 
 // encodeNanos returns the stored buffer of a batch's column, without padding. Missing values are 0.
 func encodeNanos(values []byte, rows int, codec byte) ([]byte, error) {
-	e := encoders.Get().(*encoder)
+	e := newEncoder(nearWindow)
 	defer encoders.Put(e)
-	e.body.Reset()
-	e.window = nearWindow
-	if err := e.add(padded(values, nanosBytes*rows), codec); err != nil {
+	if err := e.add(padded(values, nanosBytes*rows), 0, codec); err != nil {
 		return nil, fmt.Errorf("compress column %s: %w", nanosField.Name, err)
 	}
 	return slices.Clone(e.body.Bytes()), nil
 }
 
-// partsWithNanos is parts for a segment that has the column.
-func (b *encodedBatch) partsWithNanos() ([][]byte, error) {
+// addWithNanos adds the body of a batch in a segment that has the column.
+func (m *batchMessage) addWithNanos(b *encodedBatch) error {
 	buffer := b.nanos
 	if buffer == nil {
 		var err error
 		if buffer, err = encodeNanos(nil, b.rows, b.codec); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	size := int64(len(buffer))
 	buffer = append(buffer, zeros[:-size&7]...)
 
 	headersEnd := b.places[b.payload]
-	places := slices.Clone(b.places)
-	for i := b.payload; i < len(places); i += 2 {
-		places[i] += int64(len(buffer))
+	for i := b.payload; i < len(m.places); i += 2 {
+		m.places[i] += int64(len(buffer))
 	}
-	places = append(places, headersEnd, 0, headersEnd, size) // no validity bitmap, and the values
-	nodes := append(slices.Clone(b.nodes), int64(b.rows), 0)
-	metadata := batchMetadata(b.rows, nodes, places, b.codec, len(b.body)+len(buffer))
-	return [][]byte{metadata, b.body[:headersEnd:headersEnd], buffer, b.body[headersEnd:]}, nil
+	m.places = append(m.places, headersEnd, 0, headersEnd, size) // no validity bitmap, and the values
+	m.nodes = append(m.nodes, int64(b.rows), 0)
+	m.addToBody(b.body[:headersEnd])
+	m.addToBody(buffer)
+	m.addToBody(b.body[headersEnd:])
+	return nil
 }
 
 // nanosArray returns the column of the rows so far. It is valid until the next row is added.
 func (c *columns) nanosArray() arrow.Array {
 	c.nanos = padded(c.nanos, nanosBytes*c.rows)
-	return array.MakeFromData(array.NewData(nanosField.Type, c.rows, []*memory.Buffer{nil, memory.NewBufferBytes(c.nanos)}, nil, 0, 0))
+	return nanosArray(c.nanos)
+}
+
+func nanosArray(values []byte) arrow.Array {
+	return array.MakeFromData(array.NewData(nanosField.Type, len(values)/nanosBytes, []*memory.Buffer{nil, memory.NewBufferBytes(values)}, nil, 0, 0))
 }
 
 // loadNanos returns the column of a record batch, or nil if it has none. The loader has read the columns of cols.

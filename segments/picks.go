@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
@@ -50,6 +49,9 @@ func (p *Picks) Read(ctx context.Context, f *File, rows *roaring.Bitmap) error {
 		return fmt.Errorf("pick from %s: %w", f.object, err)
 	}
 	together, ranges := f.together(f.holding(rows), All, pickGap)
+	if f.lacksFront(All) {
+		together, ranges = f.withFront(together, ranges)
+	}
 	stored := make([]fetched, len(ranges))
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(pickReads)
@@ -59,6 +61,9 @@ func (p *Picks) Read(ctx context.Context, f *File, rows *roaring.Bitmap) error {
 	}
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("pick from %s: %w", f.object, err)
+	}
+	if err := f.takeFront(stored[0]); err != nil {
+		return err
 	}
 	for i, blocks := range together {
 		for _, b := range blocks {
@@ -87,30 +92,27 @@ func (f *File) PickCost(rows *roaring.Bitmap) int64 {
 // the next block is decompressed into the same memory, which is in the cache of the processor.
 func (p *Picks) decode(f *File, b int, stored []byte) error {
 	block, memory := f.blocks[b], &p.memory
-	picked := p.rows.Rank(block.FirstRow + block.Rows - 1)
-	if block.FirstRow > 0 {
-		picked -= p.rows.Rank(block.FirstRow - 1)
-	}
-	isCopy := picked <= uint64(block.Rows/4) && block.Decoded > block.Bytes*3/2
+	picked := within(p.rows, block.FirstRow, block.Rows)
+	isCopy := len(picked) <= int(block.Rows/4) && block.Decoded > block.Bytes*3/2
 	if isCopy {
 		memory = &p.scratch
 		memory.reset()
 	}
-	rows, err := f.columns(b, All, stored, memory.take)
+	rows, err := f.columns(b, All, stored, p.rows, memory.take)
 	if err != nil {
 		return err
 	}
-	for i := range rows.among(p.rows) {
+	for _, i := range picked {
 		if err := rows.checkRow(i); err != nil {
 			return err
 		}
 	}
 	if isCopy {
-		if rows, err = rows.subset(slices.Collect(rows.among(p.rows))); err != nil {
+		if rows, err = rows.subset(picked); err != nil {
 			return err
 		}
 	}
-	p.blocks = append(p.blocks, pickedBlock{rows, int(picked)})
+	p.blocks = append(p.blocks, pickedBlock{rows, len(picked)})
 	return nil
 }
 
@@ -135,18 +137,15 @@ func (p *Picks) All() iter.Seq2[uint32, Message] {
 	}
 }
 
-// among yields which rows of r are in wanted, counted within r.
-func (r *Rows) among(wanted *roaring.Bitmap) iter.Seq[int] {
-	return func(yield func(int) bool) {
-		rows := wanted.Iterator()
-		rows.AdvanceIfNeeded(r.first)
-		for rows.HasNext() {
-			i := int(rows.Next() - r.first)
-			if i >= r.Len() || !yield(i) {
-				return
-			}
-		}
+// within returns which of count rows from first on are in a set, counted from first. The result is not nil.
+func within(set *roaring.Bitmap, first, count uint32) []int {
+	list := make([]int, 0, set.CardinalityInRange(uint64(first), uint64(first)+uint64(count)))
+	rows := set.Iterator()
+	rows.AdvanceIfNeeded(first)
+	for range cap(list) {
+		list = append(list, int(rows.Next()-first))
 	}
+	return list
 }
 
 // arena is memory that is allocated in parts and freed as a whole.

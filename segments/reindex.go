@@ -3,7 +3,6 @@ package segments
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 )
@@ -17,11 +16,15 @@ func Reindex(ctx context.Context, object string, data Source, info Info, h Hashe
 	if err := r.read(ctx, object, data); err != nil {
 		return nil, fmt.Errorf("reindex %s: %w", object, err)
 	}
-	blocks, err := r.blocks()
+	outline, err := r.outline()
 	if err != nil {
 		return nil, fmt.Errorf("reindex %s: %w", object, err)
 	}
-	index, made, err := writeIndex([]indexPart{r.index}, blocks)
+	style := pagesAndFilter
+	if info.Index.HasNoPages {
+		style = onlyFilter
+	}
+	index, made, err := writeIndex([]indexPart{r.index}, outline, style)
 	if err != nil {
 		return nil, fmt.Errorf("reindex %s: %w", object, err)
 	}
@@ -60,31 +63,42 @@ func (r *reindexer) read(ctx context.Context, object string, data Source) error 
 	return nil
 }
 
-// blocks goes through the record batches, tells where they lie, and gives
+// outline goes through the record batches, tells where they lie, and gives
 // their keys to the index.
-func (r *reindexer) blocks() ([]headBlock, error) {
-	const magic = 8
-	length := func(off int64) int64 { return int64(binary.LittleEndian.Uint32(r.data.copyAt(off+4, 4))) }
-	var blocks []headBlock
-	for off := magic + 8 + length(magic); length(off) != 0; {
+func (r *reindexer) outline() (h head, _ error) {
+	front, err := surveyFront(r.data)
+	if err != nil {
+		return h, err
+	}
+	d := decoding{cols: Typed, maxBytes: maxDecoded, allocate: newBytes, maxValueBytes: maxBatchBytes}
+	if r.info.Layout == LayoutColumns {
+		if d.values, err = parseFront(r.data.copyAt(0, front.Bytes), front.Decoded); err != nil {
+			return h, err
+		}
+		front.HasNanos, d.lacksNanos = d.values.hasNanos, !d.values.hasNanos
+		h.Front = front
+	}
+	for off := front.Bytes; ; {
+		m, body, err := messageAt(r.data, off)
+		if err != nil || m.kind == messageEnd {
+			return h, err
+		}
 		b, err := survey(r.data, off)
 		if err != nil {
-			return nil, err
+			return h, err
 		}
-		m, err := parseMessage(r.data.copyAt(off+frameBytes, b.Metadata-frameBytes))
+		rows, err := d.rows(m, r.data.copyAt(body, b.Body))
 		if err != nil {
-			return nil, err
-		}
-		rows, err := decodeRows(m, r.data.copyAt(off+b.Metadata, b.Body), All, maxDecoded, newBytes)
-		if err != nil {
-			return nil, err
+			return h, err
 		}
 		rows.first = r.rows
 		b.describe(r.note(rows))
-		blocks = append(blocks, b)
-		off += b.Metadata + b.Body
+		if rows.shapes != nil {
+			b.Values = int64(rows.shapes.Bytes)
+		}
+		h.Blocks = append(h.Blocks, b)
+		off = body + b.Body
 	}
-	return blocks, nil
 }
 
 // note gives the rows of a batch to the index.

@@ -11,15 +11,18 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/ledgerfold/ledgerfold/internal/decode/shred"
 )
 
 // Rows is the decoded rows of one block. It needs no release. What its methods
 // return shares its memory and must not be changed. That memory may be a whole
 // ranged read, so clone a few rows that are kept for long.
 type Rows struct {
-	first uint32
-	cols  Columns
-	batch arrow.RecordBatch
+	object string
+	first  uint32
+	cols   Columns
+	batch  arrow.RecordBatch
 
 	ledger, entry         []int64
 	batchIndex, batchSize []int32
@@ -38,6 +41,8 @@ type Rows struct {
 	value      *array.Binary
 	properties *array.List
 	table      []Property
+
+	shapes *shred.Shapes // only if it was read as Typed, and some values are shredded
 }
 
 // valueColumn is the number of the column with the values.
@@ -137,7 +142,12 @@ func (r *Rows) EventNanos(i int) int32 {
 
 // Message is row i; without Value and Properties where only Headers were read.
 func (r *Rows) Message(i int) (m Message) {
-	// The fields are set in place. A literal would be built beside the result, and copied twice.
+	r.fill(i, &m)
+	return m
+}
+
+// fill sets the fields of a zero message in place. A literal would be built beside it, and copied twice.
+func (r *Rows) fill(i int, m *Message) {
 	m.Position, m.BatchSize, m.Kind = r.Position(i), r.batchSize[i], r.Kind(i)
 	m.Key, m.OrderingKey, m.Txn = r.Key(i), bytesAt(r.orderingKey, i), r.Txn(i)
 	m.PublishTime, m.EventTime, m.EventNanos = r.PublishTime(i), r.EventTime(i), r.EventNanos(i)
@@ -151,14 +161,21 @@ func (r *Rows) Message(i int) (m Message) {
 		m.Epoch = Some(r.epoch.Value(i))
 	}
 	if r.cols == Headers {
-		return m
+		return
 	}
-	m.Value = bytesAt(r.value, i)
+	m.Value = r.valueOf(i)
 	if r.properties.IsValid(i) {
 		from, to := r.properties.ValueOffsets(i)
 		m.Properties = r.table[from:to:to]
 	}
-	return m
+}
+
+// valueOf returns the value of row i. It is empty if it lies in columns.
+func (r *Rows) valueOf(i int) []byte {
+	if r.shapes != nil && r.shapes.Has(i) {
+		return []byte{}
+	}
+	return bytesAt(r.value, i)
 }
 
 // RecordBatch is the rows as a record batch of Schema. It shares the memory of r
@@ -308,10 +325,10 @@ func (r *Rows) checkRow(i int) error {
 	var m Message // a literal with fields would be built beside it, and copied
 	m.Position, m.BatchSize, m.Kind = r.Position(i), r.batchSize[i], r.Kind(i)
 	m.Key, m.Txn, m.EventNanos = r.Key(i), r.Txn(i), r.EventNanos(i)
-	if r.cols == All {
-		m.Value = bytesAt(r.value, i)
+	if r.cols != Headers {
+		m.Value = r.valueOf(i)
 	}
-	if err := m.check(r.cols); err != nil {
+	if err := m.check(min(r.cols, All)); err != nil {
 		return fmt.Errorf("row %d: %w", i, err)
 	}
 	return nil
@@ -320,12 +337,22 @@ func (r *Rows) checkRow(i int) error {
 // rowColumns are the columns of Schema(All).
 var rowColumns = sync.OnceValue(func() []column { return columnsOf(Schema(All).Fields(), nil) })
 
-// decodeRows makes rows of a record batch of a segment. If cols is Headers, body
-// may end behind the header columns. Beside the properties, it allocates no more
-// than most bytes, by allocate.
-func decodeRows(m message, body []byte, cols Columns, most int64, allocate func(int64) []byte) (rows *Rows, err error) {
+// decoding says how a record batch of a segment becomes rows.
+type decoding struct {
+	cols     Columns // with Headers, the body may end behind the header columns
+	maxBytes int64   // that the buffers may decompress to, beside the properties
+	allocate func(int64) []byte
+
+	// Only with LayoutColumns.
+	lacksNanos    bool
+	values        *valueSchema
+	maxValueBytes int64
+	wanted        []int // see rebuildValues
+}
+
+func (d decoding) rows(m message, body []byte) (rows *Rows, err error) {
 	columns := rowColumns()
-	if cols == Headers {
+	if d.cols == Headers {
 		columns = columns[:headerColumns]
 	}
 	defer recoverAs(&err)
@@ -333,7 +360,7 @@ func decodeRows(m message, body []byte, cols Columns, most int64, allocate func(
 		return nil, fmt.Errorf("a message is of kind %d, not a record batch", m.kind)
 	}
 	l := newLoader(m, m.header, body)
-	l.left, l.allocate = most, allocate
+	l.left, l.allocate = d.maxBytes, d.allocate
 	arrays := make([]arrow.Array, len(columns))
 	for i := range columns {
 		if arrays[i], err = l.column(&columns[i]); err != nil {
@@ -343,10 +370,31 @@ func decodeRows(m message, body []byte, cols Columns, most int64, allocate func(
 			return nil, &columnError{columns[i].Name, fmt.Errorf("%d of %d values are null", n, arrays[i].Len())}
 		}
 	}
-	batch := array.NewRecordBatch(Schema(cols), arrays, m.header.GetInt64Slot(4, 0))
-	if rows, err = newRows(batch, cols); err != nil {
+	length := m.header.GetInt64Slot(4, 0)
+	var nanos []int32
+	if !d.lacksNanos {
+		if nanos, err = l.loadNanos(d.cols, int(length)); err != nil {
+			return nil, err
+		}
+	}
+	var shapes *shred.Shapes
+	if d.values != nil && d.cols != Headers {
+		if shapes, err = l.loadShapes(d.values, int(length)); err != nil {
+			return nil, err
+		}
+	}
+	if shapes != nil && int64(shapes.Bytes) > d.maxValueBytes {
+		return nil, fmt.Errorf("its values have %d bytes, want at most %d", shapes.Bytes, d.maxValueBytes)
+	}
+	if shapes != nil && d.cols == All {
+		if arrays[columnValue], err = rebuildValues(arrays[columnValue].(*array.Binary), shapes, d.wanted, d.allocate); err != nil {
+			return nil, err
+		}
+		shapes = nil
+	}
+	if rows, err = newRows(array.NewRecordBatch(Schema(d.cols), arrays, length), d.cols); err != nil {
 		return nil, err
 	}
-	rows.nanos, err = l.loadNanos(cols, rows.Len())
-	return rows, err
+	rows.nanos, rows.shapes = nanos, shapes
+	return rows, nil
 }

@@ -7,9 +7,16 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// FormatVersion is the version of what this package writes. A reader refuses
-// any other.
+// FormatVersion is the version of segments with LayoutRows, and of their key indexes. Those with LayoutColumns have the next
+// one. A reader refuses any other.
 const FormatVersion = 1
+
+func formatOf(l Layout) int {
+	if l == LayoutColumns {
+		return FormatVersion + 1
+	}
+	return FormatVersion
+}
 
 // The keys of a segment's schema metadata.
 const (
@@ -47,7 +54,7 @@ const headerColumns = columnOrderingKey + 1
 
 // Schema is the Arrow schema of what is read with cols, without metadata. All
 // is the schema of a segment; Headers is the first part of it.
-func Schema(cols Columns) *arrow.Schema { return schemas()[cols] }
+func Schema(cols Columns) *arrow.Schema { return schemas()[min(cols, All)] }
 
 var schemas = sync.OnceValue(func() [2]*arrow.Schema {
 	millis := &arrow.TimestampType{Unit: arrow.Millisecond, TimeZone: "UTC"}
@@ -80,7 +87,7 @@ var schemas = sync.OnceValue(func() [2]*arrow.Schema {
 func fileSchema(s WriterSettings, r Range, optional ...arrow.Field) *arrow.Schema {
 	metadata := arrow.NewMetadata(
 		[]string{MetadataFormat, MetadataTopic, MetadataRange, MetadataWriter},
-		[]string{strconv.Itoa(FormatVersion), s.Topic, r.String(), s.Writer},
+		[]string{strconv.Itoa(formatOf(s.Layout)), s.Topic, r.String(), s.Writer},
 	)
 	return arrow.NewSchema(append(Schema(All).Fields(), optional...), &metadata)
 }

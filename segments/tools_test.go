@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	_ "embed"
@@ -184,3 +185,39 @@ func TestOtherToolsReadSegments(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherToolsComputeWithTheColumnsOfValues(t *testing.T) {
+	tier.Second(t)
+	for _, n := range []int{3, 20_000} { // in the small one, the keys that two columns share are most of the file
+		cents, key := 0, ""
+		rows := repeated(n, func(i int) string {
+			late, status := "", []string{"paid", "new"}[i%2]
+			if i == n-1 {
+				late = `,"late":1`
+			}
+			if status == "paid" {
+				cents += 100*i + 25
+			}
+			return fmt.Sprintf(`{"id":"%s","seq":%d,"status":"%s","amount":%d.25%s}`, longKey(i, n), i, status, i, late)
+		})
+		for i := range rows {
+			key = longKey(i, n)
+			rows[i].Key = []byte(key)
+		}
+		want := fmt.Sprintf("%d.%02d %d %s %d\n", cents/100, cents%100, n*(n-1)/2, key, n-1)
+		for _, c := range compressions() {
+			file := filepath.Join(t.TempDir(), "segment.arrow")
+			if err := os.WriteFile(file, store(t, WriterSettings{Layout: LayoutColumns, BatchBytes: 100_000, Compression: c}, rows).data.bytes, 0o644); err != nil {
+				t.Fatal(err)
+			}
+			for _, tool := range []string{"pyarrow", "polars"} {
+				out, err := peers.Python(t, filepath.Join("testdata", "read_columns.py"), tool, file).CombinedOutput()
+				if err != nil || string(out) != want {
+					t.Errorf("%s, %d rows, %s: got %.2000q, want %.100q: %v", tool, n, c, out, want, err)
+				}
+			}
+		}
+	}
+}
+
+func longKey(i, rows int) string { return fmt.Sprint("k", i, strings.Repeat("x", 30_000/rows)) }

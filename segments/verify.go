@@ -51,7 +51,11 @@ func (v *verifier) read(ctx context.Context, e byteRange) (fetched, error) {
 // between both.
 func (v *verifier) data(ctx context.Context) error {
 	blocks := v.head.Blocks
-	if _, err := v.read(ctx, byteRange{0, blocks[0].Offset}); err != nil {
+	front, err := v.read(ctx, byteRange{0, blocks[0].Offset})
+	if err != nil {
+		return err
+	}
+	if err := v.takeFront(front); err != nil {
 		return err
 	}
 	end := blocks[0].Offset
@@ -67,7 +71,7 @@ func (v *verifier) data(ctx context.Context) error {
 				return corruptBlock(v.object, i, fmt.Errorf("it begins at %d, want %d", e.off, end))
 			}
 			end = e.end()
-			rows, err := v.decode(i, All, bytes.at(e))
+			rows, err := v.decode(i, All, bytes.at(e), nil)
 			if err != nil {
 				return corruptBlock(v.object, i, err)
 			}
@@ -117,15 +121,11 @@ func (v *verifier) index(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found := roaring.New()
-	for e, err := range v.Entries(ctx, AllDigests()) {
-		if err != nil {
+	found := v.keyed
+	if !v.info.Index.HasNoPages || v.hasher != nil {
+		if found, err = v.entries(ctx, filter); err != nil {
 			return err
 		}
-		if !filter.MayHold(e.Digest) {
-			return v.corrupt(fmt.Errorf("key filter does not have digest %s", e.Digest))
-		}
-		found.Add(e.Row)
 	}
 	// As many entries as rows, and the same rows: none is there twice.
 	if uint64(v.head.Entries) != v.keyed.GetCardinality() || !found.Equals(v.keyed) {
@@ -139,4 +139,19 @@ func (v *verifier) index(ctx context.Context) error {
 		return v.corrupt(fmt.Errorf("key index has %d tombstones, want %d", tombstones.GetCardinality(), v.tombstones.GetCardinality()))
 	}
 	return nil
+}
+
+// entries returns the rows that the pages have, and checks that the filter has their digests.
+func (v *verifier) entries(ctx context.Context, filter Filter) (*roaring.Bitmap, error) {
+	found := roaring.New()
+	for e, err := range v.Entries(ctx, AllDigests()) {
+		if err != nil {
+			return nil, err
+		}
+		if !filter.MayHold(e.Digest) {
+			return nil, v.corrupt(fmt.Errorf("key filter does not have digest %s", e.Digest))
+		}
+		found.Add(e.Row)
+	}
+	return found, nil
 }

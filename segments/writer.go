@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"unicode/utf8"
+
+	"github.com/ledgerfold/ledgerfold/internal/decode/shred"
 )
 
 // DefaultBatchBytes is the BatchBytes of settings that name none.
@@ -22,6 +24,11 @@ type WriterSettings struct {
 	Writer      string      // name and version of the program, kept in the file: "ledgerfold 1.2.3"
 	BatchBytes  int64       // a record batch is closed at this size; at least one row; 0 is DefaultBatchBytes
 	Compression Compression // of column buffers; empty is none
+	Layout      Layout      // with LayoutColumns, typed columns get Zstandard in place of LZ4
+
+	// IsOriginal says that the segment will be compacted. With LayoutColumns, its key index gets pages only if
+	// they take less than a tenth of the segment's size, or at most a 16th of BatchBytes.
+	IsOriginal bool
 }
 
 // Writer builds one segment and its key index in memory. Rows go in in
@@ -36,15 +43,17 @@ type Writer struct {
 	sealed   bool
 	window   int // of Zstandard, for the next batch
 
+	shredder *shred.Shredder // nil with LayoutRows
+
 	filling *batch // nil between two batches
 	batches []*batch
 	encoded int // batches, from the first, that are known to be
 
-	tally   tally
-	ledgers []Ledger
-	last    Position
-	rows    uint32
-	bytes   int64
+	tally       tally
+	ledgers     []Ledger
+	first, last Position
+	rows        uint32
+	bytes       int64
 
 	hasNanos bool // an event time is finer than a millisecond
 }
@@ -53,8 +62,11 @@ type Writer struct {
 type batch struct {
 	Block
 	bytes   int64
+	limit   int64 // of bytes
 	window  int
 	columns *columns // until it is encoded
+
+	before, isShredded chan struct{} // closed when the batch before, and this one, is shredded
 
 	encoding sync.WaitGroup // of what follows
 	message  *encodedBatch
@@ -73,7 +85,11 @@ func NewWriter(s WriterSettings, h Hasher) *Writer {
 	if s.Compression == "" {
 		s.Compression = CompressionNone
 	}
-	return &Writer{settings: s, hasher: h, window: farWindow, last: None}
+	w := &Writer{settings: s, hasher: h, window: farWindow, first: None, last: None}
+	if s.Layout == LayoutColumns {
+		w.shredder = shred.New(maxFields(s.BatchBytes))
+	}
+	return w
 }
 
 // Append adds a row, whose memory stays the caller's. It fails if m does not
@@ -84,12 +100,13 @@ func (w *Writer) Append(m *Message) error {
 	if err := w.check(m, size); err != nil {
 		return fmt.Errorf("append row at %s: %w", m.Position, err)
 	}
-	if w.filling != nil && w.filling.bytes+size > w.settings.BatchBytes {
+	if w.filling != nil && w.filling.bytes+size > w.filling.limit {
 		w.closeBatch()
 	}
 	w.addToLedger(m)
 	if w.filling == nil {
 		w.filling = &batch{Block: Block{FirstRow: w.rows, First: m.Position, MaxPublish: m.PublishTime}, columns: freeColumns.Get().(*columns)}
+		w.filling.limit = w.batchLimit(m)
 	}
 	b := w.filling
 	b.columns.add(m)
@@ -99,6 +116,9 @@ func (w *Writer) Append(m *Message) error {
 
 	w.tally.add(m)
 	w.hasNanos = w.hasNanos || len(b.columns.nanos) > 0
+	if w.rows == 0 {
+		w.first = m.Position
+	}
 	w.last = m.Position
 	w.rows++
 	w.bytes += size
@@ -157,6 +177,10 @@ const encodingBytes = 8 << 20
 func (w *Writer) closeBatch() {
 	w.noteLastRow()
 	b := w.filling
+	b.isShredded = make(chan struct{})
+	if n := len(w.batches); n > 0 {
+		b.before = w.batches[n-1].isShredded
+	}
 	b.Last, w.batches, w.filling = w.last, append(w.batches, b), nil
 	// The trial takes as long as two batches, which a small segment would not earn back.
 	if w.settings.Compression == CompressionZstd && len(w.batches) == 4 && !w.sealed {
@@ -165,24 +189,28 @@ func (w *Writer) closeBatch() {
 	b.window = w.window
 	cores := runtime.GOMAXPROCS(0)
 	if cores == 1 || w.sealed || b.bytes < chunkBytes { // a goroutine would gain nothing
-		w.encode(b)
+		w.encode(b, w.sealed && len(w.batches) == 1)
 		return
 	}
-	b.encoding.Go(func() { w.encode(b) })
+	b.encoding.Go(func() { w.encode(b, false) })
 	for most := min(2*cores, int(encodingBytes/b.bytes)); len(w.batches)-w.encoded > most; w.encoded++ {
 		w.batches[w.encoded].encoding.Wait()
 	}
 }
 
-// encode makes the message of a batch, and its part of the key index.
-func (w *Writer) encode(b *batch) {
+// encode makes the message of a batch, and its part of the key index. isOnly says that the segment has no other batch.
+func (w *Writer) encode(b *batch, isOnly bool) {
 	c := b.columns
+	if w.shredder != nil {
+		b.message, b.err = w.encodeShredded(b, isOnly)
+	} else {
+		b.message, b.err = encode(c, b.bytes, w.settings.Compression, b.window, LayoutRows)
+	}
 	keys := &c.arrays[columnKey]
 	b.index.entries = make([]entry, 0, keys.set)
 	for i := range c.rows {
 		b.index.add(&w.hasher, keys.text(i), c.kind(i), b.FirstRow+uint32(i))
 	}
-	b.message, b.err = encode(c, b.bytes, w.settings.Compression, b.window)
 	if b.columns = nil; b.bytes <= reusedBytes {
 		c.reset()
 		freeColumns.Put(c)
@@ -191,6 +219,9 @@ func (w *Writer) encode(b *batch) {
 
 // Rows is the number of rows so far.
 func (w *Writer) Rows() int { return int(w.rows) }
+
+// First is the position of the first row; None without one.
+func (w *Writer) First() Position { return w.first }
 
 // Bytes is the size of the rows so far (Message.Bytes), before compression.
 func (w *Writer) Bytes() int64 { return w.bytes }
@@ -206,17 +237,20 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	if w.rows == 0 {
 		return nil, fmt.Errorf("seal segment %s: it has no rows", r)
 	}
+	if l := w.settings.Layout; l != LayoutRows && l != LayoutColumns {
+		return nil, fmt.Errorf("seal segment %s: layout %q is unknown", r, l)
+	}
 	if w.filling != nil {
 		w.closeBatch()
 	}
-	first := w.batches[0].First
-	if !r.Contains(first) || !r.Contains(w.last) {
-		return nil, fmt.Errorf("seal segment %s: its rows from %s to %s leave the range", r, first, w.last)
+	if !r.Contains(w.first) || !r.Contains(w.last) {
+		return nil, fmt.Errorf("seal segment %s: its rows from %s to %s leave the range", r, w.first, w.last)
 	}
 	sealed := &Sealed{Data: new(Buffer), HasEventNanos: w.hasNanos}
 	w.tally.fill(&sealed.Info)
+	sealed.Info.Layout = w.settings.Layout
 	sealed.Ledgers = w.ledgers
-	blocks, err := w.writeData(sealed, r)
+	outline, err := w.writeData(sealed, r)
 	if err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
 	}
@@ -225,10 +259,20 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 		parts[i] = b.index
 	}
 	w.batches = nil
-	if sealed.Index, sealed.Info.Index, err = writeIndex(parts, blocks); err != nil {
+	style := pagesAndFilter
+	if !w.pagesPay(int64(entryBytes*countEntries(parts)), sealed.Info.Bytes) {
+		style = onlyFilter
+	}
+	if sealed.Index, sealed.Info.Index, err = writeIndex(parts, outline, style); err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
 	}
 	return sealed, nil
+}
+
+// pagesPay reports whether the key index gets pages of a size, in a segment of a size. A small index is read with one request,
+// and without pages the keys would take a second one.
+func (w *Writer) pagesPay(pages, segment int64) bool {
+	return w.shredder == nil || !w.settings.IsOriginal || pages < segment/10 || pages <= w.settings.BatchBytes/16
 }
 
 // Sealed is a finished segment, ready to be put. Its two bodies are the whole

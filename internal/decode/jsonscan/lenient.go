@@ -146,10 +146,10 @@ func appendReplaced(dst, text []byte, appendWord func(dst, word []byte) []byte, 
 
 // escapeSize returns the length of the escape with which text begins, and reports whether it is a lone surrogate.
 func escapeSize(text []byte) (size int, isLone bool) {
-	switch r := escaped(text); {
+	switch r := AnyHex.Unit(text); {
 	case r == wrong || !utf16.IsSurrogate(r):
 		return 2, false
-	case utf16.DecodeRune(r, escaped(text[6:])) != utf8.RuneError:
+	case utf16.DecodeRune(r, AnyHex.Unit(text[6:])) != utf8.RuneError:
 		return 12, false
 	}
 	return 6, true

@@ -3,7 +3,6 @@ package jsonscan
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/hex"
 	"encoding/json/jsontext"
 	"math/bits"
 	"unicode/utf16"
@@ -19,7 +18,7 @@ func others(w uint64) uint64 {
 	return (((w ^ ones*2) - ones*'!') | ((w ^ ones*'\\') - ones) | w) & tops
 }
 
-// plainWords is plainEnd for eight bytes at once. It may stop early within the last seven.
+// plainWords is PlainEnd for eight bytes at once. It may stop early within the last seven.
 func plainWords(text []byte, i int) int {
 	for ; i <= len(text)-8; i += 8 {
 		if w := others(binary.LittleEndian.Uint64(text[i : i+8])); w != 0 {
@@ -29,9 +28,9 @@ func plainWords(text []byte, i int) int {
 	return i
 }
 
-// plainEnd returns the place of the first byte from i on that is a quote, a backslash, a control
+// PlainEnd returns the place of the first byte from i on that is a quote, a backslash, a control
 // character or not ASCII, or the length of the text.
-func plainEnd(text []byte, i int) int {
+func PlainEnd(text []byte, i int) int {
 	i = plainWords(text, i)
 	for i < len(text) && text[i]-' ' < utf8.RuneSelf-' ' && text[i] != '"' && text[i] != '\\' {
 		i++
@@ -44,7 +43,7 @@ func IsPlain(text []byte) bool {
 	if last := len(text) - 8; last >= 0 {
 		return plainWords(text, 0) > last && plainWords(text, last) == len(text)
 	}
-	return plainEnd(text, 0) == len(text)
+	return PlainEnd(text, 0) == len(text)
 }
 
 // stringEnd returns the end of a string whose first quote is before i.
@@ -77,26 +76,41 @@ func escapeEnd(text []byte, i int) int {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
 		return i + 2
 	}
-	switch r := escaped(text[i:]); {
+	switch r := AnyHex.Unit(text[i:]); {
 	case r == wrong:
 	case !utf16.IsSurrogate(r):
 		return i + 6
-	case utf16.DecodeRune(r, escaped(text[i+6:])) != utf8.RuneError:
+	case utf16.DecodeRune(r, AnyHex.Unit(text[i+6:])) != utf8.RuneError:
 		return i + 12
 	}
 	return wrong
 }
 
-// escaped reads \uXXXX.
-func escaped(text []byte) rune {
-	var b [2]byte
+// HexDigits has the value of each byte as a digit, or -1.
+type HexDigits [256]int8
+
+// The digits in lower case, in upper case, and in both.
+var LowerHex, UpperHex, AnyHex = hexDigits("abcdef"), hexDigits("ABCDEF"), hexDigits("abcdef", "ABCDEF")
+
+func hexDigits(letters ...string) *HexDigits {
+	d := new(HexDigits)
+	for b := range d {
+		d[b] = -1
+	}
+	for _, some := range letters {
+		for value, b := range "0123456789" + some {
+			d[b] = int8(value)
+		}
+	}
+	return d
+}
+
+// Unit reads \uXXXX with these digits. It returns -1 for any other text.
+func (d *HexDigits) Unit(text []byte) rune {
 	if len(text) < 6 || text[0] != '\\' || text[1] != 'u' {
 		return wrong
 	}
-	if _, err := hex.Decode(b[:], text[2:6]); err != nil {
-		return wrong
-	}
-	return rune(binary.BigEndian.Uint16(b[:]))
+	return max(wrong, rune(d[text[2]])<<12|rune(d[text[3]])<<8|rune(d[text[4]])<<4|rune(d[text[5]]))
 }
 
 // AppendPlain adds a text as a string if it IsPlain, and reports whether it is. It checks while it copies, in
@@ -144,7 +158,7 @@ func AppendQuote(dst, text []byte) ([]byte, bool) {
 // QuotedLen is how many bytes AppendQuote adds for a text that is UTF-8.
 func QuotedLen(text []byte) int {
 	n := len(text) + 2
-	for i := plainEnd(text, 0); i < len(text); i = plainEnd(text, i+1) {
+	for i := PlainEnd(text, 0); i < len(text); i = PlainEnd(text, i+1) {
 		switch c := text[i]; {
 		case c == '"', c == '\\', c == '\b', c == '\f', c == '\n', c == '\r', c == '\t':
 			n++

@@ -1,0 +1,200 @@
+package shred
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+)
+
+// The stored shapes of a batch are these numbers, each an unsigned varint:
+//
+//	rows, bytes of the shredded values, their CRC-32C, pieces
+//	for each piece:  what follows its text (below), form, length of the text; then the text
+//	for each row:    noShape, sameShape, or the codes of its pieces through one that ends the value
+const (
+	thenEnd     = 0
+	thenNull    = 1
+	firstColumn = 2 // plus Field.Number
+
+	noShape    = 0 // the row has no value, or a whole one
+	sameShape  = 1 // that of the last row that has one
+	firstPiece = 2 // plus the number of the piece
+)
+
+func (s *Shredder) storeShapes(rows int, sum sums) []byte {
+	var b []byte
+	add := func(numbers ...int) {
+		for _, n := range numbers {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+	}
+	add(rows, sum.bytes)
+	b = binary.AppendUvarint(b, uint64(sum.crc32c()))
+	add(len(s.pieces))
+	for _, p := range s.pieces {
+		switch {
+		case p.leaf == leafEnd:
+			add(thenEnd)
+		case p.leaf == leafNull || p.field.Number == unnumbered:
+			add(thenNull)
+		default:
+			add(firstColumn + p.field.Number)
+		}
+		add(int(p.form), len(p.text))
+		b = append(b, p.text...)
+	}
+	return append(b, s.shapes...)
+}
+
+// Shapes rebuilds the values of a batch. It is safe for concurrent use.
+type Shapes struct {
+	Bytes int // of all shredded values
+
+	crc    uint32
+	pieces []storedPiece
+	codes  []uint32 // numbers of pieces
+	starts []int32  // of each row's shape in codes; -1 without one
+}
+
+type storedPiece struct {
+	text   []byte
+	leaf   leaf
+	form   uint8
+	column *Array
+}
+
+var errShapes = errors.New("the shapes of the values are damaged")
+
+// numberReader reads varints. After an error it returns zeros.
+type numberReader struct {
+	rest      []byte
+	hasFailed bool
+}
+
+func (r *numberReader) next(most uint64) uint64 {
+	n, length := binary.Uvarint(r.rest)
+	if length <= 0 || n > most {
+		r.rest, r.hasFailed = nil, true
+		return 0
+	}
+	r.rest = r.rest[length:]
+	return n
+}
+
+// maxPieces is more than a Shredder makes: it has a few for each step, and a few steps for each field.
+const maxPieces = 1 << 20
+
+// ParseShapes reads the shapes of a batch with so many rows. columns are by Field.Number, and each is a valid array with that
+// length. The result shares their memory and that of stored, and beside the pieces takes four times as much as stored.
+func ParseShapes(stored []byte, rows int, columns []*Array) (*Shapes, error) {
+	r := numberReader{rest: stored}
+	if n := r.next(math.MaxInt32); n != uint64(rows) || rows > len(stored) {
+		return nil, fmt.Errorf("the shapes are those of %d rows, not of these %d", n, rows)
+	}
+	s := &Shapes{Bytes: int(r.next(math.MaxInt32)), crc: uint32(r.next(math.MaxUint32)), starts: make([]int32, rows)}
+	s.pieces = make([]storedPiece, r.next(uint64(min(len(r.rest)/3, maxPieces))))
+	for i := range s.pieces {
+		s.pieces[i] = r.nextPiece(columns)
+	}
+	last := int32(-1)
+	most := firstPiece + uint64(len(s.pieces)) - 1
+	for row := range s.starts {
+		code := r.next(most)
+		switch {
+		case code == noShape:
+			s.starts[row] = -1
+			continue
+		case code == sameShape && last < 0:
+			return nil, errShapes
+		case code >= firstPiece:
+			last = int32(len(s.codes))
+			for ; code >= firstPiece && s.pieces[code-firstPiece].leaf != leafEnd; code = r.next(most) {
+				s.codes = append(s.codes, uint32(code-firstPiece))
+			}
+			if code < firstPiece {
+				return nil, errShapes
+			}
+			s.codes = append(s.codes, uint32(code-firstPiece))
+		}
+		s.starts[row] = last
+	}
+	if r.hasFailed || len(r.rest) > 0 {
+		return nil, errShapes
+	}
+	return s, nil
+}
+
+func (r *numberReader) nextPiece(columns []*Array) (p storedPiece) {
+	switch then := r.next(firstColumn + uint64(len(columns)) - 1); then {
+	case thenEnd:
+		p.leaf = leafEnd
+	case thenNull:
+		p.leaf = leafNull
+	default:
+		p.column = columns[then-firstColumn]
+		p.leaf = leaf(p.column.Kind)
+	}
+	p.form = uint8(r.next(textForms - 1))
+	length := int(r.next(maxStepBytes))
+	if length > len(r.rest) || length == 0 && p.leaf != leafEnd {
+		r.rest, r.hasFailed = nil, true
+		return p
+	}
+	p.text, r.rest = r.rest[:length], r.rest[length:]
+	return p
+}
+
+// Has reports whether the value of a row was shredded.
+func (s *Shapes) Has(row int) bool { return s.starts[row] >= 0 }
+
+// Append adds the value of a row that it Has. It fails rather than let dst grow far beyond limit bytes.
+func (s *Shapes) Append(dst []byte, row, limit int) ([]byte, error) {
+	for _, code := range s.codes[s.starts[row]:] {
+		p := &s.pieces[code]
+		dst = append(dst, p.text...)
+		ok := true
+		if p.column != nil {
+			dst, ok = p.column.appendLeaf(dst, row, p.form)
+		} else if p.leaf == leafNull {
+			dst = append(dst, "null"...)
+		}
+		if !ok || len(dst) > limit {
+			return dst, fmt.Errorf("row %d does not fit its shape", row)
+		}
+		if p.leaf == leafEnd {
+			break
+		}
+	}
+	return dst, nil
+}
+
+// Checksum sums up the values of a batch, in order.
+type Checksum struct {
+	bytes   int
+	crc     uint32
+	pending []byte // values that follow each other in memory, and are not in crc yet: one call for all is three times as fast
+}
+
+// Add adds the next value, which must not change afterwards.
+func (c *Checksum) Add(value []byte) {
+	c.bytes += len(value)
+	if behind := c.pending[len(c.pending):cap(c.pending)]; len(value) > 0 && len(behind) >= len(value) && &behind[0] == &value[0] {
+		c.pending = c.pending[:len(c.pending)+len(value)]
+		return
+	}
+	c.crc, c.pending = c.crc32c(), value
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (c *Checksum) crc32c() uint32 { return crc32.Update(c.crc, castagnoli, c.pending) }
+
+// Check returns an error unless all values that the shapes have are those that were shredded.
+func (s *Shapes) Check(c Checksum) error {
+	if crc := c.crc32c(); c.bytes != s.Bytes || crc != s.crc {
+		return fmt.Errorf("the rebuilt values have %d bytes and CRC-32C %08x, want %d and %08x", c.bytes, crc, s.Bytes, s.crc)
+	}
+	return nil
+}

@@ -1,0 +1,152 @@
+package segments
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+)
+
+// A key index without pages (IndexInfo.HasNoPages) has only the filter. Pages take 20 bytes a row, nearly as much as a shredded row, and an
+// original needs them once, for its compaction. So a File makes them from the column of keys when it is asked for them.
+
+// UseHasher gives the file the hasher of its topic. If its key index has no pages, Lookup, Pages and LiveIndex fail without one.
+// Call it before the file is shared.
+func (f *File) UseHasher(h Hasher) { f.hasher = &h }
+
+var errNoHasher = errors.New("its key index has no pages, and the file has no hasher to make them")
+
+// eachKey calls do for each row with a key, which is valid during the call. It decodes no other headers.
+func (f *File) eachKey(ctx context.Context, do func(h *Hasher, key []byte, kind Kind, row uint32)) error {
+	if f.hasher == nil {
+		return fmt.Errorf("read the keys of %s: %w", f.object, errNoHasher)
+	}
+	numbers := make([]int, len(f.blocks))
+	for i := range numbers {
+		numbers[i] = i
+	}
+	each, reads := f.together(numbers, Headers, fetchGap)
+	var memory arena
+	for read, err := range fetchAhead(ctx, f.data, reads) {
+		if err != nil {
+			return fmt.Errorf("scan %s: %w", f.object, err)
+		}
+		for _, b := range each[0] {
+			block := &f.head.Blocks[b]
+			memory.reset()
+			kinds, keys, err := block.keys(read.at(block.byteRange(Headers)), memory.take)
+			if err != nil {
+				return corruptBlock(f.object, b, err)
+			}
+			for i, kind := range kinds {
+				if key := bytesAt(keys, i); key != nil {
+					do(f.hasher, key, Kind(kind), block.FirstRow+uint32(i))
+				}
+			}
+		}
+		each = each[1:]
+	}
+	return nil
+}
+
+// keys decodes the kinds and the keys in the stored headers of a block.
+func (b *headBlock) keys(stored []byte, allocate func(int64) []byte) (kinds []uint8, keys *array.Binary, err error) {
+	defer recoverAs(&err)
+	if crc := crc32c(stored); crc != b.HeaderCRC {
+		return nil, nil, fmt.Errorf("its CRC-32C is %08x, want %08x", crc, b.HeaderCRC)
+	}
+	m, err := parseMessage(stored[frameBytes:b.Metadata])
+	if err != nil {
+		return nil, nil, err
+	}
+	l := newLoader(m, m.header, stored[b.Metadata:])
+	l.left, l.allocate = b.HeaderDecoded, allocate
+	for i := range columnKind {
+		l.load(&rowColumns()[i], false)
+	}
+	var arrays [2]arrow.Array
+	for i := range arrays {
+		if arrays[i], err = l.column(&rowColumns()[columnKind+i]); err != nil {
+			return nil, nil, err
+		}
+		if arrays[i].Len() != int(b.Rows) {
+			return nil, nil, fmt.Errorf("it has %d rows, want %d", arrays[i].Len(), b.Rows)
+		}
+	}
+	return arrays[0].(*array.Uint8).Values(), arrays[1].(*array.Binary), nil
+}
+
+// MakePages makes a key index with pages for a file whose own has none, for WithIndex. It reads the headers of all rows.
+func (f *File) MakePages(ctx context.Context) (*Buffer, IndexInfo, error) {
+	part := indexPart{entries: make([]entry, 0, min(f.head.Entries, 1<<20))}
+	err := f.eachKey(ctx, part.add)
+	if n := int64(len(part.entries)); err == nil && n != f.head.Entries {
+		err = f.corrupt(fmt.Errorf("%d of its rows have keys, want %d", n, f.head.Entries))
+	}
+	if err != nil {
+		return nil, IndexInfo{}, err
+	}
+	return writeIndex([]indexPart{part}, f.head.outline(), onlyPages)
+}
+
+// WithIndex opens the same segment with an index of MakePages or LiveIndex.
+func (f *File) WithIndex(ctx context.Context, index Source, made IndexInfo) (*File, error) {
+	info := f.info
+	info.Index = made
+	return Open(ctx, f.object, f.data, index, info)
+}
+
+// paged returns f, or a file with the pages that its index lacks.
+func (f *File) paged(ctx context.Context) (*File, error) {
+	if !f.info.Index.HasNoPages {
+		return f, nil
+	}
+	index, made, err := f.MakePages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return f.WithIndex(ctx, index.Source(), made)
+}
+
+// lookUpInKeys is Lookup without pages. It keeps nothing in memory.
+func (f *File) lookUpInKeys(ctx context.Context, digests []Digest) ([][]uint32, error) {
+	found := make([][]uint32, len(digests))
+	filter, err := f.Filter(ctx)
+	if err != nil || f.head.Entries == 0 || !slices.ContainsFunc(digests, filter.MayHold) {
+		return found, err
+	}
+	return found, f.eachKey(ctx, func(h *Hasher, key []byte, _ Kind, row uint32) {
+		d := h.Digest(key)
+		n, _ := slices.BinarySearchFunc(digests, d, Digest.Compare)
+		for ; n < len(digests) && digests[n] == d; n++ {
+			found[n] = append(found[n], row)
+		}
+	})
+}
+
+// LiveIndex returns a second key index of the segment, whose pages and filter have only some rows. It is for
+// WithIndex, or for Open with its IndexInfo in the Info. Verify and Reindex are not for such an index.
+func (f *File) LiveIndex(ctx context.Context, live *roaring.Bitmap) (*Buffer, IndexInfo, error) {
+	tombstones, err := f.Tombstones(ctx)
+	if err != nil {
+		return nil, IndexInfo{}, err
+	}
+	part := indexPart{entries: make([]entry, 0, live.GetCardinality()), tombstones: tombstones.ToArray()}
+	isLive := live.ToDense()
+	for page, err := range f.ScanPages(ctx, AllDigests()) {
+		if err != nil {
+			return nil, IndexInfo{}, err
+		}
+		for i := range page.Len() {
+			if row := page.Row(i); int(row/64) < len(isLive) && isLive[row/64]>>(row%64)&1 != 0 {
+				hi, lo := page.Digest(i)
+				part.entries = append(part.entries, entry{hi, lo, row})
+			}
+		}
+	}
+	return writeIndex([]indexPart{part}, f.head.outline(), pagesAndFilter)
+}
