@@ -14,7 +14,7 @@ import (
 
 // many is a manifest with n originals and n producers.
 func many(n int) *Manifest {
-	m := built(Manifest{Topic: "T", Name: "orders", Commit: "C", Job: "J", Settings: DefaultSettings(),
+	m := built(Manifest{Topic: "T", Name: "orders", Commit: "C", Job: "J", Settings: unstoredSettings(),
 		Last: segments.None, MaxRead: segments.None, Horizon: segments.None, RetainedAfter: segments.None}, lists{})
 	for i := range n {
 		through := at(int64(i), 0)

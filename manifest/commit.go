@@ -31,6 +31,9 @@ type Change struct {
 	// Try counts the attempts to append the same segment, from 1. 0 is 1. Only the first one
 	// waits for other appends.
 	Try int
+
+	// Noticed is the result of a call of PutNotice for this change, or 0.
+	Noticed Version
 }
 
 // Commit makes the next version of the topic from its latest by c. If other
@@ -101,7 +104,8 @@ func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
 		if err != nil {
 			return nil, err
 		}
-		created, err := t.createVersion(ctx, next, stored)
+		asked := t.Tick()
+		created, err := t.createVersion(ctx, next, stored, c.Noticed)
 		if err != nil {
 			return nil, fmt.Errorf("commit topic %q: %w", t.Name(), err)
 		}
@@ -109,7 +113,7 @@ func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
 			if err := t.checkFloor(ctx, next); err != nil {
 				return nil, fmt.Errorf("commit topic %q: %w", t.Name(), err)
 			}
-			t.saw(next)
+			t.saw(next, asked)
 			return next, nil
 		}
 		var latest *Manifest
@@ -125,7 +129,7 @@ func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
 			}
 		}
 		base = latest
-		t.saw(base)
+		t.saw(base, asked)
 		// Another writer's version is there, which does not prove that c lost: c may
 		// have been there before, and the number may have been freed.
 		switch {
@@ -140,9 +144,9 @@ func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
 	}
 }
 
-// createVersion writes m, and before it a new notice and the new nodes of its lists that are not
+// createVersion writes m. Before, it writes a new notice unless that is noticed, and the new nodes of its lists that are not
 // in stored, to which it adds them. It reports false if another commit has the number of m.
-func (t *Topic) createVersion(ctx context.Context, m *Manifest, stored map[string][]byte) (bool, error) {
+func (t *Topic) createVersion(ctx context.Context, m *Manifest, stored map[string][]byte, noticed Version) (bool, error) {
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxSmallRequests)
 	for _, object := range slices.Sorted(maps.Keys(m.nodes.fresh)) {
@@ -152,7 +156,7 @@ func (t *Topic) createVersion(ctx context.Context, m *Manifest, stored map[strin
 	}
 	// New settings or a rebuild may change the table, so the next run over all topics must open this one.
 	mayChangeTable := m.Kind == (Set{}).kind() || m.Kind == (Rebuild{}).kind()
-	if m.Notice == m.Version || mayChangeTable && m.Settings.Publish {
+	if m.Notice == m.Version && m.Version != noticed || mayChangeTable && m.Settings.Publish {
 		g.Go(func() error { return t.putNotice(gctx, m.Version) })
 	}
 	if err := g.Wait(); err != nil {

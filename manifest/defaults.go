@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // storedDefaults is the last object in the chain of a store's defaults.
@@ -13,6 +14,13 @@ type storedDefaults struct {
 	settings Settings
 	unknown  unknown
 	next     uint64 // number of the next object
+}
+
+// wireDefaults is that object as JSON. Its settings never have a layout, which would keep older programs from creating topics. They
+// create them with rows, whatever it says.
+type wireDefaults struct {
+	wireSettings
+	KeepsRows bool `json:"keeps_rows,omitempty"`
 }
 
 func defaultsChain(s objstore.Store, env Env) chain { return chain{s, env.Pause, "defaults/"} }
@@ -34,13 +42,16 @@ func readDefaults(ctx context.Context, c chain) (storedDefaults, error) {
 	if err != nil {
 		return storedDefaults{}, fmt.Errorf("read %s: %w", last.Key, err)
 	}
-	var w wireSettings
+	var w wireDefaults
 	rest, err := unsealKnown(body, &w)
 	if err == nil {
 		err = checkFeatures("writers", w.Writers) // a new topic would lack the setting
 	}
 	if err != nil {
 		return storedDefaults{}, fmt.Errorf("%s: %w", last.Key, err)
+	}
+	if !w.KeepsRows {
+		w.Settings.known.Layout = segments.LayoutColumns
 	}
 	return storedDefaults{w.Settings.known, rest, last.n + 1}, nil
 }
@@ -59,7 +70,9 @@ func SetDefaults(ctx context.Context, s objstore.Store, assignments []string, en
 		if err != nil || now == was.settings {
 			return now, err
 		}
-		w := (&Manifest{Settings: now}).wireSettings()
+		stored := now
+		stored.Layout = segments.LayoutRows
+		w := wireDefaults{(&Manifest{Settings: stored}).wireSettings(), now.Layout == segments.LayoutRows}
 		body, err := sealWith(w, w.required, was.unknown)
 		if err != nil {
 			return Settings{}, err

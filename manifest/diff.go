@@ -179,5 +179,8 @@ func (s *Segment) objects() []Garbage {
 	if s.Deletions != nil && s.Deletions.Object != "" {
 		list = append(list, Garbage{s.Deletions.Object, s.Deletions.Bytes, reasonExpired})
 	}
+	if x := s.LiveIndex; x != nil {
+		list = append(list, Garbage{x.Object, x.Info.Bytes + x.Info.FilterBytes, reasonExpired})
+	}
 	return list
 }

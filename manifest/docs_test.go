@@ -36,7 +36,7 @@ func TestTheFormatPageIsTrue(t *testing.T) {
 	if got := slices.Sorted(slices.Values(tableFields(string(page), "### Features"))); !slices.Equal(got, names) {
 		t.Errorf("the page lists the features %q, want %q", got, names)
 	}
-	for _, e := range []Edit{Append{}, Compact{}, Trim{}, Set{}, Widen{}, Delete{}, expire{}, Quarantine{}, Lift{}} {
+	for _, e := range []Edit{Append{}, Compact{}, Trim{}, Set{}, Widen{}, Delete{}, expire{}, Quarantine{}, Lift{}, Relayout{}, ReplaceLiveIndex{}} {
 		if !regexp.MustCompile(`what made it:.*\b` + e.kind() + `\b`).Match(page) {
 			t.Errorf("the page does not name the kind %q", e.kind())
 		}

@@ -56,6 +56,7 @@ var features = []feature{
 	eventNanos,
 	timeUnit,
 	rebuilt,
+	columnSegments,
 }
 
 // eventNanos is named while parts of a millisecond decide which message of a key wins.

@@ -98,7 +98,7 @@ func TestWhatIsNewerIsRefusedAsNewer(t *testing.T) {
 		"value of a setting": {[]string{`"fold":"last"`, `"fold":"sum"`}, false},
 		"no names":           {[]string{`"format":1`, `"format":2`}, false},
 	} {
-		topic := newTopic(t, new(mem.Store))
+		topic := newFormat1Topic(t, new(mem.Store))
 		e := appendTo(latest(t, topic), "J1", at(0, 0))
 		rewrite(t, topic.store, versionKey(topic, 0), c.changes...)
 		_, readErr := topic.Latest(t.Context())
@@ -116,8 +116,8 @@ func TestWhatIsNewerIsRefusedAsNewer(t *testing.T) {
 }
 
 // Release 6fcb881 calls a manifest corrupt that has another setting than these.
-func TestANewTopicHasOnlyTheSettingsOf6fcb881(t *testing.T) {
-	topic := newTopic(t, new(mem.Store))
+func TestANewTopicOfRowsHasOnlyTheSettingsOf6fcb881(t *testing.T) {
+	topic := newFormat1Topic(t, new(mem.Store))
 	var stored struct {
 		Format   int
 		Settings map[string]string
@@ -135,9 +135,9 @@ func TestANewSettingIsAFeatureWhileItIsUsed(t *testing.T) {
 	defer func() { settings = was }()
 	settings = append(slices.Clone(was), choice("later", "no", "yes", func(s *Settings) *bool { return &s.Publish }).neededBy(byWriters))
 	s := new(mem.Store)
-	topic := newTopic(t, s)
+	topic := newFormat1Topic(t, s)
 	for i, value := range []string{"yes", "no"} {
-		now, err := SetDefaults(t.Context(), s, []string{"later=" + value}, env())
+		now, err := SetDefaults(t.Context(), s, []string{"layout=rows", "later=" + value}, env())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -115,16 +115,22 @@ func (s Segment) check() error {
 	}
 	rows := s.Info.Counts.Rows()
 	if rows == 0 {
-		if s.Object != "" || s.Index != "" || s.Deletions != nil {
+		if s.Object != "" || s.Index != "" || s.Deletions != nil || s.LiveIndex != nil {
 			return broken("%s has objects but no rows", s.Range)
 		}
 		return nil
 	}
-	named := map[string]string{"d/": s.Object, "x/": s.Index}
+	named := map[string]string{s.Object: "d/", s.Index: "x/"}
 	if s.Deletions != nil && s.Deletions.Inline == nil {
-		named["b/"] = s.Deletions.Object
+		named[s.Deletions.Object] = "b/"
 	}
-	for folder, object := range named {
+	if s.LiveIndex != nil {
+		named[s.LiveIndex.Object] = "x/"
+	}
+	if len(named) < len(s.objects()) {
+		return broken("%s names an object twice", s.Range)
+	}
+	for object, folder := range named {
 		err := checkObject(object, folder)
 		if err == nil && !hasFirstName(object) {
 			var place segments.Position

@@ -371,6 +371,7 @@ type Totals struct {
 	LiveBytes     int64           `json:"live_bytes,omitempty"` // about those of the live rows
 	IndexBytes    int64           `json:"index_bytes,omitempty"`
 	DeletionBytes int64           `json:"deletion_bytes,omitempty"`
+	InColumns     int64           `json:"in_columns,omitempty"` // segments with layout=columns
 
 	// The publish times of the rows, and when the oldest live tombstones were compacted first.
 	MinPublish segments.Null[segments.Millis] `json:"min_publish,omitzero"`
@@ -391,6 +392,7 @@ func (t *Totals) add(u Totals) {
 	t.LiveBytes += u.LiveBytes
 	t.IndexBytes += u.IndexBytes
 	t.DeletionBytes += u.DeletionBytes
+	t.InColumns += u.InColumns
 	if u.MinPublish.Valid && (!t.MinPublish.Valid || u.MinPublish.V < t.MinPublish.V) {
 		t.MinPublish = u.MinPublish
 	}
@@ -428,6 +430,7 @@ type Segment struct {
 	Deletions      *DeletionVector `json:"deletions,omitempty"`
 	LiveTombstones int64           `json:"live_tombstones,omitempty"`
 	CompactedAt    time.Time       `json:"compacted_at,omitzero"`
+	LiveIndex      *LiveIndex      `json:"live_index,omitempty"`
 }
 
 func (s Segment) key() key { return positionKey(s.Range.After) }
@@ -444,6 +447,12 @@ func (s Segment) sum() Totals {
 	if s.Deletions != nil {
 		t.DeletionBytes = s.Deletions.Bytes
 	}
+	if s.LiveIndex != nil {
+		t.IndexBytes += s.LiveIndex.Info.Bytes
+	}
+	if s.Info.Layout == segments.LayoutColumns {
+		t.InColumns = 1
+	}
 	if s.LiveTombstones > 0 {
 		t.Tombstones = s.CompactedAt
 	}
@@ -451,10 +460,14 @@ func (s Segment) sum() Totals {
 }
 
 func (s Segment) names() string {
-	if s.Deletions == nil {
-		return s.Object
+	names := s.Object
+	if s.Deletions != nil {
+		names += " " + s.Deletions.Object
 	}
-	return s.Object + " " + s.Deletions.Object
+	if s.LiveIndex != nil {
+		names += " " + s.LiveIndex.Object
+	}
+	return names
 }
 
 // LiveRows is the number of rows that the compacted view still shows.

@@ -61,6 +61,16 @@ func newTopic(t tester, s objstore.Store) *Topic {
 	return topic
 }
 
+// newFormat1Topic is newTopic with settings that need no feature.
+func newFormat1Topic(t tester, s objstore.Store) *Topic {
+	t.Helper()
+	topic, err := Create(t.Context(), s, NewTopic{Name: "orders", Settings: unstoredSettings()}, env("T1", "C0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return topic
+}
+
 func create(s objstore.Store, t tester, name, id string) (*Topic, error) {
 	return Create(t.Context(), s, NewTopic{Name: name}, env(id, "C0"))
 }

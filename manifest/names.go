@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -103,9 +105,18 @@ func findTopic(ctx context.Context, s objstore.Store, name string, env Env) (slo
 		return 0, found, err
 	}
 	c := nameChain(s, name, env)
+	// Most names have had one topic, so its object is read during the listing.
+	var first wireName
+	var firstErr error
+	var reading sync.WaitGroup
+	reading.Go(func() { _, first, firstErr = readName(ctx, c, name, link{Entry: objstore.Entry{Key: c.key(0)}}) })
 	links, err := c.list(ctx, 0)
+	reading.Wait()
 	if err != nil {
 		return 0, found, fmt.Errorf("look up topic %q: %w", name, err)
+	}
+	if len(links) == 1 && links[0].n == 0 && !errors.Is(firstErr, objstore.ErrNotFound) {
+		return 0, first, firstErr
 	}
 	if len(links) == 0 || isFree(links[len(links)-1].n+1) {
 		return 0, found, errNoTopic(name)

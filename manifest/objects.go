@@ -156,7 +156,11 @@ func (o Object) ReadAt(ctx context.Context, p []byte, off int64) error {
 // OpenSegment opens a segment that has rows, in one ranged read. If an object is gone,
 // the error is ErrMissing, now or when the segment is read.
 func (t *Topic) OpenSegment(ctx context.Context, s *Segment) (*segments.File, error) {
-	return segments.Open(ctx, t.key(s.Object), t.Object(s.Object), t.Object(s.Index), s.Info)
+	file, err := segments.Open(ctx, t.key(s.Object), t.Object(s.Object), t.Object(s.Index), s.Info)
+	if err == nil {
+		file.UseHasher(t.hasher)
+	}
+	return file, err
 }
 
 // Deletions returns the deletion vector of a segment, which is empty if it has none. One that

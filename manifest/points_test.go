@@ -25,7 +25,7 @@ func reachPoint(w *testtopic.Topic, position string) *manifest.Manifest {
 }
 
 func TestOnlyAppendsThatLeaveNoTransactionOpenMakePoints(t *testing.T) {
-	w := testtopic.New(t)
+	w := testtopic.New(t, "layout=rows")
 	w.Add("0:0 a=1")
 	wantPoints(t, w.Head())
 	reachPoint(w, "0/1")
@@ -78,7 +78,7 @@ func TestOtherWritersMakeNoPointInsideATransactionOfTheDatabase(t *testing.T) {
 }
 
 func TestAResyncFromAnotherSourceEndsAnUnfinishedSnapshot(t *testing.T) {
-	scratch, w := testtopic.New(t), testtopic.New(t)
+	scratch, w := testtopic.New(t, "layout=rows"), testtopic.New(t, "layout=rows")
 	w.Add("0:0 a=1")
 	base := w.Apply(manifest.Append{After: w.Head().Last, Postgres: &manifest.Postgres{Turn: 1, Copy: manifest.PostgresCopy{IsActive: true}}})
 	m := w.Apply(manifest.Append{After: base.Last, Comparison: &manifest.Comparison{With: base}, Takeover: &manifest.Takeover{From: scratch.Head()}})

@@ -76,12 +76,13 @@ type Settings struct {
 	SegmentBytes       int64    // size at which a segment is sealed; 64MiB
 	BatchBytes         int64    // size at which a record batch is closed; 1MiB
 	Compression        segments.Compression
-	Retention          Duration   // how long originals at or below the horizon are kept; forever
-	ProducerExpiry     Duration   // how long a silent producer is remembered; 168h
-	Schema             string     // columns of the values, as columns.Parse reads them; "": inferred
-	Publish            bool       // runs keep the table of the topic in the store up to date
-	CopyOnWrite        bool       // table_mode=copy-on-write: tables have no deletion vectors
-	Columns            ColumnMode // ColumnsAuto
+	Retention          Duration        // how long originals at or below the horizon are kept; forever
+	ProducerExpiry     Duration        // how long a silent producer is remembered; 168h
+	Schema             string          // columns of the values, as columns.Parse reads them; "": inferred
+	Publish            bool            // runs keep the table of the topic in the store up to date
+	CopyOnWrite        bool            // table_mode=copy-on-write: tables have no deletion vectors
+	Columns            ColumnMode      // ColumnsAuto
+	Layout             segments.Layout // of the segments that are written from now on; LayoutColumns
 }
 
 // Fold says what the messages of a key come to, since the last tombstone.
@@ -105,6 +106,13 @@ func (s Settings) Validate() error {
 
 // DefaultSettings are the settings of a topic that was created without any.
 func DefaultSettings() Settings {
+	s := unstoredSettings()
+	s.Layout = segments.LayoutColumns
+	return s
+}
+
+// unstoredSettings are those that an object has unless it says otherwise. They can never change.
+func unstoredSettings() Settings {
 	return Settings{
 		TombstoneRetention: Duration(24 * time.Hour),
 		ValueRetention:     Forever,
@@ -137,14 +145,14 @@ type setting struct {
 }
 
 // neededBy marks a setting that release 6fcb881 does not have. It is stored only while it differs
-// from its default, and is a feature of its own name then. So its default can never change.
+// from unstoredSettings, and is a feature of its own name then.
 func (s setting) neededBy(n need) setting {
 	s.need = n
 	return s
 }
 
 func (s setting) isDefault(in *Settings) bool {
-	defaults := DefaultSettings()
+	defaults := unstoredSettings()
 	return s.get(in) == s.get(&defaults)
 }
 
@@ -216,6 +224,7 @@ var settings = []setting{
 	choice("publish", "false", "true", func(s *Settings) *bool { return &s.Publish }),
 	choice("table_mode", "merge-on-read", "copy-on-write", func(s *Settings) *bool { return &s.CopyOnWrite }).neededBy(byWriters),
 	setting{name: "columns", get: func(s *Settings) string { return cmp.Or(string(s.Columns), "auto") }, set: (*Settings).setColumns}.neededBy(byWriters),
+	layoutSetting.neededBy(byWriters),
 }
 
 // inferred is the schema of a topic whose columns are found out from its values.
@@ -339,13 +348,13 @@ func (s Settings) MarshalJSON() ([]byte, error) {
 	return json.Marshal(texts)
 }
 
-// UnmarshalJSON reads such an object. Missing settings have their defaults.
+// UnmarshalJSON reads such an object. Missing settings have their defaults, and a missing layout is that of rows.
 func (s *Settings) UnmarshalJSON(b []byte) error {
 	var texts map[string]string
 	if err := json.Unmarshal(b, &texts); err != nil {
 		return err
 	}
-	*s = DefaultSettings()
+	*s = unstoredSettings()
 	for name, text := range texts {
 		var err error
 		if *s, err = s.With(name + "=" + text); err != nil {
@@ -382,7 +391,7 @@ func (s *storedSettings) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &values); err != nil {
 		return err
 	}
-	s.known = DefaultSettings()
+	s.known = unstoredSettings()
 	for _, setting := range settings {
 		value, isStored := values[setting.name]
 		if text, isText := value.(string); isStored && (!isText || setting.set(&s.known, text) != nil) {

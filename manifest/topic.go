@@ -57,6 +57,7 @@ type Topic struct {
 
 	seen   atomic.Uint64 // a version that exists; listings start there
 	recent atomic.Pointer[sighting]
+	tick   atomic.Uint64 // the last one; see Tick
 	cache  cache
 }
 
@@ -151,7 +152,7 @@ func Create(ctx context.Context, s objstore.Store, n NewTopic, env Env) (*Topic,
 	return t, nil
 }
 
-// Open finds a topic by its name. It costs a LIST and a GET. A topic of release 7f1263a is ErrUpgrade.
+// Open finds a topic by its name. It costs a LIST and a GET at the same time. A topic of release 7f1263a is ErrUpgrade.
 func Open(ctx context.Context, s objstore.Store, name string, env Env) (*Topic, error) {
 	env = env.withDefaults()
 	slot, found, err := findTopic(ctx, s, name, env)

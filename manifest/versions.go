@@ -28,6 +28,7 @@ func (t *Topic) Latest(ctx context.Context) (*Manifest, error) {
 
 // latest is Latest, but returns the last version of a deleted topic too.
 func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
+	asked := t.Tick()
 	err = listAgain(func() error {
 		seen := t.seen.Load()
 		first, last, ok, err := t.versions().last(ctx, seen)
@@ -46,7 +47,7 @@ func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
 		return err
 	})
 	if err == nil {
-		t.saw(m)
+		t.saw(m, asked)
 	}
 	return m, err
 }

@@ -1,0 +1,118 @@
+package manifest
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// columnSegments is named while a segment has layout=columns. The key index of such a segment may lack pages, and it may have a LiveIndex.
+var columnSegments = feature{name: "column_segments", need: byReaders, isUsed: func(m *Manifest) bool {
+	return m.lists.Originals.sum().InColumns+m.lists.Compacted.sum().InColumns > 0
+}}
+
+var layoutSetting = setting{
+	name: "layout",
+	get: func(s *Settings) string {
+		if s.Layout == segments.LayoutRows {
+			return "rows"
+		}
+		return string(s.Layout)
+	},
+	set: func(s *Settings, text string) error {
+		switch text {
+		case "rows":
+			s.Layout = segments.LayoutRows
+		case "columns":
+			s.Layout = segments.LayoutColumns
+		default:
+			return fmt.Errorf("%q is no layout (want columns or rows)", text)
+		}
+		return nil
+	},
+}
+
+// SegmentWriter returns how the segments of the topic are written under some settings. writer names the program.
+func (t *Topic) SegmentWriter(s Settings, writer string) segments.WriterSettings {
+	return segments.WriterSettings{Topic: string(t.id), Writer: writer, BatchBytes: s.BatchBytes, Compression: s.Compression, Layout: s.Layout}
+}
+
+// LiveIndex is the second key index of a moved segment whose own index has no pages. It has the rows that were live when
+// it was written, which include those that are live now. Its object lies beside the key indexes.
+type LiveIndex struct {
+	Object string             `json:"object"`
+	Info   segments.IndexInfo `json:"info"`
+}
+
+// WithLiveIndex returns s for a search of the rows that the compacted view shows. If s has a LiveIndex, the result is a copy with
+// that as its key index, which cannot find all deleted rows.
+func (s *Segment) WithLiveIndex() *Segment {
+	if s.LiveIndex == nil {
+		return s
+	}
+	live := *s
+	live.Index, live.Info.Index, live.LiveIndex = s.LiveIndex.Object, s.LiveIndex.Info, nil
+	return &live
+}
+
+// ReplaceLiveIndex gives a compacted segment another LiveIndex in place of a damaged one. It conflicts if the segment is gone, or has
+// another one already. Deleted rows stay deleted, so an index that was made from an earlier version has all that it needs.
+type ReplaceLiveIndex struct {
+	Object   string // of the segment
+	Was, Now LiveIndex
+}
+
+func (ReplaceLiveIndex) kind() string { return "reindex" }
+
+func (e ReplaceLiveIndex) apply(ctx context.Context, m *Manifest) error {
+	s, err := m.compacted(ctx, e.Object)
+	if err != nil {
+		return err
+	}
+	if s.LiveIndex == nil || *s.LiveIndex != e.Was {
+		return conflict("%s has another live index", e.Object)
+	}
+	s.LiveIndex = &e.Now
+	if err := s.check(); err != nil {
+		return err
+	}
+	return changeList(ctx, m, &m.lists.Compacted, "compacted", put(s))
+}
+
+// Relayout replaces segments by others with the same rows, but for deleted ones. No view changes by it. It conflicts if one of them is
+// gone, or has another deletion vector.
+type Relayout struct {
+	Originals, Compacted []Rewrite // in order
+}
+
+func (Relayout) kind() string { return "rewrite" }
+
+func (e Relayout) apply(ctx context.Context, m *Manifest) error {
+	for _, tier := range []struct {
+		name     string
+		list     *list[Segment]
+		rewrites []Rewrite
+	}{{"originals", &m.lists.Originals, e.Originals}, {"compacted", &m.lists.Compacted, e.Compacted}} {
+		var changes []change[Segment]
+		for _, r := range tier.rewrites {
+			if r.Died != 0 {
+				return broken("rows die in a change of the layout")
+			}
+			c, err := r.change(ctx, m, *tier.list)
+			if err != nil {
+				return err
+			}
+			for _, in := range r.Inputs {
+				if m.quarantined(in.Object) >= 0 {
+					return conflict("%s is quarantined", in.Object)
+				}
+			}
+			changes = append(changes, c)
+		}
+		if err := changeList(ctx, m, tier.list, tier.name, changes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
