@@ -110,6 +110,8 @@ type Builder struct {
 
 	strangers map[string]bool // see hasNoColumn
 
+	shredded shreddedRows
+
 	// Of one row.
 	splitter
 	members []jsonscan.Member
@@ -177,21 +179,33 @@ func (b *Builder) Batch() arrow.RecordBatch {
 }
 
 // RowBytes is about how many bytes of memory a message takes as a row of s. Nulls take some, too.
-func (s *Schema) RowBytes(m *segments.Message) int64 { return max(m.Bytes(), 8*int64(len(s.columns))) }
+func (s *Schema) RowBytes(m *segments.Message) int64 { return max(m.Bytes(), s.nullRowBytes()) }
+
+func (s *Schema) nullRowBytes() int64 { return 8 * int64(len(s.columns)) }
 
 // Add adds a row. The memory of m stays the caller's.
 func (b *Builder) Add(m *segments.Message) {
-	b.bytes += b.schema.RowBytes(m)
-	b.rest = b.rest[:0]
-	if m.Key != nil {
-		b.field = textField(keyName, m.Key)
-		b.addField(b.schema.expected(keyName, 0))
-	}
+	b.beginRow(m, m.Bytes())
 	var isScalar bool
 	if b.members, isScalar = b.split(m.Value); isScalar {
 		b.addScalar(m.Value)
 	}
 	b.addMembers()
+	b.endRow(m)
+}
+
+// beginRow adds the key of a message that has so many bytes.
+func (b *Builder) beginRow(m *segments.Message, bytes int64) {
+	b.bytes += max(bytes, b.schema.nullRowBytes())
+	b.rest = b.rest[:0]
+	if m.Key != nil {
+		b.field = textField(keyName, m.Key)
+		b.addField(b.schema.expected(keyName, 0))
+	}
+}
+
+// endRow fills the columns for which the value has had nothing.
+func (b *Builder) endRow(m *segments.Message) {
 	for _, v := range b.vectors[:len(b.targets)] {
 		if v.len == b.rows {
 			v.add(&null)
@@ -226,14 +240,19 @@ func (b *Builder) addMembers() {
 			b.addRest(&b.field)
 			continue
 		}
-		if i >= 0 {
-			if t := &b.targets[i]; t.to.len == b.rows && t.shortcut(t.to, json) {
-				continue
-			}
-		}
-		b.set(&b.field, name, json)
-		b.addField(i)
+		b.addMember(i, name, json)
 	}
+}
+
+// addMember adds a member that is not null. i is the column that was made for its name, or -1.
+func (b *Builder) addMember(i int, name, json []byte) {
+	if i >= 0 {
+		if t := &b.targets[i]; t.to.len == b.rows && t.shortcut(t.to, json) {
+			return
+		}
+	}
+	b.set(&b.field, name, json)
+	b.addField(i)
 }
 
 // hasNoColumn reports whether a name is not even similar to that of a column. It remembers the answer, because a

@@ -3,6 +3,7 @@
 //
 //	Run     compacts a topic as far as its limits allow
 //	Rebuild computes the compacted view again, under the current fold and order
+//	Rewrite writes segments again in the layout of the topic
 //	Trim    removes originals that are old enough and compacted
 //	Verify  checks a topic from its bytes
 //	Lift    lifts the quarantine of segments that are whole again
@@ -21,8 +22,9 @@
 //	reach.go       how far may the horizon move?
 //	plan.go        what is to be done, as tasks that any process can do
 //	source.go      what is known of the rows of a segment before the fold
+//	pages.go       the pages of key indexes that have none are made of the keys
 //	join.go        which rows have the same key: a hash join of key indexes
-//	search.go      how an older segment is searched for the new keys
+//	search.go      how an older segment is searched for the new keys; reads.go tells that in advance
 //	resolve.go     which of them wins, and what is left of each segment
 //	histories.go   the same for folds that need all messages of a key, and merged values
 //	expire.go      which messages are dropped because of their age

@@ -32,7 +32,9 @@ func (p *Plan) Forecast(ctx context.Context, t *manifest.Topic, m *manifest.Mani
 	if err != nil || !resolve {
 		return forecast, err
 	}
-	f, err := (&worker{run: r, m: v, plan: p, policy: policy.withDefaults(v), budget: unlimited}).fold(ctx)
+	w := &worker{run: r, m: v, plan: p, policy: policy.withDefaults(v), budget: unlimited}
+	defer w.pages.close()
+	f, err := w.fold(ctx)
 	if err == nil {
 		forecast.After = f.footprint(v, p, policy)
 	}

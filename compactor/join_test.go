@@ -79,7 +79,7 @@ func distinct(ledger, rows int) string {
 func TestPagesThatEndNearEachOtherAreReadTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const originals, rows = 12, 6000 // two pages of each index
-		w := newWorld(t)
+		w := newWorld(t, "layout=rows") // these originals have stored pages
 		for ledger := range originals {
 			w.add(distinct(ledger, rows))
 		}
@@ -101,7 +101,7 @@ func TestPagesThatEndNearEachOtherAreReadTogether(t *testing.T) {
 // A run over a few new keys reads each key index once, and nothing of the segments that it
 // moves or leaves as they are.
 func TestAFewNewKeysCostKeyIndexesOnly(t *testing.T) {
-	const originals, rows, news = 3, 10_000, 300 // three pages of each index
+	const originals, rows, news = 3, 10_000, 300
 	w := newWorld(t, "segment_bytes=1MiB")
 	for ledger := range originals {
 		w.add(distinct(ledger, rows))
@@ -115,7 +115,7 @@ func TestAFewNewKeysCostKeyIndexesOnly(t *testing.T) {
 	m := w.Head()
 	var index int64
 	for _, s := range append(testtopic.Tier(m.Compacted).All(), testtopic.Tier(m.Originals).All()[originals]) {
-		index += s.Info.Index.Bytes
+		index += s.WithLiveIndex().Info.Index.Bytes
 	}
 	counted := count.New(w.Store)
 	r, err := Run(t.Context(), w.Through(counted), w.job())

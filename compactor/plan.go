@@ -35,6 +35,8 @@ type Policy struct {
 	TaskBytes   int64 // that a write task writes at least; the results of tasks are kept for the case that the run is killed
 	InlineBytes int   // deletion vectors up to this size lie in the manifest, and larger ones are objects
 	Parallel    int   // ranges of keys, and then of rows, that are read at the same time
+
+	lacksDisk bool // see errNoDisk
 }
 
 // Validate returns an error if a value is out of range.
@@ -259,7 +261,7 @@ func resolveTasks(dirty, older []*manifest.Segment, policy Policy) []Task {
 	if n == 0 {
 		var index int64
 		for _, s := range dirty {
-			index += s.Info.Index.Bytes - s.Info.Index.HeadBytes
+			index += indexBytes(s) - s.Info.Index.HeadBytes
 		}
 		n = max(ceil(index*slotShare, policy.RangeBytes), 1)
 		if len(older) == 0 {
@@ -324,7 +326,7 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		c.Gets += 2 * (1 + s.Info.Bytes/m.Settings.BatchBytes)
 		c.Puts += 2 * (1 + max(s.RowBytes, s.Info.Bytes)/m.Settings.SegmentBytes)
 		c.ReadBytes += 2 * s.Info.Bytes
-		c.WriteBytes += s.Info.Bytes + s.Info.Index.Bytes
+		c.WriteBytes += s.Info.Bytes + indexBytes(s) + s.Info.Index.FilterBytes
 	}
 	var keys int64
 	tasks := int64(p.of(TaskResolve))
@@ -332,9 +334,13 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		keys += s.Info.Counts.Rows()
 		c.Gets += 3 + tasks + s.Info.Index.Bytes>>20
 		c.ReadBytes += s.Info.Index.Bytes
+		if s.Info.Index.HasNoPages {
+			c.Gets += 1 + s.RowBytes/m.Settings.BatchBytes
+			c.ReadBytes += s.Info.Bytes
+		}
 	}
 	for _, s := range live(m.compacted) {
-		rows, index := s.Info.Counts.Rows(), s.Info.Index
+		rows, index := s.Info.Counts.Rows(), s.WithLiveIndex().Info.Index
 		vector := 100 + rows/8 // at most a bit for each row
 		c.Gets += 3 + 2*tasks + min(keys, index.Bytes/requestBytes)
 		c.Puts++

@@ -116,7 +116,12 @@ func quarantined(m *version) Reach {
 
 // memory: a fold holds something of each original from beginning to end.
 func memory(m *version, policy Policy) Reach {
-	return Reach{affordable(m, policy.FoldBytes, func(s *manifest.Segment) int64 { return memoryOf(s, m.Settings) }), StopMemory}
+	held := affordable(m, policy.FoldBytes, func(s *manifest.Segment) int64 { return memoryOf(s, m.Settings) })
+	_, pages := policy.pageLimits()
+	if paged := affordable(m, pages, madePageBytes); paged.Before(held) {
+		return Reach{paged, StopMemory}
+	}
+	return Reach{held, StopMemory}
 }
 
 // timeLimit: a step may take so many bytes of work.
@@ -153,7 +158,7 @@ func memoryOf(s *manifest.Segment, settings manifest.Settings) int64 {
 	if isSmall(s) {
 		held += 2 * (index.Bytes - index.HeadBytes)
 	} else {
-		held += stream + min(index.Bytes, pageMemory)
+		held += stream + min(indexBytes(s), pageMemory) + madePageBytes(s)/128 // the head of the pages that are made
 	}
 	if fold.Of(settings).ByEvent() {
 		held += 12 * rows
@@ -165,7 +170,15 @@ func memoryOf(s *manifest.Segment, settings manifest.Settings) int64 {
 }
 
 // workOf is the work of folding an original, in bytes: it is read, and written at most.
-func workOf(s *manifest.Segment) int64 { return s.Info.Index.Bytes + 2*s.Info.Bytes }
+func workOf(s *manifest.Segment) int64 { return indexBytes(s) + 2*rowWork(s) }
+
+// rowWork is the work of reading or writing the rows of a segment. Columns are small, but take as long as rows with LZ4.
+func rowWork(s *manifest.Segment) int64 {
+	if s.Info.Layout == segments.LayoutColumns {
+		return max(s.Info.Bytes, s.RowBytes/inflation)
+	}
+	return s.Info.Bytes
+}
 
 // searchWork is the work of searching older segments for a number of new keys: of each segment
 // the pages that can have one are read, or all. With fold=partial, a batch is read for each key
@@ -173,8 +186,8 @@ func workOf(s *manifest.Segment) int64 { return s.Info.Index.Bytes + 2*s.Info.By
 func searchWork(older []*manifest.Segment, settings manifest.Settings) func(keys int64) int64 {
 	var index, data int64
 	for _, s := range older {
-		index += s.Info.Index.Bytes
-		data += s.Info.Bytes
+		index += s.WithLiveIndex().Info.Index.Bytes
+		data += rowWork(s)
 	}
 	return func(keys int64) int64 {
 		work := min(index, keys*pageMemory*int64(len(older)))

@@ -212,9 +212,5 @@ func (r *rolling) write(ctx context.Context, old []*manifest.Segment, sizes []se
 		all.AddRange(0, from.rows())
 		reads = append(reads, from.reads(all, r.policy.ReadBytes)...)
 	}
-	one, err = r.rewrite(ctx, old, sizes, reads, time.Time{})
-	for i := range one.Outputs {
-		one.Outputs[i].LiveTombstones = 0 // only compacted segments count them
-	}
-	return one, err
+	return r.rewrite(ctx, old, sizes, reads, time.Time{})
 }

@@ -159,6 +159,8 @@ func (r *run) run(ctx context.Context) error {
 		case err == nil:
 			lost = 0
 		case errors.Is(err, errAgain):
+		case errors.Is(err, errNoDisk): // it cannot happen again
+			r.job.Policy.lacksDisk = true
 		case errors.Is(err, manifest.ErrConflict):
 			lost++
 			r.result.Overtaken++
@@ -300,6 +302,7 @@ type worker struct {
 	checkpoint *checkpoint // nil: none is kept
 	resumed    bool        // the plan is that of a job that was killed
 	moved      Moved
+	pages      pageStore
 }
 
 // canResume reports whether the plan is worth a checkpoint. A run with a deadline has small
@@ -318,6 +321,7 @@ func (w *worker) finish(ctx, work context.Context) error {
 
 // do does the tasks of the plan that are not done yet, and returns what is to be committed.
 func (w *worker) do(ctx context.Context) (*manifest.Compact, error) {
+	defer w.pages.close()
 	f, err := w.fold(ctx)
 	if err != nil {
 		return nil, err

@@ -7,41 +7,51 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // A new key may be in any older segment. There are three ways to search one for some keys:
 //
-//	keys    read                                     of a segment with 330,000 keys
-//	few     the pages that can have them             80 KiB for each key
-//	more    the filter, and the pages of those that  660 KiB, and 80 KiB for each key
+//	keys    read                                     of a segment with 200,000 keys
+//	few     the pages that can have them             a page for each key
+//	more    the filter, and the pages of those that  400 KB, and a page for each key
 //	        the segment probably has                 that it has
-//	many    all pages                                6.6 MB
+//	many    all pages                                4 MB
 //
-// The costs of each are compared in bytes. A request counts as requestBytes: it takes about as
-// long, and costs more.
+// A page has 20 KiB with layout=columns, and else 80. The costs are compared in bytes. A request counts as requestBytes: it takes about as
+// long, and costs more. Those for single pages overlap, so they count as less.
 const (
-	requestBytes = 256 << 10
-	streamBytes  = 1 << 20 // of a read of all pages
-	filterBytes  = 2       // of a filter, for each key, about
-	falseHits    = 1000    // of so many keys that a segment does not have, a filter lets one pass
-	sparseShare  = 4       // entries for each new key, from which a merge is faster than a look into the hash table
+	requestBytes     = 256 << 10
+	pageRequestBytes = 64 << 10
+	streamBytes      = 1 << 20 // of a read of all pages
+	filterBytes      = 2       // of a filter, for each key, about
+	falseHits        = 1000    // of so many keys that a segment does not have, a filter lets one pass
+	sparseShare      = 4       // entries for each new key, from which a merge is faster than a look into the hash table
 )
 
-// pagesCost is what it takes to read the pages of a key index that can have some keys. all
-// reports whether it takes less to read all pages.
-func pagesCost(entries, keys int64) (cost int64, all bool) {
-	bytes := entries * entryBytes
-	stream := bytes + ceil(bytes, streamBytes)*requestBytes
-	few := min(keys, ceil(bytes, pageMemory)) * (pageMemory + requestBytes)
+// search describes the part of a key index that is searched.
+type search struct {
+	bytes, pageBytes int64 // of all its pages, and of one
+}
+
+func searchOf(s *manifest.Segment) search {
+	index := s.Info.Index
+	return search{index.Bytes - index.HeadBytes, s.Info.Layout.PageBytes()}
+}
+
+// pagesCost is what it takes to read the pages that can have some keys. all reports whether it takes less to read all pages.
+func (s search) pagesCost(keys int64) (cost int64, all bool) {
+	stream := s.bytes + ceil(s.bytes, streamBytes)*requestBytes
+	few := min(keys, ceil(s.bytes, s.pageBytes)) * (s.pageBytes + pageRequestBytes)
 	return min(few, stream), stream <= few
 }
 
 // filterPays reports whether to read the filter of a segment, of so many bytes, before the pages
 // for some keys. It expects that the segment has its share of them among a number of segments.
-func filterPays(entries, filter, keys, among int64) bool {
-	without, _ := pagesCost(entries, keys)
-	with, _ := pagesCost(entries, ceil(keys, among)+keys/falseHits)
+func (s search) filterPays(filter, keys, among int64) bool {
+	without, _ := s.pagesCost(keys)
+	with, _ := s.pagesCost(ceil(keys, among) + keys/falseHits)
 	return filter+requestBytes+with < without
 }
 
@@ -89,15 +99,16 @@ func (s *stream) probe(ctx context.Context, r segments.DigestRange, t *tables, a
 	if isSmall(s.segment) {
 		return s.probeAll(ctx, r, t, j)
 	}
-	entries, n, keys := s.file.AboutEntries(r), t.keys, t.sorted
-	if filterPays(entries, s.file.FilterBytes(), n, int64(among)) {
+	search, n, keys := searchOf(s.segment), t.keys, t.sorted
+	search.bytes = s.file.AboutEntries(r) * entryBytes
+	if search.filterPays(s.file.FilterBytes(), n, int64(among)) {
 		passed, err := s.filter(ctx, t.sorted())
 		if err != nil {
 			return err
 		}
 		n, keys = int64(len(passed)), func() []segments.Digest { return passed }
 	}
-	if _, all := pagesCost(entries, n); all {
+	if _, all := search.pagesCost(n); all {
 		return s.probeAll(ctx, r, t, j)
 	}
 	return s.probeFor(ctx, keys(), t, j)

@@ -25,6 +25,7 @@ type source struct {
 	topic   *manifest.Topic
 	segment *manifest.Segment
 	file    *segments.File
+	paged   *segments.File     // with the pages that the step has made, if the index of file has none
 	index   segments.IndexPage // all of a small key index
 	older   bool               // a compacted segment, and not a new original
 	place   int32              // among the sources of a fold
@@ -65,7 +66,7 @@ func (s *source) rest() *roaring.Bitmap {
 func (w *worker) sources() []*source {
 	var sources []*source
 	for _, s := range live(w.m.compacted) {
-		sources = append(sources, &source{topic: w.topic, segment: s, older: true})
+		sources = append(sources, &source{topic: w.topic, segment: s.WithLiveIndex(), older: true})
 	}
 	for _, s := range overlapping(w.m.originals, w.plan.Range()) {
 		sources = append(sources, &source{topic: w.topic, segment: s})
@@ -76,7 +77,7 @@ func (w *worker) sources() []*source {
 	return sources
 }
 
-// open opens the segments that the plan is about.
+// open opens the segments that the plan is about. The caller closes w.pages when it has done with them.
 func (w *worker) open(ctx context.Context) ([]*source, error) {
 	sources := w.sources()
 	return sources, w.openAll(ctx, sources)
@@ -121,9 +122,9 @@ func (w *worker) openAll(ctx context.Context, sources []*source) error {
 	type turn struct{ scans, before, begun chan struct{} }
 	turns, last := make(map[*source]turn), make(map[chan struct{}]chan struct{})
 	for _, s := range sources {
-		if !s.older && needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince) {
+		if !s.older && (s.segment.Info.Index.HasNoPages || needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince)) {
 			scans := small
-			if s.segment.Info.Bytes > smallScan {
+			if s.segment.Info.Bytes+madePageBytes(s.segment) > smallScan {
 				scans = large
 			}
 			turns[s] = turn{scans, last[scans], make(chan struct{})}
@@ -144,6 +145,9 @@ func (w *worker) openAll(ctx context.Context, sources []*source) error {
 		}
 		err := s.openOriginal(ctx, w.m.Manifest, w.plan.Range(), w.plan.ValuesSince)
 		if err == nil {
+			err = w.pages.complete(ctx, s, w.policy)
+		}
+		if err == nil {
 			w.events.emit(Event{Kind: Scanned}, "scanned %s: %d rows", s.segment.Object, s.in)
 		}
 		return err
@@ -151,8 +155,8 @@ func (w *worker) openAll(ctx context.Context, sources []*source) error {
 }
 
 // smallIndex is the size of a key index up to which it is read at once, and kept. It would take
-// more memory and time to read it as a stream. That of an original may be eight times as large,
-// which is still one page: a step holds only as many originals as fit into its memory.
+// more memory and time to read it as a stream. That of an original may be eight times as large:
+// a step holds only as many originals as fit into its memory.
 var smallIndex int64 = 8 << 10 // tests change it
 
 func isSmall(s *manifest.Segment) bool {
@@ -160,7 +164,7 @@ func isSmall(s *manifest.Segment) bool {
 	if s.CompactedAt.IsZero() {
 		most *= 8
 	}
-	return 0 < s.Info.Index.Bytes && s.Info.Index.Bytes <= most
+	return !s.Info.Index.HasNoPages && 0 < s.Info.Index.Bytes && s.Info.Index.Bytes <= most
 }
 
 // open opens the file, and reads a small key index.
@@ -193,16 +197,19 @@ func (s *source) openSmall(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		s.index = page
+		s.index = append(s.index, page...)
 	}
 	index.bytes = nil
 	return nil
 }
 
+// indexed returns the file whose key index has pages.
+func (s *source) indexed() *segments.File { return cmp.Or(s.paged, s.file) }
+
 // pages yields the entries of the key index in r, like segments.File.
 func (s *source) pages(ctx context.Context, r segments.DigestRange, most int64) iter.Seq2[segments.IndexPage, error] {
 	if !isSmall(s.segment) {
-		return s.file.Pages(ctx, r, most)
+		return s.indexed().Pages(ctx, r, most)
 	}
 	return func(yield func(segments.IndexPage, error) bool) {
 		if page := s.index.Clip(r); page.Len() > 0 {

@@ -1,6 +1,7 @@
 package compactor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ type Finding struct {
 //
 // What is wrong is a Finding, and the check goes on. An error is about the store or ctx, or is
 // manifest.ErrConflict if m was collected meanwhile. Everything is read once, and headers twice. The memory is for the key index of one
-// segment, and for a page of each.
+// segment, and for a page of each. Pages that indexes lack are made in a temporary file, 20 bytes for each row.
 func Verify(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (Proof, error) {
 	v := verifier{topic: t, manifest: m, read: make(map[string]segments.Info), proof: Proof{Topic: m.Name, Version: m.Version, Findings: []Finding{}}}
 	err := v.verify(ctx)
@@ -164,13 +165,15 @@ func inspect(ctx context.Context, t *manifest.Topic, s *manifest.Segment) error 
 			return wrong("rows %s to %s lie outside %s", b.First, b.Last, s.Range)
 		}
 	}
-	if err := inspectIndex(ctx, t.Hasher(), file); err != nil {
-		return err
+	if !s.Info.Index.HasNoPages { // else Verify has compared the filter with the keys
+		if err := inspectIndex(ctx, t.Hasher(), file); err != nil {
+			return err
+		}
 	}
 	return inspectDeletions(ctx, t, s, file)
 }
 
-// inspectDeletions checks the deletion vector of a segment, and its number of live tombstones.
+// inspectDeletions checks the deletion vector of a segment, its number of live tombstones, and its live index.
 func inspectDeletions(ctx context.Context, t *manifest.Topic, s *manifest.Segment, file *segments.File) error {
 	dead, err := t.Deletions(ctx, s)
 	if err != nil {
@@ -189,7 +192,42 @@ func inspectDeletions(ctx context.Context, t *manifest.Topic, s *manifest.Segmen
 	if n := int64(roaring.AndNot(tombstones, dead).GetCardinality()); n != s.LiveTombstones {
 		return wrong("%d live tombstones, want %d", n, s.LiveTombstones)
 	}
-	return nil
+	return inspectLiveIndex(ctx, t, s, file, dead)
+}
+
+// inspectLiveIndex checks that the live index of a segment, if it has one, finds each live row under its digest, and no row under another.
+func inspectLiveIndex(ctx context.Context, t *manifest.Topic, s *manifest.Segment, file *segments.File, dead *roaring.Bitmap) error {
+	if s.LiveIndex == nil {
+		return nil
+	}
+	live, err := t.OpenSegment(ctx, s.WithLiveIndex())
+	if err != nil {
+		return err
+	}
+	filter, err := live.Filter(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := live.Tombstones(ctx); err != nil {
+		return err
+	}
+	next, stop := iter.Pull2(live.Entries(ctx, segments.AllDigests()))
+	defer stop()
+	got, err, isLeft := next()
+	for want, wantErr := range file.Entries(ctx, segments.AllDigests()) {
+		switch {
+		case err != nil || wantErr != nil:
+			return cmp.Or(err, wantErr)
+		case isLeft && got == want && filter.MayHold(got.Digest):
+			got, err, isLeft = next()
+		case !dead.Contains(want.Row):
+			return wrong("the live index does not find row %d", want.Row)
+		}
+	}
+	if err == nil && isLeft {
+		return wrong("the live index has digest %s for row %d, and no such key is there", got.Digest, got.Row)
+	}
+	return err
 }
 
 // inspectIndex compares a key index with the keys of the segment.
@@ -267,7 +305,15 @@ func (v *verifier) keys(ctx context.Context) error {
 		}
 		c.sources = append(c.sources, original)
 	}
-	return join(ctx, c.sources, segments.AllDigests(), Policy{}.withDefaults(new(version)).reading(1), c)
+	policy := Policy{}.withDefaults(new(version))
+	var pages pageStore
+	defer pages.close()
+	for _, s := range c.sources {
+		if err := pages.complete(ctx, s, policy); err != nil {
+			return err
+		}
+	}
+	return join(ctx, c.sources, segments.AllDigests(), policy.reading(1), c)
 }
 
 // keyCheck is the joiner that looks at all rows of a key.
@@ -402,7 +448,8 @@ type Repaired struct {
 
 // Repair makes the key indexes of m again that are missing or damaged and whose segments
 // are whole. They get the same bytes as before, by their digest in the manifest, so the
-// version does not change. Segments and deletion vectors can't be made again.
+// version does not change. Segments and deletion vectors can't be made again. A live index
+// gets a new object, and a commit.
 //
 // A damaged index is deleted and put again, and is missing in between. If a repair is
 // stopped there, the next one completes it.
@@ -425,7 +472,50 @@ func Repair(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) ([]Rep
 			done = append(done, Repaired{s.Index, wrong.Error()})
 		}
 	}
+	for s, err := range m.Compacted(ctx, manifest.All) {
+		var wrong error
+		if err == nil && s.LiveIndex != nil {
+			wrong, err = repairLiveIndex(ctx, t, m, s)
+		}
+		if err != nil {
+			return done, fmt.Errorf("repair %q: %w", m.Name, err)
+		}
+		if wrong != nil {
+			done = append(done, Repaired{s.LiveIndex.Object, wrong.Error()})
+		}
+	}
 	return done, nil
+}
+
+// repairLiveIndex replaces the live index of s if only that is damaged, and returns what was wrong.
+func repairLiveIndex(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, s *manifest.Segment) (wrong, err error) {
+	defer func() {
+		if isDamage(err) {
+			wrong, err = nil, nil // another object of the segment is damaged
+		}
+	}()
+	file, err := t.OpenSegment(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	live, err := t.Deletions(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if wrong = inspectLiveIndex(ctx, t, s, file, live); !isDamage(wrong) {
+		return nil, wrong
+	}
+	live.Flip(0, uint64(s.Info.Counts.Rows()))
+	o := objects{topic: t, job: t.NewJobID(m)}
+	index, err := o.putLiveIndex(ctx, s, file, live)
+	if err != nil {
+		return nil, err
+	}
+	edit := manifest.ReplaceLiveIndex{Object: s.Object, Was: *s.LiveIndex, Now: *index}
+	if _, err = t.Commit(ctx, manifest.Change{Commit: t.NewCommitID(), Job: o.job, Now: t.Now(), Edit: edit}); hasLost(err) {
+		o.discard(ctx)
+	}
+	return wrong, err
 }
 
 // repair makes the key index of s again if it is damaged, and returns what was wrong.

@@ -129,7 +129,7 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 		if err := flush(); err != nil {
 			return nil, err
 		}
-		moved, put, err := w.move(s, f.left[i])
+		moved, put, err := w.move(ctx, s, f.left[i])
 		if err != nil {
 			return nil, err
 		}
@@ -152,7 +152,7 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 // move makes a compacted segment of an original as it is. Its deletion vector has all rows that
 // are not shown, also markers and aborted messages, so a reader needs to know nothing of
 // transactions. put stores it, and sees that the file is there, which the run has not read.
-func (w *worker) move(from *source, left *roaring.Bitmap) (s manifest.Segment, put func(context.Context) error, err error) {
+func (w *worker) move(ctx context.Context, from *source, left *roaring.Bitmap) (s manifest.Segment, put func(context.Context) error, err error) {
 	s = *from.segment
 	s.Moved, s.CompactedAt = true, w.now
 	s.LiveTombstones = int64(left.AndCardinality(from.tombstones))
@@ -164,6 +164,11 @@ func (w *worker) move(from *source, left *roaring.Bitmap) (s manifest.Segment, p
 		s.Deletions = new(manifest.DeletionVector)
 		if *s.Deletions, body, err = w.objects.deletions(from.segment, deleted, w.policy); err != nil {
 			return s, nil, fmt.Errorf("write the deletion vector of %s: %w", s.Object, err)
+		}
+	}
+	if s.Info.Index.HasNoPages { // at once, since those of all moved segments would not fit into memory
+		if s.LiveIndex, err = w.objects.putLiveIndex(ctx, from.segment, from.indexed(), left); err != nil {
+			return s, nil, err
 		}
 	}
 	return s, func(ctx context.Context) error {
@@ -295,7 +300,7 @@ func messages(ctx context.Context, list []read, parallel int) iter.Seq2[picked, 
 // shape is what the segments of some rows have in common.
 type shape struct {
 	covers segments.Range
-	since  time.Time // CompactedAt
+	since  time.Time // CompactedAt; zero for originals
 	merges *merger   // nil: all rows stay as they are
 
 	// A segment is complete with so many bytes, and the first few with even bytes. So a
@@ -378,12 +383,9 @@ func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error 
 }
 
 func (o *output) newWriter() *segments.Writer {
-	return segments.NewWriter(segments.WriterSettings{
-		Topic:       string(o.m.Topic),
-		Writer:      o.job.Writer,
-		BatchBytes:  o.m.Settings.BatchBytes,
-		Compression: o.m.Settings.Compression,
-	}, o.topic.Hasher())
+	s := o.topic.SegmentWriter(o.m.Settings, o.job.Writer)
+	s.IsOriginal = o.since.IsZero()
+	return segments.NewWriter(s, o.topic.Hasher())
 }
 
 // isComplete reports whether the next segment ends with so many bytes.
@@ -403,15 +405,11 @@ func (o *output) seal(ctx context.Context, w *segments.Writer, r segments.Range)
 			return fmt.Errorf("complete the segment for %s: %w", r, err)
 		}
 		rows := sealed.Info.Counts.Rows()
-		o.list = append(o.list, manifest.Segment{
-			Range:          r,
-			Object:         data,
-			Index:          index,
-			Info:           sealed.Info,
-			RowBytes:       size,
-			LiveTombstones: sealed.Info.Counts.Tombstones,
-			CompactedAt:    o.since,
-		})
+		s := manifest.Segment{Range: r, Object: data, Index: index, Info: sealed.Info, RowBytes: size, CompactedAt: o.since}
+		if !o.since.IsZero() { // only compacted segments count them
+			s.LiveTombstones = sealed.Info.Counts.Tombstones
+		}
+		o.list = append(o.list, s)
 		o.rows += rows
 		both, ctx := errgroup.WithContext(ctx)
 		both.Go(func() error { return o.objects.put(ctx, data, sealed.Data) })
@@ -492,6 +490,16 @@ func (o *objects) name() string {
 // deletions makes a new deletion vector of s, and returns the body to put if it is an object.
 func (o *objects) deletions(s *manifest.Segment, rows *roaring.Bitmap, policy Policy) (manifest.DeletionVector, *bytes.Reader, error) {
 	return manifest.NewDeletions(rows, policy.InlineBytes, func() string { return manifest.DeletionsKey(o.job, o.name(), s.Range.After) })
+}
+
+// putLiveIndex stores a live index of some rows of s, which is open as file.
+func (o *objects) putLiveIndex(ctx context.Context, s *manifest.Segment, file *segments.File, rows *roaring.Bitmap) (*manifest.LiveIndex, error) {
+	body, info, err := file.LiveIndex(ctx, rows)
+	if err != nil {
+		return nil, fmt.Errorf("index the live rows of %s: %w", s.Object, err)
+	}
+	_, key := manifest.SegmentKeys(o.job, o.name(), s.Range.After)
+	return &manifest.LiveIndex{Object: key, Info: info}, o.put(ctx, key, body)
 }
 
 // put stores an object. It is pending only if this call has created it: an object that

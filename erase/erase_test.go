@@ -87,6 +87,31 @@ func TestAnErasedKeyIsInNoObject(t *testing.T) {
 	}
 }
 
+// The names of members become shapes and names of columns, and repeated strings a dictionary.
+func TestAnErasureReachesShapesAndDictionaries(t *testing.T) {
+	topic := testtopic.New(t, "compression=none")
+	var lines []string
+	for i := range 400 {
+		lines = append(lines, fmt.Sprintf(`0:%d k%d={"town":"Bergen"}`, 2*i, i), fmt.Sprintf(`0:%d eve={"town":"Secretville","Secretname":1}`, 2*i+1))
+	}
+	topic.Add(lines...)
+	_, err := compactor.Run(ctx, topic.Topic, compactor.Job{})
+	topic.Must(err)
+	original := testtopic.Tier(topic.Head().Originals).All()[0]
+	body, err := topic.Store.Get(ctx, string(topic.ID())+"/"+original.Object, original.Info.Bytes)
+	topic.Must(err)
+	if n := bytes.Count(body, []byte("Secretville")); n != 1 {
+		t.Fatalf("the segment has the town %d times, want it once in a dictionary", n)
+	}
+	want := viewsOf(topic, "eve")
+	_, err = erase.Keys(ctx, topic.Topic, [][]byte{[]byte("eve")}, erase.Settings{})
+	topic.Must(err)
+	wantNoText(t, topic, "Secret")
+	if !reflect.DeepEqual(viewsOf(topic, ""), want) {
+		t.Error("the other keys have changed")
+	}
+}
+
 func wantNoText(t *testing.T, topic *testtopic.Topic, text string) {
 	t.Helper()
 	for e, err := range topic.Store.List(ctx, "", "") {

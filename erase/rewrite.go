@@ -37,8 +37,7 @@ func (e *eraser) rewrite(ctx context.Context, found []*hit, r *Receipt) (manifes
 }
 
 func (e *eraser) rewriteFile(ctx context.Context, h *hit, edit *manifest.Erase) error {
-	s := h.segment()
-	file, err := e.topic.OpenSegment(ctx, s)
+	file, err := e.topic.OpenSegment(ctx, h.segment())
 	if err != nil {
 		return err
 	}
@@ -46,7 +45,7 @@ func (e *eraser) rewriteFile(ctx context.Context, h *hit, edit *manifest.Erase) 
 	if err := e.check(ctx, file, erased); err != nil {
 		return err
 	}
-	next, err := e.write(ctx, s, file, erased)
+	next, err := e.write(ctx, h, file, erased)
 	if err != nil {
 		return err
 	}
@@ -82,18 +81,19 @@ func (e *eraser) check(ctx context.Context, file *segments.File, erased *roaring
 	return nil
 }
 
-// write stores the rows of a file that are not erased. The result covers the range of s. If nothing is
+// write stores the rows of a file that are not erased. The result covers the same range. If nothing is
 // left, it has no objects.
-func (e *eraser) write(ctx context.Context, s *manifest.Segment, file *segments.File, erased *roaring.Bitmap) (manifest.Segment, error) {
+func (e *eraser) write(ctx context.Context, h *hit, file *segments.File, erased *roaring.Bitmap) (manifest.Segment, error) {
+	s := h.segment()
 	next := manifest.Segment{Range: s.Range}
 	left := allRows(s)
 	left.AndNot(erased)
 	if left.IsEmpty() {
 		return next, nil
 	}
-	w := segments.NewWriter(segments.WriterSettings{
-		Topic: string(e.m.Topic), Writer: e.settings.Writer, BatchBytes: e.m.Settings.BatchBytes, Compression: e.m.Settings.Compression,
-	}, e.topic.Hasher())
+	settings := e.topic.SegmentWriter(e.m.Settings, e.settings.Writer)
+	settings.IsOriginal = h.compacted == nil
+	w := segments.NewWriter(settings, e.topic.Hasher())
 	for m, err := range file.Gather(ctx, left) {
 		if err == nil {
 			err = w.Append(&m)

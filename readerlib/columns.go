@@ -31,7 +31,7 @@ func (r *Reader) Columns(ctx context.Context) (columns.Schema, error) {
 	look := func(l *load) {
 		was := widest.Load()
 		trial := columns.Widener{Schema: was.Clone()}
-		l.each(trial.Add)
+		l.err = l.each(trial.Add)
 		l.isWider = !trial.Schema.Equal(was)
 	}
 	for l := range r.loads(ctx, &known, look) {
@@ -39,7 +39,9 @@ func (r *Reader) Columns(ctx context.Context) (columns.Schema, error) {
 			return known, l.err
 		}
 		if l.isWider {
-			l.each(w.Add)
+			if err := l.each(w.Add); err != nil {
+				return known, err
+			}
 			widest.Store(new(w.Schema.Clone()))
 		}
 	}
@@ -57,8 +59,12 @@ func (r *Reader) Rows(ctx context.Context, s columns.Schema) iter.Seq2[arrow.Rec
 			if l.builder == nil {
 				l.builder = columns.NewBuilder(s)
 			}
-			l.each(l.builder.Add)
-			l.batch = l.builder.Batch()
+			for i := 0; i < len(l.messages) && l.err == nil; i++ {
+				l.err = l.builder.AddRow(&l.messages[i])
+			}
+			if l.err == nil {
+				l.batch = l.builder.Batch()
+			}
 		}
 		for again := true; again; {
 			again = false
@@ -82,7 +88,7 @@ func (r *Reader) Rows(ctx context.Context, s columns.Schema) iter.Seq2[arrow.Rec
 
 // load is the messages of one batch, and what a worker has made of them.
 type load struct {
-	messages []segments.Message
+	messages []segments.Row
 	bytes    int64 // as rows
 	held     int64 // bytes of the blocks that the messages keep in memory
 	err      error // of reading
@@ -92,10 +98,17 @@ type load struct {
 	isWider bool
 }
 
-func (l *load) each(f func(*segments.Message)) {
+// each calls do for each message, with its value.
+func (l *load) each(do func(*segments.Message)) error {
+	var room []byte
 	for i := range l.messages {
-		f(&l.messages[i])
+		m, err := l.messages[i].Rebuilt(&room)
+		if err != nil {
+			return err
+		}
+		do(&m)
 	}
+	return l.err
 }
 
 // loads yields the messages after the place in order, each load after work was done on it. It is valid until
@@ -105,7 +118,11 @@ func (r *Reader) loads(ctx context.Context, s *columns.Schema, work func(*load))
 	var free []*load
 	read := func(yield func(*load) bool) {
 		l := new(load)
-		for b, err := range snap.blocks(ctx, list, start, r.options.columns()) {
+		cols := r.options.columns()
+		if cols == segments.All {
+			cols = segments.Typed
+		}
+		for b, err := range snap.blocks(ctx, list, start, cols) {
 			if err != nil {
 				yield(&load{err: err})
 				return
@@ -118,8 +135,11 @@ func (r *Reader) loads(ctx context.Context, s *columns.Schema, work func(*load))
 				if !isHeld {
 					l.held, isHeld = l.held+b.in.blockOf(b.rows.First()).Decoded, true
 				}
-				l.messages = append(l.messages, b.rows.Message(i))
-				if l.bytes += s.RowBytes(&l.messages[len(l.messages)-1]); l.bytes < rowsBytes && l.held < 4*rowsBytes {
+				l.messages = append(l.messages, segments.Row{})
+				row := &l.messages[len(l.messages)-1]
+				b.rows.Row(i, row)
+				l.bytes += max(row.Bytes(), s.RowBytes(&row.Message))
+				if l.bytes < rowsBytes && l.held < 4*rowsBytes {
 					continue
 				}
 				if !yield(l) {

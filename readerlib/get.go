@@ -21,7 +21,7 @@ import (
 // message is a copy.
 //
 // It searches segments from the newest to the oldest: first one, then two at once, then
-// four, then eight at a time. A segment costs one ranged read of its key index, and the
+// four, then eight at a time. The first call of a reader begins with eight. A segment costs one ranged read of its key index, and the
 // one with the key also a block. After a few keys the reader has filters that avoid most
 // searches in vain.
 func (r *Reader) Get(ctx context.Context, key []byte) (segments.Message, bool, error) {
@@ -192,7 +192,7 @@ func (s *snapshot) lookup(ctx context.Context, v view, open func(segmentRange) [
 	return func(yield func(hits, error) bool) {
 		next, stop := iter.Pull2(v.backward(ctx))
 		defer stop()
-		for n := 1; ; n = min(2*n, maxLookups) {
+		for n := s.firstLookups(); ; n = min(2*n, maxLookups) {
 			var round []*result
 			var running sync.WaitGroup
 			for len(round) < n {
@@ -205,7 +205,7 @@ func (s *snapshot) lookup(ctx context.Context, v view, open func(segmentRange) [
 					yield(hits{}, err)
 					return
 				}
-				if wanted := s.filters.apply(in.segment.Object, open(in)); len(wanted) > 0 {
+				if wanted := s.filters.apply(in.indexed().Index, open(in)); len(wanted) > 0 {
 					r := &result{in: in}
 					round = append(round, r)
 					running.Go(func() {
@@ -230,13 +230,22 @@ func (s *snapshot) lookup(ctx context.Context, v view, open func(segmentRange) [
 	}
 }
 
+// firstLookups returns how many segments a lookup begins with. A reader that has opened none is most likely asked for
+// one key, and each further round would add two round trips to its time.
+func (s *snapshot) firstLookups() int {
+	if s.heads.IsEmpty() {
+		return maxLookups
+	}
+	return 1
+}
+
 // lookupIn searches one segment. It reads the deletions only if there are hits.
 func (s *snapshot) lookupIn(ctx context.Context, in segmentRange, wanted []*search) (hits, error) {
 	h, err := s.file(ctx, in)
 	if err != nil {
 		return hits{}, err
 	}
-	object, file := in.segment.Object, h.File
+	object, file := in.indexed().Index, h.File
 	if s.filters.pays(object, file.LookupBytes(digests(wanted)), file.FilterBytes()) {
 		filter, err := file.Filter(ctx)
 		if err != nil {
@@ -334,9 +343,9 @@ func (s *snapshot) absent(ctx context.Context, v view, keys [][]byte) ([][]byte,
 // concurrent use.
 type filters struct {
 	mu     sync.Mutex
-	kept   map[string]segments.Filter // by segment
+	kept   map[string]segments.Filter // by key index
 	bytes  int64                      // of those
-	missed map[string]int64           // bytes that were read in vain, by segment
+	missed map[string]int64           // bytes that were read in vain, by key index
 }
 
 const (

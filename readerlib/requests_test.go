@@ -160,7 +160,7 @@ func TestOnlyWhatIsAskedForIsRead(t *testing.T) {
 		{"the last message before many aborted ones", func(t *topic) {
 			var aborted []string
 			for i := range 100 {
-				aborted = append(aborted, fmt.Sprintf("2:%d a=%s txn=1,1", i, large[:1100]))
+				aborted = append(aborted, fmt.Sprintf("2:%d a=%s txn=1,1", i, large[:1000]))
 			}
 			t.add(append(aborted, "2:100 abort txn=1,1")...)
 		}, raw, func(r *readerlib.Reader) error {

@@ -75,13 +75,21 @@ func (s *snapshot) open(ctx context.Context, r segmentRange) (*openRange, error)
 	return &openRange{r, h}, head.Expired(err)
 }
 
+// indexed returns the segment with the key index that finds the rows of the range.
+func (r segmentRange) indexed() *manifest.Segment {
+	if r.compacted {
+		return r.segment.WithLiveIndex()
+	}
+	return r.segment
+}
+
 // file opens a segment. The deletions of a compacted one may be missing.
 func (s *snapshot) file(ctx context.Context, r segmentRange) (head.Head, error) {
 	name := head.NameOf(r.segment, r.compacted)
 	if h, ok := s.heads.Get(name); ok {
 		return h, nil
 	}
-	file, err := s.topic.OpenSegment(ctx, r.segment)
+	file, err := s.topic.OpenSegment(ctx, r.indexed())
 	if err != nil {
 		return head.Head{}, head.Expired(err)
 	}
@@ -157,7 +165,10 @@ func (r *openRange) scan(ctx context.Context, numbers []int, cols segments.Colum
 		if len(numbers) == 0 {
 			return
 		}
-		merges := r.newest != nil && r.newest.winners != nil && !r.compacted && cols == segments.All
+		merges := r.newest != nil && r.newest.winners != nil && !r.compacted && cols != segments.Headers
+		if merges {
+			cols = segments.All
+		}
 		var unmerged []block
 		for rows, err := range r.File.Scan(ctx, numbers, cols) {
 			if err != nil {

@@ -121,7 +121,7 @@ func TestADamagedCacheDoesNoHarm(t *testing.T) {
 		if size == 0 {
 			file, err := topic.OpenSegment(t.Context(), testtopic.Tier(head.Compacted).All()[0])
 			mustAll(t, err)
-			size = file.Blocks()[1].Bytes
+			size = file.LoadBytes(1)
 		}
 		if cache.get(name, size) == nil {
 			t.Fatalf("%s is not in the cache", name)

@@ -194,7 +194,7 @@ func (f *Fetcher) decode(ctx context.Context, o *openRange, b int, stored []byte
 // cachedBlock returns a block if the cache has it, or nil.
 func (f *Fetcher) cachedBlock(o *openRange, b int) *segments.Rows {
 	name := blockName(o, b)
-	stored := f.settings.Cache.get(name, o.File.Blocks()[b].Bytes)
+	stored := f.settings.Cache.get(name, o.File.LoadBytes(b))
 	if stored == nil {
 		return nil
 	}

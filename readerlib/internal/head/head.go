@@ -69,6 +69,13 @@ func (c *Cache) Get(name Name) (Head, bool) {
 	return h, ok
 }
 
+// IsEmpty reports whether the cache has no head.
+func (c *Cache) IsEmpty() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.heads) == 0
+}
+
 // Put keeps a head.
 func (c *Cache) Put(name Name, h Head) {
 	c.mu.Lock()
