@@ -145,7 +145,7 @@ func Run(ctx context.Context, t *manifest.Topic, in io.Reader, s Settings) (Resu
 	if err := s.Validate(); err != nil {
 		return Result{}, fmt.Errorf("settings of ingest: %w", err)
 	}
-	return run(ctx, t, s, s.Format.Unit(), nil, opener(ctx, in, s))
+	return run(ctx, t, s, s.Format.Unit(), nil, opener(ctx, in, s), nil)
 }
 
 // openFunc opens an input for a version of a topic.
@@ -189,14 +189,20 @@ func Append(ctx context.Context, t *manifest.Topic, messages iter.Seq[segments.M
 	}
 	return run(ctx, t, s, format.Messages, nil, func(*manifest.Manifest) (*format.Reader, error) {
 		return format.Of(messages), nil
-	})
+	}, nil)
 }
 
-// run adds one input. search may be nil.
-func run(ctx context.Context, t *manifest.Topic, s Settings, unit format.Unit, search *cursor.Search, open openFunc) (Result, error) {
+// run adds one input. search and closing may be nil.
+func run(ctx context.Context, t *manifest.Topic, s Settings, unit format.Unit, search *cursor.Search, open openFunc, closing closingFunc) (Result, error) {
 	stream := s.stream(unit, search, open)
 	defer stream.Close()
-	added, err := appender.Run(ctx, t, stream, s.options(unit, stream))
+	o := s.options(unit, stream)
+	if closing != nil {
+		o.Closing = func(ctx context.Context, r appender.Result) []manifest.Source {
+			return closing(ctx, []Result{resultOf(r, stream, nil)})
+		}
+	}
+	added, err := appender.Run(ctx, t, stream, o)
 	result := resultOf(added, stream, err)
 	advice := ErrDoubles
 	switch {

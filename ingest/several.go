@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
@@ -19,6 +20,10 @@ type Input struct {
 
 	// IsSmall says that it costs little to open the input several times.
 	IsSmall bool
+
+	// Closing is for the jobs of this module, and counts only for the last input. It gets the results that RunAll is about to return,
+	// and returns sources for the last commit. That may leave them out. Other programs leave it nil.
+	Closing func(ctx context.Context, results []Result) []manifest.Source
 }
 
 // RunAll adds inputs one after the other, with the messages, positions and errors that a Run of each
@@ -33,12 +38,18 @@ func RunAll(ctx context.Context, t *manifest.Topic, inputs []Input) (results []R
 		for n < min(most, len(rest)) && rest[n].IsSmall {
 			n++
 		}
+		closing := func(ctx context.Context, some []Result) []manifest.Source {
+			if last := inputs[len(inputs)-1]; last.Closing != nil && len(some) == len(rest) {
+				return last.Closing(ctx, slices.Concat(results, some))
+			}
+			return nil
+		}
 		var some []Result
 		if n > 1 {
-			some, most, err = runTogether(ctx, t, rest[:n], &s)
+			some, most, err = runTogether(ctx, t, rest[:n], &s, closing)
 		} else {
 			some = make([]Result, 1)
-			some[0], err = runAlone(ctx, t, rest[0], &s)
+			some[0], err = runAlone(ctx, t, rest[0], &s, closing)
 		}
 		if results = append(results, some...); err != nil {
 			return results, err
@@ -50,13 +61,16 @@ func RunAll(ctx context.Context, t *manifest.Topic, inputs []Input) (results []R
 	return results, nil
 }
 
-func runAlone(ctx context.Context, t *manifest.Topic, input Input, search *cursor.Search) (Result, error) {
+// closingFunc is Input.Closing for the results of the inputs of one commit.
+type closingFunc func(context.Context, []Result) []manifest.Source
+
+func runAlone(ctx context.Context, t *manifest.Topic, input Input, search *cursor.Search, closing closingFunc) (Result, error) {
 	in, s, err := input.open()
 	if err != nil {
 		return Result{}, err
 	}
 	defer in.Close()
-	return run(ctx, t, s, s.Format.Unit(), search, opener(ctx, in, s))
+	return run(ctx, t, s, s.Format.Unit(), search, opener(ctx, in, s), closing)
 }
 
 // open opens an input whose settings are valid.
@@ -84,7 +98,7 @@ func aloneIfLarge(decompressed int64) error {
 
 // runTogether adds the first of some inputs in one commit. Rows cannot be taken out of a segment. So if an
 // input fails, or another ingest is faster, it adds nothing, and says how many inputs to try next.
-func runTogether(ctx context.Context, t *manifest.Topic, inputs []Input, search *cursor.Search) (results []Result, next int, err error) {
+func runTogether(ctx context.Context, t *manifest.Topic, inputs []Input, search *cursor.Search, closing closingFunc) (results []Result, next int, err error) {
 	batch, err := appender.NewBatch(ctx, t)
 	if err != nil {
 		return []Result{{}}, 0, err
@@ -97,6 +111,7 @@ func runTogether(ctx context.Context, t *manifest.Topic, inputs []Input, search 
 		}
 		results = append(results, result)
 	}
+	batch.Closing = func(ctx context.Context, _ appender.Result) []manifest.Source { return closing(ctx, results) }
 	all, err := batch.Commit(ctx)
 	switch {
 	case appender.IsConflict(err):

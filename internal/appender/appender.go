@@ -16,7 +16,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Appender is one run. It holds at most two segments in memory, and a copy of one during a rebase.
+// Appender is one run. It holds two segments in memory, a few more while the store is slow and they are small when
+// sealed, and a copy during a rebase.
 // It is not safe for concurrent use.
 type Appender struct {
 	topic    *manifest.Topic
@@ -36,9 +37,10 @@ type Appender struct {
 	doubts     *doubt.Pending   // likewise
 	order      *order.Checker
 
-	upload      *upload  // of the segment before, until it is settled
-	lost        []string // objects of tries that met a conflict
-	sawConflict bool     // so uploads no longer overlap with reading
+	upload      *upload    // of the segment before, until it is settled
+	lost        []string   // objects of tries that met a conflict
+	earlyPuts   []*objects // of parts
+	sawConflict bool       // so uploads no longer overlap with reading
 
 	input *input
 }
@@ -49,6 +51,7 @@ type input struct {
 	Options
 
 	isBatched bool  // its rows must stay in the current segment; see Batch
+	isAtEnd   bool  // all its records were taken
 	line      int64 // the highest Record.Line that was read
 	rejects   *Rejects
 	result    Result
@@ -82,10 +85,11 @@ func RunAfter(ctx context.Context, t *manifest.Topic, base *manifest.Manifest, i
 		err = a.read(ctx)
 	}
 	if err == nil {
-		err = a.commit(ctx)
+		err = a.commitLast(ctx)
 	}
 	a.reportProgress()
 	err = cmp.Or(a.awaitCommit(ctx), err) // an error of the earlier records comes first
+	a.discardParts(ctx)
 	return a.result(), err
 }
 
@@ -208,14 +212,15 @@ func (a *Appender) omit(ctx context.Context, rec *Record) error {
 // makeRoom ends the segment before a record if it is full, or if the record needs the topic to be up to date.
 func (a *Appender) makeRoom(ctx context.Context, rec *Record) error {
 	isFull := a.isFull()
-	if a.upload != nil && (isFull || a.upload.isOver.Load()) {
+	goesOn := isFull && a.mayGoOn()
+	if a.upload != nil && !goesOn && (isFull || a.upload.isOver.Load()) {
 		if err := a.awaitCommit(ctx); err != nil {
 			return err
 		}
 		isFull = a.isFull() // a rebase makes the segment again
 	}
 	staysInSegment := a.pair.holds(rec, isFull)
-	if rec.Truncates != nil && (a.upload != nil || a.segment.writer.Rows() > 0) {
+	if rec.Truncates != nil && (a.upload != nil || a.segment.hasRows()) {
 		return a.commit(ctx) // Options.Keys must see all that came before
 	}
 	if !isFull || staysInSegment || rec.Line <= a.input.line || !a.tail.opensEntry(rec) {
@@ -223,6 +228,9 @@ func (a *Appender) makeRoom(ctx context.Context, rec *Record) error {
 	}
 	if err := a.tail.learn(ctx, a.base, rec); err != nil || a.tail.has(rec) {
 		return err // a duplicate needs no room, and the commit can count it
+	}
+	if goesOn {
+		return a.putPart(ctx)
 	}
 	return a.beginCommit(ctx)
 }

@@ -18,6 +18,9 @@ var ErrNeedsOwnCommit = errors.New("the input cannot share a commit")
 // Batch adds several small inputs in one commit. Rows cannot be taken out of a segment, so after an input has failed
 // halfway, the batch must be Reset or dropped.
 type Batch struct {
+	// Closing is as in Options, for the commit. It may be nil.
+	Closing func(ctx context.Context, r Result) []manifest.Source
+
 	appender *Appender
 	cursors  batchCursors
 }
@@ -94,9 +97,9 @@ func (b *Batch) Add(ctx context.Context, in Reader, o Options) (Result, error) {
 func (b *Batch) Commit(ctx context.Context) (Result, error) {
 	a := b.appender
 	o := a.input.Options
-	a.setInput(&b.cursors, Options{Unit: format.Messages, Writer: o.Writer, Events: Events{Committed: o.Events.Committed}})
+	a.setInput(&b.cursors, Options{Unit: format.Messages, Writer: o.Writer, Closing: b.Closing, Events: Events{Committed: o.Events.Committed}})
 	a.input.line = a.segment.messages
-	err := a.commit(ctx)
+	err := a.commitLast(ctx)
 	return a.result(), a.topic.Diagnose(ctx, err)
 }
 

@@ -40,12 +40,13 @@ func (a *Appender) lookUp(ctx context.Context, keys []string, do func(key string
 	return nil
 }
 
-// timeDeletes returns the segment with an event time for each delete of a change stream that would lose without
+// timeDeletes returns the parts of an upload with an event time for each delete of a change stream that would lose without
 // one. It gets that of its row: a later one, as that of its record, would also beat the next insert.
-func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed, error) {
-	sealed := u.sealed
+func (a *Appender) timeDeletes(ctx context.Context, u *upload) ([]part, error) {
+	sealed := u.segment.parts
+	hasDeletes := slices.ContainsFunc(sealed, func(p part) bool { return p.Info.Counts.Tombstones > 0 })
 	hasChanges := slices.ContainsFunc(u.segment.origins, func(o origin) bool { return o.isChange })
-	if !fold.Of(a.settings).ByEvent() || sealed.Info.Counts.Tombstones == 0 || !hasChanges {
+	if !fold.Of(a.settings).ByEvent() || !hasDeletes || !hasChanges {
 		return sealed, nil
 	}
 	untimed, times := make(map[segments.Position]bool), make(map[string]segments.Instant)
@@ -70,19 +71,24 @@ func (a *Appender) timeDeletes(ctx context.Context, u *upload) (*segments.Sealed
 	if err := a.lookUp(ctx, slices.Sorted(maps.Keys(times)), func(key string, m *segments.Message) { times[key] = fold.Rank(m) }); err != nil {
 		return nil, err
 	}
-	w := a.newWriter()
-	for m, err := range messagesOf(ctx, sealed, segments.All) {
-		if err != nil {
-			return nil, err
+	again := segment{after: u.covers.After, writer: a.newWriter()}
+	for i := range sealed {
+		for m, err := range messagesOf(ctx, sealed[i:i+1], segments.All) {
+			if err != nil {
+				return nil, err
+			}
+			if latest, ok := times[string(m.Key)]; untimed[m.Position] {
+				fold.SetRank(&m, latest)
+			} else if ok && m.Key != nil {
+				times[string(m.Key)] = fold.Later(latest, fold.Rank(&m))
+			}
+			if err := again.writer.Append(&m); err != nil {
+				return nil, err
+			}
 		}
-		if latest, ok := times[string(m.Key)]; untimed[m.Position] {
-			fold.SetRank(&m, latest)
-		} else if ok && m.Key != nil {
-			times[string(m.Key)] = fold.Later(latest, fold.Rank(&m))
-		}
-		if err := w.Append(&m); err != nil {
+		if err := a.sealPart(&again, sealed[i].covers.Through); err != nil {
 			return nil, err
 		}
 	}
-	return w.Seal(u.covers)
+	return again.parts, nil
 }

@@ -18,6 +18,15 @@ func (a *Appender) commit(ctx context.Context) error {
 	return a.awaitCommit(ctx)
 }
 
+// commitLast is commit at the end of the input.
+func (a *Appender) commitLast(ctx context.Context) error {
+	if err := a.awaitCommit(ctx); err != nil {
+		return err
+	}
+	a.input.isAtEnd = true
+	return a.commit(ctx)
+}
+
 // beginCommit is commit, but may leave an upload under way.
 func (a *Appender) beginCommit(ctx context.Context) error {
 	if a.input.isBatched {
@@ -37,7 +46,7 @@ func (a *Appender) beginCommit(ctx context.Context) error {
 // tryCommit begins the upload of the segment, which has the records through a line. If the segment has no rows,
 // there is no upload, and only the cursor may be committed.
 func (a *Appender) tryCommit(ctx context.Context, line int64, first manifest.CommitID, try int) (*upload, error) {
-	if a.segment.writer.Rows() == 0 {
+	if !a.segment.hasRows() {
 		return nil, a.commitCursor(ctx)
 	}
 	if err := a.remember(ctx); err != nil {

@@ -12,7 +12,7 @@
 // If another writer commits first, the appender loads tail and cursor again, and adds the uncommitted rows behind
 // what that writer has left. This is called a rebase.
 //
-// appender.go has the loop, tail.go decides what becomes of a record, commit.go and upload.go write, rebase.go handles
+// appender.go has the loop, tail.go decides what becomes of a record, commit.go and upload.go write, parts.go keeps a slow store busy, rebase.go handles
 // conflicts, and batch.go lets small inputs share a commit. Package cursor has the cursors.
 package appender
 
@@ -122,6 +122,11 @@ type Options struct {
 	// Remember is called before rows are committed behind a version. What it returns is stored with them.
 	// An error ends the run. It may be nil.
 	Remember func(ctx context.Context, after *manifest.Manifest) (manifest.Reading, error)
+
+	// Closing returns sources that are stored with the last rows of the input, which saves the caller a commit. It gets the result
+	// that the run will have. It is not called if the last commit has no rows, and a commit after a conflict does
+	// not store them. It may be nil.
+	Closing func(ctx context.Context, r Result) []manifest.Source
 
 	// Guards are asked about each record, in order, before its cursor is.
 	Guards []Guard

@@ -18,14 +18,13 @@ func (a *Appender) awaitCommit(ctx context.Context) error {
 		return nil
 	}
 	since, expected := a.segment, a.tail
-	if err := a.persist(ctx, u); err != nil || a.tail == expected || since.writer.Rows() == 0 {
+	if err := a.persist(ctx, u); err != nil || a.tail == expected || !since.hasRows() {
 		return err
 	}
-	sealed, err := since.writer.Seal(segments.Range{After: u.covers.Through, Through: expected.last})
-	if err != nil {
+	if err := a.sealPart(&since, expected.last); err != nil {
 		return err
 	}
-	return a.addAgain(ctx, sealed, since)
+	return a.addAgain(ctx, since)
 }
 
 // maxTries is after how many tries a run asks whether to go on, also if each has taken so long
@@ -66,7 +65,7 @@ func (a *Appender) persist(ctx context.Context, u *upload) error {
 		if err := a.rebase(ctx, latest); err != nil {
 			return err
 		}
-		if err := a.addAgain(ctx, u.sealed, u.segment); err != nil {
+		if err := a.addAgain(ctx, u.segment); err != nil {
 			return err
 		}
 		if u, err = a.tryCommit(ctx, u.line, u.first, try+1); err != nil {
@@ -88,7 +87,7 @@ func (a *Appender) rebase(ctx context.Context, m *manifest.Manifest) error {
 }
 
 // addAgain adds the rows of a segment that was not committed. It makes records of them, as they came from the input.
-func (a *Appender) addAgain(ctx context.Context, sealed *segments.Sealed, lost segment) error {
+func (a *Appender) addAgain(ctx context.Context, lost segment) error {
 	addSkipped := func(through int64) error {
 		for len(lost.skipped) > 0 && lost.skipped[0].Line <= through {
 			if err := a.Add(ctx, &lost.skipped[0]); err != nil {
@@ -101,7 +100,7 @@ func (a *Appender) addAgain(ctx context.Context, sealed *segments.Sealed, lost s
 	hasDropped := a.input.result.Duplicates > 0
 	var messages []segments.Message
 	origins := originsOfRows{left: lost.origins}
-	for m, err := range messagesOf(ctx, sealed, segments.All) {
+	for m, err := range messagesOf(ctx, lost.parts, segments.All) {
 		from := origins.next()
 		if err != nil || from == nil { // a record that has failed may have left rows
 			return err
@@ -118,6 +117,11 @@ func (a *Appender) addAgain(ctx context.Context, sealed *segments.Sealed, lost s
 		}
 		rec := from.record(messages)
 		rec.Mark = lost.marks[from.line]
+		if len(lost.parts) > 1 && a.isFull() && a.tail.opensEntry(rec) {
+			if err := a.sealPart(&a.segment, a.tail.last); err != nil {
+				return err
+			}
+		}
 		if err := a.Add(ctx, rec); err != nil {
 			if err = a.reject(ctx, rec, err); err != nil {
 				return err

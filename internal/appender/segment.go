@@ -8,14 +8,16 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // segment is the one that fills: the rows that were added since the last commit, and what a rebase needs to
 // make records of them again.
 type segment struct {
-	writer   *segments.Writer
+	after  segments.Position // the entry before its first one
+	parts  []part            // that are sealed; see parts.go
+	writer *segments.Writer  // of the rows behind them
+
 	origins  []origin                        // of the rows, in order
 	marks    map[int64]segments.Null[uint64] // Mark of each record that has one, by its Line
 	messages int64
@@ -100,19 +102,26 @@ func (o *originsOfRows) next() *origin {
 // beginSegment makes an empty segment.
 func (a *Appender) beginSegment() {
 	a.segment = segment{
-		marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(),
+		after: a.tail.last, marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(),
 		origins: make([]origin, 0, len(a.segment.origins)), times: eventTimes{span: order.NewSpan()},
 	}
 }
 
 func (a *Appender) newWriter() *segments.Writer {
-	return segments.NewWriter(segments.WriterSettings{
-		Topic:       string(a.topic.ID()),
-		Writer:      a.input.Writer,
-		BatchBytes:  a.settings.BatchBytes,
-		Compression: a.settings.Compression,
-	}, a.topic.Hasher())
+	s := a.topic.SegmentWriter(a.settings, a.input.Writer)
+	s.IsOriginal = true
+	return segments.NewWriter(s, a.topic.Hasher())
 }
+
+// first returns the entry of the first row.
+func (s *segment) first() segments.Position {
+	if len(s.parts) > 0 {
+		return segments.At(s.parts[0].Ledgers[0].Ledger, s.parts[0].Ledgers[0].First)
+	}
+	return s.writer.First().EntryPosition()
+}
+
+func (s *segment) hasRows() bool { return len(s.parts) > 0 || s.writer.Rows() > 0 }
 
 // note remembers what a record has added to the segment.
 func (s *segment) note(rec *Record, sum added) {
@@ -165,30 +174,24 @@ func (s *segment) noteTimes(rec *Record, now segments.Millis) {
 	}
 }
 
-// memory is an object that was not put, or not yet.
-type memory struct{ objstore.Body }
-
-func (m memory) ReadAt(_ context.Context, p []byte, off int64) error {
-	_, err := m.Body.ReadAt(p, off)
-	return err
-}
-
-// messagesOf yields the rows of a segment in memory.
-func messagesOf(ctx context.Context, sealed *segments.Sealed, cols segments.Columns) iter.Seq2[segments.Message, error] {
+// messagesOf yields the rows of segments in memory.
+func messagesOf(ctx context.Context, parts []part, cols segments.Columns) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) {
-		file, err := segments.Open(ctx, "the segment in memory", memory{sealed.Data}, memory{sealed.Index}, sealed.Info)
-		if err != nil {
-			yield(segments.Message{}, err)
-			return
-		}
-		for rows, err := range file.ScanAll(ctx, cols) {
+		for _, p := range parts {
+			file, err := segments.Open(ctx, "the segment in memory", p.Data.Source(), p.Index.Source(), p.Info)
 			if err != nil {
 				yield(segments.Message{}, err)
 				return
 			}
-			for i := range rows.Len() {
-				if !yield(rows.Message(i), nil) {
+			for rows, err := range file.ScanAll(ctx, cols) {
+				if err != nil {
+					yield(segments.Message{}, err)
 					return
+				}
+				for i := range rows.Len() {
+					if !yield(rows.Message(i), nil) {
+						return
+					}
 				}
 			}
 		}

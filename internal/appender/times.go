@@ -81,7 +81,7 @@ func (u *upload) orderedRows(ctx context.Context) iter.Seq2[order.Row, error] {
 			}
 		}
 		origins := originsOfRows{left: u.segment.origins}
-		for m, err := range messagesOf(ctx, u.sealed, segments.Headers) {
+		for m, err := range messagesOf(ctx, u.segment.parts, segments.Headers) {
 			if err != nil {
 				yield(order.Row{}, err)
 				return

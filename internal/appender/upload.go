@@ -1,9 +1,9 @@
 package appender
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,7 +38,6 @@ type upload struct {
 
 	sending sync.WaitGroup // of what follows
 	isOver  atomic.Bool
-	sealed  *segments.Sealed
 	own     []string           // objects that it has certainly created
 	version *manifest.Manifest // that Commit has returned
 	lost    []string           // objects that no version names, nor will
@@ -59,6 +58,11 @@ func (a *Appender) cut(ctx context.Context, line int64, first manifest.CommitID,
 	u.edit.Reading, u.edit.Types = a.reading, a.types.all()
 	u.edit.Snapshots, u.edit.LastDelete = a.segment.snapshots, a.keyUpdates.lastDelete(a.topic.Hasher())
 	a.input.Save(&u.edit, true)
+	if in := a.input; in.isAtEnd && in.Closing != nil && try == 1 {
+		r := a.result()
+		r.count(u)
+		u.edit.Sources = append(slices.Clip(u.edit.Sources), in.Closing(ctx, r)...)
+	}
 	a.tail.settle()
 	a.beginSegment()
 	return u, nil
@@ -90,10 +94,10 @@ func (a *Appender) send(ctx context.Context, u *upload) {
 
 // put seals the segment, completes its change events, and puts the result.
 func (a *Appender) put(ctx context.Context, u *upload) (err error) {
-	if u.sealed, err = u.segment.writer.Seal(u.covers); err != nil {
+	if err := a.sealPart(&u.segment, u.covers.Through); err != nil {
 		return err
 	}
-	u.edit.Ledgers = u.sealed.Ledgers
+	u.edit.Ledgers = ledgersOf(u.segment.parts)
 	if err := a.checkOrder(ctx, u); err != nil {
 		return err
 	}
@@ -105,8 +109,16 @@ func (a *Appender) put(ctx context.Context, u *upload) (err error) {
 	if err != nil {
 		return err
 	}
+	var noticing sync.WaitGroup
+	defer noticing.Wait()
+	if u.change.Base != nil {
+		noticing.Go(func() { u.change.Noticed = a.topic.PutNotice(ctx, u.base) })
+	}
 	if whole == nil {
-		return a.putSegment(ctx, u, timed, u.covers, u.segment.writer.Bytes())
+		for i := 0; i < len(timed) && err == nil; i++ {
+			err = a.putSegment(ctx, u, timed[i])
+		}
+		return err
 	}
 	defer whole.older.Close()
 	pieces := a.newPieces(u)
@@ -116,24 +128,29 @@ func (a *Appender) put(ctx context.Context, u *upload) (err error) {
 	return pieces.put(ctx, u.covers.Through)
 }
 
-// putSegment puts the objects of a segment, and adds it to the edit. A put that failed may have created the object, or found
-// that of another writer. So the upload owns only what was certainly created here; a collection finds the rest.
-func (a *Appender) putSegment(ctx context.Context, u *upload, sealed *segments.Sealed, covers segments.Range, rowBytes int64) (err error) {
-	object, index := manifest.SegmentKeys(a.job, string(u.change.Commit), covers.After) // new for each try, also if a job id comes twice
-	u.edit.Segments = append(u.edit.Segments, manifest.Segment{Range: covers, Object: object, Index: index, Info: sealed.Info, RowBytes: rowBytes})
-	u.edit.HasEventNanos = u.edit.HasEventNanos || sealed.HasEventNanos
-	var putting sync.WaitGroup
-	var ownsObject bool
-	putting.Go(func() { ownsObject, err = a.topic.PutOwn(ctx, object, sealed.Data) })
-	ownsIndex, indexErr := a.topic.PutOwn(ctx, index, sealed.Index)
-	putting.Wait()
-	if ownsIndex {
-		u.own = append(u.own, index)
+// putSegment puts the objects of a part, unless that has begun, and adds it to the edit.
+func (a *Appender) putSegment(ctx context.Context, u *upload, p part) error {
+	o := p.stored
+	if o == nil {
+		o = a.beginPuts(ctx, p, string(u.change.Commit)) // new for each try, also if a job id comes twice
 	}
-	if ownsObject {
-		u.own = append(u.own, object)
+	o.putting.Wait()
+	o.isTaken = true
+	u.own = append(u.own, o.own...)
+	u.edit.Segments = append(u.edit.Segments, manifest.Segment{Range: p.covers, Object: o.data, Index: o.index, Info: p.Info, RowBytes: p.rowBytes})
+	u.edit.HasEventNanos = u.edit.HasEventNanos || p.HasEventNanos
+	return o.err
+}
+
+// count adds the rows of an upload.
+func (r *Result) count(u *upload) {
+	if !r.HasRows() {
+		r.First = u.segment.first()
 	}
-	return cmp.Or(indexErr, err)
+	r.Last = u.covers.Through
+	r.Messages += u.segment.messages
+	r.Gaps += u.segment.gaps
+	r.Lines = u.line
 }
 
 // settle waits for an upload, and returns its error. Without one, the run counts the segment as added.
@@ -148,18 +165,13 @@ func (a *Appender) settle(ctx context.Context, u *upload) error {
 		return u.err
 	}
 	m := u.version
-	if first := u.sealed.Ledgers[0]; !result.HasRows() {
-		result.First = segments.At(first.Ledger, first.First)
-	}
-	result.Last = u.covers.Through
-	result.Messages += u.segment.messages
-	result.Gaps += u.segment.gaps
+	result.count(u)
 	for i := range u.edit.Segments {
 		if latest := u.edit.Segments[i].Info.MaxPublish; latest > m.LatestPublish(a.now) {
 			result.Ahead = max(result.Ahead, latest)
 		}
 	}
-	result.Lines, result.Version = u.line, m.Version
+	result.Version = m.Version
 	a.base, a.baseAt = m, u.began
 	a.input.Committed(ctx)
 	for i := range u.edit.Segments {

@@ -28,7 +28,7 @@ type wholeRows struct {
 	topic    *manifest.Topic
 	rule     fold.Rule
 	maxBytes int64 // of the rows that are held in memory
-	sealed   *segments.Sealed
+	sealed   []part
 	origins  []origin
 
 	older   olderRows
@@ -37,10 +37,13 @@ type wholeRows struct {
 	column  string                  // the first one whose value is lost
 }
 
+// needsOlder reports whether the rows of a record are stored with something of the older rows of their keys.
+func (o origin) needsOlder(rule fold.Rule) bool { return o.omissions != nil || o.overwrites(rule) }
+
 // planWholeRows returns nil if the segment can be stored as it is. It makes no request. Close the result's older rows.
-func (a *Appender) planWholeRows(ctx context.Context, u *upload, sealed *segments.Sealed) (*wholeRows, error) {
+func (a *Appender) planWholeRows(ctx context.Context, u *upload, sealed []part) (*wholeRows, error) {
 	rule := fold.Of(a.settings)
-	needsOlder := func(o origin) bool { return o.omissions != nil || o.overwrites(rule) }
+	needsOlder := func(o origin) bool { return o.needsOlder(rule) }
 	if len(u.lostRows) == 0 && !slices.ContainsFunc(u.segment.origins, needsOlder) {
 		return nil, nil
 	}

@@ -94,7 +94,8 @@ func TestFilesThatAreLongGoneAreForgotten(t *testing.T) {
 		}
 		w.write("away/other.csv", "id|other|") // it exists, and the later imports do not name it
 		w.add(at+"away/*.csv", "source=s", "key=id")
-		addFiles(100)
+		addFiles(99)
+		addFiles(1) // the commit after the one with many sources sorts them
 
 		move("in", "away", 0, 100)
 		weeks(3)

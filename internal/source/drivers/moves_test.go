@@ -241,20 +241,18 @@ func TestAFileThatMayBeMovedOrNewIsADoubt(t *testing.T) {
 
 func TestAFileThatIsMovedWhileImportsOverlapIsAddedOnce(t *testing.T) {
 	t.Parallel()
-	for commit := range 2 {
-		inFolders(t, func(f *folder) {
-			f.put("day-0.csv", "Op,id,v|I,0,z|")
-			f.cycle("0=z")
-			f.put("day-1.csv", day1)
-			f.overtake(commit, func() {
-				f.move("day-1.csv", "done/day-1.csv")
-				f.put("day-3.csv", day3)
-			})
-			if f.cycle("0=z 1=new"); len(f.messages()) != 5 {
-				t.Errorf("the topic has %q", f.messages())
-			}
-		}, "delete-when=Op=D")
-	}
+	inFolders(t, func(f *folder) {
+		f.put("day-0.csv", "Op,id,v|I,0,z|")
+		f.cycle("0=z")
+		f.put("day-1.csv", day1)
+		f.overtake(0, func() { // its only commit
+			f.move("day-1.csv", "done/day-1.csv")
+			f.put("day-3.csv", day3)
+		})
+		if f.cycle("0=z 1=new"); len(f.messages()) != 5 {
+			t.Errorf("the topic has %q", f.messages())
+		}
+	}, "delete-when=Op=D")
 }
 
 func TestALateFileIsADoubtAfterAnyKill(t *testing.T) {

@@ -98,7 +98,7 @@ func TestOfTwoFirstImportsOneDecidesTheKey(t *testing.T) {
 func TestARegistryIsRememberedWithoutItsSecret(t *testing.T) {
 	registry := httptest.NewServer(http.NotFoundHandler())
 	defer registry.Close()
-	w := newWorld(t)
+	w := newWorld(t, "layout=rows")
 	w.add(w.write("a", kcat(0, "k", "null")), "format=kcat", "registry="+registry.URL, "registry-secret=ann:sesame")
 	if text, _ := w.latest().Reading(t.Context()); strings.Contains(text, "sesame") || !strings.Contains(text, registry.URL) || len(w.latest().Features()) > 0 {
 		t.Errorf("the topic has %s and the features %v", text, w.latest().Features())

@@ -7,7 +7,7 @@ import (
 
 func TestOnlyAChangedKeyShutsOutOlderPrograms(t *testing.T) {
 	for _, option := range []string{"format=ndjson", "snapshot=true"} {
-		w := newWorld(t)
+		w := newWorld(t, "layout=rows")
 		w.write("a.csv", "id,v|1,a|")
 		w.add("a.csv", "key=id")
 		for _, c := range []struct{ id, features string }{{"1", ""}, {"1.0", "key_spelling"}, {"1", "key_spelling"}} {

@@ -85,7 +85,7 @@ func TestATopicWithoutAUnitContinuesThatOfItsEventTimes(t *testing.T) {
 }
 
 func TestTimesOfAnotherUnitAreADoubtUnlessItIsNamed(t *testing.T) {
-	w := newWorld(t, "order=event_time")
+	w := newWorld(t, "order=event_time", "layout=rows")
 	w.addTimed("1,a,1772600000")
 	if features := w.latest().Features(); len(features) > 0 {
 		t.Errorf("plain times need the features %v", features)

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // countsLines reports whether the records of an input are counted, and not known by their offsets or entries.
@@ -74,8 +75,9 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 			batch, size = append(batch, i), size+min(f.Size, smallBytes)
 		}
 		if len(batch) == batchFiles || size >= batchBytes || i == len(in.Files)-1 {
-			err := t.addBatch(ctx, working, in, batch, set, files)
-			set.save(working, in, err != nil || i == len(in.Files)-1)
+			isLast := i == len(in.Files)-1
+			err := t.addBatch(ctx, working, in, batch, set, files, isLast)
+			set.save(working, in, err != nil || isLast)
 			if err != nil {
 				return err
 			}
@@ -92,7 +94,7 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 }
 
 // addBatch adds the files with some indexes, and sets their results in done.
-func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, set *fileSet, done []source.FileResult) error {
+func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, set *fileSet, done []source.FileResult, isLast bool) error {
 	if err := set.saveAliases(working); err != nil {
 		return err
 	}
@@ -100,6 +102,11 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 	for n, i := range batch {
 		files[n] = new(*in.Files[i]) // what is read ahead goes with the copy
 		inputs[n] = set.guarded(files[n], t.input(ctx, files[n], cmp.Or(set.source(files[n]), t.Source), in.isSet))
+	}
+	if n := len(inputs); n > 0 && isLast && set != nil {
+		inputs[n-1].Closing = func(ctx context.Context, results []ingest.Result) []manifest.Source {
+			return set.foretell(ctx, in, files, results)
+		}
 	}
 	readAhead(ctx, files)
 	results, err := ingest.RunAll(working, t.Topic, inputs)

@@ -6,6 +6,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
+	"reflect"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -37,6 +40,7 @@ type fileSet struct {
 	root  string // the folder that the files come from, with a slash at its end; "" if they are in the order of several arguments
 
 	isIntact    bool    // the listing begins with the files of the summary
+	hasForetold bool    // see foretell
 	hasSaved    bool    // states, so that the summary is out of date
 	added       []*File // stand-ins for the files that this import has read, for the high-water mark
 	reloaded    []*File // the full load that it has applied
@@ -188,12 +192,8 @@ func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
 	if s == nil || len(s.states) == 0 && !(isLast && s.hasSaved) {
 		return
 	}
-	edit := manifest.Append{Sources: append(s.widthChange(), s.states...)}
-	var err error
-	if isLast {
-		err = s.summarize(ctx, in, &edit)
-	}
-	if err == nil {
+	edit, err := s.stateEdit(ctx, in, isLast)
+	if err == nil && !s.isStored(ctx, edit) {
 		err = s.CommitState(ctx, edit)
 	}
 	if err != nil {
@@ -201,6 +201,53 @@ func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
 		return // the states stay, because a summary must not cover a file without one
 	}
 	s.states, s.hasSaved, s.storedWidth = nil, true, s.width
+}
+
+func (s *fileSet) stateEdit(ctx context.Context, in Found, isLast bool) (manifest.Append, error) {
+	edit := manifest.Append{Sources: append(s.widthChange(), s.states...)}
+	if !isLast {
+		return edit, nil
+	}
+	err := s.summarize(ctx, in, &edit)
+	return edit, err
+}
+
+// foretell returns what save will store if the last files of an import come to some results. It is committed with their last rows, which
+// makes it true, and changes nothing in s. It is empty for the rare imports that need more than that.
+func (s *fileSet) foretell(ctx context.Context, in Found, files []*File, results []ingest.Result) []manifest.Source {
+	next := *s
+	next.members, next.states, next.added = maps.Clone(s.members), slices.Clone(s.states), slices.Clone(s.added)
+	for i := range results {
+		if results[i].Lacks > 0 {
+			return nil
+		}
+		next.read(files[i], &results[i])
+		if results[i].State == ingest.Ingested {
+			next.seen = results[i].Last
+		}
+	}
+	if s.isSweepDue() || len(next.states) == 0 {
+		return nil
+	}
+	edit, err := next.stateEdit(ctx, in, true)
+	if err != nil {
+		return nil
+	}
+	s.summary.SweptAt = next.summary.SweptAt // the first one is the time of the call
+	s.hasForetold = true
+	return edit.Sources
+}
+
+// isStored reports whether the last commit of the import has stored all of an edit already.
+func (s *fileSet) isStored(ctx context.Context, edit manifest.Append) bool {
+	if !s.hasForetold || len(edit.Forget) > 0 {
+		return false
+	}
+	m, err := s.Topic.Recent(ctx)
+	return err == nil && !slices.ContainsFunc(edit.Sources, func(want manifest.Source) bool {
+		stored, _, err := m.Source(ctx, want.Name)
+		return err != nil || !reflect.DeepEqual(stored, want)
+	})
 }
 
 // explain adds the way out to the error of a file that was read before.

@@ -86,7 +86,7 @@ func (s *fileSet) summarize(ctx context.Context, in Found, edit *manifest.Append
 	if next.SweptAt.IsZero() {
 		next.SweptAt = now
 	}
-	if s.Latest.HasManySources() && len(s.reloaded) == 0 && now.Sub(next.SweptAt).Abs() >= sweepEvery {
+	if s.isSweepDue() {
 		next.SweptAt = now
 		if err := s.sweep(ctx, in.Files, now, edit); err != nil {
 			return err
@@ -97,6 +97,11 @@ func (s *fileSet) summarize(ctx context.Context, in Found, edit *manifest.Append
 	}
 	edit.Sources = append(slices.Clip(edit.Sources), s.nextSummary())
 	return nil
+}
+
+func (s *fileSet) isSweepDue() bool {
+	last := s.summary.SweptAt
+	return s.Latest.HasManySources() && len(s.reloaded) == 0 && !last.IsZero() && s.Topic.Now().Sub(last).Abs() >= sweepEvery
 }
 
 // nextSummary returns the source that stores the summary as it is now.
