@@ -67,6 +67,20 @@ func (t *Topic) Rebuild(ctx context.Context, o RebuildOptions) (Rebuilt, error) 
 	return t.runner.Rebuild(ctx, t.topic, compactor.Policy{Memory: o.Memory})
 }
 
+// RewriteOptions can be empty.
+type RewriteOptions struct {
+	Memory int64 // that the process may use, in bytes; 0 is 512 MiB
+}
+
+// Rewritten has the fields of compactor.RewriteResult, and what was Published.
+type Rewritten = jobs.Rewritten
+
+// Rewrite writes the segments again that have another layout than the setting layout. No message changes. After an error,
+// another call does the rest.
+func (t *Topic) Rewrite(ctx context.Context, o RewriteOptions) (Rewritten, error) {
+	return t.runner.Rewrite(ctx, t.topic, compactor.Policy{Memory: o.Memory})
+}
+
 // Trim removes from Read the messages that are compacted and older than the setting retention. Latest and
 // Get stay the same. GC frees the space.
 func (t *Topic) Trim(ctx context.Context) (compactor.TrimResult, error) {

@@ -124,7 +124,7 @@ func alter(t *testing.T, table *Table, s *State, change func(*metadata)) *State 
 	t.Helper()
 	m := *s.metadata
 	change(&m)
-	s, err := table.commit(ctx, s, []action{{Metadata: &m}})
+	s, err := table.commit(ctx, s, []action{{Metadata: &m}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

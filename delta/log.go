@@ -164,6 +164,10 @@ type Change struct {
 	// DropVectors makes the table one for readers of version 1. No file may have a deletion vector after
 	// the commit. AllowVectors takes that back. A new table allows them.
 	DropVectors, AllowVectors bool
+
+	// Later runs the work that follows a commit and does not decide whether it counts. It may do so in the background.
+	// Nil runs it at once.
+	Later func(work func())
 }
 
 // Commit makes the version after s. If another writer was faster, the error is ErrConflict, and
@@ -203,7 +207,7 @@ func (t *Table) Commit(ctx context.Context, s *State, c Change) (*State, error) 
 		actions = append(actions, action{Add: &add})
 	}
 	actions[0].Info[infoActions] = len(actions)
-	next, err := t.commit(ctx, s, actions)
+	next, err := t.commit(ctx, s, actions, c.Later)
 	if err != nil || len(s.Damage) == 0 {
 		return next, err
 	}
@@ -216,10 +220,10 @@ func (t *Table) Commit(ctx context.Context, s *State, c Change) (*State, error) 
 // commitNothing makes a version without changes. Afterwards no writer that began from s or before can commit.
 func (t *Table) commitNothing(ctx context.Context, s *State, now time.Time) (*State, error) {
 	info := map[string]any{"timestamp": now.UnixMilli(), "operation": "VACUUM START", "operationParameters": map[string]any{}, "engineInfo": "Ledgerfold"}
-	return t.commit(ctx, s, []action{{Info: info}})
+	return t.commit(ctx, s, []action{{Info: info}}, nil)
 }
 
-func (t *Table) commit(ctx context.Context, s *State, actions []action) (*State, error) {
+func (t *Table) commit(ctx context.Context, s *State, actions []action, later func(func())) (*State, error) {
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false)
@@ -243,7 +247,12 @@ func (t *Table) commit(ctx context.Context, s *State, actions []action) (*State,
 	next.Files, next.removed, next.txns = maps.Clone(s.Files), maps.Clone(s.removed), maps.Clone(s.txns)
 	next.Damage, next.IsPartial = nil, false
 	next.apply(v, actions)
-	t.leaveWitness(ctx, &next)
+	w := witness{next.Version, next.ID()}
+	if later == nil {
+		t.leaveWitness(ctx, w)
+	} else {
+		later(func() { t.leaveWitness(ctx, w) })
+	}
 	return &next, nil
 }
 

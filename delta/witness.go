@@ -47,11 +47,11 @@ func (t *Table) witnesses(ctx context.Context) (all []witness, err error) {
 	return all, nil
 }
 
-// leaveWitness records s, which was just committed. The commit counts whether or not this succeeds, and
+// leaveWitness records a version that was just committed. The commit counts whether or not this succeeds, and
 // a witness that stays behind is collected later.
-func (t *Table) leaveWitness(ctx context.Context, s *State) {
-	err := t.Objects.Put(ctx, witness{s.Version, s.ID()}.key(), strings.NewReader("\n"))
-	if err == nil && s.Version > 0 {
-		_ = t.Objects.Delete(ctx, witness{s.Version - 1, s.ID()}.key())
+func (t *Table) leaveWitness(ctx context.Context, w witness) {
+	err := t.Objects.Put(ctx, w.key(), strings.NewReader("\n"))
+	if err == nil && w.version > 0 {
+		_ = t.Objects.Delete(ctx, witness{w.version - 1, w.table}.key())
 	}
 }

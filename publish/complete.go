@@ -37,8 +37,12 @@ func (r *run) complete(ctx context.Context, pairs []*pair) error {
 	}
 }
 
-// writeUntilWider gives pairs their files, until one widens the schema. It returns how many are done.
+// writeUntilWider gives pairs their files, until one widens the schema. It returns how many are done. The
+// last files may still be on their way then.
 func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err error) {
+	if err := r.awaitUploads(); err != nil {
+		return 0, err
+	}
 	schema, fitted, columns, first := r.schema, r.schema.Encode(), r.columns(), r.drafts
 	drafts := func(yield func(*draft) bool) {
 		for i, p := range pairs {
@@ -82,7 +86,19 @@ func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err
 		done++
 	}
 	r.drafts += done
-	return done, cmp.Or(uploads.Wait(), err)
+	r.uploads = uploads
+	if err != nil || untilFailure.Err() != nil {
+		return done, cmp.Or(r.awaitUploads(), err, ctx.Err())
+	}
+	return done, nil
+}
+
+// awaitUploads returns when the files that the run has made are stored.
+func (r *run) awaitUploads() error {
+	if r.uploads == nil {
+		return nil
+	}
+	return r.uploads.Wait()
 }
 
 // take makes the new file of a draft that of its segment.

@@ -141,6 +141,12 @@ func (l deltaLog) Commit(ctx context.Context, s *Snapshot, c Change) (*Snapshot,
 			return nil, err
 		}
 	}
+	if c.awaitFiles != nil {
+		if err := c.awaitFiles(); err != nil {
+			return nil, err
+		}
+	}
+	next.Later = c.later
 	d, err := l.table.Commit(ctx, was, next)
 	return snapshotOf(d), err
 }

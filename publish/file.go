@@ -111,7 +111,8 @@ func build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b 
 	live.AndNot(missing)
 	var wider *columns.Widener
 	n := live.Iterator()
-	for m, err := range from.Gather(ctx, live) {
+	var room []byte
+	for m, err := range from.GatherTyped(ctx, live) {
 		if err != nil {
 			return nil, err
 		}
@@ -121,13 +122,19 @@ func build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b 
 			continue
 		}
 		if wider != nil {
-			wider.Add(&m)
+			whole, err := m.Rebuilt(&room)
+			if err != nil {
+				return nil, err
+			}
+			wider.Add(&whole)
 			if sample--; sample == 0 {
 				break
 			}
 			continue
 		}
-		b.Add(&m)
+		if err := b.AddRow(m); err != nil {
+			return nil, err
+		}
 		if s, isWider := b.Needed(); isWider {
 			wider = &columns.Widener{Schema: s}
 		} else if b.Bytes() >= batchBytes {

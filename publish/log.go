@@ -170,6 +170,10 @@ type Change struct {
 	Put func(ctx context.Context, key string, body objstore.Body) error
 
 	erased int64 // see PropertyErased; 0: it stays as it is
+
+	// For the log of Delta Lake; both can be nil.
+	awaitFiles func() error // returns when the files of Add are stored
+	later      func(func()) // see Overlap.Later
 }
 
 // IsEmpty reports whether all files stay as they are.

@@ -31,6 +31,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ledgerfold/ledgerfold/columns"
@@ -64,6 +65,8 @@ type Options struct {
 	// Changed is a version that the caller has just committed, so that the table probably needs an update. It saves
 	// a request, and can be nil.
 	Changed *manifest.Manifest
+
+	Overlap *Overlap // can be nil
 
 	Log Log // nil: that of Delta Lake
 
@@ -184,13 +187,21 @@ func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (
 		o.Log = NewDeltaLog(to)
 	}
 	a := &announcement{topic: t}
-	defer a.end(ctx)
+	defer o.Overlap.later(func() { a.end(ctx) })
+	var early *earlyRead
+	if o.Overlap != nil && o.Overlap.Meanwhile != nil {
+		var err error
+		if early, err = readEarly(ctx, a, o); err != nil {
+			return Result{}, err
+		}
+	}
 	isPurgeAsked := o.Purge
 	// Another writer has committed, or what this one has read was compacted and collected.
 	policy := conflict.Policy{On: []error{ErrConflict, manifest.ErrMissing, delta.ErrOvertaken}, MaxTries: o.MaxTries}
 	var r *run
 	try := func() error {
-		r = &run{topic: t, objects: to, log: o.Log, options: o, announcement: a, isPurgeAsked: isPurgeAsked}
+		r = &run{topic: t, objects: to, log: o.Log, options: o, announcement: a, isPurgeAsked: isPurgeAsked, early: early}
+		early = nil
 		err := r.run(ctx)
 		isErased, checkErr := r.isErasedSince(ctx, err)
 		if isErased {
@@ -227,6 +238,8 @@ type run struct {
 	announcement *announcement // of all tries
 	isPurgeAsked bool          // by the caller, and not because of an erasure
 
+	early *earlyRead // nil: the run reads the table by itself
+
 	m        *manifest.Manifest
 	snapshot *Snapshot
 	schema   columns.Schema
@@ -236,6 +249,8 @@ type run struct {
 
 	memory *semaphore.Weighted // for drafts, in bytes
 	drafts int                 // whose results were taken
+
+	uploads *errgroup.Group // of the last files, until they are awaited
 
 	mu        sync.Mutex // for store
 	put       []string   // keys of objects
@@ -252,7 +267,7 @@ type run struct {
 func (r *run) run(ctx context.Context) error {
 	// The table is read first. So the topic is at least as new as what the table has.
 	var err error
-	if r.snapshot, err = latest(ctx, r.log, r.options.Check > CheckNothing); err != nil {
+	if r.snapshot, err = r.readTable(ctx); err != nil {
 		return err
 	}
 	r.id = runID(r.topic.NewCommitID(), r.snapshot.Version+1)
@@ -266,7 +281,7 @@ func (r *run) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if r.m, err = r.topic.Latest(ctx); err != nil {
+	if r.m, err = r.readTopic(ctx); err != nil {
 		return err
 	}
 	if err := r.m.CheckWritable(); err != nil {
@@ -291,7 +306,7 @@ func (r *run) run(ctx context.Context) error {
 	if err == nil && c != nil {
 		next, err = r.commit(ctx, c)
 	}
-	if err != nil {
+	if err = cmp.Or(err, r.awaitUploads()); err != nil {
 		r.discard(ctx)
 		return err
 	}
@@ -397,7 +412,17 @@ func (r *run) commit(ctx context.Context, c *Change) (*Snapshot, error) {
 	if err := r.beforeWrite(ctx); err != nil {
 		return nil, err
 	}
+	// The log of Delta Lake puts its deletion vectors while the last files are on their way.
+	c.awaitFiles, c.later = r.awaitUploads, r.options.Overlap.later
+	if _, isDelta := r.log.(deltaLog); !isDelta {
+		if err := r.awaitUploads(); err != nil {
+			return nil, err
+		}
+	}
 	next, err := r.log.Commit(ctx, r.snapshot, *c)
+	if uploadErr := r.awaitUploads(); uploadErr != nil {
+		return nil, uploadErr // no commit was tried
+	}
 	r.committed = !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnsupported)
 	if r.committed && !errors.Is(err, delta.ErrOvertaken) {
 		r.announcement.noteWrite(err)

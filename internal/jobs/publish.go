@@ -41,7 +41,8 @@ type PublishOptions struct {
 	Purge, Rebuild bool
 	Check          publish.Depth
 
-	ResetTypes bool // see manifest.ResetTypes
+	ResetTypes bool              // see manifest.ResetTypes
+	Later      func(work func()) // see publish.Overlap
 	RunOptions
 }
 
@@ -85,6 +86,7 @@ func (j *Runner) Publish(ctx context.Context, t *manifest.Topic, o PublishOption
 func (j *Runner) openTable(ctx context.Context, t *manifest.Topic, o PublishOptions) (_ TablePlace, _ publish.Options, err error) {
 	kind, at := cmp.Or(j.Tables.Kind, manifest.PlaceDelta), TablePlace{Address: o.To, To: o.To}
 	options := publish.Options{Replace: o.To == "", Purge: o.Purge, Rebuild: o.Rebuild, Check: o.Check, Memory: o.Policy.Memory}
+	options.Overlap = &publish.Overlap{Later: o.Later}
 	if o.To == "" {
 		at.Address = j.addressOf(manifest.TableFolder(kind, t.Name()))
 	}
@@ -127,7 +129,8 @@ func (j *Runner) publish(ctx context.Context, t *manifest.Topic, o PublishOption
 }
 
 func (j *Runner) publishTo(ctx context.Context, t *manifest.Topic, at TablePlace, options publish.Options) (Published, error) {
-	if j.WatchPublish != nil {
+	isDuringRun := options.Overlap != nil && options.Overlap.Meanwhile != nil // that is short, and has the display
+	if j.WatchPublish != nil && !isDuringRun {
 		progress, done := j.WatchPublish(t.Name())
 		defer done()
 		options.Progress = progress

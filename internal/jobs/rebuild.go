@@ -46,3 +46,20 @@ func (j *Runner) rebuild(ctx context.Context, t *manifest.Topic, o RunOptions) (
 	defer done()
 	return compactor.Rebuild(ctx, t, compactor.RebuildOptions{Job: job, IsChangeStream: memory.IsChangeStream(), HasEvents: memory.HasEvents()})
 }
+
+// Rewritten is what a rewrite has done.
+type Rewritten struct {
+	compactor.RewriteResult
+	Published *Published `json:"published,omitempty"` // the setting publish wants a table
+}
+
+// Rewrite writes the segments of a topic again that have another layout than its setting, and brings its table up to date if
+// its setting publish is true. If only that fails, the result has the rewrite.
+func (j *Runner) Rewrite(ctx context.Context, t *manifest.Topic, policy compactor.Policy) (Rewritten, error) {
+	result, err := compactor.Rewrite(ctx, t, compactor.Job{Writer: j.Writer, Policy: policy})
+	if err != nil {
+		return Rewritten{}, err
+	}
+	r, err := j.afterCompaction(ctx, t, compactor.Result{Manifest: result.Manifest}, RunOptions{Policy: policy})
+	return Rewritten{result, r.Published}, err
+}

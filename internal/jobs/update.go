@@ -1,16 +1,27 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Update is Run for a caller that decides by itself whether there is a table, and where. A quarantined segment
 // is an error, after all before it is compacted and published.
 func (j *Runner) Update(ctx context.Context, t *manifest.Topic, o PublishOptions, hasTable bool) (r RunResult, err error) {
+	if hasTable && j.Tables.Open == nil {
+		m, err := t.Recent(ctx)
+		if err != nil {
+			return r, err
+		}
+		if isShortCompaction(ctx, m) {
+			return j.updateAtOnce(ctx, t, o, m)
+		}
+	}
 	if r.Result, err = j.compact(ctx, t, o.RunOptions); err != nil {
 		return r, err
 	}
@@ -21,6 +32,45 @@ func (j *Runner) Update(ctx context.Context, t *manifest.Topic, o PublishOptions
 		}
 		r.Published = &table
 	}
+	return r, damageIn(TopicResult{RunResult: r})
+}
+
+// isShortCompaction reports whether a compaction of m will soon commit, and change the table. Only then may the publish announce
+// itself before, because erasures wait for the announcement of a process that was killed.
+func isShortCompaction(ctx context.Context, m *manifest.Manifest) bool {
+	const mostSegments, mostBytes = 16, 16 << 20
+	if m.Horizon == m.MaxRead || m.Settings.MinLag > 0 || len(m.Quarantined) > 0 || m.AwaitsSnapshot() {
+		return false
+	}
+	count, bytes := 0, int64(0)
+	for s, err := range m.Originals(ctx, segments.Range{After: m.Horizon, Through: m.MaxRead}) {
+		if err != nil || count == mostSegments || bytes+s.RowBytes > mostBytes {
+			return false
+		}
+		count++
+		bytes += s.RowBytes
+	}
+	return true
+}
+
+// updateAtOnce is Update for a Delta table that is read during the compaction of m.
+func (j *Runner) updateAtOnce(ctx context.Context, t *manifest.Topic, o PublishOptions, m *manifest.Manifest) (r RunResult, err error) {
+	at, options, err := j.openTable(ctx, t, o)
+	if err != nil {
+		var compactErr error
+		r.Result, compactErr = j.compact(ctx, t, o.RunOptions) // a broken table must not stop the compaction
+		return r, cmp.Or(compactErr, err)
+	}
+	options.Changed = m
+	options.Overlap.Meanwhile = func() (err error) {
+		r.Result, err = j.compact(ctx, t, o.RunOptions)
+		return err
+	}
+	table, err := j.publishTo(ctx, t, at, options)
+	if err != nil {
+		return r, err
+	}
+	r.Published = &table
 	return r, damageIn(TopicResult{RunResult: r})
 }
 

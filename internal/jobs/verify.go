@@ -111,6 +111,9 @@ func (j *Runner) verifyTopic(ctx context.Context, t *manifest.Topic, o VerifyOpt
 		for _, r := range v.Repaired {
 			j.log().Warn("repaired", "object", r.Object, "finding", r.Wrong)
 		}
+		if err == nil && len(v.Repaired) > 0 { // a new live index is in a new version
+			m, err = t.Latest(ctx)
+		}
 		if err != nil {
 			return v, err
 		}

@@ -153,7 +153,8 @@ type cycle struct {
 	shared  source.Shared
 	listing manifest.Listing
 	marks   map[string]marks
-	lag     *lag.Board
+	board   func() *lag.Board
+	indexes *indexCache // nil unless cycles follow each other
 
 	mu     sync.Mutex
 	owners map[string]*spec // by topic
@@ -184,26 +185,30 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	if c.Bucket == nil {
 		c.Bucket = c.shared.Bucket
 	}
-	if err := c.list(closing); err != nil {
+	err := c.list(closing)
+	defer c.board()
+	if err != nil {
 		return report, f.HideIn(jobs.WithCause(closing, err))
 	}
-	done := func(t *task) {
-		report.Results = append(report.Results, t.finish())
-		if c.Done != nil {
-			c.Done(&report.Results[len(report.Results)-1])
+	if c.Every > 0 {
+		f.indexes = cmp.Or(f.indexes, new(indexCache))
+		c.indexes = f.indexes
+		c.indexes.begin(c.listing.Names(), f.Limits.Memory)
+	}
+	results := newResults(c.Done)
+	c.takeTurns(work, c.lookAtAll(work), results.add)
+	c.acknowledge(closing, results.add)
+	hasWritten := !c.DryRun && (c.Resync == "" || results.count > 0)
+	if hasWritten { // while the last topics write their marks
+		if report.Sources, err = c.board().Save(closing, c.Topics.Now()); err != nil {
+			c.log.Warn("the lag of the sources is not stored", "err", err)
 		}
 	}
-	c.takeTurns(work, c.lookAtAll(work), done)
-	c.acknowledge(closing, done)
-	slices.SortFunc(report.Results, func(a, b Result) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Source, b.Source)) })
+	report.Results = results.all()
 	if c.Resync != "" && len(report.Results) == 0 {
 		return report, fmt.Errorf("%w: no source of %s has the topic %q", manifest.ErrTopicNotFound, f.Name, c.Resync)
 	}
-	if !c.DryRun {
-		var err error
-		if report.Sources, err = c.lag.Save(closing, c.Topics.Now()); err != nil {
-			c.log.Warn("the lag of the sources is not stored", "err", err)
-		}
+	if hasWritten {
 		c.forgetDeleted(work)
 	}
 	return report, nil
@@ -218,27 +223,49 @@ func (c *cycle) markFolder(topic string) string {
 	return path.Join("sync", string(cmp.Or(c.Jobs.Tables.Kind, manifest.PlaceDelta)), manifest.EscapeName(topic)) + "/"
 }
 
-// list reads what the store knows of all topics. Marks come first, so one without a topic is that of a deleted one.
-func (c *cycle) list(ctx context.Context) (err error) {
-	if c.marks, err = listMarks(ctx, c.Store, c.markFolder("")); err != nil {
-		return err
-	}
-	if c.listing, err = manifest.List(ctx, c.Store); err != nil {
-		return err
-	}
+// list reads what the store knows of all topics. The lag is still being read when it returns; see board.
+func (c *cycle) list(ctx context.Context) error {
 	id := fmt.Sprint(c.Shard, c.markFolder(""))
 	for _, s := range c.file.sources {
 		id += fmt.Sprintln(s.id(), s.excluded)
 	}
-	c.lag = lag.Open(ctx, c.Store, id)
-	return nil
+	c.board = inBackground(func() *lag.Board { return lag.Open(ctx, c.Store, id) })
+	var marksErr, topicsErr error
+	var listing sync.WaitGroup
+	listing.Go(func() { c.marks, marksErr = listMarks(ctx, c.Store, c.markFolder("")) })
+	c.listing, topicsErr = manifest.List(ctx, c.Store)
+	listing.Wait()
+	return cmp.Or(marksErr, topicsErr)
 }
 
-// forgetDeleted deletes the marks of deleted topics.
-func (c *cycle) forgetDeleted(ctx context.Context) {
-	for _, topic := range slices.AppendSeq(c.listing.Names(), maps.Keys(c.owners)) {
-		delete(c.marks, c.markFolder(topic))
+// inBackground begins to compute a value, and returns a function that waits for it.
+func inBackground[T any](compute func() T) func() T {
+	var value T
+	var computing sync.WaitGroup
+	computing.Go(func() { value = compute() })
+	return func() T {
+		computing.Wait()
+		return value
 	}
+}
+
+// forgetDeleted deletes the marks of deleted topics. A mark without a topic may also be that of one which was created during the
+// listings, so the topics are listed again.
+func (c *cycle) forgetDeleted(ctx context.Context) {
+	keep := func(topics []string) {
+		for _, topic := range topics {
+			delete(c.marks, c.markFolder(topic))
+		}
+	}
+	keep(slices.AppendSeq(c.listing.Names(), maps.Keys(c.owners)))
+	if len(c.marks) == 0 {
+		return
+	}
+	now, err := manifest.List(ctx, c.Store)
+	if err != nil {
+		return // the next cycle tries again
+	}
+	keep(now.Names())
 	for _, m := range c.marks {
 		for _, key := range m.keys {
 			_ = c.Store.Delete(ctx, key) // or the next cycle does

@@ -33,9 +33,13 @@ type File struct {
 	Upkeep  Upkeep
 	sources []*spec
 
-	folder string
-	hider  *strings.Replacer
+	folder  string
+	hider   *strings.Replacer
+	indexes *indexCache // of its cycles, if they follow each other; nil before the first
 }
+
+// Follow gives f what the cycles of an earlier reading of the file have kept in memory.
+func (f *File) Follow(earlier *File) { f.indexes = earlier.indexes }
 
 // Limits hold for a whole cycle. Zero is no limit.
 type Limits struct {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
@@ -31,6 +32,11 @@ type task struct {
 	mark   marks
 
 	grouped *manifest.Manifest // the version that its group has read, until the look takes it; can be nil
+	looked  *manifest.Manifest // the version of the look, until a turn takes it; can be nil
+
+	hasHadTurn bool
+	notes      sync.WaitGroup // requests that store notes, and that only the next job on the topic must wait for
+	markErr    error          // of these
 
 	needs    needs
 	rank     instant     // the lowest gets the next turn
@@ -89,6 +95,11 @@ func (t *task) look(ctx context.Context) {
 	if t.result.Topic == "" {
 		return
 	}
+	isTableSame := sync.OnceValue(func() bool { return t.isTableAsMarked(ctx) })
+	if t.mark.settled > updatePending && t.checksTable() { // most likely nothing is new, so this is needed
+		isTableSame = inBackground(isTableSame)
+		defer isTableSame()
+	}
 	m := t.grouped
 	t.grouped = nil
 	if m == nil && !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
@@ -103,7 +114,7 @@ func (t *task) look(ctx context.Context) {
 	}
 	switch {
 	case m != nil:
-		if !t.step(ctx, "the store", func() error { return t.lookAtTopic(ctx, m) }) {
+		if !t.step(ctx, "the store", func() error { return t.lookAtTopic(m, isTableSame) }) {
 			t.needs = needs{}
 		}
 	case t.needs.ingest:
@@ -113,11 +124,10 @@ func (t *task) look(ctx context.Context) {
 	default:
 		return
 	}
-	if m != nil && t.needs.ingest {
-		t.store.expect(ctx, m)
-	}
 	if t.hasReadMuch() {
 		t.store.bypass()
+	} else if t.needs.ingest {
+		t.looked = m
 	}
 	t.rank = t.mark.turn
 	t.wasEmpty = m == nil || m.Last.IsNone()
@@ -192,7 +202,7 @@ func (t *task) dryRun(ctx context.Context, m *manifest.Manifest, backlog source.
 	return t.match.DryRun(ctx, t.inputs(), topic, backlog)
 }
 
-func (t *task) lookAtTopic(ctx context.Context, m *manifest.Manifest) (err error) {
+func (t *task) lookAtTopic(m *manifest.Manifest, isTableSame func() bool) (err error) {
 	_, t.result.Set, err = jobs.Changes(m.Settings, t.source.settings)
 	if err != nil {
 		return err
@@ -202,11 +212,19 @@ func (t *task) lookAtTopic(ctx context.Context, m *manifest.Manifest) (err error
 	n.collect, n.verify = t.file.Upkeep.due(t.mark.mark, m.Settings, now)
 	n.update = n.any() || t.mark.settled != t.settledDigest(m) || t.mark.source != t.source.id() ||
 		t.mark.due != 0 && t.mark.due < instantOf(now) || compactor.IsDue(m, time.UnixMilli(int64(t.mark.turn)), now)
-	if !n.update && t.source.publishes && t.Catalog == "" {
-		isSame, _ := t.Jobs.IsTableAt(ctx, t.store, m.Name, t.source.tableFor(m.Name), int64(t.mark.table)-1) // the turn reports an error
-		n.update, n.check = !isSame, !isSame
+	if !n.update && t.checksTable() && !isTableSame() {
+		n.update, n.check = true, true
 	}
 	return nil
+}
+
+func (t *task) checksTable() bool { return t.source.publishes && t.Catalog == "" }
+
+// isTableAsMarked reports whether the log of the table ends where the last turn has left it. After an error, the turn reports it.
+func (t *task) isTableAsMarked(ctx context.Context) bool {
+	topic := t.result.Topic
+	isSame, _ := t.Jobs.IsTableAt(ctx, t.store, topic, t.source.tableFor(topic), int64(t.mark.table)-1)
+	return isSame
 }
 
 func (t *task) readDigest(m *manifest.Manifest, state string) uint64 {
@@ -291,21 +309,36 @@ func (t *task) clock() func() {
 	return func() { t.result.Actual.Seconds += time.Since(began).Seconds() }
 }
 
-// finish notes the lag, and returns the result.
-func (t *task) finish() Result {
-	t.store.bypass()
-	r := t.result
+// noteLag tells the board what the last turn has left, and gives the result its health.
+func (t *task) noteLag() {
+	r, board := &t.result, t.board()
 	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
 	switch {
 	case t.needs.resync: // no import has followed it, so a source that was failing still is
-		r.Health, r.Doubts = t.health(t.lag.Last(r.Topic, r.Source, t.Topics.Now()))
+		r.Health, r.Doubts = t.health(board.Last(r.Topic, r.Source, t.Topics.Now()))
 	case r.Topic != "":
-		r.Health, r.Doubts = t.health(t.lag.Imported(r.Topic, r.Source, t.Topics.Now(), t.remaining, t.importErr))
+		r.Health, r.Doubts = t.health(board.Imported(r.Topic, r.Source, t.Topics.Now(), t.remaining, t.importErr))
 	}
 	if !t.published.IsZero() {
-		t.lag.Published(r.Topic, t.published)
+		board.Published(r.Topic, t.published)
 	}
+}
+
+// awaitNotes returns when the notes of the last jobs are stored.
+func (t *task) awaitNotes() {
+	t.notes.Wait()
+	if t.markErr != nil && len(t.errs) == 0 {
+		t.errs = append(t.errs, t.markErr)
+	}
+	t.markErr = nil
+}
+
+// finish returns the result, after noteLag.
+func (t *task) finish() Result {
+	t.awaitNotes()
+	t.store.bypass()
+	r := t.result
 	if t.needs.resync && !t.DryRun && len(t.errs) == 0 {
 		t.errs = append(t.errs, fmt.Errorf("the resync needs more time than max-duration: %w", context.DeadlineExceeded))
 	}

@@ -32,8 +32,8 @@ type queue struct {
 	memory, most     int64 // of all turns, and of one
 }
 
-// newQueue returns the queue of a file. If the memory is enough, a small turn fits beside the largest ones.
-func newQueue(f *File) *queue {
+// newQueue returns the queue of a file, of whose memory a cache has some bytes. If the memory is enough, a small turn fits beside the largest ones.
+func newQueue(f *File, cached int64) *queue {
 	topics := len(f.sources)
 	if slices.ContainsFunc(f.sources, func(s *spec) bool { return !s.isSingle() }) {
 		topics = jobs.MaxTopics
@@ -42,7 +42,8 @@ func newQueue(f *File) *queue {
 	if topics > 1 && all >= 6*jobs.SmallMemory {
 		each -= 2 * jobs.SmallMemory
 	}
-	return &queue{memory: all, most: each}
+	all -= cached
+	return &queue{memory: all, most: min(each, all)}
 }
 
 func (q *queue) add(t *task) {
@@ -78,7 +79,7 @@ func (q *queue) rounds() int64 { return 1 + (memoryOf(q.waiting)+q.memory-1)/q.m
 
 // takeTurns does the work of the tasks until ctx ends, and calls done once for each.
 func (c *cycle) takeTurns(ctx context.Context, looked <-chan *task, done func(*task)) {
-	q, ended := newQueue(c.file), make(chan *task)
+	q, ended := newQueue(c.file, c.indexes.size()), make(chan *task)
 	var patience <-chan time.Time
 	if c.total != forever { // or the source that answers fastest would always be first
 		patience = time.After(min(c.total/8, 2*time.Second))

@@ -20,27 +20,27 @@ type recent struct {
 	objects map[string][]byte // nil: none are kept
 	bytes   int64
 	small   map[string]int64 // sizes of objects that are read whole when a part is needed
+
+	preloads preloads // nil: there are none; see preload.go
 }
 
 const recentObjectBytes, recentBytes = 1 << 20, 4 << 20
 
-// expect notes the small objects of a version's compacted segments. A run reads several parts of each.
-func (r *recent) expect(ctx context.Context, m *manifest.Manifest) {
+// expect notes the small objects of some segments, which are then read whole. A run and a publish read several parts of each.
+func (r *recent) expect(topic manifest.TopicID, list []*manifest.Segment) {
 	const smallBytes, mostSegments = 256 << 10, 32
-	if m.CompactedTotals().Items > mostSegments {
+	if len(list) > mostSegments {
 		return
 	}
-	r.small = make(map[string]int64)
-	for s, err := range m.Compacted(ctx, manifest.All) {
-		if err != nil {
-			return // the run reports it
-		}
-		for key, size := range map[string]int64{s.Object: s.Info.Bytes, s.Index: s.Info.Index.Bytes + s.Info.Index.FilterBytes} {
-			if size <= smallBytes {
-				r.small[string(m.Topic)+"/"+key] = size
-			}
+	small := make(map[string]int64)
+	for _, s := range list {
+		if s.Info.Bytes <= smallBytes {
+			small[string(topic)+"/"+s.Object] = s.Info.Bytes
 		}
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.small = small
 }
 
 // wants returns the size of an object that is worth reading whole, or 0.
@@ -57,7 +57,7 @@ func (r *recent) wants(key string) int64 {
 func (r *recent) bypass() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.objects = nil
+	r.objects, r.preloads = nil, nil
 }
 
 // set keeps a copy of an object, or forgets it if body is nil.
@@ -95,6 +95,9 @@ func (r *recent) Get(ctx context.Context, key string, max int64) ([]byte, error)
 	if b := r.get(key); b != nil && int64(len(b)) <= max {
 		return bytes.Clone(b), nil
 	}
+	if b := r.getPreloaded(key); b != nil && int64(len(b)) <= max {
+		return bytes.Clone(b), nil
+	}
 	b, err := r.Store.Get(ctx, key, max)
 	if err == nil {
 		r.set(key, bytes.NewReader(b))
@@ -103,6 +106,9 @@ func (r *recent) Get(ctx context.Context, key string, max int64) ([]byte, error)
 }
 
 func (r *recent) ReadAt(ctx context.Context, key string, p []byte, off int64) error {
+	if r.readPreloaded(key, p, off) {
+		return nil
+	}
 	b := r.get(key)
 	if size := r.wants(key); b == nil && size > 0 {
 		b, _ = r.Get(ctx, key, size) // the ranged read has the error that callers know

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
@@ -26,6 +27,7 @@ type turn struct {
 	topic      *manifest.Topic
 	began      instant
 	ingestTime time.Duration // about how long the ingest may take
+	endPreload func()
 
 	catchUp   updateState // of the update that an earlier turn left pending
 	update    updateState // of the update after the ingest
@@ -78,10 +80,17 @@ const (
 func (t *task) takeTurn(ctx context.Context, ingestTime time.Duration) turnOutcome {
 	defer t.clock()()
 	defer t.store.bypass()
+	t.hasHadTurn = true
+	t.awaitNotes()
 	current := &turn{task: t, ingestTime: ingestTime}
 	if !t.step(ctx, "the store", func() error { return current.prepare(ctx) }) {
 		return turnFinished
 	}
+	current.endPreload = func() {}
+	if t.needs.ingest && !t.wasEmpty {
+		current.endPreload = sync.OnceFunc(current.preload(ctx))
+	}
+	defer current.endPreload()
 	earlierFailures := len(t.errs)
 	for p := phaseBegin; p != phaseEnd; {
 		p = current.run(ctx, p)
@@ -135,6 +144,8 @@ func (t *turn) run(ctx context.Context, p phase) phase {
 
 	case phaseUpkeep:
 		if t.needs.collect {
+			t.awaitNotes()
+			t.endPreload()
 			t.store.bypass() // checks must read the store
 			t.keepUp(ctx, t.topic)
 		}
@@ -198,6 +209,7 @@ func (t *turn) begin(ctx context.Context) {
 	t.mark.turn = t.began
 	if t.memory > 2*jobs.SmallMemory && t.total != forever {
 		t.saveMark() // others go first also if the process does not survive this turn
+		t.awaitNotes()
 	}
 }
 
@@ -219,11 +231,14 @@ func (t *turn) end(ctx context.Context) {
 	}
 }
 
+// saveMark begins to store the mark, which must not be used before awaitNotes.
 func (t *turn) saveMark() {
-	err := t.mark.save(file.WithReserve(t.closing), t.store, t.markFolder(t.result.Topic))
-	if err != nil && len(t.errs) == 0 && t.closing.Err() == nil {
-		t.errs = append(t.errs, err)
-	}
+	t.notes.Go(func() {
+		err := t.mark.save(file.WithReserve(t.closing), t.store, t.markFolder(t.result.Topic))
+		if t.closing.Err() == nil {
+			t.markErr = err
+		}
+	})
 }
 
 func (t *turn) ingest(ctx context.Context) error {
@@ -290,7 +305,8 @@ func (s *stopper) isOver() bool {
 func (t *turn) compactAndPublish(ctx context.Context) updateState {
 	state := updateFailed
 	t.step(ctx, "compacting and publishing", func() error {
-		o := jobs.PublishOptions{To: t.source.tableFor(t.topic.Name()), Check: t.tableCheck()}
+		t.awaitNotes()
+		o := jobs.PublishOptions{To: t.source.tableFor(t.topic.Name()), Check: t.tableCheck(), Later: t.notes.Go}
 		o.Policy.Memory = t.memory
 		o.Policy.Frequent = true
 		if t.total != forever {
@@ -303,6 +319,13 @@ func (t *turn) compactAndPublish(ctx context.Context) updateState {
 			return err
 		}
 		r, err := t.Jobs.Update(ctx, t.topic, o, publishes)
+		if errors.Is(err, compactor.ErrQuarantined) && t.store.preloaded() != nil { // the wrong bytes may be only those in memory
+			t.endPreload()
+			t.store.bypass()
+			t.indexes.keep(t.result.Topic, nil)
+			t.awaitNotes()
+			r, err = t.Jobs.Update(ctx, t.topic, o, publishes)
+		}
 		t.note(r)
 		switch {
 		case err != nil:

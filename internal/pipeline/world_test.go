@@ -78,10 +78,12 @@ func (w *world) try(ctx context.Context, env Env) (Report, error) {
 	}
 	env.Store, env.Jobs, env.Topics.Now = cmp.Or[objstore.Store](env.Store, w.store), &jobs.Runner{Log: f.Logger(w.runner.Log)}, w.now
 	if env.Bucket == nil {
-		env.Bucket = func(context.Context, string) (objstore.Store, error) { return w.in, nil }
+		env.Bucket = w.bucket
 	}
 	return f.Sync(ctx, env)
 }
+
+func (w *world) bucket(context.Context, string) (objstore.Store, error) { return w.in, nil }
 
 // sync runs a cycle, whose topics must have some states.
 func (w *world) sync(want string) []Result {

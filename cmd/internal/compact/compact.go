@@ -38,6 +38,7 @@ func Program() *program.Program {
 			report(),
 			restoreCommand(),
 			rebuild(),
+			rewrite(),
 			eraseCommand(),
 			trim(),
 			set(),

@@ -119,7 +119,7 @@ func (a *planAnswer) measureRates(ctx context.Context) (*rates, error) {
 		}
 	}
 	read := lap()
-	w := segments.NewWriter(segments.WriterSettings{BatchBytes: a.from.Settings.BatchBytes, Compression: a.from.Settings.Compression}, a.topic.Hasher())
+	w := segments.NewWriter(a.topic.SegmentWriter(a.from.Settings, ""), a.topic.Hasher())
 	for i := range list {
 		if err := w.Append(&list[i]); err != nil {
 			return nil, err

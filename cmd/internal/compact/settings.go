@@ -31,7 +31,8 @@ Settings:
                              until all compacted segments together have this share
   segment_bytes=64MiB        size of a segment
   batch_bytes=1MiB           size of a record batch; 128KiB for topics with many lookups by key
-  compression=lz4|zstd|none  of the columns of a segment
+  layout=columns|rows        columns: JSON values are stored as typed columns; see compact rewrite
+  compression=lz4|zstd|none  of segments; typed columns get zstd in place of lz4
   retention=forever          how long compact trim keeps originals that are compacted
   producer_expiry=168h       recognize duplicates of a producer for this time after its last message
   schema=inferred            columns of tables, or "id long, created timestamp, amount decimal(10,2), *"

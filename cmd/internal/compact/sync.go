@@ -156,6 +156,7 @@ func (y *syncer) reload(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the last good file is still used: %w", err)
 	}
+	file.Follow(y.file)
 	y.file = file
 	return nil
 }

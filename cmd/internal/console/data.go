@@ -116,6 +116,9 @@ func compactedState(ctx context.Context, m *manifest.Manifest) (messages, shared
 		if bytes += size; s.Moved && !s.Range.After.Before(m.RetainedAfter) {
 			shared += size
 		}
+		if s.LiveIndex != nil {
+			bytes += s.LiveIndex.Info.Bytes
+		}
 		if seen++; seen == most {
 			break
 		}

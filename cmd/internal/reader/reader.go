@@ -12,7 +12,7 @@ func Program() *program.Program {
 		Usage: "read topics in object storage",
 		Other: "compact",
 		OtherCommands: []string{
-			"sync", "create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "rebuild", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine", "acknowledge", "unsubscribe",
+			"sync", "create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "rebuild", "rewrite", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine", "acknowledge", "unsubscribe",
 			"upgrade", "delete", "doctor", "demo", "lambda", "serve",
 		},
 		Commands: []program.Command{
