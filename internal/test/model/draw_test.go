@@ -165,6 +165,7 @@ func newHistory(seed uint64) *history {
 	}
 	h.addRebuilds()
 	h.addPoints()
+	h.addLayouts()
 	return h
 }
 

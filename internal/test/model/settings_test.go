@@ -28,6 +28,7 @@ var drawn = map[string][]string{
 	"publish":             {"true", "false"},
 	"table_mode":          {"merge-on-read", "copy-on-write"},
 	"columns":             {"auto", "typed", "json"},
+	"layout":              {"rows", "columns"},
 }
 
 func drawSetting(d dice) string {

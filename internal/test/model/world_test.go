@@ -165,6 +165,8 @@ func (w *world) takeNow(s *step) {
 		w.takeRun()
 	case "rebuild":
 		w.takeRebuild(d)
+	case "rewrite":
+		w.takeRewrite(d)
 	case "point":
 		w.takePoint()
 	case "trim":

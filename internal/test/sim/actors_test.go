@@ -63,6 +63,10 @@ func (a *actor) do(job string) {
 		a.rebuild()
 	case "refold":
 		a.refold()
+	case "relayout":
+		a.relayout()
+	case "rewrite":
+		a.rewrite()
 	case "trim":
 		a.trim()
 	case "gc":

@@ -385,6 +385,10 @@ var repairs = []command{
 		r, err := compactor.Rebuild(h.ctx, t, compactor.RebuildOptions{Job: oneByOne})
 		return fmt.Sprintf("%s %s %+v", r.State, r.Horizon, r.Rows), err
 	})},
+	{name: "rewrite", begin: onTopic((*process).setLayoutRows), do: onTopic(func(h *process, t *manifest.Topic) (string, error) {
+		_, err := compactor.Rewrite(h.ctx, t, oneByOne)
+		return "", err
+	})},
 	{name: "erase", begin: onTopic((*process).untag), do: onTopic(func(h *process, t *manifest.Topic) (string, error) {
 		r, err := erase.Keys(h.ctx, t, [][]byte{[]byte("k4"), []byte("k35")}, erase.Settings{Writer: "sweep"})
 		if r.State == erase.Waiting { // for what an earlier try has left

@@ -128,6 +128,7 @@ func newProfile(seed uint64) profile {
 	if d.oneIn(3) && n.settings.ValueRetention == manifest.Forever {
 		n.withRebuilds(d)
 	}
+	n.withLayouts(d)
 	return n
 }
 
