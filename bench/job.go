@@ -22,6 +22,9 @@ type changeShape struct {
 	fewer  int    // it has so many times fewer rows, because they are large
 }
 
+// isPlain reports whether the shape has only the nine columns.
+func (s changeShape) isPlain() bool { return s.more == "" && s.key == "" }
+
 var changeShapes = []changeShape{
 	{name: "JSON lines"},
 	{name: "CSV", format: "csv"},
@@ -30,6 +33,8 @@ var changeShapes = []changeShape{
 	{name: "nested", fewer: 2, more: `, {'city': 'Town ' || hash(i) % 900, 'at': {'x': i % 360 / 7, 'y': i % 90 / 3}} as place,
 		[{'item': 'item-' || hash(i, n) % 9999, 'count': n} for n in range(1 + i % 4)] as items`},
 	{name: "escaped", fewer: 2, more: `, repeat('"Größe" ' || hash(i) % 999 || chr(10) || 'C:\写真' || chr(9), 4) as note`},
+	{name: "sparse", fewer: 4, more: sparseColumns(40)},
+	{name: "binary", format: "parquet", fewer: 4, more: `, unhex(sha256(i::text) || sha256('x' || i) || sha256('y' || i)) as signature`},
 	{name: "values of 8 kB", fewer: 40, more: `, array_to_string(['word' || hash(i, n) % 5000 for n in range(900)], ' ') as body`},
 	{name: "skewed keys", key: "(hash(i) / 2 ** 64) ** 12"},
 }
@@ -37,6 +42,14 @@ var changeShapes = []changeShape{
 func numberColumns(n int) (text string) {
 	for c := range n {
 		text += fmt.Sprintf(", (hash(i, %d) %% 10000)::int as n%[1]d", c)
+	}
+	return text
+}
+
+// sparseColumns are null in nine of ten rows.
+func sparseColumns(n int) (text string) {
+	for c := range n {
+		text += fmt.Sprintf(", if(hash(i::text || ' %d') %% 10 = 0, (hash(i, %[1]d) %% 10000)::int, null) as n%[1]d", c)
 	}
 	return text
 }
@@ -112,35 +125,52 @@ func (b *jobBench) inTurn(files []string, keepers ...keeper) (medians []jobCost,
 	return medians, nil
 }
 
-// runJob loads each shape. The ratio is that of the times for the first.
+// runJob loads each shape, and real rows. The ratio is that of the times for the first, against DuckDB.
 func runJob(ctx context.Context, dir string, rows int) (report, error) {
-	r := report{columns: []string{"input", "rows", "wall", "of DuckDB", "ratio", "CPU ratio", "peak memory", "memory ratio", "stored", "stored ratio"}}
+	r := report{columns: []string{
+		"input", "rows", "wall", "against DuckDB", "against Polars", "against layout=rows", "CPU against DuckDB",
+		"peak memory", "memory against DuckDB", "stored", "stored against DuckDB", "stored against layout=rows",
+	}}
 	b, err := newJobBench(ctx, dir)
 	if err != nil {
 		return r, err
 	}
-	for i, s := range changeShapes {
-		n := rows / max(1, s.fewer)
-		file, err := b.write(s, 0, n, n/4)
-		if err != nil {
-			return r, err
-		}
-		keepers := []keeper{b.duckDB(), b.ledgerfold(s.name)}
-		if i == 0 {
-			keepers = append(keepers, b.ledgerfold(s.name+", zstd", "compression=zstd"))
+	load := func(name, file string, rows int, hasPolars bool) error {
+		keepers := []keeper{b.duckDB(), b.ledgerfold(name), b.ledgerfold(name+" as rows", "layout=rows")}
+		if hasPolars {
+			keepers = append(keepers, b.polars())
 		}
 		costs, err := b.inTurn([]string{file}, keepers...)
 		if err != nil {
+			return err
+		}
+		duck, ours, asRows := costs[0], costs[1], costs[2]
+		var polars any = ""
+		if hasPolars {
+			polars = ratio(ours.load.wall, costs[3].load.wall)
+		}
+		r.add(name, rows, ours.load.wall, ratio(ours.load.wall, duck.load.wall), polars, ratio(ours.load.wall, asRows.load.wall),
+			ratio(ours.load.cpu, duck.load.cpu), ours.load.peak, ratio(ours.load.peak, duck.load.peak),
+			ours.stored, ratio(ours.stored, duck.stored), ratio(ours.stored, asRows.stored))
+		r.ratio = cmp.Or(r.ratio, float64(ratio(ours.load.wall, duck.load.wall)))
+		return os.Remove(file)
+	}
+	for _, s := range changeShapes {
+		n := rows / max(1, s.fewer)
+		file, err := b.write(s, 0, n, n/4)
+		if err == nil {
+			err = load(s.name, file, n, s.isPlain())
+		}
+		if err != nil {
 			return r, err
 		}
-		for i, c := range costs[1:] {
-			ours, peer := c.load, costs[0].load
-			r.add(keepers[i+1].name, n, ours.wall, peer.wall, ratio(ours.wall, peer.wall), ratio(ours.cpu, peer.cpu),
-				ours.peak, ratio(ours.peak, peer.peak), c.stored, ratio(c.stored, costs[0].stored))
-			r.ratio = cmp.Or(r.ratio, float64(ratio(ours.wall, peer.wall)))
-		}
 	}
-	return r, nil
+	file, n, err := b.writeFlights()
+	if err != nil {
+		return r, err
+	}
+	err = load("flights", file, n, true)
+	return r, err
 }
 
 // runJobUpdates follows a load with files that each change one key in a hundred.

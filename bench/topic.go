@@ -110,9 +110,9 @@ func (t *topic) fill(ctx context.Context, all messages) error {
 
 // put writes one segment.
 func (t *topic) put(ctx context.Context, m *manifest.Manifest, job manifest.JobID, n int, r segments.Range, part messages) (manifest.Segment, error) {
-	w := segments.NewWriter(segments.WriterSettings{
-		Topic: string(m.Topic), Writer: "bench", BatchBytes: m.Settings.BatchBytes, Compression: m.Settings.Compression,
-	}, t.Hasher())
+	settings := t.SegmentWriter(m.Settings, "bench")
+	settings.IsOriginal = true
+	w := segments.NewWriter(settings, t.Hasher())
 	for row := part.first; row < part.first+part.rows; row++ {
 		message := part.at(row)
 		if err := w.Append(&message); err != nil {
