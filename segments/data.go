@@ -183,10 +183,19 @@ func survey(data *Buffer, off int64) (b headBlock, err error) {
 	for i := range headerColumns {
 		payload.load(&rowColumns()[i], false)
 	}
+	firstPayload := (len(buffers) - len(payload.buffers)) / pairBytes
+	isCounted := make(map[int64]bool) // by offset
 	for i, n := range decodedSizes(data, m.header, body) {
-		if i == (len(buffers)-len(payload.buffers))/pairBytes {
-			b.Header, _ = pair(buffers, i)
-			b.HeaderDecoded = b.Decoded
+		start, _ := pair(buffers, i)
+		if i == firstPayload {
+			b.Header, b.HeaderDecoded = start, b.Decoded
+		}
+		// Columns without a leaf share their buffers, which readers skip. Counted for each column, they could exceed maxDecoded.
+		if i >= firstPayload && start >= b.Header && n > 0 {
+			if isCounted[start] {
+				continue
+			}
+			isCounted[start] = true
 		}
 		b.Decoded += n
 	}

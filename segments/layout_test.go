@@ -357,3 +357,28 @@ func FuzzValues(f *testing.F) {
 		sameRows(t, "values", messages(got), rows)
 	})
 }
+
+// wideObject has so many members, whose names end with a suffix.
+func wideObject(members int, suffix string) string {
+	list := make([]string, members)
+	for i := range list {
+		list[i] = fmt.Sprintf(`"%04d%s":1.5`, i, suffix)
+	}
+	return "{" + strings.Join(list, ",") + "}"
+}
+
+// A batch has all columns of its segment, also those that only other batches use.
+func TestNarrowRowsAfterWideOnesAreReadInLittleMemory(t *testing.T) {
+	const batchBytes, wide = 4 << 20, 2000
+	rows := repeated(90_000, func(int) string { return `{"n":1}` })
+	rows[0].Value = []byte(wideObject(wide, ""))
+	rows[1].Value = bytes.Repeat([]byte("x"), shreddedShare*batchBytes) // ends the first batch
+	s := store(t, WriterSettings{Layout: LayoutColumns, Compression: CompressionLZ4, BatchBytes: batchBytes}, rows)
+	var got []*Rows
+	var err error
+	f := s.open(t)
+	if n := allocated(func() { got, err = collect(f.ScanAll(t.Context(), All)) }); err != nil || n > 128<<20 {
+		t.Fatalf("a scan has allocated %d MiB: %v", n>>20, err)
+	}
+	sameRows(t, "rows", messages(got), rows)
+}

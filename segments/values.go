@@ -32,13 +32,20 @@ func (l *loader) loadShapes(s *valueSchema, rows int) (*shred.Shapes, error) {
 	}
 	arrays := make([]*shred.Array, len(s.fields))
 	hasLeaves := false
+	noneValid := make([]byte, (rows+7)/8)
 	for i := range s.fields {
+		// A batch has all columns of its segment. The buffers of those that it does not use can be far larger than its values.
+		if length, nulls := pair(l.nodes, 0); length == int64(rows) && nulls == length {
+			l.load(&s.fields[i], false)
+			arrays[i] = &shred.Array{Type: s.types[i], Length: rows, Nulls: rows, Valid: noneValid}
+			continue
+		}
 		a, err := load(&s.fields[i])
 		if err != nil {
 			return nil, err
 		}
 		arrays[i] = shredArray(a.Data(), s.types[i])
-		hasLeaves = hasLeaves || a.NullN() < rows
+		hasLeaves = true
 	}
 	if stored.IsNull(0) && hasLeaves {
 		return nil, &columnError{shapesColumnName, errors.New("the first row lacks the shapes of the values")}
