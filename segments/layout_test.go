@@ -382,3 +382,16 @@ func TestNarrowRowsAfterWideOnesAreReadInLittleMemory(t *testing.T) {
 	}
 	sameRows(t, "rows", messages(got), rows)
 }
+
+func TestTombstonesAfterAWideRowAreWrittenInLittleMemory(t *testing.T) {
+	rows := repeated(15_000, func(int) string { return "" })
+	for i := range rows {
+		rows[i].Kind, rows[i].Value = KindTombstone, nil
+	}
+	rows[0].Kind, rows[0].Value = KindMessage, []byte(wideObject(2000, ""))
+	var s *stored
+	if n := allocated(func() { s = store(t, WriterSettings{Layout: LayoutColumns, Compression: CompressionLZ4}, rows) }); n > 64<<20 {
+		t.Errorf("the writer has allocated %d MiB", n>>20)
+	}
+	readsBack(t, s, rows, rand.New(rand.NewPCG(1, 0)))
+}

@@ -111,17 +111,20 @@ func (s *Shredder) Shred(rows int, value func(row int) []byte, isOnly bool) *Bat
 // sums describes the values of a batch that were shredded.
 type sums struct {
 	Checksum
-	whole []int
+	whole  []int
+	pieces int // of all rows together
 }
 
 // A batch can have freeCells cells, and cellsPerPiece for each piece of its rows. Sparser columns would take twice the time of
 // whole values, and save little that compression does not.
 const freeCells, cellsPerPiece = 16 << 10, 3
 
+// The rows behind the last shredded one, such as tombstones, can add maxTrailingCells. Beyond that, this batch stays whole.
+const maxTrailingCells = 1 << 20
+
 func (s *Shredder) shredAll(rows int, value func(row int) []byte) (b sums) {
 	s.batch++
 	s.pieces, s.shapes, s.lastShape, s.isTooWide = s.pieces[:0], s.shapes[:0], s.lastShape[:0], false
-	pieces := 0
 	for s.row = 0; s.row < rows && !s.isTooWide; s.row++ {
 		v := value(s.row)
 		if v == nil {
@@ -135,8 +138,8 @@ func (s *Shredder) shredAll(rows int, value func(row int) []byte) (b sums) {
 			continue
 		}
 		b.Add(v)
-		pieces += len(s.lastShape)
-		s.isTooWide = len(s.used)*s.row > freeCells+cellsPerPiece*pieces
+		b.pieces += len(s.lastShape)
+		s.isTooWide = len(s.used)*s.row > freeCells+cellsPerPiece*b.pieces
 	}
 	unnumberedFields := 0
 	for _, f := range s.used {
@@ -331,7 +334,7 @@ func (s *Shredder) noteShape() {
 // finish makes the batch of the rows that were shredded.
 func (s *Shredder) finish(sum sums, rows int, isOnly bool) *Batch {
 	defer s.releaseVectors()
-	if sum.bytes == 0 {
+	if sum.bytes == 0 || len(s.used)*rows > freeCells+cellsPerPiece*sum.pieces+maxTrailingCells {
 		return nil
 	}
 	b := &Batch{Whole: sum.whole, Bytes: sum.bytes}
