@@ -45,6 +45,7 @@ const unnumbered = -1
 type Shredder struct {
 	maxFields int
 	fields    []*Field // by Number
+	pathBytes int      // of those
 	depths    []int    // the first is the depth of objects whose members get columns; empty: it has given up
 
 	root    object
@@ -141,14 +142,31 @@ func (s *Shredder) shredAll(rows int, value func(row int) []byte) (b sums) {
 		b.pieces += len(s.lastShape)
 		s.isTooWide = len(s.used)*s.row > freeCells+cellsPerPiece*b.pieces
 	}
-	unnumberedFields := 0
+	s.isTooWide = s.isTooWide || !s.fitsSchema()
+	return b
+}
+
+// maxPathBytes bounds the paths of all fields together. Each repeats the names of the objects around its member, so a small value
+// could make a schema that readers refuse.
+const maxPathBytes = 4 << 20
+
+// fitsSchema reports whether the segment has room for the fields that are new in this batch.
+func (s *Shredder) fitsSchema() bool {
+	fields, pathBytes := len(s.fields), s.pathBytes
 	for _, f := range s.used {
 		if f.Number == unnumbered {
-			unnumberedFields++
+			fields++
+			pathBytes += f.pathBytes()
 		}
 	}
-	s.isTooWide = s.isTooWide || len(s.fields)+unnumberedFields > s.maxFields
-	return b
+	return fields <= s.maxFields && pathBytes <= maxPathBytes
+}
+
+func (f *Field) pathBytes() (n int) {
+	for _, name := range f.Path {
+		n += len(name)
+	}
+	return n
 }
 
 // add adds the leaves of a value to their columns, and its shape to s.shapes. It reports whether the value fits.
@@ -348,6 +366,7 @@ func (s *Shredder) finish(sum sums, rows int, isOnly bool) *Batch {
 		if f.Number == unnumbered {
 			f.Number = len(s.fields)
 			s.fields = append(s.fields, f)
+			s.pathBytes += f.pathBytes()
 		}
 		if f.Kind == Text || f.Kind == JSON {
 			f.dictionary.encode(v, isOnly)
