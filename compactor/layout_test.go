@@ -102,6 +102,32 @@ func TestPagesThatFitNeitherMemoryNorDiskMakeSmallerSteps(t *testing.T) {
 	}
 }
 
+func TestWithoutADiskKeysAreJoinedInPartsThatFitIntoMemory(t *testing.T) {
+	w := newPagelessWorld(t, 12)
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	v := w.version()
+	p, err := NewPlan(t.Context(), w.Topic.Topic, v.Manifest, w.job())
+	w.Must(err)
+	one := &worker{run: &run{topic: w.Topic.Topic}, m: v, plan: p, policy: w.policy.withDefaults(v)}
+	sources := one.sources()
+	w.Must(one.openAll(t.Context(), sources, false))
+	one.policy.FoldBytes = 2 * pageMemory
+	parts, all := 0, newVerdict(sources)
+	w.Must(inParts(t.Context(), sources, segments.AllDigests(), one.policy, func(part segments.DigestRange) error {
+		v, err := resolve(t.Context(), sources, part, one.m.Settings, one.policy.reading(1))
+		parts++
+		all.add(v)
+		return err
+	}))
+	var live uint64
+	for i := range all.rows {
+		live += all.rows[i].bitmap().GetCardinality()
+	}
+	if parts != 3 || live != 11*900+1000 || all.dirty.Superseded != 11*100 {
+		t.Errorf("in %d parts, %d rows have won and %d lost", parts, live, all.dirty.Superseded)
+	}
+}
+
 func TestARewriteChangesOnlyTheLayout(t *testing.T) {
 	w := newPagelessWorld(t, 3, "layout=rows")
 	w.run()

@@ -43,12 +43,55 @@ func madePageBytes(s *manifest.Segment) int64 {
 // indexBytes is the size of a key index with its pages, whether they are stored or made.
 func indexBytes(s *manifest.Segment) int64 { return s.Info.Index.Bytes + madePageBytes(s) }
 
-// complete gives an open source the pages that its index lacks.
-func (p *pageStore) complete(ctx context.Context, s *source, policy Policy) error {
+// inParts calls do for ranges of digests that together are r, while the open sources have the pages of that range. There is one
+// range if the pages can be kept. Otherwise those of each range fit into memory, and the keys are read for each.
+func inParts(ctx context.Context, sources []*source, r segments.DigestRange, policy Policy, do func(segments.DigestRange) error) error {
+	one := func(part segments.DigestRange) error {
+		var pages pageStore
+		defer pages.close()
+		made := make(map[string]*segments.File) // a moved segment shares its file with an original
+		defer func() {
+			for _, s := range sources {
+				s.paged = nil
+			}
+		}()
+		for _, s := range sources {
+			s.paged = made[s.segment.Object]
+			if s.paged != nil {
+				continue
+			}
+			if err := pages.complete(ctx, s, part, policy); err != nil {
+				return err
+			}
+			made[s.segment.Object] = s.paged
+		}
+		return do(part)
+	}
+	if err := one(r); !errors.Is(err, errNoDisk) {
+		return err
+	}
+	policy.lacksDisk = true
+	var bytes int64
+	for _, s := range sources {
+		if s.segment.Info.Index.HasNoPages {
+			bytes += entryBytes * s.file.AboutEntries(r)
+		}
+	}
+	memory, _ := policy.pageLimits()
+	for part := range divide(r, uint64(ceil(bytes, max(memory, pageMemory)))) {
+		if err := one(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete gives an open source the pages of a range of digests, if its index lacks them.
+func (p *pageStore) complete(ctx context.Context, s *source, r segments.DigestRange, policy Policy) error {
 	if !s.segment.Info.Index.HasNoPages {
 		return nil
 	}
-	index, made, err := s.file.MakePages(ctx)
+	index, made, err := s.file.MakePages(ctx, r)
 	if err != nil {
 		return s.failed(err)
 	}

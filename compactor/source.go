@@ -79,8 +79,11 @@ func (w *worker) sources() []*source {
 
 // open opens the segments that the plan is about. The caller closes w.pages when it has done with them.
 func (w *worker) open(ctx context.Context) ([]*source, error) {
-	sources := w.sources()
-	return sources, w.openAll(ctx, sources)
+	sources, hasToResolve := w.sources(), false
+	for index := range w.plan.of(TaskResolve) {
+		hasToResolve = hasToResolve || !w.checkpoint.has(index)
+	}
+	return sources, w.openAll(ctx, sources, hasToResolve)
 }
 
 // Most segments need a small read or two to be opened, so many are opened at the same
@@ -116,13 +119,14 @@ func eachSource(ctx context.Context, sources []*source, do func(context.Context,
 	return cmp.Or(errs...)
 }
 
-func (w *worker) openAll(ctx context.Context, sources []*source) error {
+// openAll opens sources. withPages gives the originals all pages that their indexes lack.
+func (w *worker) openAll(ctx context.Context, sources []*source, withPages bool) error {
 	small, large := make(chan struct{}, maxScans), make(chan struct{}, w.policy.Parallel)
 	// Scans get their places in the order of the sources, so that a simulation can repeat a run.
 	type turn struct{ scans, before, begun chan struct{} }
 	turns, last := make(map[*source]turn), make(map[chan struct{}]chan struct{})
 	for _, s := range sources {
-		if !s.older && (s.segment.Info.Index.HasNoPages || needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince)) {
+		if !s.older && (withPages && s.segment.Info.Index.HasNoPages || needsHeaders(s.segment, w.m.Settings, w.plan.Range(), w.plan.ValuesSince)) {
 			scans := small
 			if s.segment.Info.Bytes+madePageBytes(s.segment) > smallScan {
 				scans = large
@@ -144,8 +148,8 @@ func (w *worker) openAll(ctx context.Context, sources []*source) error {
 			defer func() { <-t.scans }()
 		}
 		err := s.openOriginal(ctx, w.m.Manifest, w.plan.Range(), w.plan.ValuesSince)
-		if err == nil {
-			err = w.pages.complete(ctx, s, w.policy)
+		if err == nil && withPages {
+			err = w.pages.complete(ctx, s, segments.AllDigests(), w.policy)
 		}
 		if err == nil {
 			w.events.emit(Event{Kind: Scanned}, "scanned %s: %d rows", s.segment.Object, s.in)

@@ -397,15 +397,7 @@ func (w *worker) doTask(ctx context.Context, index int) error {
 	defer w.pages.close()
 	resolves := w.plan.of(TaskResolve)
 	if index < resolves {
-		sources, err := w.open(ctx)
-		if err != nil {
-			return err
-		}
-		v, err := w.resolveTask(ctx, sources, index, 1)
-		if err != nil {
-			return err
-		}
-		return w.checkpoint.saveVerdict(ctx, index, v)
+		return w.doResolveTask(ctx, index)
 	}
 	if err := w.checkpoint.needs(ctx, resolves); err != nil {
 		return err
@@ -420,6 +412,26 @@ func (w *worker) doTask(ctx context.Context, index int) error {
 	}
 	_, err = w.writeTask(ctx, f, index-resolves, ranges)
 	return err
+}
+
+// doResolveTask does one resolve task, for which it makes only the pages of its own digests.
+func (w *worker) doResolveTask(ctx context.Context, index int) error {
+	sources := w.sources()
+	if err := w.openAll(ctx, sources, false); err != nil {
+		return err
+	}
+	all := newVerdict(sources)
+	err := inParts(ctx, sources, w.plan.Tasks[index].Digests, w.policy, func(part segments.DigestRange) error {
+		v, err := resolve(ctx, sources, part, w.m.Settings, w.policy.reading(1))
+		if err == nil {
+			all.add(v)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return w.checkpoint.saveVerdict(ctx, index, all)
 }
 
 // needs returns an error unless the first n tasks are done.

@@ -54,7 +54,8 @@ type Finding struct {
 //
 // What is wrong is a Finding, and the check goes on. An error is about the store or ctx, or is
 // manifest.ErrConflict if m was collected meanwhile. Everything is read once, and headers twice. The memory is for the key index of one
-// segment, and for a page of each. Pages that indexes lack are made in a temporary file, 20 bytes for each row.
+// segment, and for a page of each. Pages that indexes lack are made in a temporary file, 20 bytes for each row. Without
+// room for that, the keys are read several times.
 func Verify(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (Proof, error) {
 	v := verifier{topic: t, manifest: m, read: make(map[string]segments.Info), proof: Proof{Topic: m.Name, Version: m.Version, Findings: []Finding{}}}
 	err := v.verify(ctx)
@@ -306,14 +307,9 @@ func (v *verifier) keys(ctx context.Context) error {
 		c.sources = append(c.sources, original)
 	}
 	policy := Policy{}.withDefaults(new(version))
-	var pages pageStore
-	defer pages.close()
-	for _, s := range c.sources {
-		if err := pages.complete(ctx, s, policy); err != nil {
-			return err
-		}
-	}
-	return join(ctx, c.sources, segments.AllDigests(), policy.reading(1), c)
+	return inParts(ctx, c.sources, segments.AllDigests(), policy, func(part segments.DigestRange) error {
+		return join(ctx, c.sources, part, policy.reading(1), c)
+	})
 }
 
 // keyCheck is the joiner that looks at all rows of a key.

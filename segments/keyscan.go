@@ -80,12 +80,20 @@ func (b *headBlock) keys(stored []byte, allocate func(int64) []byte) (kinds []ui
 	return arrays[0].(*array.Uint8).Values(), arrays[1].(*array.Binary), nil
 }
 
-// MakePages makes a key index with pages for a file whose own has none, for WithIndex. It reads the headers of all rows.
-func (f *File) MakePages(ctx context.Context) (*Buffer, IndexInfo, error) {
-	part := indexPart{entries: make([]entry, 0, min(f.head.Entries, 1<<20))}
-	err := f.eachKey(ctx, part.add)
-	if n := int64(len(part.entries)); err == nil && n != f.head.Entries {
-		err = f.corrupt(fmt.Errorf("%d of its rows have keys, want %d", n, f.head.Entries))
+// MakePages makes a key index with the pages of a range of digests, for a file whose own has none. It is for WithIndex. It reads the headers of all rows.
+func (f *File) MakePages(ctx context.Context, r DigestRange) (*Buffer, IndexInfo, error) {
+	part := indexPart{entries: make([]entry, 0, min(f.AboutEntries(r), 1<<20))}
+	first, last := newEntry(r.From, 0), newEntry(r.Through, 0)
+	var keys int64
+	err := f.eachKey(ctx, func(h *Hasher, key []byte, kind Kind, row uint32) {
+		keys++
+		part.add(h, key, kind, row)
+		if n := len(part.entries) - 1; part.entries[n].hasLowerDigest(&first) || last.hasLowerDigest(&part.entries[n]) {
+			part.entries = part.entries[:n]
+		}
+	})
+	if err == nil && keys != f.head.Entries {
+		err = f.corrupt(fmt.Errorf("%d of its rows have keys, want %d", keys, f.head.Entries))
 	}
 	if err != nil {
 		return nil, IndexInfo{}, err
@@ -105,7 +113,7 @@ func (f *File) paged(ctx context.Context) (*File, error) {
 	if !f.info.Index.HasNoPages {
 		return f, nil
 	}
-	index, made, err := f.MakePages(ctx)
+	index, made, err := f.MakePages(ctx, AllDigests())
 	if err != nil {
 		return nil, err
 	}
