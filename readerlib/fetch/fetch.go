@@ -32,7 +32,7 @@ type Settings struct {
 	Cache *Cache // on disk; nil: none
 
 	// MaxBytes is how much one Fetch may decompress, which is also about the size of its
-	// result: 256 MiB.
+	// result: 256 MiB. With layout=columns, a Fetch of one block can exceed a limit below six times batch_bytes.
 	MaxBytes int64
 
 	// MaxReads and MaxReadBytes bound the ranged reads that run at the same time: 8, and
@@ -174,12 +174,22 @@ func (f *Fetcher) reads(ctx context.Context, p *plan, ranges []segmentRange, g *
 	}
 }
 
+// sizeOf returns what a block counts against MaxBytes. With layout=columns, a block of short rows decompresses to several
+// times batch_bytes. A limit that is enough for a block of whole values gets one such block for each Fetch.
+func (f *Fetcher) sizeOf(o *openRange, b segments.Block) int64 {
+	const largerBy = 6
+	if o.File.Info().Layout == segments.LayoutColumns && b.Rows > 1 && b.Decoded/largerBy <= f.settings.MaxBytes {
+		return min(b.Decoded, f.settings.MaxBytes)
+	}
+	return b.Decoded
+}
+
 // withinLimit returns as many of blocks as the byte limit of g allows. The head of a
 // segment has their sizes, so nothing is read in vain.
 func (f *Fetcher) withinLimit(o *openRange, blocks []int, g *got) []int {
 	var taken []int
 	for _, b := range blocks {
-		switch n := o.File.Blocks()[b].Decoded; {
+		switch n := f.sizeOf(o, o.File.Blocks()[b]); {
 		case n > f.settings.MaxBytes:
 			err := fmt.Errorf("%w: %d bytes, and the limit is %d", ErrTooLarge, n, f.settings.MaxBytes)
 			g.failed = append(g.failed, failure{o.within(b), o.startOf(b), err})

@@ -323,3 +323,18 @@ func TestAFetchGivesUp(t *testing.T) {
 		t.Errorf("%s, stopped by %v, after %d requests", line(got, err), got.Stopped, s.Injected())
 	}
 }
+
+func TestALimitThatIsEnoughForRowsIsEnoughForColumns(t *testing.T) {
+	var lines []string
+	for i := range 3000 {
+		lines = append(lines, fmt.Sprintf(`1:%d k%d={"a":%d,"b":"text-%d","c":1.5}`, i, i, i, i))
+	}
+	for _, layout := range []string{"rows", "columns"} {
+		topic := newTopic(t, "layout="+layout, "batch_bytes=64KiB")
+		topic.Add(lines...)
+		got := fetch(topic.fetcher(topic.Store, Settings{MaxBytes: 64 << 10}), "1:7 1:7")
+		if want := `1:7={"a":7,"b":"text-7","c":1.5}`; got != want {
+			t.Errorf("with %s: got %s, want %s", layout, got, want)
+		}
+	}
+}
