@@ -116,6 +116,9 @@ func (e *eraser) receipt(found []*hit) Receipt {
 	counts := make([]int64, len(e.finder.digests))
 	for _, h := range found {
 		r.Objects = append(r.Objects, h.object, h.index)
+		if h.compacted != nil && h.compacted.LiveIndex != nil {
+			r.Objects = append(r.Objects, h.compacted.LiveIndex.Object)
+		}
 		if h.original == nil && h.compacted.Range.Through.After(e.m.RetainedAfter) {
 			continue // the originals have these messages, too
 		}
