@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 	"time"
@@ -151,4 +152,28 @@ func TestImportAndTableDoNotStarveEachOther(t *testing.T) {
 			w.equal("the table has versions", len(w.objects("tables/stock/_delta_log/")) >= 2, table < time.Minute)
 		})
 	}
+}
+
+// silentTables is a store that does not answer listings of tables.
+type silentTables struct{ objstore.Store }
+
+func (s silentTables) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Entry, error] {
+	if !strings.HasPrefix(prefix, "tables/") {
+		return s.Store.List(ctx, prefix, after)
+	}
+	return func(yield func(objstore.Entry, error) bool) {
+		<-ctx.Done()
+		yield(objstore.Entry{}, ctx.Err())
+	}
+}
+
+func TestATableThatStopsAnsweringDoesNotStopTheImport(t *testing.T) {
+	tier.Bubble(t, func(t *testing.T) {
+		w := newWorld(t, "max-duration: 1m\nsources: ["+stock+"]")
+		w.put("stock/0.csv", "I,a,1")
+		w.sync("stock:synced")
+		w.put("stock/1.csv", "I,b,1")
+		w.syncWith(Env{Store: silentTables{w.store}}, "stock:failed")
+		w.equal("messages", w.messages("stock"), 2)
+	})
 }

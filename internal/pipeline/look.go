@@ -95,11 +95,8 @@ func (t *task) look(ctx context.Context) {
 	if t.result.Topic == "" {
 		return
 	}
-	isTableSame := sync.OnceValue(func() bool { return t.isTableAsMarked(ctx) })
-	if t.mark.settled > updatePending && t.checksTable() { // most likely nothing is new, so this is needed
-		isTableSame = inBackground(isTableSame)
-		defer isTableSame()
-	}
+	isTableSame, endCheck := t.beginTableCheck(ctx)
+	defer endCheck()
 	m := t.grouped
 	t.grouped = nil
 	if m == nil && !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
@@ -219,6 +216,20 @@ func (t *task) lookAtTopic(m *manifest.Manifest, isTableSame func() bool) (err e
 }
 
 func (t *task) checksTable() bool { return t.source.publishes && t.Catalog == "" }
+
+// beginTableCheck returns isTableAsMarked. If most likely nothing is new, the answer will be needed, and the request begins at once.
+// end cancels it, because a table that does not answer must not stop the import.
+func (t *task) beginTableCheck(ctx context.Context) (isSame func() bool, end func()) {
+	if t.mark.settled <= updatePending || !t.checksTable() {
+		return func() bool { return t.isTableAsMarked(ctx) }, func() {}
+	}
+	checking, cancel := context.WithCancel(ctx)
+	isSame = inBackground(func() bool { return t.isTableAsMarked(checking) })
+	return isSame, func() {
+		cancel()
+		isSame()
+	}
+}
 
 // isTableAsMarked reports whether the log of the table ends where the last turn has left it. After an error, the turn reports it.
 func (t *task) isTableAsMarked(ctx context.Context) bool {
