@@ -39,12 +39,15 @@ type announcement struct {
 	isInDoubt  atomic.Bool // a write has failed, and may still take effect
 }
 
-// begin announces a run that reads no version before m.
+// begin announces a run that reads no version before m. After a failure it repeats the same announcement, which may be
+// in the store already.
 func (a *announcement) begin(ctx context.Context, m *manifest.Manifest) error {
 	if a.hasBegun {
 		return nil
 	}
-	a.made = &manifest.Publishing{Job: a.topic.NewJobID(m), Version: m.Version}
+	if a.made == nil {
+		a.made = &manifest.Publishing{Job: a.topic.NewJobID(m), Version: m.Version}
+	}
 	err := a.topic.BeginPublishing(ctx, *a.made)
 	if isReadOnly(err) {
 		a.made, err = nil, nil

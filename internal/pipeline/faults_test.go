@@ -177,3 +177,14 @@ func TestATableThatStopsAnsweringDoesNotStopTheImport(t *testing.T) {
 		w.equal("messages", w.messages("stock"), 2)
 	})
 }
+
+func TestAnAnnouncementWhoseReplyIsLostIsWithdrawn(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	w.put("stock/0.csv", "I,a,1")
+	store := fault.New(w.store, fault.Rule{Fault: fault.After, Verb: fault.Put, Key: "/publish-"}.Hook())
+	w.syncWith(Env{Store: store}, "stock:synced")
+	w.equal("faults", store.Injected(), 1)
+	left, err := w.topic("stock").Publishings(t.Context())
+	w.ok(err)
+	w.equal("announcements", len(left), 0)
+}
