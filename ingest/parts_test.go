@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -100,6 +101,28 @@ func TestAFailedPutOfOneSegmentLosesNothing(t *testing.T) {
 			w.wantNoOrphans()
 			w.must(w.ingestAs("s", lines...))
 			w.wantKeys(0)
+		})
+	}
+}
+
+func TestTheOrderOfEventTimesIsCheckedForOneSegmentAtATime(t *testing.T) {
+	for order, wantsParts := range map[string]bool{"position": false, "event_time": true} {
+		tier.Bubble(t, func(t *testing.T) {
+			w, lines := newWorld(t, "segment_bytes=4MiB", "order="+order), []string{"id,at,v"}
+			for i := range 36 {
+				lines = append(lines, fmt.Sprintf("%d,%d,%s", i, 1772600000-i, strings.Repeat("x", 500<<10)))
+			}
+			topic := w.through(fault.New(w.store, func(fault.Op) fault.Fault {
+				time.Sleep(time.Second)
+				return fault.None
+			}))
+			before := w.latest().Version
+			settings := ingest.Settings{Format: format.Settings{Name: format.CSV, Key: "id", EventTime: "at"}}
+			r := w.must(ingest.Run(t.Context(), topic, strings.NewReader(text(lines)), settings))
+			segments, commits := w.latest().OriginalTotals().Items, int64(r.Version-before)
+			if hasParts := commits < segments; hasParts != wantsParts {
+				t.Errorf("with order=%s, %d segments took %d commits", order, segments, commits)
+			}
 		})
 	}
 }

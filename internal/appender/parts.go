@@ -57,6 +57,9 @@ func (a *Appender) mayGoOn() bool {
 		held += p.Info.Bytes + p.Info.Index.Bytes
 	}
 	rule := fold.Of(a.settings)
+	if s.times.span.HasCheckedRows() && !rule.Keeps() {
+		return false // checkOrder holds the keys of a whole commit, and the memory is enough for those of one segment
+	}
 	isRewritten := func(o origin) bool { return o.needsOlder(rule) || o.isChange && rule.ByEvent() } // by the upload, so the puts would be in vain
 	return held <= a.segmentBytes()/2 && !slices.ContainsFunc(s.origins, isRewritten)
 }

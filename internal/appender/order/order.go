@@ -59,6 +59,9 @@ func (s *Span) Add(at segments.Instant, isChecked bool) {
 	s.newest = fold.Later(s.newest, at)
 }
 
+// HasCheckedRows reports whether FindOlder may have to compare the rows, for which it holds all their keys in memory.
+func (s *Span) HasCheckedRows() bool { return s.hasRows }
+
 // Row is what the check needs of a row with a key.
 type Row struct {
 	Key       []byte
