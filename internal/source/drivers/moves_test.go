@@ -117,8 +117,8 @@ func (f *folder) overtake(n int, happen func()) {
 	f.env.Store = f.store
 }
 
-// kill makes the next import end before its commit n.
-func (f *folder) kill(n int) {
+// kill makes the next import end before its commit n. It reports whether the import has come that far.
+func (f *folder) kill(n int) bool {
 	f.env.Store = hooked{f.store, func(key string) error {
 		if strings.Contains(key, "/m/") {
 			n--
@@ -130,6 +130,15 @@ func (f *folder) kill(n int) {
 	}}
 	_, _ = f.try(f.from, f.options...)
 	f.env.Store = f.store
+	return n < 0
+}
+
+// killBeforeStates is kill between the commit of the rows and that of the states of their files. The last file of an import
+// has both in one commit, so a bad file follows it here.
+func (f *folder) killBeforeStates() bool {
+	f.put("day-99.csv", "Op,id,v|U,1,too,many|")
+	defer f.remove("day-99.csv")
+	return f.kill(1)
 }
 
 func (w *world) doubts(want ...manifest.DoubtKind) {
@@ -262,7 +271,11 @@ func TestALateFileIsADoubtAfterAnyKill(t *testing.T) {
 			f.put("day-1.csv", day1)
 			f.cycle("1=a 2=b")
 			f.put("day-3.csv", day3)
-			f.kill(1 + first/2) // the rows are in, and perhaps not the mark
+			if first == 2 {
+				f.add(f.from, f.options...)
+			} else if !f.killBeforeStates() || len(f.messages()) != 4 { // the rows are in, and not the mark
+				t.Fatalf("the import was not killed after its rows: %q", f.messages())
+			}
 			f.remove("day-3.csv")
 			f.put("day-2.csv", "Op,id,v|U,1,older|")
 			f.kill(first % 2)
@@ -371,7 +384,11 @@ func TestAFolderThatBehavesWellIsRightAndNeverSuspect(t *testing.T) {
 					state[key], unmoved = value, append(unmoved, name)
 					switch r.IntN(5) {
 					case 0:
-						f.kill(r.IntN(3))
+						if n := r.IntN(3); n == 1 {
+							f.killBeforeStates()
+						} else {
+							f.kill(n)
+						}
 					case 1:
 						f.overtake(r.IntN(2), func() {})
 					}
