@@ -154,7 +154,9 @@ type cycle struct {
 	listing manifest.Listing
 	marks   map[string]marks
 	board   func() *lag.Board
-	indexes *indexCache // nil unless cycles follow each other
+
+	indexes     *indexCache // nil unless cycles follow each other
+	cachedBytes int64       // that it can have
 
 	mu     sync.Mutex
 	owners map[string]*spec // by topic
@@ -193,7 +195,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	if c.Every > 0 {
 		f.indexes = cmp.Or(f.indexes, new(indexCache))
 		c.indexes = f.indexes
-		c.indexes.begin(c.listing.Names(), f.Limits.Memory)
+		c.cachedBytes = c.indexes.begin(c.listing.Names(), f.Limits.Memory)
 	}
 	results := newResults(c.Done)
 	c.takeTurns(work, c.lookAtAll(work), results.add)

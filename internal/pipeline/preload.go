@@ -102,18 +102,21 @@ func (t *turn) loadIndexes(ctx context.Context, m *manifest.Manifest, newKeys in
 	}
 	t.store.expect(m.Topic, compacted)
 	kept, room := t.indexes.take(t.result.Topic, compactor.IndexBytes(compacted))
+	most := min(turnPreloadBytes, t.memory/8)
 	if room > 0 {
-		newKeys = compactor.AnyKeys
+		newKeys, most = compactor.AnyKeys, room
 	}
 	all := make(preloads)
 	var missing []*preload
-	for _, read := range compactor.IndexReads(m.Topic, compacted, newKeys, max(room, min(turnPreloadBytes, t.memory/8))) {
+	for _, read := range compactor.IndexReads(m.Topic, compacted, newKeys, most) {
 		p := kept.covering(read.Key, read.Offset, read.Bytes)
 		if p == nil {
 			p = &preload{IndexRead: read, done: make(chan struct{})}
 			missing = append(missing, p)
 		}
-		all[read.Key] = append(all[read.Key], p)
+		if !slices.Contains(all[read.Key], p) { // a kept range can cover several reads
+			all[read.Key] = append(all[read.Key], p)
+		}
 	}
 	t.store.mu.Lock()
 	t.store.preloads = all
@@ -134,83 +137,78 @@ func (t *turn) loadIndexes(ctx context.Context, m *manifest.Manifest, newKeys in
 	return all
 }
 
-// indexCache keeps the preloads of topics from one cycle to the next. A topic gets the room that it needs, as long as there is
-// any. A nil cache keeps nothing.
+// indexCache keeps the preloads of topics from one cycle to the next. A nil cache keeps nothing.
+//
+// Its room is divided at the beginning of a cycle, by what the topics have asked for in earlier ones. So the turns of the
+// cycle can have all other memory.
 type indexCache struct {
 	mu     sync.Mutex
-	limit  int64 // bytes
 	topics map[string]keptPreloads
 }
 
 type keptPreloads struct {
 	preloads
-	room int64 // bytes that are reserved for them
+	wanted, room int64 // bytes
 }
 
-// cacheShare is the part of the memory limit that the cache may take. Turns share the rest.
+// cacheShare is the part of the memory limit that the cache may take.
 const cacheShare = 4
 
-// begin prepares a cycle, and forgets topics that are gone. memory is the limit of the file.
-func (c *indexCache) begin(topics []string, memory int64) {
+// begin prepares a cycle, and forgets topics that are gone. memory is the limit of the file. It returns the bytes
+// that the cache can have during the cycle.
+func (c *indexCache) begin(topics []string, memory int64) (reserved int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all, _ := jobs.Shares(memory, 1)
-	c.limit = all / cacheShare
 	left := make(map[string]keptPreloads)
 	for _, topic := range topics {
-		if kept, ok := c.topics[topic]; ok {
-			left[topic] = kept
+		kept := c.topics[topic]
+		kept.room = min(kept.wanted+kept.wanted/8, all/cacheShare-reserved) // a topic grows
+		if kept.room < min(kept.wanted, turnPreloadBytes) {
+			kept.room = 0 // a turn preloads more than that anyway
 		}
+		if kept.bytes() > kept.room {
+			kept.preloads = nil
+		}
+		left[topic] = kept
+		reserved += kept.room
 	}
 	c.topics = left
+	return reserved
 }
 
-// take returns what is kept of a topic, and reserves room for up to so many bytes of it.
-func (c *indexCache) take(topic string, bytes int64) (kept preloads, room int64) {
+// take returns what is kept of a topic and its room, and notes how many bytes it wants.
+func (c *indexCache) take(topic string, wanted int64) (_ preloads, room int64) {
 	if c == nil {
 		return nil, 0
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	kept = c.topics[topic].preloads
-	delete(c.topics, topic)
-	room = min(bytes, c.limit-c.reserved())
-	c.topics[topic] = keptPreloads{room: room}
-	return kept, room
+	kept := c.topics[topic]
+	c.topics[topic] = keptPreloads{wanted: wanted, room: kept.room}
+	return kept.preloads, kept.room
 }
 
-// size returns the bytes that the cache has.
-func (c *indexCache) size() int64 {
-	if c == nil {
-		return 0
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.reserved()
-}
-
-func (c *indexCache) reserved() (bytes int64) {
-	for _, kept := range c.topics {
-		bytes += kept.room
-	}
-	return bytes
-}
-
-// keep stores the preloads of a turn, if they fit into the room that it has taken.
+// keep stores the preloads of a turn, if they fit into the room of the topic.
 func (c *indexCache) keep(topic string, all preloads) {
 	if c == nil {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var bytes int64
+	kept := c.topics[topic]
+	kept.preloads = nil
+	if all.bytes() <= kept.room {
+		kept.preloads = all
+	}
+	c.topics[topic] = kept
+}
+
+func (all preloads) bytes() (sum int64) {
 	for _, list := range all {
 		for _, p := range list {
-			bytes += p.Bytes
+			sum += p.Bytes
 		}
 	}
-	if bytes > c.topics[topic].room {
-		all, bytes = nil, 0
-	}
-	c.topics[topic] = keptPreloads{all, bytes}
+	return sum
 }

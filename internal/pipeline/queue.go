@@ -79,7 +79,7 @@ func (q *queue) rounds() int64 { return 1 + (memoryOf(q.waiting)+q.memory-1)/q.m
 
 // takeTurns does the work of the tasks until ctx ends, and calls done once for each.
 func (c *cycle) takeTurns(ctx context.Context, looked <-chan *task, done func(*task)) {
-	q, ended := newQueue(c.file, c.indexes.size()), make(chan *task)
+	q, ended := newQueue(c.file, c.cachedBytes), make(chan *task)
 	var patience <-chan time.Time
 	if c.total != forever { // or the source that answers fastest would always be first
 		patience = time.After(min(c.total/8, 2*time.Second))

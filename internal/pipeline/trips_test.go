@@ -72,17 +72,16 @@ func TestFewRequestsWaitForEachOther(t *testing.T) {
 // repeater runs cycles as --every does, and counts their reads of the key indexes that the first cycle has written.
 type repeater struct {
 	*world
-	file   *File
-	memory int64
-	first  map[string][]byte
+	file  *File
+	first map[string][]byte
 
 	mu    sync.Mutex
 	reads int
 	fault fault.Fault // of the next such read
 }
 
-func newRepeater(t *testing.T, memory int64) *repeater {
-	r := &repeater{world: newWorld(t, "sources: ["+stock+"]"), file: new(File), memory: memory}
+func newRepeater(t *testing.T) *repeater {
+	r := &repeater{world: newWorld(t, "sources: ["+stock+"]"), file: new(File)}
 	r.cycle(0)
 	r.first = r.objects(string(r.topic("stock").ID()) + "/x/")
 	return r
@@ -94,7 +93,7 @@ func (r *repeater) cycle(n int) (reads int) {
 	file, err := Parse("f.yaml", []byte(r.text), ParseOptions{})
 	r.ok(err)
 	file.Follow(r.file)
-	r.file, r.reads, file.Limits.Memory = file, 0, r.memory
+	r.file, r.reads = file, 0
 	store := fault.New(r.store, func(op fault.Op) (f fault.Fault) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -112,31 +111,36 @@ func (r *repeater) cycle(n int) (reads int) {
 }
 
 func TestRepeatedCyclesKeepKeyIndexesInMemory(t *testing.T) {
-	r := newRepeater(t, 0)
-	first, second := r.cycle(1), r.cycle(2)
-	if first == 0 || second > 0 {
-		t.Errorf("the cycles read the first index %d and %d times, want the second one not at all", first, second)
+	r := newRepeater(t)
+	r.cycle(1) // it asks for room
+	filling, next := r.cycle(2), r.cycle(3)
+	if filling == 0 || next > 0 {
+		t.Errorf("two cycles read the first index %d and %d times, want the second one not at all", filling, next)
 	}
 }
 
 func TestKeptKeyIndexesStayWithinTheMemoryLimit(t *testing.T) {
-	const memory = 1 << 20
-	r := newRepeater(t, 0)
-	r.file.indexes.begin([]string{"stock"}, memory)
-	for _, topic := range []string{"a", "b", "c"} {
-		r.file.indexes.take(topic, memory/10)
+	const memory = 512 << 20
+	topics, c := []string{"a", "b", "c"}, new(indexCache)
+	c.begin(topics, memory)
+	for _, topic := range topics {
+		if _, room := c.take(topic, memory/10); room > 0 {
+			t.Errorf("%s gets %d bytes that the turns of the cycle have already", topic, room)
+		}
 	}
-	if _, room := r.file.indexes.take("d", memory); room > 0 || r.file.indexes.size() > memory/cacheShare {
-		t.Errorf("the cache has %d bytes, and gives %d more", r.file.indexes.size(), room)
+	if reserved := c.begin(topics, memory); reserved != memory/cacheShare {
+		t.Errorf("the cache has %d bytes, want %d", reserved, memory/cacheShare)
 	}
-	r.file.indexes.begin(nil, memory)
-	r.equal("bytes of deleted topics", r.file.indexes.size(), 0)
+	if reserved := c.begin(nil, memory); reserved > 0 {
+		t.Errorf("deleted topics have %d bytes", reserved)
+	}
 }
 
 func TestWrongBytesOfOneReadAreNotKept(t *testing.T) {
-	r := newRepeater(t, 0)
-	r.fault = fault.Wrong
+	r := newRepeater(t)
 	r.cycle(1)
+	r.fault = fault.Wrong
 	r.cycle(2)
+	r.cycle(3)
 	r.equal("quarantined", len(r.latest("stock").Quarantined), 0)
 }
