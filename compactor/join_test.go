@@ -79,7 +79,7 @@ func distinct(ledger, rows int) string {
 func TestPagesThatEndNearEachOtherAreReadTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const originals, rows = 12, 6000 // two pages of each index
-		w := newWorld(t, "layout=rows") // these originals have stored pages
+		w := newWorld(t, "layout=rows")  // these originals have stored pages
 		for ledger := range originals {
 			w.add(distinct(ledger, rows))
 		}

@@ -144,6 +144,11 @@ func TestARewriteChangesOnlyTheLayout(t *testing.T) {
 		if !slices.EqualFunc(w.Originals(), originals, func(a, b segments.Message) bool { return testtopic.Short(&a) == testtopic.Short(&b) }) {
 			t.Errorf("to %s: the originals have changed", layout)
 		}
+		if s := w.compactedSegments()[0]; !s.Moved || (s.LiveIndex != nil) != (layout == "columns") {
+			t.Errorf("to %s: the first compacted segment is %+v, want it to share the file of its original", layout, s)
+		}
+		w.collect()
+		w.want(live...)
 		m := w.Head()
 		all := m.OriginalTotals().Items + m.CompactedTotals().Items
 		inColumns := m.OriginalTotals().InColumns + m.CompactedTotals().InColumns

@@ -275,7 +275,7 @@ func (w *worker) reclaim(ctx context.Context, f *folded) ([]manifest.Rewrite, er
 			left.AndNot(rows)
 			reads = append(reads, from.reads(left, w.policy.ReadBytes)...)
 		}
-		r, err := w.rewrite(ctx, old, sizes, reads, sinceOf(old, sizes))
+		r, err := w.rewrite(ctx, old, sizes, reads, shape{since: sinceOf(old, sizes), bytes: w.m.Settings.SegmentBytes})
 		if err != nil {
 			return nil, fmt.Errorf("reclaim: %w", err)
 		}
@@ -295,20 +295,15 @@ func (w *worker) hasTimeFor(sizes []segmentSize) bool {
 	return true
 }
 
-// rewrite writes what is left of a group of segments into new ones, which are first compacted at
-// since.
-func (w *worker) rewrite(ctx context.Context, old []*manifest.Segment, sizes []segmentSize, reads []read, since time.Time) (r manifest.Rewrite, err error) {
+// rewrite writes what is left of a group of segments into new ones. Of s it takes since and bytes.
+func (w *worker) rewrite(ctx context.Context, old []*manifest.Segment, sizes []segmentSize, reads []read, s shape) (r manifest.Rewrite, err error) {
 	var deleted int64
-	for i, s := range old {
-		r.Inputs = append(r.Inputs, manifest.Rewritten{Range: s.Range, Object: s.Object, Deletions: s.Deletions})
+	for i, in := range old {
+		r.Inputs = append(r.Inputs, manifest.Rewritten{Range: in.Range, Object: in.Object, Deletions: in.Deletions})
 		deleted += sizes[i].rows - sizes[i].live
 	}
 	_, live, size := sum(sizes)
-	s := shape{
-		covers: segments.Range{After: old[0].Range.After, Through: old[len(old)-1].Range.Through},
-		since:  since,
-		bytes:  w.m.Settings.SegmentBytes,
-	}
+	s.covers = segments.Range{After: old[0].Range.After, Through: old[len(old)-1].Range.Through}
 	if n := ceil(size, s.bytes); n > 1 {
 		s.even, s.first = ceil(size, n), int(n-1)
 	}

@@ -74,9 +74,13 @@ func (r *run) rewriteNext(ctx context.Context, done *segments.Position, result *
 	// Originals come first. Otherwise a compaction could move one with the old layout to a place that is done.
 	var edit manifest.Relayout
 	left := segments.Range{After: *done, Through: m.Last}
-	edit.Originals, err = w.rewriteTier(ctx, m.Originals(ctx, left))
+	err = w.eachToRewrite(m.Originals(ctx, left), func(s *manifest.Segment) error { return w.rewriteOriginal(ctx, s, &edit) })
 	if err == nil && len(edit.Originals) == 0 {
-		edit.Compacted, err = w.rewriteTier(ctx, m.Compacted(ctx, manifest.All))
+		err = w.eachToRewrite(m.Compacted(ctx, manifest.All), func(s *manifest.Segment) error {
+			one, err := w.rewriteSegment(ctx, s, v.Settings.SegmentBytes)
+			edit.Compacted = append(edit.Compacted, one)
+			return err
+		})
 	}
 	if err != nil || len(edit.Originals)+len(edit.Compacted) == 0 {
 		r.objects.discard(ctx)
@@ -94,34 +98,76 @@ func (r *run) rewriteNext(ctx context.Context, done *segments.Position, result *
 		*done = edit.Originals[n-1].Inputs[0].Range.Through
 	}
 	result.State = StateRewritten
-	result.Segments += int64(len(edit.Originals) + len(edit.Compacted))
+	result.Segments += int64(len(edit.Originals) + len(edit.Compacted) + len(edit.Moved))
 	return false, nil
 }
 
-// rewriteTier writes the first segments of a list again that have another layout than the topic.
-func (w *worker) rewriteTier(ctx context.Context, list iter.Seq2[*manifest.Segment, error]) (rewrites []manifest.Rewrite, _ error) {
-	var bytes int64
+// eachToRewrite calls do for the first segments of a list that have another layout than the topic.
+func (w *worker) eachToRewrite(list iter.Seq2[*manifest.Segment, error], do func(*manifest.Segment) error) error {
+	count, bytes := 0, int64(0)
 	for s, err := range list {
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if s.Object == "" || s.Info.Layout == w.m.Settings.Layout {
 			continue
 		}
-		one, err := w.rewriteSegment(ctx, s)
-		if err != nil {
-			return nil, err
+		if err := do(s); err != nil {
+			return err
 		}
-		rewrites = append(rewrites, one)
+		count++
 		bytes += s.RowBytes
-		if len(rewrites) == rewrittenAtOnce || bytes >= rewrittenSizes*w.m.Settings.SegmentBytes {
+		if count == rewrittenAtOnce || bytes >= rewrittenSizes*w.m.Settings.SegmentBytes {
 			break
 		}
 	}
-	return rewrites, nil
+	return nil
 }
 
-func (w *worker) rewriteSegment(ctx context.Context, s *manifest.Segment) (one manifest.Rewrite, err error) {
+// rewriteOriginal adds the rewrite of an original to an edit. If a compacted segment shares its file, they share the new one, too.
+func (w *worker) rewriteOriginal(ctx context.Context, s *manifest.Segment, edit *manifest.Relayout) error {
+	compacted, err := manifest.Collect(w.m.Compacted(ctx, s.Range))
+	if err != nil {
+		return err
+	}
+	if len(compacted) != 1 || compacted[0].Object != s.Object {
+		one, err := w.rewriteSegment(ctx, s, w.m.Settings.SegmentBytes)
+		edit.Originals = append(edit.Originals, one)
+		return err
+	}
+	const undivided = 1 << 62
+	one, err := w.rewriteSegment(ctx, s, undivided)
+	if err != nil {
+		return err
+	}
+	moved, err := w.moveAgain(ctx, *compacted[0], &one.Outputs[0])
+	edit.Originals = append(edit.Originals, one)
+	edit.Moved = append(edit.Moved, manifest.Replacement{Object: s.Object, With: moved})
+	return err
+}
+
+// moveAgain returns a moved segment with the objects of an original that has the same rows.
+func (w *worker) moveAgain(ctx context.Context, moved manifest.Segment, original *manifest.Segment) (manifest.Segment, error) {
+	moved.Object, moved.Index, moved.Info, moved.RowBytes = original.Object, original.Index, original.Info, original.RowBytes
+	moved.LiveIndex = nil
+	if !moved.Info.Index.HasNoPages {
+		return moved, nil
+	}
+	file, err := w.topic.OpenSegment(ctx, original)
+	if err != nil {
+		return moved, err
+	}
+	live, err := w.topic.Deletions(ctx, &moved)
+	if err != nil {
+		return moved, err
+	}
+	live.Flip(0, uint64(moved.Info.Counts.Rows()))
+	moved.LiveIndex, err = w.objects.putLiveIndex(ctx, original, file, live)
+	return moved, err
+}
+
+// rewriteSegment writes the live rows of a segment to segments of up to a size.
+func (w *worker) rewriteSegment(ctx context.Context, s *manifest.Segment, bytes int64) (one manifest.Rewrite, err error) {
 	from := &source{topic: w.topic, segment: s}
 	if from.file, err = w.topic.OpenSegment(ctx, s); err != nil {
 		return one, err
@@ -130,5 +176,5 @@ func (w *worker) rewriteSegment(ctx context.Context, s *manifest.Segment) (one m
 		return one, err
 	}
 	sizes := []segmentSize{sizeOf(s, s.LiveRows())}
-	return w.rewrite(ctx, []*manifest.Segment{s}, sizes, from.reads(from.rest(), w.policy.ReadBytes), s.CompactedAt)
+	return w.rewrite(ctx, []*manifest.Segment{s}, sizes, from.reads(from.rest(), w.policy.ReadBytes), shape{since: s.CompactedAt, bytes: bytes})
 }

@@ -212,5 +212,5 @@ func (r *rolling) write(ctx context.Context, old []*manifest.Segment, sizes []se
 		all.AddRange(0, from.rows())
 		reads = append(reads, from.reads(all, r.policy.ReadBytes)...)
 	}
-	return r.rewrite(ctx, old, sizes, reads, time.Time{})
+	return r.rewrite(ctx, old, sizes, reads, shape{bytes: r.m.Settings.SegmentBytes})
 }

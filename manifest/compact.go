@@ -169,19 +169,23 @@ func (e Compact) checkOutputs(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	for i := range e.Outputs {
-		s := &e.Outputs[i]
-		if !s.Moved {
-			continue
-		}
-		o, err := m.original(ctx, s.Object)
-		if err != nil {
+		if err := m.checkMoved(ctx, &e.Outputs[i]); err != nil {
 			return err
-		}
-		if o.Range != s.Range || o.Index != s.Index || !reflect.DeepEqual(o.Info, s.Info) {
-			return broken("%s of %s is moved as something else, %s", o.Object, o.Range, s.Range)
 		}
 	}
 	return nil
+}
+
+// checkMoved checks that a segment is an original of m, if it says that it was moved.
+func (m *Manifest) checkMoved(ctx context.Context, s *Segment) error {
+	if !s.Moved {
+		return nil
+	}
+	o, err := m.original(ctx, s.Object)
+	if err == nil && (o.Range != s.Range || o.Index != s.Index || !reflect.DeepEqual(o.Info, s.Info)) {
+		return broken("%s of %s is moved as something else, %s", o.Object, o.Range, s.Range)
+	}
+	return err
 }
 
 // original returns the original with an object, or a conflict if it is gone.

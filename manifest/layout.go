@@ -1,9 +1,12 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -84,6 +87,9 @@ func (e ReplaceLiveIndex) apply(ctx context.Context, m *Manifest) error {
 // gone, or has another deletion vector.
 type Relayout struct {
 	Originals, Compacted []Rewrite // in order
+
+	// Moved are compacted segments that share their files with some of Originals. They get the new files, and keep their deletion vectors.
+	Moved []Replacement
 }
 
 func (Relayout) kind() string { return "rewrite" }
@@ -114,5 +120,43 @@ func (e Relayout) apply(ctx context.Context, m *Manifest) error {
 			return err
 		}
 	}
-	return nil
+	return e.moveAgain(ctx, m)
+}
+
+func (e Relayout) moveAgain(ctx context.Context, m *Manifest) error {
+	var changes []change[Segment]
+	for _, r := range e.Moved {
+		was, err := m.compacted(ctx, r.Object)
+		if err != nil {
+			return err
+		}
+		if !was.Deletions.Equal(r.With.Deletions) {
+			return conflict("the deletion vector of %s has changed", r.Object)
+		}
+		if !r.With.Moved || was.Range != r.With.Range || was.Info.Counts != r.With.Info.Counts {
+			return broken("%s is replaced by something else, %s", r.Object, r.With.Range)
+		}
+		if err := cmp.Or(r.With.check(), m.checkMoved(ctx, &r.With)); err != nil {
+			return err
+		}
+		changes = append(changes, put(r.With))
+	}
+	return changeList(ctx, m, &m.lists.Compacted, "compacted", changes...)
+}
+
+// OpenCompanion opens a topic that belongs to t, such as that of its rejects, or creates it. If t has layout=rows, so has a new one:
+// earlier releases that can use t need both.
+func (t *Topic) OpenCompanion(ctx context.Context, s objstore.Store, name string, env Env) (*Topic, error) {
+	if found, err := Open(ctx, s, name, env); !errors.Is(err, ErrTopicNotFound) {
+		return found, err
+	}
+	m, err := t.Recent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n := NewTopic{Name: name}
+	if m.Settings.Layout == segments.LayoutRows {
+		n.Set = []string{"layout=rows"}
+	}
+	return OpenOrCreate(ctx, s, n, env)
 }

@@ -4,9 +4,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
+
+func TestACompanionOfATopicWithRowsHasRows(t *testing.T) {
+	for want, create := range map[segments.Layout]func(tester, objstore.Store) *Topic{segments.LayoutRows: newFormat1Topic, segments.LayoutColumns: newTopic} {
+		s := new(mem.Store)
+		rejects, err := create(t, s).OpenCompanion(t.Context(), s, "rejects", Env{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := latest(t, rejects).Settings.Layout; got != want {
+			t.Errorf("the layout is %q, want %q", got, want)
+		}
+	}
+}
 
 // Earlier releases must be able to read the defaults under both layouts, or they could not create topics.
 func TestNewTopicsGetColumnsUnlessTheDefaultsKeepRows(t *testing.T) {

@@ -448,10 +448,11 @@ func (s Segment) sum() Totals {
 		t.DeletionBytes = s.Deletions.Bytes
 	}
 	if s.LiveIndex != nil {
-		t.IndexBytes += s.LiveIndex.Info.Bytes
+		t.IndexBytes += s.LiveIndex.Info.Bytes + s.LiveIndex.Info.FilterBytes
 	}
 	if s.Info.Layout == segments.LayoutColumns {
 		t.InColumns = 1
+		t.IndexBytes += s.Info.Index.FilterBytes // most of such an index; the stored sums of earlier releases lack it
 	}
 	if s.LiveTombstones > 0 {
 		t.Tombstones = s.CompactedAt

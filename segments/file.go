@@ -42,6 +42,8 @@ type Block struct {
 	MaxPublish Millis
 	Bytes      int64 // as it is stored
 	Decoded    int64 // what its columns come to, not compressed, and with the values that are rebuilt of them
+
+	IsShredded bool // some of its values lie in typed columns
 }
 
 // File is one segment opened for reading. Every byte is checked against a

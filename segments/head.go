@@ -67,7 +67,7 @@ func (b *headBlock) describe(d Block) {
 func (b *headBlock) block() Block {
 	return Block{
 		FirstRow: b.FirstRow, Rows: b.Rows, First: b.First, Last: b.Last, MaxPublish: b.MaxPublish,
-		Bytes: b.Metadata + b.Body, Decoded: b.Decoded + b.Values,
+		Bytes: b.Metadata + b.Body, Decoded: b.Decoded + b.Values, IsShredded: b.Values > 0,
 	}
 }
 

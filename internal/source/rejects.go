@@ -70,7 +70,11 @@ func (r *rejects) open(ctx context.Context) error {
 // findTopic opens the topic with the name. If there is none, it creates one, unless the name looks like
 // that of a file.
 func (r *rejects) findTopic(ctx context.Context) (err error) {
-	r.topic, err = r.env.OpenTopic(ctx, r.name, !IsFileName(r.name))
+	if !IsFileName(r.name) {
+		r.topic, err = r.of.OpenCompanion(ctx, r.env.Store, r.name, r.env.Topics)
+		return err
+	}
+	r.topic, err = r.env.OpenTopic(ctx, r.name, false)
 	if errors.Is(err, manifest.ErrTopicNotFound) {
 		return nil
 	}

@@ -60,7 +60,7 @@ func (c *Consumer) Run(ctx context.Context, handle Handler) (Stats, error) {
 	if err != nil {
 		return Stats{}, err
 	}
-	letters := &letterTopic{store: c.Store, env: c.Env, name: c.LetterTopic}
+	letters := &letterTopic{of: t, store: c.Store, env: c.Env, name: c.LetterTopic}
 	if letters.name == "" {
 		letters.name = LetterTopic(c.Topic, c.Group)
 	}

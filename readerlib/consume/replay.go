@@ -19,6 +19,7 @@ import (
 
 // letterTopic appends dead letters to a topic, which it creates for the first one.
 type letterTopic struct {
+	of    *manifest.Topic // whose messages have failed
 	store objstore.Store
 	env   manifest.Env
 	name  string
@@ -43,7 +44,7 @@ func (l *letterTopic) check(ctx context.Context) error {
 
 func (l *letterTopic) append(ctx context.Context, letters []segments.Message) error {
 	if l.topic == nil {
-		t, err := manifest.OpenOrCreate(ctx, l.store, manifest.NewTopic{Name: l.name}, l.env)
+		t, err := l.of.OpenCompanion(ctx, l.store, l.name, l.env)
 		if err != nil {
 			return err
 		}

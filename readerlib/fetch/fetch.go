@@ -176,9 +176,9 @@ func (f *Fetcher) reads(ctx context.Context, p *plan, ranges []segmentRange, g *
 
 // sizeOf returns what a block counts against MaxBytes. With layout=columns, a block of short rows decompresses to several
 // times batch_bytes. A limit that is enough for a block of whole values gets one such block for each Fetch.
-func (f *Fetcher) sizeOf(o *openRange, b segments.Block) int64 {
+func (f *Fetcher) sizeOf(b segments.Block) int64 {
 	const largerBy = 6
-	if o.File.Info().Layout == segments.LayoutColumns && b.Rows > 1 && b.Decoded/largerBy <= f.settings.MaxBytes {
+	if b.IsShredded && b.Rows > 1 && b.Decoded/largerBy <= f.settings.MaxBytes {
 		return min(b.Decoded, f.settings.MaxBytes)
 	}
 	return b.Decoded
@@ -189,7 +189,7 @@ func (f *Fetcher) sizeOf(o *openRange, b segments.Block) int64 {
 func (f *Fetcher) withinLimit(o *openRange, blocks []int, g *got) []int {
 	var taken []int
 	for _, b := range blocks {
-		switch n := f.sizeOf(o, o.File.Blocks()[b]); {
+		switch n := f.sizeOf(o.File.Blocks()[b]); {
 		case n > f.settings.MaxBytes:
 			err := fmt.Errorf("%w: %d bytes, and the limit is %d", ErrTooLarge, n, f.settings.MaxBytes)
 			g.failed = append(g.failed, failure{o.within(b), o.startOf(b), err})

@@ -7,14 +7,15 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func rewrite() program.Command {
 	return program.Command{
 		Name:  "rewrite",
 		Usage: "write old segments again, after a change of layout",
-		Args:  "TOPIC",
-		Flags: []cli.Flag{memoryFlag()},
+		Args:  "[TOPIC...]",
+		Flags: []cli.Flag{allFlag(), memoryFlag()},
 		Detail: `Example: compact set orders layout=columns
          compact rewrite orders
 
@@ -28,15 +29,13 @@ Other jobs can run at the same time. If the command is interrupted, run it again
 			if err != nil {
 				return err
 			}
-			t, err := s.Topic(ctx, s.Args[0])
-			if err != nil {
-				return err
-			}
-			result, err := runner(s).Rewrite(ctx, t, compactor.Policy{Memory: maxMemory})
-			if err != nil {
-				return err
-			}
-			return s.Answer(result)
+			return eachTopic(ctx, s, s.Args, func(t *manifest.Topic) (outcomes, error) {
+				result, err := runner(s).Rewrite(ctx, t, compactor.Policy{Memory: maxMemory})
+				if err != nil {
+					return nil, err
+				}
+				return nil, s.Answer(result)
+			})
 		},
 	}
 }

@@ -54,7 +54,7 @@ const (
 // Hints that several errors share. A command that commits more than once may have done
 // so before it failed.
 const (
-	hintRestore = "earlier commits are kept, and nothing else was changed. Restore the object from a backup; see docs/operations.md"
+	hintRestore = "earlier commits are kept, and nothing else was changed. `compact verify TOPIC --repair` makes key indexes (x/) again. Restore other objects from a backup; see docs/operations.md"
 	hintFull    = "earlier commits are kept, and nothing else was changed. Free some space, for example with `compact trim` and `compact gc`, or make the store writable; then run the same command again"
 	hintRetry   = "no data is lost; run the same command again"
 )
