@@ -21,7 +21,7 @@ func TestMessagesKeepTheirIDsAndAreAcknowledgedWithTheirMarkers(t *testing.T) {
 	w.hasLog("13:0:0 a=1, 13:0:1 b=, 13:0:2 a=-, 16:0 c=")
 	w.isAcknowledged("16:1")
 	w.hasDoubts()
-	w.equal("the features", w.latest().Features(), "[merged_partitions pulsar_cursor]")
+	w.equal("the features", w.latest().Features(), "[column_segments layout merged_partitions pulsar_cursor]")
 }
 
 func TestHiddenEntriesAreAcknowledgedWithoutANewMessage(t *testing.T) {
