@@ -200,6 +200,9 @@ func TestProgramsOf6fcb881TakeTurnsWithTodays(t *testing.T) {
 			out, _ := f.Run(0, strings.Fields(command)...)
 			return out
 		}
+		f.Programs = nil
+		run("compact defaults layout=rows") // as the upgrade notes say
+		f.Programs = turns
 		run("compact create rows --set publish=true --set retention=0s")
 		run("compact create log --set retention=1h")
 		rows := "region,id,n\n"
