@@ -164,6 +164,19 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("alter table t detach partition t2 finalize")
 			d.cycle("t", 0)
 		},
+		"a change of a half-detached partition would crash Postgres": func(d *database) {
+			d.sql(partitioned + "create publication lake for all tables with (publish_via_partition_root)")
+			d.cycle("t", 5)
+			commit := d.hold("do 'begin perform from t; end'")
+			_ = d.db.Command("psql", "-X", "-c", "set lock_timeout = 50", "-c", "alter table t detach partition t2 concurrently").Run()
+			commit()
+			d.sql("update t2 set v = 'p'")
+			d.fails(Env{}, "ALTER TABLE public.t DETACH PARTITION public.t2 FINALIZE;")
+			d.sql("alter table t detach partition t2 finalize", "select pg_drop_replication_slot('"+d.slot("slot_name")+"')")
+			_, _ = d.try(d.Context(), Env{})
+			d.matches("t", "select * from t")
+			d.matches("t2", "select * from t2")
+		},
 		"a large column is not sent": func(d *database) {
 			d.sql("create table t (id int primary key, big text, n int); insert into t values (1, " + d.bigText + ", 0); create publication lake for table t")
 			d.cycle("t", 1)

@@ -25,6 +25,7 @@ type publication struct {
 	HasGenerated bool     // it publishes stored generated columns
 	Lacks        []string // actions that it does not publish
 	Schemas      map[uint32]uint32
+	FinishDetach string // the statement that completes a pending DETACH PARTITION CONCURRENTLY in the database, or ""
 }
 
 const publicationsQuery = `
@@ -32,6 +33,8 @@ const publicationsQuery = `
 		pubviaroot as isViaRoot, to_jsonb(p)->>'pubgencols' = 's' as hasGenerated,
 		array_remove(array[case when not pubinsert then 'insert' end, case when not pubupdate then 'update' end,
 			case when not pubdelete then 'delete' end], null) as lacks,
+		(select min('ALTER TABLE ' || inhparent::regclass || ' DETACH PARTITION ' || inhrelid::regclass || ' FINALIZE;')
+			from pg_inherits where inhdetachpending) as finishDetach,
 		%s as schemas
 	from pg_publication p, pg_database d where datname = current_database() order by pubname`
 

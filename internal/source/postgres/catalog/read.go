@@ -73,6 +73,10 @@ func (r *reader) readPublication(ctx context.Context, c *server.Conn, name strin
 	case len(p.Lacks) > 0:
 		return fmt.Errorf("%w: the publication %q does not publish %s, so its tables would be wrong. Run: ALTER PUBLICATION %s SET (publish = 'insert, update, delete, truncate');",
 			server.ErrSetup, name, strings.Join(p.Lacks, " and "), server.Quote(name))
+	case p.HasAll && p.IsViaRoot && p.FinishDetach != "":
+		return fmt.Errorf("%w: a partition is half detached, and Postgres would crash if it sent a change of that partition through the publication %q. "+
+			"Wait for the DETACH PARTITION, or if it was interrupted, run: %s If the partition was written to meanwhile, also run `compact unsubscribe` before the next cycle",
+			server.ErrSetup, name, p.FinishDetach)
 	}
 	return nil
 }
