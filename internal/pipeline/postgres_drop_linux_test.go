@@ -4,9 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 const withAddress = "create table t (id int primary key, email text, v text); insert into t values (1, 'ann@example.com', 'v');"
+
+// withAddressInPartition has a partition with its columns in another order.
+const withAddressInPartition = "create table t (id int primary key, email text, v text) partition by range (id); create table t1 (v text, id int not null, email text);" +
+	"alter table t attach partition t1 for values from (0) to (10); insert into t values (1, 'ann@example.com', 'v');"
 
 // lacksAddress checks that no object has the value of the column email. The topics must not be compressed.
 func (d *database) lacksAddress() {
@@ -35,8 +41,18 @@ func TestADroppedColumnOfPostgresIsNeverStored(t *testing.T) {
 	}
 	const swap = "alter table t rename email to x; alter table t rename v to email; alter table t rename x to v"
 	eachRelease(t, map[string]func(*database){
-		"it is renamed, and then removed": after("select id, v from t", "alter table t rename email to old", "update t set v = 'w'", "alter table t drop old"),
-		"it swaps its name, and back":     after("select id, v from t", swap, "update t set id = 2", swap),
+		"it is renamed, and then removed":   after("select id, v from t", "alter table t rename email to old", "update t set v = 'w'", "alter table t drop old"),
+		"it swaps its name, and back":       after("select id, v from t", swap, "update t set id = 2", swap),
+		"it swaps its name, and is removed": after("select id, v from t", swap, "update t set id = 2", "alter table t drop v; alter table t rename email to v"),
+		"it had the name of a later column": func(d *database) {
+			d.sql(withAddress + "create publication lake for table t")
+			d.read("drop: email, set: {compression: none}")
+			d.sync("")
+			d.sql("alter table t rename email to contact", "update t set v = 'w'", "alter table t drop contact; alter table t add contact text")
+			_, _ = d.try(d.Context(), Env{})
+			d.matches("t", "select * from t")
+			d.lacksAddress()
+		},
 		"its table is renamed": func(d *database) {
 			d.sql(withAddress + "create publication lake for all tables")
 			d.readWithAndWithoutDrop("")
@@ -55,8 +71,7 @@ func TestADroppedColumnOfPostgresIsNeverStored(t *testing.T) {
 			d.cycle("old", 0)
 		},
 		"its partition is detached": func(d *database) {
-			d.sql("create table t (id int primary key, email text, v text) partition by range (id); create table t1 (v text, id int not null, email text)",
-				"alter table t attach partition t1 for values from (0) to (10); insert into t values (1, 'ann@example.com', 'v'); create publication lake for all tables")
+			d.sql(withAddressInPartition + "create publication lake for all tables")
 			d.readWithAndWithoutDrop("")
 			d.sync("")
 			d.sql("alter table t detach partition t1")
@@ -71,11 +86,88 @@ func TestADroppedColumnOfPostgresIsNeverStored(t *testing.T) {
 			d.sql(withAddress + "create publication lake for table t (id, v)")
 			d.read("drop: email, set: {compression: none}")
 			d.sync("")
-			d.sql("alter table t rename email to mail", "update t set v = 'w'")
-			d.sync("")
+			d.sql("alter table t rename email to mail; alter table t add email text", "update t set v = 'w'")
+			d.fails(Env{}, `is now called "mail"`)
 			d.sql("alter publication lake set table t")
 			d.fails(Env{}, `is now called "mail"`)
 			d.lacksAddress()
+		},
+		"its table is renamed while it is outside of the column list": func(d *database) {
+			if d.isOld {
+				d.begin()
+				return
+			}
+			d.sql(withAddress + "create publication lake for table t (id, v)")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename to old; create table t (like old including all); alter publication lake add table t")
+			d.fails(Env{}, `public.old was read as public.t with the column "email"`)
+			d.sql("alter publication lake set table t, old")
+			d.fails(Env{}, `public.old was read as public.t with the column "email"`)
+			d.lacksAddress()
+		},
+		"its table is renamed after a first cycle in which another has failed": func(d *database) {
+			d.sql(withAddress + "create table u (id int primary key); insert into u values (1); create publication lake for all tables")
+			d.readWithAndWithoutDrop("{table: u, drop: id},")
+			d.fails(Env{}, "a part of the key of public.u")
+			d.sql("alter table t rename to old; create table t (like old including all)")
+			d.readWithAndWithoutDrop("")
+			d.fails(Env{}, `public.old was read as public.t with the column "email"`)
+			d.lacksAddress()
+		},
+		"its partition moves to another table": func(d *database) {
+			d.sql(withAddressInPartition + "create table archive (like t including all) partition by range (id); create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t detach partition t1; alter table archive attach partition t1 default")
+			for range 2 {
+				d.fails(Env{}, `a partition of public.archive was read as public.t with the column "email"`)
+			}
+			d.readWithAndWithoutDrop("{table: archive, drop: email},")
+			d.sync("")
+			d.matches("archive", "select id, v from archive")
+			d.lacksAddress()
+		},
+		"it is renamed in a partition, and then removed": func(d *database) {
+			d.sql(withAddressInPartition + "create publication lake for table t")
+			d.read("drop: email, set: {compression: none}")
+			d.sync("")
+			d.sql("alter table t rename email to old", "update t set v = 'w'", "alter table t drop old")
+			d.equal("the health", d.sync("")[0].Health, "ok")
+			d.matches("t", "select id, v from t")
+			d.lacksAddress()
+		},
+	})
+}
+
+func TestADroppedColumnOfPostgresTakesNoOtherWithItUnnoticed(t *testing.T) {
+	begin := func(d *database) {
+		d.sql(withAddress + "create publication lake for table t")
+		d.read("drop: email, set: {fold: first, compression: none}")
+		d.sync("")
+	}
+	const insertAndRename = "insert into t values (2, 'two'); alter table t rename v to w"
+	eachRelease(t, map[string]func(*database){
+		"it was removed in an earlier cycle": func(d *database) {
+			begin(d)
+			d.sql("alter table t drop email")
+			d.sync("")
+			d.sql(insertAndRename)
+			d.equal("the health", d.sync("")[0].Health, "ok")
+			d.equal("the inserted value is there", strings.Contains(fmt.Sprint(d.values("t")), "two"), true)
+		},
+		"it is removed and added again": func(d *database) {
+			begin(d)
+			d.sql("insert into t values (2, 'ann@', 'two')", "alter table t drop email; alter table t add email text", "insert into t values (3, 'three', 'ann@')")
+			d.equal("the health", d.sync("")[0].Health, "ok")
+			d.matches("t", "select id, v from t")
+			d.lacksAddress()
+		},
+		"it was removed in the same cycle": func(d *database) {
+			begin(d)
+			d.sql("alter table t drop email", insertAndRename)
+			_, _ = d.try(d.Context(), Env{})
+			d.equal("the doubt", d.latest("public.t").HasDoubt(manifest.DoubtLogGap), true)
 		},
 	})
 }

@@ -44,7 +44,7 @@ func (r *importer) eachChange(use func(*change) error) error {
 			c.commit, c.number = c.Commit, 0
 			continue
 		case pgoutput.Relation:
-			layouts[c.Table] = layoutOfRelation(&c.Message, r.definition, r.feed.catalog.Types, r.dropOfRelation(&c.Message, r.drop))
+			layouts[c.Table] = r.layoutOfChanges(&c.Message)
 			widths[c.Table] = len(c.Columns)
 			continue
 		}
@@ -96,6 +96,9 @@ func (r *importer) addChanges(ctx context.Context) error {
 		r.cursor.Last = r.lane.last
 	}
 	r.cursor.Position, r.cursor.Changes = r.feed.window.end, 0
+	if r.feed.canCopy() {
+		r.forgetRemovedDrops()
+	}
 	return nil
 }
 

@@ -145,7 +145,7 @@ func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Sha
 	var siblings []*table
 	for _, name := range all {
 		if pattern.MatchString(name) {
-			one := &table{feed: f, isNamed: name == t.tables}
+			one := &table{feed: f, isNamed: name == t.tables, givenDrop: o.Format.Drop}
 			one.define(f.catalog.Tables[name])
 			siblings = append(siblings, one)
 		}

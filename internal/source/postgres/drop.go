@@ -2,12 +2,13 @@ package postgres
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // The option drop has names, and a migration can change names. So the store remembers the numbers of the dropped columns, which stay.
@@ -21,8 +22,7 @@ func (t *table) droppedBefore() map[string]int {
 	return c.Dropped
 }
 
-// numbersOf returns manifest.Postgres.Dropped. A name that the table has lost keeps its number, since the column may be published
-// under another name later, or may still be in the changes.
+// numbersOf returns manifest.Postgres.Dropped. A column that was removed keeps its number, since it may still be in the changes.
 func (t *table) numbersOf(drop []string) map[string]int {
 	numbers := make(map[string]int)
 	for _, name := range drop {
@@ -33,31 +33,44 @@ func (t *table) numbersOf(drop []string) map[string]int {
 	return numbers
 }
 
-// dropOfRelation adds to drop the columns of a Relation message that may be dropped ones under an earlier name. The message has no
-// numbers, so these are the columns that the table does not publish now, and those that have changed sides with a dropped one.
-func (t *table) dropOfRelation(m *pgoutput.Message, drop []string) []string {
-	if len(t.numbersOf(drop)) == 0 {
-		return drop
-	}
-	all := slices.Clone(drop)
+// forgetRemovedDrops is for a cursor that has reached the snapshot. No later change has a column that was removed before it.
+func (r *importer) forgetRemovedDrops() {
+	maps.DeleteFunc(r.cursor.Dropped, func(_ string, number int) bool { return r.definition.NameOf(number) == "" })
+}
+
+// dropOfRelation returns the columns to leave out of the changes that follow a Relation message. These are the ones in drop, and any that
+// is a dropped column under an earlier name. The message has no numbers, so that is told by its position. doubtful are the columns that
+// are left out although they may be other ones.
+func (t *table) dropOfRelation(m *pgoutput.Message, drop []string) (all, doubtful []string) {
+	var names []string
 	for _, c := range m.Columns {
-		if !slices.ContainsFunc(t.definition.Columns, func(now catalog.Column) bool { return now.Name == c.Name }) {
-			all = append(all, c.Name)
-		}
+		names = append(names, c.Name)
 	}
-	for at, dropped := range m.Columns {
-		number := t.droppedBefore()[dropped.Name]
-		if number == 0 || number != t.definition.NumberOf(dropped.Name) { // a column that was added again has moved by itself
+	all = slices.Clone(drop)
+	if t.definition.StartsWith(m.Table, names) {
+		return all, nil
+	}
+	for _, name := range drop {
+		candidates, isCertain := t.definition.Locate(m.Table, t.droppedBefore()[name], names)
+		if slices.Contains(candidates, name) {
 			continue
 		}
-		for i, c := range m.Columns {
-			pair := []string{m.Columns[min(i, at)].Name, m.Columns[max(i, at)].Name}
-			if !t.definition.IsInOrder(m.Table, pair) {
-				all = append(all, c.Name)
-			}
+		candidates = slices.DeleteFunc(candidates, func(c string) bool { return slices.Contains(all, c) })
+		all = append(all, candidates...)
+		if !isCertain {
+			doubtful = append(doubtful, candidates...)
 		}
 	}
-	return all
+	return all, doubtful
+}
+
+// layoutOfChanges returns the layout of the changes that follow a Relation message.
+func (r *importer) layoutOfChanges(m *pgoutput.Message) *layout {
+	drop, doubtful := r.dropOfRelation(m, r.drop)
+	if len(doubtful) > 0 {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "the changes during a migration lack the columns %q, which may have been a dropped column under another name", doubtful)
+	}
+	return layoutOfRelation(m, r.definition, r.feed.catalog.Types, drop)
 }
 
 // tableDrop says that columns of a table or a partition were left out. A table that is renamed, or a partition that is detached, gets
@@ -74,47 +87,73 @@ func (r *record) setDrop(oid uint32, d tableDrop) {
 	r.Drops[oid] = d
 }
 
-// checkEarlierDrop returns an error if drop lacks a column that was left out while the table had another name.
+// checkEarlierDrop returns an error if drop lacks a column that was left out while the table, or one of its partitions, was read under another name.
 func (t *table) checkEarlierDrop(drop []string) error {
-	earlier := t.feed.progress.Drops[t.definition.OID]
-	if earlier.Table == t.definition.Name {
-		return nil
-	}
-	for _, number := range earlier.Columns {
-		if name := t.definition.NameOf(number); name != "" && !slices.Contains(drop, name) {
-			return source.Usagef("%s was read as %s with the column %q in {drop}, which would now be stored", t.definition.Name, earlier.Table, name).
-				WithHint("exclude the table, or give it an entry with that column in {drop}")
+	d := t.definition
+	for _, oid := range d.OIDs() {
+		earlier := t.feed.progress.Drops[oid]
+		if earlier.Table == d.Name {
+			continue
+		}
+		for _, number := range earlier.Columns {
+			name := d.NameIn(oid, number)
+			if name == "" || slices.Contains(drop, name) {
+				continue
+			}
+			what, remedy := d.Name, "an entry with that column in {drop}"
+			if oid != d.OID {
+				what = "a partition of " + what
+			}
+			if slices.Contains(d.Key, name) {
+				remedy = "a key without that column, and " + remedy
+			}
+			return source.Usagef("%s was read as %s with the column %q in {drop}, which would now be stored", what, earlier.Table, name).
+				WithHint("exclude the table, or give it %s", remedy)
 		}
 	}
 	return nil
 }
 
-// recordDrops notes in the progress which columns the topics leave out. It forgets the tables that have left the publication.
-func (f *feed) recordDrops() {
+// saveDrops stores which columns the topics leave out, before any of them imports a row. It forgets the tables that have left the publication.
+func (f *feed) saveDrops(ctx context.Context) error {
 	isPublished := make(map[uint32]bool)
 	for _, d := range f.catalog.Tables {
-		for oid := range d.OIDs() {
+		for _, oid := range d.OIDs() {
 			isPublished[oid] = true
 		}
 	}
+	before := maps.Clone(f.progress.Drops)
 	maps.DeleteFunc(f.progress.Drops, func(oid uint32, _ tableDrop) bool { return !isPublished[oid] })
 	for _, t := range f.members {
-		c := t.committed
-		if c == nil || c.Table.OID != t.definition.OID || t.checkEarlierDrop(slices.Collect(maps.Keys(c.Dropped))) != nil {
-			continue
+		t.recordDrop()
+	}
+	isSame := func(a, b tableDrop) bool { return a.Table == b.Table && slices.Equal(a.Columns, b.Columns) }
+	if f.pass.IsDryRun || maps.EqualFunc(before, f.progress.Drops, isSame) {
+		return nil
+	}
+	return f.progress.save(ctx)
+}
+
+// recordDrop notes the dropped columns of the table and of its partitions in the progress, unless the table is stopped.
+func (t *table) recordDrop() {
+	drop := slices.Clone(t.givenDrop)
+	if c := t.loaded.cursor; c != nil { // the topic remembers the option
+		drop = slices.AppendSeq(drop, maps.Keys(c.Dropped))
+	}
+	if t.check(drop, drop) != nil {
+		return
+	}
+	for _, oid := range t.definition.OIDs() {
+		var columns []int
+		for _, name := range drop {
+			if number := t.definition.NumberIn(oid, name); number > 0 {
+				columns = append(columns, number)
+			}
 		}
-		for oid := range t.definition.OIDs() {
-			var columns []int
-			for _, number := range c.Dropped {
-				if own := t.definition.NumberIn(oid, number); own > 0 {
-					columns = append(columns, own)
-				}
-			}
-			slices.Sort(columns)
-			delete(f.progress.Drops, oid)
-			if len(columns) > 0 {
-				f.progress.setDrop(oid, tableDrop{t.definition.Name, columns})
-			}
+		slices.Sort(columns)
+		delete(t.feed.progress.Drops, oid)
+		if len(columns) > 0 {
+			t.feed.progress.setDrop(oid, tableDrop{t.definition.Name, slices.Compact(columns)})
 		}
 	}
 }

@@ -99,7 +99,7 @@ func (f *feed) Read(ctx context.Context, pass source.Pass) error {
 	for _, t := range f.members {
 		t.note(t.loaded)
 	}
-	return nil
+	return f.saveDrops(ctx)
 }
 
 // read is one try. The slot is read before the store, and other cycles write the store before they move the slot. So the store

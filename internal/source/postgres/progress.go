@@ -19,7 +19,7 @@ import (
 //
 // A cycle writes its record before it advances the slot. Records are never changed, and all that they say stays true. So a cycle joins
 // all that it finds, and deletes only those that it has read. A lost record costs a repair, and never a row.
-// Only Drops can change: each cycle writes them again from the cursors.
+// Only Drops can change: each cycle writes them again from the options and the cursors.
 type progress struct {
 	record
 

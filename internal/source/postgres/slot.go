@@ -163,7 +163,6 @@ func (f *feed) Acknowledge(ctx context.Context) error {
 	if f.window.isNewSlot && through < f.window.confirmed {
 		return nil
 	}
-	f.recordDrops()
 	f.progress.advance(max(through, f.window.confirmed))
 	if err := f.progress.saveIfChanged(ctx); err != nil || through <= f.window.confirmed {
 		return err

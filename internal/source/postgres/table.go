@@ -26,6 +26,7 @@ type table struct {
 	current    fingerprint    // of the definition
 
 	isNamed      bool     // by the options, and not only matched by their pattern
+	givenDrop    []string // by the options
 	unknownDrops []string // columns to drop that no table of its pattern has
 
 	loaded  state // of the topic when the feed read it
@@ -33,8 +34,6 @@ type table struct {
 	hasLeft bool // the publication, during the cycle
 	lane    *lane
 	reached fact // what is known of the topic; zero: it has no cursor that the slot continues
-
-	committed *manifest.Postgres // the latest cursor that is known of the topic; can be nil
 }
 
 // define sets what the catalog says of the table.
@@ -92,7 +91,7 @@ func (t *table) checkHistory() {
 
 // note remembers how far a topic is complete, which decides how far the slot may advance.
 func (t *table) note(s state) {
-	t.reached, t.committed = fact{}, s.cursor
+	t.reached = fact{}
 	p := t.plan(s)
 	if s.cursor == nil || p.next.Last != s.cursor.Last || s.cursor.System != t.feed.window.system {
 		return // a gap

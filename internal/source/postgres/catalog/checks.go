@@ -35,7 +35,7 @@ func (r *reader) unsentColumn(t *Table, leaves []*relation) string {
 			if a.Generated == "" {
 				continue
 			}
-			if number := t.NumberOf(a.Name); t.NameOf(number) != "" && t.attributes[number-1].Generated == "" {
+			if t.publishes(a.Name) && t.attributes[t.NumberOf(a.Name)-1].Generated == "" {
 				return fmt.Sprintf("the partition %s generates the column %q, so its changes lack it. Run: ALTER PUBLICATION %s SET (publish_via_partition_root = true);",
 					leaf.SQLName, a.Name, server.Quote(r.publication.Name))
 			}

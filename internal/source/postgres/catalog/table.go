@@ -5,8 +5,6 @@ package catalog
 import (
 	"crypto/sha256"
 	"fmt"
-	"iter"
-	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
@@ -113,41 +111,6 @@ func (t *Table) KeyDigest() string {
 		}
 	}
 	return digest(facts...)
-}
-
-// NumberOf returns the number of a column, published or not, or 0 if the table lacks it.
-func (t *Table) NumberOf(name string) int {
-	return 1 + slices.IndexFunc(t.attributes, func(a attribute) bool { return a.Name == name })
-}
-
-// NameOf returns the name of the published column with a number, or "".
-func (t *Table) NameOf(number int) string {
-	if number < 1 || number > len(t.attributes) || !t.attributes[number-1].isPublished {
-		return ""
-	}
-	return t.attributes[number-1].Name
-}
-
-// NumberIn returns the number that a column of the table has in its part with an OID, or 0.
-func (t *Table) NumberIn(oid uint32, number int) int {
-	if number < 1 || number > len(t.attributes) || t.attributes[number-1].IsDropped {
-		return 0
-	}
-	return 1 + slices.IndexFunc(t.layouts[oid], func(a attribute) bool { return a.Name == t.attributes[number-1].Name })
-}
-
-// OIDs returns those of the table and of its parts, in no order.
-func (t *Table) OIDs() iter.Seq[uint32] { return maps.Keys(t.layouts) }
-
-// IsInOrder reports whether the table, or its partition with an OID, has some columns in this order.
-func (t *Table) IsInOrder(oid uint32, columns []string) bool {
-	own, isKnown := t.layouts[oid]
-	for _, a := range own {
-		if len(columns) > 0 && a.Name == columns[0] {
-			columns = columns[1:]
-		}
-	}
-	return !isKnown || len(columns) == 0
 }
 
 // HasPart reports whether an OID is that of the table or of one of its parts.
