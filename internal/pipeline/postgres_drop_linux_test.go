@@ -44,6 +44,23 @@ func TestADroppedColumnOfPostgresIsNeverStored(t *testing.T) {
 		"it is renamed, and then removed":   after("select id, v from t", "alter table t rename email to old", "update t set v = 'w'", "alter table t drop old"),
 		"it swaps its name, and back":       after("select id, v from t", swap, "update t set id = 2", swap),
 		"it swaps its name, and is removed": after("select id, v from t", swap, "update t set id = 2", "alter table t drop v; alter table t rename email to v"),
+		"it is replaced by a new column": after("select id, v from t",
+			"alter table t add fresh text; update t set fresh = email; alter table t drop email; alter table t rename fresh to email"),
+		"it is replaced, or swaps its name, behind a removed column": func(d *database) {
+			d.sql("create table t (id int primary key, gone int, v text, email text); alter table t drop gone",
+				"insert into t values (1, 'v', 'ann@example.com'); create publication lake for table t")
+			d.read("drop: email, set: {compression: none}")
+			d.sync("")
+			for _, migration := range [][]string{
+				{swap, "update t set id = 2", swap},
+				{"alter table t rename email to old; alter table t add email text; update t set email = old; alter table t drop old"},
+			} {
+				d.sql(migration...)
+				_, _ = d.try(d.Context(), Env{})
+				d.matches("t", "select id, v from t")
+				d.lacksAddress()
+			}
+		},
 		"it had the name of a later column": func(d *database) {
 			d.sql(withAddress + "create publication lake for table t")
 			d.read("drop: email, set: {compression: none}")
@@ -147,7 +164,22 @@ func TestADroppedColumnOfPostgresTakesNoOtherWithItUnnoticed(t *testing.T) {
 		d.sync("")
 	}
 	const insertAndRename = "insert into t values (2, 'two'); alter table t rename v to w"
+	// keepsAll checks that a migration leaves a row whole that was inserted just before it.
+	keepsAll := func(email, migration string) func(*database) {
+		return func(d *database) {
+			d.sql("create table t (id int primary key, gone int, email text " + email + ", v text, w text); alter table t drop gone; create publication lake for table t")
+			d.read("drop: email, set: {fold: first}")
+			d.sync("")
+			d.sql("insert into t (id, v, w) values (1, 'V', 'W')", migration)
+			d.equal("the health", d.sync("")[0].Health, "ok")
+			d.equal("the rows", d.values("t"), `[{"id":1,"v":"V","w":"W"}]`)
+		}
+	}
+	const generated = "generated always as ('ann@') stored"
 	eachRelease(t, map[string]func(*database){
+		"another column is renamed":                   keepsAll("", "alter table t rename v to x"),
+		"it is not published, and another is renamed": keepsAll(generated, "alter table t rename w to x"),
+		"it becomes published":                        keepsAll(generated, "alter table t alter email drop expression"),
 		"it was removed in an earlier cycle": func(d *database) {
 			begin(d)
 			d.sql("alter table t drop email")

@@ -47,21 +47,39 @@ func (t *table) dropOfRelation(m *pgoutput.Message, drop []string) (all, doubtfu
 		names = append(names, c.Name)
 	}
 	all = slices.Clone(drop)
-	if t.definition.StartsWith(m.Table, names) {
+	if t.definition.IsInOrder(m.Table, names) {
 		return all, nil
 	}
 	for _, name := range drop {
-		candidates, isCertain := t.definition.Locate(m.Table, t.droppedBefore()[name], names)
-		if slices.Contains(candidates, name) {
-			continue
-		}
-		candidates = slices.DeleteFunc(candidates, func(c string) bool { return slices.Contains(all, c) })
-		all = append(all, candidates...)
-		if !isCertain {
-			doubtful = append(doubtful, candidates...)
+		for _, number := range []int{t.droppedBefore()[name], t.definition.NumberOf(name)} {
+			candidates, isCertain := t.definition.Locate(m.Table, number, names)
+			for _, c := range candidates {
+				if slices.Contains(all, c) || t.isAnotherColumn(m.Table, names, c, name) {
+					continue
+				}
+				all = append(all, c)
+				if !isCertain {
+					doubtful = append(doubtful, c)
+				}
+			}
 		}
 	}
 	return all, doubtful
+}
+
+// isAnotherColumn reports whether a candidate for a dropped column is explained as a stored one. names are the columns of a Relation message for an OID.
+func (t *table) isAnotherColumn(oid uint32, names []string, candidate, dropped string) bool {
+	d := t.definition
+	isInPlace := func(name string) bool {
+		candidates, _ := d.Locate(oid, d.NumberOf(name), names)
+		return slices.Contains(candidates, name)
+	}
+	if d.NumberOf(dropped) != t.droppedBefore()[dropped] { // the dropped column was removed, replaced or added
+		return isInPlace(candidate)
+	}
+	pair := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name != candidate && name != dropped })
+	haveSwapped := d.NumberOf(candidate) > 0 && !d.IsInOrder(oid, pair)
+	return !haveSwapped && (isInPlace(candidate) || isInPlace(dropped))
 }
 
 // layoutOfChanges returns the layout of the changes that follow a Relation message.

@@ -45,27 +45,17 @@ func (t *Table) IsInOrder(oid uint32, columns []string) bool {
 	return !isKnown || len(columns) == 0
 }
 
-// StartsWith reports whether some columns are the first published ones of the table, or of its partition with an OID.
-func (t *Table) StartsWith(oid uint32, columns []string) bool {
-	for _, a := range t.layouts[oid] {
-		switch {
-		case len(columns) == 0:
-		case a.Name == columns[0] && t.publishes(a.Name):
-			columns = columns[1:]
-		case t.publishes(a.Name):
-			return false
-		}
-	}
-	return len(columns) == 0
-}
-
 // Locate finds the column with a number among the columns that the table, or its partition with an OID, has published at an earlier time.
-// A column that is removed or unpublished now may or may not be among those, so there can be several candidates, or one that is not certain.
+// Columns that are removed or unpublished now may or may not be among those, so there can be several candidates, or one that is not certain.
+// A column that the table has and does not publish is not searched for.
 func (t *Table) Locate(oid uint32, number int, earlier []string) (candidates []string, isCertain bool) {
 	if number < 1 || number > len(t.attributes) {
 		return nil, false
 	}
 	own, wanted := t.layouts[oid], t.attributes[number-1]
+	if !wanted.isPublished && !wanted.IsDropped {
+		return nil, false
+	}
 	published := 0 // of the columns before own[i]
 	for i, a := range own {
 		// A removed column has lost its name, so any removed column of a partition may be the wanted one.

@@ -75,7 +75,8 @@ func (r *reader) readPublication(ctx context.Context, c *server.Conn, name strin
 			server.ErrSetup, name, strings.Join(p.Lacks, " and "), server.Quote(name))
 	case p.HasAll && p.IsViaRoot && p.FinishDetach != "":
 		return fmt.Errorf("%w: a partition is half detached, and Postgres would crash if it sent a change of that partition through the publication %q. "+
-			"Wait for the DETACH PARTITION, or if it was interrupted, run: %s If the partition was written to meanwhile, also run `compact unsubscribe` before the next cycle",
+			"If the partition was written to in that state, drop the slot with `compact unsubscribe --from ADDRESS --publication %[2]s`. "+
+			"Wait for the DETACH PARTITION, or if it was interrupted, run: %[3]s",
 			server.ErrSetup, name, p.FinishDetach)
 	}
 	return nil
