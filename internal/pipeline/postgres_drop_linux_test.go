@@ -179,7 +179,23 @@ func TestADroppedColumnOfPostgresTakesNoOtherWithItUnnoticed(t *testing.T) {
 	eachRelease(t, map[string]func(*database){
 		"another column is renamed":                   keepsAll("", "alter table t rename v to x"),
 		"it is not published, and another is renamed": keepsAll(generated, "alter table t rename w to x"),
-		"it becomes published":                        keepsAll(generated, "alter table t alter email drop expression"),
+		"it becomes published, and another is renamed": func(d *database) {
+			d.sql("create table t (id int primary key, email text " + generated + ", v text, w text); create publication lake for table t")
+			d.read("drop: email, set: {fold: first}")
+			d.sync("")
+			d.sql("insert into t (id, v, w) values (1, 'V', 'W')", "alter table t alter email drop expression; alter table t rename w to x")
+			_, _ = d.try(d.Context(), Env{})
+			d.equal("the doubt", d.latest("public.t").HasDoubt(manifest.DoubtLogGap), true)
+		},
+		"a column before it is replaced": func(d *database) {
+			d.sql("create table t (id int primary key, v text, email text); create publication lake for table t")
+			d.read("drop: email, set: {fold: first}")
+			d.sync("")
+			d.sql("insert into t values (1, 'V', 'ann@')", "alter table t drop v; alter table t add v varchar(9)")
+			d.equal("the health", d.sync("")[0].Health, "ok")
+			d.equal("the rows", d.values("t"), `[{"id":1,"v":"V"}]`)
+		},
+		"it becomes published": keepsAll(generated, "alter table t alter email drop expression"),
 		"it was removed in an earlier cycle": func(d *database) {
 			begin(d)
 			d.sql("alter table t drop email")

@@ -96,8 +96,8 @@ func (r *importer) addChanges(ctx context.Context) error {
 		r.cursor.Last = r.lane.last
 	}
 	r.cursor.Position, r.cursor.Changes = r.feed.window.end, 0
-	if r.feed.canCopy() {
-		r.forgetRemovedDrops()
+	if !r.feed.isCut {
+		r.renumberDrops()
 	}
 	return nil
 }

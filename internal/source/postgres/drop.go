@@ -22,20 +22,23 @@ func (t *table) droppedBefore() map[string]int {
 	return c.Dropped
 }
 
-// numbersOf returns manifest.Postgres.Dropped. A column that was removed keeps its number, since it may still be in the changes.
+// numbersOf returns manifest.Postgres.Dropped. A column that was removed or replaced keeps its number, since it may still be in the changes.
 func (t *table) numbersOf(drop []string) map[string]int {
 	numbers := make(map[string]int)
 	for _, name := range drop {
-		if number := cmp.Or(t.definition.NumberOf(name), t.droppedBefore()[name]); number > 0 {
+		if number := cmp.Or(t.droppedBefore()[name], t.definition.NumberOf(name)); number > 0 {
 			numbers[name] = number
 		}
 	}
 	return numbers
 }
 
-// forgetRemovedDrops is for a cursor that has reached the snapshot. No later change has a column that was removed before it.
-func (r *importer) forgetRemovedDrops() {
-	maps.DeleteFunc(r.cursor.Dropped, func(_ string, number int) bool { return r.definition.NameOf(number) == "" })
+// renumberDrops is for a cursor that has reached the end of the log. No later change has a column that was removed before it.
+func (r *importer) renumberDrops() {
+	for name := range r.cursor.Dropped {
+		r.cursor.Dropped[name] = r.definition.NumberOf(name)
+	}
+	maps.DeleteFunc(r.cursor.Dropped, func(_ string, number int) bool { return number == 0 })
 }
 
 // dropOfRelation returns the columns to leave out of the changes that follow a Relation message. These are the ones in drop, and any that
@@ -78,7 +81,8 @@ func (t *table) isAnotherColumn(oid uint32, names []string, candidate, dropped s
 		return isInPlace(candidate)
 	}
 	pair := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name != candidate && name != dropped })
-	haveSwapped := d.NumberOf(candidate) > 0 && !d.IsInOrder(oid, pair)
+	isOld := d.NumberOf(candidate) > 0 && d.NumberOf(candidate) <= t.loaded.cursor.Table.Columns // one that was replaced has moved by itself
+	haveSwapped := isOld && !d.IsInOrder(oid, pair)
 	return !haveSwapped && (isInPlace(candidate) || isInPlace(dropped))
 }
 

@@ -43,6 +43,7 @@ type hurried struct {
 	db    *peers.Database
 	topic *manifest.Topic
 	env   source.Env
+	drop  []string
 }
 
 func (h *hurried) must(err error) {
@@ -58,7 +59,9 @@ func (h *hurried) cycle(between string) (isFinished bool) {
 	ctx := h.Context()
 	var shared source.Shared
 	defer shared.Close()
-	matches, err := Driver{}.Discover(ctx, optionsOf(h.db), &shared)
+	options := optionsOf(h.db)
+	options.Format.Drop = h.drop
+	matches, err := Driver{}.Discover(ctx, options, &shared)
 	h.must(err)
 	one := matches[0].Source.(*table)
 	h.must(one.feed.Read(ctx, source.NewPass(h.env, source.Member{Source: one, Topic: "t", Latest: h.topic.Latest})))
@@ -172,5 +175,29 @@ func TestATableThatIsAlteredAfterTheSnapshotWaitsForTheNextOne(t *testing.T) {
 		}
 		h.cycle("")
 		h.shows(h.inDatabase(), "after "+statement)
+	}
+}
+
+func TestADroppedColumnStaysOutWhileItsReplacementIsFilledOverManyCycles(t *testing.T) {
+	t.Parallel()
+	h := startHurried(t, peers.StartPostgres(t).Create(t))
+	h.drop = []string{"email"}
+	h.db.Query("create table t (id int primary key, email text, v text); create publication lake for table t;" +
+		"insert into t select g, 'ann@example.com', repeat('v', 300) from generate_series(1, 5000) g")
+	finish := func() (cycles int) {
+		for cycles = 1; !h.cycle(""); cycles++ {
+		}
+		return cycles
+	}
+	finish()
+	h.db.Query("alter table t rename email to old; alter table t add email text; update t set email = old; alter table t drop old")
+	if cycles := finish(); cycles < 3 {
+		t.Errorf("the migration took %d cycles, want 3 or more", cycles)
+	}
+	for m, err := range source.Read(t.Context(), h.topic, readerlib.Options{}) {
+		h.must(err)
+		if strings.Contains(string(m.Value), "ann@") {
+			t.Fatalf("the message at %s has the address", m.Position)
+		}
 	}
 }

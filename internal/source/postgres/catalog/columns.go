@@ -69,6 +69,9 @@ func (t *Table) Locate(oid uint32, number int, earlier []string) (candidates []s
 			published++
 		}
 	}
-	wasSent := len(earlier) == len(own) || wanted.isPublished && len(earlier) >= t.NumberIn(oid, wanted.Name)
-	return candidates, wasSent && len(candidates) == 1
+	if len(candidates) != 1 {
+		return candidates, false
+	}
+	isRenamed := wanted.isPublished && len(earlier) >= t.NumberIn(oid, wanted.Name) && t.NumberOf(candidates[0]) == 0
+	return candidates, isRenamed || len(earlier) == len(own)
 }
