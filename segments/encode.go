@@ -64,7 +64,7 @@ func bestWindow(values []byte) int {
 	sizeWith := func(window int) int {
 		e.body.Reset()
 		e.window = window
-		_ = e.compress(values[:min(len(values), farWindow)], 0, codecZstd) // encode reports it
+		_ = e.compress(values[:min(len(values), farWindow)], elements{}, codecZstd) // encode reports it
 		return e.body.Len()
 	}
 	if near, far := sizeWith(nearWindow), sizeWith(farWindow); near < far-far/64 {
@@ -126,11 +126,11 @@ func encode(c *columns, size int64, compression Compression, window int, layout 
 		b, list := c.finish(i)
 		out.nodes = append(out.nodes, int64(b.length), int64(b.nulls()))
 		for n, buffer := range list {
-			from, width := e.body.Len(), 0
+			from, of := e.body.Len(), elements{}
 			if layout == LayoutColumns && len(buffer) > 0 {
-				width = widthAt(list, n, b.width())
+				of = elementsAt(list, n, b.width())
 			}
-			if err := e.add(buffer, width, codec); err != nil {
+			if err := e.add(buffer, of, codec); err != nil {
 				return nil, fmt.Errorf("compress column %s: %w", b.field.Name, err)
 			}
 			out.places = append(out.places, int64(from), int64(e.body.Len()-from))
@@ -147,17 +147,36 @@ func encode(c *columns, size int64, compression Compression, window int, layout 
 	return out, nil
 }
 
-// widthAt returns the bytes of each element of buffer n of an array, or 0 if they differ. width is that of the second buffer.
-func widthAt(buffers [][]byte, n, width int) int {
+// elements says what a buffer holds, so that package stride can compress it. The zero value says nothing.
+type elements struct {
+	width   int     // of numbers, in bytes
+	offsets []int32 // of texts
+}
+
+// elementsAt returns those of buffer n of an array. width is that of the second buffer.
+func elementsAt(buffers [][]byte, n, width int) elements {
 	switch n {
 	case 1:
-		return width
+		return elements{width: width}
 	case 2:
-		if width := textWidth(arrow.GetData[int32](buffers[1])); stride.SuitsTexts(buffers[2], width) {
-			return width
-		}
+		return elements{offsets: arrow.GetData[int32](buffers[1])}
 	}
-	return 0
+	return elements{}
+}
+
+// appendStrided compresses a buffer whose elements resemble their predecessors. It returns nil for any other.
+func (e *encoder) appendStrided(dst, buffer []byte, of elements) []byte {
+	if stride.Suits(buffer, of.width) {
+		return e.stride.AppendNumbers(dst, buffer, of.width)
+	}
+	width := textWidth(of.offsets)
+	switch {
+	case stride.SuitsTexts(buffer, width):
+		return e.stride.AppendRecords(dst, buffer, width)
+	case width == 0 && stride.SuitsPrefixed(buffer, of.offsets):
+		return e.stride.AppendPrefixed(dst, buffer, of.offsets)
+	}
+	return nil
 }
 
 // textWidth returns the length that all texts but empty ones have, as times and hashes do, or 0. Longer texts may repeat themselves.
@@ -182,7 +201,7 @@ func (e *encoder) array(length, nulls, width int, codec byte, buffers ...[]byte)
 	a := encodedArray{length: length, nulls: nulls}
 	for i, buffer := range buffers {
 		e.body.Reset()
-		if err := e.add(buffer, widthAt(buffers, i, width), codec); err != nil {
+		if err := e.add(buffer, elementsAt(buffers, i, width), codec); err != nil {
 			return a, err
 		}
 		size := e.body.Len()
@@ -195,12 +214,12 @@ func (e *encoder) array(length, nulls, width int, codec byte, buffers ...[]byte)
 	return a, nil
 }
 
-// add appends a buffer to the body. width is the bytes of each of its elements, or 0.
-func (e *encoder) add(buffer []byte, width int, codec byte) error {
+// add appends a buffer to the body.
+func (e *encoder) add(buffer []byte, of elements, codec byte) error {
 	addLength := func(n int) { e.body.Write(little.AppendUint64(e.body.AvailableBuffer(), uint64(n))) }
 	if from := e.body.Len(); codec != codecNone && len(buffer) >= minCompressed {
 		addLength(len(buffer))
-		if err := e.compress(buffer, width, codec); err != nil || float64(e.body.Len()-from-lengthBytes) <= (1-minSavings)*float64(len(buffer)) {
+		if err := e.compress(buffer, of, codec); err != nil || float64(e.body.Len()-from-lengthBytes) <= (1-minSavings)*float64(len(buffer)) {
 			return err
 		}
 		e.body.Truncate(from)
@@ -212,7 +231,7 @@ func (e *encoder) add(buffer []byte, width int, codec byte) error {
 	return nil
 }
 
-func (e *encoder) compress(buffer []byte, width int, codec byte) (err error) {
+func (e *encoder) compress(buffer []byte, of elements, codec byte) (err error) {
 	if codec == codecLZ4 {
 		if e.lz4 == nil {
 			e.lz4 = new(lz4Encoder)
@@ -220,8 +239,8 @@ func (e *encoder) compress(buffer []byte, width int, codec byte) (err error) {
 		e.body.Write(e.lz4.appendFrame(e.body.AvailableBuffer(), buffer))
 		return nil
 	}
-	if stride.Suits(buffer, width) {
-		e.body.Write(e.stride.AppendFrame(e.body.AvailableBuffer(), buffer, width))
+	if frame := e.appendStrided(e.body.AvailableBuffer(), buffer, of); frame != nil {
+		e.body.Write(frame)
 		return nil
 	}
 	z := e.zstd[e.window]

@@ -53,9 +53,19 @@ type piece struct {
 	form  uint8 // see number.hasForm and the escapes in text.go
 	field *Field
 
+	words, masks [2]uint64 // the first 16 bytes of the text
+
 	next  *piece // that followed it last time
 	batch int    // that has used it last
 	code  uint64 // in the shapes of that batch
+}
+
+// begins reports whether a text begins with that of the piece.
+func (p *piece) begins(text []byte) bool {
+	if len(p.text) > 16 || len(text) < 16 {
+		return len(text) >= len(p.text) && string(text[:len(p.text)]) == p.text
+	}
+	return (little.Uint64(text)^p.words[0])&p.masks[0]|(little.Uint64(text[8:])^p.words[1])&p.masks[1] == 0
 }
 
 // maxStepBytes bounds the text of a step, and so the names of columns.
@@ -152,6 +162,10 @@ func (st *step) pieceFor(l leaf, form uint8) *piece {
 		}
 	}
 	p := &piece{text: st.text, names: st.names, to: st.to, leaf: l, form: form}
+	for i := range min(len(p.text), 16) {
+		p.words[i/8] |= uint64(p.text[i]) << (i % 8 * 8)
+		p.masks[i/8] |= 0xFF << (i % 8 * 8)
+	}
 	if l < leafNull {
 		m := st.names[len(st.names)-1]
 		if m.fields[l] == nil {

@@ -180,7 +180,8 @@ type Checksum struct {
 // Add adds the next value, which must not change afterwards.
 func (c *Checksum) Add(value []byte) {
 	c.bytes += len(value)
-	if behind := c.pending[len(c.pending):cap(c.pending)]; len(value) > 0 && len(behind) >= len(value) && &behind[0] == &value[0] {
+	const maxPending = 16 << 10 // so they are still in the processor's cache
+	if behind := c.pending[len(c.pending):cap(c.pending)]; len(c.pending) < maxPending && len(value) > 0 && len(behind) >= len(value) && &behind[0] == &value[0] {
 		c.pending = c.pending[:len(c.pending)+len(value)]
 		return
 	}

@@ -171,7 +171,14 @@ func (f *Field) pathBytes() (n int) {
 
 // add adds the leaves of a value to their columns, and its shape to s.shapes. It reports whether the value fits.
 func (s *Shredder) add(value []byte) bool {
-	for i, p := range s.lastShape {
+	for i := 0; i < len(s.lastShape); i++ {
+		pieces, length := s.followPlain(s.lastShape[i:], value)
+		i += pieces
+		value = value[length:]
+		if i == len(s.lastShape) {
+			break
+		}
+		p := s.lastShape[i]
 		n := s.follow(p, value)
 		if n == wrong {
 			return s.addRest(s.lastShape[:i], p, value)
@@ -183,6 +190,43 @@ func (s *Shredder) add(value []byte) bool {
 	}
 	s.shapes = append(s.shapes, sameShape)
 	return true
+}
+
+// followPlain is follow for as many pieces as have a string without escapes or a number, which most do. It returns how many there were,
+// and their length. It may read the memory behind the text, and stops where that or the room of a vector is short.
+func (s *Shredder) followPlain(pieces []*piece, text []byte) (count, length int) {
+	memory := text[:cap(text)]
+	for ; count < len(pieces); count++ {
+		p := pieces[count]
+		from := length + len(p.text)
+		if p.field == nil || from >= len(text) || !p.begins(memory[length:]) {
+			break
+		}
+		v := p.field.vector
+		if v == nil || v.length != s.row {
+			break
+		}
+		if p.leaf == leafText && p.form == 0 && text[from] == '"' {
+			n := jsonscan.CopyPlain(v.data[len(v.data):cap(v.data)], memory[from+1:])
+			if at(text, from+1+n) != '"' {
+				break
+			}
+			v.data = v.data[:len(v.data)+n]
+			v.endText()
+			length = from + n + len(`""`)
+			continue
+		}
+		if p.leaf != leafNumber {
+			break
+		}
+		number, n := parseNumber(text[from:])
+		if n == wrong || !number.hasForm(p.form) {
+			break
+		}
+		v.addNumber(number)
+		length = from + n
+	}
+	return count, length
 }
 
 // follow adds the leaf of a piece, if a text begins with that piece. It returns the length of both, or wrong.

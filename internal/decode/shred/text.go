@@ -2,6 +2,7 @@ package shred
 
 import (
 	"bytes"
+	"slices"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -57,37 +58,43 @@ func readText(room *[]byte, text []byte, form uint8) (content []byte, length int
 	if at(text, i) == '"' {
 		return text[1:i], i + 1
 	}
-	content, copied := (*room)[:0], 1
-	for {
-		switch c := at(text, i); {
-		case c == '"' && copied == 1:
-			return text[1:i], i + 1
-		case c == '"':
-			*room = append(content, text[copied:i]...)
-			return *room, i + 1
-		case c == '\\':
-			r, n := readEscape(text[i:], form)
-			if n == wrong {
-				return nil, wrong
-			}
-			if copied < i {
-				content = append(content, text[copied:i]...)
-			}
-			content = utf8.AppendRune(content, r)
-			i += n
-			copied = i
-		case c >= utf8.RuneSelf:
-			r, n := utf8.DecodeRune(text[i:])
-			if n < 2 || isEscaped(r, form) {
-				return nil, wrong
-			}
-			i += n
-		case classes[c]&(form|escapesRequired) != 0: // also at the end of the text
-			return nil, wrong
-		default:
-			i = runEnd(text, i+1, form)
+	// The content is never longer than the string. Most runs between escapes are short, so bytes are copied one by one.
+	*room = slices.Grow((*room)[:0], len(text))
+	content = (*room)[:len(text)]
+	n := copy(content, text[1:i])
+	for special := form | escapesRequired; i < len(text); {
+		c := text[i]
+		if classes[c]&special == 0 {
+			content[n] = c
+			n++
+			i++
+			continue
 		}
+		r, width := rune(0), wrong
+		switch {
+		case c == '"':
+			return content[:n], i + 1
+		case c == '\\':
+			if short := shortEscaped[at(text, i+1)]; classes[short]&form != 0 && short != 0 && form&longControls == 0 {
+				content[n] = short
+				n++
+				i += 2
+				continue
+			}
+			r, width = readEscape(text[i:], form)
+		case c >= utf8.RuneSelf:
+			r, width = utf8.DecodeRune(text[i:])
+			if width < 2 || isEscaped(r, form) {
+				width = wrong
+			}
+		}
+		if width == wrong {
+			break
+		}
+		n += utf8.EncodeRune(content[n:], r)
+		i += width
 	}
+	return nil, wrong
 }
 
 // readEscape returns the character and the length of the escape with which a text begins. The length is wrong unless a form

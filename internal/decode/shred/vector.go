@@ -47,8 +47,11 @@ func (v *vector) release() {
 }
 
 func (v *vector) addNumber(n number) {
-	v.numbers = append(grow.Room(v.numbers, 1), n.digits)
-	v.decimals = append(grow.Room(v.decimals, 1), n.decimals)
+	if len(v.numbers) == cap(v.numbers) {
+		v.numbers, v.decimals = grow.Room(v.numbers, 1), grow.Room(v.decimals, 1)
+	}
+	v.numbers = append(v.numbers, n.digits)
+	v.decimals = append(v.decimals, n.decimals)
 	v.length++
 }
 
@@ -62,7 +65,12 @@ func (v *vector) addBool(b bool) {
 
 func (v *vector) addText(text []byte) {
 	v.data = append(grow.Room(v.data, len(text)), text...)
-	v.offsets = append(grow.Room(v.offsets, 1), int32(len(v.data)))
+	v.endText()
+}
+
+// endText makes a leaf of the data behind the last one.
+func (v *vector) endText() {
+	v.offsets = append(v.offsets, int32(len(v.data)))
 	v.length++
 }
 

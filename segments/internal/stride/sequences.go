@@ -48,9 +48,8 @@ func (c *lengthCodes) of(length uint32) uint8 {
 	return c.large + uint8(bits.Len32(length))
 }
 
-// appendSequences adds the section of a block that has its sequences. The first one has the width as its offset, and the others
-// repeat that.
-func (e *Encoder) appendSequences(dst []byte, width int) []byte {
+// appendSequences adds the section of a block that has its sequences.
+func (e *Encoder) appendSequences(dst []byte) []byte {
 	n := len(e.sequences)
 	switch {
 	case n == 0:
@@ -62,14 +61,8 @@ func (e *Encoder) appendSequences(dst []byte, width int) []byte {
 	default:
 		dst = little.AppendUint16(append(dst, 0xFF), uint16(n-0x7F00))
 	}
-	offset := uint32(width + 3)
-	offsetCode := uint8(bits.Len32(offset) - 1)
 	var counts [3][64]int
-	for _, s := range e.sequences {
-		counts[0][literalCodes.of(s.literals)&63]++
-		counts[2][matchCodes.of(s.match-minMatch)&63]++
-	}
-	counts[1][0], counts[1][offsetCode] = n-1, 1
+	e.encodeLengths(&counts)
 	modes := len(dst)
 	dst = append(dst, 0)
 	for i := range e.tables {
@@ -80,33 +73,90 @@ func (e *Encoder) appendSequences(dst []byte, width int) []byte {
 
 	// The decoder reads backwards, so the last sequence is written first.
 	literals, offsets, matches := &e.tables[0], &e.tables[1], &e.tables[2]
-	w := bitWriter{bytes: slices.Grow(dst, 8*n+32)}
-	var literalState, offsetState, matchState uint32
-	for i := n - 1; i >= 0; i-- {
-		s := e.sequences[i]
-		literal, match, code := literalCodes.of(s.literals), matchCodes.of(s.match-minMatch), uint8(0)
-		if i == 0 {
-			code = offsetCode
+	last := e.coded[n-1]
+	literalState, offsetState, matchState := literals.start(last.literal()), offsets.start(last.offset()), matches.start(last.match())
+	w := bitWriter{bytes: slices.Grow(dst, 12*n+32)}
+	w.bits, w.count = last.bits, uint8(last.codes>>24)
+	w.flush()
+
+	// This loop keeps the bitWriter in registers.
+	room, end, pending, count := w.bytes[:cap(w.bytes)], len(w.bytes), w.bits, uint64(w.count)
+	for i := n - 2; i >= 0; i-- {
+		c := e.coded[i]
+		var value, width uint32
+		offsetState, value, width = offsets.encode(offsetState, c.offset())
+		pending |= uint64(value) << (count & 63)
+		count += uint64(width)
+		matchState, value, width = matches.encode(matchState, c.match())
+		pending |= uint64(value) << (count & 63)
+		count += uint64(width)
+		literalState, value, width = literals.encode(literalState, c.literal())
+		pending |= uint64(value) << (count & 63)
+		count += uint64(width)
+		extra, extraWidth := c.extra()
+		if count+extraWidth > 63 {
+			little.PutUint64(room[end:], pending)
+			end, pending, count = end+int(count>>3), pending>>(count&56), count&7
 		}
-		if i == n-1 {
-			literalState, offsetState, matchState = literals.start(literal), offsets.start(code), matches.start(match)
-		} else {
-			offsetState = offsets.encode(&w, offsetState, code)
-			matchState = matches.encode(&w, matchState, match)
-			literalState = literals.encode(&w, literalState, literal)
-		}
-		if s.literals >= 16 || s.match >= 32 {
-			w.add(s.literals, literalCodes.extra[literal])
-			w.add(s.match-minMatch, matchCodes.extra[match])
-		}
-		w.flush()
+		pending |= extra << (count & 63)
+		count += extraWidth
+		little.PutUint64(room[end:], pending)
+		end, pending, count = end+int(count>>3), pending>>(count&56), count&7
 	}
-	w.add(offset, offsetCode)
+	w = bitWriter{room[:end], pending, uint8(count)}
 	w.add(matchState, matches.log)
 	w.add(offsetState, offsets.log)
 	w.add(literalState, literals.log)
 	w.add(1, 1)
 	return w.finish()
+}
+
+// codedSequence has the codes of a sequence, and its extra bits.
+type codedSequence struct {
+	codes uint32 // a byte each: literal length, offset, match length, and the number of extra bits
+	bits  uint64
+}
+
+func (c codedSequence) literal() uint8              { return uint8(c.codes) }
+func (c codedSequence) offset() uint8               { return uint8(c.codes >> 8) }
+func (c codedSequence) match() uint8                { return uint8(c.codes >> 16) }
+func (c codedSequence) extra() (bits, count uint64) { return c.bits, uint64(c.codes >> 24) }
+
+// encodeLengths makes the codes of the sequences, and counts each kind of them.
+func (e *Encoder) encodeLengths(counts *[3][64]int) {
+	e.coded = slices.Grow(e.coded[:0], len(e.sequences))[:len(e.sequences)]
+	var last sequence
+	var c codedSequence
+	isRepeatable, run := false, 0 // of c
+	countRun := func() {
+		counts[0][c.literal()&63] += run
+		counts[1][c.offset()&63] += run
+		counts[2][c.match()&63] += run
+	}
+	for i, s := range e.sequences {
+		if s != last || !isRepeatable {
+			countRun()
+			// Behind literals, the offset 1 repeats the last distance. Any other is 3 more than the distance.
+			offset := s.distance + 3
+			if s.distance == last.distance && s.literals > 0 {
+				offset = 1
+			}
+			c, last, isRepeatable, run = encodeSequence(s, offset), s, offset == 1, 0
+		}
+		e.coded[i] = c
+		run++
+	}
+	countRun()
+}
+
+func encodeSequence(s sequence, offset uint32) codedSequence {
+	literal, match := literalCodes.of(s.literals), matchCodes.of(s.match-minMatch)
+	offsetCode := uint8(bits.Len32(offset) - 1)
+	var extra bitWriter
+	extra.add(s.literals, literalCodes.extra[literal])
+	extra.add(s.match-minMatch, matchCodes.extra[match])
+	extra.add(offset, offsetCode)
+	return codedSequence{uint32(literal) | uint32(offsetCode)<<8 | uint32(match)<<16 | uint32(extra.count)<<24, extra.bits}
 }
 
 // bitWriter adds bits, the lowest first. Its bytes must have room for 8 more, and it takes up to 56 bits between two flushes.
@@ -228,14 +278,13 @@ func (t *table) build(shares *[64]int) {
 
 // start returns a state that decodes to a symbol.
 func (t *table) start(symbol uint8) uint32 {
-	var unused bitWriter
-	return t.encode(&unused, 1<<t.log&^1, symbol)
+	state, _, _ := t.encode(1<<t.log&^1, symbol)
+	return state
 }
 
-// encode writes the bits that lead from a state of a symbol to the given state, and returns that state of the symbol.
-func (t *table) encode(w *bitWriter, state uint32, symbol uint8) uint32 {
+// encode returns a state of a symbol, and the count bits that lead from there to the given state.
+func (t *table) encode(state uint32, symbol uint8) (next, bits, count uint32) {
 	s := t.symbols[symbol&63]
-	count := uint8((int32(state) + s.bits) >> 16)
-	w.add(state, count)
-	return t.states[uint8(int32(state>>(count&31))+s.first)]
+	count = uint32(int32(state)+s.bits) >> 16 & 31
+	return t.states[uint8(int32(state>>count)+s.first)], state & (1<<count - 1), count
 }

@@ -1,15 +1,14 @@
-// Package stride compresses arrays of fixed-width numbers into standard Zstandard frames (RFC 8878).
+// Package stride compresses arrays of numbers and of similar texts into standard Zstandard frames (RFC 8878).
 //
 // Arrow has no delta encoding. Offsets, positions and counters differ from their predecessor in the lowest byte, which a frame can
 // say with one literal and a match of three bytes. General encoders look for matches of at least four, and need about 2.7 bytes
-// for each offset of a string. This one compares each byte only with that of the number before. It needs about 1.2 bytes,
+// for each offset of a string. This one compares each byte only with that of the element before. It needs about 1.2 bytes,
 // and a fraction of the time. Any Zstandard decoder reads its frames.
 package stride
 
 import (
-	"bytes"
 	"encoding/binary"
-	"math/bits"
+	"slices"
 
 	"github.com/klauspost/compress/huff0"
 )
@@ -23,6 +22,28 @@ func Suits(array []byte, width int) bool { return width >= 4 && hasFewRepeats(ar
 // SuitsTexts is Suits for texts of one length. A general encoder gains much more from each repeat, also from a distant one.
 func SuitsTexts(array []byte, width int) bool {
 	return width >= 4 && hasFewRepeats(array, width, 1024, 128)
+}
+
+// SuitsPrefixed is Suits for texts of any length. They must be short, and differ from their predecessors only in the last few bytes, as
+// "order-4711" does. A match for such an end would cost as much as its literals.
+func SuitsPrefixed(data []byte, offsets []int32) bool {
+	const samples, mostLiterals = 64, 7
+	if len(offsets) < 4*samples {
+		return false
+	}
+	literals, step := 0, (len(offsets)-2)/samples
+	for i := 1; i <= samples*step; i += step {
+		before, text := data[offsets[i-1]:offsets[i]], data[offsets[i]:offsets[i+1]]
+		common := 0
+		for common < min(len(before), len(text), maxPrefix) && before[common] == text[common] {
+			common++
+		}
+		if common < minMatch {
+			return false
+		}
+		literals += len(text) - common
+	}
+	return literals <= mostLiterals*samples
 }
 
 // hasFewRepeats reports whether at most one in so many of the first elements repeats one that is not its predecessor.
@@ -49,35 +70,57 @@ func hasFewRepeats(array []byte, width, sample, oneIn int) bool {
 type Encoder struct {
 	literals  []byte
 	sequences []sequence
+	coded     []codedSequence
 	huffman   huff0.Scratch
 	tables    [3]table
 }
 
-// sequence is some literals, and then bytes that equal those of the number before.
-type sequence struct{ literals, match uint32 }
+// sequence is some literals, and then a match: bytes that equal those at a distance before them.
+type sequence struct{ literals, match, distance uint32 }
 
 const (
 	windowLog  = 17
 	blockBytes = 1 << windowLog
 	minMatch   = 3
+	slack      = 16 // bytes behind the literals, which are copied in whole words
 
 	blockRaw, blockCompressed                 = 0, 2
 	literalsRaw, literalsRLE, literalsHuffman = 0, 1, 2
 )
 
-// AppendFrame adds a frame with an array of numbers, which has less than 4 GiB. width is the bytes of a number, from 1 to 1,000.
-func (e *Encoder) AppendFrame(dst, array []byte, width int) []byte {
+// AppendNumbers adds a frame with an array of little-endian numbers, which has less than 4 GiB. width is the bytes of a number: 4, 8 or 16.
+func (e *Encoder) AppendNumbers(dst, array []byte, width int) []byte {
+	return e.appendFrame(dst, array, func(from, to int) { e.matchNumbers(array[from:to], width) })
+}
+
+// AppendRecords is AppendNumbers for elements that can differ in any of their bytes, such as texts of one length. width is from 1 to 1,000.
+func (e *Encoder) AppendRecords(dst, array []byte, width int) []byte {
+	return e.appendFrame(dst, array, func(from, to int) { e.matchRecords(array[from:to], width) })
+}
+
+// AppendPrefixed is AppendNumbers for texts of any length. Text i is data[offsets[i]:offsets[i+1]], and the offsets do not decrease.
+func (e *Encoder) AppendPrefixed(dst, data []byte, offsets []int32) []byte {
+	return e.appendFrame(dst, data, func(from, to int) {
+		first, _ := slices.BinarySearch(offsets, int32(from))
+		e.matchPrefixes(data[from:to], offsets[first:], int32(from))
+	})
+}
+
+// appendFrame adds the blocks of an array. match finds the sequences and the literals of one.
+func (e *Encoder) appendFrame(dst, array []byte, match func(from, to int)) []byte {
 	const magic, sizeInFourBytes = 0xFD2FB528, 2 << 6
 	dst = append(little.AppendUint32(dst, magic), sizeInFourBytes, (windowLog-10)<<3)
 	dst = little.AppendUint32(dst, uint32(len(array)))
-	for isLast := false; !isLast; {
-		block := array[:min(len(array), blockBytes)]
-		array = array[len(block):]
-		isLast = len(array) == 0
+	for from, isLast := 0, false; !isLast; from += blockBytes {
+		to := min(len(array), from+blockBytes)
+		block := array[from:to]
+		isLast = to == len(array)
 
 		start, kind := len(dst)+3, blockCompressed
-		e.findMatches(block, width)
-		dst = e.appendSequences(e.appendLiterals(append(dst, 0, 0, 0)), width)
+		e.literals = slices.Grow(e.literals[:0], len(block)+slack)
+		e.sequences = slices.Grow(e.sequences[:0], len(block)/minMatch+1)
+		match(from, to)
+		dst = e.appendSequences(e.appendLiterals(append(dst, 0, 0, 0)))
 		if len(dst)-start >= len(block) {
 			dst, kind = append(dst[:start], block...), blockRaw
 		}
@@ -88,48 +131,6 @@ func (e *Encoder) AppendFrame(dst, array []byte, width int) []byte {
 		dst[start-3], dst[start-2], dst[start-1] = byte(header), byte(header>>8), byte(header>>16)
 	}
 	return dst
-}
-
-// findMatches divides a block into sequences, and collects its literals. Each sequence has at least one literal, which gives
-// the code of a repeated offset its plain meaning.
-func (e *Encoder) findMatches(block []byte, width int) {
-	const lowBits = 0x7F7F7F7F7F7F7F7F
-	if cap(e.literals) < len(block)+8 {
-		e.literals = make([]byte, len(block)+8)
-	}
-	literals, sequences := e.literals[:cap(e.literals)], e.sequences[:0]
-	if rest := len(block) - width; rest >= minMatch && bytes.Equal(block[width:], block[:rest]) { // as most headers are
-		e.literals, e.sequences = append(literals[:0], block[:width]...), append(sequences, sequence{uint32(width), uint32(rest)})
-		return
-	}
-	count, done := 0, 0
-	for i, last := width, len(block)-8; i <= last; {
-		differs := little.Uint64(block[i:]) ^ little.Uint64(block[i-width:])
-		equal := ^(differs&lowBits + lowBits | differs | lowBits) // the top bit of each byte that is equal
-		starts := equal & (equal >> 8) & (equal >> 16)
-		if starts == 0 {
-			i += 8 - (minMatch - 1)
-			continue
-		}
-		start := i + bits.TrailingZeros64(starts)>>3
-		end := start + minMatch
-		for ; end <= last; end += 8 {
-			if differs = little.Uint64(block[end:]) ^ little.Uint64(block[end-width:]); differs != 0 {
-				end += bits.TrailingZeros64(differs) >> 3
-				break
-			}
-		}
-		if start-done <= 8 {
-			little.PutUint64(literals[count:], little.Uint64(block[done:]))
-		} else {
-			copy(literals[count:], block[done:start])
-		}
-		sequences = append(sequences, sequence{uint32(start - done), uint32(end - start)})
-		count += start - done
-		done, i = end, end+1
-	}
-	count += copy(literals[count:], block[done:])
-	e.literals, e.sequences = literals[:count], sequences
 }
 
 func (e *Encoder) appendLiterals(dst []byte) []byte {
