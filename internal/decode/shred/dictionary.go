@@ -1,9 +1,14 @@
 package shred
 
+import (
+	"bytes"
+	"hash/maphash"
+)
+
 // dictionary has the distinct texts of a field in all batches so far, until they are too many. A reader of a single row needs
 // all of it, so it stays small.
 type dictionary struct {
-	places  map[string]int64
+	slots   []uint16 // a hash table of places plus one. A map would allocate each text, also in the many columns that get no dictionary
 	offsets []int32
 	data    []byte
 	isFull  bool
@@ -29,8 +34,8 @@ func (d *dictionary) encode(v *vector, isOnly bool) {
 	if d.isFull {
 		return
 	}
-	if d.places == nil {
-		d.places, d.offsets = make(map[string]int64), []int32{0}
+	if d.slots == nil {
+		d.slots, d.offsets = make([]uint16, 16), []int32{0}
 	}
 	v.numbers = padded(v.numbers[:0], v.length)
 	for i := range v.numbers {
@@ -38,20 +43,46 @@ func (d *dictionary) encode(v *vector, isOnly bool) {
 		if len(text) == 0 && v.isNull(i) {
 			continue
 		}
-		place, isKnown := d.places[string(text)]
-		if !isKnown {
-			if len(d.places) == most || len(d.data)+len(text) > maxDictionaryBytes {
-				d.isFull, d.places = true, nil
+		place := int(*d.slotOf(text)) - 1
+		if place < 0 {
+			place = len(d.offsets) - 1
+			if place == most || len(d.data)+len(text) > maxDictionaryBytes {
+				d.isFull, d.slots = true, nil
 				return
 			}
-			place = int64(len(d.places))
-			d.places[string(text)] = place
-			d.data = append(d.data, text...)
-			d.offsets = append(d.offsets, int32(len(d.data)))
+			d.add(text)
 		}
-		v.numbers[i] = place
+		v.numbers[i] = int64(place)
 	}
 	v.isIndexed = true
+}
+
+var dictionarySeed = maphash.MakeSeed()
+
+// slotOf returns the slot that has a text, or the empty one where it belongs.
+func (d *dictionary) slotOf(text []byte) *uint16 {
+	for at := maphash.Bytes(dictionarySeed, text); ; at++ {
+		slot := &d.slots[at&uint64(len(d.slots)-1)]
+		if *slot == 0 || bytes.Equal(d.text(*slot), text) {
+			return slot
+		}
+	}
+}
+
+func (d *dictionary) text(slot uint16) []byte { return d.data[d.offsets[slot-1]:d.offsets[slot]] }
+
+// add adds a new text. At most half of the slots are taken.
+func (d *dictionary) add(text []byte) {
+	d.data = append(d.data, text...)
+	d.offsets = append(d.offsets, int32(len(d.data)))
+	count := uint16(len(d.offsets) - 1)
+	first := count
+	if 2*int(count) > len(d.slots) {
+		d.slots, first = make([]uint16, 4*len(d.slots)), 1
+	}
+	for slot := first; slot <= count; slot++ {
+		*d.slotOf(d.text(slot)) = slot
+	}
 }
 
 // Dictionary returns the texts to which the indexed arrays of a field refer. No batch may be shredded meanwhile.
