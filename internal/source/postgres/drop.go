@@ -33,6 +33,20 @@ func (t *table) numbersOf(drop []string) map[string]int {
 	return numbers
 }
 
+// newNameOf returns the name of a dropped column that was renamed to one outside of drop, or "".
+func (t *table) newNameOf(name string, drop []string) string {
+	numbers := []int{t.droppedBefore()[name]}
+	if numbers[0] > 0 && t.definition.NameOf(numbers[0]) == "" { // only the record of the slot knows the column that has replaced it
+		numbers = t.feed.progress.Drops[t.definition.OID].Columns
+	}
+	for _, number := range numbers {
+		if now := t.definition.NameOf(number); now != "" && !slices.Contains(drop, now) {
+			return now
+		}
+	}
+	return ""
+}
+
 // renumberDrops is for a cursor that has reached the end of the log. No later change has a column that was removed before it.
 func (r *importer) renumberDrops() {
 	for name := range r.cursor.Dropped {

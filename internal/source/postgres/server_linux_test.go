@@ -56,6 +56,13 @@ func (h *hurried) must(err error) {
 // cycle reports whether the import has finished. between runs after the snapshot was taken.
 func (h *hurried) cycle(between string) (isFinished bool) {
 	h.Helper()
+	isFinished, err := h.try(between)
+	h.must(err)
+	return isFinished
+}
+
+func (h *hurried) try(between string) (isFinished bool, _ error) {
+	h.Helper()
 	ctx := h.Context()
 	var shared source.Shared
 	defer shared.Close()
@@ -69,8 +76,7 @@ func (h *hurried) cycle(between string) (isFinished bool) {
 		h.db.Query(between)
 	}
 	result, err := matches[0].Import(ctx, h.env, h.topic)
-	h.must(errors.Join(err, one.feed.Acknowledge(ctx)))
-	return !result.IsUnfinished
+	return !result.IsUnfinished, errors.Join(err, one.feed.Acknowledge(ctx))
 }
 
 // canonical returns rows as JSON in one form and order.
@@ -191,6 +197,12 @@ func TestADroppedColumnStaysOutWhileItsReplacementIsFilledOverManyCycles(t *test
 	}
 	finish()
 	h.db.Query("alter table t rename email to old; alter table t add email text; update t set email = old; alter table t drop old")
+	h.cycle("")
+	h.db.Query("alter table t rename email to contact")
+	if _, err := h.try(""); !strings.Contains(fmt.Sprint(err), `is now called "contact"`) {
+		t.Errorf("after a rename of the new column: %v", err)
+	}
+	h.db.Query("alter table t rename contact to email")
 	if cycles := finish(); cycles < 3 {
 		t.Errorf("the migration took %d cycles, want 3 or more", cycles)
 	}

@@ -119,8 +119,8 @@ func (t *table) check(drop, dropped []string) error {
 		return err
 	}
 	for _, name := range drop {
-		switch now := t.definition.NameOf(t.droppedBefore()[name]); {
-		case now != "" && !slices.Contains(drop, now):
+		switch now := t.newNameOf(name, drop); {
+		case now != "":
 			return source.Usagef("the column %q of {drop} is now called %q in %s, and would be stored", name, now, t.definition.Name).
 				WithHint("put the new name into {drop}, and run `compact sync FILE --resync %s`", shell.Quote(t.Topic))
 		case slices.Contains(t.definition.Key, name):
