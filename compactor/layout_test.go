@@ -157,3 +157,20 @@ func TestARewriteChangesOnlyTheLayout(t *testing.T) {
 		}
 	}
 }
+
+func TestARewriteDividesASharedFileThatDoesNotFitIntoMemory(t *testing.T) {
+	w := newPagelessWorld(t, 3, "layout=rows")
+	w.run()
+	live, shared := w.rows(), w.compactedSegments()[0]
+	w.Set("layout=columns")
+	job := w.job()
+	job.Policy.Memory = 2 * shared.RowBytes
+	if _, err := Rewrite(t.Context(), w.Topic.Topic, job); err != nil {
+		t.Fatal(err)
+	}
+	w.collect()
+	w.want(live...)
+	if s := w.compactedSegments()[0]; !shared.Moved || s.Moved || s.Info.Layout != segments.LayoutColumns {
+		t.Errorf("the first compacted segment was %+v and is %+v, want it to get a file of its own", shared, s)
+	}
+}

@@ -124,13 +124,15 @@ func (w *worker) eachToRewrite(list iter.Seq2[*manifest.Segment, error], do func
 	return nil
 }
 
-// rewriteOriginal adds the rewrite of an original to an edit. If a compacted segment shares its file, they share the new one, too.
+// rewriteOriginal adds the rewrite of an original to an edit. If a compacted segment shares its file, they share the new one, too,
+// unless an undivided segment would not fit into memory.
 func (w *worker) rewriteOriginal(ctx context.Context, s *manifest.Segment, edit *manifest.Relayout) error {
 	compacted, err := manifest.Collect(w.m.Compacted(ctx, s.Range))
 	if err != nil {
 		return err
 	}
-	if len(compacted) != 1 || compacted[0].Object != s.Object {
+	isTooLarge := w.job.Policy.Memory > 0 && s.RowBytes > w.job.Policy.Memory/3
+	if len(compacted) != 1 || compacted[0].Object != s.Object || isTooLarge {
 		one, err := w.rewriteSegment(ctx, s, w.m.Settings.SegmentBytes)
 		edit.Originals = append(edit.Originals, one)
 		return err

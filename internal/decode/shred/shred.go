@@ -92,7 +92,7 @@ type Batch struct {
 }
 
 // Shred shreds the values of some rows. value returns nil for a row without one. isOnly says that the segment has no other
-// batch. The result is nil if all values stay whole.
+// batch. The result is nil if all values stay whole. It reads up to the capacity of a value, so no other goroutine may write there.
 //
 // Columns cost time and memory for each row, also where they are null. If there would be too many, as for objects whose
 // names are data, nested objects stay JSON text from then on. If that does not help, values stay whole.
