@@ -197,6 +197,9 @@ func grown(ctx context.Context, store objstore.Store, n int) (*manifest.Topic, e
 		}
 		m, err = t.Commit(ctx, manifest.Change{Job: job, Edit: e})
 	}
+	if err == nil { // the first import after very many sources have come at once sorts them, which no later one repeats
+		m, err = t.Commit(ctx, manifest.Change{Edit: manifest.Append{After: m.Last, Sources: []manifest.Source{{Name: "source-last"}}}})
+	}
 	if err == nil {
 		_, err = t.Commit(ctx, manifest.Change{Edit: manifest.Compact{
 			From: segments.None, To: m.Last, RolledUp: m.Last,
