@@ -221,6 +221,8 @@ func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
 				switch name {
 				case "compact run", "compact plan --save", "compact rebuild":
 					must("compact", "ingest", topic)
+				case "compact rewrite":
+					must("compact", "set", topic, "layout=rows")
 				case "compact acknowledge":
 					must("compact", "set", topic, "fold=first")
 				case "compact task", "compact commit":
