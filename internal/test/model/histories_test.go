@@ -232,7 +232,7 @@ var corners = []string{
 	"refused: a restore of a state that is not known", "a trim by segments", "an old value that stays", "a column that is lost",
 	"a store rolled back", "a table repaired", "a purge on a wrong clock", "a publish overtaken by an erasure",
 	"a rebuild that changes values", "a rebuild that leaves out what has expired", "refused: a rebuild after a trim",
-	"a rewrite of segments", "a topic with both layouts", "a live index",
+	"a rewrite of segments", "a topic with both layouts", "a key index without pages", "a live index",
 	"a consistent point", "a point of another writer",
 	"a table read", "an erasure in a table", "followers whose version is gone", "a broker that lags",
 	"a copy in Kafka of the raw view", "a copy in Kafka of the compacted view", "refused: a copy to Kafka after another one",

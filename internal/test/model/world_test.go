@@ -167,6 +167,8 @@ func (w *world) takeNow(s *step) {
 		w.takeRebuild(d)
 	case "rewrite":
 		w.takeRewrite(d)
+	case "dense":
+		w.takeDense(d)
 	case "point":
 		w.takePoint()
 	case "trim":
