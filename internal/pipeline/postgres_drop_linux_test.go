@@ -187,6 +187,16 @@ func TestADroppedColumnOfPostgresTakesNoOtherWithItUnnoticed(t *testing.T) {
 			_, _ = d.try(d.Context(), Env{})
 			d.equal("the doubt", d.latest("public.t").HasDoubt(manifest.DoubtLogGap), true)
 		},
+		"it is removed just after another has left the option": func(d *database) {
+			d.sql(withAddress + "create publication lake for table t")
+			d.read("drop: [email, v]")
+			d.sync("")
+			d.read("drop: email")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.sql("alter table t drop email")
+			d.sync("")
+			d.matches("t", "select * from t")
+		},
 		"a column before it is replaced": func(d *database) {
 			d.sql("create table t (id int primary key, v text, email text); create publication lake for table t")
 			d.read("drop: email, set: {fold: first}")

@@ -35,14 +35,12 @@ func (t *table) numbersOf(drop []string) map[string]int {
 
 // newNameOf returns the name of a dropped column that was renamed to one outside of drop, or "".
 func (t *table) newNameOf(name string, drop []string) string {
-	numbers := []int{t.droppedBefore()[name]}
-	if numbers[0] > 0 && t.definition.NameOf(numbers[0]) == "" { // only the record of the slot knows the column that has replaced it
-		numbers = t.feed.progress.Drops[t.definition.OID].Columns
+	number := t.droppedBefore()[name]
+	if number > 0 && t.definition.NameOf(number) == "" { // only the record of the slot knows the column that has replaced it
+		number = t.feed.progress.Drops[t.definition.OID].Columns[name]
 	}
-	for _, number := range numbers {
-		if now := t.definition.NameOf(number); now != "" && !slices.Contains(drop, now) {
-			return now
-		}
+	if now := t.definition.NameOf(number); !slices.Contains(drop, now) {
+		return now
 	}
 	return ""
 }
@@ -112,8 +110,8 @@ func (r *importer) layoutOfChanges(m *pgoutput.Message) *layout {
 // tableDrop says that columns of a table or a partition were left out. A table that is renamed, or a partition that is detached, gets
 // another topic, and perhaps the options of another entry of the sync file. No cursor tells that topic of them, so the record of the slot does.
 type tableDrop struct {
-	Table   string `json:"table"`   // the name under which it was read
-	Columns []int  `json:"columns"` // their numbers, sorted
+	Table   string         `json:"table"`   // the name under which it was read
+	Columns map[string]int `json:"numbers"` // by their names in drop
 }
 
 func (r *record) setDrop(oid uint32, d tableDrop) {
@@ -131,7 +129,7 @@ func (t *table) checkEarlierDrop(drop []string) error {
 		if earlier.Table == d.Name {
 			continue
 		}
-		for _, number := range earlier.Columns {
+		for _, number := range slices.Sorted(maps.Values(earlier.Columns)) {
 			name := d.NameIn(oid, number)
 			if name == "" || slices.Contains(drop, name) {
 				continue
@@ -163,7 +161,7 @@ func (f *feed) saveDrops(ctx context.Context) error {
 	for _, t := range f.members {
 		t.recordDrop()
 	}
-	isSame := func(a, b tableDrop) bool { return a.Table == b.Table && slices.Equal(a.Columns, b.Columns) }
+	isSame := func(a, b tableDrop) bool { return a.Table == b.Table && maps.Equal(a.Columns, b.Columns) }
 	if f.pass.IsDryRun || maps.EqualFunc(before, f.progress.Drops, isSame) {
 		return nil
 	}
@@ -180,16 +178,15 @@ func (t *table) recordDrop() {
 		return
 	}
 	for _, oid := range t.definition.OIDs() {
-		var columns []int
+		columns := make(map[string]int)
 		for _, name := range drop {
 			if number := t.definition.NumberIn(oid, name); number > 0 {
-				columns = append(columns, number)
+				columns[name] = number
 			}
 		}
-		slices.Sort(columns)
 		delete(t.feed.progress.Drops, oid)
 		if len(columns) > 0 {
-			t.feed.progress.setDrop(oid, tableDrop{t.definition.Name, slices.Compact(columns)})
+			t.feed.progress.setDrop(oid, tableDrop{t.definition.Name, columns})
 		}
 	}
 }
