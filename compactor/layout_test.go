@@ -162,6 +162,7 @@ func TestARewriteDividesASharedFileThatDoesNotFitIntoMemory(t *testing.T) {
 	w := newPagelessWorld(t, 3, "layout=rows")
 	w.run()
 	live, shared := w.rows(), w.compactedSegments()[0]
+	originals := w.Head().OriginalTotals().Items
 	w.Set("layout=columns")
 	job := w.job()
 	job.Policy.Memory = 2 * shared.RowBytes
@@ -172,5 +173,8 @@ func TestARewriteDividesASharedFileThatDoesNotFitIntoMemory(t *testing.T) {
 	w.want(live...)
 	if s := w.compactedSegments()[0]; !shared.Moved || s.Moved || s.Info.Layout != segments.LayoutColumns {
 		t.Errorf("the first compacted segment was %+v and is %+v, want it to get a file of its own", shared, s)
+	}
+	if now := w.Head().OriginalTotals().Items; now <= originals {
+		t.Errorf("%d originals have become %d, want more", originals, now)
 	}
 }

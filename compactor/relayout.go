@@ -131,9 +131,13 @@ func (w *worker) rewriteOriginal(ctx context.Context, s *manifest.Segment, edit 
 	if err != nil {
 		return err
 	}
-	isTooLarge := w.job.Policy.Memory > 0 && s.RowBytes > w.job.Policy.Memory/3
+	memory, bytes := w.job.Policy.Memory, w.m.Settings.SegmentBytes
+	isTooLarge := memory > 0 && s.RowBytes > memory/3
+	if isTooLarge {
+		bytes = min(bytes, memory/5)
+	}
 	if len(compacted) != 1 || compacted[0].Object != s.Object || isTooLarge {
-		one, err := w.rewriteSegment(ctx, s, w.m.Settings.SegmentBytes)
+		one, err := w.rewriteSegment(ctx, s, bytes)
 		edit.Originals = append(edit.Originals, one)
 		return err
 	}
