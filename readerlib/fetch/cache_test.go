@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,14 +65,14 @@ func TestADamagedCacheDoesNoHarm(t *testing.T) {
 	dir := t.TempDir()
 	cache := openCache(t, dir, 1<<20)
 	const want = "1:1=1...., 2:0=3...., 2:1=4...., absent 1:0, absent 1:2"
-	requests := 0
-	s := fault.New(topic.Store, func(fault.Op) fault.Fault { requests++; return fault.None })
+	var requests atomic.Int64
+	s := fault.New(topic.Store, func(fault.Op) fault.Fault { requests.Add(1); return fault.None })
 	check := func(what string, isCached bool) {
 		t.Helper()
 		f := topic.fetcher(s, Settings{Cache: cache, MaxReads: 1})
-		requests = 0
-		if got := fetch(f, "1:0 2:1"); got != want || isCached != (requests == 0) {
-			t.Fatalf("%s: %s, with %d requests, want %s", what, got, requests, want)
+		requests.Store(0)
+		if got := fetch(f, "1:0 2:1"); got != want || isCached != (requests.Load() == 0) {
+			t.Fatalf("%s: %s, with %d requests, want %s", what, got, requests.Load(), want)
 		}
 	}
 	check("empty cache", false)
