@@ -13,7 +13,7 @@ import (
 
 // Env is how a topic's writers get the time, ids and pauses. The zero value is
 // ready to use; programs set Now to work at another time, and tests replace all
-// of it.
+// of it. A job can call its functions from several goroutines at once.
 type Env struct {
 	// Now is the time that commits are made at. Nil is the system clock.
 	Now func() time.Time

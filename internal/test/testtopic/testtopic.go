@@ -19,6 +19,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -48,7 +49,7 @@ type Topic struct {
 	Store *mem.Store
 	Now   time.Time // what the clock shows
 
-	ids       int
+	ids       atomic.Int64
 	nodeBytes int
 }
 
@@ -98,8 +99,7 @@ func noSleep(ctx context.Context, _ time.Duration) error { return ctx.Err() }
 
 // NewID returns the next id.
 func (t *Topic) NewID() string {
-	t.ids++
-	return fmt.Sprintf("%026d", t.ids)
+	return fmt.Sprintf("%026d", t.ids.Add(1))
 }
 
 // Must fails the test if there is an error.
