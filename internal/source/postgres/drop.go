@@ -36,8 +36,8 @@ func (t *table) numbersOf(drop []string) map[string]int {
 // newNameOf returns the name of a dropped column that was renamed to one outside of drop, or "".
 func (t *table) newNameOf(name string, drop []string) string {
 	number := t.droppedBefore()[name]
-	if number > 0 && t.definition.NameOf(number) == "" { // only the record of the slot knows the column that has replaced it
-		number = t.feed.progress.Drops[t.definition.OID].Columns[name]
+	if t.definition.NameOf(number) == "" { // the record of the slot may know a column that the cursor does not have yet
+		number = t.feed.progress.Drops[t.definition.OID].Numbers[name]
 	}
 	if now := t.definition.NameOf(number); !slices.Contains(drop, now) {
 		return now
@@ -110,8 +110,10 @@ func (r *importer) layoutOfChanges(m *pgoutput.Message) *layout {
 // tableDrop says that columns of a table or a partition were left out. A table that is renamed, or a partition that is detached, gets
 // another topic, and perhaps the options of another entry of the sync file. No cursor tells that topic of them, so the record of the slot does.
 type tableDrop struct {
-	Table   string         `json:"table"`   // the name under which it was read
-	Columns map[string]int `json:"numbers"` // by their names in drop
+	Table   string `json:"table"`   // the name under which it was read
+	Columns []int  `json:"columns"` // their numbers, sorted
+
+	Numbers map[string]int `json:"numbers,omitempty"` // the same, by their names in drop
 }
 
 func (r *record) setDrop(oid uint32, d tableDrop) {
@@ -129,7 +131,7 @@ func (t *table) checkEarlierDrop(drop []string) error {
 		if earlier.Table == d.Name {
 			continue
 		}
-		for _, number := range slices.Sorted(maps.Values(earlier.Columns)) {
+		for _, number := range earlier.Columns {
 			name := d.NameIn(oid, number)
 			if name == "" || slices.Contains(drop, name) {
 				continue
@@ -161,7 +163,9 @@ func (f *feed) saveDrops(ctx context.Context) error {
 	for _, t := range f.members {
 		t.recordDrop()
 	}
-	isSame := func(a, b tableDrop) bool { return a.Table == b.Table && maps.Equal(a.Columns, b.Columns) }
+	isSame := func(a, b tableDrop) bool {
+		return a.Table == b.Table && slices.Equal(a.Columns, b.Columns) && maps.Equal(a.Numbers, b.Numbers)
+	}
 	if f.pass.IsDryRun || maps.EqualFunc(before, f.progress.Drops, isSame) {
 		return nil
 	}
@@ -178,15 +182,15 @@ func (t *table) recordDrop() {
 		return
 	}
 	for _, oid := range t.definition.OIDs() {
-		columns := make(map[string]int)
+		numbers := make(map[string]int)
 		for _, name := range drop {
 			if number := t.definition.NumberIn(oid, name); number > 0 {
-				columns[name] = number
+				numbers[name] = number
 			}
 		}
 		delete(t.feed.progress.Drops, oid)
-		if len(columns) > 0 {
-			t.feed.progress.setDrop(oid, tableDrop{t.definition.Name, columns})
+		if len(numbers) > 0 {
+			t.feed.progress.setDrop(oid, tableDrop{t.definition.Name, slices.Sorted(maps.Values(numbers)), numbers})
 		}
 	}
 }
