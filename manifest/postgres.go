@@ -49,8 +49,9 @@ type Postgres struct {
 	// PartsFrom is the position from which the table has had its parts. Earlier changes of these may have been those of other tables.
 	PartsFrom LSN `json:"parts_from,omitzero"`
 
-	// Dropped has the columns that are not stored, with their numbers in the table. So a new name of such a column is noticed.
-	Dropped map[string]int `json:"dropped,omitempty"`
+	// Dropped has each name of a column that is not stored, with the numbers of the table's columns that have had it and may still be
+	// in the changes. So a new name of such a column is noticed. The slices are shared between clones, and must not be changed.
+	Dropped map[string][]int `json:"drop,omitempty"`
 
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`

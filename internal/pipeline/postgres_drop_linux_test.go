@@ -229,3 +229,55 @@ func TestADroppedColumnOfPostgresTakesNoOtherWithItUnnoticed(t *testing.T) {
 		},
 	})
 }
+
+func TestADroppedColumnOfPostgresIsKnownOnceAFailedCycleHasSeenIt(t *testing.T) {
+	const options = "drop: email, set: {compression: none}"
+	// begin adds the column again, and lets only a cycle see it whose options are refused.
+	begin := func(d *database) {
+		d.sql(withAddress + "create publication lake for table t")
+		d.read(options)
+		d.sync("")
+		d.sql("alter table t drop email")
+		d.sync("")
+		d.sql("alter table t add email text")
+		d.read("set: {compression: none}")
+		d.fails(Env{}, "does not match the sync file")
+		d.read(options)
+	}
+	eachRelease(t, map[string]func(*database){
+		"it is renamed, filled and removed": func(d *database) {
+			begin(d)
+			d.sql("alter table t rename email to mail", "update t set mail = 'ann@example.com'", "alter table t drop mail")
+			_, _ = d.try(d.Context(), Env{})
+			d.matches("t", "select * from t")
+			d.lacksAddress()
+		},
+		"it is renamed, and the option is missing for a cycle": func(d *database) {
+			begin(d)
+			d.sql("update t set email = 'ann@example.com'", "alter table t rename email to mail")
+			d.read("set: {compression: none}")
+			_, _ = d.try(d.Context(), Env{})
+			d.read(options)
+			d.fails(Env{}, `is now called "mail"`)
+			d.lacksAddress()
+		},
+		"its table is renamed": func(d *database) {
+			begin(d)
+			d.sql("update t set email = 'ann@example.com'", "alter table t rename to old")
+			d.read("set: {compression: none}")
+			d.fails(Env{}, `public.old was read as public.t with the column "email"`)
+			d.lacksAddress()
+		},
+		"a resync has taken it out of the option": func(d *database) {
+			d.sql(withAddress + "create publication lake for table t")
+			d.read("drop: [email, v]")
+			d.sync("")
+			d.read("drop: v")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.sql("alter table t rename email to mail; alter table t add email text")
+			d.read("drop: [email, v]")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.matches("t", "select id, mail from t")
+		},
+	})
+}

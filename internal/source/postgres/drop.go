@@ -1,9 +1,9 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -13,34 +13,49 @@ import (
 
 // The option drop has names, and a migration can change names. So the store remembers the numbers of the dropped columns, which stay.
 
-// droppedBefore returns manifest.Postgres.Dropped of the loaded cursor, or nil if that is of another table.
-func (t *table) droppedBefore() map[string]int {
+// committedNumbers returns the numbers that the loaded cursor has for a name in drop, or nil if that cursor is of another table.
+func (t *table) committedNumbers(name string) []int {
 	c := t.loaded.cursor
 	if c == nil || c.Table.OID != t.definition.OID {
 		return nil
 	}
-	return c.Dropped
+	return c.Dropped[name]
 }
 
-// numbersOf returns manifest.Postgres.Dropped. A column that was removed or replaced keeps its number, since it may still be in the changes.
-func (t *table) numbersOf(drop []string) map[string]int {
-	numbers := make(map[string]int)
+// currentNumber returns the number of the column that has a name now, or nothing.
+func (t *table) currentNumber(name string) []int {
+	if number := t.definition.NumberOf(name); number > 0 {
+		return []int{number}
+	}
+	return []int{}
+}
+
+// knownNumbers returns, sorted, the numbers of all columns that a cycle has seen under a name in drop and that the changes may still have.
+func (t *table) knownNumbers(name string) []int {
+	numbers := append(t.currentNumber(name), t.committedNumbers(name)...)
+	d := t.feed.progress.Drops[t.definition.OID]
+	if d.Table == t.definition.Name && d.After == t.cursorStamp() {
+		numbers = append(numbers, d.Pending[name]...)
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers)
+}
+
+// numbersOf returns manifest.Postgres.Dropped.
+func (t *table) numbersOf(drop []string) map[string][]int {
+	numbers := make(map[string][]int)
 	for _, name := range drop {
-		if number := cmp.Or(t.droppedBefore()[name], t.definition.NumberOf(name)); number > 0 {
-			numbers[name] = number
-		}
+		numbers[name] = t.knownNumbers(name)
 	}
 	return numbers
 }
 
 // newNameOf returns the name of a dropped column that was renamed to one outside of drop, or "".
 func (t *table) newNameOf(name string, drop []string) string {
-	number := t.droppedBefore()[name]
-	if t.definition.NameOf(number) == "" { // the record of the slot may know a column that the cursor does not have yet
-		number = t.feed.progress.Drops[t.definition.OID].Numbers[name]
-	}
-	if now := t.definition.NameOf(number); !slices.Contains(drop, now) {
-		return now
+	for _, number := range t.knownNumbers(name) {
+		if now := t.definition.NameOf(number); now != "" && !slices.Contains(drop, now) {
+			return now
+		}
 	}
 	return ""
 }
@@ -48,9 +63,8 @@ func (t *table) newNameOf(name string, drop []string) string {
 // renumberDrops is for a cursor that has reached the end of the log. No later change has a column that was removed before it.
 func (r *importer) renumberDrops() {
 	for name := range r.cursor.Dropped {
-		r.cursor.Dropped[name] = r.definition.NumberOf(name)
+		r.cursor.Dropped[name] = r.currentNumber(name)
 	}
-	maps.DeleteFunc(r.cursor.Dropped, func(_ string, number int) bool { return number == 0 })
 }
 
 // dropOfRelation returns the columns to leave out of the changes that follow a Relation message. These are the ones in drop, and any that
@@ -66,7 +80,7 @@ func (t *table) dropOfRelation(m *pgoutput.Message, drop []string) (all, doubtfu
 		return all, nil
 	}
 	for _, name := range drop {
-		for _, number := range []int{t.droppedBefore()[name], t.definition.NumberOf(name)} {
+		for _, number := range t.knownNumbers(name) {
 			candidates, isCertain := t.definition.Locate(m.Table, number, names)
 			for _, c := range candidates {
 				if slices.Contains(all, c) || t.isAnotherColumn(m.Table, names, c, name) {
@@ -89,7 +103,8 @@ func (t *table) isAnotherColumn(oid uint32, names []string, candidate, dropped s
 		candidates, _ := d.Locate(oid, d.NumberOf(name), names)
 		return slices.Contains(candidates, name)
 	}
-	if d.NumberOf(dropped) != t.droppedBefore()[dropped] { // the dropped column was removed, replaced or added
+	now := t.currentNumber(dropped)
+	if !slices.Equal(now, t.committedNumbers(dropped)) || !slices.Equal(now, t.knownNumbers(dropped)) { // the dropped column was removed, replaced or added
 		return isInPlace(candidate)
 	}
 	pair := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name != candidate && name != dropped })
@@ -113,7 +128,23 @@ type tableDrop struct {
 	Table   string `json:"table"`   // the name under which it was read
 	Columns []int  `json:"columns"` // their numbers, sorted
 
-	Numbers map[string]int `json:"numbers,omitempty"` // the same, by their names in drop
+	// Pending has what the next commit of the topic adds to manifest.Postgres.Dropped. So a cycle that fails, or finds the table idle, loses
+	// none of the columns that it has seen. It counts only while the topic has the cursor After.
+	Pending map[string][]int `json:"pending,omitempty"`
+	After   stamp            `json:"after,omitzero"`
+}
+
+// stamp identifies a cursor of a topic. It is zero for none.
+type stamp struct {
+	Turn     int64        `json:"turn"`
+	Position manifest.LSN `json:"position"`
+}
+
+func (t *table) cursorStamp() stamp {
+	if c := t.loaded.cursor; c != nil {
+		return stamp{c.Turn, c.Position}
+	}
+	return stamp{}
 }
 
 func (r *record) setDrop(oid uint32, d tableDrop) {
@@ -163,9 +194,7 @@ func (f *feed) saveDrops(ctx context.Context) error {
 	for _, t := range f.members {
 		t.recordDrop()
 	}
-	isSame := func(a, b tableDrop) bool {
-		return a.Table == b.Table && slices.Equal(a.Columns, b.Columns) && maps.Equal(a.Numbers, b.Numbers)
-	}
+	isSame := func(a, b tableDrop) bool { return reflect.DeepEqual(a, b) }
 	if f.pass.IsDryRun || maps.EqualFunc(before, f.progress.Drops, isSame) {
 		return nil
 	}
@@ -182,15 +211,31 @@ func (t *table) recordDrop() {
 		return
 	}
 	for _, oid := range t.definition.OIDs() {
-		numbers := make(map[string]int)
-		for _, name := range drop {
-			if number := t.definition.NumberIn(oid, name); number > 0 {
-				numbers[name] = number
-			}
-		}
+		d := t.dropOf(oid, drop)
 		delete(t.feed.progress.Drops, oid)
-		if len(numbers) > 0 {
-			t.feed.progress.setDrop(oid, tableDrop{t.definition.Name, slices.Sorted(maps.Values(numbers)), numbers})
+		if d.Columns != nil || d.Pending != nil {
+			t.feed.progress.setDrop(oid, d)
 		}
 	}
+}
+
+// dropOf returns the entry of the table, or of one of its partitions, for the record of the slot.
+func (t *table) dropOf(oid uint32, drop []string) tableDrop {
+	d := tableDrop{Table: t.definition.Name}
+	pending := make(map[string][]int)
+	for _, name := range drop {
+		if number := t.definition.NumberIn(oid, name); number > 0 {
+			d.Columns = append(d.Columns, number)
+		}
+		if known := t.knownNumbers(name); !slices.Equal(known, t.committedNumbers(name)) {
+			pending[name] = known
+		}
+	}
+	slices.Sort(d.Columns)
+	d.Columns = slices.Compact(d.Columns)
+	if oid == t.definition.OID && len(pending) > 0 {
+		d.Pending = pending
+		d.After = t.cursorStamp()
+	}
+	return d
 }
