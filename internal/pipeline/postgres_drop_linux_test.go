@@ -268,6 +268,34 @@ func TestADroppedColumnOfPostgresIsKnownOnceAFailedCycleHasSeenIt(t *testing.T) 
 			d.fails(Env{}, `public.old was read as public.t with the column "email"`)
 			d.lacksAddress()
 		},
+		"it swaps its name, and back": func(d *database) {
+			const swap = "alter table t rename email to x; alter table t rename v to email; alter table t rename x to v"
+			begin(d)
+			d.sql("update t set email = 'ann@example.com'", swap, "update t set id = 2", swap)
+			_, _ = d.try(d.Context(), Env{})
+			d.matches("t", "select id, v from t")
+			d.lacksAddress()
+		},
+		"the cycle has stopped because of an earlier column of that name": func(d *database) {
+			d.sql(withAddress + "create publication lake for table t")
+			d.read(options)
+			d.sync("")
+			d.sql("alter table t rename email to old; alter table t add email text; update t set email = old")
+			d.fails(Env{}, `is now called "old"`)
+			d.sql("alter table t drop old; alter table t rename email to mail")
+			d.fails(Env{}, `is now called "mail"`)
+			d.lacksAddress()
+		},
+		"the option is added while the table is empty": func(d *database) {
+			d.sql("create table t (id int primary key, email text, v text); create publication lake for table t")
+			d.read("set: {compression: none}")
+			d.sync("")
+			d.read(options)
+			d.sync("")
+			d.sql("alter table t rename email to mail; alter table t add email text", "insert into t values (1, 'ann@example.com')")
+			d.fails(Env{}, `is now called "mail"`)
+			d.lacksAddress()
+		},
 		"a resync has taken it out of the option": func(d *database) {
 			d.sql(withAddress + "create publication lake for table t")
 			d.read("drop: [email, v]")

@@ -1,12 +1,8 @@
 package postgres
 
 import (
-	"context"
-	"maps"
-	"reflect"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -27,18 +23,41 @@ func (t *table) currentNumber(name string) []int {
 	if number := t.definition.NumberOf(name); number > 0 {
 		return []int{number}
 	}
-	return []int{}
+	return nil
 }
 
-// knownNumbers returns, sorted, the numbers of all columns that a cycle has seen under a name in drop and that the changes may still have.
-func (t *table) knownNumbers(name string) []int {
-	numbers := append(t.currentNumber(name), t.committedNumbers(name)...)
-	d := t.feed.progress.Drops[t.definition.OID]
-	if d.Table == t.definition.Name && d.After == t.cursorStamp() {
-		numbers = append(numbers, d.Pending[name]...)
+// pendingNumbers returns the numbers that earlier cycles have seen for a name in drop, and that the cursor lacks.
+func (t *table) pendingNumbers(name string) []int {
+	if t.pending.OID != t.definition.OID {
+		return nil
 	}
-	slices.Sort(numbers)
-	return slices.Compact(numbers)
+	return t.uncommitted(name, t.pending.Numbers[name])
+}
+
+// uncommitted returns those of some numbers that the loaded cursor lacks for a name. It leaves out the removed columns that are
+// not newer than that cursor, since the cursor forgets them on purpose. Postgres never uses a number twice.
+func (t *table) uncommitted(name string, numbers []int) []int {
+	c := t.loaded.cursor
+	return slices.DeleteFunc(slices.Clone(numbers), func(number int) bool {
+		isOld := c != nil && c.Table.OID == t.definition.OID && number <= c.Table.Columns
+		return slices.Contains(t.committedNumbers(name), number) || isOld && t.definition.NameOf(number) == ""
+	})
+}
+
+func union(lists ...[]int) []int {
+	all := slices.Concat(lists...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// earlierNumbers returns the numbers of the columns that earlier cycles have seen under a name in drop, and that the changes may still have.
+func (t *table) earlierNumbers(name string) []int {
+	return union(t.committedNumbers(name), t.pendingNumbers(name))
+}
+
+// knownNumbers is earlierNumbers with the column that has the name now.
+func (t *table) knownNumbers(name string) []int {
+	return union(t.earlierNumbers(name), t.currentNumber(name))
 }
 
 // numbersOf returns manifest.Postgres.Dropped.
@@ -103,8 +122,7 @@ func (t *table) isAnotherColumn(oid uint32, names []string, candidate, dropped s
 		candidates, _ := d.Locate(oid, d.NumberOf(name), names)
 		return slices.Contains(candidates, name)
 	}
-	now := t.currentNumber(dropped)
-	if !slices.Equal(now, t.committedNumbers(dropped)) || !slices.Equal(now, t.knownNumbers(dropped)) { // the dropped column was removed, replaced or added
+	if !slices.Equal(t.currentNumber(dropped), t.earlierNumbers(dropped)) { // the dropped column was removed, replaced or added
 		return isInPlace(candidate)
 	}
 	pair := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name != candidate && name != dropped })
@@ -120,122 +138,4 @@ func (r *importer) layoutOfChanges(m *pgoutput.Message) *layout {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "the changes during a migration lack the columns %q, which may have been a dropped column under another name", doubtful)
 	}
 	return layoutOfRelation(m, r.definition, r.feed.catalog.Types, drop)
-}
-
-// tableDrop says that columns of a table or a partition were left out. A table that is renamed, or a partition that is detached, gets
-// another topic, and perhaps the options of another entry of the sync file. No cursor tells that topic of them, so the record of the slot does.
-type tableDrop struct {
-	Table   string `json:"table"`   // the name under which it was read
-	Columns []int  `json:"columns"` // their numbers, sorted
-
-	// Pending has what the next commit of the topic adds to manifest.Postgres.Dropped. So a cycle that fails, or finds the table idle, loses
-	// none of the columns that it has seen. It counts only while the topic has the cursor After.
-	Pending map[string][]int `json:"pending,omitempty"`
-	After   stamp            `json:"after,omitzero"`
-}
-
-// stamp identifies a cursor of a topic. It is zero for none.
-type stamp struct {
-	Turn     int64        `json:"turn"`
-	Position manifest.LSN `json:"position"`
-}
-
-func (t *table) cursorStamp() stamp {
-	if c := t.loaded.cursor; c != nil {
-		return stamp{c.Turn, c.Position}
-	}
-	return stamp{}
-}
-
-func (r *record) setDrop(oid uint32, d tableDrop) {
-	if r.Drops == nil {
-		r.Drops = make(map[uint32]tableDrop)
-	}
-	r.Drops[oid] = d
-}
-
-// checkEarlierDrop returns an error if drop lacks a column that was left out while the table, or one of its partitions, was read under another name.
-func (t *table) checkEarlierDrop(drop []string) error {
-	d := t.definition
-	for _, oid := range d.OIDs() {
-		earlier := t.feed.progress.Drops[oid]
-		if earlier.Table == d.Name {
-			continue
-		}
-		for _, number := range earlier.Columns {
-			name := d.NameIn(oid, number)
-			if name == "" || slices.Contains(drop, name) {
-				continue
-			}
-			what, remedy := d.Name, "an entry with that column in {drop}"
-			if oid != d.OID {
-				what = "a partition of " + what
-			}
-			if slices.Contains(d.Key, name) {
-				remedy = "a key without that column, and " + remedy
-			}
-			return source.Usagef("%s was read as %s with the column %q in {drop}, which would now be stored", what, earlier.Table, name).
-				WithHint("exclude the table, or give it %s", remedy)
-		}
-	}
-	return nil
-}
-
-// saveDrops stores which columns the topics leave out, before any of them imports a row. It forgets the tables that have left the publication.
-func (f *feed) saveDrops(ctx context.Context) error {
-	isPublished := make(map[uint32]bool)
-	for _, d := range f.catalog.Tables {
-		for _, oid := range d.OIDs() {
-			isPublished[oid] = true
-		}
-	}
-	before := maps.Clone(f.progress.Drops)
-	maps.DeleteFunc(f.progress.Drops, func(oid uint32, _ tableDrop) bool { return !isPublished[oid] })
-	for _, t := range f.members {
-		t.recordDrop()
-	}
-	isSame := func(a, b tableDrop) bool { return reflect.DeepEqual(a, b) }
-	if f.pass.IsDryRun || maps.EqualFunc(before, f.progress.Drops, isSame) {
-		return nil
-	}
-	return f.progress.save(ctx)
-}
-
-// recordDrop notes the dropped columns of the table and of its partitions in the progress, unless the table is stopped.
-func (t *table) recordDrop() {
-	drop := slices.Clone(t.givenDrop)
-	if c := t.loaded.cursor; c != nil { // the topic remembers the option
-		drop = slices.AppendSeq(drop, maps.Keys(c.Dropped))
-	}
-	if t.check(drop, drop) != nil {
-		return
-	}
-	for _, oid := range t.definition.OIDs() {
-		d := t.dropOf(oid, drop)
-		delete(t.feed.progress.Drops, oid)
-		if d.Columns != nil || d.Pending != nil {
-			t.feed.progress.setDrop(oid, d)
-		}
-	}
-}
-
-// dropOf returns the entry of the table, or of one of its partitions, for the record of the slot.
-func (t *table) dropOf(oid uint32, drop []string) tableDrop {
-	d := tableDrop{Table: t.definition.Name}
-	pending := make(map[string][]int)
-	for _, name := range drop {
-		if number := t.definition.NumberIn(oid, name); number > 0 {
-			d.Columns = append(d.Columns, number)
-		}
-		if known := t.knownNumbers(name); !slices.Equal(known, t.committedNumbers(name)) {
-			pending[name] = known
-		}
-	}
-	slices.Sort(d.Columns)
-	d.Columns = slices.Compact(d.Columns)
-	if oid == t.definition.OID && len(pending) > 0 {
-		d.Pending = pending
-		d.After = t.cursorStamp()
-	}
-	return d
 }

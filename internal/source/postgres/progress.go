@@ -19,7 +19,7 @@ import (
 //
 // A cycle writes its record before it advances the slot. Records are never changed, and all that they say stays true. So a cycle joins
 // all that it finds, and deletes only those that it has read. A lost record costs a repair, and never a row.
-// Only Drops can change: each cycle writes them again from the options and the cursors.
+// Only Drops and Pending can change: each cycle writes them again from the options and the cursors.
 type progress struct {
 	record
 
@@ -35,8 +35,10 @@ type record struct {
 	Overtaken int          `json:"overtaken,omitzero"` // cycles in a row that have found it further
 	Topics    []fact       `json:"topics"`
 
-	// Drops has the tables and partitions whose topics leave out columns, by OID. It outlasts their names; see drop.go.
+	// Drops has the tables and partitions whose topics leave out columns, by OID. It outlasts their names; see droprecord.go.
 	Drops map[uint32]tableDrop `json:"drops,omitempty"`
+
+	Pending map[string]pendingDrop `json:"pending,omitempty"` // by the name of the topic
 }
 
 // fact says that a topic whose last transaction is Last lacks no change that commits before Through.
@@ -97,6 +99,9 @@ func (r *record) join(other record) {
 	}
 	for oid, d := range other.Drops {
 		r.setDrop(oid, d)
+	}
+	for topic, p := range other.Pending {
+		r.addPending(topic, p)
 	}
 }
 

@@ -31,7 +31,8 @@ type table struct {
 
 	loaded  state // of the topic when the feed read it
 	loadErr error
-	hasLeft bool // the publication, during the cycle
+	pending pendingDrop // of the record when the feed read it
+	hasLeft bool        // the publication, during the cycle
 	lane    *lane
 	reached fact // what is known of the topic; zero: it has no cursor that the slot continues
 }
@@ -44,6 +45,7 @@ func (t *table) define(d *catalog.Table) {
 
 func (t *table) load(ctx context.Context) {
 	t.lane = &lane{table: t.definition}
+	t.pending = t.feed.progress.Pending[t.Topic]
 	var m *manifest.Manifest
 	m, t.loadErr = t.Latest(ctx)
 	if t.loadErr == nil {

@@ -1,0 +1,147 @@
+package postgres
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+)
+
+// The record of the slot has what no cursor knows of dropped columns. A cycle writes it before any topic imports a row.
+
+// tableDrop says that columns of a table or a partition were left out. A table that is renamed, or a partition that is detached, gets
+// another topic, and perhaps the options of another entry of the sync file. No cursor tells that topic of them, so the record of the slot does.
+type tableDrop struct {
+	Table   string `json:"table"`   // the name under which it was read
+	Columns []int  `json:"columns"` // their numbers, sorted
+}
+
+// pendingDrop has the dropped columns that the cursor of a topic lacks. So a cycle that fails, or finds the table idle, loses
+// none of the columns that it has seen.
+type pendingDrop struct {
+	OID     uint32           `json:"oid"`
+	Numbers map[string][]int `json:"numbers"` // as manifest.Postgres.Dropped
+}
+
+func (r *record) addPending(topic string, p pendingDrop) {
+	if r.Pending == nil {
+		r.Pending = make(map[string]pendingDrop)
+	}
+	if known := r.Pending[topic]; known.OID == p.OID && p.Numbers != nil {
+		for name, numbers := range known.Numbers {
+			p.Numbers[name] = union(p.Numbers[name], numbers)
+		}
+	}
+	r.Pending[topic] = p
+}
+
+func (r *record) setDrop(oid uint32, d tableDrop) {
+	if r.Drops == nil {
+		r.Drops = make(map[uint32]tableDrop)
+	}
+	r.Drops[oid] = d
+}
+
+// checkEarlierDrop returns an error if drop lacks a column that was left out while the table, or one of its partitions, was read under another name.
+func (t *table) checkEarlierDrop(drop []string) error {
+	d := t.definition
+	for _, oid := range d.OIDs() {
+		earlier := t.feed.progress.Drops[oid]
+		if earlier.Table == d.Name {
+			continue
+		}
+		for _, number := range earlier.Columns {
+			name := d.NameIn(oid, number)
+			if name == "" || slices.Contains(drop, name) {
+				continue
+			}
+			what, remedy := d.Name, "an entry with that column in {drop}"
+			if oid != d.OID {
+				what = "a partition of " + what
+			}
+			if slices.Contains(d.Key, name) {
+				remedy = "a key without that column, and " + remedy
+			}
+			return source.Usagef("%s was read as %s with the column %q in {drop}, which would now be stored", what, earlier.Table, name).
+				WithHint("exclude the table, or give it %s", remedy)
+		}
+	}
+	return nil
+}
+
+// saveDrops stores which columns the topics leave out, before any of them imports a row. It forgets the tables that have left the publication.
+func (f *feed) saveDrops(ctx context.Context) error {
+	isPublished := make(map[uint32]bool)
+	for _, d := range f.catalog.Tables {
+		for _, oid := range d.OIDs() {
+			isPublished[oid] = true
+		}
+	}
+	drops, pending := maps.Clone(f.progress.Drops), maps.Clone(f.progress.Pending)
+	maps.DeleteFunc(f.progress.Drops, func(oid uint32, _ tableDrop) bool { return !isPublished[oid] })
+	maps.DeleteFunc(f.progress.Pending, func(_ string, p pendingDrop) bool { return !isPublished[p.OID] })
+	now := make(map[uint32]tableDrop)
+	for _, t := range f.members {
+		t.recordPending()
+		t.addDrops(now)
+	}
+	for oid, d := range now {
+		delete(f.progress.Drops, oid)
+		if d.Columns != nil {
+			f.progress.setDrop(oid, d)
+		}
+	}
+	if f.pass.IsDryRun || areEqual(drops, f.progress.Drops) && areEqual(pending, f.progress.Pending) {
+		return nil
+	}
+	return f.progress.save(ctx)
+}
+
+func areEqual[K comparable, V any](a, b map[K]V) bool {
+	return maps.EqualFunc(a, b, func(v, w V) bool { return reflect.DeepEqual(v, w) })
+}
+
+// namesInDrop returns the names that the options have, and those that the topic remembers.
+func (t *table) namesInDrop() []string {
+	drop := slices.Clone(t.givenDrop)
+	if c := t.loaded.cursor; c != nil {
+		drop = slices.AppendSeq(drop, maps.Keys(c.Dropped))
+	}
+	return drop
+}
+
+// recordPending notes the dropped columns that the cursor lacks, also if the table is stopped.
+func (t *table) recordPending() {
+	p := pendingDrop{OID: t.definition.OID, Numbers: make(map[string][]int)}
+	names := t.namesInDrop()
+	if t.loadErr != nil { // it is not known which names the topic remembers
+		names = slices.AppendSeq(names, maps.Keys(t.pending.Numbers))
+	}
+	for _, name := range names {
+		p.Numbers[name] = t.uncommitted(name, t.knownNumbers(name))
+	}
+	maps.DeleteFunc(p.Numbers, func(_ string, numbers []int) bool { return len(numbers) == 0 })
+	delete(t.feed.progress.Pending, t.Topic)
+	if len(p.Numbers) > 0 {
+		t.feed.progress.addPending(t.Topic, p)
+	}
+}
+
+// addDrops adds the dropped columns of the table and of its partitions to those of other topics, unless the table is stopped.
+func (t *table) addDrops(to map[uint32]tableDrop) {
+	drop := t.namesInDrop()
+	if t.check(drop, drop) != nil {
+		return
+	}
+	for _, oid := range t.definition.OIDs() {
+		numbers := to[oid].Columns
+		for _, name := range drop {
+			if number := t.definition.NumberIn(oid, name); number > 0 {
+				numbers = append(numbers, number)
+			}
+		}
+		to[oid] = tableDrop{t.definition.Name, union(numbers)}
+	}
+}
