@@ -296,6 +296,39 @@ func TestADroppedColumnOfPostgresIsKnownOnceAFailedCycleHasSeenIt(t *testing.T) 
 			d.fails(Env{}, `is now called "mail"`)
 			d.lacksAddress()
 		},
+		"it is renamed, and then the entry gets another topic": func(d *database) {
+			d.sql(withAddress + "create publication lake for table t")
+			d.read("table: t, " + options)
+			d.sync("")
+			d.sync("")
+			d.sql("alter table t rename email to mail; alter table t add email text")
+			d.read("table: t, topic: other, " + options)
+			d.fails(Env{}, `is now called "mail"`)
+			d.lacksAddress()
+		},
+		"an older column gets the name, and is then renamed and removed": func(d *database) {
+			d.sql("create table t (id int primary key, email text, fresh text); insert into t values (1); create publication lake for table t")
+			d.read(options)
+			d.sync("")
+			d.sql("alter table t drop email; alter table t rename fresh to email")
+			d.read("set: {compression: none}")
+			d.fails(Env{}, "does not match the sync file")
+			d.read(options)
+			d.sql("alter table t rename email to old", "update t set old = 'ann@example.com'", "alter table t drop old")
+			_, _ = d.try(d.Context(), Env{})
+			d.matches("t", "select * from t")
+			d.lacksAddress()
+		},
+		"its table is renamed after it has stopped": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename email to old; alter table t add email text; update t set email = old")
+			d.fails(Env{}, `is now called "old"`)
+			d.sql("alter table t drop old; alter table t rename to u; create table t (like u including all)")
+			d.fails(Env{}, `public.u was read as public.t with the column "email"`)
+			d.lacksAddress()
+		},
 		"a resync has taken it out of the option": func(d *database) {
 			d.sql(withAddress + "create publication lake for table t")
 			d.read("drop: [email, v]")

@@ -26,22 +26,13 @@ func (t *table) currentNumber(name string) []int {
 	return nil
 }
 
-// pendingNumbers returns the numbers that earlier cycles have seen for a name in drop, and that the cursor lacks.
+// pendingNumbers returns the numbers that earlier cycles have seen for a name in drop, unless the cursor has passed those cycles.
 func (t *table) pendingNumbers(name string) []int {
-	if t.pending.OID != t.definition.OID {
+	c := t.loaded.cursor
+	if t.pending.OID != t.definition.OID || c != nil && c.Position > t.pending.Seen {
 		return nil
 	}
-	return t.uncommitted(name, t.pending.Numbers[name])
-}
-
-// uncommitted returns those of some numbers that the loaded cursor lacks for a name. It leaves out the removed columns that are
-// not newer than that cursor, since the cursor forgets them on purpose. Postgres never uses a number twice.
-func (t *table) uncommitted(name string, numbers []int) []int {
-	c := t.loaded.cursor
-	return slices.DeleteFunc(slices.Clone(numbers), func(number int) bool {
-		isOld := c != nil && c.Table.OID == t.definition.OID && number <= c.Table.Columns
-		return slices.Contains(t.committedNumbers(name), number) || isOld && t.definition.NameOf(number) == ""
-	})
+	return t.pending.Numbers[name]
 }
 
 func union(lists ...[]int) []int {
@@ -71,7 +62,11 @@ func (t *table) numbersOf(drop []string) map[string][]int {
 
 // newNameOf returns the name of a dropped column that was renamed to one outside of drop, or "".
 func (t *table) newNameOf(name string, drop []string) string {
-	for _, number := range t.knownNumbers(name) {
+	numbers := t.knownNumbers(name)
+	if c := t.loaded.cursor; c == nil || c.Table.OID != t.definition.OID { // another topic may have read the table so far
+		numbers = append(numbers, t.feed.progress.Drops[t.definition.OID].Numbers[name])
+	}
+	for _, number := range numbers {
 		if now := t.definition.NameOf(number); now != "" && !slices.Contains(drop, now) {
 			return now
 		}

@@ -1,12 +1,14 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"reflect"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // The record of the slot has what no cursor knows of dropped columns. A cycle writes it before any topic imports a row.
@@ -16,6 +18,8 @@ import (
 type tableDrop struct {
 	Table   string `json:"table"`   // the name under which it was read
 	Columns []int  `json:"columns"` // their numbers, sorted
+
+	Numbers map[string]int `json:"numbers,omitempty"` // by their names in drop
 }
 
 // pendingDrop has the dropped columns that the cursor of a topic lacks. So a cycle that fails, or finds the table idle, loses
@@ -23,6 +27,7 @@ type tableDrop struct {
 type pendingDrop struct {
 	OID     uint32           `json:"oid"`
 	Numbers map[string][]int `json:"numbers"` // as manifest.Postgres.Dropped
+	Seen    manifest.LSN     `json:"seen"`    // the end of the log when the last of them was seen. A later cursor has taken them over
 }
 
 func (r *record) addPending(topic string, p pendingDrop) {
@@ -30,6 +35,7 @@ func (r *record) addPending(topic string, p pendingDrop) {
 		r.Pending = make(map[string]pendingDrop)
 	}
 	if known := r.Pending[topic]; known.OID == p.OID && p.Numbers != nil {
+		p.Seen = max(p.Seen, known.Seen)
 		for name, numbers := range known.Numbers {
 			p.Numbers[name] = union(p.Numbers[name], numbers)
 		}
@@ -73,6 +79,9 @@ func (t *table) checkEarlierDrop(drop []string) error {
 
 // saveDrops stores which columns the topics leave out, before any of them imports a row. It forgets the tables that have left the publication.
 func (f *feed) saveDrops(ctx context.Context) error {
+	if !f.progress.exists() { // there is no slot, and a record would claim the one that another store creates
+		return nil
+	}
 	isPublished := make(map[uint32]bool)
 	for _, d := range f.catalog.Tables {
 		for _, oid := range d.OIDs() {
@@ -114,13 +123,17 @@ func (t *table) namesInDrop() []string {
 
 // recordPending notes the dropped columns that the cursor lacks, also if the table is stopped.
 func (t *table) recordPending() {
-	p := pendingDrop{OID: t.definition.OID, Numbers: make(map[string][]int)}
+	p := pendingDrop{OID: t.definition.OID, Numbers: make(map[string][]int), Seen: t.pending.Seen}
 	names := t.namesInDrop()
 	if t.loadErr != nil { // it is not known which names the topic remembers
 		names = slices.AppendSeq(names, maps.Keys(t.pending.Numbers))
 	}
 	for _, name := range names {
-		p.Numbers[name] = t.uncommitted(name, t.knownNumbers(name))
+		isCommitted := func(number int) bool { return slices.Contains(t.committedNumbers(name), number) }
+		p.Numbers[name] = slices.DeleteFunc(t.knownNumbers(name), isCommitted)
+		if !slices.Equal(t.knownNumbers(name), t.earlierNumbers(name)) {
+			p.Seen = max(t.feed.window.flushed, t.feed.window.end)
+		}
 	}
 	maps.DeleteFunc(p.Numbers, func(_ string, numbers []int) bool { return len(numbers) == 0 })
 	delete(t.feed.progress.Pending, t.Topic)
@@ -129,19 +142,33 @@ func (t *table) recordPending() {
 	}
 }
 
-// addDrops adds the dropped columns of the table and of its partitions to those of other topics, unless the table is stopped.
+// addDrops adds the dropped columns of the table and of its partitions to those of other topics. The entries of a stopped table lose
+// nothing, since they may be why it is stopped.
 func (t *table) addDrops(to map[uint32]tableDrop) {
 	drop := t.namesInDrop()
-	if t.check(drop, drop) != nil {
-		return
-	}
+	isStopped := t.check(drop, drop) != nil
 	for _, oid := range t.definition.OIDs() {
-		numbers := to[oid].Columns
+		d := to[oid].join(tableDrop{Table: t.definition.Name})
 		for _, name := range drop {
 			if number := t.definition.NumberIn(oid, name); number > 0 {
-				numbers = append(numbers, number)
+				d = d.join(tableDrop{Columns: []int{number}, Numbers: map[string]int{name: number}})
 			}
 		}
-		to[oid] = tableDrop{t.definition.Name, union(numbers)}
+		if isStopped {
+			earlier, exists := t.feed.progress.Drops[oid]
+			if !exists {
+				continue
+			}
+			d = earlier.join(d)
+		}
+		to[oid] = d
 	}
+}
+
+// join returns the columns of both entries. Where they differ in a name, d counts.
+func (d tableDrop) join(other tableDrop) tableDrop {
+	all := tableDrop{Table: cmp.Or(d.Table, other.Table), Columns: union(d.Columns, other.Columns), Numbers: make(map[string]int)}
+	maps.Copy(all.Numbers, other.Numbers)
+	maps.Copy(all.Numbers, d.Numbers)
+	return all
 }
