@@ -329,6 +329,38 @@ func TestADroppedColumnOfPostgresIsKnownOnceAFailedCycleHasSeenIt(t *testing.T) 
 			d.fails(Env{}, `public.u was read as public.t with the column "email"`)
 			d.lacksAddress()
 		},
+		"the entry that stops a renamed table drops another column": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename to old; create table t (like old including all)")
+			d.readWithAndWithoutDrop("{table: old, drop: v},")
+			d.fails(Env{}, `with the column "email"`)
+			d.readWithAndWithoutDrop("{table: old, drop: email},")
+			d.sync("")
+			d.matches("old", "select id, v from old")
+		},
+		"the record of the slot was lost": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.replace("slots/", nil)
+			d.sync("")
+			d.sql("alter table t rename to old; create table t (like old including all)")
+			d.fails(Env{}, `public.old was read as public.t with the column "email"`)
+			d.lacksAddress()
+		},
+		"its partition is made while the table is stopped": func(d *database) {
+			d.sql(withAddressInPartition + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename email to mail; alter table t add email text; create table t2 partition of t default",
+				"insert into t values (11, 'ann@example.com')")
+			d.fails(Env{}, `is now called "mail"`)
+			d.sql("alter table t detach partition t2")
+			d.fails(Env{}, `public.t2 was read as public.t with the column "mail"`)
+			d.lacksAddress()
+		},
 		"a resync has taken it out of the option": func(d *database) {
 			d.sql(withAddress + "create publication lake for table t")
 			d.read("drop: [email, v]")

@@ -11,11 +11,14 @@ import (
 
 // committedNumbers returns the numbers that the loaded cursor has for a name in drop, or nil if that cursor is of another table.
 func (t *table) committedNumbers(name string) []int {
-	c := t.loaded.cursor
-	if c == nil || c.Table.OID != t.definition.OID {
+	if !t.hasCursorOfTable() {
 		return nil
 	}
-	return c.Dropped[name]
+	return t.loaded.cursor.Dropped[name]
+}
+
+func (t *table) hasCursorOfTable() bool {
+	return t.loaded.cursor != nil && t.loaded.cursor.Table.OID == t.definition.OID
 }
 
 // currentNumber returns the number of the column that has a name now, or nothing.
@@ -63,8 +66,8 @@ func (t *table) numbersOf(drop []string) map[string][]int {
 // newNameOf returns the name of a dropped column that was renamed to one outside of drop, or "".
 func (t *table) newNameOf(name string, drop []string) string {
 	numbers := t.knownNumbers(name)
-	if c := t.loaded.cursor; c == nil || c.Table.OID != t.definition.OID { // another topic may have read the table so far
-		numbers = append(numbers, t.feed.progress.Drops[t.definition.OID].Numbers[name])
+	if !t.hasCursorOfTable() { // another topic may have read the table so far
+		numbers = append(numbers, t.feed.progress.Drops[t.definition.OID].Numbers[name]...)
 	}
 	for _, number := range numbers {
 		if now := t.definition.NameOf(number); now != "" && !slices.Contains(drop, now) {

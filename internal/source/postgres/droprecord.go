@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"reflect"
@@ -19,7 +18,7 @@ type tableDrop struct {
 	Table   string `json:"table"`   // the name under which it was read
 	Columns []int  `json:"columns"` // their numbers, sorted
 
-	Numbers map[string]int `json:"numbers,omitempty"` // by their names in drop
+	Numbers map[string][]int `json:"numbers,omitempty"` // by their names in drop
 }
 
 // pendingDrop has the dropped columns that the cursor of a topic lacks. So a cycle that fails, or finds the table idle, loses
@@ -79,7 +78,7 @@ func (t *table) checkEarlierDrop(drop []string) error {
 
 // saveDrops stores which columns the topics leave out, before any of them imports a row. It forgets the tables that have left the publication.
 func (f *feed) saveDrops(ctx context.Context) error {
-	if !f.progress.exists() { // there is no slot, and a record would claim the one that another store creates
+	if !f.ownsSlot() { // there is no slot, and a record would claim the one that another store creates
 		return nil
 	}
 	isPublished := make(map[uint32]bool)
@@ -142,33 +141,44 @@ func (t *table) recordPending() {
 	}
 }
 
-// addDrops adds the dropped columns of the table and of its partitions to those of other topics. The entries of a stopped table lose
-// nothing, since they may be why it is stopped.
+// addDrops adds the dropped columns of the table and of its partitions to those of other topics. A stopped topic adds only to what it
+// has read itself: an entry of another name may be why it is stopped, and its options may be wrong.
 func (t *table) addDrops(to map[uint32]tableDrop) {
 	drop := t.namesInDrop()
 	isStopped := t.check(drop, drop) != nil
+	hasReadTable := t.feed.progress.Drops[t.definition.OID].Table == t.definition.Name || t.hasCursorOfTable()
 	for _, oid := range t.definition.OIDs() {
-		d := to[oid].join(tableDrop{Table: t.definition.Name})
-		for _, name := range drop {
-			if number := t.definition.NumberIn(oid, name); number > 0 {
-				d = d.join(tableDrop{Columns: []int{number}, Numbers: map[string]int{name: number}})
-			}
-		}
-		if isStopped {
-			earlier, exists := t.feed.progress.Drops[oid]
-			if !exists {
+		d := t.dropOf(oid, drop)
+		if earlier, exists := t.feed.progress.Drops[oid]; isStopped {
+			if !hasReadTable || exists && earlier.Table != d.Table {
 				continue
 			}
-			d = earlier.join(d)
+			d = d.join(earlier)
 		}
-		to[oid] = d
+		to[oid] = d.join(to[oid])
 	}
 }
 
-// join returns the columns of both entries. Where they differ in a name, d counts.
+// dropOf returns the dropped columns of the table or of one of its partitions, also those that were renamed.
+func (t *table) dropOf(oid uint32, drop []string) tableDrop {
+	d := tableDrop{Table: t.definition.Name}
+	for _, name := range drop {
+		for _, known := range t.knownNumbers(name) {
+			now := t.definition.NameOf(known)
+			if number := t.definition.NumberIn(oid, now); now != "" && number > 0 {
+				d = d.join(tableDrop{Columns: []int{number}, Numbers: map[string][]int{name: {number}}})
+			}
+		}
+	}
+	return d
+}
+
+// join returns d with the columns of another entry.
 func (d tableDrop) join(other tableDrop) tableDrop {
-	all := tableDrop{Table: cmp.Or(d.Table, other.Table), Columns: union(d.Columns, other.Columns), Numbers: make(map[string]int)}
-	maps.Copy(all.Numbers, other.Numbers)
+	all := tableDrop{Table: d.Table, Columns: union(d.Columns, other.Columns), Numbers: make(map[string][]int)}
 	maps.Copy(all.Numbers, d.Numbers)
+	for name, numbers := range other.Numbers {
+		all.Numbers[name] = union(all.Numbers[name], numbers)
+	}
 	return all
 }
