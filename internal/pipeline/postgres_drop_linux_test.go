@@ -340,6 +340,28 @@ func TestADroppedColumnOfPostgresIsKnownOnceAFailedCycleHasSeenIt(t *testing.T) 
 			d.sync("")
 			d.matches("old", "select id, v from old")
 		},
+		"only one of two entries for its renamed table has the option": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename to u; create table t (like u including all)")
+			d.readWithAndWithoutDrop("{table: u, drop: email}, {table: u, topic: raw},")
+			for range 2 {
+				d.fails(Env{}, `public.u was read as public.t with the column "email"`)
+			}
+			d.lacksAddress()
+		},
+		"a key column was in the option by mistake": func(d *database) {
+			d.sql(withAddressInPartition + "create publication lake for all tables")
+			d.read("")
+			d.sync("")
+			d.read("drop: id")
+			d.fails(Env{}, "a part of the key")
+			d.read("")
+			d.sql("alter table t detach partition t1")
+			d.sync("")
+			d.matches("t1", "select * from t1")
+		},
 		"the record of the slot was lost": func(d *database) {
 			d.sql(withAddress + "create publication lake for all tables")
 			d.readWithAndWithoutDrop("")

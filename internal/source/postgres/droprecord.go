@@ -90,11 +90,12 @@ func (f *feed) saveDrops(ctx context.Context) error {
 	drops, pending := maps.Clone(f.progress.Drops), maps.Clone(f.progress.Pending)
 	maps.DeleteFunc(f.progress.Drops, func(oid uint32, _ tableDrop) bool { return !isPublished[oid] })
 	maps.DeleteFunc(f.progress.Pending, func(_ string, p pendingDrop) bool { return !isPublished[p.OID] })
-	now := make(map[uint32]tableDrop)
+	now, isKept := make(map[uint32]tableDrop), make(map[uint32]bool)
 	for _, t := range f.members {
 		t.recordPending()
-		t.addDrops(now)
+		t.addDrops(now, isKept)
 	}
+	maps.DeleteFunc(now, func(oid uint32, _ tableDrop) bool { return isKept[oid] })
 	for oid, d := range now {
 		delete(f.progress.Drops, oid)
 		if d.Columns != nil {
@@ -142,15 +143,18 @@ func (t *table) recordPending() {
 }
 
 // addDrops adds the dropped columns of the table and of its partitions to those of other topics. A stopped topic adds only to what it
-// has read itself: an entry of another name may be why it is stopped, and its options may be wrong.
-func (t *table) addDrops(to map[uint32]tableDrop) {
+// has read itself: its options may be wrong. An entry of another name may be why it is stopped, so no topic may change that.
+func (t *table) addDrops(to map[uint32]tableDrop, isKept map[uint32]bool) {
 	drop := t.namesInDrop()
 	isStopped := t.check(drop, drop) != nil
 	hasReadTable := t.feed.progress.Drops[t.definition.OID].Table == t.definition.Name || t.hasCursorOfTable()
 	for _, oid := range t.definition.OIDs() {
 		d := t.dropOf(oid, drop)
 		if earlier, exists := t.feed.progress.Drops[oid]; isStopped {
-			if !hasReadTable || exists && earlier.Table != d.Table {
+			if exists && earlier.Table != d.Table {
+				isKept[oid] = true
+			}
+			if isKept[oid] || !hasReadTable {
 				continue
 			}
 			d = d.join(earlier)
@@ -165,7 +169,10 @@ func (t *table) dropOf(oid uint32, drop []string) tableDrop {
 	for _, name := range drop {
 		for _, known := range t.knownNumbers(name) {
 			now := t.definition.NameOf(known)
-			if number := t.definition.NumberIn(oid, now); now != "" && number > 0 {
+			if now == "" || slices.Contains(t.definition.Key, now) { // a key column is refused, and so was never left out by this option
+				continue
+			}
+			if number := t.definition.NumberIn(oid, now); number > 0 {
 				d = d.join(tableDrop{Columns: []int{number}, Numbers: map[string][]int{name: {number}}})
 			}
 		}
