@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
 // Each benchmark runs with next to no rows and ends with its line of JSON.
@@ -44,5 +47,23 @@ func TestCountsKeepTheirBounds(t *testing.T) {
 		if err := run(t.Context(), &out, []string{name, "--rows", rows}); err != nil {
 			t.Errorf("%s: %v\n%s", name, err, out.Bytes())
 		}
+	}
+}
+
+// The cycles are enough for roll-ups, joins of compacted segments, and three checkpoints of the table.
+func TestCyclesOfSyncMakeNoNeedlessRequests(t *testing.T) {
+	l, err := startChangeLog(kfake.SeedTopics(12, "busy"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.close()
+	cycles, err := l.busyCycles(t.Context(), new(mem.Store), 32)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var r report
+	r.addCycles(cycles)
+	if r.passed != nil {
+		t.Errorf("%v\n%+v", r.passed, cycles)
 	}
 }

@@ -106,33 +106,19 @@ func runSync(ctx context.Context, dir string, rows int) (report, error) {
 	if err != nil {
 		return r, err
 	}
-	requests := func(pattern string) int64 {
-		store := count.New(folder)
-		_, syncErr := ledgerfold.New(store, manifest.Env{}).Sync(ctx, file, ledgerfold.SyncOptions{Text: l.file(pattern)})
-		err = errors.Join(err, syncErr)
-		return store.Snapshot().Requests()
+	counted := count.New(folder)
+	if _, err := ledgerfold.New(counted, manifest.Env{}).Sync(ctx, file, ledgerfold.SyncOptions{Text: l.file("table*")}); err != nil {
+		return r, err
 	}
-	idle := ratio(requests("table*"), many)
+	idle := ratio(counted.Snapshot().Requests(), many)
 	r.add("requests a topic, 200 idle topics", idle, 5)
-	var busy []int64
-	var sum int64
-	for i := range 301 {
-		changes := 240
-		if i == 0 {
-			changes = 10_000
-		}
-		err = errors.Join(err, l.send(ctx, "busy", changes, 10_000, time.Now()))
-		if n := requests("busy"); i > 0 {
-			busy, sum = append(busy, n), sum+n
-		}
+	r.ratio = max(r.ratio, float64(idle)/5)
+	cycles, err := l.busyCycles(ctx, folder, 300)
+	if err != nil {
+		return r, err
 	}
-	mean := ratio(sum, int64(len(busy)))
-	r.add("requests, 240 changes over 12 partitions: the first such cycle", busy[0], 60)
-	r.add("the mean of 300", mean, 60)
-	r.add("the most of 300", slices.Max(busy), 60)
-	r.atMost("requests of a cycle", slices.Max(busy), 60)
-	r.ratio = max(r.ratio, float64(idle)/5, float64(slices.Max(busy))/60)
-	return r, err
+	r.addCycles(cycles)
+	return r, nil
 }
 
 // runSyncDays runs nothing but a cycle an hour, for some simulated days. The ratio is the most bytes in the last
