@@ -107,7 +107,7 @@ func (s *Scanner) Value(text []byte) (int, error) {
 	return 0, ErrSyntax
 }
 
-// simpleMembers fills room with the members from i on, as long as they are simple: a plain name, a plain string or a
+// simpleMembers fills room with the members from i on, as long as they are simple: a plain name, a plain string, null or a
 // number that begins with 1 to 9 and has no exponent, and a comma, without white space in between. It returns their
 // number, and the place after the last comma.
 //
@@ -135,6 +135,8 @@ func simpleMembers(room []Member, text []byte, i int) (n, next int) {
 			if at(text, to) == '.' && at(text, to+1)-'0' < 10 {
 				to = digitWords(text, to+1)
 			}
+		case c == 'n':
+			to = wordEnd(text, from, "null")
 		default:
 			return n, i
 		}

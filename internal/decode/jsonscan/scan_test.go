@@ -39,7 +39,7 @@ func TestTheMembersAreLimitedWhateverRoomTheScannerHas(t *testing.T) {
 
 // The scanner looks at eight bytes at once, so the place of a byte matters.
 func TestEachByteAtEachPlaceIsReadAsJSONTextReadsIt(t *testing.T) {
-	for _, text := range []string{`{"a long name":"a long value","n":1234567890,"f":1.2345678901e10,"z":"end"}`, `{"a":10.25,"b":"","c":7,"d":"the end"}`, `the text of a cell`, `short`} {
+	for _, text := range []string{`{"a long name":"a long value","n":1234567890,"f":1.2345678901e10,"z":"end"}`, `{"a":10.25,"b":"","c":7,"d":"the end"}`, `{"a":null,"b":null,"c":1,"z":null}`, `the text of a cell`, `short`} {
 		for i := range 256 * len(text) {
 			changed := []byte(text)
 			changed[i/256] = byte(i)

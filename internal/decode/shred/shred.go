@@ -192,7 +192,7 @@ func (s *Shredder) add(value []byte) bool {
 	return true
 }
 
-// followPlain is follow for as many pieces as have a string without escapes or a number, which most do. It returns how many there were,
+// followPlain is follow for as many pieces as have a string without escapes, a number or null, which most do. It returns how many there were,
 // and their length. It may read the memory behind the text, and stops where that or the room of a vector is short.
 func (s *Shredder) followPlain(pieces []*piece, text []byte) (count, length int) {
 	memory := text[:cap(text)]
@@ -201,6 +201,10 @@ func (s *Shredder) followPlain(pieces []*piece, text []byte) (count, length int)
 		from := length + len(p.text)
 		if p.field == nil || from >= len(text) || !p.begins(memory[length:]) {
 			break
+		}
+		if text[from] == 'n' && wordLength(text[from:], "null") != wrong { // as in addLeaf
+			length = from + len("null")
+			continue
 		}
 		v := p.field.vector
 		if v == nil || v.length != s.row {
