@@ -23,6 +23,8 @@ type move struct {
 	shred.Piece
 	column int // -1: rows with this piece are rebuilt
 	copy   copier
+
+	isBase64 bool // its name is that of the column with a suffix, which addField has to see
 }
 
 // A copier adds a leaf to a vector, or reports false if its JSON has to decide.
@@ -83,7 +85,7 @@ func (b *Builder) moveOf(p shred.Piece) move {
 	case p.Column == nil:
 		m.column = 0 // a null adds nothing
 	default:
-		m.column = b.schema.exact(p.Name)
+		m.column, m.isBase64 = b.plainColumnOf(p.Name)
 	}
 	if m.column < 0 || p.Column == nil {
 		return m
@@ -91,6 +93,7 @@ func (b *Builder) moveOf(p shred.Piece) move {
 	switch c, from := b.schema.columns[m.column], p.Column.Type; {
 	case c.Name == keyColumn:
 		m.column = -1
+	case m.isBase64:
 	case c.Type == String && from.Kind == shred.Text:
 		m.copy = copyText
 	case c.Type == Long && from.Kind == shred.Number && !from.IsDecimal():
@@ -101,6 +104,18 @@ func (b *Builder) moveOf(p shred.Piece) move {
 		m.copy = copyDouble
 	}
 	return m
+}
+
+// plainColumnOf returns the column of a member, or -1 if it has none or if that depends on the other members of its row.
+func (b *Builder) plainColumnOf(name []byte) (column int, isBase64 bool) {
+	if i := b.schema.exact(name); i >= 0 {
+		return i, false
+	}
+	f := field{name: name}
+	if i := b.schema.columnOf(&f); f.isBase64 {
+		return i, true
+	}
+	return -1, false
 }
 
 // addLeaf does what addMembers does for one member. It reports false if the column of the segment is damaged.
@@ -118,7 +133,11 @@ func (b *Builder) addLeaf(m *move, row int) (ok bool) {
 			return false
 		}
 	}
-	b.addMember(m.column, m.Name, s.json)
+	exact := m.column
+	if m.isBase64 {
+		exact = -1
+	}
+	b.addMember(exact, m.Name, s.json)
 	return true
 }
 

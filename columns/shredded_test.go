@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"pgregory.net/rapid"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/test/jsongen"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -22,10 +23,24 @@ func TestShreddedRowsAddTheSameAsTheirJSON(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		next := values.Next
+		if rapid.Bool().Draw(t, "declares bytes") {
+			w.Schema = w.Schema.WithDeclared(declared.Type{Kind: declared.Struct, Fields: []declared.Field{{Name: "x", Type: declared.Type{Kind: declared.Binary}}}})
+			withBytes := rapid.SampledFrom([]string{
+				"", "", `{"n":1,"x_base64":"/w=="}`, `{"x_base64":"no base64"}`, `{"x_base64":null}`, `{"x_base64":7}`,
+				`{"x":"YQ=="}`, `{"x":"a","x_base64":"/w=="}`, `{"x_base64":"/w==","x":"a"}`,
+			})
+			next = func() []byte {
+				if value := withBytes.Draw(t, "value"); value != "" {
+					return []byte(value)
+				}
+				return values.Next()
+			}
+		}
 		writer := segments.NewWriter(segments.WriterSettings{Layout: segments.LayoutColumns, BatchBytes: 4000}, segments.Hasher{})
 		messages, sample := make([]segments.Message, 150), rapid.SampledFrom([]int{1, 10, 150}).Draw(t, "rows that the schema has seen")
 		for i := range messages {
-			messages[i] = segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Key: fmt.Append(nil, i), Value: values.Next()}
+			messages[i] = segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Key: fmt.Append(nil, i), Value: next()}
 			if err := writer.Append(&messages[i]); err != nil {
 				t.Fatal(err)
 			}
