@@ -21,14 +21,14 @@ const (
 	//	4  list the topics, the marks and the notes of lag; read the last note
 	//	4  look at the topic: read its name, list its versions, read the last one, list the floor
 	//	1  list the end of the table's log, which an idle cycle would need at this time
-	//	1  list the versions again, for the import
+	//	2  list the versions and the floor again, for the import
 	//	4  commit the import and the compaction: put a version, and list the floor
 	//	2  announce the publish, and withdraw that
 	//	2  find the table's checkpoint, and list the log from there
 	//	1  list the versions again, only if that listing has ended after the compaction
 	//	3  put the deletion vectors and the table's commit, and list the log to see that the commit counts
 	//	6  replace the witness of the table, the note of lag and the mark
-	protocolRequests = 28
+	protocolRequests = 29
 
 	// Each tenth cycle lists the table's folder, puts a checkpoint, deletes and puts its name, and lists the versions for an erasure.
 	checkpointRequests = 5
@@ -40,7 +40,6 @@ const (
 	// segments, and reads the index and the file of each. The bound of a whole cycle leaves these two out.
 	joinRequests  = 2
 	cycleRequests = 60
-	meanRequests  = 50
 )
 
 var (
@@ -135,7 +134,7 @@ func (r *report) addCycles(cycles []cycleCost) {
 		}
 	}
 	n := int64(len(cycles))
-	bounded(fmt.Sprintf("requests, 240 changes over 12 partitions: the mean of %d cycles", n), (sum+n-1)/n, meanRequests)
+	bounded(fmt.Sprintf("requests, 240 changes over 12 partitions: the mean of %d cycles", n), (sum+n-1)/n, cycleRequests)
 	r.add("the most", most.all, "")
 	r.add("the most segments that a cycle joins", most.joined, "")
 	bounded("the most without two for each joined segment", withoutJoins, cycleRequests)

@@ -183,7 +183,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	if c.Topics.Now == nil {
 		c.Topics.Now = time.Now
 	}
-	c.Topics.RecentFor = 5 * time.Second // the look at a topic and the jobs of its turn follow each other
+	c.Topics.RecentFor = 5 * time.Second // each turn opens its topic, and its jobs follow each other
 	if c.Bucket == nil {
 		c.Bucket = c.shared.Bucket
 	}

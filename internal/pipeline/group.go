@@ -72,7 +72,7 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 
 // latestForGroup is latest, and keeps a small version for the look. The version may be old by then, but a turn reads the topic again.
 func (t *task) latestForGroup(ctx context.Context) (*manifest.Manifest, error) {
-	_, m, err := t.latest(ctx)
+	m, err := t.latest(ctx)
 	t.grouped = nil
 	if err == nil && !t.hasReadMuch() {
 		t.grouped = m

@@ -33,7 +33,6 @@ type task struct {
 
 	grouped *manifest.Manifest // the version that its group has read, until the look takes it; can be nil
 	looked  *manifest.Manifest // the version of the look, until a turn takes it; can be nil
-	opened  *manifest.Topic    // by the look, until a turn takes it; can be nil
 
 	hasHadTurn bool
 	notes      sync.WaitGroup // requests that store notes, and that only the next job on the topic must wait for
@@ -98,10 +97,9 @@ func (t *task) look(ctx context.Context) {
 	}
 	isTableSame, endCheck := t.beginTableCheck(ctx)
 	defer endCheck()
-	var topic *manifest.Topic
 	m := t.grouped
 	t.grouped = nil
-	if m == nil && !t.step(ctx, "the store", func() (err error) { topic, m, err = t.latest(ctx); return err }) {
+	if m == nil && !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
 		return
 	}
 	t.see(m)
@@ -127,7 +125,6 @@ func (t *task) look(ctx context.Context) {
 		t.store.bypass()
 	} else if t.needs.ingest {
 		t.looked = m
-		t.opened = topic
 	}
 	t.rank = t.mark.turn
 	t.wasEmpty = m == nil || m.Last.IsNone()
@@ -148,17 +145,17 @@ func (t *task) open(ctx context.Context) (*manifest.Topic, error) {
 	return t.listing.Open(ctx, t.store, t.result.Topic, manifest.Version(t.mark.version), t.Topics)
 }
 
-// latest returns the topic and its latest version, or nil for both if there is no such topic.
-func (t *task) latest(ctx context.Context) (*manifest.Topic, *manifest.Manifest, error) {
+// latest returns the latest version, or nil if there is no such topic.
+func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
 	topic, err := t.open(ctx)
 	if errors.Is(err, manifest.ErrTopicNotFound) {
-		return nil, nil, nil
+		return nil, nil
 	} else if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	m, err := topic.Latest(ctx)
 	_, err = jobs.Deleted(ctx, t.store, topic.Name(), err)
-	return topic, m, err
+	return m, err
 }
 
 func (t *task) inputs() source.Env {

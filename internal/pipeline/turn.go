@@ -180,12 +180,9 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 		t.result.State = Synced
 	case t.isNew:
 		t.topic, err = manifest.Open(ctx, t.store, name, t.Topics)
-	case t.opened != nil: // it has proven the version of the look, which saves the import a listing of the floor
-		t.topic = t.opened
 	default:
 		t.topic, err = t.open(ctx)
 	}
-	t.opened = nil
 	if err == nil && t.needs.set {
 		var changes []string
 		_, changes, err = t.Jobs.Set(ctx, t.topic, t.source.settings)
