@@ -70,7 +70,12 @@ func (t *turn) preload(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	m, newKeys := t.looked, t.expectedKeys()
 	t.looked = nil
-	loaded := inBackground(func() preloads { return t.loadIndexes(ctx, m, newKeys) })
+	t.planning.Add(1)
+	planned := sync.OnceFunc(t.planning.Done)
+	loaded := inBackground(func() preloads {
+		defer planned()
+		return t.loadIndexes(ctx, m, newKeys, planned)
+	})
 	return func() {
 		cancel()
 		all := loaded()
@@ -87,8 +92,8 @@ func (t *turn) expectedKeys() int64 {
 	return max(1, t.result.Backlog.Records, t.result.Backlog.Bytes/rowBytes)
 }
 
-// loadIndexes returns when all preloads for the successor of a version are done. m can be nil.
-func (t *turn) loadIndexes(ctx context.Context, m *manifest.Manifest, newKeys int64) preloads {
+// loadIndexes returns when all preloads for the successor of a version are done. m can be nil. It calls planned once the store knows them.
+func (t *turn) loadIndexes(ctx context.Context, m *manifest.Manifest, newKeys int64, planned func()) preloads {
 	var err error
 	if m == nil {
 		m, err = t.topic.Recent(ctx)
@@ -121,6 +126,7 @@ func (t *turn) loadIndexes(ctx context.Context, m *manifest.Manifest, newKeys in
 	t.store.mu.Lock()
 	t.store.preloads = all
 	t.store.mu.Unlock()
+	planned()
 	var loading errgroup.Group
 	loading.SetLimit(preloadsAtOnce)
 	for _, p := range missing {

@@ -28,6 +28,7 @@ type turn struct {
 	began      instant
 	ingestTime time.Duration // about how long the ingest may take
 	endPreload func()
+	planning   sync.WaitGroup // of the preloads; a compaction that began earlier would read their objects, too
 
 	catchUp   updateState // of the update that an earlier turn left pending
 	update    updateState // of the update after the ingest
@@ -306,6 +307,7 @@ func (t *turn) compactAndPublish(ctx context.Context) updateState {
 	state := updateFailed
 	t.step(ctx, "compacting and publishing", func() error {
 		t.awaitNotes()
+		t.planning.Wait()
 		o := jobs.PublishOptions{To: t.source.tableFor(t.topic.Name()), Check: t.tableCheck(), Later: t.notes.Go}
 		o.Policy.Memory = t.memory
 		o.Policy.Frequent = true
