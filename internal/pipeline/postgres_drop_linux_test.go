@@ -351,6 +351,27 @@ func TestADroppedColumnOfPostgresIsKnownOnceAFailedCycleHasSeenIt(t *testing.T) 
 			}
 			d.lacksAddress()
 		},
+		"a new column of its name joins the key, and the table is renamed": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t drop email; alter table t add email text default 'ann@example.com'; alter table t drop constraint t_pkey, add primary key (id, email)")
+			d.fails(Env{}, "a part of the key")
+			d.sql("alter table t rename to u; create table t (id int primary key)")
+			d.fails(Env{}, `public.u was read as public.t with the column "email"`)
+			d.lacksAddress()
+		},
+		"another column is dropped while a second topic is stopped": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename to u; create table t (like u including all)")
+			d.readWithAndWithoutDrop("{table: u, drop: [email, v]}, {table: u, topic: raw},")
+			d.fails(Env{}, `with the column "email"`)
+			d.sql("alter table u rename to w; create table u (like w including all)")
+			d.readWithAndWithoutDrop("{table: w, drop: email},")
+			d.fails(Env{}, `public.w was read as public.t with the column "v"`)
+		},
 		"a key column was in the option by mistake": func(d *database) {
 			d.sql(withAddressInPartition + "create publication lake for all tables")
 			d.read("")

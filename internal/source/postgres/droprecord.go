@@ -95,8 +95,10 @@ func (f *feed) saveDrops(ctx context.Context) error {
 		t.recordPending()
 		t.addDrops(now, isKept)
 	}
-	maps.DeleteFunc(now, func(oid uint32, _ tableDrop) bool { return isKept[oid] })
 	for oid, d := range now {
+		if isKept[oid] {
+			d = f.progress.Drops[oid].join(d)
+		}
 		delete(f.progress.Drops, oid)
 		if d.Columns != nil {
 			f.progress.setDrop(oid, d)
@@ -121,6 +123,15 @@ func (t *table) namesInDrop() []string {
 	return drop
 }
 
+// remembers reports whether the topic has imported rows with a name in drop.
+func (t *table) remembers(name string) bool {
+	if t.loaded.cursor == nil {
+		return false
+	}
+	_, has := t.loaded.cursor.Dropped[name]
+	return has
+}
+
 // recordPending notes the dropped columns that the cursor lacks, also if the table is stopped.
 func (t *table) recordPending() {
 	p := pendingDrop{OID: t.definition.OID, Numbers: make(map[string][]int), Seen: t.pending.Seen}
@@ -143,7 +154,7 @@ func (t *table) recordPending() {
 }
 
 // addDrops adds the dropped columns of the table and of its partitions to those of other topics. A stopped topic adds only to what it
-// has read itself: its options may be wrong. An entry of another name may be why it is stopped, so no topic may change that.
+// has read itself: its options may be wrong. An entry of another name may be why it is stopped, so that keeps its name and its columns.
 func (t *table) addDrops(to map[uint32]tableDrop, isKept map[uint32]bool) {
 	drop := t.namesInDrop()
 	isStopped := t.check(drop, drop) != nil
@@ -169,7 +180,7 @@ func (t *table) dropOf(oid uint32, drop []string) tableDrop {
 	for _, name := range drop {
 		for _, known := range t.knownNumbers(name) {
 			now := t.definition.NameOf(known)
-			if now == "" || slices.Contains(t.definition.Key, now) { // a key column is refused, and so was never left out by this option
+			if now == "" || slices.Contains(t.definition.Key, now) && !t.remembers(name) { // such an option is refused, so it has left nothing out
 				continue
 			}
 			if number := t.definition.NumberIn(oid, now); number > 0 {
