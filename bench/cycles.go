@@ -40,6 +40,7 @@ const (
 	// segments, and reads the index and the file of each. The bound of a whole cycle leaves these two out.
 	joinRequests  = 2
 	cycleRequests = 60
+	meanRequests  = 52
 )
 
 var (
@@ -134,7 +135,7 @@ func (r *report) addCycles(cycles []cycleCost) {
 		}
 	}
 	n := int64(len(cycles))
-	bounded(fmt.Sprintf("requests, 240 changes over 12 partitions: the mean of %d cycles", n), (sum+n-1)/n, cycleRequests)
+	bounded(fmt.Sprintf("requests, 240 changes over 12 partitions: the mean of %d cycles", n), (sum+n-1)/n, meanRequests)
 	r.add("the most", most.all, "")
 	r.add("the most segments that a cycle joins", most.joined, "")
 	bounded("the most without two for each joined segment", withoutJoins, cycleRequests)

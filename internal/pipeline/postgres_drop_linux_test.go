@@ -370,7 +370,22 @@ func TestADroppedColumnOfPostgresIsKnownOnceAFailedCycleHasSeenIt(t *testing.T) 
 			d.fails(Env{}, `with the column "email"`)
 			d.sql("alter table u rename to w; create table u (like w including all)")
 			d.readWithAndWithoutDrop("{table: w, drop: email},")
-			d.fails(Env{}, `public.w was read as public.t with the column "v"`)
+			d.fails(Env{}, `public.w was read as public.u with the column "v"`)
+		},
+		"a stopped topic stops no other, and its table gets its name back": func(d *database) {
+			d.sql(withAddress + "create publication lake for all tables")
+			d.readWithAndWithoutDrop("")
+			d.sync("")
+			d.sql("alter table t rename to u; alter table u add phone text")
+			d.readWithAndWithoutDrop("{table: u, drop: [email, phone]}, {table: u, topic: other, drop: email}, {table: u, topic: raw},")
+			for range 2 {
+				d.fails(Env{}, `with the column "email"`)
+			}
+			d.matches("u", "select id, v from u")
+			d.equal("the rows of the other topic", d.latest("other").CompactedTotals().Live, 1)
+			d.sql("alter table u rename to t")
+			d.readWithAndWithoutDrop("")
+			d.fails(Env{}, `public.t was read as public.u with the column "phone"`)
 		},
 		"a key column was in the option by mistake": func(d *database) {
 			d.sql(withAddressInPartition + "create publication lake for all tables")

@@ -19,6 +19,16 @@ type tableDrop struct {
 	Columns []int  `json:"columns"` // their numbers, sorted
 
 	Numbers map[string][]int `json:"numbers,omitempty"` // by their names in drop
+
+	// Earlier has the entries of other names for as long as a topic of the table is stopped, since they may be why.
+	Earlier []tableDrop `json:"earlier,omitempty"`
+}
+
+// ofOtherNames returns those of d and its earlier entries that are not of a table name, and have columns.
+func (d tableDrop) ofOtherNames(table string) []tableDrop {
+	own := d
+	own.Earlier = nil
+	return slices.DeleteFunc(append(slices.Clone(d.Earlier), own), func(e tableDrop) bool { return e.Table == table || len(e.Columns) == 0 })
 }
 
 // pendingDrop has the dropped columns that the cursor of a topic lacks. So a cycle that fails, or finds the table idle, loses
@@ -51,27 +61,32 @@ func (r *record) setDrop(oid uint32, d tableDrop) {
 
 // checkEarlierDrop returns an error if drop lacks a column that was left out while the table, or one of its partitions, was read under another name.
 func (t *table) checkEarlierDrop(drop []string) error {
+	for _, oid := range t.definition.OIDs() {
+		for _, earlier := range t.feed.progress.Drops[oid].ofOtherNames(t.definition.Name) {
+			if err := t.checkCovers(drop, oid, earlier); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *table) checkCovers(drop []string, oid uint32, earlier tableDrop) error {
 	d := t.definition
-	for _, oid := range d.OIDs() {
-		earlier := t.feed.progress.Drops[oid]
-		if earlier.Table == d.Name {
+	for _, number := range earlier.Columns {
+		name := d.NameIn(oid, number)
+		if name == "" || slices.Contains(drop, name) {
 			continue
 		}
-		for _, number := range earlier.Columns {
-			name := d.NameIn(oid, number)
-			if name == "" || slices.Contains(drop, name) {
-				continue
-			}
-			what, remedy := d.Name, "an entry with that column in {drop}"
-			if oid != d.OID {
-				what = "a partition of " + what
-			}
-			if slices.Contains(d.Key, name) {
-				remedy = "a key without that column, and " + remedy
-			}
-			return source.Usagef("%s was read as %s with the column %q in {drop}, which would now be stored", what, earlier.Table, name).
-				WithHint("exclude the table, or give it %s", remedy)
+		what, remedy := d.Name, "an entry with that column in {drop}"
+		if oid != d.OID {
+			what = "a partition of " + what
 		}
+		if slices.Contains(d.Key, name) {
+			remedy = "a key without that column, and " + remedy
+		}
+		return source.Usagef("%s was read as %s with the column %q in {drop}, which would now be stored", what, earlier.Table, name).
+			WithHint("exclude the table, or give it %s", remedy)
 	}
 	return nil
 }
@@ -97,10 +112,10 @@ func (f *feed) saveDrops(ctx context.Context) error {
 	}
 	for oid, d := range now {
 		if isKept[oid] {
-			d = f.progress.Drops[oid].join(d)
+			d.Earlier = f.progress.Drops[oid].ofOtherNames(d.Table)
 		}
 		delete(f.progress.Drops, oid)
-		if d.Columns != nil {
+		if len(d.Columns)+len(d.Earlier) > 0 {
 			f.progress.setDrop(oid, d)
 		}
 	}
@@ -154,15 +169,15 @@ func (t *table) recordPending() {
 }
 
 // addDrops adds the dropped columns of the table and of its partitions to those of other topics. A stopped topic adds only to what it
-// has read itself: its options may be wrong. An entry of another name may be why it is stopped, so that keeps its name and its columns.
+// has read itself: its options may be wrong. An entry of another name may be why it is stopped, so that is kept.
 func (t *table) addDrops(to map[uint32]tableDrop, isKept map[uint32]bool) {
 	drop := t.namesInDrop()
 	isStopped := t.check(drop, drop) != nil
 	hasReadTable := t.feed.progress.Drops[t.definition.OID].Table == t.definition.Name || t.hasCursorOfTable()
 	for _, oid := range t.definition.OIDs() {
 		d := t.dropOf(oid, drop)
-		if earlier, exists := t.feed.progress.Drops[oid]; isStopped {
-			if exists && earlier.Table != d.Table {
+		if earlier := t.feed.progress.Drops[oid]; isStopped {
+			if len(earlier.ofOtherNames(d.Table)) > 0 {
 				isKept[oid] = true
 			}
 			if isKept[oid] || !hasReadTable {
