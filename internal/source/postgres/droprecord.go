@@ -180,6 +180,9 @@ func (t *table) addDrops(to map[uint32]tableDrop, isKept map[uint32]bool) {
 			if len(earlier.ofOtherNames(d.Table)) > 0 {
 				isKept[oid] = true
 			}
+			if isKept[oid] && earlier.Table == d.Table {
+				to[oid] = earlier.join(to[oid])
+			}
 			if isKept[oid] || !hasReadTable {
 				continue
 			}
