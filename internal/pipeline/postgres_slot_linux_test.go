@@ -119,7 +119,7 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.cycle("t", 0)
 		},
 		"a detached partition changes while the slot is held": func(d *database) {
-			d.sql(partitioned + "create table u (id int primary key); create publication lake for all tables with (publish_via_partition_root)")
+			d.sql(d.partitionedViaRoot() + "create table u (id int primary key); create publication lake for all tables with (publish_via_partition_root)")
 			d.sync("")
 			d.sql("insert into u values (1)", "update t set v = 'a' where id = 11", "alter table t detach partition t2", "update t2 set v = 'b' where id = 11")
 			d.syncWith(d.refusing("u"), "public.t:synced public.t2:synced public.u:failed")
@@ -129,7 +129,7 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.cycle("t", 0)
 		},
 		"a table was a partition for a while, and the slot is held": func(d *database) {
-			d.sql(partitioned+"create table u (id int primary key); create table p (like t including all); insert into p values (21, 'a')",
+			d.sql(d.partitionedViaRoot()+"create table u (id int primary key); create table p (like t including all); insert into p values (21, 'a')",
 				"create publication lake for table t, u, p with (publish_via_partition_root)")
 			d.sync("")
 			d.sql("insert into u values (1)", "alter table t attach partition p for values from (20) to (30)", "update p set v = 'b'", "alter table t detach partition p")

@@ -16,11 +16,23 @@ const partitioned = `
 	create table t2 (v text, id int not null); alter table t attach partition t2 for values from (10) to (20);
 	insert into t select g, 'v' || g from generate_series(8, 12) g;`
 
+// partitionedViaRoot is partitioned for a publication with publish_via_partition_root. For Postgres 14, the columns must be in order.
+func (d *database) partitionedViaRoot() string {
+	if d.isOld {
+		return strings.Replace(partitioned, "(v text, id int not null)", "(id int not null, v text)", 1)
+	}
+	return partitioned
+}
+
 // Each case is one in which Postgres gives wrong data without an error.
 func TestTheTrapsOfPostgres(t *testing.T) {
 	partitions := func(options string) func(*database) {
 		return func(d *database) {
-			d.sql(partitioned + "create publication lake for table t " + options)
+			tables := partitioned
+			if options != "" {
+				tables = d.partitionedViaRoot()
+			}
+			d.sql(tables + "create publication lake for table t " + options)
 			d.equal("the topics", len(d.sync("")), 1)
 			d.sql("update t set id = 15 where id = 8; update t set v = 'w' where id = 11")
 			d.cycle("t", 3)
@@ -145,8 +157,19 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 		},
 		"partitions under the name of their table": partitions("with (publish_via_partition_root = true)"),
 		"partitions under their own names":         partitions(""),
+		"a partition with another order of columns would crash Postgres 14": func(d *database) {
+			d.sql(d.partitionedViaRoot() + "create publication lake for table t with (publish_via_partition_root)")
+			d.cycle("t", 5)
+			d.sql("create table t3 (v text, id int not null); alter table t attach partition t3 default", "insert into t values (30, 'a')")
+			if d.isOld {
+				d.fails(Env{}, "public.t3 stores its columns at other positions", "publish_via_partition_root = false")
+				d.sql("select pg_drop_replication_slot('"+d.slot("slot_name")+"')", "alter publication lake set (publish_via_partition_root = false)")
+			}
+			_, _ = d.try(d.Context(), Env{})
+			d.matches("t", "select * from t")
+		},
 		"a table is a partition for a while": func(d *database) {
-			d.sql(partitioned + "create table u (like t including all); insert into u values (21, 'a'); create publication lake for table t, u with (publish_via_partition_root)")
+			d.sql(d.partitionedViaRoot() + "create table u (like t including all); insert into u values (21, 'a'); create publication lake for table t, u with (publish_via_partition_root)")
 			d.cycle("u", 1)
 			d.sql("alter table t attach partition u for values from (20) to (30)", "update t set v = 'b' where id = 21", "alter table t detach partition u")
 			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed") // so the slot must keep the only evidence
@@ -165,7 +188,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.cycle("t", 0)
 		},
 		"a change of a half-detached partition would crash Postgres": func(d *database) {
-			d.sql(partitioned + "create publication lake for all tables with (publish_via_partition_root)")
+			d.sql(d.partitionedViaRoot() + "create publication lake for all tables with (publish_via_partition_root)")
 			d.cycle("t", 5)
 			commit := d.hold("do 'begin perform from t; end'")
 			_ = d.db.Command("psql", "-X", "-c", "set lock_timeout = 50", "-c", "alter table t detach partition t2 concurrently").Run()

@@ -73,7 +73,7 @@ func newOrdeal(t *testing.T, release string, seed uint64, iceberg string) *ordea
 	}
 	o.slow = o.connect()
 	var schema string
-	o.work, schema = newWorkload(rand.New(rand.NewPCG(seed, 2)), release != peers.OldestPostgres) // filters came with 15
+	o.work, schema = newWorkload(rand.New(rand.NewPCG(seed, 2)), release == peers.OldestPostgres)
 	o.query(schema)
 	for _, setting := range []string{"datestyle = 'SQL, DMY'", "timezone = 'Asia/Kathmandu'", "intervalstyle = iso_8601", "extra_float_digits = -3", "bytea_output = escape"} {
 		o.query("alter database postgres set " + setting)

@@ -83,7 +83,7 @@ func columnsOfAllTypes() [][3]string {
 }
 
 // newWorkload returns a workload, and the statements that create its tables and the publications lake and rooted.
-func newWorkload(random *rand.Rand, hasFilters bool) (*workload, string) {
+func newWorkload(random *rand.Rand, isOld bool) (*workload, string) {
 	w := &workload{random: random}
 	var sql strings.Builder
 	sql.WriteString(`create type mood as enum ('sad', 'so, so'); create type pair as (a int, b text);
@@ -108,12 +108,16 @@ func newWorkload(random *rand.Rand, hasFilters bool) (*workload, string) {
 	sql.WriteString("alter table keyless replica identity full;")
 	for _, name := range []string{"by_leaf", "by_root"} {
 		create(name, "id", "partition by range (id)", usual())
-		for i := range 3 { // the columns of the partitions have another order
-			fmt.Fprintf(&sql, "create table %s_%d (notes text, v int, id int not null, shop int not null); %s;", name, i, attach(name, i))
+		columns := "notes text, v int, id int not null, shop int not null" // in another order than those of the table
+		if name == "by_root" && isOld {
+			columns = "like by_root" // another order is refused, since it can crash Postgres 14
+		}
+		for i := range 3 {
+			fmt.Fprintf(&sql, "create table %s_%d (%s); %s;", name, i, columns, attach(name, i))
 		}
 	}
 	filtered := ""
-	if hasFilters {
+	if !isOld { // filters came with 15
 		create("listed", "id", "", usual()).published = "select id, v, notes from listed"
 		create("filtered", "id", "", usual()).published = "select * from filtered where id % 3 <> 0"
 		filtered = ", listed (id, v, notes), filtered where (id % 3 <> 0)"

@@ -44,6 +44,29 @@ func (r *reader) unsentColumn(t *Table, leaves []*relation) string {
 	return ""
 }
 
+// checkConversion returns a server.ErrSetup if Postgres 14 would have to rearrange the rows of a partition to send them as those of its table.
+// If the partition's catalog entry changes meanwhile, it can read them with the wrong columns, and crash. The stream has the whole
+// publication, so it does not help to leave the table out.
+func (r *reader) checkConversion(root *relation, leaves []*relation) error {
+	if r.version > 14 || !r.publication.IsViaRoot {
+		return nil
+	}
+	numbers := make(map[string]int)
+	for _, a := range r.attributes[root.OID] {
+		numbers[a.Name] = a.Number
+	}
+	isMoved := func(a attribute) bool { return !a.IsDropped && numbers[a.Name] != a.Number }
+	for _, leaf := range leaves {
+		if slices.ContainsFunc(r.attributes[leaf.OID], isMoved) {
+			return fmt.Errorf("%w: the partition %s stores its columns at other positions than %s, and Postgres 14 can crash when it sends such rows under the name of their table. "+
+				"Changes that were made so far can cause that, too, so drop the slot if there is one, with `compact unsubscribe --from ADDRESS --publication %[4]s`. "+
+				"Then use Postgres 15 or later, or run: ALTER PUBLICATION %[5]s SET (publish_via_partition_root = false);",
+				server.ErrSetup, leaf.SQLName, root.SQLName, r.publication.Name, server.Quote(r.publication.Name))
+		}
+	}
+	return nil
+}
+
 // breaks returns Table.Breaks for a leaf whose changes have the columns and the filter of sender.
 func (rel *relation) breaks(sender *relation) string {
 	identity := rel.identity()

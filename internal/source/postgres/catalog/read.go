@@ -36,6 +36,9 @@ func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog,
 	leaves := r.leavesByRoot()
 	for _, oid := range slices.Sorted(maps.Keys(leaves)) {
 		root := r.relations[oid]
+		if err := r.checkConversion(root, leaves[oid]); err != nil {
+			return nil, err
+		}
 		table := r.table(root, leaves[oid], catalog.Types)
 		if other := catalog.Tables[table.Name]; other != nil {
 			table.Refusal = fmt.Sprintf("%s and %s have the same name without quotes; rename one, or exclude both", other.SQLName, table.SQLName)
