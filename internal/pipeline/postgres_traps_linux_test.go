@@ -168,6 +168,18 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			_, _ = d.try(d.Context(), Env{})
 			d.matches("t", "select * from t")
 		},
+		"a partition has dropped a column of another width": func(d *database) {
+			d.sql("create table t (id int primary key, x text, v text) partition by range (id); alter table t drop x",
+				"create table t1 (id int not null, x text, v text); alter table t1 drop x; alter table t attach partition t1 for values from (0) to (10)",
+				"insert into t values (1, 'a'); create publication lake for table t with (publish_via_partition_root)")
+			d.cycle("t", 1)
+			d.sql("create table t2 (id int not null, x int, v text); alter table t2 drop x; alter table t attach partition t2 default")
+			if d.isOld {
+				d.fails(Env{}, "public.t2 stores its columns at other positions")
+			} else {
+				d.cycle("t", 0)
+			}
+		},
 		"a table is a partition for a while": func(d *database) {
 			d.sql(d.partitionedViaRoot() + "create table u (like t including all); insert into u values (21, 'a'); create publication lake for table t, u with (publish_via_partition_root)")
 			d.cycle("u", 1)

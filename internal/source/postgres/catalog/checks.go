@@ -51,16 +51,22 @@ func (r *reader) checkConversion(root *relation, leaves []*relation) error {
 	if r.version > 14 || !r.publication.IsViaRoot {
 		return nil
 	}
-	numbers := make(map[string]int)
-	for _, a := range r.attributes[root.OID] {
-		numbers[a.Name] = a.Number
+	own := r.attributes[root.OID]
+	isMoved := func(a attribute) bool {
+		if a.Number > len(own) {
+			return !a.IsDropped
+		}
+		same := own[a.Number-1]
+		if a.IsDropped { // older rows still have its value
+			return !same.IsDropped || same.Width != a.Width
+		}
+		return same.Name != a.Name
 	}
-	isMoved := func(a attribute) bool { return !a.IsDropped && numbers[a.Name] != a.Number }
 	for _, leaf := range leaves {
 		if slices.ContainsFunc(r.attributes[leaf.OID], isMoved) {
 			return fmt.Errorf("%w: the partition %s stores its columns at other positions than %s, and Postgres 14 can crash when it sends such rows under the name of their table. "+
 				"Changes that were made so far can cause that, too, so drop the slot if there is one, with `compact unsubscribe --from ADDRESS --publication %[4]s`. "+
-				"Then use Postgres 15 or later, or run: ALTER PUBLICATION %[5]s SET (publish_via_partition_root = false);",
+				"Then use Postgres 15 or later, make the partition again with PARTITION OF if its table has no dropped column, or run: ALTER PUBLICATION %[5]s SET (publish_via_partition_root = false);",
 				server.ErrSetup, leaf.SQLName, root.SQLName, r.publication.Name, server.Quote(r.publication.Name))
 		}
 	}

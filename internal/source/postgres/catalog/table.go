@@ -71,6 +71,7 @@ type attribute struct {
 	Modifier   int32
 	Dimensions int
 	IsDropped  bool
+	Width      string // its length and alignment in a stored row, which stay after it is dropped
 	IsFilled   bool   // it was added with a default, which the older rows have without a rewrite
 	Generated  string // s: stored; v: virtual
 	IsReadable bool
