@@ -31,7 +31,7 @@ func (s *Schema) Arrow() *arrow.Schema {
 	for i, c := range s.columns {
 		f := arrow.Field{Name: c.Name, Nullable: true}
 		if c.Type == Nested {
-			f.Type = nestedType(s.origins[i].hint)
+			f.Type = nestedType(s.structure(i))
 		} else {
 			f.Type = c.Type.arrowType()
 		}
@@ -64,6 +64,7 @@ func (s *Schema) Names() []string {
 type Widener struct {
 	Schema Schema // may have columns from the start
 	splitter
+	detector detector
 }
 
 // Add widens the schema so that it holds m.
@@ -72,12 +73,12 @@ func (w *Widener) Add(m *segments.Message) {
 	var f field
 	if m.Key != nil {
 		f = textField(keyName, m.Key)
-		s.widen(&f, s.expected(keyName, 0))
+		s.widen(&f, s.expected(keyName, 0), &w.detector)
 	}
 	members, isScalar := w.split(m.Value)
 	if isScalar {
 		f = w.scalar(m.Value)
-		s.widen(&f, s.columnOf(&f))
+		s.widen(&f, s.columnOf(&f), &w.detector)
 	}
 	i := 0
 	for _, member := range members {
@@ -88,7 +89,7 @@ func (w *Widener) Add(m *segments.Message) {
 		if w.set(&f, name, member.Value(w.json)); i < 0 {
 			i = s.columnOf(&f)
 		}
-		s.widen(&f, i)
+		s.widen(&f, i, &w.detector)
 	}
 }
 
@@ -111,6 +112,9 @@ type Builder struct {
 	strangers map[string]bool // see hasNoColumn
 
 	shredded shreddedRows
+	detector detector
+
+	nullRowBytes int64 // see Schema.nullRowBytes
 
 	// Of one row.
 	splitter
@@ -128,15 +132,14 @@ type target struct {
 
 // NewBuilder returns a builder for rows of a schema.
 func NewBuilder(s Schema) *Builder {
-	b := &Builder{schema: s.Clone(), fields: s.Arrow(), wider: s.Clone(), strangers: make(map[string]bool)}
+	b := &Builder{schema: s.Clone(), fields: s.Arrow(), wider: s.Clone(), strangers: make(map[string]bool), nullRowBytes: s.nullRowBytes()}
 	for _, f := range b.fields.Fields() {
 		b.vectors = append(b.vectors, newVector(f.Type))
 	}
 	for i, c := range s.columns {
-		hint := s.origins[i].hint
-		t := target{b.vectors[i], noShortcut, adderOf(c, hint, b.vectors[i], &b.splitter)}
+		t := target{b.vectors[i], noShortcut, b.adderOf(i)}
 		if c.Name != keyColumn { // no member of a value gets there
-			t.shortcut = shortcutOf(c, hint.Kind, &b.splitter)
+			t.shortcut = shortcutOf(c, s.origins[i].hint.Kind, &b.splitter)
 		}
 		b.targets = append(b.targets, t)
 	}
@@ -181,7 +184,14 @@ func (b *Builder) Batch() arrow.RecordBatch {
 // RowBytes is about how many bytes of memory a message takes as a row of s. Nulls take some, too.
 func (s *Schema) RowBytes(m *segments.Message) int64 { return max(m.Bytes(), s.nullRowBytes()) }
 
-func (s *Schema) nullRowBytes() int64 { return 8 * int64(len(s.columns)) }
+// nullRowBytes is the memory of a row of nulls.
+func (s *Schema) nullRowBytes() int64 {
+	cells := len(s.columns)
+	if s.detects {
+		cells += s.detectedParts()
+	}
+	return 8 * int64(cells)
+}
 
 // Add adds a row. The memory of m stays the caller's.
 func (b *Builder) Add(m *segments.Message) {
@@ -196,7 +206,7 @@ func (b *Builder) Add(m *segments.Message) {
 
 // beginRow adds the key of a message that has so many bytes.
 func (b *Builder) beginRow(m *segments.Message, bytes int64) {
-	b.bytes += max(bytes, b.schema.nullRowBytes())
+	b.bytes += max(bytes, b.nullRowBytes)
 	b.rest = b.rest[:0]
 	if m.Key != nil {
 		b.field = textField(keyName, m.Key)
@@ -280,7 +290,7 @@ func (b *Builder) addField(i int) {
 			b.addRest(f)
 		}
 	default:
-		b.isWide = b.wider.widen(f, b.wider.columnOf(f)) || b.isWide
+		b.isWide = b.wider.widen(f, b.wider.columnOf(f), &b.detector) || b.isWide
 		b.addRest(f)
 	}
 }

@@ -19,6 +19,9 @@ type origin struct {
 	// hint is the declared type of the field, if the JSON of its values does not tell it. Else it is Any.
 	hint declared.Type
 
+	// detected has the parts of a Nested column without a hint. Read it with Schema.structure.
+	detected declared.Type
+
 	isFixed bool // no value widens the column; see OnlyDeclared. It is not stored
 }
 
@@ -50,6 +53,8 @@ func (s *Schema) WithDeclared(row declared.Type) Schema {
 			// The values of other inputs count more than a guess.
 		case all.columns[i].Type == String && isInferred(all.columns[i], all.origins[i].hint.Kind) && hint.Kind > declared.Cell && hint.Kind != declared.Binary:
 			// Another type would change the texts that the table has shown, such as +49.
+		case all.columns[i].Type == Nested && all.origins[i].hint.Kind == declared.Any && hint.Kind == declared.Cell:
+			all.columns[i].Type, all.origins[i].hint = String, hint // a cell is never nested
 		case all.origins[i].hint.Equal(hint), all.origins[i].hint.Kind == declared.Any && hint.Kind == declared.Cell:
 			all.columns[i].Type, all.origins[i].hint = wider(all.columns[i].Type, first), hint
 		default: // what was inferred does not hold for another reading of the values
@@ -77,7 +82,7 @@ func (s *Schema) OnlyDeclared(row declared.Type) Schema {
 		case c.Type == Int53:
 			c.Type = Long
 		case isOpen(f.Type) && was >= 0 && s.origins[was].equal(all.origins[i]):
-			c.Type = wider(c.Type, s.columns[was].Type)
+			all.include(i, s.columns[was].Type, s.structure(was))
 		}
 	}
 	return all
@@ -108,6 +113,28 @@ func (s *Schema) Surprises(old *Schema) (all []string) {
 			all = append(all, fmt.Sprintf("%s has the field %q, whose name is taken", c.Name, member))
 		case i >= 0 && !c.IsGiven && old.columns[i].Type != None && old.columns[i].Type.shown() != c.Type.shown():
 			all = append(all, fmt.Sprintf("%s was %s and is %s", c.Name, old.columns[i].Type.shown(), c.Type.shown()))
+		case i >= 0 && c.Type == Nested:
+			all = appendChangedParts(all, c.Name, old.structure(i), s.structure(n))
+		}
+	}
+	return all
+}
+
+// appendChangedParts describes the parts of a nested column that have another type now.
+func appendChangedParts(all []string, path string, was, now declared.Type) []string {
+	if was.Kind == declared.Any {
+		return all
+	}
+	if from, to := partType(was), partType(now); from != to {
+		return append(all, fmt.Sprintf("%s was %s and is %s", path, from, to))
+	}
+	for n, f := range now.Fields {
+		inner := path + "[]"
+		if now.Kind == declared.Struct {
+			inner = path + "." + f.Name
+		}
+		if i := fieldIndex(was, []byte(f.Name), n); i >= 0 {
+			all = appendChangedParts(all, inner, was.Fields[i].Type, f.Type)
 		}
 	}
 	return all

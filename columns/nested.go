@@ -10,7 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
-// partType returns the type of a part of a nested column. Parts are never inferred.
+// partType returns the type of a part of a nested column.
 func partType(t declared.Type) Type {
 	switch first, _ := startOf(t); {
 	case first == Int53:
@@ -131,8 +131,8 @@ func (p *part) add(f *field) bool {
 	}
 	defer reuse(&p.scanner.Members)
 	if bytes.HasPrefix(f.json, []byte("[")) {
-		return p.Kind == declared.List && p.each(f.json, func(json []byte) bool { return p.addElement(f, json) }) ||
-			p.Kind == declared.Map && p.each(f.json, func(json []byte) bool { return p.addPair(f, json) })
+		return p.Kind == declared.List && eachElement(&p.scanner, f.json, func(json []byte) bool { return p.addElement(f, json) }) ||
+			p.Kind == declared.Map && eachElement(&p.scanner, f.json, func(json []byte) bool { return p.addPair(f, json) })
 	}
 	if _, err := p.scanner.Value(f.json); err != nil || f.json[0] != '{' {
 		return false
@@ -140,10 +140,10 @@ func (p *part) add(f *field) bool {
 	return p.Kind == declared.Map && p.addEntries(f) || p.Kind == declared.Struct && p.addMembers(f)
 }
 
-// each reports whether add has taken all elements of a JSON list.
-func (p *part) each(list []byte, add func(json []byte) bool) bool {
+// eachElement reports whether add has taken all elements of a JSON list.
+func eachElement(scanner *jsonscan.Lenient, list []byte, add func(json []byte) bool) bool {
 	for rest := trimSpace(list[1:]); rest[0] != ']'; {
-		n, err := p.scanner.Value(rest)
+		n, err := scanner.Value(rest)
 		if err != nil || !add(rest[:n]) {
 			return false
 		}
@@ -167,7 +167,7 @@ func (p *part) addEntries(object *field) bool {
 // addPair adds [key, value], as Kafka Connect writes an entry of a map whose keys are no texts.
 func (p *part) addPair(of *field, pair []byte) bool {
 	count := 0
-	return pair[0] == '[' && p.each(pair, func(json []byte) bool {
+	return pair[0] == '[' && eachElement(&p.scanner, pair, func(json []byte) bool {
 		if count++; count > 1 {
 			return p.addElement(of, json)
 		}

@@ -7,7 +7,7 @@
 // widens: it gets new columns, and a column gets a type that holds more. A field that does
 // not fit the schema goes into the column _rest as JSON, so that nothing is lost.
 //
-// To read the code: schema.go decides what fits, declared.go adds the types that inputs declare,
+// To read the code: schema.go decides what fits, declared.go adds the types that inputs declare, detect.go those that columns=detect infers,
 // fields.go splits a message into fields, values.go, numbers.go, spelling.go and nested.go read them,
 // shortcut.go reads the usual ones faster, and builder.go and vector.go build Arrow columns.
 package columns
@@ -19,6 +19,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
@@ -48,6 +49,7 @@ type Schema struct {
 	isTyped    bool // see WithDeclared
 
 	hasOnlyDeclared bool // see OnlyDeclared
+	detects         bool // see WithDetection
 }
 
 // The names of the columns that don't come from a value. See Schema.Arrow.
@@ -84,7 +86,7 @@ func (s *Schema) Clone() Schema { return s.only(func(Column) bool { return true 
 
 // only returns a copy of s with some of its columns.
 func (s *Schema) only(keeps func(Column) bool) Schema {
-	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared}
+	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared, detects: s.detects}
 	for i, column := range s.columns {
 		if keeps(column) {
 			c.insert(column, s.origins[i])
@@ -95,7 +97,20 @@ func (s *Schema) only(keeps func(Column) bool) Schema {
 
 // Equal reports whether s and t have the same columns in the same order.
 func (s *Schema) Equal(t *Schema) bool {
-	return slices.Equal(s.columns, t.columns) && slices.EqualFunc(s.origins, t.origins, origin.equal)
+	if !slices.Equal(s.columns, t.columns) {
+		return false
+	}
+	for i := range s.columns {
+		if !s.readsLike(i, t, i) {
+			return false
+		}
+	}
+	return true
+}
+
+// readsLike reports whether column i of s and column j of t read the same field in the same way.
+func (s *Schema) readsLike(i int, t *Schema, j int) bool {
+	return s.origins[i].equal(t.origins[j]) && s.structure(i).Equal(t.structure(j))
 }
 
 // find returns the number of a column, or -1.
@@ -127,7 +142,7 @@ func (s *Schema) insert(c Column, o origin) {
 }
 
 // widen makes s hold a field whose column is i, if that is possible. It reports whether s has changed.
-func (s *Schema) widen(f *field, i int) bool {
+func (s *Schema) widen(f *field, i int, d *detector) bool {
 	if f.typ == None || f.hasNoColumn || s.isClosed {
 		return false
 	}
@@ -135,14 +150,19 @@ func (s *Schema) widen(f *field, i int) bool {
 		if s.hasOnlyDeclared && string(f.name) != keyColumn {
 			return false
 		}
-		return s.addFor(origin{member: string(f.name)}, f.typ)
+		if !s.addFor(origin{member: string(f.name)}, None) {
+			return false
+		}
+		i = s.exact(f.name)
 	}
-	c := &s.columns[i]
-	was := c.Type
-	if !c.IsGiven && !s.origins[i].isFixed {
-		c.Type = wider(was, needs(s.origins[i].hint.Kind, f))
+	switch {
+	case s.columns[i].IsGiven, s.origins[i].isFixed:
+		return false
+	case s.isDetected(i):
+		t, structure, holds := d.needs(s, i, f)
+		return !holds && s.include(i, t, structure)
 	}
-	return c.Type != was
+	return s.include(i, needs(s.origins[i].hint.Kind, f), declared.Type{})
 }
 
 // CanRead reports whether rows that were written with the schema old are right for s. hasRest says
@@ -153,7 +173,7 @@ func (s *Schema) CanRead(old *Schema, hasRest bool) bool {
 	}
 	for n, c := range s.columns {
 		i := old.find([]byte(c.Name))
-		if i < 0 && hasRest || i >= 0 && (!old.columns[i].Type.isLike(c.Type) || !old.origins[i].equal(s.origins[n])) {
+		if i < 0 && hasRest || i >= 0 && (!old.columns[i].Type.isLike(c.Type) || !old.readsLike(i, s, n)) {
 			return false
 		}
 	}
@@ -170,7 +190,7 @@ func (s *Schema) Join(t *Schema) Schema {
 		case i < 0 && all.given([]byte(o.member)) < 0:
 			all.addFor(o, c.Type)
 		case i >= 0 && !all.isClosed && !all.columns[i].IsGiven && all.origins[i].equal(o):
-			all.columns[i].Type = wider(all.columns[i].Type, c.Type)
+			all.include(i, c.Type, t.structure(n))
 		}
 	}
 	return all

@@ -35,6 +35,12 @@ func cellType(f *field) Type {
 		}
 		return String
 	}
+	return timeType(f)
+}
+
+// timeType returns Date or Timestamp for a text of ISO 8601 that such a column holds exactly, and else String.
+func timeType(f *field) Type {
+	text := f.bytes
 	if len(text) < len(time.DateOnly) || text[4] != '-' || text[7] != '-' {
 		return String
 	}

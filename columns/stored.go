@@ -14,6 +14,7 @@ import (
 type storedSchema struct {
 	Columns  []storedColumn `json:"columns"`
 	IsClosed bool           `json:"closed,omitempty"`
+	Detects  bool           `json:"detect,omitempty"`
 }
 
 type storedColumn struct {
@@ -21,17 +22,19 @@ type storedColumn struct {
 	Type   string        `json:"type"`
 	Member *string       `json:"field,omitempty"` // nil: the name
 	Hint   declared.Type `json:"declared,omitzero"`
+
+	Detected declared.Type `json:"detected,omitzero"` // the parts of a nested column that is not declared
 }
 
 // IsPlain reports whether String says all about s: each column has the name of its field, and a type
-// that is given, or inferred from JSON alone.
+// that is given, or inferred from JSON without detection.
 func (s *Schema) IsPlain() bool {
 	for i, c := range s.columns {
 		if c.Type == None || !s.origins[i].equal(origin{member: c.Name}) {
 			return false
 		}
 	}
-	return true
+	return !s.detects
 }
 
 // Encode returns a text for Decode: that of String if s is plain, and else JSON.
@@ -39,11 +42,14 @@ func (s *Schema) Encode() string {
 	if s.IsPlain() {
 		return s.String()
 	}
-	stored := storedSchema{IsClosed: s.isClosed}
+	stored := storedSchema{IsClosed: s.isClosed, Detects: s.detects}
 	for i, c := range s.columns {
 		column := storedColumn{Name: c.Name, Type: c.Type.String(), Hint: s.origins[i].hint}
 		if s.origins[i].member != c.Name {
 			column.Member = &s.origins[i].member
+		}
+		if column.Hint.Kind == declared.Any {
+			column.Detected = s.structure(i)
 		}
 		stored.Columns = append(stored.Columns, column)
 	}
@@ -67,17 +73,17 @@ func Decode(text string) (s Schema, err error) {
 	if err := json.Unmarshal([]byte(text), &stored); err != nil {
 		return s, fmt.Errorf("%w: %w", ErrSchema, err)
 	}
-	s.isClosed, s.isTyped = stored.IsClosed, true
+	s.isClosed, s.isTyped, s.detects = stored.IsClosed, true, stored.Detects
 	for _, c := range stored.Columns {
 		t, ok := parseType(c.Type)
 		if i := slices.Index(typeNames, c.Type); i >= 0 {
 			first, _ := startOf(c.Hint)
-			t, ok = Type(i), Type(i) != Nested || first == Nested
+			t, ok = Type(i), Type(i) != Nested || first == Nested || c.Detected.Kind != declared.Any
 		}
 		if !ok {
 			return Schema{}, fmt.Errorf("%w: column %q: unknown type %q", ErrSchema, c.Name, c.Type)
 		}
-		s.insert(Column{Name: c.Name, Type: t}, origin{member: *cmp.Or(c.Member, &c.Name), hint: c.Hint})
+		s.insert(Column{Name: c.Name, Type: t}, origin{member: *cmp.Or(c.Member, &c.Name), hint: c.Hint, detected: c.Detected})
 	}
 	return s, nil
 }

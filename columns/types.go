@@ -21,7 +21,8 @@ import (
 //
 // A type holds all values of the types below it. A string holds any JSON as its text. These
 // types are inferred from JSON. Dates, timestamps and decimals are given or declared: one value like
-// "unknown" would make an inferred column of them a string, and break the queries that use it.
+// "unknown" would make an inferred column of them a string, and break the queries that use it. Schema.WithDetection
+// accepts that risk, and also infers dates, timestamps and nested types.
 type Type int
 
 // The types. Int53 is for integers that a double holds exactly, too, so that such a column
@@ -46,7 +47,7 @@ const (
 	TimestampMicros
 	TimestampNanos
 
-	// Only inputs declare these.
+	// These cannot be given.
 	Float  // of 32 bits
 	Nested // a struct, list or map; see Schema.Arrow
 

@@ -16,19 +16,34 @@ import (
 // returns false and adds nothing.
 type adder func(f *field) bool
 
-// adderOf returns the adder of a column, which builds values of its type. s is that of the row.
-func adderOf(c Column, hint declared.Type, to *vector, s *splitter) adder {
+// adderOf returns the adder of column i. An inferred column refuses a value that would have widened it.
+func (b *Builder) adderOf(i int) adder {
+	c, hint := b.schema.columns[i], b.schema.origins[i].hint.Kind
+	var add adder
 	if c.Type == Nested {
-		return nestedAdder(hint, to, s)
+		add = nestedAdder(b.schema.structure(i), b.vectors[i], &b.splitter)
+	} else {
+		add = leafAdder(c.Type, hint, b.vectors[i], &b.splitter)
 	}
-	read := spelledReader(c.Type, hint.Kind, &s.room)
-	isStrict := isInferred(c, hint.Kind) && c.Type != String
+	switch {
+	case !isInferred(c, hint), c.Type == String:
+		return add
+	case b.schema.isDetected(i):
+		return func(f *field) bool {
+			_, _, holds := b.detector.needs(&b.schema, i, f)
+			return holds && add(f)
+		}
+	}
+	return func(f *field) bool { return wider(c.Type, needs(hint, f)) == c.Type && add(f) }
+}
+
+// leafAdder returns the adder of a column that is not nested. s is the splitter of the row.
+func leafAdder(t Type, hint declared.Kind, to *vector, s *splitter) adder {
+	read := spelledReader(t, hint, &s.room)
 	var v value
 	return func(f *field) bool {
-		if v.isNull = false; isStrict && wider(c.Type, needs(hint.Kind, f)) != c.Type {
-			return false
-		}
-		if !read(f, &v) && !readCut(hint.Kind, f, &v) {
+		v.isNull = false
+		if !read(f, &v) && !readCut(hint, f, &v) {
 			return false
 		}
 		to.add(&v)

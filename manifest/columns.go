@@ -20,16 +20,24 @@ const (
 	ColumnsAuto  ColumnMode = ""      // typed, unless a table of the topic was published without types
 	ColumnsTyped ColumnMode = "typed" // from the types that its inputs declare, and else from the values
 	ColumnsJSON  ColumnMode = "json"  // from the JSON of the values alone, as release 6fcb881 does
+
+	// ColumnsDetect is ColumnsTyped, and also infers dates, timestamps, lists and structs from JSON.
+	ColumnsDetect ColumnMode = "detect"
 )
+
+// detectedColumns keeps programs away that would give the columns of the topic other types.
+var detectedColumns = feature{name: "detected_columns", need: byReaders, isUsed: func(m *Manifest) bool { return m.Settings.detects() }}
+
+func (s *Settings) detects() bool { return s.Columns == ColumnsDetect }
 
 func (s *Settings) setColumns(text string) error {
 	switch mode := ColumnMode(text); mode {
 	case "auto":
 		s.Columns = ColumnsAuto
-	case ColumnsTyped, ColumnsJSON:
+	case ColumnsTyped, ColumnsJSON, ColumnsDetect:
 		s.Columns = mode
 	default:
-		return fmt.Errorf("%q is none of auto, typed and json", text)
+		return fmt.Errorf("%q is none of auto, typed, detect and json", text)
 	}
 	return nil
 }
@@ -86,7 +94,7 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 	replaced := make(map[string]bool)
 	for i, f := range all.Fields {
 		if was := t.Declared.Fields; i < len(was) && was[i].IsEmpty && !was[i].Type.Equal(f.Type) ||
-			len(was) == 0 && m.Settings.Columns == ColumnsTyped { // the user has asked for the types of the inputs
+			len(was) == 0 && (m.Settings.Columns == ColumnsTyped || m.Settings.detects()) { // the user has asked for the types of the inputs
 			replaced[f.Name] = true
 		}
 	}
@@ -114,14 +122,15 @@ func (m *Manifest) forget(t types, isMeant func(field string) bool) ([]change[So
 // isTyped reports whether the tables of the topic get the types of its inputs.
 func (m *Manifest) isTyped(t types) bool {
 	if m.Settings.Columns != ColumnsAuto {
-		return m.Settings.Columns == ColumnsTyped
+		return m.Settings.Columns != ColumnsJSON
 	}
 	return t.IsExact || m.Schema == "" || t.Columns != "" && !m.hasLostTypes(t)
 }
 
 // inferred returns the columns that are known without the setting schema.
-func (t types) inferred() (columns.Schema, error) {
+func (t types) inferred(detects bool) (columns.Schema, error) {
 	s, err := columns.Decode(cmp.Or(t.Columns, "*"))
+	s = s.WithDetection(detects)
 	if t.IsExact {
 		return s.OnlyDeclared(t.Declared), err
 	}
@@ -155,8 +164,9 @@ func (m *Manifest) TableColumns(ctx context.Context) (columns.Schema, error) {
 	if err != nil || !m.isTyped(t) {
 		return plain, err
 	}
-	inferred, err := t.inferred()
+	inferred, err := t.inferred(m.Settings.detects())
 	s := plain.Given()
+	s = s.WithDetection(m.Settings.detects())
 	s = s.WithDeclared(declared.Type{})
 	s = s.Join(&inferred)
 	if t.IsExact {
@@ -175,6 +185,9 @@ type Widen struct{ Schema columns.Schema }
 func (Widen) kind() string { return "widen" }
 
 func (e Widen) apply(ctx context.Context, m *Manifest) error {
+	if e.Schema.Detects() != m.Settings.detects() {
+		return nil // the setting has changed since the types were inferred
+	}
 	if e.Schema.IsTyped() {
 		all, err := m.widenTyped(ctx, &e.Schema)
 		if err != nil || !all.IsPlain() {
@@ -193,7 +206,7 @@ func (m *Manifest) widenTyped(ctx context.Context, s *columns.Schema) (all colum
 	if err != nil {
 		return all, err
 	}
-	if all, err = t.inferred(); err != nil {
+	if all, err = t.inferred(m.Settings.detects()); err != nil {
 		return all, err
 	}
 	all = all.Join(s)
