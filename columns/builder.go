@@ -24,6 +24,7 @@ import (
 //	_batch_index
 //	_partition     only after WithOffsets
 //	_offset
+//	_op            only after WithOp
 //
 // All can be null.
 func (s *Schema) Arrow() *arrow.Schema {
@@ -47,6 +48,9 @@ func (s *Schema) Arrow() *arrow.Schema {
 	)
 	if s.hasOffsets {
 		fields = append(fields, offsetFields...)
+	}
+	if s.hasOp {
+		fields = append(fields, arrow.Field{Name: OpColumn, Type: arrow.BinaryTypes.String, Nullable: true})
 	}
 	return arrow.NewSchema(fields, nil)
 }
@@ -75,7 +79,7 @@ func (w *Widener) Add(m *segments.Message) {
 		f = textField(keyName, m.Key)
 		s.widen(&f, s.expected(keyName, 0), &w.detector)
 	}
-	members, isScalar := w.split(m.Value)
+	members, isScalar := w.split(s.valueOf(m))
 	if isScalar {
 		f = w.scalar(m.Value)
 		s.widen(&f, s.columnOf(&f), &w.detector)
@@ -197,7 +201,7 @@ func (s *Schema) nullRowBytes() int64 {
 func (b *Builder) Add(m *segments.Message) {
 	b.beginRow(m, m.Bytes())
 	var isScalar bool
-	if b.members, isScalar = b.split(m.Value); isScalar {
+	if b.members, isScalar = b.split(b.schema.valueOf(m)); isScalar {
 		b.addScalar(m.Value)
 	}
 	b.addMembers()
@@ -338,6 +342,9 @@ func (b *Builder) addOwn(m *segments.Message) {
 	}
 	if b.schema.hasOffsets {
 		addOffsets(m, own[6], own[7])
+	}
+	if b.schema.hasOp {
+		addOp(m, own[len(own)-1])
 	}
 	if len(b.rest) == 0 {
 		own[0].add(&null)

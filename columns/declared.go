@@ -254,7 +254,7 @@ func (s *Schema) addFor(o origin, t Type) bool {
 	if s.isTyped {
 		name = freeName(name, s.taken.has)
 	}
-	if s.taken.has(name) || s.isOffsetColumn(name) || o.member != keyColumn && !canBeColumn(name) {
+	if s.taken.has(name) || s.isOffsetColumn(name) || s.isOpColumn(name) || o.member != keyColumn && !canBeColumn(name) {
 		return false
 	}
 	s.insert(Column{Name: name, Type: t}, o)

@@ -46,6 +46,7 @@ type Schema struct {
 	isClosed bool // it gets no other columns
 
 	hasOffsets bool // see WithOffsets
+	hasOp      bool // see WithOp
 	isTyped    bool // see WithDeclared
 
 	hasOnlyDeclared bool // see OnlyDeclared
@@ -86,7 +87,7 @@ func (s *Schema) Clone() Schema { return s.only(func(Column) bool { return true 
 
 // only returns a copy of s with some of its columns.
 func (s *Schema) only(keeps func(Column) bool) Schema {
-	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared, detects: s.detects}
+	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, hasOp: s.hasOp, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared, detects: s.detects}
 	for i, column := range s.columns {
 		if keeps(column) {
 			c.insert(column, s.origins[i])
@@ -168,7 +169,7 @@ func (s *Schema) widen(f *field, i int, d *detector) bool {
 // CanRead reports whether rows that were written with the schema old are right for s. hasRest says
 // that some of them have something in _rest.
 func (s *Schema) CanRead(old *Schema, hasRest bool) bool {
-	if hasRest && old.isClosed && !s.isClosed {
+	if s.hasOp != old.hasOp || hasRest && old.isClosed && !s.isClosed {
 		return false
 	}
 	for n, c := range s.columns {

@@ -14,6 +14,7 @@ import (
 type storedSchema struct {
 	Columns  []storedColumn `json:"columns"`
 	IsClosed bool           `json:"closed,omitempty"`
+	HasOp    bool           `json:"op,omitempty"`
 	Detects  bool           `json:"detect,omitempty"`
 }
 
@@ -37,12 +38,12 @@ func (s *Schema) IsPlain() bool {
 	return !s.detects
 }
 
-// Encode returns a text for Decode: that of String if s is plain, and else JSON.
+// Encode returns a text for Decode: that of String if s is plain and has no _op, and else JSON.
 func (s *Schema) Encode() string {
-	if s.IsPlain() {
+	if s.IsPlain() && !s.hasOp {
 		return s.String()
 	}
-	stored := storedSchema{IsClosed: s.isClosed, Detects: s.detects}
+	stored := storedSchema{IsClosed: s.isClosed, HasOp: s.hasOp, Detects: s.detects}
 	for i, c := range s.columns {
 		column := storedColumn{Name: c.Name, Type: c.Type.String(), Hint: s.origins[i].hint}
 		if s.origins[i].member != c.Name {
@@ -74,6 +75,7 @@ func Decode(text string) (s Schema, err error) {
 		return s, fmt.Errorf("%w: %w", ErrSchema, err)
 	}
 	s.isClosed, s.isTyped, s.detects = stored.IsClosed, true, stored.Detects
+	s.hasOp = stored.HasOp
 	for _, c := range stored.Columns {
 		t, ok := parseType(c.Type)
 		if i := slices.Index(typeNames, c.Type); i >= 0 {

@@ -13,6 +13,6 @@ func IsDue(m *manifest.Manifest, earlier, now time.Time) bool {
 	now, _ = ageLimit(m.Settings, StopEnd, now)
 	compacted, since := m.CompactedTotals(), m.Settings.ValuesSince(now)
 	return m.Horizon != m.Last || len(m.Quarantined) > 0 ||
-		!compacted.Tombstones.IsZero() && m.Settings.TombstoneRetention.Passed(compacted.Tombstones, now) ||
+		!compacted.Tombstones.IsZero() && m.Settings.DeleteRetention().Passed(compacted.Tombstones, now) ||
 		compacted.Live > 0 && since != m.Settings.ValuesSince(earlier) && fold.IsOld(compacted.MinPublish.V, since)
 }

@@ -38,8 +38,9 @@ func findExpired(ctx context.Context, t *manifest.Topic, m *version, horizon seg
 	if since == m.ValuesSince && fold.Of(m.Settings).Keeps() {
 		return nil, nil // the older values that are left were renewed
 	}
+	rule := fold.Of(m.Settings)
 	old := slices.DeleteFunc(slices.Clone(live(m.compacted)), func(s *manifest.Segment) bool {
-		return !fold.IsOld(s.Info.MinPublish, since) || s.LiveRows() == s.LiveTombstones
+		return !fold.IsOld(s.Info.MinPublish, since) || s.LiveRows() == s.LiveTombstones && !rule.KeepsAll()
 	})
 	if len(old) == 0 {
 		return nil, nil
@@ -57,7 +58,7 @@ func findExpired(ctx context.Context, t *manifest.Topic, m *version, horizon seg
 		}
 		older, err := openOlder(ctx, t, s)
 		if err == nil {
-			err = older.loadExpired(ctx, since, r.isEmpty())
+			err = older.loadExpired(ctx, rule, since, r.isEmpty())
 		}
 		if err != nil {
 			return nil, err
@@ -99,7 +100,7 @@ func (w *worker) loadExpired(ctx context.Context, older []*source) error {
 		if !expire[s.segment.Object] {
 			continue
 		}
-		g.Go(func() error { return s.loadExpired(ctx, w.plan.ValuesSince, false) })
+		g.Go(func() error { return s.loadExpired(ctx, fold.Of(w.m.Settings), w.plan.ValuesSince, false) })
 	}
 	return g.Wait()
 }
@@ -124,9 +125,12 @@ func (s *source) values() *roaring.Bitmap {
 }
 
 // loadExpired finds the values of an older segment that were published before since, or some of them if
-// any will do.
-func (s *source) loadExpired(ctx context.Context, since segments.Millis, any bool) error {
+// any will do. With fold=all, deletes count as values.
+func (s *source) loadExpired(ctx context.Context, rule fold.Rule, since segments.Millis, any bool) error {
 	values := s.values()
+	if rule.KeepsAll() {
+		values.Or(s.tombstones)
+	}
 	if s.expired = values; fold.IsOld(s.segment.Info.MaxPublish, since) {
 		return nil
 	}

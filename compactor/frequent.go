@@ -11,9 +11,14 @@ import (
 // and a table marks rows in each of its files, so for tiny segments requests cost more than bytes.
 //
 // Segments are joined if their tombstones are of the same half of the retention. Else a run a minute, each with
-// a delete, would keep 1,440 segments. The other rule is that of withTiny.
+// a delete, would keep 1,440 segments. The other rule is that of withTiny. With fold=all the age of tombstones does not matter.
 func (p Policy) reclaimable(tier []segmentSize, s manifest.Settings) []group {
-	if p.Frequent {
+	if s.Fold == manifest.FoldAll {
+		tier = slices.Clone(tier)
+		for i := range tier {
+			tier[i].age = time.Time{}
+		}
+	} else if p.Frequent {
 		tier = slices.Clone(tier)
 		for i := range tier {
 			tier[i].age = tier[i].age.Truncate(time.Duration(s.TombstoneRetention / 2))

@@ -187,6 +187,9 @@ func NewPlan(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, job J
 	if err := job.Policy.Validate(); err != nil {
 		return nil, err
 	}
+	if err := m.CheckCompactable(); err != nil {
+		return nil, fmt.Errorf("plan %q: %w", t.Name(), err)
+	}
 	now := t.Now()
 	v, err := segmentsOf(ctx, m, job.Policy)
 	var goal Reach
@@ -208,7 +211,7 @@ func NewPlan(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, job J
 // objects that findExpired has found.
 func newPlan(m *version, to, goal Reach, expired []string, now time.Time, policy Policy) *Plan {
 	asOf, may := ageLimit(m.Settings, to.Stop, now)
-	expires := func(since time.Time) bool { return may && m.Settings.TombstoneRetention.Passed(since, asOf) }
+	expires := func(since time.Time) bool { return may && m.Settings.DeleteRetention().Passed(since, asOf) }
 	p := &Plan{
 		Topic: m.Topic, Version: m.Version,
 		From: m.Horizon, To: to.Through, Stop: to.Stop,
@@ -221,7 +224,7 @@ func newPlan(m *version, to, goal Reach, expired []string, now time.Time, policy
 	if may {
 		p.ValuesSince = m.Settings.ValuesSince(asOf)
 	}
-	if unsettled := m.unsettled(); p.ValuesSince > 0 {
+	if unsettled := m.unsettled(); p.ValuesSince > 0 && !fold.Of(m.Settings).KeepsAll() {
 		p.Unsettled = &unsettled
 	}
 	if _, frozen := m.FoldableThrough(); !frozen {

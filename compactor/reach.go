@@ -184,6 +184,9 @@ func rowWork(s *manifest.Segment) int64 {
 // the pages that can have one are read, or all. With fold=partial, a batch is read for each key
 // that is found, or all.
 func searchWork(older []*manifest.Segment, settings manifest.Settings) func(keys int64) int64 {
+	if fold.Of(settings).KeepsAll() {
+		older = nil
+	}
 	var index, data int64
 	for _, s := range older {
 		index += s.WithLiveIndex().Info.Index.Bytes

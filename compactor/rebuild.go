@@ -50,7 +50,8 @@ type RebuildResult struct {
 
 // Rebuild compacts a topic, and then computes its compacted view again from the originals, under the current fold
 // and order. It settles the doubt manifest.DoubtFold, and with order=event_time also manifest.DoubtOlderRow.
-// Values and tombstones that have expired stay away. The retention of the other tombstones begins again.
+// Values and tombstones that have expired stay away. The retention of the other tombstones begins again. With fold=all, every
+// message returns that is not older than value_retention.
 //
 // One commit replaces the whole view, so readers see either the old or the new one. A rebuild that is killed
 // leaves only objects that a collection deletes, and can be repeated. Other jobs may run at the same time.
@@ -77,8 +78,11 @@ func rebuildTopic(ctx context.Context, t *manifest.Topic, o RebuildOptions) (Reb
 	if err := checkRebuild(m); err != nil {
 		return RebuildResult{}, err
 	}
-	if err := r.run(ctx); err != nil {
-		return RebuildResult{}, err
+	leavesEvents := m.CheckCompactable() != nil // then it can be compacted only afterwards
+	if !leavesEvents {
+		if err := r.run(ctx); err != nil {
+			return RebuildResult{}, err
+		}
 	}
 	var b *rebuild
 	err = r.retry(ctx, func() error {
@@ -89,6 +93,12 @@ func rebuildTopic(ctx context.Context, t *manifest.Topic, o RebuildOptions) (Reb
 		return RebuildResult{}, err
 	}
 	m = b.base
+	if leavesEvents {
+		if err := r.run(ctx); err != nil {
+			return RebuildResult{}, err
+		}
+		m = r.result.Manifest
+	}
 	return RebuildResult{Topic: m.Name, State: b.state, Version: m.Version, Horizon: m.Horizon, Rows: b.rows, Wrote: r.objects.wrote, Manifest: m}, nil
 }
 

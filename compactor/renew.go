@@ -38,6 +38,9 @@ const maxAging = 1 << 18
 // unsettled goes from the max read position to the last entry.
 func newRenewer(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, horizon segments.Position, unsettled segments.Range, since segments.Millis) (*renewer, error) {
 	r := &renewer{topic: t, m: m, settled: unsettled.After}
+	if fold.Of(m.Settings).KeepsAll() {
+		return r, nil
+	}
 	r.in = segments.Range{After: fold.Of(m.Settings).RenewsAfter(horizon, unsettled.After), Through: unsettled.Through}
 	if r.in.After.Before(m.RetainedAfter) {
 		saved, err := t.Renewals(ctx)

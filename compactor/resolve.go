@@ -88,6 +88,9 @@ func (w *worker) resolveTask(ctx context.Context, sources []*source, index, task
 // than may be held, it divides r.
 func resolve(ctx context.Context, sources []*source, r segments.DigestRange, settings manifest.Settings, how reading) (*verdict, error) {
 	all, rule := newVerdict(sources), fold.Of(settings)
+	if rule.KeepsAll() {
+		return all, nil // no row loses; see settle
+	}
 	if rule.NeedsHistory() {
 		how.bytes = max(1, how.bytes/2) // it holds each row of a key
 	}
@@ -331,6 +334,9 @@ func settle(sources []*source, v *verdict, p *Plan, settings manifest.Settings) 
 			older.Expired += int64(expired.GetCardinality())
 			f.died[i].Or(expired)
 			continue
+		}
+		if fold.Of(settings).KeepsAll() {
+			chosen = s.rest()
 		}
 		rows.In += s.in
 		rows.Markers += s.markers

@@ -233,6 +233,9 @@ func (r *run) step(ctx, work context.Context) (done bool, err error) {
 
 // compact plans a step, does it, and commits the result.
 func (r *run) compact(ctx, work context.Context, latest *manifest.Manifest) (done bool, err error) {
+	if err := latest.CheckCompactable(); err != nil {
+		return false, err
+	}
 	m, err := segmentsOf(work, latest, r.job.Policy)
 	if err != nil {
 		return false, err

@@ -25,12 +25,14 @@ import (
 //   - A value that had expired before the next message of its key was added has no effect on that message.
 //   - A key that the present view lacks stays away if it comes to a tombstone, or to a value that is too old.
 //   - A message without a key stays if the present view has it.
+//   - With fold=all, every message stays unless it has expired; see events.go.
 //
 // The result takes a bit of memory for each message, and an entry of a map for each kept delete that gets an event time.
 type selection struct {
 	m              *manifest.Manifest
 	rule           fold.Rule
 	isChangeStream bool
+	hasEvents      bool
 	expiries       expiries
 
 	places map[string]int // of the originals, by object
@@ -66,6 +68,7 @@ const shownRow rowID = 0
 // selectMessages folds the headers of all messages through the horizon of m.
 func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, policy Policy, o RebuildOptions) (*selection, error) {
 	s := &selection{m: m, rule: fold.Of(m.Settings), isChangeStream: o.IsChangeStream, places: make(map[string]int), times: make(map[int]map[uint32]segments.Instant)}
+	s.hasEvents = o.HasEvents
 	var err error
 	if s.expiries, err = loadExpiries(ctx, t, m); err != nil {
 		return nil, err
@@ -102,7 +105,8 @@ func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest
 
 // keyState is what the messages of one key have come to so far.
 type keyState struct {
-	shown segments.Null[header] // its row in the present view
+	shown    segments.Null[header]      // its last row in the present view
+	retained map[segments.Position]bool // its rows that an event table shows although they are old
 
 	id      rowID // of the message that it holds; 0: none
 	held    header
@@ -110,7 +114,7 @@ type keyState struct {
 	last    segments.Position // of its last message
 	losers  int64
 
-	followsDelete  bool // the last message is a delete with an event time
+	followsDelete  bool // the last message is a delete with an event time; with fold=all, any delete
 	ignoresUntimed bool // a change without an event time has lost against the held message
 }
 
@@ -136,7 +140,7 @@ func (s *selection) foldKeys(ctx context.Context, next spill.Reader) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case id == shownRow:
-			k.shown = segments.Some(decodeHeader(r.Data))
+			s.show(&k, decodeHeader(r.Data))
 		default:
 			if err := s.add(&k, merged, id, decodeHeader(r.Data)); err != nil {
 				return err
@@ -148,6 +152,13 @@ func (s *selection) foldKeys(ctx context.Context, next spill.Reader) error {
 // add folds the next message of a key.
 func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h header) error {
 	s.dropped.In++
+	if s.rule.KeepsAll() {
+		return s.addEvent(k, id, h)
+	}
+	if k.shown.Valid && s.isExpiredEvent(k, h) {
+		s.dropped.Expired++
+		return nil
+	}
 	effect := fold.Replace
 	// The null that follows a delete event says no more than the event, and must not win where that has lost.
 	repeatsDelete := h.Deletes && (k.held.Deletes || s.isChangeStream && k.followsDelete)
@@ -159,8 +170,9 @@ func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h heade
 		effect = s.rule.Next(k.held.Row, h.Row)
 	}
 
-	// If the view shows an earlier message of the key, then the key has not expired since that one.
-	isProven := k.shown.Valid && !k.shown.V.at.After(k.last)
+	// If the view shows an earlier message of the key, then the key has not expired since that one. The
+	// expired messages of an event table were left out above.
+	isProven := k.shown.Valid && (s.m.IsEventTable() || !k.shown.V.at.After(k.last))
 	if effect != fold.Replace && !k.held.Deletes && !isProven {
 		hasExpired, err := s.expiries.between(k.last, h.at, k.renewed)
 		if err != nil {

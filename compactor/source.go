@@ -136,6 +136,9 @@ func (w *worker) openAll(ctx context.Context, sources []*source, withPages bool)
 		}
 	}
 	return eachSource(ctx, sources, func(ctx context.Context, s *source) error {
+		if s.older && fold.Of(w.m.Settings).KeepsAll() {
+			return nil // it is not searched, and load opens it if it changes
+		}
 		if s.older {
 			return s.open(ctx)
 		}
@@ -230,6 +233,11 @@ func (s *source) load(ctx context.Context) error {
 	if s.out != nil {
 		return nil
 	}
+	if s.file == nil {
+		if err := s.open(ctx); err != nil {
+			return err
+		}
+	}
 	out, err := s.topic.Deletions(ctx, s.segment)
 	if err != nil {
 		return s.failed(err)
@@ -288,7 +296,8 @@ func (s *source) scan(ctx context.Context, m *manifest.Manifest, r segments.Rang
 		return err
 	}
 	s.tombstones = roaring.New()
-	if fold.Of(m.Settings).ByEvent() {
+	rule := fold.Of(m.Settings)
+	if rule.ByEvent() {
 		s.events = &ranks{millis: make([]segments.Millis, s.rows())}
 	}
 	var inside []int
@@ -304,7 +313,7 @@ func (s *source) scan(ctx context.Context, m *manifest.Manifest, r segments.Rang
 			return err
 		}
 		for i := range rows.Len() {
-			s.sort(rows, i, r, aborted, since)
+			s.sort(rows, i, r, aborted, rule, since)
 		}
 	}
 	s.out.RunOptimize()
@@ -332,7 +341,7 @@ func overlaps(b segments.Block, r segments.Range) bool {
 }
 
 // sort puts row i of rows into the sets that it belongs to.
-func (s *source) sort(rows *segments.Rows, i int, r segments.Range, aborted txnfilter.IDs, since segments.Millis) {
+func (s *source) sort(rows *segments.Rows, i int, r segments.Range, aborted txnfilter.IDs, rule fold.Rule, since segments.Millis) {
 	row := rows.First() + uint32(i)
 	if !r.Contains(rows.Position(i)) {
 		s.out.Add(row)
@@ -356,7 +365,7 @@ func (s *source) sort(rows *segments.Rows, i int, r segments.Range, aborted txnf
 	case rows.Key(i) == nil:
 		s.keyless.Add(row)
 	}
-	if kind == segments.KindMessage && fold.IsOld(rows.PublishTime(i), since) {
+	if (kind == segments.KindMessage || rule.KeepsAll()) && fold.IsOld(rows.PublishTime(i), since) {
 		s.expired.Add(row)
 	}
 	if s.events != nil {

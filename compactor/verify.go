@@ -48,7 +48,8 @@ type Finding struct {
 //	its key index         that it has exactly the rows with keys, under the right digests
 //	its deletion vector   its digest and length, and the number of live tombstones
 //	the compacted tier    that each key is shown at most once, by its newest row; that a key
-//	                      which was never deleted is shown; why rows are deleted
+//	                      which was never deleted is shown; why rows are deleted. With fold=all: that
+//	                      every committed message is shown, unless it has expired
 //	row accounts          that the account of each kept version adds up, and leads from the
 //	                      live rows of the version before to its own
 //
@@ -306,6 +307,9 @@ func (v *verifier) keys(ctx context.Context) error {
 		}
 		c.sources = append(c.sources, original)
 	}
+	if err := c.checkEvents(ctx); err != nil {
+		return err
+	}
 	policy := Policy{}.withDefaults(new(version))
 	return inParts(ctx, c.sources, segments.AllDigests(), policy, func(part segments.DigestRange) error {
 		return join(ctx, c.sources, part, policy.reading(1), c)
@@ -356,13 +360,13 @@ func (c *keyCheck) finish(s *slot) {
 	}
 	c.rows[s.n] = c.rows[s.n][:0]
 	switch {
-	case len(live) > 1:
+	case len(live) > 1 && !c.manifest.IsEventTable():
 		c.add(live[1], "the key of row %d is shown %d times, first by row %d of %s",
 			live[1].row, len(live), live[0].row, c.sources[live[0].place].segment.Object)
 	case len(live) == 0 && c.whole && len(values) > 0 && !mayBeGone:
 		c.add(values[0], "the key of row %d was never deleted, and is not shown", values[0].row)
 	}
-	if len(live) == 1 {
+	if len(live) > 0 {
 		c.proof.Keys++
 		c.checkNewest(live[0], deleted)
 	}
@@ -374,10 +378,10 @@ func (c *keyCheck) finish(s *slot) {
 }
 
 // checkNewest checks that the row that is shown of a key comes after the deleted ones. There
-// are two exceptions: a topic that was once compacted in order of event time or with fold=first, and
+// are two exceptions: a topic that was once compacted in order of event time, with fold=first or fold=all, and
 // aborted messages in a moved file, since transactions are forgotten one day.
 func (c *keyCheck) checkNewest(shown candidate, deleted []candidate) {
-	if fold.HasKept(c.manifest) {
+	if fold.HasKept(c.manifest) || c.manifest.IsEventTable() {
 		return
 	}
 	for _, row := range deleted {

@@ -155,7 +155,16 @@ func (m *Manifest) hasLostTypes(t types) bool {
 
 // TableColumns returns the columns that tables and typed files of the topic start with: those of the setting
 // schema, and then those that inputs have declared or that were inferred. It may read a node of the manifest.
+// Those of an event table end with _op.
 func (m *Manifest) TableColumns(ctx context.Context) (columns.Schema, error) {
+	s, err := m.valueColumns(ctx)
+	if err == nil && m.IsEventTable() {
+		s = s.WithOp()
+	}
+	return s, err
+}
+
+func (m *Manifest) valueColumns(ctx context.Context) (columns.Schema, error) {
 	plain, err := m.Columns()
 	if err != nil || m.Settings.Columns == ColumnsJSON {
 		return plain, err

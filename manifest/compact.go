@@ -67,6 +67,9 @@ func (e Compact) apply(ctx context.Context, m *Manifest) error {
 	if m.Horizon != e.From {
 		return conflict("the horizon is %s, not %s", m.Horizon, e.From)
 	}
+	if err := m.CheckCompactable(); err != nil {
+		return err
+	}
 	if through, frozen := m.FoldableThrough(); frozen || e.To.After(through) {
 		return conflict("the segments after %s are quarantined", through)
 	}
@@ -120,6 +123,7 @@ func (e Compact) apply(ctx context.Context, m *Manifest) error {
 	m.Report = &e.Report
 	m.ValuesSince = max(m.ValuesSince, e.ValuesSince)
 	m.noteFold()
+	m.Unfolded = m.Settings.Fold == FoldAll
 	if err := changeList(ctx, m, &m.lists.Compacted, "compacted", changes...); err != nil {
 		return err
 	}

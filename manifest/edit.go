@@ -101,6 +101,9 @@ func (e Set) apply(ctx context.Context, m *Manifest) error {
 	if err := e.Now.Validate(); err != nil {
 		return err
 	}
+	if err := m.checkCanLeaveEvents(e.Now); err != nil {
+		return err
+	}
 	m.noteFold() // a compaction may be running
 	m.changeSettings(e.Now, e.KeepsRows)
 	if e.Was.EventTimeOrder {
@@ -126,6 +129,7 @@ func (Delete) kind() string { return "delete" }
 func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Deleted = true
 	m.Folded = Folded{}
+	m.Unfolded = false
 	m.Last, m.MaxRead, m.Horizon = segments.None, segments.None, segments.None
 	m.RetainedAfter, m.FirstRetained, m.RolledUp = segments.None, segments.None, segments.None
 	m.EventNanos = false

@@ -57,6 +57,7 @@ var features = []feature{
 	timeUnit,
 	rebuilt,
 	columnSegments,
+	foldAll,
 }
 
 // eventNanos is named while parts of a millisecond decide which message of a key wins.

@@ -89,6 +89,9 @@ type Manifest struct {
 	// Folded is zero while the topic has only had the default fold and order.
 	Folded Folded `json:"folded,omitzero"`
 
+	// Unfolded says that rows were compacted under fold=all, and that no rebuild has folded them by key since.
+	Unfolded bool `json:"unfolded,omitempty"`
+
 	// Schema has the columns that were inferred for tables of the topic. They only widen.
 	Schema string `json:"schema,omitempty"`
 

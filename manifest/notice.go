@@ -57,7 +57,7 @@ func (t *Topic) PutNotice(ctx context.Context, base *Manifest) Version {
 // that a run knows that a topic without a notice has none.
 func (m *Manifest) hasWork() bool {
 	compacted := m.CompactedTotals()
-	expires := !compacted.Tombstones.IsZero() && m.Settings.TombstoneRetention != Forever ||
+	expires := !compacted.Tombstones.IsZero() && m.Settings.DeleteRetention() != Forever ||
 		compacted.Live > 0 && m.Settings.ValueRetention != Forever
 	return !m.Deleted && (m.Horizon != m.Last || expires || len(m.Quarantined) > 0 || len(m.Doubts) > 0)
 }

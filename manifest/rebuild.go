@@ -53,6 +53,7 @@ func (e Rebuild) apply(ctx context.Context, m *Manifest) error {
 	m.RebuiltIn = m.Version
 	m.CompactedAt = m.Time
 	m.noteFold()
+	m.Unfolded = m.Settings.Fold == FoldAll
 	m.recordFolded()
 	if err := e.Settles.apply(ctx, m); err != nil {
 		return err

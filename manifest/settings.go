@@ -88,15 +88,23 @@ type Settings struct {
 // Fold says what the messages of a key come to, since the last tombstone.
 type Fold string
 
-// The folds. With FoldPartial and FoldFirst, messages are always in order of position.
+// The folds. With all but FoldLast, messages are always in order of position.
 const (
 	FoldLast    Fold = ""        // the last message
 	FoldPartial Fold = "partial" // the last message, whose value has the members that only older ones have: see partial.Merge
 	FoldFirst   Fold = "first"   // the first message
+	FoldAll     Fold = "all"     // every message, tombstones included: see Manifest.IsEventTable
 )
 
 // Validate returns an error if two settings can't be used together. It is an ErrSetting.
 func (s Settings) Validate() error {
+	if s.Fold == FoldAll && s.EventTimeOrder {
+		return fmt.Errorf("%w: fold=all can't be used with order=event_time: it keeps every message, so none has to win. "+
+			"Use order=position, and sort by _event_time in queries", ErrSetting)
+	}
+	if s.Fold == FoldAll && s.DropKeyless {
+		return fmt.Errorf("%w: fold=all can't be used with keyless=drop: it keeps every message. Use keyless=keep", ErrSetting)
+	}
 	if s.EventTimeOrder && s.Fold != FoldLast {
 		return fmt.Errorf("%w: fold=%s can't be used with order=event_time: compaction keeps one message of a key, "+
 			"and that does not tell where a late one belongs. Use order=position or fold=last", ErrSetting, s.Fold)
@@ -171,10 +179,10 @@ var settings = []setting{
 			switch f := Fold(text); {
 			case text == "last":
 				s.Fold = FoldLast
-			case f == FoldPartial, f == FoldFirst:
+			case f == FoldPartial, f == FoldFirst, f == FoldAll:
 				s.Fold = f
 			default:
-				return fmt.Errorf("%q is no fold (want last, partial or first)", text)
+				return fmt.Errorf("%q is no fold (want last, partial, first or all)", text)
 			}
 			return nil
 		},

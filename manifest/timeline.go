@@ -156,6 +156,7 @@ const (
 	momentPartial
 	momentFirst
 	momentRebuilt
+	momentAll
 )
 
 // leastMomentColumns is the length of the rows that earlier releases have saved. They lack ExpiredSince.
@@ -163,7 +164,7 @@ const leastMomentColumns = 11
 
 func (m Moment) row() []int64 {
 	var flags int64
-	for bit, is := range []bool{m.Expired, m.EventTimeOrder, m.Fold == FoldPartial, m.Fold == FoldFirst, m.Rebuilt} {
+	for bit, is := range []bool{m.Expired, m.EventTimeOrder, m.Fold == FoldPartial, m.Fold == FoldFirst, m.Rebuilt, m.Fold == FoldAll} {
 		if is {
 			flags |= 1 << bit
 		}
@@ -189,6 +190,8 @@ func momentOfRow(n []int64) Moment {
 		m.Fold = FoldPartial
 	case n[10]&momentFirst != 0:
 		m.Fold = FoldFirst
+	case n[10]&momentAll != 0:
+		m.Fold = FoldAll
 	}
 	return m
 }

@@ -25,6 +25,9 @@ func (e Trim) apply(ctx context.Context, m *Manifest) error {
 	if err := m.checkFoldsAs(e.Was); err != nil {
 		return err
 	}
+	if err := m.CheckCompactable(); err != nil {
+		return err
+	}
 	switch {
 	case !e.Through.After(m.RetainedAfter):
 		return conflict("originals through %s are trimmed already", m.RetainedAfter)

@@ -111,7 +111,8 @@ func (r *run) pairs(ctx context.Context) (pairs []*pair, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.Object == "" || s.LiveRows() <= s.LiveTombstones {
+		rows, _ := r.rowsOf(s)
+		if s.Object == "" || rows <= 0 {
 			continue
 		}
 		p := &pair{segment: s, file: files[s.Object]}
@@ -119,7 +120,7 @@ func (r *run) pairs(ctx context.Context) (pairs []*pair, err error) {
 			p.fitted = r.snapshot.Schema
 		}
 		pairs = append(pairs, p)
-		r.result.Keyless += s.LiveRows() - s.LiveTombstones // the rows of the table are taken off in the end
+		r.result.Keyless += rows // the rows of the table are taken off in the end
 	}
 	return pairs, nil
 }
@@ -137,7 +138,7 @@ func (r *run) known(ctx context.Context) (map[string]*File, error) {
 		}
 		return files, nil
 	}
-	if err := r.checkHistory(ctx); err != nil || r.options.Rebuild || r.snapshot.IsPartial || r.lineage == diverged {
+	if err := r.checkHistory(ctx); err != nil || r.options.Rebuild || r.snapshot.IsPartial || r.lineage == diverged || r.changesKind() {
 		return files, err
 	}
 	for _, f := range r.snapshot.Files {

@@ -67,7 +67,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	body := new(segments.Buffer)
 	file, b := parquet.NewTableWriter(body, d.columns), columns.NewBuilder(d.schema)
 	file.LimitRowGroups(r.groupBytes())
-	if d.wider, err = build(ctx, from, missing, b, d.sample, checked{file, d.columns, r.snapshot.Required}); err != nil || d.wider != nil {
+	if d.wider, err = r.build(ctx, from, missing, b, d.sample, checked{file, d.columns, r.snapshot.Required}); err != nil || d.wider != nil {
 		return err
 	}
 	missing.RunOptimize()
@@ -102,10 +102,10 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 // batchBytes is about how much build reads before the next batch.
 const batchBytes = 1 << 20
 
-// build writes the rows of a segment that are not missing. Those that no table has are added to missing. If the
+// build writes the rows of a segment that are not missing. Those that the table does not have are added to missing. If the
 // schema of b can't hold a row, there are no more batches, and build returns one that holds it and a sample
 // of the next rows.
-func build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, to columns.File) (*columns.Schema, error) {
+func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, to columns.File) (*columns.Schema, error) {
 	live := roaring.New()
 	live.AddRange(0, uint64(from.Info().Counts.Rows()))
 	live.AndNot(missing)
@@ -117,7 +117,7 @@ func build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b 
 			return nil, err
 		}
 		row := n.Next()
-		if m.Key == nil || m.Kind == segments.KindTombstone {
+		if !r.hasRow(&m.Message) {
 			missing.Add(row)
 			continue
 		}

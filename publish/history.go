@@ -186,8 +186,11 @@ func (r *run) hidesLiveRows(ctx context.Context, p *pair, missing *roaring.Bitma
 	if err != nil {
 		return false, err
 	}
-	// No file has tombstones, so all live ones are among these rows. Any other must be a message without a key.
 	absent := roaring.AndNot(missing, deleted)
+	if r.m.IsEventTable() {
+		return !absent.IsEmpty(), nil
+	}
+	// No file has tombstones, so all live ones are among these rows. Any other must be a message without a key.
 	if int64(absent.GetCardinality()) == p.segment.LiveTombstones {
 		return false, nil
 	}

@@ -25,9 +25,10 @@ func (r *run) mark(ctx context.Context, pairs []*pair) (wait func() error) {
 	g.Go(func() error {
 		for i, f := range files {
 			// The segment shows no row that the file hides: dropUntrusted has proved that. So both have the same
-			// rows if they have equally many. Only of messages without a key it is not known how many are left.
+			// rows if they have equally many.
 			s := pairs[i].segment
-			if f == nil || s.Info.Counts.Keyless == 0 && f.LiveRows() == s.LiveRows()-s.LiveTombstones {
+			want, isExact := r.rowsOf(s)
+			if f == nil || isExact && f.LiveRows() == want {
 				continue
 			}
 			g.Go(func() error {

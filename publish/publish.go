@@ -1,4 +1,4 @@
-// Package publish keeps a table that has the last message of each key of a topic.
+// Package publish keeps a table that has the last message of each key of a topic, or with fold=all every message.
 //
 //	result, err := publish.Run(ctx, topic, table, publish.Options{})
 //
@@ -103,7 +103,7 @@ type Result struct {
 	// empty if the source has no such positions, if another writer has changed the topic since, and in a state of waiting.
 	SourcePosition string `json:"source_position,omitempty"`
 
-	// Keyless counts the compacted messages without a key. They have no row.
+	// Keyless counts the compacted messages that have no row because they have no key. It is 0 with fold=all.
 	Keyless int64 `json:"keyless,omitempty"`
 
 	// Replaced counts the files that another program had written or changed, as OPTIMIZE does. The run

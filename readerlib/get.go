@@ -61,13 +61,14 @@ type search struct {
 
 // searches look for several keys together.
 type searches struct {
-	rule  fold.Rule
-	byKey map[string]*search
-	all   []*search // in order of digest
+	rule     fold.Rule
+	isFolded bool // the compacted tier has at most one message of a key
+	byKey    map[string]*search
+	all      []*search // in order of digest
 }
 
 func (s *snapshot) searches(keys [][]byte) searches {
-	all := searches{rule: s.rule(), byKey: map[string]*search{}}
+	all := searches{rule: s.rule(), isFolded: !s.manifest.IsEventTable(), byKey: map[string]*search{}}
 	for _, key := range keys {
 		if key != nil && all.byKey[string(key)] == nil {
 			q := &search{digest: s.topic.Hasher().Digest(key)}
@@ -140,7 +141,7 @@ func (q *searches) read(ctx context.Context, h hits) error {
 				continue
 			}
 			if earlier[s] == nil {
-				earlier[s] = &search{done: h.compacted} // the compacted tier has one message of a key
+				earlier[s] = &search{done: h.compacted && q.isFolded}
 			}
 			earlier[s].append(m.Clone(), q.rule)
 		}

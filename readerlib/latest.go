@@ -9,11 +9,13 @@ import (
 
 // newest has the message that counts for each key that has a message after the horizon. It
 // makes the Latest view of the compacted one, where these keys may have several
-// messages. The other keys have one there, or none.
+// messages. The other keys have one there, or none. Of an event table it has all keys.
 type newest struct {
 	hasher segments.Hasher
 	rule   fold.Rule
 	held   map[segments.Digest]held
+
+	isEventTable bool
 
 	// winners finds the messages of keys with their values. Only if the rule merges.
 	winners func(context.Context, [][]byte) ([]segments.Null[segments.Message], error)
@@ -37,6 +39,10 @@ func (s *snapshot) newest(ctx context.Context, compacted view) (*newest, error) 
 		n.winners = func(ctx context.Context, keys [][]byte) ([]segments.Null[segments.Message], error) {
 			return s.winners(ctx, compacted, keys)
 		}
+	}
+	n.isEventTable = s.manifest.IsEventTable()
+	if n.isEventTable {
+		return n, n.read(ctx, s, compacted, n.append)
 	}
 	older, after := compacted, compacted
 	older.originals, after.compacted = segments.Range{}, segments.Range{}

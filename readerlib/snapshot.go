@@ -165,7 +165,7 @@ func (r *openRange) scan(ctx context.Context, numbers []int, cols segments.Colum
 		if len(numbers) == 0 {
 			return
 		}
-		merges := r.newest != nil && r.newest.winners != nil && !r.compacted && cols != segments.Headers
+		merges := r.newest != nil && r.newest.winners != nil && (!r.compacted || r.newest.isEventTable) && cols != segments.Headers
 		if merges {
 			cols = segments.All
 		}

@@ -4,6 +4,7 @@ import "github.com/ledgerfold/ledgerfold/segments"
 
 // A value expires when it is old, and so is every later message of its key. A later message that is not old
 // renews the value, also if it has lost against it or is not compacted yet.
+// With fold=all nothing is renewed: each message, also a delete, expires when it is old.
 
 // IsOld reports whether a message is older than value_retention. since is Settings.ValuesSince.
 func IsOld(published, since segments.Millis) bool { return published < since }

@@ -9,6 +9,8 @@
 //	fold=first         keep                     replace
 //	order=event_time   keep if the next one has an older event time, else replace
 //
+// With fold=all a key holds what it does with fold=last, but the messages that were replaced stay in the compacted view.
+//
 // What a key holds stands for all its messages so far, so a compaction may stop anywhere. The other
 // methods follow from this table. They tell jobs what they need not read.
 package fold
@@ -29,6 +31,7 @@ const (
 	merging
 	first
 	byEvent
+	all
 )
 
 // Of returns the rule of valid settings.
@@ -40,6 +43,8 @@ func Of(s manifest.Settings) Rule {
 		return merging
 	case s.Fold == manifest.FoldFirst:
 		return first
+	case s.Fold == manifest.FoldAll:
+		return all
 	}
 	return last
 }
@@ -107,7 +112,7 @@ func (r Rule) Apply(held, next segments.Message) segments.Message {
 }
 
 // Resets reports whether a message replaces whatever its key holds.
-func (r Rule) Resets(next Row) bool { return r == last || r != byEvent && next.Deletes }
+func (r Rule) Resets(next Row) bool { return r.IsPlain() || r != byEvent && next.Deletes }
 
 // Ends reports whether no message before m matters. It is Resets for a message whose value is known.
 func (r Rule) Ends(m *segments.Message) bool {
@@ -115,7 +120,10 @@ func (r Rule) Ends(m *segments.Message) bool {
 }
 
 // IsPlain reports whether each message replaces the one before.
-func (r Rule) IsPlain() bool { return r == last }
+func (r Rule) IsPlain() bool { return r == last || r == all }
+
+// KeepsAll reports whether compaction keeps every committed message, whatever its key holds.
+func (r Rule) KeepsAll() bool { return r == all }
 
 // Keeps reports whether a message can lose against an earlier one.
 func (r Rule) Keeps() bool { return r == first || r == byEvent }
@@ -130,10 +138,10 @@ func (r Rule) ByEvent() bool { return r == byEvent }
 // pairs in any order, and Row.Deletes does not matter.
 func (r Rule) NeedsHistory() bool { return r == first || r == merging }
 
-// IsPlain reports whether the rule of a topic is plain and always was. Then the last message of a key is its
+// IsPlain reports whether the rule of a topic is the default and always was. Then the last message of a key is its
 // value, in each view.
 func IsPlain(m *manifest.Manifest) bool {
-	return Of(m.Settings).IsPlain() && !last.HadOthers(m)
+	return Of(m.Settings) == last && !last.HadOthers(m)
 }
 
 // HasKept reports whether a compaction of a topic may have dropped a message in favour of an earlier one.
