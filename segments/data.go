@@ -62,12 +62,17 @@ func (w *Writer) writeData(s *Sealed, r Range) (h head, err error) {
 		block.Values = int64(b.message.valueBytes)
 		h.Blocks = append(h.Blocks, block)
 	}
-	add(file.end)
+	end, err := w.withDirectory(file.end, s.Data, h.Blocks)
+	if err != nil {
+		return h, fmt.Errorf("write the column directory: %w", err)
+	}
+	add(end)
 	s.Info.Bytes = s.Data.Size()
 	s.Info.SHA256 = hex.EncodeToString(sum.Sum(nil))
 	if w.shredder != nil {
 		h.Front, err = surveyFront(s.Data)
 		h.Front.HasNanos = w.hasNanos
+		h.Directory = surveyDirectory(s.Data)
 	}
 	return h, err
 }

@@ -54,7 +54,8 @@ type Block struct {
 // What vouches for what, from the manifest down:
 //
 //	Info.Index.HeadSHA256 -> head of the index -> CRC-32C of each block's
-//	    headers, of each block, of each page of entries, of the tombstones
+//	    headers, of each block, of each page of entries, of the tombstones,
+//	    and of the column directory -> CRC-32C of each buffer
 //	Info.SHA256 -> the segment as a whole, for Verify
 //
 // No Arrow footer is ever read: the head knows where the blocks lie. The schema is

@@ -23,6 +23,7 @@ type head struct {
 	Tombstones headTombstones `json:"tombstones"`
 	Filter     headFilter     `json:"filter,omitzero"`
 	Front      headFront      `json:"front,omitzero"`
+	Directory  headDirectory  `json:"directory,omitzero"`
 }
 
 // headFront describes the bytes before the first block of a segment with LayoutColumns; see front.go.
@@ -34,7 +35,7 @@ type headFront struct {
 }
 
 // outline returns what the head says of the segment, without what it says of the index.
-func (h *head) outline() head { return head{Blocks: h.Blocks, Front: h.Front} }
+func (h *head) outline() head { return head{Blocks: h.Blocks, Front: h.Front, Directory: h.Directory} }
 
 // headBlock is one record batch. Its message is, from Offset in the segment,
 // Metadata bytes, and Body bytes of which the first Header are the buffers of
@@ -160,6 +161,9 @@ func (h *head) checkBlocks(info Info) error {
 		row += int64(b.Rows)
 		last = b.Last
 		end = b.Offset + b.Metadata + b.Body
+	}
+	if d := h.Directory; d.Bytes != 0 && (front.Bytes <= magicBytes || d.Offset < end || d.Bytes < 0 || d.Bytes > info.Bytes-d.Offset) {
+		return fmt.Errorf("the column directory has no place at %d, with %d bytes", d.Offset, d.Bytes)
 	}
 	if row != h.Rows {
 		return fmt.Errorf("its blocks have %d rows, want %d", row, h.Rows)

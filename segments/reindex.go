@@ -76,7 +76,7 @@ func (r *reindexer) outline() (h head, _ error) {
 			return h, err
 		}
 		front.HasNanos, d.lacksNanos = d.values.hasNanos, !d.values.hasNanos
-		h.Front = front
+		h.Front, h.Directory = front, surveyDirectory(r.data)
 	}
 	for off := front.Bytes; ; {
 		m, body, err := messageAt(r.data, off)

@@ -73,6 +73,7 @@ const maxStepBytes = 1 << 10
 
 // forget drops all steps. Members are kept only if they lead to fields that a batch has used.
 func (s *Shredder) forget() {
+	s.forgottenObjects = s.Objects()
 	s.root = object{members: make(map[string]*member), steps: make(map[string]*step)}
 	s.start = piece{to: &object{steps: make(map[string]*step)}}
 	s.members, s.steps = 0, 0

@@ -53,6 +53,8 @@ type Shredder struct {
 	members int
 	steps   int
 
+	forgottenObjects []string // see Objects
+
 	// Of one batch.
 	batch     int // its number, from 1
 	used      []*Field
