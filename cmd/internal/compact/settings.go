@@ -36,7 +36,7 @@ Settings:
   retention=forever          how long compact trim keeps originals that are compacted
   producer_expiry=168h       recognize duplicates of a producer for this time after its last message
   schema=inferred            columns of tables, or "id long, created timestamp, amount decimal(10,2), *"
-  columns=auto|typed|json    whether tables get the types of the inputs; auto: new tables do
+  columns=auto|typed|detect|json  how table columns get their types; detect also infers times, lists and structs from JSON
   publish=false|true         update a table after each run; see compact publish --help
   table_mode=merge-on-read   or copy-on-write: tables without deletion vectors, for pandas and older engines
 After a change of fold or order, compact rebuild applies it to the rows that are compacted already.
