@@ -1,21 +1,24 @@
 package columns
 
 import (
+	"math"
+
 	"github.com/ledgerfold/ledgerfold/internal/decode/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // A segment with layout=columns has the members of its values in typed columns. AddRow takes them from there, so nothing is
 // written as JSON and parsed again. It decides nothing: a leaf that is not plainly of its column's type goes the way of Add as JSON,
-// and so does a whole row that is nested or has a member without a column. A property test shows that both add the same.
+// and so do a nested object and a whole row that has a member without a column. A property test shows that both add the same.
 
 // shreddedRows is what a Builder knows of the batch of a segment from which its last row came.
 type shreddedRows struct {
-	shapes *shred.Shapes
-	moves  []move // by the numbers of the pieces
-	shape  int    // the id of the last one that was looked at, and
-	isFlat bool   // whether each of its members has a column
-	json   []byte
+	shapes    *shred.Shapes
+	pieces    shred.Pieces
+	moves     []move // by the numbers of the pieces
+	shape     int    // the id of the last one that was looked at, and
+	isMovable bool   // whether each of its members has a column
+	json      []byte
 }
 
 // move says how the leaves of a piece get into their column.
@@ -36,8 +39,8 @@ func (b *Builder) AddRow(r *segments.Row) error {
 		b.Add(&r.Message)
 		return nil
 	}
-	pieces, isFlat := b.shapeOf(r)
-	if !isFlat {
+	pieces, isMovable := b.shapeOf(r)
+	if !isMovable {
 		m, err := r.Rebuilt(&b.shredded.json)
 		if err == nil {
 			b.Add(&m)
@@ -46,43 +49,53 @@ func (b *Builder) AddRow(r *segments.Row) error {
 	}
 	b.beginRow(&r.Message, r.Bytes())
 	b.members, b.room, b.hasEscapes, b.scanner.IsIrregular = nil, b.room[:0], true, false
-	for _, piece := range pieces {
-		m := &b.shredded.moves[piece]
-		if m.IsEnd {
-			break
+	b.scanner.MaxMembers = math.MaxInt32 // as in split
+	s := &b.shredded
+	for m := &s.moves[pieces[0]]; !m.IsEnd; m = &s.moves[pieces[0]] {
+		count, ok := 1, true
+		switch {
+		case m.OpensObject():
+			s.json, count, ok = s.pieces.AppendObject(s.json[:0], pieces, r.Index, r.Shapes.Bytes)
+			ok = ok && b.addJSON(m)
+		case m.Column != nil && m.Column.IsValid(r.Index):
+			ok = b.addLeaf(m, r.Index)
 		}
-		if m.Column != nil && m.Column.IsValid(r.Index) && !b.addLeaf(m, r.Index) {
+		if !ok {
 			return r.Corrupt()
 		}
+		pieces = pieces[count:]
 	}
 	b.endRow(&r.Message)
 	return nil
 }
 
 // shapeOf returns the pieces of a row, and whether they can be moved one by one.
-func (b *Builder) shapeOf(r *segments.Row) (pieces []uint32, isFlat bool) {
+func (b *Builder) shapeOf(r *segments.Row) (pieces []uint32, isMovable bool) {
 	s := &b.shredded
 	if s.shapes != r.Shapes {
 		s.shapes, s.moves, s.shape = r.Shapes, s.moves[:0], -1
-		for _, p := range r.Shapes.Pieces() {
+		s.pieces = r.Shapes.Pieces()
+		for _, p := range s.pieces {
 			s.moves = append(s.moves, b.moveOf(p))
 		}
 	}
 	id, pieces := r.Shapes.Shape(r.Index)
 	if id != s.shape {
-		s.shape, s.isFlat = id, true
-		for i := 0; s.isFlat && !s.moves[pieces[i]].IsEnd; i++ {
-			s.isFlat = s.moves[pieces[i]].column >= 0
+		s.shape, s.isMovable = id, true
+		for i := 0; s.isMovable && !s.moves[pieces[i]].IsEnd; {
+			s.isMovable = s.moves[pieces[i]].column >= 0
+			count, _ := s.pieces.Member(pieces[i:])
+			i += count
 		}
 	}
-	return pieces, s.isFlat
+	return pieces, s.isMovable
 }
 
 func (b *Builder) moveOf(p shred.Piece) move {
 	m := move{Piece: p, column: -1, copy: func(*vector, *shred.Array, int) bool { return false }}
 	switch {
 	case p.Name == nil, isReserved(string(p.Name)):
-	case p.Column == nil:
+	case p.Column == nil && !p.OpensObject():
 		m.column = 0 // a null adds nothing
 	default:
 		m.column, m.isBase64 = b.plainColumnOf(p.Name)
@@ -128,7 +141,13 @@ func (b *Builder) addLeaf(m *move, row int) (ok bool) {
 	if s.json, ok = m.AppendLeaf(s.json[:0], row); !ok {
 		return false
 	}
-	if m.Column.Kind == shred.JSON {
+	return b.addJSON(m)
+}
+
+// addJSON adds the member of a move, whose value is in b.shredded.json. It reports false if that is damaged.
+func (b *Builder) addJSON(m *move) bool {
+	s := &b.shredded
+	if m.OpensObject() || m.Column.Kind == shred.JSON {
 		if n, err := b.scanner.Scanner.Value(s.json); err != nil || n < len(s.json) {
 			return false
 		}

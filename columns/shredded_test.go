@@ -23,6 +23,7 @@ func TestShreddedRowsAddTheSameAsTheirJSON(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		w.Schema = w.Schema.WithDetection(rapid.Bool().Draw(t, "detects"))
 		next := values.Next
 		if rapid.Bool().Draw(t, "declares bytes") {
 			w.Schema = w.Schema.WithDeclared(declared.Type{Kind: declared.Struct, Fields: []declared.Field{{Name: "x", Type: declared.Type{Kind: declared.Binary}}}})

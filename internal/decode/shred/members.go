@@ -7,50 +7,112 @@ import (
 )
 
 // Piece is a piece of the shapes of a batch. A reader of columns looks at each once, and then needs no JSON for its rows.
+//
+// Its text can close objects, then has a name, and can then open objects:
+//
+//	}}, "size": {"w":     closes 2, the name size, opens 1
 type Piece struct {
-	// Name is that of the member of the outermost object that has the leaf, without escapes. It is nil if the piece ends
-	// the value, or enters or leaves a nested object.
-	Name   []byte
+	Name   []byte // without escapes; nil if the piece ends the value, or is damaged
 	IsEnd  bool
 	Column *Array // nil if there is no leaf, or if it is null
 
-	form uint8
+	form          uint8
+	text          []byte
+	value         int // where the value of Name begins in text
+	closes, opens int
 }
 
-// Pieces returns the pieces by their numbers.
-func (s *Shapes) Pieces() []Piece {
-	all := make([]Piece, len(s.pieces))
+// OpensObject reports whether the value of Name is an object, in which the leaf lies.
+func (p *Piece) OpensObject() bool { return p.opens > 0 }
+
+// Pieces are those of a batch, by their numbers.
+type Pieces []Piece
+
+// Pieces returns the pieces of the batch.
+func (s *Shapes) Pieces() Pieces {
+	all := make(Pieces, len(s.pieces))
 	for i, p := range s.pieces {
-		all[i] = Piece{Name: memberName(p.text), IsEnd: p.leaf == leafEnd, Column: p.column, form: p.form}
+		all[i] = Piece{IsEnd: p.leaf == leafEnd, Column: p.column, form: p.form, text: p.text}
+		all[i].parse()
 	}
 	return all
 }
 
-// memberName returns the name in a text that has nothing else but a brace or a comma before it and a colon behind it, or nil.
-func memberName(text []byte) []byte {
-	i := skipSpace(text, 0)
-	if c := at(text, i); c != '{' && c != ',' {
-		return nil
+// parse finds the name and the braces in the text of a piece.
+func (p *Piece) parse() {
+	text, i := p.text, skipSpace(p.text, 0)
+	for ; at(text, i) == '}'; i = skipSpace(text, i+1) {
+		p.closes++
 	}
-	i = skipSpace(text, i+1)
-	n, err := new(jsonscan.Scanner).Value(text[i:])
-	if err != nil || text[i] != '"' {
-		return nil
+	var first []byte
+	for at(text, i) == '{' || at(text, i) == ',' && first == nil {
+		from := skipSpace(text, i+1)
+		n, err := new(jsonscan.Scanner).Value(text[from:])
+		colon := skipSpace(text, from+n)
+		if err != nil || text[from] != '"' || at(text, colon) != ':' {
+			return
+		}
+		i = skipSpace(text, colon+1)
+		if first == nil {
+			first, p.value = text[from:from+n], i
+		} else {
+			p.opens++
+		}
 	}
-	if colon := skipSpace(text, i+n); at(text, colon) != ':' || skipSpace(text, colon+1) < len(text) {
-		return nil
+	if first != nil && i == len(text) {
+		p.Name = jsonscan.Unquote(new([]byte), first)
 	}
-	return jsonscan.Unquote(new([]byte), text[i:i+n])
 }
 
 // Shape returns the numbers of the pieces of a row that it Has, through the first one that IsEnd; others follow. Neighbours with the same shape
-// have the same id. If all pieces before the end have a Name, the value is a flat object.
+// have the same id.
 func (s *Shapes) Shape(row int) (id int, pieces []uint32) {
 	return int(s.starts[row]), s.codes[s.starts[row]:]
 }
 
-// AppendLeaf adds the JSON of the leaf that a piece with a Column has in a row. It reports false if the column is damaged.
+// Member returns how many pieces belong to the member with which a shape begins, and how many objects the last of them leaves open.
+func (all Pieces) Member(shape []uint32) (count, depth int) {
+	depth = all[shape[0]].opens
+	for count = 1; depth > 0; count++ {
+		p := &all[shape[count]]
+		if p.IsEnd || p.closes >= depth {
+			break
+		}
+		depth += p.opens - p.closes
+	}
+	return count, depth
+}
+
+// AppendObject adds the JSON of the member with which a shape begins, whose first piece OpensObject. It returns the number of its pieces.
+// It reports false if a column is damaged, or if dst grows beyond limit bytes.
+func (all Pieces) AppendObject(dst []byte, shape []uint32, row, limit int) (_ []byte, count int, ok bool) {
+	count, depth := all.Member(shape)
+	from := all[shape[0]].value
+	for _, number := range shape[:count] {
+		p := &all[number]
+		dst = append(dst, p.text[from:]...)
+		from = 0
+		if dst, ok = p.AppendLeaf(dst, row); !ok || len(dst) > limit {
+			return dst, count, false
+		}
+	}
+	for _, c := range all[shape[count]].text {
+		dst = append(dst, c)
+		if c == '}' {
+			depth--
+		}
+		if depth == 0 {
+			break
+		}
+	}
+	return dst, count, depth == 0
+}
+
+// AppendLeaf adds the JSON of the leaf that a piece has in a row. It reports false if the column is damaged.
 func (p *Piece) AppendLeaf(dst []byte, row int) ([]byte, bool) {
+	if p.Column == nil {
+		return append(dst, "null"...), true
+	}
 	return p.Column.appendLeaf(dst, row, p.form)
 }
 
