@@ -23,7 +23,7 @@ import (
 // Tagged and pinned versions keep their files, whatever is trimmed.
 func planTrim(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, now time.Time) (manifest.Trim, error) {
 	p := trimPlan{topic: t, m: m, Trim: manifest.Trim{Through: m.RetainedAfter}}
-	if m.Settings.Retention == manifest.Forever || m.FirstRetained.IsNone() {
+	if m.Settings.Retention == manifest.Forever || m.FirstRetained.IsNone() || m.CheckCompactable() != nil {
 		return p.Trim, nil
 	}
 	p.young = youngerThan(m, m.Settings.Retention, now)

@@ -55,7 +55,9 @@ func (c *copying) lastPositions(ctx context.Context) (map[string]segments.Positi
 	switch view := c.Read.View; {
 	case view == readerlib.Latest, lastWins, view == readerlib.Raw && c.Value != nil: // a search of the history has no state
 		return nil, nil
-	case view == readerlib.Compacted && m.Horizon.After(after):
+	case view == readerlib.Compacted && fold.Of(m.Settings).KeepsAll():
+		return nil, nil
+	case view == readerlib.Compacted && m.Horizon.After(after) && !m.IsEventTable():
 		after = m.Horizon.EndOfEntry()
 	}
 	r, err := readerlib.Open(ctx, c.topic, readerlib.Options{View: c.Read.View, Version: readerlib.Numbered(m.Version), Start: readerlib.After(after), HeadersOnly: true})

@@ -143,6 +143,10 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, find func(*manifest
 	if err != nil {
 		return Result{}, err
 	}
+	if newest.Snapshot().IsEventTable() {
+		return Result{}, fmt.Errorf("%w: a restore appends earlier values, and cannot take rows out of a topic with fold=all; "+
+			"read it as of the earlier time, and ingest that into a new topic", manifest.ErrSetting)
+	}
 	if m := newest.Snapshot(); m.MaxRead != m.Last {
 		return Result{}, fmt.Errorf("%w: an open transaction hides all after %s, and would hide the restore; end it first (compact status names it)",
 			manifest.ErrConflict, m.MaxRead)

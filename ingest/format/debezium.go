@@ -52,6 +52,7 @@ type change struct {
 	changedAt    segments.Millis // set with table or addedTable
 	addedTable   jsontext.Value  // see addedMembers.tableName
 	isUpdate     bool            // the event says that its row was there before
+	isNull       bool            // the value is null, and no event
 	marksDeletes bool            // an unwrapped row says whether it was deleted
 }
 
@@ -137,7 +138,7 @@ func (d *eventDecoder) interpret(c *change) error {
 func (d *eventDecoder) tombstone(c *change) error {
 	switch {
 	case c.message.Key != nil:
-		c.kind = rowChange
+		c.kind, c.isNull = rowChange, true
 	case len(d.keyColumns) == 0:
 		return errors.New("a null without a key: there is nothing to delete")
 	case d.isUnwrapped:

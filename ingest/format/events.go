@@ -27,6 +27,7 @@ type events struct {
 	messages  []segments.Message
 	unsent    []string // columns that the last message lacks
 	omissions []Omission
+	hasNull   bool
 }
 
 func newEvents(s *Settings) *events {
@@ -63,7 +64,10 @@ func (f *events) accept(rec *Record, c *change) bool {
 	return true
 }
 
-func (f *events) begin() { f.messages, f.unsent, f.omissions = f.messages[:0], nil, nil }
+func (f *events) begin() {
+	f.messages, f.unsent, f.omissions = f.messages[:0], nil, nil
+	f.hasNull = false
+}
 
 // apply remembers what a change says about the input, and adds its messages. Remembering it twice does no harm.
 func (f *events) apply(rec *Record, c *change) error {
@@ -95,6 +99,7 @@ func (f *events) apply(rec *Record, c *change) error {
 	case rowChange:
 		f.add(&c.message)
 		f.noteOmission(rec, c)
+		f.hasNull = f.hasNull || c.isNull
 		rec.Event = max(rec.Event, f.eventOf(c))
 	case truncation:
 		f.truncate(rec, *c.table)
@@ -150,6 +155,7 @@ func (f *events) end(rec *Record) {
 		makeBatch(f.messages)
 	}
 	rec.Messages, rec.Unsent, rec.Omissions = f.messages, f.unsent, f.omissions
+	rec.HasBareNull = f.hasNull
 	rec.hasTypedKeys = !f.decoder.keysAsWritten
 	if !f.decoder.isUnwrapped {
 		rec.Types = rowType(rec.Types)

@@ -111,6 +111,10 @@ type Record struct {
 	// record is new to its topic. So the old lines of a file that grows do not bring back a doubt that was acknowledged.
 	Unsure string
 
+	// HasBareNull says that a message is a null value among change events, as Debezium sends after each delete event.
+	// A topic with fold=all leaves it out if its key is deleted already.
+	HasBareNull bool
+
 	// MaySkip says that earlier records decide whether this one is skipped, so another import may have decided otherwise.
 	MaySkip bool
 
@@ -291,6 +295,10 @@ type Settings struct {
 
 	NeedsKeys  bool // the messages are for a table, so a record with a value and no key is Unsure
 	IsSnapshot bool // the input has the whole state, so it deletes keys in another spelling. Package ingest sets it
+
+	// RefusesOtherMembers makes a message line with an unknown member a bad record. Otherwise the member is left out with
+	// a warning. Package ingest sets it for topics with fold=all, where such a line is probably a row.
+	RefusesOtherMembers bool
 
 	// Interrupt is called every few records, and each time that more of the input is read or decompressed. An error
 	// ends the reading. A few bytes can stand for hours of blank lines, during which Next would not return.

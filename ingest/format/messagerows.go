@@ -41,6 +41,9 @@ func newMessageRows(file rows.File, s *Settings, ahead int) (*messageRows, error
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(members, name) || isSegmentColumn(name) })
 	hasValue := slices.ContainsFunc(names, isValue) || s.Name != CSV && slices.Contains(names, "batch")
 	hasKey := slices.Contains(names, "key") || slices.Contains(names, "key"+jsonvalue.BinarySuffix)
+	if s.RefusesOtherMembers && len(others) > 0 {
+		return nil, &Error{Place: f.place(1), Err: errOtherMembers(others)}
+	}
 	if len(names) > 0 && (!hasValue || !hasKey && len(others) > 0) {
 		return nil, &Error{Place: f.place(1), Err: option.Errorf("the columns are %s; say which one is the key, as in {key %s}", mapping.List(names), mapping.Argument(names[0]))}
 	}
@@ -63,6 +66,11 @@ func isSegmentColumn(name string) bool {
 // isValue reports whether a column has the value of a message.
 func isValue(name string) bool { return name == "value" || name == "value"+jsonvalue.BinarySuffix }
 
+// errOtherMembers is the error of Settings.RefusesOtherMembers.
+func errOtherMembers(names []string) error {
+	return option.Errorf("the input is read as message lines, which have no place for %s; if it has rows, add {value .}", mapping.List(names))
+}
+
 // warnOfLeftOut names the columns for which a message has no place. Constants are among them.
 func (s *Settings) warnOfLeftOut(names []string) {
 	for _, c := range s.Constants {
@@ -84,8 +92,13 @@ func (f *messageRows) Next(rec *Record) error {
 		return f.ofRow(rec, r.place, r.err)
 	}
 	if !f.hasWarned && r.hasUnknown {
-		f.hasWarned = true
-		f.s.warnOfLeftOut(slices.DeleteFunc(namesOf(rec.Text), func(name string) bool { return slices.Contains(members, name) }))
+		others := slices.DeleteFunc(namesOf(rec.Text), IsMessageMember)
+		if f.s.RefusesOtherMembers && len(others) > 0 {
+			*rec = Record{Line: r.Line, Text: r.Text, Raw: r.Raw}
+			return f.ofRow(rec, r.place, errOtherMembers(others))
+		}
+		f.hasWarned = !f.s.RefusesOtherMembers
+		f.s.warnOfLeftOut(others)
 	}
 	return nil
 }

@@ -36,9 +36,12 @@ var members = []string{
 	segments.EventNanosColumn,
 }
 
-// isMessageMember reports whether only message lines have a member of this name. Others can have an "id"
+// IsMessageMember reports whether a message line can have a member of this name.
+func IsMessageMember(name string) bool { return slices.Contains(members, name) }
+
+// isOnlyOfMessages reports whether only message lines have a member of this name. Others can have an "id"
 // or a "tombstone".
-func isMessageMember(name string) bool {
+func isOnlyOfMessages(name string) bool {
 	return name != "id" && name != "tombstone" && slices.Contains(members, name)
 }
 
@@ -86,7 +89,7 @@ func (f *messageLines) decode(text []byte, rec *Record) error {
 		err = f.object(o)
 	}
 	if err != nil {
-		if names := namesOf(text); len(names) > 0 && !slices.ContainsFunc(names, isMessageMember) {
+		if names := namesOf(text); len(names) > 0 && !slices.ContainsFunc(names, isOnlyOfMessages) {
 			return lacksValue(text)
 		}
 		return err

@@ -267,6 +267,11 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 			return err
 		}
 	}
+	if rec.IsChange && a.settings.Fold == manifest.FoldAll && !a.tail.has(rec) {
+		if err := a.dropTrailingNulls(ctx, rec); err != nil {
+			return err
+		}
+	}
 	if rec.ID.Valid {
 		a.segment.noteTimes(rec, a.tail.now)
 	}

@@ -24,7 +24,8 @@ type segment struct {
 	gaps     int64
 	times    eventTimes
 
-	snapshots []manifest.SnapshotStep // of its change events
+	lastChanges lastChanges             // only with fold=all
+	snapshots   []manifest.SnapshotStep // of its change events
 
 	// timedNow are the positions whose publish time comes from the input, and equals the clock of the run.
 	timedNow map[segments.Position]bool

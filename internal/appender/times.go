@@ -52,7 +52,7 @@ func (a *Appender) checkTimes(rec *Record) {
 // checkOrder adds the doubt older_row to the commit of an upload, if it has such a row. The doubt is not left pending,
 // because after a conflict the row may be a duplicate.
 func (a *Appender) checkOrder(ctx context.Context, u *upload) error {
-	if fold.Of(a.settings).Keeps() {
+	if rule := fold.Of(a.settings); rule.Keeps() || rule.KeepsAll() {
 		return nil
 	}
 	at, err := u.order.FindOlder(ctx, a.topic, order.Segment{Span: u.segment.times.span, Rows: u.orderedRows(ctx), Base: u.base})

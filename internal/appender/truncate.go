@@ -29,6 +29,11 @@ func (a *Appender) truncate(ctx context.Context, rec *Record) error {
 			keys[string(key)] = struct{}{}
 		}
 	}
+	if a.base.IsEventTable() {
+		if err := a.dropDeletedKeys(ctx, keys); err != nil {
+			return err
+		}
+	}
 	if len(keys) == 0 {
 		return nil
 	}

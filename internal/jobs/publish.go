@@ -171,7 +171,7 @@ func (j *Runner) warnOfTable(r publish.Result) {
 		j.log().Warn("queries of the table may have to change", "topic", r.Topic, "columns", r.Surprises)
 	}
 	if r.Rows == 0 && r.Keyless > 0 {
-		j.log().Warn("the table is empty, because it has a row for each key, and the messages have no keys; the option key of their import names the column", "topic", r.Topic, "messages", r.Keyless)
+		j.log().Warn("the table is empty, because it has a row for each key, and the messages have no keys; the option key of their import names the column, or fold=all gives each message a row", "topic", r.Topic, "messages", r.Keyless)
 	}
 	if r.Replaced > 0 {
 		j.log().Warn("another program had written to the table; its files were replaced by the rows of the topic. Change rows in the topic, and run no OPTIMIZE or automatic compaction on the table", "topic", r.Topic, "files", r.Replaced)

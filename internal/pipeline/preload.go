@@ -98,7 +98,7 @@ func (t *turn) loadIndexes(ctx context.Context, m *manifest.Manifest, newKeys in
 	if m == nil {
 		m, err = t.topic.Recent(ctx)
 	}
-	if err != nil || len(m.Quarantined) > 0 {
+	if err != nil || len(m.Quarantined) > 0 || m.IsEventTable() { // which searches no keys
 		return nil
 	}
 	compacted, err := manifest.Collect(m.Compacted(ctx, manifest.All))

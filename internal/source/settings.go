@@ -64,7 +64,7 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	}
 	s.Format.KeySpelling, s.Format.Warn = t.Saved.SpellingFor(choice), func(message string) { t.Warn(message) }
 	s.Format.Doubt = func(kind manifest.DoubtKind, reason string) { t.Doubts.Raise(kind, "%s", reason) }
-	s.Format.Findings, s.Format.NeedsKeys = t.Saved.Findings(), t.Env.NeedsKeys
+	s.Format.Findings, s.Format.NeedsKeys = t.Saved.Findings(), t.Env.NeedsKeys && !t.Latest.IsEventTable()
 	t.choice = choice
 	if err := s.Validate(); err != nil {
 		return s, Usagef("%w", err)

@@ -125,6 +125,9 @@ func compactedState(ctx context.Context, m *manifest.Manifest) (messages, shared
 	}
 	all := m.CompactedTotals()
 	part := func(of, n, in int64) int64 { return int64(float64(of)*float64(n)/float64(max(1, in)) + 0.5) }
+	if m.IsEventTable() {
+		return all.Live, part(all.Bytes+all.IndexBytes, shared, bytes), nil
+	}
 	return max(0, all.Live-part(all.Live, tombstones, live)-all.Counts.Keyless), part(all.Bytes+all.IndexBytes, shared, bytes), nil
 }
 

@@ -99,7 +99,7 @@ func (p *positions) Lookup(ctx context.Context, rec *appender.Record) (v appende
 	if err == nil && !p.isAbove(rec.ID.V) {
 		// A record that was skipped, or a truncation that found no rows, has left nothing to compare with.
 		switch hasLedger := p.ledger.Valid; {
-		case rec.WasRefused, rec.Skip != nil && len(rec.Messages) == 0, hasLedger && (rec.MaySkip || rec.Truncates != nil && !has):
+		case rec.WasRefused, mayLackNull(p.run, rec) && (hasLedger || len(rec.Messages) == 1), rec.Skip != nil && len(rec.Messages) == 0, hasLedger && (rec.MaySkip || rec.Truncates != nil && !has):
 			return appender.Verdict{IsStored: true}, nil
 		case rec.MaySkip:
 			return appender.Verdict{Skip: appender.LateError(rec.ID.V, p.through)}, nil

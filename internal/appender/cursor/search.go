@@ -42,7 +42,7 @@ type passedLines struct {
 func (c *lines) pass(ctx context.Context, rec *appender.Record) error {
 	p := &c.passed
 	overwrites := rec.Event != format.NoEvent && (c.run.Settings().Fold == manifest.FoldPartial || slices.Contains(c.run.Version().Folds, manifest.FoldPartial))
-	mayDiffer := rec.MaySkip || len(rec.Omissions) > 0 || overwrites && rec.Batch
+	mayDiffer := rec.MaySkip || mayLackNull(c.run, rec) || len(rec.Omissions) > 0 || overwrites && rec.Batch
 	p.hasOthers = p.hasOthers || rec.Truncates != nil || rec.Kind.IsMarker() || overwrites
 	if p.isTooLong || p.isUnsure || rec.Truncates != nil {
 		return nil
@@ -63,6 +63,11 @@ func (c *lines) pass(ctx context.Context, rec *appender.Record) error {
 		p.messages, p.isTooLong = nil, true
 	}
 	return nil
+}
+
+// mayLackNull reports whether an event table may have left a null out of a record, because it repeated a delete.
+func mayLackNull(run *appender.Appender, rec *appender.Record) bool {
+	return rec.HasBareNull && (run.Settings().Fold == manifest.FoldAll || slices.Contains(run.Version().Folds, manifest.FoldAll))
 }
 
 // findPassed returns an error if the topic never had one of the messages that were passed.

@@ -106,6 +106,9 @@ func (c *lines) correct(ctx context.Context, rec *appender.Record) error {
 	cut, rule := c.known.Unended, fold.Of(c.run.Settings())
 	c.corrects = c.source.Origin
 	c.source.Lines--
+	if rule.KeepsAll() {
+		c.run.Doubt(manifest.DoubtInput, "line %d was added while it was half written, and the event table keeps that row beside the whole one", rec.Line)
+	}
 	if cut.Key == (segments.Digest{}) {
 		c.run.Warn("line %d was added while it was half written; that message stays, because it has no key", rec.Line)
 		return nil

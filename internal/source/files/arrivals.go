@@ -268,7 +268,7 @@ func (s *fileSet) beforeRows(ctx context.Context, after *manifest.Manifest, f *F
 		return err
 	}
 	m := s.members[f.ID]
-	if m.precedes != nil && !s.hasWarnedOfLate {
+	if m.precedes != nil && !s.hasWarnedOfLate && !hasPlainEvents(after, way) {
 		s.hasWarnedOfLate = true
 		what := "a new file"
 		if m.isOld {
@@ -288,12 +288,18 @@ func (s *fileSet) beforeRows(ctx context.Context, after *manifest.Manifest, f *F
 func (s *fileSet) orderDoubt(f *File, after *manifest.Manifest, way *format.Settings) manifest.Doubt {
 	m, isTimed := s.members[f.ID], way.EventTime != "" || way.HasEvents()
 	switch {
-	case isTimed && after.Settings.EventTimeOrder: // the order of the files does not matter
+	case isTimed && after.Settings.EventTimeOrder, hasPlainEvents(after, way): // the order of the files does not matter
 		return manifest.Doubt{}
 	case m.precedes != nil:
 		return s.doubtOfLate(f, m.precedes)
 	}
 	return m.unordered
+}
+
+// hasPlainEvents reports whether the rows of a file are events that replace nothing, so that they may come in any order.
+// The changes of a table are different: their order tells its history.
+func hasPlainEvents(m *manifest.Manifest, way *format.Settings) bool {
+	return m.Settings.Fold == manifest.FoldAll && !way.HasEvents() && len(way.DeleteWhen) == 0
 }
 
 // ownCommits lets a set tell the appends of its import from those of others.

@@ -201,7 +201,7 @@ func (j *job) readFirstRow(ctx context.Context, f *File) error {
 		return err
 	}
 	defer in.Close()
-	s := j.formatOf(ctx, f)
+	s := j.firstFormatOf(ctx, f)
 	s.Partial, s.IsFullLoad, s.MayBeNarrow = true, f.isFullLoad(), new(target).mayBeNarrow(f)
 	records, err := format.Open(in, s)
 	if err != nil {

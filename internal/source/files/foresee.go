@@ -75,6 +75,15 @@ func (s *fileSet) foreseeOrder(ctx context.Context, listing []*File, way *format
 	return nil
 }
 
+// firstFormatOf is formatOf for the dry run of a topic that does not exist yet.
+func (j *job) firstFormatOf(ctx context.Context, f *File) format.Settings {
+	s := j.formatOf(ctx, f)
+	if j.Env.KeepsAll && s.Value == "" && !s.HasEvents() {
+		s.Value = "."
+	}
+	return s
+}
+
 // foreseeFirst tells the doubts that the first import of a topic would raise for a file.
 func (j *job) foreseeFirst(ctx context.Context, f *File) error {
 	in, err := f.open(ctx)
@@ -82,7 +91,9 @@ func (j *job) foreseeFirst(ctx context.Context, f *File) error {
 		return err
 	}
 	defer in.Close()
-	j.foresee(f, in, j.formatOf(ctx, f), 0)
+	s := j.firstFormatOf(ctx, f)
+	s.NeedsKeys = j.Env.NeedsKeys && !j.Env.KeepsAll
+	j.foresee(f, in, s, 0)
 	return nil
 }
 
@@ -91,7 +102,7 @@ func (j *job) foresee(f *File, in io.Reader, s format.Settings, after int64) {
 	if j.Env.Doubted == nil {
 		return
 	}
-	s.Partial, s.IsSnapshot, s.NeedsKeys, s.Warn, s.Doubt = true, j.Snapshot, j.Env.NeedsKeys, nil, nil
+	s.Partial, s.IsSnapshot, s.Warn, s.Doubt = true, j.Snapshot, nil, nil
 	records, err := format.Open(in, s)
 	if err != nil {
 		return

@@ -203,7 +203,8 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 	if r.marked.isComplete {
 		to.ConsistentAt = r.feed.window.end.String()
 		to.Types = r.layout.declared()
-		to.ReplacesTypes = r.plan.next.Copy.IsActive && r.run.Settings().Fold != manifest.FoldFirst // that keeps the older rows
+		keepsOlderRows := r.run.Settings().Fold == manifest.FoldFirst || r.run.Settings().Fold == manifest.FoldAll
+		to.ReplacesTypes = r.plan.next.Copy.IsActive && !keepsOlderRows
 	}
 	return appender.Required
 }

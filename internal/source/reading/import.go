@@ -65,7 +65,11 @@ func (i *Import) Resolve(ctx context.Context, given Way, probe Probe) (c Choice,
 	drop := union(i.Drop, given.Drop)
 	i.unchecked = without(i.Drop, slices.Concat(i.Dropped, given.Drop))
 	given.Drop = nil // a probe must see all columns
-	c = i.resolve(given, probe)
+	if i.base.Settings.Fold == manifest.FoldAll {
+		c = i.resolveEvents(given, probe)
+	} else {
+		c = i.resolve(given, probe)
+	}
 	for _, name := range i.unchecked {
 		c.warn("the topic drops the column %q, which no row has had so far; if the name is misspelled, the column that was meant is stored", name)
 	}

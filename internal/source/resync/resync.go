@@ -133,6 +133,12 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The differences between two states are changes of rows. Other events that are wrong or missing would stay so.
+	hasChanges := r.match.Options.Snapshot || base.Postgres != nil || binding.Memory.HasEvents()
+	if base.IsEventTable() && !hasChanges {
+		return fmt.Errorf("%w: it compares rows by key, and cannot correct the events of a topic with fold=all. "+
+			"Give the source a new topic, or accept the rows as they are with `compact acknowledge`", ErrRefused)
+	}
 	if r.scratch != nil && !r.scratch.holdsFor(base) {
 		r.close()
 	}
