@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -45,6 +46,9 @@ func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o 
 	speller := speller{topic: t, log: j.log()}
 	typed, err := speller.spell(ctx, keys, o)
 	if err != nil {
+		return r, err
+	}
+	if err := j.warnOfKeyless(ctx, t); err != nil {
 		return r, err
 	}
 	s.DryRun, s.Mentions, s.Normalize = o.DryRun, o.Mentions, speller.normalize
@@ -128,6 +132,18 @@ func setUntil(held []erase.Held, ages *Ages) {
 			held[i].Until = h.Since.Add(ages.Hold)
 		}
 	}
+}
+
+// warnOfKeyless tells that an event table has rows which no erasure reaches.
+func (j *Runner) warnOfKeyless(ctx context.Context, t *manifest.Topic) error {
+	m, err := t.Recent(ctx)
+	if errors.Is(err, manifest.ErrTopicNotFound) {
+		return nil // the tables of a deleted topic can still be erased
+	}
+	if err == nil && m.IsEventTable() && m.OriginalTotals().Counts.Keyless+m.CompactedTotals().Counts.Keyless > 0 {
+		j.log().Warn("rows without a key cannot be erased, and the topic has some; they stay until value_retention and retention drop them", "topic", t.Name())
+	}
+	return err
 }
 
 func (j *Runner) warnOfVersioning(ctx context.Context, t *manifest.Topic) {
