@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/replay"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -14,26 +15,26 @@ import (
 
 // show notes a row that the present view has for the key. An event table can have many, which come in any order.
 func (s *selection) show(k *keyState, h header) {
-	if !k.shown.Valid || h.at.After(k.shown.V.at) {
+	if !k.shown.Valid || h.At.After(k.shown.V.At) {
 		k.shown = segments.Some(h)
 	}
-	if s.m.IsEventTable() && fold.IsOld(h.published, s.m.ValuesSince) {
+	if s.m.IsEventTable() && fold.IsOld(h.Published, s.m.ValuesSince) {
 		if k.retained == nil {
 			k.retained = make(map[segments.Position]bool)
 		}
-		k.retained[h.at] = true
+		k.retained[h.At] = true
 	}
 }
 
 // isExpiredEvent reports whether an event table has dropped a message because of its age.
 func (s *selection) isExpiredEvent(k *keyState, h header) bool {
-	return s.m.IsEventTable() && fold.IsOld(h.published, s.m.ValuesSince) && !k.retained[h.at]
+	return s.m.IsEventTable() && fold.IsOld(h.Published, s.m.ValuesSince) && !k.retained[h.At]
 }
 
 // addEvent selects the next message of a key for fold=all. Like an ingest under that fold, it leaves out the null
 // that follows the delete event of a change stream.
-func (s *selection) addEvent(k *keyState, id rowID, h header) error {
-	isTrailingNull := s.hasEvents && h.Deletes && !h.isTimed && k.followsDelete
+func (s *selection) addEvent(k *keyState, id replay.RowID, h header) error {
+	isTrailingNull := s.hasEvents && h.Deletes && !h.IsTimed && k.followsDelete
 	k.followsDelete = h.Deletes
 	switch {
 	case s.isExpiredEvent(k, h):
@@ -43,7 +44,7 @@ func (s *selection) addEvent(k *keyState, id rowID, h header) error {
 	default:
 		s.keep(id)
 	}
-	if k.shown.Valid && k.shown.V.at == h.at {
+	if k.shown.Valid && k.shown.V.At == h.At {
 		return checkColumns(s.rule, &k.shown.V, &h)
 	}
 	return nil

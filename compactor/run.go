@@ -414,7 +414,29 @@ func (w *worker) edit(ctx context.Context, f *folded, all *written) (*manifest.C
 		Was: w.m.Manifest, From: w.plan.From, To: w.plan.To, Inputs: w.plan.Inputs, Outputs: all.Segments,
 		Deletions: deletions, Reclaims: reclaims, Report: f.report,
 		RollUps: rollUps, RolledUp: through, ValuesSince: w.plan.ValuesSince, IsSaved: w.checkpoint != nil,
+		TombstonesExpired: tombstonesExpired(w.m, w.plan),
 	}, nil
+}
+
+// tombstonesExpired returns the entry through which a plan drops all tombstones, which time travel needs to know. There is
+// none if the plan keeps a tombstone before one that it drops, as after clocks that disagreed.
+func tombstonesExpired(m *version, p *Plan) segments.Null[segments.Position] {
+	through, keepsSome := segments.None, false
+	for _, s := range m.compacted {
+		switch {
+		case s.LiveTombstones == 0:
+		case !slices.Contains(p.Expire, s.Object):
+			keepsSome = true
+		case keepsSome:
+			return segments.Null[segments.Position]{}
+		default:
+			through = s.Range.Through
+		}
+	}
+	if p.ExpireNew {
+		return segments.Null[segments.Position]{V: p.To, Valid: !keepsSome}
+	}
+	return segments.Some(through)
 }
 
 // commitPlan makes the next version, and completes the result.

@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/internal/replay"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -48,22 +47,15 @@ type selection struct {
 
 // header is what the selection needs of a message.
 type header struct {
-	fold.Row
-	at        segments.Position
-	published segments.Millis
-	isTimed   bool
-	isKeyless bool
+	replay.Header
 
 	// These are set only if columns are compared; see wholerows.go.
 	isObject bool
 	columns  columnSet
 }
 
-// rowID is a row of an original: its place in the upper half, counted from 1, and the row in the lower half.
-type rowID uint64
-
-// shownRow is the rowID of the row that the present view has for a key. It sorts before the originals.
-const shownRow rowID = 0
+// shownRow is the id of the row that the present view has for a key. It sorts before the originals.
+const shownRow replay.RowID = 0
 
 // selectMessages folds the headers of all messages through the horizon of m.
 func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, policy Policy, o RebuildOptions) (*selection, error) {
@@ -73,7 +65,7 @@ func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest
 	if s.expiries, err = loadExpiries(ctx, t, m); err != nil {
 		return nil, err
 	}
-	sorter := &headerSorter{Sorter: spill.NewSorter(policy.withDefaults(new(version)).Memory / 16), topic: t, reads: segments.Headers}
+	sorter := &headerSorter{Sorter: replay.NewSorter(t.Hasher(), policy.withDefaults(new(version)).Memory/16), topic: t, reads: segments.Headers}
 	defer sorter.Close()
 	if o.HasEvents && mayChangeColumns(m) {
 		sorter.reads = segments.All
@@ -90,17 +82,13 @@ func selectMessages(ctx context.Context, t *manifest.Topic, m *manifest.Manifest
 		if err == nil && o.Object != "" {
 			s.places[o.Object] = len(s.kept)
 			s.kept = append(s.kept, rowSet{rows: uint64(o.Info.Counts.Rows())})
-			err = sorter.addOriginal(ctx, m, o, rowID(len(s.kept))<<32)
+			err = sorter.addOriginal(ctx, m, o, replay.NewRowID(len(s.kept)-1, 0))
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	next, err := sorter.Sorted(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return s, s.foldKeys(ctx, next)
+	return s, s.foldKeys(ctx, sorter.Sorter)
 }
 
 // keyState is what the messages of one key have come to so far.
@@ -108,7 +96,7 @@ type keyState struct {
 	shown    segments.Null[header]      // its last row in the present view
 	retained map[segments.Position]bool // its rows that an event table shows although they are old
 
-	id      rowID // of the message that it holds; 0: none
+	id      replay.RowID // of the message that it holds; 0: none
 	held    header
 	renewed segments.Millis   // the latest publish time from the held message on
 	last    segments.Position // of its last message
@@ -119,38 +107,25 @@ type keyState struct {
 }
 
 // foldKeys reads the sorted headers, and selects the messages of one key after the other.
-func (s *selection) foldKeys(ctx context.Context, next spill.Reader) error {
+func (s *selection) foldKeys(ctx context.Context, sorted *replay.Sorter) error {
 	var k keyState
-	var key [2]uint64
 	merged := roaring64.New() // the rows whose members the held message gets
-	for {
-		var r spill.Record
-		err := next(&r)
-		if err == io.EOF || err == nil && [2]uint64(r.Key[:2]) != key {
-			if err := s.finish(&k, merged); err != nil {
-				return err
-			}
-			k, key = keyState{}, [2]uint64(r.Key[:2])
-		}
-		switch id := rowID(r.Key[2]); {
-		case err == io.EOF:
+	add := func(id replay.RowID, h replay.Header, columns []byte) error {
+		if id == shownRow {
+			s.show(&k, withColumns(h, columns))
 			return nil
-		case err != nil:
-			return err
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case id == shownRow:
-			s.show(&k, decodeHeader(r.Data))
-		default:
-			if err := s.add(&k, merged, id, decodeHeader(r.Data)); err != nil {
-				return err
-			}
 		}
+		return s.add(&k, merged, id, withColumns(h, columns))
 	}
+	return sorted.Fold(ctx, add, func(segments.Digest) error {
+		err := s.finish(&k, merged)
+		k = keyState{}
+		return err
+	})
 }
 
 // add folds the next message of a key.
-func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h header) error {
+func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id replay.RowID, h header) error {
 	s.dropped.In++
 	if s.rule.KeepsAll() {
 		return s.addEvent(k, id, h)
@@ -162,9 +137,9 @@ func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h heade
 	effect := fold.Replace
 	// The null that follows a delete event says no more than the event, and must not win where that has lost.
 	repeatsDelete := h.Deletes && (k.held.Deletes || s.isChangeStream && k.followsDelete)
-	k.followsDelete = h.Deletes && h.isTimed
+	k.followsDelete = h.Deletes && h.IsTimed
 	if k.id != 0 {
-		if s.isChangeStream && h.Deletes && !h.isTimed && !repeatsDelete {
+		if s.isChangeStream && h.Deletes && !h.IsTimed && !repeatsDelete {
 			h.Event = k.held.Event
 		}
 		effect = s.rule.Next(k.held.Row, h.Row)
@@ -172,9 +147,9 @@ func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h heade
 
 	// If the view shows an earlier message of the key, then the key has not expired since that one. The
 	// expired messages of an event table were left out above.
-	isProven := k.shown.Valid && (s.m.IsEventTable() || !k.shown.V.at.After(k.last))
+	isProven := k.shown.Valid && (s.m.IsEventTable() || !k.shown.V.At.After(k.last))
 	if effect != fold.Replace && !k.held.Deletes && !isProven {
-		hasExpired, err := s.expiries.between(k.last, h.at, k.renewed)
+		hasExpired, err := s.expiries.between(k.last, h.At, k.renewed)
 		if err != nil {
 			return err
 		}
@@ -184,12 +159,12 @@ func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h heade
 		}
 	}
 
-	k.last = h.at
+	k.last = h.At
 	switch {
 	case effect == fold.Keep:
 		k.losers++
-		k.renewed = max(k.renewed, h.published)
-		k.ignoresUntimed = k.ignoresUntimed || s.rule.ByEvent() && !h.isTimed && !repeatsDelete
+		k.renewed = max(k.renewed, h.Published)
+		k.ignoresUntimed = k.ignoresUntimed || s.rule.ByEvent() && !h.IsTimed && !repeatsDelete
 		return nil
 	case effect == fold.Merge:
 		merged.Add(uint64(k.id))
@@ -200,7 +175,7 @@ func (s *selection) add(k *keyState, merged *roaring64.Bitmap, id rowID, h heade
 		k.release(merged)
 		k.losers++
 	}
-	k.id, k.held, k.renewed, k.ignoresUntimed = id, h, h.published, false
+	k.id, k.held, k.renewed, k.ignoresUntimed = id, h, h.Published, false
 	return nil
 }
 
@@ -230,22 +205,22 @@ func (s *selection) finish(k *keyState, merged *roaring64.Bitmap) error {
 		}
 	}
 	switch {
-	case !k.shown.Valid && k.held.isKeyless && !fold.IsOld(k.renewed, s.m.ValuesSince):
+	case !k.shown.Valid && k.held.IsKeyless && !fold.IsOld(k.renewed, s.m.ValuesSince):
 		s.dropped.KeylessDropped++
 	case !k.shown.Valid && (k.held.Deletes || fold.IsOld(k.renewed, s.m.ValuesSince)):
 		s.expire(k, merged)
 	default:
 		s.keep(k.id)
-		if s.rule.ByEvent() && !k.held.isTimed && k.held.Event != fold.Untimed {
+		if s.rule.ByEvent() && !k.held.IsTimed && k.held.Event != fold.Untimed {
 			s.keepTime(k.id, k.held.Event)
 		}
-		if k.ignoresUntimed && (!k.shown.Valid || k.shown.V.at != k.held.at) {
+		if k.ignoresUntimed && (!k.shown.Valid || k.shown.V.At != k.held.At) {
 			s.returned++
 		}
 	}
 	if !merged.IsEmpty() {
 		for ids := merged.Iterator(); ids.HasNext(); {
-			s.keep(rowID(ids.Next()))
+			s.keep(replay.RowID(ids.Next()))
 		}
 		merged.Clear()
 	}
@@ -257,17 +232,17 @@ func (s *selection) finish(k *keyState, merged *roaring64.Bitmap) error {
 	return nil
 }
 
-func (s *selection) keep(id rowID) {
-	s.kept[id>>32-1].add(uint32(id))
+func (s *selection) keep(id replay.RowID) {
+	s.kept[id.Segment()].add(id.Row())
 	s.dropped.In--
 }
 
-func (s *selection) keepTime(id rowID, at segments.Instant) {
-	place := int(id>>32 - 1)
+func (s *selection) keepTime(id replay.RowID, at segments.Instant) {
+	place := id.Segment()
 	if s.times[place] == nil {
 		s.times[place] = make(map[uint32]segments.Instant)
 	}
-	s.times[place][uint32(id)] = at
+	s.times[place][id.Row()] = at
 }
 
 // restrict takes the messages that are not selected out of an open original, and gives its deletes their times.
@@ -289,9 +264,9 @@ func (s *selection) doubts() []manifest.Doubt {
 	return []manifest.Doubt{{Kind: manifest.DoubtUntimed, Reason: reason}}
 }
 
-// headerSorter sorts headers by key, and those of one key by rowID.
+// headerSorter sorts headers by key, and those of one key by id.
 type headerSorter struct {
-	*spill.Sorter
+	*replay.Sorter
 	topic   *manifest.Topic
 	reads   segments.Columns // All if columns are compared
 	encoded []byte
@@ -321,7 +296,7 @@ func (s *headerSorter) addShown(ctx context.Context, segment *manifest.Segment) 
 }
 
 // addOriginal adds the committed messages of an original through the horizon of m. first is the id of its first row.
-func (s *headerSorter) addOriginal(ctx context.Context, m *manifest.Manifest, segment *manifest.Segment, first rowID) error {
+func (s *headerSorter) addOriginal(ctx context.Context, m *manifest.Manifest, segment *manifest.Segment, first replay.RowID) error {
 	aborted, err := m.AbortedOf(ctx, segment)
 	if err != nil {
 		return err
@@ -338,7 +313,7 @@ func (s *headerSorter) addOriginal(ctx context.Context, m *manifest.Manifest, se
 			if rows.Position(i).EntryPosition().After(m.Horizon) || rows.Kind(i).IsMarker() || aborted.Hides(rows.Kind(i), rows.Txn(i)) {
 				continue
 			}
-			if err := s.add(rows, i, first+rowID(rows.First())+rowID(i)); err != nil {
+			if err := s.add(rows, i, first+replay.RowID(rows.First())+replay.RowID(i)); err != nil {
 				return err
 			}
 		}
@@ -346,57 +321,30 @@ func (s *headerSorter) addOriginal(ctx context.Context, m *manifest.Manifest, se
 	return nil
 }
 
-func (s *headerSorter) add(rows *segments.Rows, i int, id rowID) error {
-	key := rows.Key(i)
-	h := header{Row: fold.RowAt(rows, i), at: rows.Position(i), published: rows.PublishTime(i), isTimed: rows.EventTime(i).Valid, isKeyless: key == nil}
-	if h.isKeyless {
-		key = []byte(h.at.String())
-	}
+// add adds row i. If columns are compared and its value is an object, the payload is a byte and then the columns.
+func (s *headerSorter) add(rows *segments.Rows, i int, id replay.RowID) error {
+	var columns columnSet
+	var isObject bool
 	if s.reads == segments.All {
-		h.columns, h.isObject = columnsOf(rows.Message(i).Value)
+		columns, isObject = columnsOf(rows.Message(i).Value)
 	}
-	digest := s.topic.Hasher().Digest(key)
-	order := spill.Key{binary.BigEndian.Uint64(digest[:]), binary.BigEndian.Uint64(digest[8:]), uint64(id)}
-	if h.isKeyless {
-		order[0] = ^order[0] // its position stands for its key, and must not meet a key with the same text
+	s.encoded = s.encoded[:0]
+	if isObject {
+		s.encoded = append(s.encoded, 1)
 	}
-	s.encoded = h.append(s.encoded[:0])
-	return s.Add(order, s.encoded)
+	for _, column := range columns {
+		s.encoded = binary.LittleEndian.AppendUint32(s.encoded, column)
+	}
+	return s.Add(rows.Key(i), id, replay.HeaderAt(rows, i), s.encoded)
 }
 
-func (h *header) append(b []byte) []byte {
-	var flags int64
-	for bit, is := range [...]bool{h.Deletes, h.isTimed, h.isKeyless, h.isObject} {
-		if is {
-			flags |= 1 << bit
+// withColumns returns a sorted header with the columns of its payload.
+func withColumns(sorted replay.Header, payload []byte) header {
+	h := header{Header: sorted, isObject: len(payload) > 0}
+	if h.isObject {
+		for column := range slices.Chunk(payload[1:], 4) {
+			h.columns = append(h.columns, binary.LittleEndian.Uint32(column))
 		}
-	}
-	for _, n := range [...]int64{flags, int64(h.Event.Millis), int64(h.Event.Nanos), h.at.Ledger, h.at.Entry, int64(h.at.Batch), int64(h.published)} {
-		b = binary.AppendVarint(b, n)
-	}
-	for _, column := range h.columns {
-		b = binary.LittleEndian.AppendUint32(b, column)
-	}
-	return b
-}
-
-func decodeHeader(b []byte) header {
-	next := func() int64 {
-		n, size := binary.Varint(b)
-		b = b[size:]
-		return n
-	}
-	flags := next()
-	h := header{
-		Row:       fold.Row{Event: segments.Instant{Millis: segments.Millis(next()), Nanos: int32(next())}, Deletes: flags&1 != 0},
-		at:        segments.Position{Ledger: next(), Entry: next(), Batch: int32(next())},
-		published: segments.Millis(next()),
-		isTimed:   flags&2 != 0,
-		isKeyless: flags&4 != 0,
-		isObject:  flags&8 != 0,
-	}
-	for column := range slices.Chunk(b, 4) {
-		h.columns = append(h.columns, binary.LittleEndian.Uint32(column))
 	}
 	return h
 }

@@ -51,17 +51,17 @@ func (s columnSet) includes(other columnSet) bool {
 
 // checkColumns returns an ErrCannotRebuild if the row that a key has come to would lose columns or get removed ones back.
 func checkColumns(rule fold.Rule, shown, rebuilt *header) error {
-	isSameMessage := shown.at == rebuilt.at
+	isSameMessage := shown.At == rebuilt.At
 	switch {
 	case shown.Deletes || rebuilt.Deletes:
 		return nil
 	case rule.Merges() && isSameMessage && !shown.columns.includes(rebuilt.columns):
-		return fmt.Errorf("%w: fold=partial would give the change event at %s fields that its source has removed", ErrCannotRebuild, rebuilt.at)
+		return fmt.Errorf("%w: fold=partial would give the change event at %s fields that its source has removed", ErrCannotRebuild, rebuilt.At)
 	case rule.NeedsHistory() && !isSameMessage:
 		return nil // fold=first, or the change from it, chooses a row of another time, which can have other columns
 	case !rule.Merges() && !rebuilt.columns.includes(shown.columns):
 		return fmt.Errorf("%w: the change event at %s would lose columns that its row has now; under fold=partial, events may have been stored without their unsent columns",
-			ErrCannotRebuild, rebuilt.at)
+			ErrCannotRebuild, rebuilt.At)
 	}
 	return nil
 }

@@ -60,7 +60,11 @@ func (c *copying) lastPositions(ctx context.Context) (map[string]segments.Positi
 	case view == readerlib.Compacted && m.Horizon.After(after) && !m.IsEventTable():
 		after = m.Horizon.EndOfEntry()
 	}
-	r, err := readerlib.Open(ctx, c.topic, readerlib.Options{View: c.Read.View, Version: readerlib.Numbered(m.Version), Start: readerlib.After(after), HeadersOnly: true})
+	version := readerlib.Numbered(m.Version)
+	if c.reader.IsReplayed() {
+		version = c.Read.Version
+	}
+	r, err := readerlib.Open(ctx, c.topic, readerlib.Options{View: c.Read.View, Version: version, Start: readerlib.After(after), HeadersOnly: true})
 	if err != nil {
 		return nil, err
 	}

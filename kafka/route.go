@@ -152,7 +152,7 @@ func (c *copying) findStrays(ctx context.Context) error {
 	if c.strays != nil {
 		return nil
 	}
-	r, err := readerlib.Open(ctx, c.topic, readerlib.Options{Version: readerlib.Numbered(c.reader.Snapshot().Version)})
+	r, err := readerlib.Open(ctx, c.topic, readerlib.Options{Version: readerlib.Numbered(c.reader.StoredVersion())})
 	if err != nil {
 		return err
 	}

@@ -57,6 +57,9 @@ type types struct {
 const typesSource = "\x00types"
 
 func (m *Manifest) types(ctx context.Context) (t types, err error) {
+	if m.replayed != nil {
+		return m.replayed.Types, nil
+	}
 	s, ok, err := m.Source(ctx, typesSource)
 	if err != nil || !ok {
 		return t, err

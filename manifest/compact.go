@@ -31,6 +31,9 @@ type Compact struct {
 
 	ValuesSince segments.Millis // values that were published earlier have expired
 
+	// TombstonesExpired is the entry through which all tombstones have expired, if no others have.
+	TombstonesExpired segments.Null[segments.Position]
+
 	IsSaved bool // its job has a saved plan, whose commit may be asked for again
 }
 
@@ -121,6 +124,9 @@ func (e Compact) apply(ctx context.Context, m *Manifest) error {
 	}
 	m.CompactedAt = m.Time
 	m.Report = &e.Report
+	if e.TombstonesExpired.Valid && e.Report.Rows.Expired+e.Report.Older.Expired > 0 {
+		m.TombstoneExpiry = TombstoneExpiry{In: m.Version, Through: e.TombstonesExpired.V}
+	}
 	m.ValuesSince = max(m.ValuesSince, e.ValuesSince)
 	m.noteFold()
 	m.Unfolded = m.Settings.Fold == FoldAll

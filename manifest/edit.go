@@ -52,6 +52,7 @@ func apply(ctx context.Context, base *Manifest, c Change) (*Manifest, error) {
 	m.Recent = m.Recent[max(0, len(m.Recent)-maxRecent):]
 	m.Quarantined = slices.Clone(base.Quarantined)
 	m.Report = nil
+	m.TombstoneExpiry = TombstoneExpiry{}
 	err := c.Edit.apply(ctx, &m)
 	if err == nil {
 		err = m.check()

@@ -76,6 +76,9 @@ type Manifest struct {
 	// the last messages of keys that are older.
 	ValuesSince segments.Millis `json:"values_since,omitempty"`
 
+	// TombstoneExpiry is set by a compaction in which something has expired.
+	TombstoneExpiry TombstoneExpiry `json:"tombstone_expiry,omitzero"`
+
 	// EventOrdered says that a compaction may have ordered messages by event time. Then the
 	// message of a key need not be its last.
 	EventOrdered bool `json:"event_ordered,omitempty"`
@@ -154,6 +157,8 @@ type Manifest struct {
 
 	required required // as it was read, and what edits have required since; see usedFeatures
 	unknown  unknown  // members of a newer program
+
+	replayed *columnState // only in the result of Replayed
 
 	firstParts []node // of a version of the first layout
 }

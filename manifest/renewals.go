@@ -22,7 +22,7 @@ type Renewal struct {
 // Renewals returns the renewals that were saved last. It costs a LIST and a GET.
 func (t *Topic) Renewals(ctx context.Context) (Renewals, error) {
 	var rows []Renewal
-	err := t.readSummary(ctx, renewalsFolder, 4, func(n []int64) {
+	err := t.readSummary(ctx, renewalsFolder, 4, func(n []int64, _ []string) {
 		rows = append(rows, Renewal{segments.Position{Ledger: n[0], Entry: n[1], Batch: int32(n[2])}, segments.Millis(n[3])})
 	})
 	if err != nil || len(rows) == 0 {

@@ -21,8 +21,9 @@ const reasonSummary Reason = "replaced by a newer summary"
 
 // summary is a table of whole numbers. Each is stored as a varint of its difference to the one above it.
 type summary struct {
-	Columns int    `json:"columns"`
-	Rows    []byte `json:"rows"`
+	Columns int      `json:"columns"`
+	Rows    []byte   `json:"rows"`
+	Texts   []string `json:"texts,omitempty"` // that rows refer to by number
 
 	above []int64
 }
@@ -56,7 +57,7 @@ func (s *summary) each(columns int, do func(row []int64)) error {
 }
 
 // readSummary calls do with each row of a summary, if there is one.
-func (t *Topic) readSummary(ctx context.Context, folder string, columns int, do func(row []int64)) error {
+func (t *Topic) readSummary(ctx context.Context, folder string, columns int, do func(row []int64, texts []string)) error {
 	return listAgain(func() error {
 		links, err := t.chain(folder).list(ctx, 0)
 		if err != nil || len(links) == 0 {
@@ -69,7 +70,7 @@ func (t *Topic) readSummary(ctx context.Context, folder string, columns int, do 
 			err = unseal(body, &s)
 		}
 		if err == nil {
-			err = s.each(columns, do)
+			err = s.each(columns, func(row []int64) { do(row, s.Texts) })
 		}
 		if err != nil {
 			return fmt.Errorf("read %s: %w", key, err)

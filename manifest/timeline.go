@@ -28,9 +28,11 @@ type Moment struct {
 	// ExpiredSince is the publish time before which the version has dropped values, if Expired is set. It is below
 	// ValuesSince after value_retention was raised.
 	ExpiredSince segments.Millis
+
+	Details Details
 }
 
-// maxMoments bounds the timeline, so that it fits into the reserve of a full disk.
+// maxMoments bounds the timeline, so that it fits into the reserve of a full disk, at least without its details.
 const maxMoments = 150_000
 
 // Timeline returns the moments of the expired versions and of the first other one, in order. Some may be
@@ -70,7 +72,7 @@ func (t *Topic) TimelineThrough(ctx context.Context, m *Manifest) ([]Moment, err
 // timeline is the saved timeline, with the versions after it through a proven one.
 func (t *Topic) timeline(ctx context.Context, through *Manifest) ([]Moment, error) {
 	var saved, added []Moment
-	err := t.readSummary(ctx, timelineFolder, leastMomentColumns, func(row []int64) { saved = append(saved, momentOfRow(row)) })
+	err := t.readSummary(ctx, timelineFolder, leastMomentColumns, func(row []int64, texts []string) { saved = append(saved, momentOfRow(row, texts)) })
 	if errors.Is(err, segments.ErrCorrupt) {
 		saved = nil // its moments are missing then, and a collection replaces it
 	} else if err != nil {
@@ -80,8 +82,19 @@ func (t *Topic) timeline(ctx context.Context, through *Manifest) ([]Moment, erro
 	if len(saved) > 0 {
 		from = saved[len(saved)-1].Version + 1
 	}
+	add := func(m *Manifest) (err error) {
+		moment := m.moment()
+		moment.Details, err = m.details(ctx)
+		if n := len(added); n > 0 && added[n-1].Details.columns == moment.Details.columns {
+			moment.Details.columns = added[n-1].Details.columns // so that they share their memory
+		}
+		added = append(added, moment)
+		return err
+	}
 	if through.Version >= from {
-		added = append(added, through.moment())
+		if err := add(through); err != nil {
+			return nil, err
+		}
 	}
 	// What has the number of an expired version is that version only if the next one has it as its parent.
 	parent := through.Parent
@@ -104,7 +117,10 @@ back:
 			if m == nil || m.Commit != parent {
 				break back
 			}
-			added, parent, end = append(added, m.moment()), m.Parent, m.Version
+			if err := add(m); err != nil {
+				return nil, err
+			}
+			parent, end = m.Parent, m.Version
 		}
 	}
 	slices.Reverse(added)
@@ -122,18 +138,29 @@ func (s *survey) saveTimeline(ctx context.Context) error {
 	}
 	// The first moment tells when the topic began, and the last trimmed one until when its state is unknown.
 	// The state of a held version is known after any trim, and the moment after it tells how long it was the newest.
+	// An event table keeps its earlier states in its compacted view.
 	isHeld := make(map[Version]bool)
 	for _, m := range s.kept[:len(s.kept)-1] {
 		isHeld[m.Version] = true
 	}
-	var kept summary
+	var kept []Moment
 	for i, m := range moments {
 		isEnd, isAtHold := i == 0 || i+1 == len(moments), isHeld[m.Version] || isHeld[m.Version-1]
-		if isEnd || isAtHold || i+maxMoments >= len(moments) && !moments[i+1].MaxRead.Before(s.latest.RetainedAfter) {
-			kept.add(m.row()...)
+		if isEnd || isAtHold || i+maxMoments >= len(moments) && (m.Fold == FoldAll || !moments[i+1].MaxRead.Before(s.latest.RetainedAfter)) {
+			kept = append(kept, m)
 		}
 	}
-	err = s.topic.writeSummary(ctx, timelineFolder, s.before, &kept)
+	texts, numbers := columnTexts(kept)
+	brief, detailed := summary{}, summary{Texts: texts}
+	for _, m := range kept {
+		row := m.row()
+		brief.add(row...)
+		detailed.add(append(row, m.Details.row(numbers)...)...)
+	}
+	err = s.topic.writeSummary(ctx, timelineFolder, s.before, &detailed)
+	if errors.Is(err, objstore.ErrFull) {
+		err = s.topic.writeSummary(ctx, timelineFolder, s.before, &brief)
+	}
 	if s.isFull = errors.Is(err, objstore.ErrFull); s.isFull {
 		return nil
 	}
@@ -175,7 +202,7 @@ func (m Moment) row() []int64 {
 	}
 }
 
-func momentOfRow(n []int64) Moment {
+func momentOfRow(n []int64, texts []string) Moment {
 	m := Moment{
 		Version: Version(n[0]), Time: time.Unix(n[1], n[2]).UTC(), Last: segments.At(n[3], n[4]),
 		MaxRead: segments.At(n[5], n[6]), Horizon: segments.At(n[7], n[8]), ValuesSince: segments.Millis(n[9]),
@@ -184,6 +211,7 @@ func momentOfRow(n []int64) Moment {
 	}
 	if len(n) > leastMomentColumns {
 		m.ExpiredSince = segments.Millis(n[11])
+		m.Details = detailsOfRow(n[12:], texts)
 	}
 	switch {
 	case n[10]&momentPartial != 0:

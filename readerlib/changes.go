@@ -45,17 +45,45 @@ func Changes(ctx context.Context, t *manifest.Topic, from, to manifest.Version) 
 			yield(Change{}, fmt.Errorf("changes from version %d to %d: %w", from, to, ErrBadRange))
 			return
 		}
-		old, err := loadSnapshot(ctx, t, Numbered(from))
-		var now *snapshot
-		if err == nil {
-			now, err = loadSnapshot(ctx, t, Numbered(to))
-		}
+		old, err := Open(ctx, t, Options{View: ByKey, Version: Numbered(from)})
 		if err != nil {
-			yield(Change{}, fmt.Errorf("changes of %q: %w", t.Name(), err))
+			yield(Change{}, err)
 			return
 		}
-		newDiff(old, now).changes(ctx, Compacted)(yield)
+		old.ChangesUntil(ctx, Numbered(to))(yield)
 	}
+}
+
+// ChangesUntil is Changes from the version of the reader to another one. Either can be AsOf a time, and then the error can
+// be ErrUnknownState. The view and the place of the reader do not matter. If to must be replayed, it counts as fully
+// compacted: messages that it had already replaced are left out. FoldedThrough is no version, and gives ErrBadRange.
+func (r *Reader) ChangesUntil(ctx context.Context, to Version) iter.Seq2[Change, error] {
+	return func(yield func(Change, error) bool) {
+		d, err := r.diffUntil(ctx, to)
+		if err != nil {
+			yield(Change{}, fmt.Errorf("changes of %q: %w", r.topic.Name(), err))
+			return
+		}
+		d.changes(ctx, Compacted)(yield)
+	}
+}
+
+func (r *Reader) diffUntil(ctx context.Context, to Version) (*diff, error) {
+	if r.options.Version.by == byPrefix || to.by == byPrefix {
+		return nil, fmt.Errorf("FoldedThrough is no version: %w", ErrBadRange)
+	}
+	old, err := r.snap.withKeys(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	now, err := openSnapshot(ctx, r.topic, Options{View: Latest, Version: to})
+	if err != nil {
+		return nil, err
+	}
+	if old.manifest.Version > now.manifest.Version {
+		return nil, fmt.Errorf("from version %d to %d: %w", old.manifest.Version, now.manifest.Version, ErrBadRange)
+	}
+	return newDiff(old, now), nil
 }
 
 // diff compares the states of two versions. The value of a key follows from its rows in the compacted view
@@ -198,6 +226,9 @@ func (d *diff) others(ctx context.Context) ([]Change, error) {
 	if err := d.rebuilt(ctx, add); err != nil {
 		return nil, err
 	}
+	if err := d.foldedEarly(ctx, add); err != nil {
+		return nil, err
+	}
 	if len(keys) > 0 {
 		if err := compare(); err != nil {
 			return nil, err
@@ -264,6 +295,23 @@ func (d *diff) rebuilt(ctx context.Context, add func(key []byte) error) error {
 	compacted := d.newView
 	compacted.originals = segments.Range{}
 	for m, err := range d.new.messages(ctx, compacted, segments.None, segments.Headers) {
+		if err == nil && m.Key != nil {
+			err = add(m.Key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// foldedEarly calls add with the keys of the messages that a replay of the old version has folded, although that version had
+// not compacted them. The new version may have folded them by another rule, or onto a value that has expired.
+func (d *diff) foldedEarly(ctx context.Context, add func(key []byte) error) error {
+	if d.old.past == nil || fold.IsPlain(d.new.manifest) {
+		return nil
+	}
+	for m, err := range d.old.messages(ctx, newView(d.old, Raw, ReadCommitted), endOf(d.old.past.result.Horizon), segments.Headers) {
 		if err == nil && m.Key != nil {
 			err = add(m.Key)
 		}

@@ -27,7 +27,7 @@
 //
 // Old versions are deleted some time after newer ones exist, unless a tag or a pin keeps
 // them (package manifest). Reading such a version returns ErrSnapshotExpired, and never
-// an incomplete result.
+// an incomplete result. AsOf also opens versions that are already deleted, by replaying the log.
 //
 // # Cost
 //

@@ -45,7 +45,11 @@ func (r *Reader) GetMany(ctx context.Context, keys [][]byte) ([]segments.Null[se
 
 // Winners is GetMany, but of a deleted key it returns the tombstone, as long as that is retained.
 func (r *Reader) Winners(ctx context.Context, keys [][]byte) ([]segments.Null[segments.Message], error) {
-	found, err := r.snap.winners(ctx, r.compacted, keys)
+	var found []segments.Null[segments.Message]
+	snap, err := r.snap.withKeys(ctx, keys)
+	if err == nil {
+		found, err = snap.winners(ctx, newView(snap, Compacted, r.options.Isolation), keys)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("get key of %q: %w", r.topic.Name(), err)
 	}

@@ -52,6 +52,9 @@ const (
 	// horizon, so compact a topic first if it has many of them. A reader of this view does not see
 	// that a key was deleted after it was read; Reader.Watch, Changes and Table do.
 	Latest
+	// ByKey lists no messages. It is for readers that only call Get, GetMany or Winners. These work in every view, but
+	// in this one, Open does not replay a deleted version: each call replays only its own keys.
+	ByKey
 )
 
 // Isolation says which messages of transactions are visible. Aborted ones never are.
@@ -66,10 +69,11 @@ const (
 
 // Version says which version of a topic is read. The zero value is the newest.
 type Version struct {
-	by     versionBy
-	number manifest.Version
-	time   time.Time
-	tag    string
+	by      versionBy
+	number  manifest.Version
+	time    time.Time
+	tag     string
+	through segments.Position
 }
 
 type versionBy int
@@ -79,6 +83,8 @@ const (
 	byNumber
 	byTime
 	byTag
+	byRecall
+	byPrefix
 )
 
 // Newest is the newest version when the reader is opened. Only such a reader can
@@ -88,8 +94,19 @@ func Newest() Version { return Version{} }
 // Numbered is version n.
 func Numbered(n manifest.Version) Version { return Version{by: byNumber, number: n} }
 
-// AsOf is the version that was the newest at time t.
+// AsOf is the version that was the newest at time t. If a collection has deleted it, Open replays it from the log, without
+// the keys that were erased since. That reads the headers of all messages through t, and with fold=partial their values.
+// It sorts them in temporary files, keeps a few bits of each in memory, and never writes to the store. If the
+// answer would not be exact, the error is ErrUnknownState.
 func AsOf(t time.Time) Version { return Version{by: byTime, time: t} }
+
+// Recalled is version n, which is replayed as by AsOf if it was deleted, or if a key was erased since. Other readers get
+// the rows of a reader r with Recalled(r.Snapshot().Version).
+func Recalled(n manifest.Version) Version { return Version{by: byRecall, number: n} }
+
+// FoldedThrough is what the messages up to a reader's Place fold to under today's settings, if nothing expires. The topic
+// need not ever have had this state; for one that it had, use AsOf. It costs what a replay by AsOf costs.
+func FoldedThrough(place segments.Position) Version { return Version{by: byPrefix, through: place} }
 
 // Tagged is the version that has a tag when the reader is opened.
 func Tagged(tag string) Version { return Version{by: byTag, tag: tag} }
@@ -98,6 +115,8 @@ func (v Version) load(ctx context.Context, t *manifest.Topic) (*manifest.Manifes
 	switch v.by {
 	case byNumber:
 		return t.At(ctx, v.number)
+	case byRecall:
+		return loadUnerased(ctx, t, v.number)
 	case byTime:
 		return t.AsOf(ctx, v.time)
 	case byTag:

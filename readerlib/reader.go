@@ -26,20 +26,19 @@ type Reader struct {
 	topic   *manifest.Topic
 	options Options
 
-	snap      *snapshot
-	list      view
-	compacted view // for Get
-	place     segments.Position
-	since     segments.Null[segments.Millis] // of a start by time that has found no message yet
-	last      segments.Null[segments.Position]
-	next      readAhead
+	snap  *snapshot
+	list  view
+	place segments.Position
+	since segments.Null[segments.Millis] // of a start by time that has found no message yet
+	last  segments.Null[segments.Position]
+	next  readAhead
 }
 
 // Open opens a reader. It reads the manifest, and for a start by time also the headers
 // of a block.
 func Open(ctx context.Context, t *manifest.Topic, o Options) (*Reader, error) {
 	r := &Reader{topic: t, options: o}
-	snap, err := loadSnapshot(ctx, t, o.Version)
+	snap, err := openSnapshot(ctx, t, o)
 	if err != nil {
 		return nil, fmt.Errorf("open reader of %q: %w", t.Name(), err)
 	}
@@ -58,12 +57,12 @@ func Open(ctx context.Context, t *manifest.Topic, o Options) (*Reader, error) {
 // out about the old one.
 func (r *Reader) set(snap *snapshot, list view) {
 	r.snap, r.list = snap, list
-	r.compacted = newView(snap, Compacted, r.options.Isolation)
 	r.last = segments.Null[segments.Position]{}
 	r.next = readAhead{}
 }
 
-// Snapshot is the version that the reader reads. It must not be changed.
+// Snapshot is the version that the reader reads. It must not be changed. If IsReplayed, the manifest has the
+// number, time, last positions, fold and columns of the version, but other segments.
 func (r *Reader) Snapshot() *manifest.Manifest { return r.snap.manifest }
 
 // Place is the position after which the reader continues. Another reader can continue

@@ -9,6 +9,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/replay"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib/internal/head"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -36,6 +37,7 @@ type snapshot struct {
 	manifest *manifest.Manifest
 	heads    head.Cache
 	filters  filters
+	past     *past // nil unless the version was replayed
 }
 
 func loadSnapshot(ctx context.Context, t *manifest.Topic, v Version) (*snapshot, error) {
@@ -62,6 +64,7 @@ func (s *snapshot) view(ctx context.Context, v View, iso Isolation) (view, error
 type openRange struct {
 	segmentRange
 	head.Head
+	replayed *replay.Values // that take the place of stored ones, or nil
 }
 
 // open opens a segment with its deletions.
@@ -72,7 +75,7 @@ func (s *snapshot) open(ctx context.Context, r segmentRange) (*openRange, error)
 			s.heads.Put(head.NameOf(r.segment, true), h)
 		}
 	}
-	return &openRange{r, h}, head.Expired(err)
+	return &openRange{r, h, s.mergedValues(r)}, head.Expired(err)
 }
 
 // indexed returns the segment with the key index that finds the rows of the range.
@@ -166,11 +169,15 @@ func (r *openRange) scan(ctx context.Context, numbers []int, cols segments.Colum
 			return
 		}
 		merges := r.newest != nil && r.newest.winners != nil && (!r.compacted || r.newest.isEventTable) && cols != segments.Headers
-		if merges {
+		replaces := r.replayed != nil && cols != segments.Headers
+		if merges || replaces {
 			cols = segments.All
 		}
 		var unmerged []block
 		for rows, err := range r.File.Scan(ctx, numbers, cols) {
+			if err == nil && replaces {
+				rows, err = withMergedValues(rows, r.replayed)
+			}
 			if err != nil {
 				yield(block{}, head.Expired(err))
 				return
@@ -271,6 +278,9 @@ func (r *openRange) blockOf(row uint32) segments.Block {
 func (r *openRange) gather(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) {
 		for m, err := range r.File.Gather(ctx, rows) {
+			if err == nil && r.replayed != nil {
+				err = setMergedValue(&m, r.replayed)
+			}
 			if err != nil {
 				yield(segments.Message{}, head.Expired(err))
 				return

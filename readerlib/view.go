@@ -60,6 +60,9 @@ func newView(s *snapshot, v View, iso Isolation) view {
 	if v == Raw {
 		list.compacted.Through, list.originals.After = segments.None, m.RetainedAfter
 	}
+	if v == ByKey {
+		list.compacted.Through, list.originals.Through = list.compacted.After, list.originals.After
+	}
 	return list
 }
 

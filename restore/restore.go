@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/replay"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -35,7 +36,7 @@ const (
 )
 
 // ErrUnknownState means that the messages that tell the earlier state are deleted.
-var ErrUnknownState = errors.New("the earlier state is not known any more")
+var ErrUnknownState = readerlib.ErrUnknownState
 
 // Result is what a restore has done.
 type Result struct {
@@ -88,11 +89,14 @@ type Settings struct {
 //
 // While a transaction is open, the error is manifest.ErrConflict. In memory it keeps the keys that have changed.
 func ToVersion(ctx context.Context, t *manifest.Topic, v readerlib.Version, s Settings) (Result, error) {
-	old, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Compacted, Version: v})
+	old, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.ByKey, Version: v})
+	if err == nil && old.IsReplayed() { // one replay of all keys is cheaper than one for each chunk
+		old, err = readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Latest, Version: v})
+	}
 	if err != nil {
 		return Result{}, err
 	}
-	return run(ctx, t, s, func(newest *manifest.Manifest) (state, error) { return ofVersion(ctx, t, old, newest) })
+	return run(ctx, t, s, func(newest *manifest.Manifest) (state, error) { return ofVersion(ctx, old, newest) })
 }
 
 // ToTime is ToVersion for the version that was the newest at a time. If it was deleted, its state is made again
@@ -102,30 +106,22 @@ func ToVersion(ctx context.Context, t *manifest.Topic, v readerlib.Version, s Se
 // that was published after the time, and the result has ByPublishTime.
 func ToTime(ctx context.Context, t *manifest.Topic, at time.Time, s Settings) (Result, error) {
 	r, err := ToVersion(ctx, t, readerlib.AsOf(at), s)
-	if !isGone(err) {
+	if errors.Is(err, readerlib.ErrSnapshotExpired) { // a collection has deleted the version meanwhile, so now it is replayed
+		r, err = ToVersion(ctx, t, readerlib.AsOf(at), s)
+	}
+	if !errors.Is(err, ErrUnknownState) {
 		return r, err
 	}
-	var p *past
-	r, err = run(ctx, t, s, func(newest *manifest.Manifest) (_ state, err error) {
-		if p, err = pastAt(ctx, t, newest, at); err != nil {
-			return state{}, err
-		}
-		if !p.isGuess { // a tag may keep the version
-			old, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(p.then().Version)})
-			if err == nil {
-				return ofVersion(ctx, t, old, newest)
-			} else if !isGone(err) {
-				return state{}, err
-			}
-		}
-		return p.replay(ctx, t)
-	})
-	r.ByPublishTime = err == nil && p.isGuess
+	history, loadErr := replay.Load(ctx, t)
+	if loadErr != nil {
+		return r, loadErr
+	}
+	if _, isKnown := history.At(at); isKnown || history.IsTrimmed(at) {
+		return r, err
+	}
+	r, err = run(ctx, t, s, func(newest *manifest.Manifest) (state, error) { return publishedBy(ctx, t, newest, at) })
+	r.ByPublishTime = err == nil
 	return r, err
-}
-
-func isGone(err error) bool {
-	return errors.Is(err, manifest.ErrVersionNotFound) || errors.Is(err, readerlib.ErrSnapshotExpired)
 }
 
 // state is an earlier state of a topic: the keys that may have another value since, and get, which returns the
@@ -318,14 +314,42 @@ func isSame(m, present *segments.Message) bool {
 }
 
 // ofVersion returns the state of the version that old reads.
-func ofVersion(ctx context.Context, t *manifest.Topic, old *readerlib.Reader, newest *manifest.Manifest) (state, error) {
+func ofVersion(ctx context.Context, old *readerlib.Reader, newest *manifest.Manifest) (state, error) {
 	s, seen := state{get: old.GetMany, doubts: old.Snapshot().Doubts}, map[string]bool{}
-	for c, err := range readerlib.Changes(ctx, t, old.Snapshot().Version, newest.Version) {
+	for c, err := range old.ChangesUntil(ctx, readerlib.Numbered(newest.Version)) {
 		if err != nil {
 			return state{}, err
 		}
 		if key := c.Message.Key; key != nil && !seen[string(key)] {
 			s.keys, seen[string(key)] = append(s.keys, bytes.Clone(key)), true
+		}
+	}
+	return s, nil
+}
+
+// publishedBy returns the state before the first message that was published after a time.
+func publishedBy(ctx context.Context, t *manifest.Topic, newest *manifest.Manifest, at time.Time) (state, error) {
+	later, err := readerlib.Open(ctx, t, readerlib.Options{
+		Version: readerlib.Numbered(newest.Version), Start: readerlib.Since(at.Add(time.Millisecond)), HeadersOnly: true,
+	})
+	if err != nil {
+		return state{}, err
+	}
+	if later.Place().Before(newest.FirstRetained) {
+		return state{}, fmt.Errorf("topic %q has no message that was published by %s: %w", t.Name(), at.UTC().Format(time.RFC3339), ErrUnknownState)
+	}
+	old, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Latest, Version: readerlib.FoldedThrough(later.Place())})
+	if err != nil {
+		return state{}, err
+	}
+	s, seen := state{get: old.GetMany}, map[string]bool{}
+	for m, err := range later.Messages(ctx) {
+		if err != nil {
+			return state{}, err
+		}
+		if m.Key != nil && !seen[string(m.Key)] {
+			seen[string(m.Key)] = true
+			s.keys = append(s.keys, bytes.Clone(m.Key))
 		}
 	}
 	return s, nil

@@ -1,0 +1,260 @@
+// Package replay rebuilds a deleted version of a topic from the log, for time travel and restores. It never writes to the store.
+//
+// The timeline tells how far each deleted version reached, by which rule it folded, and when messages expired. The headers
+// of the log are sorted by key, and each key is folded as those compactions did. The result is a manifest in memory whose
+// compacted segments are today's files with new deletion vectors, so readers treat it like any other version:
+//
+//	                  RetainedAfter        end of the version
+//	                        v                      v
+//	today's compacted  |=x==x=|...
+//	today's originals       |xx=x|=xxx=|==x=|x=x=xx|...          x: hidden by a deletion vector
+//
+// Only the merged values of fold=partial are in no file; see Values.
+//
+// A trim, an expiry or a gap in the timeline can leave the past of a key in doubt. Today's compacted view often settles
+// that, because a row that it still has was there all along. If it does not, the answer is an UnknownError.
+//
+// To read the code: past.go interprets the timeline, evidence.go reads the log, and key.go folds one key. A rebuild of the
+// compacted view uses the Sorter too.
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Goal is the part of a version that must be exact.
+type Goal int
+
+// The goals.
+const (
+	// Positions are its bounds and columns, and none of its messages.
+	Positions Goal = iota
+	// Log is its retained originals.
+	Log
+	// State is the value of each key. The result is compacted through the end of the version, and may have tombstones and
+	// messages without a key that the version had dropped.
+	State
+	// Compacted is its compacted view, row for row.
+	Compacted
+)
+
+// Query says what is needed of a version.
+type Query struct {
+	Goal        Goal
+	Uncommitted bool     // the messages of open transactions are needed too
+	Keys        [][]byte // if not nil, only these keys are replayed
+}
+
+// Result is a version that can be read.
+type Result struct {
+	Manifest *manifest.Manifest
+	Values   *Values           // replace those of the compacted rows; nil if there are none
+	Horizon  segments.Position // that the version had, which may be before that of Manifest
+}
+
+// ErrUnknown is what all UnknownErrors match.
+var ErrUnknown = errors.New("the earlier state is not known any more")
+
+// UnknownError says why a version cannot be replayed exactly. It also matches manifest.ErrVersionNotFound.
+type UnknownError struct {
+	Reason   string
+	Earliest time.Time // the next time for which the same query has an answer, in whole milliseconds; zero if none was looked for
+}
+
+func (e *UnknownError) Error() string {
+	text := "the state of that time is not known: " + e.Reason
+	if !e.Earliest.IsZero() {
+		text += "; the earliest time that works is " + segments.MillisOf(e.Earliest).String()
+	}
+	return text
+}
+
+// Is reports whether target is ErrUnknown or manifest.ErrVersionNotFound.
+func (e *UnknownError) Is(target error) bool {
+	return target == ErrUnknown || target == manifest.ErrVersionNotFound
+}
+
+func unknown(format string, args ...any) *UnknownError {
+	return &UnknownError{Reason: fmt.Sprintf(format, args...)}
+}
+
+// History is the timeline of a topic, with the version whose objects replays read. It never changes.
+type History struct {
+	topic   *manifest.Topic
+	newest  *manifest.Manifest
+	moments []manifest.Moment
+}
+
+// Load reads the history of a topic.
+func Load(ctx context.Context, t *manifest.Topic) (*History, error) {
+	moments, err := t.Timeline(ctx)
+	if err != nil {
+		return nil, err
+	}
+	newest, err := t.Latest(ctx)
+	if err == nil && (newest.ValuesSince > 0 || !newest.RetainedAfter.IsNone()) {
+		moments, err = t.TimelineThrough(ctx, newest) // it matters what has expired in the kept versions
+	}
+	return &History{t, newest, moments}, err
+}
+
+// Newest returns the version whose objects replays read.
+func (h *History) Newest() *manifest.Manifest { return h.newest }
+
+// At returns the moment of the version that was the newest at a time, or false if the timeline does not tell.
+func (h *History) At(at time.Time) (manifest.Moment, bool) {
+	n := h.countThrough(at)
+	if n == 0 || n == len(h.moments) || followsGap(h.moments, n) {
+		return manifest.Moment{}, false
+	}
+	return h.moments[n-1], true
+}
+
+// Numbered returns the moment of a version, or false if the timeline lacks it.
+func (h *History) Numbered(v manifest.Version) (manifest.Moment, bool) {
+	i := h.indexOf(v)
+	if i == len(h.moments) || h.moments[i].Version != v {
+		return manifest.Moment{}, false
+	}
+	return h.moments[i], true
+}
+
+func (h *History) countThrough(at time.Time) int {
+	return sort.Search(len(h.moments), func(i int) bool { return h.moments[i].Time.After(at) })
+}
+
+func (h *History) indexOf(v manifest.Version) int {
+	return sort.Search(len(h.moments), func(i int) bool { return h.moments[i].Version >= v })
+}
+
+// IsTrimmed reports whether the version of a time is known to have ended before the retained log.
+func (h *History) IsTrimmed(at time.Time) bool {
+	n := h.countThrough(at)
+	return n > 0 && n < len(h.moments) && h.moments[n].MaxRead.Before(h.newest.RetainedAfter)
+}
+
+// Refuse returns the UnknownError for a time that At has no moment for, or the error that it meets on the way.
+func (h *History) Refuse(ctx context.Context, at time.Time, q Query) error {
+	refusal := unknown("its version is deleted, and the timeline has no record of it")
+	switch {
+	case h.IsTrimmed(at):
+		refusal = errTrimmed(h.newest)
+	case len(h.moments) > 0 && h.moments[0].Version == 0 && at.Before(h.moments[0].Time):
+		refusal = unknown("the topic did not exist yet")
+	}
+	r := &run{History: h, query: q}
+	defer r.close()
+	return r.withEarliest(ctx, refusal, at)
+}
+
+// Replay makes the version of a moment of h again. If the result would not be exact, the error is an UnknownError.
+//
+// It reads the headers of the log through that version, and the values too if they may have been merged. It holds two
+// sorters of sorterBytes in memory, and a few bits for each message.
+func (h *History) Replay(ctx context.Context, then manifest.Moment, q Query) (Result, error) {
+	r := &run{History: h, query: q}
+	defer r.close()
+	result, err := r.replay(ctx, h.pastAt(h.indexOf(then.Version), q))
+	refusal, isRefused := errors.AsType[*UnknownError](err)
+	if isRefused {
+		return result, r.withEarliest(ctx, refusal, then.Time)
+	}
+	return result, err
+}
+
+// Prefix folds the log through a position under today's settings, as if nothing had ever expired.
+func (h *History) Prefix(ctx context.Context, through segments.Position, q Query) (Result, error) {
+	r := &run{History: h, query: q}
+	defer r.close()
+	return r.replay(ctx, h.pastThrough(through, q))
+}
+
+// run answers one query, for one version or several.
+type run struct {
+	*History
+	query    Query
+	evidence *evidence // that was read last, or nil
+}
+
+func (r *run) close() {
+	if r.evidence != nil {
+		r.evidence.sorter.Close()
+		r.evidence = nil
+	}
+}
+
+func (r *run) replay(ctx context.Context, p *past) (Result, error) {
+	result := Result{Horizon: p.then.Horizon}
+	err := p.check()
+	var compacted []manifest.Segment
+	if err == nil && p.Goal >= State && !p.end.IsNone() {
+		compacted, result.Values, err = r.fold(ctx, p)
+	}
+	if err == nil {
+		result.Manifest, err = r.newest.Replayed(p.then, compacted)
+	}
+	return result, err
+}
+
+// fold first tries the log through the version alone, which is enough unless there is a doubt.
+func (r *run) fold(ctx context.Context, p *past) ([]manifest.Segment, *Values, error) {
+	isComplete := r.evidence != nil || p.isTrimmed()
+	for {
+		if r.evidence == nil || !r.evidence.isComplete || r.evidence.isByPosition != p.isEventTable {
+			r.close()
+			r.evidence = newEvidence(r.History, p, isComplete)
+			if err := r.evidence.read(ctx, p.then.Last); err != nil {
+				return nil, nil, err
+			}
+		}
+		compacted, values, err := r.evidence.fold(ctx, p)
+		if isComplete || !errors.Is(err, ErrUnknown) {
+			return compacted, values, err
+		}
+		isComplete = true
+	}
+}
+
+// withEarliest adds the next time that works to a refusal. Doubts concern old versions, so it bisects the times up to the
+// first kept version, and sorts the log only once for that. The time that it names is one that it has tried.
+func (r *run) withEarliest(ctx context.Context, refusal *UnknownError, after time.Time) error {
+	var times []time.Time
+	for _, m := range r.moments[r.countThrough(after):] {
+		times = append(times, m.Time.Add(time.Millisecond-1).Truncate(time.Millisecond))
+		if m.Version >= r.newest.ExpiredBefore {
+			break
+		}
+	}
+	times = slices.CompactFunc(times, time.Time.Equal)
+	if len(times) == 0 {
+		return refusal
+	}
+	var failure error
+	works := func(i int) bool {
+		m, isKnown := r.At(times[i])
+		if !isKnown || failure != nil {
+			return false
+		}
+		_, err := r.replay(ctx, r.pastAt(r.indexOf(m.Version), r.query))
+		if !errors.Is(err, ErrUnknown) {
+			failure = err
+		}
+		return err == nil
+	}
+	refusal.Earliest = times[0]
+	if len(times) > 1 && !works(0) {
+		refusal.Earliest = times[sort.Search(len(times)-1, works)]
+	}
+	if failure != nil {
+		return failure
+	}
+	return refusal
+}
