@@ -72,9 +72,11 @@ func lead(h *history, wound func(*world)) (o outcome) {
 			w.check(d, false)
 		}
 		w.follow(d)
+		w.checkSomePast(d)
 	}
 	w.check(newDice(h.seed+1), true)
 	w.verify(false)
+	w.checkWholePast(newDice(h.seed + 2))
 	return o
 }
 
@@ -233,6 +235,7 @@ var corners = []string{
 	"a store rolled back", "a table repaired", "a purge on a wrong clock", "a publish overtaken by an erasure",
 	"a rebuild that changes values", "a rebuild that leaves out what has expired", "refused: a rebuild after a trim",
 	"a rewrite of segments", "a topic with both layouts", "a key index without pages", "a live index",
+	"time travel: latest view, version kept: false", "time travel: compacted view, version kept: false", "refused: time travel",
 	"a consistent point", "a point of another writer",
 	"a table read", "an erasure in a table", "followers whose version is gone", "a broker that lags",
 	"a copy in Kafka of the raw view", "a copy in Kafka of the compacted view", "refused: a copy to Kafka after another one",
