@@ -62,6 +62,9 @@ func TestOldFilesAreCollected(t *testing.T) { tabletest.OldFilesAreCollected(t, 
 func TestATableOfAnotherTopicIsKept(t *testing.T) {
 	tabletest.ATableOfAnotherTopicIsKept(t, icebergTables)
 }
+func TestAnEventTableHasARowForEachMessage(t *testing.T) {
+	tabletest.AnEventTableHasARowForEachMessage(t, icebergTables)
+}
 func TestASchemaThatIsSetChangesTheTable(t *testing.T) {
 	tabletest.ASchemaThatIsSetChangesTheTable(t, icebergTables)
 }

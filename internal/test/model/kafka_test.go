@@ -67,11 +67,16 @@ func (w *world) produce(records []segments.Message, lags bool) kafka.Address {
 // produceToMerge adds records to one of the merged partitions, and their places to the lines that say the same.
 func (w *world) produceToMerge(d dice, records []segments.Message, want []model.Line) kafka.Address {
 	to, partition := w.kafkaTopic("merged"), int32(d.IntN(3))
-	for i, m := range records {
+	for _, m := range records {
 		r, err := w.broker.client.ProduceSync(ctx, &kgo.Record{Topic: to.Topic, Partition: partition, Key: m.Key, Value: m.Value, Timestamp: m.PublishTime.Time()}).First()
 		must(err)
-		for j := range want[i].Messages {
-			want[i].Messages[j].Properties = []segments.Property{
+		if m.Position.IsNone() {
+			continue // it adds no message
+		}
+		line := want[0]
+		want = want[1:]
+		for j := range line.Messages {
+			line.Messages[j].Properties = []segments.Property{
 				{Key: kafka.PartitionProperty, Value: fmt.Append(nil, partition)}, {Key: kafka.OffsetProperty, Value: fmt.Append(nil, r.Offset)},
 			}
 		}

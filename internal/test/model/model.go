@@ -36,6 +36,8 @@ type Topic struct {
 
 	Points []segments.Position // if there are any, a compaction ends only at one of them; the slice is never changed
 
+	Unfolded bool // rows were compacted under fold=all, and not rebuilt under another fold since
+
 	expiries []expiry
 }
 
@@ -407,7 +409,7 @@ func (t *Topic) Compact(now time.Time) (state string, rows map[string]int64) {
 	live, changed := map[segments.Position]*Row{}, to != t.Horizon
 	for _, r := range fold {
 		winner, fate := r, "kept"
-		if r.Key != nil {
+		if r.Key != nil && !t.KeepsAll() {
 			winner = t.winner(fold, r.Key)
 		}
 		switch loses, deletes := r.Position != winner.Position, winner.Kind == segments.KindTombstone; {
@@ -446,6 +448,7 @@ func (t *Topic) Compact(now time.Time) (state string, rows map[string]int64) {
 		t.ValuesSince = max(t.ValuesSince, t.Settings.ValuesSince(asOf))
 	}
 	t.Horizon = to
+	t.Unfolded = t.KeepsAll()
 	if rows["expired"]+rows["older expired"] > 0 {
 		t.NoteExpiry(now)
 	}
@@ -485,6 +488,9 @@ func (t *Topic) mayLose() bool {
 // unless readers see that one in its place.
 func (t *Topic) expires(r *Row, now time.Time, to segments.Position) bool {
 	now, may := t.ageAsOf(now, to)
+	if t.KeepsAll() {
+		return r.PublishTime < t.Settings.ValuesSince(now)
+	}
 	if !may || r.Kind == segments.KindTombstone {
 		return may && passed(t.Settings.TombstoneRetention, r.Compacted, now)
 	}
@@ -697,7 +703,9 @@ func Tick(n int) segments.Instant {
 
 // Table lists the rows of a table that is published now.
 func (t *Topic) Table() []*Row {
-	return slices.DeleteFunc(t.List(View{Compacted: true}), func(r *Row) bool { return !r.Live || r.Key == nil || r.Kind == segments.KindTombstone })
+	return slices.DeleteFunc(t.List(View{Compacted: true}), func(r *Row) bool {
+		return !r.Live || !t.KeepsAll() && (r.Key == nil || r.Kind == segments.KindTombstone)
+	})
 }
 
 // Fetch finds the messages from first through last, the entries without any,
@@ -742,7 +750,7 @@ func (t *Topic) Changes(older *Topic) (added, gone []*Row) {
 	for _, r := range now {
 		switch {
 		case !r.Entry().After(older.MaxRead()): // the older version has it, unless a rebuild has brought it back
-		case r.Key == nil, t.Settings.Fold == manifest.FoldLast && !t.Settings.EventTimeOrder:
+		case r.Key == nil, t.KeepsAll(), t.Settings.Fold == manifest.FoldLast && !t.Settings.EventTimeOrder:
 			added = append(added, r)
 		case t.winner(now, r.Key).Position == r.Position:
 			added = append(added, t.winner(now, r.Key))

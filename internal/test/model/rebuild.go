@@ -31,6 +31,9 @@ func (t *Topic) Rebuild(now time.Time, isChangeStream bool) {
 		}
 	}
 	for _, rows := range byKey {
+		if t.Unfolded && slices.ContainsFunc(rows, func(r *Row) bool { return r.Live }) {
+			rows = slices.DeleteFunc(rows, t.isExpiredEvent)
+		}
 		winner := t.refold(rows, isChangeStream)
 		for _, r := range rows {
 			r.Live, r.Folded = false, nil
@@ -43,6 +46,7 @@ func (t *Topic) Rebuild(now time.Time, isChangeStream bool) {
 			}
 		}
 	}
+	t.Unfolded = false
 }
 
 // refold returns what the rows of one key come to, or nil if that has expired.
@@ -61,7 +65,7 @@ func (t *Topic) refold(rows []*Row, isChangeStream bool) *Row {
 			held = &timed
 			continue
 		}
-		hasExpired := hasValue && (shown < 0 || shown >= i) && slices.ContainsFunc(t.expiries, func(e expiry) bool {
+		hasExpired := hasValue && (shown < 0 || shown >= i && !t.Unfolded) && slices.ContainsFunc(t.expiries, func(e expiry) bool {
 			return !e.horizon.Before(rows[i-1].Entry()) && e.last.Before(r.Entry()) && isOld(i, e.since)
 		})
 		if held == nil || hasExpired {

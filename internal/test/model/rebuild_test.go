@@ -110,6 +110,9 @@ func (w *world) wouldChangeColumns() bool {
 	values := func(t *model.Topic) map[string]*model.Row {
 		byKey := map[string]*model.Row{}
 		for _, r := range t.List(model.View{Compacted: true}) {
+			if r.Kind == segments.KindTombstone && !r.Entry().After(t.Horizon) {
+				delete(byKey, string(r.Key))
+			}
 			if r.Key != nil && r.Kind == segments.KindMessage && !r.Entry().After(t.Horizon) {
 				byKey[string(r.Key)] = r
 			}
@@ -122,7 +125,11 @@ func (w *world) wouldChangeColumns() bool {
 		})
 	}
 	rebuilt := w.t.Clone()
-	rebuilt.Rebuild(w.Now, true)
+	if rebuilt.KeepsAll() {
+		rebuilt.RebuildEvents(true)
+	} else {
+		rebuilt.Rebuild(w.Now, true)
+	}
 	shown := values(w.t)
 	for key, now := range values(rebuilt) {
 		switch was := shown[key]; {
@@ -143,7 +150,12 @@ func (w *world) rebuilt(result compactor.RebuildResult, hasOneRule bool) {
 	memory, err := reading.Of(ctx, result.Manifest)
 	must(err)
 	before, t := w.newest().state(), w.t.Clone()
-	t.Rebuild(w.Now, memory.IsChangeStream())
+	if t.KeepsAll() {
+		t.RebuildEvents(memory.HasEvents())
+		w.reach("a rebuild into an event table")
+	} else {
+		t.Rebuild(w.Now, memory.IsChangeStream())
+	}
 	if result.Rows.Expired > 0 {
 		t.NoteExpiry(w.Now)
 		w.reach("a rebuild that leaves out what has expired")

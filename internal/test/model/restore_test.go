@@ -67,6 +67,9 @@ func (w *world) takeRestore(d dice) {
 		}
 	}
 	switch {
+	case w.t.KeepsAll():
+		same("a restore of an event table is refused", err != nil && len(added) == 0, true)
+		w.reach("refused: a restore of an event table")
 	case errors.Is(err, manifest.ErrConflict) && before.MaxRead() != before.Last():
 		w.reach("refused: a restore behind an open transaction")
 	case errors.Is(err, restore.ErrUnknownState) && !w.kept(to.number) && (w.hasExpired || w.isRebuiltByEvent || !w.t.Trimmed.IsNone()):

@@ -173,6 +173,17 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 	}
 	t := w.t.Clone()
 	add := func(m segments.Message, sent []byte) {
+		if s.has&changes != 0 && sent == nil && t.KeepsAll() && t.IsDeleted(m.Key) {
+			m.Position = segments.None
+			if s.has&offsets != 0 {
+				m.Position = at
+				w.imported.Entry = at.Entry
+				at = at.NextEntry()
+			}
+			records = append(records, m)
+			w.reach("a null that repeats a delete")
+			return
+		}
 		// A partition goes on in its ledger if that is the last one, and has not passed the first offset that gives a row.
 		last := w.t.Last()
 		if len(want) == 0 && s.has&offsets != 0 && !w.imported.IsNone() && last.Ledger == w.imported.Ledger && last.Entry < at.Entry {

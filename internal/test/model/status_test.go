@@ -17,8 +17,8 @@ func (w *world) checkStatus(v *version) {
 	var live int64
 	for _, c := range testtopic.Tier(m.Compacted).All() {
 		live += c.LiveRows()
-		for _, r := range v.Rows { // the retention of a tombstone counts from the time of its segment
-			if r.Live && r.Kind == segments.KindTombstone && c.Range.Contains(r.Position) && !c.CompactedAt.Equal(r.Compacted) {
+		for _, r := range v.Rows { // the retention of a tombstone counts from the time of its segment; an event table has none
+			if !v.Unfolded && r.Live && r.Kind == segments.KindTombstone && c.Range.Contains(r.Position) && !c.CompactedAt.Equal(r.Compacted) {
 				fail("tombstone %s was first compacted at %s, and its segment %s says %s", r.Position, r.Compacted, c.Range, c.CompactedAt)
 			}
 		}

@@ -268,7 +268,12 @@ func (w *world) takeSet(assignment string) {
 	w.tell("set %s", assignment)
 	s, err := w.t.Settings.With(assignment)
 	must(err)
-	if s.EventTimeOrder && s.Fold != manifest.FoldLast {
+	leavesEvents := w.t.Unfolded && s.Fold != manifest.FoldAll
+	cannotLeave := leavesEvents && !w.t.Trimmed.IsNone()
+	if cannotLeave {
+		w.reach("refused: leaving fold=all after a trim")
+	}
+	if s.EventTimeOrder && s.Fold != manifest.FoldLast || s.DropKeyless && s.Fold == manifest.FoldAll || cannotLeave {
 		if _, err := w.Commit(ctx, manifest.Change{Edit: manifest.Set{Was: w.t.Settings, Now: s}}); !errors.Is(err, manifest.ErrSetting) {
 			fail("set came to %v, want it refused", err)
 		}
@@ -280,6 +285,9 @@ func (w *world) takeSet(assignment string) {
 		t := w.t.Clone()
 		t.Settings = s
 		w.commit(t)
+	}
+	if leavesEvents {
+		w.leaveEvents()
 	}
 }
 

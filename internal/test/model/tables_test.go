@@ -2,6 +2,7 @@ package model_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -86,7 +87,10 @@ func (w *world) erasedInTables(key []byte) {
 			if isData && !isCut {
 				rows = t.file(e.Key)
 			}
-			if slices.ContainsFunc(rows, func(r row) bool { return r["_key"] == string(key) }) {
+			if slices.ContainsFunc(rows, func(r row) bool {
+				own, hasKey := r["_key"]
+				return hasKey && own == string(key)
+			}) {
 				fail("%s of the table at %q has the erased key", e.Key, address)
 			}
 		}
@@ -160,9 +164,13 @@ func differs(rows []row, want []segments.Message) string {
 		return fmt.Sprintf("%d rows, want %d", len(rows), len(want))
 	}
 	for _, m := range want {
-		i := slices.IndexFunc(rows, func(r row) bool { return r["_key"] == string(m.Key) })
+		i := slices.IndexFunc(rows, func(r row) bool {
+			key, hasKey := r["_key"]
+			isAt := r["_ledger"]+":"+r["_entry"] == m.Position.EntryPosition().String() && cmp.Or(r["_batch_index"], "-1") == fmt.Sprint(m.Position.Batch)
+			return isAt && key == string(m.Key) && hasKey == (m.Key != nil)
+		})
 		if i < 0 {
-			return fmt.Sprintf("no row has the key %q", m.Key)
+			return fmt.Sprintf("no row has the key %q at %s", m.Key, m.Position)
 		}
 		got := cellsOf([]byte(rows[i]["_rest"]))
 		delete(got, unfitKey)
@@ -171,7 +179,7 @@ func differs(rows []row, want []segments.Message) string {
 				got[name] = text
 			}
 		}
-		if rows[i]["_ledger"]+":"+rows[i]["_entry"] != m.Position.EntryPosition().String() || !maps.Equal(got, cellsOf(m.Value)) {
+		if (rows[i]["_op"] == "delete") != (m.Kind == segments.KindTombstone) || !maps.Equal(got, cellsOf(m.Value)) {
 			return fmt.Sprintf("row %.90q, want %s", rows[i], model.Show(&m))
 		}
 	}

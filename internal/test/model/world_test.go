@@ -163,6 +163,8 @@ func (w *world) takeNow(s *step) {
 	case "run":
 		w.policy = drawPolicy(d)
 		w.takeRun()
+	case "keep all":
+		w.takeKeepAll()
 	case "rebuild":
 		w.takeRebuild(d)
 	case "rewrite":

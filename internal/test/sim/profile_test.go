@@ -116,6 +116,9 @@ func newProfile(seed uint64) profile {
 	if n.settings.ValueRetention == manifest.Forever { // or the clocks decide which messages a value is made of
 		n.settings.Fold = pick(newDice(seed, 1<<61), manifest.FoldLast, manifest.FoldLast, manifest.FoldPartial, manifest.FoldFirst)
 	}
+	if !n.settings.DropKeyless && n.settings.ValueRetention == manifest.Forever && newDice(seed, 3<<59).oneIn(6) {
+		n.settings.Fold = manifest.FoldAll
+	}
 	n.lines = 15
 	if d.oneIn(4) {
 		n.trickle(d)

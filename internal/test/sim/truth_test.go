@@ -577,7 +577,7 @@ func (v *version) fold(was, m *segments.Message) *segments.Message {
 
 func foldUnder(f manifest.Fold, was, m *segments.Message) *segments.Message {
 	switch isFirst := was == nil || was.Kind == segments.KindTombstone || m.Kind == segments.KindTombstone; {
-	case isFirst || f == manifest.FoldLast:
+	case isFirst || f == manifest.FoldLast || f == manifest.FoldAll:
 		return m
 	case f == manifest.FoldFirst:
 		return was
@@ -609,7 +609,7 @@ func (t *topic) list(v *version, compacted bool) []wanted {
 			if trimmed(m.Position) {
 				continue
 			}
-		case !folded(m.Position):
+		case !folded(m.Position), v.Settings.Fold == manifest.FoldAll:
 		case m.Key == nil:
 			if v.Settings.DropKeyless {
 				continue
@@ -626,7 +626,7 @@ func (t *topic) list(v *version, compacted bool) []wanted {
 		}
 		if compacted && folded(m.Position) { // the clocks decide when exactly a message expires
 			retention := v.Settings.ValueRetention
-			if m.Kind == segments.KindTombstone {
+			if m.Kind == segments.KindTombstone && v.Settings.Fold != manifest.FoldAll {
 				retention = v.Settings.TombstoneRetention
 			}
 			w.maybe = retention != manifest.Forever
