@@ -28,9 +28,11 @@ type Change struct {
 // keys that have lost their value without a tombstone. A message sets the value of its key, and a
 // tombstone or Deleted removes it.
 //
-// With order=event_time or a fold other than last, it yields of each key only the message that counts in
+// With order=event_time, fold=partial or fold=first, it yields of each key only the message that counts in
 // to, with its folded value. A change of these settings, a rebuild or an expiry can make an older message count:
 // such messages come after the new ones.
+//
+// With fold=all it yields every new message.
 //
 // If from is after to, the error is ErrBadRange. If a version was deleted, it is
 // manifest.ErrVersionNotFound or ErrSnapshotExpired. Messages share memory as those of
@@ -108,7 +110,7 @@ func (d *diff) changes(ctx context.Context, v View) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		was, now := d.old.manifest, d.new.manifest
 		written := d.new.messages(ctx, newView(d.new, v, ReadCommitted), endOf(was.MaxRead), segments.All)
-		if !d.new.rule().IsPlain() && now.Horizon != now.MaxRead {
+		if !d.new.rule().IsPlain() && (now.Horizon != now.MaxRead || now.IsEventTable()) {
 			written = d.newWinners(ctx)
 		}
 		// Without expiry and erasure, a key loses its value only by a tombstone, and none was missed.
@@ -242,7 +244,7 @@ func (d *diff) others(ctx context.Context) ([]Change, error) {
 
 // suspects calls add with the key of each row of an old range that the new view lacks, or folds by another rule.
 func (d *diff) suspects(ctx context.Context, r segmentRange, add func(key []byte) error) error {
-	refolded := !r.compacted && d.old.rule() != d.new.rule()
+	refolded := (!r.compacted || d.old.manifest.IsEventTable()) && d.old.rule() != d.new.rule()
 	if !r.compacted && !refolded && d.new.manifest.ErasedIn <= d.old.manifest.Version {
 		// The new view still has all messages after its own horizon.
 		if r.clip = r.clip.Clip(d.newView.compacted); r.clip.IsEmpty() {
@@ -250,6 +252,9 @@ func (d *diff) suspects(ctx context.Context, r segmentRange, add func(key []byte
 		}
 	}
 	died, err := d.died(ctx, r)
+	if refolded {
+		died = nil // all its rows count
+	}
 	if err != nil || died != nil && died.IsEmpty() {
 		return head.Expired(err)
 	}

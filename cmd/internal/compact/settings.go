@@ -23,8 +23,9 @@ Settings:
   keyless=keep|drop          whether compaction keeps messages without a key
   empty_is_tombstone=false   an empty value deletes its key, as in Pulsar
   order=position|event_time  which message of a key is the latest
-  fold=last|partial|first    the value of a key: that of its last message; with partial, members of the
-                             JSON value that it lacks keep their older values; or that of the first
+  fold=last|partial|first|all  the value of a key: that of its last message; with partial, members of the
+                             JSON value that it lacks keep their older values; or that of the first.
+                             With all, every message stays and is a row of the table
   min_lag=0s                 do not compact messages younger than this
   max_dead_share=0.5         rewrite a segment if this share of its rows is deleted; 0.9 writes
                              less and reads more. Large files that stay as originals anyway wait
