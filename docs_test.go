@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
@@ -76,17 +77,20 @@ func TestTheProgramsOfTheDocsRun(t *testing.T) {
 	if err := command("go", "build", "-mod=mod", "-ldflags=-s -w", "-o", "bin/", "./...").Run(); err != nil {
 		t.Fatal(err)
 	}
-	run := func(i int) string {
-		out, err := command(fmt.Sprintf("%s/bin/p%d", dir, i)).Output()
+	run := func(i int, args ...string) string {
+		out, err := command(fmt.Sprintf("%s/bin/p%d", dir, i), args...).Output()
 		if err != nil {
 			t.Fatalf("program %d: %v", i, err)
 		}
 		return strings.TrimSpace(string(out))
 	}
 	run(0)
-	if got := run(2); got != "7.5" {
-		t.Errorf("the sum is %s, want 7.5", got)
+	for i, want := range map[int]string{2: "7.5", 3: "o1 7.5 false", 5: "[7.5]"} {
+		if got := run(i); got != want {
+			t.Errorf("program %d prints %s, want %s", i, got, want)
+		}
 	}
+	beforeDelete := time.Now().Format(time.RFC3339Nano)
 	follower := command(dir + "/bin/p1")
 	out, err := follower.StdoutPipe()
 	if err != nil {
@@ -119,5 +123,8 @@ func TestTheProgramsOfTheDocsRun(t *testing.T) {
 	deleteKey()
 	if !lines.Scan() || lines.Text() != `map[]` {
 		t.Errorf("after a delete, the state is %q", lines.Text())
+	}
+	if got := run(4, beforeDelete); got != "7.5" {
+		t.Errorf("the state before the delete is %q, want 7.5", got)
 	}
 }

@@ -23,6 +23,7 @@
 //
 // The packages below this one can do more, with the topic that Topic.Manifest returns:
 //
+//   - scan reads columns, structs and earlier states for analytics; see Topic.Scan
 //   - readerlib reads earlier versions, open transactions and the changes between versions
 //   - readerlib/consume processes messages in key order with several workers
 //   - ingest reads files of Kafka, Pulsar, Debezium and others
@@ -217,15 +218,18 @@ func (t *Topic) Latest(ctx context.Context) iter.Seq2[Message, error] {
 // Batches yields the messages of Latest as Arrow record batches, for programs that compute over
 // columns. Fields name the columns and their types, as in "amount double", "customer string". Other
 // types are long, boolean and binary. A value that does not fit its column is null there, and is in
-// the column "_rest" with all other fields. The key is in "_key", and columns.Schema.Arrow has the
-// others. A batch needs no Release.
+// the column "_rest" with all other fields. The key is in "_key", which is the last column unless the
+// fields name it, and columns.Schema.Arrow has the others. A batch needs no Release. With fold=all, the
+// rows are all events, with the column "_op".
+//
+// Prefer Scan, which reads only the chosen columns and reports unknown fields.
 //
 // Without fields, the columns are those of the topic's setting schema, or else all that the values
 // have, with types that fit: whole numbers are long, and numbers and texts together are string. To
 // find them, it reads the messages twice.
 func (t *Topic) Batches(ctx context.Context, fields ...string) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		r, err := readerlib.Open(ctx, t.topic, readerlib.Options{View: readerlib.Latest})
+		r, err := readerlib.OpenTableRows(ctx, t.topic, readerlib.Newest())
 		if err != nil {
 			yield(nil, err)
 			return
@@ -240,7 +244,10 @@ func (t *Topic) Batches(ctx context.Context, fields ...string) iter.Seq2[arrow.R
 			yield(nil, err)
 			return
 		}
-		r.Rows(ctx, schema)(yield)
+		if r.Snapshot().IsEventTable() {
+			schema = schema.WithOp()
+		}
+		r.Rows(ctx, schema.WithKeyCopy())(yield)
 	}
 }
 

@@ -53,6 +53,7 @@ var benchmarks = []benchmark{
 	{"requests", "requests of a first compaction and their price; ten rows to a key", 300_000, runRequests, false},
 	{"small-job", "requests and time to compact 64 segments of 1 MB in a folder", 128_000, runSmallJob, false},
 	{"read-ratio", "read the compacted view as Arrow batches, against arrow-go on the same segments", 400_000, runReadRatio, false},
+	{"scan", "sum one field of N keys with package scan, against DuckDB on the table; the bytes that it reads from an S3 server", 1_000_000, runScan, true},
 	{"get", "look up random keys in the compacted view; 100-byte values", 300_000, runGet, false},
 	{"dispatch", "messages a second through 8 workers, and memory when one is stuck; 100-byte values", 5_000_000, runDispatch, false},
 	{"scale", "a plan shared by 1 to 8 machines, in simulated time", 10_000_000, runScale, true},

@@ -25,6 +25,7 @@ import (
 //	_partition     only after WithOffsets
 //	_offset
 //	_op            only after WithOp
+//	_key           only after WithKeyCopy
 //
 // All can be null.
 func (s *Schema) Arrow() *arrow.Schema {
@@ -51,6 +52,9 @@ func (s *Schema) Arrow() *arrow.Schema {
 	}
 	if s.hasOp {
 		fields = append(fields, arrow.Field{Name: OpColumn, Type: arrow.BinaryTypes.String, Nullable: true})
+	}
+	if s.hasKeyCopy() {
+		fields = append(fields, arrow.Field{Name: keyColumn, Type: arrow.BinaryTypes.String, Nullable: true})
 	}
 	return arrow.NewSchema(fields, nil)
 }
@@ -342,6 +346,10 @@ func (b *Builder) addOwn(m *segments.Message) {
 	}
 	if b.schema.hasOffsets {
 		addOffsets(m, own[6], own[7])
+	}
+	if b.schema.hasKeyCopy() {
+		addKeyCopy(m, own[len(own)-1])
+		own = own[:len(own)-1]
 	}
 	if b.schema.hasOp {
 		addOp(m, own[len(own)-1])

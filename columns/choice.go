@@ -86,6 +86,9 @@ func (s *Schema) withChoices(choices []Choice) Schema {
 			all.add(Column{c.Name, c.Type.shown(), true})
 		case c.Type != None:
 			all.columns[i].Type, all.columns[i].IsGiven = c.Type, true
+			if hint := all.origins[i].hint; hint.Kind != declared.Cell && hint.Kind != declared.Base64 && !hasBytes(hint) {
+				all.origins[i].hint = declared.Type{} // it describes another type
+			}
 		}
 	}
 	return all

@@ -76,7 +76,9 @@ type inference struct {
 	field field
 }
 
-func (in *inference) wants(name string) bool { return in.isAll || slices.Contains(in.stems, stemOf(name)) }
+func (in *inference) wants(name string) bool {
+	return in.isAll || slices.Contains(in.stems, stemOf(name))
+}
 
 // takesLeaves leaves new columns to JSON, which has their order, and so the question whether 3.0 was written as 3.
 func (in *inference) takesLeaves(leaves []segments.Leaves) bool {

@@ -51,6 +51,7 @@ type Schema struct {
 
 	hasOnlyDeclared bool // see OnlyDeclared
 	detects         bool // see WithDetection
+	copiesKey       bool // see WithKeyCopy
 }
 
 // The names of the columns that don't come from a value. See Schema.Arrow.
@@ -88,6 +89,7 @@ func (s *Schema) Clone() Schema { return s.only(func(Column) bool { return true 
 // only returns a copy of s with some of its columns.
 func (s *Schema) only(keeps func(Column) bool) Schema {
 	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, hasOp: s.hasOp, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared, detects: s.detects}
+	c.copiesKey = s.copiesKey
 	for i, column := range s.columns {
 		if keeps(column) {
 			c.insert(column, s.origins[i])

@@ -189,4 +189,6 @@ func copyDoubles(to *vector, from *shred.Array, rows []int) int {
 	return copied
 }
 
-func hasExactDigits(n int64) bool { return -powersOfTen[exactDigits] < n && n < powersOfTen[exactDigits] }
+func hasExactDigits(n int64) bool {
+	return -powersOfTen[exactDigits] < n && n < powersOfTen[exactDigits]
+}

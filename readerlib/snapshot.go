@@ -168,7 +168,7 @@ func (r *openRange) scan(ctx context.Context, numbers []int, cols segments.Colum
 		if len(numbers) == 0 {
 			return
 		}
-		merges := r.newest != nil && r.newest.winners != nil && (!r.compacted || r.newest.isEventTable) && cols != segments.Headers
+		merges := r.merges() && cols != segments.Headers
 		replaces := r.replayed != nil && cols != segments.Headers
 		if merges || replaces {
 			cols = segments.All
@@ -196,6 +196,11 @@ func (r *openRange) scan(ctx context.Context, numbers []int, cols segments.Colum
 		}
 		r.merged(ctx, unmerged, yield)
 	}
+}
+
+// merges reports whether the stored values of the range must be merged with earlier ones.
+func (r segmentRange) merges() bool {
+	return r.newest != nil && r.newest.winners != nil && (!r.compacted || r.newest.isEventTable)
 }
 
 // mergedBlocks is how many blocks are merged at once: each time, the key indexes are searched.

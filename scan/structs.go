@@ -1,0 +1,142 @@
+package scan
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// Structs yields the rows of a scan as values of the struct type T. It reads the columns of T's exported fields, whichever
+// columns the scan has for its batches. The values belong to the caller. An error ends the sequence.
+//
+//	type Order struct {
+//		ID        string `ledgerfold:"_key"`
+//		UnitPrice float64                                // unit_price, unitPrice or "Unit Price"
+//		Coupon    *string `ledgerfold:"coupon,optional"` // no message needs to have it yet
+//		Address   struct{ City string }
+//		Cache     []int `ledgerfold:"-"`
+//	}
+//
+// The name of a field is that in its tag ledgerfold, or else json. Without a name in a tag, case and separators do not matter.
+// The fields of an embedded struct count as T's own. A field that the topic lacks is ErrUnknownField, also in nested structs.
+//
+// Fields can be booleans, numbers, strings, []byte, time.Time (in UTC, with nanoseconds), structs, slices, arrays, maps, any (whose
+// numbers are json.Number), and types that implement json.Unmarshaler or encoding.TextUnmarshaler. A value that would be rounded or
+// overflow is ErrUnfit. A null or missing field leaves the zero value; use a pointer or sql.Null to tell them apart.
+func Structs[T any](ctx context.Context, s *Scan) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var row, zero T
+		err := s.eachStruct(ctx, reflect.ValueOf(&row).Elem(), func() bool { return yield(row, nil) })
+		if err != nil {
+			yield(zero, s.failed(err))
+		}
+	}
+}
+
+// eachStruct sets a struct to each row, and calls next.
+func (s *Scan) eachStruct(ctx context.Context, to reflect.Value, next func() bool) error {
+	row, err := rowShape(to.Type())
+	if err != nil {
+		return err
+	}
+	if err := s.checkFields(ctx, row); err != nil {
+		return err
+	}
+	selector, err := columns.NewSelector(s.table, row.choices(&s.table))
+	if err != nil {
+		return err
+	}
+	cells := make([]cell, len(row.fields))
+	for i, f := range row.fields {
+		cells[i] = s.newCell(f, to.FieldByIndex(f.index))
+	}
+	return s.eachBatch(ctx, selector, func(batch arrow.RecordBatch, part readerlib.Projected) error {
+		arrays := batch.Columns()
+		for n, i := range part.Rows {
+			to.SetZero()
+			for c := range cells {
+				if err := cells[c].set(arrays[c], n, &part); err != nil {
+					return &columns.UnfitError{Row: i, Reason: fmt.Sprintf("field %q: %v", cells[c].Name, err)}
+				}
+			}
+			if !next() {
+				return errStop
+			}
+		}
+		return nil
+	})
+}
+
+// cell fills one field of the struct of a row.
+type cell struct {
+	*field
+	to         reflect.Value
+	hint       declared.Type
+	isMetadata bool
+	decoder    decoder
+}
+
+func (s *Scan) newCell(f *field, to reflect.Value) cell {
+	t, hint, _ := s.table.Lookup(f.Choice)
+	if !t.IsTime() {
+		t = Timestamp
+	}
+	return cell{f, to, hint, s.table.IsMetadata(f.Name), decoder{timeType: t}}
+}
+
+// set takes row n of a column of the batch that was made of part.
+func (c *cell) set(column arrow.Array, n int, part *readerlib.Projected) error {
+	if column.IsNull(n) {
+		return nil
+	}
+	switch a := column.(type) {
+	case *array.Int64:
+		return setInteger(present(c.to), a.Value(n))
+	case *array.Int32:
+		return setInteger(present(c.to), int64(a.Value(n)))
+	case *array.Float64:
+		present(c.to).SetFloat(a.Value(n))
+	case *array.Boolean:
+		present(c.to).SetBool(a.Value(n))
+	case *array.Binary:
+		return c.setText(a.ValueString(n))
+	case *array.String:
+		return c.setText(a.Value(n))
+	case *array.Timestamp:
+		at := time.UnixMicro(int64(a.Value(n))).UTC()
+		if c.Name == eventColumn {
+			at = at.Add(time.Duration(part.Headers.EventNanos(part.Rows[n])) % time.Microsecond)
+		}
+		return setTime(present(c.to), at)
+	}
+	return nil
+}
+
+func (c *cell) setText(text string) error {
+	switch {
+	case c.Form == columns.Converted && c.Type == String:
+		present(c.to).SetString(strings.Clone(text)) // or it would keep its batch in memory
+		return nil
+	case c.Form == columns.Converted && c.Type == Binary:
+		present(c.to).SetBytes([]byte(text))
+		return nil
+	case !c.isMetadata:
+		return c.decoder.decode(c.to, c.shape, c.hint, []byte(text))
+	}
+	quoted, isText := jsonscan.AppendQuote(nil, []byte(text))
+	if !isText {
+		return cannotHold(c.to, fmt.Sprintf("%q", text))
+	}
+	return c.decoder.decode(c.to, c.shape, c.hint, quoted)
+}
