@@ -119,7 +119,7 @@ var outcomes = []struct {
 	{erase.ErrTagged, Usage, "nothing was erased. Delete the tags with `compact tag TOPIC NAME --delete`; then run the same command again"},
 	{erase.ErrHeld, Retryable, "no version from now on has the keys. The answer says what still has them, and the command that finishes the erasure there"},
 
-	{restore.ErrUnknownState, NotFound, "nothing was changed. `reader versions TOPIC` lists the versions that can be restored"},
+	{restore.ErrUnknownState, NotFound, "nothing was changed. `reader versions TOPIC` lists the versions that are kept; `compact tag` keeps one for good"},
 
 	// It is a publish.ErrOtherTable, too.
 	{publish.ErrOtherHistory, Failed, "the table was not changed, and may have rows that this store lacks. If another copy of the store publishes to it, give this one a table of its own. Otherwise run `compact publish` once with --rebuild, which gives it the rows of this store"},

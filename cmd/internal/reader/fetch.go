@@ -53,7 +53,7 @@ Other fields of the output report the positions without a message:
 			if err != nil {
 				return err
 			}
-			printer, err := newMessagePrinter(s, o)
+			plain, err := newMessagePrinter(s, o)
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ Other fields of the output report the positions without a message:
 			if err != nil {
 				return err
 			}
-			r, err := open(ctx, s, o)
+			r, err := openStored(ctx, s, o)
 			if err != nil {
 				return err
 			}
@@ -76,7 +76,7 @@ Other fields of the output report the positions without a message:
 			if settings.Cache != nil && settings.Cache.Problem() != nil {
 				s.Log.Warn("the cache could not be read or written", "err", settings.Cache.Problem())
 			}
-			if err := printFetched(printer, &result); err != nil {
+			if err := printFetched(plain, &result); err != nil {
 				return err
 			}
 			var failures program.Failures

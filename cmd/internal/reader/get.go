@@ -16,10 +16,11 @@ var errKeyNotFound = errors.New("key not found")
 
 func get() program.Command {
 	return program.Command{
-		Name:  "get",
-		Usage: "print the current value of keys",
-		Args:  "TOPIC KEY...",
-		Flags: append(program.VersionFlags(), isolationFlag(), keyBase64Flag(), fieldsFlag()),
+		Name:    "get",
+		Usage:   "print the current value of keys",
+		Args:    "TOPIC KEY...",
+		Flags:   append(program.VersionFlags(), isolationFlag(), keyBase64Flag(), fieldsFlag(), typedFlag(), selectFlag()),
+		Formats: []string{formatRaw},
 		Detail: `Example: reader get orders customer-17 customer-18
 
 It prints one message for each key, in the order of the keys. On a terminal, the message of a single
@@ -33,7 +34,7 @@ A key is understood as an import understands it: 17 finds {"id":17}, and the mem
 			if err != nil {
 				return err
 			}
-			o.View = readerlib.Compacted
+			o.View = readerlib.ByKey
 			var keys [][]byte
 			for _, text := range s.Args[1:] {
 				key, err := s.Key(text)
@@ -42,12 +43,12 @@ A key is understood as an import understands it: 17 finds {"id":17}, and the mem
 				}
 				keys = append(keys, key)
 			}
-			printer, err := newMessagePrinter(s, o)
+			plain, err := newMessagePrinter(s, o)
 			if err != nil {
 				return err
 			}
-			if printer.table != nil && len(keys) == 1 {
-				printer.showWhole(s)
+			if plain.table != nil && len(keys) == 1 {
+				plain.showWhole(s)
 			}
 			r, err := open(ctx, s, o)
 			if err != nil {
@@ -58,6 +59,7 @@ A key is understood as an import understands it: 17 finds {"id":17}, and the mem
 			if err != nil && !damaged {
 				return err
 			}
+			var values []segments.Message
 			var missing []string
 			var failures program.Failures
 			for i, key := range keys {
@@ -74,12 +76,27 @@ A key is understood as an import understands it: 17 finds {"id":17}, and the mem
 				case !ok:
 					missing = append(missing, fmt.Sprintf("%q", s.Args[1+i]))
 				default:
-					if err := printer.print(&m); err != nil {
-						return err
-					}
+					values = append(values, m)
 				}
 			}
-			if err := printer.close(); err != nil {
+			var out printer = plain
+			if isTyped(s) {
+				out, err = rowSource{source: r, options: o, preview: func(do func(*segments.Message)) error {
+					for i := range values {
+						do(&values[i])
+					}
+					return nil
+				}}.printer(ctx, s)
+				if err != nil {
+					return err
+				}
+			}
+			for i := range values {
+				if err := out.print(&values[i]); err != nil {
+					return err
+				}
+			}
+			if err := out.close(); err != nil {
 				return err
 			}
 			if missing != nil {

@@ -52,9 +52,9 @@ func (src *source) getTyped(ctx context.Context, s *program.Session, keys [][]by
 	return found, err
 }
 
-// meantKey returns the first spelling of a typed key that has messages in a version. If none has, it is the one that
+// meantKey returns the first spelling of a typed key that has messages in a stored version. If none has, it is the one that
 // an import would write.
-func meantKey(ctx context.Context, s *program.Session, t *manifest.Topic, m *manifest.Manifest, typed []byte) ([]byte, error) {
+func meantKey(ctx context.Context, s *program.Session, t *manifest.Topic, m *manifest.Manifest, stored manifest.Version, typed []byte) ([]byte, error) {
 	spellings, err := otherSpellings(ctx, s, t, m)
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func meantKey(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	key := typed
 	for _, next := range spellings(typed) {
 		for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
-			r, err := readerlib.Open(ctx, t, readerlib.Options{View: view, Version: readerlib.Numbered(m.Version), Isolation: readerlib.ReadUncommitted, HeadersOnly: true})
+			r, err := readerlib.Open(ctx, t, readerlib.Options{View: view, Version: readerlib.Numbered(stored), Isolation: readerlib.ReadUncommitted, HeadersOnly: true})
 			if err != nil {
 				return nil, err
 			}

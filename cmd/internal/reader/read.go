@@ -26,7 +26,7 @@ func read() program.Command {
 		Name:    "read",
 		Usage:   "print the messages of a topic",
 		Args:    "TOPIC",
-		Formats: []string{formatCSV, formatArrow, formatParquet},
+		Formats: []string{formatCSV, formatArrow, formatParquet, formatRaw},
 		Flags: slices.Concat(viewFlags(), []cli.Flag{
 			&cli.StringFlag{Name: "from", Value: "earliest", Usage: "where to start: earliest, latest, a position like 3:0 or 3:0:1, @TIME, or -10 for the last ten messages"},
 			&cli.BoolFlag{Name: "exclusive", Usage: "start after the position of --from"},
@@ -37,7 +37,8 @@ func read() program.Command {
 			&cli.StringFlag{Name: "grep", Usage: "print only messages whose value matches this regular expression; (?i) at the beginning ignores case"},
 			keyBase64Flag(),
 			fieldsFlag(),
-			&cli.BoolFlag{Name: "typed", Usage: "with -o parquet, arrow or csv: make a column for each field of the JSON values"},
+			typedFlag(),
+			selectFlag(),
 			&cli.BoolFlag{Name: "csv-safe", Usage: "with -o csv, for spreadsheets: put ' before a cell that is a formula, as =1+1; on with --typed, unless it is --csv-safe=false"},
 			&cli.BoolFlag{Name: "follow", Usage: "at the end, wait for new messages; stop it with a signal, --to or --limit"},
 			intervalFlag(),
@@ -50,9 +51,11 @@ func read() program.Command {
           reader read orders --from @2h --to @1h --grep '"city":"Berlin"'
 
 On a terminal it prints a table. Otherwise it prints one JSON line for each message, which compact
-ingest accepts. -o csv prints comma-separated values. -o arrow and -o parquet write files. With
---typed, they have a column for each field of the values, for example to query them:
+ingest accepts. -o raw prints only the values, and -o csv comma-separated values. -o arrow and
+-o parquet write files. With --typed or --select, it prints rows that have a column for each field of
+the values, and in which _op marks deletes:
 
+  reader read orders --latest --as-of 7d --select _key,amount
   reader read orders --latest -o parquet --typed > orders.parquet
 
 Messages that are added while it reads are not printed, unless you use --follow. With --latest,
@@ -76,21 +79,18 @@ values, headers and times. If it is stopped, run it again: each message is writt
 			if err != nil {
 				return err
 			}
-			if err := checkFile(s); err != nil {
-				return err
-			}
 			s.Out.ForSpreadsheets = s.Flags.Bool("csv-safe")
 			if !s.Flags.IsSet("csv-safe") {
-				s.Out.ForSpreadsheets = s.Flags.Bool("typed")
+				s.Out.ForSpreadsheets = isTyped(s)
 				s.Out.OnFormula = func() {
 					s.Log.Warn("a spreadsheet would run a cell of this CSV as a formula; --csv-safe makes it text, and --csv-safe=false keeps it without a warning")
 				}
 			}
-			printer, err := newMessagePrinter(s, o)
+			plain, err := newMessagePrinter(s, o)
 			if err != nil {
 				return err
 			}
-			o.HeadersOnly = printer.headersOnly() && sel.pattern == nil
+			o.HeadersOnly = plain.headersOnly() && sel.pattern == nil
 			if o.Interval, err = interval(s); err != nil {
 				return err
 			}
@@ -103,8 +103,8 @@ values, headers and times. If it is stopped, run it again: each message is writt
 				return program.Usagef("--latest --follow prints all changes of a key, and --grep or --to would leave some out; use --key, --key-prefix or --limit")
 			case follow && sel.until.Valid:
 				return program.Usagef("--to @TIME ends at the first message of that time or later, which may never come; with --follow use a position, or --limit")
-			case follow && s.Flags.Bool("typed"):
-				return program.Usagef("--typed reads all messages before it prints the first one; it can't follow a topic")
+			case follow && isTyped(s) && s.Format == formatCSV:
+				return program.Usagef("typed CSV cannot get the new columns of later messages; with --follow use -o json")
 			case follow && isFile(s):
 				return program.Usagef("-o %s writes a file that must end; with --follow use -o json or -o csv", s.Format)
 			case follow && s.Flags.Bool("hold"):
@@ -121,18 +121,26 @@ values, headers and times. If it is stopped, run it again: each message is writt
 				}
 				defer release()
 			}
+			if err := checkBound(ctx, s, r.Snapshot(), o, sel); err != nil {
+				return err
+			}
 			if sel.key != nil {
-				if sel.key, err = meantKey(ctx, s, r.topic, r.Snapshot(), sel.key); err != nil {
+				if sel.key, err = meantKey(ctx, s, r.topic, r.Snapshot(), r.StoredVersion(), sel.key); err != nil {
 					return r.checkLost(ctx, err)
 				}
 			}
-			if isFile(s) {
-				return r.checkLost(ctx, printFile(ctx, s, r, o, *sel, printer.fields))
+			var out printer = plain
+			switch {
+			case isTyped(s):
+				rows := rowSource{source: r, options: o, preview: sel.preview(ctx, r, o.Start), isChanges: o.View != readerlib.Latest, follows: follow}
+				out, err = rows.printer(ctx, s)
+				if err != nil {
+					return r.checkLost(ctx, err)
+				}
+			case isFile(s):
+				return r.checkLost(ctx, printFile(ctx, s, r, o, *sel, plain.fields))
 			}
-			messages := r.Messages(ctx)
-			if sel.key != nil {
-				messages = r.MessagesOf(ctx, sel.key)
-			}
+			messages := sel.candidates(ctx, r)
 			if follow {
 				updates, stop, err := watch(ctx, s, r.topic, o.Interval)
 				if err != nil {
@@ -144,7 +152,7 @@ values, headers and times. If it is stopped, run it again: each message is writt
 					next = r.Watch
 				}
 				messages = next(ctx, func(ctx context.Context, pause time.Duration) error {
-					if err := printer.flush(); err != nil {
+					if err := flush(out, s.Out); err != nil {
 						return err
 					}
 					if sel.isComplete(r.Snapshot(), o.Isolation) {
@@ -153,10 +161,10 @@ values, headers and times. If it is stopped, run it again: each message is writt
 					return wait(ctx, pause, updates)
 				})
 			}
-			if err := sel.each(messages, printer.print); err != nil {
+			if err := sel.each(messages, out.print); err != nil {
 				return r.checkLost(ctx, err)
 			}
-			return printer.close()
+			return out.close()
 		},
 	}
 }
@@ -250,11 +258,15 @@ var errComplete = errors.New("all messages through --to were read")
 
 // isComplete reports whether no version after m can add a message through the end.
 func (sel *selection) isComplete(m *manifest.Manifest, iso readerlib.Isolation) bool {
-	read := m.MaxRead
-	if iso == readerlib.ReadUncommitted {
-		read = m.Last
+	return !sel.end.EntryPosition().After(lastVisible(m, iso))
+}
+
+// candidates yields the messages after the place of r among which the selected ones are.
+func (sel *selection) candidates(ctx context.Context, r *source) iter.Seq2[segments.Message, error] {
+	if sel.key != nil {
+		return r.MessagesOf(ctx, sel.key)
 	}
-	return !sel.end.EntryPosition().After(read)
+	return r.Messages(ctx)
 }
 
 // each calls do for the selected messages.
@@ -303,7 +315,7 @@ const unpinTimeout = 5 * time.Second
 func hold(ctx context.Context, s *program.Session, r *source) (release func(), err error) {
 	id := string(r.topic.NewCommitID())
 	for {
-		v := r.Snapshot().Version
+		v := r.StoredVersion()
 		err := r.topic.Pin(ctx, v, id)
 		if err == nil {
 			return func() {

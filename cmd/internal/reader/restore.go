@@ -24,7 +24,7 @@ type restored struct {
 // restore writes the messages to a topic of Kafka. It goes on behind the last one that an earlier run
 // has written.
 func restore(ctx context.Context, s *program.Session, o readerlib.Options) error {
-	for _, flag := range []string{"limit", "fields", "follow"} {
+	for _, flag := range []string{"limit", "fields", "select", "follow"} {
 		if s.Flags.IsSet(flag) {
 			return program.Usagef("--%s does not work with --to %s", flag, s.Flags.String("to"))
 		}
@@ -46,7 +46,7 @@ func restore(ctx context.Context, s *program.Session, o readerlib.Options) error
 	if settings.Key != nil {
 		m, err := t.Latest(ctx)
 		if err == nil {
-			settings.Key, err = meantKey(ctx, s, t, m, settings.Key)
+			settings.Key, err = meantKey(ctx, s, t, m, m.Version, settings.Key)
 		}
 		if err != nil {
 			return err

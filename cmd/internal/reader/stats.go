@@ -55,7 +55,7 @@ transactions. Live rows were not replaced or deleted later. Bytes are those in t
 				return err
 			}
 			o.Start = readerlib.Earliest()
-			r, err := open(ctx, s, o)
+			r, err := openStored(ctx, s, o)
 			if err != nil {
 				return err
 			}

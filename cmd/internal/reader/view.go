@@ -72,9 +72,23 @@ func open(ctx context.Context, s *program.Session, o readerlib.Options) (*source
 	}
 	r, err := readerlib.Open(ctx, t, o)
 	if err != nil {
-		return nil, checkLost(ctx, t, nil, err)
+		if o.Version == readerlib.Newest() {
+			err = checkLost(ctx, t, nil, err)
+		}
+		return nil, err
 	}
 	return &source{r, t}, nil
+}
+
+// openStored is open for the commands that need the segments of a version, which a replay does not give back.
+func openStored(ctx context.Context, s *program.Session, o readerlib.Options) (*source, error) {
+	o.View = readerlib.ByKey
+	r, err := open(ctx, s, o)
+	if err == nil && r.IsReplayed() {
+		return nil, fmt.Errorf("topic %q: %w: version %d is deleted; reader read, get and changes can replay it from the log",
+			s.Args[0], manifest.ErrVersionNotFound, r.Snapshot().Version)
+	}
+	return r, err
 }
 
 // source is a reader and its topic.
@@ -111,10 +125,19 @@ func position(name, text string) (segments.Position, error) {
 	return p, nil
 }
 
+// printer prints messages, as they are or as typed rows.
+type printer interface {
+	print(*segments.Message) error
+
+	// close prints what is left. Unless the output is a file, more can be printed afterwards.
+	close() error
+}
+
 // messagePrinter prints messages one by one: as lines, in pages of a table, or into a file.
 type messagePrinter struct {
 	out    *output.Writer
 	fields []ndjson.Field
+	isRaw  bool
 	list   *output.List // of a single message; at most one of these is not nil
 	table  *output.Table
 	csv    *output.CSV
@@ -124,7 +147,10 @@ type messagePrinter struct {
 // the format. By default, committed messages are printed without their transaction, because
 // compact ingest would open it again.
 func newMessagePrinter(s *program.Session, o readerlib.Options) (*messagePrinter, error) {
-	p := &messagePrinter{out: s.Out}
+	if err := checkOutput(s); err != nil {
+		return nil, err
+	}
+	p := &messagePrinter{out: s.Out, isRaw: s.Format == formatRaw}
 	switch {
 	case s.Flags.IsSet("fields"):
 		var err error
@@ -139,7 +165,7 @@ func newMessagePrinter(s *program.Session, o readerlib.Options) (*messagePrinter
 		p.fields = ndjson.SettledFields()
 	}
 	switch {
-	case s.JSON(), isFile(s): // see printFile
+	case s.JSON(), p.isRaw, isFile(s): // see printFile
 	case s.Format == formatCSV:
 		p.csv = output.NewCSV(s.Out, p.fields)
 	default:
@@ -164,6 +190,8 @@ func (p *messagePrinter) headersOnly() bool {
 
 func (p *messagePrinter) print(m *segments.Message) error {
 	switch {
+	case p.isRaw:
+		return p.out.Raw(m.Value)
 	case p.list != nil:
 		return p.list.Message(m, p.fields)
 	case p.table != nil:
@@ -195,16 +223,14 @@ func (p *messagePrinter) printDeleted(key []byte) error {
 
 // flush writes everything that was printed. It returns an error if the other end of the output
 // is closed.
-func (p *messagePrinter) flush() error {
-	if p.table != nil {
-		if err := p.table.Close(); err != nil {
-			return err
-		}
-	}
-	if err := p.out.Flush(); err != nil {
+func flush(p printer, out *output.Writer) error {
+	if err := p.close(); err != nil {
 		return err
 	}
-	return p.out.CheckReader()
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	return out.CheckReader()
 }
 
 func (p *messagePrinter) close() error {
