@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
@@ -14,6 +15,16 @@ import (
 // word is removed. Other addresses can have an "@" in their path, as in
 // persistent://public/default/a@b.
 var userInfo = regexp.MustCompile(`(?i)\b(https?|s3|minio|file)://[^\s"'<>]*@|\b([a-z][a-z0-9+.-]*)://[^\s"'<>/]*@`)
+
+// noLogin matches what userInfo finds although it has no secret: a path with an "@", and the user of a database.
+var noLogin = regexp.MustCompile(`(?i)^(?:(?:s3|minio|file)://[^:@/]*/[^:?]*|postgres(?:ql)?://[^:@?]*)@$`)
+
+// examples are texts of the programs' own messages. They are never masked, even if a password happens to be one of their words.
+var examples = []string{"https://key:secret@host", "postgres://USER:PASSWORD@HOST", "ledgerfold.yaml"}
+
+// userName matches an access key id that a person has chosen, as is usual for MinIO. Such a name is no secret, and
+// is often part of the names of buckets and files too.
+var userName = regexp.MustCompile(`^[a-z][a-z_.-]*[0-9]{0,3}$`)
 
 // signature matches the parameters that sign a request. A service may repeat them in an error.
 var signature = regexp.MustCompile(`(?i)\b(signature|x-amz-security-token|x-amz-credential)=[^\s&,;"'\]]+`)
@@ -29,6 +40,9 @@ type Redactor struct {
 // removes passwords from all addresses.
 func NewRedactor(w io.Writer, environ []string) *Redactor {
 	secrets := make(map[string]string)
+	for _, text := range examples {
+		secrets[text] = text
+	}
 	for _, variable := range environ {
 		for _, secret := range secretsOf(variable) {
 			secrets[secret] = "***"
@@ -49,7 +63,9 @@ func (s *Session) Hide(more func(string) string) {
 func secretsOf(variable string) []string {
 	name, value, _ := strings.Cut(variable, "=")
 	switch {
-	case strings.HasSuffix(name, "_FILE"): // the name of a file is no secret
+	case strings.HasSuffix(name, "_FILE"), strings.HasSuffix(name, "_DIR"), strings.HasSuffix(name, "_PATH"): // a path is no secret
+		return nil
+	case name == "AWS_ACCESS_KEY_ID" && userName.MatchString(value):
 		return nil
 	case name == "AWS_ACCESS_KEY_ID", strings.Contains(name, "SECRET"), strings.Contains(name, "TOKEN"), strings.Contains(name, "PASSWORD"):
 		return []string{value}
@@ -62,14 +78,28 @@ func secretsOf(variable string) []string {
 		return nil
 	}
 	parts := strings.SplitN(rest[:at], ":", 3)
-	if !strings.HasPrefix(name, "MC_HOST_") {
+	if !strings.HasPrefix(name, "MC_HOST_") || len(parts) > 1 && userName.MatchString(parts[0]) {
 		parts = parts[1:] // a user name is no secret
 	}
 	return parts
 }
 
 // Address returns the address of a store without user and password.
-func Address(address string) string { return userInfo.ReplaceAllString(address, "$1$2://***@") }
+func Address(address string) string {
+	var masked strings.Builder
+	done := 0
+	for _, span := range userInfo.FindAllStringIndex(address, -1) {
+		login, rest := address[span[0]:span[1]], address[span[0]:]
+		isExample := func(text string) bool { return strings.HasPrefix(text, login) && strings.HasPrefix(rest, text) }
+		if noLogin.MatchString(login) || slices.ContainsFunc(examples, isExample) {
+			continue
+		}
+		scheme, _, _ := strings.Cut(login, "://")
+		masked.WriteString(address[done:span[0]] + scheme + "://***@")
+		done = span[1]
+	}
+	return masked.String() + address[done:]
+}
 
 // Redact returns the text of an error without secrets.
 func Redact(err error) string {
