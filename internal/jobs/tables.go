@@ -33,21 +33,31 @@ type tablesHealth struct {
 	unchecked []error // one for each table that could not be checked
 }
 
+// TablePlaces returns where a topic can have tables: its two folders in the store, which have no Address, and
+// the places that publishes have recorded.
+func TablePlaces(ctx context.Context, t *manifest.Topic) ([]manifest.Place, error) {
+	recorded, err := t.Places(ctx)
+	recorded = slices.DeleteFunc(recorded, func(p manifest.Place) bool { return p.Kind != manifest.PlaceDelta && p.Kind != manifest.PlaceIceberg })
+	return append([]manifest.Place{{Kind: manifest.PlaceDelta}, {Kind: manifest.PlaceIceberg}}, recorded...), err
+}
+
+// PlaceAddress returns the address of one of the TablePlaces, in the form of a store's address.
+func (j *Runner) PlaceAddress(topic string, p manifest.Place) string {
+	return cmp.Or(p.Address, j.addressOf(manifest.TableFolder(p.Kind, topic)))
+}
+
 // checkTables checks the tables of a topic that are in folders: those in its store, and those that it has
 // recorded. A table outside the store gets the time patience, or any time with 0.
 func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publish.Depth, patience time.Duration) (h tablesHealth, err error) {
-	recorded, err := t.Places(ctx)
+	places, err := TablePlaces(ctx, t)
 	if err != nil {
 		return h, err
 	}
-	for _, p := range append([]manifest.Place{{Kind: manifest.PlaceDelta}, {Kind: manifest.PlaceIceberg}}, recorded...) {
-		if p.Kind != manifest.PlaceDelta && p.Kind != manifest.PlaceIceberg || p.Catalog != "" {
+	for _, p := range places {
+		if p.Catalog != "" {
 			continue
 		}
-		address := p.Address
-		if address == "" {
-			address = j.addressOf(manifest.TableFolder(p.Kind, t.Name()))
-		}
+		address := j.PlaceAddress(t.Name(), p)
 		switch found, err := j.checkTable(ctx, t, p, address, depth, patience); {
 		case ctx.Err() != nil:
 			return h, ctx.Err()

@@ -68,20 +68,9 @@ func open(ctx context.Context, settings Settings, env func(string) string) (objs
 	if settings.Bucket == "" {
 		return nil, fmt.Errorf("the bucket's name is missing: %w", objstore.ErrInvalid)
 	}
-	if settings.Endpoint == "" && env("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS") != "true" {
-		settings.Endpoint = cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"))
-	}
-	cfg, err := config.LoadDefaultConfig(ctx, loadOptions(settings, env)...)
+	cfg, sdk, err := configure(ctx, settings, env)
 	if err != nil {
 		return nil, err
-	}
-	cfg.Region = cmp.Or(cfg.Region, "us-east-1")
-	sdk := newClient(cfg, settings, env)
-
-	if e := sdk.Options().BaseEndpoint; e != nil {
-		if err := checkEndpoint(*e); err != nil {
-			return nil, err
-		}
 	}
 	if _, err := cfg.Credentials.Retrieve(ctx); errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("the service for credentials does not answer: %w", err)
@@ -89,6 +78,26 @@ func open(ctx context.Context, settings Settings, env func(string) string) (objs
 		return nil, fmt.Errorf("no credentials, set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w: %w", objstore.ErrDenied, err)
 	}
 	return bucket.New(&client{sdk: sdk, bucket: settings.Bucket}, settings.Bucket, settings.Prefix)
+}
+
+// configure combines the settings with the environment and the profile.
+func configure(ctx context.Context, settings Settings, env func(string) string) (aws.Config, *s3.Client, error) {
+	if settings.Endpoint == "" && env("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS") != "true" {
+		settings.Endpoint = cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"))
+	}
+	cfg, err := config.LoadDefaultConfig(ctx, loadOptions(settings, env)...)
+	if err != nil {
+		return cfg, nil, err
+	}
+	cfg.Region = cmp.Or(cfg.Region, "us-east-1")
+	sdk := newClient(cfg, settings, env)
+
+	if e := sdk.Options().BaseEndpoint; e != nil {
+		if err := checkEndpoint(*e); err != nil {
+			return cfg, nil, err
+		}
+	}
+	return cfg, sdk, nil
 }
 
 // credentialsTimeout ends a request for credentials to a service that does not

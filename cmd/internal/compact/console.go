@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/console"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -62,6 +63,9 @@ func newConsole(s *program.Session, store objstore.Store) *console.Console {
 	address := program.Address(s.Flags.String("store"))
 	c := &console.Console{
 		Store: store, Address: address, Now: s.Now, ParseTime: s.ParseTime, MonthlyPrice: monthlyPrice,
+		Tables: func(ctx context.Context, t *manifest.Topic) ([]query.Table, error) {
+			return query.Find(ctx, runner(s), t)
+		},
 		State: func(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (string, bool, error) {
 			h, err := runner(s).HealthOf(ctx, t, m)
 			return h.State, h.Damaged != nil, err

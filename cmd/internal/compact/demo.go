@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/localstack/s3server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -138,7 +139,7 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	say("")
 	say("A program that needs the state of all orders reads %.0f %% of the data now, and gets the same as the shop has.",
 		100*float64(answer.CompactedBytes)/float64(answer.OriginalBytes))
-	say("The Delta table %s has a row for each of the %s orders.", answer.Table, humanize.Comma(table.Rows))
+	say("The Delta table %s has a row for each of the %s orders.", query.Address(answer.Table), humanize.Comma(table.Rows))
 	if s.Flags.Bool("s3") {
 		say("The S3 server has stopped. `go run ./localstack` starts one that stays.")
 		return nil
@@ -155,8 +156,13 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	say("  echo 'sources: [{from: FOLDER, key: id}]' > ledgerfold.yaml")
 	say("  %s sync ledgerfold.yaml", compact)
 	say("")
-	say("Query the table of the orders, here in DuckDB:")
-	say("  select status, count(*) from delta_scan('%s') group by status;", strings.ReplaceAll(answer.Table, "'", "''"))
+	say("Query the table of the orders, here in the DuckDB shell:")
+	for line := range strings.Lines(query.Describe(ctx, manifest.PlaceDelta, answer.Table, env).Queries[query.SQL]) {
+		say("  %s", strings.TrimSuffix(line, "\n"))
+	}
+	say("")
+	say("Or in Python, with duckdb, polars or spark:")
+	say("  %s status %s --query duckdb | python3", compact, topic)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -89,7 +90,7 @@ func PublishCommand(format TableFormat) program.Command {
 				if s.JSON() {
 					return nil, s.Out.JSON(result)
 				}
-				return nil, table.Row(result.Topic, result.State, result.Rows, result.Wrote.Rows, result.Wrote.Bytes, result.Table)
+				return nil, table.Row(result.Topic, result.State, result.Rows, result.Wrote.Rows, result.Wrote.Bytes, query.Address(result.Table))
 			})
 			if closeErr := table.Close(); err == nil {
 				err = closeErr

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -29,6 +32,8 @@ type topicStatus struct {
 	Compacted        tierStatus             `json:"compacted"`
 	Quarantined      []manifest.Quarantined `json:"quarantined"` // these stop compaction
 	Settings         manifest.Settings      `json:"settings"`
+
+	Tables []query.Table `json:"tables,omitempty"`
 }
 
 // tierStatus has the totals of the segments of a tier.
@@ -76,11 +81,20 @@ func status() program.Command {
 		Name:  "status",
 		Usage: "show whether a topic can be read, what it has, and its lag",
 		Args:  "TOPIC",
-		Detail: `SOURCES says how many records and seconds the topic is behind each source, and TABLE how old its table is.
+		Flags: []cli.Flag{
+			stringFlag("query", "print only the code that queries the table: duckdb, polars or spark for Python, or sql for the DuckDB shell"),
+			stringFlag("table", "with --query, if the topic has several tables: delta, iceberg, or the address of one"),
+		},
+		Detail: `Example: compact status orders --query duckdb | python3
+
+SOURCES says how many records and seconds the topic is behind each source, and TABLE how old its table is.
 
 HEALTH is one of:
 ` + healthHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
+			if s.Flags.IsSet("query") || s.Flags.IsSet("table") {
+				return printQuery(ctx, s)
+			}
 			t, m, err := s.Latest(ctx)
 			if err != nil {
 				return err
@@ -98,7 +112,18 @@ HEALTH is one of:
 			if err != nil { // alarms send people here for the health
 				s.Log.Warn("the lag of the sources or the age of the table is not known", "err", err)
 			}
-			return s.Answer(st)
+			tables, err := query.Find(ctx, runner(s), t)
+			if err != nil {
+				s.Log.Warn("the tables of the topic are not known", "err", err)
+			}
+			if s.JSON() {
+				st.Tables = tables
+				return s.Answer(st)
+			}
+			if err := s.Answer(st); err != nil {
+				return err
+			}
+			return printTables(s, tables)
 		},
 	}
 }

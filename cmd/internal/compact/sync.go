@@ -17,6 +17,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
@@ -309,5 +310,5 @@ func syncRow(r pipeline.Result, isPlan bool) []any {
 	if isPlan {
 		return []any{r.Topic, state, r.Source, news, strings.Join(r.Steps, " "), strings.Join(r.Set, " "), healthCell(r.Health)}
 	}
-	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), r.Table, healthCell(r.Health)}
+	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), query.Address(r.Table), healthCell(r.Health)}
 }

@@ -23,6 +23,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -41,6 +43,9 @@ type Console struct {
 	// State returns the health of the latest version of a topic in a word, as compact topics shows it, and
 	// whether it has looked for missing objects. For a large topic that takes too many requests.
 	State func(context.Context, *manifest.Topic, *manifest.Manifest) (state string, hasLooked bool, err error)
+
+	// Tables returns the published tables of a topic.
+	Tables func(context.Context, *manifest.Topic) ([]query.Table, error)
 
 	// MonthlyPrice returns what it costs to store some bytes for a month, in dollars.
 	MonthlyPrice func(bytes int64) float64
@@ -190,6 +195,8 @@ func (c *Console) latest(ctx context.Context, name string) (*manifest.Topic, *ma
 type list struct {
 	Now    int64    `json:"now"` // in milliseconds
 	Topics []string `json:"topics"`
+
+	Pending []lag.Pending `json:"pending_sources,omitempty"`
 }
 
 // topics sends a line for each topic as soon as it is known, so that the page of a large store fills
@@ -203,9 +210,11 @@ func (c *Console) topics(out http.ResponseWriter, r *http.Request) {
 	}
 	out.Header().Set("Content-Type", "application/x-ndjson")
 	lines, flush := json.NewEncoder(out), http.NewResponseController(out).Flush
-	_ = lines.Encode(list{c.Now().UnixMilli(), names})
+	reports := c.lagReports(ctx)
+	all, _ := reports() // the line of each topic reports the error
+	_ = lines.Encode(list{c.Now().UnixMilli(), names, all.Pending(names, c.Now())})
 	_ = flush()
-	for l := range c.lines(ctx, names) {
+	for l := range c.lines(ctx, names, reports) {
 		limitWrite(out, 0)
 		if ctx.Err() != nil || errors.Join(lines.Encode(l), flush()) != nil {
 			return // the client has gone
@@ -233,8 +242,7 @@ type line struct {
 }
 
 // lines yields the line of each topic. It leaves out those that were deleted meanwhile.
-func (c *Console) lines(ctx context.Context, names []string) iter.Seq[line] {
-	reports := c.lagReports(ctx)
+func (c *Console) lines(ctx context.Context, names []string, reports lagReports) iter.Seq[line] {
 	reads := ahead.Reader[string, line]{MaxJobs: maxOpen, Do: func(ctx context.Context, name string) line {
 		l, err := c.lineOf(ctx, name, reports)
 		switch {

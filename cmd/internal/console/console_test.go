@@ -14,6 +14,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/console"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
@@ -38,6 +40,9 @@ func newConsole(objects objstore.Store) *console.Console {
 		Store: objects, Address: "<b>store", Now: time.Now,
 		ParseTime:    func(text string) (time.Time, error) { return time.Parse(time.RFC3339, text) },
 		MonthlyPrice: func(bytes int64) float64 { return float64(bytes) },
+		Tables: func(ctx context.Context, t *manifest.Topic) ([]query.Table, error) {
+			return query.Find(ctx, &jobs.Runner{Address: "/<b>store"}, t)
+		},
 		State: func(context.Context, *manifest.Topic, *manifest.Manifest) (string, bool, error) {
 			return "ok", true, nil
 		},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -17,6 +18,8 @@ type Health struct {
 	State string `json:"health"` // as compact topics shows it, or the state of a source that is worse
 	Notes []Note `json:"notes,omitempty"`
 	lag.Status
+
+	Tables []query.Table `json:"tables,omitempty"` // only on the page of a topic
 
 	// IsUnknown says that there may be missing objects, since it would take too long to look for them.
 	IsUnknown bool `json:"is_unknown,omitempty"`

@@ -17,9 +17,13 @@ func (c *Console) lagReports(ctx context.Context) lagReports {
 	return sync.OnceValues(func() (lag.Reports, error) { return lag.Read(ctx, c.Store) })
 }
 
-// healthAndTableOf is healthOf for the page of a topic, which also shows a table that no sync publishes.
+// healthAndTableOf is healthOf for the page of a topic, which also shows its tables.
 func (c *Console) healthAndTableOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lagReports) (*Health, error) {
 	h, err := c.healthOf(ctx, t, m, reports)
+	if err != nil {
+		return nil, err
+	}
+	h.Tables, err = c.Tables(ctx, t)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
 	}
 	t.Run("in a browser", func(t *testing.T) {
 		err := chromedp.Do(openBrowser(t), chromedp.Navigate(url), waitFor(".pill.bad", "failing"), click("a.name", "orders"),
-			waitFor("td", "17 records"), waitFor("th", "Retained WAL"), waitFor("header", "The table got its last version"))
+			waitFor("td", "17 records"), waitFor("th", "Retained WAL"))
 		if err != nil {
 			t.Error(err)
 		}

@@ -31,9 +31,10 @@ type Board struct {
 	last    report  // of the writer
 	earlier Reports // of other writers, if this one is new
 
-	mu      sync.Mutex
-	sources map[pair]Source
-	hasNews bool
+	mu        sync.Mutex
+	sources   map[pair]Source
+	unmatched []Pending
+	hasNews   bool
 }
 
 type pair struct{ topic, from string }
@@ -104,14 +105,15 @@ func (b *Board) Published(topic string, now time.Time) {
 func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	next := report{Began: cmp.Or(b.last.Began, now.UTC()), Previous: b.last.At, At: now.UTC()}
+	next := report{Began: cmp.Or(b.last.Began, now.UTC()), Previous: b.last.At, At: now.UTC(), Unmatched: b.unmatched}
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
 	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {
 		if now.Sub(s.Checked) < forgetAfter {
 			next.Sources = append(next.Sources, s.at(now, next.staleAfter()))
 		}
 	}
-	if b.err != nil || !b.hasNews && now.Sub(b.last.At).Abs() < heartbeat {
+	hasNews := b.hasNews || !slices.Equal(next.Unmatched, b.last.Unmatched)
+	if b.err != nil || !hasNews && now.Sub(b.last.At).Abs() < heartbeat {
 		return next.Sources, b.err
 	}
 	return next.Sources, b.write(ctx, next)

@@ -37,6 +37,8 @@ type report struct {
 	Previous time.Time `json:"previous,omitzero"` // At of the one before this
 	At       time.Time `json:"at"`
 	Sources  []Source  `json:"sources"` // in the order of their topics
+
+	Unmatched []Pending `json:"unmatched,omitempty"` // only for display, so older releases may ignore it
 }
 
 // staleAfter allows for schedules that are slower than StuckAfter.

@@ -174,7 +174,7 @@ function command(text) {
 
 // ---- All topics ----
 
-const list = {names: [], known: new Map(), at: 0, find: "", by: "health", down: false, most: 200};
+const list = {names: [], pending: [], known: new Map(), at: 0, find: "", by: "health", down: false, most: 200};
 
 const columns = [
 	{id: "topic", name: "Topic", key: t => t.topic},
@@ -200,7 +200,7 @@ function topicRow(name) {
 		cell("Messages", false, h("a", {href: topicLink(name, "/messages"), title: "Show the messages"}, short(t.messages))),
 		cell("Size", false, bytes(t.stored)),
 		cell("A day", false, h("span", {class: "trend"}, t.days && days(t.days), h("span", {class: t.day_bytes ? null : "soft"}, t.day_bytes ? "+" + bytes(t.day_bytes) : "0"))),
-		cell("Saved", true, t.saved == null ? h("span", {class: "soft", title: "Old messages were deleted, so their number is not known"}, "–") : [percent(t.saved), meter(t.saved)]),
+		cell("Saved", true, t.saved == null ? h("span", {class: "soft", title: t.messages === 0 ? "There are no messages" : "Old messages were deleted, so their number is not known"}, "–") : [percent(t.saved), meter(t.saved)]),
 		cell("Cost", true, dollars(t.dollars)),
 		cell("Last", false, shortTime(t.last_message)),
 		cell("Run", true, shortTime(t.last_run)));
@@ -228,6 +228,8 @@ function totals() {
 	let title = `${plural(list.names.length, "topic")}`;
 	if (bad) title = `${count(bad)} of ${plural(list.names.length, "topic")} ${bad === 1 ? "needs" : "need"} attention`;
 	else if (wait) title = `${count(wait)} of ${plural(list.names.length, "topic")} ${wait === 1 ? "waits" : "wait"} for a transaction`;
+	else if (list.pending.length) title = `${plural(list.pending.length, "source has", "sources have")} no topic yet`;
+	else if (list.names.length === 0) title = "No topics yet";
 	else if (isAll) title = list.names.length === 1 ? "The topic is fine" : `All ${count(list.names.length)} topics are fine`;
 	if (!isAll) return [h("h1", null, title), h("p", {class: "facts"}, `Reading them: ${count(all.length)} of ${count(list.names.length)}`)];
 	return [
@@ -237,15 +239,45 @@ function totals() {
 	];
 }
 
-// sourcesTable shows how far a topic is behind its sources, and the age of its table.
-function sourcesTable({sources, table}) {
-	if (!sources && !table) return null;
+// pendingSources shows the sources that have no topic yet.
+const pendingSources = () => list.pending.map(({source, cause}) => noteBox(cause ?
+	{level: "bad", title: "A source cannot be imported", text: `${source} has no topic yet: ${cause}. compact sync prints the whole error.`} :
+	{level: "wait", title: "A source is waiting for data", text: `${source} has nothing to import yet. If it should have, check its address in the sync file.`}));
+
+const engines = {duckdb: "DuckDB", sql: "DuckDB shell", polars: "Polars", spark: "Spark"};
+
+// snippets shows the query for one engine at a time. group names its radio buttons.
+function snippets(queries, group) {
+	const code = h("div", null, command(queries.duckdb));
+	const choices = Object.entries(engines).map(([engine, name]) => h("label", null,
+		h("input", {type: "radio", name: group, checked: engine === "duckdb", change: () => code.replaceChildren(command(queries[engine]))}), h("span", null, name)));
+	return [h("div", {class: "choice", role: "radiogroup", "aria-label": "Query engine"}, choices), code];
+}
+
+// tablePanels shows the address, the columns and the queries of each table. The time of the last publish is
+// known only for the topic, so with several tables it is not shown as the time of one.
+function tablePanels({tables = [], table: last}) {
+	const field = (name, value) => value && [h("dt", null, name), h("dd", null, plain(value))];
+	return tables.map((table, i) => h("section", {class: "card section published"},
+		h("header", null, h("h2", null, table.format === "delta" ? "Delta table" : "Iceberg table"),
+			last && i === 0 && h("span", {class: "soft"}, tables.length === 1 ? "Updated " : "One of the tables was updated ", time(Date.parse(last.published_at)))),
+		h("div", {class: "panes"},
+			h("div", null, h("dl", {class: "fields"}, field("Address", table.address), field("Endpoint", table.endpoint), field("Note", table.note)),
+				table.queries && snippets(table.queries, "engine" + i)),
+			table.columns && h("div", {class: "columns", tabindex: "0"}, h("table", null,
+				h("thead", null, h("tr", null, h("th", {scope: "col"}, "Column"), h("th", {scope: "col"}, "Type"))),
+				h("tbody", {class: "mono"}, table.columns.map(c => h("tr", null, h("td", null, plain(c.name)), h("td", {class: "soft"}, plain(c.type))))))))));
+}
+
+// sourcesTable shows how far a topic is behind its sources.
+function sourcesTable({sources}) {
+	if (!sources) return null;
 	const head = (name, right = true) => h("th", {scope: "col", class: right && "right"}, name);
 	const left = from => from.lag_files ? `${plural(from.lag_files, "file")}, ${bytes(from.lag_bytes || 0)}` : from.lag_records === null ? "not known" : plural(from.lag_records, "record");
-	const hasSlot = sources?.some(from => from.retained_wal_bytes) || null;
+	const hasSlot = sources.some(from => from.retained_wal_bytes) || null;
 	return h("section", {class: "card section"},
-		h("header", null, h("h2", null, sources ? "Sources" : "Table"), table && h("span", {class: "soft"}, "The table got its last version ", time(Date.parse(table.published_at)))),
-		sources && h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("Source", false), head("State", false), head("Behind"), head("Seconds behind"), hasSlot && head("Retained WAL"), head("Read"))),
+		h("header", null, h("h2", null, "Sources")),
+		h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("Source", false), head("State", false), head("Behind"), head("Seconds behind"), hasSlot && head("Retained WAL"), head("Read"))),
 			h("tbody", null, sources.map(from => h("tr", null, h("td", null, plain(from.source)), h("td", null, pill(from.state)),
 				h("td", {class: "right even"}, left(from)), h("td", {class: "right"}, count(from.lag_seconds)),
 				hasSlot && h("td", {class: "right even"}, bytes(from.retained_wal_bytes || 0)), h("td", {class: "right even"}, time(Date.parse(from.checked_at)))))))));
@@ -253,7 +285,7 @@ function sourcesTable({sources, table}) {
 
 async function showTopics() {
 	document.title = "Topics – Ledgerfold";
-	const title = h("div"), body = h("tbody"), foot = h("div");
+	const title = h("div"), body = h("tbody"), foot = h("div"), pending = h("div", {class: "pending"});
 	const find = h("input", {type: "search", id: "find", placeholder: "Find a topic   /", "aria-label": "Find a topic", value: list.find, autocomplete: "off", spellcheck: "false",
 		input: () => { list.find = find.value; list.most = 200; draw(); }});
 	const heads = columns.map(c => h("th", {scope: "col", class: c.right && "right"}, h("button", {type: "button", click: () => {
@@ -264,6 +296,7 @@ async function showTopics() {
 	const draw = () => {
 		const names = sorted();
 		title.replaceChildren(...totals());
+		pending.replaceChildren(...pendingSources());
 		heads.forEach((head, i) => {
 			if (columns[i].id === list.by) head.setAttribute("aria-sort", list.down ? "descending" : "ascending");
 			else head.removeAttribute("aria-sort");
@@ -273,12 +306,12 @@ async function showTopics() {
 		if (focused) [...body.querySelectorAll("a")].find(link => link.getAttribute("href") === focused)?.focus({preventScroll: true});
 		foot.replaceChildren(...names.length > list.most ? [h("p", {class: "foot"}, `${count(list.most)} of ${plural(names.length, "topic")}`,
 			h("button", {type: "button", click: () => { list.most += 1000; draw(); }}, "Show more"))] :
-			names.length === 0 ? [h("p", {class: "empty"}, list.names.length ? "No topic has this name." : ["This store has no topics yet. Create one:", h("br"), h("code", null, "compact create orders")])] : []);
+			names.length === 0 ? [h("p", {class: "empty"}, list.names.length ? "No topic has this name." : ["This store has no topics yet. Create one:", h("br"), h("code", null, "compact init SOURCE && compact sync")])] : []);
 	};
 	main.replaceChildren(
-		h("div", {class: "head"}, title, h("div", {class: "find"}, find)),
+		h("div", {class: "head"}, title, h("div", {class: "find"}, find)), pending,
 		h("div", {class: "card table"}, h("table", {class: "topics"}, h("caption", {class: "unseen"}, "All topics. What needs attention comes first."), h("thead", null, h("tr", null, heads)), body), foot));
-	if (list.names.length) draw();
+	if (list.names.length || list.at) draw();
 	else body.replaceChildren(h("tr", null, h("td", {class: "loading"}, "Reading the topics…")));
 	if (Date.now() - list.at < 15000) return;
 	try {
@@ -292,6 +325,7 @@ async function showTopics() {
 				}
 				isFirst = false;
 				list.names = line.topics;
+				list.pending = line.pending_sources || [];
 				for (const name of list.known.keys()) if (!line.topics.includes(name)) list.known.delete(name);
 			}
 			timer = timer || setTimeout(() => { timer = 0; draw(); }, 150);
@@ -323,11 +357,12 @@ const answer = (question, level, big, ...rest) => h("div", {class: level}, h("dt
 function answers(d, wrong) {
 	return h("dl", {class: "card answers"},
 		answer("What is in here?", null, [short(d.state), h("small", null, d.state === 1 ? " message" : " messages")],
-			`in the latest state, of ${short(d.messages)} in all. The last one came ${ago(d.last_message)}.`),
+			d.messages === 0 ? "The topic is empty." : `in the latest state, of ${short(d.messages)} in all.`,
+			d.messages > 0 && d.last_message > 0 && ` The last one came ${ago(d.last_message)}.`),
 		answer("How does it grow?", null, d.day_bytes ? ["+" + bytes(d.day_bytes), h("small", null, " a day")] : "Not now",
 			d.day_bytes ? `${messages(d.day_messages)} a day, over the last week.` : "No messages came in the last week."),
 		answer("What did it save?", null, d.saved == null ? "–" : percent(d.saved),
-			d.saved == null ? `Old messages were deleted. Readers of the state read ${bytes(d.state_bytes)}.` :
+			d.messages === 0 ? "There is nothing to compact." : d.saved == null ? `Old messages were deleted. Readers of the state read ${bytes(d.state_bytes)}.` :
 				`Readers of the state read ${bytes(d.state_bytes)}, not ${bytes(d.originals.bytes)}.`),
 		wrong,
 		answer("What does it cost?", null, [dollars(d.dollars), h("small", null, " a month")], `to store ${bytes(d.stored)} on S3 Standard.`));
@@ -509,7 +544,7 @@ async function showTopic(name) {
 		const all = state.notes || [];
 		const next = wrong(d, state);
 		answered.replaceWith(next);
-		notes.replaceChildren(...all.filter(n => n.level !== "new").map(noteBox));
+		notes.replaceChildren(...all.filter(n => n.level !== "new").map(noteBox), ...tablePanels(state));
 		say(plain(name) + ": " + [...main.querySelectorAll(".answers > div")].map(part => part.textContent).join(" "));
 		later.replaceChildren(h("p", {class: "loading"}, "Reading past compactions…"));
 		const activity = await get("api/activity", {topic: name});

@@ -1,0 +1,101 @@
+// Package query tells users how to query the tables of a topic.
+//
+// Engines do not understand the addresses of stores, which can have an alias or parameters. They want a path or
+// s3://bucket/path, and each has its own settings for the endpoint and the keys. table.go finds the tables,
+// location.go translates their addresses, and snippets.go writes the code for each engine.
+package query
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// Table is a published table as query engines see it. It contains no secret.
+type Table struct {
+	Format   manifest.PlaceKind `json:"format"`
+	Address  string             `json:"address"`            // an absolute path, or s3://bucket/path
+	Endpoint string             `json:"endpoint,omitempty"` // empty for a folder and for AWS
+	Region   string             `json:"region,omitempty"`
+	Note     string             `json:"note,omitempty"` // why columns or queries are missing
+	Columns  []Column           `json:"columns,omitempty"`
+	Queries  map[Engine]string  `json:"queries,omitempty"`
+}
+
+// Describe returns the table at an address, which has the form of a store's address. It does not open the
+// table, so the result has no columns. env is like os.Getenv.
+func Describe(ctx context.Context, format manifest.PlaceKind, address string, env func(string) string) Table {
+	at, err := locate(ctx, address, env)
+	if err != nil {
+		return Table{Format: format, Address: Address(address), Note: program.Redact(err)}
+	}
+	return Table{Format: format, Address: at.address, Endpoint: at.endpoint, Region: at.region, Queries: snippets(format, at)}
+}
+
+// Find returns the tables of a topic: first those in its store, and then those published elsewhere.
+// A table that cannot be read is listed with a note.
+func Find(ctx context.Context, j *jobs.Runner, t *manifest.Topic) ([]Table, error) {
+	places, err := jobs.TablePlaces(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	var tables []Table
+	for _, p := range places {
+		if table, exists := inspect(ctx, j, t, p); exists {
+			tables = append(tables, table)
+		}
+	}
+	return tables, ctx.Err()
+}
+
+// remoteTimeout limits the wait for a table outside the topic's store.
+const remoteTimeout = 5 * time.Second
+
+func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place) (_ Table, exists bool) {
+	if p.Catalog != "" { // only the catalog knows which metadata file is current
+		return Table{Format: p.Kind, Address: p.Address, Note: "query this table through its catalog: " + p.Catalog}, true
+	}
+	columns, err := columnsAt(ctx, j, t, p)
+	host, _ := os.Hostname() // without a name, every recorded host is another machine
+	note := ""
+	switch {
+	case p.Address == "" && errors.Is(err, objstore.ErrDenied): // a role without access to tables
+		return Table{}, false
+	case err != nil:
+		note = "the table cannot be read: " + program.Redact(err)
+	case columns == nil && p.Host != "" && p.Host != host:
+		note = "the folder is on the machine " + p.Host
+	case columns == nil:
+		return Table{}, false
+	}
+	table := Describe(ctx, p.Kind, j.PlaceAddress(t.Name(), p), os.Getenv)
+	table.Columns = columns
+	if table.Note == "" {
+		table.Note = note
+	}
+	return table, true
+}
+
+// columnsAt returns nil if the place has no table.
+func columnsAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place) (_ []Column, err error) {
+	folder := objstore.Below(t.Objects(), manifest.TableFolder(p.Kind, t.Name()))
+	if p.Address != "" {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, remoteTimeout)
+		defer cancel()
+		folder, err = j.OpenStore(ctx, p.Address)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if p.Kind == manifest.PlaceIceberg {
+		return icebergColumns(ctx, folder)
+	}
+	return deltaColumns(ctx, folder)
+}
