@@ -26,6 +26,9 @@ func (w *world) check(d dice, thorough bool) {
 		w.checkOlder(d)
 	}
 	w.checkState(d, thorough)
+	if thorough || len(w.versions)%3 == 0 {
+		w.checkScan()
+	}
 }
 
 func (w *world) open(o readerlib.Options) *readerlib.Reader {
