@@ -16,24 +16,29 @@ import (
 //   - its last entry is above the horizon
 //   - it has a row that is younger than the topic's retention
 //   - it is the last ledger that has rows, so that the topic keeps its end
+//   - the topic's history has not copied it yet
 //
 // A ledger that imports continue, such as a partition of Kafka, would stay forever. So its segments
 // are trimmed in the same way, and the one with the topic's last message stays.
 //
 // Tagged and pinned versions keep their files, whatever is trimmed.
-func planTrim(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, now time.Time) (manifest.Trim, error) {
+func planTrim(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, now time.Time) (trimPlan, error) {
 	p := trimPlan{topic: t, m: m, Trim: manifest.Trim{Through: m.RetainedAfter}}
 	if m.Settings.Retention == manifest.Forever || m.FirstRetained.IsNone() || m.CheckCompactable() != nil {
-		return p.Trim, nil
+		return p, nil
 	}
 	p.young = youngerThan(m, m.Settings.Retention, now)
 	log, _, err := m.Source(ctx, m.LastLog)
 	if err != nil {
-		return p.Trim, err
+		return p, err
+	}
+	p.copied, err = copiedThrough(ctx, t, m)
+	if err != nil {
+		return p, err
 	}
 	for l, err := range m.Ledgers(ctx, m.FirstRetained.Ledger) {
 		if err != nil {
-			return p.Trim, err
+			return p, err
 		}
 		// Release 6fcb881 does not mark ledgers as continued.
 		l.Continued = l.Continued || l.Ledger == m.RetainedAfter.Ledger || log.Log != nil && log.Log.Ledger == l.Ledger
@@ -43,11 +48,11 @@ func planTrim(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, now 
 			err = p.takeSegments(ctx, l)
 		}
 		if err != nil || !mayGo {
-			return p.Trim, err
+			return p, err
 		}
 		p.Through = last
 	}
-	return p.Trim, nil
+	return p, nil
 }
 
 // trimPlan is a trim that grows.
@@ -58,6 +63,9 @@ type trimPlan struct {
 	young young
 
 	lastMessage segments.Null[segments.Position] // once it was looked for
+
+	copied          segments.Position // by the history of the topic; see copiedThrough
+	waitsForHistory bool              // more could be trimmed without it
 }
 
 // mayGo reports whether the trim may go on through an entry. newest is no earlier than the publish
@@ -83,7 +91,31 @@ func (p *trimPlan) mayGo(ctx context.Context, through segments.Position, newest 
 		}
 		p.lastMessage = segments.Some(last)
 	}
-	return !isContinued || !r.Contains(p.lastMessage.V), nil
+	if isContinued && r.Contains(p.lastMessage.V) {
+		return false, nil
+	}
+	if through.After(p.copied) {
+		p.waitsForHistory = true
+		return false, nil
+	}
+	return true, nil
+}
+
+// copiedThrough returns the entry through which no history needs the originals of m.
+func copiedThrough(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (segments.Position, error) {
+	if m.History.State != manifest.HistoryOn {
+		return m.Last, nil
+	}
+	_, history, err := t.OpenHistory(ctx)
+	switch {
+	case err != nil:
+		return segments.None, err
+	case history == nil || history.Origin.Topic != m.Topic:
+		return m.Last, nil // it was deleted
+	case history.Origin.RebuiltIn != m.RebuiltIn:
+		return segments.None, nil // it will be computed again from the whole log
+	}
+	return history.Origin.Through, nil
 }
 
 // takeSegments trims the first segments of a ledger that can't go as a whole.

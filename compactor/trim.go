@@ -24,6 +24,9 @@ type TrimResult struct {
 	Version       manifest.Version  `json:"version,string"` // that the trim made, or found
 	FirstRetained segments.Position `json:"first_retained"`
 	Through       segments.Position `json:"through"` // all through this entry is trimmed
+
+	// WaitsForHistory names the history of the topic if originals stay only because it has not copied them yet.
+	WaitsForHistory string `json:"waits_for_history,omitempty"`
 }
 
 // Trim removes the originals that planTrim finds from the next version of a topic. Earlier
@@ -49,10 +52,11 @@ func (r *run) trim(ctx context.Context) (TrimResult, error) {
 		return TrimResult{}, err
 	}
 	state := StateNothingToTrim
-	edit, err := planTrim(ctx, r.topic, m, r.now)
+	plan, err := planTrim(ctx, r.topic, m, r.now)
 	if err != nil {
 		return TrimResult{}, err
 	}
+	edit := plan.Trim
 	if edit.Through != m.RetainedAfter {
 		if err := saveRenewals(ctx, r.topic, m); err != nil {
 			return TrimResult{}, err
@@ -65,11 +69,15 @@ func (r *run) trim(ctx context.Context) (TrimResult, error) {
 		}
 		r.events.emit(Event{Kind: Committed, Commit: r.commit}, "trimmed through %s", edit.Through)
 	}
-	return TrimResult{
+	result := TrimResult{
 		Topic:         m.Name,
 		State:         state,
 		Version:       m.Version,
 		FirstRetained: m.FirstRetained,
 		Through:       m.RetainedAfter,
-	}, nil
+	}
+	if plan.waitsForHistory {
+		result.WaitsForHistory = m.Name + manifest.HistorySuffix
+	}
+	return result, nil
 }

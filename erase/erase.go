@@ -5,13 +5,13 @@
 // The messages are removed from the originals and from the compacted segments. Only segments that have
 // one of the keys are written again. All other messages stay, at the same positions. One commit replaces
 // the segments and expires all earlier versions. Then the objects that only these have are deleted.
-// Last come the copies: tables, dead letters and rejects.
+// Last come the copies: tables, dead letters, rejects and the history.
 //
 // An erasure can stop anywhere. If it is called again, it finishes what is left.
 //
 // To read the code: erase.go has the steps, and places.go the list of all places. For the segments of
 // a topic, segments.go has the steps, find.go looks for keys, rewrite.go writes segments without them, and
-// held.go tells what still has them afterwards. table.go, side.go and rejectfile.go are the other places, and
+// held.go tells what still has them afterwards. table.go, side.go, rejectfile.go and history.go are the other places, and
 // orphan.go has the tables of deleted topics.
 package erase
 
@@ -93,6 +93,7 @@ type Result struct {
 	Places      []Held          `json:"places,omitempty"` // beside the topic, that had the keys and were cleared, or would be
 	DeadLetters []Result        `json:"dead_letters,omitempty"`
 	Rejects     []Result        `json:"rejects,omitempty"`
+	History     *Result         `json:"history,omitempty"`
 	Table       *publish.Result `json:"-"` // the Delta table in the store, if it was purged
 	NotFound    [][]byte        `json:"-"` // those of the given keys that no place has, and that were never erased
 }
@@ -126,7 +127,7 @@ type Key struct {
 }
 
 // Keys erases the messages that a topic has of some keys, and their copies in its Delta tables, dead
-// letters and rejects. Messages that come later are new, and stay.
+// letters, rejects and history. Messages that come later are new, and stay.
 //
 // Look at the state of the result: if it is Waiting, something still has one of the keys, or may have it,
 // and Held says what to do.

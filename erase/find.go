@@ -27,6 +27,9 @@ type finder struct {
 	normalize  func([]byte) []byte // Settings.Normalize
 	normalized map[string]int      // indexes of the digests
 
+	hadHistory bool               // the topic has or had one
+	inherited  []manifest.Erasure // in a history, the erasure of each digest in its origin; later rows do not count
+
 	cells *keyCells // see cellsOf
 	ahead rowsAhead
 
@@ -69,6 +72,7 @@ func (f *finder) load(ctx context.Context, m *manifest.Manifest) (err error) {
 		f.found, f.seen, f.mentions = make(map[string][][]uint32), make(map[int]bool), make(map[segments.Digest]int)
 		f.erasures = make([]manifest.Erasure, len(f.digests))
 	}
+	f.hadHistory = m.History.State != manifest.HistoryNone
 	for i, digest := range f.digests {
 		if f.erasures[i], _, err = m.Erasure(ctx, digest); err != nil {
 			return err
@@ -78,7 +82,7 @@ func (f *finder) load(ctx context.Context, m *manifest.Manifest) (err error) {
 }
 
 // isCheck reports whether f looks for what the commits of its topic have erased already.
-func (f *finder) isCheck() bool { return f.onlyErased && f.choose == nil }
+func (f *finder) isCheck() bool { return f.onlyErased && f.choose == nil && f.inherited == nil }
 
 // indexOf returns the index of the digest of a key. A nil key is none.
 func (f *finder) indexOf(key []byte) (int, bool) {
@@ -276,11 +280,14 @@ func (f *finder) search(ctx context.Context, s *manifest.Segment) ([][]uint32, e
 			return nil, err
 		}
 		rows, err := file.Lookup(ctx, f.digests)
-		if among = (&hit{rows: rows}).all(); err != nil || !f.onlyErased || among.IsEmpty() {
+		if among = (&hit{rows: rows}).all(); err != nil || !f.onlyErased && f.inherited == nil || among.IsEmpty() {
 			return rows, err
 		}
 		choose = func(_ context.Context, m *segments.Message) (int, bool, error) {
 			i, ok := f.indexOf(m.Key)
+			if f.inherited != nil {
+				return i, ok && f.inherited[i].Has(m.Position), nil
+			}
 			return i, ok && f.erasures[i].Has(m.Position), nil
 		}
 	}
@@ -370,7 +377,7 @@ func (f *finder) inUnfinished(ctx context.Context) error {
 						return err
 					}
 				}
-				if ok {
+				if ok && !f.isAfterOrigin(i, m.Position) {
 					f.counts(i, job < f.erasures[i].Job)
 				}
 			}

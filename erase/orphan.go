@@ -29,6 +29,9 @@ type Orphans struct {
 	Chooses func(topic string) bool
 
 	Settings Settings // its OpenStore and DryRun count
+
+	// Listed is called with the name of each topic that exists, whenever the orphans are listed. It can be nil.
+	Listed func(topic string)
 }
 
 // Orphan is a table of a deleted topic that has one of the keys, or may have it.
@@ -172,6 +175,9 @@ func (o *Orphans) list(ctx context.Context, notes []note) (tables []note, err er
 	for name, err := range manifest.Names(ctx, o.Store) {
 		if err != nil {
 			return nil, err
+		}
+		if o.Listed != nil {
+			o.Listed(name)
 		}
 		hasTopic[manifest.TableFolder(manifest.PlaceDelta, name)] = true
 		hasTopic[manifest.TableFolder(manifest.PlaceIceberg, name)] = true

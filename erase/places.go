@@ -36,12 +36,14 @@ type place interface {
 //	tables elsewhere                the record that publish makes
 //	topics of dead letters, rejects the record that their writer makes, their names, or their messages
 //	files of rejects                the record that ingest makes
+//	the history, with its places    its name
 func placesOf(ctx context.Context, f *finder, s Settings) ([]place, error) {
 	recorded, err := f.topic.Places(ctx)
 	if err != nil {
 		return nil, err
 	}
-	sides, err := cmp.Or(s.Survey, new(Survey)).sidesOf(ctx, f.topic, recorded)
+	s.Survey = cmp.Or(s.Survey, new(Survey))
+	sides, err := s.Survey.sidesOf(ctx, f.topic, recorded)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +56,9 @@ func placesOf(ctx context.Context, f *finder, s Settings) ([]place, error) {
 			all = append(all, &rejectFile{Place: p, judge: judge})
 		}
 	}
-	return all, nil
+	s.Check = nil // it is for the messages of the topic itself
+	name := f.topic.Name() + manifest.HistorySuffix
+	return append(all, &history{origin: f, settings: s, isListed: slices.Contains(s.Survey.names, name)}), nil
 }
 
 // lookAt looks at places. One that fails may have the keys, and does not hold up the others.

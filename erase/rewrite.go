@@ -17,7 +17,7 @@ import (
 // A new file has all other rows, also those that are deleted in the compacted segment. So if an original
 // and a compacted segment have one file, they have one file again.
 func (e *eraser) rewrite(ctx context.Context, found []*hit, r *Receipt) (manifest.Erase, error) {
-	edit := manifest.Erase{Was: e.m}
+	edit := manifest.Erase{Was: e.m, Through: e.finder.inheritedBounds()}
 	for _, h := range found {
 		if err := e.rewriteFile(ctx, h, &edit); err != nil {
 			return edit, fmt.Errorf("rewrite %s: %w", h.object, err)

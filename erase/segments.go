@@ -47,6 +47,9 @@ func (e *eraser) find(ctx context.Context) (err error) {
 	if err := f.load(ctx, e.m); err != nil {
 		return err
 	}
+	if !e.settings.DryRun {
+		f.inherit()
+	}
 	if e.found, err = f.inNewest(ctx, e.m); err != nil || f.isCheck() {
 		return err
 	}

@@ -223,6 +223,9 @@ func (t *table) isIn(ctx context.Context, m *manifest.Manifest, e objstore.Entry
 			if !isErased && receiptErr == nil {
 				isErased, receiptErr = f.ahead.isErased(ctx, f.topic, f.erasures[i], name)
 			}
+			if !isErased && !hasOtherPositions && !at.After(m.Last) && f.isAfterOrigin(i, at) {
+				continue
+			}
 			if at.After(m.Last) && (isErased || !f.onlyErased) {
 				f.ahead.add(name)
 			}

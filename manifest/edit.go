@@ -55,6 +55,9 @@ func apply(ctx context.Context, base *Manifest, c Change) (*Manifest, error) {
 	m.TombstoneExpiry = TombstoneExpiry{}
 	err := c.Edit.apply(ctx, &m)
 	if err == nil {
+		err = m.guardHistory(base, c.Edit)
+	}
+	if err == nil {
 		err = m.check()
 	}
 	if err != nil {

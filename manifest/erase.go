@@ -67,6 +67,9 @@ type Erase struct {
 	Originals []Replacement
 	Compacted []Replacement
 	Keys      []Erasure // Through, Time, Job and In are filled in
+
+	// Through has the keys that are erased through another entry than Was.Last, as in a history. It can be nil.
+	Through map[segments.Digest]segments.Position
 }
 
 // Replacement is a segment that takes the place of one with the same range.
@@ -114,6 +117,9 @@ func (e Erase) apply(ctx context.Context, m *Manifest) error {
 	var keys []change[Erasure]
 	for _, k := range e.Keys {
 		k.Through, k.Time, k.Job, k.In = e.Was.Last, m.Time, m.Job, m.Version
+		if through, ok := e.Through[k.Digest]; ok {
+			k.Through = through
+		}
 		keys = append(keys, put(k))
 	}
 	m.ErasedIn, m.ExpiredBefore = m.Version, m.Version

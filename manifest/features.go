@@ -57,6 +57,7 @@ var features = []feature{
 	timeUnit,
 	rebuilt,
 	columnSegments,
+	historyFeature,
 	detectedColumns,
 	foldAll,
 }

@@ -21,6 +21,12 @@ func List(ctx context.Context, s objstore.Store) (Listing, error) {
 // Names returns the names of the topics, in bytewise order.
 func (l Listing) Names() []string { return slices.Sorted(maps.Keys(l.names)) }
 
+// Has reports whether a topic was listed.
+func (l Listing) Has(name string) bool {
+	_, exists := l.names[name]
+	return exists
+}
+
 // Open is the function Open at the time of the listing, and costs a GET. seen is a version that the topic
 // probably has, or 0: Latest does not list those before it.
 func (l Listing) Open(ctx context.Context, s objstore.Store, name string, seen Version, env Env) (*Topic, error) {

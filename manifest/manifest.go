@@ -136,6 +136,10 @@ type Manifest struct {
 	// Points are the entries from the horizon on at which tables may be published, in order (see points.go).
 	Points []Point `json:"points,omitempty"`
 
+	// History is set in a topic that has or had a history, and Origin in that history (see history.go).
+	History History `json:"history,omitzero"`
+	Origin  Origin  `json:"origin,omitzero"`
+
 	// Notice is the number of the notice that tells runs of the topic, or 0 if there is nothing
 	// to compact (see notice.go).
 	Notice Version `json:"notice,string,omitempty"`
@@ -361,7 +365,7 @@ func (m *Manifest) Columns() (columns.Schema, error) {
 	if err == nil && m.Schema != "" {
 		inferred, err = columns.ParseInferred(m.Schema)
 	}
-	if slices.ContainsFunc(m.Merged, func(source Merged) bool { return source.Pulsar == nil }) {
+	if m.HasOffsets() {
 		s = s.WithOffsets()
 	}
 	if !s.CanWiden() {

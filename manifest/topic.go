@@ -88,6 +88,11 @@ func OpenOrCreate(ctx context.Context, s objstore.Store, n NewTopic, env Env) (*
 // another topic has the name. A create that fails may leave a folder that no name
 // leads to.
 func Create(ctx context.Context, s objstore.Store, n NewTopic, env Env) (*Topic, error) {
+	return create(ctx, s, n, "", env)
+}
+
+// create is Create for a topic that is the history of origin, unless that is empty.
+func create(ctx context.Context, s objstore.Store, n NewTopic, origin TopicID, env Env) (*Topic, error) {
 	if err := CheckName(n.Name); err != nil {
 		return nil, err
 	}
@@ -124,7 +129,7 @@ func Create(ctx context.Context, s objstore.Store, n NewTopic, env Env) (*Topic,
 	commit := t.NewCommitID()
 	first, err := encode(&Manifest{
 		Topic: t.id, Name: n.Name, Commit: commit, Kind: "create", Time: t.Now().UTC(),
-		Recent: []CommitID{commit}, Settings: settings,
+		Recent: []CommitID{commit}, Settings: settings, Origin: newOrigin(origin),
 		Last: segments.None, MaxRead: segments.None, Horizon: segments.None,
 		RetainedAfter: segments.None, FirstRetained: segments.None, RolledUp: segments.None,
 	})

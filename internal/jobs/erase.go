@@ -71,6 +71,9 @@ func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o 
 	for _, part := range slices.Concat([]erase.Result{r.Result}, r.DeadLetters, r.Rejects) {
 		setUntil(part.Held, o.Ages)
 	}
+	if r.History != nil {
+		setUntil(r.History.Held, o.Ages)
+	}
 	if r.State == erase.Erased || r.State == erase.Waiting {
 		j.versioning.Do(func() { j.warnOfVersioning(ctx, t) })
 	}

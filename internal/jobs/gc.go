@@ -14,7 +14,12 @@ import (
 
 // Trim removes the originals that are compacted and past the retention of the topic. GC frees their space.
 func (j *Runner) Trim(ctx context.Context, t *manifest.Topic) (compactor.TrimResult, error) {
-	return compactor.Trim(file.WithReserve(ctx), t, compactor.Job{})
+	r, err := compactor.Trim(file.WithReserve(ctx), t, compactor.Job{})
+	if r.WaitsForHistory != "" {
+		j.log().Warn("the trim waits for the history of the topic; run compact sync to fill it, or switch it off with history: false",
+			"topic", t.Name(), "history", r.WaitsForHistory)
+	}
+	return r, err
 }
 
 // Ages say how long GC and Erase wait for other processes. The zero value waits for none.

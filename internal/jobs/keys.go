@@ -36,6 +36,10 @@ type speller struct {
 	spelling  keyspell.Spelling
 	normalize func(key []byte) []byte
 	hasEvents bool // so its primary key may have changed
+
+	// The history still has keys that the topic has forgotten. These are nil if there is none.
+	history       *manifest.Topic
+	historyNewest *manifest.Manifest
 }
 
 // spell returns the keys of the topic that are meant by keys and by the list of o.
@@ -72,6 +76,12 @@ func (s *speller) spell(ctx context.Context, keys [][]byte, o EraseOptions) (all
 func (s *speller) load(ctx context.Context) (err error) {
 	if s.newest, err = s.topic.Latest(ctx); err != nil {
 		return err
+	}
+	if s.newest.History.State != manifest.HistoryNone {
+		s.history, s.historyNewest, err = s.topic.OpenHistory(ctx)
+		if err != nil && !isUnreadable(err) { // the erasure reports a damaged history, and still clears the topic
+			return err
+		}
 	}
 	memory, err := reading.Of(ctx, s.newest)
 	if err != nil {
@@ -112,11 +122,7 @@ func (s *speller) key(text []byte, others ...[]byte) typedKey {
 // meanings may be keys of other customers. If there is none, another place may have any of them.
 func (s *speller) choose(ctx context.Context, keys []typedKey) error {
 	ambiguous := slices.DeleteFunc(slices.Clone(keys), func(k typedKey) bool { return len(k.meanings) == 1 })
-	isKnown, err := erase.Known(ctx, s.topic, meaningsOf(ambiguous))
-	if err != nil {
-		return err
-	}
-	alike, err := s.storedAlike(ctx, meaningsOf(keys))
+	isKnown, alike, err := s.search(ctx, meaningsOf(ambiguous), meaningsOf(keys))
 	if err != nil {
 		return err
 	}
@@ -138,6 +144,25 @@ func (s *speller) choose(ctx context.Context, keys []typedKey) error {
 			"topic", s.topic.Name(), "keys", len(left), "first", left[:min(len(left), 10)])
 	}
 	return nil
+}
+
+// search returns erase.Known of the ambiguous keys, and storedAlike of all keys, for the topic and its history together.
+func (s *speller) search(ctx context.Context, ambiguous, all [][]byte) (isKnown func([]byte) bool, alike []string, err error) {
+	inTopic, err := erase.Known(ctx, s.topic, ambiguous)
+	if err != nil {
+		return nil, nil, err
+	}
+	alike, err = s.storedAlike(ctx, all)
+	if err != nil || s.history == nil {
+		return inTopic, alike, err
+	}
+	inHistory, more, err := s.ofHistory().search(ctx, ambiguous, all)
+	return func(key []byte) bool { return inTopic(key) || inHistory(key) }, Unique(append(alike, more...)), err
+}
+
+// ofHistory returns a speller that searches the history of the topic.
+func (s *speller) ofHistory() *speller {
+	return &speller{topic: s.history, log: s.log, newest: s.historyNewest, spelling: s.spelling, normalize: s.normalize}
 }
 
 // notFound returns the texts of the keys of which all meanings are missing.

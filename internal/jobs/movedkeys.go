@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 
@@ -23,7 +24,7 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) error {
 	}
 	for {
 		search := moveSearch{owners: owners, found: make(map[string]*otherKey)}
-		if err := s.eachOriginal(ctx, search.see); err != nil {
+		if err := s.eachLogged(ctx, search.see); err != nil {
 			return err
 		}
 		var reused []string
@@ -47,9 +48,35 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) error {
 	}
 }
 
-// eachOriginal calls do with the headers of each original message, in order.
-func (s *speller) eachOriginal(ctx context.Context, do func(*segments.Message)) error {
-	for segment, err := range s.newest.Originals(ctx, manifest.All) {
+// eachLogged calls do with the headers of each message of the log, in order. A history supplies those that were trimmed.
+func (s *speller) eachLogged(ctx context.Context, do func(*segments.Message)) (err error) {
+	trimmed, last := segments.Range{After: segments.None, Through: s.newest.RetainedAfter}, segments.None
+	ifTrimmed := func(m *segments.Message) {
+		if trimmed.Contains(m.Position) {
+			last = m.Position
+			do(m)
+		}
+	}
+	switch {
+	case trimmed.IsEmpty():
+	case s.newest.IsHistory():
+		err = s.eachMessage(ctx, s.newest.Compacted(ctx, trimmed), ifTrimmed)
+	case s.history != nil:
+		err = s.ofHistory().eachLogged(ctx, ifTrimmed)
+	}
+	if err != nil {
+		return err
+	}
+	return s.eachMessage(ctx, s.newest.Originals(ctx, manifest.All), func(m *segments.Message) {
+		if m.Position.After(last) {
+			do(m)
+		}
+	})
+}
+
+// eachMessage calls do with the headers of each message of some segments.
+func (s *speller) eachMessage(ctx context.Context, list iter.Seq2[*manifest.Segment, error], do func(*segments.Message)) error {
+	for segment, err := range list {
 		if err != nil {
 			return err
 		}

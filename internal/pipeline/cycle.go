@@ -3,7 +3,7 @@
 // A cycle finds the matches of each source (cycle.go), and looks at each match and its topic without changing
 // anything (look.go). A dry run ends there. Topics with work then take turns within the limits of time and
 // memory (queue.go): ingest, compact and publish (turn.go), and trim, collect and verify when that is due
-// (upkeep.go).
+// (upkeep.go). The history of a topic follows in the same turn (history.go).
 //
 // Each of these steps is a job that can be killed, repeated, and run by several processes at once. So a cycle needs no
 // lock, and no result depends on what it remembers (mark.go).
@@ -88,13 +88,16 @@ type Result struct {
 	State  State  `json:"state"`
 	Table  string `json:"table,omitempty"` // its address
 
+	// HistoryOf names the topic whose history this one is. Messages then counts the rows that were added.
+	HistoryOf string `json:"history_of,omitempty"`
+
 	// Health is that of the topic after the cycle, as "compact status" shows it, but the cycle does not look for missing
 	// objects. It is empty if the topic does not exist or could not be read. A dry run adds the doubts that it finds.
 	Health string       `json:"health,omitempty"`
 	Doubts []jobs.Doubt `json:"doubts,omitempty"`
 
 	Backlog Backlog  `json:"backlog,omitzero"` // before the cycle
-	Steps   []string `json:"steps,omitempty"`  // that were due: create, set, ingest, compact, publish, trim, gc, verify
+	Steps   []string `json:"steps,omitempty"`  // that were due: create, set, ingest, compact, publish, history, trim, gc, verify
 	Set     []string `json:"set,omitempty"`    // settings that are changed, as name=value
 
 	Messages  int64  `json:"messages"`

@@ -84,6 +84,7 @@ var SourceKeys = []Key{
 	{Name: "exclude", Usage: "names or patterns of topics that a pattern leaves out"},
 	{Name: "set", Usage: "settings of the topic, as {fold: partial}"},
 	{Name: "to", Usage: "folder or URL of the table, as for compact publish; * is the name of the topic"},
+	{Name: "history", Usage: "true also keeps the table TOPIC_history, with a row for each change; false stops that (default: as it was, at first false)"},
 }
 
 func durationKey(name, usage string, field func(*File) *time.Duration) Key {
@@ -244,6 +245,8 @@ func (f *File) readSource(d *document, line int, own, defaults keys) *spec {
 			s.topic = d.text(e)
 		case "to":
 			s.to = source.InFolder(f.folder, d.text(e))
+		case "history":
+			s.readHistory(d, e)
 		case "exclude":
 			for _, text := range d.texts(e) {
 				s.exclude = append(s.exclude, text)
@@ -328,6 +331,21 @@ func (s *spec) readSettings(d *document, list []entry) {
 		if e.key == "publish" {
 			s.publishes = all.Publish
 		}
+	}
+	if err := all.CheckHistory(); err != nil && s.history == manifest.HistoryOn {
+		d.wrong(s.line, "%v", err)
+	}
+}
+
+func (s *spec) readHistory(d *document, e entry) {
+	switch text := d.text(e); strings.ToLower(text) {
+	case "true":
+		s.history = manifest.HistoryOn
+	case "false":
+		s.history = manifest.HistoryOff
+	case "": // reported by text
+	default:
+		d.wrong(e.line, "history: %q is neither true nor false", text)
 	}
 }
 

@@ -31,8 +31,11 @@ type task struct {
 	used   func() compactor.Cost
 	mark   marks
 
-	grouped *manifest.Manifest // the version that its group has read, until the look takes it; can be nil
+	grouped *manifest.Manifest // the version that its group or its origin has read, until the look takes it; can be nil
 	looked  *manifest.Manifest // the version of the look, until a turn takes it; can be nil
+
+	history      *task                 // of the topic's history; nil unless that is kept
+	historyState manifest.HistoryState // that the cycle gives to it
 
 	hasHadTurn bool
 	notes      sync.WaitGroup // requests that store notes, and that only the next job on the topic must wait for
@@ -61,9 +64,16 @@ type task struct {
 }
 
 // needs are the steps that are due.
-type needs struct{ create, set, resync, ingest, update, check, collect, verify bool }
+type needs struct {
+	create, set, resync, ingest, update, check, collect, verify bool
+
+	switchHistory, fill bool
+}
 
 func (n needs) any() bool { return n != needs{} }
+
+// needsTurn reports whether the topic or its history has work.
+func (t *task) needsTurn() bool { return t.needs.any() || t.history != nil && t.history.needs.any() }
 
 func (c *cycle) newTask(s *spec, topic string, match *source.Match, sourceErr error) *task {
 	t := &task{cycle: c, source: s, match: match, sourceErr: sourceErr, mark: c.marks[c.markFolder(topic)]}
@@ -82,7 +92,7 @@ func (t *task) look(ctx context.Context) {
 	case t.result.Topic == "":
 		t.result.State = Waiting
 		t.log.Warn("no topic matches the pattern yet", "source", t.source.from)
-	case t.match == nil:
+	case t.match == nil && t.result.HistoryOf == "":
 		t.result.State = Gone
 		t.remaining = lag.None
 		if t.source.excludes(t.result.Topic) {
@@ -102,9 +112,13 @@ func (t *task) look(ctx context.Context) {
 	if m == nil && !t.step(ctx, "the store", func() (err error) { m, err = t.latest(ctx); return err }) {
 		return
 	}
+	if err := t.checkIsNoHistory(m); err != nil {
+		t.errs = append(t.errs, err)
+		return
+	}
 	t.see(m)
 	switch {
-	case t.Resync != "" && m != nil:
+	case t.Resync != "" && m != nil && t.result.HistoryOf == "":
 		t.step(ctx, "the source", func() error { return t.lookForResync(ctx) })
 	case t.match != nil:
 		t.step(ctx, "the source", func() error { return t.lookAtSource(ctx, m) })
@@ -121,6 +135,7 @@ func (t *task) look(ctx context.Context) {
 	default:
 		return
 	}
+	t.planHistory(ctx, m)
 	if t.hasReadMuch() {
 		t.store.bypass()
 	} else if t.needs.ingest {
@@ -129,6 +144,9 @@ func (t *task) look(ctx context.Context) {
 	t.rank = t.mark.turn
 	t.wasEmpty = m == nil || m.Last.IsNone()
 	t.memory = memoryFor(t.result.Backlog, t.backlog.RecordBytes, m)
+	if t.history != nil {
+		t.memory = max(t.memory, t.history.memory)
+	}
 	if t.needs.resync {
 		t.memory = math.MaxInt64
 	}
@@ -142,6 +160,9 @@ func (t *task) look(ctx context.Context) {
 func (t *task) hasReadMuch() bool { return t.used().ReadBytes > 128<<10 }
 
 func (t *task) open(ctx context.Context) (*manifest.Topic, error) {
+	if t.isNew {
+		return manifest.Open(ctx, t.store, t.result.Topic, t.Topics)
+	}
 	return t.listing.Open(ctx, t.store, t.result.Topic, manifest.Version(t.mark.version), t.Topics)
 }
 
@@ -262,8 +283,8 @@ func memoryFor(b Backlog, recordBytes int64, m *manifest.Manifest) int64 {
 
 func (t *task) steps() (list []string) {
 	n := t.needs
-	isDue := []bool{n.create, n.set, n.resync, n.ingest, n.update, n.update && t.source.publishes, n.collect, n.collect, n.verify}
-	for i, step := range []string{"create", "set", "resync", "ingest", "compact", "publish", "trim", "gc", "verify"} {
+	isDue := []bool{n.create, n.set, n.resync, n.ingest, n.update, n.update && t.source.publishes, n.switchHistory || n.update && t.keepsHistory(), n.collect, n.collect, n.verify}
+	for i, step := range []string{"create", "set", "resync", "ingest", "compact", "publish", "history", "trim", "gc", "verify"} {
 		if isDue[i] {
 			list = append(list, step)
 		}
@@ -326,6 +347,9 @@ func (t *task) noteLag() {
 	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
 	switch {
+	case r.HistoryOf != "": // it has no source of its own
+		r.Health, r.Doubts = t.health(lag.Source{})
+		return
 	case t.needs.resync: // no import has followed it, so a source that was failing still is
 		r.Health, r.Doubts = t.health(board.Last(r.Topic, r.Source, t.Topics.Now()))
 	case r.Topic != "":

@@ -105,7 +105,7 @@ func (c *cycle) takeTurns(ctx context.Context, looked <-chan *task, done func(*t
 		case t, ok := <-looked:
 			if !ok {
 				looked = nil
-			} else if t.needs.any() && !c.DryRun {
+			} else if t.needsTurn() && !c.DryRun {
 				q.add(t)
 			} else {
 				done(t)

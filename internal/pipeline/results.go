@@ -21,6 +21,9 @@ func newResults(done func(*Result)) *results { return &results{done: done} }
 
 // add takes a task that has had its last turn. Its lag is noted when add returns.
 func (r *results) add(t *task) {
+	if t.history != nil {
+		defer r.add(t.history)
+	}
 	r.count++
 	t.noteLag()
 	finish := func() {

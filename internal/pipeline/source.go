@@ -29,6 +29,7 @@ type spec struct {
 	excluded  []*regexp.Regexp // of exclude
 	settings  []string         // as name=value
 	publishes bool
+	history   manifest.HistoryState // on or off; none if the file does not say
 
 	source.Description
 	pattern *regexp.Regexp // of Name
@@ -67,6 +68,9 @@ func (s *spec) check(earlier []*spec) (err error) {
 	for _, other := range earlier {
 		if other.ownTopic == "" {
 			continue // it is wrong itself
+		}
+		if err := errors.Join(s.checkHistoryName(other), other.checkHistoryName(s)); err != nil {
+			return err
 		}
 		switch {
 		case topic == other.ownTopic && (!isPattern || s.from == other.from && s.Group == other.Group && s.Name == other.Name && other.exclude == nil):
@@ -158,6 +162,9 @@ func (f *File) checkLoops(store string) error {
 		}
 		check("the store", store, false)
 		check("its table", s.to, false)
+		if s.history == manifest.HistoryOn && s.historyTable() != s.to {
+			check("the table of its history", s.historyTable(), false)
+		}
 		if source.IsFileName(s.options.Rejects) {
 			check("its rejects", source.InFolder(f.folder, s.options.Rejects), true)
 		}

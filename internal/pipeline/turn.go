@@ -20,7 +20,7 @@ import (
 //
 //	begin -> [resync or catch up] -> [ingest] -> update -> [upkeep] -> [refresh] -> end
 //
-// An update compacts and publishes. A failed ingest still leads to the update, so that what the topic has is published,
+// An update compacts, publishes, and fills the history. A failed ingest still leads to the update, so that what the topic has is published,
 // and a failed catch-up still leads to the ingest, so that a broken table does not stop the import.
 type turn struct {
 	*task
@@ -33,6 +33,8 @@ type turn struct {
 	catchUp   updateState // of the update that an earlier turn left pending
 	update    updateState // of the update after the ingest
 	refreshed updateState // of the update after the upkeep
+
+	isHistoryBehind bool // the last fill of the history was not complete
 }
 
 // phase is a state of a turn.
@@ -97,7 +99,9 @@ func (t *task) takeTurn(ctx context.Context, ingestTime time.Duration) turnOutco
 		p = current.run(ctx, p)
 	}
 	current.end(ctx)
-	hasBacklog := t.imported == importPaused || current.update == updatePartial || current.refreshed == updatePartial
+	current.endPreload()
+	historyOutcome := current.takeHistoryTurn(ctx)
+	hasBacklog := historyOutcome == turnHasBacklog || t.imported == importPaused || current.update == updatePartial || current.refreshed == updatePartial
 	if hasBacklog && len(t.errs) == earlierFailures {
 		return turnHasBacklog
 	}
@@ -179,10 +183,11 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 		t.mark.mark = mark{kept: instantOf(t.Topics.Now())}
 		t.isNew = true
 		t.result.State = Synced
-	case t.isNew:
-		t.topic, err = manifest.Open(ctx, t.store, name, t.Topics)
 	default:
 		t.topic, err = t.open(ctx)
+	}
+	if err == nil {
+		err = t.stopHistory(ctx) // the new settings may not allow one
 	}
 	if err == nil && t.needs.set {
 		var changes []string
@@ -191,6 +196,9 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 			t.changed()
 			t.log.Warn("the topic has got the settings of the file", "topic", name, "set", strings.Join(changes, " "))
 		}
+	}
+	if err == nil {
+		err = t.startHistory(ctx)
 	}
 	t.needs.create = false
 	t.needs.set = false
@@ -349,6 +357,9 @@ func (t *turn) compactAndPublish(ctx context.Context) updateState {
 		return nil
 	})
 	t.needs.update = state != updateComplete
+	if state != updateFailed {
+		t.fillHistory(ctx)
+	}
 	return state
 }
 

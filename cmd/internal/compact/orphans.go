@@ -6,41 +6,80 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-// chosenOrphans returns the tables of the deleted topics that --all or the arguments choose.
+// chosenOrphans returns the tables of the deleted topics that --all or the arguments choose, and those of their deleted histories.
 func chosenOrphans(s *program.Session, store objstore.Store, dryRun bool) *erase.Orphans {
 	chooses := func(topic string) bool {
-		return s.Flags.Bool("all") || slices.ContainsFunc(s.Args, func(arg string) bool {
-			return arg == topic || isPattern(arg) && names.Pattern(arg).MatchString(topic)
-		})
+		return isChosen(s, topic) || isChosen(s, strings.TrimSuffix(topic, manifest.HistorySuffix))
 	}
 	return runner(s).Orphans(store, chooses, dryRun)
 }
 
+func isChosen(s *program.Session, topic string) bool {
+	return s.Flags.Bool("all") || slices.ContainsFunc(s.Args, func(arg string) bool {
+		return arg == topic || isPattern(arg) && names.Pattern(arg).MatchString(topic)
+	})
+}
+
 // chosenLiveTopics is chosenTopics for a command that also looks at the tables of deleted topics. A name or a pattern
-// that stands only for those is no error.
+// that stands only for those is no error. A deleted topic that has left a history stands for that history.
 func chosenLiveTopics(ctx context.Context, s *program.Session, store objstore.Store) ([]string, error) {
 	if s.Flags.Bool("all") || len(s.Args) == 0 {
 		return chosenTopics(ctx, s, store, s.Args)
 	}
-	deleted, err := chosenOrphans(s, store, true).Topics(ctx)
-	if err != nil || len(deleted) == 0 {
-		return chosenTopics(ctx, s, store, s.Args) // the search of the tables reports the error
+	var existing []string
+	orphans := chosenOrphans(s, store, true)
+	orphans.Listed = func(topic string) { existing = append(existing, topic) }
+	deleted, err := orphans.Topics(ctx)
+	if err != nil { // the search of the tables reports it
+		return chosenTopics(ctx, s, store, s.Args)
 	}
-	existing, err := allTopics(ctx, s, store)
+	histories, err := leftHistories(ctx, s, store, existing)
 	if err != nil {
 		return nil, err
 	}
+	if len(deleted)+len(histories) == 0 {
+		return chosenTopics(ctx, s, store, s.Args)
+	}
+	for _, name := range slices.Concat(deleted, histories) {
+		deleted = append(deleted, strings.TrimSuffix(name, manifest.HistorySuffix))
+	}
 	chosen, err := matching(slices.Concat(existing, deleted), s.Args)
-	return slices.DeleteFunc(chosen, func(name string) bool {
+	chosen = slices.DeleteFunc(chosen, func(name string) bool {
 		return slices.Contains(deleted, name) && !slices.Contains(existing, name)
-	}), err
+	})
+	return jobs.Unique(append(chosen, histories...)), err
+}
+
+// leftHistories returns those of the existing topics that are histories of chosen topics which were deleted.
+func leftHistories(ctx context.Context, s *program.Session, store objstore.Store, existing []string) (histories []string, _ error) {
+	for _, name := range existing {
+		origin, hasSuffix := strings.CutSuffix(name, manifest.HistorySuffix)
+		if !hasSuffix || !isChosen(s, origin) || slices.Contains(existing, origin) {
+			continue
+		}
+		t, err := manifest.Open(ctx, store, name, manifest.Env{})
+		if err != nil {
+			return nil, err
+		}
+		m, err := t.Latest(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if m.IsHistory() {
+			histories = append(histories, name)
+		}
+	}
+	return histories, nil
 }
 
 // reportOrphans prints the tables of deleted topics that have erased keys. Unless the state is

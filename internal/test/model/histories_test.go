@@ -64,6 +64,10 @@ func lead(h *history, wound func(*world)) (o outcome) {
 		w.checkForeign()
 		w.checkTables()
 		w.checkPoints()
+		if w.wantsHistory {
+			w.followWithHistory(newDice(s.seed + 1))
+			continue // the same seeds check the readers without a history table
+		}
 		w.keepPromises()
 		d := newDice(s.seed + 1)
 		if len(w.versions) == before {

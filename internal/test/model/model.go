@@ -38,6 +38,8 @@ type Topic struct {
 
 	Unfolded bool // rows were compacted under fold=all, and not rebuilt under another fold since
 
+	Copied segments.Null[segments.Position] // if a history lags, the last entry that it has
+
 	expiries []expiry
 }
 
@@ -588,7 +590,7 @@ func (t *Topic) Trim(now time.Time, through segments.Position) error {
 		stays := func(o Row) bool {
 			young := t.isYoung(&o.Message, t.Settings.Retention, now) && !(o.Erased && t.hasAhead(o.Position.Ledger, now)) ||
 				t.Settings.Retention == manifest.Forever
-			return o.Position.Ledger == r.Position.Ledger && (young || o.Entry().After(t.Horizon) || o.Entry() == last || o.Entry() == lastMessage)
+			return o.Position.Ledger == r.Position.Ledger && (young || t.awaitsHistory(&o) || o.Entry().After(t.Horizon) || o.Entry() == last || o.Entry() == lastMessage)
 		}
 		return r.Entry().After(t.Trimmed) && slices.ContainsFunc(t.Rows, stays)
 	})
@@ -610,7 +612,7 @@ func (t *Topic) Trimmable(now time.Time) segments.Position {
 	last := t.Last()
 	return t.before(func(r *Row) bool {
 		young := !r.Erased && t.isYoung(&r.Message, t.Settings.Retention, now) || t.Settings.Retention == manifest.Forever
-		return r.Entry().After(t.Trimmed) && (young || r.Entry().After(t.Horizon) || r.Entry() == last)
+		return r.Entry().After(t.Trimmed) && (young || t.awaitsHistory(r) || r.Entry().After(t.Horizon) || r.Entry() == last)
 	})
 }
 

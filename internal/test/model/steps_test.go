@@ -221,6 +221,11 @@ func (w *world) takeTrim() {
 	must(err)
 	want := "nothing_to_do"
 	t := w.t.Clone()
+	t.Copied = w.historyLimit()
+	if result.WaitsForHistory != "" {
+		same("a trim that waits could go further", t.Trimmable(w.Now).Before(w.t.Trimmable(w.Now)), true)
+		w.reach("a trim that waits")
+	}
 	must(t.Trim(w.Now, result.Through))
 	if ledger := t.FirstRetained().Ledger; w.continued[ledger] { // it has no end, so its segments go one by one
 		next := originals[slices.IndexFunc(originals, func(s *manifest.Segment) bool { return s.Range.Through.After(t.Trimmed) })].Range.Through
@@ -233,6 +238,7 @@ func (w *world) takeTrim() {
 			w.reach("a trim by segments")
 		}
 	}
+	t.Copied.Valid = false
 	if t.Trimmed != w.t.Trimmed {
 		w.commit(t)
 		want = "trimmed"
@@ -273,7 +279,7 @@ func (w *world) takeSet(assignment string) {
 	if cannotLeave {
 		w.reach("refused: leaving fold=all after a trim")
 	}
-	if s.EventTimeOrder && s.Fold != manifest.FoldLast || s.DropKeyless && s.Fold == manifest.FoldAll || cannotLeave {
+	if s.EventTimeOrder && s.Fold != manifest.FoldLast || s.DropKeyless && s.Fold == manifest.FoldAll || cannotLeave || w.historyTopic != nil && !allowsHistory(s) {
 		if _, err := w.Commit(ctx, manifest.Change{Edit: manifest.Set{Was: w.t.Settings, Now: s}}); !errors.Is(err, manifest.ErrSetting) {
 			fail("set came to %v, want it refused", err)
 		}

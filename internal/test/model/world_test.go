@@ -49,6 +49,9 @@ type world struct {
 	broker      *broker
 	atEnd       []func()
 
+	wantsHistory bool
+	historyTopic *manifest.Topic // nil until it is switched on
+
 	isPublishing bool // a slow publish waits
 
 	readers []*reader

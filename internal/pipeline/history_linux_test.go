@@ -1,0 +1,44 @@
+package pipeline
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/history"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+)
+
+func TestTheHistoryOfPostgresHasWholeRowsAndWholeTransactions(t *testing.T) {
+	d := newDatabase(t, peers.StartPostgresRelease(t, peers.NewestPostgres).Create(t))
+	d.read("history: true, set: {segment_bytes: 1KiB}")
+	d.sql("create table t (id int primary key, n numeric(5,1), big text); create publication lake for table t", "insert into t values (1, 1.5, "+d.bigText+")")
+	d.cycle("t", 1)
+	d.sql("update t set n = 2.5; update t set n = 3.5", "delete from t")
+	d.cycle("t", 3)
+	d.hasHistory("public.t", "1=1.5 1=2.5 1=3.5 -1")
+	d.equal("an unsent column is there", len(d.historyRows("public.t")[1].Value) > 9000, true)
+	version := d.latest("public.t_history").Version
+	d.cycle("t", 0)
+	d.equal("the version after an idle cycle", d.latest("public.t_history").Version, version)
+
+	d.sql("alter table t drop column big", "insert into t select g, 0 from generate_series(1, 30) g")
+	d.read("history: false")
+	d.sync("")
+	d.ok(history.Start(t.Context(), d.topic("public.t")))
+	over, end := context.WithCancel(t.Context())
+	end()
+	filled, err := history.Fill(t.Context(), d.topic("public.t"), history.Options{Until: over})
+	d.ok(err)
+	table, err := d.runner.Publish(t.Context(), d.topic("public.t_history"), jobs.PublishOptions{})
+	d.ok(err)
+	d.equal("half a transaction is copied and not published", []any{filled.Rows > 0, filled.IsComplete, table.Rows}, "[true false 4]")
+	d.read("")
+	d.sync("")
+	d.equal("the rows", len(d.historyRows("public.t")), 34)
+	columns, err := d.latest("public.t_history").TableColumns(t.Context())
+	d.ok(err)
+	text := columns.String()
+	d.equal(text, strings.Contains(text, "decimal(5,1)") && strings.Contains(text, "big"), true)
+}
