@@ -130,6 +130,8 @@ func (p *past) check() error {
 	switch {
 	case p.Uncommitted && p.then.Last != p.then.MaxRead:
 		return unknown("its version is deleted, and had open transactions, so it can only be read as committed")
+	case p.newest.IsHistory() && p.isRebuiltSince:
+		return unknown("its version is deleted, and the history was computed again after a rebuild of its topic")
 	case p.Goal == Positions, !p.isTrimmed(), p.then.MaxRead.IsNone():
 		return nil
 	case p.Goal == Log:
