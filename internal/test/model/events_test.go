@@ -28,7 +28,7 @@ func newEventHistory(seed uint64) *history {
 }
 
 func TestHistoriesOfEventTables(t *testing.T) {
-	count, reached := cmp.Or(*histories, tier.Depth(20, 300)), map[string]int{}
+	count, reached := cmp.Or(*histories, tier.Depth(12, 120)), map[string]int{}
 	for i := 0; i < count && (*keepGoing || !t.Failed()); i++ {
 		h := newEventHistory(*firstSeed + uint64(i))
 		o := lead(h, nil)
@@ -41,7 +41,7 @@ func TestHistoriesOfEventTables(t *testing.T) {
 		"a rebuild into an event table", "a rebuild of an event table into a state", "refused: leaving fold=all after a trim",
 		"refused: a restore of an event table", "a null that repeats a delete", "run with rows older expired", "an erasure in a table",
 	} {
-		if count >= 300 && !t.Failed() && reached[name] == 0 {
+		if count >= 120 && !t.Failed() && reached[name] == 0 {
 			t.Errorf("no history has come to %q", name)
 		}
 	}

@@ -458,7 +458,7 @@ func (t *topic) hasNotice(w *world, besides string) {
 	v := t.latest()
 	hasWork := v.Horizon != v.Last || len(v.Quarantined) > 0
 	for _, s := range v.compacted {
-		hasWork = hasWork || s.LiveTombstones > 0 && v.Settings.TombstoneRetention != manifest.Forever ||
+		hasWork = hasWork || s.LiveTombstones > 0 && v.Settings.TombstoneRetention != manifest.Forever && v.Settings.Fold != manifest.FoldAll ||
 			s.LiveRows() > 0 && v.Settings.ValueRetention != manifest.Forever
 	}
 	if v.Deleted || !hasWork {
