@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-
-	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // Engine names a kind of snippet.
@@ -25,7 +23,7 @@ var Engines = []Engine{DuckDB, SQL, Polars, Spark}
 // snippets returns code that prints the first rows of a table. The code reads its keys from the environment when it
 // runs. It has only printable characters and line breaks, so it is safe to show on a terminal. Python understands
 // the escapes of Go's %q.
-func snippets(format manifest.PlaceKind, at location) map[Engine]string {
+func snippets(format Format, at location) map[Engine]string {
 	return map[Engine]string{
 		DuckDB: duckDBPython(format, at),
 		SQL:    duckDBShell(format, at),
@@ -34,7 +32,7 @@ func snippets(format manifest.PlaceKind, at location) map[Engine]string {
 	}
 }
 
-func duckDBPython(format manifest.PlaceKind, at location) string {
+func duckDBPython(format Format, at location) string {
 	code := "import duckdb  # pip install duckdb\n" + at.pythonCredentials()
 	if at.bucket != "" {
 		parameters := ""
@@ -47,7 +45,7 @@ func duckDBPython(format manifest.PlaceKind, at location) string {
 	return code + fmt.Sprintf("duckdb.sql(%q).show()\n", duckDBSelect(format, at))
 }
 
-func duckDBShell(format manifest.PlaceKind, at location) string {
+func duckDBShell(format Format, at location) string {
 	code := ""
 	if at.bucket != "" {
 		code = duckDBSecret(at, func(i int) string {
@@ -57,7 +55,7 @@ func duckDBShell(format manifest.PlaceKind, at location) string {
 	return code + duckDBSelect(format, at) + ";\n"
 }
 
-func duckDBSelect(format manifest.PlaceKind, at location) string {
+func duckDBSelect(format Format, at location) string {
 	return fmt.Sprintf("select * from %s_scan(%s) limit 10", format, sqlString(at.address))
 }
 
@@ -100,8 +98,8 @@ func sqlString(text string) string {
 	return "'" + b.String() + "'"
 }
 
-func polars(format manifest.PlaceKind, at location) string {
-	if format == manifest.PlaceIceberg {
+func polars(format Format, at location) string {
+	if format == Iceberg {
 		return polarsIceberg(at)
 	}
 	arguments := strconv.Quote(at.address)
@@ -141,10 +139,10 @@ const (
 	sparkS3      = "org.apache.hadoop:hadoop-aws:3.4.2"
 )
 
-func spark(format manifest.PlaceKind, at location) string {
+func spark(format Format, at location) string {
 	var options dict
 	packages := sparkIceberg
-	if format == manifest.PlaceDelta {
+	if format == Delta {
 		packages = sparkDelta
 		options.set("spark.sql.extensions", "io.delta.sql.DeltaSparkSessionExtension")
 		options.set("spark.sql.catalog.spark_catalog", "org.apache.spark.sql.delta.catalog.DeltaCatalog")

@@ -17,20 +17,32 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
+// Format is the name that engines have for a table format.
+type Format string
+
+// The formats.
+const (
+	Delta   Format = "delta"
+	Iceberg Format = "iceberg"
+)
+
+var formats = map[manifest.PlaceKind]Format{manifest.PlaceDelta: Delta, manifest.PlaceIceberg: Iceberg}
+
 // Table is a published table as query engines see it. It contains no secret.
 type Table struct {
-	Format   manifest.PlaceKind `json:"format"`
-	Address  string             `json:"address"`            // an absolute path, or s3://bucket/path
-	Endpoint string             `json:"endpoint,omitempty"` // empty for a folder and for AWS
-	Region   string             `json:"region,omitempty"`
-	Note     string             `json:"note,omitempty"` // why columns or queries are missing
-	Columns  []Column           `json:"columns,omitempty"`
-	Queries  map[Engine]string  `json:"queries,omitempty"`
+	Format   Format            `json:"format"`
+	Address  string            `json:"address"`            // an absolute path, or s3://bucket/path
+	Endpoint string            `json:"endpoint,omitempty"` // empty for a folder and for AWS
+	Region   string            `json:"region,omitempty"`
+	Note     string            `json:"note,omitempty"` // why columns or queries are missing
+	Columns  []Column          `json:"columns,omitempty"`
+	Queries  map[Engine]string `json:"queries,omitempty"`
 }
 
 // Describe returns the table at an address, which has the form of a store's address. It does not open the
 // table, so the result has no columns. env is like os.Getenv.
-func Describe(ctx context.Context, format manifest.PlaceKind, address string, env func(string) string) Table {
+func Describe(ctx context.Context, kind manifest.PlaceKind, address string, env func(string) string) Table {
+	format := formats[kind]
 	at, err := locate(ctx, address, env)
 	if err != nil {
 		return Table{Format: format, Address: Address(address), Note: program.Redact(err)}
@@ -59,7 +71,7 @@ const remoteTimeout = 5 * time.Second
 
 func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place) (_ Table, exists bool) {
 	if p.Catalog != "" { // only the catalog knows which metadata file is current
-		return Table{Format: p.Kind, Address: p.Address, Note: "query this table through its catalog: " + p.Catalog}, true
+		return Table{Format: formats[p.Kind], Address: p.Address, Note: "query this table through its catalog: " + p.Catalog}, true
 	}
 	columns, err := columnsAt(ctx, j, t, p)
 	host, _ := os.Hostname() // without a name, every recorded host is another machine
