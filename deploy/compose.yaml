@@ -1,4 +1,5 @@
 # An S3 server on this machine, with Docker. `go run ./localstack` does the same without.
+# ../compose.yaml includes this file, and adds a scheduled sync.
 #
 #   docker compose -f deploy/compose.yaml up -d --wait
 #   export AWS_ACCESS_KEY_ID=ledgerfold AWS_SECRET_ACCESS_KEY=ledgerfold-local

@@ -354,6 +354,8 @@ func (t *task) noteLag() {
 		r.Health, r.Doubts = t.health(board.Last(r.Topic, r.Source, t.Topics.Now()))
 	case r.Topic != "":
 		r.Health, r.Doubts = t.health(board.Imported(r.Topic, r.Source, t.Topics.Now(), t.remaining, t.importErr))
+	default:
+		board.Unmatched(r.Source, t.Topics.Now(), t.importErr)
 	}
 	if !t.published.IsZero() {
 		board.Published(r.Topic, t.published)
