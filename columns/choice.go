@@ -84,6 +84,7 @@ func (s *Schema) withChoices(choices []Choice) Schema {
 		case i < 0 && s.IsMetadata(c.Name):
 		case i < 0:
 			all.add(Column{c.Name, c.Type.shown(), true})
+		case c.Type.isImpliedBy(all.columns[i].Type):
 		case c.Type != None:
 			all.columns[i].Type, all.columns[i].IsGiven = c.Type, true
 			if hint := all.origins[i].hint; hint.Kind != declared.Cell && hint.Kind != declared.Base64 && !hasBytes(hint) {
@@ -92,6 +93,11 @@ func (s *Schema) withChoices(choices []Choice) Schema {
 		}
 	}
 	return all
+}
+
+// isImpliedBy reports whether u is the date or timestamp t with a unit for numbers.
+func (t Type) isImpliedBy(u Type) bool {
+	return t == Date && u == DateDays || t == Timestamp && TimestampSeconds <= u && u <= TimestampNanos
 }
 
 // WithColumnsOf returns s with the columns of a schema that was widened from it, and then encoded and decoded.

@@ -40,10 +40,11 @@ type leafSource struct {
 func (s *Selector) newSelected(choice Choice) *selected {
 	c := &selected{Choice: choice, column: s.schema.chosen(choice)}
 	hint := s.schema.origins[c.column].hint.Kind
-	if choice.Type == None {
-		c.Type = s.schema.columns[c.column].Type.shown()
-		c.mayCut = c.Type != Nested
+	// Two choices can have one column of the schema, with different types.
+	if known := s.schema.columns[c.column].Type.shown(); choice.Type == None || choice.Type.isImpliedBy(known) {
+		c.Type = known
 	}
+	c.mayCut = choice.Type == None && c.Type != Nested
 	c.shortcut = noShortcut
 	switch {
 	case c.Form != Converted:

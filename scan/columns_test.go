@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -140,6 +141,8 @@ func TestOneColumnCostsAQuarterOfTheBytesAtMost(t *testing.T) {
 		t.Errorf("one column has cost %d of %d bytes", read, stored)
 	}
 	// Messages that are not compacted may replace any row, so they add the keys, and nothing else.
+	// With a table, the scan need not also read the first blocks to see that the field exists.
+	must(o.Publish(t.Context(), ledgerfold.PublishOptions{}))
 	withKeys := bytesOf(amount, scan.Column("_key", scan.String))
 	o.add(orders(10)...)
 	if read := bytesOf(amount); read > withKeys+16<<10 || withKeys > stored/3 {

@@ -277,3 +277,9 @@ func TestBatchesOfTheRootPackageEndWithTheKey(t *testing.T) {
 		}
 	}
 }
+
+func TestAChosenTimestampKeepsTheUnitOfTheTopic(t *testing.T) {
+	o := newTopic(t, "schema=at timestamp(ms)").add(`a={"at":1772323200000,"extra":1.50}`)
+	o.want("2026-03-01T00:00:00Z|1.5", scan.Column("at", scan.Timestamp), scan.Columns("extra"))
+	o.want("1772323200000", scan.Column("at", scan.Long))
+}

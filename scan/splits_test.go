@@ -131,3 +131,39 @@ func TestASplitOfAnotherTopicOrACutOneIsRefused(t *testing.T) {
 	_, err = o.scan().Splits(ctx, 0)
 	wantError(t, err, nil, "at least 1")
 }
+
+func TestAScanContinuesFromTheLogWhenGCDeletesItsVersion(t *testing.T) {
+	for _, isTrimmed := range []bool{false, true} {
+		ctx, o := t.Context(), newTopic(t, "segment_bytes=16KiB", "retention=1h")
+		for lines := range slices.Chunk(numbered(500, `k#={"n":#}`), 10) {
+			o.add(slices.Repeat(lines, 5)...)
+		}
+		s := o.compact().scan()
+		var got []string
+		var failure error
+		for row, err := range scan.Structs[keyed](ctx, s) {
+			if err != nil {
+				failure = err
+				break
+			}
+			got = append(got, fmt.Sprint(row.Key, "|", row.N))
+			if len(got) > 1 {
+				continue
+			}
+			o.minutes.Add(600)
+			o.add(numbered(500, `k#={"n":0}`)...).compact()
+			if isTrimmed {
+				must(o.Trim(ctx))
+			}
+			o.collect()
+		}
+		want := numbered(500, "k#|#")
+		if isTrimmed {
+			wantError(t, failure, scan.ErrExpired, "replay")
+			want = want[:len(got)]
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %d rows and the error %v, want %d: %s", len(got), failure, len(want), got)
+		}
+	}
+}
