@@ -20,7 +20,7 @@ func TestTablesDoubtsAndWaitingSourcesAreShown(t *testing.T) {
 	}
 	addAndSync := func(name, rows string) {
 		t.Helper()
-		const file = "sources: [{from: orders.csv, key: id, event-time: at, order: position}, {from: later, key: id}]"
+		const file = "sources: [{from: orders.csv, key: id, event-time: at, set: {order: position}}, {from: later, key: id}]"
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(rows), 0o644); err != nil {
 			t.Fatal(err)
 		}
