@@ -27,7 +27,7 @@ func main() { os.Exit(icebergProgram().Main()) }
 func icebergProgram() *program.Program {
 	return &program.Program{
 		Name:     "compact-iceberg",
-		Usage:    "keep topics as tables of Apache Iceberg",
+		Usage:    "publish topics as Apache Iceberg tables",
 		Commands: []program.Command{compact.SyncCommand(icebergTables()), compact.PublishCommand(icebergTables())},
 	}
 }
@@ -38,23 +38,24 @@ func icebergTables() compact.TableFormat {
 		Open:    open,
 		Catalog: catalogFlags,
 		Try:     tryCatalog,
-		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "catalog", Usage: "URL of an Iceberg REST catalog that gets the table, and decides where its files are unless --to does"},
+		Flags: program.FlagGroup("Catalog options",
+			&cli.StringFlag{Name: "catalog", Usage: "URL of an Iceberg REST catalog in which to create the table; the catalog chooses the location unless --to is given"},
 			&cli.StringFlag{Name: "warehouse", Usage: "name of the warehouse in the catalog"},
 			&cli.StringFlag{Name: "namespace", Value: "default", Usage: "namespace of the table in the catalog"},
-			&cli.StringFlag{Name: "catalog-secret", Usage: "id:secret or token for the catalog; better set as LEDGERFOLD_CATALOG_SECRET, which other users can't see"},
+			&cli.StringFlag{Name: "catalog-secret", Usage: "id:secret or token for the catalog; prefer LEDGERFOLD_CATALOG_SECRET, which other users cannot see"},
 			&cli.StringFlag{Name: "catalog-scope", Usage: "OAuth2 scope; by default catalog, and PRINCIPAL_ROLE:ALL for Polaris"},
-			&cli.StringFlag{Name: "catalog-token-url", Usage: "URL at which a separate OAuth2 server gives tokens, Iceberg's oauth2-server-uri"},
-			&cli.StringFlag{Name: "catalog-sign", Usage: "sign requests to the catalog as this AWS service wants: glue or s3tables"},
-		},
-		Detail: `Example: compact-iceberg publish orders
+			&cli.StringFlag{Name: "catalog-token-url", Usage: "token endpoint of a separate OAuth2 server (Iceberg's oauth2-server-uri)"},
+			&cli.StringFlag{Name: "catalog-sign", Usage: "sign catalog requests with AWS SigV4 for this service: glue or s3tables"},
+		),
+		Detail: `Example:
+  compact-iceberg publish orders
 
-The table is an Iceberg table with a row for each key, and a column for each field of the
-JSON values. The topic is compacted first, and then only what is new is written. The table has version 3 of
-the format, or version 2 if the topic has table_mode=copy-on-write.
+Compacts the topic, and then writes the changes to its Iceberg table. The table has a row for each
+key, and a column for each field of the JSON values. It uses format version 3, or version 2 if the
+topic has table_mode=copy-on-write.
 
-Engines find the tables of a store by name if compact serve is running. It answers as an Iceberg REST
-catalog that is read-only.`,
+compact serve offers a read-only Iceberg REST catalog, through which engines can find the tables by
+name.`,
 	}
 }
 

@@ -62,27 +62,25 @@ func (p *page) row(name string, cells ...string) {
 }
 
 func (p *page) flags(list []cli.Flag) {
-	if len(list) > 0 {
-		p.table("flag", "meaning")
-	}
-	for _, f := range list {
-		if visible, ok := f.(cli.VisibleFlag); ok && visible.IsVisible() {
-			name, meaning, _ := strings.Cut(f.String(), "\t")
-			name, _, _ = strings.Cut(name, " [")
-			p.row(name, strings.TrimSuffix(meaning, " (default: false)"))
+	for _, section := range program.FlagSections(list) {
+		p.table(section.Title, "Description")
+		for _, item := range section.Items {
+			p.row(item.Name, item.Text)
 		}
 	}
 }
 
 func commandsPage(p *page) {
-	p.add("# Commands\n\nA flag can also be set by a variable, as `--store` by `LEDGERFOLD_STORE`, unless it says what `erase` or `delete` destroys.\n[Operations](operations.md#faults) has the exit codes.")
+	p.add("# Commands\n\nEach flag has an environment variable, such as `LEDGERFOLD_STORE` for `--store`, except the flags that choose what to erase, delete or resync.\n[Operations](operations.md#faults) has the exit codes.")
 	p.add("Each program also has `help`, `version`, `man` and `completion SHELL`. All commands take these flags:")
 	p.flags(program.CommonFlags())
 	for _, of := range []*program.Program{compact.Program(), reader.Program(), icebergProgram()} {
 		p.add("\n## %s", of.Name)
-		p.table("command", "task")
-		for _, c := range of.Commands {
-			p.add("| [`%s`](#%s-%[1]s) | %[3]s |", c.Name, of.Name, c.Usage)
+		for _, section := range program.CommandSections(of.Commands) {
+			p.table(section.Title, "Description")
+			for _, item := range section.Items {
+				p.add("| [`%s`](#%s-%[1]s) | %[3]s |", item.Name, of.Name, item.Text)
+			}
 		}
 		for _, c := range of.Commands {
 			synopsis := strings.TrimSpace(of.Name + " " + c.Name + " " + c.Args)
@@ -114,12 +112,12 @@ func settingsPage(p *page) {
 }
 
 func syncPage(p *page) {
-	p.add("# Keys of a sync file\n\n[Sync](sync.md) explains the file, and [settings](reference-settings.md) lists those of `defaults` and `set`.\n\n## At the top")
+	p.add("# Keys of a sync file\n\n[Sync](sync.md) explains the file, and [settings](reference-settings.md) lists those of `defaults` and `set`.\n\n## Top-level keys")
 	p.table("key", "meaning")
 	for _, k := range pipeline.FileKeys {
 		p.row(k.Name, k.Usage)
 	}
-	p.row("x-...", "is ignored: a place for YAML anchors")
+	p.row("x-...", "ignored; a place for YAML anchors")
 	for i, f := range compact.FileFlags(icebergTables()) {
 		usage := f.(cli.DocGenerationFlag).GetUsage()
 		if i >= len(compact.FileFlags(compact.TableFormat{})) {
@@ -127,7 +125,7 @@ func syncPage(p *page) {
 		}
 		p.row(f.Names()[0], usage)
 	}
-	p.add("\n## Of a source")
+	p.add("\n## Keys of a source")
 	p.table("key", "meaning")
 	for _, k := range pipeline.SourceKeys {
 		p.row(k.Name, k.Usage)

@@ -70,7 +70,7 @@ func (j *Runner) HealthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 func (h Health) WithSources(sources []lag.Source) Health {
 	if h.State != "damaged" && h.State != "quarantined" && slices.ContainsFunc(sources, lag.Source.IsFailing) {
 		h.State = "failing"
-		h.Advice = "a source fails or is stuck, so the topic lacks its newer rows; `compact sync FILE` prints the error and the way out"
+		h.Advice = "a source fails or is stuck, so the topic is missing newer rows; `compact sync FILE` prints the error and how to fix it"
 	}
 	return h
 }

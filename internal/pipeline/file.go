@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,7 +17,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
-	"github.com/ledgerfold/ledgerfold/internal/util/blocking"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -55,36 +53,36 @@ type Key struct {
 
 // FileKeys are the keys at the top of a file.
 var FileKeys = []Key{
-	{"store", "where the topics and tables are: a folder, s3://bucket/prefix, or minio://ALIAS/bucket/prefix", func(f *File, text string) error {
+	{"store", "where topics and tables are stored: a folder, s3://bucket/prefix or minio://ALIAS/bucket/prefix", func(f *File, text string) error {
 		f.Flags["store"] = source.InFolder(f.folder, text)
 		return nil
 	}},
-	{"defaults", "settings of all topics, and keys of all sources; schema and columns are the settings here", nil},
-	{"sources", "list of the sources", nil},
-	{"max-duration", "longest time of a cycle (default: forever)", func(f *File, text string) error {
+	{"defaults", "topic settings and source options for all sources; here schema and columns mean the topic settings", nil},
+	{"sources", "list of sources", nil},
+	{"max-duration", "time limit for one cycle (default: forever)", func(f *File, text string) error {
 		d, err := manifest.ParseDuration(text)
 		if f.Flags["max-duration"], f.Limits.Duration = text, time.Duration(d); err == nil && d == 0 {
 			return errors.New("it leaves no time; use 90s, 15m, or forever")
 		}
 		return err
 	}},
-	{"max-memory", "most memory of the process, as 512MiB", func(f *File, text string) (err error) {
+	{"max-memory", "memory limit, such as 512MiB", func(f *File, text string) (err error) {
 		f.Flags["max-memory"] = text
 		f.Limits.Memory, err = jobs.ParseMemory(text)
 		return err
 	}},
-	durationKey("keep-age", "as for compact gc; must be longer than any job or read (default: 24h)", func(f *File) *time.Duration { return &f.Upkeep.Keep }),
-	durationKey("hold-age", "as for compact gc (default: 168h)", func(f *File) *time.Duration { return &f.Upkeep.Hold }),
-	durationKey("verify-every", "how often all data of a topic is read and checked; forever: never (default: 7d)", func(f *File) *time.Duration { return &f.Upkeep.Verify }),
+	durationKey("keep-age", "how long gc keeps replaced versions and uncommitted objects; must be longer than any job or read (default: 24h)", func(f *File) *time.Duration { return &f.Upkeep.Keep }),
+	durationKey("hold-age", "how long reader read --hold can protect a version from gc (default: 168h)", func(f *File) *time.Duration { return &f.Upkeep.Hold }),
+	durationKey("verify-every", "how often all data of a topic is checked for corruption; forever turns the check off (default: 7d)", func(f *File) *time.Duration { return &f.Upkeep.Verify }),
 }
 
 // SourceKeys are the keys of a source beside drivers.Definitions.
 var SourceKeys = []Key{
-	{Name: "topic", Usage: "name of the topic and its table; each * is what that * of the pattern has matched (default: the name of the source)"},
-	{Name: "exclude", Usage: "names or patterns of topics that a pattern leaves out"},
-	{Name: "set", Usage: "settings of the topic, as {fold: partial}"},
-	{Name: "to", Usage: "folder or URL of the table, as for compact publish; * is the name of the topic"},
-	{Name: "history", Usage: "true also keeps the table TOPIC_history, with a row for each change; false stops that (default: as it was, at first false)"},
+	{Name: "topic", Usage: "name of the topic and its table; each * stands for the text matched by the same * in the source pattern (default: the name of the source)"},
+	{Name: "exclude", Usage: "names or patterns to leave out of the source pattern"},
+	{Name: "set", Usage: "topic settings, such as {fold: partial}"},
+	{Name: "to", Usage: "folder or bucket URL of the table; * stands for the topic name"},
+	{Name: "history", Usage: "whether to also maintain the table TOPIC_history, with a row for each change (default: false for a new topic, otherwise unchanged)"},
 }
 
 func durationKey(name, usage string, field func(*File) *time.Duration) Key {
@@ -110,17 +108,7 @@ type ParseOptions struct {
 
 // Read reads a file, which can be a pipe. Errors are those of os.ReadFile, the cause of ctx, and ErrFile.
 func Read(ctx context.Context, name string, o ParseOptions) (*File, error) {
-	body, err := blocking.Call(ctx, func() ([]byte, error) {
-		file, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		return io.ReadAll(io.LimitReader(file, maxFileBytes+1)) // Parse refuses the byte too many
-	})
-	if err != nil && ctx.Err() != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
+	body, err := readBody(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func TestEachMistakeHasItsLine(t *testing.T) {
 		"every: 1m":                          "as --every",
 		"max-memory: 1":                      "line 1: max-memory",
 		"max-duration: 0s":                   "leaves no time",
-		"sources:\n\t- a":                    "line 2: no YAML",
+		"sources:\n\t- a":                    "line 2: invalid YAML",
 		"sources: [{from: a}]\n---\na: b":    "line 2: a second document",
 		"sources:\n- from: a\n  kye: id":     `line 3: unknown key "kye"; did you mean key?`,
 		"sources:\n- form: a":                `line 2: unknown key "form"; did you mean from?`,

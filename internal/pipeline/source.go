@@ -101,19 +101,7 @@ func (s *spec) excludes(name string) bool {
 }
 
 // topicFor returns the topic of a match with a name that the pattern matches.
-func (s *spec) topicFor(name string) string {
-	switch {
-	case s.topic == "" && s.TopicName != nil:
-		return s.TopicName(name)
-	case s.topic == "":
-		return name
-	}
-	parts, matched := strings.Split(s.topic, "*"), s.pattern.FindStringSubmatch(name)
-	for i := 1; i < min(len(parts), len(matched)); i++ {
-		parts[i] = matched[i] + parts[i]
-	}
-	return strings.Join(parts, "")
-}
+func (s *spec) topicFor(name string) string { return s.TopicFor(s.topic, name) }
 
 // tableFor returns the address of the table of a topic, or "" for its folder in the store.
 func (s *spec) tableFor(topic string) string {

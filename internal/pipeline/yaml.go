@@ -113,7 +113,7 @@ func (d *document) parse(body []byte) *yaml.Node {
 		text = text[len(m[0]):]
 		line, _ = strconv.Atoi(m[1])
 	}
-	d.wrong(line, "no YAML: %s. Indent with spaces, and quote values that begin with a sign such as * or %%", text)
+	d.wrong(line, "invalid YAML: %s. Indent with spaces, and quote values that begin with a character such as * or %%", text)
 	return nil
 }
 
@@ -195,7 +195,7 @@ func (d *document) entries(n *yaml.Node, what string, outer ...*yaml.Node) (own 
 	case !d.spend(n.Line, 0), isNull(n):
 		return nil
 	case n.Kind != yaml.MappingNode:
-		d.wrong(n.Line, "%s must be keys with values, as in {name: value}", what)
+		d.wrong(n.Line, "%s must be a YAML mapping, such as {name: value}", what)
 		return nil
 	case slices.Contains(outer, n):
 		d.wrong(n.Line, "%s contains itself", what)

@@ -193,7 +193,7 @@ func (r *Rebinding) refusal(o *Options, topic string) error {
 		return fmt.Errorf("%w: another source, %s, has filled it since this one did; give each source a topic of its own, or run %s to go back to this one",
 			ErrRebound, r.Stored.From, advice)
 	case len(r.Changed) > 0 && !o.ResetReading:
-		return fmt.Errorf("%w: its rows were read with another %s; run %s to read the source again, or take the change back. "+
+		return fmt.Errorf("%w: its rows were read with another %s; run %s to read the source again, or undo the change. "+
 			"If the change is meant only for new records, run one cycle with `reset-reading: true`", ErrRebound, r.ChangedKeys(), advice)
 	}
 	return nil

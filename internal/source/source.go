@@ -14,6 +14,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
@@ -70,6 +71,24 @@ type Description struct {
 
 	// Contains reports whether the source would read the files at an address. It may be nil.
 	Contains func(address string, isFile bool) bool
+}
+
+// TopicFor returns the topic for the name of a Match. Each * of template stands for what the same * of the pattern has
+// matched. An empty template gives the default topic.
+func (d Description) TopicFor(template, name string) string {
+	switch {
+	case template == "" && d.TopicName != nil:
+		return d.TopicName(name)
+	case template == "":
+		return name
+	case !strings.Contains(template, "*"):
+		return template
+	}
+	parts, matched := strings.Split(template, "*"), names.Pattern(d.Name).FindStringSubmatch(name)
+	for i := 1; i < min(len(parts), len(matched)); i++ {
+		parts[i] = matched[i] + parts[i]
+	}
+	return strings.Join(parts, "")
 }
 
 // Source is an input that is imported into one topic again and again. Any number of processes may do that at once,

@@ -53,7 +53,8 @@ func TestTheExamplesInDeployAreValid(t *testing.T) {
 		}
 		known := help("run") + help("serve")
 		for _, variable := range regexp.MustCompile(`LEDGERFOLD_[A-Z_]+`).FindAllString(string(text), -1) {
-			if !strings.Contains(known, "$"+variable+"]") {
+			flag := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(variable, "LEDGERFOLD_"), "_", "-"))
+			if !regexp.MustCompile(`(?m)^  --` + flag + `[ ,]`).MatchString(known) {
 				t.Errorf("%s: there is no %s", file, variable)
 			}
 		}

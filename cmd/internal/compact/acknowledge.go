@@ -10,15 +10,18 @@ import (
 func acknowledge() program.Command {
 	return program.Command{
 		Name:  "acknowledge",
-		Usage: "accept the doubts of a suspect topic without repairing it",
+		Usage: "mark a suspect topic as checked, without repairing it",
 		Args:  "TOPIC [KIND...]",
-		Detail: `Examples: compact acknowledge orders
-          compact acknowledge orders late_file
+		Detail: `Examples:
+  compact acknowledge orders
+  compact acknowledge orders late_file
 
-A topic is suspect while it has doubts: stored reasons why it may differ from its source.
-compact status TOPIC lists them, with their kinds and remedies. Use this command if you have checked
-the table, or accept the difference. It removes the doubts of the given kinds, or all of them, and
-changes no row. A new case makes the topic suspect again.`,
+A topic is suspect while it has doubts, which are recorded reasons why it may differ from its
+source. compact status TOPIC lists each doubt with its kind and remedy.
+
+Use this command after you have checked the table, or if you accept the difference. It clears the
+doubts of the given kinds, or all doubts, and changes no rows. If the problem happens again, the
+topic becomes suspect again.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			t, err := s.Topic(ctx, s.Args[0])
 			if err != nil {

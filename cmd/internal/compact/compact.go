@@ -3,6 +3,7 @@ package compact
 
 import (
 	"os"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -18,44 +19,23 @@ func Program() *program.Program {
 	return &program.Program{
 		Default: withoutArguments,
 		Name:    "compact",
-		Usage:   "store topics in object storage, and compact them by key",
+		Usage:   "keep keyed logs in object storage, and query them as tables",
 		Other:   "reader",
 		OtherCommands: []string{
 			"read", "last-message-id", "has-message", "get", "fetch", "changes", "consume", "groups", "group", "dlq", "versions", "stats",
 		},
-		Commands: []program.Command{
-			SyncCommand(deltaTables),
-			create(),
-			topics(),
-			consoleCommand(),
-			ingestCommand(),
-			plan(),
-			run(),
-			task(),
-			commit(),
-			PublishCommand(deltaTables),
-			status(),
-			report(),
-			restoreCommand(),
-			rebuild(),
-			rewrite(),
-			eraseCommand(),
-			trim(),
-			set(),
-			defaults(),
-			tag(),
-			gc(),
-			verify(),
-			quarantine(),
-			acknowledge(),
-			unsubscribe(),
-			upgrade(),
-			deleteTopic(),
-			doctorCommand(),
-			demo(),
-			lambdaCommand(),
-			serve(),
-		},
+		Detail: `Get started:
+  compact init orders.csv  write ledgerfold.yaml for a source
+  compact sync             load the source into a topic and a table
+  reader read orders       print the messages`,
+		Commands: slices.Concat(
+			program.Group("Everyday commands", initCommand(), SyncCommand(deltaTables), status(), topics(), consoleCommand(), demo()),
+			program.Group("Run one step of a sync", ingestCommand(), run(), PublishCommand(deltaTables), trim(), gc()),
+			program.Group("Manage topics", create(), set(), defaults(), tag(), restoreCommand(), eraseCommand(), unsubscribe(), deleteTopic()),
+			program.Group("Check and repair", doctorCommand(), verify(), report(), acknowledge(), rebuild(), quarantine(), rewrite(), upgrade()),
+			program.Group("Run as a service", serve(), lambdaCommand()),
+			program.Group("Compact on several machines", plan(), task(), commit()),
+		),
 	}
 }
 

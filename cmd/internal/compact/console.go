@@ -19,22 +19,24 @@ import (
 
 func listenFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "listen", Value: "127.0.0.1:8080", Usage: "address to listen on; use :8080 to accept requests of other machines"},
-		stringFlag("token", "the token that the page in a browser needs (default: a random one, if other machines can reach the address)"),
+		&cli.StringFlag{Name: "listen", Value: "127.0.0.1:8080", Usage: "address to listen on; use :8080 to accept requests from other machines"},
+		stringFlag("token", "access token for the web console (default: a random one, if other machines can reach the address)"),
 	}
 }
 
 func consoleCommand() program.Command {
 	return program.Command{
 		Name:  "console",
-		Usage: "show the store in a browser: topics, their health and growth, and messages",
+		Usage: "browse topics, tables and messages in a web browser",
 		Flags: listenFlags(),
-		Detail: `Example: compact console --store s3://bucket/prefix
+		Detail: `Example:
+  compact console --store s3://bucket/prefix
 
-It prints the address of the page, and opens it if this machine has a desktop. It only reads. Stop it
-with Ctrl-C.
+Serves the read-only web console, prints its address, and opens a browser if this machine has a
+desktop. Stop it with Ctrl-C.
 
-If the page is on another machine, use a tunnel: ssh -L 8080:localhost:8080 HOST compact console`,
+To use the console of another machine, open a tunnel:
+  ssh -L 8080:localhost:8080 HOST compact console`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			store, err := s.Store(ctx)
 			if err != nil {

@@ -23,7 +23,7 @@ func create() program.Command {
 		Name:   "create",
 		Usage:  "create a topic",
 		Args:   "TOPIC",
-		Flags:  []cli.Flag{program.ListFlag("set", "a setting, as name=value; can be repeated")},
+		Flags:  []cli.Flag{program.ListFlag("set", "a topic setting, as name=value")},
 		Detail: settingsHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
 			var settings []string

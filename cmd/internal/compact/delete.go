@@ -22,10 +22,11 @@ func deleteTopic() program.Command {
 		Name:     "delete",
 		Usage:    "delete topics and all their messages",
 		Args:     "[TOPIC...]",
-		Flags:    []cli.Flag{allFlag(), boolFlag("yes", "delete several topics without a question")},
+		Flags:    []cli.Flag{allFlag(), boolFlag("yes", "do not ask for confirmation")},
 		Explicit: []string{"all"},
-		Detail: `Examples: compact delete orders
-          compact delete 'test-*' --yes
+		Detail: `Examples:
+  compact delete orders
+  compact delete 'test-*' --yes
 
 This cannot be undone. A new topic can use the name. If the command was interrupted, run it again.
 On a terminal, it asks before it deletes something. ` + patternHelp,

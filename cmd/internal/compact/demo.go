@@ -27,7 +27,7 @@ import (
 func demo() program.Command {
 	return program.Command{
 		Name:    "demo",
-		Usage:   "make a table of three days of a shop's orders, and check the result",
+		Usage:   "build and check an example table of orders",
 		NoStore: true,
 		Text:    true,
 		Flags: []cli.Flag{
@@ -35,10 +35,12 @@ func demo() program.Command {
 			boolFlag("s3", "use an S3 server that runs on this machine until the demo ends"),
 			sampleFlag(),
 		},
-		Detail: `A shop writes a message for each change of an order. The demo adds the changes of three
-days, compacts after each day, publishes a Delta table, and compares the latest state with that of the shop.
+		Detail: `Simulates a shop that writes a message for each change to an order. The demo ingests three days of
+changes, compacts after each day, publishes a Delta table, and compares the result with the shop's
+own state.
 
-The topic and the table stay in --store, or in a new temporary folder.`,
+The topic and the table are kept in --store, or else in a new temporary folder. The demo ignores
+ledgerfold.yaml.`,
 		Run: runDemo,
 	}
 }

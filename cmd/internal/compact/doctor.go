@@ -15,33 +15,39 @@ import (
 func doctorCommand() program.Command {
 	return program.Command{
 		Name:    "doctor",
-		Usage:   "test whether a store can hold topics",
+		Usage:   "test whether a bucket or folder can be used as a store",
 		Args:    "[URL]",
 		NoStore: true,
-		Detail: `Example: compact doctor s3://bucket/prefix
+		Detail: `Example:
+  compact doctor s3://bucket/prefix
 
-It tests that:
-  - an object cannot be created twice, also by several writers at the same time
-  - listings are complete and in order
-  - reads return the right bytes
-  - deleted objects are gone
+Checks that:
+  -  an object cannot be created twice, even by concurrent writers
+  -  listings are complete and sorted
+  -  reads return the right bytes
+  -  deleted objects are gone
 
-The test takes about 2,600 requests and 80 MiB. Its objects are below doctor/<id>/ and are deleted at
-the end. Exit code 0 means that the store can hold topics, and 1 that it cannot.
+The test makes about 2,600 requests and transfers 80 MiB. It writes below doctor/<id>/ and cleans up
+afterwards. The exit code is 0 if the store is suitable, and 1 if it is not.
 
-The result is saved in the store. If there is none, 'compact create' runs the most important tests
-itself, with ten requests, and refuses a store that fails.`,
+The result is saved in the store. Without a saved result, compact create runs the most important
+checks itself (ten requests), and refuses a store that fails them.`,
 		Run: examineStore,
 	}
 }
 
 func examineStore(ctx context.Context, s *program.Session) error {
-	address := s.Flags.String("store")
-	if len(s.Args) > 0 {
+	var address string
+	var err error
+	if len(s.Args) > 0 && s.Args[0] != "" {
 		address = s.Args[0]
+	} else if len(s.Args) > 0 {
+		err = program.Usagef("no store is given: the address is empty")
+	} else {
+		address, err = s.StoreAddress(ctx)
 	}
-	if address == "" {
-		return program.Usagef("no store is given").WithHint("type `compact doctor s3://bucket/prefix`, or use --store")
+	if err != nil {
+		return err
 	}
 	stores, err := checked.Connect(ctx, address, os.Getenv)
 	if err != nil {

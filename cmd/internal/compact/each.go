@@ -15,9 +15,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-func allFlag() cli.Flag { return boolFlag("all", "all topics of the store") }
+func allFlag() cli.Flag { return boolFlag("all", "apply to every topic in the store") }
 
-const patternHelp = `Topics can be patterns, as in 'orders-*': * is any text, and ? any character.`
+const patternHelp = `A topic can be a pattern such as 'orders-*', where * matches any text and ? any character.`
 
 // chosenTopics returns the topics that the arguments names choose, or all topics if --all is set.
 // A command that has --all also takes patterns.

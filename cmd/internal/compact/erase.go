@@ -24,36 +24,38 @@ import (
 func eraseCommand() program.Command {
 	return program.Command{
 		Name:  "erase",
-		Usage: "remove all messages of some keys from topics, forever",
+		Usage: "permanently remove all messages of some keys",
 		Args:  "[TOPIC...]",
 		Flags: []cli.Flag{
 			allFlag(),
-			program.ListFlag("key", "erase the messages with this key; can be repeated"),
-			stringFlag("keys-from", "file with a key in each line, or CSV with a header; - is standard input"),
-			stringFlag("key-column", "the columns of --keys-from that have the key (default: those that the topic remembers)"),
-			boolFlag("key-base64", "the keys are base64"),
-			boolFlag("both-keys", "if a resync has changed the key of the topic: the keys include the earlier and the present one of each row"),
-			boolFlag("dry-run", "only say what would be erased"),
-			boolFlag("finish", "do what is left of earlier erasures; it needs no keys, and their later messages stay"),
-			boolFlag("mentions", "also erase rejects whose key cannot be read, if their text has one of the keys"),
-			stringFlag("forget", "stop looking for keys in the table or file with this address, because it was deleted"),
-			boolFlag("receipts", "print what was erased before"),
-			boolFlag("yes", "erase without a question"),
-			&cli.StringFlag{Name: "keep-age", Value: "24h", Usage: "keep objects of unfinished jobs that began within this time; must be longer than any job"},
-			&cli.StringFlag{Name: "hold-age", Value: "168h", Usage: "keep versions that a reader holds with --hold, up to this age"},
+			program.ListFlag("key", "key whose messages are erased"),
+			stringFlag("keys-from", "read the keys from a file with one key per line, or a CSV file with a header; - is standard input"),
+			stringFlag("key-column", "key columns of the --keys-from file (default: the topic's key columns)"),
+			boolFlag("key-base64", "the keys are base64-encoded"),
+			boolFlag("both-keys", "after a resync changed the key columns: confirm that you give both the old and the new key of each row"),
+			boolFlag("dry-run", "show what would be erased, and change nothing"),
+			boolFlag("finish", "complete earlier erasures; needs no keys, and keeps messages that were added since"),
+			boolFlag("mentions", "also erase rejected records without a readable key if their text contains one of the keys"),
+			stringFlag("forget", "address of a deleted table or file that should no longer be searched for keys"),
+			boolFlag("receipts", "list earlier erasures"),
+			boolFlag("yes", "do not ask for confirmation"),
+			&cli.StringFlag{Name: "keep-age", Value: "24h", Usage: "keep the objects of unfinished jobs for this long; must be longer than any job"},
+			&cli.StringFlag{Name: "hold-age", Value: "168h", Usage: "how long reader read --hold can protect a version"},
 		},
 		Explicit: []string{"all", "key", "keys-from", "key-column", "key-base64", "both-keys", "mentions", "forget"},
-		Detail: `Examples: compact erase orders --key customer-17 --dry-run
-          compact erase --all --keys-from customers.txt
+		Detail: `Examples:
+  compact erase orders --key customer-17 --dry-run
+  compact erase --all --keys-from customers.txt
 
-It writes the segments that have the keys again without them, and deletes all earlier versions of the
-topic. It also removes the keys from the topic's Delta tables, dead letters and rejects. All other
-messages stay at their positions. Messages with these keys that are added later are new, and stay.
+Rewrites the affected segments without the keys, and deletes all earlier versions of the topic. It
+also removes the keys from the topic's Delta tables, dead letters and rejected records. Other
+messages keep their positions. Messages that arrive later with the same keys are kept.
 
-With exit code 0, none of these places has the keys. Otherwise the exit code is 4, and it names each
-place with the command that finishes the work there. Keys that were found nowhere are in "not_found".
+Exit code 0 means that no copy of the keys remains in these places. Otherwise the exit code is 4,
+and the output lists each remaining copy with the command that removes it. Keys that were not found
+are listed under "not_found".
 
-The topic keeps a receipt, which has digests of the keys and not their text. compact verify checks it.`,
+The topic stores a receipt with hashes of the keys, which compact verify checks.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			hasKeys := s.Flags.IsSet("key") || s.Flags.IsSet("keys-from")
 			switch {

@@ -16,27 +16,28 @@ import (
 func gc() program.Command {
 	return program.Command{
 		Name:  "gc",
-		Usage: "delete old versions of a topic, and objects that no version needs",
+		Usage: "free space by deleting old versions and unused objects",
 		Args:  "[TOPIC...]",
 		Flags: append([]cli.Flag{
 			allFlag(),
 			boolFlag("dry-run", "list what would be deleted, with the reason, and change nothing"),
-			&cli.StringFlag{Name: "keep-age", Value: "24h", Usage: "keep versions that were replaced, and objects of jobs that began, within this time; must be longer than any job or read"},
-			&cli.StringFlag{Name: "hold-age", Value: "168h", Usage: "keep versions that a reader holds with --hold, up to this age"},
-			boolFlag("all-jobs", "also look for objects of jobs that earlier runs of gc have dealt with"),
-			&cli.Int64Flag{Name: "keep-versions", Value: 1, Usage: "number of versions that are always kept, from the newest"},
+			&cli.StringFlag{Name: "keep-age", Value: "24h", Usage: "keep replaced versions and uncommitted objects for this long; must be longer than any job or read"},
+			&cli.StringFlag{Name: "hold-age", Value: "168h", Usage: "how long reader read --hold can protect a version"},
+			boolFlag("all-jobs", "list all objects of the topic, to find those that stalled jobs wrote after an earlier gc"),
+			&cli.Int64Flag{Name: "keep-versions", Value: 1, Usage: "minimum number of recent versions to keep"},
 		}, metricsFlags()...),
-		Detail: `Example: compact gc --all --dry-run
+		Detail: `Example:
+  compact gc --all --dry-run
 
-A version expires when it was replaced longer than --keep-age ago. Tagged and held versions do not
-expire. The command deletes expired versions, and these objects:
-  - objects that only expired versions use
-  - objects of jobs that began longer than --keep-age ago and did not commit them
+A version expires --keep-age after a newer one replaced it, unless it is tagged or held by a reader.
+The command deletes:
+  -  expired versions, and the objects that only they use
+  -  uncommitted objects of jobs that started more than --keep-age ago
 
-A job that was stopped for days may write objects after gc has dealt with it. Run gc --all-jobs now
-and then, as once a month, to delete them. It lists all objects of the topic.
+A job that was suspended for days can still write objects after gc has cleaned up behind it. Run gc
+--all-jobs about once a month to delete those.
 
-A read of a deleted version ends with an error. If the command was interrupted, run it again.`,
+A running read fails if its version is deleted. If gc is interrupted, run it again.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			ages, err := agesOf(s)
 			if err != nil {

@@ -29,10 +29,10 @@ const (
 )
 
 func guardFlags() []cli.Flag {
-	return []cli.Flag{
-		stringFlag("api-token", "bearer token that /sync, /run, /metrics and the catalog need; better set as LEDGERFOLD_API_TOKEN, which other users can't see"),
-		program.ListFlag("allow-host", "name under which a proxy or a client may ask, as in the Host header; repeat it, or separate names by commas"),
-	}
+	return program.FlagGroup("Access control",
+		stringFlag("api-token", "bearer token for /sync, /run, /metrics and the catalog; prefer LEDGERFOLD_API_TOKEN, which other users cannot see"),
+		program.ListFlag("allow-host", "additional names to accept in the Host header, such as that of a proxy, separated by commas"),
+	)
 }
 
 // guard decides which requests serve answers. The zero value lets all through but a sync.

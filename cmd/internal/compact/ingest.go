@@ -21,47 +21,47 @@ import (
 func ingestCommand() program.Command {
 	return program.Command{
 		Name:  "ingest",
-		Usage: "add messages to a topic",
+		Usage: "add messages to a topic from files, a broker or a database",
 		Args:  "TOPIC [FILE...]",
 		Flags: slices.Concat([]cli.Flag{
 			boolFlag("create", "create the topic if it does not exist"),
-			boolFlag("follow", "with a broker of Kafka or Pulsar: go on with new records; stop it with a signal"),
-			&cli.StringFlag{Name: "interval", Value: "10s", Usage: "with --follow: time between two commits"},
-		}, program.OptionFlags(drivers.Definitions), []cli.Flag{memoryFlag()}, metricsFlags()),
-		Detail: `Examples: compact ingest customers customers.csv --key id --create
-          compact ingest customers customers.parquet --key id --event-time updated_at
-          compact ingest customers export.csv --snapshot
-          compact ingest stock s3://exports/stock/ --key id --delete-when Op=D --source exports
-          compact ingest events 'events/2026-12-*.ndjson.gz' --key .id --source events
-          compact ingest orders --from kafka://broker:9092/orders --create
-          compact ingest orders --from kafka://broker:9092/orders --registry http://registry:8081
-          compact ingest orders --from pulsar://broker:6650/public/default/orders --create
+			boolFlag("follow", "keep reading new records from Kafka or Pulsar until interrupted"),
+			&cli.StringFlag{Name: "interval", Value: "10s", Usage: "with --follow: time between commits"},
+		}, program.OptionFlags(drivers.Definitions), program.FlagGroup("Limits", memoryFlag()), metricsFlags()),
+		Detail: `Examples:
+  compact ingest customers customers.csv --key id --create
+  compact ingest customers all.parquet --key id --event-time updated_at
+  compact ingest customers export.csv --snapshot
+  compact ingest stock --from s3://exports/stock/ --key id --delete-when Op=D
+  compact ingest events 'events/*.ndjson.gz' --key id --source events
+  compact ingest orders --from kafka://broker:9092/orders --create
+  compact ingest orders --from pulsar://broker:6650/orders --create
 
-FILE can be a pattern, or a folder, which stands for all files below it, also in a bucket. They
-are added in the order of their names. Without FILE it reads standard input. gzip and zstd are
-recognized.
+FILE is a file, a pattern or a folder, either local or in a bucket. Files are added in the order of
+their names. Without FILE, the command reads standard input. gzip and zstd are detected
+automatically.
 
-With --key each line of JSON, and each row of a table, is the value of a message. The topic
-remembers its key, event time and decoding for later imports. Lines can also be messages:
-  {"key":"k1","value":"v1"}                     the next message
-  {"key":"k1","value":{"n":1}}                  any JSON value
-  {"key":"k1","value":null}                     deletes the key
-  {"id":"3:0","key":"k1","value":"v1"}          at this position, which must be after all others
-  {"batch":[{"key":"a","value":"1"},...]}       several messages in one entry
-  {"key":"k1","value":"v1","txn":"1,4"}         in a transaction, until {"txn":"1,4","marker":"commit"}
+With --key, each JSON line or table row becomes the value of one message. The topic remembers the
+key, event time and decoding for later imports. Without --key, each line describes a message:
+  {"key":"k1","value":"v1"}                a message
+  {"key":"k1","value":{"n":1}}             the value can be any JSON
+  {"key":"k1","value":null}                a tombstone, which deletes the key
+  {"id":"3:0","key":"k1","value":"v1"}     at a position after all others
+  {"batch":[{"key":"a","value":"1"},...]}  several messages in one entry
+  {"key":"k1","value":"v1","txn":"1,4"}    part of a transaction
+  {"txn":"1,4","marker":"commit"}          commits that transaction
 
-Run the same input again after an error. It adds nothing twice if you use --source, or if the
-messages have an id, or a producer and a sequence.
+After an error, run the same command again. Nothing is added twice if you use --source or --from, or
+if the messages have an id, or a producer and a sequence number.
 
 Other formats (docs/inputs.md describes them):
-  csv, parquet     tables; the values are rows as JSON
-  kcat, rpk        what kcat -J and rpk topic consume print, of one partition of Kafka
-  kafka-log        the folder of a partition on a broker, or its .log files
-  debezium         change events of a database, one a line; for those in Kafka records use
-                   --value debezium with the format of the records
-  pulsar           what pulsar-client prints with --print-metadata; deprecated, use --from pulsar://...
-  pulsar-offload   ledgers that Pulsar has offloaded: FILEs named <uuid>-ledger-<number>
-  arrow            an Arrow file or stream with columns key and value`,
+  csv, parquet    tables; each row becomes a JSON value
+  kcat, rpk       output of kcat -J or rpk topic consume, for one Kafka partition
+  kafka-log       a partition folder of a Kafka broker, or its .log files
+  debezium        change events, one per line; for events inside Kafka records, use --value debezium
+  pulsar          output of pulsar-client --print-metadata; deprecated, use --from pulsar://...
+  pulsar-offload  ledgers offloaded by Pulsar, in files named <uuid>-ledger-<number>
+  arrow           an Arrow file or stream with the columns key and value`,
 		Run: runIngest,
 	}
 }

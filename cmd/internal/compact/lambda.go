@@ -19,22 +19,21 @@ func lambdaCommand() program.Command {
 		Usage:   "sync or compact topics as an AWS Lambda function",
 		NoStore: true, // the file can name it
 		Flags:   append(workerFlags(), syncFlag()),
-		Detail: `Install this program as the bootstrap of the function. Lambda starts it without arguments. Settings
-come from the environment variables of the function, such as LEDGERFOLD_STORE.
+		Detail: `Install this program as the function's bootstrap. Lambda starts it without arguments, so configure
+it with environment variables such as LEDGERFOLD_STORE.
 
-With LEDGERFOLD_SYNC, which names a file in the package of the function, an event such as that of an
-EventBridge schedule runs a cycle of compact sync. {"sync":{"shard":"0/4"}} does a part of the topics.
-If a source fails, the others go on, and the response is an error.
+If LEDGERFOLD_SYNC names a sync file in the deployment package, each event (for example from an
+EventBridge schedule) runs one sync cycle. The event {"sync":{"shard":"0/4"}} syncs one shard. If a
+source fails, the others continue, and the response is an error.
 
-An event can name topics to compact, as {"topics":["orders","clients"]}. Without a file, other
-events compact all topics. The response is a list of what compact run -o json prints.
-For a topic that failed, it has {"topic","state":"failed","exit_code","error"}.
+The event {"topics":["orders","clients"]} compacts those topics. Without a sync file, any other
+event compacts all topics. The response lists the results in the format of compact run -o json, with
+{"topic","state":"failed","exit_code","error"} for a failed topic. To share a large topic among
+several functions, see deploy/step-functions.json.
 
-Several functions can share the work on a large topic: deploy/step-functions.json has the state machine.
-
-A run ends before the timeout of the function, and commits what is complete. The next one continues.
-If an event arrives twice, no data is lost or repeated. If a retry helps (exit codes 4 and 5), the
-response is an error, and Lambda tries again. Other failures are in the response and the log.`,
+A run commits its finished work before the function times out, and the next run continues. Duplicate
+events are harmless. If a retry can help (exit codes 4 and 5), the response is an error, so Lambda
+retries. Other failures are reported in the response and the log.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			if os.Getenv("AWS_LAMBDA_RUNTIME_API") == "" {
 				return program.Usagef("this is not AWS Lambda").WithHint("use `compact run`, or `compact serve` for HTTP requests")

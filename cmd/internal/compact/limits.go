@@ -16,14 +16,14 @@ import (
 
 // limitFlags limit the time and the memory of commands that compact topics.
 func limitFlags() []cli.Flag {
-	return []cli.Flag{
-		&cli.StringFlag{Name: "max-duration", Value: "forever", Usage: "longest time, as 90s or 15m; what is complete by then is committed"},
+	return program.FlagGroup("Limits",
+		&cli.StringFlag{Name: "max-duration", Value: "forever", Usage: "time limit, such as 90s or 15m; work that is finished by then is committed"},
 		memoryFlag(),
-	}
+	)
 }
 
 func memoryFlag() cli.Flag {
-	return stringFlag("max-memory", "most memory of the process, as 256MiB or 2GiB (default: the limit of AWS Lambda or of the container)")
+	return stringFlag("max-memory", "memory limit, such as 256MiB or 2GiB (default: the limit of the container or Lambda function)")
 }
 
 // limits returns what limitFlags set.

@@ -29,10 +29,10 @@ import (
 )
 
 func metricsFlags() []cli.Flag {
-	return []cli.Flag{
+	return program.FlagGroup("Metrics options",
 		stringFlag("metrics-file", "write metrics to this file (x.prom), for the textfile collector of node_exporter"),
 		stringFlag("metrics-push", "push metrics to the Prometheus Pushgateway at this URL"),
-	}
+	)
 }
 
 // figures are the metrics of one command on one topic.

@@ -20,14 +20,15 @@ import (
 
 func topics() program.Command {
 	list := program.ListCommand()
-	list.Usage = "list the topics, with their size, their last message and their health"
+	list.Usage = "list topics with their size, last message and health"
 	list.Args = "[TOPIC...]"
-	list.Flags = append(list.Flags, boolFlag("names", "list only the names, which takes one request for a thousand topics"))
-	list.Detail = `Examples: compact topics
-          compact topics 'orders-*'
+	list.Flags = append(list.Flags, boolFlag("names", "list only the names, which is faster (one request per 1,000 topics)"))
+	list.Detail = `Examples:
+  compact topics
+  compact topics 'orders-*'
 
-ROWS and SIZE are those of the messages as they were ingested, and COMPACTED is the size of what
-compaction has kept. LAST RUN is the last compaction that has changed something. HEALTH is one of:
+ROWS and SIZE count the original messages, and COMPACTED is the size after compaction. LAST RUN is
+the last compaction that changed something. HEALTH is one of:
 ` + healthHelp
 	names := list.Run
 	list.Run = func(ctx context.Context, s *program.Session) error {

@@ -17,25 +17,25 @@ import (
 func plan() program.Command {
 	return program.Command{
 		Name:  "plan",
-		Usage: "show what the next run would do",
+		Usage: "show or save the plan for the next compaction",
 		Args:  "TOPIC",
 		Flags: []cli.Flag{
-			boolFlag("price", "print the highest possible cost: requests, bytes, and dollars on S3 Standard"),
+			boolFlag("price", "estimate the maximum cost in requests, bytes and dollars on S3 Standard"),
 			boolFlag("save", "save the plan in the store, for compact task and compact commit"),
-			&cli.Int64Flag{Name: "tasks", Usage: "number of tasks of each kind", DefaultText: "as many as the memory requires"},
+			&cli.Int64Flag{Name: "tasks", Usage: "number of tasks in each of the two phases", DefaultText: "as many as the memory requires"},
 			memoryFlag(),
 			priceFileFlag(),
 		},
-		Detail: `With --save, several machines can share the work. Each task can run on any of them:
+		Detail: `With --save, several machines can share a compaction. Here tasks 0 to 3 resolve the keys, and tasks
+4 to 7 write the result. Each task can run on any machine:
 
   PLAN=$(compact plan orders --save --tasks 4 -o json | jq -r .plan)
-  for i in 0 1 2 3; do compact task $PLAN $i & done; wait      resolve tasks
-  for i in 4 5 6 7; do compact task $PLAN $i & done; wait      write tasks
+  for i in 0 1 2 3; do compact task $PLAN $i & done; wait
+  for i in 4 5 6 7; do compact task $PLAN $i & done; wait
   compact commit $PLAN
 
-If --max-memory is not enough for all new messages, the plan compacts only the first ones, and the
-output shows the others as "left". --price assumes that all messages are kept. Most runs cost much
-less.`,
+If the memory limit is too low for all new messages, the plan covers only the oldest ones, and
+reports the rest as "left". --price assumes that every message is kept, so most runs cost much less.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			maxMemory, err := memory(s)
 			if err != nil {

@@ -34,12 +34,14 @@ type TablePlace = jobs.TablePlace
 
 var deltaTables = TableFormat{
 	Kind: manifest.PlaceDelta,
-	Detail: `Example: compact publish orders
+	Detail: `Example:
+  compact publish orders
 
-The table is a Delta table with a row for each key, and a column for each field of the JSON values.
-The topic is compacted first, and then only what is new is written.
+Compacts the topic, and then writes the changes to its Delta table. The table has a row for each
+key, and a column for each field of the JSON values.
 
-To do this after each run, use compact set orders publish=true.`,
+compact sync does this in every cycle. To also publish after each compact run, use compact set
+orders publish=true.`,
 }
 
 // runner returns the jobs of a command, with tables of this format.
@@ -58,15 +60,15 @@ func (f TableFormat) runner(s *program.Session) *jobs.Runner {
 func PublishCommand(format TableFormat) program.Command {
 	return program.Command{
 		Name:  "publish",
-		Usage: "keep a table of a topic for DuckDB, Polars, Spark and others",
+		Usage: "update a topic's table for DuckDB, Polars, Spark and others",
 		Args:  "[TOPIC...]",
 		Flags: append([]cli.Flag{
 			allFlag(),
 			memoryFlag(),
-			boolFlag("purge", "also delete at once all files that only older versions of the table need; queries of these fail"),
-			boolFlag("rebuild", "write all files again, and take over a table that was published before the store was restored or copied"),
-			boolFlag("reset-types", "learn the types of the columns again: inferred ones from the rows of now, declared ones from the next import"),
-			stringFlag("to", "folder or URL of the table, like that of a store; by default the folder "+manifest.TableFolder(format.Kind, "TOPIC")+" of the store"),
+			boolFlag("purge", "immediately delete the files that only older table versions need; queries of those versions will fail"),
+			boolFlag("rebuild", "rewrite the whole table; also takes over a table from before the store was restored or copied"),
+			boolFlag("reset-types", "determine the column types again: inferred types from the current rows, declared types from the next import"),
+			stringFlag("to", "folder or bucket URL of the table; by default the folder "+manifest.TableFolder(format.Kind, "TOPIC")+" of the store"),
 		}, format.Flags...),
 		Detail: format.Detail,
 		Run: func(ctx context.Context, s *program.Session) error {

@@ -15,10 +15,10 @@ import (
 func quarantine() program.Command {
 	return program.Command{
 		Name:  "quarantine",
-		Usage: "list damaged segments that stop the compaction of a topic, or lift their quarantine",
+		Usage: "list or release damaged segments that block compaction",
 		Args:  "TOPIC",
 		Flags: []cli.Flag{
-			program.ListFlag("lift", "check this object again, and lift its quarantine if it is intact; can be repeated"),
+			program.ListFlag("lift", "check this object again, and lift its quarantine if it is intact"),
 		},
 		Detail: `If compact run finds a missing or damaged segment, it quarantines the segment, and compacts only the
 messages before it. Restore the object from a backup. The next run checks it, and lifts the

@@ -13,18 +13,20 @@ import (
 func rebuild() program.Command {
 	return program.Command{
 		Name:  "rebuild",
-		Usage: "compute the compacted view again, after a change of fold or order",
+		Usage: "recompute the compacted view after changing fold or order",
 		Args:  "TOPIC",
 		Flags: []cli.Flag{memoryFlag()},
-		Detail: `Example: compact set orders order=event_time
-         compact rebuild orders
+		Detail: `Example:
+  compact set orders order=event_time
+  compact rebuild orders
 
-A change of fold or order applies only to messages that are not compacted yet. This command folds all
-originals again under the current settings, and replaces the compacted view in one commit. Tables
-follow with the next publish or sync. Erased keys and expired values do not come back.
+A new fold or order setting applies only to messages that are not compacted yet. This command
+compacts all original messages again with the current settings, and replaces the compacted view in
+one commit. The next publish or sync updates the tables. Erased keys and expired values do not come
+back.
 
-It refuses if originals that the result depends on are trimmed. Other jobs can run at the same time.
-If the command is interrupted, run it again.`,
+The command fails if it needs original messages that were trimmed. Other jobs can run at the same
+time. If it is interrupted, run it again.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			maxMemory, err := memory(s)
 			if err != nil {

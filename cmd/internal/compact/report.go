@@ -21,15 +21,16 @@ import (
 func report() program.Command {
 	return program.Command{
 		Name:  "report",
-		Usage: "show the segments of a topic, its past compactions, and what the next run would do",
+		Usage: "show a topic's segments and its past and next compactions",
 		Args:  "[TOPIC...]",
 		Flags: []cli.Flag{
 			allFlag(),
-			stringFlag("html", "write the page of compact console to this file, as it is now; - is standard output"),
+			stringFlag("html", "save a static copy of the web console to this file; - is standard output"),
 			memoryFlag(),
 		},
-		Detail: `Examples: compact report orders
-          compact report --all --html report.html
+		Detail: `Examples:
+  compact report orders
+  compact report --all --html report.html
 
 It lists past compactions until compact gc deletes their versions.`,
 		Run: func(ctx context.Context, s *program.Session) error {

@@ -13,24 +13,25 @@ import (
 func restoreCommand() program.Command {
 	return program.Command{
 		Name:  "restore",
-		Usage: "make an earlier state of a topic the newest one",
+		Usage: "roll a topic back to an earlier state",
 		Args:  "TOPIC",
 		Flags: []cli.Flag{
-			stringFlag("as-of", "the state at this time: "+program.TimeHelp),
-			stringFlag("version", "the state of the version with this number"),
-			stringFlag("tag", "the state of the version with this tag"),
+			stringFlag("as-of", "restore the state at this time: "+program.TimeHelp),
+			stringFlag("version", "restore the version with this number"),
+			stringFlag("tag", "restore the version with this tag"),
 			boolFlag("dry-run", "only count the keys that would change"),
 		},
-		Detail: `Example: compact restore orders --as-of 2h --dry-run
+		Detail: `Example:
+  compact restore orders --as-of 2h --dry-run
 
-For each key whose value has changed since, it adds a message with the earlier value, or a delete.
-Nothing is removed: all messages and versions stay, and the restore can be undone by another one.
+For each key that has changed since then, appends a message with the earlier value, or a tombstone.
+No message or version is removed, so another restore can undo this one.
 
-With --as-of it also works after compact gc has deleted the version of that time: then it folds the
-messages that the topic had then again. It refuses if a trim or an expiry leaves a key in doubt.
+--as-of also works after compact gc has deleted the version of that time, by replaying the log. It
+fails if trimmed or expired messages would make the result inexact.
 
-A message that comes in the meantime stays the newest one of its key. If the command is interrupted,
-run it again.`,
+A message that arrives during the restore remains the latest for its key. If the command is
+interrupted, run it again.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			version, err := program.ChosenVersion(s)
 			if err != nil {

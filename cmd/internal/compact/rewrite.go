@@ -13,17 +13,18 @@ import (
 func rewrite() program.Command {
 	return program.Command{
 		Name:  "rewrite",
-		Usage: "write old segments again, after a change of layout",
+		Usage: "convert existing segments after changing the layout setting",
 		Args:  "[TOPIC...]",
 		Flags: []cli.Flag{allFlag(), memoryFlag()},
-		Detail: `Example: compact set orders layout=columns
-         compact rewrite orders
+		Detail: `Example:
+  compact set orders layout=columns
+  compact rewrite orders
 
-A change of layout applies only to new segments. This command writes the others again. No message
-changes. The next publish or sync writes the files of the table again, with the same rows, and
-gc frees the old segments when their versions have expired.
+A new layout setting applies only to new segments. This command converts the existing ones, without
+changing any message. The next publish or sync rewrites the table's files with the same rows, and gc
+deletes the old segments once their versions expire.
 
-Other jobs can run at the same time. If the command is interrupted, run it again to do the rest.`,
+Other jobs can run at the same time. If the command is interrupted, run it again.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			maxMemory, err := memory(s)
 			if err != nil {

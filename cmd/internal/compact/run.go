@@ -20,22 +20,22 @@ import (
 func run() program.Command {
 	return program.Command{
 		Name:  "run",
-		Usage: "compact topics: keep the last message of each key",
+		Usage: "compact topics to the latest message of each key",
 		Args:  "[TOPIC...]",
 		Flags: append([]cli.Flag{allFlag()}, workerFlags()...),
-		Detail: `Example: compact run --all --max-duration 10m
+		Detail: `Example:
+  compact run --all --max-duration 10m
 
-Run it regularly, for example every 15 minutes. Several runs can work at the same time. If a run is
-killed, no message is lost, and the next run continues.
+If you do not use compact sync, run this command regularly, for example every 15 minutes. Runs can
+overlap. If a run is killed or reaches its time or memory limit, no message is lost, and the next
+run continues.
 
-With --all it opens only topics that have something new, several at the same time. The others have a
-line with their state. JSON also has their versions, unless there are more than 32 of them.
+It prints one line per topic, with the number of rows kept and removed. With --all, topics with new
+messages are compacted in parallel, and idle topics are only listed. JSON output includes the
+versions of idle topics if there are at most 32.
 
-It prints one line for each topic, with the number of rows that it kept and removed. If a topic
-fails, the others are still compacted. If a segment is missing or damaged, the topic is compacted
-up to it, and the exit code is 6. So it is if other objects of the topic are missing.
-
---max-duration and --max-memory limit a run. The next run does the rest.`,
+If one topic fails, the others are still compacted. Missing or damaged objects give exit code 6;
+compaction stops just before a damaged segment.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			maxMemory, maxDuration, err := limits(s)
 			if err != nil {

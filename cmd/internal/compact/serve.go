@@ -23,31 +23,34 @@ import (
 func serve() program.Command {
 	return program.Command{
 		Name:    "serve",
-		Usage:   "sync or compact topics on HTTP requests, and show the store in a browser",
+		Usage:   "sync or compact on HTTP requests, and serve the web console",
 		NoStore: true, // the file can name it
 		Flags:   slices.Concat(listenFlags(), guardFlags(), []cli.Flag{syncFlag()}, workerFlags()),
-		Detail: `Example: compact serve & curl -d '{"topics":["orders"]}' http://127.0.0.1:8080/run
+		Detail: `Example:
+  compact serve & curl -d '{"topics":["orders"]}' http://127.0.0.1:8080/run
 
-Use it for webhooks, and for platforms that start a container on a request (Cloud Run, Knative).
+Use this command for webhooks, and on platforms that start a container for a request (Cloud Run,
+Knative).
 
-POST /run compacts the topics of the request, or all topics if it names none. The response is a list
-of what compact run -o json prints. The HTTP status depends on the exit code: 200 for 0, 400 for 2,
-404 for 3, 503 for 4, 409 for 5, 422 for 6, and 500 for others. Requests are processed one after the
-other. --max-duration limits each of them.
+  POST /run     compact the topics named in the body, or all topics
+  POST /sync    with --sync FILE, run one cycle; the body is empty or {"shard":"0/4"}
+  GET /v1/...   read-only Iceberg REST catalog for the tables of compact-iceberg
+  GET /metrics  Prometheus metrics for the last run of each topic
+  GET /healthz  liveness check
+  GET /         the web console
 
-With --sync FILE, POST /sync runs a cycle of compact sync, and answers in the same way. The body can be
-empty, or {"shard":"0/4"}. If other machines can reach the server, this needs --api-token.
+POST requests run one at a time, each limited by --max-duration. The response lists what the command
+would print with -o json. The HTTP status follows the exit code: 200 for 0, 400 for 2, 404 for 3,
+503 for 4, 409 for 5, 422 for 6, and 500 otherwise. After a signal, the server commits its finished
+work and exits.
 
-GET /v1/... answers as an Iceberg REST catalog that is read-only, for the tables of compact-iceberg.
-GET /metrics returns metrics of the last run of each topic for Prometheus. GET /healthz reports that
-the process is running. After a signal, it commits what is complete, and ends.
+With --api-token, /sync, /run, /metrics and the catalog require the header Authorization: Bearer
+TOKEN. Without it, any client that reaches the server can compact topics and see their names and
+columns. /sync requires --api-token if other machines can reach the server. On a loopback address,
+requests for other host names are refused unless --allow-host lists them.
 
-With --api-token, /run, /metrics and the catalog need the header Authorization: Bearer TOKEN. Without
-it, every client that reaches the address can compact topics and see their names and columns. On a
-loopback address, requests for other host names are refused; name those of a proxy with --allow-host.
-
-GET / is the page of compact console. With one of these flags, or on an address that other machines
-can reach, it needs its own token: the one that is printed, or --token.`,
+With --api-token or --allow-host, or if other machines can reach it, the console requires its own
+token: --token, or the one printed at startup.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			w, err := newWorker(ctx, s)
 			if err != nil {

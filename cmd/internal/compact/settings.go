@@ -13,40 +13,46 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-const settingsHelp = `Examples: compact create orders --set retention=30d
-          compact set orders retention=30d min_lag=1h
+const settingsHelp = `Examples:
+  compact create orders --set retention=30d
+  compact set orders retention=30d min_lag=1h
 
-Settings:
-  tombstone_retention=24h    how long a delete stays visible after it was compacted
-  value_retention=forever    delete the value of a key from the compacted view if it was published
-                             longer ago; originals stay for their own retention
-  keyless=keep|drop          whether compaction keeps messages without a key
-  empty_is_tombstone=false   an empty value deletes its key, as in Pulsar
-  order=position|event_time  which message of a key is the latest
-  fold=last|partial|first|all  the value of a key: that of its last message; with partial, members of the
-                             JSON value that it lacks keep their older values; or that of the first.
-                             With all, every message stays and is a row of the table
-  min_lag=0s                 do not compact messages younger than this
-  max_dead_share=0.5         rewrite a segment if this share of its rows is deleted; 0.9 writes
-                             less and reads more. Large files that stay as originals anyway wait
-                             until all compacted segments together have this share
-  segment_bytes=64MiB        size of a segment
-  batch_bytes=1MiB           size of a record batch; 128KiB for topics with many lookups by key
-  layout=columns|rows        columns: JSON values are stored as typed columns; see compact rewrite
-  compression=lz4|zstd|none  of segments; typed columns get zstd in place of lz4
-  retention=forever          how long compact trim keeps originals that are compacted
-  producer_expiry=168h       recognize duplicates of a producer for this time after its last message
-  schema=inferred            columns of tables, or "id long, created timestamp, amount decimal(10,2), *"
-  columns=auto|typed|detect|json  how table columns get their types; detect also infers times, lists and structs from JSON
-  publish=false|true         update a table after each run; see compact publish --help
-  table_mode=merge-on-read   or copy-on-write: tables without deletion vectors, for pandas and older engines
-After a change of fold or order, compact rebuild applies it to the rows that are compacted already.
-Durations are like 90s, 15m, 24h, 7d, or forever.`
+Settings, each with its default value first:
+  fold=last|partial|first|all     how the messages of a key combine: the last one wins; partial merges
+                                  JSON fields into the older value; the first one wins; or all are kept,
+                                  each as a row of the table
+  order=position|event_time       what decides which message of a key is the latest
+  keyless=keep|drop               whether compaction keeps messages without a key
+  empty_is_tombstone=false        treat an empty value as a delete, as Pulsar does
+  min_lag=0s                      do not compact messages younger than this
+
+  retention=forever               how long the log keeps original messages; only compacted ones are trimmed
+  tombstone_retention=24h         how long a tombstone stays visible after it was compacted
+  value_retention=forever         TTL of a value in the compacted view, from its publish time; does not
+                                  affect the log
+  producer_expiry=168h            how long after a producer's last message its duplicates are still detected
+
+  columns=auto|typed|detect|json  how table columns get their types; detect also infers timestamps, dates,
+                                  lists and structs from JSON
+  schema=inferred                 table columns, such as "id long, created timestamp, amount decimal(10,2), *"
+  publish=false|true              update the table after each compact run
+  table_mode=merge-on-read        use copy-on-write for engines that cannot read deletion vectors
+
+  layout=columns|rows             store JSON values as typed columns, or as they are; see compact rewrite
+  compression=lz4|zstd|none       segment compression; typed columns use zstd instead of lz4
+  segment_bytes=64MiB             target size of a segment
+  batch_bytes=1MiB                target size of a record batch; use 128KiB for frequent lookups by key
+  max_dead_share=0.5              fraction of obsolete rows at which a segment is rewritten; higher values
+                                  write less and read more. Large files that the log also uses wait until
+                                  the whole compacted view reaches this fraction
+
+After changing fold or order, run compact rebuild to apply the change to compacted messages. Write
+durations as 90s, 15m, 24h, 7d or forever.`
 
 func set() program.Command {
 	return program.Command{
 		Name:   "set",
-		Usage:  "change the settings of a topic; the next run uses them",
+		Usage:  "change the settings of a topic",
 		Args:   "[TOPIC...] name=value...",
 		Flags:  []cli.Flag{allFlag()},
 		Detail: settingsHelp,
@@ -69,10 +75,11 @@ func set() program.Command {
 func defaults() program.Command {
 	return program.Command{
 		Name:  "defaults",
-		Usage: "show or change the settings that the store gives to new topics",
+		Usage: "show or change the default settings for new topics",
 		Args:  "[name=value...]",
-		Detail: `Examples: compact defaults
-          compact defaults retention=30d min_lag=1h
+		Detail: `Examples:
+  compact defaults
+  compact defaults retention=30d min_lag=1h
 
 Topics that exist keep their settings; compact set --all changes those. compact set --help lists the
 settings.`,

@@ -79,15 +79,17 @@ func tierOf(sum manifest.Totals) tierStatus {
 func status() program.Command {
 	return program.Command{
 		Name:  "status",
-		Usage: "show whether a topic can be read, what it has, and its lag",
+		Usage: "show a topic's health, size, lag and table",
 		Args:  "TOPIC",
 		Flags: []cli.Flag{
 			stringFlag("query", "print only the code that queries the table: duckdb, polars or spark for Python, or sql for the DuckDB shell"),
 			stringFlag("table", "with --query, if the topic has several tables: delta, iceberg, or the address of one"),
 		},
-		Detail: `Example: compact status orders --query duckdb | python3
+		Detail: `Example:
+  compact status orders --query duckdb | python3
 
-SOURCES says how many records and seconds the topic is behind each source, and TABLE how old its table is.
+SOURCES shows how many records and seconds the topic is behind each source. TABLE shows where the
+table is, and how old it is.
 
 HEALTH is one of:
 ` + healthHelp,
@@ -130,10 +132,10 @@ HEALTH is one of:
 
 const healthHelp = `  ok           all messages are compacted
   new          there are messages to compact
-  waiting      an open transaction holds back the compaction
-  suspect      it may differ from its source, until it is repaired or compact acknowledge accepts that
-  failing      the last import of a source has failed, or its imports make no progress
-  quarantined  a damaged segment stops the compaction
+  waiting      an open transaction holds back compaction
+  suspect      the topic may differ from its source; repair it, or run compact acknowledge
+  failing      the last import from a source failed, or imports make no progress
+  quarantined  a damaged segment blocks compaction
   damaged      objects are missing, so some messages or a table cannot be read
   failed       the topic cannot be opened; standard error says why
 compact status TOPIC shows what to do.`

@@ -30,18 +30,19 @@ import (
 func SyncCommand(format TableFormat) program.Command {
 	return program.Command{
 		Name:     "sync",
-		Usage:    "keep a compacted topic and a table for each source of a file",
-		Args:     "FILE",
+		Usage:    "load the sources in a sync file into topics and tables",
+		Args:     "[FILE]",
 		NoStore:  true,
 		Explicit: []string{"resync", "missing"},
 		Flags: slices.Concat([]cli.Flag{
-			boolFlag("dry-run", "check the file, try the connections, and show the plan; change nothing"),
-			stringFlag("every", "begin a cycle this often, as 1m, until a signal stops it"),
-			stringFlag("shard", "I/N: do only one of N parts of the topics, with I from 0"),
-			stringFlag("resync", "TOPIC: read its source again with the keys of the file, and add the differences; other topics are left alone"),
-			stringFlag("missing", "with --resync: keep or delete the rows of which the source has no record, also if it is incomplete"),
+			boolFlag("dry-run", "check the sync file and the connections, and show the plan without changing anything"),
+			stringFlag("every", "keep running, and start a cycle at this interval, such as 1m"),
+			stringFlag("shard", "sync only shard I/N of the topics, from 0/N"),
+			stringFlag("resync", "read this topic's source again and apply the differences; other topics are skipped"),
+			stringFlag("missing", "with --resync: keep or delete rows that are not in the source, even if the source is incomplete"),
 		}, limitFlags(), FileFlags(format)),
-		Detail: `Example of a FILE; docs/sync.md explains it:
+		Detail: `FILE is a sync file, by default ./ledgerfold.yaml. compact init writes one, and docs/sync.md
+explains it:
 
   store: s3://lake/ledgerfold
   defaults: {retention: 30d}
@@ -50,15 +51,18 @@ func SyncCommand(format TableFormat) program.Command {
       value: debezium
     - {from: s3://exports/stock/, topic: stock, key: id, delete-when: Op=D}
 
-A cycle finds the sources, creates their topics, ingests, compacts and publishes. It trims, collects
-and verifies when that is due. It never deletes a topic. The keys of a source are the flags of
-compact ingest. ${VAR} is the value of an environment variable, which is not printed.
+The options of a source are the flags of compact ingest. ${VAR} inserts an environment variable,
+whose value is hidden in errors and logs.
 
-Run it on a schedule, or with --every. Several can run at once, and each can be killed: no message is
-lost or added twice. If a source fails, the others go on, and the exit code is that of the failure.
+One cycle creates missing topics, ingests new records, compacts them and updates the tables. It also
+runs trim, gc and verify when they are due. It never deletes a topic.
 
-After you have corrected the keys of a source, or if its topic is suspect, --resync TOPIC makes
-the topic equal to the source. With --dry-run it only counts the differences.`,
+Run the command from a scheduler, or with --every. Cycles can overlap or be killed without losing or
+duplicating messages. If one source fails, the others continue, and the exit code reports the
+failure.
+
+After you correct the options of a source, or if its topic is suspect, --resync TOPIC makes the
+topic match the source again. Add --dry-run to only count the differences.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			shard, err := pipeline.ParseShard(s.Flags.String("shard"))
 			if err != nil {
@@ -75,7 +79,7 @@ the topic equal to the source. With --dry-run it only counts the differences.`,
 			if err := env.CheckResync(); err != nil {
 				return program.Usagef("%w", err)
 			}
-			y, err := newSyncer(ctx, s, s.Args[0], format)
+			y, err := syncerOfCommand(ctx, s, format)
 			if err != nil {
 				return err
 			}
@@ -107,6 +111,22 @@ type syncer struct {
 	limits  pipeline.Limits
 	store   objstore.Store
 	metrics *metrics
+}
+
+// syncerOfCommand returns the syncer for the file on the command line, or else for the default file.
+func syncerOfCommand(ctx context.Context, s *program.Session, format TableFormat) (*syncer, error) {
+	if len(s.Args) > 0 {
+		return newSyncer(ctx, s, s.Args[0], format)
+	}
+	if _, err := os.Stat(pipeline.DefaultFile); errors.Is(err, fs.ErrNotExist) {
+		return nil, program.Usagef("there is no %s in this folder", pipeline.DefaultFile).
+			WithHint("`compact init SOURCE` writes one, and `%s sync FILE` reads another sync file", s.Program)
+	}
+	y, err := newSyncer(ctx, s, pipeline.DefaultFile, format)
+	if err != nil || s.IsTyped("store") {
+		return y, err
+	}
+	return y, program.CheckStoreVariable(s.Flags.String("store"))
 }
 
 // newSyncer reads a file, and gives its values to the flags that were not typed.

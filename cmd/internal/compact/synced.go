@@ -14,7 +14,7 @@ import (
 )
 
 func syncFlag() cli.Flag {
-	return stringFlag("sync", "file of compact sync, whose cycles requests can start")
+	return stringFlag("sync", "sync file; requests can then start sync cycles")
 }
 
 // syncEvent is what a request can say of a cycle. The file names what is read, and where secrets are sent, so

@@ -17,13 +17,14 @@ func tag() program.Command {
 		Args:  "[TOPIC...] NAME",
 		Flags: []cli.Flag{
 			allFlag(),
-			stringFlag("version", "the number of the version (default: the newest)"),
+			stringFlag("version", "number of the version to tag (default: the newest)"),
 			boolFlag("move", "move an existing tag to this version"),
 			boolFlag("delete", "delete the tag, so that gc may delete its version"),
 		},
-		Detail: `Examples: compact tag orders end-of-year
-          compact tag orders end-of-year --delete
-          compact tag --all end-of-year
+		Detail: `Examples:
+  compact tag orders end-of-year
+  compact tag orders end-of-year --delete
+  compact tag --all end-of-year
 
 ` + patternHelp,
 		Run: func(ctx context.Context, s *program.Session) error {

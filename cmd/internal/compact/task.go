@@ -20,7 +20,7 @@ import (
 func task() program.Command {
 	return program.Command{
 		Name:  "task",
-		Usage: "do one task of a saved plan",
+		Usage: "run one task of a saved plan",
 		Args:  "PLAN INDEX",
 		Flags: []cli.Flag{memoryFlag()},
 		Detail: `PLAN is the id that "compact plan TOPIC --save" prints. INDEX is the number of the task, from 0.

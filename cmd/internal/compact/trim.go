@@ -12,16 +12,19 @@ import (
 func trim() program.Command {
 	return program.Command{
 		Name:  "trim",
-		Usage: "delete originals past their retention",
+		Usage: "delete original messages that are past their retention",
 		Args:  "[TOPIC...]",
 		Flags: append([]cli.Flag{allFlag()}, metricsFlags()...),
-		Detail: `Examples: compact trim --all
-          compact trim 'orders-*'
+		Detail: `Examples:
+  compact trim --all
+  compact trim 'orders-*'
 
-Originals are the messages as they were ingested. Compaction keeps them. This command deletes those
-that are compacted and older than the "retention" setting of the topic. It deletes whole ledgers,
-oldest first, and never the last one. A ledger that imports continue, such as a partition of Kafka, is
-deleted by segments; the one with the last message stays. Run compact gc after it to free the space.`,
+Compaction keeps the log of original messages. This command removes those that are already compacted
+and older than the topic's retention setting. Run compact gc afterwards to free the space.
+
+Whole ledgers are removed, oldest first, and the last ledger is always kept. A ledger that keeps
+growing, such as a Kafka partition, is trimmed segment by segment, except for the segment with the
+last message.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			return eachTopic(ctx, s, s.Args, func(t *manifest.Topic) (outcomes, error) {
 				result, err := runner(s).Trim(ctx, t)

@@ -16,20 +16,24 @@ func unsubscribe() program.Command {
 	})
 	return program.Command{
 		Name:  "unsubscribe",
-		Usage: "remove the subscription of Pulsar, or drop the replication slot of Postgres",
+		Usage: "remove a Pulsar subscription or a Postgres replication slot",
 		Args:  "[TOPIC]",
 		Flags: program.OptionFlags(options),
-		Detail: `Example: compact unsubscribe orders --from pulsar://broker:6650/public/default/orders
-         compact unsubscribe --from postgres://lake@db:5432/shop --publication lake
+		Detail: `Example:
+  compact unsubscribe orders --from pulsar://broker:6650/public/default/orders
+  compact unsubscribe --from postgres://lake@db:5432/shop --publication lake
 
-Pulsar keeps each message until an import has stored it. Run this command when you stop importing
-a topic, or its backlog grows until a quota blocks the producers. The topic is not changed. If it is
-imported again later, it gets a new subscription, and is suspect if Pulsar has trimmed meanwhile.
-If the topic was deleted already, name its subscription with --pulsar-subscription.
+Run this command when you stop syncing a source for good. It does not change the topic.
 
-Postgres keeps its log until all tables of a slot are stored, which can fill its disk. Name the slot
-by --publication, by --slot, or by any topic that reads it. All these topics lose the slot. If they
-are synced again later, they get a new one, are repaired, and are suspect because of the gap.`,
+Pulsar keeps messages until they are imported, so an unused subscription builds a backlog that can
+block producers. If the topic is already deleted, name the subscription with --pulsar-subscription.
+A later import subscribes again, and marks the topic as suspect if Pulsar has removed messages in
+between.
+
+Postgres keeps its WAL until it is imported, so an unused slot can fill the disk. Identify the slot
+with --publication, with --slot, or with any topic that reads from it. All topics that share the
+slot lose it. A later sync creates a new slot, repairs those topics, and marks them as suspect
+because of the gap.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			o, err := s.Options(options)
 			if err != nil {

@@ -13,11 +13,12 @@ import (
 func upgrade() program.Command {
 	return program.Command{
 		Name:  "upgrade",
-		Usage: "open topics of release 7f1263a for this program",
+		Usage: "convert topics that were written by release 7f1263a",
 		Args:  "[TOPIC...]",
-		Flags: []cli.Flag{allFlag(), boolFlag("dry-run", "check the topics and say which need it; change nothing")},
-		Detail: `Examples: compact upgrade --all --dry-run
-          compact upgrade --all
+		Flags: []cli.Flag{allFlag(), boolFlag("dry-run", "list the topics that need an upgrade, and change nothing")},
+		Detail: `Examples:
+  compact upgrade --all --dry-run
+  compact upgrade --all
 
 It copies no messages and deletes nothing. Versions, tags, groups, producers and sources stay. Programs
 of 7f1263a and 6fcb881 refuse an upgraded topic, so replace them first. If the command was interrupted,

@@ -23,26 +23,26 @@ func verify() program.Command {
 		Flags: append([]cli.Flag{
 			allFlag(),
 			boolFlag("quick", "only look for missing objects, and read no messages"),
-			boolFlag("repair", "first make missing and damaged key indexes again from their segments"),
+			boolFlag("repair", "first rebuild missing and damaged key indexes from their segments"),
 		}, metricsFlags()...),
-		Detail: `Examples: compact verify --all
-          compact verify 'orders-*'
+		Detail: `Examples:
+  compact verify --all
+  compact verify 'orders-*'
 
-It reads all objects of the newest version, and checks:
-  - all checksums, key indexes and deletion vectors
-  - that each key has at most one compacted message
-  - that the row counts of all kept versions are consistent
-  - that no message is there that compact erase has removed, nor in older versions, tables, dead
-    letters or rejects; if one of these still has it, the exit code is 4
-  - that the tables of the topic have their log and all their files, unless they are in a catalog
+Reads every object of the newest version, and checks that:
+  -  checksums, key indexes and deletion vectors are correct
+  -  each key has at most one compacted message
+  -  the row counts of all retained versions are consistent
+  -  no erased message remains in any version, table, dead letter or rejected record (else exit code 4)
+  -  the topic's tables have their log and all their files, except tables in a catalog
 
-With --quick it only compares names and sizes with a list of the objects, which takes a request for
-each thousand of them. Run it once a day.
+--quick only compares object names and sizes with a listing (one request per 1,000 objects), so it
+is cheap enough to run daily.
 
-If it finds an error, it prints the name of the object, and the exit code is 6. Key indexes can be
-made again with --repair, and tables with publish --rebuild. Restore other objects from a backup.
+A damaged object is reported by name, with exit code 6. Rebuild key indexes with --repair, and
+tables with compact publish --rebuild. Restore other objects from a backup.
 
-It also lists the doubts of a suspect topic. They do not change the exit code.`,
+The doubts of a suspect topic are listed too, but do not affect the exit code.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			o := jobs.VerifyOptions{Quick: s.Flags.Bool("quick"), Repair: s.Flags.Bool("repair"), Survey: new(erase.Survey)}
 			store, err := s.Store(ctx)

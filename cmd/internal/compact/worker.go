@@ -31,7 +31,7 @@ type worker struct {
 }
 
 func workerFlags() []cli.Flag {
-	every := boolFlag("every-topic", "in a run over all topics, also compact those that seem to have nothing new; use it once after a restore")
+	every := boolFlag("every-topic", "when compacting all topics, include those that appear idle; use once after restoring a backup")
 	return slices.Concat([]cli.Flag{every}, limitFlags(), metricsFlags())
 }
 

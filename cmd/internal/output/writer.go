@@ -61,6 +61,9 @@ func Columns(stream any) int {
 	return columns
 }
 
+// Columns returns the width of the terminal that w writes to, or 0.
+func (w *Writer) Columns() int { return Columns(w.to) }
+
 // IsTerminal reports whether w writes to a terminal.
 func (w *Writer) IsTerminal() bool { return w.terminal }
 

@@ -30,7 +30,7 @@ var shells = []string{"bash", "zsh", "fish", "powershell"}
 func (p *Program) completionCommand() Command {
 	return Command{
 		Name:    "completion",
-		Usage:   "print a script that completes commands, flags, topics and settings in your shell",
+		Usage:   "print a shell completion script",
 		Args:    "SHELL",
 		NoStore: true,
 		Detail: strings.ReplaceAll(`Add the line for your shell to its startup file:
@@ -175,6 +175,9 @@ func topicWords(ctx context.Context, flags []string) (list []word) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
+	if address == "" {
+		address, _ = defaultStore(ctx)
+	}
 	store, err := OpenStore(ctx, cmp.Or(address, "."), os.Getenv)
 	if err != nil || address == "" {
 		return nil

@@ -51,10 +51,13 @@ const (
 	Terminated Code = 143
 )
 
+// ErrSyncFileExists is the error of "compact init", which never overwrites a file.
+var ErrSyncFileExists = errors.New(pipeline.DefaultFile + " already exists")
+
 // Hints that several errors share. A command that commits more than once may have done
 // so before it failed.
 const (
-	hintRestore = "earlier commits are kept, and nothing else was changed. `compact verify TOPIC --repair` makes key indexes (x/) again. Restore other objects from a backup; see docs/operations.md"
+	hintRestore = "earlier commits are kept, and nothing else was changed. `compact verify TOPIC --repair` rebuilds key indexes (x/). Restore other objects from a backup; see docs/operations.md"
 	hintFull    = "earlier commits are kept, and nothing else was changed. Free some space, for example with `compact trim` and `compact gc`, or make the store writable; then run the same command again"
 	hintRetry   = "no data is lost; run the same command again"
 )
@@ -69,27 +72,28 @@ var outcomes = []struct {
 	// It wraps the error of an object that is listed and gone.
 	{manifest.ErrBehind, Retryable, "no data is lost, and earlier commits are kept. Run the same command again later; `compact doctor` tests whether the store can hold topics"},
 	// It wraps manifest.ErrMissing, so it must be before it.
-	{readerlib.ErrSnapshotExpired, Retryable, "no data is lost, and what was printed is correct. The version was collected while it was read; read again"},
+	{readerlib.ErrSnapshotExpired, Retryable, "no data is lost, and what was printed is correct. gc deleted the version during the read; read again"},
 	{readerlib.ErrBadRange, Usage, ""},
 	{readerlib.ErrTrimmed, NotFound, ""},
 	{fetch.ErrTooLarge, Usage, ""},
 
 	{pipeline.ErrFile, Usage, ""},
+	{ErrSyncFileExists, Conflict, "nothing was changed. To add a source, run the same command with --dry-run and copy its entry into the file. To start over, delete the file"},
 	{jobs.ErrDoubtKind, Usage, "nothing was changed. `compact status TOPIC` lists the doubts of a topic"},
 
 	// It is a manifest.ErrConflict, and may be wrapped in an error of the input.
 	{source.ErrChanged, Conflict, "no data is lost. Run the same command again; it reads the input as it is then"},
 
 	{ingest.ErrFormat, Usage, ""},
-	{reading.ErrContradicts, Usage, "nothing of it was added. Leave out options that contradict the topic, or use another topic. To read this topic so from now on, add {reset-reading true}; its messages stay as they are"},
+	{reading.ErrContradicts, Usage, "nothing was added. Leave out the conflicting options, or use another topic. To use the new options from now on, add {reset-reading true}; existing messages do not change"},
 	{source.ErrRebound, Corrupt, "nothing was added, and the table stays as it is"},
 	{resync.ErrRefused, Corrupt, "no differences were added"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
-	{ingest.ErrRejected, Corrupt, "the other records were added. Write these to a new file, correct them there, and ingest it; docs/inputs.md shows how"},
+	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/inputs.md shows how"},
 	{source.ErrKeyChanged, Corrupt, "the events before this one were added, and no row is there twice; see docs/primary-keys.md"},
-	{ingest.ErrBadRecord, Corrupt, "segments that were committed before the error stay; nothing after them was added. Fix the input and run again, or add {rejects FILE} to go on without such records"},
-	{ingest.ErrBadInput, Corrupt, "segments that were committed before the error stay; nothing after them was added. Fix the input and run again"},
+	{ingest.ErrBadRecord, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again, or add {rejects FILE} to set bad records aside and continue"},
+	{ingest.ErrBadInput, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again"},
 	{ingest.ErrDoubles, Retryable, "no data is lost. `reader last-message-id TOPIC` shows what was added; run the rest of the input. If you use {source NAME} the next time, you can run the whole input again"},
 
 	{compactor.ErrNoPlan, NotFound, "nothing was changed. If the plan was committed, `compact status TOPIC` shows the result. Otherwise make another with `compact plan TOPIC --save`"},
@@ -108,16 +112,16 @@ var outcomes = []struct {
 	{kafka.ErrSettings, Usage, "nothing was done. docs/kafka.md has examples"},
 	{kafka.ErrDenied, Usage, "earlier commits are kept. Check {kafka-user}, LEDGERFOLD_KAFKA_PASSWORD and {kafka-sasl}, and what the user may do (kafka-acls.sh --list)"},
 	{kafka.ErrNoTopic, NotFound, "`kafka-topics.sh --bootstrap-server HOST:PORT --list` lists the topics, and with --create --topic TOPIC --partitions N it makes one"},
-	{kafka.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check the address, and whether the brokers want TLS or a user ({kafka-security}, {kafka-user}); then run the same command again"},
+	{kafka.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check the address, and whether the brokers require TLS or a login ({kafka-security}, {kafka-user}); then run the same command again"},
 	{kafka.ErrRegistry, Retryable, "no data is lost, and earlier commits are kept. Check {registry} and LEDGERFOLD_REGISTRY_SECRET; then run the same command again"},
 	{kafka.ErrNotEmpty, Conflict, "nothing was written. Use an empty topic"},
 	{kafka.ErrExpired, Usage, "messages that were committed before stay. Keep them: `kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name TOPIC --add-config retention.ms=-1`; then run the same command again"},
-	{kafka.ErrLost, Corrupt, "nothing was added. To add all that Kafka has now behind what the topic has, use a new {source}"},
+	{kafka.ErrLost, Corrupt, "nothing was added. To append everything that Kafka has now, use a new {source}"},
 	{kafka.ErrRemoved, Corrupt, "nothing was added after them. If they are lost, {allow-incomplete} goes on without them, too. Ingest more often, or let Kafka keep records for longer (retention.ms)"},
 	{kafka.ErrTakenOver, Conflict, "no data is lost, and the other run continues"},
 
 	{erase.ErrTagged, Usage, "nothing was erased. Delete the tags with `compact tag TOPIC NAME --delete`; then run the same command again"},
-	{erase.ErrHeld, Retryable, "no version from now on has the keys. The answer says what still has them, and the command that finishes the erasure there"},
+	{erase.ErrHeld, Retryable, "the keys are gone from the current version. The output lists the remaining copies, and the command that erases each"},
 
 	{restore.ErrUnknownState, NotFound, "nothing was changed. `reader versions TOPIC` lists the versions that are kept; `compact tag` keeps one for good"},
 
@@ -130,17 +134,17 @@ var outcomes = []struct {
 	{publish.ErrKept, Conflict, "the table is up to date, and only what its owner keeps is left. Drop the tag or branch, or change the property, with an engine; then run the same command again"},
 	{delta.ErrOvertaken, Conflict, "no data is lost, and the table is complete. Run the same command again"},
 	{delta.ErrConflict, Conflict, "no data is lost, and the table is complete: others changed it each time. Run the same command again"},
-	{delta.ErrUnsupported, Failed, "the table was not changed. Take back what the other program has set; or delete the folder, and publish the topic again; or publish to another folder with {to}"},
+	{delta.ErrUnsupported, Failed, "the table was not changed. Undo the change that the other program made; or delete the folder, and publish the topic again; or publish to another folder with {to}"},
 
 	{segments.ErrCorrupt, Corrupt, hintRestore},
 	{segments.ErrPosition, Usage, ""},
 	{segments.ErrTxnID, Usage, ""},
 
 	{manifest.ErrUpgrade, Failed, "nothing was changed, and no data is lost. Replace all programs of 7f1263a, then run `compact upgrade --all`; see docs/compatibility.md"},
-	{manifest.ErrNoVersions, Corrupt, "restore that folder from a backup or from the versions of the bucket; `compact delete TOPIC` gives the topic up"},
+	{manifest.ErrNoVersions, Corrupt, "restore that folder from a backup or from the versions of the bucket; `compact delete TOPIC` removes what is left of the topic"},
 	{manifest.ErrDamaged, Corrupt, "what was committed is kept, and messages can still be added. `compact status TOPIC` says how to get the objects back"},
 	{manifest.ErrMissing, Corrupt, hintRestore},
-	{manifest.ErrTopicNotFound, NotFound, "`compact topics` lists the topics, `compact create TOPIC` makes one"},
+	{manifest.ErrTopicNotFound, NotFound, "`compact topics` lists the topics; `compact sync` or `compact create TOPIC` creates one"},
 	{manifest.ErrVersionNotFound, NotFound, "`reader versions TOPIC` lists the versions that can be read"},
 	{manifest.ErrTagNotFound, NotFound, "`compact tag TOPIC NAME` makes a tag"},
 	{manifest.ErrGroupNotFound, NotFound, "`reader groups TOPIC` lists the groups of a topic"},
@@ -156,8 +160,8 @@ var outcomes = []struct {
 
 	// It is an objstore.ErrInvalid, too.
 	{doctor.ErrUnfit, Failed, "nothing was committed. Use another store: a folder, AWS S3, or one that passes `compact doctor URL`; see docs/stores.md"},
-	{objstore.ErrDenied, Usage, "earlier commits are kept, and nothing else was changed. Check the credentials and their permissions for the bucket"},
-	{objstore.ErrInvalid, Usage, "earlier commits are kept, and nothing else was changed. Check the address of the store: does the bucket exist?"},
+	{objstore.ErrDenied, Usage, "earlier commits are kept, and nothing else was changed. Check the credentials and their permissions for the bucket: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or your AWS profile) for s3://, MC_HOST_ALIAS for minio://"},
+	{objstore.ErrInvalid, Usage, "earlier commits are kept, and nothing else was changed. Check the address of the store: does the bucket exist? Ledgerfold does not create buckets"},
 	// Other packages handle objects that may be missing. So this one should exist.
 	{objstore.ErrNotFound, Corrupt, hintRestore},
 	{objstore.ErrFull, Failed, hintFull},
@@ -167,7 +171,7 @@ var outcomes = []struct {
 	{fs.ErrPermission, Failed, "earlier commits are kept, and nothing else was changed. Check the owner and the permissions of the file or folder"},
 
 	{objstore.ErrNoStore, Retryable, "no data is lost. A web page, a login or a proxy answers at this address; check the endpoint and its port"},
-	{retry.ErrUnreachable, Retryable, hintRetry},
+	{retry.ErrUnreachable, Retryable, hintRetry + ". If it keeps failing, check the endpoint and that the server is running"},
 	{context.DeadlineExceeded, Retryable, hintRetry},
 }
 

@@ -15,8 +15,9 @@ func (p *Program) manCommand() Command {
 		Name:    "man",
 		Usage:   "print the manual page, with all commands and flags",
 		NoStore: true,
-		Detail: strings.ReplaceAll(`Examples: PROGRAM man | man -l -
-          PROGRAM man > /usr/local/share/man/man1/PROGRAM.1`, "PROGRAM", p.Name),
+		Detail: strings.ReplaceAll(`Examples:
+  PROGRAM man | man -l -
+  PROGRAM man > /usr/local/share/man/man1/PROGRAM.1`, "PROGRAM", p.Name),
 		Run: func(_ context.Context, s *Session) error {
 			app := p.app(s)
 			app.Flags = CommonFlags() // once, not for each command

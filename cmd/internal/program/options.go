@@ -33,17 +33,21 @@ func (s *Session) Options(list []source.Definition) (o source.Options, err error
 		if !s.Flags.IsSet(d.Name) {
 			continue
 		}
-		texts := []string{s.Flags.String(d.Name)}
-		if d.Kind == source.List {
-			texts = s.Flags.StringSlice(d.Name)
-		}
-		for _, text := range texts {
+		for _, text := range s.OptionValues(d) {
 			if err := d.Set(&o, text); err != nil {
 				return o, err
 			}
 		}
 	}
 	return o, nil
+}
+
+// OptionValues returns the values of the flag of an option. Only a list has several.
+func (s *Session) OptionValues(d source.Definition) []string {
+	if d.Kind == source.List {
+		return s.Flags.StringSlice(d.Name)
+	}
+	return []string{s.Flags.String(d.Name)}
 }
 
 // KafkaFlags say how to connect to a kafka:// address.

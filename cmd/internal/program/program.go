@@ -16,12 +16,14 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // Program is a command line with several commands.
 type Program struct {
 	Name     string
 	Usage    string
+	Detail   string // how to get started, in the form of Command.Detail
 	Commands []Command
 
 	// Other is the other program for the same stores, with its commands. An error for an unknown
@@ -35,11 +37,15 @@ type Program struct {
 
 // Command is one command of a program.
 type Command struct {
-	Name   string
-	Usage  string // one line
-	Args   string // for the help; their number is checked: "TOPIC [FILE...]" is one or more
-	Detail string // more lines of help: what it prints, an example
-	Flags  []cli.Flag
+	Name  string
+	Usage string // one line
+	Args  string // for the help; their number is checked: "TOPIC [FILE...]" is one or more
+	Group string // heading in the help of the program
+	Flags []cli.Flag
+
+	// Detail has the examples and the description. The help wraps paragraphs, and the second column of indented lines
+	// that have two. Other indented lines stay as they are, so that commands can be pasted.
+	Detail string
 
 	// Explicit names the flags that say what the command destroys. They have no environment variable: one
 	// that was set for another command, as LEDGERFOLD_KEY for ingest, must not choose what is lost.
@@ -102,7 +108,7 @@ func (p *Program) Run(ctx context.Context, words []string, streams Streams) Code
 		name = text.Colors{text.Bold, text.FgRed}.Sprint(name)
 	}
 	explain(s.Err, name, err)
-	if code == Retryable { // is it the store that does not work, or its address?
+	if code == Retryable && s.Flags.String("store") != "" { // is it the store that does not work, or its address?
 		fmt.Fprintf(s.Err, "  the store is %s\n", output.Escape(s.Flags.String("store")))
 	}
 	return code
@@ -118,7 +124,7 @@ func explain(w io.Writer, name string, err error) {
 	for _, err := range errs {
 		prefix := name + " "
 		for line := range strings.SplitSeq(strings.TrimRight(err.Error(), "\n"), "\n") {
-			fmt.Fprintln(w, prefix+output.Escape(line))
+			fmt.Fprintln(w, prefix+output.Escape(tidy(line)))
 			prefix = "  "
 		}
 		_, hint := outcomeOf(err)
@@ -129,6 +135,26 @@ func explain(w io.Writer, name string, err error) {
 			fmt.Fprintln(w, "  "+output.Escape(hint))
 		}
 	}
+}
+
+// emptyResponse matches how the AWS SDK describes the response to a request that it could not send.
+var emptyResponse = lazy.Regexp(`operation error S3: \w+, https response error StatusCode: 0, RequestID: , HostID: , request send failed, `)
+
+// storeRequest matches the clause with which each layer of a store names the request that failed.
+var storeRequest = lazy.Regexp(`^(list|get|read|create|delete) \S+$`)
+
+// tidy removes the repetitions that hide the cause in an error of the store.
+func tidy(line string) string {
+	seen := make(map[string]bool)
+	var clauses []string
+	for clause := range strings.SplitSeq(emptyResponse().ReplaceAllString(line, ""), ": ") {
+		request := strings.TrimSuffix(clause, "/")
+		if !seen[request] {
+			clauses = append(clauses, clause)
+		}
+		seen[request] = storeRequest().MatchString(clause)
+	}
+	return strings.Join(clauses, ": ")
 }
 
 // app returns p as an application of urfave/cli.
@@ -150,9 +176,13 @@ func (p *Program) app(s *Session) *cli.App {
 	}
 }
 
-// cliCommands returns all commands. Those that every program has are the last.
+// allCommands returns the commands of p, and then those that every program has.
+func (p *Program) allCommands() []Command {
+	return slices.Concat(p.Commands, Group("About this program", p.completionCommand(), p.manCommand(), versionCommand(p.Name)))
+}
+
 func (p *Program) cliCommands(s *Session) (list []*cli.Command) {
-	for _, c := range slices.Concat(p.Commands, []Command{p.completionCommand(), p.manCommand(), versionCommand(p.Name)}) {
+	for _, c := range p.allCommands() {
 		list = append(list, cliCommand(c, s))
 	}
 	return list
@@ -182,15 +212,18 @@ func (p *Program) run(ctx context.Context, words []string, s *Session) error {
 	case len(args) == 0 && !help:
 		return Usagef("a command is missing").WithHint("`%s help` lists the commands", p.Name)
 	case len(args) == 0:
-		words = []string{p.Name, "--help"}
+		_, err = io.WriteString(s.Out, p.help(helpWidth(s.Out.Columns())))
+		return err
 	case app.Command(args[0]) == nil:
 		return p.unknownCommand(args[0])
 	case help:
-		words = []string{p.Name, args[0], "--help"}
-	default:
-		words = slices.Concat([]string{p.Name, args[0]}, flags, []string{"--"}, args[1:])
-		app.Commands = []*cli.Command{app.Command(args[0])} // urfave/cli prepares the help of each, which takes a millisecond
+		commands := p.allCommands()
+		c := commands[slices.IndexFunc(commands, func(c Command) bool { return c.Name == args[0] })]
+		_, err = io.WriteString(s.Out, c.help(p.Name, helpWidth(s.Out.Columns())))
+		return err
 	}
+	words = slices.Concat([]string{p.Name, args[0]}, flags, []string{"--"}, args[1:])
+	app.Commands = []*cli.Command{app.Command(args[0])} // urfave/cli prepares the help of each, which takes a millisecond
 	return app.RunContext(ctx, words)
 }
 
@@ -210,13 +243,6 @@ func (p *Program) unknownCommand(word string) error {
 	}
 	return err.WithHint("%s`%s help` lists the commands", didYouMean("`"+p.Name+" %s`", word, names), p.Name)
 }
-
-const programHelp = `COMMAND --help explains a command. A flag can also be set by an environment
-variable, as --store by LEDGERFOLD_STORE, unless it says what is erased or deleted.
-
-Exit codes: 0 done, or nothing to do; 1 other failure; 2 wrong usage or settings;
-3 not found; 4 run it again (store unreachable, outcome unknown); 5 conflict;
-6 corrupt data; 130 and 143 stopped by a signal.`
 
 // splitFlags separates the flags of a command line, with their values, from the
 // arguments. urfave/cli stops looking for flags at the first argument, and would take
@@ -311,18 +337,18 @@ func (c *Command) countArgs(args []string) *UsageError {
 	}
 	tooMany := len(args) > len(names) && !strings.Contains(c.Args, "...")
 	if len(args) < required || tooMany {
-		return Usagef("want %s, got %d arguments", strings.TrimSpace(c.Name+" "+c.Args), len(args))
+		return Usagef("expected `%s`, but got %d arguments", strings.TrimSpace(c.Name+" "+c.Args), len(args))
 	}
 	return nil
 }
 
 // CommonFlags are the flags that every command has.
 func CommonFlags() []cli.Flag {
-	const category = "Flags of all commands:"
+	const category = "Global options"
 	return []cli.Flag{
-		&cli.StringFlag{Name: "store", Category: category, Usage: "where the topics are: a folder, s3://bucket/prefix, or minio://ALIAS/bucket/prefix"},
-		&cli.StringFlag{Name: "output", Category: category, Aliases: []string{"o"}, Usage: "table or json (default: table on a terminal, else json)"},
-		&cli.StringFlag{Name: "now", Category: category, Usage: "use this time instead of the clock"},
+		&cli.StringFlag{Name: "store", Category: category, Usage: "where topics and tables are stored: a folder, s3://bucket/prefix or minio://ALIAS/bucket/prefix"},
+		&cli.StringFlag{Name: "output", Category: category, Aliases: []string{"o"}, Usage: "output format: table or json (default: table on a terminal, otherwise json)"},
+		&cli.StringFlag{Name: "now", Category: category, Usage: "use this as the current time"},
 		&cli.StringFlag{Name: "log-level", Category: category, Usage: "debug, info, warn or error (default: warn)"},
 		&cli.BoolFlag{Name: "quiet", Category: category, Aliases: []string{"q"}, Usage: "show no progress, and log errors only"},
 		&cli.StringFlag{Name: "cpuprofile", Usage: "write a CPU profile to this file", Hidden: true},

@@ -103,7 +103,7 @@ func TestUsageErrorsDoNothing(t *testing.T) {
 		"":                           "a command is missing",
 		"ecko a":                     "echo",
 		"help nosuch":                "nosuch",
-		"echo":                       "want echo TOPIC [MORE]",
+		"echo":                       "expected `echo TOPIC [MORE]`",
 		"echo a b c":                 "got 3 arguments",
 		"echo a --limt 3":            "did you mean --limit?",
 		"echo a --dry-run":           "dry-run",
@@ -114,7 +114,7 @@ func TestUsageErrorsDoNothing(t *testing.T) {
 		"echo a --now tomorrow":      `"tomorrow" is not exact; write 20`,
 		"echo a -o csv":              "use table, json",
 		"echo a --log-level loud":    "loud",
-		"version x":                  "want version",
+		"version x":                  "expected `version`",
 	} {
 		code, out, errs := try(t, t.Context(), p, strings.Fields(line)...)
 		if code != Usage || out != "" || !strings.HasPrefix(errs, "p: ") || !strings.Contains(errs, want) {

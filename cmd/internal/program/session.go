@@ -114,18 +114,21 @@ func (s *Session) begin(cc *cli.Context, c *Command) error {
 	}
 	s.Progress = s.Progress && !cc.Bool("quiet")
 	s.Log = slog.New(slog.NewTextHandler(s.Err, &slog.HandlerOptions{Level: level}))
-	if !c.NoStore && cc.String("store") == "" {
-		return errNoStore
+	if !c.NoStore {
+		if _, err := s.StoreAddress(cc.Context); err != nil {
+			return err
+		}
 	}
 	return s.checkExplicit(c)
 }
 
-var errNoStore = Usagef("no store is given").WithHint("say where the topics are: --store ./folder, or export LEDGERFOLD_STORE=s3://bucket/prefix")
+// IsTyped reports whether the command line itself has a flag.
+func (s *Session) IsTyped(name string) bool { return s.timesTyped(name) > 0 }
 
 // Prefer gives values to flags in place of their variables and defaults. What the command line says stays.
 func (s *Session) Prefer(values map[string]string) (err error) {
 	for name, value := range values {
-		if s.timesTyped(name) == 0 {
+		if !s.IsTyped(name) {
 			err = errors.Join(err, s.Flags.Set(name, value))
 		}
 	}
@@ -147,7 +150,7 @@ func format(text string, more []string, terminal bool) (string, error) {
 }
 
 // TimeHelp lists what ParseTime reads.
-const TimeHelp = "2026-01-02T15:04:05Z, or 2h, which is two hours ago"
+const TimeHelp = "2026-01-02T15:04:05Z, or 2h for two hours ago"
 
 // ParseTime reads a time that a user types.
 func (s *Session) ParseTime(text string) (time.Time, error) { return parseTime(text, s.Now()) }

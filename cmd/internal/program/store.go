@@ -12,12 +12,13 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore/open"
 )
 
-// Store opens the store that --store names.
+// Store opens the store at StoreAddress.
 func (s *Session) Store(ctx context.Context) (objstore.Store, error) {
-	if s.Flags.String("store") == "" {
-		return nil, errNoStore
+	address, err := s.StoreAddress(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return OpenStore(ctx, s.Flags.String("store"), os.Getenv)
+	return OpenStore(ctx, address, os.Getenv)
 }
 
 // BareStore opens the store that --store names, without limits and retries. Only such a store

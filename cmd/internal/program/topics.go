@@ -75,11 +75,11 @@ func ParseVersion(text string) (manifest.Version, error) {
 
 // VersionFlags select a version.
 func VersionFlags() []cli.Flag {
-	return []cli.Flag{
+	return FlagGroup("Time travel",
 		&cli.StringFlag{Name: "version", Usage: "read the version with this number"},
-		&cli.StringFlag{Name: "as-of", Usage: "read the version that was the newest at this time: " + TimeHelp},
+		&cli.StringFlag{Name: "as-of", Usage: "read the topic as it was at this time: " + TimeHelp},
 		&cli.StringFlag{Name: "tag", Usage: "read the version with this tag"},
-	}
+	)
 }
 
 // ChosenVersion returns the version that VersionFlags select; the default is the newest.

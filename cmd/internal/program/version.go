@@ -42,7 +42,7 @@ func ThisBuild(program string) Build {
 func versionCommand(program string) Command {
 	return Command{
 		Name:    "version",
-		Usage:   "show which build this is",
+		Usage:   "print the version of this program",
 		NoStore: true,
 		Run:     func(_ context.Context, s *Session) error { return s.Answer(ThisBuild(program)) },
 	}

@@ -16,7 +16,7 @@ import (
 func changes() program.Command {
 	return program.Command{
 		Name:  "changes",
-		Usage: "print the differences between two versions or times of the compacted view",
+		Usage: "print what changed between two times or versions",
 		Args:  "TOPIC",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "from", Usage: "the earlier state: the number of a version, or a time like " + program.TimeHelp},
@@ -27,8 +27,9 @@ func changes() program.Command {
 			typedFlag(),
 			selectFlag(),
 		},
-		Detail: `Examples: reader changes orders --from 7d --to 24h
-          reader changes orders --from-version 3 --to-version 7
+		Detail: `Examples:
+  reader changes orders --from 7d --to 24h
+  reader changes orders --from-version 3 --to-version 7
 
 It prints the new messages in order, and then {"key":...,"deleted":true} for each key that no longer
 has a value. If you apply them to a copy of the earlier version, you get the later one. If the topic

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,26 +23,33 @@ import (
 func consumeTopic() program.Command {
 	return program.Command{
 		Name:  "consume",
-		Usage: "process messages in key order with several workers",
+		Usage: "process messages in parallel, in order within each key",
 		Args:  "TOPIC",
-		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "group", Usage: "name under which progress is stored (required)"},
-			&cli.Int64Flag{Name: "workers", Value: 1, Usage: "number of workers"},
-			&cli.StringFlag{Name: "exec", Usage: "shell command that processes the messages; each worker runs one", DefaultText: "print the messages"},
-			&cli.StringFlag{Name: "timeout", Value: "0s", Usage: "how long the command may take for one message", DefaultText: "no limit"},
-			&cli.Int64Flag{Name: "max-attempts", Value: 5, Usage: "number of failures after which a message becomes a dead letter"},
-			&cli.StringFlag{Name: "backoff", Value: "1s", Usage: "pause after the first failure; doubles each time, up to 1m"},
-			&cli.StringFlag{Name: "dlq-topic", Usage: "topic for dead letters; created if it is missing", DefaultText: "TOPIC-GROUP-DLQ"},
-			&cli.StringFlag{Name: "strategy", Value: "auto-split", Usage: "how keys are assigned to workers: auto-split or consistent-hashing"},
-			&cli.BoolFlag{Name: "allow-out-of-order", Usage: "do not keep the order of messages with the same key"},
-			&cli.Int64Flag{Name: "look-ahead", Value: 20_000, Usage: "maximum number of messages that are read but not finished"},
-			&cli.StringFlag{Name: "save-interval", Value: "1s", Usage: "how often progress is stored"},
-			compactedFlag(),
-			&cli.StringFlag{Name: "from", Value: "earliest", Usage: "where a new group starts: earliest, latest, a position, or @TIME"},
-			&cli.BoolFlag{Name: "follow", Usage: "at the end, wait for new messages; stop it with a signal"},
-			intervalFlag(),
-		},
-		Detail: `Example: reader consume orders --group mail --workers 4 --exec 'python3 send.py'
+		Flags: slices.Concat(
+			program.FlagGroup("Options",
+				&cli.StringFlag{Name: "group", Usage: "consumer group whose progress is saved (required)"},
+				&cli.StringFlag{Name: "exec", Usage: "shell command that processes the messages; each worker runs one", DefaultText: "print the messages"},
+				&cli.Int64Flag{Name: "workers", Value: 1, Usage: "number of workers"},
+				&cli.StringFlag{Name: "from", Value: "earliest", Usage: "where a new group starts: earliest, latest, a position, or @TIME"},
+				compactedFlag(),
+				&cli.BoolFlag{Name: "follow", Usage: "keep waiting for new messages until interrupted"},
+				intervalFlag(),
+			),
+			program.FlagGroup("Failure handling",
+				&cli.StringFlag{Name: "timeout", Value: "0s", Usage: "time limit for one message", DefaultText: "no limit"},
+				&cli.Int64Flag{Name: "max-attempts", Value: 5, Usage: "number of failures after which a message becomes a dead letter"},
+				&cli.StringFlag{Name: "backoff", Value: "1s", Usage: "pause after the first failure; doubles each time, up to 1m"},
+				&cli.StringFlag{Name: "dlq-topic", Usage: "topic for dead letters; created if it is missing", DefaultText: "TOPIC-GROUP-DLQ"},
+			),
+			program.FlagGroup("Tuning",
+				&cli.StringFlag{Name: "strategy", Value: "auto-split", Usage: "how keys are assigned to workers: auto-split or consistent-hashing"},
+				&cli.BoolFlag{Name: "allow-out-of-order", Usage: "do not keep the order of messages with the same key"},
+				&cli.Int64Flag{Name: "look-ahead", Value: 20_000, Usage: "maximum number of messages that are read but not finished"},
+				&cli.StringFlag{Name: "save-interval", Value: "1s", Usage: "how often progress is saved"},
+			),
+		),
+		Detail: `Example:
+  reader consume orders --group mail --workers 4 --exec 'python3 send.py'
 
 Each worker runs the command of --exec. It reads one message at a time from standard input, as a line of
 JSON, and answers it in one of two ways:

@@ -21,23 +21,23 @@ import (
 func deadLetters() program.Command {
 	return program.Command{
 		Name:  "dlq",
-		Usage: "list dead letters, or send their messages back",
+		Usage: "list or replay dead letters",
 		Args:  "list|replay TOPIC",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "group", Usage: "only the dead letters of this group"},
 			&cli.StringFlag{Name: "to", Usage: "with replay: send the messages to this topic", DefaultText: "the topic that they came from"},
 			&cli.BoolFlag{Name: "overwrite", Usage: "with replay: also send messages whose key has a newer message or was deleted since"},
 		},
-		Detail: `Example: reader dlq replay orders --group mail
+		Detail: `Example:
+  reader dlq replay orders --group mail
 
-A dead letter is a message that reader consume could not process. TOPIC is the topic that
-the messages came from, or a dead-letter topic itself.
+A dead letter is a message that reader consume could not process. TOPIC is either the original topic
+or its dead-letter topic.
 
-list prints each message once, even if it has several dead letters after a crash.
+list prints each message once, even if a crash left duplicates.
 
-replay appends the messages to the topic that they came from. If you run it again, it sends
-only new dead letters. If the key of a message has a newer one by now, or was deleted, the message
-is not sent, since it would replace that. --overwrite sends it too.`,
+replay appends the messages to their original topic, and skips those that were replayed before. It
+also skips a message whose key was updated or deleted since, unless you add --overwrite.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			run := listLetters
 			switch s.Args[0] {

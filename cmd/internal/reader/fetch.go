@@ -24,11 +24,12 @@ func fetchRange() program.Command {
 		Usage: "print the messages in a range of positions",
 		Args:  "TOPIC FIRST LAST",
 		Flags: append(program.VersionFlags(), fieldsFlag(),
-			&cli.StringFlag{Name: "max-bytes", Value: "256MiB", Usage: "stop after so many decompressed bytes"},
-			&cli.StringFlag{Name: "cache", Usage: "folder for a cache on this machine; only you may have access to it", DefaultText: "none"},
+			&cli.StringFlag{Name: "max-bytes", Value: "256MiB", Usage: "stop after this many decompressed bytes"},
+			&cli.StringFlag{Name: "cache", Usage: "local cache folder, which must not be accessible to other users", DefaultText: "none"},
 			&cli.StringFlag{Name: "cache-bytes", Value: "1GiB", Usage: "maximum size of the cache"},
 		),
-		Detail: `Example: reader fetch orders 3:0 3:99
+		Detail: `Example:
+  reader fetch orders 3:0 3:99
 
 It also finds messages that were superseded, as long as the original messages are retained.
 Other fields of the output report the positions without a message:

@@ -15,7 +15,7 @@ import (
 )
 
 func intervalFlag() cli.Flag {
-	return &cli.StringFlag{Name: "interval", Value: readerlib.DefaultInterval.String(), Usage: "with --follow: longest time between two checks for new messages; while some come, it is a tenth of this"}
+	return &cli.StringFlag{Name: "interval", Value: readerlib.DefaultInterval.String(), Usage: "with --follow: polling interval when idle; polling is ten times as frequent while messages arrive"}
 }
 
 func interval(s *program.Session) (time.Duration, error) {

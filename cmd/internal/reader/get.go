@@ -21,14 +21,14 @@ func get() program.Command {
 		Args:    "TOPIC KEY...",
 		Flags:   append(program.VersionFlags(), isolationFlag(), keyBase64Flag(), fieldsFlag(), typedFlag(), selectFlag()),
 		Formats: []string{formatRaw},
-		Detail: `Example: reader get orders customer-17 customer-18
+		Detail: `Example:
+  reader get orders customer-17 customer-18
 
-It prints one message for each key, in the order of the keys. On a terminal, the message of a single
-key is shown whole. If a key does not exist or was
-deleted, the others are printed, and the exit code is 3.
+Prints the latest message of each key, in the order given. If a key does not exist or was deleted,
+the others are still printed, and the exit code is 3.
 
-A key is understood as an import understands it: 17 finds {"id":17}, and the members of
-{"region":"eu","id":17} can be in any order.`,
+Keys match as they do in an import: 17 finds {"id":17}, and the fields of {"region":"eu","id":17}
+can be in any order.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			o, err := options(s)
 			if err != nil {

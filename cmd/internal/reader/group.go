@@ -63,9 +63,10 @@ type groupLine struct {
 func groups() program.Command {
 	return program.Command{
 		Name:  "groups",
-		Usage: "list the groups of reader consume, and their progress",
+		Usage: "list consumer groups and their progress",
 		Args:  "TOPIC",
-		Detail: `Example: reader groups orders
+		Detail: `Example:
+  reader groups orders
 
 BEHIND counts the entries that the group has not read; a batch is one entry. UNFINISHED
 counts the messages that it has read but not finished. Both are as of the last time that the
@@ -113,14 +114,15 @@ group has stored its progress.`,
 func group() program.Command {
 	return program.Command{
 		Name:  "group",
-		Usage: "move a group of reader consume to another position, or delete it",
+		Usage: "reset or delete a consumer group",
 		Args:  "reset|delete TOPIC",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "group", Usage: "name of the group (required)"},
 			&cli.StringFlag{Name: "to", Usage: "with reset: earliest, latest, a position, or @TIME (required)"},
 			&cli.BoolFlag{Name: "compacted", Usage: "with reset: find @TIME in the compacted view"},
 		},
-		Detail: `Example: reader group reset orders --group mail --to earliest
+		Detail: `Example:
+  reader group reset orders --group mail --to earliest
 
 reset makes the group continue from another position. Messages after it are processed again,
 and messages before it that were not finished are skipped. delete removes the progress of the

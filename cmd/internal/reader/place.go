@@ -16,7 +16,8 @@ func lastMessageID() program.Command {
 		Usage: "print the position of the last message",
 		Args:  "TOPIC",
 		Flags: viewFlags(),
-		Detail: `Example: reader last-message-id orders --compacted
+		Detail: `Example:
+  reader last-message-id orders --compacted
 
 The output is a position: 3:0 for entry 0 of ledger 3, or 3:0:1 for message 1 of a batch there.
 If there is no message, it is -1:-1.`,
@@ -49,7 +50,8 @@ func hasMessage() program.Command {
 		Usage: "print whether there is a message after a position",
 		Args:  "TOPIC",
 		Flags: append(viewFlags(), &cli.StringFlag{Name: "after", Usage: "a position like 3:0 or 3:0:1, or -1:-1 for any message (required)"}),
-		Detail: `Example: reader has-message orders --after 3:0
+		Detail: `Example:
+  reader has-message orders --after 3:0
 
 The output is true if reader read --from 3:0 --exclusive would print a message, and else false.`,
 		Run: func(ctx context.Context, s *program.Session) error {

@@ -27,28 +27,41 @@ func read() program.Command {
 		Usage:   "print the messages of a topic",
 		Args:    "TOPIC",
 		Formats: []string{formatCSV, formatArrow, formatParquet, formatRaw},
-		Flags: slices.Concat(viewFlags(), []cli.Flag{
-			&cli.StringFlag{Name: "from", Value: "earliest", Usage: "where to start: earliest, latest, a position like 3:0 or 3:0:1, @TIME, or -10 for the last ten messages"},
-			&cli.BoolFlag{Name: "exclusive", Usage: "start after the position of --from"},
-			&cli.StringFlag{Name: "to", Usage: "last position to print; @TIME to end where --from @TIME would begin; or kafka://HOST:PORT/TOPIC, to write the messages there"},
-			&cli.Int64Flag{Name: "limit", Usage: "print at most so many messages", Value: math.MaxInt64, DefaultText: "all"},
-			&cli.StringFlag{Name: "key", Usage: "print only messages with this key: what has happened to it"},
-			&cli.StringFlag{Name: "key-prefix", Usage: "print only messages whose key starts with this"},
-			&cli.StringFlag{Name: "grep", Usage: "print only messages whose value matches this regular expression; (?i) at the beginning ignores case"},
-			keyBase64Flag(),
-			fieldsFlag(),
-			typedFlag(),
-			selectFlag(),
-			&cli.BoolFlag{Name: "csv-safe", Usage: "with -o csv, for spreadsheets: put ' before a cell that is a formula, as =1+1; on with --typed, unless it is --csv-safe=false"},
-			&cli.BoolFlag{Name: "follow", Usage: "at the end, wait for new messages; stop it with a signal, --to or --limit"},
-			intervalFlag(),
-			&cli.BoolFlag{Name: "hold", Usage: "protect the version from compact gc while it is read; writes to the store"},
-			&cli.StringFlag{Name: "partition", Usage: "with --to kafka://...: the partition for all messages, or key to distribute them by key (default: the partition that they came from, else key)"},
-		}, program.KafkaFlags()),
-		Detail: `Examples: reader read orders --latest
-          reader read orders --key o1
-          reader read orders --from -10 --follow
-          reader read orders --from @2h --to @1h --grep '"city":"Berlin"'
+		Flags: slices.Concat(
+			viewFlags(),
+			program.FlagGroup("Time travel",
+				&cli.BoolFlag{Name: "hold", Usage: "protect the version from compact gc while it is read; writes to the store"},
+			),
+			program.FlagGroup("Range options",
+				&cli.StringFlag{Name: "from", Value: "earliest", Usage: "where to start: earliest, latest, a position like 3:0 or 3:0:1, @TIME, or -10 for the last ten messages"},
+				&cli.BoolFlag{Name: "exclusive", Usage: "start after the position of --from"},
+				&cli.StringFlag{Name: "to", Usage: "where to stop: a position (inclusive) or @TIME (exclusive); or kafka://HOST:PORT/TOPIC to send the messages to Kafka"},
+				&cli.Int64Flag{Name: "limit", Usage: "maximum number of messages to print", Value: math.MaxInt64, DefaultText: "all"},
+				&cli.BoolFlag{Name: "follow", Usage: "keep waiting for new messages until interrupted, or until --to or --limit is reached"},
+				intervalFlag(),
+			),
+			program.FlagGroup("Filters",
+				&cli.StringFlag{Name: "key", Usage: "print only messages with this key"},
+				&cli.StringFlag{Name: "key-prefix", Usage: "print only messages whose key starts with this"},
+				keyBase64Flag(),
+				&cli.StringFlag{Name: "grep", Usage: "print only messages whose value matches this regular expression; (?i) at the beginning ignores case"},
+			),
+			program.FlagGroup("Output options",
+				typedFlag(),
+				selectFlag(),
+				fieldsFlag(),
+				&cli.BoolFlag{Name: "csv-safe", Usage: "with -o csv: put ' before cells that a spreadsheet would run as formulas; on by default with --typed, unless --csv-safe=false"},
+			),
+			program.FlagGroup("Kafka options",
+				&cli.StringFlag{Name: "partition", Usage: "with --to kafka://...: the partition for all messages, or key to distribute them by key (default: the partition that they came from, else key)"},
+			),
+			program.KafkaFlags(),
+		),
+		Detail: `Examples:
+  reader read orders --latest
+  reader read orders --key o1
+  reader read orders --from -10 --follow
+  reader read orders --from @2h --to @1h --grep '"city":"Berlin"'
 
 On a terminal it prints a table. Otherwise it prints one JSON line for each message, which compact
 ingest accepts. -o raw prints only the values, and -o csv comma-separated values. -o arrow and
@@ -62,7 +75,7 @@ Messages that are added while it reads are not printed, unless you use --follow.
 it then prints each change of the state: the folded value of a key, or "value":null if the key was
 deleted, has expired or was erased.
 
-With --to kafka://broker:9092/orders it writes the messages to a topic of Kafka, with their keys,
+With --to kafka://broker:9092/orders it writes the messages to a Kafka topic, with their keys,
 values, headers and times. If it is stopped, run it again: each message is written once.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			o, err := options(s)

@@ -2,6 +2,8 @@
 package reader
 
 import (
+	"slices"
+
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 )
 
@@ -12,23 +14,17 @@ func Program() *program.Program {
 		Usage: "read topics in object storage",
 		Other: "compact",
 		OtherCommands: []string{
-			"sync", "create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "rebuild", "rewrite", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine", "acknowledge", "unsubscribe",
+			"init", "sync", "create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "rebuild", "rewrite", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine", "acknowledge", "unsubscribe",
 			"upgrade", "delete", "doctor", "demo", "lambda", "serve",
 		},
-		Commands: []program.Command{
-			read(),
-			lastMessageID(),
-			hasMessage(),
-			get(),
-			fetchRange(),
-			changes(),
-			consumeTopic(),
-			groups(),
-			group(),
-			deadLetters(),
-			program.ListCommand(),
-			versions(),
-			stats(),
-		},
+		Detail: `Get started:
+  reader read orders           print every message
+  reader read orders --latest  print the latest value of each key
+  reader get orders 42         print the value of one key`,
+		Commands: slices.Concat(
+			program.Group("Everyday commands", read(), get(), changes(), program.ListCommand()),
+			program.Group("Inspect a topic", versions(), stats(), lastMessageID(), hasMessage(), fetchRange()),
+			program.Group("Process messages with workers", consumeTopic(), groups(), group(), deadLetters()),
+		),
 	}
 }

@@ -44,11 +44,12 @@ func stats() program.Command {
 		Usage: "print the number of messages and bytes of a topic",
 		Args:  "TOPIC",
 		Flags: program.VersionFlags(),
-		Detail: `Example: reader stats orders
+		Detail: `Example:
+  reader stats orders
 
-It prints numbers for two groups of segments: "originals" have the messages as they were ingested, and
-"compacted" has the messages that compaction has kept. Rows are messages, deletes, and ends of
-transactions. Live rows were not replaced or deleted later. Bytes are those in the store.`,
+"originals" describes the log of original messages, and "compacted" the messages that compaction has
+kept. Rows include tombstones and transaction markers. Live rows have not been replaced or deleted.
+Bytes are the size in the store.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			o, err := options(s)
 			if err != nil {

@@ -28,9 +28,10 @@ type version struct {
 func versions() program.Command {
 	return program.Command{
 		Name:  "versions",
-		Usage: "list the versions of a topic that can be read, oldest first",
+		Usage: "list the stored versions of a topic, oldest first",
 		Args:  "TOPIC",
-		Detail: `Example: reader versions orders
+		Detail: `Example:
+  reader versions orders
 
 Each ingest, compaction, trim and change of settings makes a version. To read one, use
 reader read --version. compact gc deletes old versions, and compact tag protects one.`,

@@ -18,12 +18,13 @@ import (
 
 // viewFlags select a version and a view.
 func viewFlags() []cli.Flag {
-	return append(program.VersionFlags(), isolationFlag(), compactedFlag(),
-		&cli.BoolFlag{Name: "latest", Usage: "read the state: the last message of each key, without deleted keys"})
+	return append(program.VersionFlags(),
+		&cli.BoolFlag{Name: "latest", Usage: "read the current state: the latest message of each key, without deleted keys"},
+		compactedFlag(), isolationFlag())
 }
 
 func compactedFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "compacted", Usage: "read the compacted view: the last message of each key, and all messages that are not compacted yet"}
+	return &cli.BoolFlag{Name: "compacted", Usage: "read the compacted view: the latest message of each key up to the horizon (where compaction has reached), then all newer messages"}
 }
 
 func isolationFlag() cli.Flag {
@@ -35,7 +36,7 @@ func fieldsFlag() cli.Flag {
 }
 
 func keyBase64Flag() cli.Flag {
-	return &cli.BoolFlag{Name: "key-base64", Usage: "keys on the command line are base64"}
+	return &cli.BoolFlag{Name: "key-base64", Usage: "keys on the command line are base64-encoded"}
 }
 
 // options reads the flags of viewFlags. A command may have only some of them.

@@ -13,17 +13,19 @@ type facts map[string]bool
 func (f facts) add(format string, args ...any) { f[fmt.Sprintf(format, args...)] = true }
 
 var (
-	commandLine = regexp.MustCompile(`(?m)^ +([a-z][a-z-]*)  `)
-	usageLine   = regexp.MustCompile(`\[command options\](.*)`)
-	flagLine    = regexp.MustCompile(`(?m)^ +(--[\w-]+)( value)?(?:, (-[\w-]+)(?: value)?)?( \[ --.*? \])?  .*?(?:\(default: ("[^"]*"|[\w.]+)\))?(?: \[(\$\w+)\])?$`)
-	settingLine = regexp.MustCompile(`(?m)^ {5}([a-z_]+)=(\S+)`)
+	commandList = regexp.MustCompile(`(?m)^[A-Z ]+\n(?:  .*\n)+`)
+	commandLine = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*)  `)
+	usageLine   = regexp.MustCompile(`USAGE\n  \S+ \S+(.*) \[options\]`)
+	flagLine    = regexp.MustCompile(`(?m)^  (--[\w-]+)(?:, (-[\w-]+))?( VALUE)?  .*?( \(repeatable\))?(?: \(default: ([\w.:/-]+)\))?$`)
+	variables   = regexp.MustCompile(`Each option has an environment variable, such as (\w+)LOG_LEVEL for --log-level(.*)\.`)
+	settingLine = regexp.MustCompile(`(?m)^  ([a-z_]+)=(\S+)`)
 	metricType  = regexp.MustCompile(`(?m)^# TYPE (.*)`)
 	series      = regexp.MustCompile(`(?m)^(\w+(?:\{.*\})?) `)
 )
 
 // commandsOf returns the commands that the help of a program lists.
 func commandsOf(help string) (names []string) {
-	_, list, _ := strings.Cut(help, "COMMANDS:")
+	list := strings.Join(commandList.FindAllString(help, -1), "")
 	for _, m := range commandLine.FindAllStringSubmatch(list, -1) {
 		names = append(names, m[1])
 	}
@@ -35,10 +37,17 @@ func (f facts) addHelp(command, help string) {
 	if m := usageLine.FindStringSubmatch(help); m != nil {
 		f.addArguments(command, m[1])
 	}
-	help, common, _ := strings.Cut(help, "Flags of all commands:")
+	rule := variables.FindStringSubmatch(help)
+	variableOf := func(flag string) string {
+		if rule == nil || strings.Contains(rule[2]+",", flag+",") {
+			return ""
+		}
+		return "$" + rule[1] + strings.ToUpper(strings.ReplaceAll(flag[2:], "-", "_"))
+	}
+	help, common, _ := strings.Cut(help, "GLOBAL OPTIONS")
 	program, _, _ := strings.Cut(command, " ")
-	f.addFlags(command, help)
-	f.addFlags(program, common)
+	f.addFlags(command, help, variableOf)
+	f.addFlags(program, common, variableOf)
 }
 
 // addArguments adds the place of each argument, and each number of arguments that the command takes.
@@ -57,10 +66,10 @@ func (f facts) addArguments(command, usage string) {
 	}
 }
 
-func (f facts) addFlags(command, help string) {
+func (f facts) addFlags(command, help string, variableOf func(flag string) string) {
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
-		name, value, alias, repeated, preset, variable := m[1], m[2], m[3], m[4], m[5], m[6]
-		f.add("flag %s %s", command, strings.TrimSpace(name+value+" "+variable))
+		name, alias, value, repeated, preset := m[1], m[2], strings.ToLower(m[3]), m[4], m[5]
+		f.add("flag %s %s", command, strings.TrimSpace(name+value+" "+variableOf(name)))
 		if alias != "" {
 			f.add("flag %s %s is also %s", command, name, alias)
 		}
@@ -68,7 +77,7 @@ func (f facts) addFlags(command, help string) {
 			f.add("flag %s %s repeats", command, name)
 		}
 		if preset != "" {
-			f.add("flag %s %s defaults to %s", command, name, strings.Trim(preset, `"`))
+			f.add("flag %s %s defaults to %s", command, name, preset)
 		}
 	}
 }

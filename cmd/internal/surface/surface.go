@@ -74,6 +74,7 @@ func params(t *testing.T, f facts) testscript.Params {
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("LEDGERFOLD_STORE", filepath.Join(env.WorkDir, "store"))
 			env.Setenv("ADDRESS", address)
+			env.Setenv("COLUMNS", "1000") // one line of help for each flag
 			if *programs != "" {
 				env.Setenv("PATH", *programs+string(os.PathListSeparator)+env.Getenv("PATH"))
 			}

@@ -48,8 +48,8 @@ type lines struct {
 	lacks     int64 // counted lines that the input is too short to have
 }
 
-const adviceForLines option.Text = "if this is a new file, or other flags read it, use a new {source}, which adds all of its lines, also those that the topic has; " +
-	"if it is a new export of the whole state, use {snapshot true}"
+const adviceForLines option.Text = "if this is a new file, or its options have changed, use a new {source}, which adds all of its lines again; " +
+	"if it is a new full export, use {snapshot true}"
 
 func newLines(s *Settings) *lines {
 	return &lines{counted: counted{settings: s, name: s.Source}, search: cmp.Or(s.Search, new(Search))}

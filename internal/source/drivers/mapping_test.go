@@ -110,7 +110,7 @@ func TestMaxwellAndDMSChangeTheirRows(t *testing.T) {
 	), "format=kcat", "key=data.id", "value=data", "delete-when=type=delete")
 	w.add(w.dump(3, "", `{"database":"d","type":"delete","data":{"id":1}}`), "format=kcat")
 	w.has("2={id:2,x:NaN}")
-	w.refuses("read in another way", w.dump(4, "", `{"data":{"id":1},"old":{"id":1}}`), "format=kcat", "value=old")
+	w.refuses("conflict with earlier imports", w.dump(4, "", `{"data":{"id":1},"old":{"id":1}}`), "format=kcat", "value=old")
 
 	w = newWorld(t)
 	dms := w.add(w.dump(0,

@@ -26,7 +26,7 @@ func TestATopicRemembersHowItIsRead(t *testing.T) {
 	events := step{"e", `{"key":{"id":1},"value":{"op":"c","after":{"id":1}}}|`, "format=debezium"}
 	log := step{"k", kcat(0, `{"r":"eu","id":1}`, `{"op":"c","after":{"id":1}}`), "format=kcat value=debezium"}
 	headless := step{"a.csv", "1,en|", "key=id columns=id,language"}
-	const refused = "read in another way"
+	const refused = "conflict with earlier imports"
 	for name, c := range map[string]struct {
 		first, next step
 		want        string

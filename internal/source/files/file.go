@@ -72,7 +72,7 @@ func Object(store objstore.Store, key string, size int64) *File {
 func stat(name string) (fs.FileInfo, error) {
 	info, err := os.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = source.Missing(err)
+		err = source.Missing(fmt.Errorf("%s: %w", name, errors.Unwrap(err))) // without the name of the system call
 	}
 	return info, err
 }

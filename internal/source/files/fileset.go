@@ -253,7 +253,7 @@ func (s *fileSet) isStored(ctx context.Context, edit manifest.Append) bool {
 // explain adds the way out to the error of a file that was read before.
 func (s *fileSet) explain(f *File, err error) error {
 	if s != nil && s.members[f.ID].isOld && errors.Is(err, ingest.ErrBadInput) && !errors.Is(err, ingest.ErrBadRecord) {
-		return fmt.Errorf("%w\nif %s was overwritten, rename it only if all its rows are new: a file with a new name and other rows is added whole. "+
+		return fmt.Errorf("%w\nif %s was overwritten, rename it only if all its rows are new: a renamed file is imported from its first row. "+
 			"If it was corrected, run `compact sync FILE --resync %s`. Otherwise restore the rows that were added, and append the new ones",
 			err, f.Name, shell.Quote(s.Topic.Name()))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/kafka"
 )
 
-const group = "Flags of Kafka:"
+const group = "Kafka options"
 
 // ConfigOption names a file with settings of the client.
 const ConfigOption = "kafka-config"
@@ -20,16 +20,16 @@ const ConfigOption = "kafka-config"
 // Definitions are the options that say how to connect to a kafka:// address.
 var Definitions = []source.Definition{
 	{Name: ConfigOption, Group: group,
-		Usage: "properties file of a Java client, or of kcat, with any of these settings and client certificates"},
+		Usage: "Java client or kcat properties file with connection settings and client certificates"},
 	{Name: "kafka-security", Group: group,
-		Usage: "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (default: SASL_SSL with a user, else PLAINTEXT)"},
+		Usage: "security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (default: SASL_SSL with a user, otherwise PLAINTEXT)"},
 	{Name: "kafka-sasl", Group: group,
-		Usage: "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM (default: PLAIN)"},
-	{Name: "kafka-user", Group: group, Usage: "name of the user"},
+		Usage: "SASL mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM (default: PLAIN)"},
+	{Name: "kafka-user", Group: group, Usage: "SASL user name"},
 	{Name: "kafka-password", Group: group, IsSecret: true,
-		Usage: "password, or the token of OAUTHBEARER; better set LEDGERFOLD_KAFKA_PASSWORD, since others can see the flags of a process"},
+		Usage: "SASL password or OAUTHBEARER token; prefer LEDGERFOLD_KAFKA_PASSWORD, which other users cannot see"},
 	{Name: "kafka-ca", Group: group,
-		Usage: "PEM file with the authorities that sign the brokers' certificates (default: those of this machine)"},
+		Usage: "PEM file with the CA certificates for the brokers (default: the system's CAs)"},
 }
 
 // settingOf has the setting of the client that each of the other options stands for.

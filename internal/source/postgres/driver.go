@@ -61,11 +61,11 @@ func (Driver) Accepts(o *source.Options) bool {
 }
 
 func (Driver) Definitions() []source.Definition {
-	const group = "Flags of Postgres:"
+	const group = "Postgres options"
 	return []source.Definition{
-		{Name: publicationOption, Group: group, Usage: "the publication whose tables are replicated; it must exist"},
-		{Name: tableOption, Group: group, Default: "all of the publication", Usage: "the table, as SCHEMA.TABLE; in a sync also a pattern, as in sales.*"},
-		{Name: slotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "the replication slot, which the first import creates; each store needs its own"},
+		{Name: publicationOption, Group: group, Usage: "existing publication whose tables are replicated"},
+		{Name: tableOption, Group: group, Default: "all published tables", Usage: "table to replicate, as SCHEMA.TABLE; a sync file also accepts a pattern such as sales.*"},
+		{Name: slotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "replication slot, created by the first import; each store needs its own"},
 	}
 }
 

@@ -38,7 +38,7 @@ func CheckTopicName(o *source.Options) error {
 }
 
 func (Offload) Definitions() []source.Definition {
-	return []source.Definition{{Name: topicOption, Usage: "for pulsar-offload: topic of Pulsar that the ledgers are of, as persistent://tenant/namespace/name"}}
+	return []source.Definition{{Name: topicOption, Group: source.GroupPulsarFiles, Usage: "for the format pulsar-offload: the Pulsar topic to read, such as persistent://tenant/namespace/name"}}
 }
 
 func (Offload) Validate(o *source.Options) error {

@@ -31,16 +31,21 @@ func (m Memory) resolveEvents(given Way, probe Probe) Choice {
 	return c
 }
 
-// beginsWithMessage reports whether the first record of a file is a message line. Rows often have columns such as value,
-// id or sequence, so these alone do not make one.
+// beginsWithMessage reports whether the first record of a file is a message line.
 func beginsWithMessage(given Way, probe Probe) bool {
 	isJSON := given.system() == format.NDJSON
 	rows := given.at("", ".", probe)
 	if len(rows) == 0 {
 		return isJSON || len(probe(given)) > 0
 	}
+	return IsMessageLine(rows[0].Value, isJSON)
+}
+
+// IsMessageLine reports whether a row, given as a JSON object, describes a message. Rows often have columns such as value,
+// id or sequence, so these alone do not make one. isJSON says that the file has JSON lines, where a lone value does.
+func IsMessageLine(row []byte, isJSON bool) bool {
 	var members map[string]jsontext.Value
-	if json.Unmarshal(jsonscan.MaskNumbers(rows[0].Value), &members, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) != nil {
+	if json.Unmarshal(jsonscan.MaskNumbers(row), &members, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) != nil {
 		return false
 	}
 	has := func(name string) bool { return members[name] != nil || members[name+"_base64"] != nil }

@@ -25,7 +25,7 @@ import (
 type Probe func(Way) []segments.Message
 
 // ErrContradicts says that the options of an import contradict what its topic remembers.
-var ErrContradicts = errors.New("the topic is read in another way")
+var ErrContradicts = errors.New("the options conflict with earlier imports into this topic")
 
 func contradicts(known, given Way, result string) error {
 	return option.Errorf("%w: its inputs had %s, and this one has %s, so %s", ErrContradicts, known, given, result)

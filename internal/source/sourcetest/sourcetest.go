@@ -37,6 +37,7 @@ func Run(t *testing.T, start func(*testing.T) System) {
 		"it grows":                       (*world).grows,
 		"it is killed at each request":   (*world).isKilled,
 		"it is overtaken at any request": (*world).isOvertaken,
+		"it is sampled":                  (*world).isSampled,
 		"it is replaced":                 (*world).isReplaced,
 	} {
 		t.Run(name, func(t *testing.T) { test(&world{T: t, System: start(t)}) })
@@ -70,6 +71,29 @@ func (w *world) grows() {
 			w.Fatalf("the backlog after an import is %+v", b)
 		}
 	}
+}
+
+func (w *world) isSampled() {
+	w.append(3)
+	var shared source.Shared
+	defer shared.Close()
+	matches, err := w.Driver.Discover(w.Context(), w.Options, &shared)
+	w.must(err)
+	if sampler, ok := matches[0].Source.(source.Sampler); ok {
+		sample, err := sampler.Sample(w.Context(), source.NewJob(matches[0].Options, source.Env{}), 100)
+		w.must(err)
+		var keys []string
+		for _, record := range slices.Concat(sample.Parts...) {
+			keys = append(keys, string(record.Key))
+		}
+		slices.Sort(keys)
+		if !sample.IsPartial && len(sample.PrimaryKey) == 0 && !slices.Equal(keys, w.keys) {
+			w.Errorf("the sample has the keys %q, want %q", keys, w.keys)
+		}
+	}
+	store := w.newStore()
+	w.must(w.importInto(store))
+	w.hasAll(store, "after a sample")
 }
 
 func (w *world) isKilled() {

@@ -74,10 +74,7 @@ func (m *merger) keepsIDs() bool { return !m.state.IsPartitioned }
 
 func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 	m.run, m.through = a, a.Version().Last
-	m.entries.Schema = func(version []byte) (format.PulsarSchema, error) {
-		found, err := m.client.Schema(ctx, m.name, version)
-		return format.PulsarSchema(found), err
-	}
+	m.entries.Schema = m.schemas(ctx)
 	m.decoder, err = m.settings.OpenDecoder(ctx, &m.entries, a.Version())
 	if err != nil {
 		return err

@@ -22,17 +22,17 @@ const (
 	oauthOption        = "pulsar-oauth"
 	audienceOption     = "pulsar-audience"
 
-	group = "Flags of Pulsar:"
+	group = "Pulsar options"
 )
 
 var definitions = []source.Definition{
 	{Name: subscriptionOption, Group: group, Default: "ledgerfold- and the id of the topic",
 		Usage: "name of the durable subscription that keeps Pulsar from deleting unread messages; nothing else may use it"},
 	{Name: tokenOption, Group: group, IsSecret: true,
-		Usage: "token, or file:PATH of a file that has it; better set LEDGERFOLD_PULSAR_TOKEN, since others can see the flags of a process"},
-	{Name: caOption, Group: group, Usage: "PEM file with the authorities that sign the brokers' certificates (default: those of this machine)"},
+		Usage: "authentication token, or file:PATH; prefer LEDGERFOLD_PULSAR_TOKEN, which other users cannot see"},
+	{Name: caOption, Group: group, Usage: "PEM file with the CA certificates for the brokers (default: the system's CAs)"},
 	{Name: certOption, Group: group, Usage: "PEM file with the client's certificate"},
-	{Name: keyOption, Group: group, Usage: "PEM file with the private key of that certificate"},
+	{Name: keyOption, Group: group, Usage: "PEM file with the client's private key"},
 	{Name: oauthOption, Group: group, Usage: "key file for OAuth client credentials: JSON with client_id, client_secret and issuer_url"},
 	{Name: audienceOption, Group: group, Usage: "audience of the OAuth tokens"},
 }

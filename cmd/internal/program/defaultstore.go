@@ -1,0 +1,68 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+)
+
+var errNoStore = Usagef("no store is given").WithHint("add --store FOLDER or --store s3://bucket/prefix, set LEDGERFOLD_STORE, " +
+	"or work in a folder whose ledgerfold.yaml names a store; `compact init SOURCE` writes that file")
+
+// StoreAddress returns the address in --store, in its variable, or else in the default sync file. Afterwards the flag has it.
+func (s *Session) StoreAddress(ctx context.Context) (string, error) {
+	if address := s.Flags.String("store"); address != "" {
+		return address, nil
+	}
+	address, err := defaultStore(ctx)
+	if err != nil {
+		return "", err
+	}
+	if address == "" {
+		return "", errNoStore
+	}
+	return address, s.Flags.Set("store", address)
+}
+
+// defaultStore returns the store of the default sync file, or "" if there is none.
+func defaultStore(ctx context.Context) (string, error) {
+	if info, err := os.Stat(pipeline.DefaultFile); err != nil || !info.Mode().IsRegular() {
+		return "", nil
+	}
+	address, err := pipeline.StoreOf(ctx, pipeline.DefaultFile)
+	if err != nil {
+		return "", fmt.Errorf("find the store: %w", err)
+	}
+	return address, nil
+}
+
+// CheckStoreVariable returns an error if LEDGERFOLD_STORE names another store than address, which is that of the default
+// sync file. A sync prefers its file and all other commands prefer the variable, so they would not see the same topics.
+func CheckStoreVariable(address string) error {
+	variable := os.Getenv(variableOf("store"))
+	if variable == "" || canonicalStore(variable) == canonicalStore(address) {
+		return nil
+	}
+	return Usagef("the store of %s is %s, but LEDGERFOLD_STORE makes other commands use %s", pipeline.DefaultFile, address, variable).
+		WithHint("unset the variable, or choose one of the two with --store")
+}
+
+func canonicalStore(address string) string {
+	address = strings.TrimPrefix(address, "file://")
+	if source.Address.MatchString(address) {
+		return strings.TrimSuffix(address, "/")
+	}
+	folder, _ := filepath.Abs(address) // without a current folder, the sync file was not found
+	if resolved, err := filepath.EvalSymlinks(folder); err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(folder); parent != folder { // the first sync creates the folder
+		return filepath.Join(canonicalStore(parent), filepath.Base(folder))
+	}
+	return folder
+}

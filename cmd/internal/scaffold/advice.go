@@ -1,0 +1,322 @@
+package scaffold
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
+)
+
+// advice says how to read one topic, table or set of files.
+type advice struct {
+	options     []Option // in addition to those of the request
+	keepsAll    bool     // the topic gets fold=all
+	isUnsampled bool     // no record was seen
+
+	// These become comments. They name columns, but never quote the data.
+	evidence     []string // sentences; the first is a summary
+	alternatives []alternative
+}
+
+// alternative is a line of YAML that the user may want to turn on.
+type alternative struct{ line, effect string }
+
+// decision is equal for sources that can share an entry of the file.
+func (a advice) decision() string { return fmt.Sprint(a.options, a.keepsAll) }
+
+func (a *advice) note(text string, args ...any) {
+	a.evidence = append(a.evidence, fmt.Sprintf(text, args...))
+}
+
+// advisor makes the advice for one match. Whenever it chooses an option, it samples again with that option, so its
+// evidence counts the keys that an import would really make.
+type advisor struct {
+	match  *source.Match
+	source source.Description
+	limit  int // of the records in a sample
+	advice
+
+	sample  source.Sample
+	records []source.SampledRecord // of all parts of the sample
+}
+
+func (a *advisor) advise(ctx context.Context) (advice, error) {
+	if err := a.detectEncoding(ctx); err != nil {
+		return advice{}, err
+	}
+	var err error
+	switch given := a.match.Options.Format; {
+	case a.sample.IsDeclared && len(a.sample.PrimaryKey) == 0:
+		a.note("No primary key; rows are identified by all their columns.")
+	case a.sample.IsDeclared:
+		a.note("The key is (%s), as in the database.", strings.Join(a.sample.PrimaryKey, ", "))
+	case len(a.records) == 0:
+		a.adviseWithoutRecords()
+	case given.Key != "" || a.countKeyless() == 0:
+		err = a.adviseKeyed(ctx)
+	default:
+		err = a.adviseKeyless(ctx)
+	}
+	return a.advice, err
+}
+
+// read takes a sample with the options chosen so far and some more.
+func (a *advisor) read(ctx context.Context, more ...Option) error {
+	o, err := withOptions(a.match.Options, slices.Concat(a.options, more))
+	if err != nil {
+		return err
+	}
+	return a.readWith(ctx, o)
+}
+
+func (a *advisor) readWith(ctx context.Context, o source.Options) error {
+	sampler, ok := a.match.Source.(source.Sampler)
+	if !ok {
+		return nil
+	}
+	sample, err := sampler.Sample(ctx, source.NewJob(o, source.Env{}), a.limit)
+	if err == nil {
+		a.sample, a.records = sample, slices.Concat(sample.Parts...)
+	}
+	return err
+}
+
+// mayHaveRows reports whether the source has files whose lines can be plain rows instead of messages.
+func (a *advisor) mayHaveRows() bool {
+	o := a.match.Options
+	isTabular := o.Format.Unit() == format.Lines || o.Format.Unit() == format.Rows
+	return !a.source.IsBroker && isTabular && !o.Format.HasEvents() && o.Schema == "" && o.Registry == ""
+}
+
+// detectEncoding takes the first sample, and recognises change events, message lines and values that need a registry.
+func (a *advisor) detectEncoding(ctx context.Context) error {
+	given := a.match.Options.Format
+	if given.HasEvents() || given.Value != "" {
+		return a.read(ctx)
+	}
+	raw := a.match.Options // without the options that name columns, which may be inside an envelope
+	raw.Format.Key, raw.Format.EventTime, raw.Format.TimeFormat = "", "", ""
+	raw.Format.DeleteWhen, raw.Format.Drop = nil, nil
+	raw.Format.Unwrapped, raw.Format.Unavailable = false, ""
+	hasRows := a.mayHaveRows()
+	if hasRows {
+		raw.Format.Value = "."
+	}
+	if err := a.readWith(ctx, raw); err != nil || len(a.records) == 0 {
+		return err
+	}
+	if hasRows && a.anyValue(isEventLine) {
+		a.options = append(a.options, option("format", format.Debezium))
+		return a.read(ctx)
+	}
+	if hasRows && given.Key == "" && reading.IsMessageLine(a.records[0].Value, false) {
+		hasRows = false
+		if err := a.read(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case hasRows:
+		return a.read(ctx, option("value", "."))
+	case a.anyValue(isChangeEvent):
+		a.options = append(a.options, option("value", format.Debezium))
+	case given.Unwrapped || a.anyValue(isUnwrappedEvent):
+		a.options = append(a.options, option("value", format.Debezium), option("unwrapped", "true"))
+	case a.anyValue(hasSchemaID) && !a.anyValue(func(value []byte) bool { return !hasSchemaID(value) }):
+		return source.Usagef("the values look like Avro or Protobuf from a schema registry").WithHint("add {registry http://HOST:8081}")
+	}
+	return a.read(ctx)
+}
+
+// anyValue tests the first values of the sample, without tombstones.
+func (a *advisor) anyValue(test func([]byte) bool) bool {
+	first := a.records[:min(len(a.records), minSampleSize)]
+	return slices.ContainsFunc(first, func(r source.SampledRecord) bool { return r.Value != nil && test(r.Value) })
+}
+
+func isEventLine(line []byte) bool {
+	return isChangeEvent(line) || isChangeEvent(fieldsOf(line)["value"])
+}
+
+func isChangeEvent(value []byte) bool {
+	fields := payloadOf(value)
+	hasRow := fields["after"].Kind() == '{' || fields["before"].Kind() == '{'
+	hasOperation := slices.Contains([]string{`"c"`, `"r"`, `"u"`, `"d"`}, string(fields["op"]))
+	return hasOperation && (hasRow || fieldsOf(fields["source"])["connector"] != nil)
+}
+
+func isUnwrappedEvent(value []byte) bool {
+	fields := payloadOf(value)
+	return fields["__deleted"] != nil || fields["__op"] != nil
+}
+
+// hasSchemaID reports whether a value begins with a zero byte and a plausible schema id, as in Confluent's wire format.
+func hasSchemaID(value []byte) bool {
+	return len(value) > 5 && value[0] == 0 && value[1] == 0 && binary.BigEndian.Uint32(value[1:]) > 0
+}
+
+func (a *advisor) hasEvents() bool {
+	return a.match.Options.Format.HasEvents() || slices.ContainsFunc(a.options, func(o Option) bool { return o.Values[0] == format.Debezium })
+}
+
+func (a *advisor) adviseWithoutRecords() {
+	a.isUnsampled = true
+	a.note("No records were sampled, so these settings are unchecked.")
+	if a.mayHaveRows() && a.match.Options.Format.Key == "" {
+		a.keepAll()
+	}
+}
+
+// adviseKeyed handles records that have keys, either their own or those of the option key.
+func (a *advisor) adviseKeyed(ctx context.Context) error {
+	isPlaceholder := bytes.Equal(bytes.Trim(a.records[0].Key, `"`), []byte("default")) // Debezium Server sends it for no key
+	if a.hasEvents() && isPlaceholder {
+		return errEventsNeedKey
+	}
+	a.note("Found %s in %s.", count(a.countKeys(), "distinct key"), a.describeSample())
+	a.note("The table keeps the latest row of each key.")
+	switch {
+	case a.hasEvents():
+	case a.match.Options.Format.Key == "":
+		a.alternatives = append(a.alternatives, alternative{"set: {fold: all}", "keep every message, if they are events and not updates"})
+	default:
+		return a.adviseKeyedRows(ctx)
+	}
+	return nil
+}
+
+var errEventsNeedKey = source.Usagef("the Debezium change events have no keys").WithHint("name the columns of the primary key, as in {key id}")
+
+// adviseKeyless looks for a key among the columns. A wrong key would make rows replace each other, so it takes one only
+// if its name says that it identifies the row, and no row of the sample would be lost.
+func (a *advisor) adviseKeyless(ctx context.Context) error {
+	if a.hasEvents() {
+		return errEventsNeedKey
+	}
+	// A pattern also stands for future topics, whose columns are unknown.
+	if keyless := a.countKeyless(); keyless < len(a.records) || names.IsPattern(a.source.Name) {
+		a.note("Found %s without a key in %s.", count(keyless, "record"), a.describeSample())
+		a.keepAll()
+		return nil
+	}
+	subject := path.Base(a.match.Name)
+	hasTitle := a.skipTitle(ctx, subject)
+	p := profileOf(a.sample)
+	if key := p.key(subject); key != nil {
+		// Different texts can be the same key, as 1 and 1.0 are.
+		err := a.read(ctx, option("key", key.path()))
+		if err != nil && !errors.Is(err, format.ErrBadInput) {
+			return err
+		}
+		if err == nil && a.countKeys() == len(a.records) {
+			a.options = append(a.options, option("key", key.path()))
+			a.note("%s is unique and never empty in %s.", key.path(), a.describeSample())
+			a.note("Check that it identifies a row: a later row with the same key replaces the earlier one. To keep every row, replace key with `set: {fold: all}`.")
+			a.noteCandidates("Other candidates", p.candidates(subject, key))
+			return a.adviseKeyedRows(ctx)
+		}
+	}
+	if hasTitle {
+		return source.Usagef("the file has a title above its header, and no column is clearly the key").WithHint("add {key COLUMN} or {header-line NUMBER}")
+	}
+	if o := a.match.Options; o.Snapshot || len(o.Format.DeleteWhen) > 0 {
+		return source.Usagef("snapshots and deletes need a key, and no column is clearly the key").WithHint("add {key COLUMN}")
+	}
+	a.note("No column is clearly the key in %s.", a.describeSample())
+	a.keepAll()
+	a.noteCandidates("Candidates", p.candidates(subject, nil))
+	if p.hasMixedParts && a.mayHaveRows() {
+		a.note("The files have different columns. If they are different tables, give each a source of its own.")
+	}
+	return nil
+}
+
+// skipTitle samples again if a CSV file has a title above its header, and reports whether it has one. The reader finds such a
+// header only by the name of the key, so a cell of the first rows that is named like an id is tried as the key.
+func (a *advisor) skipTitle(ctx context.Context, subject string) bool {
+	const searchedRows = 20
+	head := profileOf(source.Sample{Parts: [][]source.SampledRecord{a.records[:min(len(a.records), searchedRows)]}})
+	if !a.mayHaveRows() || slices.ContainsFunc(head.columns, func(c *column) bool { return c.isIDOf(subject) }) {
+		return false
+	}
+	key := head.idAmongValues(subject)
+	return key != "" && a.read(ctx, option("key", key)) == nil
+}
+
+func (a *advisor) keepAll() {
+	a.keepsAll = true
+	a.note("The table keeps every row. To keep only the latest row of each key, replace the set line with `key: COLUMN` before the first sync.")
+}
+
+func (a *advisor) noteCandidates(title string, list []string) {
+	if len(list) > 0 {
+		a.note("%s: %s.", title, strings.Join(list, ", "))
+	}
+}
+
+// adviseKeyedRows adds the ways in which plain rows can be deleted.
+func (a *advisor) adviseKeyedRows(ctx context.Context) error {
+	o := a.match.Options
+	if o.Snapshot || len(o.Format.DeleteWhen) > 0 {
+		return nil
+	}
+	if condition := profileOf(a.sample).deleteCondition(); condition != "" {
+		a.options = append(a.options, option("delete-when", condition))
+		a.note("The rows look like a change log, in which %s deletes a row.", condition)
+		return a.read(ctx)
+	}
+	if a.mayHaveRows() {
+		a.alternatives = append(a.alternatives, alternative{"snapshot: true", "if the source is a full export that gets overwritten"})
+	}
+	if a.mayHaveRows() && len(a.sample.Parts) > 1 {
+		a.alternatives = append(a.alternatives, alternative{"newest: true", "if each file is a full export, and the last one counts"})
+	}
+	return nil
+}
+
+func (a *advisor) countKeyless() (n int) {
+	for _, r := range a.records {
+		if r.Key == nil {
+			n++
+		}
+	}
+	return n
+}
+
+func (a *advisor) countKeys() int {
+	keys := make(map[string]bool)
+	for _, r := range a.records {
+		keys[string(r.Key)] = true
+	}
+	return len(keys)
+}
+
+func (a *advisor) describeSample() string {
+	unit := "message"
+	switch {
+	case a.hasEvents():
+		unit = "Debezium change event"
+	case a.mayHaveRows():
+		unit = "row"
+	}
+	if a.sample.IsPartial {
+		return "a sample of " + count(len(a.records), unit)
+	}
+	return "the source's " + count(len(a.records), unit)
+}
+
+func count(n int, noun string) string {
+	return humanize.Comma(int64(n)) + " " + english.PluralWord(n, noun, "")
+}

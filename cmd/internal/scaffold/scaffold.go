@@ -1,0 +1,185 @@
+// Package scaffold is "compact init": it samples a source, and drafts a sync file for it.
+//
+//	scaffold.go   finds the topics or tables of the source, and makes the entries of the file
+//	advice.go     decides how one of them is read
+//	columns.go    judges which columns could be the key
+//	yaml.go       writes the file, without secrets
+package scaffold
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
+)
+
+// Request says what to draft. Relative paths begin in the current folder, where the file belongs.
+type Request struct {
+	From    string
+	Store   string   // "": ./store
+	Topic   string   // "": named after the source
+	Options []Option // are used for the sample, and written to the file
+}
+
+// Option is one of drivers.Definitions. Only a list has several values.
+type Option struct {
+	Name   string
+	Values []string
+}
+
+func option(name, value string) Option { return Option{name, []string{value}} }
+
+// Draft is a sync file that was not saved yet.
+type Draft struct {
+	Text      string   `json:"text"`
+	Topics    []string `json:"topics"`              // that a sync would create now
+	Variables []string `json:"variables,omitempty"` // must hold the secrets that were left out of Text
+}
+
+const (
+	sampleSize    = 100_000 // records of all topics together
+	minSampleSize = 1000    // records of one topic
+)
+
+// New samples a source and drafts its sync file. It writes nothing, and does not open the store.
+func New(ctx context.Context, r Request) (*Draft, error) {
+	r = r.withDefaults()
+	o, err := withOptions(source.Options{From: r.From}, r.Options)
+	if err != nil {
+		return nil, err
+	}
+	o.MergePartitions = drivers.Outline(o).HasPartitions && !o.Format.Partition.Valid
+	d, err := drivers.Describe(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.check(d); err != nil {
+		return nil, err
+	}
+	var shared source.Shared
+	defer shared.Close()
+	matches, err := drivers.For(&o).Discover(ctx, o, &shared)
+	if err != nil {
+		return nil, err
+	}
+	if len(matches) == 0 {
+		return nil, source.Missing(fmt.Errorf("the source has no topic or table that matches %q", d.Name))
+	}
+	var entries []entry
+	for _, match := range matches {
+		a := advisor{match: match, source: d, limit: max(minSampleSize, sampleSize/len(matches))}
+		e := entry{name: match.Name, from: r.From, topic: d.TopicFor(r.Topic, match.Name)}
+		e.advice, err = a.advise(ctx)
+		if errors.Is(err, format.ErrBadInput) { // the usual hint is about an import that has begun
+			err = source.Usagef("%v", err).WithHint("no file was written. `compact init --help` lists the flags that say how to read the source")
+		}
+		if err != nil && d.IsBroker {
+			err = fmt.Errorf("%s: %w", match.Name, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, e)
+	}
+	draft := new(Draft)
+	for _, e := range entries {
+		draft.Topics = append(draft.Topics, e.topic)
+	}
+	if names.IsPattern(d.Name) {
+		entries = r.underPattern(entries)
+	}
+	return draft, draft.write(r, entries)
+}
+
+var bareBroker = lazy.Regexp(`^(kafka|pulsar(\+ssl)?)://[^/]+/?$`)
+
+func (r Request) withDefaults() Request {
+	r.Store = cmp.Or(r.Store, "./store")
+	if bareBroker().MatchString(r.From) {
+		r.From = strings.TrimSuffix(r.From, "/") + "/*"
+	}
+	isPostgres := postgres.Driver{}.Accepts(&source.Options{From: r.From})
+	if isPostgres && !slices.ContainsFunc(r.Options, func(o Option) bool { return o.Name == "publication" }) {
+		r.Options = append(slices.Clip(r.Options), option("publication", "ledgerfold"))
+	}
+	return r
+}
+
+// check refuses a request whose file a sync could not run.
+func (r Request) check(d source.Description) error {
+	switch {
+	case r.From == "":
+		return source.Usagef("the source is empty; name a file, a folder or an address")
+	case d.Contains != nil && d.Contains(pipeline.DefaultFile, true):
+		return source.Usagef("the source would contain %s, which a sync would read as data", pipeline.DefaultFile).
+			WithHint("name one file or a pattern such as '*.csv', or run the command in the parent folder")
+	case d.Contains != nil && d.Contains(r.Store, false):
+		return source.Usagef("the source would contain the store, which a sync would read as data").WithHint("choose another place with --store")
+	case d.Name == "" && r.Topic == "":
+		return source.Usagef("cannot derive a topic name from the source").WithHint("add --topic NAME")
+	}
+	return nil
+}
+
+func withOptions(o source.Options, list []Option) (source.Options, error) {
+	for _, given := range list {
+		for _, value := range given.Values {
+			if err := drivers.Set(&o, given.Name, value); err != nil {
+				return o, err
+			}
+		}
+	}
+	return o, nil
+}
+
+// entry is an element of the list of sources.
+type entry struct {
+	name        string // in the source's own system
+	from, topic string
+	advice
+}
+
+// underPattern joins the entries with the most common advice into one for the pattern. Each of the others names its
+// topic, which takes that topic out of the pattern. Empty topics follow the pattern.
+func (r Request) underPattern(entries []entry) []entry {
+	const maxListed = 10
+	votes := make(map[string]int)
+	common := entries[0]
+	for _, e := range entries {
+		if e.isUnsampled {
+			continue
+		}
+		votes[e.decision()]++
+		if votes[e.decision()] > votes[common.decision()] {
+			common = e
+		}
+	}
+	var exceptions []entry
+	var listed []string
+	for _, e := range entries {
+		if e.isUnsampled || e.decision() == common.decision() {
+			listed = append(listed, e.topic+": "+e.evidence[0])
+			continue
+		}
+		service, _ := path.Split(r.From)
+		e.from = service + path.Base(e.name)
+		exceptions = append(exceptions, e)
+	}
+	if len(listed) > maxListed {
+		listed = append(listed[:maxListed], fmt.Sprintf("... and %d more.", len(listed)-maxListed))
+	}
+	common.topic = r.Topic
+	common.evidence = append(listed, common.evidence[1:]...)
+	return append([]entry{common}, exceptions...)
+}

@@ -1,0 +1,46 @@
+package files
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+)
+
+const maxSampledFiles = 20
+
+// Sample implements source.Sampler. Of many files it reads the first, the last, and some at even distances between them.
+func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (sample source.Sample, _ error) {
+	j := &job{sourceJob, d.Log}
+	found, err := j.findFiles(ctx)
+	switch {
+	case errors.Is(err, source.ErrEmpty) && mayBeEmpty(j.From):
+		return sample, nil
+	case err != nil:
+		return sample, err
+	case found.hasStream():
+		return sample, source.Usagef("%s is a pipe or a device, and a sync needs files that it can read again", j.From)
+	case d.Log != nil: // its files cannot be decoded one by one
+		return source.Sample{IsPartial: true}, nil
+	}
+	files := found.Files
+	if j.Newest {
+		exports := j.exportsOf(found)
+		files = exports[len(exports)-1].files
+	}
+	count := min(len(files), maxSampledFiles)
+	sample.IsPartial = count < len(files)
+	for i := range count {
+		f := files[i*(len(files)-1)/max(1, count-1)]
+		in, err := f.open(ctx)
+		if err != nil {
+			return sample, err
+		}
+		settings := j.formatOf(ctx, f)
+		settings.IsFullLoad, settings.MayBeNarrow = f.isFullLoad(), new(target).mayBeNarrow(f)
+		if err := sample.ReadInput(ctx, j.Job, limit/count+1, in, settings); err != nil {
+			return sample, f.blame(err)
+		}
+	}
+	return sample, nil
+}

@@ -1,0 +1,88 @@
+package source
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+)
+
+// Sampler is a Source that can show some of its records to "compact init".
+type Sampler interface {
+	// Sample reads about limit records with the options of the job. It needs no store, and leaves nothing behind in the source.
+	Sample(ctx context.Context, job *Job, limit int) (Sample, error)
+}
+
+// Sample has the first records of some files or partitions of a source.
+type Sample struct {
+	Parts     [][]SampledRecord // one for each file or partition
+	IsPartial bool              // the source may have more records
+
+	// A database declares its keys, so no records are read. PrimaryKey is empty for a table without one.
+	IsDeclared bool
+	PrimaryKey []string
+}
+
+// SampledRecord owns its memory. A nil key is a missing key, and a nil value is a tombstone.
+type SampledRecord struct{ Key, Value []byte }
+
+// sampledRecordBytes bounds the memory of a sample: a larger record counts as several.
+const sampledRecordBytes = 512
+
+// Read adds a part with about limit records from next, which works like format.Reader.Next. A bad record is an error
+// unless the job has a place for rejects.
+func (s *Sample) Read(job *Job, limit int, next func(*format.Record) error) error {
+	var part []SampledRecord
+	var rec format.Record
+	for limit > 0 {
+		err := next(&rec)
+		if err == io.EOF || errors.Is(err, format.ErrCutOff) { // the file may still be written
+			break
+		}
+		limit--
+		if errors.Is(err, format.ErrBadRecord) && job.Rejects != "" {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if rec.Truncates != nil {
+			continue
+		}
+		for _, m := range rec.Messages {
+			part = append(part, SampledRecord{bytes.Clone(m.Key), bytes.Clone(m.Value)})
+			limit -= (len(m.Key) + len(m.Value)) / sampledRecordBytes
+		}
+	}
+	s.Parts = append(s.Parts, part)
+	s.IsPartial = s.IsPartial || limit <= 0
+	return nil
+}
+
+// OpenSample opens an input as the first import into a new topic would.
+func (j *Job) OpenSample(ctx context.Context, in io.Reader, s format.Settings) (_ *format.Reader, err error) {
+	s.AcceptUnsent, s.PassesOtherKeys, s.NoNullKeys = true, true, true
+	s.Findings = new(mapping.Findings)
+	s.Schemas, err = j.decoder(ctx, j.Schema, j.Registry)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Validate(); err != nil {
+		return nil, Usagef("%w", err)
+	}
+	return format.Open(in, s)
+}
+
+// ReadInput is Read for a whole input, which it closes.
+func (s *Sample) ReadInput(ctx context.Context, job *Job, limit int, in io.ReadCloser, settings format.Settings) error {
+	defer in.Close()
+	records, err := job.OpenSample(ctx, in, settings)
+	if err != nil {
+		return err
+	}
+	defer records.Close()
+	return s.Read(job, limit, records.Next)
+}
