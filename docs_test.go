@@ -84,14 +84,15 @@ func TestTheProgramsOfTheDocsRun(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	run(0)
-	for i, want := range map[int]string{2: "7.5", 3: "o1 7.5 false", 5: "[7.5]"} {
+	const sum, structs, timeTravel, splits, appends, watches = 0, 1, 2, 3, 4, 5
+	run(appends)
+	for i, want := range map[int]string{sum: "7.5", structs: "o1 7.5 false", splits: "[7.5]"} {
 		if got := run(i); got != want {
 			t.Errorf("program %d prints %s, want %s", i, got, want)
 		}
 	}
 	beforeDelete := time.Now().Format(time.RFC3339Nano)
-	follower := command(dir + "/bin/p1")
+	follower := command(fmt.Sprintf("%s/bin/p%d", dir, watches))
 	out, err := follower.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +125,7 @@ func TestTheProgramsOfTheDocsRun(t *testing.T) {
 	if !lines.Scan() || lines.Text() != `map[]` {
 		t.Errorf("after a delete, the state is %q", lines.Text())
 	}
-	if got := run(4, beforeDelete); got != "7.5" {
+	if got := run(timeTravel, beforeDelete); got != "7.5" {
 		t.Errorf("the state before the delete is %q, want 7.5", got)
 	}
 }

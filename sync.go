@@ -46,7 +46,7 @@ type SyncOptions struct {
 }
 
 // Synced is what a cycle has done for one Topic: its State, its Health and Doubts, the Messages that were added,
-// the address of its Table, and Err. docs/sync.md lists the states.
+// the address of its Table, and Err. docs/reference/sync.md lists the states.
 type Synced = pipeline.Result
 
 // Sync runs one cycle of a file, as "compact sync" does: it keeps a compacted topic and a Delta table for each

@@ -1,5 +1,5 @@
 # One alarm for all faults of Ledgerfold, and one each for stuck sources, retained WAL and suspect topics, for Prometheus (rule_files).
-# docs/operations.md lists the faults, and what to do. The metrics are those of --metrics-file and --metrics-push.
+# docs/reference/operations.md lists the faults, and what to do. The metrics are those of --metrics-file and --metrics-push.
 groups:
   - name: ledgerfold
     rules:
@@ -32,7 +32,7 @@ groups:
         expr: max without (topic) (ledgerfold_retained_wal_bytes) > 10 * 1024 ^ 3
         annotations:
           summary: a replication slot retains {{ $value | humanize1024 }}B of WAL
-          description: "`compact sync FILE` names the topic that fails or is behind; see docs/lag.md."
+          description: "`compact sync FILE` names the topic that fails or is behind; see docs/reference/lag.md."
       - alert: LedgerfoldSuspect
         # It fires until the topic is repaired, or its doubts are acknowledged.
         expr: ledgerfold_doubts > 0

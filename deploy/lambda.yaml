@@ -8,7 +8,7 @@
 # To try the connections: aws lambda invoke --function-name NAME --cli-binary-format
 # raw-in-base64-out --payload '{"sync":{"dry_run":true}}' /dev/stdout
 #
-# Brokers in a VPC need a VpcConfig, and MSK with IAM the permissions of docs/kafka-security.md.
+# Brokers in a VPC need a VpcConfig, and MSK with IAM the permissions of docs/reference/kafka-security.md.
 AWSTemplateFormatVersion: "2010-09-09"
 Transform: AWS::Serverless-2016-10-31
 

@@ -23,7 +23,7 @@ type origin struct {
 	at segments.Position
 }
 
-// originsOf reads the properties that docs/workers.md and ingest give to dead letters and rejects. The dead
+// originsOf reads the properties that docs/reference/workers.md and ingest give to dead letters and rejects. The dead
 // letter of a dead letter has two origins.
 func originsOf(m *segments.Message) (all []origin) {
 	for _, p := range m.Properties {

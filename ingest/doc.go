@@ -24,5 +24,5 @@
 //
 // This package joins a decoder from package format with a cursor from internal/appender/cursor, and gives both to
 // internal/appender, which adds the records. several.go lets small inputs share a commit, appender.go and group.go do
-// that for concurrent calls, and snapshot.go compares an input with the topic. docs/inputs.md describes the formats.
+// that for concurrent calls, and snapshot.go compares an input with the topic. docs/reference/inputs.md describes the formats.
 package ingest

@@ -139,7 +139,7 @@ func (w *world) visible() string {
 	return strings.Join(values, " ")
 }
 
-// TestTheTableOfSeamsIsTrue makes the table in docs/inputs.md.
+// TestTheTableOfSeamsIsTrue makes the table in docs/reference/inputs.md.
 func TestTheTableOfSeamsIsTrue(t *testing.T) {
 	table := "| since the last input |"
 	for _, in := range inputs {
@@ -175,11 +175,11 @@ func TestTheTableOfSeamsIsTrue(t *testing.T) {
 		}
 		table += " " + message + " |\n"
 	}
-	page, err := os.ReadFile("../docs/inputs.md")
+	page, err := os.ReadFile("../docs/reference/inputs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(page), table) {
-		t.Errorf("docs/inputs.md should have\n%s", table)
+		t.Errorf("docs/reference/inputs.md should have\n%s", table)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// TestTheFormatPageIsTrue compares the tables of docs/format-manifest.md with
+// TestTheFormatPageIsTrue compares the tables of docs/internals/format-manifest.md with
 // the fields that are written.
 func TestTheFormatPageIsTrue(t *testing.T) {
-	page, err := os.ReadFile("../docs/format-manifest.md")
+	page, err := os.ReadFile("../docs/internals/format-manifest.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ const (
 )
 
 // features lists the features other than settings, which have theirs in settings.go.
-// docs/format-manifest.md describes each.
+// docs/internals/format-manifest.md describes each.
 var features = []feature{
 	firstLayout,
 	highestTransaction,

@@ -18,5 +18,5 @@
 //	verify.go, reindex.go                  checks a segment, and makes a lost index again
 //	arrowreader.go, arrowwriter.go         Arrow files of other programs, and for them
 //
-// Package parquet writes Parquet files. docs/format-segments.md describes the format.
+// Package parquet writes Parquet files. docs/internals/format-segments.md describes the format.
 package segments

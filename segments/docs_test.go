@@ -11,10 +11,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// formatPage is docs/format-segments.md.
+// formatPage is docs/internals/format-segments.md.
 func formatPage(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/format-segments.md")
+	page, err := os.ReadFile("../docs/internals/format-segments.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,8 +32,8 @@ func inEngines(t *testing.T, script string, path []string, args ...string) strin
 func TestEnginesReadWhatTheDocsSay(t *testing.T) {
 	clickHouse, spark := peers.ClickHouse(t), peers.Spark3(t)
 	rows := inEngines(t, "readers.py", []string{clickHouse}, append([]string{spark}, peers.Spark(t)...)...)
-	if page, err := os.ReadFile("../../docs/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
-		t.Errorf("docs/tables.md does not have these rows (%v):\n%s", err, rows)
+	if page, err := os.ReadFile("../../docs/reference/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
+		t.Errorf("docs/reference/tables.md does not have these rows (%v):\n%s", err, rows)
 	}
 }
 

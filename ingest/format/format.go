@@ -1,6 +1,6 @@
 // Package format reads the formats of inputs. Each format is one file, and makes of
 // its bytes the same records: messages, batches of them, and ends of transactions.
-// What becomes of a record is for package ingest. docs/inputs.md is for users.
+// What becomes of a record is for package ingest. docs/reference/inputs.md is for users.
 package format
 
 import (

@@ -57,7 +57,7 @@ func TestWhatIsBeyondALimitIsRefusedByItsName(t *testing.T) {
 }
 
 func TestTheManualHasTheLimits(t *testing.T) {
-	page := string(must(os.ReadFile("../../docs/file-formats.md")))
+	page := string(must(os.ReadFile("../../docs/reference/file-formats.md")))
 	for what, limit := range map[string]string{
 		"line or row": humanize.IBytes(limits.LineBytes), "value": humanize.IBytes(limits.LineBytes), "batch": humanize.IBytes(limits.BatchBytes),
 		"nesting": humanize.Comma(limits.Depth), "columns": humanize.Comma(limits.Columns), "CSV header": humanize.IBytes(limits.HeaderBytes),

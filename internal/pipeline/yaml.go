@@ -35,7 +35,7 @@ type document struct {
 	hasGivenUp   bool // a limit is exceeded, and the rest of the file is not read
 }
 
-// The limits of a file, which docs/sync.md states. They bound the time and the memory for reading it.
+// The limits of a file, which docs/reference/sync.md states. They bound the time and the memory for reading it.
 const (
 	maxFileBytes  = 1 << 20
 	maxSources    = 10_000
@@ -138,7 +138,7 @@ func (d *document) unknown(e entry, kind string, known []string) {
 	if len(e.key) > longestShown {
 		e.key = e.key[:longestShown] + "..."
 	}
-	advice := "docs/reference-sync.md lists them"
+	advice := "docs/reference/sync-file.md lists them"
 	if nearest := names.Nearest(e.key, known); nearest != "" {
 		advice = "did you mean " + nearest + "?"
 	}

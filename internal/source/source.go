@@ -5,7 +5,7 @@
 //	Import   is the topic's side of that: how it is read, its rejects, its result
 //
 // Each system has a folder below this one, and a row in the table of package drivers. Package sourcetest proves
-// the contract for each of them. docs/architecture.md says how to add one.
+// the contract for each of them. docs/internals/architecture.md says how to add one.
 package source
 
 import (

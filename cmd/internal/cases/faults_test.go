@@ -116,7 +116,7 @@ func (w *world) age(by time.Duration) {
 	w.write(w.metrics, older)
 }
 
-// faults has each fault of docs/operations.md, the exit code of its command, and the alerts.
+// faults has each fault of docs/reference/operations.md, the exit code of its command, and the alerts.
 var faults = map[string]struct {
 	begin func(w *world)        // once
 	run   func(w *world) result // the command that the scheduler runs again and again
@@ -182,13 +182,13 @@ var faults = map[string]struct {
 
 func runAll(w *world) result { return w.do("", "compact", "run", "--all") }
 
-// The alarm of deploy/alerts.yaml fires for each fault in the table of docs/operations.md, when the
+// The alarm of deploy/alerts.yaml fires for each fault in the table of docs/reference/operations.md, when the
 // table says, and only for the command and the topic that have it.
 func TestTheAlarmFiresForEachFault(t *testing.T) {
 	t.Parallel()
 	p := newPrometheus(t)
 	rules := filepath.Join(module, "deploy", "alerts.yaml")
-	table := rows(t, page(t, "operations.md"), "## Faults")
+	table := rows(t, page(t, "reference/operations.md"), "## Faults")
 	if len(table) != len(faults) {
 		t.Errorf("the table has %d faults, want %d", len(table), len(faults))
 	}

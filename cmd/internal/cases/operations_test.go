@@ -87,10 +87,10 @@ func eachSource(t *testing.T, look func(path, text string)) {
 	}
 }
 
-// The messages in the table of docs/operations.md are in the source of the programs.
+// The messages in the table of docs/reference/operations.md are in the source of the programs.
 func TestTheDocumentedErrorsExist(t *testing.T) {
 	missing := map[string]bool{}
-	for _, row := range rows(t, page(t, "operations.md"), "## By message") {
+	for _, row := range rows(t, page(t, "reference/operations.md"), "## By message") {
 		message := quoted.FindStringSubmatch(row[0])
 		if message == nil {
 			t.Fatalf("no message in %q", row)
@@ -114,7 +114,7 @@ func TestTheDocumentedErrorsExist(t *testing.T) {
 // The JSON and shell examples of the pages are valid.
 func TestTheDocumentedCommandsAreValid(t *testing.T) {
 	n := map[string]int{}
-	for _, m := range regexp.MustCompile("(?ms)^ *```(json|sh)\n(.*?)^ *```").FindAllStringSubmatch(page(t, "operations.md")+page(t, "deploy.md")+page(t, "stores.md"), -1) {
+	for _, m := range regexp.MustCompile("(?ms)^ *```(json|sh)\n(.*?)^ *```").FindAllStringSubmatch(page(t, "reference/operations.md")+page(t, "reference/deploy.md")+page(t, "reference/stores.md"), -1) {
 		n[m[1]]++
 		if m[1] == "json" {
 			if !json.Valid([]byte(m[2])) {
@@ -176,7 +176,7 @@ func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
 	}
 	n := 0
 	commands := map[string]bool{}
-	for _, row := range rows(t, page(t, "stores.md"), "## Permissions") {
+	for _, row := range rows(t, page(t, "reference/stores.md"), "## Permissions") {
 		var rights []string
 		for i, name := range all {
 			if row[i+1] == "yes" {
@@ -317,13 +317,13 @@ func TestTheDocumentedTestsExist(t *testing.T) {
 			}
 		}
 	})
-	pages, err := filepath.Glob(filepath.Join(module, "docs", "*.md"))
+	pages, err := filepath.Glob(filepath.Join(module, "docs", "internals", "*.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	named := 0
 	for _, path := range pages {
-		for _, m := range quoted.FindAllStringSubmatch(page(t, filepath.Base(path)), -1) {
+		for _, m := range quoted.FindAllStringSubmatch(page(t, "internals/"+filepath.Base(path)), -1) {
 			name := m[1]
 			switch isTest := regexp.MustCompile(`^(Test|Fuzz)[A-Z]\w+$`).MatchString(name); {
 			case isTest && !tests[name]:
@@ -344,8 +344,12 @@ func TestTheDocumentedTestsExist(t *testing.T) {
 }
 
 func TestEveryPromiseNamesATest(t *testing.T) {
-	text := page(t, "guarantees.md")
-	for _, heading := range regexp.MustCompile(`(?m)^## Promised: .*$`).FindAllString(text, -1) {
+	text := page(t, "internals/testing.md")
+	headings := regexp.MustCompile(`(?m)^## Promised: .*$`).FindAllString(text, -1)
+	if len(headings) == 0 {
+		t.Fatal("the page has no promises")
+	}
+	for _, heading := range headings {
 		for _, row := range rows(t, text, heading) {
 			if len(row) != 2 || !regexp.MustCompile("`(Test|Fuzz|cli/|kafka/|more/|pulsar/)").MatchString(row[1]) {
 				t.Errorf("%s: the row names no test: %q", heading, row)

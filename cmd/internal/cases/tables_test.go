@@ -7,3 +7,9 @@ import (
 )
 
 func TestTheCommandsOfTheTablesPageWork(t *testing.T) { pagetest.Run(t, "../../../docs/tables.md") }
+
+func TestTheCommandsOfTheGuidesWork(t *testing.T) {
+	for _, name := range []string{"concepts", "sync", "files", "history", "reading"} {
+		t.Run(name, func(t *testing.T) { pagetest.Run(t, "../../../docs/"+name+".md") })
+	}
+}

@@ -15,7 +15,7 @@ import (
 )
 
 // The files deprecated*.go have the flags, JSON fields and metrics that only scripts for release 7f1263a
-// need. Answers embed the fields. docs/compatibility.md lists them with their successors.
+// need. Answers embed the fields. docs/reference/upgrading.md lists them with their successors.
 
 // describedTopics is how many topics without new messages a run over all topics opens, only to print their
 // versions. If there are more, the requests would cost too much, and it opens none of them.

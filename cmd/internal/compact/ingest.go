@@ -54,7 +54,7 @@ key, event time and decoding for later imports. Without --key, each line describ
 After an error, run the same command again. Nothing is added twice if you use --source or --from, or
 if the messages have an id, or a producer and a sequence number.
 
-Other formats (docs/inputs.md describes them):
+Other formats (docs/reference/inputs.md describes them):
   csv, parquet    tables; each row becomes a JSON value
   kcat, rpk       output of kcat -J or rpk topic consume, for one Kafka partition
   kafka-log       a partition folder of a Kafka broker, or its .log files

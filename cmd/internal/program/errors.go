@@ -57,7 +57,7 @@ var ErrSyncFileExists = errors.New(pipeline.DefaultFile + " already exists")
 // Hints that several errors share. A command that commits more than once may have done
 // so before it failed.
 const (
-	hintRestore = "earlier commits are kept, and nothing else was changed. `compact verify TOPIC --repair` rebuilds key indexes (x/). Restore other objects from a backup; see docs/operations.md"
+	hintRestore = "earlier commits are kept, and nothing else was changed. `compact verify TOPIC --repair` rebuilds key indexes (x/). Restore other objects from a backup; see docs/reference/operations.md"
 	hintFull    = "earlier commits are kept, and nothing else was changed. Free some space, for example with `compact trim` and `compact gc`, or make the store writable; then run the same command again"
 	hintRetry   = "no data is lost; run the same command again"
 )
@@ -90,8 +90,8 @@ var outcomes = []struct {
 	{resync.ErrRefused, Corrupt, "no differences were added"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
-	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/inputs.md shows how"},
-	{source.ErrKeyChanged, Corrupt, "the events before this one were added, and no row is there twice; see docs/primary-keys.md"},
+	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how"},
+	{source.ErrKeyChanged, Corrupt, "the events before this one were added, and no row is there twice; see docs/reference/primary-keys.md"},
 	{ingest.ErrBadRecord, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again, or add {rejects FILE} to set bad records aside and continue"},
 	{ingest.ErrBadInput, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again"},
 	{ingest.ErrDoubles, Retryable, "no data is lost. `reader last-message-id TOPIC` shows what was added; run the rest of the input. If you use {source NAME} the next time, you can run the whole input again"},
@@ -109,7 +109,7 @@ var outcomes = []struct {
 	{failure.ErrLost, Corrupt, "nothing was added after them"},
 	{failure.ErrProtocol, Failed, "no data is lost, and earlier commits are kept"},
 
-	{kafka.ErrSettings, Usage, "nothing was done. docs/kafka.md has examples"},
+	{kafka.ErrSettings, Usage, "nothing was done. docs/reference/kafka-security.md has examples"},
 	{kafka.ErrDenied, Usage, "earlier commits are kept. Check {kafka-user}, LEDGERFOLD_KAFKA_PASSWORD and {kafka-sasl}, and what the user may do (kafka-acls.sh --list)"},
 	{kafka.ErrNoTopic, NotFound, "`kafka-topics.sh --bootstrap-server HOST:PORT --list` lists the topics, and with --create --topic TOPIC --partitions N it makes one"},
 	{kafka.ErrUnreachable, Retryable, "no data is lost, and earlier commits are kept. Check the address, and whether the brokers require TLS or a login ({kafka-security}, {kafka-user}); then run the same command again"},
@@ -128,7 +128,7 @@ var outcomes = []struct {
 	// It is a publish.ErrOtherTable, too.
 	{publish.ErrOtherHistory, Failed, "the table was not changed, and may have rows that this store lacks. If another copy of the store publishes to it, give this one a table of its own. Otherwise run `compact publish` once with --rebuild, which gives it the rows of this store"},
 	{publish.ErrInconsistent, Retryable, "the table was not changed, because it would show half of a transaction. Let `compact sync` catch up; then run the same command again"},
-	{publish.ErrDamaged, Corrupt, "no message is lost: a table can be written again from its topic; see docs/tables.md"},
+	{publish.ErrDamaged, Corrupt, "no message is lost: a table can be written again from its topic; see docs/reference/tables.md"},
 	{publish.ErrOtherTable, Conflict, "nothing was changed. Publish to another folder, or delete this one if nobody needs the table"},
 	{publish.ErrUsedFolder, Conflict, "nothing was changed. Give the table a folder of its own, as in {to FOLDER/TOPIC}"},
 	{publish.ErrKept, Conflict, "the table is up to date, and only what its owner keeps is left. Drop the tag or branch, or change the property, with an engine; then run the same command again"},
@@ -140,7 +140,7 @@ var outcomes = []struct {
 	{segments.ErrPosition, Usage, ""},
 	{segments.ErrTxnID, Usage, ""},
 
-	{manifest.ErrUpgrade, Failed, "nothing was changed, and no data is lost. Replace all programs of 7f1263a, then run `compact upgrade --all`; see docs/compatibility.md"},
+	{manifest.ErrUpgrade, Failed, "nothing was changed, and no data is lost. Replace all programs of 7f1263a, then run `compact upgrade --all`; see docs/reference/upgrading.md"},
 	{manifest.ErrNoVersions, Corrupt, "restore that folder from a backup or from the versions of the bucket; `compact delete TOPIC` removes what is left of the topic"},
 	{manifest.ErrDamaged, Corrupt, "what was committed is kept, and messages can still be added. `compact status TOPIC` says how to get the objects back"},
 	{manifest.ErrMissing, Corrupt, hintRestore},

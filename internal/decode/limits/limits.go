@@ -1,4 +1,4 @@
-// Package limits has the limits of what an input may hold. docs/file-formats.md has the same table,
+// Package limits has the limits of what an input may hold. docs/reference/file-formats.md has the same table,
 // and a test compares the two.
 package limits
 

@@ -21,11 +21,11 @@ const module = "github.com/ledgerfold/ledgerfold/"
 
 const top = "github.com/ledgerfold/ledgerfold" // the package there
 
-// floors lists the rooms (packages with all below them) from the ground up, as docs/architecture.md
+// floors lists the rooms (packages with all below them) from the ground up, as docs/internals/architecture.md
 // draws them. A package may import packages of lower floors and of its own room.
 func floors(t *testing.T) (all [][]string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/architecture.md")
+	page, err := os.ReadFile("../../../docs/internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,12 +167,12 @@ func floor(t *testing.T, path string) (n int, room string) {
 		}
 	}
 	if room == "" {
-		t.Errorf("%s is not drawn in docs/architecture.md", path)
+		t.Errorf("%s is not drawn in docs/internals/architecture.md", path)
 	}
 	return n, room
 }
 
-// TestEveryDependencyIsExplained compares docs/dependencies.md with go.mod.
+// TestEveryDependencyIsExplained compares docs/internals/dependencies.md with go.mod.
 func TestEveryDependencyIsExplained(t *testing.T) {
 	out, err := exec.Command("go", "mod", "edit", "-json").Output()
 	if err != nil {
@@ -193,7 +193,7 @@ func TestEveryDependencyIsExplained(t *testing.T) {
 			direct = append(direct, r.Path)
 		}
 	}
-	page, err := os.ReadFile("../../../docs/dependencies.md")
+	page, err := os.ReadFile("../../../docs/internals/dependencies.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,12 +210,8 @@ func TestEveryDependencyIsExplained(t *testing.T) {
 // TestPagesNameExistingFiles checks each file that the documentation names, and each
 // function or type that it names with its file.
 func TestPagesNameExistingFiles(t *testing.T) {
-	pages, err := filepath.Glob("../../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	names := regexp.MustCompile("(?:`(?:[A-Za-z]+\\.)?([A-Za-z]+)` in )?`([a-z][a-z0-9_/]*/[a-z0-9_]+\\.(?:go|yaml))`")
-	for _, page := range append(pages, "../../../README.md") {
+	for _, page := range glob(t, "README.md", "docs/*.md", "docs/*/*.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

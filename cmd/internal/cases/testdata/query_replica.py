@@ -17,7 +17,7 @@ import sys
 
 import duckdb
 
-# What docs/columns.md promises for values that a type cannot hold. The text of Postgres is then in _rest.
+# What docs/reference/columns.md promises for values that a type cannot hold. The text of Postgres is then in _rest.
 LIMITS = {"infinity": "9999-12-31 23:59:59.999999", "-infinity": "0001-01-01 00:00:00"}
 NO_DECIMALS = ("NaN", "Infinity", "-Infinity")
 

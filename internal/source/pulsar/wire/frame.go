@@ -6,7 +6,7 @@
 //	consumer.go  subscriptions
 //	login.go     TLS, tokens and OAuth
 //
-// docs/dependencies.md says why this is not Pulsar's own Go client.
+// docs/internals/dependencies.md says why this is not Pulsar's own Go client.
 package wire
 
 import (
