@@ -69,13 +69,18 @@ func Spark(t *testing.T) []string {
 		return nil
 	}
 	folder := Programs(t, "pyspark==4.1.2", "python==3.14.8")
+	const onlyMavenCentral = `<ivysettings><settings defaultResolver="central"/><resolvers><ibiblio name="central" m2compatible="true"/></resolvers></ivysettings>`
+	ivySettings := filepath.Join(t.TempDir(), "ivysettings.xml")
+	if err := os.WriteFile(ivySettings, []byte(onlyMavenCentral), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	return []string{
 		"env", "--unset=PYTHONPATH", "PATH=" + filepath.Join(folder, "bin") + ":" + os.Getenv("PATH"), "SPARK_LOCAL_IP=127.0.0.1",
 		// Spark keeps packages in the home of the user, where two processes must not get them at once. The other
 		// options save half of the processor time.
 		"JAVA_TOOL_OPTIONS=-Duser.home=" + t.TempDir() + " -XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
 		"PYSPARK_SUBMIT_ARGS=--master local[1] --conf spark.ui.enabled=false --conf spark.sql.shuffle.partitions=1 " +
-			"--conf spark.databricks.delta.snapshotPartitions=1 pyspark-shell",
+			"--conf spark.databricks.delta.snapshotPartitions=1 --conf spark.jars.ivySettings=" + ivySettings + " pyspark-shell",
 		"python3",
 	}
 }
