@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/history"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -78,6 +79,7 @@ var outcomes = []struct {
 	{fetch.ErrTooLarge, Usage, ""},
 
 	{pipeline.ErrFile, Usage, ""},
+	{history.ErrRefused, Usage, ""},
 	{ErrSyncFileExists, Conflict, "nothing was changed. To add a source, run the same command with --dry-run and copy its entry into the file. To start over, delete the file"},
 	{jobs.ErrDoubtKind, Usage, "nothing was changed. `compact status TOPIC` lists the doubts of a topic"},
 
