@@ -212,6 +212,8 @@ func readKeys(d *document, n *yaml.Node, areDefaults bool) (k keys) {
 			k.settings = append(k.settings, d.entries(e.value, "set")...)
 		case isSetting && areDefaults:
 			k.settings = append(k.settings, e)
+		case e.key == "columns" && e.value.Value == string(manifest.ColumnsDetect): // as an option, it would name the one column of a CSV file
+			d.wrong(e.line, "columns: detect is a setting of the topic; write set: {columns: detect}")
 		case slices.Contains(known, e.key):
 			k.options = append(k.options, e)
 		case isSetting:
