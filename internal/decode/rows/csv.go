@@ -21,7 +21,7 @@ type CSV struct {
 	NullText   []string // cells without quotes that are null, beside empty ones
 
 	Wanted          []string // columns that the header should have
-	HasKey          bool     // rows have keys, so an empty row, a repeated header and a total are no rows
+	IsForTable      bool     // rows have keys or are events, so an empty row, a repeated header and a total are no rows
 	IsFirstOptional bool     // a file without a header may lack the first of Columns
 	IsFullLoad      bool     // with IsFirstOptional: a first cell that is no operation belongs to the second of Columns
 	Warn            func(string)
@@ -114,15 +114,15 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 		switch n := len(r.cells); {
 		case len(r.text) > c.maxBytes:
 			row.Err = c.tooLong(row.Place)
-		case len(r.text) == 0, r.isBlank() && (c.HasKey || n != len(c.columns)), c.isFenced && bytes.Equal(r.text, fence):
+		case len(r.text) == 0, r.isBlank() && (c.IsForTable || n != len(c.columns)), c.isFenced && bytes.Equal(r.text, fence):
 			continue
-		case c.HasKey && c.named > 1 && bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), c.header):
+		case c.IsForTable && c.named > 1 && bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), c.header):
 			row.Note = "it repeats the names of the columns, and is left out"
 		case r.err == errOpenQuote && c.swallowsRows(r): // as a cut line it would wait for ever, and hold back all below it
 			row.Err, row.Unended = errorAt(row.Place, "%v, and rows follow; unless the cell is still being written, put it into quotes, and double its quote", r.err), false
 		case r.err != nil:
 			row.Err = r.err
-		case c.HasKey && c.named > 1 && len(r.cells[0].text) == 0 && bytes.HasPrefix(c.header, []byte(`"`)) && r.filled() == 0:
+		case c.IsForTable && c.named > 1 && len(r.cells[0].text) == 0 && bytes.HasPrefix(c.header, []byte(`"`)) && r.filled() == 0:
 			row.Note = "it is empty, and is left out" // in a file that quotes all cells
 		case n < c.named, n > len(c.columns) && (n != c.width || !allBlank(r.cells[len(c.columns):])):
 			row.Err = c.wrongWidth(n)
@@ -192,7 +192,7 @@ func isLineEnd(c rune) bool { return c == '\n' || c == '\r' }
 func (t *table) isTotal(r *record) bool {
 	label := bytes.TrimSuffix(r.cells[0].text, []byte(":"))
 	is := func(word string) bool { return len(label) == len(word) && bytes.EqualFold(label, []byte(word)) }
-	return (is("total") || is("totals") || is("grand total")) && t.HasKey && t.HeaderLine == 0 &&
+	return (is("total") || is("totals") || is("grand total")) && t.IsForTable && t.HeaderLine == 0 &&
 		!slices.ContainsFunc(r.cells[1:], func(c cell) bool { return bytes.ContainsFunc(c.text, unicode.IsLetter) })
 }
 

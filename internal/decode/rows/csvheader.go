@@ -238,6 +238,9 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 		return &Error{Place: h.line, Err: err, IsCut: !h.isEnded && f.hasHeader()}
 	}
 	f.named -= lacking
+	if f.mayBeTitle() {
+		return errorAt(h.line, "it has no names for the last columns, so it may be a title; {header-line} names the line of the header")
+	}
 	if titles > 0 {
 		f.Warn(fmt.Sprintf("the header is line %d, and the title above it is left out; --header-line names another line", h.line))
 	}
@@ -249,6 +252,23 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 	}
 	f.sample()
 	return nil
+}
+
+// mayBeTitle reports whether no wanted column confirms the header, and one of the first rows has values beyond its last name.
+// Spreadsheets pad a title with empty cells.
+func (f *csvFile) mayBeTitle() bool {
+	if !f.IsForTable || len(f.Wanted) > 0 || f.HeaderLine > 0 || !f.hasHeader() || f.named == len(f.columns) {
+		return false
+	}
+	var r record
+	text := f.rest[:min(len(f.rest), chunkBytes/2)]
+	for n := 0; n < sampleRows && len(text) > 0; n, text = n+1, text[r.size:] {
+		f.read(&r, text)
+		if r.err == nil && !allBlank(r.cells[min(f.named, len(r.cells)):]) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasRivalHeader reports whether an empty row follows the header, and then another one with the wanted columns.

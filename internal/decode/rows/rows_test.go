@@ -51,7 +51,7 @@ func FuzzChunks(f *testing.F) {
 			in := func(text string) Text {
 				return Text{In: strings.NewReader(text), MaxBytes: 1 << 30, ChunkBytes: chunkBytes}
 			}
-			table, err := OpenCSV(in([]string{"a,b\n", "a, b,\n", "a,b\r1,2"}[size%3]), CSV{HasKey: true, Warn: func(string) {}})
+			table, err := OpenCSV(in([]string{"a,b\n", "a, b,\n", "a,b\r1,2"}[size%3]), CSV{IsForTable: true, Warn: func(string) {}})
 			if err != nil {
 				t.Fatal(err)
 			}
