@@ -137,7 +137,12 @@ type Key struct {
 func Keys(ctx context.Context, t *manifest.Topic, keys [][]byte, s Settings) (r Result, err error) {
 	f := newFinder(t, keys)
 	f.matchSpellings(s.Normalize)
-	r, err = everywhere(ctx, f, s)
+	if !s.DryRun { // a dry run for all topics has not erased the origin
+		err = checkOrigin(ctx, t, keys)
+	}
+	if err == nil {
+		r, err = everywhere(ctx, f, s)
+	}
 	if err != nil {
 		return Result{}, fmt.Errorf("erase keys of %q: %w", t.Name(), t.Diagnose(ctx, err))
 	}

@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -156,6 +160,35 @@ func (p *history) report(r *Result) {
 	if p.result.State != "" && p.result.State != NothingToDo {
 		r.History = &p.result
 	}
+}
+
+// checkOrigin refuses to erase keys from a history alone while its origin has values for them. The history would
+// no longer equal the origin, and under fold=partial its next rows would lack their older fields.
+func checkOrigin(ctx context.Context, t *manifest.Topic, keys [][]byte) error {
+	name, mayBeHistory := strings.CutSuffix(t.Name(), manifest.HistorySuffix)
+	if !mayBeHistory {
+		return nil
+	}
+	m, err := t.Latest(ctx)
+	if err != nil || !m.IsHistory() {
+		return err
+	}
+	origin, err := t.Sibling(ctx, name)
+	var r *readerlib.Reader
+	if err == nil {
+		r, err = readerlib.Open(ctx, origin, readerlib.Options{})
+	}
+	if errors.Is(err, manifest.ErrTopicNotFound) || err == nil && origin.ID() != m.Origin.Topic {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	found, err := r.GetMany(ctx, keys)
+	if slices.ContainsFunc(found, func(value segments.Null[segments.Message]) bool { return value.Valid }) {
+		return fmt.Errorf("%w: it is the history of %q, which still has the keys; erase them there, which also erases them here", manifest.ErrSetting, name)
+	}
+	return err
 }
 
 // inherit notes the erasures of the origin that its history has not recorded yet.
