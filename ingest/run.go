@@ -38,6 +38,10 @@ type Settings struct {
 	// no error then, and waits for the next run.
 	Grows bool
 
+	// IsBeingWritten, if it is not nil, is asked when an input that Grows ends with a CSV row without a line end, and an
+	// event table or a history would keep that row for good. If it returns true, the row waits for the next run. It may block.
+	IsBeingWritten func() bool
+
 	// Remember, if it is not nil, is called before messages are committed behind a version, with the
 	// spelling of their keys (format.Reader.KeySpelling). What it returns is stored with them. An error ends the run.
 	Remember func(ctx context.Context, after *manifest.Manifest, keySpelling string) (manifest.Reading, error)
@@ -236,6 +240,7 @@ func withAdvice(err, advice error) error {
 func (s Settings) stream(unit format.Unit, search *cursor.Search, open openFunc) *cursor.Stream {
 	return cursor.NewStream(cursor.Settings{
 		Format: s.Format, Unit: unit, Source: s.Source, Origin: s.Origin, Log: cursor.Log(s.Log), Grows: s.Grows, Search: search,
+		IsBeingWritten: s.IsBeingWritten,
 	}, open)
 }
 

@@ -29,6 +29,9 @@ type Settings struct {
 	Log    Log    // of an input with offsets
 	Grows  bool   // an incomplete last line is no error, and is read by the next run
 
+	// IsBeingWritten is that of ingest.Settings. It may be nil.
+	IsBeingWritten func() bool
+
 	// Search lets the inputs of a set share one pass over the topic's rows. It may be nil.
 	Search *Search
 }

@@ -20,6 +20,7 @@ import (
 // CSV does not: "2,12" may become "2,1250", and many complete files have no line end after their last row.
 // So such a row is added, and the source describes it. If it has grown by the next run, that run adds it
 // again, and takes back what the half row has done. It may have had the key of another row.
+// An event table or a history cannot take a row back, so there the row waits while its file is being written.
 
 // unended describes a last row without a line end. It has no text of it, which an erasure would have to reach.
 type unended struct {
@@ -81,12 +82,22 @@ func (c *lines) waits(rec *appender.Record, err error) bool {
 		err = c.settings.Unit.Bad(rec, errors.New("it has no line end, and its event time lies in the future"))
 	case err == nil && c.run.Settings().EventTimeOrder && isOpen && lacksZone(rec.Raw, c.ending):
 		err = c.settings.Unit.Bad(rec, errors.New("it has no line end, and its time lacks the zone that the row before it has"))
+	case err == nil && c.mayKeepHalfRow(rec):
+		err = c.settings.Unit.Bad(rec, errors.New("it has no line end, and the file seems to be still written"))
 	default:
 		return false
 	}
 	c.isWaiting = true
 	c.run.Warn("the last line is not complete, and waits for the next run: %v", err)
 	return true
+}
+
+// mayKeepHalfRow reports whether a row without a line end is likely to grow, and could not be taken back then.
+func (c *lines) mayKeepHalfRow(rec *appender.Record) bool {
+	m := c.run.Version()
+	keepsRows := m.IsEventTable() || m.History.State == manifest.HistoryOn
+	isNew := rec.Line > c.source.Lines || c.isBeforeUnended() && len(rec.Raw) > c.known.Unended.Bytes
+	return keepsRows && isNew && c.settings.IsBeingWritten != nil && c.settings.IsBeingWritten()
 }
 
 // endsInTime matches a row that ends with a time of day, and has its offset from UTC as far as it is there.
@@ -109,6 +120,9 @@ func (c *lines) correct(ctx context.Context, rec *appender.Record) error {
 	if rule.KeepsAll() {
 		c.run.Doubt(manifest.DoubtInput, "line %d was added while it was half written, and the event table keeps that row beside the whole one", rec.Line)
 	}
+	if c.run.Version().HasHistory() {
+		c.run.Warn("line %d was added while it was half written; the history keeps that row and its correction", rec.Line)
+	}
 	if cut.Key == (segments.Digest{}) {
 		c.run.Warn("line %d was added while it was half written; that message stays, because it has no key", rec.Line)
 		return nil
@@ -116,6 +130,9 @@ func (c *lines) correct(ctx context.Context, rec *appender.Record) error {
 	_, wasErased, err := c.run.Version().Erasure(ctx, cut.Key)
 	if err != nil {
 		return err
+	}
+	if rule.KeepsAll() && !wasErased {
+		return nil // a message that restores the key would be one more event that never happened
 	}
 	var whole *segments.Message // if it has the same key
 	if len(rec.Messages) == 1 && c.run.Topic().Hasher().Digest(rec.Messages[0].Key) == cut.Key {
@@ -144,7 +161,7 @@ func (c *lines) correct(ctx context.Context, rec *appender.Record) error {
 	if whole != nil && rule.ByEvent() { // it would lose against the half row
 		want = rule.Apply(want, *whole)
 	}
-	if fold.IsSameRow(&held, &want) {
+	if rule.KeepsAll() || fold.IsSameRow(&held, &want) {
 		return nil
 	}
 	for _, m := range rule.Overwrite(&held, &want) {

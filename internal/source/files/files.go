@@ -149,6 +149,7 @@ func (t *target) input(ctx context.Context, f *File, source string, isOfSeveral 
 		s.Source, s.Observer, s.Format.Warn = source, progress, warn
 		s.Name = f.Name
 		s.Grows = source != "" && f.store == nil && countsLines(s.Format)
+		s.IsBeingWritten = func() bool { return t.isBeingWritten(ctx, f, source) }
 		if isOfSeveral {
 			t.NameRejects(f.Name)
 		}

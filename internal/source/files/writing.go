@@ -1,0 +1,35 @@
+package files
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Many complete CSV files have no line end after their last row, and one import must add all their rows. So a file counts
+// as being written only if there is a sign of a writer.
+const (
+	watchTime   = 2 * time.Second  // after its last write, for which a file is watched
+	writerPause = 10 * time.Minute // after which a writer is taken to have finished
+	bufferBytes = 4096             // buffered writers flush multiples of it, wherever a row ends
+)
+
+// isBeingWritten reports whether a local file is likely to grow: it has grown since the last import, ends where a buffer
+// does, or changes while it is watched. source counts its lines. After an error it returns true, so the next import decides.
+func (t *target) isBeingWritten(ctx context.Context, f *File, source string) bool {
+	if f.info == nil {
+		return false
+	}
+	counted, _, err := t.Latest.Source(ctx, source)
+	age := time.Since(f.modified).Abs() // the clock of a file server can be ahead
+	if err != nil || age < writerPause && (counted.Lines > 0 || f.Size%bufferBytes == 0) {
+		return true
+	}
+	if age < watchTime && manifest.Sleep(ctx, watchTime-age) != nil {
+		return true
+	}
+	now, err := os.Stat(f.Name)
+	return err != nil || now.Size() != f.Size
+}
