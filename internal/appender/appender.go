@@ -36,6 +36,7 @@ type Appender struct {
 	reading    manifest.Reading // that the next commit stores
 	doubts     *doubt.Pending   // likewise
 	order      *order.Checker
+	deletes    *deleteFilter // nil until a segment needs it
 
 	upload      *upload    // of the segment before, until it is settled
 	lost        []string   // objects of tries that met a conflict

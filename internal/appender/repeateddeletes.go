@@ -13,10 +13,9 @@ import (
 // an earlier one are not added to such a topic: the null that Debezium sends after a delete event, and those of a
 // TRUNCATE for keys that were deleted before. A null alone is added, because Kafka's compaction removes the event first.
 
-// maxNullLookups bounds how many nulls of a segment are looked up in the topic. A null directly follows its event in
-// its partition, so a commit separates few pairs, and their nulls come early. Without a bound, a log that has only
-// nulls as its deletes would cost requests for each of them.
-const maxNullLookups = 256
+// directLookups is how many nulls of a segment are looked up in the topic before a deleteFilter is worth its cost. A null
+// directly follows its event, so few need a lookup, unless the log has only nulls as its deletes.
+const directLookups = 256
 
 // lastChanges is what a segment of an event table knows about the keys of its change events.
 type lastChanges struct {
@@ -60,8 +59,21 @@ func (a *Appender) isDeleted(ctx context.Context, key []byte) (bool, error) {
 	if !isKnown && a.upload != nil {
 		isDeleted, isKnown = a.upload.segment.lastChanges.isDeleted[digest]
 	}
-	if isKnown || known.lookups == maxNullLookups || a.base.Last.IsNone() {
+	if isKnown || a.base.Last.IsNone() {
 		return isDeleted, nil
+	}
+	if known.lookups == directLookups && a.deletes == nil {
+		a.deletes = &deleteFilter{through: segments.None}
+	}
+	if a.deletes != nil {
+		if a.base.Last.After(a.deletes.through) {
+			if err := a.deletes.extend(ctx, a.topic); err != nil {
+				return false, err
+			}
+		}
+		if !a.deletes.mayHave(digest) {
+			return false, nil
+		}
 	}
 	known.lookups++
 	err := a.lookUp(ctx, []string{string(key)}, func(_ string, m *segments.Message) { isDeleted = a.isLastingDelete(m) })
