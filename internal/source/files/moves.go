@@ -48,7 +48,7 @@ func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished, isNext bool
 		return deliveredAgain
 	case keepsTime, isFiledAway(was, at), keepsName(was, at) && hasDigit(was.Base()), s.members[f.ID].precedes != nil:
 		return moved
-	case was.ID == s.summary.Mark && isNext:
+	case was.ID == s.summary.Mark && isNext && !s.Latest.IsEventTable():
 		return moved // no file came between the two, so the rows would change nothing
 	}
 	return maybeMoved
