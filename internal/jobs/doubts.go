@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -32,6 +33,17 @@ func Explain(doubts []manifest.Doubt, topic, file string) (explained []Doubt) {
 		explained = append(explained, Doubt{d, strings.NewReplacer(names...).Replace(d.Kind.Remedy())})
 	}
 	return explained
+}
+
+// DoubtsOf is Explain for the doubts of a version. It also tells what repairs an event table that refuses a resync.
+func DoubtsOf(m *manifest.Manifest, file string) []Doubt {
+	doubts := Explain(m.Doubts, m.Name, file)
+	for i, d := range doubts {
+		if m.IsEventTable() && m.Postgres == nil && strings.Contains(d.Remedy, "--resync") {
+			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
+		}
+	}
+	return doubts
 }
 
 // NameSyncFile returns the text of an error with the sync file and the topic in the commands that it advises.
@@ -83,6 +95,6 @@ func (j *Runner) Acknowledge(ctx context.Context, t *manifest.Topic, kinds []man
 		Topic:   t.Name(),
 		Version: now.Version,
 		Removed: append([]Doubt{}, Explain(removed, t.Name(), "")...), // [], not null
-		Doubts:  append([]Doubt{}, Explain(now.Doubts, t.Name(), "")...),
+		Doubts:  append([]Doubt{}, DoubtsOf(now, "")...),
 	}, nil
 }

@@ -46,7 +46,7 @@ func (j *Runner) HealthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 		}
 	}
 	h := Health{State: stateOf(m, len(damaged)+len(tables.damaged) > 0), Damaged: damaged, DamagedTables: tables.damaged}
-	h.Doubts = Explain(m.Doubts, m.Name, "")
+	h.Doubts = DoubtsOf(m, "")
 	switch {
 	case len(damaged) > 0 && !slices.ContainsFunc(damaged, isNoIndex):
 		h.Advice = "no message is lost; `compact verify TOPIC --repair` makes the key indexes again"

@@ -30,7 +30,7 @@ func (j *Runner) Rebuild(ctx context.Context, t *manifest.Topic, policy compacto
 		return Rebuilt{}, err
 	}
 	r, err := j.afterCompaction(ctx, t, compactor.Result{Manifest: result.Manifest}, o)
-	return Rebuilt{result, Explain(result.Manifest.Doubts, t.Name(), ""), r.Published}, err
+	return Rebuilt{result, DoubtsOf(result.Manifest, ""), r.Published}, err
 }
 
 func (j *Runner) rebuild(ctx context.Context, t *manifest.Topic, o RunOptions) (compactor.RebuildResult, error) {

@@ -207,7 +207,7 @@ func (r *topicRun) run(ctx context.Context, memory int64) {
 	}
 	r.answer.Actual = Actual{r.used(), time.Since(began).Seconds()}
 	if m := cmp.Or(r.answer.Manifest, r.latest); m != nil {
-		r.answer.Doubts = Explain(m.Doubts, r.name, "")
+		r.answer.Doubts = DoubtsOf(m, "")
 	}
 	r.store, r.topic, r.latest, r.answer.Manifest = nil, nil, nil, nil // they take memory until all topics are done
 	r.answer.Topic = r.name

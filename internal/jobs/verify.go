@@ -105,7 +105,7 @@ func (j *Runner) verifyTopic(ctx context.Context, t *manifest.Topic, o VerifyOpt
 	if o.Quick {
 		return verifyQuickly(ctx, t, m)
 	}
-	v.Doubts = Explain(m.Doubts, m.Name, "")
+	v.Doubts = DoubtsOf(m, "")
 	if o.Repair {
 		v.Repaired, err = compactor.Repair(ctx, t, m)
 		for _, r := range v.Repaired {
@@ -150,7 +150,7 @@ func (j *Runner) checkErased(ctx context.Context, t *manifest.Topic, m *manifest
 
 func verifyQuickly(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (v Verified, err error) {
 	v.Topic, v.Version = m.Name, m.Version
-	v.Doubts = Explain(m.Doubts, m.Name, "")
+	v.Doubts = DoubtsOf(m, "")
 	damaged, _, err := t.FindDamage(ctx, m, math.MaxInt)
 	if err != nil || len(damaged) == 0 {
 		return v, err

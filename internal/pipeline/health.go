@@ -11,7 +11,10 @@ import (
 // see keeps what decides the health of a version, which may be nil. A thousand tasks may wait, so it does not keep the lists.
 func (t *task) see(m *manifest.Manifest) {
 	if m != nil {
-		t.seen = &manifest.Manifest{Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, Quarantined: m.Quarantined, Doubts: m.Doubts}
+		t.seen = &manifest.Manifest{
+			Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, Quarantined: m.Quarantined, Doubts: m.Doubts,
+			Unfolded: m.IsEventTable(), Postgres: m.Postgres, // they decide the remedies
+		}
 	}
 }
 
@@ -36,7 +39,8 @@ func (t *task) health(from lag.Source) (string, []jobs.Doubt) {
 			m.Doubts = append(slices.Clip(m.Doubts), d)
 		}
 	}
-	doubts := jobs.Explain(m.Doubts, t.result.Topic, t.file.Name)
+	m.Name = t.result.Topic // the topic may not exist yet
+	doubts := jobs.DoubtsOf(&m, t.file.Name)
 	for i := range doubts {
 		doubts[i].Reason = t.file.Hide(doubts[i].Reason)
 	}

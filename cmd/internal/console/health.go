@@ -57,7 +57,7 @@ func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.M
 		})
 	}
 	c.noteSources(h, m.Name)
-	for _, d := range jobs.Explain(m.Doubts, m.Name, "") {
+	for _, d := range jobs.DoubtsOf(m, "") {
 		h.Notes = append(h.Notes, Note{
 			"bad", "The topic may differ from its source",
 			fmt.Sprintf("First seen %s: %s. To repair it, %s. To accept it as it is:", output.Ago(d.Since, c.Now()), d.Reason, d.Remedy),

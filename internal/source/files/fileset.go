@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -253,6 +254,10 @@ func (s *fileSet) isStored(ctx context.Context, edit manifest.Append) bool {
 // explain adds the way out to the error of a file that was read before.
 func (s *fileSet) explain(f *File, err error) error {
 	if s != nil && s.members[f.ID].isOld && errors.Is(err, ingest.ErrBadInput) && !errors.Is(err, ingest.ErrBadRecord) {
+		if s.Latest.IsEventTable() && !s.Format.HasEvents() {
+			return fmt.Errorf("%w\nan event table keeps the rows that %s had. Rename the file if all its rows are new, or restore or remove it. "+
+				"To replace its rows, %s", err, f.Name, doubt.ReloadAdvice(s.Topic.Name()))
+		}
 		return fmt.Errorf("%w\nif %s was overwritten, rename it only if all its rows are new: a file with a new name and other rows is added whole. "+
 			"If it was corrected, run `compact sync FILE --resync %s`. Otherwise restore the rows that were added, and append the new ones",
 			err, f.Name, shell.Quote(s.Topic.Name()))

@@ -20,6 +20,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
@@ -137,7 +138,8 @@ func (r *run) reconcile(ctx context.Context) error {
 	hasChanges := r.match.Options.Snapshot || base.Postgres != nil || binding.Memory.HasEvents()
 	if base.IsEventTable() && !hasChanges {
 		return fmt.Errorf("%w: it compares rows by key, and cannot correct the events of a topic with fold=all. "+
-			"Give the source a new topic, or accept the rows as they are with `compact acknowledge`", ErrRefused)
+			"To correct them, %s. To keep them, use `compact acknowledge`, and take a corrected file out of the source",
+			ErrRefused, doubt.ReloadAdvice(base.Name))
 	}
 	if r.scratch != nil && !r.scratch.holdsFor(base) {
 		r.close()
