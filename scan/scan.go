@@ -25,7 +25,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
+	"github.com/ledgerfold/ledgerfold/objstore/s3"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -56,10 +58,12 @@ type Position = segments.Position
 // Topic is a topic that is open for scans. It is safe for concurrent use and needs no closing.
 type Topic struct{ topic *manifest.Topic }
 
-// Open opens a topic of the store at a URL: a folder, or "s3://bucket/prefix?region=NAME&endpoint=URL", which also reaches MinIO.
-// Credentials are those of the AWS SDK. If there is no such topic, the error is ErrTopicNotFound.
+// Open opens a topic of the store at a URL: a folder, "s3://bucket/prefix?region=NAME&endpoint=URL" with the credentials
+// of the AWS SDK, or "minio://ALIAS/bucket/prefix" with those in MC_HOST_ALIAS. If there is no such topic, the error is ErrTopicNotFound.
 func Open(ctx context.Context, storeURL, name string) (*Topic, error) {
-	store, err := storeurl.Open(ctx, storeURL, os.Getenv, nil)
+	store, err := storeurl.Open(ctx, storeURL, os.Getenv, func(alias, bucket, prefix, region string) (objstore.Store, error) {
+		return s3.OpenAlias(alias, s3.Settings{Bucket: bucket, Prefix: prefix, Region: region}, os.Getenv)
+	})
 	if err != nil {
 		return nil, err
 	}

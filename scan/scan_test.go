@@ -51,7 +51,7 @@ func newTopicIn(t *testing.T, store objstore.Store, settings ...string) *topic {
 
 // newTopic has small batches, so that small segments have several blocks and a column directory.
 func newTopic(t *testing.T, settings ...string) *topic {
-	return newTopicIn(t, new(mem.Store), append([]string{"batch_bytes=4KiB"}, settings...)...)
+	return newTopicIn(t, &mem.Store{Now: func() time.Time { return start }}, append([]string{"batch_bytes=4KiB"}, settings...)...)
 }
 
 // add appends messages that are written as KEY=VALUE. KEY deletes, and =VALUE has no key.
@@ -245,8 +245,8 @@ func TestOptionsThatMakeNoSenseAreRefused(t *testing.T) {
 	o.wantError(nil, "cannot be read as string", scan.Column("_ledger", scan.String))
 	o.wantError(nil, "not among the chosen", scan.Optional("n"))
 	o.wantError(nil, "begins after its end", scan.Log(), scan.EventTimes(minute(2), minute(1)))
-	_, err := scan.Open(t.Context(), "minio://local/bucket", "t")
-	wantError(t, err, nil, "endpoint=")
+	_, err := scan.Open(t.Context(), "minio://unset/bucket", "t")
+	wantError(t, err, nil, "MC_HOST_unset")
 	_, err = scan.Open(t.Context(), t.TempDir(), "t")
 	wantError(t, err, scan.ErrTopicNotFound, "")
 }

@@ -9,13 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/objstore/internal/alias"
 	"github.com/ledgerfold/ledgerfold/objstore/internal/bucket"
 )
 
@@ -44,19 +43,19 @@ func open(settings Settings, env func(string) string) (objstore.Store, error) {
 		return nil, fmt.Errorf("the alias or the bucket's name is missing: %w", objstore.ErrInvalid)
 	}
 	variable := "MC_HOST_" + settings.Alias
-	h, err := parseHost(env(variable))
+	h, err := alias.Lookup(settings.Alias, env)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", variable, err, objstore.ErrInvalid)
+		return nil, err
 	}
-	transport, err := minio.DefaultTransport(h.secure)
+	transport, err := minio.DefaultTransport(h.Secure)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", variable, err)
 	}
 	transport.ResponseHeaderTimeout = 0 // package bucket has a limit for all clients
-	core, err := minio.NewCore(h.address, &minio.Options{
+	core, err := minio.NewCore(h.Address, &minio.Options{
 		Transport:  bucket.Replies{RoundTripper: transport},
-		Creds:      credentials.NewStaticV4(h.key, h.secret, h.token),
-		Secure:     h.secure,
+		Creds:      credentials.NewStaticV4(h.Key, h.Secret, h.Token),
+		Secure:     h.Secure,
 		Region:     cmp.Or(settings.Region, "us-east-1"), // or minio-go would ask the service
 		MaxRetries: 1,                                    // see objstore/retry; 0 means ten
 	})
@@ -73,38 +72,6 @@ func open(settings Settings, env func(string) string) (objstore.Store, error) {
 		base = settings.Prefix + "/"
 	}
 	return &store{Store: s, client: c, base: base}, nil
-}
-
-// host is a parsed MC_HOST variable.
-type host struct {
-	address, key, secret, token string
-	secure                      bool
-}
-
-// parseHost parses text as mc does, without % escapes in key and secret. Its errors
-// do not repeat the text, which is a secret.
-func parseHost(text string) (host, error) {
-	if text == "" {
-		return host{}, errors.New("not set, want https://key:secret@host")
-	}
-	scheme, rest, ok := strings.Cut(text, "://")
-	if !ok || scheme != "http" && scheme != "https" {
-		return host{}, errors.New("want http:// or https:// at the beginning")
-	}
-	h := host{secure: scheme == "https", address: rest}
-	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
-		h.address = rest[i+1:]
-		h.key, h.secret, ok = strings.Cut(rest[:i], ":")
-		h.secret, h.token, _ = strings.Cut(h.secret, ":")
-		if !ok || h.key == "" || h.secret == "" {
-			return host{}, errors.New("want key:secret before the @")
-		}
-	}
-	h.address = strings.TrimSuffix(h.address, "/")
-	if u, err := url.Parse("//" + h.address); err != nil || u.Host != h.address || h.address == "" {
-		return host{}, errors.New("want a host, or host:port, at the end")
-	}
-	return h, nil
 }
 
 // store can notify of new objects if the service is MinIO.

@@ -29,7 +29,7 @@ var schemePattern = regexp.MustCompile(`(?i)^(?:([a-z][a-z0-9+.-]*)://|(file|s3|
 // MinioOpener opens the store of a URL with the scheme minio.
 type MinioOpener func(alias, bucket, prefix, region string) (objstore.Store, error)
 
-// Open is that of package objstore/open. If minio is nil, that scheme is refused.
+// Open is that of package objstore/open. The scheme minio is opened by the given function.
 func Open(ctx context.Context, rawURL string, env func(string) string, minio MinioOpener) (objstore.Store, error) {
 	if rawURL == "" {
 		return nil, fmt.Errorf("open store: the address is empty: %w", ErrURL)
@@ -112,10 +112,6 @@ func openS3(ctx context.Context, u *url.URL, env func(string) string) (objstore.
 }
 
 func openMinio(u *url.URL, open MinioOpener) (objstore.Store, error) {
-	if open == nil {
-		return nil, errors.New("open minio store: package scan has no client for minio:// addresses; " +
-			"use s3://bucket/prefix?endpoint=https://host with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or package ledgerfold")
-	}
 	alias, path, query, err := parseBucket(u, "region")
 	if err != nil {
 		return nil, err
