@@ -69,11 +69,15 @@ func (src rowSource) printer(ctx context.Context, s *program.Session) (printer, 
 	if err != nil {
 		return nil, err
 	}
+	isText := !isFile(s) && s.Format != formatCSV
+	// Programs load typed files by their columns, so these do not gain _op unasked.
+	marksDeletes := isText || selected != nil || known.HasOp()
 	w, hasDeletes := columns.Widener{Schema: known}, src.follows
 	if known.CanWiden() || src.isChanges {
 		err = src.preview(func(m *segments.Message) {
-			if m.Kind == segments.KindTombstone {
-				hasDeletes = true
+			isDelete := m.Kind == segments.KindTombstone
+			hasDeletes = hasDeletes || isDelete
+			if isDelete && marksDeletes {
 				m = &segments.Message{Key: m.Key}
 			}
 			w.Add(m)
@@ -82,13 +86,23 @@ func (src rowSource) printer(ctx context.Context, s *program.Session) (printer, 
 	if err != nil {
 		return nil, err
 	}
-	schema, isText := w.Schema, !isFile(s) && s.Format != formatCSV
+	schema := w.Schema
+	if hasDeletes && !marksDeletes {
+		s.Log.Warn("deletes are rows without fields; --select '*,_op' marks them, and --latest leaves them out")
+	}
 	if hasDeletes && selected != nil && !slices.Contains(selected, columns.OpColumn) {
 		selected = append(selected, columns.OpColumn) // or a delete would pass for a row of nulls
 	}
 	lacksOp := slices.Contains(selected, columns.OpColumn) && !slices.Contains(schema.Names(), columns.OpColumn)
-	if hasDeletes || lacksOp || src.isChanges && isText {
+	if hasDeletes && marksDeletes || lacksOp || src.isChanges && isText {
 		schema = schema.WithOp()
+	}
+	if i := slices.Index(selected, "*"); i >= 0 {
+		if src.follows {
+			return nil, program.Usagef("--select '*' cannot get the new columns of later messages; with --follow use --typed")
+		}
+		others := slices.DeleteFunc(schema.Names(), func(name string) bool { return slices.Contains(selected, name) })
+		selected = slices.Replace(selected, i, i+1, others...)
 	}
 	schema, err = src.withColumns(ctx, schema, selected)
 	if err != nil {
