@@ -47,7 +47,8 @@ func (p *Past) Read(ctx context.Context, start Start) iter.Seq2[Message, error] 
 	return p.topic.read(ctx, readerlib.Options{Start: start, Version: p.version})
 }
 
-// Changes yields what turns the state of that time into the state of a later one; see readerlib.Changes.
+// Changes yields what turns the state of that time into the state of a later one; see readerlib.Changes. If a key was erased
+// between the two times, the error is ErrUnknownState.
 func (p *Past) Changes(ctx context.Context, until time.Time) iter.Seq2[readerlib.Change, error] {
 	return func(yield func(readerlib.Change, error) bool) {
 		r, err := readerlib.Open(ctx, p.topic.topic, readerlib.Options{View: readerlib.ByKey, Version: p.version})

@@ -114,6 +114,23 @@ func TestATimeThatTheTimelineLacksIsNotGuessed(t *testing.T) {
 	a.wantAsOf(known, readerlib.Latest, "1:0 a=2")
 }
 
+func TestARefusalNamesATimeThatWorksAmongOthersThatDoNot(t *testing.T) {
+	a := newAgingTopic(t)
+	lost := a.cycle("0:0 a=0")
+	a.cycle("1:0 a=1")
+	tagged := a.cycle("2:0 a=2")
+	a.Must(a.writer.Manifest().Tag(t.Context(), "kept", a.Head().Version, false))
+	for i := 3; i < 10; i++ {
+		a.cycle(fmt.Sprintf("%d:0 a=%[1]d", i))
+	}
+	a.Apply(manifest.Trim{Through: segments.At(8, 0)})
+	_, err := a.reader.AsOf(lost).Get(t.Context(), []byte("a"))
+	refusal, ok := errors.AsType[*readerlib.UnknownStateError](err)
+	if !ok || !refusal.Earliest.Equal(tagged) {
+		t.Errorf("got %v, want a refusal that names %s", err, tagged)
+	}
+}
+
 func TestThePastMergesMoreValuesThanFitIntoMemory(t *testing.T) {
 	const keys = 2500
 	ctx, a := t.Context(), newAgingTopic(t, "fold=partial")

@@ -59,15 +59,40 @@ func Changes(ctx context.Context, t *manifest.Topic, from, to manifest.Version) 
 // ChangesUntil is Changes from the version of the reader to another one. Either can be AsOf a time, and then the error can
 // be ErrUnknownState. The view and the place of the reader do not matter. If to must be replayed, it counts as fully
 // compacted: messages that it had already replaced are left out. FoldedThrough is no version, and gives ErrBadRange.
+//
+// An erasure between a replayed version and to is ErrUnknownState too, because the deletes of its keys would be missing.
 func (r *Reader) ChangesUntil(ctx context.Context, to Version) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		d, err := r.diffUntil(ctx, to)
+		if err == nil && r.IsReplayed() {
+			err = head.Expired(r.snap.past.history.CheckErasures(ctx, d.old.manifest, d.new.manifest))
+		}
 		if err != nil {
 			yield(Change{}, fmt.Errorf("changes of %q: %w", r.topic.Name(), err))
 			return
 		}
 		d.changes(ctx, Compacted)(yield)
 	}
+}
+
+// ChangedKeys returns the keys of ChangesUntil, each once. They belong to the caller. An erasure is no error here: its keys
+// may just be missing.
+func (r *Reader) ChangedKeys(ctx context.Context, to Version) (keys [][]byte, _ error) {
+	d, err := r.diffUntil(ctx, to)
+	if err != nil {
+		return nil, fmt.Errorf("changes of %q: %w", r.topic.Name(), err)
+	}
+	seen := make(map[string]bool)
+	for c, err := range d.changes(ctx, Compacted) {
+		if err != nil {
+			return nil, err
+		}
+		if key := c.Message.Key; key != nil && !seen[string(key)] {
+			seen[string(key)] = true
+			keys = append(keys, bytes.Clone(key))
+		}
+	}
+	return keys, nil
 }
 
 func (r *Reader) diffUntil(ctx context.Context, to Version) (*diff, error) {

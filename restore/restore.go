@@ -315,16 +315,8 @@ func isSame(m, present *segments.Message) bool {
 
 // ofVersion returns the state of the version that old reads.
 func ofVersion(ctx context.Context, old *readerlib.Reader, newest *manifest.Manifest) (state, error) {
-	s, seen := state{get: old.GetMany, doubts: old.Snapshot().Doubts}, map[string]bool{}
-	for c, err := range old.ChangesUntil(ctx, readerlib.Numbered(newest.Version)) {
-		if err != nil {
-			return state{}, err
-		}
-		if key := c.Message.Key; key != nil && !seen[string(key)] {
-			s.keys, seen[string(key)] = append(s.keys, bytes.Clone(key)), true
-		}
-	}
-	return s, nil
+	keys, err := old.ChangedKeys(ctx, readerlib.Numbered(newest.Version))
+	return state{keys: keys, get: old.GetMany, doubts: old.Snapshot().Doubts}, err
 }
 
 // publishedBy returns the state before the first message that was published after a time.

@@ -29,6 +29,7 @@ type evidence struct {
 
 	segments  []*manifest.Segment // that RowIDs refer to: compacted ones, then originals
 	compacted int                 // how many of them are compacted
+	rows      int                 // in the sorter
 }
 
 func newEvidence(h *History, p *past, isComplete bool) *evidence {
@@ -149,6 +150,7 @@ func (e *evidence) add(rows *segments.Rows, i int, aborted txnfilter.IDs) error 
 	if e.columns == segments.All {
 		value = rows.Message(i).Value
 	}
+	e.rows++
 	return e.sorter.Add(key, NewRowID(len(e.segments)-1, rows.First()+uint32(i)), h, value)
 }
 

@@ -22,7 +22,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 	"time"
 
@@ -67,11 +66,16 @@ var ErrUnknown = errors.New("the earlier state is not known any more")
 type UnknownError struct {
 	Reason   string
 	Earliest time.Time // the next time for which the same query has an answer, in whole milliseconds; zero if none was looked for
+
+	isBisected bool // not all times before Earliest were tried
 }
 
 func (e *UnknownError) Error() string {
 	text := "the state of that time is not known: " + e.Reason
-	if !e.Earliest.IsZero() {
+	switch {
+	case e.isBisected:
+		text += "; the earliest time found to work is " + segments.MillisOf(e.Earliest).String()
+	case !e.Earliest.IsZero():
 		text += "; the earliest time that works is " + segments.MillisOf(e.Earliest).String()
 	}
 	return text
@@ -150,9 +154,7 @@ func (h *History) Refuse(ctx context.Context, at time.Time, q Query) error {
 	case len(h.moments) > 0 && h.moments[0].Version == 0 && at.Before(h.moments[0].Time):
 		refusal = unknown("the topic did not exist yet")
 	}
-	r := &run{History: h, query: q}
-	defer r.close()
-	return r.withEarliest(ctx, refusal, at)
+	return h.withEarliest(ctx, refusal, at, q)
 }
 
 // Replay makes the version of a moment of h again. If the result would not be exact, the error is an UnknownError.
@@ -223,38 +225,28 @@ func (r *run) fold(ctx context.Context, p *past) ([]manifest.Segment, *Values, e
 	}
 }
 
-// withEarliest adds the next time that works to a refusal. Doubts concern old versions, so it bisects the times up to the
-// first kept version, and sorts the log only once for that. The time that it names is one that it has tried.
-func (r *run) withEarliest(ctx context.Context, refusal *UnknownError, after time.Time) error {
-	var times []time.Time
-	for _, m := range r.moments[r.countThrough(after):] {
-		times = append(times, m.Time.Add(time.Millisecond-1).Truncate(time.Millisecond))
-		if m.Version >= r.newest.ExpiredBefore {
-			break
+// CheckErasures returns an UnknownError if a key was erased between two versions. A replay of the first one lacks that key,
+// so the changes between them would not remove it from a copy.
+func (h *History) CheckErasures(ctx context.Context, from, to *manifest.Manifest) error {
+	if h.newest.ErasedIn <= from.Version || from.MaxRead.IsNone() || from.Version == to.Version {
+		return nil
+	}
+	var last time.Time
+	for e, err := range h.newest.Erasures(ctx) {
+		if err != nil {
+			return err
+		}
+		isBetween := from.Version < e.In && e.In <= to.Version
+		if e.In == 0 { // an earlier release has recorded only the time
+			isBetween = e.Time.After(from.Time) && !e.Time.After(to.Time)
+		}
+		if isBetween && e.Time.After(last) {
+			last = e.Time
 		}
 	}
-	times = slices.CompactFunc(times, time.Time.Equal)
-	if len(times) == 0 {
-		return refusal
+	if last.IsZero() {
+		return nil
 	}
-	var failure error
-	works := func(i int) bool {
-		m, isKnown := r.At(times[i])
-		if !isKnown || failure != nil {
-			return false
-		}
-		_, err := r.replay(ctx, r.pastAt(r.indexOf(m.Version), r.query))
-		if !errors.Is(err, ErrUnknown) {
-			failure = err
-		}
-		return err == nil
-	}
-	refusal.Earliest = times[0]
-	if len(times) > 1 && !works(0) {
-		refusal.Earliest = times[sort.Search(len(times)-1, works)]
-	}
-	if failure != nil {
-		return failure
-	}
-	return refusal
+	refusal := unknown("keys were erased since, and the changes cannot name them as deleted")
+	return h.withEarliest(ctx, refusal, last.Add(-time.Nanosecond), Query{Goal: State})
 }

@@ -31,17 +31,41 @@ func checkBound(ctx context.Context, s *program.Session, m *manifest.Manifest, o
 			return err
 		}
 		cutsFolded = len(originals)+len(compacted) > 0
-	} else {
-		// Two positions ask for a page of the view. But a page of the state that begins with the log would look like a state.
-		from, err := segments.ParsePosition(s.Flags.String("from"))
-		isPage := err == nil && (o.View == readerlib.Compacted || from.After(m.FirstRetained))
-		cutsFolded = !isPage && sel.end.Before(lastOf(folded.Through))
+	} else if sel.end.Before(lastOf(folded.Through)) {
+		isPage, err := isLaterPage(ctx, s, m, o)
+		if err != nil {
+			return err
+		}
+		cutsFolded = !isPage
 	}
 	if !cutsFolded {
 		return nil
 	}
 	return program.Usagef("%s with --to %s is not an earlier state: it would lack the keys that have changed since", view, s.Flags.String("to")).
 		WithHint("use --as-of TIME for the state of a time, --limit for a page of the present one, or leave out " + view + " for a range of the log")
+}
+
+// isLaterPage reports whether --from is a position that skips the beginning of the topic. A range from there cannot pass for a state.
+func isLaterPage(ctx context.Context, s *program.Session, m *manifest.Manifest, o readerlib.Options) (bool, error) {
+	from, err := segments.ParsePosition(s.Flags.String("from"))
+	switch {
+	case err != nil:
+		return false, nil
+	case m.RetainedAfter.IsNone():
+		return from.After(m.FirstRetained), nil
+	case from.After(m.RetainedAfter):
+		return true, nil
+	}
+	// The beginning of the log is trimmed, so the first message of the view stands for it.
+	o.Start = readerlib.Earliest()
+	r, err := open(ctx, s, o)
+	if err != nil {
+		return false, err
+	}
+	for first, err := range r.Messages(ctx) {
+		return from.After(first.Position), err
+	}
+	return false, nil
 }
 
 // lastVisible returns the last entry that readers of a version see.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
@@ -39,7 +40,12 @@ func (w *world) checkTravel(d dice, at time.Time) {
 	w.travel("a key", at, false, func(at time.Time) error { return w.getAsOf(at, key) })
 
 	until := pick(d, w.versions[w.asOf(at).number:]...).Time
-	if err := w.applyChanges(at, until); err != nil {
+	err := w.applyChanges(at, until)
+	isErased := errors.Is(err, readerlib.ErrUnknownState) && strings.Contains(err.Error(), "keys were erased")
+	switch {
+	case isErased:
+		same("an erasure follows the start of refused changes", w.Head().ErasedIn > w.asOf(at).number, true)
+	case err != nil:
 		w.wantReason(err, w.asOf(at), false)
 	}
 }
