@@ -296,9 +296,9 @@ type Settings struct {
 	NeedsKeys  bool // the messages are for a table, so a record with a value and no key is Unsure
 	IsSnapshot bool // the input has the whole state, so it deletes keys in another spelling. Package ingest sets it
 
-	// RefusesOtherMembers makes a message line with an unknown member a bad record. Otherwise the member is left out with
-	// a warning. Package ingest sets it for topics with fold=all, where such a line is probably a row.
-	RefusesOtherMembers bool
+	// IsForEventTable says that the topic has fold=all; package ingest sets it. A message line with an unknown member is then
+	// a bad record, since it is probably a row, and empty rows of CSV are left out as they are with a key.
+	IsForEventTable bool
 
 	// Interrupt is called every few records, and each time that more of the input is read or decompressed. An error
 	// ends the reading. A few bytes can stand for hours of blank lines, during which Next would not return.

@@ -41,7 +41,7 @@ func newMessageRows(file rows.File, s *Settings, ahead int) (*messageRows, error
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(members, name) || isSegmentColumn(name) })
 	hasValue := slices.ContainsFunc(names, isValue) || s.Name != CSV && slices.Contains(names, "batch")
 	hasKey := slices.Contains(names, "key") || slices.Contains(names, "key"+jsonvalue.BinarySuffix)
-	if s.RefusesOtherMembers && len(others) > 0 {
+	if s.IsForEventTable && len(others) > 0 {
 		return nil, &Error{Place: f.place(1), Err: errOtherMembers(others)}
 	}
 	if len(names) > 0 && (!hasValue || !hasKey && len(others) > 0) {
@@ -66,7 +66,7 @@ func isSegmentColumn(name string) bool {
 // isValue reports whether a column has the value of a message.
 func isValue(name string) bool { return name == "value" || name == "value"+jsonvalue.BinarySuffix }
 
-// errOtherMembers is the error of Settings.RefusesOtherMembers.
+// errOtherMembers is the error of Settings.IsForEventTable.
 func errOtherMembers(names []string) error {
 	return option.Errorf("the input is read as message lines, which have no place for %s; if it has rows, add {value .}", mapping.List(names))
 }
@@ -93,11 +93,11 @@ func (f *messageRows) Next(rec *Record) error {
 	}
 	if !f.hasWarned && r.hasUnknown {
 		others := slices.DeleteFunc(namesOf(rec.Text), IsMessageMember)
-		if f.s.RefusesOtherMembers && len(others) > 0 {
+		if f.s.IsForEventTable && len(others) > 0 {
 			*rec = Record{Line: r.Line, Text: r.Text, Raw: r.Raw}
 			return f.ofRow(rec, r.place, errOtherMembers(others))
 		}
-		f.hasWarned = !f.s.RefusesOtherMembers
+		f.hasWarned = !f.s.IsForEventTable
 		f.s.warnOfLeftOut(others)
 	}
 	return nil

@@ -197,7 +197,7 @@ func (s *Settings) csv() rows.CSV {
 		return c
 	}
 	rules := s.rules()
-	c.IsForTable, c.IsFullLoad = len(rules.Key) > 0 || s.RefusesOtherMembers, s.IsFullLoad
+	c.IsForTable, c.IsFullLoad = len(rules.Key) > 0 || s.IsForEventTable, s.IsFullLoad
 	for _, p := range append(rules.Key, rules.Value, rules.EventTime) {
 		name := p.String()
 		if name != "" && !slices.ContainsFunc(s.Constants, func(c Constant) bool { return strings.EqualFold(c.Name, name) }) {

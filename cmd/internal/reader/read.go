@@ -66,7 +66,7 @@ func read() program.Command {
 On a terminal it prints a table. Otherwise it prints one JSON line for each message, which compact
 ingest accepts. -o raw prints only the values, and -o csv comma-separated values. -o arrow and
 -o parquet write files. With --typed or --select, it prints rows that have a column for each field of
-the values, and in which _op marks deletes:
+the values. The column _op marks deletes; in CSV, Arrow and Parquet, add it with --select '*,_op':
 
   reader read orders --latest --as-of 7d --select _key,amount
   reader read orders --latest -o parquet --typed > orders.parquet

@@ -13,7 +13,7 @@ import (
 
 // The files of an event table need no key, so the options may not tell rows from message lines. The first record decides
 // for its whole file, and once the topic has had rows in a format, all files of that format are rows. A file that is
-// taken for message lines cannot lose a column: see format.Settings.RefusesOtherMembers.
+// taken for message lines cannot lose a column: see format.Settings.IsForEventTable.
 
 // resolveEvents is resolve for a topic with fold=all.
 func (m Memory) resolveEvents(given Way, probe Probe) Choice {
