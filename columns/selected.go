@@ -23,10 +23,10 @@ type selected struct {
 	takesBytes bool // a value that is no object is not parsed
 
 	sources []leafSource // in the current excerpt
-	member  member       // in the current row
+	member  routedMember // in the current row
 }
 
-type member struct {
+type routedMember struct {
 	route
 	name, json []byte
 }

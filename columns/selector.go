@@ -246,7 +246,7 @@ func (s *Selector) addValue(e *segments.Excerpt, row int) error {
 		for _, r := range s.routesOf(name) {
 			switch first := &r.to.member; {
 			case first.json == nil, first.match == bySimilarName && r.match == byName:
-				*first = member{r, name, json}
+				*first = routedMember{r, name, json}
 			case max(first.match, r.match) == byLooseName && !bytes.Equal(first.name, name):
 				return &UnfitError{row, fmt.Sprintf("%s could be the field %q or %q; name one of them in a tag", r.to.Name, first.name, name)}
 			}

@@ -108,7 +108,7 @@ func (t *Topic) OpenHistory(ctx context.Context) (*Topic, *Manifest, error) {
 
 // CreateHistory creates the empty history of t. Its errors are those of Create. Commit SetHistory to t before filling it.
 func (t *Topic) CreateHistory(ctx context.Context, s Settings) error {
-	_, err := create(ctx, t.store, NewTopic{Name: t.name + HistorySuffix, Settings: s, Secret: t.hasher.Secret()}, t.id, t.env)
+	_, err := createTopic(ctx, t.store, NewTopic{Name: t.name + HistorySuffix, Settings: s, Secret: t.hasher.Secret()}, t.id, t.env)
 	return err
 }
 

@@ -88,11 +88,11 @@ func OpenOrCreate(ctx context.Context, s objstore.Store, n NewTopic, env Env) (*
 // another topic has the name. A create that fails may leave a folder that no name
 // leads to.
 func Create(ctx context.Context, s objstore.Store, n NewTopic, env Env) (*Topic, error) {
-	return create(ctx, s, n, "", env)
+	return createTopic(ctx, s, n, "", env)
 }
 
-// create is Create for a topic that is the history of origin, unless that is empty.
-func create(ctx context.Context, s objstore.Store, n NewTopic, origin TopicID, env Env) (*Topic, error) {
+// createTopic is Create for a topic that is the history of origin, unless that is empty.
+func createTopic(ctx context.Context, s objstore.Store, n NewTopic, origin TopicID, env Env) (*Topic, error) {
 	if err := CheckName(n.Name); err != nil {
 		return nil, err
 	}

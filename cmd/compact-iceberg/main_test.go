@@ -19,4 +19,6 @@ func TestMain(m *testing.M) {
 	})
 }
 
-func TestTheCommandsOfTheIcebergPageWork(t *testing.T) { pagetest.Run(t, "../../docs/reference/iceberg.md") }
+func TestTheCommandsOfTheIcebergPageWork(t *testing.T) {
+	pagetest.Run(t, "../../docs/reference/iceberg.md")
+}

@@ -15,7 +15,7 @@ func TestEachMistakeHasItsLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                   "line 1: the file is empty",
 		"store: s":                           "f.yaml: it has no sources",
-		"- from: a":                          "line 1: the file must be keys",
+		"- from: a":                          "line 1: the file must be a YAML mapping",
 		"source: []":                         `line 1: unknown key "source"; did you mean sources?`,
 		"retention: 1d":                      "line 1: retention belongs under defaults",
 		"every: 1m":                          "as --every",

@@ -22,7 +22,7 @@ func Program() *program.Program {
 		Usage:   "keep keyed logs in object storage, and query them as tables",
 		Other:   "reader",
 		OtherCommands: []string{
-			"read", "last-message-id", "has-message", "get", "fetch", "changes", "consume", "groups", "group", "dlq", "versions", "stats",
+			"read", "get", "changes", "versions", "stats", "last-message-id", "has-message", "fetch", "consume", "groups", "group", "dlq",
 		},
 		Detail: `Get started:
   compact init orders.csv  write ledgerfold.yaml for a source

@@ -14,8 +14,9 @@ func Program() *program.Program {
 		Usage: "read topics in object storage",
 		Other: "compact",
 		OtherCommands: []string{
-			"init", "sync", "create", "console", "ingest", "plan", "run", "task", "commit", "publish", "status", "report", "restore", "rebuild", "rewrite", "erase", "trim", "set", "defaults", "tag", "gc", "verify", "quarantine", "acknowledge", "unsubscribe",
-			"upgrade", "delete", "doctor", "demo", "lambda", "serve",
+			"init", "sync", "status", "console", "demo", "ingest", "run", "publish", "trim", "gc", "create", "set", "defaults", "tag", "restore", "erase",
+			"unsubscribe", "delete", "doctor", "verify", "report", "acknowledge", "rebuild", "quarantine", "rewrite", "upgrade", "serve", "lambda",
+			"plan", "task", "commit",
 		},
 		Detail: `Get started:
   reader read orders           print every message
