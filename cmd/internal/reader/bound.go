@@ -41,6 +41,11 @@ func checkBound(ctx context.Context, s *program.Session, m *manifest.Manifest, o
 	if !cutsFolded {
 		return nil
 	}
+	if _, err := segments.ParsePosition(s.Flags.String("from")); err == nil && o.View == readerlib.Compacted && !sel.until.Valid {
+		// Programs page through the compacted view by two positions, and their first page must work too.
+		s.Log.Warn("this range of today's compacted view is not an earlier state; --as-of gives that")
+		return nil
+	}
 	return program.Usagef("%s with --to %s is not an earlier state: it would lack the keys that have changed since", view, s.Flags.String("to")).
 		WithHint("use --as-of TIME for the state of a time, --limit for a page of the present one, or leave out " + view + " for a range of the log")
 }
