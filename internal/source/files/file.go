@@ -45,6 +45,8 @@ type File struct {
 	key    string
 	data   []byte                        // all of an object that was read ahead
 	stream func() (io.ReadCloser, error) // opens what can be read only once
+
+	hasSuccessor bool // the import has a later file
 }
 
 // localFile describes a file of this machine.

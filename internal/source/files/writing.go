@@ -22,6 +22,9 @@ func (t *target) isBeingWritten(ctx context.Context, f *File, source string) boo
 	if f.info == nil {
 		return false
 	}
+	if f.hasSuccessor && !t.Latest.IsEventTable() {
+		return false // a row that waited would replace the newer rows of its key
+	}
 	counted, _, err := t.Latest.Source(ctx, source)
 	age := time.Since(f.modified).Abs() // the clock of a file server can be ahead
 	if err != nil || age < writerPause && (counted.Lines > 0 || f.Size%bufferBytes == 0) {
