@@ -114,8 +114,10 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 		switch n := len(r.cells); {
 		case len(r.text) > c.maxBytes:
 			row.Err = c.tooLong(row.Place)
-		case len(r.text) == 0, r.isBlank() && (c.IsForTable || n != len(c.columns)), c.isFenced && bytes.Equal(r.text, fence):
+		case len(r.text) == 0, r.isBlank() && (c.IsForTable && len(c.Wanted) > 0 || n != len(c.columns)), c.isFenced && bytes.Equal(r.text, fence):
 			continue
+		case c.IsForTable && r.isBlank():
+			row.Note = "it is empty, and is left out" // it may have been an event of only nulls
 		case c.IsForTable && c.named > 1 && bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), c.header):
 			row.Note = "it repeats the names of the columns, and is left out"
 		case r.err == errOpenQuote && c.swallowsRows(r): // as a cut line it would wait for ever, and hold back all below it
@@ -131,7 +133,7 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 			c.build(row, room)
 		case !c.isTotal(r):
 			c.build(row, room)
-		case c.isNumbered && r.filled() < c.named:
+		case c.isNumbered && r.filled() < c.named && c.HeaderLine == 0:
 			row.Note = "it is a row of totals, and is left out; with --header-line it is read"
 		default:
 			row.Note = "it looks like a row of totals, and is read as the other rows are"
@@ -192,7 +194,7 @@ func isLineEnd(c rune) bool { return c == '\n' || c == '\r' }
 func (t *table) isTotal(r *record) bool {
 	label := bytes.TrimSuffix(r.cells[0].text, []byte(":"))
 	is := func(word string) bool { return len(label) == len(word) && bytes.EqualFold(label, []byte(word)) }
-	return (is("total") || is("totals") || is("grand total")) && t.IsForTable && t.HeaderLine == 0 &&
+	return (is("total") || is("totals") || is("grand total")) && t.IsForTable && (t.HeaderLine == 0 || len(t.Wanted) == 0) &&
 		!slices.ContainsFunc(r.cells[1:], func(c cell) bool { return bytes.ContainsFunc(c.text, unicode.IsLetter) })
 }
 
