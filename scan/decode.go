@@ -101,6 +101,9 @@ func (d *decoder) decodeMap(to reflect.Value, s *shape, hint declared.Type, obje
 		if err := d.decodeLeaf(key, declared.Type{}, quoted); err != nil {
 			return err
 		}
+		if key.Kind() != reflect.String && (len(name) == 0 || to.MapIndex(key).IsValid()) { // an entry would be lost
+			return cannotHold(to, string(object))
+		}
 		if err := d.decode(value, s.element, partOf(hint, string(name)), text); err != nil {
 			return fmt.Errorf("field %q: %w", name, err)
 		}
@@ -130,6 +133,8 @@ func (d *decoder) decodeLeaf(to reflect.Value, hint declared.Type, text []byte) 
 	switch {
 	case t == timeType:
 		as = d.timeType
+	case t.Kind() == reflect.Interface && hint.Kind == declared.Base64:
+		return cannotHold(to, "bytes")
 	case as == columns.None || t.PkgPath() != "" && decodesItself(t):
 		standard := json.NewDecoder(bytes.NewReader(text))
 		standard.UseNumber()

@@ -81,7 +81,8 @@ func rowShape(t reflect.Type) (*shape, error) {
 	return row, nil
 }
 
-// shapes has one shape for each type, so that types can be recursive.
+// shapes has the shapes that are being made, so that types can be recursive. A type gets another shape in each other
+// place, since the topic can have different fields there.
 type shapes map[reflect.Type]*shape
 
 func (all shapes) of(t reflect.Type) (s *shape, err error) {
@@ -91,6 +92,7 @@ func (all shapes) of(t reflect.Type) (s *shape, err error) {
 	}
 	s = new(shape)
 	all[t] = s
+	defer delete(all, t)
 	switch kind := t.Kind(); {
 	case decodesItself(t), scalarType(t) != columns.None, kind == reflect.Interface && t.NumMethod() == 0:
 	case kind == reflect.Struct:

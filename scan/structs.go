@@ -34,6 +34,7 @@ import (
 // Fields can be booleans, numbers, strings, []byte, time.Time (in UTC, with nanoseconds), structs, slices, arrays, maps, any (whose
 // numbers are json.Number), and types that implement json.Unmarshaler or encoding.TextUnmarshaler. A value that would be rounded or
 // overflow is ErrUnfit. A null or missing field leaves the zero value; use a pointer or sql.Null to tell them apart.
+// Bytes inside a list or map of Parquet or Arrow are stored as text, so they arrive as base64 unless they are UTF-8.
 func Structs[T any](ctx context.Context, s *Scan) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var row, zero T

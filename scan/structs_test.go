@@ -114,6 +114,8 @@ func TestAMisspeltFieldOfAStructIsAnErrorAtEachDepth(t *testing.T) {
 		wantRefused[struct{ Items []struct{ Prise int } }](o, scan.ErrUnknownField, `did you mean "Items.price"?`)
 		wantRefused[struct{ By map[string]struct{ Totl int } }](o, scan.ErrUnknownField, `did you mean "By.total"?`)
 		o.wantError(scan.ErrUnknownField, "Address.Zip", scan.ColumnsOf[struct{ Address struct{ Zip int } }]())
+		type Place struct{ City string }
+		wantRefused[struct{ Address, By Place }](o, scan.ErrUnknownField, "By.City")
 		type Address struct{ Zip int }
 		wantLast(o.add(`rare={"address":{"zip":7}}`), struct{ Address Address }{Address{7}})
 	}
@@ -135,4 +137,11 @@ func TestAStructNeverGetsAnotherValue(t *testing.T) {
 		wantRefused[struct{}](o, nil, "no exported field")
 		wantRefused[int](o, nil, "structs")
 	})
+}
+
+func TestNestedKeysAndBytesAreNotChanged(t *testing.T) {
+	o := newTopic(t).add(`k={"empty":{"":5},"twice":{"1":1,"1.0":2},"o":{"v_base64":"/w=="}}`)
+	wantRefused[struct{ Empty map[int]int }](o, scan.ErrUnfit, "map[int]int")
+	wantRefused[struct{ Twice map[int]int }](o, scan.ErrUnfit, "map[int]int")
+	wantRefused[struct{ O struct{ V any } }](o, scan.ErrUnfit, "bytes")
 }
