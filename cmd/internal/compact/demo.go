@@ -68,6 +68,7 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	}
 	began := time.Now()
 	address, env := s.Flags.String("store"), os.Getenv
+	isTemporary := address == ""
 	switch {
 	case s.Flags.Bool("s3"):
 		say("Starting an S3 server on this machine. The first time this takes a minute or two.")
@@ -154,10 +155,6 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	say("  %s read %s --latest --limit 5", reader, topic)
 	say("  %s console", compact)
 	say("")
-	say("Keep a table of your own files, which can be JSON lines, CSV or Parquet. Here the field id says what a row is about:")
-	say("  echo 'sources: [{from: FOLDER, key: id}]' > ledgerfold.yaml")
-	say("  %s sync ledgerfold.yaml", compact)
-	say("")
 	say("Query the table of the orders, here in the DuckDB shell:")
 	for line := range strings.Lines(query.Describe(ctx, manifest.PlaceDelta, answer.Table, env).Queries[query.SQL]) {
 		say("  %s", strings.TrimSuffix(line, "\n"))
@@ -165,6 +162,13 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	say("")
 	say("Or in Python, with duckdb, polars or spark:")
 	say("  %s status %s --query duckdb | python3", compact, topic)
+	say("")
+	say("Then keep a table of your own files, which can be JSON lines, CSV or Parquet:")
+	if isTemporary {
+		say("  unset LEDGERFOLD_STORE") // or init would write the temporary folder into the sync file
+	}
+	say("  %s init FOLDER", compact)
+	say("  %s sync", compact)
 	return nil
 }
 

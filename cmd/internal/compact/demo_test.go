@@ -17,7 +17,7 @@ func TestTheDemoGivesTheRightAnswer(t *testing.T) {
 	}
 	var out, errs strings.Builder
 	code := Program().Run(t.Context(), []string{"demo", "--topic", "my orders"}, program.Streams{Out: &out, Err: &errs})
-	for _, want := range []string{"the same as the shop has", "/tables/my=20orders')", `it'\''s/ledgerfold-demo-`, "get 'my orders' order-"} {
+	for _, want := range []string{"the same as the shop has", "/tables/my=20orders')", `it'\''s/ledgerfold-demo-`, "get 'my orders' order-", "unset LEDGERFOLD_STORE", " init FOLDER"} {
 		if code != program.Done || !strings.Contains(out.String(), want) {
 			t.Errorf("exit %d, want %q in\n%s%s", code, want, out.String(), errs.String())
 		}

@@ -58,6 +58,14 @@ func initOptions() []source.Definition {
 	})
 }
 
+// isForOtherBroker reports whether an option belongs to a kind of broker that the source is not. Its variable
+// must stay out of the file, or else every sync would need it.
+func isForOtherBroker(option, from string) bool {
+	broker, _, _ := strings.Cut(option, "-")
+	scheme, _, isAddress := strings.Cut(strings.ToLower(from), "://")
+	return (broker == "kafka" || broker == "pulsar") && (!isAddress || !strings.HasPrefix(scheme, broker))
+}
+
 func runInit(ctx context.Context, s *program.Session) error {
 	isDryRun := s.Flags.Bool("dry-run")
 	if _, err := os.Lstat(pipeline.DefaultFile); err == nil && !isDryRun {
@@ -65,7 +73,7 @@ func runInit(ctx context.Context, s *program.Session) error {
 	}
 	request := scaffold.Request{From: s.Args[0], Store: s.Flags.String("store"), Topic: s.Flags.String("topic")}
 	for _, d := range initOptions() {
-		if s.Flags.IsSet(d.Name) {
+		if s.IsTyped(d.Name) || s.Flags.IsSet(d.Name) && !isForOtherBroker(d.Name, request.From) {
 			request.Options = append(request.Options, scaffold.Option{Name: d.Name, Values: s.OptionValues(d)})
 		}
 	}
@@ -106,8 +114,8 @@ func createSyncFile(text string) error {
 }
 
 func stepsAfterInit(request scaffold.Request, draft *scaffold.Draft) (steps []string) {
-	if program.CheckStoreVariable(request.Store) != nil {
-		steps = append(steps, "unset LEDGERFOLD_STORE  # it names another store")
+	if program.HasEmptyStoreVariable() || program.CheckStoreVariable(request.Store) != nil {
+		steps = append(steps, "unset LEDGERFOLD_STORE  # it does not name this store")
 	}
 	for _, name := range draft.Variables {
 		if os.Getenv(name) == "" {
@@ -115,5 +123,9 @@ func stepsAfterInit(request scaffold.Request, draft *scaffold.Draft) (steps []st
 		}
 	}
 	topic := output.Escape(shell.Quote(draft.Topics[0]))
-	return append(steps, "compact sync", "reader read "+topic+" --compacted", "compact status "+topic)
+	view := "--latest"
+	if draft.IsEventTable[draft.Topics[0]] {
+		view = "--compacted"
+	}
+	return append(steps, "compact sync", "reader read "+topic+" "+view, "compact status "+topic)
 }

@@ -28,7 +28,7 @@ func printQuery(ctx context.Context, s *program.Session) error {
 		return err
 	}
 	if len(tables) == 0 {
-		return program.Missing(fmt.Errorf("topic %q has no table yet; `compact publish %s` writes one", t.Name(), shell.Quote(t.Name())))
+		return program.Missing(fmt.Errorf("topic %q has no table yet, or access to it is denied; `compact publish %s` writes one", t.Name(), shell.Quote(t.Name())))
 	}
 	table, err := chooseTable(tables, s.Flags.String("table"))
 	if err != nil {

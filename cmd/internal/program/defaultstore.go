@@ -26,7 +26,18 @@ func (s *Session) StoreAddress(ctx context.Context) (string, error) {
 	if address == "" {
 		return "", errNoStore
 	}
+	if HasEmptyStoreVariable() {
+		return "", Usagef("LEDGERFOLD_STORE is set but empty").
+			WithHint("give it a value, or unset it to use the store of %s. Nothing was done", pipeline.DefaultFile)
+	}
 	return address, s.Flags.Set("store", address)
+}
+
+// HasEmptyStoreVariable reports whether LEDGERFOLD_STORE is set to nothing. A script that does so by mistake
+// must not act on the store of whichever folder it runs in.
+func HasEmptyStoreVariable() bool {
+	value, isSet := os.LookupEnv(variableOf("store"))
+	return isSet && value == ""
 }
 
 // defaultStore returns the store of the default sync file, or "" if there is none.

@@ -69,7 +69,15 @@ func (a *advisor) advise(ctx context.Context) (advice, error) {
 	default:
 		err = a.adviseKeyless(ctx)
 	}
+	if err == nil && a.keepsAll && a.hasDeletes() {
+		err = source.Usagef("snapshots and deletes need a key, and no column is clearly the key").WithHint("add {key COLUMN}")
+	}
 	return a.advice, err
+}
+
+// hasDeletes reports whether the request says how rows are deleted.
+func (a *advisor) hasDeletes() bool {
+	return a.match.Options.Snapshot || len(a.match.Options.Format.DeleteWhen) > 0
 }
 
 // read takes a sample with the options chosen so far and some more.
@@ -212,8 +220,15 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 		return nil
 	}
 	subject := path.Base(a.match.Name)
-	hasTitle := a.skipTitle(ctx, subject)
 	p := profileOf(a.sample)
+	hasTitle := a.skipTitle(ctx, subject)
+	if hasTitle {
+		titleWidth := p.countNamed()
+		p = profileOf(a.sample)
+		if titleWidth >= p.countNamed() { // the later header may be a row, such as "ID,Indonesia" after an empty line
+			return source.Usagef("two lines of the file could be its header").WithHint("add {key COLUMN} or {header-line NUMBER}")
+		}
+	}
 	if key := p.key(subject); key != nil {
 		// Different texts can be the same key, as 1 and 1.0 are.
 		err := a.read(ctx, option("key", key.path()))
@@ -230,9 +245,6 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 	}
 	if hasTitle {
 		return source.Usagef("the file has a title above its header, and no column is clearly the key").WithHint("add {key COLUMN} or {header-line NUMBER}")
-	}
-	if o := a.match.Options; o.Snapshot || len(o.Format.DeleteWhen) > 0 {
-		return source.Usagef("snapshots and deletes need a key, and no column is clearly the key").WithHint("add {key COLUMN}")
 	}
 	a.note("No column is clearly the key in %s.", a.describeSample())
 	a.keepAll()
@@ -268,8 +280,7 @@ func (a *advisor) noteCandidates(title string, list []string) {
 
 // adviseKeyedRows adds the ways in which plain rows can be deleted.
 func (a *advisor) adviseKeyedRows(ctx context.Context) error {
-	o := a.match.Options
-	if o.Snapshot || len(o.Format.DeleteWhen) > 0 {
+	if a.hasDeletes() {
 		return nil
 	}
 	if condition := profileOf(a.sample).deleteCondition(); condition != "" {

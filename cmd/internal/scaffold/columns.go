@@ -88,6 +88,16 @@ func (p profile) key(subject string) *column {
 	return key
 }
 
+// countNamed returns the number of columns that have a name in the header.
+func (p profile) countNamed() (n int) {
+	for _, c := range p.columns {
+		if !unnamedColumn().MatchString(c.name) {
+			n++
+		}
+	}
+	return n
+}
+
 // idAmongValues returns a value that is named like the id column, or "". It may belong to a header that was read as a row.
 func (p profile) idAmongValues(subject string) string {
 	for _, c := range p.columns {
@@ -135,6 +145,7 @@ var (
 	idSuffix       = lazy.Regexp(`(uuid|guid|id)$`)
 	notLetter      = lazy.Regexp(`\PL`)
 	separator      = lazy.Regexp(`[ _-]`)
+	unnamedColumn  = lazy.Regexp(`^(column_\d+)?$`)
 	plainColumn    = lazy.Regexp(`^[\pL\w]([\pL\w -]*[\pL\w])?$`)
 )
 

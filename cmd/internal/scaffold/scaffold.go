@@ -45,6 +45,8 @@ type Draft struct {
 	Text      string   `json:"text"`
 	Topics    []string `json:"topics"`              // that a sync would create now
 	Variables []string `json:"variables,omitempty"` // must hold the secrets that were left out of Text
+
+	IsEventTable map[string]bool `json:"-"` // by topic
 }
 
 const (
@@ -92,9 +94,10 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 		}
 		entries = append(entries, e)
 	}
-	draft := new(Draft)
+	draft := &Draft{IsEventTable: make(map[string]bool)}
 	for _, e := range entries {
 		draft.Topics = append(draft.Topics, e.topic)
+		draft.IsEventTable[e.topic] = e.keepsAll
 	}
 	if names.IsPattern(d.Name) {
 		entries = r.underPattern(entries)
