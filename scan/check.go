@@ -19,9 +19,10 @@ import (
 
 // checkFields returns ErrUnknownField if the topic lacks a field, at any depth.
 //
-// A topic need not have a schema, so a field exists if the table has it or any message does. The search ends as soon as all are
-// found, which is usually without reading a row, or in the first block. It goes beyond the rows of the scan, so that a rare
-// field does not fail a short range, a split or an earlier state. If the topic has no field at all in some place, any name is accepted there.
+// A topic need not have a schema, so a field exists if the table of the version has it, or any row of the whole view. A rare
+// field therefore does not fail a short range or a split. Superseded rows and other versions do not count, or a renamed
+// column would read as nulls. The search ends as soon as all fields are found, which is usually without reading a row, or in
+// the first block. If the view has no field at all in some place, any name is accepted there.
 func (s *Scan) checkFields(ctx context.Context, row *shape) error {
 	for _, f := range row.fields {
 		f.isFound = s.table.IsMetadata(f.Name)
@@ -29,19 +30,27 @@ func (s *Scan) checkFields(ctx context.Context, row *shape) error {
 	if err := s.search(ctx, row); err != nil {
 		return err
 	}
-	for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
-		if row.isComplete() || len(row.seen) > 0 && s.unknownField(row) == nil {
-			return nil
-		}
-		whole := &Scan{topic: s.topic}
-		if err := whole.open(ctx, view, readerlib.Newest()); err != nil {
-			return err
-		}
-		if err := whole.search(ctx, row); err != nil {
+	if row.isComplete() || len(row.seen) > 0 && s.unknownField(row) == nil {
+		return nil
+	}
+	if err := s.searchView(ctx, row, s.view, readerlib.Recalled(s.Version())); err != nil {
+		return err
+	}
+	if len(row.seen) == 0 { // the view is empty, but the log can still reveal a misspelling
+		if err := s.searchView(ctx, row, readerlib.Raw, readerlib.Newest()); err != nil {
 			return err
 		}
 	}
 	return s.unknownField(row)
+}
+
+// searchView looks for the fields of a row in a whole view of the topic.
+func (s *Scan) searchView(ctx context.Context, row *shape, view readerlib.View, version readerlib.Version) error {
+	whole := &Scan{topic: s.topic}
+	if err := whole.open(ctx, view, version); err != nil {
+		return err
+	}
+	return whole.search(ctx, row)
 }
 
 // search looks for the fields of a row in the table and the messages of s.

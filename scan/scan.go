@@ -21,6 +21,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
@@ -36,7 +37,8 @@ import (
 var (
 	ErrTopicNotFound = manifest.ErrTopicNotFound
 
-	// ErrUnknownField says that the topic has neither a column nor a message with a chosen field. The error suggests the nearest name.
+	// ErrUnknownField says that neither the table nor any row of the scanned view and version has a chosen field.
+	// The error suggests the nearest name.
 	ErrUnknownField = errors.New("unknown field")
 
 	// ErrUnfit says that a value cannot be read as the chosen type without loss. The error names its message and field.
@@ -69,7 +71,8 @@ func Open(ctx context.Context, storeURL, name string) (*Topic, error) {
 	}
 	topic, err := manifest.Open(ctx, retry.New(store, nil), name, manifest.Env{})
 	if err != nil {
-		return nil, err
+		address, _, _ := strings.Cut(storeURL, "?") // only the endpoint in the query could have a secret
+		return nil, fmt.Errorf("store %s: %w", address, err)
 	}
 	return Of(topic), nil
 }

@@ -203,7 +203,8 @@ func TestARangeOfTheLogThatWasTrimmedIsRefused(t *testing.T) {
 func TestTimeTravelReachesCollectedVersions(t *testing.T) {
 	o := newTopic(t, "fold=partial").add(numbered(200, `a={"n":#,"s":"x"}`)...).add(`a={"n":-1}`).compact()
 	o.add("a", `b={"n":7,"later":true}`).compact().collect()
-	o.want("a|199|x|(null)", scan.AsOf(minute(1)), scan.Columns("_key", "n", "s", "later"))
+	o.want("a|199|x|(null)", scan.AsOf(minute(1)), scan.Columns("_key", "n", "s", "later"), scan.Optional("later"))
+	o.wantError(scan.ErrUnknownField, "later", scan.AsOf(minute(1)), scan.Columns("later"))
 	o.want("-1|x", scan.AsOf(minute(2)), scan.Columns("n", "s"))
 	o.want("7", scan.Columns("n"))
 }
@@ -216,9 +217,25 @@ func TestAnUnknownFieldIsAnErrorThatSuggestsAName(t *testing.T) {
 		o.wantError(scan.ErrUnknownField, `did you mean "amount"?`, scan.Column("Amount", scan.Double))
 		o.wantError(scan.ErrUnknownField, `did you mean "amount"?`, scan.Columns("amuont"), scan.After(o.scan().End()))
 		o.wantError(scan.ErrUnknownField, `did you mean "_publish_time"?`, scan.Columns("_published_time"))
-		o.wantError(scan.ErrUnknownField, "amount, note, rare", scan.Columns("zzz"))
-		o.want("(null)|(null)|(null)", scan.Columns("note", "rare", "coupon"), scan.Optional("coupon"))
+		o.wantError(scan.ErrUnknownField, "amount, note, rare", scan.Log(), scan.Columns("zzz"))
+		o.wantError(scan.ErrUnknownField, "rare", scan.Columns("rare"))
+		o.want("(null)|(null)|(null)", scan.Columns("note", "rare", "coupon"), scan.Optional("rare"), scan.Optional("coupon"))
 		o.want("2|2", scan.Columns("Unit Price"), scan.Column("Unit_Price", scan.Long))
+	})
+}
+
+func TestARenamedFieldIsUnknownAndARareOneIsNot(t *testing.T) {
+	eachLayout(t, func(t *testing.T, layout string) {
+		o := newTopic(t, layout).add(numbered(200, `k#={"amount":1}`)...).compact()
+		o.add(numbered(200, `k#={"total":1}`)...).add(`r={"rare":1}`)
+		end := o.scan().End()
+		o.add(`z={"total":2}`)
+		for range 2 {
+			o.wantError(scan.ErrUnknownField, "amount", scan.Column("amount", scan.Double))
+			o.want("2|(null)", scan.After(end), scan.Columns("total", "rare"))
+			o.want("2|(null)", scan.Log(), scan.After(end), scan.Columns("total", "amount"))
+			o.compact()
+		}
 	})
 }
 
@@ -247,8 +264,8 @@ func TestOptionsThatMakeNoSenseAreRefused(t *testing.T) {
 	o.wantError(nil, "begins after its end", scan.Log(), scan.EventTimes(minute(2), minute(1)))
 	_, err := scan.Open(t.Context(), "minio://unset/bucket", "t")
 	wantError(t, err, nil, "MC_HOST_unset")
-	_, err = scan.Open(t.Context(), t.TempDir(), "t")
-	wantError(t, err, scan.ErrTopicNotFound, "")
+	_, err = scan.Open(t.Context(), t.TempDir()+"/stroe", "t")
+	wantError(t, err, scan.ErrTopicNotFound, "stroe")
 }
 
 func TestTypesWidenForRowsThatTheTableLacks(t *testing.T) {
