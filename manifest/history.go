@@ -38,6 +38,9 @@ type History struct {
 
 	// EarlierFolds are in order of position. With them, a history that lags folds each message as the topic did.
 	EarlierFolds []EarlierFold `json:"earlier_folds,omitempty"`
+
+	// GapIn is the last version that raised DoubtLogGap. It outlasts an acknowledgement, for a history that lags.
+	GapIn Version `json:"gap_in,string,omitempty"`
 }
 
 // EarlierFold is a fold and an order that a topic had until its horizon was at an entry.
@@ -59,6 +62,7 @@ type Origin struct {
 
 	RebuiltIn  Version `json:"rebuilt_in,string,omitempty"` // of the origin when the rows were computed
 	HasOffsets bool    `json:"offsets,omitempty"`           // see Manifest.HasOffsets
+	GapIn      Version `json:"gap_in,string,omitempty"`     // the origin's LastGap; when it rises, the history gets DoubtLogGap
 }
 
 // newOrigin returns the cursor of an empty history, or zero if topic is empty.
@@ -81,6 +85,17 @@ func (m *Manifest) HasHistory() bool {
 
 // IsHistory reports whether the topic is the history of another one.
 func (m *Manifest) IsHistory() bool { return m.Origin.Topic != "" }
+
+// LastGap returns the last version that is known to have raised DoubtLogGap, or 0. A topic that has never had a history
+// forgets a gap once it is acknowledged.
+func (m *Manifest) LastGap() Version {
+	for _, d := range m.Doubts {
+		if d.Kind == DoubtLogGap {
+			return d.Version
+		}
+	}
+	return m.History.GapIn
+}
 
 // HasOffsets reports whether the tables of the topic have the partition and the offset that each row had in Kafka.
 func (m *Manifest) HasOffsets() bool {
@@ -258,6 +273,10 @@ func (m *Manifest) moveOrigin(was *Manifest, next Origin) error {
 	case m.ErasedIn != was.ErasedIn:
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
+	if next.GapIn > m.Origin.GapIn {
+		reason := fmt.Sprintf("the log of %q has a gap, so its history may lack changes", strings.TrimSuffix(m.Name, HistorySuffix))
+		m.raise([]Doubt{{Kind: DoubtLogGap, Reason: reason}})
+	}
 	m.Origin = next
 	return nil
 }
@@ -265,6 +284,9 @@ func (m *Manifest) moveOrigin(was *Manifest, next Origin) error {
 // guardHistory refuses the edits that would make a history wrong, and notes those that it must follow. The edit has made
 // m from base.
 func (m *Manifest) guardHistory(base *Manifest, edit Edit) error {
+	if m.History.State != HistoryNone {
+		m.History.GapIn = m.LastGap()
+	}
 	switch e := edit.(type) {
 	case Delete:
 		m.History, m.Origin = History{}, Origin{}

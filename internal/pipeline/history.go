@@ -98,7 +98,8 @@ func (t *task) lookAtHistory(ctx context.Context, m *manifest.Manifest) error {
 		return err
 	}
 	t.history = follower
-	t.needs.fill = head == nil || !m.AwaitsSnapshot() && (head.Origin.Through != m.Horizon || head.Origin.RebuiltIn != m.RebuiltIn)
+	t.needs.fill = head == nil || !m.AwaitsSnapshot() &&
+		(head.Origin.Through != m.Horizon || head.Origin.RebuiltIn != m.RebuiltIn || head.Origin.GapIn != m.LastGap())
 	if head == nil {
 		follower.needs = needs{create: true, update: true}
 		follower.result.Steps = follower.steps()
