@@ -24,6 +24,8 @@ type EraseOptions struct {
 	Finish   bool // in place of keys: those of all earlier erasures, see erase.Finish
 	BothKeys bool // if the topic's key has changed, the keys include the earlier and the present one of each row
 
+	ChecksForm bool // the keys are meant for this very topic, so one that it cannot have is ErrKeyForm
+
 	List   *KeyList      // more keys; not with Exact
 	Survey *erase.Survey // for several topics of one store; it can be nil
 }
@@ -32,6 +34,8 @@ type EraseOptions struct {
 type Erased struct {
 	erase.Result
 	Table *Published `json:"table,omitempty"` // the Delta table in the store, if it was purged
+
+	KeyForm string `json:"-"` // how the topic writes its keys if they have several columns, or ""
 }
 
 // Erase removes all messages of some keys from every place that has data of a topic. If the error is nil,
@@ -47,6 +51,12 @@ func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o 
 	typed, err := speller.spell(ctx, keys, o)
 	if err != nil {
 		return r, err
+	}
+	r.KeyForm = speller.compositeForm()
+	if o.ChecksForm {
+		if err := speller.checkForm(ctx, typed); err != nil {
+			return r, err
+		}
 	}
 	if err := j.warnOfKeyless(ctx, t); err != nil {
 		return r, err

@@ -2,12 +2,14 @@ package pipeline
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/history"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/scan"
 )
 
 func TestTheHistoryOfPostgresHasWholeRowsAndWholeTransactions(t *testing.T) {
@@ -41,4 +43,46 @@ func TestTheHistoryOfPostgresHasWholeRowsAndWholeTransactions(t *testing.T) {
 	d.ok(err)
 	text := columns.String()
 	d.equal(text, strings.Contains(text, "decimal(5,1)") && strings.Contains(text, "big"), true)
+}
+
+func TestTheHistoryShowsEachGapUntilItIsAcknowledged(t *testing.T) {
+	d := newDatabase(t, peers.StartPostgresRelease(t, peers.NewestPostgres).Create(t))
+	d.read("history: true")
+	d.begin()
+	for _, c := range []struct {
+		keys, missed string
+		repairs      int64
+	}{
+		{"history: true", "delete from t where id = 1", 1},
+		{"history: true", "insert into t values (9); delete from t where id = 9", 0},
+		{"history: false", "insert into t values (9); delete from t where id = 9", 0},
+	} {
+		d.read(c.keys)
+		d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+		d.sql(c.missed)
+		d.cycleWithGap("t", c.repairs, "was lost")
+		d.read("history: true")
+		d.equal("the health after a gap", d.resultOf("t_history", d.sync("")).Health, "suspect")
+		_, err := d.runner.Acknowledge(t.Context(), d.topic("public.t_history"), nil)
+		d.ok(err)
+		d.sql("update t set v = v || 'x'")
+		d.equal("the health once it is acknowledged", d.resultOf("t_history", d.sync("")).Health, "ok")
+	}
+}
+
+func TestARenamedColumnAndACompositeKeyOfATableWithAHistory(t *testing.T) {
+	d := newDatabase(t, peers.StartPostgresRelease(t, peers.NewestPostgres).Create(t))
+	d.read("history: true")
+	d.sql("create table t (r text, id int, n int, primary key (r, id)); create publication lake for table t", "insert into t values ('eu', 1, 5)")
+	d.cycle("t", 1)
+	d.sql("alter table t rename n to total")
+	d.sync("")
+	_, err := scan.Of(d.topic("public.t")).Scan(t.Context(), scan.Columns("n"))
+	d.equal("the old name is unknown", errors.Is(err, scan.ErrUnknownField), true)
+	d.hasHistory("public.t", `1,"r":"eu"=5 1,"r":"eu"=<nil>`)
+
+	for key, isRefused := range map[string]bool{"eu,1": true, `{"id":1}`: true, `{"r":"eu", "id":1}`: false, `{"id":2,"r":"eu"}`: false} {
+		_, err := d.runner.Erase(t.Context(), d.topic("public.t"), [][]byte{[]byte(key)}, jobs.EraseOptions{ChecksForm: true, DryRun: true})
+		d.equal("the refusal of "+key, []bool{err != nil, errors.Is(err, jobs.ErrKeyForm)}, []bool{isRefused, isRefused})
+	}
 }

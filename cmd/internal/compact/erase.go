@@ -112,9 +112,15 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 		}
 	}
 	j, searched, misses := runner(s), 0, make(map[string]int)
+	var keyForms []string
+	var hasErased bool
 	listErr := findLiteralKeys(ctx, s, j, store, names, o)
 	err = eachNamed(ctx, s, store, names, func(t *manifest.Topic) (outcomes, error) {
+		o.ChecksForm = slices.Contains(s.Args, t.Name())
 		r, err := j.Erase(ctx, t, keys, o)
+		if errors.Is(err, jobs.ErrKeyForm) {
+			return nil, program.Usagef("%w", err).WithHint("nothing was erased from this topic")
+		}
 		if errors.Is(err, jobs.ErrKeyList) {
 			return nil, program.Usagef("%w", err).WithHint("nothing was erased from this topic. Name the column of the keys with --key-column, or give them with --key")
 		}
@@ -124,6 +130,10 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 		printHeld(s, t.Name(), r.Held)
 		notFound := textsOf(s, r.NotFound)
 		searched++
+		hasErased = hasErased || r.State == erase.Erased
+		if r.KeyForm != "" {
+			keyForms = append(keyForms, r.KeyForm)
+		}
 		for _, key := range notFound {
 			misses[key]++
 		}
@@ -146,9 +156,22 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 	heldErr := reportOrphans(s, orphans, state)
 	maps.DeleteFunc(misses, func(_ string, n int) bool { return n < searched })
 	if list := slices.Sorted(maps.Keys(misses)); len(list) > 0 {
-		s.Log.Warn("keys were not found; are they written as `reader read` shows them?", "keys", len(list), "first", list[0])
+		text := "keys were not found; are they written as `reader read` shows them?"
+		if len(keyForms) > 0 {
+			text += " A key of several columns is written as " + strings.Join(jobs.Unique(keyForms), " or ")
+		}
+		s.Log.Warn(text, "keys", len(list), "first", list[0])
 	}
-	return allFailures(cmp.Or(err, listErr), orphanErr, heldErr)
+	err = allFailures(cmp.Or(err, listErr), orphanErr, heldErr)
+	if err != nil || !hasErased || s.JSON() {
+		return err
+	}
+	erased := "the keys"
+	if len(misses) > 0 {
+		erased = "the keys that were found"
+	}
+	_, err = fmt.Fprintf(s.Out, "\nErased. No copy of %s remains in these topics or their tables.\n", erased)
+	return err
 }
 
 // textsOf returns keys as they were given, each once.

@@ -2,6 +2,7 @@ package compact
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -54,7 +55,16 @@ because of the gap.`,
 			if err != nil {
 				return err
 			}
-			return s.Answer(unsubscribed{Topic: topic, Subscriptions: removed})
+			err = s.Answer(unsubscribed{Topic: topic, Subscriptions: removed})
+			if err != nil || s.JSON() || len(removed) == 0 {
+				return err
+			}
+			what := "replication slot"
+			if strings.HasPrefix(strings.ToLower(o.From), "pulsar") {
+				what = "subscription"
+			}
+			_, err = fmt.Fprintf(s.Out, "\nThe %s was removed.\n", what)
+			return err
 		},
 	}
 }
