@@ -80,7 +80,7 @@ var outcomes = []struct {
 
 	{pipeline.ErrFile, Usage, ""},
 	{history.ErrRefused, Usage, ""},
-	{ErrSyncFileExists, Conflict, "nothing was changed. To add a source, run the same command with --dry-run and copy its entry into the file. To start over, delete the file"},
+	{ErrSyncFileExists, Usage, "nothing was changed. To add a source, run the same command with --dry-run and copy its entry into the file. To start over, delete the file"},
 	{jobs.ErrDoubtKind, Usage, "nothing was changed. `compact status TOPIC` lists the doubts of a topic"},
 
 	// It is a manifest.ErrConflict, and may be wrapped in an error of the input.

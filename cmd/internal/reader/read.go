@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -142,6 +143,9 @@ values, headers and times. If it is stopped, run it again: each message is writt
 					return r.checkLost(ctx, err)
 				}
 			}
+			if o.View == readerlib.Latest && sel.key == nil && !sel.byPrefix {
+				warnOfKeyless(s, r.Snapshot())
+			}
 			var out printer = plain
 			switch {
 			case isTyped(s):
@@ -182,6 +186,25 @@ values, headers and times. If it is stopped, run it again: each message is writt
 	}
 }
 
+// warnOfKeyless tells that the latest view lacks events: those of an event table, or all messages of another topic.
+func warnOfKeyless(s *program.Session, m *manifest.Manifest) {
+	log, compacted := m.OriginalTotals().Counts, m.CompactedTotals().Counts
+	keyless := log.Keyless + compacted.Keyless
+	if keyless > 0 && (m.IsEventTable() || keyless >= log.Messages+compacted.Messages && !m.Settings.DropKeyless) {
+		s.Log.Warn("--latest leaves out events without a key; use --compacted to read them")
+	}
+}
+
+// rangePosition is position for a flag that also takes @TIME.
+func rangePosition(s *program.Session, flag, text string) (segments.Position, error) {
+	p, err := position(flag, text)
+	_, timeErr := s.ParseTime(text)
+	if err != nil && timeErr == nil {
+		return p, program.Usagef("%w", err).WithHint("a time needs an @, as in " + flag + " " + shell.Quote("@"+text))
+	}
+	return p, err
+}
+
 // start reads the value of --from, or of a flag like it.
 func start(s *program.Session, flag, text string, exclusive bool) (readerlib.Start, error) {
 	switch text {
@@ -202,7 +225,7 @@ func start(s *program.Session, flag, text string, exclusive bool) (readerlib.Sta
 	} else if err == nil && n < 0 {
 		return readerlib.Last(-n), nil
 	}
-	p, err := position(flag, text)
+	p, err := rangePosition(s, flag, text)
 	if exclusive {
 		return readerlib.After(p), err
 	}
@@ -237,7 +260,7 @@ func newSelection(s *program.Session) (*selection, error) {
 		}
 		sel.until = segments.Some(segments.MillisOf(t.Add(time.Millisecond - 1))) // rounded up, as readerlib.Since does
 	} else if s.Flags.IsSet("to") && !kafka.IsAddress(to) {
-		to, err := position("--to", to)
+		to, err := rangePosition(s, "--to", to)
 		if err != nil {
 			return nil, err
 		}

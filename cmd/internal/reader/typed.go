@@ -140,6 +140,9 @@ func (src rowSource) withColumns(ctx context.Context, schema columns.Schema, sel
 		return schema, nil
 	}
 	hint := "the columns are " + strings.Join(schema.Names(), ", ")
+	if parent, _, isPath := strings.Cut(selected[i], "."); isPath && !isUnknown(parent) {
+		return schema, program.Usagef("--select: unknown column %q; only top-level columns such as %q can be selected", selected[i], parent).WithHint(hint)
+	}
 	if nearest := names.Nearest(selected[i], schema.Names()); nearest != "" {
 		return schema, program.Usagef("--select: unknown column %q; did you mean %q?", selected[i], nearest).WithHint(hint)
 	}

@@ -23,6 +23,7 @@ import (
 type advice struct {
 	options     []Option // in addition to those of the request
 	keepsAll    bool     // the topic gets fold=all
+	isTimed     bool     // the topic gets order=event_time
 	isUnsampled bool     // no record was seen
 
 	// These become comments. They name columns, but never quote the data.
@@ -34,7 +35,7 @@ type advice struct {
 type alternative struct{ line, effect string }
 
 // decision is equal for sources that can share an entry of the file.
-func (a advice) decision() string { return fmt.Sprint(a.options, a.keepsAll) }
+func (a advice) decision() string { return fmt.Sprint(a.options, a.keepsAll, a.isTimed) }
 
 func (a *advice) note(text string, args ...any) {
 	a.evidence = append(a.evidence, fmt.Sprintf(text, args...))
@@ -72,6 +73,9 @@ func (a *advisor) advise(ctx context.Context) (advice, error) {
 	if err == nil && a.keepsAll && a.hasDeletes() {
 		err = source.Usagef("snapshots and deletes need a key, and no column is clearly the key").WithHint("add {key COLUMN}")
 	}
+	// The log of a database is in order already, and a snapshot wins whatever its times are.
+	isInOrder := a.sample.IsDeclared || a.hasEvents() || a.match.Options.Snapshot
+	a.isTimed = a.match.Options.Format.EventTime != "" && !a.keepsAll && !isInOrder
 	return a.advice, err
 }
 

@@ -61,6 +61,9 @@ func (w *writer) entry(e entry, given []Option) {
 		w.line("    set: {fold: all}")
 		return
 	}
+	if e.isTimed {
+		w.line("    set: {order: event_time}  # the newest row of a key wins; remove this line to use fold: all")
+	}
 	for _, a := range append(e.alternatives, alternative{"history: true", "also keep a table with every change"}) {
 		w.line("    # %-15s # %s", a.line, a.effect)
 	}
