@@ -124,9 +124,10 @@ type EraseOptions struct {
 // were found nowhere are in NotFound, and are no error.
 //
 // If the error is nil, and this is no dry run, none of these places has the keys. With ErrHeld, Held says
-// what is left. With erase.ErrTagged, nothing was changed.
+// what is left. With erase.ErrTagged, nothing was changed. A Postgres topic with a composite key refuses keys
+// that are not JSON objects of its key columns.
 func (t *Topic) Erase(ctx context.Context, keys [][]byte, o EraseOptions) (erase.Result, error) {
-	r, err := t.runner.Erase(ctx, t.topic, keys, jobs.EraseOptions{Ages: new(o.Ages.orDefault()), DryRun: o.DryRun, Mentions: o.Mentions, BothKeys: o.BothKeys})
+	r, err := t.runner.Erase(ctx, t.topic, keys, jobs.EraseOptions{Ages: new(o.Ages.orDefault()), DryRun: o.DryRun, Mentions: o.Mentions, BothKeys: o.BothKeys, ChecksForm: true})
 	return r.Result, err
 }
 
