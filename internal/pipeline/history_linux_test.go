@@ -73,15 +73,15 @@ func TestTheHistoryShowsEachGapUntilItIsAcknowledged(t *testing.T) {
 func TestARenamedColumnAndACompositeKeyOfATableWithAHistory(t *testing.T) {
 	d := newDatabase(t, peers.StartPostgresRelease(t, peers.NewestPostgres).Create(t))
 	d.read("history: true")
-	d.sql("create table t (r text, id int, n int, primary key (r, id)); create publication lake for table t", "insert into t values ('eu', 1, 5)")
+	d.sql("create table t (region text, id int, n int, primary key (region, id)); create publication lake for table t", "insert into t values ('eu', 1, 5)")
 	d.cycle("t", 1)
 	d.sql("alter table t rename n to total")
 	d.sync("")
 	_, err := scan.Of(d.topic("public.t")).Scan(t.Context(), scan.Columns("n"))
 	d.equal("the old name is unknown", errors.Is(err, scan.ErrUnknownField), true)
-	d.hasHistory("public.t", `1,"r":"eu"=5 1,"r":"eu"=<nil>`)
+	d.hasHistory("public.t", `1,"region":"eu"=5 1,"region":"eu"=<nil>`)
 
-	for key, isRefused := range map[string]bool{"eu,1": true, `{"id":1}`: true, `{"r":"eu", "id":1}`: false, `{"id":2,"r":"eu"}`: false} {
+	for key, isRefused := range map[string]bool{"eu,1": true, `{"id":1}`: true, `{"region":"eu", "id":1}`: false, `{"id":2,"region":"eu"}`: false} {
 		_, err := d.runner.Erase(t.Context(), d.topic("public.t"), [][]byte{[]byte(key)}, jobs.EraseOptions{ChecksForm: true, DryRun: true})
 		d.equal("the refusal of "+key, []bool{err != nil, errors.Is(err, jobs.ErrKeyForm)}, []bool{isRefused, isRefused})
 	}
