@@ -7,7 +7,7 @@ import sys
 import duckdb
 
 page, store, order = sys.argv[1:]
-view, window, at_some_time = re.findall(r"```sql\n(.*?)```", page, re.S)
+view, window, at_some_time = re.findall(r"```sql\n(.*?)```", page, re.DOTALL)
 if order == "event_time":
     view = re.sub(r"  window changes as .*\n", window, view)
 
