@@ -2,6 +2,7 @@ package readerlib
 
 import (
 	"context"
+	"encoding/json"
 	"iter"
 	"slices"
 	"time"
@@ -19,8 +20,21 @@ type Bounds struct {
 
 // Period is the times from Since on, and before Until. A zero time is no limit.
 type Period struct {
-	Since time.Time `json:"since,omitzero"`
-	Until time.Time `json:"until,omitzero"`
+	Since, Until time.Time
+}
+
+// MarshalJSON writes each limit as its Unix seconds and nanoseconds. RFC 3339 ends with the year 9999, and the times of
+// messages do not.
+func (p Period) MarshalJSON() ([]byte, error) {
+	return json.Marshal([4]int64{p.Since.Unix(), int64(p.Since.Nanosecond()), p.Until.Unix(), int64(p.Until.Nanosecond())})
+}
+
+// UnmarshalJSON reads what MarshalJSON writes.
+func (p *Period) UnmarshalJSON(text []byte) error {
+	var n [4]int64
+	err := json.Unmarshal(text, &n)
+	*p = Period{Since: time.Unix(n[0], n[1]), Until: time.Unix(n[2], n[3])}
+	return err
 }
 
 // IsZero reports whether the period has no limit.

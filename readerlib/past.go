@@ -67,8 +67,11 @@ func openSnapshot(ctx context.Context, t *manifest.Topic, o Options) (*snapshot,
 		p.prefix = segments.Some(v.through)
 	case byRecall:
 		p.moment, isKnown = history.Numbered(v.number)
-		if !isKnown {
+		if v.number < 0 || v.number > history.Newest().Version {
 			return nil, notFound
+		}
+		if !isKnown {
+			return nil, &UnknownStateError{Reason: fmt.Sprintf("version %d is deleted, and the timeline has no record of it, as after a trim", v.number)}
 		}
 	default:
 		p.moment, isKnown = history.At(v.time)
