@@ -165,7 +165,7 @@ func report(h *history, wound func(*world)) string {
 // TestHistories is the comparison of the product with the model.
 func TestHistories(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // histories are small, and make much garbage
-	*histories = cmp.Or(*histories, tier.Depth(40, 500))
+	count := cmp.Or(*histories, tier.Depth(40, 500))
 	start := time.Now()
 	var all struct {
 		sync.Mutex
@@ -177,7 +177,7 @@ func TestHistories(t *testing.T) {
 		all.Lock()
 		defer all.Unlock()
 		all.begun++
-		return *firstSeed + uint64(all.begun-1), all.begun <= *histories && (*keepGoing || !t.Failed())
+		return *firstSeed + uint64(all.begun-1), all.begun <= count && (*keepGoing || !t.Failed())
 	}
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -206,12 +206,12 @@ func TestHistories(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	t.Logf("histories of the seeds %d to %d: %d led, %d steps, %s", *firstSeed, *firstSeed+uint64(*histories)-1, all.done, all.steps, time.Since(start).Round(time.Second))
+	t.Logf("histories of the seeds %d to %d: %d led, %d steps, %s", *firstSeed, *firstSeed+uint64(count)-1, all.done, all.steps, time.Since(start).Round(time.Second))
 	t.Logf("a message is available exactly when Next returns one: %d pairs of a history and a place, asked %d times", all.places, all.questions)
 	for _, name := range slices.Sorted(maps.Keys(all.reached)) {
 		t.Logf("%9d  %s", all.reached[name], name)
 	}
-	if t.Failed() || *histories < 500 {
+	if t.Failed() || count < 500 {
 		return // too few to come to everything
 	}
 	for _, name := range corners {

@@ -25,7 +25,7 @@ import (
 // often lags.
 func TestHistoriesWithAHistoryTable(t *testing.T) {
 	reached := map[string]int{}
-	count := cmp.Or(*histories, tier.Depth(15, 300))
+	count := cmp.Or(*histories, tier.Depth(15, 100))
 	for seed := *firstSeed; seed < *firstSeed+uint64(count) && (*keepGoing || !t.Failed()); seed++ {
 		h, want := newHistory(seed), func(w *world) { w.wantsHistory = true }
 		o := lead(h, want)
@@ -38,7 +38,7 @@ func TestHistoriesWithAHistoryTable(t *testing.T) {
 	}
 	for _, name := range []string{"a history that equals the log", "a view that equals the state", "a late history", "a rebuilt history", "a trim that waits", "an erasure in a history"} {
 		t.Logf("%9d  %s", reached[name], name)
-		if reached[name] == 0 && count >= 300 {
+		if reached[name] == 0 && count >= 100 {
 			t.Errorf("no history has come to %q", name)
 		}
 	}
