@@ -67,7 +67,7 @@ func openSnapshot(ctx context.Context, t *manifest.Topic, o Options) (*snapshot,
 		p.prefix = segments.Some(v.through)
 	case byRecall:
 		p.moment, isKnown = history.Numbered(v.number)
-		if v.number < 0 || v.number > history.Newest().Version {
+		if v.number > history.Newest().Version {
 			return nil, notFound
 		}
 		if !isKnown {
