@@ -47,7 +47,7 @@ func checkBound(ctx context.Context, s *program.Session, m *manifest.Manifest, o
 		return nil
 	}
 	return program.Usagef("%s with --to %s is not an earlier state: it would lack the keys that have changed since", view, s.Flags.String("to")).
-		WithHint("use --as-of TIME for the state of a time, --limit for a page of the present one, or leave out " + view + " for a range of the log")
+		WithHint("%s", "use --as-of TIME for the state of a time, --limit for a page of the present one, or leave out "+view+" for a range of the log")
 }
 
 // isLaterPage reports whether --from is a position that skips the beginning of the topic. A range from there cannot pass for a state.

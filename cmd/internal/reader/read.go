@@ -200,7 +200,7 @@ func rangePosition(s *program.Session, flag, text string) (segments.Position, er
 	p, err := position(flag, text)
 	_, timeErr := s.ParseTime(text)
 	if err != nil && timeErr == nil {
-		return p, program.Usagef("%w", err).WithHint("a time needs an @, as in " + flag + " " + shell.Quote("@"+text))
+		return p, program.Usagef("%w", err).WithHint("%s", "a time needs an @, as in "+flag+" "+shell.Quote("@"+text))
 	}
 	return p, err
 }

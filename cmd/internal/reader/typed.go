@@ -141,10 +141,10 @@ func (src rowSource) withColumns(ctx context.Context, schema columns.Schema, sel
 	}
 	hint := "the columns are " + strings.Join(schema.Names(), ", ")
 	if parent, _, isPath := strings.Cut(selected[i], "."); isPath && !isUnknown(parent) {
-		return schema, program.Usagef("--select: unknown column %q; only top-level columns such as %q can be selected", selected[i], parent).WithHint(hint)
+		return schema, program.Usagef("--select: unknown column %q; only top-level columns such as %q can be selected", selected[i], parent).WithHint("%s", hint)
 	}
 	if nearest := names.Nearest(selected[i], schema.Names()); nearest != "" {
-		return schema, program.Usagef("--select: unknown column %q; did you mean %q?", selected[i], nearest).WithHint(hint)
+		return schema, program.Usagef("--select: unknown column %q; did you mean %q?", selected[i], nearest).WithHint("%s", hint)
 	}
-	return schema, program.Usagef("--select: unknown column %q", selected[i]).WithHint(hint)
+	return schema, program.Usagef("--select: unknown column %q", selected[i]).WithHint("%s", hint)
 }
