@@ -157,7 +157,11 @@ func inSpark(t *testing.T, url, file string) {
 	var errs strings.Builder
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	cmd.Stderr = &errs
-	if out, err := cmd.Output(); err != nil || len(out) > 0 {
+	out, err := cmd.Output()
+	if first, rest, _ := strings.Cut(string(out), "\n"); strings.HasPrefix(first, ":: loading settings ::") { // Ivy names its file
+		out = []byte(rest)
+	}
+	if err != nil || len(out) > 0 {
 		t.Errorf("Spark: %v %s\n%s", err, out, errs.String())
 	}
 }
