@@ -18,6 +18,7 @@ type Details struct {
 	RetainedAfter  segments.Position
 	Unfolded       bool
 	DroppedKeyless bool // a compaction has made the version, and dropped messages without a key
+	Erased         bool // an erasure has made the version
 
 	// TombstonesExpired is the Through of the version's own TombstoneExpiry, if it has one.
 	TombstonesExpired segments.Null[segments.Position]
@@ -51,6 +52,7 @@ func (m *Manifest) details(ctx context.Context) (Details, error) {
 		RetainedAfter:  m.RetainedAfter,
 		DroppedKeyless: m.Report != nil && m.Report.Rows.KeylessDropped > 0,
 		Unfolded:       m.Unfolded,
+		Erased:         m.Version > 0 && m.ErasedIn == m.Version,
 	}
 	if m.Version > 0 && m.TombstoneExpiry.In == m.Version {
 		d.TombstonesExpired = segments.Some(m.TombstoneExpiry.Through)
@@ -75,6 +77,7 @@ const (
 	detailsDroppedKeyless
 	detailsUnfolded
 	detailsTombstones
+	detailsErased
 )
 
 // detailColumns is the number of columns that details add to the row of a moment.
@@ -100,7 +103,7 @@ func columnTexts(moments []Moment) (texts []string, numbers map[string]int64) {
 
 func (d Details) row(textNumbers map[string]int64) []int64 {
 	var flags int64
-	for bit, is := range []bool{d.IsKnown, d.DroppedKeyless, d.Unfolded, d.TombstonesExpired.Valid} {
+	for bit, is := range []bool{d.IsKnown, d.DroppedKeyless, d.Unfolded, d.TombstonesExpired.Valid, d.Erased} {
 		if is {
 			flags |= 1 << bit
 		}
@@ -115,7 +118,7 @@ func detailsOfRow(n []int64, texts []string) Details {
 	}
 	d := Details{
 		IsKnown: true, DroppedKeyless: n[0]&detailsDroppedKeyless != 0, RetainedAfter: segments.At(n[1], n[2]),
-		Unfolded: n[0]&detailsUnfolded != 0,
+		Unfolded: n[0]&detailsUnfolded != 0, Erased: n[0]&detailsErased != 0,
 	}
 	if n[0]&detailsTombstones != 0 {
 		d.TombstonesExpired = segments.Some(segments.At(n[3], n[4]))

@@ -231,7 +231,13 @@ func (h *History) CheckErasures(ctx context.Context, from, to *manifest.Manifest
 	if h.newest.ErasedIn <= from.Version || from.MaxRead.IsNone() || from.Version == to.Version {
 		return nil
 	}
+	// The manifest has only the last erasure of each key. The timeline has the earlier ones too, but can lack its details.
 	var last time.Time
+	for _, m := range h.moments[h.indexOf(from.Version+1):] {
+		if m.Details.Erased && m.Version <= to.Version {
+			last = m.Time
+		}
+	}
 	for e, err := range h.newest.Erasures(ctx) {
 		if err != nil {
 			return err
