@@ -46,7 +46,7 @@ type File struct {
 	data   []byte                        // all of an object that was read ahead
 	stream func() (io.ReadCloser, error) // opens what can be read only once
 
-	hasSuccessor bool // the import has a later file
+	hasSuccessor bool // the import may add rows of a later file
 }
 
 // localFile describes a file of this machine.

@@ -101,7 +101,7 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 	files, inputs := make([]*File, len(batch)), make([]ingest.Input, len(batch))
 	for n, i := range batch {
 		files[n] = new(*in.Files[i]) // what is read ahead goes with the copy
-		files[n].hasSuccessor = i < len(in.Files)-1
+		files[n].hasSuccessor = n < len(batch)-1 || !isLast
 		inputs[n] = set.guarded(files[n], t.input(ctx, files[n], cmp.Or(set.source(files[n]), t.Source), in.isSet))
 	}
 	if n := len(inputs); n > 0 && isLast && set != nil {
