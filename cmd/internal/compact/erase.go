@@ -115,7 +115,7 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 	var keyForms []string
 	var hasErased bool
 	listErr := findLiteralKeys(ctx, s, j, store, names, o)
-	err = eachNamed(ctx, s, store, names, func(t *manifest.Topic) (outcomes, error) {
+	err = eachNamed(ctx, s, store, originsFirst(names), func(t *manifest.Topic) (outcomes, error) {
 		o.ChecksForm = slices.Contains(s.Args, t.Name())
 		r, err := j.Erase(ctx, t, keys, o)
 		if errors.Is(err, jobs.ErrKeyForm) {
@@ -170,8 +170,20 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 	if len(misses) > 0 {
 		erased = "the keys that were found"
 	}
-	_, err = fmt.Fprintf(s.Out, "\nErased. No copy of %s remains in these topics or their tables.\n", erased)
+	_, err = fmt.Fprintf(s.Out, "\nErased the rows of %s from these topics and their tables.\nOther rows that mention a key are kept.\n", erased)
 	return err
+}
+
+// originsFirst puts each topic before its history, which refuses to erase keys that the topic still has.
+func originsFirst(names []string) (ordered []string) {
+	for i, name := range names {
+		origin, mayBeHistory := strings.CutSuffix(name, manifest.HistorySuffix)
+		if mayBeHistory && slices.Contains(names[i:], origin) {
+			ordered = append(ordered, origin)
+		}
+		ordered = append(ordered, name)
+	}
+	return jobs.Unique(ordered)
 }
 
 // textsOf returns keys as they were given, each once.
