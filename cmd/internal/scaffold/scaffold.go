@@ -22,6 +22,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
+	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
 )
 
 // Request says what to draft. Relative paths begin in the current folder, where the file belongs.
@@ -57,6 +58,9 @@ const (
 // New samples a source and drafts its sync file. It writes nothing, and does not open the store.
 func New(ctx context.Context, r Request) (*Draft, error) {
 	r = r.withDefaults()
+	if err := storeurl.Check(r.Store); err != nil {
+		return nil, source.Usagef("--store: %v", err)
+	}
 	o, err := withOptions(source.Options{From: r.From}, r.Options)
 	if err != nil {
 		return nil, err

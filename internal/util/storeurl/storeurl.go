@@ -31,6 +31,20 @@ type MinioOpener func(alias, bucket, prefix, region string) (objstore.Store, err
 
 // Open is that of package objstore/open. The scheme minio is opened by the given function.
 func Open(ctx context.Context, rawURL string, env func(string) string, minio MinioOpener) (objstore.Store, error) {
+	return open(rawURL, func(s s3.Settings) (objstore.Store, error) { return s3.Open(ctx, s, env) }, minio)
+}
+
+// Check returns the error that Open has for a bad address. It needs no credentials, sends no request and creates nothing.
+func Check(rawURL string) error {
+	_, err := open(rawURL,
+		func(s3.Settings) (objstore.Store, error) { return nil, nil },
+		func(_, _, _, _ string) (objstore.Store, error) { return nil, nil })
+	return err
+}
+
+type s3Opener func(s3.Settings) (objstore.Store, error)
+
+func open(rawURL string, bucket s3Opener, minio MinioOpener) (objstore.Store, error) {
 	if rawURL == "" {
 		return nil, fmt.Errorf("open store: the address is empty: %w", ErrURL)
 	}
@@ -52,7 +66,7 @@ func Open(ctx context.Context, rawURL string, env func(string) string, minio Min
 	case "file":
 		return openFile(u)
 	case "s3":
-		return openS3(ctx, u, env)
+		return openS3(u, bucket)
 	case "minio":
 		return openMinio(u, minio)
 	}
@@ -83,7 +97,7 @@ func openFolder(path string) (objstore.Store, error) {
 	return s, nil
 }
 
-func openS3(ctx context.Context, u *url.URL, env func(string) string) (objstore.Store, error) {
+func openS3(u *url.URL, open s3Opener) (objstore.Store, error) {
 	bucket, prefix, query, err := parseBucket(u, "endpoint", "region", "path_style")
 	if err != nil {
 		return nil, err
@@ -108,7 +122,7 @@ func openS3(ctx context.Context, u *url.URL, env func(string) string) (objstore.
 			return nil, refuse("s3", "the endpoint is not of the form https://host, without credentials")
 		}
 	}
-	return s3.Open(ctx, settings, env)
+	return open(settings)
 }
 
 func openMinio(u *url.URL, open MinioOpener) (objstore.Store, error) {
