@@ -59,7 +59,8 @@ func checkOnce(ctx context.Context, t *manifest.Topic, objects objstore.Store, l
 	case s.hasLostMetadata():
 		return Health{Damage: s.Damage}, nil
 	case s.Version < 0:
-		return checkWithoutLog(ctx, t, objects, log)
+		_, isDelta := s.Own.(*delta.State)
+		return checkWithoutLog(ctx, t, objects, log, isDelta)
 	case s.Topic != string(t.ID()):
 		return Health{}, nil
 	}
@@ -95,7 +96,7 @@ func checkOnce(ctx context.Context, t *manifest.Topic, objects objstore.Store, l
 
 // checkWithoutLog looks at a folder that has no log. A first run that was killed leaves files in such a folder, but only
 // for the first version. A file of the topic for a later version shows that the log is lost.
-func checkWithoutLog(ctx context.Context, t *manifest.Topic, objects objstore.Store, log Salvager) (Health, error) {
+func checkWithoutLog(ctx context.Context, t *manifest.Topic, objects objstore.Store, log Salvager, isDelta bool) (Health, error) {
 	for e, err := range objects.List(ctx, "d/", "") {
 		if err != nil {
 			return Health{}, err
@@ -110,7 +111,7 @@ func checkWithoutLog(ctx context.Context, t *manifest.Topic, objects objstore.St
 		if err != nil || footer.Metadata[metaTopic] != string(t.ID()) {
 			return Health{}, err
 		}
-		if _, isDelta := log.(deltaLog); isDelta == (len(footer.FieldIDs) > 0) {
+		if isDelta == (len(footer.FieldIDs) > 0) {
 			return Health{}, nil // the folder has a table in the other format
 		}
 		now, err := log.Salvage(ctx, true)

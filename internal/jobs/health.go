@@ -23,6 +23,9 @@ type Health struct {
 
 	// Doubts make the state suspect, unless it is worse.
 	Doubts []Doubt `json:"doubts,omitempty"`
+
+	// Schemas were read by the check of the tables. They save callers a second read of the logs.
+	Schemas DeltaSchemas `json:"-"`
 }
 
 // lookRequests is how many requests a command takes at most to look for missing objects. They are
@@ -47,6 +50,7 @@ func (j *Runner) HealthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 	}
 	h := Health{State: stateOf(m, len(damaged)+len(tables.damaged) > 0), Damaged: damaged, DamagedTables: tables.damaged}
 	h.Doubts = DoubtsOf(m, "")
+	h.Schemas = tables.schemas
 	switch {
 	case len(damaged) > 0 && !slices.ContainsFunc(damaged, isNoIndex):
 		h.Advice = "no message is lost; `compact verify TOPIC --repair` makes the key indexes again"

@@ -31,7 +31,11 @@ type DamagedTable struct {
 type tablesHealth struct {
 	damaged   []DamagedTable
 	unchecked []error // one for each table that could not be checked
+	schemas   DeltaSchemas
 }
+
+// DeltaSchemas has the JSON schemas of Delta tables by the Address of their places.
+type DeltaSchemas map[string]string
 
 // TablePlaces returns where a topic can have tables: its two folders in the store, which have no Address, and
 // the places that publishes have recorded.
@@ -53,12 +57,13 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 	if err != nil {
 		return h, err
 	}
+	h.schemas = make(DeltaSchemas)
 	for _, p := range places {
 		if p.Catalog != "" {
 			continue
 		}
 		address := j.PlaceAddress(t.Name(), p)
-		switch found, err := j.checkTable(ctx, t, p, address, depth, patience); {
+		switch found, err := j.checkTable(ctx, t, p, address, depth, patience, h.schemas); {
 		case ctx.Err() != nil:
 			return h, ctx.Err()
 		case err != nil:
@@ -73,7 +78,7 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 	return h, nil
 }
 
-func (j *Runner) checkTable(ctx context.Context, t *manifest.Topic, p manifest.Place, address string, depth publish.Depth, patience time.Duration) (h publish.Health, err error) {
+func (j *Runner) checkTable(ctx context.Context, t *manifest.Topic, p manifest.Place, address string, depth publish.Depth, patience time.Duration, schemas DeltaSchemas) (h publish.Health, err error) {
 	if p.Address != "" && patience > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, patience)
@@ -88,7 +93,12 @@ func (j *Runner) checkTable(ctx context.Context, t *manifest.Topic, p manifest.P
 			return h, err
 		}
 		if p.Kind != manifest.PlaceIceberg {
-			return publish.Check(ctx, t, folder, publish.NewDeltaLog(folder).(publish.Salvager), depth)
+			log := &recordingLog{Salvager: publish.NewDeltaLog(folder).(publish.Salvager)}
+			h, err = publish.Check(ctx, t, folder, log, depth)
+			if err == nil && log.schema != "" {
+				schemas[p.Address] = log.schema
+			}
+			return h, err
 		}
 		log := &icebergmeta.Reader{Objects: folder}
 		h, err = publish.Check(ctx, t, folder, log, depth)
@@ -98,6 +108,20 @@ func (j *Runner) checkTable(ctx context.Context, t *manifest.Topic, p manifest.P
 		return h, err
 	}
 	return h, nil
+}
+
+// recordingLog is a Delta log that keeps the schema of the last complete state that was read.
+type recordingLog struct {
+	publish.Salvager
+	schema string
+}
+
+func (l *recordingLog) Salvage(ctx context.Context, isThorough bool) (*publish.Snapshot, error) {
+	s, err := l.Salvager.Salvage(ctx, isThorough)
+	if err == nil && !s.IsPartial {
+		l.schema = s.Own.(*delta.State).SchemaJSON()
+	}
+	return s, err
 }
 
 // openTableFolder returns the folder of a table: the one at an address, or without an address the topic's own in its store.

@@ -114,7 +114,7 @@ HEALTH is one of:
 			if err != nil { // alarms send people here for the health
 				s.Log.Warn("the lag of the sources or the age of the table is not known", "err", err)
 			}
-			tables, err := query.Find(ctx, runner(s), t)
+			tables, err := query.FindWith(ctx, runner(s), t, st.Schemas)
 			if err != nil {
 				s.Log.Warn("the tables of the topic are not known", "err", err)
 			}

@@ -57,8 +57,12 @@ func deltaColumns(ctx context.Context, folder objstore.Store) ([]Column, error) 
 	if err != nil || state.SchemaJSON() == "" {
 		return nil, err
 	}
+	return parseDeltaSchema(state.SchemaJSON())
+}
+
+func parseDeltaSchema(text string) ([]Column, error) {
 	var schema struct{ Fields []Column }
-	err = json.Unmarshal([]byte(state.SchemaJSON()), &schema)
+	err := json.Unmarshal([]byte(text), &schema)
 	return schema.Fields, err
 }
 

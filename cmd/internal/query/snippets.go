@@ -2,6 +2,7 @@ package query
 
 import (
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 )
@@ -56,6 +57,9 @@ func duckDBShell(format Format, at location) string {
 }
 
 func duckDBSelect(format Format, at location) string {
+	if format == Delta && at.bucket == "" && strings.Contains(at.address, "%") { // DuckDB unescapes plain paths, too
+		at.address = (&url.URL{Scheme: "file", Path: at.address}).String()
+	}
 	return fmt.Sprintf("select * from %s_scan(%s) limit 10", format, sqlString(at.address))
 }
 

@@ -9,10 +9,12 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -34,7 +36,7 @@ type Table struct {
 	Address  string            `json:"address"`            // an absolute path, or s3://bucket/path
 	Endpoint string            `json:"endpoint,omitempty"` // empty for a folder and for AWS
 	Region   string            `json:"region,omitempty"`
-	Note     string            `json:"note,omitempty"` // why columns or queries are missing
+	Note     string            `json:"note,omitempty"` // why columns or queries are missing, or may fail
 	Columns  []Column          `json:"columns,omitempty"`
 	Queries  map[Engine]string `json:"queries,omitempty"`
 }
@@ -47,19 +49,31 @@ func Describe(ctx context.Context, kind manifest.PlaceKind, address string, env 
 	if err != nil {
 		return Table{Format: format, Address: Address(address), Note: program.Redact(err)}
 	}
-	return Table{Format: format, Address: at.address, Endpoint: at.endpoint, Region: at.region, Queries: snippets(format, at)}
+	table := Table{Format: format, Address: at.address, Endpoint: at.endpoint, Region: at.region, Queries: snippets(format, at)}
+	if part := misreadInPath().FindString(filepath.ToSlash(at.address)); part != "" && format == Delta {
+		table.Note = "DuckDB and Polars cannot read a Delta table with " + part + " in its path; rename the folder, or use `compact publish --to` with another one"
+	}
+	return table
 }
+
+// misreadInPath matches what the Delta library of DuckDB and Polars turns into other characters, even in an escaped URL.
+var misreadInPath = lazy.Regexp(`%[[:xdigit:]]{2}|\\`)
 
 // Find returns the tables of a topic: first those in its store, and then those published elsewhere.
 // A table that cannot be read is listed with a note.
 func Find(ctx context.Context, j *jobs.Runner, t *manifest.Topic) ([]Table, error) {
+	return FindWith(ctx, j, t, nil)
+}
+
+// FindWith is Find, but does not read the logs of tables whose schemas are known.
+func FindWith(ctx context.Context, j *jobs.Runner, t *manifest.Topic, known jobs.DeltaSchemas) ([]Table, error) {
 	places, err := jobs.TablePlaces(ctx, t)
 	if err != nil {
 		return nil, err
 	}
 	var tables []Table
 	for _, p := range places {
-		if table, exists := inspect(ctx, j, t, p); exists {
+		if table, exists := inspect(ctx, j, t, p, known); exists {
 			tables = append(tables, table)
 		}
 	}
@@ -69,11 +83,11 @@ func Find(ctx context.Context, j *jobs.Runner, t *manifest.Topic) ([]Table, erro
 // remoteTimeout limits the wait for a table outside the topic's store.
 const remoteTimeout = 5 * time.Second
 
-func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place) (_ Table, exists bool) {
+func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known jobs.DeltaSchemas) (_ Table, exists bool) {
 	if p.Catalog != "" { // only the catalog knows which metadata file is current
 		return Table{Format: formats[p.Kind], Address: p.Address, Note: "query this table through its catalog: " + p.Catalog}, true
 	}
-	columns, err := columnsAt(ctx, j, t, p)
+	columns, err := columnsAt(ctx, j, t, p, known)
 	host, _ := os.Hostname() // without a name, every recorded host is another machine
 	note := ""
 	switch {
@@ -95,7 +109,10 @@ func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.
 }
 
 // columnsAt returns nil if the place has no table.
-func columnsAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place) (_ []Column, err error) {
+func columnsAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known jobs.DeltaSchemas) (_ []Column, err error) {
+	if schema := known[p.Address]; schema != "" && p.Kind == manifest.PlaceDelta {
+		return parseDeltaSchema(schema)
+	}
 	folder := objstore.Below(t.Objects(), manifest.TableFolder(p.Kind, t.Name()))
 	if p.Address != "" {
 		var cancel func()
