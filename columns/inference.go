@@ -32,7 +32,7 @@ func (s *Schema) Infer(choices []Choice, read Reading) (Schema, error) {
 	if in.Schema.isClosed || !in.hasKey && len(in.stems) == 0 {
 		return in.Schema, nil
 	}
-	p := &segments.Projection{Keys: in.hasKey, TakesLeaves: in.takesLeaves}
+	p := &segments.Projection{Keys: in.hasKey, TakesLeaves: in.takesLeaves, SkipsLeaves: in.cannotWiden}
 	if in.isAll || len(in.stems) > 0 {
 		p.Member = in.wants
 	}
@@ -88,6 +88,19 @@ func (in *inference) takesLeaves(leaves []segments.Leaves) bool {
 	})
 }
 
+// cannotWiden reports whether the type of some leaves proves that their column holds them. That stays true if the column widens later.
+func (in *inference) cannotWiden(l segments.Leaves) bool {
+	const int32Width = 4
+	i := in.Schema.exact([]byte(l.Member))
+	return in.Schema.isSettled(i) || in.holdsShortNumbers(i, l) && l.Width <= int32Width
+}
+
+// holdsShortNumbers reports whether the leaves are numbers, and column i holds those of at most exactDigits digits.
+func (in *inference) holdsShortNumbers(i int, l segments.Leaves) bool {
+	t := in.Schema.columns[i].Type
+	return l.Kind == shred.Number && (t == Int53 || t == Long || t == Double)
+}
+
 func (in *inference) add(e *segments.Excerpt, rows []int) error {
 	for i := 0; i < len(rows) && (in.hasKey || e.HasValues()); i++ {
 		if in.hasKey {
@@ -129,8 +142,7 @@ func (in *inference) addLeaves(e *segments.Excerpt, l segments.Leaves, rows []in
 	if in.Schema.isSettled(i) {
 		return nil
 	}
-	t := in.Schema.columns[i].Type
-	holdsShortNumbers := l.Kind == shred.Number && (t == Int53 || t == Long || t == Double)
+	holdsShortNumbers := in.holdsShortNumbers(i, l)
 	for _, row := range rows {
 		if !l.IsValid(row) {
 			continue

@@ -158,7 +158,7 @@ func (c *selected) copyRun(from leafSource, rows []int) int {
 	case c.Type == String && from.Kind == shred.Text:
 		add = copyText
 	case c.Type == Long && from.Kind == shred.Number && !from.IsDecimal():
-		add = copyLong
+		return copyLongs(c.to, from.Array, rows)
 	case c.Type == Double && from.IsDecimal():
 		return copyDoubles(c.to, from.Array, rows)
 	case c.Type == Double && from.Kind == shred.Number:
@@ -174,6 +174,18 @@ func (c *selected) copyRun(from leafSource, rows []int) int {
 	return len(rows)
 }
 
+// copyLongs is copyRun for integers.
+func copyLongs(to *vector, from *shred.Array, rows []int) int {
+	numbers := slices.Grow(to.numbers, len(rows))
+	for _, row := range rows {
+		if !from.IsValid(row) {
+			break
+		}
+		numbers = append(numbers, from.Integer(row))
+	}
+	return to.extendTo(numbers)
+}
+
 // copyDoubles is copyRun for decimals of at most exactDigits digits. Both operands of the division are exact, so the quotient is the nearest double.
 func copyDoubles(to *vector, from *shred.Array, rows []int) int {
 	words, divisor := arrow.GetData[int64](from.Data), float64(powersOfTen[from.Scale])
@@ -185,9 +197,7 @@ func copyDoubles(to *vector, from *shred.Array, rows []int) int {
 		}
 		numbers = append(numbers, int64(math.Float64bits(float64(low)/divisor)))
 	}
-	copied := len(numbers) - len(to.numbers)
-	to.numbers, to.len = numbers, to.len+copied
-	return copied
+	return to.extendTo(numbers)
 }
 
 func hasExactDigits(n int64) bool {

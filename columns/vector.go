@@ -44,6 +44,14 @@ func (v *vector) addNumber(n int64) {
 	v.len++
 }
 
+// extendTo takes the result of appending to v.numbers, one number for each row, and returns how many rows were added.
+func (v *vector) extendTo(numbers []int64) int {
+	added := len(numbers) - len(v.numbers)
+	v.numbers = numbers
+	v.len += added
+	return added
+}
+
 func (v *vector) addFloat(f float64) { v.addNumber(int64(math.Float64bits(f))) }
 
 func (v *vector) addDecimal(low, high int64) {

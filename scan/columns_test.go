@@ -150,6 +150,25 @@ func TestOneColumnCostsAQuarterOfTheBytesAtMost(t *testing.T) {
 	}
 }
 
+func TestInferringSmallIntegersReadsThemOnce(t *testing.T) {
+	store := count.New(new(mem.Store))
+	o := newTopicIn(t, store, "publish=true").add(numbered(60_000, `k#={"n":#}`)...).compact()
+	bytesOf := func(column scan.Option) int64 {
+		before := store.Snapshot()
+		must(o.rows(column))
+		return store.Snapshot().Sub(before).BytesRead
+	}
+	typed, inferred := bytesOf(scan.Column("n", scan.Long)), bytesOf(scan.Columns("n"))
+	if inferred > typed*3/2 {
+		t.Errorf("the column has cost %d bytes with a type, and %d without", typed, inferred)
+	}
+	// Integers beyond 2^53 are still read: together with a fraction, no numeric type holds them.
+	o.add(numbered(20_000, `l#={"n":9007199254740993}`)...).add(`m={"n":0.5}`)
+	if name := must(o.scan(scan.Columns("n")).Schema(t.Context())).Field(0).Type.Name(); name != "utf8" {
+		t.Errorf("the type is %s", name)
+	}
+}
+
 // damaging changes a bit in one read of a segment.
 type damaging struct {
 	objstore.Store

@@ -38,14 +38,18 @@ import (
 func Structs[T any](ctx context.Context, s *Scan) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var row, zero T
-		err := s.eachStruct(ctx, reflect.ValueOf(&row).Elem(), func() bool { return yield(row, nil) })
+		err := s.eachStruct(ctx, reflect.ValueOf(&row).Elem(), func() bool {
+			filled := row
+			row = zero
+			return yield(filled, nil)
+		})
 		if err != nil {
 			yield(zero, s.failed(err))
 		}
 	}
 }
 
-// eachStruct sets a struct to each row, and calls next.
+// eachStruct fills a zero struct with each row, and calls next, which must reset the struct to zero.
 func (s *Scan) eachStruct(ctx context.Context, to reflect.Value, next func() bool) error {
 	row, err := rowShape(to.Type())
 	if err != nil {
@@ -63,11 +67,13 @@ func (s *Scan) eachStruct(ctx context.Context, to reflect.Value, next func() boo
 		cells[i] = s.newCell(f, to.FieldByIndex(f.index))
 	}
 	return s.eachBatch(ctx, selector, func(batch arrow.RecordBatch, part readerlib.Projected) error {
-		arrays := batch.Columns()
+		for c := range cells {
+			cells[c].column = batch.Column(c)
+			cells[c].hasNulls = batch.Column(c).NullN() > 0
+		}
 		for n, i := range part.Rows {
-			to.SetZero()
 			for c := range cells {
-				if err := cells[c].set(arrays[c], n, &part); err != nil {
+				if err := cells[c].set(n, &part); err != nil {
 					return &columns.UnfitError{Row: i, Reason: fmt.Sprintf("field %q: %v", cells[c].Name, err)}
 				}
 			}
@@ -86,6 +92,9 @@ type cell struct {
 	hint       declared.Type
 	isMetadata bool
 	decoder    decoder
+
+	column   arrow.Array // of the current batch
+	hasNulls bool
 }
 
 func (s *Scan) newCell(f *field, to reflect.Value) cell {
@@ -93,15 +102,15 @@ func (s *Scan) newCell(f *field, to reflect.Value) cell {
 	if !t.IsTime() {
 		t = Timestamp
 	}
-	return cell{f, to, hint, s.table.IsMetadata(f.Name), decoder{timeType: t}}
+	return cell{field: f, to: to, hint: hint, isMetadata: s.table.IsMetadata(f.Name), decoder: decoder{timeType: t}}
 }
 
-// set takes row n of a column of the batch that was made of part.
-func (c *cell) set(column arrow.Array, n int, part *readerlib.Projected) error {
-	if column.IsNull(n) {
+// set takes row n of the current batch, which was made of part.
+func (c *cell) set(n int, part *readerlib.Projected) error {
+	if c.hasNulls && c.column.IsNull(n) {
 		return nil
 	}
-	switch a := column.(type) {
+	switch a := c.column.(type) {
 	case *array.Int64:
 		return setInteger(present(c.to), a.Value(n))
 	case *array.Int32:

@@ -23,6 +23,10 @@ type Projection struct {
 	// TakesLeaves reports whether the caller can use these columns of a block without their JSON. Only their types are known
 	// at that time. nil means never.
 	TakesLeaves func([]Leaves) bool
+
+	// SkipsLeaves reports whether the type of such a column tells the caller all that it needs, so that the column
+	// is not read. nil means never.
+	SkipsLeaves func(Leaves) bool
 }
 
 // Columns returns what a projection needs of a segment whose columns cannot be read one by one.

@@ -189,15 +189,20 @@ func (p *projector) choose(block Block, all []storedColumn) (chosen []storedColu
 	if p.Member == nil {
 		return chosen
 	}
+	var fields []storedColumn
 	var leaves []Leaves
 	for _, i := range p.fields {
 		if c := all[p.shapes+1+i]; !c.isEmpty() {
-			chosen = append(chosen, c)
+			fields = append(fields, c)
 			leaves = append(leaves, Leaves{p.directory.Members[i], &shred.Array{Type: p.values.types[i]}})
 		}
 	}
+	needsJSON := p.isNested || p.TakesLeaves == nil || !p.TakesLeaves(leaves)
+	for i, c := range fields {
+		add(needsJSON || p.SkipsLeaves == nil || !p.SkipsLeaves(leaves[i]), c)
+	}
 	add(true, all[columnValue])
-	add(p.isNested || p.TakesLeaves == nil || !p.TakesLeaves(leaves), all[p.shapes])
+	add(needsJSON, all[p.shapes])
 	return chosen
 }
 
