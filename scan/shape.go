@@ -72,7 +72,12 @@ func rowShape(t reflect.Type) (*shape, error) {
 		return nil, fmt.Errorf("rows are read into structs, and %s is none", t)
 	}
 	row := &shape{kind: reflect.Struct}
-	if err := make(shapes).addFields(row, t, nil); err != nil {
+	all := shapes{open: make(map[reflect.Type]*shape)}
+	err := all.addFields(row, t, nil)
+	if errors.Is(err, errTooManyShapes) {
+		return nil, fmt.Errorf("%s: %w", t, errTooManyShapes) // the path to the last one is of no interest
+	}
+	if err != nil {
 		return nil, err
 	}
 	if row.named(restColumn) != nil {
@@ -81,18 +86,30 @@ func rowShape(t reflect.Type) (*shape, error) {
 	return row, nil
 }
 
-// shapes has the shapes that are being made, so that types can be recursive. A type gets another shape in each other
-// place, since the topic can have different fields there.
-type shapes map[reflect.Type]*shape
+// shapes makes the shapes of a row. A type gets a new shape wherever it is used, since the topic can have different
+// fields there.
+type shapes struct {
+	open  map[reflect.Type]*shape // those that are being made, so that types can be recursive
+	count int
+}
 
-func (all shapes) of(t reflect.Type) (s *shape, err error) {
+// Types that refer to each other, as the models of an ORM do, have exponentially many paths.
+const maxShapes = 100_000
+
+var errTooManyShapes = fmt.Errorf(`it has more than %d nested fields; tag those that the topic lacks with ledgerfold:"-"`, maxShapes)
+
+func (all *shapes) of(t reflect.Type) (s *shape, err error) {
 	t = valueType(t)
-	if all[t] != nil {
-		return all[t], nil
+	if all.open[t] != nil {
+		return all.open[t], nil
+	}
+	all.count++
+	if all.count > maxShapes {
+		return nil, errTooManyShapes
 	}
 	s = new(shape)
-	all[t] = s
-	defer delete(all, t)
+	all.open[t] = s
+	defer delete(all.open, t)
 	switch kind := t.Kind(); {
 	case decodesItself(t), scalarType(t) != columns.None, kind == reflect.Interface && t.NumMethod() == 0:
 	case kind == reflect.Struct:
@@ -114,7 +131,7 @@ func (all shapes) of(t reflect.Type) (s *shape, err error) {
 }
 
 // addFields adds the fields of a struct, which is embedded at an index if that is not nil.
-func (all shapes) addFields(to *shape, t reflect.Type, index []int) error {
+func (all *shapes) addFields(to *shape, t reflect.Type, index []int) error {
 	for f := range t.Fields() {
 		if err := all.addField(to, f, append(slices.Clip(index), f.Index...)); err != nil {
 			return fmt.Errorf("field %s of %s: %w", f.Name, t, err)
@@ -126,7 +143,7 @@ func (all shapes) addFields(to *shape, t reflect.Type, index []int) error {
 	return nil
 }
 
-func (all shapes) addField(to *shape, from reflect.StructField, index []int) (err error) {
+func (all *shapes) addField(to *shape, from reflect.StructField, index []int) (err error) {
 	tag, hasTag := from.Tag.Lookup("ledgerfold")
 	name, option, _ := strings.Cut(tag, ",")
 	if name == "" {

@@ -145,3 +145,16 @@ func TestNestedKeysAndBytesAreNotChanged(t *testing.T) {
 	wantRefused[struct{ Twice map[int]int }](o, scan.ErrUnfit, "map[int]int")
 	wantRefused[struct{ O struct{ V any } }](o, scan.ErrUnfit, "bytes")
 }
+
+type fanOut[T any] struct{ A, B, C, D, E, F, G, H, I, J []T }
+
+func TestAStructWithCountlessPathsIsRefused(t *testing.T) {
+	type inner fanOut[fanOut[fanOut[int]]]
+	type row fanOut[fanOut[fanOut[inner]]]
+	var err error
+	for _, err = range scan.Structs[row](t.Context(), newTopic(t).add(`k={"a":[]}`).scan()) {
+	}
+	if err == nil || !strings.Contains(err.Error(), "more than 100000 nested fields") {
+		t.Errorf("got %v", err)
+	}
+}
