@@ -19,7 +19,7 @@ import (
 )
 
 // scanBench sums one of nine fields with the program bench/sum, and with DuckDB on the Delta table of the same topic. Each runs in a
-// new process. The time of the scan includes the start of its process; that of DuckDB is only the query's.
+// new process, whose start does not count: DuckDB measures its query, and the time of a bench/sum that does nothing is subtracted.
 type scanBench struct {
 	*jobBench
 	report
@@ -27,10 +27,10 @@ type scanBench struct {
 	server  *s3server.Server
 }
 
-// runScan has the ratio of the processor times for a typed column of a topic with one row to a key.
+// runScan has the ratio of the processor times for a typed integer column of a topic with one row to a key.
 func runScan(ctx context.Context, dir string, rows int) (_ report, err error) {
 	b := &scanBench{report: report{columns: []string{
-		"topic", "scan", "CPU", "CPU of DuckDB", "against DuckDB", "requests to S3", "read from S3", "share of the segments",
+		"topic", "field", "scan", "CPU", "process start", "CPU of DuckDB", "against DuckDB", "requests to S3", "read from S3", "share of the segments",
 	}}}
 	if b.jobBench, err = newJobBench(ctx, dir); err != nil {
 		return b.report, err
@@ -43,6 +43,9 @@ func runScan(ctx context.Context, dir string, rows int) (_ report, err error) {
 	}
 	defer func() { err = errors.Join(err, b.server.Stop()) }()
 	err = b.measure("unique-keys", changeShape{key: "i"}, rows, 1)
+	if err == nil {
+		err = b.measure("a-quarter-live", changeShape{}, rows, rows/4)
+	}
 	if err == nil {
 		err = b.measure("four-rows-a-key", changeShape{}, 4*rows, rows)
 	}
@@ -60,48 +63,62 @@ func (b *scanBench) measure(name string, shape changeShape, rows, keys int) erro
 			return err
 		}
 	}
-	used, stored, err := b.countReads(bucket)
+	if err := b.measureField(name, folder, bucket, "seq", scan.Long); err != nil {
+		return err
+	}
+	return b.measureField(name, folder, bucket, "amount", scan.Double)
+}
+
+func (b *scanBench) measureField(name, folder, bucket, field string, t scan.Type) error {
+	used, stored, err := b.countReads(bucket, scan.Column(field, t))
 	if err != nil {
 		return err
 	}
-	b.atMost("bytes read of "+name, used.BytesRead, stored/4)
+	b.atMost("bytes read of "+field+" in "+name, used.BytesRead, stored/4)
 	fromS3 := []any{used.Requests(), size(used.BytesRead), ratio(used.BytesRead, stored)}
 	for _, way := range []string{"typed", "inferred", "structs"} {
-		ours, duck, err := b.race(folder, way)
+		cpu, err := b.race(folder, field, way)
 		if err != nil {
 			return err
 		}
-		b.add(append([]any{name, way, ours.cpu, duck.cpu, ratio(ours.cpu, duck.cpu)}, fromS3...)...)
-		b.ratio = cmp.Or(b.ratio, float64(ratio(ours.cpu, duck.cpu)))
+		b.add(append([]any{name, field, way, cpu.scan, cpu.start, cpu.duck, ratio(cpu.scan, cpu.duck)}, fromS3...)...)
+		b.ratio = cmp.Or(b.ratio, float64(ratio(cpu.scan, cpu.duck)))
 		fromS3 = []any{"", "", ""}
 	}
 	return nil
 }
 
+// scanCPU has the processor times of a scan, of the start of its process, and of DuckDB's query.
+type scanCPU struct{ scan, start, duck seconds }
+
 // race returns the medians of both programs, whose sums must agree.
-func (b *scanBench) race(folder, way string) (ours, duck usage, _ error) {
-	var scans, queries []usage
-	for range rounds {
+func (b *scanBench) race(folder, field, way string) (scanCPU, error) {
+	var starts, scans, queries []usage
+	for range 3 * rounds { // short runs vary more
+		started, startErr := finish(exec.CommandContext(b.ctx, b.program))
 		var out strings.Builder
-		cmd := exec.CommandContext(b.ctx, b.program, folder, way)
+		cmd := exec.CommandContext(b.ctx, b.program, folder, field, way)
 		cmd.Stdout = &out
 		scanned, scanErr := finish(cmd)
-		queried, rows, queryErr := b.sql(fmt.Sprintf("select sum(amount) from delta_scan('%s/tables/t')", folder), "delta")
+		queried, rows, queryErr := b.sql(fmt.Sprintf("select sum(%s) from delta_scan('%s/tables/t')", field, folder), "delta")
 		got, gotErr := strconv.ParseFloat(strings.TrimSpace(out.String()), 64)
 		want, wantErr := strconv.ParseFloat(strings.Trim(rows, "[(,)]"), 64)
-		if err := cmp.Or(scanErr, queryErr, gotErr, wantErr); err != nil {
-			return ours, duck, err
+		if err := cmp.Or(startErr, scanErr, queryErr, gotErr, wantErr); err != nil {
+			return scanCPU{}, err
 		}
 		if math.Abs(got-want) > want*1e-11 { // they add in different orders
-			return ours, duck, fmt.Errorf("the sum is %f, and that of DuckDB %f", got, want)
+			return scanCPU{}, fmt.Errorf("the sum is %f, and that of DuckDB %f", got, want)
 		}
-		scans, queries = append(scans, scanned), append(queries, queried)
+		starts = append(starts, started)
+		scans = append(scans, scanned)
+		queries = append(queries, queried)
 	}
-	return medianUsage(scans), medianUsage(queries), nil
+	start := medianUsage(starts).cpu
+	return scanCPU{medianUsage(scans).cpu - start, start, medianUsage(queries).cpu}, nil
 }
 
 // countReads returns all requests of a typed scan, and the bytes of the compacted segments.
-func (b *scanBench) countReads(url string) (used count.Snapshot, stored int64, _ error) {
+func (b *scanBench) countReads(url string, column scan.Option) (used count.Snapshot, stored int64, _ error) {
 	bucket, err := open.Open(b.ctx, url, b.server.Getenv)
 	if err != nil {
 		return used, 0, err
@@ -111,7 +128,7 @@ func (b *scanBench) countReads(url string) (used count.Snapshot, stored int64, _
 	if err != nil {
 		return used, 0, err
 	}
-	s, err := scan.Of(topic).Scan(b.ctx, scan.Column("amount", scan.Double))
+	s, err := scan.Of(topic).Scan(b.ctx, column)
 	if err != nil {
 		return used, 0, err
 	}
