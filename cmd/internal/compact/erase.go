@@ -49,9 +49,10 @@ func eraseCommand() program.Command {
 
 Rewrites the affected segments without the keys, and deletes all earlier versions of the topic. It
 also removes the keys from the topic's Delta tables, dead letters and rejected records. Other
-messages keep their positions. Messages that arrive later with the same keys are kept.
+messages keep their positions. Messages that only mention a key in their value are kept, and so are
+messages that arrive later with the same keys.
 
-Exit code 0 means that no copy of the keys remains in these places. Otherwise the exit code is 4,
+Exit code 0 means that no copy of the rows remains in these places. Otherwise the exit code is 4,
 and the output lists each remaining copy with the command that removes it. Keys that were not found
 are listed under "not_found".
 
