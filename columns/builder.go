@@ -204,8 +204,9 @@ func (s *Schema) nullRowBytes() int64 {
 // Add adds a row. The memory of m stays the caller's.
 func (b *Builder) Add(m *segments.Message) {
 	b.beginRow(m, m.Bytes())
-	var isScalar bool
-	if b.members, isScalar = b.split(b.schema.valueOf(m)); isScalar {
+	members, isScalar := b.split(b.schema.valueOf(m))
+	b.members = members
+	if isScalar {
 		b.addScalar(m.Value)
 	}
 	b.addMembers()

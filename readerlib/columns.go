@@ -118,6 +118,7 @@ func (r *Reader) loads(ctx context.Context, s *columns.Schema, work func(*load))
 	var free []*load
 	read := func(yield func(*load) bool) {
 		l := new(load)
+		nullRowBytes := s.RowBytes(&segments.Message{})
 		cols := r.options.columns()
 		if cols == segments.All {
 			cols = segments.Typed
@@ -138,7 +139,7 @@ func (r *Reader) loads(ctx context.Context, s *columns.Schema, work func(*load))
 				l.messages = append(l.messages, segments.Row{})
 				row := &l.messages[len(l.messages)-1]
 				b.rows.Row(i, row)
-				l.bytes += max(row.Bytes(), s.RowBytes(&row.Message))
+				l.bytes += max(row.Bytes(), nullRowBytes)
 				if l.bytes < rowsBytes && l.held < 4*rowsBytes {
 					continue
 				}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -254,16 +255,28 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 	return nil
 }
 
+// firstRows yields up to sampleRows rows below the header, blank and damaged ones too. Each is valid until the next.
+func (f *csvFile) firstRows() iter.Seq[*record] {
+	return func(yield func(*record) bool) {
+		var r record
+		text := f.rest[:min(len(f.rest), chunkBytes/2)]
+		for n := 0; n < sampleRows && len(text) > 0; n++ {
+			f.read(&r, text)
+			text = text[r.size:]
+			if !yield(&r) {
+				return
+			}
+		}
+	}
+}
+
 // mayBeTitle reports whether no wanted column confirms the header, and one of the first rows has values beyond its last name.
 // Spreadsheets pad a title with empty cells.
 func (f *csvFile) mayBeTitle() bool {
 	if !f.IsForTable || len(f.Wanted) > 0 || f.HeaderLine > 0 || !f.hasHeader() || f.named == len(f.columns) {
 		return false
 	}
-	var r record
-	text := f.rest[:min(len(f.rest), chunkBytes/2)]
-	for n := 0; n < sampleRows && len(text) > 0; n, text = n+1, text[r.size:] {
-		f.read(&r, text)
+	for r := range f.firstRows() {
 		if r.err == nil && !allBlank(r.cells[min(f.named, len(r.cells)):]) {
 			return true
 		}
@@ -325,10 +338,10 @@ func (f *csvFile) lackingColumns(h *candidate) int {
 
 // beginsAlike reports whether the first rows all have an operation if the very first one has. Otherwise that letter is a value.
 func (f *csvFile) beginsAlike(h *candidate) bool {
-	var r record
-	text := f.rest[:min(len(f.rest), chunkBytes/2)]
-	for n := 0; isOperation(h.cells[0]) && n < sampleRows && len(text) > 0; n, text = n+1, text[r.size:] {
-		f.read(&r, text)
+	if !isOperation(h.cells[0]) {
+		return true
+	}
+	for r := range f.firstRows() {
 		if !r.isBlank() && r.err == nil && r.isEnded && !isOperation(r.cells[0]) {
 			return false
 		}
