@@ -231,13 +231,7 @@ func (h *History) CheckErasures(ctx context.Context, from, to *manifest.Manifest
 	if h.newest.ErasedIn <= from.Version || from.MaxRead.IsNone() || from.Version == to.Version {
 		return nil
 	}
-	// The manifest has only the last erasure of each key. The timeline has the earlier ones too, but can lack its details.
-	var last time.Time
-	for _, m := range h.moments[h.indexOf(from.Version+1):] {
-		if m.Details.Erased && m.Version <= to.Version {
-			last = m.Time
-		}
-	}
+	last := h.lastPossibleErasure(from.Version, to.Version)
 	for e, err := range h.newest.Erasures(ctx) {
 		if err != nil {
 			return err
@@ -255,4 +249,20 @@ func (h *History) CheckErasures(ctx context.Context, from, to *manifest.Manifest
 	}
 	refusal := unknown("keys were erased since, and the changes cannot name them as deleted")
 	return h.withEarliest(ctx, refusal, last.Add(-time.Nanosecond), Query{Goal: State})
+}
+
+// lastPossibleErasure returns the time of the last version in (from, to] that may have erased keys, or zero.
+//
+// The manifest has only the last erasure of each key, so an erasure after the range can hide one within it. Then only the
+// timeline tells, and a version for which it has no details counts as an erasure.
+func (h *History) lastPossibleErasure(from, to manifest.Version) (last time.Time) {
+	mayBeHidden := h.newest.ErasedIn > to
+	for i := h.indexOf(from + 1); i < len(h.moments) && h.moments[i].Version <= to; i++ {
+		m := h.moments[i]
+		isUnknown := !m.Details.IsKnown || followsGap(h.moments, i)
+		if m.Details.Erased || mayBeHidden && isUnknown {
+			last = m.Time
+		}
+	}
+	return last
 }
