@@ -247,7 +247,7 @@ func (h *History) CheckErasures(ctx context.Context, from, to *manifest.Manifest
 	if last.IsZero() {
 		return nil
 	}
-	refusal := unknown("keys were erased since, and the changes cannot name them as deleted")
+	refusal := unknown("keys were erased since, or may have been, and the changes cannot name them as deleted")
 	return h.withEarliest(ctx, refusal, last.Add(-time.Nanosecond), Query{Goal: State})
 }
 
