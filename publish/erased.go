@@ -71,13 +71,17 @@ func (a *announcement) end(ctx context.Context) {
 }
 
 // beforeWrite must succeed before rows or their bounds are written. It is safe for concurrent use.
+// Later callers wait on a channel, because the wait of a sync.Once would stop the clock of testing/synctest.
 func (r *run) beforeWrite(ctx context.Context) error {
-	r.announcing.Do(func() {
-		if !r.announcement.hasBegun {
-			r.announceErr = r.announce(ctx)
-		}
-		r.hasWritten = r.announceErr == nil
-	})
+	if r.isAnnouncing.Swap(true) {
+		<-r.announced
+		return r.announceErr
+	}
+	defer close(r.announced)
+	if !r.announcement.hasBegun {
+		r.announceErr = r.announce(ctx)
+	}
+	r.hasWritten = r.announceErr == nil
 	return r.announceErr
 }
 

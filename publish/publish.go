@@ -28,6 +28,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -200,7 +201,7 @@ func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (
 	policy := conflict.Policy{On: []error{ErrConflict, manifest.ErrMissing, delta.ErrOvertaken}, MaxTries: o.MaxTries}
 	var r *run
 	try := func() error {
-		r = &run{topic: t, objects: to, log: o.Log, options: o, announcement: a, isPurgeAsked: isPurgeAsked, early: early}
+		r = &run{topic: t, objects: to, log: o.Log, options: o, announcement: a, isPurgeAsked: isPurgeAsked, early: early, announced: make(chan struct{})}
 		early = nil
 		err := r.run(ctx)
 		isErased, checkErr := r.isErasedSince(ctx, err)
@@ -256,7 +257,8 @@ type run struct {
 	put       []string   // keys of objects
 	committed bool       // or maybe so
 
-	announcing    sync.Once
+	isAnnouncing  atomic.Bool
+	announced     chan struct{} // closed once announceErr is set
 	announceErr   error
 	hasWritten    bool // rows or their bounds may be in the table's folder
 	hasMaintained bool // a checkpoint or a purge has followed the commit
