@@ -114,10 +114,10 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 		switch n := len(r.cells); {
 		case len(r.text) > c.maxBytes:
 			row.Err = c.tooLong(row.Place)
-		case len(r.text) == 0, r.isBlank() && (c.IsForTable && len(c.Wanted) > 0 || n != len(c.columns)), c.isFenced && bytes.Equal(r.text, fence):
-			continue
-		case c.IsForTable && r.isBlank():
+		case r.isBlank() && c.IsForTable && len(c.Wanted) == 0 && max(n, 1) == len(c.columns):
 			row.Note = "it is empty, and is left out" // it may have been an event of only nulls
+		case len(r.text) == 0, r.isBlank() && (c.IsForTable || n != len(c.columns)), c.isFenced && bytes.Equal(r.text, fence):
+			continue
 		case c.IsForTable && c.named > 1 && bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), c.header):
 			row.Note = "it repeats the names of the columns, and is left out"
 		case r.err == errOpenQuote && c.swallowsRows(r): // as a cut line it would wait for ever, and hold back all below it
