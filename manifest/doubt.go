@@ -49,6 +49,7 @@ const (
 	DoubtErasedRows    DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
 	DoubtLogGap        DoubtKind = "log_gap"           // the log lacks changes of a database; its rows are repaired
 	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
+	DoubtChanges       DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
 )
 
 // DoubtKinds lists the kinds that this release knows.
@@ -56,7 +57,7 @@ func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
-		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder, DoubtErasedRows, DoubtLogGap, DoubtUnerased,
+		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder, DoubtErasedRows, DoubtLogGap, DoubtUnerased, DoubtChanges,
 	}
 }
 
@@ -91,6 +92,9 @@ func (k DoubtKind) Remedy() string {
 		return "sync repairs the rows by itself, but the missed changes are not in the log; run `compact acknowledge TOPIC log_gap`"
 	case DoubtUnerased:
 		return "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"
+	case DoubtChanges:
+		return "repair the main topic, which adds its corrections to the history; earlier rows stay as they are, so then run " +
+			"`compact acknowledge TOPIC suspect_changes`"
 	case DoubtUntimed:
 		return "name the event time or set order=position, then run " + resync
 	case DoubtInput:

@@ -39,8 +39,15 @@ type History struct {
 	// EarlierFolds are in order of position. With them, a history that lags folds each message as the topic did.
 	EarlierFolds []EarlierFold `json:"earlier_folds,omitempty"`
 
-	// GapIn is the last version that raised DoubtLogGap. It outlasts an acknowledgement, for a history that lags.
-	GapIn Version `json:"gap_in,string,omitempty"`
+	// LogDoubt outlasts the doubt itself, for a history that lags.
+	LogDoubt LogDoubt `json:"log_doubt,omitzero"`
+}
+
+// LogDoubt is the latest case of a doubt about the log of a topic. Repairing the topic appends messages and retracts none,
+// so its history stays in doubt.
+type LogDoubt struct {
+	Kind    DoubtKind `json:"kind"`
+	Version Version   `json:"version,string"`
 }
 
 // EarlierFold is a fold and an order that a topic had until its horizon was at an entry.
@@ -62,7 +69,9 @@ type Origin struct {
 
 	RebuiltIn  Version `json:"rebuilt_in,string,omitempty"` // of the origin when the rows were computed
 	HasOffsets bool    `json:"offsets,omitempty"`           // see Manifest.HasOffsets
-	GapIn      Version `json:"gap_in,string,omitempty"`     // the origin's LastGap; when it rises, the history gets DoubtLogGap
+
+	// LogDoubt is the origin's LastLogDoubt. When its version rises, the history gets DoubtChanges.
+	LogDoubt LogDoubt `json:"log_doubt,omitzero"`
 }
 
 // newOrigin returns the cursor of an empty history, or zero if topic is empty.
@@ -86,15 +95,29 @@ func (m *Manifest) HasHistory() bool {
 // IsHistory reports whether the topic is the history of another one.
 func (m *Manifest) IsHistory() bool { return m.Origin.Topic != "" }
 
-// LastGap returns the last version that is known to have raised DoubtLogGap, or 0. A topic that has never had a history
-// forgets a gap once it is acknowledged.
-func (m *Manifest) LastGap() Version {
+// LastLogDoubt returns the latest doubt about the log that the topic is known to have had, or the zero value. A topic that
+// has never had a history forgets a doubt once it is settled.
+func (m *Manifest) LastLogDoubt() LogDoubt {
+	last := m.History.LogDoubt
 	for _, d := range m.Doubts {
-		if d.Kind == DoubtLogGap {
-			return d.Version
+		if d.Kind.isAboutLog() && d.Version > last.Version {
+			last = LogDoubt{d.Kind, d.Version}
 		}
 	}
-	return m.History.GapIn
+	return last
+}
+
+// isAboutLog reports whether the log may lack changes of the source, or have wrong ones.
+func (k DoubtKind) isAboutLog() bool {
+	switch k {
+	case DoubtFold: // a rebuild recomputes the history too
+		return false
+	case DoubtRestored: // the user has asked for these changes
+		return false
+	case DoubtDeleteColumn: // it ends by itself with the first delete, and nothing was wrong
+		return false
+	}
+	return true
 }
 
 // HasOffsets reports whether the tables of the topic have the partition and the offset that each row had in Kafka.
@@ -273,9 +296,10 @@ func (m *Manifest) moveOrigin(was *Manifest, next Origin) error {
 	case m.ErasedIn != was.ErasedIn:
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if next.GapIn > m.Origin.GapIn {
-		reason := fmt.Sprintf("the log of %q has a gap, so its history may lack changes", strings.TrimSuffix(m.Name, HistorySuffix))
-		m.raise([]Doubt{{Kind: DoubtLogGap, Reason: reason}})
+	if next.LogDoubt.Version > m.Origin.LogDoubt.Version {
+		reason := fmt.Sprintf("%q had the doubt %s, so its history may have missing, wrong or misordered changes",
+			strings.TrimSuffix(m.Name, HistorySuffix), next.LogDoubt.Kind)
+		m.raise([]Doubt{{Kind: DoubtChanges, Reason: reason}})
 	}
 	m.Origin = next
 	return nil
@@ -285,7 +309,7 @@ func (m *Manifest) moveOrigin(was *Manifest, next Origin) error {
 // m from base.
 func (m *Manifest) guardHistory(base *Manifest, edit Edit) error {
 	if m.History.State != HistoryNone {
-		m.History.GapIn = m.LastGap()
+		m.History.LogDoubt = m.LastLogDoubt()
 	}
 	switch e := edit.(type) {
 	case Delete:

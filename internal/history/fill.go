@@ -111,7 +111,7 @@ func (f *fill) run(ctx context.Context) (err error) {
 func resume(history, origin *manifest.Manifest) (manifest.Origin, error) {
 	c, rule := history.Origin, fold.Of(origin.Settings)
 	c.HasOffsets = origin.HasOffsets()
-	c.GapIn = origin.LastGap()
+	c.LogDoubt = origin.LastLogDoubt()
 	switch {
 	case rule.NeedsHistory() && history.Settings.ValueRetention != manifest.Forever:
 		return c, fmt.Errorf("%w: under fold=%s each row depends on the one before, so rows must not expire; run `compact set %s value_retention=forever`",

@@ -99,7 +99,7 @@ func (t *task) lookAtHistory(ctx context.Context, m *manifest.Manifest) error {
 	}
 	t.history = follower
 	t.needs.fill = head == nil || !m.AwaitsSnapshot() &&
-		(head.Origin.Through != m.Horizon || head.Origin.RebuiltIn != m.RebuiltIn || head.Origin.GapIn != m.LastGap())
+		(head.Origin.Through != m.Horizon || head.Origin.RebuiltIn != m.RebuiltIn || head.Origin.LogDoubt != m.LastLogDoubt())
 	if head == nil {
 		follower.needs = needs{create: true, update: true}
 		follower.result.Steps = follower.steps()
