@@ -131,6 +131,30 @@ sources: [{from: s3://in/hangs/}, {from: s3://in/long/}, {from: s3://in/short/}]
 	})
 }
 
+func TestAFileThatIsRemovedBetweenTwoOfItsTurnsRaisesADoubt(t *testing.T) {
+	for _, c := range []struct {
+		cyclesBefore int
+		doubts       string
+	}{{1, "[missed_records]"}, {14, "[]"}} {
+		tier.Bubble(t, func(t *testing.T) {
+			w := newWorld(t, "max-duration: 1m\nsources: [{from: s3://in/long/, key: id, set: {segment_bytes: 64KiB, compression: none}}]")
+			w.put("long/1.csv", strings.Repeat("I,a,"+strings.Repeat("x", 4000)+" ", 900)+"I,a,1")
+			store := slow{w.store, func(key string) time.Duration { return map[string]time.Duration{"": time.Second}[key] }}
+			for range c.cyclesBefore {
+				w.syncWith(Env{Store: store}, "")
+			}
+			w.equal("the file is partly read", w.messages("long") < 901, c.cyclesBefore == 1)
+			w.ok(w.in.Delete(t.Context(), "long/1.csv"))
+			w.sync("")
+			var kinds []manifest.DoubtKind
+			for _, d := range w.latest("long").Doubts {
+				kinds = append(kinds, d.Kind)
+			}
+			w.equal("the doubts", kinds, c.doubts)
+		})
+	}
+}
+
 func TestImportAndTableDoNotStarveEachOther(t *testing.T) {
 	for _, table := range []time.Duration{30 * time.Second, time.Hour} { // with the import, neither fits into a cycle
 		tier.Bubble(t, func(t *testing.T) {

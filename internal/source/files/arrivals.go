@@ -19,8 +19,12 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		return nil
 	}
 	pending, err := s.pending(ctx, in.Files)
-	if err != nil || len(pending) == 0 {
+	if err != nil {
 		return err
+	}
+	gone := s.partlyReadAndGone()
+	if len(pending) == 0 {
+		return s.prepareIdle(ctx, in, gone)
 	}
 	if err := s.loadWidth(ctx, pending); err != nil {
 		return err
@@ -31,7 +35,7 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		return err
 	}
 	var v *inventory
-	if !areNext {
+	if !areNext || len(gone) > 0 {
 		if v, err = s.takeInventory(ctx, in.Files); err != nil {
 			return err
 		}
@@ -44,12 +48,26 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		if err := s.adopt(working, v, moves); err != nil {
 			return err
 		}
+		s.accountForGone(gone, pending, v)
 		if err := s.reloadIfDue(ctx, working, in, v); err != nil {
 			return err
 		}
 		s.findLate(in.Files)
 	}
 	return s.checkOrder(ctx, pending, in.Files, v)
+}
+
+// prepareIdle is prepare for a listing in which nothing is new. gone are the partly read files that it lacks.
+func (s *fileSet) prepareIdle(ctx context.Context, in Found, gone []string) error {
+	if len(gone) == 0 {
+		return nil
+	}
+	v, err := s.takeInventory(ctx, in.Files)
+	if err != nil {
+		return err
+	}
+	s.accountForGone(gone, nil, v)
+	return nil
 }
 
 // checkOrder decides which of the pending files cause a doubt, once those that were moved are known. v may be nil.

@@ -17,7 +17,11 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 	in, err := j.findFiles(ctx)
 	if errors.Is(err, source.ErrEmpty) && mayBeEmpty(j.From) {
 		l.IsEmpty, l.IsKnown = true, !j.Snapshot || m == nil // an export that stays away must raise the alarm
-		return l, nil
+		if j.Snapshot {
+			return l, nil
+		}
+		_, l.HasWork, err = j.filesBeyond(ctx, m, Found{})
+		return l, err
 	} else if err != nil {
 		return l, err
 	}
@@ -32,8 +36,8 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 	if isImported(l.State) {
 		return l, nil
 	}
-	l.Backlog, err = j.filesBeyond(ctx, m, in)
-	l.HasWork = l.Files > 0 || j.ResetReading || !countsLines(j.Format)
+	l.Backlog, l.HasWork, err = j.filesBeyond(ctx, m, in)
+	l.HasWork = l.HasWork || j.ResetReading || !countsLines(j.Format)
 	return l, err
 }
 
@@ -58,20 +62,21 @@ func (j *job) exportBacklog(ctx context.Context, m *manifest.Manifest, in Found)
 	return l, nil
 }
 
-// filesBeyond returns the files that a version does not have to their ends. Nil has none.
-func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (lag.Backlog, error) {
+// filesBeyond returns the files that a version does not have to their ends. Nil has none. An import has work if there are
+// any, and also if a partly read file is gone.
+func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (_ lag.Backlog, hasWork bool, _ error) {
 	if m == nil {
-		return backlogOf(in.Files), nil
+		return backlogOf(in.Files), len(in.Files) > 0, nil
 	}
 	set, err := loadFileSet(ctx, &target{Import: &source.Import{Job: j.Job, Latest: m}}, in)
 	if err != nil {
-		return lag.Backlog{}, err
+		return lag.Backlog{}, false, err
 	}
 	left, err := set.unfinished(ctx, in.Files)
 	if err != nil {
-		return lag.Backlog{}, err
+		return lag.Backlog{}, false, err
 	}
-	return backlogOf(left), nil
+	return backlogOf(left), len(left) > 0 || len(set.partlyReadAndGone()) > 0, nil
 }
 
 func backlogOf(files []*File) lag.Backlog {

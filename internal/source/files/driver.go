@@ -128,7 +128,9 @@ func (d Driver) Ingest(ctx context.Context, j *source.Job, topic string) error {
 func (d Driver) Import(ctx context.Context, to *source.Import) error {
 	t := &target{Import: to, log: d.Log}
 	in, err := t.job().findFiles(ctx)
-	if err != nil {
+	if errors.Is(err, source.ErrEmpty) && !t.Snapshot {
+		return t.importNoFiles(ctx, err)
+	} else if err != nil {
 		return err
 	}
 	return t.addFound(ctx, in)
@@ -155,7 +157,8 @@ func (t *target) addFound(ctx context.Context, in Found) (err error) {
 	if (err != nil || t.Result.Waits) && t.From != "" {
 		t.Result.Lag = t.LeftAfter(working, func(ctx context.Context, m *manifest.Manifest) (lag.Backlog, error) {
 			if !t.Snapshot {
-				return t.job().filesBeyond(ctx, m, in)
+				left, _, err := t.job().filesBeyond(ctx, m, in)
+				return left, err
 			}
 			left, err := t.job().exportBacklog(ctx, m, in)
 			return left.Backlog, err

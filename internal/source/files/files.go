@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"sync"
 
@@ -116,6 +117,9 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 		t.Add(&result)
 		source := cmp.Or(set.source(f), t.Source)
 		if err != nil && n == len(results)-1 {
+			if result.Messages > 0 && !errors.Is(err, ingest.ErrBadInput) { // removing a bad file is one of its remedies
+				set.notePartlyRead(f, true)
+			}
 			if race := t.raceBehind(ctx, f, source, &result, err); race != nil {
 				err = race
 			}

@@ -40,12 +40,12 @@ type fileSet struct {
 	paths *resolver
 	root  string // the folder that the files come from, with a slash at its end; "" if they are in the order of several arguments
 
-	isIntact    bool    // the listing begins with the files of the summary
-	hasForetold bool    // see foretell
-	hasSaved    bool    // states, so that the summary is out of date
-	added       []*File // stand-ins for the files that this import has read, for the high-water mark
-	reloaded    []*File // the full load that it has applied
-	storedWidth int
+	isIntact       bool    // the listing begins with the files of the summary
+	hasForetold    bool    // see foretell
+	isSummaryStale bool    // the import has changed what the stored summary describes
+	added          []*File // stand-ins for the files that this import has read, for the high-water mark
+	reloaded       []*File // the full load that it has applied
+	storedWidth    int
 
 	seen            segments.Position // the last append that is this import's own, or that it has looked at
 	rivals          []*File           // see findRivals
@@ -170,6 +170,9 @@ func (s *fileSet) read(f *File, result *ingest.Result) {
 	if m.isRead {
 		s.states = append(s.states, s.state(f))
 	}
+	if result.Lacks == 0 {
+		s.notePartlyRead(f, result.Waits)
+	}
 	if !m.IsEmpty && !m.IsSuperseded {
 		s.added = append(s.added, s.firstName(f))
 		if s.FileOrder == source.ByTime && f.modified.After(s.summary.Written) {
@@ -190,7 +193,7 @@ func (s *fileSet) doubtIfShrunk(f *File, result *ingest.Result) {
 
 // save stores the states of the files that were read, and with the last batch of an import its summary.
 func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
-	if s == nil || len(s.states) == 0 && !(isLast && s.hasSaved) {
+	if s == nil || len(s.states) == 0 && !(isLast && s.isSummaryStale) {
 		return
 	}
 	edit, err := s.stateEdit(ctx, in, isLast)
@@ -201,7 +204,7 @@ func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
 		s.Env.Log.Info("the next run reads these files again, and adds nothing twice", "files", len(s.states), "err", err)
 		return // the states stay, because a summary must not cover a file without one
 	}
-	s.states, s.hasSaved, s.storedWidth = nil, true, s.width
+	s.states, s.isSummaryStale, s.storedWidth = nil, true, s.width
 }
 
 func (s *fileSet) stateEdit(ctx context.Context, in Found, isLast bool) (manifest.Append, error) {
@@ -227,7 +230,7 @@ func (s *fileSet) foretell(ctx context.Context, in Found, files []*File, results
 			next.seen = results[i].Last
 		}
 	}
-	if s.isSweepDue() || len(next.states) == 0 {
+	if s.isSweepDue() || len(next.states) == 0 && !next.isSummaryStale {
 		return nil
 	}
 	edit, err := next.stateEdit(ctx, in, true)

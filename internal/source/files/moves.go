@@ -262,7 +262,7 @@ func (s *fileSet) adopt(ctx context.Context, v *inventory, moves []move) error {
 	if err := s.saveAliases(ctx); err != nil {
 		return err
 	}
-	s.hasSaved = true
+	s.isSummaryStale = true
 	return s.CommitState(ctx, edit)
 }
 

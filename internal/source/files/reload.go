@@ -373,7 +373,7 @@ func (s *fileSet) commitReload(ctx context.Context, r *reload, v *inventory) err
 		counted.Sources = append(slices.Clip(edit.Sources), manifest.Source{Name: s.loadsName(), Lines: loads.Lines + 1})
 		return counted, err
 	})
-	s.reloaded, s.storedWidth, s.hasSaved = r.parts, s.width, true
+	s.reloaded, s.storedWidth, s.isSummaryStale = r.parts, s.width, true
 	return err
 }
 
