@@ -22,9 +22,8 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 	if err != nil {
 		return err
 	}
-	gone := s.partlyReadAndGone()
 	if len(pending) == 0 {
-		return s.prepareIdle(ctx, in, gone)
+		return s.prepareIdle(ctx, in)
 	}
 	if err := s.loadWidth(ctx, pending); err != nil {
 		return err
@@ -35,7 +34,7 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		return err
 	}
 	var v *inventory
-	if !areNext || len(gone) > 0 {
+	if !areNext || len(s.partlyReadAndGone()) > 0 {
 		if v, err = s.takeInventory(ctx, in.Files); err != nil {
 			return err
 		}
@@ -48,25 +47,25 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		if err := s.adopt(working, v, moves); err != nil {
 			return err
 		}
-		s.accountForGone(gone, pending, v)
 		if err := s.reloadIfDue(ctx, working, in, v); err != nil {
 			return err
 		}
+		s.accountForGone(pending, v)
 		s.findLate(in.Files)
 	}
 	return s.checkOrder(ctx, pending, in.Files, v)
 }
 
-// prepareIdle is prepare for a listing in which nothing is new. gone are the partly read files that it lacks.
-func (s *fileSet) prepareIdle(ctx context.Context, in Found, gone []string) error {
-	if len(gone) == 0 {
+// prepareIdle is prepare for a listing in which nothing is new.
+func (s *fileSet) prepareIdle(ctx context.Context, in Found) error {
+	if len(s.partlyReadAndGone()) == 0 {
 		return nil
 	}
 	v, err := s.takeInventory(ctx, in.Files)
 	if err != nil {
 		return err
 	}
-	s.accountForGone(gone, nil, v)
+	s.accountForGone(nil, v)
 	return nil
 }
 

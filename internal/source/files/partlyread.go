@@ -47,8 +47,8 @@ func (s *fileSet) partlyReadAndGone() []string {
 
 // accountForGone takes partly read files that are gone out of the summary, and raises a doubt if rows went with them. The
 // inventory must have the moves among the pending files.
-func (s *fileSet) accountForGone(gone []string, pending []*File, v *inventory) {
-	for _, id := range gone {
+func (s *fileSet) accountForGone(pending []*File, v *inventory) {
+	for _, id := range s.partlyReadAndGone() {
 		size := s.summary.PartlyRead[id]
 		delete(s.summary.PartlyRead, id)
 		s.isSummaryStale = true

@@ -356,6 +356,7 @@ func (s *fileSet) commitReload(ctx context.Context, r *reload, v *inventory) err
 	}
 	s.supersede(r, v, &edit)
 	s.summary.Count, s.summary.Mark, s.summary.Forgotten = 0, "", ""
+	s.summary.PartlyRead = nil // the load has the rows that earlier files still owed
 	var names []*File
 	for _, f := range r.files() {
 		names = append(names, s.firstName(f))

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold"
 )
 
 // changeFiles is a feed as AWS DMS writes it: a full load, and then CSV files of changes with the column Op.
@@ -67,6 +69,8 @@ func (f *changeFiles) steps() []step {
 		{weight: 2, take: f.move},
 		{weight: 1, take: f.clearAway},
 		{weight: 1, take: f.reload},
+		{weight: 1, take: func() { f.deliver(f.showHalfWritten()) }},
+		{weight: 1, take: f.removeHalfWritten, misbehaves: true},
 		{weight: 2, take: func() { f.write().isHeld = true }, misbehaves: true},
 		{weight: 3, take: f.deliverLate, misbehaves: true},
 		{weight: 1, take: f.w.alternate("key", "id", "[id, shop]"), misbehaves: true},
@@ -159,6 +163,23 @@ func (f *changeFiles) write() *csvFile {
 func (f *changeFiles) deliver(file *csvFile) {
 	file.isHeld, file.isRemoved = false, false
 	f.w.put(path.Join(f.folder, file.name), file.text)
+}
+
+// showHalfWritten lets a cycle see a new file that ends in the first cell of its last row.
+func (f *changeFiles) showHalfWritten() *csvFile {
+	f.w.check(false)
+	file := f.write()
+	lastRow := strings.LastIndexByte(strings.TrimSuffix(file.text, "\n"), '\n') + 1
+	f.w.put(path.Join(f.folder, file.name), file.text[:lastRow+1])
+	f.w.cycle(ledgerfold.SyncOptions{})
+	return file
+}
+
+func (f *changeFiles) removeHalfWritten() {
+	file := f.showHalfWritten()
+	f.w.misbehave("%s is removed before its last row was read", file.name)
+	file.isRemoved = true
+	f.w.remove(path.Join(f.folder, file.name))
 }
 
 func (f *changeFiles) deliverLate() {
