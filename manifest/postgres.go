@@ -49,6 +49,9 @@ type Postgres struct {
 	// PartsFrom is the position from which the table has had its parts. Earlier changes of these may have been those of other tables.
 	PartsFrom LSN `json:"parts_from,omitzero"`
 
+	// FormerParts has the OIDs of partitions that were detached or dropped, until the cursor has passed their last changes.
+	FormerParts []uint32 `json:"former_parts,omitempty"`
+
 	// Dropped has each name of a column that is not stored, with the numbers of the table's columns that have had it and may still be
 	// in the changes. So a new name of such a column is noticed. The slices are shared between clones, and must not be changed.
 	Dropped map[string][]int `json:"drop,omitempty"`
@@ -73,6 +76,9 @@ type PostgresTable struct {
 
 	// Parts identifies the files of the table, or of its partitions. They are sorted.
 	Parts []string `json:"parts,omitempty"`
+
+	PartOIDs   []uint32 `json:"part_oids,omitempty"`   // of the table, or of its partitions; sorted
+	KeyColumns []int    `json:"key_columns,omitempty"` // their numbers, sorted
 }
 
 // PostgresCopy is the progress of copying the rows of a table.
@@ -85,6 +91,9 @@ type PostgresCopy struct {
 
 	Compares bool `json:"compares,omitzero"` // the topic may have the rows already, so only differences are added
 	Sweeps   bool `json:"sweeps,omitzero"`   // the topic may have rows that the table lacks
+
+	// Clears says that all rows of the topic are deleted first, because its fold would keep them in place of the copied ones.
+	Clears bool `json:"clears,omitzero"`
 }
 
 // IsAfter reports whether the cursor has passed another one in the same log. Either can be nil.
@@ -99,6 +108,9 @@ func (p *Postgres) Clone() *Postgres {
 	}
 	c := *p
 	c.Table.Parts = slices.Clone(p.Table.Parts)
+	c.Table.PartOIDs = slices.Clone(p.Table.PartOIDs)
+	c.Table.KeyColumns = slices.Clone(p.Table.KeyColumns)
+	c.FormerParts = slices.Clone(p.FormerParts)
 	c.Copy.Parts = slices.Clone(p.Copy.Parts)
 	c.Dropped = maps.Clone(p.Dropped)
 	return &c

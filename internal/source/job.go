@@ -50,6 +50,9 @@ type Env struct {
 	Omit      func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
 	RejectsOf *RejectsOf
 
+	// AlsoDrop is not nil if a resync imports the backlog of a database with the topic's earlier options. It has the new drop.
+	AlsoDrop []string
+
 	// OnKeyChange says what happens when the primary key of a change stream changes. By default the import stops.
 	OnKeyChange KeyChangePolicy
 
@@ -69,6 +72,9 @@ type Env struct {
 	// Grace returns the context of commits, which may end later than that of reading. A commit that is cut
 	// short has an unknown outcome.
 	Grace func(context.Context) (context.Context, func())
+
+	// Closing outlasts an import that is stopped, and is for recording what it has left unread. It can be nil.
+	Closing context.Context
 }
 
 // RejectsOf keeps the rejects of an import as those of another topic, in the store of Env. Without a Topic they are dropped.

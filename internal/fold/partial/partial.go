@@ -83,8 +83,9 @@ func Inherit(older, newer []byte, names []string, suffix string) (object []byte,
 	if !isObject {
 		return newer, names
 	}
+	sent := len(all)
 	for _, name := range names {
-		isFound := false
+		isFound := slices.ContainsFunc(all[sent:], func(m member) bool { return string(m.name) == name }) // as the spelling of another name
 		for _, m := range was {
 			rest, hasName := bytes.CutPrefix(m.name, []byte(name))
 			isSpelling := hasName && (len(rest) == 0 || string(rest) == suffix)

@@ -3,15 +3,10 @@ package postgres
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -98,6 +93,7 @@ func (r *importer) addChanges(ctx context.Context) error {
 	r.cursor.Position, r.cursor.Changes = r.feed.window.end, 0
 	if !r.feed.isCut {
 		r.renumberDrops()
+		r.cursor.FormerParts = nil
 	}
 	return nil
 }
@@ -121,6 +117,7 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 	}
 	if !hasNew {
 		r.key = l.appendKey(r.key[:0], c.Old)
+		r.checkFilled(r.key, nil)
 		return r.add(ctx, r.key, nil, nil)
 	}
 	r.key = l.appendKey(r.key[:0], c.New)
@@ -131,7 +128,11 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 			oldKey = nil
 		}
 	}
+	if r.filled != nil {
+		r.checkFilled(r.key, l.unsent(c.New))
+	}
 	if oldKey != nil {
+		r.checkFilled(oldKey, nil)
 		if err := r.add(ctx, oldKey, nil, nil); err != nil {
 			return err
 		}
@@ -143,55 +144,6 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 	r.value = l.appendValue(r.value[:0], c.New)
 	return r.add(ctx, r.key, r.value, omission)
 }
-
-// omissionOf tells the appender which columns it must take from the row before an update. During a copy, the topic may not have that
-// row yet, and the update may have moved it to where the copy has been. So the values are then taken from the snapshot.
-func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*format.Omission, error) {
-	unsent := c.layout.unsent(c.New)
-	if len(unsent) == 0 {
-		return nil, nil
-	}
-	if r.cursor.Copy.IsActive && c.layout.fits && r.feed.snapshot != nil {
-		if isFound, err := r.fillFromSnapshot(ctx, c, unsent); isFound || err != nil {
-			return nil, err
-		}
-	}
-	columns := slices.Sorted(slices.Values(namesOf(unsent)))
-	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
-}
-
-// fillFromSnapshot reports whether the snapshot has the row. If a later change has given it other values, that change follows.
-func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []field) (isFound bool, _ error) {
-	conn, err := r.inSnapshot(ctx)
-	if err != nil {
-		return false, err
-	}
-	var conditions []string
-	var key [][]byte
-	for i, f := range c.layout.key {
-		column := server.Quote(f.name)
-		if !f.typ.IsBuiltIn { // its operators may be outside of the search path
-			column = "format('%s', " + column + ")"
-		}
-		conditions = append(conditions, fmt.Sprintf("%s = $%d", column, i+1))
-		key = append(key, c.New[f.at].Text)
-	}
-	query := fmt.Sprintf("select %s from %s where %s", selectList(unsent), r.definition.From, strings.Join(conditions, " and "))
-	err = conn.Rows(ctx, query, key, func(values [][]byte) error {
-		isFound = true
-		for i, f := range unsent {
-			c.New[f.at] = pgoutput.Value{Text: bytes.Clone(values[i])}
-		}
-		return nil
-	})
-	if errors.Is(err, server.ErrUndefined) {
-		return false, errOvertakenByDDL
-	}
-	return isFound, err
-}
-
-// errOvertakenByDDL says that the table was altered after the snapshot was taken.
-var errOvertakenByDDL = fmt.Errorf("%w: the table was altered while it was read", manifest.ErrConflict)
 
 // truncate deletes all rows. The cursor stays before the change until the last one is deleted, so a later import deletes the rest.
 func (r *importer) truncate(ctx context.Context) error {

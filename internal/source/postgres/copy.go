@@ -52,6 +52,13 @@ func (r *importer) copy(ctx context.Context) error {
 	r.usesTxn = true
 	r.cursor.EventTime = max(r.cursor.EventTime, segments.MillisOf(r.feed.snapshot.Time))
 	job := &r.cursor.Copy
+	if job.Clears {
+		if err := r.truncate(ctx); err != nil {
+			return err
+		}
+		job.Clears = false
+	}
+	r.expectsNoRows = r.plan.isRewrite && showsEachChange(r.start) && r.start.Settings.ValueRetention == manifest.Forever
 	var err error
 	if job.Compares {
 		err = r.compareParts(ctx)

@@ -13,7 +13,7 @@
 //	router.go      divides the stream among the tables; spool.go keeps their parts
 //	plan.go        what a cursor needs: nothing, changes, a copy, or a repair after a gap
 //	table.go       the source.Source; importer.go is one import, with its cursor and its transaction
-//	changes.go     the messages of changes; keyless.go has those of tables without a key
+//	changes.go     the messages of changes; keyless.go has those of tables without a key, and unsent.go the large columns
 //	copiers.go     the connections that read the snapshot
 //	copy.go        the rows of a snapshot; compare.go finds those that differ from the rows of stored.go
 //	layout.go      keys and values

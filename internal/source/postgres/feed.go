@@ -210,7 +210,9 @@ func (f *feed) stream(ctx context.Context) error {
 	for _, t := range f.members {
 		t.lane = &lane{table: t.definition, from: f.window.end}
 		if t.isReadable() && t.loaded.cursor != nil {
-			t.lane.from = t.plan(t.loaded).next.Position
+			next := t.plan(t.loaded).next
+			t.lane.from = next.Position
+			t.lane.former, t.lane.strays = t.divideFormerParts(next.FormerParts)
 			r.add(t.lane)
 		}
 	}
@@ -275,7 +277,7 @@ func (f *feed) restreamPartitioned(ctx context.Context) error {
 		if routers[from] == nil {
 			routers[from] = newRouter(f.spool, f.catalog.Types)
 		}
-		t.lane = &lane{table: t.definition, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted}
+		t.lane = &lane{table: t.definition, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted, former: t.lane.former, strays: t.lane.strays}
 		routers[from].add(t.lane)
 	}
 	for from, r := range routers {

@@ -38,6 +38,9 @@ type importer struct {
 	marked     mark
 	turn       int64 // of the last commit
 
+	filled        map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
+	expectsNoRows bool                // a row that the copy adds shows a gap in the log
+
 	conn    *server.Conn // in the snapshot; nil until it is needed
 	line    int64
 	bytes   int64
@@ -138,6 +141,13 @@ func (r *importer) raiseDoubts() {
 	if r.plan.gap != "" {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", r.plan.gap)
 	}
+	if r.lane.hasStrays && showsEachChange(r.start) {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed and then left the table, so its last changes are missing")
+	}
+	if r.to.Env.AlsoDrop != nil {
+		r.to.Doubts.Raise(manifest.DoubtResync, "a resync has begun to read the table with another drop")
+	}
+	r.doubtSkippedChanges()
 	if r.plan.rekeys {
 		r.to.NoteEarlierKeys()
 	}
@@ -148,6 +158,22 @@ func (r *importer) raiseDoubts() {
 		r.to.Doubts.Raise(manifest.DoubtUnerased, "a resync has given the rows other keys, so erased rows that the database still has are added again")
 	}
 }
+
+// doubtSkippedChanges is for the scratch topic of a resync, which takes only a snapshot. Its cursor passes the changes that the
+// real topic could not import.
+func (r *importer) doubtSkippedChanges() {
+	of := r.to.Env.ResyncOf
+	if of == nil || of.Postgres == nil || r.feed.pass.IsDryRun || !r.lane.hasChangesFrom(of.Postgres.Position) {
+		return
+	}
+	r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has taken a snapshot in place of the changes from %s on", of.Postgres.Position)
+	if of.ErasedIn > 0 {
+		r.to.Doubts.Raise(manifest.DoubtErasedRows, "a resync has left out rows of erased keys, which the database may have written after the erasure")
+	}
+}
+
+// showsEachChange reports whether a table has a row for each message of the topic, and not only its latest state.
+func showsEachChange(m *manifest.Manifest) bool { return m.IsEventTable() || m.HasHistory() }
 
 // nextStep begins a change or a copied row. A segment, and the import, can end between two steps of a transaction of the topic.
 func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
@@ -167,6 +193,10 @@ func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
 
 // add adds a message, which is a delete if value is nil. omission may be nil.
 func (r *importer) add(ctx context.Context, key, value []byte, omission *format.Omission) error {
+	if r.expectsNoRows {
+		r.expectsNoRows = false
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "rows have changed without being logged, as in a table that was unlogged for a while")
+	}
 	m, rec := &r.message[0], &r.record
 	*m = segments.Message{
 		BatchSize: 1, Key: key, Value: value, PublishTime: format.Untimed, EventTime: segments.Some(r.cursor.EventTime),

@@ -26,6 +26,7 @@ type state struct {
 	through manifest.LSN // by the progress of the slot; it may be before the cursor
 
 	hasRows      bool
+	keepsFirst   bool // it has fold=first
 	hasLostValue bool // an update has lacked a value that the topic did not have
 
 	txn    segments.TxnID // the open one of this source, or its next one
@@ -44,6 +45,7 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 		return s, nil
 	}
 	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), hasLostValue: m.HasDoubt(manifest.DoubtLostValue)}
+	s.keepsFirst = m.Settings.Fold == manifest.FoldFirst
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)
 	}
@@ -92,7 +94,10 @@ func fingerprintOf(t *catalog.Table) fingerprint {
 	f := fingerprint{manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns}, t.Shape}
 	for _, part := range t.Parts {
 		f.Parts = append(f.Parts, part.ID)
+		f.PartOIDs = append(f.PartOIDs, part.OID)
 	}
+	slices.Sort(f.PartOIDs)
+	f.KeyColumns = t.KeyNumbers()
 	return f
 }
 
@@ -105,7 +110,15 @@ type plan struct {
 	gap         string // why the log lacks changes; "" if it does not
 	rekeys      bool   // the rows get other keys
 	comparesAll bool   // a repair of the whole table begins
+
+	// current has the OIDs of the tables and partitions whose rows the topic has as they are at its cursor.
+	current []uint32
+
+	// isRewrite says that only the files of the table have changed. If its rows differ too, changes were not logged.
+	isRewrite bool
 }
+
+func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oid) }
 
 // plan compares a topic with the window and with its table. It reads and changes nothing.
 func (w *window) plan(s state, table fingerprint) (p plan) {
@@ -135,12 +148,22 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if hasOtherParts {
 		next.PartsFrom = w.end
 	}
+	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
+	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
+	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
 	switch {
-	case p.gap != "", p.rekeys, was.Shape != table.shapeOf(was.Columns), s.misfit >= next.Position,
+	case hasOtherRows, s.misfit >= next.Position,
 		s.hasLostValue && !s.cursor.Copy.IsActive,
 		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
 		repair(next)
 		p.comparesAll = true
+	}
+	if !hasOtherRows && !s.cursor.Copy.IsActive {
+		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
+		if !slices.ContainsFunc(table.PartOIDs, func(oid uint32) bool { return !p.hasRowsOf(oid) }) {
+			p.current = append(p.current, table.OID)
+		}
+		p.isRewrite = hasOtherParts && !p.comparesAll && slices.Equal(was.PartOIDs, table.PartOIDs)
 	}
 	p.mustCommit = next.Copy.IsActive || s.isOpen || was.Shape != table.Shape || was.Columns != table.Columns || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot
@@ -188,7 +211,19 @@ func followParts(c *manifest.Postgres, had []string) (hasChanged bool) {
 	return true
 }
 
+// formerParts returns the partitions whose changes a cursor may still need, although its table no longer has them.
+func formerParts(c *manifest.Postgres, now *manifest.PostgresTable) []uint32 {
+	if c.Table.OID != now.OID {
+		return nil
+	}
+	isCurrent := func(oid uint32) bool {
+		_, isThere := slices.BinarySearch(now.PartOIDs, oid)
+		return isThere
+	}
+	return slices.DeleteFunc(slices.Concat(c.FormerParts, c.Table.PartOIDs), isCurrent)
+}
+
 // repair makes a cursor compare the whole table with the topic.
 func repair(c *manifest.Postgres) {
-	c.Copy = manifest.PostgresCopy{IsActive: true, Parts: c.Table.Parts, Compares: true, Sweeps: true}
+	c.Copy = manifest.PostgresCopy{IsActive: true, Parts: c.Table.Parts, Compares: true, Sweeps: true, Clears: c.Copy.Clears}
 }

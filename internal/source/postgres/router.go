@@ -32,6 +32,11 @@ type lane struct {
 	// is one of the two. Then before does not tell what the topic has got.
 	wasDiverted bool
 
+	// Partitions that have left the table send their changes under their own OIDs. The lane takes those of former. Those of strays
+	// it cannot take, and hasStrays says that there were any.
+	former, strays []uint32
+	hasStrays      bool
+
 	hasTruncate bool
 	described   map[uint32]*relation // what the queue last said of each OID
 }
@@ -49,6 +54,8 @@ type router struct {
 	types pgtype.Definitions
 	lanes map[uint32][]*lane // by the OIDs of their tables and partitions
 
+	watching map[uint32][]*lane // by the OIDs of their strays
+
 	relations map[uint32]*relation // the latest for each OID
 	describes uint32               // OID of the message before if that was a Relation, else 0
 	begin     []byte               // of the transaction that is arriving; empty between two
@@ -57,7 +64,7 @@ type router struct {
 }
 
 func newRouter(s *spool, types pgtype.Definitions) *router {
-	return &router{spool: s, types: types, lanes: make(map[uint32][]*lane), relations: make(map[uint32]*relation)}
+	return &router{spool: s, types: types, lanes: make(map[uint32][]*lane), watching: make(map[uint32][]*lane), relations: make(map[uint32]*relation)}
 }
 
 func (r *router) add(l *lane) {
@@ -66,6 +73,12 @@ func (r *router) add(l *lane) {
 		if part.OID != l.table.OID {
 			r.lanes[part.OID] = append(r.lanes[part.OID], l)
 		}
+	}
+	for _, oid := range l.former {
+		r.lanes[oid] = append(r.lanes[oid], l)
+	}
+	for _, oid := range l.strays {
+		r.watching[oid] = append(r.watching[oid], l)
 	}
 }
 
@@ -148,9 +161,13 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 		}
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
 		r.noteDiverted(describes, m.Table)
+		for _, l := range r.watching[m.Table] {
+			l.hasStrays = l.hasStrays || r.commit.LSN >= l.from
+		}
 		for _, l := range r.lanes[m.Table] {
 			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
-			if err := r.addChange(l, data, describes == 0 || l.table.HasPart(describes)); err != nil {
+			isOfPart := (describes == 0 || l.table.HasPart(describes)) && !slices.Contains(l.former, m.Table)
+			if err := r.addChange(l, data, isOfPart); err != nil {
 				return 0, err
 			}
 		}

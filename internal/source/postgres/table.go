@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -77,6 +78,27 @@ func (t *table) plan(s state) plan {
 		w.flushed = max(w.flushed, s.position())
 	}
 	return w.plan(s, t.current)
+}
+
+// divideFormerParts returns lane.former and lane.strays. Nothing in the stream tells when a partition has left. So its changes
+// cannot be taken if it is still published, and neither if they may have a dropped column that only its catalog could locate.
+func (t *table) divideFormerParts(oids []uint32) (former, strays []uint32) {
+	if t.definition.IsViaRoot {
+		return nil, nil
+	}
+	hasDrops := len(t.givenDrop) > 0 || len(t.loaded.cursor.Dropped) > 0
+	for _, oid := range oids {
+		isPublished := false
+		for _, other := range t.feed.catalog.Tables {
+			isPublished = isPublished || other.HasPart(oid)
+		}
+		if hasDrops || isPublished {
+			strays = append(strays, oid)
+		} else {
+			former = append(former, oid)
+		}
+	}
+	return former, strays
 }
 
 // checkHistory compares the cursor with the transactions before it that the stream has sent again. A server that was restored from a
@@ -206,8 +228,8 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 	if err != nil {
 		return err
 	}
-	drop := settings.Format.Drop
-	if err := errors.Join(t.check(drop, to.Saved.Dropped), checkResync(to.Env.ResyncOf)); err != nil {
+	drop := slices.Concat(settings.Format.Drop, to.Env.AlsoDrop)
+	if err := errors.Join(t.check(drop, to.Saved.Dropped), t.checkResync(to.Env.ResyncOf, drop)); err != nil {
 		return err
 	}
 	to.Saved.Findings().Add("", to.Format.Drop...)
@@ -232,9 +254,17 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 }
 
 // checkResync returns an error if the snapshot cannot replace the rows of a version, which is nil outside of a resync.
-func checkResync(m *manifest.Manifest) error {
-	if m != nil && m.Postgres != nil && m.MaxRead != m.Last {
+func (t *table) checkResync(m *manifest.Manifest, drop []string) error {
+	if m == nil || m.Postgres == nil {
+		return nil
+	}
+	if m.MaxRead != m.Last {
 		return errors.New("an import of the topic is unfinished; let cycles with the earlier options complete it first")
+	}
+	hasSameDrop := slices.Equal(slices.Sorted(maps.Keys(m.Postgres.Dropped)), slices.Sorted(slices.Values(drop)))
+	if t.definition.Key == nil && showsEachChange(m) && hasSameDrop && len(m.Doubts) == 0 {
+		return source.Usagef("%s has no key, so a resync would record a delete and an insert of each row", t.definition.Name).
+			WithHint("the topic needs none: its options are unchanged, and ordinary cycles repair it")
 	}
 	return nil
 }

@@ -108,6 +108,9 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	}
 	held, err := s.heldBy(ctx, m.Key)
 	omits := !isHeld(&held, m)
+	if s.version.Postgres != nil { // the record is the current row, so any value that the key holds shows that it came back
+		omits = !fold.HasValue(&held)
+	}
 	if !omits {
 		s.passed[string(m.Key)] = true
 	}

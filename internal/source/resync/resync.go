@@ -105,6 +105,9 @@ func (r *run) catchUp(ctx context.Context) (isDone bool, _ error) {
 	}
 	added, err := r.match.Import(ctx, r.env, r.topic)
 	r.result.Messages += added.Messages
+	if errors.Is(err, source.ErrRebound) {
+		return false, r.catchUpWithBothDrops(ctx)
+	}
 	if !errors.Is(err, source.ErrKeyChanged) {
 		return false, context.Cause(ctx)
 	}
@@ -118,6 +121,26 @@ func (r *run) catchUp(ctx context.Context) (isDone bool, _ error) {
 	}
 	m, err := r.topic.Latest(ctx)
 	return err == nil && len(m.Doubts) == 0, err
+}
+
+// catchUpWithBothDrops adds the backlog of Postgres after a change of drop. Unlike other sources, a database sends its changes
+// only once, and the resync reads just a snapshot. If the import fails, the scratch topic reports the gap.
+func (r *run) catchUpWithBothDrops(ctx context.Context) error {
+	m, err := r.topic.Latest(ctx)
+	if err != nil || m.Postgres == nil {
+		return err
+	}
+	binding, err := r.match.Rebind(ctx, m)
+	if err != nil || binding.HasMoved() {
+		return err
+	}
+	earlier, env := *r.match, r.env
+	earlier.Place = "" // so the topic keeps its binding
+	earlier.Options.Format.Drop = nil
+	env.AlsoDrop = append([]string{}, r.match.Options.Format.Drop...)
+	added, _ := earlier.Import(ctx, env, r.topic)
+	r.result.Messages += added.Messages
+	return context.Cause(ctx)
 }
 
 // reconcile is one try. The version is read before the source, so the scratch topic is never behind it.

@@ -148,6 +148,7 @@ func (r *reader) leavesByRoot() map[uint32][]*relation {
 func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.Definitions) *Table {
 	slices.SortFunc(leaves, func(a, b *relation) int { return cmp.Compare(a.OID, b.OID) })
 	t := &Table{OID: root.OID, Name: root.Name, SQLName: root.SQLName, Membership: r.membership(root), timeline: r.timeline, keyIndexes: root.KeyIndexes}
+	t.IsViaRoot = r.publication.IsViaRoot
 	for _, a := range r.attributes[root.OID] {
 		a.isPublished = !a.IsDropped && r.publishes(root, leaves, a)
 		a.IsFilled = slices.ContainsFunc(leaves, func(leaf *relation) bool { return r.isFilled(leaf, a.Name) })

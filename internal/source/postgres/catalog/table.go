@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 )
@@ -25,6 +26,7 @@ type Table struct {
 	RowBytes int64
 
 	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
+	IsViaRoot  bool // the changes of partitions arrive under the OID of this table
 
 	// Refusal says why the table cannot be replicated rightly, and what to do. It is "" if it can.
 	Refusal string
@@ -117,6 +119,27 @@ func (t *Table) KeyDigest() string {
 // HasPart reports whether an OID is that of the table or of one of its parts.
 func (t *Table) HasPart(oid uint32) bool {
 	return oid == t.OID || slices.ContainsFunc(t.Parts, func(p Part) bool { return p.OID == oid })
+}
+
+// Filter returns the condition for the published rows of From.
+func (t *Table) Filter() string {
+	if !slices.ContainsFunc(t.Parts, func(p Part) bool { return p.Filter != "true" }) {
+		return "true"
+	}
+	var conditions []string
+	for _, p := range t.Parts {
+		conditions = append(conditions, fmt.Sprintf("tableoid = %d and (%s)", p.OID, p.Filter))
+	}
+	return "(" + strings.Join(conditions, " or ") + ")"
+}
+
+// KeyNumbers returns the numbers of the columns of the key.
+func (t *Table) KeyNumbers() (numbers []int) {
+	for _, name := range t.Key {
+		numbers = append(numbers, t.NumberOf(name))
+	}
+	slices.Sort(numbers)
+	return numbers
 }
 
 func digest(facts ...any) string {

@@ -1,0 +1,168 @@
+package pipeline
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// hasDoubts checks the kinds of doubts that the topic of the table t has.
+func (d *database) hasDoubts(want ...manifest.DoubtKind) {
+	d.Helper()
+	var kinds []manifest.DoubtKind
+	for _, doubt := range d.latest("public.t").Doubts {
+		kinds = append(kinds, doubt.Kind)
+	}
+	d.equal(fmt.Sprint("the doubts ", d.latest("public.t").Doubts), kinds, want)
+}
+
+// hasDocuments checks n and the first letter of doc in each row of the history of t.
+func (d *database) hasDocuments(want string) {
+	d.Helper()
+	var rows []string
+	for _, m := range d.historyRows("public.t") {
+		var row struct {
+			N   int
+			Doc string
+		}
+		if m.Value != nil {
+			d.ok(json.Unmarshal(m.Value, &row))
+			rows = append(rows, fmt.Sprintf("%d%.1s", row.N, row.Doc))
+		}
+	}
+	d.equal("the history", strings.Join(rows, " "), want)
+}
+
+// beginWithDocument syncs a table t with one row, whose column doc is stored out of line and begins with a.
+func (d *database) beginWithDocument(filter string) {
+	d.Helper()
+	d.sql("create table t (id int primary key, n int, doc text); alter table t alter doc set storage external",
+		"insert into t values (1, 1, 'a' || "+d.bigText+"); create publication lake for table t"+filter)
+	d.cycle("t", 1)
+}
+
+// beginWithPartitions syncs a table t with the rows 1 in the partition low, and 10 in the partition high.
+func (d *database) beginWithPartitions(publication string) {
+	d.Helper()
+	d.sql("create table t (id int primary key, n int, secret text) partition by range (id)",
+		"create table low partition of t for values from (0) to (10); create table high partition of t for values from (10) to (20)",
+		"insert into t values (1, 1); create publication lake for "+publication)
+	d.cycle("t", 1)
+	d.sql("insert into t values (10, 1)")
+	d.cycle("t", 1)
+}
+
+func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
+	eachRelease(t, map[string]func(*database){
+		"an update during a repair keeps the large value of its time": func(d *database) {
+			d.read("history: true")
+			d.beginWithDocument("")
+			d.sql("update t set n = 2", "update t set n = 3, doc = 'b' || doc", "vacuum full t")
+			d.cycle("t", 2)
+			d.hasDocuments("1a 2a 3b")
+		},
+		"a large value from the snapshot that was replaced later is a gap": func(d *database) {
+			d.read("history: true")
+			d.beginWithDocument("")
+			d.sql("alter table t add added int default 7", "update t set n = 2", "update t set n = 3")
+			d.cycle("t", 2)
+			d.sql("alter table t add more int default 7", "update t set n = 4", "update t set n = 5, doc = 'b' || doc")
+			d.cycleWithGap("t", 2, "later values")
+		},
+		"a large value is not taken from a row outside of the filter": func(d *database) {
+			if d.isOld {
+				return // it has no row filters
+			}
+			d.read("history: true")
+			d.sql("create table t (id int, n int, doc text, shared bool, primary key (id)); create unique index i on t (id, shared)",
+				"alter table t alter shared set not null, alter doc set storage external, replica identity using index i",
+				"insert into t values (1, 1, 'a' || "+d.bigText+", true); create publication lake for table t where (shared)")
+			d.sync("")
+			d.sql("alter table t add added int default 7", "update t set n = 2", "update t set shared = false, doc = 's' || doc")
+			d.sync("")
+			d.hasDocuments("1a 2a")
+		},
+		"a dropped partition gives its last changes": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("update t set n = 2", "insert into t values (2, 1); delete from t where id = 2", "drop table low")
+			d.cycle("t", 5)
+			d.hasHistory("public.t", "1=1 10=1 1=2 10=2 2=1 -2 -1")
+			d.cycle("t", 0)
+		},
+		"a detached partition gives its last changes": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("update t set n = 2 where id = 1", "alter table t detach partition low")
+			d.cycle("t", 2)
+			d.hasHistory("public.t", "1=1 10=1 1=2 -1")
+		},
+		"changes of a partition that stays published are a gap": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("all tables")
+			d.sql("update t set n = 2 where id = 1", "alter table t detach partition low")
+			d.cycleWithGap("t", 1, "left the table")
+		},
+		"changes of a dropped partition with a dropped column are a gap": func(d *database) {
+			d.beginWithPartitions("table t")
+			d.read("history: true, drop: secret")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.sql("update t set n = 2 where id = 1", "drop table low")
+			d.sync("")
+			d.hasDoubts(manifest.DoubtLogGap)
+		},
+		"changes of an unlogged table are a gap": func(d *database) {
+			d.read("history: true")
+			d.sql("create table t (id int primary key, n int); insert into t values (1, 1); create publication lake for all tables")
+			d.cycle("t", 1)
+			d.sql("vacuum full t")
+			d.cycle("t", 0)
+			d.sql("alter table t set unlogged", "update t set n = 2", "update t set n = 3", "alter table t set logged")
+			d.cycleWithGap("t", 1, "without being logged")
+		},
+		"a resync with another drop imports the backlog": func(d *database) {
+			d.read("history: true")
+			d.sql("create table t (id int primary key, n int); insert into t values (1, 1), (2, 1); create publication lake for table t")
+			d.cycle("t", 2)
+			d.sql("delete from t where id = 1")
+			d.cycle("t", 1)
+			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
+			d.ok(err)
+			d.sql("alter table t add secret text", "update t set n = 2, secret = 'hidden'", "update t set n = 3", "insert into t values (1, 9, 'hidden')")
+			d.read("history: true, drop: secret")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.sync("")
+			d.hasDoubts()
+			d.matches("t", "select id, n from t")
+			d.hasHistory("public.t", "2=1 2=2 2=3 1=9")
+			d.equal("the dropped column is stored", strings.Contains(string(d.historyRows("public.t")[1].Value), "hidden"), false)
+		},
+		"a resync without cause does not repeat the rows of a table without a key": func(d *database) {
+			d.read("history: true")
+			d.sql("create table t (n int); alter table t replica identity full; insert into t values (1), (1); create publication lake for table t")
+			d.cycle("t", 2)
+			d.fails(Env{Resync: "public.t"}, "has no key")
+			d.equal("the rows of the history", len(d.historyRows("public.t")), 2)
+		},
+		"fold first follows a key to another column": func(d *database) {
+			d.read("set: {fold: first}")
+			d.sql("create table t (id int primary key, n int not null, name text); create publication lake for table t",
+				"insert into t values (1, 2, 'ann'), (2, 3, 'bob')")
+			d.cycle("t", 2)
+			d.sql("alter table t drop constraint t_pkey, add primary key (n)")
+			d.cycle("t", 4)
+		},
+		"large columns whose names look like spellings of each other": func(d *database) {
+			d.sql("create table t (id int primary key, n int, photo text, photo_base64 text); create publication lake for table t",
+				"alter table t alter photo set storage external, alter photo_base64 set storage external",
+				"insert into t values (1, 1, "+d.bigText+", 'x' || "+d.bigText+")")
+			d.cycle("t", 1)
+			d.sql("update t set n = 2")
+			d.cycle("t", 1)
+		},
+	})
+}

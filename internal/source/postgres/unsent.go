@@ -1,0 +1,102 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// An update does not send the large (TOAST) columns that it leaves unchanged. The appender takes them from the topic's row.
+//
+// During a copy the topic may lack that row, or have an outdated one, and the update may have moved it to where the copy has been.
+// The values then come from the snapshot. That gives the right table, but the snapshot is of the end of the window. If a later change
+// of the window has replaced such a value, the log has a row that never existed.
+
+// omissionOf tells the appender which columns it must take from the row before an update. It returns nil if the change has them all.
+func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*format.Omission, error) {
+	unsent := c.layout.unsent(c.New)
+	if len(unsent) == 0 {
+		return nil, nil
+	}
+	if r.cursor.Copy.IsActive && !r.plan.hasRowsOf(c.Table) && c.layout.fits && r.feed.snapshot != nil {
+		if isFound, err := r.fillFromSnapshot(ctx, c, unsent); isFound || err != nil {
+			return nil, err
+		}
+	}
+	columns := slices.Sorted(slices.Values(namesOf(unsent)))
+	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
+}
+
+// fillFromSnapshot reports whether the snapshot has the row, whose key is r.key.
+func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []field) (isFound bool, _ error) {
+	conn, err := r.inSnapshot(ctx)
+	if err != nil {
+		return false, err
+	}
+	conditions := []string{r.definition.Filter()}
+	var key [][]byte
+	for i, f := range c.layout.key {
+		column := server.Quote(f.name)
+		if !f.typ.IsBuiltIn { // its operators may be outside of the search path
+			column = "format('%s', " + column + ")"
+		}
+		conditions = append(conditions, fmt.Sprintf("%s = $%d", column, i+1))
+		key = append(key, c.New[f.at].Text)
+	}
+	query := fmt.Sprintf("select %s from %s where %s", selectList(unsent), r.definition.From, strings.Join(conditions, " and "))
+	err = conn.Rows(ctx, query, key, func(values [][]byte) error {
+		isFound = true
+		for i, f := range unsent {
+			c.New[f.at] = pgoutput.Value{Text: bytes.Clone(values[i])}
+		}
+		return nil
+	})
+	if errors.Is(err, server.ErrUndefined) {
+		return false, errOvertakenByDDL
+	}
+	if isFound {
+		r.noteFilled(namesOf(unsent))
+	}
+	return isFound, err
+}
+
+// errOvertakenByDDL says that the table was altered after the snapshot was taken.
+var errOvertakenByDDL = fmt.Errorf("%w: the table was altered while it was read", manifest.ErrConflict)
+
+// maxFilled bounds the memory of importer.filled, in keys.
+const maxFilled = 100_000
+
+// noteFilled remembers the columns that r.key has got from the snapshot.
+func (r *importer) noteFilled(columns []string) {
+	switch {
+	case !showsEachChange(r.start):
+	case len(r.filled) == maxFilled:
+		r.doubtFilled()
+	case r.filled == nil:
+		r.filled = map[string][]string{string(r.key): columns}
+	default:
+		r.filled[string(r.key)] = columns
+	}
+}
+
+// checkFilled raises a doubt if a change of a key replaces a value that an earlier change has got from the snapshot. unsent are the
+// columns that the change leaves as they are.
+func (r *importer) checkFilled(key []byte, unsent []field) {
+	for _, column := range r.filled[string(key)] {
+		if !slices.ContainsFunc(unsent, func(f field) bool { return f.name == column }) {
+			r.doubtFilled()
+		}
+	}
+}
+
+func (r *importer) doubtFilled() {
+	r.to.Doubts.Raise(manifest.DoubtLogGap, "an update during a copy of the table did not send its large columns, and may have got their later values")
+}
