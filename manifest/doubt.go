@@ -50,6 +50,7 @@ const (
 	DoubtLogGap        DoubtKind = "log_gap"           // the log lacks changes of a database; its rows are repaired
 	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
 	DoubtChanges       DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
+	DoubtRemovedFile   DoubtKind = "removed_file"      // a file was removed before all its rows were imported
 )
 
 // DoubtKinds lists the kinds that this release knows.
@@ -57,7 +58,7 @@ func DoubtKinds() []DoubtKind {
 	return []DoubtKind{
 		DoubtBeginning, DoubtMissedRecords, DoubtLostValue, DoubtLateFile, DoubtOlderRow, DoubtFold, DoubtUntimed,
 		DoubtInput, DoubtRejects, DoubtOtherSource, DoubtResync, DoubtLaterTime, DoubtReusedColumn,
-		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder, DoubtErasedRows, DoubtLogGap, DoubtUnerased, DoubtChanges,
+		DoubtRestored, DoubtDeleteColumn, DoubtFileOrder, DoubtErasedRows, DoubtLogGap, DoubtUnerased, DoubtChanges, DoubtRemovedFile,
 	}
 }
 
@@ -92,6 +93,8 @@ func (k DoubtKind) Remedy() string {
 		return "sync repairs the rows by itself, but the missed changes are not in the log; run `compact acknowledge TOPIC log_gap`"
 	case DoubtUnerased:
 		return "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"
+	case DoubtRemovedFile:
+		return "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"
 	case DoubtChanges:
 		return "repair the main topic, which adds its corrections to the history; earlier rows stay as they are, so then run " +
 			"`compact acknowledge TOPIC suspect_changes`"

@@ -112,6 +112,8 @@ func (k DoubtKind) isAboutLog() bool {
 	switch k {
 	case DoubtFold: // a rebuild recomputes the history too
 		return false
+	case DoubtResync: // every long resync has it until its last commit
+		return false
 	case DoubtRestored: // the user has asked for these changes
 		return false
 	case DoubtDeleteColumn: // it ends by itself with the first delete, and nothing was wrong

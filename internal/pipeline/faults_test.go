@@ -135,7 +135,7 @@ func TestAFileThatIsRemovedBetweenTwoOfItsTurnsRaisesADoubt(t *testing.T) {
 	for _, c := range []struct {
 		cyclesBefore int
 		doubts       string
-	}{{1, "[missed_records]"}, {14, "[]"}} {
+	}{{1, "[removed_file]"}, {14, "[]"}} {
 		tier.Bubble(t, func(t *testing.T) {
 			w := newWorld(t, "max-duration: 1m\nsources: [{from: s3://in/long/, key: id, set: {segment_bytes: 64KiB, compression: none}}]")
 			w.put("long/1.csv", strings.Repeat("I,a,"+strings.Repeat("x", 4000)+" ", 900)+"I,a,1")

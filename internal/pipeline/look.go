@@ -182,7 +182,7 @@ func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
 func (t *task) inputs() source.Env {
 	return source.Env{
 		Store: t.store, Topics: t.Topics, Writer: t.Jobs.Writer, Log: drivers.Respelling(t.log, option.Key), Bucket: t.Bucket,
-		NeedsKeys: t.source.publishes, KeepsAll: slices.Contains(t.source.settings, "fold=all"), Doubted: t.noteDoubt,
+		NeedsKeys: t.source.publishes, KeepsAll: slices.Contains(t.source.settings, "fold=all"), Doubted: t.noteDoubt, Closing: t.closing,
 	}
 }
 

@@ -22,8 +22,9 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 	if err != nil {
 		return err
 	}
+	gone := s.partlyReadAndGone(ctx, in.Files)
 	if len(pending) == 0 {
-		return s.prepareIdle(ctx, in)
+		return s.prepareIdle(ctx, in, gone)
 	}
 	if err := s.loadWidth(ctx, pending); err != nil {
 		return err
@@ -34,7 +35,7 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		return err
 	}
 	var v *inventory
-	if !areNext || len(s.partlyReadAndGone()) > 0 {
+	if !areNext || len(gone) > 0 {
 		if v, err = s.takeInventory(ctx, in.Files); err != nil {
 			return err
 		}
@@ -50,22 +51,22 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		if err := s.reloadIfDue(ctx, working, in, v); err != nil {
 			return err
 		}
-		s.accountForGone(pending, v)
+		s.accountForGone(ctx, gone, pending, v)
 		s.findLate(in.Files)
 	}
 	return s.checkOrder(ctx, pending, in.Files, v)
 }
 
-// prepareIdle is prepare for a listing in which nothing is new.
-func (s *fileSet) prepareIdle(ctx context.Context, in Found) error {
-	if len(s.partlyReadAndGone()) == 0 {
+// prepareIdle is prepare for a listing in which nothing is new. gone are the partly read files that it lacks.
+func (s *fileSet) prepareIdle(ctx context.Context, in Found, gone []string) error {
+	if len(gone) == 0 {
 		return nil
 	}
 	v, err := s.takeInventory(ctx, in.Files)
 	if err != nil {
 		return err
 	}
-	s.accountForGone(nil, v)
+	s.accountForGone(ctx, gone, nil, v)
 	return nil
 }
 

@@ -76,7 +76,7 @@ func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (
 	if err != nil {
 		return lag.Backlog{}, false, err
 	}
-	return backlogOf(left), len(left) > 0 || len(set.partlyReadAndGone()) > 0, nil
+	return backlogOf(left), len(left) > 0 || len(set.partlyReadAndGone(ctx, in.Files)) > 0, nil
 }
 
 func backlogOf(files []*File) lag.Backlog {

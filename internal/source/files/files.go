@@ -79,7 +79,7 @@ func (t *target) addFiles(ctx, working context.Context, in Found) error {
 			isLast := i == len(in.Files)-1
 			err := t.addBatch(ctx, working, in, batch, set, files, isLast)
 			set.save(working, in, err != nil || isLast)
-			if err != nil {
+			if err := cmp.Or(err, set.savePartlyRead(working)); err != nil {
 				return err
 			}
 			batch, size = nil, 0
@@ -118,7 +118,7 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 		source := cmp.Or(set.source(f), t.Source)
 		if err != nil && n == len(results)-1 {
 			if result.Messages > 0 && !errors.Is(err, ingest.ErrBadInput) { // removing a bad file is one of its remedies
-				set.notePartlyRead(f, true)
+				set.noteEnd(ctx, f, false, true)
 			}
 			if race := t.raceBehind(ctx, f, source, &result, err); race != nil {
 				err = race
@@ -129,6 +129,9 @@ func (t *target) addBatch(ctx, working context.Context, in Found, batch []int, s
 			break
 		}
 		set.read(f, &result)
+		if result.Lacks == 0 {
+			set.noteEnd(working, f, !result.Waits, result.Messages > 0)
+		}
 		if result.Lacks > 0 && t.wasReadByOthers(ctx, source, &result) {
 			t.Result.Lacks -= result.Lacks
 			result.Lacks = 0

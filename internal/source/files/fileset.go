@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -37,15 +36,17 @@ type fileSet struct {
 	states  []manifest.Source // that are not stored yet
 	aliases []manifest.Source // likewise
 
+	partly, partlyChanged partlyReadFiles // as the import has left the list so far, and what of that is not stored yet
+
 	paths *resolver
 	root  string // the folder that the files come from, with a slash at its end; "" if they are in the order of several arguments
 
-	isIntact       bool    // the listing begins with the files of the summary
-	hasForetold    bool    // see foretell
-	isSummaryStale bool    // the import has changed what the stored summary describes
-	added          []*File // stand-ins for the files that this import has read, for the high-water mark
-	reloaded       []*File // the full load that it has applied
-	storedWidth    int
+	isIntact    bool    // the listing begins with the files of the summary
+	hasForetold bool    // see foretell
+	hasSaved    bool    // states, so that the summary is out of date
+	added       []*File // stand-ins for the files that this import has read, for the high-water mark
+	reloaded    []*File // the full load that it has applied
+	storedWidth int
 
 	seen            segments.Position // the last append that is this import's own, or that it has looked at
 	rivals          []*File           // see findRivals
@@ -72,6 +73,11 @@ type member struct {
 func loadFileSet(ctx context.Context, t *target, in Found) (*fileSet, error) {
 	s := &fileSet{target: t, members: make(map[string]member), paths: newResolver(), seen: t.Latest.Last}
 	s.root = strings.TrimPrefix(s.place(), " ")
+	partly, _, err := s.loadPartlyRead(ctx, t.Latest)
+	if err != nil {
+		return nil, err
+	}
+	s.partly, s.partlyChanged = partly, make(partlyReadFiles)
 	return s, s.loadSummary(ctx, in)
 }
 
@@ -170,9 +176,6 @@ func (s *fileSet) read(f *File, result *ingest.Result) {
 	if m.isRead {
 		s.states = append(s.states, s.state(f))
 	}
-	if result.Lacks == 0 {
-		s.notePartlyRead(f, result.Waits)
-	}
 	if !m.IsEmpty && !m.IsSuperseded {
 		s.added = append(s.added, s.firstName(f))
 		if s.FileOrder == source.ByTime && f.modified.After(s.summary.Written) {
@@ -193,7 +196,7 @@ func (s *fileSet) doubtIfShrunk(f *File, result *ingest.Result) {
 
 // save stores the states of the files that were read, and with the last batch of an import its summary.
 func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
-	if s == nil || len(s.states) == 0 && !(isLast && s.isSummaryStale) {
+	if s == nil || len(s.states) == 0 && !(isLast && s.hasSaved) {
 		return
 	}
 	edit, err := s.stateEdit(ctx, in, isLast)
@@ -204,7 +207,7 @@ func (s *fileSet) save(ctx context.Context, in Found, isLast bool) {
 		s.Env.Log.Info("the next run reads these files again, and adds nothing twice", "files", len(s.states), "err", err)
 		return // the states stay, because a summary must not cover a file without one
 	}
-	s.states, s.isSummaryStale, s.storedWidth = nil, true, s.width
+	s.states, s.hasSaved, s.storedWidth = nil, true, s.width
 }
 
 func (s *fileSet) stateEdit(ctx context.Context, in Found, isLast bool) (manifest.Append, error) {
@@ -230,7 +233,7 @@ func (s *fileSet) foretell(ctx context.Context, in Found, files []*File, results
 			next.seen = results[i].Last
 		}
 	}
-	if s.isSweepDue() || len(next.states) == 0 && !next.isSummaryStale {
+	if s.isSweepDue() || len(next.states) == 0 {
 		return nil
 	}
 	edit, err := next.stateEdit(ctx, in, true)
@@ -285,7 +288,7 @@ func (s *fileSet) source(f *File) string {
 	if s == nil {
 		return ""
 	}
-	return s.name(":", cmp.Or(s.members[f.ID].id, f.ID))
+	return s.name(":", s.idOf(f))
 }
 
 // state is the source that has the state of a file. A source is replaced only if its Lines do not fall.

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path"
@@ -88,6 +89,9 @@ func (s *fileSet) identify(ctx context.Context, f *File) (id string, state manif
 	}
 	return f.ID, state, false, nil
 }
+
+// idOf returns the path under which the set has a member.
+func (s *fileSet) idOf(f *File) string { return cmp.Or(s.members[f.ID].id, f.ID) }
 
 // saveAliases stores the aliases of new files. It must precede their rows.
 func (s *fileSet) saveAliases(ctx context.Context) error {

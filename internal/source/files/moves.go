@@ -161,7 +161,7 @@ func (s *fileSet) findMoves(ctx context.Context, v *inventory, pending []*File) 
 			}
 			moves = append(moves, found)
 			d := found.from.delivery
-			k := &knownFile{id: cmp.Or(s.members[f.ID].id, f.ID), cursor: found.from.cursor, note: found.from.note, listed: f, delivery: d}
+			k := &knownFile{id: s.idOf(f), cursor: found.from.cursor, note: found.from.note, listed: f, delivery: d}
 			k.cursor.Name, k.From = s.name(":", k.id), cmp.Or(found.from.From, found.from.id)
 			d.paths, v.listed[f] = append(d.paths, k), k
 			delete(vanished, d)
@@ -262,7 +262,7 @@ func (s *fileSet) adopt(ctx context.Context, v *inventory, moves []move) error {
 	if err := s.saveAliases(ctx); err != nil {
 		return err
 	}
-	s.isSummaryStale = true
+	s.hasSaved = true
 	return s.CommitState(ctx, edit)
 }
 

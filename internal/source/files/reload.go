@@ -355,8 +355,10 @@ func (s *fileSet) commitReload(ctx context.Context, r *reload, v *inventory) err
 		edit.Sources = append(edit.Sources, s.state(f))
 	}
 	s.supersede(r, v, &edit)
+	if err := s.dropPartlyRead(ctx, r); err != nil {
+		return err
+	}
 	s.summary.Count, s.summary.Mark, s.summary.Forgotten = 0, "", ""
-	s.summary.PartlyRead = nil // the load has the rows that earlier files still owed
 	var names []*File
 	for _, f := range r.files() {
 		names = append(names, s.firstName(f))
@@ -374,7 +376,7 @@ func (s *fileSet) commitReload(ctx context.Context, r *reload, v *inventory) err
 		counted.Sources = append(slices.Clip(edit.Sources), manifest.Source{Name: s.loadsName(), Lines: loads.Lines + 1})
 		return counted, err
 	})
-	s.reloaded, s.storedWidth, s.isSummaryStale = r.parts, s.width, true
+	s.reloaded, s.storedWidth, s.hasSaved = r.parts, s.width, true
 	return err
 }
 

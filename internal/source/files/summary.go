@@ -38,9 +38,6 @@ type summary struct {
 	// Parallel counts the imports in which the lanes of a group have shared no key; see lanes.go.
 	Parallel map[string]int `json:"parallel,omitempty"`
 
-	// PartlyRead has the size in bytes of each file whose end the topic lacks, by its ID; see partlyread.go.
-	PartlyRead map[string]int64 `json:"partly_read,omitempty"`
-
 	SweptAt   time.Time `json:"swept_at,omitzero"`   // of the last search for files that are gone
 	Forgotten string    `json:"forgotten,omitempty"` // the last file in order that a sweep has forgotten, for a resync
 
@@ -110,7 +107,7 @@ func (s *fileSet) isSweepDue() bool {
 // nextSummary returns the source that stores the summary as it is now.
 func (s *fileSet) nextSummary() manifest.Source {
 	s.summary.revision++
-	text, _ := json.Marshal(s.summary, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
+	text, _ := json.Marshal(s.summary, jsontext.AllowInvalidUTF8(true))
 	return manifest.Source{Name: s.summaryName(), Lines: s.summary.revision, Origin: string(text)}
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// repair does what a cycle has advised, as a user would who reads nothing but its text. It acknowledges only erased_rows,
-// which nothing else settles.
+// repair does what a cycle has advised, as a user would who reads nothing but its text. It acknowledges only erased_rows
+// and removed_file, which nothing else settles.
 func (w *world) repair(r ledgerfold.Synced) {
 	var advice string
 	if r.Err != nil {
@@ -31,6 +31,12 @@ func (w *world) repair(r ledgerfold.Synced) {
 		_, err := w.topic().Acknowledge(w.Context(), manifest.DoubtErasedRows)
 		w.must(err)
 		w.tell("acknowledge erased_rows")
+	case names("compact acknowledge t removed_file"):
+		w.feed.resend()
+		w.cycle(ledgerfold.SyncOptions{})
+		_, err := w.topic().Acknowledge(w.Context(), manifest.DoubtRemovedFile)
+		w.must(err)
+		w.tell("acknowledge removed_file")
 	case names("compact rebuild"):
 		if names("order=event_time") {
 			w.order = "event_time"
