@@ -80,11 +80,15 @@ func (in *inference) wants(name string) bool {
 	return in.isAll || slices.Contains(in.stems, stemOf(name))
 }
 
-// takesLeaves leaves new columns to JSON, which has their order, and so the question whether 3.0 was written as 3.
+// takesLeaves leaves new columns and fields of structs to JSON, which has their order, and so the question whether 3.0 was written as 3.
 func (in *inference) takesLeaves(leaves []segments.Leaves) bool {
 	return !slices.ContainsFunc(leaves, func(l segments.Leaves) bool {
 		i := in.Schema.exact([]byte(l.Member))
-		return i < 0 || isReserved(l.Member) || l.IsDecimal() && !in.Schema.isSettled(i) && in.Schema.columns[i].Type != Double
+		if i < 0 || isReserved(l.Member) {
+			return true
+		}
+		mayAddFields := l.Kind == shred.JSON && in.Schema.isDetected(i)
+		return !in.Schema.isSettled(i) && (mayAddFields || l.IsDecimal() && in.Schema.columns[i].Type != Double)
 	})
 }
 

@@ -150,6 +150,12 @@ func simpleMembers(room []Member, text []byte, i int) (n, next int) {
 	return len(room), i
 }
 
+// IsWithin reports whether a text begins with a value of at most so many levels.
+func (s *Scanner) IsWithin(text []byte, depth int) bool {
+	_, err := s.valueEnd(text, 0, depth)
+	return err == nil
+}
+
 // valueEnd returns the end of the value at i, which may have so many levels.
 func (s *Scanner) valueEnd(text []byte, i, depth int) (int, error) {
 	s.open = s.open[:0]

@@ -24,6 +24,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 )
 
 // Field is a column: the leaves of one kind at one path.
@@ -345,6 +346,11 @@ func (s *Shredder) addLeaf(p *piece, text []byte) int {
 func (s *Shredder) addJSON(p *piece, text []byte) int {
 	length, err := s.scanner.Value(text)
 	if err != nil {
+		return wrong
+	}
+	// The objects around the leaf count too. A value that is too deep as a whole is no JSON for any reader.
+	depth := limits.Depth - len(p.field.Path)
+	if length > 2*depth && !s.scanner.IsWithin(text, depth) {
 		return wrong
 	}
 	s.vectorOf(p.field).addText(text[:length])
