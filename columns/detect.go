@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -226,13 +227,27 @@ func (d *detector) widenStruct(t declared.Type, object []byte, depth int) (_ dec
 		switch {
 		case i >= 0:
 			t.Fields[i].Type = wide
-		case len(t.Fields) == maxDetectedFields, len(name) > maxDetectedName:
+		case len(t.Fields) == maxDetectedFields, len(name) > maxDetectedName, isData(name):
 			return jsonText, true
 		default:
 			t.Fields = append(t.Fields, declared.Field{Name: string(name), Type: wide})
 		}
 	}
 	return t, isWider
+}
+
+// isData reports whether the name of a member looks like the key of a map: a number, a date, an id or an address. As the name
+// of a field it would stay in the table's schema, even after its row was erased.
+func isData(name []byte) bool {
+	const leastDigits = 5 // names such as sha256 and sales_2026 have fewer
+	digits := 0
+	for _, c := range name {
+		if '0' <= c && c <= '9' {
+			digits++
+		}
+	}
+	isAddress := bytes.IndexByte(name, '@') > 0 // names such as @type begin with it
+	return isAddress || digits >= leastDigits || digits > 0 && digits == len(name)
 }
 
 // needs returns the type and the structure that detected column i of a schema needs for a field, and whether the column holds the field as it is.
