@@ -20,6 +20,7 @@ type Sampler interface {
 type Sample struct {
 	Parts     [][]SampledRecord // one for each file or partition
 	IsPartial bool              // the source may have more records
+	IsJSON    bool              // the last file has JSON lines
 
 	// A database declares its keys, so no records are read. PrimaryKey is empty for a table without one.
 	IsDeclared bool
@@ -84,5 +85,6 @@ func (s *Sample) ReadInput(ctx context.Context, job *Job, limit int, in io.ReadC
 		return err
 	}
 	defer records.Close()
+	s.IsJSON = settings.Name == "" || settings.Name == format.NDJSON
 	return s.Read(job, limit, records.Next)
 }

@@ -51,6 +51,8 @@ type advisor struct {
 
 	sample  source.Sample
 	records []source.SampledRecord // of all parts of the sample
+
+	isMessageFile bool // its lines are messages with a key and a value, and not rows
 }
 
 func (a *advisor) advise(ctx context.Context) (advice, error) {
@@ -133,8 +135,9 @@ func (a *advisor) detectEncoding(ctx context.Context) error {
 		a.options = append(a.options, option("format", format.Debezium))
 		return a.read(ctx)
 	}
-	if hasRows && given.Key == "" && reading.IsMessageLine(a.records[0].Value, false) {
+	if hasRows && given.Key == "" && a.hasMessageLines() {
 		hasRows = false
+		a.isMessageFile = true
 		if err := a.read(ctx); err != nil {
 			return err
 		}
@@ -150,6 +153,13 @@ func (a *advisor) detectEncoding(ctx context.Context) error {
 		return source.Usagef("the values look like Avro or Protobuf from a schema registry").WithHint("add {registry http://HOST:8081}")
 	}
 	return a.read(ctx)
+}
+
+// hasMessageLines reports whether the sample, taken as plain rows, consists of messages. JSON needs less evidence than
+// other formats, but a lone value is taken for a column.
+func (a *advisor) hasMessageLines() bool {
+	first := a.records[0].Value
+	return reading.IsMessageLine(first, a.sample.IsJSON && len(fieldsOf(first)) > 1)
 }
 
 // anyValue tests the first values of the sample, without tombstones.
@@ -199,6 +209,9 @@ func (a *advisor) adviseKeyed(ctx context.Context) error {
 	}
 	a.note("Found %s in %s.", count(a.countKeys(), "distinct key"), a.describeSample())
 	a.note("The table keeps the latest row of each key.")
+	if a.isMessageFile {
+		a.note("The lines are read as messages, so a null value deletes its key. To read them as rows, add `key: COLUMN`.")
+	}
 	switch {
 	case a.hasEvents():
 	case a.match.Options.Format.Key == "":
@@ -253,10 +266,26 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 	a.note("No column is clearly the key in %s.", a.describeSample())
 	a.keepAll()
 	a.noteCandidates("Candidates", p.candidates(subject, nil))
+	if condition := p.deleteCondition(); condition != "" {
+		a.note("The rows look like a change log. For a table of the current rows, set the key and `delete-when: %s`.", condition)
+	}
 	if p.hasMixedParts && a.mayHaveRows() {
 		a.note("The files have different columns. If they are different tables, give each a source of its own.")
 	}
-	return nil
+	return a.readAsEvents(ctx)
+}
+
+// readAsEvents returns the error with which a sync would refuse files without a key, such as a doubtful header.
+func (a *advisor) readAsEvents(ctx context.Context) error {
+	if !a.mayHaveRows() || a.isMessageFile {
+		return nil
+	}
+	o, err := withOptions(a.match.Options, slices.Concat(a.options, []Option{option("value", ".")}))
+	if err != nil {
+		return err
+	}
+	o.Format.IsForEventTable = true
+	return a.readWith(ctx, o)
 }
 
 // skipTitle samples again if a CSV file has a title above its header, and reports whether it has one. The reader finds such a

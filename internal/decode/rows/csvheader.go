@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
@@ -242,6 +243,9 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 	if f.mayBeTitle() {
 		return errorAt(h.line, "it has no names for the last columns, so it may be a title; {header-line} names the line of the header")
 	}
+	if f.mayBeRow(names) {
+		return errorAt(h.line, "it looks like a row of data; {columns} names the columns of a file without a header, and {header-line %d} takes it for the header", h.line)
+	}
 	if titles > 0 {
 		f.Warn(fmt.Sprintf("the header is line %d, and the title above it is left out; --header-line names another line", h.line))
 	}
@@ -270,10 +274,38 @@ func (f *csvFile) firstRows() iter.Seq[*record] {
 	}
 }
 
-// mayBeTitle reports whether no wanted column confirms the header, and one of the first rows has values beyond its last name.
+// isHeaderUnconfirmed reports whether the rows are events, and neither an option nor a wanted column says which line is the header.
+func (f *csvFile) isHeaderUnconfirmed() bool {
+	return f.IsForTable && len(f.Wanted) == 0 && f.HeaderLine == 0 && f.hasHeader()
+}
+
+var (
+	numberCell = lazy.Regexp(`^[-+]?\d+([.,]\d+)*$`)
+	dateCell   = lazy.Regexp(`^(\d{4}-\d\d-\d\d|\d\d?[./]\d\d?[./]\d{4})([T ]\d|$)`)
+	yearCell   = lazy.Regexp(`^(19|20)\d\d$`)
+)
+
+// mayBeRow reports whether an unconfirmed header has a number or a date, above a cell of the same kind. Years are common names.
+func (f *csvFile) mayBeRow(names []string) bool {
+	if !f.isHeaderUnconfirmed() {
+		return false
+	}
+	below, _ := f.firstFilled(f.rest[:min(len(f.rest), chunkBytes/2)])
+	for i, name := range names {
+		for _, kind := range []*regexp.Regexp{numberCell(), dateCell()} {
+			isAlike := i >= len(below.cells) || kind.Match(bytes.TrimSpace(below.cells[i].text))
+			if kind.MatchString(name) && !yearCell().MatchString(name) && isAlike {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayBeTitle reports whether the header is unconfirmed, and one of the first rows has values beyond its last name.
 // Spreadsheets pad a title with empty cells.
 func (f *csvFile) mayBeTitle() bool {
-	if !f.IsForTable || len(f.Wanted) > 0 || f.HeaderLine > 0 || !f.hasHeader() || f.named == len(f.columns) {
+	if !f.isHeaderUnconfirmed() || f.named == len(f.columns) {
 		return false
 	}
 	for r := range f.firstRows() {

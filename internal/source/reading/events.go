@@ -3,7 +3,6 @@ package reading
 import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
-	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -42,7 +41,8 @@ func beginsWithMessage(given Way, probe Probe) bool {
 }
 
 // IsMessageLine reports whether a row, given as a JSON object, describes a message. Rows often have columns such as value,
-// id or sequence, so these alone do not make one. isJSON says that the file has JSON lines, where a lone value does.
+// id or sequence, so these alone do not make one. isJSON says that the file has JSON lines, where a value does,
+// alone or with a key.
 func IsMessageLine(row []byte, isJSON bool) bool {
 	var members map[string]jsontext.Value
 	if json.Unmarshal(jsonscan.MaskNumbers(row), &members, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) != nil {
@@ -61,5 +61,14 @@ func IsMessageLine(row []byte, isJSON bool) bool {
 		return has("marker") && has("txn") || members["batch"].Kind() == '['
 	}
 	_, err := segments.ParsePosition(strings.Trim(string(members["id"]), `"`))
-	return err == nil || isJSON && len(members) == 1 || slices.ContainsFunc([]string{"key", "publish_time", "txn"}, has)
+	hasPosition := err == nil
+	switch {
+	case has("id") && !hasPosition && members["id"].Kind() != 'n':
+		return false
+	case has("publish_time"), has("txn"):
+		return true
+	case isJSON:
+		return hasPosition || has("key") || len(members) == 1
+	}
+	return hasPosition && has("key")
 }
