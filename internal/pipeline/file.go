@@ -32,7 +32,7 @@ type File struct {
 	sources []*spec
 
 	folder  string
-	hider   *strings.Replacer
+	hider   *names.Hider
 	indexes *indexCache // of its cycles, if they follow each other; nil before the first
 }
 
@@ -126,7 +126,7 @@ func Parse(name string, body []byte, o ParseOptions) (*File, error) {
 	if root := d.parse(body); root != nil {
 		f.read(d, d.entries(root, "the file"), o.Flags)
 	}
-	f.hider = names.Hider(d.secrets)
+	f.hider = names.NewHider(d.secrets)
 	if err := d.err(); err != nil {
 		return nil, f.HideIn(err)
 	}

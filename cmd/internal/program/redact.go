@@ -26,6 +26,9 @@ var examples = []string{"https://key:secret@host", "postgres://USER:PASSWORD@HOS
 // is often part of the names of buckets and files too.
 var userName = regexp.MustCompile(`^[a-z][a-z_.-]*[0-9]{0,3}$`)
 
+// setting matches the value of a switch or a limit.
+var setting = regexp.MustCompile(`^(?i:true|false|[0-9]{1,6})$`)
+
 // signature matches the parameters that sign a request. A service may repeat them in an error.
 var signature = regexp.MustCompile(`(?i)\b(signature|x-amz-security-token|x-amz-credential)=[^\s&,;"'\]]+`)
 
@@ -45,10 +48,10 @@ func NewRedactor(w io.Writer, environ []string) *Redactor {
 	}
 	for _, variable := range environ {
 		for _, secret := range secretsOf(variable) {
-			secrets[secret] = "***"
+			secrets[secret] = names.Masked
 		}
 	}
-	return &Redactor{w: w, hide: names.Hider(secrets).Replace}
+	return &Redactor{w: w, hide: names.NewHider(secrets).Replace}
 }
 
 // Hide passes all that is written to standard error through one more function. Call it before any goroutine logs.
@@ -64,6 +67,8 @@ func secretsOf(variable string) []string {
 	name, value, _ := strings.Cut(variable, "=")
 	switch {
 	case strings.HasSuffix(name, "_FILE"), strings.HasSuffix(name, "_DIR"), strings.HasSuffix(name, "_PATH"): // a path is no secret
+		return nil
+	case strings.HasSuffix(name, "_NAME"), !strings.Contains(name, "PASSWORD") && setting.MatchString(value): // as in SECRET_NAME and MAX_TOKENS
 		return nil
 	case name == "AWS_ACCESS_KEY_ID" && userName.MatchString(value):
 		return nil
