@@ -3,7 +3,7 @@
 #
 #   docker compose -f deploy/compose.yaml up -d --wait
 #   export AWS_ACCESS_KEY_ID=ledgerfold AWS_SECRET_ACCESS_KEY=ledgerfold-local
-#   export LEDGERFOLD_STORE='s3://ledgerfold?endpoint=http://127.0.0.1:9000&region=us-east-1'
+#   export LEDGERFOLD_STORE='s3://ledgerfold/demo?endpoint=http://127.0.0.1:9000&region=us-east-1'
 #   compact demo
 #
 # The console is at http://127.0.0.1:9001. To remove the server and all its data:
@@ -15,9 +15,10 @@ name: ledgerfold
 
 services:
   minio:
-    # The last release that was published as an image. Conditional writes work on one disk.
+    # The last release that was published as an image; Docker Hub no longer has it.
+    # Conditional writes work on one disk.
     # On several disks it ignores the condition while it has no read quorum.
-    image: minio/minio:RELEASE.2025-09-07T16-13-09Z
+    image: quay.io/minio/minio:RELEASE.2025-09-07T16-13-09Z
     command: server /data --console-address :9001
     environment:
       MINIO_ROOT_USER: ledgerfold
@@ -34,7 +35,7 @@ services:
 
   # Creates the bucket, and keeps running so that --wait can see the result.
   bucket:
-    image: minio/mc:RELEASE.2025-08-13T08-35-41Z
+    image: quay.io/minio/mc:RELEASE.2025-08-13T08-35-41Z
     depends_on:
       minio:
         condition: service_healthy
