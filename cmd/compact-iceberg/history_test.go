@@ -37,8 +37,8 @@ func TestTheViewOfTheHistoryPageWorksInDuckDB(t *testing.T) {
 		}
 		write("sync.yaml", file+"defaults: {order: "+order+"}\n")
 		inputs := []string{
-			"op,id,price,changed\nI,a,10,2026-01-01\nI,b,20,2026-01-01\nI,c,30,2026-01-01\nI,erased,1,2026-01-01\n",
-			"op,id,price,changed\nU,a,11,2026-01-03\nD,b,20,2026-01-04\n",
+			"op,id,price,changed\nI,a,10,2026-01-01\nI,b,20,2026-01-01\nI,c,30,2026-01-01\nI,d,40,2026-01-01\nI,erased,1,2026-01-01\n",
+			"op,id,price,changed\nU,a,11,2026-01-03\nD,b,20,2026-01-04\nD,d,40,2026-01-01\n",
 			"op,id,note,price,changed\nU,a,sale,12,2026-01-07\nD,c,,30,2026-01-08\nI,b,back,21,2026-01-09\n",
 		}
 		if order == "event_time" {

@@ -27,12 +27,12 @@ for scan, folder in ("delta_scan", "tables"), ("iceberg_scan", "iceberg"):
         db.execute(f"create view {table} as from {scan}('{store}/{folder}/{table}')")
     db.execute(view)
 
-    expect("select _key, price, note, day(valid_from), day(valid_to) from prices_versions", [
+    expect("select _key, price, note, day(valid_from), day(valid_to) from prices_versions where _key != 'd'", [
         ("a", 10, None, 1, 3), ("a", 11, None, 3, 7), ("a", 12, "sale", 7, None),
         ("b", 20, None, 1, 4), ("b", 21, "back", 9, None), ("c", 30, None, 1, 8),
     ])
-    expect("select _key, price from prices_history where _op = 'delete'", [("b", None), ("c", None)])
-    expect(at_some_time, [("a", 11), ("c", 30)])
+    expect("select _key, price from prices_history where _op = 'delete'", [("b", None), ("c", None), ("d", None)])
+    expect(at_some_time, [("a", 11), ("c", 30), ("d", 40)])  # the delete of d repeats the time of its row
     current = "select * exclude (_op, valid_from, valid_to) from prices_versions where valid_to is null"
     expect(f"describe {current}", db.execute("describe prices").fetchall())
     expect(f"select columns(*)::text from ({current})", db.execute("select columns(*)::text from prices").fetchall())
