@@ -146,7 +146,7 @@ func withVersion(v readerlib.Version) Option {
 }
 
 // After keeps the rows after a position, such as Scan.End of an earlier scan. If a scan of the log would miss trimmed messages,
-// the error is ErrTrimmed.
+// the error is ErrTrimmed. The latest view has only the keys that have a value, so a job that must see deletes needs Log.
 func After(p Position) Option {
 	return once("the first position", func(o *settings) { o.after, o.hasAfter = wholeEntry(p), true })
 }

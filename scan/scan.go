@@ -182,5 +182,5 @@ func (s *Scan) checkRetained(r *readerlib.Reader, after Position) error {
 // Version returns the number of the version that the scan reads.
 func (s *Scan) Version() manifest.Version { return s.reader.Snapshot().Version }
 
-// End returns the position at which the scan ends. A later scan with After(End()) has what was added since.
+// End returns the position at which the scan ends. A later scan with Log and After(End()) has what was added since.
 func (s *Scan) End() Position { return s.bounds.Through }

@@ -55,11 +55,11 @@ func (j *Runner) HealthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 	case len(damaged) > 0 && !slices.ContainsFunc(damaged, isNoIndex):
 		h.Advice = "no message is lost; `compact verify TOPIC --repair` makes the key indexes again"
 	case len(damaged)+len(m.Quarantined) > 0:
-		h.Advice = "restore the objects from a backup; see docs/operations.md"
+		h.Advice = "restore the objects from a backup; see docs/reference/operations.md#restore-lost-or-damaged-objects"
 	case len(tables.damaged) > 0 && tables.damaged[0].IsOtherHistory:
 		h.Advice = "a table is of another history of the topic, as after a restore or a copy of the store; if no other store publishes to it, `" + tables.damaged[0].Command + "` gives it the rows of this one"
 	case len(tables.damaged) > 0:
-		h.Advice = "no message is lost; the next upkeep of sync repairs the table, or at once `" + tables.damaged[0].Command + "`"
+		h.Advice = "no message is lost; sync repairs the table during its next maintenance, or run `" + tables.damaged[0].Command + "` now"
 	case len(m.Doubts) > 0:
 		h.Advice = "the topic may differ from its source; follow the remedy of each doubt, or accept them with `compact acknowledge " + shell.Quote(m.Name) + "`"
 	case len(tables.unchecked) > 0:

@@ -194,7 +194,7 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 		_, changes, err = t.Jobs.Set(ctx, t.topic, t.source.settings)
 		if len(changes) > 0 {
 			t.changed()
-			t.log.Warn("the topic has got the settings of the file", "topic", name, "set", strings.Join(changes, " "))
+			t.log.Warn("applied the sync file's settings to the topic", "topic", name, "set", strings.Join(changes, " "))
 		}
 	}
 	if err == nil {

@@ -68,7 +68,6 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	}
 	began := time.Now()
 	address, env := s.Flags.String("store"), os.Getenv
-	isTemporary := address == ""
 	switch {
 	case s.Flags.Bool("s3"):
 		say("Starting an S3 server on this machine. The first time this takes a minute or two.")
@@ -164,9 +163,7 @@ func runDemo(ctx context.Context, s *program.Session) error {
 	say("  %s status %s --query duckdb | python3", compact, topic)
 	say("")
 	say("Then keep a table of your own files, which can be JSON lines, CSV or Parquet:")
-	if isTemporary {
-		say("  unset LEDGERFOLD_STORE") // or init would write the temporary folder into the sync file
-	}
+	say("  unset LEDGERFOLD_STORE") // or the user's topic "orders" would share the rows of the demo
 	say("  %s init FOLDER", compact)
 	say("  %s sync", compact)
 	return nil

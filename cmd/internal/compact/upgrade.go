@@ -13,16 +13,16 @@ import (
 func upgrade() program.Command {
 	return program.Command{
 		Name:  "upgrade",
-		Usage: "convert topics that were written by release 7f1263a",
+		Usage: "convert topics from an older storage format",
 		Args:  "[TOPIC...]",
 		Flags: []cli.Flag{allFlag(), boolFlag("dry-run", "list the topics that need an upgrade, and change nothing")},
 		Detail: `Examples:
   compact upgrade --all --dry-run
   compact upgrade --all
 
-It copies no messages and deletes nothing. Versions, tags, groups, producers and sources stay. Programs
-of 7f1263a and 6fcb881 refuse an upgraded topic, so replace them first. If the command was interrupted,
-run it again. Other topics are left as they are. ` + patternHelp,
+It copies no messages and deletes nothing. Versions, tags, groups, producers and sources stay. Older
+programs refuse an upgraded topic, so replace them first; see docs/reference/upgrading.md. If the command
+was interrupted, run it again. Other topics are left as they are. ` + patternHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
 			store, err := s.Store(ctx)
 			if err != nil {

@@ -347,7 +347,7 @@ func CommonFlags() []cli.Flag {
 	const category = "Global options"
 	return []cli.Flag{
 		&cli.StringFlag{Name: "store", Category: category, Usage: "where topics and tables are stored: a folder, s3://bucket/prefix or minio://ALIAS/bucket/prefix"},
-		&cli.StringFlag{Name: "output", Category: category, Aliases: []string{"o"}, Usage: "output format: table or json (default: table on a terminal, otherwise json)"},
+		&cli.StringFlag{Name: "output", Category: category, Aliases: []string{"o"}, Usage: "output format: table, json, or one that the command describes (default: table on a terminal, otherwise json)"},
 		&cli.StringFlag{Name: "now", Category: category, Usage: "use this as the current time"},
 		&cli.StringFlag{Name: "log-level", Category: category, Usage: "debug, info, warn or error (default: warn)"},
 		&cli.BoolFlag{Name: "quiet", Category: category, Aliases: []string{"q"}, Usage: "show no progress, and log errors only"},

@@ -151,7 +151,7 @@ func parseBucket(u *url.URL, known ...string) (name, prefix string, query url.Va
 	case u.Fragment != "":
 		return fail("the URL has a #")
 	case prefix != "" && objstore.CheckKey(prefix) != nil:
-		return fail("the prefix is not a key: path elements of [A-Za-z0-9_.=-], joined by single slashes")
+		return fail("the prefix may contain only ASCII letters, digits and _.=-, with single slashes between its parts")
 	case queryErr != nil:
 		return fail("malformed query")
 	}
