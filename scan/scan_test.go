@@ -286,6 +286,22 @@ func TestTypesWidenForRowsThatTheTableLacks(t *testing.T) {
 	})
 }
 
+func TestNewFieldsOfAStructAreInTheOrderOfTheirRows(t *testing.T) {
+	eachLayout(t, func(t *testing.T, layout string) {
+		o := newTopic(t, layout, "columns=detect", "publish=true")
+		o.add(`a={"list":[{"p":1}],"b":1}`).compact()
+		o.add(`b={"list":[{"x":1}],"b":1}`, `c={"list":[{"y":1}],"b":NaN}`) // the second value stays whole
+		list := must(o.scan(scan.Columns("list")).Schema(t.Context())).Field(0).Type.(*arrow.ListType)
+		var got []string
+		for _, f := range list.Elem().(*arrow.StructType).Fields() {
+			got = append(got, f.Name)
+		}
+		if want := []string{"p", "x", "y"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
 func TestBatchesOfTheRootPackageEndWithTheKey(t *testing.T) {
 	for setting, end := range map[string]string{"fold=last": "|(null)|a", "fold=all": "|upsert|a"} {
 		rows := must(rowsOf(newTopic(t, setting).add(`a={"n":1,"s":"x"}`).Batches(t.Context(), "n long")))
