@@ -134,8 +134,8 @@ sources: [{from: s3://in/hangs/}, {from: s3://in/long/}, {from: s3://in/short/}]
 func TestAFileThatIsRemovedBetweenTwoOfItsTurnsRaisesADoubt(t *testing.T) {
 	for _, c := range []struct {
 		cyclesBefore int
-		doubts       string
-	}{{1, "[removed_file]"}, {14, "[]"}} {
+		doubts       []manifest.DoubtKind
+	}{{1, []manifest.DoubtKind{manifest.DoubtRemovedFile}}, {14, nil}} {
 		tier.Bubble(t, func(t *testing.T) {
 			w := newWorld(t, "max-duration: 1m\nsources: [{from: s3://in/long/, key: id, set: {segment_bytes: 64KiB, compression: none}}]")
 			w.put("long/1.csv", strings.Repeat("I,a,"+strings.Repeat("x", 4000)+" ", 900)+"I,a,1")
@@ -146,11 +146,7 @@ func TestAFileThatIsRemovedBetweenTwoOfItsTurnsRaisesADoubt(t *testing.T) {
 			w.equal("the file is partly read", w.messages("long") < 901, c.cyclesBefore == 1)
 			w.ok(w.in.Delete(t.Context(), "long/1.csv"))
 			w.sync("")
-			var kinds []manifest.DoubtKind
-			for _, d := range w.latest("long").Doubts {
-				kinds = append(kinds, d.Kind)
-			}
-			w.equal("the doubts", kinds, c.doubts)
+			w.doubtsOf("long", c.doubts...)
 		})
 	}
 }

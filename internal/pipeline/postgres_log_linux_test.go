@@ -10,16 +10,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// hasDoubts checks the kinds of doubts that the topic of the table t has.
-func (d *database) hasDoubts(want ...manifest.DoubtKind) {
-	d.Helper()
-	var kinds []manifest.DoubtKind
-	for _, doubt := range d.latest("public.t").Doubts {
-		kinds = append(kinds, doubt.Kind)
-	}
-	d.equal(fmt.Sprint("the doubts ", d.latest("public.t").Doubts), kinds, want)
-}
-
 // hasDocuments checks n and the first letter of doc in each row of the history of t.
 func (d *database) hasDocuments(want string) {
 	d.Helper()
@@ -107,13 +97,42 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.sql("update t set n = 2 where id = 1", "alter table t detach partition low")
 			d.cycleWithGap("t", 1, "left the table")
 		},
+		"changes after a detach are not those of the table": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("all tables")
+			d.sql("alter table t detach partition low", "insert into low values (2, 9)", "drop table low")
+			d.cycleWithGap("t", 1, "left the table")
+			d.hasHistory("public.t", "1=1 10=1 -1")
+		},
+		"a truncated partition is no gap": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t with (publish_via_partition_root)")
+			d.sql("truncate low")
+			d.cycle("t", 1)
+		},
+		"fold first gets the large value of a row that was not logged": func(d *database) {
+			d.read("set: {fold: first}")
+			d.sql("create table t (id int primary key, n int, doc text); alter table t alter doc set storage external; create publication lake for all tables")
+			d.cycle("t", 0)
+			d.sql("alter table t set unlogged", "insert into t values (1, 1, "+d.bigText+")", "alter table t set logged", "update t set n = 2")
+			d.cycle("t", 1)
+		},
+		"a table without a key gets another drop while it has a backlog": func(d *database) {
+			d.sql("create table t (n int, secret text); alter table t replica identity full; insert into t values (1, 'a'); create publication lake for table t")
+			d.cycle("t", 1)
+			d.sql("insert into t values (2, 'b')")
+			d.read("drop: secret")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.doubtsOf("public.t")
+			d.matches("t", "select n from t")
+		},
 		"changes of a dropped partition with a dropped column are a gap": func(d *database) {
 			d.beginWithPartitions("table t")
 			d.read("history: true, drop: secret")
 			d.syncWith(Env{Resync: "public.t"}, "")
 			d.sql("update t set n = 2 where id = 1", "drop table low")
 			d.sync("")
-			d.hasDoubts(manifest.DoubtLogGap)
+			d.doubtsOf("public.t", manifest.DoubtLogGap)
 		},
 		"changes of an unlogged table are a gap": func(d *database) {
 			d.read("history: true")
@@ -136,7 +155,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.read("history: true, drop: secret")
 			d.syncWith(Env{Resync: "public.t"}, "")
 			d.sync("")
-			d.hasDoubts()
+			d.doubtsOf("public.t")
 			d.matches("t", "select id, n from t")
 			d.hasHistory("public.t", "2=1 2=2 2=3 1=9")
 			d.equal("the dropped column is stored", strings.Contains(string(d.historyRows("public.t")[1].Value), "hidden"), false)

@@ -45,11 +45,16 @@ func (w *world) fails(env Env, want error, text string) {
 // doubts checks the kinds of doubts that the topic t has.
 func (w *world) doubts(want ...manifest.DoubtKind) {
 	w.Helper()
+	w.doubtsOf("t", want...)
+}
+
+func (w *world) doubtsOf(topic string, want ...manifest.DoubtKind) {
+	w.Helper()
 	var kinds []manifest.DoubtKind
-	for _, d := range w.latest("t").Doubts {
+	for _, d := range w.latest(topic).Doubts {
 		kinds = append(kinds, d.Kind)
 	}
-	w.equal(fmt.Sprint("the doubts ", w.latest("t").Doubts), kinds, want)
+	w.equal(fmt.Sprint("the doubts ", w.latest(topic).Doubts), kinds, want)
 }
 
 func (w *world) erase(key string) {

@@ -205,6 +205,10 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 		return nil
 	}
 	r, err := m.Rebind(ctx, t.Latest)
+	if err == nil && t.Env.AlsoDrop != nil { // the resync changes the binding when it ends
+		t.binding = &bindingChange{was: r.text, now: r.text}
+		return nil
+	}
 	if err == nil {
 		err = r.refusal(&t.Options, t.Topic.Name())
 	}

@@ -58,7 +58,8 @@ func (r *importer) copy(ctx context.Context) error {
 		}
 		job.Clears = false
 	}
-	r.expectsNoRows = r.plan.isRewrite && showsEachChange(r.start) && r.start.Settings.ValueRetention == manifest.Forever
+	mayBeTruncated := r.definition.IsViaRoot && r.definition.IsPartitioned() // Postgres does not send the TRUNCATE of such a partition
+	r.expectsNoRows = r.plan.isRewrite && !mayBeTruncated && showsEachChange(r.start) && r.start.Settings.ValueRetention == manifest.Forever
 	var err error
 	if job.Compares {
 		err = r.compareParts(ctx)

@@ -270,8 +270,7 @@ func (f *feed) restreamPartitioned(ctx context.Context) error {
 	routers := make(map[manifest.LSN]*router)
 	for _, t := range f.members {
 		from := t.lane.from
-		isPartitioned := slices.ContainsFunc(t.definition.Parts, func(p catalog.Part) bool { return p.OID != t.definition.OID })
-		if !isPartitioned && !t.lane.wasDiverted || !t.isReadable() || t.loaded.cursor == nil || from <= f.window.confirmed || from >= f.window.end {
+		if !t.definition.IsPartitioned() && !t.lane.wasDiverted || !t.isReadable() || t.loaded.cursor == nil || from <= f.window.confirmed || from >= f.window.end {
 			continue
 		}
 		if routers[from] == nil {

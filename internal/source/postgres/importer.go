@@ -142,7 +142,7 @@ func (r *importer) raiseDoubts() {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", r.plan.gap)
 	}
 	if r.lane.hasStrays && showsEachChange(r.start) {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed and then left the table, so its last changes are missing")
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed around the time that it left the table, so its last changes may be missing")
 	}
 	if r.to.Env.AlsoDrop != nil {
 		r.to.Doubts.Raise(manifest.DoubtResync, "a resync has begun to read the table with another drop")

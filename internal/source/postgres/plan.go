@@ -165,6 +165,9 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		}
 		p.isRewrite = hasOtherParts && !p.comparesAll && slices.Equal(was.PartOIDs, table.PartOIDs)
 	}
+	if s.keepsFirst {
+		p.current = nil // if the topic lacked a row after all, no repair could give it its large values
+	}
 	p.mustCommit = next.Copy.IsActive || s.isOpen || was.Shape != table.Shape || was.Columns != table.Columns || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot
 	return p

@@ -81,14 +81,14 @@ func (t *table) plan(s state) plan {
 }
 
 // divideFormerParts returns lane.former and lane.strays. Nothing in the stream tells when a partition has left. So its changes
-// cannot be taken if it is still published, and neither if they may have a dropped column that only its catalog could locate.
+// cannot be taken if it may have stayed published, and neither if they may have a dropped column that only its catalog could locate.
 func (t *table) divideFormerParts(oids []uint32) (former, strays []uint32) {
 	if t.definition.IsViaRoot {
 		return nil, nil
 	}
 	hasDrops := len(t.givenDrop) > 0 || len(t.loaded.cursor.Dropped) > 0
 	for _, oid := range oids {
-		isPublished := false
+		isPublished := t.definition.HasOpenPublication
 		for _, other := range t.feed.catalog.Tables {
 			isPublished = isPublished || other.HasPart(oid)
 		}

@@ -135,7 +135,6 @@ func (r *run) catchUpWithBothDrops(ctx context.Context) error {
 		return err
 	}
 	earlier, env := *r.match, r.env
-	earlier.Place = "" // so the topic keeps its binding
 	earlier.Options.Format.Drop = nil
 	env.AlsoDrop = append([]string{}, r.match.Options.Format.Drop...)
 	added, _ := earlier.Import(ctx, env, r.topic)

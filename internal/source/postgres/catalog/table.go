@@ -28,6 +28,9 @@ type Table struct {
 	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
 	IsViaRoot  bool // the changes of partitions arrive under the OID of this table
 
+	// HasOpenPublication says that the publication has all tables, or whole schemas. A partition can then stay in it after its detach.
+	HasOpenPublication bool
+
 	// Refusal says why the table cannot be replicated rightly, and what to do. It is "" if it can.
 	Refusal string
 
@@ -114,6 +117,11 @@ func (t *Table) KeyDigest() string {
 		}
 	}
 	return digest(facts...)
+}
+
+// IsPartitioned reports whether the table has a partition.
+func (t *Table) IsPartitioned() bool {
+	return slices.ContainsFunc(t.Parts, func(p Part) bool { return p.OID != t.OID })
 }
 
 // HasPart reports whether an OID is that of the table or of one of its parts.
