@@ -23,6 +23,7 @@ func (s *fileSet) prepare(ctx, working context.Context, in Found) error {
 		return err
 	}
 	gone := s.partlyReadAndGone(ctx, in.Files)
+	s.dropFinished(in.Files, gone)
 	if len(pending) == 0 {
 		return s.prepareIdle(ctx, in, gone)
 	}

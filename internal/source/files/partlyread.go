@@ -136,6 +136,16 @@ func (s *fileSet) partlyReadAndGone(ctx context.Context, listing []*File) (gone 
 	return gone
 }
 
+// dropFinished takes the files off the list that something else, such as a resync, has read to their ends.
+func (s *fileSet) dropFinished(listing []*File, gone []string) {
+	for i := 0; i < len(listing) && len(s.partly) > 0; i++ {
+		f, id := listing[i], s.idOf(listing[i])
+		if _, isListed := s.partly[id]; isListed && s.members[f.ID].isRead && !slices.Contains(gone, id) && f.isUnchanged() {
+			s.setPartlyRead(id, partlyRead{})
+		}
+	}
+}
+
 // accountForGone takes partly read files that are gone off the list, and raises a doubt if rows went with them. The
 // inventory must have the moves among the pending files.
 func (s *fileSet) accountForGone(ctx context.Context, gone []string, pending []*File, v *inventory) {
