@@ -3,6 +3,7 @@ package columns
 import (
 	"bytes"
 	"slices"
+	"unicode"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
@@ -239,7 +240,7 @@ func (d *detector) widenStruct(t declared.Type, object []byte, depth int) (_ dec
 // isData reports whether the name of a member looks like the key of a map: a number, a date, an id or an address. As the name
 // of a field it would stay in the table's schema, even after its row was erased.
 func isData(name []byte) bool {
-	const leastDigits = 5 // names such as sha256 and sales_2026 have fewer
+	const leastDigits = 6 // names such as sales_2026 and iso27001 have fewer
 	digits := 0
 	for _, c := range name {
 		if '0' <= c && c <= '9' {
@@ -247,7 +248,7 @@ func isData(name []byte) bool {
 		}
 	}
 	isAddress := bytes.IndexByte(name, '@') > 0 // names such as @type begin with it
-	return isAddress || digits >= leastDigits || digits > 0 && digits == len(name)
+	return isAddress || digits >= leastDigits || digits > 0 && !bytes.ContainsFunc(name, unicode.IsLetter)
 }
 
 // needs returns the type and the structure that detected column i of a schema needs for a field, and whether the column holds the field as it is.

@@ -66,7 +66,7 @@ func TestDetectionFindsTheLowestTypeOfAllValues(t *testing.T) {
 		{`[1] {"a":1}`, "utf8"},
 		{`{}`, "utf8"},
 		{`{"ann@example.com":1}`, "utf8"},
-		{`{"a":{"+4915112345":1},"b":{"17":1},"@type":1,"sha256":1}`, "{a utf8, b utf8, @type int64, sha256 int64}"},
+		{`{"a":{"+4915112345":1},"b":{"1.1.1.1":1},"@type":1,"iso27001":1}`, "{a utf8, b utf8, @type int64, iso27001 int64}"},
 		{`{} {"a":1,"b":null} {"c":[{"at":"2026-03-04"}],"A":true}`, "{a int64, c [{at date32}], A_2 bool}"},
 		{`{"a":{"b":1},"c":1} {"a":7}`, "{a utf8, c int64}"},
 		{`[[[[[[[[[1]]]]]]]]]`, "[[[[[[[[utf8]]]]]]]]"},

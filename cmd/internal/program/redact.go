@@ -27,7 +27,7 @@ var examples = []string{"https://key:secret@host", "postgres://USER:PASSWORD@HOS
 var userName = regexp.MustCompile(`^[a-z][a-z_.-]*[0-9]{0,3}$`)
 
 // setting matches the value of a switch or a limit.
-var setting = regexp.MustCompile(`^(?i:true|false|[0-9]{1,6})$`)
+var setting = regexp.MustCompile(`^(?i:true|false|[0-9]{1,4})$`)
 
 // signature matches the parameters that sign a request. A service may repeat them in an error.
 var signature = regexp.MustCompile(`(?i)\b(signature|x-amz-security-token|x-amz-credential)=[^\s&,;"'\]]+`)

@@ -70,7 +70,7 @@ func TestTheAccessKeyAndPasswordsOfAddressesAreHidden(t *testing.T) {
 
 func TestExamplesAndFileNamesAreNotMasked(t *testing.T) {
 	environ := []string{"AWS_ACCESS_KEY_ID=lake", "MC_HOST_a=http://orders:secret@h", "PGPASSWORD=ledgerfold", "SECRETS_DIR=/data",
-		"DB_PASSWORD=postgres", "OTHER_PASSWORD=password", "MAX_TOKENS=2026", "SECRET_NAME=lake"}
+		"DB_PASSWORD=postgres", "OTHER_PASSWORD=password", "API_TOKEN=canarycanary", "MAX_TOKENS=2026", "SECRET_NAME=lake"}
 	for _, text := range []string{
 		"want https://key:secret@host", "want postgres://USER:PASSWORD@HOST:PORT/DATABASE", "as in postgres://lake@db:5432/shop",
 		"/data/ledgerfold.yaml, line 1", "s3://lake/orders@2026.csv", "file:///home/ann@example/orders.csv",
@@ -82,7 +82,7 @@ func TestExamplesAndFileNamesAreNotMasked(t *testing.T) {
 	}
 	for _, text := range []string{
 		"https://key:secret@hostcanary@h", "s3://key:can/canary@lake", "s3://canary@lake/a@b", "s3://lake/a?endpoint=http://u:canary@h",
-		"postgres://u:canary@db", "postgres://db?password=canary@", "https://canary/x@h", "the password ledgerfold", "it is postgres.", "user=a pw=postgres",
+		"postgres://u:canary@db", "postgres://db?password=canary@", "https://canary/x@h", "the password ledgerfold", "it is postgres.", "flag -pcanarycanary", "user=a pw=postgres",
 	} {
 		if got := hidden(t, environ, text); strings.Contains(got, "canary") || !strings.Contains(got, "***") {
 			t.Errorf("%s is shown as %s", text, got)

@@ -281,11 +281,11 @@ func (f *csvFile) isHeaderUnconfirmed() bool {
 
 var (
 	numberCell = lazy.Regexp(`^[-+]?\d+([.,]\d+)*$`)
-	dateCell   = lazy.Regexp(`^(\d{4}-\d\d-\d\d|\d\d?[./]\d\d?[./]\d{4})([T ]\d|$)`)
+	dateCell   = lazy.Regexp(`^(\d{4}|\d\d?)[-/.]\d\d?[-/.](\d{4}|\d\d?)([T ]\d|$)`)
 	yearCell   = lazy.Regexp(`^(19|20)\d\d$`)
 )
 
-// mayBeRow reports whether an unconfirmed header has a number or a date, above a cell of the same kind. Years are common names.
+// mayBeRow reports whether an unconfirmed header has a number or a date, above an empty cell or one of the same kind. Years are common names.
 func (f *csvFile) mayBeRow(names []string) bool {
 	if !f.isHeaderUnconfirmed() {
 		return false
@@ -293,7 +293,7 @@ func (f *csvFile) mayBeRow(names []string) bool {
 	below, _ := f.firstFilled(f.rest[:min(len(f.rest), chunkBytes/2)])
 	for i, name := range names {
 		for _, kind := range []*regexp.Regexp{numberCell(), dateCell()} {
-			isAlike := i >= len(below.cells) || kind.Match(bytes.TrimSpace(below.cells[i].text))
+			isAlike := i >= len(below.cells) || below.cells[i].isBlank() || kind.Match(bytes.TrimSpace(below.cells[i].text))
 			if kind.MatchString(name) && !yearCell().MatchString(name) && isAlike {
 				return true
 			}

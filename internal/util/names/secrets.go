@@ -21,13 +21,13 @@ type Hider struct {
 }
 
 var (
-	plainWord = lazy.Regexp(`^[a-z]+$`)
+	plainWord = lazy.Regexp(`^[a-z]{4,10}$`)
 	nameToken = lazy.Regexp(`[\w./-]*[\w/-](://)?`) // a word, a path, a flag or a scheme, without a full stop
 )
 
 // NewHider returns what replaces each key of secrets by its value, also where an address or a quoted text has it
 // with escapes. Secrets of less than four bytes stay: they would hide parts of common words. For the same reason, a
-// Masked secret that is a plain word, such as "postgres", stays where it is a part of a path, a flag or a scheme.
+// Masked secret that is a short plain word, such as "postgres", stays where it is a part of a path, a flag or a scheme.
 func NewHider(secrets map[string]string) *Hider {
 	h := &Hider{words: make(map[string]bool)}
 	forms := make(map[string]string)
