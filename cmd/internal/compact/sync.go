@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -116,7 +117,8 @@ type syncer struct {
 // syncerOfCommand returns the syncer for the file on the command line, or else for the default file.
 func syncerOfCommand(ctx context.Context, s *program.Session, format TableFormat) (*syncer, error) {
 	if len(s.Args) > 0 {
-		return newSyncer(ctx, s, s.Args[0], format)
+		y, err := newSyncer(ctx, s, s.Args[0], format)
+		return y, withSourceHint(err, s.Args[0])
 	}
 	if _, err := os.Stat(pipeline.DefaultFile); errors.Is(err, fs.ErrNotExist) {
 		return nil, program.Usagef("there is no %s in this folder", pipeline.DefaultFile).
@@ -127,6 +129,22 @@ func syncerOfCommand(ctx context.Context, s *program.Session, format TableFormat
 		return y, err
 	}
 	return y, program.CheckStoreVariable(s.Flags.String("store"))
+}
+
+// withSourceHint explains the error of a user who has named a folder or a data file in place of a sync file.
+func withSourceHint(err error, name string) error {
+	const hint = "sync reads a YAML file that lists the sources; to write one, run `compact init SOURCE`"
+	if err == nil {
+		return nil
+	}
+	if info, statErr := os.Stat(name); statErr == nil && info.IsDir() {
+		return program.Usagef("%s is a folder, not a sync file", name).WithHint(hint)
+	}
+	mayBeYAML := slices.Contains([]string{"", ".yaml", ".yml"}, strings.ToLower(filepath.Ext(name))) // a pipe has no extension
+	if errors.Is(err, pipeline.ErrFile) && !mayBeYAML {
+		return program.Usagef("%w", err).WithHint(hint)
+	}
+	return err
 }
 
 // newSyncer reads a file, and gives its values to the flags that were not typed.
