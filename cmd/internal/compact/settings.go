@@ -35,7 +35,7 @@ Settings, each with its default value first:
   columns=auto|typed|detect|json  how table columns get their types; detect also infers timestamps, dates,
                                   lists and structs from JSON
   schema=inferred                 table columns, such as "id long, created timestamp, amount decimal(10,2), *"
-  publish=false|true              update the table after each compact run
+  publish=false|true              update the table after each compact run; sync does not need it
   table_mode=merge-on-read        use copy-on-write for engines that cannot read deletion vectors
 
   layout=columns|rows             store JSON values as typed columns, or as they are; see compact rewrite

@@ -62,7 +62,7 @@ func (a *advisor) advise(ctx context.Context) (advice, error) {
 	var err error
 	switch given := a.match.Options.Format; {
 	case a.sample.IsDeclared && len(a.sample.PrimaryKey) == 0:
-		a.note("No primary key; rows are identified by all their columns.")
+		a.note("No primary key, or only a deferrable one; rows are identified by all their columns.")
 	case a.sample.IsDeclared:
 		a.note("The key is (%s), as in the database.", strings.Join(a.sample.PrimaryKey, ", "))
 	case len(a.records) == 0:

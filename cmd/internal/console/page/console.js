@@ -363,7 +363,7 @@ function answers(d, wrong) {
 			d.day_bytes ? `${messages(d.day_messages)} a day, over the last week.` : "No messages came in the last week."),
 		answer("What did it save?", null, d.saved == null ? "–" : percent(d.saved),
 			d.messages === 0 ? "There is nothing to compact." : d.saved == null ? `Old messages were deleted. Readers of the state read ${bytes(d.state_bytes)}.` :
-				`Readers of the state read ${bytes(d.state_bytes)}, not ${bytes(d.originals.bytes)}.`),
+				`of the messages. Readers of the state read ${bytes(d.state_bytes)}, not ${bytes(d.originals.bytes)}.`),
 		wrong,
 		answer("What does it cost?", null, [dollars(d.dollars), h("small", null, " a month")], `to store ${bytes(d.stored)} on S3 Standard.`));
 }
