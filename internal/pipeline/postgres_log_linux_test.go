@@ -80,16 +80,70 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.read("history: true")
 			d.beginWithPartitions("table t")
 			d.sql("update t set n = 2", "insert into t values (2, 1); delete from t where id = 2", "drop table low")
-			d.cycle("t", 5)
+			d.cycleWithGap("t", 5, "left the table")
 			d.hasHistory("public.t", "1=1 10=1 1=2 10=2 2=1 -2 -1")
-			d.cycle("t", 0)
 		},
 		"a detached partition gives its last changes": func(d *database) {
 			d.read("history: true")
 			d.beginWithPartitions("table t")
 			d.sql("update t set n = 2 where id = 1", "alter table t detach partition low")
+			d.cycleWithGap("t", 2, "left the table")
+			d.hasHistory("public.t", "1=1 10=1 1=2 -1")
+		},
+		"a new partition and the drop of an idle one are no gap": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("create table next partition of t for values from (20) to (30)", "insert into t values (20, 1)", "drop table low")
+			d.cycle("t", 2)
+		},
+		"changes of a partition that was published by name are a gap": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t, low")
+			d.sql("alter table t detach partition low", "insert into low values (2, 9)", "drop table low")
+			d.cycleWithGap("t", 3, "left the table")
+		},
+		"fold first keeps no row that was written after a detach": func(d *database) {
+			d.read("set: {fold: first}")
+			d.beginWithPartitions("table t")
+			d.sql("insert into t values (3, 1)", "alter table t detach partition low", "insert into low values (11, 666)", "insert into t values (11, 1)")
+			d.cycleWithGap("t", 2, "left the table")
+		},
+		"only Postgres 14 sends a detached partition under the name of its table": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t with (publish_via_partition_root)")
+			d.sql("update t set n = 2 where id = 1", "alter table t detach partition low", "insert into low values (2, 9)", "drop table low")
+			if d.isOld {
+				d.cycleWithGap("t", 4, "left the table")
+				return
+			}
 			d.cycle("t", 2)
 			d.hasHistory("public.t", "1=1 10=1 1=2 -1")
+		},
+		"only Postgres 14 leaves out the changes after an attach": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("create table next (like t including all)", "insert into next values (20, 1)",
+				"alter table t attach partition next for values from (20) to (30)", "update t set n = 2 where id = 20", "update t set n = 3 where id = 20")
+			if d.isOld {
+				d.cycleWithGap("t", 1, "without being logged")
+				return
+			}
+			d.cycle("t", 2)
+			d.hasHistory("public.t", "1=1 10=1 20=2 20=3")
+		},
+		"an unlogged partition is a gap under the name of its table too": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t with (publish_via_partition_root)")
+			d.sql("alter table low set unlogged", "insert into t values (2, 4)", "update t set n = 5 where id = 2", "alter table low set logged")
+			d.cycleWithGap("t", 1, "without being logged")
+		},
+		"fold first gives a new key the large value of its time": func(d *database) {
+			d.read("set: {fold: first}, history: true")
+			d.beginWithDocument("")
+			d.sql("update t set id = 2", "update t set doc = 'b' || doc", "vacuum full t")
+			d.sync("")
+			d.doubtsOf("public.t")
+			d.hasDocuments("1a 1a")
 		},
 		"changes of a partition that stays published are a gap": func(d *database) {
 			d.read("history: true")

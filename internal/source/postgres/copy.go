@@ -58,8 +58,7 @@ func (r *importer) copy(ctx context.Context) error {
 		}
 		job.Clears = false
 	}
-	mayBeTruncated := r.definition.IsViaRoot && r.definition.IsPartitioned() // Postgres does not send the TRUNCATE of such a partition
-	r.expectsNoRows = r.plan.isRewrite && !mayBeTruncated && showsEachChange(r.start) && r.start.Settings.ValueRetention == manifest.Forever
+	r.expectLoggedChanges()
 	var err error
 	if job.Compares {
 		err = r.compareParts(ctx)
@@ -77,6 +76,16 @@ func (r *importer) copy(ctx context.Context) error {
 	}
 	*job = manifest.PostgresCopy{}
 	return nil
+}
+
+// expectLoggedChanges decides which differences between the snapshot and the topic show that the stream has lacked changes.
+func (r *importer) expectLoggedChanges() {
+	if !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
+		return
+	}
+	mayBeTruncated := r.definition.IsViaRoot && r.definition.IsPartitioned() // Postgres does not send the TRUNCATE of such a partition
+	r.expectsNoDeletes = r.plan.isRewrite && !mayBeTruncated
+	r.expectsNoUpserts = r.plan.isRewrite || r.plan.hasNewParts && r.definition.HasLateRouting
 }
 
 // copyParts adds all rows that are left.

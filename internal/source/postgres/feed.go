@@ -212,7 +212,7 @@ func (f *feed) stream(ctx context.Context) error {
 		if t.isReadable() && t.loaded.cursor != nil {
 			next := t.plan(t.loaded).next
 			t.lane.from = next.Position
-			t.lane.former, t.lane.strays = t.divideFormerParts(next.FormerParts)
+			t.lane.former, t.lane.taken = next.FormerParts, t.takenParts(next.FormerParts)
 			r.add(t.lane)
 		}
 	}
@@ -261,7 +261,7 @@ func (f *feed) route(ctx context.Context, r *router, from manifest.LSN, isEnough
 // restreamPartitioned reads the changes of partitioned tables and former partitions that are ahead of the slot again, each from its own position.
 //
 // Postgres 14 decides at the first change of a table whether a stream has it and under which name, and keeps to that after ATTACH or
-// DETACH PARTITION. Such a statement after the position of a topic is harmless, because the catalog shows it and the partition is
+// DETACH PARTITION. After the position of a topic, the catalog shows such a statement, and the partition is
 // compared. One before that position was handled by an earlier cycle, so the stream must not begin before it.
 func (f *feed) restreamPartitioned(ctx context.Context) error {
 	if f.conn.Version > 14 {
@@ -276,7 +276,7 @@ func (f *feed) restreamPartitioned(ctx context.Context) error {
 		if routers[from] == nil {
 			routers[from] = newRouter(f.spool, f.catalog.Types)
 		}
-		t.lane = &lane{table: t.definition, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted, former: t.lane.former, strays: t.lane.strays}
+		t.lane = &lane{table: t.definition, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted, former: t.lane.former, taken: t.lane.taken}
 		routers[from].add(t.lane)
 	}
 	for from, r := range routers {

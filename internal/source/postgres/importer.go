@@ -38,8 +38,9 @@ type importer struct {
 	marked     mark
 	turn       int64 // of the last commit
 
-	filled        map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
-	expectsNoRows bool                // a row that the copy adds shows a gap in the log
+	filled map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
+
+	expectsNoUpserts, expectsNoDeletes bool // such a message from the copy shows a gap in the log
 
 	conn    *server.Conn // in the snapshot; nil until it is needed
 	line    int64
@@ -141,8 +142,10 @@ func (r *importer) raiseDoubts() {
 	if r.plan.gap != "" {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", r.plan.gap)
 	}
-	if r.lane.hasStrays && showsEachChange(r.start) {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed around the time that it left the table, so its last changes may be missing")
+	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting
+	if r.lane.hasFormerChanges && !isRoutedExactly && (showsEachChange(r.start) || r.state.keepsFirst) {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed around the time that it left the table, "+
+			"so the log may lack its last changes or have later ones")
 	}
 	if r.to.Env.AlsoDrop != nil {
 		r.to.Doubts.Raise(manifest.DoubtResync, "a resync has begun to read the table with another drop")
@@ -193,9 +196,9 @@ func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
 
 // add adds a message, which is a delete if value is nil. omission may be nil.
 func (r *importer) add(ctx context.Context, key, value []byte, omission *format.Omission) error {
-	if r.expectsNoRows {
-		r.expectsNoRows = false
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "rows have changed without being logged, as in a table that was unlogged for a while")
+	if value != nil && r.expectsNoUpserts || value == nil && r.expectsNoDeletes {
+		r.expectsNoUpserts, r.expectsNoDeletes = false, false
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "rows have changed without being logged, as in an unlogged table or a newly attached partition")
 	}
 	m, rec := &r.message[0], &r.record
 	*m = segments.Message{

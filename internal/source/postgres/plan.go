@@ -116,6 +116,8 @@ type plan struct {
 
 	// isRewrite says that only the files of the table have changed. If its rows differ too, changes were not logged.
 	isRewrite bool
+
+	hasNewParts bool // a partition was created or attached, and the rest of the table needs no repair
 }
 
 func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oid) }
@@ -160,13 +162,13 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	if !hasOtherRows && !s.cursor.Copy.IsActive {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
-		if !slices.ContainsFunc(table.PartOIDs, func(oid uint32) bool { return !p.hasRowsOf(oid) }) {
+		isNew := func(oid uint32) bool { return !p.hasRowsOf(oid) }
+		if slices.ContainsFunc(table.PartOIDs, isNew) {
+			p.hasNewParts = !p.comparesAll
+		} else {
 			p.current = append(p.current, table.OID)
 		}
 		p.isRewrite = hasOtherParts && !p.comparesAll && slices.Equal(was.PartOIDs, table.PartOIDs)
-	}
-	if s.keepsFirst {
-		p.current = nil // if the topic lacked a row after all, no repair could give it its large values
 	}
 	p.mustCommit = next.Copy.IsActive || s.isOpen || was.Shape != table.Shape || was.Columns != table.Columns || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot

@@ -32,10 +32,10 @@ type lane struct {
 	// is one of the two. Then before does not tell what the topic has got.
 	wasDiverted bool
 
-	// Partitions that have left the table send their changes under their own OIDs. The lane takes those of former. Those of strays
-	// it cannot take, and hasStrays says that there were any.
-	former, strays []uint32
-	hasStrays      bool
+	// The partitions in former have left the table. Those in taken are the ones whose changes are queued although they arrive under
+	// their own OIDs. hasFormerChanges says that the window has a change of a former partition, which may have come after it left.
+	former, taken    []uint32
+	hasFormerChanges bool
 
 	hasTruncate bool
 	described   map[uint32]*relation // what the queue last said of each OID
@@ -54,7 +54,7 @@ type router struct {
 	types pgtype.Definitions
 	lanes map[uint32][]*lane // by the OIDs of their tables and partitions
 
-	watching map[uint32][]*lane // by the OIDs of their strays
+	watching map[uint32][]*lane // by the OIDs of their former partitions
 
 	relations map[uint32]*relation // the latest for each OID
 	describes uint32               // OID of the message before if that was a Relation, else 0
@@ -74,10 +74,10 @@ func (r *router) add(l *lane) {
 			r.lanes[part.OID] = append(r.lanes[part.OID], l)
 		}
 	}
-	for _, oid := range l.former {
+	for _, oid := range l.taken {
 		r.lanes[oid] = append(r.lanes[oid], l)
 	}
-	for _, oid := range l.strays {
+	for _, oid := range l.former {
 		r.watching[oid] = append(r.watching[oid], l)
 	}
 }
@@ -162,11 +162,11 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
 		r.noteDiverted(describes, m.Table)
 		for _, l := range r.watching[m.Table] {
-			l.hasStrays = l.hasStrays || r.commit.LSN >= l.from
+			l.hasFormerChanges = l.hasFormerChanges || r.commit.LSN >= l.from
 		}
 		for _, l := range r.lanes[m.Table] {
 			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
-			isOfPart := (describes == 0 || l.table.HasPart(describes)) && !slices.Contains(l.former, m.Table)
+			isOfPart := (describes == 0 || l.table.HasPart(describes)) && !slices.Contains(l.taken, m.Table)
 			if err := r.addChange(l, data, isOfPart); err != nil {
 				return 0, err
 			}
@@ -224,6 +224,7 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 			return err
 		}
 	}
+	l.hasFormerChanges = l.hasFormerChanges || !isOfPart
 	// An update that brings a row into a row filter arrives as an insert, and still lacks the unchanged large columns.
 	lacksValues := r.message.Kind == pgoutput.Insert && slices.ContainsFunc(r.message.New, func(v pgoutput.Value) bool { return v.IsUnsent })
 	if !rel.fits || !isOfPart || lacksValues || r.message.Kind != pgoutput.Insert && !rel.tellsRow {

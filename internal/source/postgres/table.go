@@ -80,25 +80,19 @@ func (t *table) plan(s state) plan {
 	return w.plan(s, t.current)
 }
 
-// divideFormerParts returns lane.former and lane.strays. Nothing in the stream tells when a partition has left. So its changes
-// cannot be taken if it may have stayed published, and neither if they may have a dropped column that only its catalog could locate.
-func (t *table) divideFormerParts(oids []uint32) (former, strays []uint32) {
-	if t.definition.IsViaRoot {
-		return nil, nil
-	}
+// takenParts returns those former partitions whose changes are imported. Nothing in the stream tells when a partition has left. So its
+// changes are left out if it has probably stayed published, or if no repair could undo a wrong one. They are also left out if they may
+// have a dropped column, which only the partition's catalog could locate.
+func (t *table) takenParts(former []uint32) []uint32 {
 	hasDrops := len(t.givenDrop) > 0 || len(t.loaded.cursor.Dropped) > 0
-	for _, oid := range oids {
-		isPublished := t.definition.HasOpenPublication
-		for _, other := range t.feed.catalog.Tables {
-			isPublished = isPublished || other.HasPart(oid)
-		}
-		if hasDrops || isPublished {
-			strays = append(strays, oid)
-		} else {
-			former = append(former, oid)
-		}
+	if t.definition.IsViaRoot || t.definition.HasOpenPublication || t.loaded.keepsFirst || hasDrops {
+		return nil
 	}
-	return former, strays
+	taken := slices.Clone(former)
+	for _, other := range t.feed.catalog.Tables {
+		taken = slices.DeleteFunc(taken, other.HasPart)
+	}
+	return taken
 }
 
 // checkHistory compares the cursor with the transactions before it that the stream has sent again. A server that was restored from a

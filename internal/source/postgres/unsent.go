@@ -26,7 +26,9 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	if len(unsent) == 0 {
 		return nil, nil
 	}
-	if r.cursor.Copy.IsActive && !r.plan.hasRowsOf(c.Table) && c.layout.fits && r.feed.snapshot != nil {
+	// fold=first ignores an update of a row that it has. If it lacked the row after all, no repair could add the large values.
+	prefersSnapshot := !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst && oldKey == nil
+	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		if isFound, err := r.fillFromSnapshot(ctx, c, unsent); isFound || err != nil {
 			return nil, err
 		}

@@ -149,6 +149,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	slices.SortFunc(leaves, func(a, b *relation) int { return cmp.Compare(a.OID, b.OID) })
 	t := &Table{OID: root.OID, Name: root.Name, SQLName: root.SQLName, Membership: r.membership(root), timeline: r.timeline, keyIndexes: root.KeyIndexes}
 	t.IsViaRoot = r.publication.IsViaRoot
+	t.HasLateRouting = r.version <= 14
 	t.HasOpenPublication = r.publication.HasAll || len(r.publication.Schemas) > 0
 	for _, a := range r.attributes[root.OID] {
 		a.isPublished = !a.IsDropped && r.publishes(root, leaves, a)

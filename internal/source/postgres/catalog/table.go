@@ -28,6 +28,9 @@ type Table struct {
 	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
 	IsViaRoot  bool // the changes of partitions arrive under the OID of this table
 
+	// HasLateRouting says that a stream keeps treating a partition as it did before an ATTACH or a DETACH, as in Postgres 14.
+	HasLateRouting bool
+
 	// HasOpenPublication says that the publication has all tables, or whole schemas. A partition can then stay in it after its detach.
 	HasOpenPublication bool
 
