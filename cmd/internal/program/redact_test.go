@@ -83,6 +83,7 @@ func TestExamplesAndFileNamesAreNotMasked(t *testing.T) {
 	for _, text := range []string{
 		"https://key:secret@hostcanary@h", "s3://key:can/canary@lake", "s3://canary@lake/a@b", "s3://lake/a?endpoint=http://u:canary@h",
 		"postgres://u:canary@db", "postgres://db?password=canary@", "https://canary/x@h", "the password ledgerfold", "it is postgres.", "flag -pcanarycanary", "user=a pw=postgres",
+		"flag -ppostgres", "ann%3Apostgres%40db",
 	} {
 		if got := hidden(t, environ, text); strings.Contains(got, "canary") || !strings.Contains(got, "***") {
 			t.Errorf("%s is shown as %s", text, got)

@@ -22,7 +22,8 @@ type Hider struct {
 
 var (
 	plainWord = lazy.Regexp(`^[a-z]{4,10}$`)
-	nameToken = lazy.Regexp(`[\w./-]*[\w/-](://)?`) // a word, a path, a flag or a scheme, without a full stop
+	nameToken = lazy.Regexp(`%[0-7][[:xdigit:]]|[\w./-]*[\w/-](://)?`) // an escape, a word, a path, a flag or a scheme, without a full stop
+	shortFlag = lazy.Regexp(`^-\w`)
 )
 
 // NewHider returns what replaces each key of secrets by its value, also where an address or a quoted text has it
@@ -68,8 +69,8 @@ func (h *Hider) Replace(text string) string {
 		return text
 	}
 	return nameToken().ReplaceAllStringFunc(text, func(token string) string {
-		if h.words[token] {
-			return Masked
+		if flag := shortFlag().FindString(token); h.words[token[len(flag):]] {
+			return flag + Masked
 		}
 		return token
 	})
