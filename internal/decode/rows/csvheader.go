@@ -280,26 +280,55 @@ func (f *csvFile) isHeaderUnconfirmed() bool {
 }
 
 var (
-	numberCell = lazy.Regexp(`^[-+]?\d+([.,]\d+)*$`)
-	dateCell   = lazy.Regexp(`^(\d{4}|\d\d?)[-/.]\d\d?[-/.](\d{4}|\d\d?)([T ]\d|$)`)
-	yearCell   = lazy.Regexp(`^(19|20)\d\d$`)
+	dataCell = lazy.Regexp(`^(?:` + strings.Join([]string{
+		`([-+]?\p{Sc}?[.,]?\d+(?:[.,]\d+)*(?:[eE][-+]?\d+)?%?)`,                     // a number
+		`(\d{1,4}[-/.](?:\d\d?|[A-Za-z]{3})[-/.]\d{1,4}(?:,?[T ]\d.*)?|\d{4}-\d\d)`, // a date
+		`(\d\d?:\d\d\b.*)`, // a time of day
+		`([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})`,
+	}, "|") + `)$`)
+	yearCell = lazy.Regexp(`^(19|20)\d\d$`)
+	nullCell = lazy.Regexp(`^(|\\N|(?i:null|n/?a|nan))$`)
 )
 
-// mayBeRow reports whether an unconfirmed header has a number or a date, above an empty cell or one of the same kind. Years are common names.
+// kindOfData returns the number of the group of dataCell that matches a text, or 0 if the text may be a name.
+func kindOfData(text []byte) int {
+	for group, match := range dataCell().FindSubmatch(text) {
+		if group > 0 && match != nil {
+			return group
+		}
+	}
+	return 0
+}
+
+// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID that the first value below it does not
+// contradict. Years are common names.
 func (f *csvFile) mayBeRow(names []string) bool {
 	if !f.isHeaderUnconfirmed() {
 		return false
 	}
-	below, _ := f.firstFilled(f.rest[:min(len(f.rest), chunkBytes/2)])
 	for i, name := range names {
-		for _, kind := range []*regexp.Regexp{numberCell(), dateCell()} {
-			isAlike := i >= len(below.cells) || below.cells[i].isBlank() || kind.Match(bytes.TrimSpace(below.cells[i].text))
-			if kind.MatchString(name) && !yearCell().MatchString(name) && isAlike {
-				return true
-			}
+		kind := kindOfData([]byte(name))
+		if kind == 0 || yearCell().MatchString(name) {
+			continue
+		}
+		if below := f.firstValue(i); below == nil || kindOfData(below) == kind {
+			return true
 		}
 	}
 	return false
+}
+
+// firstValue returns the first cell of a column that is not null, or nil if the first rows have none.
+func (f *csvFile) firstValue(column int) []byte {
+	for r := range f.firstRows() {
+		if column >= len(r.cells) {
+			continue
+		}
+		if text := bytes.TrimSpace(r.cells[column].text); !nullCell().Match(text) {
+			return bytes.Clone(text)
+		}
+	}
+	return nil
 }
 
 // mayBeTitle reports whether the header is unconfirmed, and one of the first rows has values beyond its last name.
