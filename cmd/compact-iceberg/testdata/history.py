@@ -36,3 +36,8 @@ for scan, folder in ("delta_scan", "tables"), ("iceberg_scan", "iceberg"):
     current = "select * exclude (_op, valid_from, valid_to) from prices_versions where valid_to is null"
     expect(f"describe {current}", db.execute("describe prices").fetchall())
     expect(f"select columns(*)::text from ({current})", db.execute("select columns(*)::text from prices").fetchall())
+
+    # Columns of the source with the same names do not replace the intervals.
+    db.execute(f"create or replace view prices_history as select *, now() as valid_from, now() as valid_to from {scan}('{store}/{folder}/prices_history')")
+    db.execute(view.replace("create view", "create or replace view"))
+    expect(at_some_time, [("a", 11), ("c", 30), ("d", 40)])
