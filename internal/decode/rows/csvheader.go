@@ -279,15 +279,18 @@ func (f *csvFile) isHeaderUnconfirmed() bool {
 	return f.IsForTable && len(f.Wanted) == 0 && f.HeaderLine == 0 && f.hasHeader()
 }
 
+const numberPattern = `[-+]?[.,]?\d+(?:[.,]\d+)*(?:[eE][-+]?\d+)?`
+
 var (
 	dataCell = lazy.Regexp(`^(?:` + strings.Join([]string{
-		`([-+]?\p{Sc}?[.,]?\d+(?:[.,]\d+)*(?:[eE][-+]?\d+)?%?)`,                     // a number
-		`(\d{1,4}[-/.](?:\d\d?|[A-Za-z]{3})[-/.]\d{1,4}(?:,?[T ]\d.*)?|\d{4}-\d\d)`, // a date
+		`(` + numberPattern + `)`,
+		`(` + numberPattern + `%)`,
+		`(-?\p{Sc}` + numberPattern + `)`,
+		`(\d{1,4}[-/.](?:\d\d?|[A-Za-z]{3})[-/.]\d{1,4}(?:,?[T ]\d.*)?|\d{4}-(?:0[1-9]|1[0-2]))`, // a date or a month
 		`(\d\d?:\d\d\b.*)`, // a time of day
 		`([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})`,
 	}, "|") + `)$`)
 	yearCell = lazy.Regexp(`^(19|20)\d\d$`)
-	nullCell = lazy.Regexp(`^(|\\N|(?i:null|n/?a|nan))$`)
 )
 
 // kindOfData returns the number of the group of dataCell that matches a text, or 0 if the text may be a name.
@@ -300,35 +303,34 @@ func kindOfData(text []byte) int {
 	return 0
 }
 
-// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID that the first value below it does not
-// contradict. Years are common names.
+// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID that looks like a value of its column.
+// Years are common names.
 func (f *csvFile) mayBeRow(names []string) bool {
 	if !f.isHeaderUnconfirmed() {
 		return false
 	}
+	kinds := make([]int, len(names))
 	for i, name := range names {
-		kind := kindOfData([]byte(name))
-		if kind == 0 || yearCell().MatchString(name) {
-			continue
-		}
-		if below := f.firstValue(i); below == nil || kindOfData(below) == kind {
-			return true
+		if !yearCell().MatchString(name) {
+			kinds[i] = kindOfData([]byte(name))
 		}
 	}
-	return false
-}
-
-// firstValue returns the first cell of a column that is not null, or nil if the first rows have none.
-func (f *csvFile) firstValue(column int) []byte {
+	hasOtherData := make([]bool, len(names))
 	for r := range f.firstRows() {
-		if column >= len(r.cells) {
-			continue
-		}
-		if text := bytes.TrimSpace(r.cells[column].text); !nullCell().Match(text) {
-			return bytes.Clone(text)
+		for i, c := range r.cells[:min(len(r.cells), len(names))] {
+			if kinds[i] == 0 {
+				continue
+			}
+			kind := kindOfData(bytes.TrimSpace(c.text))
+			if kind == kinds[i] {
+				return true
+			}
+			hasOtherData[i] = hasOtherData[i] || kind != 0
 		}
 	}
-	return nil
+	// Above nothing but text and empty cells, a cell counts as data. One column that shows otherwise confirms the header.
+	hasData := slices.ContainsFunc(kinds, func(kind int) bool { return kind != 0 })
+	return hasData && !slices.Contains(hasOtherData, true)
 }
 
 // mayBeTitle reports whether the header is unconfirmed, and one of the first rows has values beyond its last name.
