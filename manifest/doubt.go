@@ -67,7 +67,8 @@ func (k DoubtKind) Remedy() string {
 	const resync = "`compact sync FILE --resync TOPIC`"
 	switch k {
 	case DoubtLostValue:
-		return "let the source send all rows again, as with a new blocking snapshot of Debezium; if sync reads Postgres directly, its next cycle does that"
+		return "let the source send all rows again, as with a new blocking snapshot of Debezium; if sync reads Postgres directly, its next cycle does that, " +
+			"but fold=first needs a resync"
 	case DoubtBeginning, DoubtReusedColumn:
 		return "let the source send all rows again, as with a new blocking snapshot of Debezium"
 	case DoubtMissedRecords:

@@ -137,13 +137,51 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.sql("alter table low set unlogged", "insert into t values (2, 4)", "update t set n = 5 where id = 2", "alter table low set logged")
 			d.cycleWithGap("t", 1, "without being logged")
 		},
-		"fold first gives a new key the large value of its time": func(d *database) {
-			d.read("set: {fold: first}, history: true")
+		"an unlogged partition is a gap beside a new one": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t with (publish_via_partition_root)")
+			d.sql("alter table low set unlogged", "insert into t values (2, 4)", "alter table low set logged",
+				"create table next partition of t for values from (20) to (30)")
+			d.cycleWithGap("t", 1, "without being logged")
+		},
+		"an attach on Postgres 14 is a gap during a repair too": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("create table next (like t including all)", "insert into next values (20, 1)",
+				"alter table t attach partition next for values from (20) to (30)", "update t set n = 2 where id = 20", "truncate high")
+			if d.isOld {
+				d.cycleWithGap("t", 2, "without being logged")
+				return
+			}
+			d.cycle("t", 2)
+		},
+		"fold first reports a new key whose large value was replaced later": func(d *database) {
+			d.read("set: {fold: first}")
 			d.beginWithDocument("")
 			d.sql("update t set id = 2", "update t set doc = 'b' || doc", "vacuum full t")
 			d.sync("")
+			d.doubtsOf("public.t", manifest.DoubtLogGap)
+		},
+		"fold first gets the large value of a new key whose old one was not logged": func(d *database) {
+			d.read("set: {fold: first}")
+			d.sql("create table t (id int primary key, n int, doc text); alter table t alter doc set storage external; create publication lake for all tables")
+			d.cycle("t", 0)
+			d.sql("alter table t set unlogged", "insert into t values (1, 1, "+d.bigText+")", "alter table t set logged", "update t set id = 2")
+			d.cycle("t", 2)
+		},
+		"fold first has a lost value until a resync": func(d *database) {
+			d.read("set: {fold: first}")
+			d.beginWithDocument("")
+			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
+			d.ok(err)
+			d.sql("update t set n = 2")
+			for range 3 {
+				d.sync("")
+				d.doubtsOf("public.t", manifest.DoubtLostValue)
+			}
+			d.syncWith(Env{Resync: "public.t"}, "")
 			d.doubtsOf("public.t")
-			d.hasDocuments("1a 1a")
+			d.matches("t", "select * from t")
 		},
 		"changes of a partition that stays published are a gap": func(d *database) {
 			d.read("history: true")

@@ -191,6 +191,7 @@ func (c *comparison) deleteStale(ctx context.Context, key []byte) error {
 	if err := c.nextStep(ctx, false); err != nil {
 		return err
 	}
+	c.checkLoggedDelete()
 	return c.add(ctx, key, nil, nil)
 }
 

@@ -58,7 +58,6 @@ func (r *importer) copy(ctx context.Context) error {
 		}
 		job.Clears = false
 	}
-	r.expectLoggedChanges()
 	var err error
 	if job.Compares {
 		err = r.compareParts(ctx)
@@ -78,14 +77,29 @@ func (r *importer) copy(ctx context.Context) error {
 	return nil
 }
 
-// expectLoggedChanges decides which differences between the snapshot and the topic show that the stream has lacked changes.
-func (r *importer) expectLoggedChanges() {
-	if !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
+// checkLogged takes the part of a row that the copy adds. It raises a doubt if the stream should have had that row.
+func (r *importer) checkLogged(part uint32) {
+	isRewritten := r.plan.hasOnlyOtherParts && r.plan.hasRowsOf(part)
+	mayBeUnrouted := r.definition.HasLateRouting && slices.Contains(r.plan.newParts, part)
+	if isRewritten || mayBeUnrouted {
+		r.doubtUnlogged()
+	}
+}
+
+// checkLoggedDelete is checkLogged for a row that the copy deletes.
+func (r *importer) checkLoggedDelete() {
+	mayBeTruncated := r.definition.IsViaRoot && r.definition.IsPartitioned() // Postgres does not send the TRUNCATE of such a partition
+	if r.plan.hasOnlyOtherParts && len(r.plan.next.FormerParts) == 0 && !mayBeTruncated {
+		r.doubtUnlogged()
+	}
+}
+
+func (r *importer) doubtUnlogged() {
+	if r.hasUnlogged || !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
 		return
 	}
-	mayBeTruncated := r.definition.IsViaRoot && r.definition.IsPartitioned() // Postgres does not send the TRUNCATE of such a partition
-	r.expectsNoDeletes = r.plan.isRewrite && !mayBeTruncated
-	r.expectsNoUpserts = r.plan.isRewrite || r.plan.hasNewParts && r.definition.HasLateRouting
+	r.hasUnlogged = true
+	r.to.Doubts.Raise(manifest.DoubtLogGap, "rows have changed without being logged, as in an unlogged table or a newly attached partition")
 }
 
 // copyParts adds all rows that are left.
@@ -108,6 +122,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 	r.value = r.layout.appendValue(r.value[:0], row)
 	if len(r.layout.key) == 0 {
 		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
+		r.checkLogged(part)
 		return r.add(ctx, r.key, r.value, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
@@ -117,6 +132,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 			return err
 		}
 	}
+	r.checkLogged(part)
 	return r.add(ctx, r.key, r.value, nil)
 }
 

@@ -38,9 +38,8 @@ type importer struct {
 	marked     mark
 	turn       int64 // of the last commit
 
-	filled map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
-
-	expectsNoUpserts, expectsNoDeletes bool // such a message from the copy shows a gap in the log
+	filled      map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
+	hasUnlogged bool                // the copy has found a change that the log lacks
 
 	conn    *server.Conn // in the snapshot; nil until it is needed
 	line    int64
@@ -196,10 +195,6 @@ func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
 
 // add adds a message, which is a delete if value is nil. omission may be nil.
 func (r *importer) add(ctx context.Context, key, value []byte, omission *format.Omission) error {
-	if value != nil && r.expectsNoUpserts || value == nil && r.expectsNoDeletes {
-		r.expectsNoUpserts, r.expectsNoDeletes = false, false
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "rows have changed without being logged, as in an unlogged table or a newly attached partition")
-	}
 	m, rec := &r.message[0], &r.record
 	*m = segments.Message{
 		BatchSize: 1, Key: key, Value: value, PublishTime: format.Untimed, EventTime: segments.Some(r.cursor.EventTime),

@@ -27,7 +27,7 @@ type state struct {
 
 	hasRows      bool
 	keepsFirst   bool // it has fold=first
-	hasLostValue bool // an update has lacked a value that the topic did not have
+	hasLostValue bool // an update has lacked a value that the topic did not have, and a repair can add it
 
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
@@ -44,8 +44,8 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 	if m == nil {
 		return s, nil
 	}
-	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), hasLostValue: m.HasDoubt(manifest.DoubtLostValue)}
-	s.keepsFirst = m.Settings.Fold == manifest.FoldFirst
+	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), keepsFirst: m.Settings.Fold == manifest.FoldFirst}
+	s.hasLostValue = m.HasDoubt(manifest.DoubtLostValue) && !s.keepsFirst
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)
 	}
@@ -114,10 +114,11 @@ type plan struct {
 	// current has the OIDs of the tables and partitions whose rows the topic has as they are at its cursor.
 	current []uint32
 
-	// isRewrite says that only the files of the table have changed. If its rows differ too, changes were not logged.
-	isRewrite bool
+	// hasOnlyOtherParts says that only the partitions or the files of the table have changed. If the rows of one of the current parts
+	// differ too, changes were not logged.
+	hasOnlyOtherParts bool
 
-	hasNewParts bool // a partition was created or attached, and the rest of the table needs no repair
+	newParts []uint32 // the OIDs of the partitions that were created or attached
 }
 
 func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oid) }
@@ -160,15 +161,16 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		repair(next)
 		p.comparesAll = true
 	}
-	if !hasOtherRows && !s.cursor.Copy.IsActive {
-		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
-		isNew := func(oid uint32) bool { return !p.hasRowsOf(oid) }
-		if slices.ContainsFunc(table.PartOIDs, isNew) {
-			p.hasNewParts = !p.comparesAll
-		} else {
+	if !s.cursor.Copy.IsActive {
+		known := slices.Concat(was.PartOIDs, next.FormerParts)
+		p.newParts = slices.DeleteFunc(slices.Clone(table.PartOIDs), func(oid uint32) bool { return slices.Contains(known, oid) })
+		p.hasOnlyOtherParts = hasOtherParts && !p.comparesAll
+		if !hasOtherRows {
+			p.current = known
+		}
+		if !hasOtherRows && len(p.newParts) == 0 {
 			p.current = append(p.current, table.OID)
 		}
-		p.isRewrite = hasOtherParts && !p.comparesAll && slices.Equal(was.PartOIDs, table.PartOIDs)
 	}
 	p.mustCommit = next.Copy.IsActive || s.isOpen || was.Shape != table.Shape || was.Columns != table.Columns || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot

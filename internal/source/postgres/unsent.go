@@ -26,10 +26,14 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	if len(unsent) == 0 {
 		return nil, nil
 	}
-	// fold=first ignores an update of a row that it has. If it lacked the row after all, no repair could add the large values.
-	prefersSnapshot := !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst && oldKey == nil
+	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
+	prefersSnapshot := !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
-		if isFound, err := r.fillFromSnapshot(ctx, c, unsent); isFound || err != nil {
+		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
+		if isFound && (showsEachChange(r.start) || r.state.keepsFirst && oldKey != nil) {
+			r.noteFilled(namesOf(unsent))
+		}
+		if isFound || err != nil {
 			return nil, err
 		}
 	}
@@ -64,9 +68,6 @@ func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []fie
 	if errors.Is(err, server.ErrUndefined) {
 		return false, errOvertakenByDDL
 	}
-	if isFound {
-		r.noteFilled(namesOf(unsent))
-	}
 	return isFound, err
 }
 
@@ -79,7 +80,6 @@ const maxFilled = 100_000
 // noteFilled remembers the columns that r.key has got from the snapshot.
 func (r *importer) noteFilled(columns []string) {
 	switch {
-	case !showsEachChange(r.start):
 	case len(r.filled) == maxFilled:
 		r.doubtFilled()
 	case r.filled == nil:
