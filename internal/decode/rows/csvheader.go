@@ -14,7 +14,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
-	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
@@ -272,85 +271,6 @@ func (f *csvFile) firstRows() iter.Seq[*record] {
 			}
 		}
 	}
-}
-
-// isHeaderUnconfirmed reports whether the rows are events, and neither an option nor a wanted column says which line is the header.
-func (f *csvFile) isHeaderUnconfirmed() bool {
-	return f.IsForTable && len(f.Wanted) == 0 && f.HeaderLine == 0 && f.hasHeader()
-}
-
-const numberPattern = `[-+]?[.,]?\d+(?:[.,]\d+)*(?:[eE][-+]?\d+)?`
-
-var (
-	dataCell = lazy.Regexp(`^(?:` + strings.Join([]string{
-		`(` + numberPattern + `)`,
-		`(` + numberPattern + `%)`,
-		`(-?\p{Sc}` + numberPattern + `)`,
-		`(\d{1,4}[-/.](?:\d\d?|[A-Za-z]{3})[-/.]\d{1,4}(?:,?[T ]\d.*)?|\d{4}-(?:0[1-9]|1[0-2]))`, // a date or a month
-		`(\d\d?:\d\d\b.*)`, // a time of day
-		`([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})`,
-	}, "|") + `)$`)
-	yearCell = lazy.Regexp(`^(19|20)\d\d$`)
-)
-
-// kindOfData returns the number of the group of dataCell that matches a text, or 0 if the text may be a name.
-func kindOfData(text []byte) int {
-	for group, match := range dataCell().FindSubmatch(text) {
-		if group > 0 && match != nil {
-			return group
-		}
-	}
-	return 0
-}
-
-// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID that looks like a value of its column.
-// Years are common names.
-func (f *csvFile) mayBeRow(names []string) bool {
-	if !f.isHeaderUnconfirmed() {
-		return false
-	}
-	kinds := make([]int, len(names))
-	for i, name := range names {
-		if !yearCell().MatchString(name) {
-			kinds[i] = kindOfData([]byte(name))
-		}
-	}
-	hasOtherData := make([]bool, len(names))
-	for r := range f.firstRows() {
-		for i, c := range r.cells[:min(len(r.cells), len(names))] {
-			if kinds[i] == 0 {
-				continue
-			}
-			kind := kindOfData(bytes.TrimSpace(c.text))
-			if kind == kinds[i] {
-				return true
-			}
-			hasOtherData[i] = hasOtherData[i] || kind != 0
-		}
-	}
-	// Above nothing but text and empty cells, a cell counts as data. One column that shows otherwise confirms the header.
-	hasData := slices.ContainsFunc(kinds, func(kind int) bool { return kind != 0 })
-	return hasData && !slices.Contains(hasOtherData, true)
-}
-
-// mayBeTitle reports whether the header is unconfirmed, and one of the first rows has values beyond its last name.
-// Spreadsheets pad a title with empty cells.
-func (f *csvFile) mayBeTitle() bool {
-	if !f.isHeaderUnconfirmed() || f.named == len(f.columns) {
-		return false
-	}
-	for r := range f.firstRows() {
-		if r.err == nil && !allBlank(r.cells[min(f.named, len(r.cells)):]) {
-			return true
-		}
-	}
-	return false
-}
-
-// hasRivalHeader reports whether an empty row follows the header, and then another one with the wanted columns.
-func (f *csvFile) hasRivalHeader() bool {
-	r, rows := f.firstFilled(f.rest[:min(len(f.rest), chunkBytes/2)])
-	return rows > 1 && len(f.Wanted) > 0 && r.err == nil && f.hasWanted(&r) && !bytes.Equal(r.text, f.header)
 }
 
 // isOperation reports whether a cell has the letter with which a change file begins its rows.
