@@ -131,11 +131,14 @@ func syncerOfCommand(ctx context.Context, s *program.Session, format TableFormat
 	return y, program.CheckStoreVariable(s.Flags.String("store"))
 }
 
-// withSourceHint explains the error of a user who has named a folder or a data file in place of a sync file.
+// withSourceHint explains the error of a user who has named an address, a folder or a data file in place of a sync file.
 func withSourceHint(err error, name string) error {
 	const hint = "sync reads a YAML file that lists the sources; to write one, run `compact init SOURCE`"
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, fs.ErrNotExist) && strings.Contains(name, "://") {
+		return program.Missing(fmt.Errorf("%s is an address, not a local sync file; %s", program.Address(name), hint))
 	}
 	if info, statErr := os.Stat(name); statErr == nil && info.IsDir() {
 		return program.Usagef("%s is a folder, not a sync file", name).WithHint(hint)
