@@ -2,6 +2,7 @@ package rows
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -82,6 +83,65 @@ func (f *csvFile) mayBeTitle() bool {
 	}
 	return false
 }
+
+// checkUnits refuses a row of units below the header of an event file, whose rows cannot be retracted. A file with a key
+// gets a doubt instead, because a resync can remove the row.
+func (f *csvFile) checkUnits(headerLine int64) error {
+	if !f.IsForTable || f.HeaderLine > 0 || !f.hasHeader() || !f.beginsWithUnits() {
+		return nil
+	}
+	if f.isHeaderUnconfirmed() {
+		return errorAt(f.line, "it looks like a row of units; to leave it out, name the columns with {columns} and use {header-line %d}; {header-line %d} takes it for data", f.line, headerLine)
+	}
+	f.Warn(fmt.Sprintf("line %d looks like a row of units; to leave it out, name the columns with --columns and use --header-line %[1]d", f.line))
+	if f.Unsure != nil {
+		f.Unsure("the line below the header looks like a row of units; the options header-line and columns decide")
+	}
+	return nil
+}
+
+// noUnit matches what a row of units has above a column of text: nothing, a dash, or a remark in brackets.
+var noUnit = lazy.Regexp(`^(?:\p{Pd}*|\[.*\]|\(.*\))$`)
+
+// beginsWithUnits reports whether the line below the header labels columns of numbers or times, and has no value of its own.
+func (f *csvFile) beginsWithUnits() (hasUnit bool) {
+	const leastData = 2 // one number does not show what a column holds
+	var first []string
+	dataCells, hasText := make([]int, f.named), make([]bool, f.named)
+	for r := range f.firstRows() {
+		isWhole := r.err == nil && len(r.cells) >= f.named
+		if first == nil {
+			if !isWhole || f.named < 2 || bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), f.header) {
+				return false
+			}
+			first = r.texts()[:f.named]
+			if slices.ContainsFunc(first, func(text string) bool { return kindOfData(bytes.TrimSpace([]byte(text))) != 0 }) {
+				return false
+			}
+			continue
+		}
+		for i := 0; isWhole && i < f.named; i++ {
+			switch text := bytes.TrimSpace(r.cells[i].text); {
+			case kindOfData(text) != 0:
+				dataCells[i]++
+			case !f.isNull(string(text)):
+				hasText[i] = true
+			}
+		}
+	}
+	for i, text := range first {
+		switch text = strings.TrimSpace(text); {
+		case f.isNull(text):
+		case dataCells[i] >= leastData && !hasText[i]:
+			hasUnit = true
+		case !noUnit().MatchString(text):
+			return false
+		}
+	}
+	return hasUnit
+}
+
+func (f *csvFile) isNull(text string) bool { return text == "" || slices.Contains(f.NullText, text) }
 
 // hasRivalHeader reports whether an empty row follows the header, and then another one with the wanted columns.
 func (f *csvFile) hasRivalHeader() bool {

@@ -255,7 +255,7 @@ func (f *csvFile) useHeader(h *candidate, titles int) error {
 		}
 	}
 	f.sample()
-	return nil
+	return f.checkUnits(h.line)
 }
 
 // firstRows yields up to sampleRows rows below the header, blank and damaged ones too. Each is valid until the next.
