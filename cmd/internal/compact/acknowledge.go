@@ -3,39 +3,53 @@ package compact
 import (
 	"context"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func acknowledge() program.Command {
 	return program.Command{
-		Name:  "acknowledge",
-		Usage: "mark a suspect topic as checked, without repairing it",
-		Args:  "TOPIC [KIND...]",
+		Name:     "acknowledge",
+		Usage:    "mark a suspect topic as checked, without repairing it",
+		Args:     "[TOPIC] [KIND...]",
+		Flags:    []cli.Flag{allFlag()},
+		Explicit: []string{"all"},
 		Detail: `Examples:
   compact acknowledge orders
   compact acknowledge orders late_file
+  compact acknowledge 'public.*' log_gap
+  compact acknowledge --all log_gap
 
 A topic is suspect while it has doubts, which are recorded reasons why it may differ from its
 source. compact status TOPIC lists each doubt with its kind and remedy.
 
 Use this command after you have checked the table, or if you accept the difference. It clears the
 doubts of the given kinds, or all doubts, and changes no rows. If the problem happens again, the
-topic becomes suspect again.`,
+topic becomes suspect again.
+
+` + patternHelp,
 		Run: func(ctx context.Context, s *program.Session) error {
-			t, err := s.Topic(ctx, s.Args[0])
-			if err != nil {
-				return err
-			}
-			var kinds []manifest.DoubtKind
-			for _, name := range s.Args[1:] {
-				kinds = append(kinds, manifest.DoubtKind(name))
-			}
-			result, err := runner(s).Acknowledge(ctx, t, kinds)
-			if err != nil {
-				return err
-			}
-			return s.Answer(result)
+			topics, kinds := splitKinds(s.Args, s.Flags.Bool("all"))
+			return eachTopic(ctx, s, topics, func(t *manifest.Topic) (outcomes, error) {
+				result, err := runner(s).Acknowledge(ctx, t, kinds)
+				if err != nil {
+					return nil, err
+				}
+				return nil, s.Answer(result)
+			})
 		},
 	}
+}
+
+// splitKinds splits the arguments of acknowledge. The first is a topic or a pattern, unless --all is given.
+func splitKinds(args []string, all bool) (topics []string, kinds []manifest.DoubtKind) {
+	if !all && len(args) > 0 {
+		topics, args = args[:1], args[1:]
+	}
+	for _, name := range args {
+		kinds = append(kinds, manifest.DoubtKind(name))
+	}
+	return topics, kinds
 }
