@@ -22,3 +22,7 @@ func TestMain(m *testing.M) {
 func TestTheCommandsOfTheIcebergPageWork(t *testing.T) {
 	pagetest.Run(t, "../../docs/reference/iceberg.md")
 }
+
+func TestStatusShowsTheAgeOfEachTable(t *testing.T) {
+	testscript.Run(t, testscript.Params{Files: []string{"testdata/status.txtar"}, RequireExplicitExec: true})
+}

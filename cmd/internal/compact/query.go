@@ -71,6 +71,9 @@ func printTables(s *program.Session, tables []query.Table) error {
 		if table.Endpoint != "" {
 			list.Add("endpoint", table.Endpoint)
 		}
+		if !table.Updated.IsZero() {
+			list.Add("updated", output.Text(table.Updated)+", "+output.Ago(table.Updated, s.Now()))
+		}
 		if table.Note != "" {
 			list.Add("note", table.Note)
 		}

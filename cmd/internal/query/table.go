@@ -2,7 +2,7 @@
 //
 // Engines do not understand the addresses of stores, which can have an alias or parameters. They want a path or
 // s3://bucket/path, and each has its own settings for the endpoint and the keys. table.go finds the tables,
-// location.go translates their addresses, and snippets.go writes the code for each engine.
+// metadata.go reads their logs, location.go translates their addresses, and snippets.go writes the code for each engine.
 package query
 
 import (
@@ -36,7 +36,8 @@ type Table struct {
 	Address  string            `json:"address"`            // an absolute path, or s3://bucket/path
 	Endpoint string            `json:"endpoint,omitempty"` // empty for a folder and for AWS
 	Region   string            `json:"region,omitempty"`
-	Note     string            `json:"note,omitempty"` // why columns or queries are missing, or may fail
+	Updated  time.Time         `json:"updated_at,omitzero"` // when its current version was committed
+	Note     string            `json:"note,omitempty"`      // why columns or queries are missing, or may fail
 	Columns  []Column          `json:"columns,omitempty"`
 	Queries  map[Engine]string `json:"queries,omitempty"`
 }
@@ -87,7 +88,7 @@ func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.
 	if p.Catalog != "" { // only the catalog knows which metadata file is current
 		return Table{Format: formats[p.Kind], Address: p.Address, Note: "query this table through its catalog: " + p.Catalog}, true
 	}
-	columns, err := columnsAt(ctx, j, t, p, known)
+	found, err := metadataAt(ctx, j, t, p, known)
 	host, _ := os.Hostname() // without a name, every recorded host is another machine
 	note := ""
 	switch {
@@ -95,24 +96,21 @@ func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.
 		return Table{}, false
 	case err != nil:
 		note = "the table cannot be read: " + program.Redact(err)
-	case columns == nil && p.Host != "" && p.Host != host:
+	case found.columns == nil && p.Host != "" && p.Host != host:
 		note = "the folder is on the machine " + p.Host
-	case columns == nil:
+	case found.columns == nil:
 		return Table{}, false
 	}
 	table := Describe(ctx, p.Kind, j.PlaceAddress(t.Name(), p), os.Getenv)
-	table.Columns = columns
+	table.Columns = found.columns
+	table.Updated = found.updated.UTC()
 	if table.Note == "" {
 		table.Note = note
 	}
 	return table, true
 }
 
-// columnsAt returns nil if the place has no table.
-func columnsAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known jobs.DeltaSchemas) (_ []Column, err error) {
-	if schema := known[p.Address]; schema != "" && p.Kind == manifest.PlaceDelta {
-		return parseDeltaSchema(schema)
-	}
+func metadataAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.Place, known jobs.DeltaSchemas) (_ metadata, err error) {
 	folder := objstore.Below(t.Objects(), manifest.TableFolder(p.Kind, t.Name()))
 	if p.Address != "" {
 		var cancel func()
@@ -120,11 +118,11 @@ func columnsAt(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifes
 		defer cancel()
 		folder, err = j.OpenStore(ctx, p.Address)
 		if err != nil {
-			return nil, err
+			return metadata{}, err
 		}
 	}
 	if p.Kind == manifest.PlaceIceberg {
-		return icebergColumns(ctx, folder)
+		return readIceberg(ctx, folder)
 	}
-	return deltaColumns(ctx, folder)
+	return readDelta(ctx, folder, known[p.Address])
 }

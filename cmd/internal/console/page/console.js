@@ -254,13 +254,12 @@ function snippets(queries, group) {
 	return [h("div", {class: "choice", role: "radiogroup", "aria-label": "Query engine"}, choices), code];
 }
 
-// tablePanels shows the address, the columns and the queries of each table. The time of the last publish is
-// known only for the topic, so with several tables it is not shown as the time of one.
-function tablePanels({tables = [], table: last}) {
+// tablePanels shows the age, the address, the columns and the queries of each table.
+function tablePanels({tables = []}) {
 	const field = (name, value) => value && [h("dt", null, name), h("dd", null, plain(value))];
 	return tables.map((table, i) => h("section", {class: "card section published"},
 		h("header", null, h("h2", null, table.format === "delta" ? "Delta table" : "Iceberg table"),
-			last && i === 0 && h("span", {class: "soft"}, tables.length === 1 ? "Updated " : "One of the tables was updated ", time(Date.parse(last.published_at)))),
+			table.updated_at && h("span", {class: "soft"}, "Updated ", time(Date.parse(table.updated_at)))),
 		h("div", {class: "panes"},
 			h("div", null, h("dl", {class: "fields"}, field("Address", table.address), field("Endpoint", table.endpoint), field("Note", table.note)),
 				table.queries && snippets(table.queries, "engine" + i)),
