@@ -22,13 +22,16 @@ var (
 	dataCell = lazy.Regexp(`^(?:` + strings.Join([]string{
 		`(` + numberPattern + `)`,
 		`(` + numberPattern + `%)`,
-		`(-?\p{Sc}` + numberPattern + `)`,
-		`(\d{1,4}[-/.](?:\d\d?|[A-Za-z]{3})[-/.]\d{1,4}(?:,?[T ]\d.*)?|\d{4}-(?:0[1-9]|1[0-2]))`, // a date or a month
+		`([-+]?\p{Sc}` + numberPattern + `)`,
+		`(\d{1,4}[-/.](?:\d\d?|[A-Za-z]{3})[-/.]\d{1,4}(?:,?[T ]\d.*)?|\d{4}-\d\d)`, // a date, a month or a fiscal year
 		`(\d\d?:\d\d\b.*)`, // a time of day
 		`([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})`,
 	}, "|") + `)$`)
 	yearCell = lazy.Regexp(`^(19|20)\d\d$`)
 )
+
+// The groups of dataCell that have a rule of their own.
+const kindNumber, kindDate = 1, 4
 
 // kindOfData returns the number of the group of dataCell that matches a text, or 0 if the text may be a name.
 func kindOfData(text []byte) int {
@@ -40,34 +43,35 @@ func kindOfData(text []byte) int {
 	return 0
 }
 
-// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID that looks like a value of its column.
-// Years are common names.
+// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID. Years are common names, and so are
+// dates above numbers.
 func (f *csvFile) mayBeRow(names []string) bool {
 	if !f.isHeaderUnconfirmed() {
 		return false
 	}
-	kinds := make([]int, len(names))
+	var dateColumns []int
 	for i, name := range names {
-		if !yearCell().MatchString(name) {
-			kinds[i] = kindOfData([]byte(name))
+		switch kind := kindOfData([]byte(name)); {
+		case kind == kindDate:
+			dateColumns = append(dateColumns, i)
+		case kind != 0 && !yearCell().MatchString(name):
+			return true
 		}
 	}
-	hasOtherData := make([]bool, len(names))
+	hasNumbers := false
 	for r := range f.firstRows() {
-		for i, c := range r.cells[:min(len(r.cells), len(names))] {
-			if kinds[i] == 0 {
-				continue
+		for _, i := range dateColumns {
+			if i >= len(r.cells) {
+				break
 			}
-			kind := kindOfData(bytes.TrimSpace(c.text))
-			if kind == kinds[i] {
+			kind := kindOfData(bytes.TrimSpace(r.cells[i].text))
+			if kind == kindDate {
 				return true
 			}
-			hasOtherData[i] = hasOtherData[i] || kind != 0
+			hasNumbers = hasNumbers || kind == kindNumber
 		}
 	}
-	// Above nothing but text and empty cells, a cell counts as data. One column that shows otherwise confirms the header.
-	hasData := slices.ContainsFunc(kinds, func(kind int) bool { return kind != 0 })
-	return hasData && !slices.Contains(hasOtherData, true)
+	return len(dateColumns) > 0 && !hasNumbers
 }
 
 // mayBeTitle reports whether the header is unconfirmed, and one of the first rows has values beyond its last name.
