@@ -21,6 +21,7 @@ type database struct {
 	*world
 	db      *peers.Database
 	isOld   bool // the release has neither column lists nor row filters
+	is18    bool // the release can publish generated columns
 	bigText string
 }
 
@@ -34,6 +35,7 @@ func eachRelease(t *testing.T, cases map[string]func(*database)) {
 				t.Run(name, func(t *testing.T) {
 					d := newDatabase(t, server.Create(t))
 					d.isOld = release == peers.OldestPostgres
+					d.is18 = release >= "18"
 					cases[name](d)
 				})
 			}

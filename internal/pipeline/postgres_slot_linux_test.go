@@ -202,7 +202,7 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.sql("create table t (id int, twice int generated always as (2 * id) stored); alter table t replica identity full; create publication lake for table t")
 			d.syncWith(Env{DryRun: true}, "")
 			isRefused := d.db.Command("psql", "-Xc", "delete from t").Run() != nil
-			d.equal("the warning, and the refusal", []bool{strings.Contains(d.log.String(), "has the generated column"), isRefused}, []bool{!d.isOld, !d.isOld})
+			d.equal("the warning, and the refusal", []bool{strings.Contains(d.log.String(), "has the generated column"), isRefused}, []bool{d.is18, d.is18})
 		},
 		"an open writer delays only the tables that need a snapshot": func(d *database) {
 			d.begin()

@@ -280,7 +280,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("insert into t values (2)")
 			d.sync("")
 			d.matches("t", "select id from t")
-			if !d.isOld {
+			if d.is18 {
 				d.sql("alter publication lake set (publish_generated_columns = stored)", "insert into t values (3)")
 				d.cycleWithGap("t", 3, "its place in the publication")
 			}
