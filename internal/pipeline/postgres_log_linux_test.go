@@ -167,7 +167,37 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.sql("create table t (id int primary key, n int, doc text); alter table t alter doc set storage external; create publication lake for all tables")
 			d.cycle("t", 0)
 			d.sql("alter table t set unlogged", "insert into t values (1, 1, "+d.bigText+")", "alter table t set logged", "update t set id = 2")
-			d.cycle("t", 2)
+			d.cycleWithGap("t", 2, "later values")
+		},
+		"fold first reports a new key whose large value was rewritten": func(d *database) {
+			d.read("set: {fold: first}")
+			d.beginWithDocument("")
+			d.sql("update t set id = 2", "alter table t alter doc type text using 'b' || doc")
+			d.cycleWithGap("t", 2, "later values")
+		},
+		"an unlogged insert is a gap beside a truncated partition": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("alter table low set unlogged", "insert into t values (2, 4)", "alter table low set logged", "truncate high")
+			d.cycleWithGap("t", 2, "without being logged")
+		},
+		"an unlogged insert is a gap beside a new column": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("alter table low set unlogged", "insert into t values (2, 4)", "alter table low set logged", "alter table t add x int default 7")
+			d.cycleWithGap("t", 3, "without being logged")
+		},
+		"a logged insert beside a rewrite and a new column is no gap": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("insert into t values (2, 4)", "vacuum full t", "alter table t add x int default 7")
+			d.cycle("t", 4)
+		},
+		"a new partition beside a new column is no gap": func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.sql("create table next partition of t for values from (20) to (30)", "insert into t values (20, 1)", "alter table t add x int default 7")
+			d.cycle("t", 4)
 		},
 		"fold first has a lost value until a resync": func(d *database) {
 			d.read("set: {fold: first}")

@@ -78,10 +78,12 @@ func (r *importer) copy(ctx context.Context) error {
 }
 
 // checkLogged takes the part of a row that the copy adds. It raises a doubt if the stream should have had that row.
-func (r *importer) checkLogged(part uint32) {
+// isNewKey says that the topic has no row with its key.
+func (r *importer) checkLogged(part uint32, isNewKey bool) {
 	isRewritten := r.plan.hasOnlyOtherParts && r.plan.hasRowsOf(part)
-	mayBeUnrouted := r.definition.HasLateRouting && slices.Contains(r.plan.newParts, part)
-	if isRewritten || mayBeUnrouted {
+	lacksInsert := isNewKey && slices.Contains(r.plan.keptKeys, part)
+	mayBeUnrouted := r.definition.HasLateRouting && slices.Contains(r.plan.newParts, part) && (isNewKey || !r.plan.hasOtherRows || len(r.layout.key) == 0)
+	if isRewritten || lacksInsert || mayBeUnrouted {
 		r.doubtUnlogged()
 	}
 }
@@ -122,7 +124,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 	r.value = r.layout.appendValue(r.value[:0], row)
 	if len(r.layout.key) == 0 {
 		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
-		r.checkLogged(part)
+		r.checkLogged(part, false)
 		return r.add(ctx, r.key, r.value, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
@@ -132,7 +134,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 			return err
 		}
 	}
-	r.checkLogged(part)
+	r.checkLogged(part, isAbsent)
 	return r.add(ctx, r.key, r.value, nil)
 }
 

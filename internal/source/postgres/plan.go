@@ -118,6 +118,11 @@ type plan struct {
 	// differ too, changes were not logged.
 	hasOnlyOtherParts bool
 
+	// keptKeys has the OIDs of the parts whose keys the topic must have although files have changed, even if all rows differ.
+	keptKeys []uint32
+
+	hasOtherRows bool // the rows can differ from those of the topic although every change was logged
+
 	newParts []uint32 // the OIDs of the partitions that were created or attached
 }
 
@@ -153,9 +158,9 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
-	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
+	p.hasOtherRows = p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
 	switch {
-	case hasOtherRows, s.misfit >= next.Position,
+	case p.hasOtherRows, s.misfit >= next.Position,
 		s.hasLostValue && !s.cursor.Copy.IsActive,
 		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
 		repair(next)
@@ -165,10 +170,13 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		known := slices.Concat(was.PartOIDs, next.FormerParts)
 		p.newParts = slices.DeleteFunc(slices.Clone(table.PartOIDs), func(oid uint32) bool { return slices.Contains(known, oid) })
 		p.hasOnlyOtherParts = hasOtherParts && !p.comparesAll
-		if !hasOtherRows {
+		if hasOtherParts && !p.rekeys && p.gap == "" {
+			p.keptKeys = known
+		}
+		if !p.hasOtherRows {
 			p.current = known
 		}
-		if !hasOtherRows && len(p.newParts) == 0 {
+		if !p.hasOtherRows && len(p.newParts) == 0 {
 			p.current = append(p.current, table.OID)
 		}
 	}

@@ -30,7 +30,10 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	prefersSnapshot := !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
-		if isFound && (showsEachChange(r.start) || r.state.keepsFirst && oldKey != nil) {
+		switch {
+		case isFound && r.state.keepsFirst && oldKey != nil:
+			r.doubtFilled() // the row stays for good, and a rewrite can have replaced its values without a change in the stream
+		case isFound && showsEachChange(r.start):
 			r.noteFilled(namesOf(unsent))
 		}
 		if isFound || err != nil {
