@@ -72,7 +72,7 @@ func printTables(s *program.Session, tables []query.Table) error {
 			list.Add("endpoint", table.Endpoint)
 		}
 		if !table.Updated.IsZero() {
-			list.Add("updated", output.Text(table.Updated)+", "+output.Ago(table.Updated, s.Now()))
+			list.Add("updated", output.TimeAndAge(table.Updated, s.Now()))
 		}
 		if table.Note != "" {
 			list.Add("note", table.Note)

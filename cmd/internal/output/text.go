@@ -38,6 +38,9 @@ func Ago(t, now time.Time) string {
 	return humanize.RelTime(t, now, "ago", "from now")
 }
 
+// TimeAndAge returns a time as Text shows it, followed by how long before now it was.
+func TimeAndAge(t, now time.Time) string { return Text(t) + ", " + Ago(t, now) }
+
 // textOf returns the text of a string in JSON: that of a time or position is as Text shows it. With
 // a time it also says how long before now it was.
 func textOf(value string, now time.Time) string {
@@ -45,7 +48,7 @@ func textOf(value string, now time.Time) string {
 		if now.IsZero() {
 			return Text(t)
 		}
-		return Text(t) + ", " + Ago(t, now)
+		return TimeAndAge(t, now)
 	}
 	if value == segments.None.String() {
 		return Text(segments.None)

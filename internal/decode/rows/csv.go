@@ -118,7 +118,7 @@ func (c *csvChunk) Next(row *Row, room *[]byte) bool {
 			row.Note = "it is empty, and is left out" // it may have been an event of only nulls
 		case len(r.text) == 0, r.isBlank() && (c.IsForTable || n != len(c.columns)), c.isFenced && bytes.Equal(r.text, fence):
 			continue
-		case c.IsForTable && c.named > 1 && bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), c.header):
+		case c.IsForTable && c.named > 1 && c.repeatsHeader(r):
 			row.Note = "it repeats the names of the columns, and is left out"
 		case r.err == errOpenQuote && c.swallowsRows(r): // as a cut line it would wait for ever, and hold back all below it
 			row.Err, row.Unended = errorAt(row.Place, "%v, and rows follow; unless the cell is still being written, put it into quotes, and double its quote", r.err), false
@@ -159,6 +159,11 @@ func (t *table) wrongWidth(cells int) error {
 		return option.Errorf("it has %d cells, and the header has 1; if %.64q is a title, {header-line} names the line of the header", cells, t.header)
 	}
 	return fmt.Errorf("it has %d cells, and the header has %d", cells, len(t.columns))
+}
+
+// repeatsHeader reports whether a row is the header again, as in files that were concatenated.
+func (t *table) repeatsHeader(r *record) bool {
+	return bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), t.header)
 }
 
 // hidesRows reports whether a row has several lines, and each the delimiters of a row: two stray quotes may have joined them.

@@ -115,7 +115,7 @@ func (f *csvFile) beginsWithUnits() (hasUnit bool) {
 	for r := range f.firstRows() {
 		isWhole := r.err == nil && len(r.cells) >= f.named
 		if first == nil {
-			if !isWhole || f.named < 2 || bytes.Equal(bytes.TrimPrefix(r.text, byteOrderMark), f.header) {
+			if !isWhole || f.named < 2 || f.repeatsHeader(r) {
 				return false
 			}
 			first = r.texts()[:f.named]
