@@ -68,7 +68,7 @@ func (k DoubtKind) Remedy() string {
 	switch k {
 	case DoubtLostValue:
 		return "let the source send all rows again, as with a new blocking snapshot of Debezium; if sync reads Postgres directly, its next cycle does that, " +
-			"but fold=first needs a resync, which resets every row to its current value"
+			"but with fold=first, delete the row in the database and insert it again"
 	case DoubtBeginning, DoubtReusedColumn:
 		return "let the source send all rows again, as with a new blocking snapshot of Debezium"
 	case DoubtMissedRecords:

@@ -94,7 +94,23 @@ type PostgresCopy struct {
 
 	// Clears says that all rows of the topic are deleted first, because its fold would keep them in place of the copied ones.
 	Clears bool `json:"clears,omitzero"`
+
+	// PartStates has, by OID, the tables or partitions of which the stream may not have brought all changes.
+	PartStates map[uint32]PartState `json:"part_states,omitempty"`
+
+	IsMigration bool `json:"migration,omitzero"` // the columns or the key have changed, so rows can differ for that reason alone
 }
+
+// PartState says why a topic may differ from a table or a partition of Postgres.
+type PartState string
+
+// The states. A difference in a part with any state but PartUnread is a change that the log lacks.
+const (
+	PartUnread    PartState = "unread"    // the topic is not expected to have its rows yet
+	PartRewritten PartState = "rewritten" // it has another file, so it may have been unlogged for a while
+	PartTruncated PartState = "truncated" // the same, but a TRUNCATE explains the rows that are gone
+	PartAttached  PartState = "attached"  // it is new, and Postgres 14 may not have sent its changes
+)
 
 // IsAfter reports whether the cursor has passed another one in the same log. Either can be nil.
 func (p *Postgres) IsAfter(other *Postgres) bool {
@@ -112,6 +128,7 @@ func (p *Postgres) Clone() *Postgres {
 	c.Table.KeyColumns = slices.Clone(p.Table.KeyColumns)
 	c.FormerParts = slices.Clone(p.FormerParts)
 	c.Copy.Parts = slices.Clone(p.Copy.Parts)
+	c.Copy.PartStates = maps.Clone(p.Copy.PartStates)
 	c.Dropped = maps.Clone(p.Dropped)
 	return &c
 }

@@ -199,7 +199,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.sql("create table next partition of t for values from (20) to (30)", "insert into t values (20, 1)", "alter table t add x int default 7")
 			d.cycle("t", 4)
 		},
-		"fold first has a lost value until a resync": func(d *database) {
+		"fold first has a lost value until the row is inserted again": func(d *database) {
 			d.read("set: {fold: first}")
 			d.beginWithDocument("")
 			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
@@ -209,9 +209,27 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 				d.sync("")
 				d.doubtsOf("public.t", manifest.DoubtLostValue)
 			}
+			d.fails(Env{Resync: "public.t"}, "first values of all rows")
+			d.sql("with old as (delete from t returning *) insert into t select * from old")
+			d.cycle("t", 2)
+		},
+		"a resync with another drop reports that it replaces first values": func(d *database) {
+			d.read("set: {fold: first}")
+			d.beginWithDocument("")
+			d.sql("update t set n = 2")
+			d.read("set: {fold: first}, drop: doc")
 			d.syncWith(Env{Resync: "public.t"}, "")
-			d.doubtsOf("public.t")
-			d.matches("t", "select * from t")
+			d.doubtsOf("public.t", manifest.DoubtLogGap)
+		},
+		"a repair adds nothing to a history with fold first": func(d *database) {
+			d.read("set: {fold: first}, history: true")
+			d.beginWithDocument("")
+			for _, statement := range []string{"update t set n = 2", "vacuum full t"} {
+				d.sql(statement)
+				d.sync("")
+				d.doubtsOf("public.t")
+				d.hasDocuments("1a")
+			}
 		},
 		"changes of a partition that stays published are a gap": func(d *database) {
 			d.read("history: true")

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -17,6 +18,15 @@ import (
 // A repair adds only differences. It sorts digests of the topic's rows and of the table's, and merges them. A second scan of the same
 // snapshot then fetches the rows that differ. So its temporary files have some 50 bytes for a row, however wide that is.
 
+// difference says how the topic differs from a row of the table.
+type difference byte
+
+const (
+	rowAbsent difference = iota // it lacks the row
+	rowChanged
+	rowMigrated // only in columns that are new or have another type; see comparedDigest
+)
+
 // comparison is that of the topic with a region of the table.
 type comparison struct {
 	*importer
@@ -28,8 +38,10 @@ type comparison struct {
 	isPaused bool  // the region has more rows
 	sweeps   bool  // rows of the topic that the region lacks are deleted
 
-	differing *spill.Sorter // places of rows; the data is not empty if the topic lacks the key
+	differing *spill.Sorter // places of rows; the data is their difference
 	count     int64         // of these
+
+	stale [][]byte // keys of rows that are yet to be deleted
 }
 
 // compareParts adds the rows that are left and that the topic lacks, or has with other values.
@@ -108,7 +120,10 @@ func (c *comparison) find(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.merge(ctx, stored, wanted)
+	if err := c.merge(ctx, stored, wanted); err != nil {
+		return err
+	}
+	return c.deleteStale(ctx)
 }
 
 // errEnough ends a scan early.
@@ -121,7 +136,7 @@ func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error 
 	var data []byte
 	err := c.scan(ctx, c.region, c.columns, func(at place, row []pgoutput.Value) error {
 		c.value = c.columns.appendValue(c.value[:0], row)
-		values := c.digestOf(c.columns, c.value)
+		values := c.comparedDigest(c.columns, c.value)
 		id := identity{identityOf(values)[0]}
 		if len(c.columns.key) > 0 {
 			c.key = c.columns.appendKey(c.key[:0], row)
@@ -155,9 +170,13 @@ func (c *comparison) merge(ctx context.Context, stored *storedRows, wanted spill
 		order := c.order(row, &record, recordErr == nil)
 		switch {
 		case order < 0 && c.sweeps:
-			err = c.deleteStale(ctx, row.key)
-		case order > 0 || order == 0 && row.values != segments.Digest(record.Data):
-			err = c.noteDiffering(&record, order > 0)
+			err = c.noteStale(ctx, row.key)
+		case order > 0:
+			err = c.noteDiffering(&record, rowAbsent)
+		case order == 0 && differInKeptColumns(row.values, segments.Digest(record.Data)):
+			err = c.noteDiffering(&record, rowChanged)
+		case order == 0 && row.values != segments.Digest(record.Data):
+			err = c.noteDiffering(&record, rowMigrated)
 		}
 		if order >= 0 {
 			recordErr = wanted(&record)
@@ -187,25 +206,39 @@ func (c *comparison) order(row *storedRow, record *spill.Record, hasRecord bool)
 	return cmp.Compare(row.id[0], record.Key[0])
 }
 
-func (c *comparison) deleteStale(ctx context.Context, key []byte) error {
-	if err := c.nextStep(ctx, false); err != nil {
-		return err
+// noteStale collects keys, so that one query can audit many deletes before a commit has any of them.
+func (c *comparison) noteStale(ctx context.Context, key []byte) error {
+	const batchKeys = 1024
+	c.stale = append(c.stale, bytes.Clone(key))
+	if len(c.stale) < batchKeys {
+		return nil
 	}
-	c.checkLoggedDelete()
-	return c.add(ctx, key, nil, nil)
+	return c.deleteStale(ctx)
 }
 
-func (c *comparison) noteDiffering(record *spill.Record, isAbsent bool) error {
+func (c *comparison) deleteStale(ctx context.Context) error {
+	if err := c.auditDeletes(ctx, c.stale); err != nil {
+		return err
+	}
+	for _, key := range c.stale {
+		if err := c.nextStep(ctx, false); err != nil {
+			return err
+		}
+		if err := c.add(ctx, key, nil, nil); err != nil {
+			return err
+		}
+	}
+	c.stale = c.stale[:0]
+	return nil
+}
+
+func (c *comparison) noteDiffering(record *spill.Record, how difference) error {
 	if c.differing == nil {
 		return nil
 	}
 	at := record.Data[len(segments.Digest{}):]
-	var data []byte
-	if isAbsent {
-		data = []byte{1}
-	}
 	c.count++
-	return c.differing.Add(spill.Key{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}, data)
+	return c.differing.Add(spill.Key{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}, []byte{byte(how)})
 }
 
 // addDiffering adds the rows that differ, in the order of their places, and tells advance of each.
@@ -228,7 +261,7 @@ func (c *comparison) addDiffering(ctx context.Context, advance func(place)) erro
 		if err := c.nextStep(ctx, false); err != nil {
 			return err
 		}
-		if err := c.addCopied(ctx, c.region.parts[at.part].OID, at.row, row, len(next.Data) > 0); err != nil {
+		if err := c.addCopied(ctx, c.region.parts[at.part].OID, at.row, row, difference(next.Data[0])); err != nil {
 			return err
 		}
 		advance(at)

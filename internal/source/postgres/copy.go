@@ -58,7 +58,10 @@ func (r *importer) copy(ctx context.Context) error {
 		}
 		job.Clears = false
 	}
-	var err error
+	err := r.beginAudit(ctx)
+	if err != nil {
+		return err
+	}
 	if job.Compares {
 		err = r.compareParts(ctx)
 	} else {
@@ -77,33 +80,6 @@ func (r *importer) copy(ctx context.Context) error {
 	return nil
 }
 
-// checkLogged takes the part of a row that the copy adds. It raises a doubt if the stream should have had that row.
-// isNewKey says that the topic has no row with its key.
-func (r *importer) checkLogged(part uint32, isNewKey bool) {
-	isRewritten := r.plan.hasOnlyOtherParts && r.plan.hasRowsOf(part)
-	lacksInsert := isNewKey && slices.Contains(r.plan.keptKeys, part)
-	mayBeUnrouted := r.definition.HasLateRouting && slices.Contains(r.plan.newParts, part) && (isNewKey || !r.plan.hasOtherRows || len(r.layout.key) == 0)
-	if isRewritten || lacksInsert || mayBeUnrouted {
-		r.doubtUnlogged()
-	}
-}
-
-// checkLoggedDelete is checkLogged for a row that the copy deletes.
-func (r *importer) checkLoggedDelete() {
-	mayBeTruncated := r.definition.IsViaRoot && r.definition.IsPartitioned() // Postgres does not send the TRUNCATE of such a partition
-	if r.plan.hasOnlyOtherParts && len(r.plan.next.FormerParts) == 0 && !mayBeTruncated {
-		r.doubtUnlogged()
-	}
-}
-
-func (r *importer) doubtUnlogged() {
-	if r.hasUnlogged || !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
-		return
-	}
-	r.hasUnlogged = true
-	r.to.Doubts.Raise(manifest.DoubtLogGap, "rows have changed without being logged, as in an unlogged table or a newly attached partition")
-}
-
 // copyParts adds all rows that are left.
 func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts
@@ -111,7 +87,7 @@ func (r *importer) copyParts(ctx context.Context) error {
 		if err := r.nextStep(ctx, true); err != nil {
 			return err
 		}
-		if err := r.addCopied(ctx, left.parts[at.part].OID, at.row, row, true); err != nil {
+		if err := r.addCopied(ctx, left.parts[at.part].OID, at.row, row, rowAbsent); err != nil {
 			return err
 		}
 		r.cursor.Copy.Parts, r.cursor.Copy.Row = ids[at.part:], at.row
@@ -120,21 +96,23 @@ func (r *importer) copyParts(ctx context.Context) error {
 }
 
 // addCopied adds a row of the snapshot. An erased key stays erased, unless a change has brought it back into the topic.
-func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []pgoutput.Value, isAbsent bool) error {
+func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []pgoutput.Value, how difference) error {
 	r.value = r.layout.appendValue(r.value[:0], row)
 	if len(r.layout.key) == 0 {
 		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
-		r.checkLogged(part, false)
+		r.auditRow(part)
 		return r.add(ctx, r.key, r.value, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
-	if isAbsent && r.start.ErasedIn > 0 {
+	if how == rowAbsent && r.start.ErasedIn > 0 {
 		_, isErased, err := r.start.Erasure(ctx, r.run.Topic().Hasher().Digest(r.key))
 		if isErased || err != nil {
 			return err
 		}
 	}
-	r.checkLogged(part, isAbsent)
+	if how == rowAbsent || how == rowChanged && !r.state.keepsFirst { // that fold ignores updates, also in its history
+		r.auditRow(part)
+	}
 	return r.add(ctx, r.key, r.value, nil)
 }
 

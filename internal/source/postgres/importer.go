@@ -38,8 +38,8 @@ type importer struct {
 	marked     mark
 	turn       int64 // of the last commit
 
-	filled      map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
-	hasUnlogged bool                // the copy has found a change that the log lacks
+	filled map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
+	audit  audit               // of the copy; see unlogged.go
 
 	conn    *server.Conn // in the snapshot; nil until it is needed
 	line    int64
@@ -117,7 +117,11 @@ func (r *importer) addAll(ctx context.Context) error {
 	r.raiseDoubts()
 	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)
 	r.usesTxn = r.state.isOpen || r.cursor.Copy.IsActive || r.lane.hasTruncate || isLarge
-	if err := r.addChanges(ctx); err != nil {
+	err := r.addChanges(ctx)
+	if len(r.filled) > 0 && (err == errPaused || r.feed.isCut) {
+		r.doubtFilled() // the next cycle has the other changes that the snapshot contains, and does not know these keys
+	}
+	if err != nil {
 		return err
 	}
 	if r.cursor.Copy.IsActive {
@@ -145,6 +149,9 @@ func (r *importer) raiseDoubts() {
 	if r.lane.hasFormerChanges && !isRoutedExactly && (showsEachChange(r.start) || r.state.keepsFirst) {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed around the time that it left the table, "+
 			"so the log may lack its last changes or have later ones")
+	}
+	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has replaced the first values of the rows with those that the database has now")
 	}
 	if r.to.Env.AlsoDrop != nil {
 		r.to.Doubts.Raise(manifest.DoubtResync, "a resync has begun to read the table with another drop")

@@ -33,8 +33,9 @@ type state struct {
 	isOpen bool
 
 	// What the stream has shown.
-	isDiverged bool         // the log has other transactions before the cursor than the topic has got
-	misfit     manifest.LSN // see lane.misfit
+	isDiverged bool            // the log has other transactions before the cursor than the topic has got
+	misfit     manifest.LSN    // see lane.misfit
+	truncated  map[uint32]bool // see lane.truncated
 }
 
 // coordinator is the first half of the ids of this source's transactions in a topic. It spells "postgres".
@@ -87,11 +88,23 @@ func (s *state) turn() int64 {
 type fingerprint struct {
 	manifest.PostgresTable
 	shapeOf func(columns int) string // see catalog.Table.Shape
+	parts   []catalog.Part
+
+	mayBeUnlogged  bool // Postgres refuses SET UNLOGGED only for a table that a publication names
+	hidesTruncates bool // Postgres does not send the TRUNCATE of its partitions
+	hasLateRouting bool // see catalog.Table
 }
 
 func fingerprintOf(t *catalog.Table) fingerprint {
 	columns := t.ColumnCount()
-	f := fingerprint{manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns}, t.Shape}
+	f := fingerprint{
+		PostgresTable:  manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns},
+		shapeOf:        t.Shape,
+		parts:          t.Parts,
+		mayBeUnlogged:  t.HasOpenPublication || t.IsPartitioned(),
+		hidesTruncates: t.IsViaRoot && t.IsPartitioned(),
+		hasLateRouting: t.HasLateRouting,
+	}
 	for _, part := range t.Parts {
 		f.Parts = append(f.Parts, part.ID)
 		f.PartOIDs = append(f.PartOIDs, part.OID)
@@ -113,17 +126,6 @@ type plan struct {
 
 	// current has the OIDs of the tables and partitions whose rows the topic has as they are at its cursor.
 	current []uint32
-
-	// hasOnlyOtherParts says that only the partitions or the files of the table have changed. If the rows of one of the current parts
-	// differ too, changes were not logged.
-	hasOnlyOtherParts bool
-
-	// keptKeys has the OIDs of the parts whose keys the topic must have although files have changed, even if all rows differ.
-	keptKeys []uint32
-
-	hasOtherRows bool // the rows can differ from those of the topic although every change was logged
-
-	newParts []uint32 // the OIDs of the partitions that were created or attached
 }
 
 func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oid) }
@@ -132,7 +134,7 @@ func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oi
 func (w *window) plan(s state, table fingerprint) (p plan) {
 	if s.cursor == nil {
 		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
-		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: s.hasRows}
+		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: s.hasRows, PartStates: unreadParts(table.PartOIDs)}
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		return p
 	}
@@ -158,25 +160,19 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
-	p.hasOtherRows = p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
+	isMigrated := p.rekeys || was.Shape != table.shapeOf(was.Columns)
+	hasOtherRows := p.gap != "" || isMigrated
 	switch {
-	case p.hasOtherRows, s.misfit >= next.Position,
+	case hasOtherRows, s.misfit >= next.Position,
 		s.hasLostValue && !s.cursor.Copy.IsActive,
 		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
 		repair(next)
 		p.comparesAll = true
 	}
-	if !s.cursor.Copy.IsActive {
-		known := slices.Concat(was.PartOIDs, next.FormerParts)
-		p.newParts = slices.DeleteFunc(slices.Clone(table.PartOIDs), func(oid uint32) bool { return slices.Contains(known, oid) })
-		p.hasOnlyOtherParts = hasOtherParts && !p.comparesAll
-		if hasOtherParts && !p.rekeys && p.gap == "" {
-			p.keptKeys = known
-		}
-		if !p.hasOtherRows {
-			p.current = known
-		}
-		if !p.hasOtherRows && len(p.newParts) == 0 {
+	p.notePartStates(s, table, isMigrated)
+	if !s.cursor.Copy.IsActive && !hasOtherRows {
+		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
+		if !slices.ContainsFunc(table.PartOIDs, func(oid uint32) bool { return !p.hasRowsOf(oid) }) {
 			p.current = append(p.current, table.OID)
 		}
 	}
@@ -240,5 +236,7 @@ func formerParts(c *manifest.Postgres, now *manifest.PostgresTable) []uint32 {
 
 // repair makes a cursor compare the whole table with the topic.
 func repair(c *manifest.Postgres) {
-	c.Copy = manifest.PostgresCopy{IsActive: true, Parts: c.Table.Parts, Compares: true, Sweeps: true, Clears: c.Copy.Clears}
+	job := &c.Copy
+	job.Parts, job.Row = c.Table.Parts, 0
+	job.IsActive, job.Compares, job.Sweeps = true, true, true
 }

@@ -38,6 +38,7 @@ type lane struct {
 	hasFormerChanges bool
 
 	hasTruncate bool
+	truncated   map[uint32]bool      // the OIDs of the partitions whose TRUNCATE the window has
 	described   map[uint32]*relation // what the queue last said of each OID
 }
 
@@ -200,7 +201,8 @@ func (r *router) enter(l *lane) (isNew bool, _ error) {
 		l.before = r.commit
 		return false, nil
 	case l.queue == nil:
-		l.queue, l.first, l.described = r.spool.newQueue(), r.commit, make(map[uint32]*relation)
+		l.queue, l.first = r.spool.newQueue(), r.commit
+		l.described, l.truncated = make(map[uint32]*relation), make(map[uint32]bool)
 	case l.last == r.commit:
 		return true, nil
 	}
@@ -246,6 +248,7 @@ func (r *router) addTruncate(data []byte) error {
 			case !isNew:
 			case oid != l.table.OID:
 				l.misfit = r.commit.LSN
+				l.truncated[oid] = true
 			default:
 				l.hasTruncate = true
 				l.changes++

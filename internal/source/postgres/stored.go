@@ -84,7 +84,7 @@ func (r *importer) sortStored(ctx context.Context, sorter *spill.Sorter, withVal
 		if m.Kind == segments.KindMessage {
 			var values segments.Digest
 			if withValues {
-				values = r.digestOf(r.layout, m.Value)
+				values = r.comparedDigest(r.layout, m.Value)
 			}
 			data = append(append(data, values[:]...), m.Key...)
 		}

@@ -72,7 +72,7 @@ func (t *table) isReadable() bool { return t.loadErr == nil && t.refusal() == ni
 // plan returns what a topic needs. What the stream has shown of the cursor that was loaded holds only for that one.
 func (t *table) plan(s state) plan {
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
-	s.misfit = t.lane.misfit
+	s.misfit, s.truncated = t.lane.misfit, t.lane.truncated
 	w := t.feed.window
 	if s.turn() != t.loaded.turn() { // it was committed after the end of the log was asked for
 		w.flushed = max(w.flushed, s.position())
@@ -259,6 +259,13 @@ func (t *table) checkResync(m *manifest.Manifest, drop []string) error {
 	if t.definition.Key == nil && showsEachChange(m) && hasSameDrop && len(m.Doubts) == 0 {
 		return source.Usagef("%s has no key, so a resync would record a delete and an insert of each row", t.definition.Name).
 			WithHint("the topic needs none: its options are unchanged, and ordinary cycles repair it")
+	}
+	needsResync := func(d manifest.Doubt) bool {
+		return d.Kind != manifest.DoubtLostValue && d.Kind != manifest.DoubtLogGap
+	}
+	if m.Settings.Fold == manifest.FoldFirst && hasSameDrop && !slices.ContainsFunc(m.Doubts, needsResync) {
+		return source.Usagef("the topic has fold=first, so a resync would replace the first values of all rows with those that %s has now", t.definition.Name).
+			WithHint("to give one row its current values, delete it in the database and insert it again")
 	}
 	return nil
 }

@@ -3,8 +3,6 @@ package catalog
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -56,7 +54,7 @@ type relation struct {
 	Kind                  string // r: it has rows; p: it has partitions; f: it is foreign
 	IsLogged              bool
 	Rows, RowBytes        int64
-	SchemaXmin            string
+	Xmin, SchemaXmin      string
 
 	Parent      uint32 // if it is a partition
 	ParentXmin  string
@@ -87,7 +85,7 @@ const relationsQuery = `
 	)
 	select c.oid::int8, relfilenode::int8 as fileNode, relnamespace::int8 as schema, nspname || '.' || relname as name,
 		quote_ident(nspname) || '.' || quote_ident(relname) as sqlName, quote_ident(nspname) as sqlSchema, quote_ident(current_user) as role,
-		relkind as kind, relpersistence = 'p' as isLogged,
+		relkind as kind, relpersistence = 'p' as isLogged, c.xmin::text,
 		greatest(reltuples::int8, pg_stat_get_live_tuples(c.oid)) as rows,
 		case when reltuples > 0 and pg_stat_get_live_tuples(reltoastrelid) = 0
 			and not exists (select from pg_class toast where toast.oid = c.reltoastrelid and toast.relpages > 0)
@@ -155,7 +153,7 @@ func (known types) read(ctx context.Context, c *server.Conn, oids []uint32) erro
 	if len(lacking) == 0 {
 		return nil
 	}
-	rows, err := server.Select[typeRow](ctx, c, typesQuery, arrayOf(lacking))
+	rows, err := server.Select[typeRow](ctx, c, typesQuery, server.Array(lacking))
 	if err != nil {
 		return err
 	}
@@ -184,12 +182,4 @@ func (known types) definitions() pgtype.Definitions {
 		all[oid] = pgtype.Definition{Base: row.Base, Modifier: row.Modifier, Dimensions: row.Dimensions, Element: row.Element, Delimiter: delimiter}
 	}
 	return all
-}
-
-func arrayOf(oids []uint32) string {
-	texts := make([]string, len(oids))
-	for i, oid := range oids {
-		texts[i] = strconv.FormatUint(uint64(oid), 10)
-	}
-	return "{" + strings.Join(texts, ",") + "}"
 }

@@ -91,7 +91,7 @@ func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
 		query = fmt.Sprintf(relationsQuery, "r.prattrs", "r.prqual")
 	}
 	p := r.publication
-	relations, err := server.Select[*relation](ctx, c, query, fmt.Sprint(p.OID), fmt.Sprint(p.HasAll), arrayOf(slices.Collect(maps.Keys(p.Schemas))))
+	relations, err := server.Select[*relation](ctx, c, query, fmt.Sprint(p.OID), fmt.Sprint(p.HasAll), server.Array(slices.Collect(maps.Keys(p.Schemas))))
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
 		}
 		r.relations[rel.OID] = rel
 	}
-	attributes, err := server.Select[attribute](ctx, c, attributesQuery, arrayOf(slices.Collect(maps.Keys(r.relations))))
+	attributes, err := server.Select[attribute](ctx, c, attributesQuery, server.Array(slices.Collect(maps.Keys(r.relations))))
 	if err != nil {
 		return err
 	}
@@ -273,6 +273,7 @@ func (r *reader) part(root, leaf *relation) Part {
 		facts = append(facts, rel.ParentXmin, rel.Entry)
 	}
 	p := Part{ID: digest(facts...), OID: leaf.OID, FileNode: leaf.FileNode, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true")}
+	p.IsRewritten = leaf.FileNode != leaf.OID && leaf.Xmin != leaf.ParentXmin // a first file has the OID, and ATTACH writes both rows
 	if !leaf.IsReadable || leaf.HidesRows {
 		p.From, p.FromOID = root.from(), root.OID
 	}

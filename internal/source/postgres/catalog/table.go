@@ -65,6 +65,9 @@ type Part struct {
 	OID      uint32
 	FileNode uint32
 
+	// IsRewritten says that a partition may have got another file since it joined its table.
+	IsRewritten bool
+
 	From    string // what a query selects from: the part, or the partitioned table if the role may read only that
 	FromOID uint32
 	Filter  string // the condition for the published rows

@@ -200,6 +200,15 @@ func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`
 // Literal returns a text as a string of SQL.
 func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
+// Array returns numbers as the text of an array, for an argument of a query.
+func Array[N int | uint32](numbers []N) string {
+	texts := make([]string, len(numbers))
+	for i, n := range numbers {
+		texts[i] = strconv.FormatInt(int64(n), 10)
+	}
+	return "{" + strings.Join(texts, ",") + "}"
+}
+
 // maxWait is how long a statement waits for other transactions.
 const maxWait = 30 * time.Second
 

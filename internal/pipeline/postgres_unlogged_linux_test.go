@@ -1,0 +1,93 @@
+package pipeline
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Each change is made in the partition low, once in an unlogged spell and once before VACUUM FULL, beside another cause for a repair.
+func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
+	changes := map[string]string{
+		"an insert": "insert into t values (2, 4)",
+		"an update": "update t set n = 7 where id = 1",
+		"a delete":  "delete from t where id = 1",
+	}
+	causes := map[string]string{
+		"no other cause":        "select",
+		"a truncated partition": "truncate high",
+		"a dropped partition":   "drop table high",
+		"a new column":          "alter table t add x int default 7",
+		"a retyped column":      "alter table t alter secret type int using 5",
+	}
+	cases := make(map[string]func(*database))
+	for what, change := range changes {
+		for beside, cause := range causes {
+			cases[fmt.Sprintf("%s beside %s", what, beside)] = func(d *database) {
+				d.read("history: true")
+				d.beginWithPartitions("table t")
+				d.repairs([]string{"alter table low set unlogged", change, "alter table low set logged", cause}, manifest.DoubtLogGap)
+			}
+			cases[fmt.Sprintf("%s that is logged beside %s", what, beside)] = func(d *database) {
+				d.read("history: true")
+				d.beginWithPartitions("table t")
+				d.repairs([]string{change, "vacuum full low", cause})
+			}
+		}
+	}
+	cases["a new partition that was unlogged"] = func(d *database) {
+		d.read("history: true")
+		d.beginWithPartitions("table t")
+		d.repairs([]string{"create unlogged table next partition of t for values from (20) to (30)", "insert into t values (20, 1)",
+			"alter table next set logged"}, manifest.DoubtLogGap)
+	}
+	cases["a table that was loaded unlogged before it was attached"] = func(d *database) {
+		d.read("history: true")
+		d.beginWithPartitions("table t")
+		var doubts []manifest.DoubtKind
+		if d.isOld {
+			doubts = append(doubts, manifest.DoubtLogGap)
+		}
+		d.repairs([]string{"create unlogged table next (like t including all)", "insert into next values (20, 1)", "alter table next set logged",
+			"alter table t attach partition next for values from (20) to (30)"}, doubts...)
+	}
+	cases["a key of several columns tells the partition"] = func(d *database) {
+		d.read("history: true")
+		d.sql(`create table t (name text, "At" timestamp, primary key (name, "At")) partition by range ("At")`,
+			"create table low partition of t for values from ('2026-01-01') to ('2026-02-01'); create table rest partition of t default",
+			"create table high partition of t for values from ('2026-02-01') to ('2026-03-01'); create publication lake for table t",
+			`insert into t select '"' || g, timestamp '2026-01-01' + g * interval '30 min' from generate_series(1, 3000) g`)
+		d.repairs(nil)
+		d.repairs([]string{"cluster high using high_pkey", "drop table low"})
+		d.repairs([]string{"alter table high set unlogged", `delete from t where name = '"2000'`, "alter table high set logged", "drop table rest"},
+			manifest.DoubtLogGap)
+	}
+	cases["a key that does not tell the partition"] = func(d *database) {
+		d.read("history: true")
+		d.sql("create table t (id int, n int) partition by list (n); create publication lake for table t",
+			"create table low partition of t (primary key (id)) for values in (1); create table high partition of t (primary key (id)) for values in (2)",
+			"insert into t values (1, 1), (2, 2)")
+		d.repairs(nil)
+		d.repairs([]string{"alter table low set unlogged", "delete from low", "alter table low set logged", "drop table high"}, manifest.DoubtLogGap)
+	}
+	for publication, doubts := range map[string][]manifest.DoubtKind{"table t": nil, "all tables": {manifest.DoubtLogGap}} {
+		cases["rows that a migration leaves unmatched in a publication for "+publication] = func(d *database) {
+			d.read("history: true")
+			d.sql("create table t (n int); alter table t replica identity full; insert into t values (1); create publication lake for " + publication)
+			d.repairs(nil)
+			d.repairs([]string{"alter table t add x int default 7"})
+			d.repairs([]string{"alter table t alter n type text"}, doubts...)
+		}
+	}
+	eachRelease(t, cases)
+}
+
+// repairs runs statements and a cycle. The topic of t must then have the rows of the table, and these doubts.
+func (d *database) repairs(statements []string, doubts ...manifest.DoubtKind) {
+	d.Helper()
+	d.sql(statements...)
+	d.sync("")
+	d.matches("t", "select * from t")
+	d.doubtsOf("public.t", doubts...)
+}

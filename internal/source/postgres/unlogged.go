@@ -1,0 +1,192 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
+	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
+)
+
+// A table that was unlogged for a while looks like any other rewritten table in the catalog. So a repair takes a difference in a
+// rewritten part as a change that the log lacks, unless something else explains it. If it cannot tell, it raises the doubt.
+
+// notePartStates records in the next cursor what the stream may have missed of each part. The states last until the copy ends.
+func (p *plan) notePartStates(s state, table fingerprint, isMigrated bool) {
+	job, was := &p.next.Copy, s.cursor.Table
+	if !job.IsActive {
+		return
+	}
+	job.IsMigration = job.IsMigration || isMigrated
+	isExplained := p.gap != "" || isMigrated && !table.mayBeUnlogged
+	states := make(map[uint32]manifest.PartState)
+	for _, part := range table.parts {
+		state := job.PartStates[part.OID]
+		_, isSame := slices.BinarySearch(was.Parts, part.ID)
+		_, isKnown := slices.BinarySearch(was.PartOIDs, part.OID)
+		switch {
+		case isExplained:
+			state = manifest.PartUnread
+		case isSame, state == manifest.PartUnread:
+		case isKnown, part.IsRewritten:
+			state = manifest.PartRewritten
+		case table.hasLateRouting:
+			state = manifest.PartAttached
+		default:
+			state = manifest.PartUnread
+		}
+		if state == manifest.PartRewritten && (table.hidesTruncates || s.truncated[part.OID]) {
+			state = manifest.PartTruncated
+		}
+		if state != "" {
+			states[part.OID] = state
+		}
+	}
+	job.PartStates = states
+}
+
+// unreadParts returns the states of a topic that has none of the table's rows yet.
+func unreadParts(oids []uint32) map[uint32]manifest.PartState {
+	states := make(map[uint32]manifest.PartState, len(oids))
+	for _, oid := range oids {
+		states[oid] = manifest.PartUnread
+	}
+	return states
+}
+
+// audit looks for changes that the log lacks among the differences that one copy finds. The zero value looks for none.
+type audit struct {
+	suspect   map[uint32]bool // the OIDs of the parts in which a new or changed row is such a change
+	rewritten []uint32        // the same for a deleted row
+
+	// In a migration, a row has changed only if it differs in the columns that have kept their names and types.
+	isMigration bool
+	kept        map[string]bool // by the name as JSON spells it, without quotes
+	scanner     jsonscan.Scanner
+	keptValues  []byte
+}
+
+// beginAudit prepares the audit if the topic's table shows each change.
+func (r *importer) beginAudit(ctx context.Context) error {
+	if !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
+		return nil
+	}
+	a, job := &r.audit, &r.cursor.Copy
+	a.suspect = make(map[uint32]bool)
+	for oid, state := range job.PartStates {
+		if state != manifest.PartUnread {
+			a.suspect[oid] = true
+		}
+		if state == manifest.PartRewritten {
+			a.rewritten = append(a.rewritten, oid)
+		}
+	}
+	a.isMigration = job.IsMigration && len(a.suspect) > 0 && len(r.layout.key) > 0
+	if !a.isMigration {
+		return nil
+	}
+	earlier, err := r.start.DeclaredTypes(ctx)
+	a.kept = make(map[string]bool)
+	for _, f := range r.layout.fields {
+		isSame := func(was declared.Field) bool { return was.Name == f.name && was.Type.Equal(f.typ.Declared) }
+		a.kept[string(f.member[len(`,"`):len(f.member)-len(`":`)])] = slices.ContainsFunc(earlier.Fields, isSame)
+	}
+	return err
+}
+
+// comparedDigest returns the digest by which rows are compared. In an audited migration, its second half is of the kept columns alone.
+func (r *importer) comparedDigest(l *layout, value []byte) segments.Digest {
+	d := r.digestOf(l, value)
+	if r.audit.isMigration {
+		kept := r.run.Topic().Hasher().Digest(r.audit.keptOf(value))
+		copy(d[len(d)/2:], kept[:])
+	}
+	return d
+}
+
+// differInKeptColumns takes two results of comparedDigest.
+func differInKeptColumns(a, b segments.Digest) bool { return identityOf(a)[1] != identityOf(b)[1] }
+
+// keptOf returns the kept members of a value that are not null. The result is valid until the next call.
+func (a *audit) keptOf(value []byte) []byte {
+	if _, err := a.scanner.Value(value); err != nil {
+		return value
+	}
+	a.keptValues = a.keptValues[:0]
+	for _, m := range a.scanner.Members {
+		if a.kept[string(m.Name(value))] && string(m.Value(value)) != "null" {
+			a.keptValues = append(a.keptValues, value[m.NameFrom:m.To]...)
+		}
+	}
+	return a.keptValues
+}
+
+// auditRow takes the part of a row that is new to the topic, or has changed.
+func (r *importer) auditRow(part uint32) {
+	if r.audit.suspect[part] {
+		r.doubtUnlogged()
+	}
+}
+
+// auditDeletes takes the keys of rows that the table no longer has. Postgres tells whether one belongs into a rewritten partition. The
+// others were in a partition that has left the table or was truncated.
+func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
+	if len(r.audit.rewritten) == 0 || len(keys) == 0 {
+		return nil
+	}
+	isBinary := func(f field) bool { return f.typ.Declared.Kind == declared.Base64 }
+	if !r.definition.IsPartitioned() || len(r.layout.key) == 0 || slices.ContainsFunc(r.layout.key, isBinary) {
+		r.doubtUnlogged()
+		return nil
+	}
+	conn, err := r.inSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	if err := conn.Exec(ctx, "savepoint audit"); err != nil {
+		return err
+	}
+	if isInside, err := r.isInRewrittenPart(ctx, conn, keys); isInside || err != nil {
+		r.doubtUnlogged()
+	}
+	return conn.Exec(ctx, "rollback to audit; release audit")
+}
+
+// isInRewrittenPart fails if the columns of the key do not decide the partition.
+func (r *importer) isInRewrittenPart(ctx context.Context, conn *server.Conn, keys [][]byte) (bool, error) {
+	type definition struct{ Bounds, Columns string }
+	definitions, err := server.Select[definition](ctx, conn, fmt.Sprintf(`
+		select (select string_agg(coalesce(pg_get_partition_constraintdef(part), 'true'), ' or ') from unnest($1::oid[]) part) as bounds,
+			string_agg(quote_ident(attname) || ' ' || format_type(atttypid, atttypmod), ', ') as columns
+		from pg_attribute where attrelid = %d and attnum = any($2::int2[])`, r.definition.OID),
+		server.Array(r.audit.rewritten), server.Array(r.cursor.Table.KeyColumns))
+	if err != nil {
+		return false, err
+	}
+	query := fmt.Sprintf("select from json_to_recordset($1::json) as deleted (%s) where %s limit 1", definitions[0].Columns, definitions[0].Bounds)
+	rows, err := server.Select[struct{}](ctx, conn, query, keyObjects(r.layout.key, keys))
+	return len(rows) > 0, err
+}
+
+// keyObjects returns a JSON array with the columns of each key as an object.
+func keyObjects(columns []field, keys [][]byte) string {
+	objects := slices.Clone(keys)
+	if len(columns) == 1 {
+		for i, key := range keys {
+			objects[i] = fmt.Appendf(nil, "{%s%s}", columns[0].member[len(","):], jsonvalue.AppendText(nil, string(key)))
+		}
+	}
+	return "[" + string(bytes.Join(objects, []byte(","))) + "]"
+}
+
+// doubtUnlogged raises the doubt, and ends the search for more such changes.
+func (r *importer) doubtUnlogged() {
+	r.audit.suspect, r.audit.rewritten = nil, nil
+	r.to.Doubts.Raise(manifest.DoubtLogGap, "rows may have changed without being logged, as in an unlogged table or a newly attached partition")
+}

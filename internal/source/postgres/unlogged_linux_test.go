@@ -1,0 +1,67 @@
+package postgres
+
+import (
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestARepairThatPausesStillReportsAGap(t *testing.T) {
+	t.Parallel()
+	server := peers.StartPostgres(t)
+	const unlogged, logged, migration = "alter table t set unlogged; ", "; alter table t set logged", "alter table t add x int default 7"
+	for name, c := range map[string]struct {
+		before  []string
+		between string // runs after the first pause
+		isGap   bool
+	}{
+		"an unlogged update":                 {[]string{unlogged + "update t set n = 2 where id = 10000" + logged}, "", true},
+		"an unlogged delete":                 {[]string{unlogged + "delete from t where id = 1" + logged}, "", true},
+		"an unlogged update and a migration": {[]string{unlogged + "update t set n = 2 where id = 10000" + logged}, migration, true},
+		"an unlogged insert during a repair": {[]string{migration}, unlogged + "insert into t values (0, 1)" + logged, true},
+		"a rewrite and a migration":          {[]string{"vacuum full t"}, migration, false},
+		"a rewrite during a migration":       {[]string{migration}, "vacuum full t", false},
+		"a large value that is replaced after the pause": {
+			[]string{migration, "update t set n = 2 where id = 1", "update t set n = 3 where id > 1", "update t set doc = 'b' where id = 1"}, "", true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := startHurried(t, server.Create(t))
+			_, err := h.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
+			h.must(err)
+			h.db.Query("create table t (id int primary key, n int, doc text); alter table t alter doc set storage external;" +
+				"insert into t select g, 1, case when g = 1 then repeat('a', 9000) end from generate_series(1, 10000) g; create publication lake for all tables")
+			h.pausesAndFinishes("vacuum full t") // a rewrite during the first snapshot is no gap
+			h.hasGap(false)
+			for _, statement := range c.before {
+				h.db.Query(statement)
+			}
+			h.pausesAndFinishes(c.between)
+			h.shows(h.inDatabase(), "after the repair")
+			h.hasGap(c.isGap)
+		})
+	}
+}
+
+// pausesAndFinishes runs a cycle that must pause, then a statement if there is one, and then cycles until the import has finished.
+func (h *hurried) pausesAndFinishes(statement string) {
+	h.Helper()
+	if h.cycle("") {
+		h.Fatal("the import has not paused")
+	}
+	if statement != "" {
+		h.db.Query(statement)
+	}
+	for !h.cycle("") {
+	}
+}
+
+func (h *hurried) hasGap(want bool) {
+	h.Helper()
+	m, err := h.topic.Latest(h.Context())
+	h.must(err)
+	if m.HasDoubt(manifest.DoubtLogGap) != want {
+		h.Fatalf("the doubts are %v, want a gap: %t", m.Doubts, want)
+	}
+}
