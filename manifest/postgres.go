@@ -79,6 +79,8 @@ type PostgresTable struct {
 
 	PartOIDs   []uint32 `json:"part_oids,omitempty"`   // of the table, or of its partitions; sorted
 	KeyColumns []int    `json:"key_columns,omitempty"` // their numbers, sorted
+
+	ColumnShapes []string `json:"column_shapes,omitempty"` // for each published column, a digest of its number, name and type
 }
 
 // PostgresCopy is the progress of copying the rows of a table.
@@ -98,7 +100,8 @@ type PostgresCopy struct {
 	// PartStates has, by OID, the tables or partitions of which the stream may not have brought all changes.
 	PartStates map[uint32]PartState `json:"part_states,omitempty"`
 
-	IsMigration bool `json:"migration,omitzero"` // the columns or the key have changed, so rows can differ for that reason alone
+	// Migrated has the names of the columns that are new or redefined, so that their values can differ for that reason alone.
+	Migrated []string `json:"migrated,omitempty"`
 }
 
 // PartState says why a topic may differ from a table or a partition of Postgres.
@@ -126,9 +129,11 @@ func (p *Postgres) Clone() *Postgres {
 	c.Table.Parts = slices.Clone(p.Table.Parts)
 	c.Table.PartOIDs = slices.Clone(p.Table.PartOIDs)
 	c.Table.KeyColumns = slices.Clone(p.Table.KeyColumns)
+	c.Table.ColumnShapes = slices.Clone(p.Table.ColumnShapes)
 	c.FormerParts = slices.Clone(p.FormerParts)
 	c.Copy.Parts = slices.Clone(p.Copy.Parts)
 	c.Copy.PartStates = maps.Clone(p.Copy.PartStates)
+	c.Copy.Migrated = slices.Clone(p.Copy.Migrated)
 	c.Dropped = maps.Clone(p.Dropped)
 	return &c
 }

@@ -50,7 +50,7 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 			doubts = append(doubts, manifest.DoubtLogGap)
 		}
 		d.repairs([]string{"create unlogged table next (like t including all)", "insert into next values (20, 1)", "alter table next set logged",
-			"alter table t attach partition next for values from (20) to (30)"}, doubts...)
+			"alter table t attach partition next for values from (20) to (30)", "grant select on next to public"}, doubts...)
 	}
 	cases["a key of several columns tells the partition"] = func(d *database) {
 		d.read("history: true")
@@ -62,6 +62,26 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 		d.repairs([]string{"cluster high using high_pkey", "drop table low"})
 		d.repairs([]string{"alter table high set unlogged", `delete from t where name = '"2000'`, "alter table high set logged", "drop table rest"},
 			manifest.DoubtLogGap)
+	}
+	cases["a generated key tells the partition"] = func(d *database) {
+		d.read("history: true")
+		d.sql("create table t (id int) partition by list (id); create publication lake for table t",
+			"create table low partition of t for values in (1); create table high partition of t for values in (2)")
+		d.repairs(nil)
+		d.repairs([]string{"insert into t values (1), (2)"})
+		d.repairs([]string{"alter table low set unlogged", "delete from low", "alter table low set logged", "drop table high"}, manifest.DoubtLogGap)
+	}
+	cases["a key of bytes tells the partition"] = func(d *database) {
+		d.read("history: true")
+		d.sql(`create table t (id bytea primary key) partition by list (id); create table low partition of t for values in ('\x01');` +
+			`create table high partition of t for values in ('\xff'); insert into t values ('\x01'), ('\xff'); create publication lake for table t`)
+		d.sync("")
+		d.sql("vacuum full low", "drop table high")
+		d.sync("")
+		d.doubtsOf("public.t")
+		d.sql("alter table low set unlogged", "delete from low", "alter table low set logged")
+		d.sync("")
+		d.doubtsOf("public.t", manifest.DoubtLogGap)
 	}
 	cases["a key that does not tell the partition"] = func(d *database) {
 		d.read("history: true")
@@ -78,6 +98,47 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 			d.repairs(nil)
 			d.repairs([]string{"alter table t add x int default 7"})
 			d.repairs([]string{"alter table t alter n type text"}, doubts...)
+		}
+	}
+	eachRelease(t, cases)
+}
+
+func TestRoutineMaintenanceIsNoGapInAHistory(t *testing.T) {
+	const plain = "create table t (id int primary key, n int, code char(5), ref text); insert into t values (1, 1, 'a', md5('a'));"
+	partitioned := func(columns string) string {
+		return "create table t (" + columns + ") partition by range (id);" +
+			"create table low partition of t for values from (0) to (10); create table high partition of t for values from (10) to (20);" +
+			"alter table t replica identity full; alter table low replica identity full; alter table high replica identity full;"
+	}
+	const attach = "alter table t attach partition next for values from (20) to (30)"
+	cases := make(map[string]func(*database))
+	for name, c := range map[string]struct {
+		setup, statements []string // each statement of the setup has a cycle of its own
+	}{
+		"types that spell values otherwise": {setup: []string{plain}, statements: []string{"alter table t alter code type text, alter ref type uuid using ref::uuid"}},
+		"columns that rewrite the table":    {setup: []string{plain}, statements: []string{"alter table t add u uuid default gen_random_uuid(), add s bigserial"}},
+		"a default before a rewrite":        {setup: []string{plain}, statements: []string{"alter table t add x int default 7", "vacuum full t"}},
+		"a column that is added again":      {setup: []string{plain}, statements: []string{"alter table t drop n, add n int", "vacuum full t"}},
+		"a renamed label of an enum": {
+			setup:      []string{"create type e as enum ('a'); create table t (id int primary key, v e); insert into t values (1, 'a')"},
+			statements: []string{"alter type e rename value 'a' to 'z'", "vacuum full t"},
+		},
+		"retention of copied and streamed rows without a key": {
+			setup:      []string{partitioned("id int") + "insert into t values (1), (11)", "insert into t values (2), (12)"},
+			statements: []string{"drop table low", "vacuum full high"},
+		},
+		"a partition with another order of columns": {
+			setup:      []string{partitioned("id int primary key, n int, m int") + "create table next (m int, n int, id int primary key);" + attach},
+			statements: []string{"insert into t values (21, 2, 3)", "alter table t alter m type bigint"},
+		},
+	} {
+		cases[name] = func(d *database) {
+			d.read("history: true")
+			d.sql("create publication lake for all tables")
+			for _, statement := range c.setup {
+				d.repairs([]string{statement})
+			}
+			d.repairs(c.statements)
 		}
 	}
 	eachRelease(t, cases)

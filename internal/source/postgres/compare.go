@@ -24,7 +24,7 @@ type difference byte
 const (
 	rowAbsent difference = iota // it lacks the row
 	rowChanged
-	rowMigrated // only in columns that are new or have another type; see comparedDigest
+	rowMigrated // only in columns that are new or redefined; see comparedDigest
 )
 
 // comparison is that of the topic with a region of the table.

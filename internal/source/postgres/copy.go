@@ -58,10 +58,8 @@ func (r *importer) copy(ctx context.Context) error {
 		}
 		job.Clears = false
 	}
-	err := r.beginAudit(ctx)
-	if err != nil {
-		return err
-	}
+	r.beginAudit()
+	var err error
 	if job.Compares {
 		err = r.compareParts(ctx)
 	} else {

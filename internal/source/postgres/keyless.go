@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
@@ -39,6 +40,16 @@ func digestInKey(key []byte) (d segments.Digest, ok bool) {
 	}
 	_, err := hex.Decode(d[:], key[:2*len(d)])
 	return d, err == nil
+}
+
+// partInKey returns the OID of the part from which a row was copied or streamed, or false if its key does not have it.
+func partInKey(key []byte) (oid uint32, ok bool) {
+	numbers := strings.Split(string(key), ".")
+	if len(numbers) < 3 {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(numbers[1], 16, 32)
+	return uint32(n), err == nil
 }
 
 // twins has the keys of the rows that the changes of an import delete, by their digests.
@@ -109,7 +120,12 @@ func (r *importer) addKeyless(ctx context.Context, c *change, known twins) error
 	}
 	r.value = c.layout.appendValue(r.value[:0], c.New)
 	digest := r.digestOf(c.layout, r.value)
-	r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.number))
+	if c.Table == r.definition.OID {
+		r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.number))
+	} else {
+		const noRowID = 0 // so the key differs from those of copied rows
+		r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.Table), noRowID, uint64(c.number))
+	}
 	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins {
 		known[digest] = append(keys, string(r.key))
 	}

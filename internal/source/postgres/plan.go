@@ -89,6 +89,8 @@ type fingerprint struct {
 	manifest.PostgresTable
 	shapeOf func(columns int) string // see catalog.Table.Shape
 	parts   []catalog.Part
+	columns []catalog.Column
+	hasKey  bool
 
 	mayBeUnlogged  bool // Postgres refuses SET UNLOGGED only for a table that a publication names
 	hidesTruncates bool // Postgres does not send the TRUNCATE of its partitions
@@ -101,6 +103,8 @@ func fingerprintOf(t *catalog.Table) fingerprint {
 		PostgresTable:  manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns},
 		shapeOf:        t.Shape,
 		parts:          t.Parts,
+		columns:        t.Columns,
+		hasKey:         t.Key != nil,
 		mayBeUnlogged:  t.HasOpenPublication || t.IsPartitioned(),
 		hidesTruncates: t.IsViaRoot && t.IsPartitioned(),
 		hasLateRouting: t.HasLateRouting,
@@ -110,6 +114,9 @@ func fingerprintOf(t *catalog.Table) fingerprint {
 		f.PartOIDs = append(f.PartOIDs, part.OID)
 	}
 	slices.Sort(f.PartOIDs)
+	for _, c := range t.Columns {
+		f.ColumnShapes = append(f.ColumnShapes, c.Shape)
+	}
 	f.KeyColumns = t.KeyNumbers()
 	return f
 }
@@ -160,8 +167,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
-	isMigrated := p.rekeys || was.Shape != table.shapeOf(was.Columns)
-	hasOtherRows := p.gap != "" || isMigrated
+	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
 	switch {
 	case hasOtherRows, s.misfit >= next.Position,
 		s.hasLostValue && !s.cursor.Copy.IsActive,
@@ -169,7 +175,10 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		repair(next)
 		p.comparesAll = true
 	}
-	p.notePartStates(s, table, isMigrated)
+	if next.Copy.IsActive {
+		p.noteMigrated(was, table)
+		p.notePartStates(s, table)
+	}
 	if !s.cursor.Copy.IsActive && !hasOtherRows {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
 		if !slices.ContainsFunc(table.PartOIDs, func(oid uint32) bool { return !p.hasRowsOf(oid) }) {

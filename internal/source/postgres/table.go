@@ -255,6 +255,9 @@ func (t *table) checkResync(m *manifest.Manifest, drop []string) error {
 	if m.MaxRead != m.Last {
 		return errors.New("an import of the topic is unfinished; let cycles with the earlier options complete it first")
 	}
+	if m.Postgres.System != t.feed.window.system || m.Postgres.Table.Membership != t.current.Membership {
+		return nil // the rows are those of another table
+	}
 	hasSameDrop := slices.Equal(slices.Sorted(maps.Keys(m.Postgres.Dropped)), slices.Sorted(slices.Values(drop)))
 	if t.definition.Key == nil && showsEachChange(m) && hasSameDrop && len(m.Doubts) == 0 {
 		return source.Usagef("%s has no key, so a resync would record a delete and an insert of each row", t.definition.Name).

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -17,14 +16,21 @@ import (
 // A table that was unlogged for a while looks like any other rewritten table in the catalog. So a repair takes a difference in a
 // rewritten part as a change that the log lacks, unless something else explains it. If it cannot tell, it raises the doubt.
 
-// notePartStates records in the next cursor what the stream may have missed of each part. The states last until the copy ends.
-func (p *plan) notePartStates(s state, table fingerprint, isMigrated bool) {
-	job, was := &p.next.Copy, s.cursor.Table
-	if !job.IsActive {
-		return
+// noteMigrated records in the next cursor which columns are new or redefined. They stay so until the copy ends.
+func (p *plan) noteMigrated(was manifest.PostgresTable, table fingerprint) {
+	job := &p.next.Copy
+	for _, c := range table.columns {
+		if !slices.Contains(was.ColumnShapes, c.Shape) && !slices.Contains(job.Migrated, c.Name) {
+			job.Migrated = append(job.Migrated, c.Name)
+		}
 	}
-	job.IsMigration = job.IsMigration || isMigrated
-	isExplained := p.gap != "" || isMigrated && !table.mayBeUnlogged
+}
+
+// notePartStates records in the next cursor what the stream may have missed of each part. The states last until the copy ends.
+func (p *plan) notePartStates(s state, table fingerprint) {
+	job, was := &p.next.Copy, s.cursor.Table
+	isUnmatched := p.rekeys || !table.hasKey && !slices.Equal(was.ColumnShapes, table.ColumnShapes)
+	isExplained := p.gap != "" || isUnmatched && !table.mayBeUnlogged
 	states := make(map[uint32]manifest.PartState)
 	for _, part := range table.parts {
 		state := job.PartStates[part.OID]
@@ -65,17 +71,17 @@ type audit struct {
 	suspect   map[uint32]bool // the OIDs of the parts in which a new or changed row is such a change
 	rewritten []uint32        // the same for a deleted row
 
-	// In a migration, a row has changed only if it differs in the columns that have kept their names and types.
-	isMigration bool
-	kept        map[string]bool // by the name as JSON spells it, without quotes
-	scanner     jsonscan.Scanner
-	keptValues  []byte
+	// A row with a key has changed only if it differs in a column that was not migrated. kept has the indexes of these in values, by
+	// their names as JSON spells them.
+	kept    map[string]int
+	values  [][]byte
+	scanner jsonscan.Scanner
 }
 
 // beginAudit prepares the audit if the topic's table shows each change.
-func (r *importer) beginAudit(ctx context.Context) error {
+func (r *importer) beginAudit() {
 	if !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
-		return nil
+		return
 	}
 	a, job := &r.audit, &r.cursor.Copy
 	a.suspect = make(map[uint32]bool)
@@ -87,23 +93,22 @@ func (r *importer) beginAudit(ctx context.Context) error {
 			a.rewritten = append(a.rewritten, oid)
 		}
 	}
-	a.isMigration = job.IsMigration && len(a.suspect) > 0 && len(r.layout.key) > 0
-	if !a.isMigration {
-		return nil
+	if len(a.suspect) == 0 || len(r.layout.key) == 0 {
+		return
 	}
-	earlier, err := r.start.DeclaredTypes(ctx)
-	a.kept = make(map[string]bool)
+	a.kept = make(map[string]int)
 	for _, f := range r.layout.fields {
-		isSame := func(was declared.Field) bool { return was.Name == f.name && was.Type.Equal(f.typ.Declared) }
-		a.kept[string(f.member[len(`,"`):len(f.member)-len(`":`)])] = slices.ContainsFunc(earlier.Fields, isSame)
+		if !slices.Contains(job.Migrated, f.name) {
+			a.kept[string(f.member[len(`,"`):len(f.member)-len(`":`)])] = len(a.values)
+			a.values = append(a.values, nil)
+		}
 	}
-	return err
 }
 
-// comparedDigest returns the digest by which rows are compared. In an audited migration, its second half is of the kept columns alone.
+// comparedDigest returns the digest by which rows are compared. In an audit, its second half is of the kept columns alone.
 func (r *importer) comparedDigest(l *layout, value []byte) segments.Digest {
 	d := r.digestOf(l, value)
-	if r.audit.isMigration {
+	if r.audit.kept != nil {
 		kept := r.run.Topic().Hasher().Digest(r.audit.keptOf(value))
 		copy(d[len(d)/2:], kept[:])
 	}
@@ -113,18 +118,18 @@ func (r *importer) comparedDigest(l *layout, value []byte) segments.Digest {
 // differInKeptColumns takes two results of comparedDigest.
 func differInKeptColumns(a, b segments.Digest) bool { return identityOf(a)[1] != identityOf(b)[1] }
 
-// keptOf returns the kept members of a value that are not null. The result is valid until the next call.
+// keptOf returns the values of the kept columns, in the order of the table. An absent one counts as null.
 func (a *audit) keptOf(value []byte) []byte {
 	if _, err := a.scanner.Value(value); err != nil {
 		return value
 	}
-	a.keptValues = a.keptValues[:0]
+	clear(a.values)
 	for _, m := range a.scanner.Members {
-		if a.kept[string(m.Name(value))] && string(m.Value(value)) != "null" {
-			a.keptValues = append(a.keptValues, value[m.NameFrom:m.To]...)
+		if i, isKept := a.kept[string(m.Name(value))]; isKept && string(m.Value(value)) != "null" {
+			a.values[i] = m.Value(value)
 		}
 	}
-	return a.keptValues
+	return bytes.Join(a.values, []byte(","))
 }
 
 // auditRow takes the part of a row that is new to the topic, or has changed.
@@ -140,9 +145,10 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 	if len(r.audit.rewritten) == 0 || len(keys) == 0 {
 		return nil
 	}
-	isBinary := func(f field) bool { return f.typ.Declared.Kind == declared.Base64 }
-	if !r.definition.IsPartitioned() || len(r.layout.key) == 0 || slices.ContainsFunc(r.layout.key, isBinary) {
-		r.doubtUnlogged()
+	if !r.definition.IsPartitioned() || len(r.layout.key) == 0 {
+		if slices.ContainsFunc(keys, r.mayNameRewrittenPart) {
+			r.doubtUnlogged()
+		}
 		return nil
 	}
 	conn, err := r.inSnapshot(ctx)
@@ -158,18 +164,27 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 	return conn.Exec(ctx, "rollback to audit; release audit")
 }
 
+// mayNameRewrittenPart reports false only for a generated key that names another part.
+func (r *importer) mayNameRewrittenPart(key []byte) bool {
+	part, isNamed := partInKey(key)
+	return !isNamed || !r.definition.IsPartitioned() || slices.Contains(r.audit.rewritten, part)
+}
+
 // isInRewrittenPart fails if the columns of the key do not decide the partition.
 func (r *importer) isInRewrittenPart(ctx context.Context, conn *server.Conn, keys [][]byte) (bool, error) {
 	type definition struct{ Bounds, Columns string }
 	definitions, err := server.Select[definition](ctx, conn, fmt.Sprintf(`
 		select (select string_agg(coalesce(pg_get_partition_constraintdef(part), 'true'), ' or ') from unnest($1::oid[]) part) as bounds,
-			string_agg(quote_ident(attname) || ' ' || format_type(atttypid, atttypmod), ', ') as columns
+			string_agg(concat(
+				case when atttypid = 'bytea'::regtype then 'decode(key->>' || quote_literal(attname) || ', ''base64'')'
+					else '(key->>' || quote_literal(attname) || ')::' || format_type(atttypid, atttypmod) end,
+				' collate ' || nullif(attcollation, 0)::regcollation, ' as ', quote_ident(attname)), ', ') as columns
 		from pg_attribute where attrelid = %d and attnum = any($2::int2[])`, r.definition.OID),
 		server.Array(r.audit.rewritten), server.Array(r.cursor.Table.KeyColumns))
 	if err != nil {
 		return false, err
 	}
-	query := fmt.Sprintf("select from json_to_recordset($1::json) as deleted (%s) where %s limit 1", definitions[0].Columns, definitions[0].Bounds)
+	query := fmt.Sprintf("select from (select %s from json_array_elements($1::json) key) deleted where %s limit 1", definitions[0].Columns, definitions[0].Bounds)
 	rows, err := server.Select[struct{}](ctx, conn, query, keyObjects(r.layout.key, keys))
 	return len(rows) > 0, err
 }

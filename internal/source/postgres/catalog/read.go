@@ -159,7 +159,10 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		if !a.isPublished {
 			continue
 		}
-		t.Columns = append(t.Columns, Column{Name: a.Name, TypeOID: a.Type, Modifier: a.Modifier, Type: definitions.Of(a.Type, a.Modifier, a.Dimensions)})
+		t.Columns = append(t.Columns, Column{
+			Name: a.Name, TypeOID: a.Type, Modifier: a.Modifier, Type: definitions.Of(a.Type, a.Modifier, a.Dimensions),
+			Shape: digest(a.shape()...)[:8],
+		})
 		if !a.IsReadable {
 			t.Grant = Grant(root.Role, root.SQLSchema, root.SQLName)
 		}
@@ -273,7 +276,8 @@ func (r *reader) part(root, leaf *relation) Part {
 		facts = append(facts, rel.ParentXmin, rel.Entry)
 	}
 	p := Part{ID: digest(facts...), OID: leaf.OID, FileNode: leaf.FileNode, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true")}
-	p.IsRewritten = leaf.FileNode != leaf.OID && leaf.Xmin != leaf.ParentXmin // a first file has the OID, and ATTACH writes both rows
+	wasCreatedAsPart := leaf.SchemaXmin == leaf.ParentXmin
+	p.IsRewritten = wasCreatedAsPart && leaf.FileNode != leaf.OID && leaf.Xmin != leaf.ParentXmin // the first file is named after the OID
 	if !leaf.IsReadable || leaf.HidesRows {
 		p.From, p.FromOID = root.from(), root.OID
 	}

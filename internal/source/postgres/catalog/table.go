@@ -57,6 +57,7 @@ type Column struct {
 	TypeOID  uint32
 	Modifier int32
 	Type     pgtype.Type
+	Shape    string // a short digest of its number, its name and its type
 }
 
 // Part is a table without partitions, or a leaf partition.
@@ -65,7 +66,7 @@ type Part struct {
 	OID      uint32
 	FileNode uint32
 
-	// IsRewritten says that a partition may have got another file since it joined its table.
+	// IsRewritten says that it was created as a partition, and may have got another file in a later transaction.
 	IsRewritten bool
 
 	From    string // what a query selects from: the part, or the partitioned table if the role may read only that
@@ -91,6 +92,11 @@ type attribute struct {
 	definition  string // of the enums and composite types in its type
 }
 
+// shape returns what decides the values of a column in stored rows.
+func (a *attribute) shape() []any {
+	return []any{a.Number, a.Name, a.Type, a.Modifier, a.Dimensions, a.definition}
+}
+
 // ColumnCount returns how many columns the table ever had. Postgres does not reuse their numbers.
 func (t *Table) ColumnCount() int { return len(t.attributes) }
 
@@ -104,7 +110,7 @@ func (t *Table) Shape(columns int) string {
 		case isNew && (a.IsDropped || a.IsFilled && a.isPublished):
 			facts = append(facts, a.Number)
 		case !isNew && a.isPublished:
-			facts = append(facts, a.Number, a.Name, a.Type, a.Modifier, a.Dimensions, a.definition)
+			facts = append(facts, a.shape()...)
 		}
 	}
 	return digest(facts...)
