@@ -3,6 +3,7 @@ package rows
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -30,8 +31,8 @@ var (
 	yearCell = lazy.Regexp(`^(19|20)\d\d$`)
 )
 
-// The groups of dataCell that have a rule of their own.
-const kindNumber, kindDate = 1, 4
+// kindDate is the group of dataCell for dates. The groups before it are for amounts.
+const kindDate = 4
 
 // kindOfData returns the number of the group of dataCell that matches a text, or 0 if the text may be a name.
 func kindOfData(text []byte) int {
@@ -43,35 +44,67 @@ func kindOfData(text []byte) int {
 	return 0
 }
 
-// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID. Years are common names, and so are
-// dates above numbers.
+// mayBeRow reports whether an unconfirmed header has a number, a date, a time or a UUID. Years and dates are common names, so
+// the cells below them decide.
 func (f *csvFile) mayBeRow(names []string) bool {
 	if !f.isHeaderUnconfirmed() {
 		return false
 	}
-	var dateColumns []int
+	var dateColumns, yearColumns []int
 	for i, name := range names {
 		switch kind := kindOfData([]byte(name)); {
 		case kind == kindDate:
 			dateColumns = append(dateColumns, i)
-		case kind != 0 && !yearCell().MatchString(name):
+		case yearCell().MatchString(name):
+			yearColumns = append(yearColumns, i)
+		case kind != 0:
 			return true
 		}
 	}
-	hasNumbers := false
-	for r := range f.firstRows() {
-		for _, i := range dateColumns {
-			if i >= len(r.cells) {
-				break
+	return f.areDatesData(dateColumns) || f.areYearsData(yearColumns)
+}
+
+// areDatesData reports whether the columns that a date names have dates, or no amounts.
+func (f *csvFile) areDatesData(columns []int) bool {
+	hasAmounts := false
+	for text := range f.firstCells(columns) {
+		kind := kindOfData(text)
+		if kind == kindDate {
+			return true
+		}
+		hasAmounts = hasAmounts || kind != 0 && kind < kindDate
+	}
+	return len(columns) > 0 && !hasAmounts
+}
+
+// areYearsData reports whether only one column is named after a year, which may be any number, or whether such columns have only years.
+func (f *csvFile) areYearsData(columns []int) (areData bool) {
+	if len(columns) == 1 {
+		return true
+	}
+	for text := range f.firstCells(columns) {
+		if !yearCell().Match(text) {
+			return false
+		}
+		areData = true
+	}
+	return areData
+}
+
+// firstCells yields the texts that the first rows have in some columns, unless they are blank.
+func (f *csvFile) firstCells(columns []int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for r := range f.firstRows() {
+			for _, i := range columns {
+				if i >= len(r.cells) {
+					break
+				}
+				if text := bytes.TrimSpace(r.cells[i].text); len(text) > 0 && !yield(text) {
+					return
+				}
 			}
-			kind := kindOfData(bytes.TrimSpace(r.cells[i].text))
-			if kind == kindDate {
-				return true
-			}
-			hasNumbers = hasNumbers || kind == kindNumber
 		}
 	}
-	return len(dateColumns) > 0 && !hasNumbers
 }
 
 // mayBeTitle reports whether the header is unconfirmed, and one of the first rows has values beyond its last name.
@@ -128,16 +161,16 @@ func (f *csvFile) beginsWithUnits() (hasUnit bool) {
 			switch text := bytes.TrimSpace(r.cells[i].text); {
 			case kindOfData(text) != 0:
 				dataCells[i]++
-			case !f.isNull(string(text)):
+			case !f.isMissing(string(text)):
 				hasText[i] = true
 			}
 		}
 	}
 	for i, text := range first {
 		switch text = strings.TrimSpace(text); {
-		case f.isNull(text):
+		case f.isMissing(text):
 		case dataCells[i] >= leastData && !hasText[i]:
-			hasUnit = true
+			hasUnit = i > 0 // a text in the first column alone is more often an id
 		case !noUnit().MatchString(text):
 			return false
 		}
@@ -145,7 +178,12 @@ func (f *csvFile) beginsWithUnits() (hasUnit bool) {
 	return hasUnit
 }
 
-func (f *csvFile) isNull(text string) bool { return text == "" || slices.Contains(f.NullText, text) }
+// missingValue matches the usual words for a missing value. They are data, whatever NullText has.
+var missingValue = lazy.Regexp(`^(?i:#?n/?a|nan|null|none|\\N|)$`)
+
+func (f *csvFile) isMissing(text string) bool {
+	return missingValue().MatchString(text) || slices.Contains(f.NullText, text)
+}
 
 // hasRivalHeader reports whether an empty row follows the header, and then another one with the wanted columns.
 func (f *csvFile) hasRivalHeader() bool {
