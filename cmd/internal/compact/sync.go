@@ -137,8 +137,10 @@ func withSourceHint(err error, name string) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, fs.ErrNotExist) && strings.Contains(name, "://") {
-		return program.Missing(fmt.Errorf("%s is an address, not a local sync file; %s", program.Address(name), hint))
+	isAddress := strings.Contains(name, "://") || strings.Contains(name, "password=")
+	if errors.Is(err, fs.ErrNotExist) && isAddress {
+		// The address is not shown, because only its driver knows where it has a password.
+		return program.Missing(errors.New("the argument is an address, not a local sync file; " + hint))
 	}
 	if info, statErr := os.Stat(name); statErr == nil && info.IsDir() {
 		return program.Usagef("%s is a folder, not a sync file", name).WithHint(hint)
