@@ -91,7 +91,7 @@ func (f *csvFile) areYearsData(columns []int) (areData bool) {
 	return areData
 }
 
-// firstCells yields the texts that the first rows have in some columns, unless they are blank.
+// firstCells yields the texts that the first rows have in some columns, unless they stand for a missing value.
 func (f *csvFile) firstCells(columns []int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for r := range f.firstRows() {
@@ -99,7 +99,7 @@ func (f *csvFile) firstCells(columns []int) iter.Seq[[]byte] {
 				if i >= len(r.cells) {
 					break
 				}
-				if text := bytes.TrimSpace(r.cells[i].text); len(text) > 0 && !yield(text) {
+				if text := bytes.TrimSpace(r.cells[i].text); !f.isMissing(string(text)) && !yield(text) {
 					return
 				}
 			}
@@ -179,7 +179,7 @@ func (f *csvFile) beginsWithUnits() (hasUnit bool) {
 }
 
 // missingValue matches the usual words for a missing value. They are data, whatever NullText has.
-var missingValue = lazy.Regexp(`^(?i:#?n/?a|nan|null|none|\\N|)$`)
+var missingValue = lazy.Regexp(`^(?:NA|na|(?i:#?n/a|nan|null|none)|\\N|)$`)
 
 func (f *csvFile) isMissing(text string) bool {
 	return missingValue().MatchString(text) || slices.Contains(f.NullText, text)
