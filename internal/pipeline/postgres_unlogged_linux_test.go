@@ -71,9 +71,22 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 		d.repairs([]string{"insert into t values (1), (2)"})
 		d.repairs([]string{"alter table low set unlogged", "delete from low", "alter table low set logged", "drop table high"}, manifest.DoubtLogGap)
 	}
+	cases["a generated key can name a partition that has left"] = func(d *database) {
+		d.read("history: true")
+		d.sql("create table t (id int) partition by list (id); create table rest partition of t default; create publication lake for table t",
+			"insert into t values (1)")
+		d.repairs(nil)
+		d.repairs([]string{"alter table t detach partition rest", "create table low partition of t for values in (1)", "insert into t select * from rest"})
+		d.repairs([]string{"alter table low set unlogged", "delete from low", "alter table low set logged"}, manifest.DoubtLogGap)
+	}
+	cases["a partition that is replaced and rewritten"] = func(d *database) {
+		d.read("history: true")
+		d.beginWithPartitions("table t")
+		d.repairs([]string{"drop table low", "create table low partition of t for values from (0) to (10)", "insert into t values (2, 1)", "vacuum full low"})
+	}
 	cases["a key of bytes tells the partition"] = func(d *database) {
 		d.read("history: true")
-		d.sql(`create table t (id bytea primary key) partition by list (id); create table low partition of t for values in ('\x01');` +
+		d.sql(`create domain hash as bytea; create table t (id hash primary key) partition by list (id); create table low partition of t for values in ('\x01');` +
 			`create table high partition of t for values in ('\xff'); insert into t values ('\x01'), ('\xff'); create publication lake for table t`)
 		d.sync("")
 		d.sql("vacuum full low", "drop table high")

@@ -255,7 +255,7 @@ func (t *table) checkResync(m *manifest.Manifest, drop []string) error {
 	if m.MaxRead != m.Last {
 		return errors.New("an import of the topic is unfinished; let cycles with the earlier options complete it first")
 	}
-	if m.Postgres.System != t.feed.window.system || m.Postgres.Table.Membership != t.current.Membership {
+	if m.Postgres.System != t.feed.window.system || m.Postgres.Table.OID != t.current.OID {
 		return nil // the rows are those of another table
 	}
 	hasSameDrop := slices.Equal(slices.Sorted(maps.Keys(m.Postgres.Dropped)), slices.Sorted(slices.Values(drop)))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -40,9 +41,9 @@ func (p *plan) notePartStates(s state, table fingerprint) {
 		case isExplained:
 			state = manifest.PartUnread
 		case isSame, state == manifest.PartUnread:
-		case isKnown, part.IsRewritten:
+		case isKnown:
 			state = manifest.PartRewritten
-		case table.hasLateRouting:
+		case part.IsRewritten, table.hasLateRouting:
 			state = manifest.PartAttached
 		default:
 			state = manifest.PartUnread
@@ -164,23 +165,31 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 	return conn.Exec(ctx, "rollback to audit; release audit")
 }
 
-// mayNameRewrittenPart reports false only for a generated key that names another part.
+// mayNameRewrittenPart reports false only for a generated key that names another part. A repair matches rows by their values,
+// so a key can still name a partition that had left before.
 func (r *importer) mayNameRewrittenPart(key []byte) bool {
 	part, isNamed := partInKey(key)
-	return !isNamed || !r.definition.IsPartitioned() || slices.Contains(r.audit.rewritten, part)
+	isKnown := isNamed && (r.definition.HasPart(part) || slices.Contains(r.plan.next.FormerParts, part))
+	return !isKnown || !r.definition.IsPartitioned() || slices.Contains(r.audit.rewritten, part)
 }
 
 // isInRewrittenPart fails if the columns of the key do not decide the partition.
 func (r *importer) isInRewrittenPart(ctx context.Context, conn *server.Conn, keys [][]byte) (bool, error) {
+	var inBase64 []int
+	for _, f := range r.layout.key {
+		if f.typ.Declared.Kind == declared.Base64 {
+			inBase64 = append(inBase64, r.definition.NumberOf(f.name))
+		}
+	}
 	type definition struct{ Bounds, Columns string }
 	definitions, err := server.Select[definition](ctx, conn, fmt.Sprintf(`
 		select (select string_agg(coalesce(pg_get_partition_constraintdef(part), 'true'), ' or ') from unnest($1::oid[]) part) as bounds,
 			string_agg(concat(
-				case when atttypid = 'bytea'::regtype then 'decode(key->>' || quote_literal(attname) || ', ''base64'')'
+				case when attnum = any($3::int2[]) then 'decode(key->>' || quote_literal(attname) || ', ''base64'')'
 					else '(key->>' || quote_literal(attname) || ')::' || format_type(atttypid, atttypmod) end,
 				' collate ' || nullif(attcollation, 0)::regcollation, ' as ', quote_ident(attname)), ', ') as columns
 		from pg_attribute where attrelid = %d and attnum = any($2::int2[])`, r.definition.OID),
-		server.Array(r.audit.rewritten), server.Array(r.cursor.Table.KeyColumns))
+		server.Array(r.audit.rewritten), server.Array(r.cursor.Table.KeyColumns), server.Array(inBase64))
 	if err != nil {
 		return false, err
 	}
