@@ -221,6 +221,13 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.syncWith(Env{Resync: "public.t"}, "")
 			d.doubtsOf("public.t", manifest.DoubtLogGap)
 		},
+		"a resync leaves the gap of an event table": func(d *database) {
+			d.read("set: {fold: all}")
+			d.beginWithPartitions("table t")
+			d.sql("alter publication lake drop table t", "update t set n = 2", "update t set n = 3", "alter publication lake add table t")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.doubtsOf("public.t", manifest.DoubtLogGap)
+		},
 		"a repair adds nothing to a history with fold first": func(d *database) {
 			d.read("set: {fold: first}, history: true")
 			d.beginWithDocument("")

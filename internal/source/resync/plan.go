@@ -291,6 +291,8 @@ func (p *plan) repairs(kind manifest.DoubtKind) bool {
 	switch kind {
 	case manifest.DoubtErasedRows: // the cursors have passed these records, so each later resync leaves them out, too
 		return false
+	case manifest.DoubtLogGap: // an event table shows the log itself, which still lacks the changes
+		return !p.base.IsEventTable()
 	case manifest.DoubtRemovedFile: // neither the topic nor the source may have had any row of that file
 		return false
 	case manifest.DoubtReusedColumn: // Kafka's compaction can remove the events that show it, and keep those with its old values
