@@ -213,6 +213,12 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.sql("with old as (delete from t returning *) insert into t select * from old")
 			d.cycle("t", 2)
 		},
+		"a resync keeps first values after the publication has changed": func(d *database) {
+			d.read("set: {fold: first}")
+			d.beginWithDocument("")
+			d.sql("update t set n = 2", "alter publication lake drop table t", "alter publication lake add table t")
+			d.fails(Env{Resync: "public.t"}, "first values of all rows")
+		},
 		"a resync with another drop reports that it replaces first values": func(d *database) {
 			d.read("set: {fold: first}")
 			d.beginWithDocument("")

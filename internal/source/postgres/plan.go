@@ -87,27 +87,16 @@ func (s *state) turn() int64 {
 // fingerprint is what the catalog says of a table now.
 type fingerprint struct {
 	manifest.PostgresTable
-	shapeOf func(columns int) string // see catalog.Table.Shape
-	parts   []catalog.Part
-	columns []catalog.Column
-	hasKey  bool
-
-	mayBeUnlogged  bool // Postgres refuses SET UNLOGGED only for a table that a publication names
-	hidesTruncates bool // Postgres does not send the TRUNCATE of its partitions
-	hasLateRouting bool // see catalog.Table
+	definition *catalog.Table
+	shapeOf    func(columns int) string // see catalog.Table.Shape
 }
 
 func fingerprintOf(t *catalog.Table) fingerprint {
 	columns := t.ColumnCount()
 	f := fingerprint{
-		PostgresTable:  manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns},
-		shapeOf:        t.Shape,
-		parts:          t.Parts,
-		columns:        t.Columns,
-		hasKey:         t.Key != nil,
-		mayBeUnlogged:  t.HasOpenPublication || t.IsPartitioned(),
-		hidesTruncates: t.IsViaRoot && t.IsPartitioned(),
-		hasLateRouting: t.HasLateRouting,
+		PostgresTable: manifest.PostgresTable{OID: t.OID, Membership: t.Membership, Key: t.KeyDigest(), Shape: t.Shape(columns), Columns: columns},
+		definition:    t,
+		shapeOf:       t.Shape,
 	}
 	for _, part := range t.Parts {
 		f.Parts = append(f.Parts, part.ID)

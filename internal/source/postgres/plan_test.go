@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -51,7 +52,7 @@ func TestWhatACursorNeeds(t *testing.T) {
 		f := facts{
 			window{system: "sys", slot: "slot", confirmed: 100, end: 200, flushed: 200},
 			state{cursor: &manifest.Postgres{System: "sys", Slot: "slot", Position: 100, Last: manifest.PostgresCommit{LSN: 90, Micros: 1}, Table: table}},
-			fingerprint{PostgresTable: table, shapeOf: func(int) string { return "s" }},
+			fingerprint{PostgresTable: table, definition: &catalog.Table{}, shapeOf: func(int) string { return "s" }},
 		}
 		c.change(&f)
 		p := f.plan(f.state, f.table)

@@ -20,7 +20,7 @@ import (
 // noteMigrated records in the next cursor which columns are new or redefined. They stay so until the copy ends.
 func (p *plan) noteMigrated(was manifest.PostgresTable, table fingerprint) {
 	job := &p.next.Copy
-	for _, c := range table.columns {
+	for _, c := range table.definition.Columns {
 		if !slices.Contains(was.ColumnShapes, c.Shape) && !slices.Contains(job.Migrated, c.Name) {
 			job.Migrated = append(job.Migrated, c.Name)
 		}
@@ -29,11 +29,13 @@ func (p *plan) noteMigrated(was manifest.PostgresTable, table fingerprint) {
 
 // notePartStates records in the next cursor what the stream may have missed of each part. The states last until the copy ends.
 func (p *plan) notePartStates(s state, table fingerprint) {
-	job, was := &p.next.Copy, s.cursor.Table
-	isUnmatched := p.rekeys || !table.hasKey && !slices.Equal(was.ColumnShapes, table.ColumnShapes)
-	isExplained := p.gap != "" || isUnmatched && !table.mayBeUnlogged
+	job, was, now := &p.next.Copy, s.cursor.Table, table.definition
+	mayBeUnlogged := now.HasOpenPublication || now.IsPartitioned() // Postgres refuses SET UNLOGGED only for a table that a publication names
+	hidesTruncates := now.IsViaRoot && now.IsPartitioned()         // Postgres does not send the TRUNCATE of its partitions
+	isUnmatched := p.rekeys || now.Key == nil && !slices.Equal(was.ColumnShapes, table.ColumnShapes)
+	isExplained := p.gap != "" || isUnmatched && !mayBeUnlogged
 	states := make(map[uint32]manifest.PartState)
-	for _, part := range table.parts {
+	for _, part := range now.Parts {
 		state := job.PartStates[part.OID]
 		_, isSame := slices.BinarySearch(was.Parts, part.ID)
 		_, isKnown := slices.BinarySearch(was.PartOIDs, part.OID)
@@ -43,12 +45,12 @@ func (p *plan) notePartStates(s state, table fingerprint) {
 		case isSame, state == manifest.PartUnread:
 		case isKnown:
 			state = manifest.PartRewritten
-		case part.IsRewritten, table.hasLateRouting:
+		case part.IsRewritten, now.HasLateRouting:
 			state = manifest.PartAttached
 		default:
 			state = manifest.PartUnread
 		}
-		if state == manifest.PartRewritten && (table.hidesTruncates || s.truncated[part.OID]) {
+		if state == manifest.PartRewritten && (hidesTruncates || s.truncated[part.OID]) {
 			state = manifest.PartTruncated
 		}
 		if state != "" {
@@ -146,7 +148,11 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 	if len(r.audit.rewritten) == 0 || len(keys) == 0 {
 		return nil
 	}
-	if !r.definition.IsPartitioned() || len(r.layout.key) == 0 {
+	if !r.definition.IsPartitioned() {
+		r.doubtUnlogged()
+		return nil
+	}
+	if len(r.layout.key) == 0 {
 		if slices.ContainsFunc(keys, r.mayNameRewrittenPart) {
 			r.doubtUnlogged()
 		}
@@ -170,7 +176,7 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 func (r *importer) mayNameRewrittenPart(key []byte) bool {
 	part, isNamed := partInKey(key)
 	isKnown := isNamed && (r.definition.HasPart(part) || slices.Contains(r.plan.next.FormerParts, part))
-	return !isKnown || !r.definition.IsPartitioned() || slices.Contains(r.audit.rewritten, part)
+	return !isKnown || slices.Contains(r.audit.rewritten, part)
 }
 
 // isInRewrittenPart fails if the columns of the key do not decide the partition.
