@@ -22,8 +22,13 @@ public class Relay {
       settings.load(file);
     }
     settings.put("offset.storage", "org.apache.kafka.connect.storage.MemoryOffsetBackingStore");
-    // By default a producer notices new partitions after five minutes.
-    var producer = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", args[0], "metadata.max.age.ms", 500), new StringSerializer(), new StringSerializer());
+    var producerSettings = Map.<String, Object>of(
+        "bootstrap.servers", args[0],
+        // By default a producer notices new partitions after five minutes.
+        "metadata.max.age.ms", 500,
+        // A new partition can refuse the first batch and accept the second. It then refuses the first for good (KAFKA-15591).
+        "max.in.flight.requests.per.connection", 1);
+    var producer = new KafkaProducer<>(producerSettings, new StringSerializer(), new StringSerializer());
     DebeziumEngine.ChangeConsumer<ChangeEvent<String, String>> send = (events, committer) -> {
       var sent = new ArrayList<Future<?>>();
       for (var event : events) {
