@@ -29,6 +29,7 @@ var (
 		`([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})`,
 	}, "|") + `)$`)
 	yearCell = lazy.Regexp(`^(19|20)\d\d$`)
+	dashCell = lazy.Regexp(`^\p{Pd}+$`)
 )
 
 // kindDate is the group of dataCell for dates. The groups before it are for amounts.
@@ -77,18 +78,18 @@ func (f *csvFile) areDatesData(columns []int) bool {
 	return len(columns) > 0 && !hasAmounts
 }
 
-// areYearsData reports whether only one column is named after a year, which may be any number, or whether such columns have only years.
-func (f *csvFile) areYearsData(columns []int) (areData bool) {
+// areYearsData reports whether only one column is named after a year, which may be any number, or whether such columns have nothing
+// but years and gaps.
+func (f *csvFile) areYearsData(columns []int) bool {
 	if len(columns) == 1 {
 		return true
 	}
 	for text := range f.firstCells(columns) {
-		if !yearCell().Match(text) {
+		if !yearCell().Match(text) && !dashCell().Match(text) {
 			return false
 		}
-		areData = true
 	}
-	return areData
+	return len(columns) > 0
 }
 
 // firstCells yields the texts that the first rows have in some columns, unless they stand for a missing value.
@@ -179,7 +180,7 @@ func (f *csvFile) beginsWithUnits() (hasUnit bool) {
 }
 
 // missingValue matches the usual words for a missing value. They are data, whatever NullText has.
-var missingValue = lazy.Regexp(`^(?:NA|na|(?i:#?n/a|nan|null|none)|\\N|)$`)
+var missingValue = lazy.Regexp(`^(?:N[Aa]|na|(?i:#na|#?n/a|nan|null|none)|\\N|)$`)
 
 func (f *csvFile) isMissing(text string) bool {
 	return missingValue().MatchString(text) || slices.Contains(f.NullText, text)
