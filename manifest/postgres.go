@@ -112,7 +112,7 @@ const (
 	PartUnread    PartState = "unread"    // the topic is not expected to have its rows yet
 	PartRewritten PartState = "rewritten" // it has another file, so it may have been unlogged for a while
 	PartTruncated PartState = "truncated" // the same, but a TRUNCATE explains the rows that are gone
-	PartAttached  PartState = "attached"  // it is new, and was rewritten or is on Postgres 14, which may not send its changes
+	PartAttached  PartState = "attached"  // it is new, and Postgres 14 may not have sent its changes
 )
 
 // IsAfter reports whether the cursor has passed another one in the same log. Either can be nil.

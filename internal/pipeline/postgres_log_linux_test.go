@@ -318,6 +318,10 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.sql("create table t (n int); alter table t replica identity full; insert into t values (1), (1); create publication lake for table t")
 			d.cycle("t", 2)
 			d.fails(Env{Resync: "public.t"}, "has no key")
+			d.sql("alter publication lake drop table t", "alter publication lake add table t")
+			d.sync("")
+			d.doubtsOf("public.t", manifest.DoubtLogGap)
+			d.fails(Env{Resync: "public.t"}, "has no key")
 			d.equal("the rows of the history", len(d.historyRows("public.t")), 2)
 		},
 		"fold first follows a key to another column": func(d *database) {

@@ -42,6 +42,14 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 		d.repairs([]string{"create unlogged table next partition of t for values from (20) to (30)", "insert into t values (20, 1)",
 			"alter table next set logged"}, manifest.DoubtLogGap)
 	}
+	for beside, cause := range causes {
+		cases["a delete in a new partition beside "+beside] = func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t")
+			d.repairs([]string{"create table next partition of t for values from (20) to (30)", "insert into t values (20, 1)",
+				"alter table next set unlogged", "delete from next", "alter table next set logged", cause}, manifest.DoubtLogGap)
+		}
+	}
 	cases["a table that was loaded unlogged before it was attached"] = func(d *database) {
 		d.read("history: true")
 		d.beginWithPartitions("table t")
@@ -79,10 +87,30 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 		d.repairs([]string{"alter table t detach partition rest", "create table low partition of t for values in (1)", "insert into t select * from rest"})
 		d.repairs([]string{"alter table low set unlogged", "delete from low", "alter table low set logged"}, manifest.DoubtLogGap)
 	}
-	cases["a partition that is replaced and rewritten"] = func(d *database) {
+	cases["a generated key can name a partition that its row has left"] = func(d *database) {
+		d.read("history: true")
+		d.sql("create table t (id int) partition by list (id); create table rest partition of t default; create publication lake for table t",
+			"insert into t values (1), (2)")
+		d.repairs(nil)
+		d.repairs([]string{"alter table t detach partition rest", "create table low as select * from rest where id = 1", "delete from rest where id = 1",
+			"alter table t attach partition low for values in (1)", "alter table t attach partition rest default"})
+		d.repairs([]string{"alter table low set unlogged", "delete from low", "alter table low set logged"}, manifest.DoubtLogGap)
+	}
+	cases["the rows of a replaced partition may have been deleted in its rewritten successor"] = func(d *database) {
 		d.read("history: true")
 		d.beginWithPartitions("table t")
-		d.repairs([]string{"drop table low", "create table low partition of t for values from (0) to (10)", "insert into t values (2, 1)", "vacuum full low"})
+		d.repairs([]string{"drop table low", "create table low partition of t for values from (0) to (10)", "insert into t values (2, 1)", "vacuum full low"},
+			manifest.DoubtLogGap)
+	}
+	cases["a key of bytes tells the partition by its hash"] = func(d *database) {
+		d.read("history: true")
+		d.sql("create domain hash as bytea; create table t (id hash primary key) partition by hash (id); create publication lake for table t",
+			"create table low partition of t for values with (modulus 2, remainder 0); create table high partition of t for values with (modulus 2, remainder 1)",
+			"insert into t select sha256(g::text::bytea) from generate_series(1, 20) g")
+		d.sync("")
+		d.sql("vacuum full low", "drop table high")
+		d.sync("")
+		d.doubtsOf("public.t")
 	}
 	cases["a key of bytes tells the partition"] = func(d *database) {
 		d.read("history: true")
@@ -111,6 +139,32 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 			d.repairs(nil)
 			d.repairs([]string{"alter table t add x int default 7"})
 			d.repairs([]string{"alter table t alter n type text"}, doubts...)
+		}
+	}
+	eachRelease(t, cases)
+}
+
+// The stream brings a row of a partition that the catalog shows for the first time, but not the removal of that row.
+func TestANewPartitionLeavesNoStaleRows(t *testing.T) {
+	const (
+		create = "create table next partition of t for values from (20) to (30)"
+		attach = "alter table t attach partition next for values from (20) to (30)"
+		insert = "insert into t values (20, 1)"
+	)
+	cases := make(map[string]func(*database))
+	for name, statements := range map[string][]string{
+		"truncated":                           {create, insert, "truncate next"},
+		"truncated in its first transaction":  {"begin;" + create + ";" + insert + "; truncate next; commit"},
+		"attached, truncated and filled":      {"create table next (like t including all)", attach, insert, "truncate next", "insert into t values (21, 1)"},
+		"emptied while it was detached":       {create, insert, "alter table t detach partition next", "delete from next", attach},
+		"emptied while it was unlogged":       {create, insert, "alter table next set unlogged", "delete from next", "alter table next set logged"},
+		"truncated below a partitioned table": {create + " partition by range (id)", "create table leaf partition of next default", insert, "truncate next"},
+	} {
+		for _, publication := range []string{"table t", "table t with (publish_via_partition_root)", "all tables with (publish_via_partition_root)"} {
+			cases[name+" in a publication for "+publication] = func(d *database) {
+				d.beginWithPartitions(publication)
+				d.repairs(statements)
+			}
 		}
 	}
 	eachRelease(t, cases)

@@ -348,7 +348,11 @@ func (w *workload) detachOrAttach(t *busyTable) string {
 		return fmt.Sprintf("alter table %s detach partition %[1]s_2; update %[1]s_2 set v = v + 1;", t.name)
 	}
 	t.ids = busyIDs
-	return fmt.Sprintf("delete from %s_2 where id %% 7 = %d; %s;", t.name, w.random.IntN(7), attach(t.name, 2))
+	sql := fmt.Sprintf("delete from %s_2 where id %% 7 = %d; %s;", t.name, w.random.IntN(7), attach(t.name, 2))
+	if w.random.IntN(2) == 0 { // before a cycle can know the partition
+		sql += t.insertRange(t.ids-partitionIDs, t.ids, 1) + fmt.Sprintf("truncate %s_2;", t.name)
+	}
+	return sql
 }
 
 func (w *workload) leaveOrJoin() string {

@@ -36,6 +36,8 @@ type state struct {
 	isDiverged bool            // the log has other transactions before the cursor than the topic has got
 	misfit     manifest.LSN    // see lane.misfit
 	truncated  map[uint32]bool // see lane.truncated
+	written    map[uint32]bool // see lane.written
+	isCut      bool            // it has ended early, so any part may have more changes
 }
 
 // coordinator is the first half of the ids of this source's transactions in a topic. It spells "postgres".
@@ -82,6 +84,15 @@ func (s *state) turn() int64 {
 		return 0
 	}
 	return s.cursor.Turn
+}
+
+// mayStreamNewPart reports whether the stream may bring rows of a part that the cursor does not know. It need not bring their removal,
+// and the catalog cannot show that such a part was truncated, unlogged or detached in the meantime.
+func (s *state) mayStreamNewPart(parts []uint32) bool {
+	return slices.ContainsFunc(parts, func(oid uint32) bool {
+		_, isKnown := slices.BinarySearch(s.cursor.Table.PartOIDs, oid)
+		return !isKnown && (s.written[oid] || s.isCut)
+	})
 }
 
 // fingerprint is what the catalog says of a table now.
@@ -153,6 +164,9 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	hasOtherParts := followParts(next, was.Parts)
 	if hasOtherParts {
 		next.PartsFrom = w.end
+	}
+	if s.mayStreamNewPart(table.PartOIDs) {
+		next.Copy.Compares, next.Copy.Sweeps = true, true
 	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)

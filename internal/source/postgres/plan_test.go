@@ -17,6 +17,7 @@ func TestWhatACursorNeeds(t *testing.T) {
 	}
 	const idle, whole = "100+0", "100+0 copy [a b]@0 compare sweep commit"
 	copying := func(f *facts) { f.cursor.Copy = manifest.PostgresCopy{IsActive: true, Parts: []string{"b"}, Row: 7} }
+	addPart := func(f *facts) { f.table.Parts, f.table.PartOIDs = []string{"a", "b", "c"}, []uint32{1, 2, 3} }
 	for name, c := range map[string]struct {
 		change    func(*facts)
 		want, gap string
@@ -42,13 +43,15 @@ func TestWhatACursorNeeds(t *testing.T) {
 		"a change that does not fit":  {func(f *facts) { f.misfit = 100 }, whole, ""},
 		"the same, before the cursor": {func(f *facts) { f.misfit = 99 }, idle, ""},
 		"a lost value":                {func(f *facts) { f.hasLostValue = true }, whole, ""},
-		"a new partition":             {func(f *facts) { f.table.Parts = []string{"a", "b", "c"} }, "100+0 copy [c]@0 compare commit", ""},
+		"a new partition":             {func(f *facts) { addPart(f); f.written = map[uint32]bool{1: true} }, "100+0 copy [c]@0 compare commit", ""},
+		"the same, with changes":      {func(f *facts) { addPart(f); f.written = map[uint32]bool{3: true} }, "100+0 copy [c]@0 compare sweep commit", ""},
+		"the same, in a cut window":   {func(f *facts) { addPart(f); f.isCut = true }, "100+0 copy [c]@0 compare sweep commit", ""},
 		"a detached partition":        {func(f *facts) { f.table.Parts = []string{"a"} }, "100+0 copy []@0 compare sweep commit", ""},
 		"a snapshot goes on":          {copying, "100+0 copy [b]@7 commit", ""},
 		"the same, with a new part":   {func(f *facts) { copying(f); f.table.Parts = []string{"0", "a", "b"} }, "100+0 copy [b 0]@7 commit", ""},
 		"its part has been rewritten": {func(f *facts) { copying(f); f.table.Parts = []string{"a", "c"} }, "100+0 copy [c]@0 compare sweep commit", ""},
 	} {
-		table := manifest.PostgresTable{Membership: "m", Key: "k", Shape: "s", Columns: 2, Parts: []string{"a", "b"}}
+		table := manifest.PostgresTable{Membership: "m", Key: "k", Shape: "s", Columns: 2, Parts: []string{"a", "b"}, PartOIDs: []uint32{1, 2}}
 		f := facts{
 			window{system: "sys", slot: "slot", confirmed: 100, end: 200, flushed: 200},
 			state{cursor: &manifest.Postgres{System: "sys", Slot: "slot", Position: 100, Last: manifest.PostgresCommit{LSN: 90, Micros: 1}, Table: table}},

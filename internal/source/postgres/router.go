@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -39,6 +40,7 @@ type lane struct {
 
 	hasTruncate bool
 	truncated   map[uint32]bool      // the OIDs of the partitions whose TRUNCATE the window has
+	written     map[uint32]bool      // the OIDs of the partitions of which the stream has had a change
 	described   map[uint32]*relation // what the queue last said of each OID
 }
 
@@ -69,6 +71,7 @@ func newRouter(s *spool, types pgtype.Definitions) *router {
 }
 
 func (r *router) add(l *lane) {
+	l.written = make(map[uint32]bool)
 	r.lanes[l.table.OID] = append(r.lanes[l.table.OID], l)
 	for _, part := range l.table.Parts {
 		if part.OID != l.table.OID {
@@ -168,6 +171,7 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 		for _, l := range r.lanes[m.Table] {
 			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
 			isOfPart := (describes == 0 || l.table.HasPart(describes)) && !slices.Contains(l.taken, m.Table)
+			l.written[cmp.Or(describes, m.Table)] = true
 			if err := r.addChange(l, data, isOfPart); err != nil {
 				return 0, err
 			}

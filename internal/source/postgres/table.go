@@ -73,6 +73,7 @@ func (t *table) isReadable() bool { return t.loadErr == nil && t.refusal() == ni
 func (t *table) plan(s state) plan {
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
 	s.misfit, s.truncated = t.lane.misfit, t.lane.truncated
+	s.written, s.isCut = t.lane.written, t.feed.isCut
 	w := t.feed.window
 	if s.turn() != t.loaded.turn() { // it was committed after the end of the log was asked for
 		w.flushed = max(w.flushed, s.position())
@@ -259,16 +260,17 @@ func (t *table) checkResync(m *manifest.Manifest, drop []string) error {
 		return nil // the rows are those of another table
 	}
 	hasSameDrop := slices.Equal(slices.Sorted(maps.Keys(m.Postgres.Dropped)), slices.Sorted(slices.Values(drop)))
-	if t.definition.Key == nil && showsEachChange(m) && hasSameDrop && len(m.Doubts) == 0 {
+	if t.definition.Key == nil && showsEachChange(m) && hasSameDrop && !hasDoubtExcept(m, manifest.DoubtLogGap) {
 		return source.Usagef("%s has no key, so a resync would record a delete and an insert of each row", t.definition.Name).
-			WithHint("the topic needs none: its options are unchanged, and ordinary cycles repair it")
+			WithHint("the topic needs none: its options are unchanged, and ordinary cycles repair it. `compact acknowledge` clears a log_gap")
 	}
-	needsResync := func(d manifest.Doubt) bool {
-		return d.Kind != manifest.DoubtLostValue && d.Kind != manifest.DoubtLogGap
-	}
-	if m.Settings.Fold == manifest.FoldFirst && hasSameDrop && !slices.ContainsFunc(m.Doubts, needsResync) {
+	if m.Settings.Fold == manifest.FoldFirst && hasSameDrop && !hasDoubtExcept(m, manifest.DoubtLogGap, manifest.DoubtLostValue) {
 		return source.Usagef("the topic has fold=first, so a resync would replace the first values of all rows with those that %s has now", t.definition.Name).
 			WithHint("to give one row its current values, delete it in the database and insert it again")
 	}
 	return nil
+}
+
+func hasDoubtExcept(m *manifest.Manifest, kinds ...manifest.DoubtKind) bool {
+	return slices.ContainsFunc(m.Doubts, func(d manifest.Doubt) bool { return !slices.Contains(kinds, d.Kind) })
 }

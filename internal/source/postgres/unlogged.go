@@ -43,9 +43,9 @@ func (p *plan) notePartStates(s state, table fingerprint) {
 		case isExplained:
 			state = manifest.PartUnread
 		case isSame, state == manifest.PartUnread:
-		case isKnown:
+		case isKnown, part.IsRewritten:
 			state = manifest.PartRewritten
-		case part.IsRewritten, now.HasLateRouting:
+		case now.HasLateRouting:
 			state = manifest.PartAttached
 		default:
 			state = manifest.PartUnread
@@ -171,12 +171,13 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 	return conn.Exec(ctx, "rollback to audit; release audit")
 }
 
-// mayNameRewrittenPart reports false only for a generated key that names another part. A repair matches rows by their values,
-// so a key can still name a partition that had left before.
+// mayNameRewrittenPart reports false only for a generated key that names a part which has left, is new or was truncated. A repair
+// matches rows by their values, so any other key can belong to a row that has since moved to another partition.
 func (r *importer) mayNameRewrittenPart(key []byte) bool {
 	part, isNamed := partInKey(key)
-	isKnown := isNamed && (r.definition.HasPart(part) || slices.Contains(r.plan.next.FormerParts, part))
-	return !isKnown || slices.Contains(r.audit.rewritten, part)
+	state := r.cursor.Copy.PartStates[part]
+	isExplained := slices.Contains(r.plan.next.FormerParts, part) || state != "" && state != manifest.PartRewritten
+	return !isNamed || !isExplained
 }
 
 // isInRewrittenPart fails if the columns of the key do not decide the partition.
@@ -192,8 +193,8 @@ func (r *importer) isInRewrittenPart(ctx context.Context, conn *server.Conn, key
 		select (select string_agg(coalesce(pg_get_partition_constraintdef(part), 'true'), ' or ') from unnest($1::oid[]) part) as bounds,
 			string_agg(concat(
 				case when attnum = any($3::int2[]) then 'decode(key->>' || quote_literal(attname) || ', ''base64'')'
-					else '(key->>' || quote_literal(attname) || ')::' || format_type(atttypid, atttypmod) end,
-				' collate ' || nullif(attcollation, 0)::regcollation, ' as ', quote_ident(attname)), ', ') as columns
+					else '(key->>' || quote_literal(attname) || ')' end,
+				'::', format_type(atttypid, atttypmod), ' collate ' || nullif(attcollation, 0)::regcollation, ' as ', quote_ident(attname)), ', ') as columns
 		from pg_attribute where attrelid = %d and attnum = any($2::int2[])`, r.definition.OID),
 		server.Array(r.audit.rewritten), server.Array(r.cursor.Table.KeyColumns), server.Array(inBase64))
 	if err != nil {
