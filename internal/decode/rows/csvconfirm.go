@@ -29,11 +29,12 @@ var (
 		`([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})`,
 	}, "|") + `)$`)
 	yearCell = lazy.Regexp(`^(19|20)\d\d$`)
-	dashCell = lazy.Regexp(`^\p{Pd}+$`)
 )
 
 // kindDate is the group of dataCell for dates. The groups before it are for amounts.
 const kindDate = 4
+
+func isAmount(kind int) bool { return kind != 0 && kind < kindDate }
 
 // kindOfData returns the number of the group of dataCell that matches a text, or 0 if the text may be a name.
 func kindOfData(text []byte) int {
@@ -73,19 +74,19 @@ func (f *csvFile) areDatesData(columns []int) bool {
 		if kind == kindDate {
 			return true
 		}
-		hasAmounts = hasAmounts || kind != 0 && kind < kindDate
+		hasAmounts = hasAmounts || isAmount(kind)
 	}
 	return len(columns) > 0 && !hasAmounts
 }
 
-// areYearsData reports whether only one column is named after a year, which may be any number, or whether such columns have nothing
-// but years and gaps.
+// areYearsData reports whether only one column is named after a year, which may be any number, or whether such columns have no
+// amounts other than years.
 func (f *csvFile) areYearsData(columns []int) bool {
 	if len(columns) == 1 {
 		return true
 	}
 	for text := range f.firstCells(columns) {
-		if !yearCell().Match(text) && !dashCell().Match(text) {
+		if isAmount(kindOfData(text)) && !yearCell().Match(text) {
 			return false
 		}
 	}
