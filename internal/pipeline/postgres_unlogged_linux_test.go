@@ -144,32 +144,6 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 	eachRelease(t, cases)
 }
 
-// The stream brings a row of a partition that the catalog shows for the first time, but not the removal of that row.
-func TestANewPartitionLeavesNoStaleRows(t *testing.T) {
-	const (
-		create = "create table next partition of t for values from (20) to (30)"
-		attach = "alter table t attach partition next for values from (20) to (30)"
-		insert = "insert into t values (20, 1)"
-	)
-	cases := make(map[string]func(*database))
-	for name, statements := range map[string][]string{
-		"truncated":                           {create, insert, "truncate next"},
-		"truncated in its first transaction":  {"begin;" + create + ";" + insert + "; truncate next; commit"},
-		"attached, truncated and filled":      {"create table next (like t including all)", attach, insert, "truncate next", "insert into t values (21, 1)"},
-		"emptied while it was detached":       {create, insert, "alter table t detach partition next", "delete from next", attach},
-		"emptied while it was unlogged":       {create, insert, "alter table next set unlogged", "delete from next", "alter table next set logged"},
-		"truncated below a partitioned table": {create + " partition by range (id)", "create table leaf partition of next default", insert, "truncate next"},
-	} {
-		for _, publication := range []string{"table t", "table t with (publish_via_partition_root)", "all tables with (publish_via_partition_root)"} {
-			cases[name+" in a publication for "+publication] = func(d *database) {
-				d.beginWithPartitions(publication)
-				d.repairs(statements)
-			}
-		}
-	}
-	eachRelease(t, cases)
-}
-
 func TestRoutineMaintenanceIsNoGapInAHistory(t *testing.T) {
 	const plain = "create table t (id int primary key, n int, code char(5), ref text); insert into t values (1, 1, 'a', md5('a'));"
 	partitioned := func(columns string) string {

@@ -86,12 +86,12 @@ func (s *state) turn() int64 {
 	return s.cursor.Turn
 }
 
-// mayStreamNewPart reports whether the stream may bring rows of a part that the cursor does not know. It need not bring their removal,
-// and the catalog cannot show that such a part was truncated, unlogged or detached in the meantime.
-func (s *state) mayStreamNewPart(parts []uint32) bool {
-	return slices.ContainsFunc(parts, func(oid uint32) bool {
-		_, isKnown := slices.BinarySearch(s.cursor.Table.PartOIDs, oid)
-		return !isKnown && (s.written[oid] || s.isCut)
+// mayStreamOtherPart reports whether the stream may have changes of a partition that is not as the cursor knows it. These can be from
+// a time when it was a table of its own, and so have the keys of other partitions. The stream can also lack the removal of their rows.
+func (s *state) mayStreamOtherPart(table *catalog.Table) bool {
+	return table.IsPartitioned() && slices.ContainsFunc(table.Parts, func(part catalog.Part) bool {
+		_, isSame := slices.BinarySearch(s.cursor.Table.Parts, part.ID)
+		return !isSame && (s.written[part.OID] || s.isCut)
 	})
 }
 
@@ -141,7 +141,8 @@ func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oi
 func (w *window) plan(s state, table fingerprint) (p plan) {
 	if s.cursor == nil {
 		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
-		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: s.hasRows, PartStates: unreadParts(table.PartOIDs)}
+		compares := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
+		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: compares, Sweeps: compares, PartStates: unreadParts(table.PartOIDs)}
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		return p
 	}
@@ -165,14 +166,11 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if hasOtherParts {
 		next.PartsFrom = w.end
 	}
-	if s.mayStreamNewPart(table.PartOIDs) {
-		next.Copy.Compares, next.Copy.Sweeps = true, true
-	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
 	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
 	switch {
-	case hasOtherRows, s.misfit >= next.Position,
+	case hasOtherRows, s.misfit >= next.Position, s.mayStreamOtherPart(table.definition),
 		s.hasLostValue && !s.cursor.Copy.IsActive,
 		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
 		repair(next)

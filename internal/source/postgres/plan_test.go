@@ -17,13 +17,17 @@ func TestWhatACursorNeeds(t *testing.T) {
 	}
 	const idle, whole = "100+0", "100+0 copy [a b]@0 compare sweep commit"
 	copying := func(f *facts) { f.cursor.Copy = manifest.PostgresCopy{IsActive: true, Parts: []string{"b"}, Row: 7} }
-	addPart := func(f *facts) { f.table.Parts, f.table.PartOIDs = []string{"a", "b", "c"}, []uint32{1, 2, 3} }
+	addPart := func(f *facts) {
+		f.table.Parts = []string{"a", "b", "c"}
+		f.table.definition.Parts = []catalog.Part{{ID: "a", OID: 1}, {ID: "b", OID: 2}, {ID: "c", OID: 3}}
+	}
 	for name, c := range map[string]struct {
 		change    func(*facts)
 		want, gap string
 	}{
 		"nothing has changed":         {func(*facts) {}, idle, ""},
 		"a new topic":                 {func(f *facts) { f.cursor = nil }, "200+0 copy [a b]@0 commit", ""},
+		"a new topic in a cut window": {func(f *facts) { f.cursor, f.isCut = nil, true }, "200+0 copy [a b]@0 compare sweep commit", ""},
 		"a topic of another source":   {func(f *facts) { f.cursor, f.hasRows = nil, true }, "200+0 copy [a b]@0 compare sweep commit", ""},
 		"an idle table":               {func(f *facts) { f.confirmed, f.through = 150, 150 }, "150+0", ""},
 		"a restored store":            {func(f *facts) { f.confirmed, f.through = 150, 149 }, "150+0 copy [a b]@0 compare sweep commit", "restore of the store"},
@@ -44,14 +48,14 @@ func TestWhatACursorNeeds(t *testing.T) {
 		"the same, before the cursor": {func(f *facts) { f.misfit = 99 }, idle, ""},
 		"a lost value":                {func(f *facts) { f.hasLostValue = true }, whole, ""},
 		"a new partition":             {func(f *facts) { addPart(f); f.written = map[uint32]bool{1: true} }, "100+0 copy [c]@0 compare commit", ""},
-		"the same, with changes":      {func(f *facts) { addPart(f); f.written = map[uint32]bool{3: true} }, "100+0 copy [c]@0 compare sweep commit", ""},
-		"the same, in a cut window":   {func(f *facts) { addPart(f); f.isCut = true }, "100+0 copy [c]@0 compare sweep commit", ""},
+		"the same, with changes":      {func(f *facts) { addPart(f); f.written = map[uint32]bool{3: true} }, "100+0 copy [a b c]@0 compare sweep commit", ""},
+		"the same, in a cut window":   {func(f *facts) { addPart(f); f.isCut = true }, "100+0 copy [a b c]@0 compare sweep commit", ""},
 		"a detached partition":        {func(f *facts) { f.table.Parts = []string{"a"} }, "100+0 copy []@0 compare sweep commit", ""},
 		"a snapshot goes on":          {copying, "100+0 copy [b]@7 commit", ""},
 		"the same, with a new part":   {func(f *facts) { copying(f); f.table.Parts = []string{"0", "a", "b"} }, "100+0 copy [b 0]@7 commit", ""},
 		"its part has been rewritten": {func(f *facts) { copying(f); f.table.Parts = []string{"a", "c"} }, "100+0 copy [c]@0 compare sweep commit", ""},
 	} {
-		table := manifest.PostgresTable{Membership: "m", Key: "k", Shape: "s", Columns: 2, Parts: []string{"a", "b"}, PartOIDs: []uint32{1, 2}}
+		table := manifest.PostgresTable{Membership: "m", Key: "k", Shape: "s", Columns: 2, Parts: []string{"a", "b"}}
 		f := facts{
 			window{system: "sys", slot: "slot", confirmed: 100, end: 200, flushed: 200},
 			state{cursor: &manifest.Postgres{System: "sys", Slot: "slot", Position: 100, Last: manifest.PostgresCommit{LSN: 90, Micros: 1}, Table: table}},
