@@ -113,7 +113,6 @@ const (
 	PartRewritten PartState = "rewritten" // it has another file, so it may have been unlogged for a while
 	PartTruncated PartState = "truncated" // the same, but a TRUNCATE explains the rows that are gone
 	PartAttached  PartState = "attached"  // it is new, and Postgres 14 may not have sent its changes
-	PartExposed   PartState = "exposed"   // it is unchanged, but earlier changes of a new partition may have had its keys
 )
 
 // IsAfter reports whether the cursor has passed another one in the same log. Either can be nil.

@@ -40,12 +40,15 @@ func TestEarlierChangesOfAPartitionLeaveTheOthersIntact(t *testing.T) {
 	const create, attach = "create table next (like t including all)", "alter table t attach partition next for values from (20) to (30)"
 	cases := make(map[string]func(*database))
 	for name, c := range map[string]struct {
-		statements []string
-		hitsOthers bool
+		statements  []string
+		removesRows bool
 	}{
-		"a delete":               {[]string{create, "insert into next values (1, 9), (20, 9)", "delete from next where id = 1", attach}, true},
-		"one transaction":        {[]string{"begin;" + create + "; insert into next values (1, 9); delete from next;" + attach + "; commit"}, true},
-		"a load of its own keys": {[]string{create, "insert into next values (20, 9), (21, 9)", "delete from next where id = 21", attach}, false},
+		"a delete":                    {[]string{create, "insert into next values (1, 9), (20, 9)", "delete from next where id = 1", attach}, true},
+		"one transaction":             {[]string{"begin;" + create + "; insert into next values (1, 9); delete from next;" + attach + "; commit"}, true},
+		"a load of its own keys":      {[]string{create, "insert into next values (20, 9), (21, 9)", "update next set n = n", attach}, false},
+		"a row that is written again": {[]string{create, "insert into next values (1, 9)", "delete from next", attach, "update t set n = 6 where id = 1"}, true},
+		"an unlogged delete": {[]string{create, "insert into next values (1, 9)", "alter table next set unlogged", "delete from next",
+			"alter table next set logged", attach}, true},
 		"an update of the key while it is detached": {[]string{"alter table t detach partition high", "insert into high values (1, 9)",
 			"update high set id = 11 where id = 1", "alter table t attach partition high for values from (10) to (20)"}, true},
 	} {
@@ -55,12 +58,31 @@ func TestEarlierChangesOfAPartitionLeaveTheOthersIntact(t *testing.T) {
 					d.read(options)
 					d.beginWithPartitions(publication)
 					var doubts []manifest.DoubtKind
-					if c.hitsOthers && showsLog {
+					if c.removesRows && showsLog {
 						doubts = append(doubts, manifest.DoubtLogGap)
 					}
 					d.repairs(c.statements, doubts...)
 				}
 			}
+		}
+	}
+	eachRelease(t, cases)
+}
+
+// A comparison of the whole table would append the updated row, which differs from its first values.
+func TestRoutineChangesOfAPartitionLeaveTheOthersUnread(t *testing.T) {
+	cases := make(map[string]func(*database))
+	for _, publication := range []string{"all tables", "table t with (publish_via_partition_root)"} {
+		cases[publication] = func(d *database) {
+			d.read("set: {fold: first}")
+			d.beginWithPartitions(publication)
+			d.sql("update t set n = 5 where id = 1")
+			d.sync("")
+			d.sql("create table next partition of t for values from (20) to (30); insert into t values (20, 1), (21, 1)", "delete from t where id = 21")
+			d.equal("the messages of a new partition", d.resultOf("t", d.sync("")).Messages, 3)
+			d.sql("insert into t values (22, 1)", "vacuum full next")
+			d.equal("the messages of a rewritten partition", d.resultOf("t", d.sync("")).Messages, 1)
+			d.doubtsOf("public.t")
 		}
 	}
 	eachRelease(t, cases)
@@ -99,6 +121,7 @@ func randomPartitionScript(random *rand.Rand) string {
 			"alter table t detach partition {part}",
 			"insert into {part} values ({low} + {id}, {n})",
 			"insert into {part} values ({low} + {id}, {n})",
+			"create table {part} (like t including all); insert into {part} values ({id}, {n}); delete from {part}; alter table t attach partition {part} " + bounds,
 			"insert into {part} values ({id}, {n})", // a key of another partition
 			"update {part} set n = {n}",
 			"update {part} set id = {low} + 5 where id = {id}",

@@ -150,6 +150,10 @@ func (r *importer) raiseDoubts() {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed around the time that it left the table, "+
 			"so the log may lack its last changes or have later ones")
 	}
+	if r.plan.mayHaveStrayChanges && (showsEachChange(r.start) || r.state.keepsFirst) {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "rows of a partition may have been removed before it was attached, "+
+			"so the log may have changes that the table never had")
+	}
 	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has replaced the first values of the rows with those that the database has now")
 	}

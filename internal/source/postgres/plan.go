@@ -36,8 +36,8 @@ type state struct {
 	isDiverged bool            // the log has other transactions before the cursor than the topic has got
 	misfit     manifest.LSN    // see lane.misfit
 	truncated  map[uint32]bool // see lane.truncated
-	written    map[uint32]bool // see lane.written
-	isCut      bool            // it has ended early, so any part may have more changes
+	writes     partWrites
+	isCut      bool // it has ended early, so any part may have more changes
 }
 
 // coordinator is the first half of the ids of this source's transactions in a topic. It spells "postgres".
@@ -86,15 +86,6 @@ func (s *state) turn() int64 {
 	return s.cursor.Turn
 }
 
-// mayStreamOtherPart reports whether the stream may have changes of a partition that is not as the cursor knows it. These can be from
-// a time when it was a table of its own, and so have the keys of other partitions. The stream can also lack the removal of their rows.
-func (s *state) mayStreamOtherPart(table *catalog.Table) bool {
-	return table.IsPartitioned() && slices.ContainsFunc(table.Parts, func(part catalog.Part) bool {
-		_, isSame := slices.BinarySearch(s.cursor.Table.Parts, part.ID)
-		return !isSame && (s.written[part.OID] || s.isCut)
-	})
-}
-
 // fingerprint is what the catalog says of a table now.
 type fingerprint struct {
 	manifest.PostgresTable
@@ -131,6 +122,8 @@ type plan struct {
 	rekeys      bool   // the rows get other keys
 	comparesAll bool   // a repair of the whole table begins
 
+	mayHaveStrayChanges bool // see state.mayPrecedeAttach
+
 	// current has the OIDs of the tables and partitions whose rows the topic has as they are at its cursor.
 	current []uint32
 }
@@ -141,8 +134,8 @@ func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oi
 func (w *window) plan(s state, table fingerprint) (p plan) {
 	if s.cursor == nil {
 		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
-		compares := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
-		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: compares, Sweeps: compares, PartStates: unreadParts(table.PartOIDs)}
+		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
+		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		return p
 	}
@@ -166,12 +159,18 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if hasOtherParts {
 		next.PartsFrom = w.end
 	}
+	joined := joinedParts(was.Parts, table.definition)
+	for _, part := range joined {
+		next.Copy.Sweeps = next.Copy.Sweeps || s.writes.changed[part.OID] // the stream can lack the removal of these rows
+		p.mayHaveStrayChanges = p.mayHaveStrayChanges || s.mayPrecedeAttach(part, table.definition)
+	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
 	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
 	switch {
-	case hasOtherRows, s.misfit >= next.Position, s.mayStreamOtherPart(table.definition),
+	case hasOtherRows, s.misfit >= next.Position, p.mayHaveStrayChanges,
 		s.hasLostValue && !s.cursor.Copy.IsActive,
+		hasOtherParts && s.isCut,          // the changes of the new parts are not all known
 		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
 		repair(next)
 		p.comparesAll = true

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -19,7 +20,11 @@ func TestWhatACursorNeeds(t *testing.T) {
 	copying := func(f *facts) { f.cursor.Copy = manifest.PostgresCopy{IsActive: true, Parts: []string{"b"}, Row: 7} }
 	addPart := func(f *facts) {
 		f.table.Parts = []string{"a", "b", "c"}
-		f.table.definition.Parts = []catalog.Part{{ID: "a", OID: 1}, {ID: "b", OID: 2}, {ID: "c", OID: 3}}
+		f.table.definition.Parts = []catalog.Part{{ID: "a", OID: 1}, {ID: "b", OID: 2}, {ID: "c", OID: 3, FileNode: 3, CreatedBy: 50}}
+	}
+	deleteInPart := func(f *facts, by pgoutput.Xid) {
+		addPart(f)
+		f.writes = partWrites{changed: map[uint32]bool{3: true}, firstRemoval: map[uint32]pgoutput.Xid{3: by}}
 	}
 	for name, c := range map[string]struct {
 		change    func(*facts)
@@ -27,7 +32,7 @@ func TestWhatACursorNeeds(t *testing.T) {
 	}{
 		"nothing has changed":         {func(*facts) {}, idle, ""},
 		"a new topic":                 {func(f *facts) { f.cursor = nil }, "200+0 copy [a b]@0 commit", ""},
-		"a new topic in a cut window": {func(f *facts) { f.cursor, f.isCut = nil, true }, "200+0 copy [a b]@0 compare sweep commit", ""},
+		"a new topic in a cut window": {func(f *facts) { f.cursor, f.isCut = nil, true }, "200+0 copy [a b]@0 sweep commit", ""},
 		"a topic of another source":   {func(f *facts) { f.cursor, f.hasRows = nil, true }, "200+0 copy [a b]@0 compare sweep commit", ""},
 		"an idle table":               {func(f *facts) { f.confirmed, f.through = 150, 150 }, "150+0", ""},
 		"a restored store":            {func(f *facts) { f.confirmed, f.through = 150, 149 }, "150+0 copy [a b]@0 compare sweep commit", "restore of the store"},
@@ -47,8 +52,10 @@ func TestWhatACursorNeeds(t *testing.T) {
 		"a change that does not fit":  {func(f *facts) { f.misfit = 100 }, whole, ""},
 		"the same, before the cursor": {func(f *facts) { f.misfit = 99 }, idle, ""},
 		"a lost value":                {func(f *facts) { f.hasLostValue = true }, whole, ""},
-		"a new partition":             {func(f *facts) { addPart(f); f.written = map[uint32]bool{1: true} }, "100+0 copy [c]@0 compare commit", ""},
-		"the same, with changes":      {func(f *facts) { addPart(f); f.written = map[uint32]bool{3: true} }, "100+0 copy [a b c]@0 compare sweep commit", ""},
+		"a new partition":             {func(f *facts) { addPart(f); f.writes.changed = map[uint32]bool{1: true} }, "100+0 copy [c]@0 compare commit", ""},
+		"the same, with changes":      {func(f *facts) { addPart(f); f.writes.changed = map[uint32]bool{3: true} }, "100+0 copy [c]@0 compare sweep commit", ""},
+		"the same, with a delete":     {func(f *facts) { deleteInPart(f, 51) }, "100+0 copy [c]@0 compare sweep commit", ""},
+		"the same, at its creation":   {func(f *facts) { deleteInPart(f, 49) }, "100+0 copy [a b c]@0 compare sweep commit", ""},
 		"the same, in a cut window":   {func(f *facts) { addPart(f); f.isCut = true }, "100+0 copy [a b c]@0 compare sweep commit", ""},
 		"a detached partition":        {func(f *facts) { f.table.Parts = []string{"a"} }, "100+0 copy []@0 compare sweep commit", ""},
 		"a snapshot goes on":          {copying, "100+0 copy [b]@7 commit", ""},

@@ -38,9 +38,10 @@ type lane struct {
 	former, taken    []uint32
 	hasFormerChanges bool
 
+	writes partWrites
+
 	hasTruncate bool
 	truncated   map[uint32]bool      // the OIDs of the partitions whose TRUNCATE the window has
-	written     map[uint32]bool      // the OIDs of the partitions of which the stream has had a change
 	described   map[uint32]*relation // what the queue last said of each OID
 }
 
@@ -63,6 +64,7 @@ type router struct {
 	describes uint32               // OID of the message before if that was a Relation, else 0
 	begin     []byte               // of the transaction that is arriving; empty between two
 	commit    manifest.PostgresCommit
+	xid       pgoutput.Xid
 	message   pgoutput.Message
 }
 
@@ -71,7 +73,7 @@ func newRouter(s *spool, types pgtype.Definitions) *router {
 }
 
 func (r *router) add(l *lane) {
-	l.written = make(map[uint32]bool)
+	l.writes = partWrites{changed: make(map[uint32]bool), firstRemoval: make(map[uint32]pgoutput.Xid)}
 	r.lanes[l.table.OID] = append(r.lanes[l.table.OID], l)
 	for _, part := range l.table.Parts {
 		if part.OID != l.table.OID {
@@ -153,6 +155,7 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 	switch m.Kind {
 	case pgoutput.Begin:
 		r.begin, r.commit = append(r.begin[:0], data...), m.Commit
+		r.xid = m.Xid
 		return m.Commit.LSN, nil
 	case pgoutput.Commit:
 		r.begin = r.begin[:0]
@@ -171,7 +174,7 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 		for _, l := range r.lanes[m.Table] {
 			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
 			isOfPart := (describes == 0 || l.table.HasPart(describes)) && !slices.Contains(l.taken, m.Table)
-			l.written[cmp.Or(describes, m.Table)] = true
+			l.writes.changed[cmp.Or(describes, m.Table)] = true
 			if err := r.addChange(l, data, isOfPart); err != nil {
 				return 0, err
 			}
@@ -231,6 +234,9 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 		}
 	}
 	l.hasFormerChanges = l.hasFormerChanges || !isOfPart
+	if len(r.message.Old) > 0 && l.writes.firstRemoval[oid] == 0 {
+		l.writes.firstRemoval[oid] = r.xid
+	}
 	// An update that brings a row into a row filter arrives as an insert, and still lacks the unchanged large columns.
 	lacksValues := r.message.Kind == pgoutput.Insert && slices.ContainsFunc(r.message.New, func(v pgoutput.Value) bool { return v.IsUnsent })
 	if !rel.fits || !isOfPart || lacksValues || r.message.Kind != pgoutput.Insert && !rel.tellsRow {

@@ -73,7 +73,7 @@ func (t *table) isReadable() bool { return t.loadErr == nil && t.refusal() == ni
 func (t *table) plan(s state) plan {
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
 	s.misfit, s.truncated = t.lane.misfit, t.lane.truncated
-	s.written, s.isCut = t.lane.written, t.feed.isCut
+	s.writes, s.isCut = t.lane.writes, t.feed.isCut
 	w := t.feed.window
 	if s.turn() != t.loaded.turn() { // it was committed after the end of the log was asked for
 		w.flushed = max(w.flushed, s.position())

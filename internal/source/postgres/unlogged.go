@@ -34,7 +34,6 @@ func (p *plan) notePartStates(s state, table fingerprint) {
 	hidesTruncates := now.IsViaRoot && now.IsPartitioned()         // Postgres does not send the TRUNCATE of its partitions
 	isUnmatched := p.rekeys || now.Key == nil && !slices.Equal(was.ColumnShapes, table.ColumnShapes)
 	isExplained := p.gap != "" || isUnmatched && !mayBeUnlogged
-	isExposed := s.mayStreamOtherPart(now)
 	states := make(map[uint32]manifest.PartState)
 	for _, part := range now.Parts {
 		state := job.PartStates[part.OID]
@@ -43,8 +42,6 @@ func (p *plan) notePartStates(s state, table fingerprint) {
 		switch {
 		case isExplained:
 			state = manifest.PartUnread
-		case isSame && isExposed && state == "":
-			state = manifest.PartExposed
 		case isSame, state == manifest.PartUnread:
 		case isKnown, part.IsRewritten:
 			state = manifest.PartRewritten
@@ -84,19 +81,18 @@ type audit struct {
 	scanner jsonscan.Scanner
 }
 
-// beginAudit prepares the audit if the topic's table shows each change. With fold=first, it looks for rows that have lost their first values.
+// beginAudit prepares the audit if the topic's table shows each change.
 func (r *importer) beginAudit() {
-	showsAll := showsEachChange(r.start)
-	if !showsAll && !r.state.keepsFirst || r.start.Settings.ValueRetention != manifest.Forever {
+	if !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
 		return
 	}
 	a, job := &r.audit, &r.cursor.Copy
 	a.suspect = make(map[uint32]bool)
 	for oid, state := range job.PartStates {
-		if showsAll && state != manifest.PartUnread || state == manifest.PartExposed {
+		if state != manifest.PartUnread {
 			a.suspect[oid] = true
 		}
-		if showsAll && state == manifest.PartRewritten {
+		if state == manifest.PartRewritten {
 			a.rewritten = append(a.rewritten, oid)
 		}
 	}
@@ -180,8 +176,7 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 func (r *importer) mayNameRewrittenPart(key []byte) bool {
 	part, isNamed := partInKey(key)
 	state := r.cursor.Copy.PartStates[part]
-	isExplained := slices.Contains(r.plan.next.FormerParts, part) ||
-		state == manifest.PartUnread || state == manifest.PartAttached || state == manifest.PartTruncated
+	isExplained := slices.Contains(r.plan.next.FormerParts, part) || state != "" && state != manifest.PartRewritten
 	return !isNamed || !isExplained
 }
 

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 )
@@ -268,20 +270,32 @@ func (rel *relation) identity() []string {
 
 func (r *reader) part(root, leaf *relation) Part {
 	sender := r.sender(root, leaf)
-	facts := []any{leaf.OID, leaf.FileNode, sender.Filter}
+	facts := []any{leaf.OID, sender.Filter}
+	hasLaterParent := false
 	for _, rel := range r.lineage(leaf) {
 		if rel == root {
 			break
 		}
 		facts = append(facts, rel.ParentXmin, rel.Entry)
+		hasLaterParent = hasLaterParent || rel.attachedBy().IsAfter(leaf.attachedBy())
 	}
-	p := Part{ID: digest(facts...), OID: leaf.OID, FileNode: leaf.FileNode, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true")}
+	id := fmt.Sprintf("%s-%x", digest(facts...), leaf.FileNode)
+	p := Part{ID: id, OID: leaf.OID, FileNode: leaf.FileNode, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true")}
 	wasCreatedAsPart := leaf.SchemaXmin == leaf.ParentXmin
+	if wasCreatedAsPart && !hasLaterParent {
+		p.CreatedBy = leaf.attachedBy()
+	}
 	p.IsRewritten = wasCreatedAsPart && leaf.FileNode != leaf.OID && leaf.Xmin != leaf.ParentXmin // the first file is named after the OID
 	if !leaf.IsReadable || leaf.HidesRows {
 		p.From, p.FromOID = root.from(), root.OID
 	}
 	return p
+}
+
+// attachedBy returns the transaction that made the relation a partition, or 0 if it is none.
+func (rel *relation) attachedBy() pgoutput.Xid {
+	xid, _ := strconv.ParseUint(rel.ParentXmin, 10, 32)
+	return pgoutput.Xid(xid)
 }
 
 func (rel *relation) from() string {

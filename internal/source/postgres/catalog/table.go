@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 )
 
@@ -62,9 +63,12 @@ type Column struct {
 
 // Part is a table without partitions, or a leaf partition.
 type Part struct {
-	ID       string // a digest that changes if it is rewritten, truncated, or detached and attached again
+	ID       string // it changes if the part is rewritten, truncated, or detached and attached again; see AttachmentOf
 	OID      uint32
 	FileNode uint32
+
+	// CreatedBy is the transaction that created it, if it has been a partition of the table since that one ended. Otherwise it is 0.
+	CreatedBy pgoutput.Xid
 
 	// IsRewritten says that it was created as a partition, and may have got another file in a later transaction.
 	IsRewritten bool
@@ -72,6 +76,12 @@ type Part struct {
 	From    string // what a query selects from: the part, or the partitioned table if the role may read only that
 	FromOID uint32
 	Filter  string // the condition for the published rows
+}
+
+// AttachmentOf returns the portion of a Part.ID that a rewrite or a TRUNCATE does not change.
+func AttachmentOf(id string) string {
+	attachment, _, _ := strings.Cut(id, "-")
+	return attachment
 }
 
 // attribute is a row of pg_attribute.

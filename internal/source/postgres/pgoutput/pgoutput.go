@@ -31,11 +31,18 @@ const (
 // ErrMalformed says that bytes are no message of this protocol.
 var ErrMalformed = errors.New("malformed message of pgoutput")
 
+// Xid is the id of a transaction. Ids wrap around, and a subtransaction has a later one than its parent.
+type Xid uint32
+
+// IsAfter compares two ids that are less than 2^31 transactions apart.
+func (x Xid) IsAfter(other Xid) bool { return int32(x-other) > 0 }
+
 // Message has the fields of all kinds. Those of other kinds are empty.
 type Message struct {
 	Kind Kind
 
 	Commit manifest.PostgresCommit // of Begin and Commit
+	Xid    Xid                     // of Begin
 	End    manifest.LSN            // of Commit: the position after its record
 
 	Table  uint32   // OID; of Relation, Insert, Update and Delete
@@ -75,7 +82,7 @@ func (m *Message) Parse(data []byte) error {
 	case Begin:
 		m.Commit.LSN = manifest.LSN(in.uint64())
 		m.Commit.Micros = int64(in.uint64()) + epochMicros
-		in.take(4) // the id of the transaction
+		m.Xid = Xid(in.uint32())
 	case Commit:
 		in.take(1) // flags
 		m.Commit.LSN = manifest.LSN(in.uint64())
