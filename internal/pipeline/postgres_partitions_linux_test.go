@@ -22,6 +22,7 @@ func TestANewPartitionLeavesNoStaleRows(t *testing.T) {
 		"truncated in its first transaction":  {"begin;" + create + ";" + insert + "; truncate next; commit"},
 		"attached, truncated and filled":      {"create table next (like t including all)", attach, insert, "truncate next", "insert into t values (21, 1)"},
 		"emptied while it was detached":       {create, insert, "alter table t detach partition next", "delete from next", attach},
+		"given another key while detached":    {create, insert, "alter table t detach partition next", "insert into next values (1, 9)", "delete from next", attach},
 		"emptied while it was unlogged":       {create, insert, "alter table next set unlogged", "delete from next", "alter table next set logged"},
 		"truncated below a partitioned table": {create + " partition by range (id)", "create table leaf partition of next default", insert, "truncate next"},
 	} {
@@ -43,9 +44,11 @@ func TestEarlierChangesOfAPartitionLeaveTheOthersIntact(t *testing.T) {
 		statements  []string
 		removesRows bool
 	}{
-		"a delete":                    {[]string{create, "insert into next values (1, 9), (20, 9)", "delete from next where id = 1", attach}, true},
-		"one transaction":             {[]string{"begin;" + create + "; insert into next values (1, 9); delete from next;" + attach + "; commit"}, true},
-		"a load of its own keys":      {[]string{create, "insert into next values (20, 9), (21, 9)", "update next set n = n", attach}, false},
+		"a delete":               {[]string{create, "insert into next values (1, 9), (20, 9)", "delete from next where id = 1", attach}, true},
+		"one transaction":        {[]string{"begin;" + create + "; insert into next values (1, 9); delete from next;" + attach + "; commit"}, true},
+		"a load of its own keys": {[]string{create, "insert into next values (20, 9), (21, 9)", "update next set n = n", attach}, false},
+		"a rewrite in one transaction": {[]string{"begin;" + create + "; insert into next values (1, 9);" +
+			"alter table next alter id type int using id + 20;" + attach + "; commit"}, true},
 		"a row that is written again": {[]string{create, "insert into next values (1, 9)", "delete from next", attach, "update t set n = 6 where id = 1"}, true},
 		"an unlogged delete": {[]string{create, "insert into next values (1, 9)", "alter table next set unlogged", "delete from next",
 			"alter table next set logged", attach}, true},
@@ -58,13 +61,24 @@ func TestEarlierChangesOfAPartitionLeaveTheOthersIntact(t *testing.T) {
 					d.read(options)
 					d.beginWithPartitions(publication)
 					var doubts []manifest.DoubtKind
-					if c.removesRows && showsLog {
+					hidesRemovals := d.isOld && strings.Contains(publication, "root")
+					if showsLog && (c.removesRows || hidesRemovals) {
 						doubts = append(doubts, manifest.DoubtLogGap)
 					}
 					d.repairs(c.statements, doubts...)
 				}
 			}
 		}
+	}
+	cases["a delete while it is not published"] = func(d *database) {
+		d.beginWithPartitions("table t")
+		d.repairs([]string{create, "alter publication lake add table next", "insert into next values (1, 9), (20, 9)",
+			"alter publication lake drop table next", "delete from next where id = 1", attach})
+	}
+	cases["no change of a new partition can be earlier in a publication of its table"] = func(d *database) {
+		d.read("history: true")
+		d.beginWithPartitions("table t")
+		d.repairs([]string{"create table next partition of t for values from (20) to (30); insert into t values (20, 1); delete from next"})
 	}
 	eachRelease(t, cases)
 }

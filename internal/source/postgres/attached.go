@@ -1,8 +1,6 @@
 package postgres
 
 import (
-	"slices"
-
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 )
@@ -12,10 +10,24 @@ import (
 
 // partWrites is what a stream has had of the partitions of a table, by their OIDs.
 type partWrites struct {
-	changed map[uint32]bool
+	firstChange map[uint32]pgoutput.Xid
 
 	// firstRemoval has the first transaction that deleted a row or may have changed its key, under the partition's own name.
 	firstRemoval map[uint32]pgoutput.Xid
+}
+
+func newPartWrites() partWrites {
+	return partWrites{firstChange: make(map[uint32]pgoutput.Xid), firstRemoval: make(map[uint32]pgoutput.Xid)}
+}
+
+// note takes a change of a partition.
+func (w *partWrites) note(part uint32, change *pgoutput.Message, by pgoutput.Xid) {
+	if w.firstChange[part] == 0 {
+		w.firstChange[part] = by
+	}
+	if len(change.Old) > 0 && w.firstRemoval[change.Table] == 0 {
+		w.firstRemoval[change.Table] = by
+	}
 }
 
 // joinedParts returns the partitions that were created or attached since the table had the parts with some IDs.
@@ -32,13 +44,28 @@ func joinedParts(had []string, table *catalog.Table) (joined []catalog.Part) {
 	return joined
 }
 
-// mayPrecedeAttach reports whether the stream may have changes of rows that a joined partition lost before it was attached.
-func (s *state) mayPrecedeAttach(part catalog.Part, table *catalog.Table) bool {
-	removal, hasRemoval := s.writes.firstRemoval[part.OID]
-	if part.CreatedBy != 0 {
-		return hasRemoval && !removal.IsAfter(part.CreatedBy)
+// noteJoined decides what the partitions that have joined a table need, and reports whether that is a repair of all its rows.
+func (p *plan) noteJoined(s state, table *catalog.Table) (needsRepair bool) {
+	for _, part := range joinedParts(s.cursor.Table.Parts, table) {
+		_, hasChanges := s.writes.firstChange[part.OID]
+		if hasChanges {
+			p.next.Copy.Sweeps = true // the stream can lack the removal of these rows
+		}
+		p.mayHaveStrayChanges = p.mayHaveStrayChanges || s.mayPrecedeAttach(part, table)
+		needsRepair = needsRepair || s.isCut || hasChanges && part.CreatedBy == 0
 	}
-	mayHaveBeenUnlogged := part.FileNode != part.OID // the first file is named after the OID
-	mayKeepRootName := table.HasLateRouting && table.IsViaRoot && slices.Contains(s.cursor.Table.PartOIDs, part.OID)
-	return hasRemoval || s.isCut || s.writes.changed[part.OID] && (mayHaveBeenUnlogged || mayKeepRootName)
+	return needsRepair || p.mayHaveStrayChanges
+}
+
+// mayPrecedeAttach reports whether there are signs that the stream has changes of rows that a partition lost before it was attached.
+func (s *state) mayPrecedeAttach(part catalog.Part, table *catalog.Table) bool {
+	change, hasChange := s.writes.firstChange[part.OID]
+	removal, hasRemoval := s.writes.firstRemoval[part.OID]
+	isRewritten := part.FileNode != part.OID || s.truncated[part.OID] // the first file is named after the OID
+	if part.CreatedBy != 0 {
+		hasEarlyChange := table.HasOpenPublication && hasChange && !change.IsAfter(part.CreatedBy)
+		return hasEarlyChange && (isRewritten || hasRemoval && !removal.IsAfter(part.CreatedBy))
+	}
+	hidesRemovals := table.HasLateRouting && table.IsViaRoot // they can arrive under the name of the table
+	return hasRemoval || s.isCut || hasChange && (isRewritten || hidesRemovals)
 }

@@ -78,6 +78,20 @@ func (r *importer) copy(ctx context.Context) error {
 	return nil
 }
 
+// guardResumedSnapshot deals with rows that both the stream and the rest of a snapshot bring, if the topic's table would show them
+// twice. A comparison leaves them out, but for a table without a key it could not pause.
+func (r *importer) guardResumedSnapshot() {
+	job := &r.cursor.Copy
+	switch {
+	case !job.IsActive || job.Compares || !showsEachChange(r.start) || !r.lane.hasChangesFrom(r.plan.next.Position):
+	case r.definition.Key != nil:
+		job.Compares = true
+	default:
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "the table has no key and was changed during its snapshot, "+
+			"so the log may show a row as inserted twice and deleted once")
+	}
+}
+
 // copyParts adds all rows that are left.
 func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts

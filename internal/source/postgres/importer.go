@@ -115,6 +115,7 @@ func (r *importer) addAll(ctx context.Context) error {
 		return r.feed.snapshotErr
 	}
 	r.raiseDoubts()
+	r.guardResumedSnapshot()
 	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)
 	r.usesTxn = r.state.isOpen || r.cursor.Copy.IsActive || r.lane.hasTruncate || isLarge
 	err := r.addChanges(ctx)

@@ -159,18 +159,13 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if hasOtherParts {
 		next.PartsFrom = w.end
 	}
-	joined := joinedParts(was.Parts, table.definition)
-	for _, part := range joined {
-		next.Copy.Sweeps = next.Copy.Sweeps || s.writes.changed[part.OID] // the stream can lack the removal of these rows
-		p.mayHaveStrayChanges = p.mayHaveStrayChanges || s.mayPrecedeAttach(part, table.definition)
-	}
+	mayHaveHitOthers := p.noteJoined(s, table.definition)
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
 	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
 	switch {
-	case hasOtherRows, s.misfit >= next.Position, p.mayHaveStrayChanges,
+	case hasOtherRows, s.misfit >= next.Position, mayHaveHitOthers,
 		s.hasLostValue && !s.cursor.Copy.IsActive,
-		hasOtherParts && s.isCut,          // the changes of the new parts are not all known
 		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
 		repair(next)
 		p.comparesAll = true

@@ -24,7 +24,8 @@ func TestWhatACursorNeeds(t *testing.T) {
 	}
 	deleteInPart := func(f *facts, by pgoutput.Xid) {
 		addPart(f)
-		f.writes = partWrites{changed: map[uint32]bool{3: true}, firstRemoval: map[uint32]pgoutput.Xid{3: by}}
+		f.table.definition.HasOpenPublication = true
+		f.writes = partWrites{firstChange: map[uint32]pgoutput.Xid{3: by}, firstRemoval: map[uint32]pgoutput.Xid{3: by}}
 	}
 	for name, c := range map[string]struct {
 		change    func(*facts)
@@ -52,8 +53,8 @@ func TestWhatACursorNeeds(t *testing.T) {
 		"a change that does not fit":  {func(f *facts) { f.misfit = 100 }, whole, ""},
 		"the same, before the cursor": {func(f *facts) { f.misfit = 99 }, idle, ""},
 		"a lost value":                {func(f *facts) { f.hasLostValue = true }, whole, ""},
-		"a new partition":             {func(f *facts) { addPart(f); f.writes.changed = map[uint32]bool{1: true} }, "100+0 copy [c]@0 compare commit", ""},
-		"the same, with changes":      {func(f *facts) { addPart(f); f.writes.changed = map[uint32]bool{3: true} }, "100+0 copy [c]@0 compare sweep commit", ""},
+		"a new partition":             {func(f *facts) { addPart(f); f.writes.firstChange = map[uint32]pgoutput.Xid{1: 51} }, "100+0 copy [c]@0 compare commit", ""},
+		"the same, with changes":      {func(f *facts) { addPart(f); f.writes.firstChange = map[uint32]pgoutput.Xid{3: 51} }, "100+0 copy [c]@0 compare sweep commit", ""},
 		"the same, with a delete":     {func(f *facts) { deleteInPart(f, 51) }, "100+0 copy [c]@0 compare sweep commit", ""},
 		"the same, at its creation":   {func(f *facts) { deleteInPart(f, 49) }, "100+0 copy [a b c]@0 compare sweep commit", ""},
 		"the same, in a cut window":   {func(f *facts) { addPart(f); f.isCut = true }, "100+0 copy [a b c]@0 compare sweep commit", ""},

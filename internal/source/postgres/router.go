@@ -73,7 +73,7 @@ func newRouter(s *spool, types pgtype.Definitions) *router {
 }
 
 func (r *router) add(l *lane) {
-	l.writes = partWrites{changed: make(map[uint32]bool), firstRemoval: make(map[uint32]pgoutput.Xid)}
+	l.writes = newPartWrites()
 	r.lanes[l.table.OID] = append(r.lanes[l.table.OID], l)
 	for _, part := range l.table.Parts {
 		if part.OID != l.table.OID {
@@ -174,7 +174,9 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 		for _, l := range r.lanes[m.Table] {
 			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
 			isOfPart := (describes == 0 || l.table.HasPart(describes)) && !slices.Contains(l.taken, m.Table)
-			l.writes.changed[cmp.Or(describes, m.Table)] = true
+			if r.commit.LSN >= l.from {
+				l.writes.note(cmp.Or(describes, m.Table), m, r.xid)
+			}
 			if err := r.addChange(l, data, isOfPart); err != nil {
 				return 0, err
 			}
@@ -234,9 +236,6 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 		}
 	}
 	l.hasFormerChanges = l.hasFormerChanges || !isOfPart
-	if len(r.message.Old) > 0 && l.writes.firstRemoval[oid] == 0 {
-		l.writes.firstRemoval[oid] = r.xid
-	}
 	// An update that brings a row into a row filter arrives as an insert, and still lacks the unchanged large columns.
 	lacksValues := r.message.Kind == pgoutput.Insert && slices.ContainsFunc(r.message.New, func(v pgoutput.Value) bool { return v.IsUnsent })
 	if !rel.fits || !isOfPart || lacksValues || r.message.Kind != pgoutput.Insert && !rel.tellsRow {

@@ -3,8 +3,10 @@ package postgres
 import (
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
 func TestARepairThatPausesStillReportsAGap(t *testing.T) {
@@ -63,5 +65,29 @@ func (h *hurried) hasGap(want bool) {
 	h.must(err)
 	if m.HasDoubt(manifest.DoubtLogGap) != want {
 		h.Fatalf("the doubts are %v, want a gap: %t", m.Doubts, want)
+	}
+}
+
+func TestASnapshotThatPausesRepeatsNoRowOrReportsAGap(t *testing.T) {
+	t.Parallel()
+	server := peers.StartPostgres(t)
+	for key, isGap := range map[string]bool{"primary key": false, "not null": true} {
+		t.Run(key, func(t *testing.T) {
+			h := startHurried(t, server.Create(t))
+			_, err := h.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
+			h.must(err)
+			h.db.Query("create table t (id int " + key + "); insert into t select generate_series(1, 10000); create publication lake for table t")
+			h.pausesAndFinishes("insert into t values (0)")
+			h.shows(h.inDatabase(), "after the snapshot")
+			h.hasGap(isGap)
+			messages := 0
+			for _, err := range source.Read(t.Context(), h.topic, readerlib.Options{}) {
+				h.must(err)
+				messages++
+			}
+			if !isGap && messages != 10001 {
+				t.Errorf("the log has %d messages for 10001 rows", messages)
+			}
+		})
 	}
 }
