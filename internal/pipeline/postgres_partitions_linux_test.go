@@ -18,13 +18,14 @@ func TestANewPartitionLeavesNoStaleRows(t *testing.T) {
 	)
 	cases := make(map[string]func(*database))
 	for name, statements := range map[string][]string{
-		"truncated":                           {create, insert, "truncate next"},
-		"truncated in its first transaction":  {"begin;" + create + ";" + insert + "; truncate next; commit"},
-		"attached, truncated and filled":      {"create table next (like t including all)", attach, insert, "truncate next", "insert into t values (21, 1)"},
-		"emptied while it was detached":       {create, insert, "alter table t detach partition next", "delete from next", attach},
-		"given another key while detached":    {create, insert, "alter table t detach partition next", "insert into next values (1, 9)", "delete from next", attach},
-		"emptied while it was unlogged":       {create, insert, "alter table next set unlogged", "delete from next", "alter table next set logged"},
-		"truncated below a partitioned table": {create + " partition by range (id)", "create table leaf partition of next default", insert, "truncate next"},
+		"truncated":                            {create, insert, "truncate next"},
+		"truncated in its first transaction":   {"begin;" + create + ";" + insert + "; truncate next; commit"},
+		"attached, truncated and filled":       {"create table next (like t including all)", attach, insert, "truncate next", "insert into t values (21, 1)"},
+		"emptied while it was detached":        {create, insert, "alter table t detach partition next", "delete from next", attach},
+		"given another key while detached":     {create, insert, "alter table t detach partition next", "insert into next values (1, 9)", "delete from next", attach},
+		"given another key in one transaction": {create + ";" + insert + "; alter table t detach partition next; insert into next values (1, 9); delete from next;" + attach},
+		"emptied while it was unlogged":        {create, insert, "alter table next set unlogged", "delete from next", "alter table next set logged"},
+		"truncated below a partitioned table":  {create + " partition by range (id)", "create table leaf partition of next default", insert, "truncate next"},
 	} {
 		for _, publication := range []string{"table t", "table t with (publish_via_partition_root)", "all tables with (publish_via_partition_root)"} {
 			cases[name+" in a publication for "+publication] = func(d *database) {
@@ -75,7 +76,11 @@ func TestEarlierChangesOfAPartitionLeaveTheOthersIntact(t *testing.T) {
 		d.repairs([]string{create, "alter publication lake add table next", "insert into next values (1, 9), (20, 9)",
 			"alter publication lake drop table next", "delete from next where id = 1", attach})
 	}
-	cases["no change of a new partition can be earlier in a publication of its table"] = func(d *database) {
+	cases["it is published in the transaction that creates it"] = func(d *database) {
+		d.beginWithPartitions("table t")
+		d.repairs([]string{create + "; alter publication lake add table next; insert into next values (1, 9), (20, 9); delete from next where id = 1;" + attach})
+	}
+	cases["a new partition raises no doubt in a publication of its table"] = func(d *database) {
 		d.read("history: true")
 		d.beginWithPartitions("table t")
 		d.repairs([]string{"create table next partition of t for values from (20) to (30); insert into t values (20, 1); delete from next"})

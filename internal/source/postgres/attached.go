@@ -51,10 +51,13 @@ func (p *plan) noteJoined(s state, table *catalog.Table) (needsRepair bool) {
 		if hasChanges {
 			p.next.Copy.Sweeps = true // the stream can lack the removal of these rows
 		}
-		p.mayHaveStrayChanges = p.mayHaveStrayChanges || s.mayPrecedeAttach(part, table)
-		needsRepair = needsRepair || s.isCut || hasChanges && part.CreatedBy == 0
+		mayPrecede := s.mayPrecedeAttach(part, table)
+		if mayPrecede && (part.CreatedBy == 0 || table.HasOpenPublication) {
+			p.mayHaveStrayChanges = true
+		}
+		needsRepair = needsRepair || mayPrecede || s.isCut || hasChanges && part.CreatedBy == 0
 	}
-	return needsRepair || p.mayHaveStrayChanges
+	return needsRepair
 }
 
 // mayPrecedeAttach reports whether there are signs that the stream has changes of rows that a partition lost before it was attached.
@@ -62,10 +65,15 @@ func (s *state) mayPrecedeAttach(part catalog.Part, table *catalog.Table) bool {
 	change, hasChange := s.writes.firstChange[part.OID]
 	removal, hasRemoval := s.writes.firstRemoval[part.OID]
 	isRewritten := part.FileNode != part.OID || s.truncated[part.OID] // the first file is named after the OID
-	if part.CreatedBy != 0 {
-		hasEarlyChange := table.HasOpenPublication && hasChange && !change.IsAfter(part.CreatedBy)
-		return hasEarlyChange && (isRewritten || hasRemoval && !removal.IsAfter(part.CreatedBy))
+	hidesRemovals := table.HasLateRouting && table.IsViaRoot          // they can arrive under the name of the table
+	if part.CreatedBy == 0 {
+		return hasRemoval || s.isCut || hasChange && (isRewritten || hidesRemovals)
 	}
-	hidesRemovals := table.HasLateRouting && table.IsViaRoot // they can arrive under the name of the table
-	return hasRemoval || s.isCut || hasChange && (isRewritten || hidesRemovals)
+	if !hasChange || change.IsAfter(part.CreatedBy) {
+		return false
+	}
+	if !hasRemoval && hidesRemovals {
+		removal, hasRemoval = s.writes.firstRemoval[table.OID]
+	}
+	return isRewritten || hasRemoval && !removal.IsAfter(part.CreatedBy)
 }

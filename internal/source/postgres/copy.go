@@ -78,18 +78,12 @@ func (r *importer) copy(ctx context.Context) error {
 	return nil
 }
 
-// guardResumedSnapshot deals with rows that both the stream and the rest of a snapshot bring, if the topic's table would show them
-// twice. A comparison leaves them out, but for a table without a key it could not pause.
-func (r *importer) guardResumedSnapshot() {
+// mayRepeatRows reports whether both the stream and the rest of a snapshot can bring a row, and the topic's table would count it twice.
+// A comparison could leave such rows out, but it would read the whole topic in each cycle, and so might never end.
+func (r *importer) mayRepeatRows() bool {
 	job := &r.cursor.Copy
-	switch {
-	case !job.IsActive || job.Compares || !showsEachChange(r.start) || !r.lane.hasChangesFrom(r.plan.next.Position):
-	case r.definition.Key != nil:
-		job.Compares = true
-	default:
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "the table has no key and was changed during its snapshot, "+
-			"so the log may show a row as inserted twice and deleted once")
-	}
+	countsTwice := r.start.IsEventTable() || r.start.HasHistory() && r.definition.Key == nil
+	return countsTwice && job.IsActive && !job.Compares && r.lane.hasChangesFrom(r.plan.next.Position)
 }
 
 // copyParts adds all rows that are left.

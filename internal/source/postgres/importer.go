@@ -115,7 +115,6 @@ func (r *importer) addAll(ctx context.Context) error {
 		return r.feed.snapshotErr
 	}
 	r.raiseDoubts()
-	r.guardResumedSnapshot()
 	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)
 	r.usesTxn = r.state.isOpen || r.cursor.Copy.IsActive || r.lane.hasTruncate || isLarge
 	err := r.addChanges(ctx)
@@ -154,6 +153,9 @@ func (r *importer) raiseDoubts() {
 	if r.plan.mayHaveStrayChanges && (showsEachChange(r.start) || r.state.keepsFirst) {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "rows of a partition may have been removed before it was attached, "+
 			"so the log may have changes that the table never had")
+	}
+	if r.mayRepeatRows() {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "the table was changed while its snapshot spanned several cycles, so the log may have some rows twice")
 	}
 	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has replaced the first values of the rows with those that the database has now")

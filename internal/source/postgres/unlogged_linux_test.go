@@ -3,10 +3,9 @@ package postgres
 import (
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
 func TestARepairThatPausesStillReportsAGap(t *testing.T) {
@@ -68,26 +67,32 @@ func (h *hurried) hasGap(want bool) {
 	}
 }
 
-func TestASnapshotThatPausesRepeatsNoRowOrReportsAGap(t *testing.T) {
+func TestASnapshotThatPausesReportsRowsThatMayCountTwice(t *testing.T) {
 	t.Parallel()
 	server := peers.StartPostgres(t)
-	for key, isGap := range map[string]bool{"primary key": false, "not null": true} {
-		t.Run(key, func(t *testing.T) {
+	const insert = "insert into t values (0)"
+	for name, c := range map[string]struct {
+		key, between        string
+		isEventTable, isGap bool
+	}{
+		"an event table":           {"primary key", insert, true, true},
+		"an unchanged event table": {"primary key", "", true, false},
+		"a history without a key":  {"", insert, false, true},
+		"a history with a key":     {"primary key", insert, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
 			h := startHurried(t, server.Create(t))
-			_, err := h.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
+			var err error
+			if c.isEventTable {
+				h.env.Store = new(mem.Store)
+				h.topic, err = manifest.Create(t.Context(), h.env.Store, manifest.NewTopic{Name: "t", Set: []string{"fold=all"}}, h.env.Topics)
+			} else {
+				_, err = h.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
+			}
 			h.must(err)
-			h.db.Query("create table t (id int " + key + "); insert into t select generate_series(1, 10000); create publication lake for table t")
-			h.pausesAndFinishes("insert into t values (0)")
-			h.shows(h.inDatabase(), "after the snapshot")
-			h.hasGap(isGap)
-			messages := 0
-			for _, err := range source.Read(t.Context(), h.topic, readerlib.Options{}) {
-				h.must(err)
-				messages++
-			}
-			if !isGap && messages != 10001 {
-				t.Errorf("the log has %d messages for 10001 rows", messages)
-			}
+			h.db.Query("create table t (id int " + c.key + "); insert into t select generate_series(1, 10000); create publication lake for table t")
+			h.pausesAndFinishes(c.between)
+			h.hasGap(c.isGap)
 		})
 	}
 }
