@@ -12,7 +12,7 @@ import (
 type partWrites struct {
 	firstChange map[uint32]pgoutput.Xid
 
-	// firstRemoval has the first transaction that deleted a row or may have changed its key, under the partition's own name.
+	// firstRemoval has the oldest transaction that deleted a row or may have changed its key, by the OID under which that arrived.
 	firstRemoval map[uint32]pgoutput.Xid
 }
 
@@ -25,7 +25,7 @@ func (w *partWrites) note(part uint32, change *pgoutput.Message, by pgoutput.Xid
 	if w.firstChange[part] == 0 {
 		w.firstChange[part] = by
 	}
-	if len(change.Old) > 0 && w.firstRemoval[change.Table] == 0 {
+	if first := w.firstRemoval[change.Table]; len(change.Old) > 0 && (first == 0 || first.IsAfter(by)) {
 		w.firstRemoval[change.Table] = by
 	}
 }

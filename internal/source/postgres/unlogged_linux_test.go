@@ -92,6 +92,7 @@ func TestASnapshotThatPausesReportsRowsThatMayCountTwice(t *testing.T) {
 			h.must(err)
 			h.db.Query("create table t (id int " + c.key + "); insert into t select generate_series(1, 10000); create publication lake for table t")
 			h.pausesAndFinishes(c.between)
+			h.shows(h.inDatabase(), "after the snapshot")
 			h.hasGap(c.isGap)
 		})
 	}
