@@ -61,9 +61,27 @@ func evaluate(format string, arguments ...any) action {
 	return chromedp.Evaluate[chromedp.Void](fmt.Sprintf(format, arguments...))
 }
 
+// waitUntil waits until a JavaScript condition holds in the current page. chromedp.Poll would name the execution context
+// that it last heard of, which right after a navigation can still be that of the previous page.
+func waitUntil(format string, arguments ...any) action {
+	condition := fmt.Sprintf(format, arguments...)
+	return func(ctx context.Context, tab *chromedp.Target) (done chromedp.Void, _ error) {
+		for {
+			holds, err := chromedp.Evaluate[bool](condition)(ctx, tab)
+			if err != nil {
+				return done, fmt.Errorf("wait until %s: %w", condition, err)
+			}
+			if holds {
+				return done, nil
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+}
+
 // waitFor waits until an element has a text.
 func waitFor(selector, text string) action {
-	return chromedp.Poll[chromedp.Void](fmt.Sprintf("[...document.querySelectorAll(%q)].some(e => e.textContent.includes(%q))", selector, text))
+	return waitUntil("[...document.querySelectorAll(%q)].some(e => e.textContent.includes(%q))", selector, text)
 }
 
 // click clicks the first element that has a text, as a person would.
@@ -98,7 +116,7 @@ func TestAPersonFindsAMessage(t *testing.T) {
 	}
 	step("the list shows all topics", chromedp.Navigate(server.URL), waitFor("h1", "All 3 topics are fine"), waitFor("a.name", script))
 	// Unlike a keyboard, the browser's protocol types the slash into the field that it selects.
-	step("the search finds a topic", chromedp.KeyEvent("/"), evaluate("document.activeElement.value = ''"), chromedp.KeyEvent("ord"), chromedp.Poll[chromedp.Void]("document.querySelectorAll('a.name').length === 1"))
+	step("the search finds a topic", chromedp.KeyEvent("/"), evaluate("document.activeElement.value = ''"), chromedp.KeyEvent("ord"), waitUntil("document.querySelectorAll('a.name').length === 1"))
 	step("the arrows and Enter open it", chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.Enter))
 	step("the topic has its answers", waitFor(".answers", "1 message"), waitFor(".answers", "No"), waitFor("h2", "Compactions"), chromedp.WaitVisible(chromedp.CSS(".axis svg rect.live")))
 	step("the messages are one click away", click(".tabs a", "Messages"), waitFor("td.v", "deleted"), waitFor("td.k", script), waitFor(".foot", "6 messages"))
