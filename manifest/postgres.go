@@ -58,6 +58,9 @@ type Postgres struct {
 
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`
+
+	// LatentGap outlasts the cursor that recorded it. In an Append it has only what that import has found.
+	LatentGap LatentGap `json:"latent_gap,omitzero"`
 }
 
 // PostgresCommit identifies a transaction.

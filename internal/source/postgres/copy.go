@@ -78,14 +78,6 @@ func (r *importer) copy(ctx context.Context) error {
 	return nil
 }
 
-// mayRepeatRows reports whether both the stream and the rest of a snapshot can bring a row, and the topic's table would count it twice.
-// A comparison could leave such rows out, but it would read the whole topic in each cycle, and so might never end.
-func (r *importer) mayRepeatRows() bool {
-	job := &r.cursor.Copy
-	countsTwice := r.start.IsEventTable() || r.start.HasHistory() && r.definition.Key == nil
-	return countsTwice && job.IsActive && !job.Compares && r.lane.hasChangesFrom(r.plan.next.Position)
-}
-
 // copyParts adds all rows that are left.
 func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts

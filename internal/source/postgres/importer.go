@@ -72,6 +72,7 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	if r.to.Env.ResyncOf != nil && r.reached.Through >= r.cursor.Position { // what the slot's progress says of the topic stays of use
 		r.cursor.Last = r.reached.Last
 	}
+	r.cursor.LatentGap = manifest.LatentGap{} // the topic keeps the earlier one
 	r.cursor.Dropped = r.numbersOf(r.drop)
 	r.layout = layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
 	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {
@@ -140,56 +141,6 @@ func (r *importer) addAll(ctx context.Context) error {
 	r.isComplete = true
 	return nil
 }
-
-func (r *importer) raiseDoubts() {
-	if r.plan.gap != "" {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", r.plan.gap)
-	}
-	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting
-	if r.lane.hasFormerChanges && !isRoutedExactly && (showsEachChange(r.start) || r.state.keepsFirst) {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "a partition was changed around the time that it left the table, "+
-			"so the log may lack its last changes or have later ones")
-	}
-	if r.plan.mayHaveStrayChanges && (showsEachChange(r.start) || r.state.keepsFirst) {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "rows of a partition may have been removed before it was attached, "+
-			"so the log may have changes that the table never had")
-	}
-	if r.mayRepeatRows() {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "the table was changed while its snapshot spanned several cycles, so the log may have some rows twice")
-	}
-	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has replaced the first values of the rows with those that the database has now")
-	}
-	if r.to.Env.AlsoDrop != nil {
-		r.to.Doubts.Raise(manifest.DoubtResync, "a resync has begun to read the table with another drop")
-	}
-	r.doubtSkippedChanges()
-	if r.plan.rekeys {
-		r.to.NoteEarlierKeys()
-	}
-	if r.plan.rekeys && r.start.ErasedIn > 0 {
-		r.to.Doubts.Raise(manifest.DoubtUnerased, "the key of the table has changed, so erased rows that the database still has are added again")
-	}
-	if of := r.to.Env.ResyncOf; of != nil && of.ErasedIn > 0 && of.Postgres != nil && (r.definition.Key == nil || of.Postgres.Table.Key != r.cursor.Table.Key) {
-		r.to.Doubts.Raise(manifest.DoubtUnerased, "a resync has given the rows other keys, so erased rows that the database still has are added again")
-	}
-}
-
-// doubtSkippedChanges is for the scratch topic of a resync, which takes only a snapshot. Its cursor passes the changes that the
-// real topic could not import.
-func (r *importer) doubtSkippedChanges() {
-	of := r.to.Env.ResyncOf
-	if of == nil || of.Postgres == nil || r.feed.pass.IsDryRun || !r.lane.hasChangesFrom(of.Postgres.Position) {
-		return
-	}
-	r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has taken a snapshot in place of the changes from %s on", of.Postgres.Position)
-	if of.ErasedIn > 0 {
-		r.to.Doubts.Raise(manifest.DoubtErasedRows, "a resync has left out rows of erased keys, which the database may have written after the erasure")
-	}
-}
-
-// showsEachChange reports whether a table has a row for each message of the topic, and not only its latest state.
-func showsEachChange(m *manifest.Manifest) bool { return m.IsEventTable() || m.HasHistory() }
 
 // nextStep begins a change or a copied row. A segment, and the import, can end between two steps of a transaction of the topic.
 func (r *importer) nextStep(ctx context.Context, mayPause bool) error {

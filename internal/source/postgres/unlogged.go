@@ -81,9 +81,9 @@ type audit struct {
 	scanner jsonscan.Scanner
 }
 
-// beginAudit prepares the audit if the topic's table shows each change.
+// beginAudit prepares the audit unless rows expire, which explains any difference.
 func (r *importer) beginAudit() {
-	if !showsEachChange(r.start) || r.start.Settings.ValueRetention != manifest.Forever {
+	if r.start.Settings.ValueRetention != manifest.Forever {
 		return
 	}
 	a, job := &r.audit, &r.cursor.Copy
@@ -219,5 +219,5 @@ func keyObjects(columns []field, keys [][]byte) string {
 // doubtUnlogged raises the doubt, and ends the search for more such changes.
 func (r *importer) doubtUnlogged() {
 	r.audit.suspect, r.audit.rewritten = nil, nil
-	r.to.Doubts.Raise(manifest.DoubtLogGap, "rows may have changed without being logged, as in an unlogged table or a newly attached partition")
+	r.doubtChanges("rows may have changed without being logged, as in an unlogged table or a newly attached partition")
 }

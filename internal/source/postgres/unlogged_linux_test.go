@@ -5,7 +5,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
 func TestARepairThatPausesStillReportsAGap(t *testing.T) {
@@ -80,20 +79,36 @@ func TestASnapshotThatPausesReportsRowsThatMayCountTwice(t *testing.T) {
 		"a history without a key":  {"", insert, false, true},
 		"a history with a key":     {"primary key", insert, false, false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			h := startHurried(t, server.Create(t))
-			var err error
-			if c.isEventTable {
-				h.env.Store = new(mem.Store)
-				h.topic, err = manifest.Create(t.Context(), h.env.Store, manifest.NewTopic{Name: "t", Set: []string{"fold=all"}}, h.env.Topics)
-			} else {
-				_, err = h.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
-			}
-			h.must(err)
-			h.db.Query("create table t (id int " + c.key + "); insert into t select generate_series(1, 10000); create publication lake for table t")
-			h.pausesAndFinishes(c.between)
-			h.shows(h.inDatabase(), "after the snapshot")
-			h.hasGap(c.isGap)
-		})
+		for when, isLate := range map[string]bool{"from the start": false, "afterwards": true} {
+			t.Run(name+" "+when, func(t *testing.T) {
+				h := startHurried(t, server.Create(t))
+				if !isLate {
+					h.showEachChange(c.isEventTable)
+				}
+				h.db.Query("create table t (id int " + c.key + "); insert into t select generate_series(1, 10000); create publication lake for table t")
+				h.pausesAndFinishes(c.between)
+				h.shows(h.inDatabase(), "after the snapshot")
+				if isLate {
+					h.hasGap(false)
+					h.showEachChange(c.isEventTable)
+				}
+				h.hasGap(c.isGap)
+			})
+		}
 	}
+}
+
+// showEachChange makes the topic an event table, or gives it a history.
+func (h *hurried) showEachChange(asEventTable bool) {
+	h.Helper()
+	m, err := h.topic.Latest(h.Context())
+	h.must(err)
+	var edit manifest.Edit = manifest.SetHistory{State: manifest.HistoryOn}
+	if asEventTable {
+		settings := m.Settings
+		settings.Fold = manifest.FoldAll
+		edit = manifest.Set{Was: m.Settings, Now: settings}
+	}
+	_, err = h.topic.Commit(h.Context(), manifest.Change{Edit: edit})
+	h.must(err)
 }

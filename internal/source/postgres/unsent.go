@@ -32,8 +32,8 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		switch {
 		case isFound && r.state.keepsFirst && oldKey != nil:
-			r.doubtFilled() // the row stays for good, and a rewrite can have replaced its values without a change in the stream
-		case isFound && showsEachChange(r.start):
+			r.doubtFirstValues(filledReason) // the row stays for good, and a rewrite can have replaced its values without a change in the stream
+		case isFound:
 			r.noteFilled(namesOf(unsent))
 		}
 		if isFound || err != nil {
@@ -102,6 +102,6 @@ func (r *importer) checkFilled(key []byte, unsent []field) {
 	}
 }
 
-func (r *importer) doubtFilled() {
-	r.to.Doubts.Raise(manifest.DoubtLogGap, "an update during a copy of the table did not send its large columns, and may have got their later values")
-}
+const filledReason = "an update during a copy of the table did not send its large columns, and may have got their later values"
+
+func (r *importer) doubtFilled() { r.doubtChanges(filledReason) }
