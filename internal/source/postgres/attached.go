@@ -25,7 +25,10 @@ func (w *partWrites) note(part uint32, change *pgoutput.Message, by pgoutput.Xid
 	if w.firstChange[part] == 0 {
 		w.firstChange[part] = by
 	}
-	if first := w.firstRemoval[change.Table]; len(change.Old) > 0 && (first == 0 || first.IsAfter(by)) {
+	if len(change.Old) == 0 {
+		return
+	}
+	if first := w.firstRemoval[change.Table]; first == 0 || first.IsAfter(by) {
 		w.firstRemoval[change.Table] = by
 	}
 }
@@ -64,8 +67,8 @@ func (p *plan) noteJoined(s state, table *catalog.Table) (needsRepair bool) {
 func (s *state) mayPrecedeAttach(part catalog.Part, table *catalog.Table) bool {
 	change, hasChange := s.writes.firstChange[part.OID]
 	removal, hasRemoval := s.writes.firstRemoval[part.OID]
-	isRewritten := part.FileNode != part.OID || s.truncated[part.OID] // the first file is named after the OID
-	hidesRemovals := table.HasLateRouting && table.IsViaRoot          // they can arrive under the name of the table
+	isRewritten := !part.HasFirstFile() || s.truncated[part.OID]
+	hidesRemovals := table.HasLateRouting && table.IsViaRoot // they can arrive under the name of the table
 	if part.CreatedBy == 0 {
 		return hasRemoval || s.isCut || hasChange && (isRewritten || hidesRemovals)
 	}

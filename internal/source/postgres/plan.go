@@ -156,10 +156,11 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	p.rekeys = was.Key != table.Key
 	next.Table = table.PostgresTable
 	hasOtherParts := followParts(next, was.Parts)
+	mayHaveHitOthers := false
 	if hasOtherParts {
 		next.PartsFrom = w.end
+		mayHaveHitOthers = p.noteJoined(s, table.definition)
 	}
-	mayHaveHitOthers := p.noteJoined(s, table.definition)
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
 	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)

@@ -38,7 +38,8 @@ type lane struct {
 	former, taken    []uint32
 	hasFormerChanges bool
 
-	writes partWrites
+	isPartitioned bool
+	writes        partWrites // only if it is
 
 	hasTruncate bool
 	truncated   map[uint32]bool      // the OIDs of the partitions whose TRUNCATE the window has
@@ -73,6 +74,7 @@ func newRouter(s *spool, types pgtype.Definitions) *router {
 }
 
 func (r *router) add(l *lane) {
+	l.isPartitioned = l.table.IsPartitioned()
 	l.writes = newPartWrites()
 	r.lanes[l.table.OID] = append(r.lanes[l.table.OID], l)
 	for _, part := range l.table.Parts {
@@ -174,7 +176,7 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 		for _, l := range r.lanes[m.Table] {
 			// A change under the name of a partitioned table comes right behind the description of its partition, the first time.
 			isOfPart := (describes == 0 || l.table.HasPart(describes)) && !slices.Contains(l.taken, m.Table)
-			if r.commit.LSN >= l.from {
+			if l.isPartitioned && r.commit.LSN >= l.from {
 				l.writes.note(cmp.Or(describes, m.Table), m, r.xid)
 			}
 			if err := r.addChange(l, data, isOfPart); err != nil {

@@ -285,7 +285,7 @@ func (r *reader) part(root, leaf *relation) Part {
 	if wasCreatedAsPart && !hasLaterParent {
 		p.CreatedBy = leaf.attachedBy()
 	}
-	p.IsRewritten = wasCreatedAsPart && leaf.FileNode != leaf.OID && leaf.Xmin != leaf.ParentXmin // the first file is named after the OID
+	p.IsRewritten = wasCreatedAsPart && !p.HasFirstFile() && leaf.Xmin != leaf.ParentXmin
 	if !leaf.IsReadable || leaf.HidesRows {
 		p.From, p.FromOID = root.from(), root.OID
 	}

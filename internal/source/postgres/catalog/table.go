@@ -78,6 +78,9 @@ type Part struct {
 	Filter  string // the condition for the published rows
 }
 
+// HasFirstFile reports whether the part was never rewritten or truncated. Postgres names the first file after the OID.
+func (p Part) HasFirstFile() bool { return p.FileNode == p.OID }
+
 // AttachmentOf returns the portion of a Part.ID that a rewrite or a TRUNCATE does not change.
 func AttachmentOf(id string) string {
 	attachment, _, _ := strings.Cut(id, "-")
