@@ -58,6 +58,7 @@ type relation struct {
 
 	Parent      uint32 // if it is a partition
 	ParentXmin  string
+	ParentAge   int32    // how many transactions ago ParentXmin was; it overflows at 2^31
 	Entry       uint32   // OID of the row that names it in the publication, or 0
 	Published   []string // its column list, or nil
 	Filter      string
@@ -76,8 +77,8 @@ type relation struct {
 // After the first half of DETACH PARTITION CONCURRENTLY, neither queries nor the stream of a table have the partition any more.
 const relationsQuery = `
 	with recursive links as materialized (
-		select i.inhrelid as child, i.inhparent as parent, i.xmin::text from pg_inherits i join pg_class c on c.oid = inhrelid
-		where relispartition and not inhdetachpending
+		select i.inhrelid as child, i.inhparent as parent, i.xmin::text, age(i.xmin)
+		from pg_inherits i join pg_class c on c.oid = inhrelid where relispartition and not inhdetachpending
 	), down as (
 		select prrelid as oid from pg_publication_rel where prpubid = $1::oid
 		union select oid from pg_class where relkind in ('r', 'p') and oid >= 16384 and ($2::bool or relnamespace = any($3::oid[]))
@@ -91,7 +92,7 @@ const relationsQuery = `
 			and not exists (select from pg_class toast where toast.oid = c.reltoastrelid and toast.relpages > 0)
 			then ceil(relpages * current_setting('block_size')::float8 / reltuples)::int8 end as rowBytes,
 		(select max(d.xmin::text) from pg_depend d where classid = 'pg_class'::regclass and objid = c.oid and refclassid = 'pg_namespace'::regclass) as schemaXmin,
-		links.parent::int8, links.xmin as parentXmin, r.oid::int8 as entry,
+		links.parent::int8, links.xmin as parentXmin, links.age as parentAge, r.oid::int8 as entry,
 		(select array_agg(attname) from pg_attribute where attrelid = c.oid
 			and attnum = any((%[1]s::int2vector)::int2[])) as published,
 		pg_get_expr(%[2]s::pg_node_tree, c.oid) as filter, relreplident as identity,

@@ -277,7 +277,7 @@ func (r *reader) part(root, leaf *relation) Part {
 			break
 		}
 		facts = append(facts, rel.ParentXmin, rel.Entry)
-		hasLaterParent = hasLaterParent || rel.attachedBy().IsAfter(leaf.attachedBy())
+		hasLaterParent = hasLaterParent || rel.wasAttachedAfter(leaf)
 	}
 	id := fmt.Sprintf("%s-%x", digest(facts...), leaf.FileNode)
 	p := Part{ID: id, OID: leaf.OID, FileNode: leaf.FileNode, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true")}
@@ -296,6 +296,12 @@ func (r *reader) part(root, leaf *relation) Part {
 func (rel *relation) attachedBy() pgoutput.Xid {
 	xid, _ := strconv.ParseUint(rel.ParentXmin, 10, 32)
 	return pgoutput.Xid(xid)
+}
+
+// wasAttachedAfter compares the ages of two links. Their ids would not do: a frozen row keeps its id, which after 2^31 transactions
+// looks like one of the future.
+func (rel *relation) wasAttachedAfter(other *relation) bool {
+	return uint32(rel.ParentAge) < uint32(other.ParentAge)
 }
 
 func (rel *relation) from() string {
