@@ -55,7 +55,7 @@ func apply(ctx context.Context, base *Manifest, c Change) (*Manifest, error) {
 	m.TombstoneExpiry = TombstoneExpiry{}
 	err := c.Edit.apply(ctx, &m)
 	if err == nil {
-		m.carryLatentGap(base)
+		m.carryLatentGaps(base, c.Edit)
 		err = m.guardHistory(base, c.Edit)
 	}
 	if err == nil {

@@ -1,39 +1,90 @@
 package manifest
 
-import "cmp"
+import (
+	"cmp"
+	"maps"
+)
 
-// LatentGap records that the log of a Postgres table may be inexact, although the latest rows are correct. That is no reason to
-// doubt a topic whose table shows only those rows. But a history, fold=all and fold=first are computed from the earlier log too,
-// so the commit that gives the topic one of them turns the record into DoubtLogGap.
-type LatentGap struct {
-	// Reason describes the first case of missing, extra or wrong changes. Like Doubt.Reason, it names no key and no value.
-	Reason string `json:"reason,omitempty"`
+// The log of a Postgres table can be inexact although the latest rows are correct. That is no reason to doubt a topic whose table
+// shows only those rows. But a history, fold=all and fold=first are computed from the earlier log, also if they are chosen later.
+// So the cursor keeps such a finding as a latent gap, and the commit that makes it matter turns it into DoubtLogGap.
 
-	// EventsReason is the same for a case that matters only to an event table.
-	EventsReason string `json:"events_reason,omitempty"`
+// LogUse is a result that depends on more of a log than the latest message of each key.
+type LogUse string
+
+// The uses of a log.
+const (
+	ForHistory     LogUse = "history"
+	ForEvents      LogUse = "events" // fold=all
+	ForFirstValues LogUse = "first"  // fold=first
+)
+
+var logUses = []LogUse{ForHistory, ForEvents, ForFirstValues}
+
+// UsesLog reports whether the topic has a use of its log now.
+func (m *Manifest) UsesLog(use LogUse) bool {
+	switch use {
+	case ForHistory:
+		return m.HasHistory()
+	case ForEvents:
+		return m.IsEventTable()
+	case ForFirstValues:
+		return m.Settings.Fold == FoldFirst
+	}
+	return false
 }
 
-// carryLatentGap keeps the latent gap of base in m, which an edit has made from it, or raises the doubt once the gap matters.
-func (m *Manifest) carryLatentGap(base *Manifest) {
+// AddLatentGap records why the log may be wrong for a use, unless the cursor has an earlier reason. Like Doubt.Reason, the reason
+// must name no key and no value.
+func (p *Postgres) AddLatentGap(use LogUse, reason string) {
+	if p.LatentGaps == nil {
+		p.LatentGaps = make(map[LogUse]string)
+	}
+	p.LatentGaps[use] = cmp.Or(p.LatentGaps[use], reason)
+}
+
+// carryLatentGaps keeps the latent gaps of base in m, which the edit has made from it, and raises those that matter now.
+func (m *Manifest) carryLatentGaps(base *Manifest, edit Edit) {
 	if m.Postgres == nil {
 		return
 	}
-	gap := m.Postgres.LatentGap
+	gaps := make(map[LogUse]string)
+	if reason := m.gapOfResync(base, edit); reason != "" {
+		for _, use := range logUses {
+			if !m.UsesLog(use) {
+				gaps[use] = reason
+			}
+		}
+	}
+	maps.Copy(gaps, m.Postgres.LatentGaps)
 	if base.Postgres != nil {
-		gap.Reason = cmp.Or(base.Postgres.LatentGap.Reason, gap.Reason)
-		gap.EventsReason = cmp.Or(base.Postgres.LatentGap.EventsReason, gap.EventsReason)
+		maps.Copy(gaps, base.Postgres.LatentGaps)
 	}
-	becomesFirst := m.Settings.Fold == FoldFirst && base.Settings.Fold != FoldFirst
-	if gap.Reason != "" && (m.HasHistory() || m.IsEventTable() || becomesFirst) {
-		m.raise([]Doubt{{Kind: DoubtLogGap, Reason: gap.Reason}})
-		gap.Reason = ""
+	for _, use := range logUses {
+		if gaps[use] != "" && m.UsesLog(use) {
+			m.raise([]Doubt{{Kind: DoubtLogGap, Reason: gaps[use]}})
+			delete(gaps, use)
+		}
 	}
-	if gap.EventsReason != "" && m.IsEventTable() {
-		m.raise([]Doubt{{Kind: DoubtLogGap, Reason: gap.EventsReason}})
-		gap.EventsReason = ""
-	}
-	if gap != m.Postgres.LatentGap {
+	if !maps.Equal(gaps, m.Postgres.LatentGaps) {
 		m.Postgres = m.Postgres.Clone() // base may share it
-		m.Postgres.LatentGap = gap
+		m.Postgres.LatentGaps = gaps
 	}
+}
+
+// gapOfResync returns why the log is inexact after an edit that completes a resync, or "". A resync repairs only the latest rows.
+func (m *Manifest) gapOfResync(base *Manifest, edit Edit) string {
+	e, _ := edit.(Append)
+	if e.Takeover == nil || base.Postgres == nil {
+		return ""
+	}
+	for _, d := range base.Doubts {
+		if d.Kind == DoubtLogGap && !m.HasDoubt(DoubtLogGap) {
+			return d.Reason
+		}
+	}
+	if len(m.Postgres.Table.KeyColumns) == 0 && !m.Last.IsNone() {
+		return "the table has no key, so a resync has recorded a delete and an insert of each row"
+	}
+	return ""
 }

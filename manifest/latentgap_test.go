@@ -1,6 +1,7 @@
 package manifest_test
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
@@ -16,9 +17,10 @@ func TestALatentGapBecomesADoubtOnceATableDependsOnTheLog(t *testing.T) {
 			return manifest.Set{Was: was, Now: now}
 		}
 	}
-	inChanges, inEvents := manifest.LatentGap{Reason: "missed"}, manifest.LatentGap{EventsReason: "repeated"}
+	inChanges := map[manifest.LogUse]string{manifest.ForHistory: "missed", manifest.ForEvents: "missed", manifest.ForFirstValues: "missed"}
+	inEvents := map[manifest.LogUse]string{manifest.ForEvents: "repeated"}
 	for name, c := range map[string]struct {
-		gap     manifest.LatentGap
+		gap     map[manifest.LogUse]string
 		edit    func(manifest.Settings) manifest.Edit
 		isDoubt bool
 	}{
@@ -32,14 +34,14 @@ func TestALatentGapBecomesADoubtOnceATableDependsOnTheLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scratch, w := testtopic.New(t), testtopic.New(t)
 			none := w.Head().Last
-			w.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1, LatentGap: c.gap}})
+			w.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1, LatentGaps: c.gap}})
 			base := w.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 2}})
-			resynced := scratch.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1, LatentGap: inChanges}})
+			resynced := scratch.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1, LatentGaps: inChanges}})
 			base = w.Apply(manifest.Append{After: none, Comparison: &manifest.Comparison{With: base}, Takeover: &manifest.Takeover{From: resynced}})
 
 			m := w.Apply(c.edit(base.Settings))
-			if len(base.Doubts) > 0 || base.Postgres.LatentGap != c.gap {
-				t.Errorf("after an import and a resync, the doubts are %v and the gap is %+v", base.Doubts, base.Postgres.LatentGap)
+			if len(base.Doubts) > 0 || !maps.Equal(base.Postgres.LatentGaps, c.gap) {
+				t.Errorf("after an import and a resync, the doubts are %v and the gap is %+v", base.Doubts, base.Postgres.LatentGaps)
 			}
 			if m.HasDoubt(manifest.DoubtLogGap) != c.isDoubt {
 				t.Errorf("the doubts are %v, want a gap: %t", m.Doubts, c.isDoubt)
@@ -49,5 +51,14 @@ func TestALatentGapBecomesADoubtOnceATableDependsOnTheLog(t *testing.T) {
 				t.Error("the doubt has come back after it was acknowledged")
 			}
 		})
+	}
+}
+
+func TestAnImportThatBeganUnderAnotherFoldStillRaisesItsGap(t *testing.T) {
+	w := testtopic.New(t, "fold=first")
+	cursor := &manifest.Postgres{Turn: 1}
+	cursor.AddLatentGap(manifest.ForFirstValues, "missed")
+	if m := w.Apply(manifest.Append{After: w.Head().Last, Postgres: cursor}); !m.HasDoubt(manifest.DoubtLogGap) {
+		t.Errorf("the doubts are %v, want log_gap", m.Doubts)
 	}
 }

@@ -59,8 +59,9 @@ type Postgres struct {
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`
 
-	// LatentGap outlasts the cursor that recorded it. In an Append it has only what that import has found.
-	LatentGap LatentGap `json:"latent_gap,omitzero"`
+	// LatentGaps says why the log may be wrong for uses that the topic does not have yet. Later cursors inherit the entries, so
+	// an Append has only those that its import has found.
+	LatentGaps map[LogUse]string `json:"latent_gaps,omitempty"`
 }
 
 // PostgresCommit identifies a transaction.
@@ -138,6 +139,7 @@ func (p *Postgres) Clone() *Postgres {
 	c.Copy.PartStates = maps.Clone(p.Copy.PartStates)
 	c.Copy.Migrated = slices.Clone(p.Copy.Migrated)
 	c.Dropped = maps.Clone(p.Dropped)
+	c.LatentGaps = maps.Clone(p.LatentGaps)
 	return &c
 }
 

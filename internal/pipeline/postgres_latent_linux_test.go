@@ -30,13 +30,68 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.repairs([]string{"alter table t add more int default 7", "update t set n = 4", "update t set n = 5, doc = 'b' || doc"})
 			addHistory(d, "later values")
 		},
+		"a large value that a rewrite has replaced": func(d *database) {
+			d.beginWithDocument("")
+			d.repairs([]string{"update t set n = 2", "alter table t alter doc type text using 'b' || doc", "alter table t add more int default 7"})
+			addHistory(d, "later values")
+		},
+		"an unlogged update of rows that can expire": func(d *database) {
+			d.read("set: {value_retention: 30d}")
+			d.beginWithPartitions("table t")
+			d.repairs([]string{"alter table low set unlogged", "update t set n = 7", "alter table low set logged"})
+			addHistory(d, "without being logged")
+		},
+		"a resync without a key": func(d *database) {
+			d.repairs([]string{"create table t (n int); insert into t values (1), (2); create publication lake for table t"})
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.doubtsOf("public.t")
+			addHistory(d, "has no key")
+		},
+		"a lost slot that a resync has repaired": func(d *database) {
+			d.begin()
+			d.sql("update t set v = 'a'", "update t set v = 'b'")
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.doubtsOf("public.t")
+			addHistory(d, "was lost")
+		},
 		"routine maintenance is no gap": func(d *database) {
 			d.beginWithPartitions("table t")
 			d.repairs([]string{"update t set n = 2", "vacuum full low", "alter table t add more int default 7"})
 			d.repairs([]string{"drop table low"})
+			d.syncWith(Env{Resync: "public.t"}, "")
 			d.read("history: true")
 			d.cycle("t", 0)
 			d.doubtsOf("public.t_history")
+		},
+	})
+}
+
+func TestAFoldThatIsChosenLaterLearnsOfEarlierGaps(t *testing.T) {
+	setFold := func(d *database, fold manifest.Fold) {
+		d.Helper()
+		d.doubtsOf("public.t")
+		was := d.latest("public.t").Settings
+		now := was
+		now.Fold = fold
+		_, err := d.topic("public.t").Commit(d.Context(), manifest.Change{Edit: manifest.Set{Was: was, Now: now}})
+		d.ok(err)
+		d.doubtsOf("public.t", manifest.DoubtFold, manifest.DoubtLogGap)
+	}
+	eachRelease(t, map[string]func(*database){
+		"a new key with a large value from the snapshot": func(d *database) {
+			d.beginWithDocument("")
+			d.repairs([]string{"alter table t add more int default 7", "update t set id = 2", "update t set doc = 'b' || doc"})
+			setFold(d, manifest.FoldFirst)
+		},
+		"updates that a repair has repeated": func(d *database) {
+			d.read("set: {fold: first}")
+			d.begin()
+			d.sql("update t set v = 'w' where id = 1", "vacuum full t")
+			d.equal("the messages of an update beside a repair", d.resultOf("t", d.sync("")).Messages, 1)
+			d.sql("vacuum full t")
+			d.equal("the messages of a later repair", d.resultOf("t", d.sync("")).Messages, 1)
+			setFold(d, manifest.FoldAll)
 		},
 	})
 }

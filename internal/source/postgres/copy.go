@@ -98,7 +98,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 	r.value = r.layout.appendValue(r.value[:0], row)
 	if len(r.layout.key) == 0 {
 		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
-		r.auditRow(part)
+		r.auditRow(part, rowAbsent)
 		return r.add(ctx, r.key, r.value, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
@@ -108,9 +108,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 			return err
 		}
 	}
-	if how == rowAbsent || how == rowChanged && !r.state.keepsFirst { // that fold ignores updates, also in its history
-		r.auditRow(part)
-	}
+	r.auditRow(part, how)
 	return r.add(ctx, r.key, r.value, nil)
 }
 

@@ -1,7 +1,7 @@
 package postgres
 
 import (
-	"cmp"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -13,10 +13,10 @@ func (r *importer) raiseDoubts() {
 	}
 	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting
 	if r.lane.hasFormerChanges && !isRoutedExactly {
-		r.doubtFirstValues("a partition was changed around the time that it left the table, so the log may lack its last changes or have later ones")
+		r.doubtLog(forAllUses, "a partition was changed around the time that it left the table, so the log may lack its last changes or have later ones")
 	}
 	if r.plan.mayHaveStrayChanges {
-		r.doubtFirstValues("rows of a partition may have been removed before it was attached, so the log may have changes that the table never had")
+		r.doubtLog(forAllUses, "rows of a partition may have been removed before it was attached, so the log may have changes that the table never had")
 	}
 	r.doubtRepeatedRows()
 	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {
@@ -37,24 +37,25 @@ func (r *importer) raiseDoubts() {
 	}
 }
 
-// doubtChanges reports that the log may be inexact although the latest rows are correct. Unless a table shows each change, that is
-// only a manifest.LatentGap.
-func (r *importer) doubtChanges(reason string) {
-	if showsEachChange(r.start) {
+// doubtLog reports that the log may be wrong for some uses, although the latest rows are correct. That is a doubt if the topic
+// has one of these uses, and otherwise a latent gap.
+func (r *importer) doubtLog(uses []manifest.LogUse, reason string) {
+	if slices.ContainsFunc(uses, r.start.UsesLog) {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", reason)
 		return
 	}
-	r.cursor.LatentGap.Reason = cmp.Or(r.cursor.LatentGap.Reason, reason)
+	for _, use := range uses {
+		r.cursor.AddLatentGap(use, reason)
+	}
 }
 
-// doubtFirstValues is doubtChanges for changes that can also decide a row under fold=first.
-func (r *importer) doubtFirstValues(reason string) {
-	if r.state.keepsFirst {
-		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", reason)
-		return
-	}
-	r.doubtChanges(reason)
-}
+// The uses that a flaw in the log can affect.
+var (
+	forAllUses     = []manifest.LogUse{manifest.ForHistory, manifest.ForEvents, manifest.ForFirstValues}
+	forEachChange  = []manifest.LogUse{manifest.ForHistory, manifest.ForEvents}
+	forEvents      = []manifest.LogUse{manifest.ForEvents}
+	forFirstValues = []manifest.LogUse{manifest.ForFirstValues}
+)
 
 // doubtRepeatedRows reports if both the stream and the rest of a snapshot can bring a row. A comparison could leave such rows out,
 // but it would read the whole topic in each cycle, and so might never end.
@@ -64,11 +65,11 @@ func (r *importer) doubtRepeatedRows() {
 	if !job.IsActive || job.Compares || !r.lane.hasChangesFrom(r.plan.next.Position) {
 		return
 	}
-	if r.definition.Key == nil || r.start.IsEventTable() {
-		r.doubtChanges(reason)
+	if r.definition.Key == nil {
+		r.doubtLog(forEachChange, reason)
 		return
 	}
-	r.cursor.LatentGap.EventsReason = reason // a history only repeats a version of the row
+	r.doubtLog(forEvents, reason) // a history only repeats a version of the row
 }
 
 // doubtSkippedChanges is for the scratch topic of a resync, which takes only a snapshot. Its cursor passes the changes that the

@@ -72,7 +72,7 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	if r.to.Env.ResyncOf != nil && r.reached.Through >= r.cursor.Position { // what the slot's progress says of the topic stays of use
 		r.cursor.Last = r.reached.Last
 	}
-	r.cursor.LatentGap = manifest.LatentGap{} // the topic keeps the earlier one
+	r.cursor.LatentGaps = nil // the topic keeps the earlier ones
 	r.cursor.Dropped = r.numbersOf(r.drop)
 	r.layout = layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
 	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {

@@ -81,11 +81,8 @@ type audit struct {
 	scanner jsonscan.Scanner
 }
 
-// beginAudit prepares the audit unless rows expire, which explains any difference.
+// beginAudit prepares the audit of the copy that the cursor describes.
 func (r *importer) beginAudit() {
-	if r.start.Settings.ValueRetention != manifest.Forever {
-		return
-	}
 	a, job := &r.audit, &r.cursor.Copy
 	a.suspect = make(map[uint32]bool)
 	for oid, state := range job.PartStates {
@@ -135,9 +132,14 @@ func (a *audit) keptOf(value []byte) []byte {
 	return bytes.Join(a.values, []byte(","))
 }
 
-// auditRow takes the part of a row that is new to the topic, or has changed.
-func (r *importer) auditRow(part uint32) {
-	if r.audit.suspect[part] {
+// auditRow takes the part of a row that the copy adds.
+func (r *importer) auditRow(part uint32, how difference) {
+	switch {
+	case how == rowMigrated:
+	case how == rowAbsent && r.start.Settings.ValueRetention != manifest.Forever: // it may have expired
+	case how == rowChanged && r.state.keepsFirst: // that fold ignores updates, also in its history
+		r.doubtLog(forEvents, "a repair under fold=first has recorded updated rows again")
+	case r.audit.suspect[part]:
 		r.doubtUnlogged()
 	}
 }
@@ -219,5 +221,5 @@ func keyObjects(columns []field, keys [][]byte) string {
 // doubtUnlogged raises the doubt, and ends the search for more such changes.
 func (r *importer) doubtUnlogged() {
 	r.audit.suspect, r.audit.rewritten = nil, nil
-	r.doubtChanges("rows may have changed without being logged, as in an unlogged table or a newly attached partition")
+	r.doubtLog(forEachChange, "rows may have changed without being logged, as in an unlogged table or a newly attached partition")
 }

@@ -30,11 +30,9 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	prefersSnapshot := !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
-		switch {
-		case isFound && r.state.keepsFirst && oldKey != nil:
-			r.doubtFirstValues(filledReason) // the row stays for good, and a rewrite can have replaced its values without a change in the stream
-		case isFound:
+		if isFound {
 			r.noteFilled(namesOf(unsent))
+			r.auditFilled(c.Table, oldKey != nil)
 		}
 		if isFound || err != nil {
 			return nil, err
@@ -92,6 +90,24 @@ func (r *importer) noteFilled(columns []string) {
 	}
 }
 
+// auditFilled takes an update that has got values from the snapshot, with the OID under which it arrived. A rewrite can have replaced
+// those values without a change in the stream, and the copy then finds no difference in that row.
+func (r *importer) auditFilled(oid uint32, hasNewKey bool) {
+	if hasNewKey {
+		r.doubtLog(forFirstValues, filledReason) // the row stays for good
+	}
+	if r.state.keepsFirst && r.start.HasHistory() {
+		return // such a history ignores other updates
+	}
+	for part, state := range r.cursor.Copy.PartStates {
+		mayHaveRow := part == oid || oid == r.definition.OID
+		if mayHaveRow && (state == manifest.PartRewritten || state == manifest.PartTruncated) {
+			r.doubtFilled()
+			return
+		}
+	}
+}
+
 // checkFilled raises a doubt if a change of a key replaces a value that an earlier change has got from the snapshot. unsent are the
 // columns that the change leaves as they are.
 func (r *importer) checkFilled(key []byte, unsent []field) {
@@ -104,4 +120,4 @@ func (r *importer) checkFilled(key []byte, unsent []field) {
 
 const filledReason = "an update during a copy of the table did not send its large columns, and may have got their later values"
 
-func (r *importer) doubtFilled() { r.doubtChanges(filledReason) }
+func (r *importer) doubtFilled() { r.doubtLog(forEachChange, filledReason) }
