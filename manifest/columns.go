@@ -51,6 +51,9 @@ type types struct {
 	// for which the horizon is not far enough yet. See exacttypes.go.
 	IsExact bool        `json:"exact,omitempty"`
 	Next    []nextTypes `json:"next,omitempty"`
+
+	// Replaced holds the rows of all earlier types, which the log has up to its entry.
+	Replaced nextTypes `json:"replaced,omitzero"`
 }
 
 // typesSource has the types in its Origin, for the reason that readingSource gives.
@@ -247,7 +250,7 @@ func (ResetTypes) apply(ctx context.Context, m *Manifest) error {
 		return cmp.Or(err, ErrUntyped)
 	}
 	if t.wasReplaced() {
-		t = types{Declared: t.newest()}
+		t = types{Declared: t.newest(), Replaced: t.Replaced}
 	}
 	t.Declared = t.Declared.Emptied()
 	changes, err := m.forget(t, func(string) bool { return true })

@@ -91,5 +91,38 @@ func (m *Manifest) replaceTypes(ctx context.Context, rows declared.Type) ([]chan
 		return nil, err
 	}
 	m.require(exactTypes)
+	if earlier := t.ofLog(m.RetainedAfter); earlier.Kind == declared.Struct {
+		t.Replaced = nextTypes{Through: m.Last, Declared: earlier}
+	}
 	return t.withNext(m.Last, rows).changes()
+}
+
+// LogTypes is DeclaredTypes for all rows of the log, including those whose types a source has replaced since.
+func (m *Manifest) LogTypes(ctx context.Context) (declared.Type, error) {
+	t, err := m.types(ctx)
+	return t.ofLog(m.RetainedAfter), err
+}
+
+// ofLog returns a type that holds the rows after an entry.
+func (t types) ofLog(after segments.Position) declared.Type {
+	if t.Replaced.Declared.Kind != declared.Struct || !t.Replaced.Through.After(after) {
+		return t.newest()
+	}
+	return t.Replaced.Declared.Join(t.newest()).Bounded()
+}
+
+// restoreReplacedTypes declares the types of the whole log again, if a rebuild has brought earlier rows back into the table.
+func (m *Manifest) restoreReplacedTypes(ctx context.Context) error {
+	if m.Settings.Fold != FoldAll && m.Settings.Fold != FoldFirst {
+		return nil
+	}
+	t, err := m.types(ctx)
+	if err != nil {
+		return err
+	}
+	changes, err := m.declare(ctx, t.Replaced.Declared)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	return changeList(ctx, m, &m.lists.Sources, "sources", changes...)
 }

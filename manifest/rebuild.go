@@ -62,6 +62,9 @@ func (e Rebuild) apply(ctx context.Context, m *Manifest) error {
 	if err := m.doubtLateRows(ctx); err != nil {
 		return err
 	}
+	if err := m.restoreReplacedTypes(ctx); err != nil {
+		return err
+	}
 	return changeList(ctx, m, &m.lists.Compacted, "compacted", change[Segment]{key{}, endKey, joinEmpty(e.Outputs)})
 }
 

@@ -65,6 +65,7 @@ func (m *Manifest) details(ctx context.Context) (Details, error) {
 		return d, err
 	}
 	known.Next = nil
+	known.Replaced = nextTypes{}
 	hasOffsets := slices.ContainsFunc(m.Merged, func(source Merged) bool { return source.Pulsar == nil })
 	text, err := json.Marshal(columnState{m.Settings.Schema, m.Settings.Columns, m.Schema, known, hasOffsets})
 	d.columns = string(text)

@@ -40,7 +40,7 @@ func openLog(ctx context.Context, t *manifest.Topic) (*log, error) {
 
 // describe reads what the origin knows about its inputs.
 func (l *log) describe(ctx context.Context) (err error) {
-	l.types, err = l.version.DeclaredTypes(ctx)
+	l.types, err = l.version.LogTypes(ctx)
 	if err != nil {
 		return err
 	}

@@ -68,21 +68,17 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 }
 
 func TestAFoldThatIsChosenLaterLearnsOfEarlierGaps(t *testing.T) {
-	setFold := func(d *database, fold manifest.Fold) {
+	hasGapAs := func(d *database, fold manifest.Fold) {
 		d.Helper()
 		d.doubtsOf("public.t")
-		was := d.latest("public.t").Settings
-		now := was
-		now.Fold = fold
-		_, err := d.topic("public.t").Commit(d.Context(), manifest.Change{Edit: manifest.Set{Was: was, Now: now}})
-		d.ok(err)
+		d.setFold(fold)
 		d.doubtsOf("public.t", manifest.DoubtFold, manifest.DoubtLogGap)
 	}
 	eachRelease(t, map[string]func(*database){
 		"a new key with a large value from the snapshot": func(d *database) {
 			d.beginWithDocument("")
 			d.repairs([]string{"alter table t add more int default 7", "update t set id = 2", "update t set doc = 'b' || doc"})
-			setFold(d, manifest.FoldFirst)
+			hasGapAs(d, manifest.FoldFirst)
 		},
 		"updates that a repair has repeated": func(d *database) {
 			d.read("set: {fold: first}")
@@ -91,7 +87,7 @@ func TestAFoldThatIsChosenLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.equal("the messages of an update beside a repair", d.resultOf("t", d.sync("")).Messages, 1)
 			d.sql("vacuum full t")
 			d.equal("the messages of a later repair", d.resultOf("t", d.sync("")).Messages, 1)
-			setFold(d, manifest.FoldAll)
+			hasGapAs(d, manifest.FoldAll)
 		},
 	})
 }

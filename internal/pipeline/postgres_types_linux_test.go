@@ -1,0 +1,62 @@
+package pipeline
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestEarlierRowsKeepTheTypesThatAMigrationHasReplaced(t *testing.T) {
+	migrate := func(d *database) {
+		d.Helper()
+		d.sql("create table t (id int primary key, total numeric(12,2), code text, b bytea, n numeric(5,2)); create publication lake for table t",
+			"insert into t values (1, 0.1, '2026-01-01', 'hi', 1.25)")
+		d.sync("")
+		d.sql("alter table t rename total to amount")
+		d.sync("")
+		d.sql("alter table t drop code, drop b, alter n type numeric(4,1)")
+		d.sync("")
+	}
+	hasEarlierTypes := func(d *database, topic string, want bool) {
+		d.Helper()
+		schema, err := d.latest(topic).TableColumns(d.Context())
+		d.ok(err)
+		for _, column := range []string{"total decimal(12,2)", "code string", "b binary", "n decimal(5,2)"} {
+			d.equal(column+" in "+schema.String(), strings.Contains(schema.String(), column), want)
+		}
+	}
+	rebuildAs := func(fold manifest.Fold) func(*database) {
+		return func(d *database) {
+			migrate(d)
+			d.setFold(fold)
+			_, err := d.runner.Rebuild(d.Context(), d.topic("public.t"), compactor.Policy{})
+			d.ok(err)
+			d.sync("")
+			hasEarlierTypes(d, "public.t", fold != manifest.FoldPartial)
+		}
+	}
+	eachRelease(t, map[string]func(*database){
+		"a history that is added later": func(d *database) {
+			migrate(d)
+			d.read("history: true")
+			d.sync("")
+			hasEarlierTypes(d, "public.t_history", true)
+			hasEarlierTypes(d, "public.t", false)
+		},
+		"a rebuild as an event table":  rebuildAs(manifest.FoldAll),
+		"a rebuild with first values":  rebuildAs(manifest.FoldFirst),
+		"a rebuild of the latest rows": rebuildAs(manifest.FoldPartial),
+	})
+}
+
+// setFold changes the fold of the topic of t.
+func (d *database) setFold(fold manifest.Fold) {
+	d.Helper()
+	was := d.latest("public.t").Settings
+	now := was
+	now.Fold = fold
+	_, err := d.topic("public.t").Commit(d.Context(), manifest.Change{Edit: manifest.Set{Was: was, Now: now}})
+	d.ok(err)
+}
