@@ -174,8 +174,8 @@ func (c *column) path() string {
 func (p profile) deleteCondition() string {
 	for _, c := range p.columns {
 		switch {
-		case c.name == "Op" && c.hasOnly("I", "U", "D"):
-			return "Op=D"
+		case strings.EqualFold(c.name, "Op") && c.hasOnly("I", "U", "D"):
+			return c.name + "=D"
 		case c.name == "__deleted" && c.hasOnly("true", "false"):
 			return "__deleted=true"
 		case c.name == "__op" && c.hasOnly("c", "r", "u", "d"):

@@ -62,6 +62,7 @@ func TestADraftForFilesLosesNoRows(t *testing.T) {
 		"different tables":         {[]string{"1.csv", "id,a\n1,1\n", "2.csv", "id,b\n2,2\n"}, "", "different columns", 2},
 		"a number and a text":      {[]string{"a.json", `{"id":1}` + "\n" + `{"id":"1"}` + "\n"}, "", keepsAll, 2},
 		"a given key":              {[]string{"a.csv", "id,n\n1,1\n1,2\n"}, "id", "1 distinct key in the source's 2 rows", 1},
+		"a column named op":        {[]string{"a.csv", "op,id\nU,1\nU,2\nD,1\n"}, "id", "\n    delete-when: op=D\n", 1},
 		"a change log":             {[]string{"a.csv", "Op,id\nI,1\nI,2\nD,1\n"}, "id", "\n    delete-when: Op=D\n", 1},
 		"a line break in a name":   {[]string{"a.json", `{"a\n\u2028    key: id":1}` + "\n"}, "", keepsAll, 1},
 		"message lines":            {[]string{"a.json", `{"key":"a","value":{"n":1}}` + "\n" + `{"key":"a","value":{"n":2}}` + "\n"}, "", "1 distinct key", 1},
