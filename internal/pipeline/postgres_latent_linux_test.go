@@ -55,6 +55,13 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.doubtsOf("public.t")
 			addHistory(d, "was lost")
 		},
+		"a rewrite for another column is no gap": func(d *database) {
+			d.beginWithDocument("")
+			d.repairs([]string{"update t set n = 2", "alter table t add x float8 default random()"})
+			d.repairs([]string{"alter table t alter n type bigint", "update t set n = 3"})
+			d.read("history: true")
+			d.cycle("t", 0)
+		},
 		"routine maintenance is no gap": func(d *database) {
 			d.beginWithPartitions("table t")
 			d.repairs([]string{"update t set n = 2", "vacuum full low", "alter table t add more int default 7"})

@@ -16,6 +16,7 @@ type change struct {
 	pgoutput.Message
 	layout *layout
 	commit manifest.PostgresCommit
+	xid    pgoutput.Xid
 	number int64 // among the changes of the table in its transaction, from 0
 }
 
@@ -37,6 +38,7 @@ func (r *importer) eachChange(use func(*change) error) error {
 		switch c.Kind {
 		case pgoutput.Begin:
 			c.commit, c.number = c.Commit, 0
+			c.xid = c.Xid
 			continue
 		case pgoutput.Relation:
 			layouts[c.Table] = r.layoutOfChanges(&c.Message)

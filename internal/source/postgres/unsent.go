@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -31,8 +32,10 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		if isFound {
-			r.noteFilled(namesOf(unsent))
-			r.auditFilled(c.Table, oldKey != nil)
+			r.noteFilled(c, namesOf(unsent))
+		}
+		if isFound && oldKey != nil {
+			r.doubtLog(forFirstValues, filledReason) // the row stays for good
 		}
 		if isFound || err != nil {
 			return nil, err
@@ -79,9 +82,9 @@ var errOvertakenByDDL = fmt.Errorf("%w: the table was altered while it was read"
 const maxFilled = 100_000
 
 // noteFilled remembers the columns that r.key has got from the snapshot.
-func (r *importer) noteFilled(columns []string) {
+func (r *importer) noteFilled(c *change, columns []string) {
 	switch {
-	case len(r.filled) == maxFilled:
+	case len(r.filled) == maxFilled, r.mayPrecedeRewrite(c, columns):
 		r.doubtFilled()
 	case r.filled == nil:
 		r.filled = map[string][]string{string(r.key): columns}
@@ -90,22 +93,22 @@ func (r *importer) noteFilled(columns []string) {
 	}
 }
 
-// auditFilled takes an update that has got values from the snapshot, with the OID under which it arrived. A rewrite can have replaced
-// those values without a change in the stream, and the copy then finds no difference in that row.
-func (r *importer) auditFilled(oid uint32, hasNewKey bool) {
-	if hasNewKey {
-		r.doubtLog(forFirstValues, filledReason) // the row stays for good
+// mayPrecedeRewrite reports whether ALTER ... USING may have replaced the values of some columns after an update. The stream has no
+// change for that, and the copy finds no difference in a row that got those values from the snapshot.
+func (r *importer) mayPrecedeRewrite(c *change, columns []string) bool {
+	isAlteredLater := func(column catalog.Column) bool {
+		return slices.Contains(columns, column.Name) && !c.xid.IsAfter(column.AlteredBy)
 	}
-	if r.state.keepsFirst && r.start.HasHistory() {
-		return // such a history ignores other updates
+	if !slices.ContainsFunc(r.definition.Columns, isAlteredLater) {
+		return false
 	}
 	for part, state := range r.cursor.Copy.PartStates {
-		mayHaveRow := part == oid || oid == r.definition.OID
+		mayHaveRow := part == c.Table || c.Table == r.definition.OID
 		if mayHaveRow && (state == manifest.PartRewritten || state == manifest.PartTruncated) {
-			r.doubtFilled()
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // checkFilled raises a doubt if a change of a key replaces a value that an earlier change has got from the snapshot. unsent are the

@@ -59,6 +59,8 @@ type Column struct {
 	Modifier int32
 	Type     pgtype.Type
 	Shape    string // a short digest of its number, its name and its type
+
+	AlteredBy pgoutput.Xid // the transaction that added the column or last altered it, even to the same type
 }
 
 // Part is a table without partitions, or a leaf partition.
@@ -100,6 +102,7 @@ type attribute struct {
 	IsFilled   bool   // it was added with a default, which the older rows have without a rewrite
 	Generated  string // s: stored; v: virtual
 	IsReadable bool
+	AlteredBy  pgoutput.Xid
 
 	isPublished bool
 	definition  string // of the enums and composite types in its type
