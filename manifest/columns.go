@@ -250,7 +250,7 @@ func (ResetTypes) apply(ctx context.Context, m *Manifest) error {
 		return cmp.Or(err, ErrUntyped)
 	}
 	if t.wasReplaced() {
-		t = types{Declared: t.newest(), Replaced: t.Replaced}
+		t = types{Declared: t.newest()}
 	}
 	t.Declared = t.Declared.Emptied()
 	changes, err := m.forget(t, func(string) bool { return true })

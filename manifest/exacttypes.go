@@ -97,10 +97,10 @@ func (m *Manifest) replaceTypes(ctx context.Context, rows declared.Type) ([]chan
 	return t.withNext(m.Last, rows).changes()
 }
 
-// LogTypes is DeclaredTypes for all rows of the log, including those whose types a source has replaced since.
-func (m *Manifest) LogTypes(ctx context.Context) (declared.Type, error) {
+// LogTypes is DeclaredTypes for the rows of the log after an entry, including those whose types a source has replaced since.
+func (m *Manifest) LogTypes(ctx context.Context, after segments.Position) (declared.Type, error) {
 	t, err := m.types(ctx)
-	return t.ofLog(m.RetainedAfter), err
+	return t.ofLog(after), err
 }
 
 // ofLog returns a type that holds the rows after an entry.
@@ -112,6 +112,7 @@ func (t types) ofLog(after segments.Position) declared.Type {
 }
 
 // restoreReplacedTypes declares the types of the whole log again, if a rebuild has brought earlier rows back into the table.
+// They are no longer exact, so a column can widen until it holds both the earlier and the later values.
 func (m *Manifest) restoreReplacedTypes(ctx context.Context) error {
 	if m.Settings.Fold != FoldAll && m.Settings.Fold != FoldFirst {
 		return nil
@@ -120,8 +121,12 @@ func (m *Manifest) restoreReplacedTypes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	changes, err := m.declare(ctx, t.Replaced.Declared)
-	if err != nil || len(changes) == 0 {
+	all := t.ofLog(m.RetainedAfter)
+	if all.Equal(t.newest()) {
+		return nil
+	}
+	changes, err := m.forget(types{Declared: all}, func(string) bool { return true })
+	if err != nil {
 		return err
 	}
 	return changeList(ctx, m, &m.lists.Sources, "sources", changes...)

@@ -170,10 +170,14 @@ var errTimeOver = errors.New("the time is over")
 // appendBatch commits a batch, unless that would change nothing.
 func (f *fill) appendBatch(ctx context.Context, b batch) error {
 	origin := f.log.version
+	types, err := origin.LogTypes(ctx, later(f.cursor.Through, origin.RetainedAfter))
+	if err != nil {
+		return f.log.topic.Diagnose(ctx, err)
+	}
 	f.cursor.Through = b.through
 	edit := manifest.AppendHistory{
 		Was: f.head, Origin: f.cursor, Segment: b.segment, Ledgers: b.ledgers,
-		Types: f.log.types, Reading: f.log.reading, NeedsPoints: len(origin.Points) > 0,
+		Types: types, Reading: f.log.reading, NeedsPoints: len(origin.Points) > 0,
 	}
 	if point, ok := origin.PointThrough(b.through); ok && point.Through == b.through {
 		edit.Point = &point

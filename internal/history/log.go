@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 
-	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -18,7 +17,6 @@ type log struct {
 	version   *manifest.Manifest
 	compacted *readerlib.Reader
 
-	types          declared.Type
 	reading        manifest.Reading
 	isChangeStream bool
 }
@@ -40,10 +38,6 @@ func openLog(ctx context.Context, t *manifest.Topic) (*log, error) {
 
 // describe reads what the origin knows about its inputs.
 func (l *log) describe(ctx context.Context) (err error) {
-	l.types, err = l.version.LogTypes(ctx)
-	if err != nil {
-		return err
-	}
 	l.reading.Text, err = l.version.Reading(ctx)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 func TestEarlierRowsKeepTheTypesThatAMigrationHasReplaced(t *testing.T) {
@@ -27,13 +28,17 @@ func TestEarlierRowsKeepTheTypesThatAMigrationHasReplaced(t *testing.T) {
 			d.equal(column+" in "+schema.String(), strings.Contains(schema.String(), column), want)
 		}
 	}
+	rebuild := func(d *database, fold manifest.Fold) {
+		d.Helper()
+		d.setFold(fold)
+		_, err := d.runner.Rebuild(d.Context(), d.topic("public.t"), compactor.Policy{})
+		d.ok(err)
+		d.sync("")
+	}
 	rebuildAs := func(fold manifest.Fold) func(*database) {
 		return func(d *database) {
 			migrate(d)
-			d.setFold(fold)
-			_, err := d.runner.Rebuild(d.Context(), d.topic("public.t"), compactor.Policy{})
-			d.ok(err)
-			d.sync("")
+			rebuild(d, fold)
 			hasEarlierTypes(d, "public.t", fold != manifest.FoldPartial)
 		}
 	}
@@ -44,6 +49,23 @@ func TestEarlierRowsKeepTheTypesThatAMigrationHasReplaced(t *testing.T) {
 			d.sync("")
 			hasEarlierTypes(d, "public.t_history", true)
 			hasEarlierTypes(d, "public.t", false)
+		},
+		"a reset forgets the replaced types": func(d *database) {
+			migrate(d)
+			_, err := d.topic("public.t").Commit(d.Context(), manifest.Change{Edit: manifest.ResetTypes{}})
+			d.ok(err)
+			types, err := d.latest("public.t").LogTypes(d.Context(), segments.None)
+			d.ok(err)
+			d.equal("the declared columns", len(types.Fields), 3)
+		},
+		"a column widens until it holds the values of both types": func(d *database) {
+			d.repairs([]string{"create table t (id int primary key, f float8); insert into t values (1, 0.5); create publication lake for table t"})
+			d.sql("alter table t alter f type numeric(30,2)", "update t set f = 12345678901234567.89")
+			d.sync("")
+			rebuild(d, manifest.FoldAll)
+			schema, err := d.latest("public.t").TableColumns(d.Context())
+			d.ok(err)
+			d.equal(schema.String(), strings.Contains(schema.String(), "f string"), true)
 		},
 		"a rebuild as an event table":  rebuildAs(manifest.FoldAll),
 		"a rebuild with first values":  rebuildAs(manifest.FoldFirst),
