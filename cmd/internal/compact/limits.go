@@ -49,8 +49,9 @@ func duration(s *program.Session, flag string) (manifest.Duration, error) {
 // coreMemory is the memory for each core that is used, in bytes. Each has its own batches and codecs.
 const coreMemory = 64 << 20
 
-// codeMemory is how much of the program file is resident, in bytes. The Go runtime does not count it.
-const codeMemory = 42 << 20
+// codeMemory bounds how much of the program file is resident, in bytes. The Go runtime does not count it.
+// RssFile in /proc/PID/status reaches 45 MiB in a sync from Postgres.
+const codeMemory = 50 << 20
 
 // memory returns how much memory the process may use: --max-memory, or the limit of AWS Lambda
 // or of the container, or 0 for no limit. It also sets the limit of the Go runtime, unless
