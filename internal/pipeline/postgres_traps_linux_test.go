@@ -312,6 +312,18 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("grant select on t to " + role) // and not on its partitions
 			d.cycle("t", 5)
 		},
+		"the role may not use the type of the partition key": func(d *database) {
+			role := d.db.Name
+			d.sql("create role "+role+" login replication password '"+d.db.Password+"'; create schema private; create type private.region as enum ('eu')",
+				"create table t (region private.region primary key) partition by list (region); create table eu partition of t for values in ('eu')",
+				"insert into t values ('eu'); create publication lake for table t; grant select on t to "+role)
+			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
+			d.fails(Env{}, "permission denied for schema private")
+			d.sql("grant usage on schema private to " + role)
+			d.cycle("t", 1)
+			d.sql("revoke usage on schema private from "+role, "grant select on eu to "+role, "alter table t add n int default 1")
+			d.cycle("t", 1)
+		},
 		"the role may read only columns": func(d *database) {
 			role := d.db.Name
 			d.sql("create role "+role+" login replication password '"+d.db.Password+"'",
