@@ -249,7 +249,9 @@ func syncAnswerOf(r pipeline.Result) syncAnswer {
 func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answers []syncAnswer, failures *program.Failures) {
 	s := *y.s
 	s.Log = y.file.Logger(s.Log)
-	isShown := func(r *pipeline.Result) bool { return env.Every == 0 || env.DryRun || r.State != pipeline.UpToDate }
+	isShown := func(r *pipeline.Result) bool {
+		return env.Every == 0 || env.DryRun || r.State != pipeline.UpToDate || r.Repair != ""
+	}
 	env.Store, env.Jobs, env.Topics, y.file.Limits = y.store, y.format.runner(&s), manifest.Env{Now: s.Now}, y.limits
 	env.Progress = ingestProgress(&s)
 	if y.format.Catalog != nil {
@@ -280,6 +282,9 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 	}
 	_ = table.Close()
 	for _, r := range report.Results {
+		if r.Repair != "" && !asJSON {
+			fmt.Fprintf(s.Out, "repair of %s: %s\n", r.Topic, r.Repair)
+		}
 		if r.Resync != nil && !asJSON {
 			fmt.Fprintln(s.Out, "resync:", resyncCounts(r.Resync))
 		}

@@ -119,6 +119,7 @@ type plan struct {
 	isAhead     bool   // another cycle has brought the topic beyond the window, so this one knows less and leaves it alone
 	mustCommit  bool   // there is work even without changes
 	gap         string // why the log lacks changes; "" if it does not
+	repair      string // why the topic is compared with its table; "" if it is not
 	rekeys      bool   // the rows get other keys
 	comparesAll bool   // a repair of the whole table begins
 
@@ -137,6 +138,9 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
 		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
 		p.mustCommit, p.comparesAll = true, s.hasRows
+		if s.hasRows {
+			p.repair = "the topic had rows before its first snapshot"
+		}
 		return p
 	}
 	p.next = *s.cursor.Clone()
@@ -174,6 +178,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if next.Copy.IsActive {
 		p.noteMigrated(was, table)
 		p.notePartStates(s, table)
+		p.repair = p.repairReason(s, table)
 	}
 	if !s.cursor.Copy.IsActive && !hasOtherRows {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
@@ -184,6 +189,27 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	p.mustCommit = next.Copy.IsActive || s.isOpen || was.Shape != table.Shape || was.Columns != table.Columns || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot
 	return p
+}
+
+// repairReason returns the main reason for the copy in the next cursor, or "" if that only continues the first snapshot.
+func (p *plan) repairReason(s state, table fingerprint) string {
+	switch was := s.cursor.Table; {
+	case !p.next.Copy.Compares:
+		return ""
+	case p.gap != "":
+		return "the log has a gap"
+	case p.rekeys:
+		return "the key has changed"
+	case was.Shape != table.shapeOf(was.Columns):
+		return "the definition of the table has changed, or a standby was promoted"
+	case !slices.Equal(was.PartOIDs, table.PartOIDs):
+		return "a partition was added or removed"
+	case !slices.Equal(was.Parts, table.Parts):
+		return "the table or a partition was rewritten, truncated or reattached"
+	case !p.comparesAll:
+		return "an earlier repair was unfinished"
+	}
+	return "some changes could not be applied to the stored rows"
 }
 
 // gapOf says why the window does not continue a cursor, or returns "".

@@ -240,6 +240,7 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		to.Result.State = ingest.AlreadyIngested
 	}
 	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
+	to.Result.Repair = r.plan.repair
 	to.Result.IsUnfinished = err == nil && (!r.isComplete || t.feed.isCut)
 	if err != nil || to.Result.IsUnfinished {
 		to.Result.Lag = t.backlog(&r.plan)

@@ -1,0 +1,26 @@
+package pipeline
+
+import "testing"
+
+func TestACycleSaysWhyItRepairsAPostgresTable(t *testing.T) {
+	eachRelease(t, map[string]func(*database){"migrations": func(d *database) {
+		d.sql("create table t (id int primary key, v text) partition by range (id); create table low partition of t for values from (0) to (10)",
+			"create publication lake for table t")
+		for _, step := range []struct{ sql, reason string }{
+			{"insert into t values (1, 'a')", ""},
+			{"update t set v = 'b'", ""},
+			{"alter table t add n int", ""},
+			{"alter table t rename v to name", "the definition of the table has changed, or a standby was promoted"},
+			{"alter table t drop n", "the definition of the table has changed, or a standby was promoted"},
+			{"vacuum full low", "the table or a partition was rewritten, truncated or reattached"},
+			{"create table rest partition of t default", "a partition was added or removed"},
+			{"alter table t drop constraint t_pkey, add primary key (id, name)", "the key has changed"},
+			{"alter publication lake drop table t; alter publication lake add table t", "the log has a gap"},
+		} {
+			d.sql(step.sql)
+			d.equal("the repair after "+step.sql, d.resultOf("t", d.sync("")).Repair, step.reason)
+			d.matches("t", "select * from t")
+			d.equal("the repair in the next cycle", d.resultOf("t", d.sync("")).Repair, "")
+		}
+	}})
+}
