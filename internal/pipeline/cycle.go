@@ -446,10 +446,13 @@ func (c *cycle) warnOfUnknownExcludes(finds []find) {
 	}
 }
 
-// orTimeout replaces the error of a source, which can be nil, if the time for its answer is over.
+// orTimeout replaces the error of a source, which can be nil, if the time for its answer is over or the cycle was interrupted.
 func orTimeout(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("it did not answer in time: %w", ctx.Err())
+	switch {
+	case err == nil || ctx.Err() == nil:
+		return err
+	case ctx.Err() == context.Canceled:
+		return fmt.Errorf("the cycle was interrupted: %w", ctx.Err())
 	}
-	return err
+	return fmt.Errorf("it did not answer in time: %w", ctx.Err())
 }

@@ -80,6 +80,19 @@ func TestOnlyASourceWithoutProgressIsStuck(t *testing.T) {
 	}
 }
 
+func TestOnlyProgressEndsAFailure(t *testing.T) {
+	w := &world{T: t, now: start}
+	w.cycle(0, "file", w.imports("k", Backlog{IsKnown: true, Records: 9}, kafka.ErrUnreachable))
+	for _, left := range []Backlog{{}, {IsKnown: true, Records: 9}} {
+		for _, err := range []error{context.Canceled, context.DeadlineExceeded, nil} {
+			w.cycle(0, "file", w.imports("k", left, err))
+			w.want("k failing 9 0 no broker of Kafka answers")
+		}
+	}
+	w.cycle(time.Second, "file", w.imports("k", Backlog{IsKnown: true, HasMoved: true, Records: 4}, context.Canceled))
+	w.want("k behind 4 1")
+}
+
 func TestADailySyncIsStaleAfterTwoDays(t *testing.T) {
 	w := &world{T: t, now: start}
 	w.cycle(0, "file", w.imports("k", None, nil))
