@@ -105,7 +105,7 @@ func (s *Schema) WithoutTypes(isMeant func(field string) bool) Schema {
 }
 
 // Surprises describes the columns of s that can break a query that was written for old, or for the names of
-// the fields: those with another type, and new ones whose name was taken.
+// the fields: those with another type, new ones whose name was taken, and those of old that s lacks.
 func (s *Schema) Surprises(old *Schema) (all []string) {
 	for n, c := range s.columns {
 		switch i, member := old.find([]byte(c.Name)), s.origins[n].member; {
@@ -115,6 +115,11 @@ func (s *Schema) Surprises(old *Schema) (all []string) {
 			all = append(all, fmt.Sprintf("%s was %s and is %s", c.Name, old.columns[i].Type.shown(), c.Type.shown()))
 		case i >= 0 && c.Type == Nested:
 			all = appendChangedParts(all, c.Name, old.structure(i), s.structure(n))
+		}
+	}
+	for _, c := range old.columns {
+		if s.find([]byte(c.Name)) < 0 {
+			all = append(all, c.Name+" is gone")
 		}
 	}
 	return all

@@ -127,7 +127,7 @@ type Result struct {
 	// LogVersion is that of the Snapshot after the run.
 	LogVersion int64 `json:"-"`
 
-	// Surprises describes, for people, the columns that have got another type, or not the name of their field.
+	// Surprises describes, for people, the columns that are gone, have got another type, or lack the name of their field.
 	Surprises string `json:"-"`
 
 	// UnfitField is the name of one of the fields that the run has written to _rest.

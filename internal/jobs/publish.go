@@ -168,7 +168,7 @@ func (j *Runner) warnOfTable(r publish.Result) {
 		j.log().Warn("some values begin like a JSON object and cannot be parsed; each is whole in the column value or _rest", "topic", r.Topic, "messages", r.Unparsed)
 	}
 	if r.Surprises != "" {
-		j.log().Warn("columns of the table were renamed or changed their type; check your queries", "topic", r.Topic, "columns", r.Surprises)
+		j.log().Warn("columns of the table were removed, renamed or changed their type; check your queries", "topic", r.Topic, "columns", r.Surprises)
 	}
 	if r.Rows == 0 && r.Keyless > 0 {
 		j.log().Warn("the table is empty, because it has a row for each key, and the messages have no keys; the option key of their import names the column, or fold=all gives each message a row", "topic", r.Topic, "messages", r.Keyless)

@@ -1,6 +1,9 @@
 package pipeline
 
-import "testing"
+import (
+	"regexp"
+	"testing"
+)
 
 func TestACycleSaysWhyItRepairsAPostgresTable(t *testing.T) {
 	eachRelease(t, map[string]func(*database){"migrations": func(d *database) {
@@ -10,11 +13,12 @@ func TestACycleSaysWhyItRepairsAPostgresTable(t *testing.T) {
 			{"insert into t values (1, 'a')", ""},
 			{"update t set v = 'b'", ""},
 			{"alter table t add n int", ""},
-			{"alter table t rename v to name", "the definition of the table has changed, or a standby was promoted"},
-			{"alter table t drop n", "the definition of the table has changed, or a standby was promoted"},
+			{"alter table t rename v to name", "columns were added, dropped, renamed or redefined"},
+			{"alter table t drop n", "columns were added, dropped, renamed or redefined"},
+			{"alter table t add u uuid default gen_random_uuid()", "columns were added, dropped, renamed or redefined"},
 			{"vacuum full low", "the table or a partition was rewritten, truncated or reattached"},
 			{"create table rest partition of t default", "a partition was added or removed"},
-			{"alter table t drop constraint t_pkey, add primary key (id, name)", "the key has changed"},
+			{"alter table t drop constraint t_pkey, add primary key (id, name)", "the columns of the key or their types have changed"},
 			{"alter publication lake drop table t; alter publication lake add table t", "the log has a gap"},
 		} {
 			d.sql(step.sql)
@@ -22,5 +26,6 @@ func TestACycleSaysWhyItRepairsAPostgresTable(t *testing.T) {
 			d.matches("t", "select * from t")
 			d.equal("the repair in the next cycle", d.resultOf("t", d.sync("")).Repair, "")
 		}
+		d.equal("the warnings", regexp.MustCompile(`\w+ is gone`).FindAllString(d.log.String(), -1), []string{"v is gone", "n is gone"})
 	}})
 }

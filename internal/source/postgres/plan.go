@@ -199,7 +199,9 @@ func (p *plan) repairReason(s state, table fingerprint) string {
 	case p.gap != "":
 		return "the log has a gap"
 	case p.rekeys:
-		return "the key has changed"
+		return "the columns of the key or their types have changed"
+	case !slices.Equal(was.ColumnShapes, table.ColumnShapes):
+		return "columns were added, dropped, renamed or redefined"
 	case was.Shape != table.shapeOf(was.Columns):
 		return "the definition of the table has changed, or a standby was promoted"
 	case !slices.Equal(was.PartOIDs, table.PartOIDs):
