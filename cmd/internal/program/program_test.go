@@ -95,6 +95,14 @@ func TestEveryFlagHasItsVariable(t *testing.T) {
 	}
 }
 
+func TestTimesCanBePastedFromSQL(t *testing.T) {
+	for _, text := range []string{"2026-01-02 03:04:05.678901+00", "2026-01-01 22:04:05.678-05", "2026-01-02 08:34:05.678+05:30"} {
+		if got, err := parseTime(text, time.Time{}); err != nil || got.Format(time.RFC3339Nano) != "2026-01-02T03:04:05.678Z" {
+			t.Errorf("%s: got %v, %v", text, got, err)
+		}
+	}
+}
+
 // The error names the wrong word, and a hint suggests the right one.
 func TestUsageErrorsDoNothing(t *testing.T) {
 	t.Setenv("LEDGERFOLD_STORE", "s")

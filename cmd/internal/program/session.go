@@ -159,6 +159,11 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	if t, err := segments.ParseMillis([]byte(text)); err == nil {
 		return t.Time().UTC(), nil
 	}
+	for _, layout := range []string{time.DateTime + "Z07:00", time.DateTime + "Z07"} { // as psql and DuckDB print times
+		if t, err := time.Parse(layout, text); err == nil {
+			return t.Truncate(time.Millisecond).UTC(), nil
+		}
+	}
 	if ago, err := manifest.ParseDuration(text); err == nil && ago != manifest.Forever {
 		return now.Add(-time.Duration(ago)).UTC(), nil
 	}
