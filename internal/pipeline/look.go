@@ -100,7 +100,8 @@ func (t *task) look(ctx context.Context) {
 		}
 		t.remaining = lag.Backlog{}
 		t.importErr = fs.ErrNotExist // a lost permission looks the same, and must raise the alarm
-		t.log.Warn("the source of the topic is gone; the topic and its table stay", "topic", t.result.Topic, "source", t.source.from)
+		t.log.Warn("the source of the topic is gone; the topic and its table stay. If that is intended, add the topic's name to exclude",
+			"topic", t.result.Topic, "source", t.source.from)
 	}
 	if t.result.Topic == "" {
 		return
