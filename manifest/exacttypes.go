@@ -103,9 +103,14 @@ func (m *Manifest) LogTypes(ctx context.Context, after segments.Position) (decla
 	return t.ofLog(after), err
 }
 
+// hasReplacedAfter reports whether rows after an entry can have types that were replaced since.
+func (t types) hasReplacedAfter(entry segments.Position) bool {
+	return t.Replaced.Declared.Kind == declared.Struct && t.Replaced.Through.After(entry)
+}
+
 // ofLog returns a type that holds the rows after an entry.
 func (t types) ofLog(after segments.Position) declared.Type {
-	if t.Replaced.Declared.Kind != declared.Struct || !t.Replaced.Through.After(after) {
+	if !t.hasReplacedAfter(after) {
 		return t.newest()
 	}
 	return t.Replaced.Declared.Join(t.newest()).Bounded()
@@ -118,14 +123,10 @@ func (m *Manifest) restoreReplacedTypes(ctx context.Context) error {
 		return nil
 	}
 	t, err := m.types(ctx)
-	if err != nil {
+	if err != nil || !t.hasReplacedAfter(m.RetainedAfter) {
 		return err
 	}
-	all := t.ofLog(m.RetainedAfter)
-	if all.Equal(t.newest()) {
-		return nil
-	}
-	changes, err := m.forget(types{Declared: all}, func(string) bool { return true })
+	changes, err := m.forget(types{Declared: t.ofLog(m.RetainedAfter)}, func(string) bool { return true })
 	if err != nil {
 		return err
 	}

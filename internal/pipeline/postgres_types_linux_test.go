@@ -35,6 +35,19 @@ func TestEarlierRowsKeepTheTypesThatAMigrationHasReplaced(t *testing.T) {
 		d.ok(err)
 		d.sync("")
 	}
+	widens := func(from, to string) func(*database) {
+		return func(d *database) {
+			d.repairs([]string{"create table t (id int primary key, f " + from + "); insert into t values (1, 0.5); create publication lake for table t"})
+			d.sql("insert into t values (2, 12345678901234567.89)")
+			d.sync("")
+			d.sql("alter table t alter f type "+to, "update t set f = 12345678901234567.89")
+			d.sync("")
+			rebuild(d, manifest.FoldAll)
+			schema, err := d.latest("public.t").TableColumns(d.Context())
+			d.ok(err)
+			d.equal(schema.String(), strings.Contains(schema.String(), "f string"), true)
+		}
+	}
 	rebuildAs := func(fold manifest.Fold) func(*database) {
 		return func(d *database) {
 			migrate(d)
@@ -58,18 +71,11 @@ func TestEarlierRowsKeepTheTypesThatAMigrationHasReplaced(t *testing.T) {
 			d.ok(err)
 			d.equal("the declared columns", len(types.Fields), 3)
 		},
-		"a column widens until it holds the values of both types": func(d *database) {
-			d.repairs([]string{"create table t (id int primary key, f float8); insert into t values (1, 0.5); create publication lake for table t"})
-			d.sql("alter table t alter f type numeric(30,2)", "update t set f = 12345678901234567.89")
-			d.sync("")
-			rebuild(d, manifest.FoldAll)
-			schema, err := d.latest("public.t").TableColumns(d.Context())
-			d.ok(err)
-			d.equal(schema.String(), strings.Contains(schema.String(), "f string"), true)
-		},
-		"a rebuild as an event table":  rebuildAs(manifest.FoldAll),
-		"a rebuild with first values":  rebuildAs(manifest.FoldFirst),
-		"a rebuild of the latest rows": rebuildAs(manifest.FoldPartial),
+		"a column widens for later values":   widens("float8", "numeric(30,2)"),
+		"a column widens for earlier values": widens("numeric(30,2)", "float8"),
+		"a rebuild as an event table":        rebuildAs(manifest.FoldAll),
+		"a rebuild with first values":        rebuildAs(manifest.FoldFirst),
+		"a rebuild of the latest rows":       rebuildAs(manifest.FoldPartial),
 	})
 }
 
