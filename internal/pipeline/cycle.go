@@ -110,8 +110,8 @@ type Result struct {
 	// empty for one that is behind or has failed.
 	SourcePosition string `json:"source_position,omitempty"`
 
-	// Repair says why the cycle has compared the topic with its Postgres table, or is empty. Messages includes the differences.
-	// The text is for people, and may change.
+	// Repair says why the cycle has begun or continued to compare the topic with its Postgres table, or is empty.
+	// Messages includes the differences. The text is for people, and may change.
 	Repair string `json:"repair,omitempty"`
 
 	// RetainedWAL is how many bytes of its log Postgres keeps for the replication slot of the source. All topics of the source have it.

@@ -35,6 +35,24 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.repairs([]string{"update t set n = 2", "alter table t alter doc type text using 'b' || doc", "alter table t add more int default 7"})
 			addHistory(d, "later values")
 		},
+		"a large column that another has replaced": func(d *database) {
+			d.beginWithDocument("")
+			d.repairs([]string{"update t set n = 2", "alter table t add next text", "update t set next = 'b' || doc",
+				"alter table t drop doc; alter table t rename next to doc"})
+			addHistory(d, "later values")
+		},
+		"an update of a replaced column's row, which the snapshot lacks": func(d *database) {
+			d.beginWithDocument("")
+			d.repairs([]string{"alter table t add next text", "update t set next = 'b' || doc"})
+			d.repairs([]string{"alter table t drop doc; alter table t rename next to doc", "update t set n = 2", "delete from t"})
+			addHistory(d, "earlier values")
+		},
+		"a rewrite that gives a key to another row": func(d *database) {
+			d.beginWithDocument("")
+			d.repairs([]string{"insert into t (id, n, doc) select 2, n, 'b' || doc from t"})
+			d.repairs([]string{"update t set n = 2", "alter table t alter id type int using 3 - id", "alter table t add more int default 7"})
+			addHistory(d, "later values")
+		},
 		"an unlogged update of rows that can expire": func(d *database) {
 			d.read("set: {value_retention: 30d}")
 			d.beginWithPartitions("table t")

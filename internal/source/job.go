@@ -106,7 +106,7 @@ type Result struct {
 
 	Rekeyed int64 // rows that have got a new primary key
 
-	// Repair says why the import has compared the topic with a table of Postgres, or is empty.
+	// Repair says why the import has begun or continued to compare the topic with a table of Postgres, or is empty.
 	Repair string
 
 	// KeyChange says why RekeyOrReplace has deleted the rows, or is empty.

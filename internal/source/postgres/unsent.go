@@ -42,6 +42,9 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		}
 	}
 	columns := slices.Sorted(slices.Values(namesOf(unsent)))
+	if !r.plan.hasRowsOf(c.Table) && r.mayFollowMigration(c, columns) {
+		r.doubtLog(forEachChange, "an update after a migration did not send its large columns, and may have got their earlier values")
+	}
 	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
 }
 
@@ -84,7 +87,7 @@ const maxFilled = 100_000
 // noteFilled remembers the columns that r.key has got from the snapshot.
 func (r *importer) noteFilled(c *change, columns []string) {
 	switch {
-	case len(r.filled) == maxFilled, r.mayPrecedeRewrite(c, columns):
+	case len(r.filled) == maxFilled, r.mayPrecedeMigration(c, columns):
 		r.doubtFilled()
 	case r.filled == nil:
 		r.filled = map[string][]string{string(r.key): columns}
@@ -93,22 +96,24 @@ func (r *importer) noteFilled(c *change, columns []string) {
 	}
 }
 
-// mayPrecedeRewrite reports whether ALTER ... USING may have replaced the values of some columns after an update. The stream has no
-// change for that, and the copy finds no difference in a row that got those values from the snapshot.
-func (r *importer) mayPrecedeRewrite(c *change, columns []string) bool {
-	isAlteredLater := func(column catalog.Column) bool {
-		return slices.Contains(columns, column.Name) && !c.xid.IsAfter(column.AlteredBy)
-	}
-	if !slices.ContainsFunc(r.definition.Columns, isAlteredLater) {
-		return false
-	}
-	for part, state := range r.cursor.Copy.PartStates {
-		mayHaveRow := part == c.Table || c.Table == r.definition.OID
-		if mayHaveRow && (state == manifest.PartRewritten || state == manifest.PartTruncated) {
-			return true
-		}
-	}
-	return false
+// mayPrecedeMigration reports whether DDL after an update may have replaced the values of some columns, or the key by which they
+// were found: ALTER ... USING, or another column that took the name. The stream has no change for that, and the copy finds no
+// difference in a row that got those values from the snapshot.
+func (r *importer) mayPrecedeMigration(c *change, columns []string) bool {
+	job := &r.cursor.Copy
+	mayBeRewritten := job.PartStates[c.Table] != "" || c.Table == r.definition.OID && len(job.PartStates) > 0
+	return slices.ContainsFunc(r.definition.Columns, func(column catalog.Column) bool {
+		isUsed := slices.Contains(columns, column.Name) || slices.Contains(r.definition.Key, column.Name)
+		isAlteredLater := column.AlteredBy != 0 && !c.xid.IsAfter(column.AlteredBy)
+		return isUsed && isAlteredLater && (mayBeRewritten || slices.Contains(job.Migrated, column.Name))
+	})
+}
+
+// mayFollowMigration reports whether one of some columns was redefined before an update, so that the topic may still have its earlier value.
+func (r *importer) mayFollowMigration(c *change, columns []string) bool {
+	return slices.ContainsFunc(r.definition.Columns, func(column catalog.Column) bool {
+		return slices.Contains(columns, column.Name) && slices.Contains(r.cursor.Copy.Migrated, column.Name) && !column.AlteredBy.IsAfter(c.xid)
+	})
 }
 
 // checkFilled raises a doubt if a change of a key replaces a value that an earlier change has got from the snapshot. unsent are the

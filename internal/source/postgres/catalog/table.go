@@ -60,7 +60,7 @@ type Column struct {
 	Type     pgtype.Type
 	Shape    string // a short digest of its number, its name and its type
 
-	AlteredBy pgoutput.Xid // the transaction that added the column or last altered it, even to the same type
+	AlteredBy pgoutput.Xid // the transaction that added the column or last altered it, even to the same type; 0: too old to compare
 }
 
 // Part is a table without partitions, or a leaf partition.
