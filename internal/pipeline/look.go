@@ -347,6 +347,9 @@ func (t *task) noteLag() {
 	r, board := &t.result, t.board()
 	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
+	if t.needs.ingest && t.importErr == nil && !t.DryRun { // the time ended before the import did
+		t.importErr = context.DeadlineExceeded
+	}
 	switch {
 	case r.HistoryOf != "": // it has no source of its own
 		r.Health, r.Doubts = t.health(lag.Source{})

@@ -42,7 +42,7 @@ const StuckAfter = time.Hour
 const (
 	OK      = "ok"      // the topic has all that the source had
 	Behind  = "behind"  // the last import has left records
-	Failing = "failing" // an import has failed, and none has made progress since
+	Failing = "failing" // an import has failed, and none has succeeded or made progress since
 	Stuck   = "stuck"   // imports have made no progress for StuckAfter
 	Stale   = "stale"   // there was no import for StuckAfter, and for twice the time between the last two
 )
@@ -98,7 +98,7 @@ func (s Source) after(now time.Time, left Backlog, err error) Source {
 	case cause != "":
 		s.Failing = cmp.Or(s.Failing, now)
 		s.Cause = cause
-	case isDone || left.HasMoved: // an import that was interrupted, or had no turn, does not show that the source works again
+	case left.HasMoved, err == nil && left.IsKnown: // an import that was cut short does not show that the source works again
 		s.Failing = time.Time{}
 		s.Cause = ""
 	}

@@ -80,17 +80,23 @@ func TestOnlyASourceWithoutProgressIsStuck(t *testing.T) {
 	}
 }
 
-func TestOnlyProgressEndsAFailure(t *testing.T) {
+func TestAnInterruptedImportDoesNotEndAFailure(t *testing.T) {
 	w := &world{T: t, now: start}
 	w.cycle(0, "file", w.imports("k", Backlog{IsKnown: true, Records: 9}, kafka.ErrUnreachable))
 	for _, left := range []Backlog{{}, {IsKnown: true, Records: 9}} {
-		for _, err := range []error{context.Canceled, context.DeadlineExceeded, nil} {
+		for _, err := range []error{context.Canceled, context.DeadlineExceeded} {
 			w.cycle(0, "file", w.imports("k", left, err))
 			w.want("k failing 9 0 no broker of Kafka answers")
 		}
 	}
 	w.cycle(time.Second, "file", w.imports("k", Backlog{IsKnown: true, HasMoved: true, Records: 4}, context.Canceled))
 	w.want("k behind 4 1")
+
+	w.cycle(0, "file", w.imports("k", Backlog{}, kafka.ErrUnreachable))
+	w.cycle(0, "file", w.imports("k", Backlog{}, nil)) // it has not looked
+	w.want("k failing 4 1 no broker of Kafka answers")
+	w.cycle(0, "file", w.imports("k", Backlog{IsKnown: true, Files: 1}, nil)) // it waits for the rest of an export
+	w.want("k behind 0 1")
 }
 
 func TestADailySyncIsStaleAfterTwoDays(t *testing.T) {
