@@ -4,15 +4,16 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
@@ -45,12 +46,35 @@ func rle(window byte, n int, bytes ...byte) []byte {
 	return frame
 }
 
+// measuredCompact runs compact, and then prints the status of its process, which has the peak memory. The peak in the resource
+// usage of a child cannot be used: Linux starts it at the peak of the parent, which depends on the other tests.
+func measuredCompact() {
+	code := compact.Program().Main()
+	status, err := os.ReadFile("/proc/self/status")
+	if err != nil {
+		panic(err)
+	}
+	fmt.Printf("%s", status)
+	os.Exit(code)
+}
+
+// peakMemory returns the peak in the output of measuredCompact, in bytes.
+func peakMemory(t *testing.T, output []byte) int64 {
+	t.Helper()
+	_, field, _ := strings.Cut(string(output), "VmHWM:")
+	var kib int64
+	if _, err := fmt.Sscan(field, &kib); err != nil {
+		t.Fatalf("no peak memory in %q: %v", output, err)
+	}
+	return kib << 10
+}
+
 // Compressed input is read as a stream. A small file that unpacks to a large one takes no
 // more memory than other inputs, and an error names the line.
 func TestADecompressionBombTakesNoMemory(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		tier.Missing(t, "other systems report the peak of memory in other units")
+		tier.Missing(t, "only Linux reports the peak memory in /proc")
 	}
 	const maxMemory = 96 << 20
 	blank := append(bytes.Repeat([]byte(" "), 200_000), '\n')
@@ -79,15 +103,14 @@ func TestADecompressionBombTakesNoMemory(t *testing.T) {
 		if err := os.WriteFile(file, test.input, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.Command("compact", "ingest", "orders", file)
+		cmd := exec.Command("measured-compact", "ingest", "orders", file)
 		var errs strings.Builder
 		cmd.Env, cmd.Stderr = append(os.Environ(), env...), &errs
-		err := cmd.Run()
+		output, err := cmd.Output()
 		if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
 			t.Fatal(err)
 		}
-		usage := cmd.ProcessState.SysUsage().(*syscall.Rusage)
-		peak := usage.Maxrss << 10
+		peak := peakMemory(t, output)
 		t.Logf("%s: %d bytes, exit %d, at most %d MiB\n%s", name, len(test.input), cmd.ProcessState.ExitCode(), peak>>20, errs.String())
 		if cmd.ProcessState.ExitCode() != test.code || !strings.Contains(errs.String(), test.err) || peak > maxMemory {
 			t.Errorf("%s: exit %d, want %d and %q; %d MiB\n%s", name, cmd.ProcessState.ExitCode(), test.code, test.err, peak>>20, errs.String())

@@ -30,6 +30,8 @@ func TestMain(m *testing.M) {
 		"compact": func() { os.Exit(compact.Program().Main()) },
 		"reader":  func() { os.Exit(reader.Program().Main()) },
 		"crash":   func() { os.Exit(crash.Main()) },
+
+		"measured-compact": measuredCompact,
 	})
 }
 
