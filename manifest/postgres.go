@@ -85,6 +85,9 @@ type PostgresTable struct {
 	KeyColumns []int    `json:"key_columns,omitempty"` // their numbers, sorted
 
 	ColumnShapes []string `json:"column_shapes,omitempty"` // for each published column, a digest of its number, name and type
+
+	// ColumnVersions has a digest for each published column, which changes with any DDL on that column.
+	ColumnVersions []string `json:"column_versions,omitempty"`
 }
 
 // PostgresCopy is the progress of copying the rows of a table.
@@ -106,6 +109,10 @@ type PostgresCopy struct {
 
 	// Migrated has the names of the columns that are new or redefined, so that their values can differ for that reason alone.
 	Migrated []string `json:"migrated,omitempty"`
+
+	// Unaltered has the names of the columns on which no DDL has run since the topic was last complete, or since its first
+	// snapshot began. It is empty if that does not hold for the key.
+	Unaltered []string `json:"unaltered,omitempty"`
 }
 
 // PartState says why a topic may differ from a table or a partition of Postgres.
@@ -134,10 +141,12 @@ func (p *Postgres) Clone() *Postgres {
 	c.Table.PartOIDs = slices.Clone(p.Table.PartOIDs)
 	c.Table.KeyColumns = slices.Clone(p.Table.KeyColumns)
 	c.Table.ColumnShapes = slices.Clone(p.Table.ColumnShapes)
+	c.Table.ColumnVersions = slices.Clone(p.Table.ColumnVersions)
 	c.FormerParts = slices.Clone(p.FormerParts)
 	c.Copy.Parts = slices.Clone(p.Copy.Parts)
 	c.Copy.PartStates = maps.Clone(p.Copy.PartStates)
 	c.Copy.Migrated = slices.Clone(p.Copy.Migrated)
+	c.Copy.Unaltered = slices.Clone(p.Copy.Unaltered)
 	c.Dropped = maps.Clone(p.Dropped)
 	c.LatentGaps = maps.Clone(p.LatentGaps)
 	return &c

@@ -45,7 +45,7 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.beginWithDocument("")
 			d.repairs([]string{"alter table t add next text", "update t set next = 'b' || doc"})
 			d.repairs([]string{"alter table t drop doc; alter table t rename next to doc", "update t set n = 2", "delete from t"})
-			addHistory(d, "earlier values")
+			addHistory(d, "earlier or later values")
 		},
 		"a rewrite that gives a key to another row": func(d *database) {
 			d.beginWithDocument("")

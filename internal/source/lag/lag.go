@@ -73,7 +73,7 @@ type Source struct {
 	Published time.Time `json:"published_at,omitzero"` // when the table of the topic last got a version
 }
 
-// IsFailing reports whether the last import has failed, or imports make no progress.
+// IsFailing reports whether a failure has not ended yet (see Failing), or imports make no progress.
 func (s Source) IsFailing() bool { return !s.Failing.IsZero() || s.State == Stuck }
 
 // after returns the source after an import.

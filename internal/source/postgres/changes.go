@@ -111,6 +111,7 @@ func (c *change) fillFromOld() {
 
 // addKeyed adds an insert, an update or a delete. An update of the key is a delete and an insert.
 func (r *importer) addKeyed(ctx context.Context, c *change) error {
+	r.checkKey(c)
 	l := c.layout
 	hasOld, hasNew := len(c.Old) > 0, len(c.New) > 0
 	if hasOld && !l.hasKey(c.Old) || hasNew && !l.hasKey(c.New) {

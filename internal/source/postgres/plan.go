@@ -107,6 +107,7 @@ func fingerprintOf(t *catalog.Table) fingerprint {
 	slices.Sort(f.PartOIDs)
 	for _, c := range t.Columns {
 		f.ColumnShapes = append(f.ColumnShapes, c.Shape)
+		f.ColumnVersions = append(f.ColumnVersions, c.Version)
 	}
 	f.KeyColumns = t.KeyNumbers()
 	return f
@@ -137,6 +138,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
 		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
 		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
+		p.next.Copy.Unaltered = unalteredColumns(&manifest.Postgres{Table: table.PostgresTable}, table)
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		if s.hasRows {
 			p.repair = "the topic had rows before its first snapshot"
@@ -178,7 +180,10 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if next.Copy.IsActive {
 		p.noteMigrated(was, table)
 		p.notePartStates(s, table)
+		next.Copy.Unaltered = unalteredColumns(s.cursor, table)
 		p.repair = p.repairReason(s, table)
+	} else if s.isCut {
+		next.Table.ColumnVersions = was.ColumnVersions // the DDL may be in the rest of the window
 	}
 	if !s.cursor.Copy.IsActive && !hasOtherRows {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
@@ -186,7 +191,8 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 			p.current = append(p.current, table.OID)
 		}
 	}
-	p.mustCommit = next.Copy.IsActive || s.isOpen || was.Shape != table.Shape || was.Columns != table.Columns || next.Slot != w.slot
+	isAltered := was.Shape != table.Shape || was.Columns != table.Columns || !slices.Equal(was.ColumnVersions, next.Table.ColumnVersions)
+	p.mustCommit = next.Copy.IsActive || s.isOpen || isAltered || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot
 	return p
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -20,6 +19,33 @@ import (
 // During a copy the topic may lack that row, or have an outdated one, and the update may have moved it to where the copy has been.
 // The values then come from the snapshot. That gives the right table, but the snapshot is of the end of the window. If a later change
 // of the window has replaced such a value, the log has a row that never existed.
+//
+// DDL can replace values too, without a change in the stream: ALTER ... USING, or another column that takes the name. The catalog
+// shows that DDL has run on a column, but neither what it did nor when. So both the topic and the snapshot are trusted only if no
+// DDL has run on the column, or on the key by which the row is found. Any DDL that can replace values also starts a copy.
+
+const alteredReason = "an update did not send its large columns, and they or the key were altered at about that time, so it may have got earlier or later values"
+
+// unalteredColumns returns manifest.PostgresCopy.Unaltered for the cursor that follows another one.
+func unalteredColumns(was *manifest.Postgres, table fingerprint) (names []string) {
+	for _, c := range table.definition.Columns {
+		wasUnaltered := !was.Copy.IsActive || slices.Contains(was.Copy.Unaltered, c.Name)
+		if wasUnaltered && slices.Contains(was.Table.ColumnVersions, c.Version) {
+			names = append(names, c.Name)
+		}
+	}
+	if was.Table.Key != table.Key || !containsAll(names, table.definition.Key) {
+		return nil
+	}
+	return names
+}
+
+// checkKey notices a key that has moved to other columns and back, which only the changes in between show.
+func (r *importer) checkKey(c *change) {
+	if !c.layout.fits && !slices.Equal(namesOf(c.layout.key), r.definition.Key) {
+		r.cursor.Copy.Unaltered = nil
+	}
+}
 
 // omissionOf tells the appender which columns it must take from the row before an update. It returns nil if the change has them all.
 func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*format.Omission, error) {
@@ -27,12 +53,19 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	if len(unsent) == 0 {
 		return nil, nil
 	}
+	columns := slices.Sorted(slices.Values(namesOf(unsent)))
+	if r.cursor.Copy.IsActive && !containsAll(r.cursor.Copy.Unaltered, columns) {
+		r.doubtLog(forEachChange, alteredReason)
+		if oldKey != nil {
+			r.doubtLog(forFirstValues, alteredReason)
+		}
+	}
 	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
 	prefersSnapshot := !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		if isFound {
-			r.noteFilled(c, namesOf(unsent))
+			r.noteFilled(columns)
 		}
 		if isFound && oldKey != nil {
 			r.doubtLog(forFirstValues, filledReason) // the row stays for good
@@ -40,10 +73,6 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		if isFound || err != nil {
 			return nil, err
 		}
-	}
-	columns := slices.Sorted(slices.Values(namesOf(unsent)))
-	if !r.plan.hasRowsOf(c.Table) && r.mayFollowMigration(c, columns) {
-		r.doubtLog(forEachChange, "an update after a migration did not send its large columns, and may have got their earlier values")
 	}
 	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
 }
@@ -85,35 +114,15 @@ var errOvertakenByDDL = fmt.Errorf("%w: the table was altered while it was read"
 const maxFilled = 100_000
 
 // noteFilled remembers the columns that r.key has got from the snapshot.
-func (r *importer) noteFilled(c *change, columns []string) {
+func (r *importer) noteFilled(columns []string) {
 	switch {
-	case len(r.filled) == maxFilled, r.mayPrecedeMigration(c, columns):
+	case len(r.filled) == maxFilled:
 		r.doubtFilled()
 	case r.filled == nil:
 		r.filled = map[string][]string{string(r.key): columns}
 	default:
 		r.filled[string(r.key)] = columns
 	}
-}
-
-// mayPrecedeMigration reports whether DDL after an update may have replaced the values of some columns, or the key by which they
-// were found: ALTER ... USING, or another column that took the name. The stream has no change for that, and the copy finds no
-// difference in a row that got those values from the snapshot.
-func (r *importer) mayPrecedeMigration(c *change, columns []string) bool {
-	job := &r.cursor.Copy
-	mayBeRewritten := job.PartStates[c.Table] != "" || c.Table == r.definition.OID && len(job.PartStates) > 0
-	return slices.ContainsFunc(r.definition.Columns, func(column catalog.Column) bool {
-		isUsed := slices.Contains(columns, column.Name) || slices.Contains(r.definition.Key, column.Name)
-		isAlteredLater := column.AlteredBy != 0 && !c.xid.IsAfter(column.AlteredBy)
-		return isUsed && isAlteredLater && (mayBeRewritten || slices.Contains(job.Migrated, column.Name))
-	})
-}
-
-// mayFollowMigration reports whether one of some columns was redefined before an update, so that the topic may still have its earlier value.
-func (r *importer) mayFollowMigration(c *change, columns []string) bool {
-	return slices.ContainsFunc(r.definition.Columns, func(column catalog.Column) bool {
-		return slices.Contains(columns, column.Name) && slices.Contains(r.cursor.Copy.Migrated, column.Name) && !column.AlteredBy.IsAfter(c.xid)
-	})
 }
 
 // checkFilled raises a doubt if a change of a key replaces a value that an earlier change has got from the snapshot. unsent are the

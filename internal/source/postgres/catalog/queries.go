@@ -116,7 +116,7 @@ const relationsQuery = `
 const attributesQuery = `
 	select attrelid::int8 as table, attnum as number, attname as name, atttypid::int8 as type, atttypmod as modifier, attndims as dimensions,
 		attisdropped as isDropped, attlen::text || attalign::text as width, atthasmissing as isFilled, attgenerated as generated,
-		case when age(pg_attribute.xmin) < 0 then 0 else pg_attribute.xmin::text::int8 end as alteredBy,
+		pg_attribute.xmin::text::int8 as alteredBy,
 		(has_column_privilege(attrelid, attnum, 'select') and has_schema_privilege(relnamespace, 'usage')) is not false as isReadable
 	from pg_attribute join pg_class c on c.oid = attrelid where attrelid = any($1::oid[]) and attnum > 0 order by attrelid, attnum`
 

@@ -163,7 +163,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		}
 		t.Columns = append(t.Columns, Column{
 			Name: a.Name, TypeOID: a.Type, Modifier: a.Modifier, Type: definitions.Of(a.Type, a.Modifier, a.Dimensions),
-			Shape: digest(a.shape()...)[:8], AlteredBy: a.AlteredBy,
+			Shape: digest(a.shape()...)[:8], Version: digest(a.shape(), a.AlteredBy)[:8],
 		})
 		if !a.IsReadable {
 			t.Grant = Grant(root.Role, root.SQLSchema, root.SQLName)

@@ -59,8 +59,7 @@ type Column struct {
 	Modifier int32
 	Type     pgtype.Type
 	Shape    string // a short digest of its number, its name and its type
-
-	AlteredBy pgoutput.Xid // the transaction that added the column or last altered it, even to the same type; 0: too old to compare
+	Version  string // a short digest that changes with Shape, and with any DDL on the column, even if that is undone
 }
 
 // Part is a table without partitions, or a leaf partition.
