@@ -134,6 +134,22 @@ func TestAKeyUpdateCarriesUnsentColumnsOver(t *testing.T) {
 	w.wantLostValue("without an old key", true)
 }
 
+func TestAHistoryLearnsOfALostValueThatTheSameCommitRepairs(t *testing.T) {
+	w := newWorld(t)
+	_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
+	w.must(ingest.Result{}, err)
+	w.changes(changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2))
+	if got := w.latest().LastLogDoubt(); got.Kind != "" {
+		t.Errorf("with an older row, the history gets the doubt %v", got)
+	}
+
+	w.changes(changeLine("u", 2, `{"doc":`+notSent+`}`, 3), changeLine("u", 2, `{"doc":"b"}`, 4))
+	w.wantLostValue("after the whole row", false)
+	if got := w.latest().LastLogDoubt(); got.Kind != manifest.DoubtLostValue {
+		t.Errorf("without an older row, the history gets the doubt %v", got)
+	}
+}
+
 func TestAKeyUpdateThatOvertakesChangesOfItsOldKeyIsADoubt(t *testing.T) {
 	const insert = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
 	update, deleted := changeLine("u", 1, `{"doc":"b"}`, 2), changeLine("d", 1, "null", 3)

@@ -56,6 +56,11 @@ func (m *Manifest) carryLatentGaps(base *Manifest, edit Edit) {
 			}
 		}
 	}
+	if e, _ := edit.(Append); e.LostValues.HasIncomplete {
+		const reason = "an update was recorded without its large columns, which the topic did not have"
+		gaps[ForHistory] = reason
+		gaps[ForEvents] = reason
+	}
 	maps.Copy(gaps, m.Postgres.LatentGaps)
 	if base.Postgres != nil {
 		maps.Copy(gaps, base.Postgres.LatentGaps)

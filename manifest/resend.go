@@ -81,6 +81,9 @@ type LostValues struct {
 	Repaired []segments.Digest // keys of Manifest.LostRows that are whole or deleted now
 	Rows     []segments.Digest // other keys, whose rows lack a value now
 	Reason   string            // of the doubt, if there are Rows
+
+	// HasIncomplete says that a message lacks a value. It stays in the log, even if a later message has repaired its row.
+	HasIncomplete bool
 }
 
 // Doubts returns the doubt that is raised, if any.
@@ -113,4 +116,7 @@ func (e LostValues) apply(m *Manifest) {
 		}
 	}
 	m.raise(e.Doubts())
+	if e.HasIncomplete && m.History.State != HistoryNone {
+		m.History.LogDoubt = LogDoubt{DoubtLostValue, m.Version}
+	}
 }

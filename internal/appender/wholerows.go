@@ -269,6 +269,7 @@ func (w *wholeRows) lostValues() (lost manifest.LostValues) {
 			lost.Repaired = append(lost.Repaired, w.topic.Hasher().Digest([]byte(key)))
 		}
 	}
+	lost.HasIncomplete = w.column != ""
 	switch {
 	case len(lost.Rows) == 0:
 	case w.column == "":

@@ -69,9 +69,6 @@ func (l *largeRows) isExact() bool {
 	updated, ran := l.updated, strings.Join(l.ran, "\n")
 	l.updated, l.ran = make(map[int]string), nil
 	l.sync("")
-	if l.latest("public.t").HasDoubt(manifest.DoubtLostValue) {
-		l.sync("") // which clears that doubt
-	}
 	l.matches("t", "select * from t")
 	if m := l.latest("public.t"); m.HasDoubt(manifest.DoubtLogGap) {
 		settle := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}
@@ -131,12 +128,18 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 			d.equal("whether the cycle is exact", l.isExact(), false)
 		}
 	}
-	cases["a key that moves away and back"] = func(d *database) {
-		l := beginWithLargeRows(d, 0)
-		l.run("alter table t add other int; update t set other = 3 - id; alter table t alter other set not null")
-		l.isExact()
-		l.run("alter table t drop constraint t_pkey, add primary key (other)", updateLargeRow, "alter table t drop constraint t_pkey, add primary key (id)")
-		d.equal("whether the cycle is exact", l.isExact(), false)
+	const away, back = "alter table t drop constraint t_pkey, add primary key (other)", "alter table t drop constraint t_pkey, add primary key (id)"
+	for name, steps := range map[string][]string{
+		"while the key is another column":  {away, updateLargeRow, back},
+		"before the key is another column": {"update t set n = # where id = 1", away, "update t set doc = 'd', note = 'n' where id = 1", back},
+	} {
+		cases[name] = func(d *database) {
+			l := beginWithLargeRows(d, 0)
+			l.run("alter table t add other int; update t set other = 3 - id; alter table t alter other set not null")
+			l.isExact()
+			l.run(steps...)
+			d.equal("whether the cycle is exact", l.isExact(), false)
+		}
 	}
 	cases["DDL of an earlier cycle does not count"] = func(d *database) {
 		l := beginWithLargeRows(d, 0)
@@ -149,7 +152,7 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		l := beginWithLargeRows(d, 0)
 		_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
 		d.ok(err)
-		l.run("update t set n = # where id = 1")
+		l.run("update t set n = # where id = 1", deleteAll)
 		d.equal("whether the cycle is exact", l.isExact(), false)
 	}
 	eachRelease(t, cases)

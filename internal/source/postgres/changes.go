@@ -16,7 +16,6 @@ type change struct {
 	pgoutput.Message
 	layout *layout
 	commit manifest.PostgresCommit
-	xid    pgoutput.Xid
 	number int64 // among the changes of the table in its transaction, from 0
 }
 
@@ -38,7 +37,6 @@ func (r *importer) eachChange(use func(*change) error) error {
 		switch c.Kind {
 		case pgoutput.Begin:
 			c.commit, c.number = c.Commit, 0
-			c.xid = c.Xid
 			continue
 		case pgoutput.Relation:
 			layouts[c.Table] = r.layoutOfChanges(&c.Message)
@@ -77,6 +75,7 @@ func (r *importer) addChanges(ctx context.Context) error {
 		if err := r.nextStep(ctx, true); err != nil {
 			return err
 		}
+		r.checkKey(c)
 		c.fillFromOld()
 		switch {
 		case c.Kind == pgoutput.Truncate:
@@ -111,7 +110,6 @@ func (c *change) fillFromOld() {
 
 // addKeyed adds an insert, an update or a delete. An update of the key is a delete and an insert.
 func (r *importer) addKeyed(ctx context.Context, c *change) error {
-	r.checkKey(c)
 	l := c.layout
 	hasOld, hasNew := len(c.Old) > 0, len(c.New) > 0
 	if hasOld && !l.hasKey(c.Old) || hasNew && !l.hasKey(c.New) {

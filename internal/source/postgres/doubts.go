@@ -18,9 +18,6 @@ func (r *importer) raiseDoubts() {
 	if r.plan.mayHaveStrayChanges {
 		r.doubtLog(forAllUses, "rows of a partition may have been removed before it was attached, so the log may have changes that the table never had")
 	}
-	if r.state.hasLostValue { // the repair clears that doubt, but cannot correct the update
-		r.doubtLog(forEachChange, "an update was recorded without its large columns, which the topic did not have")
-	}
 	r.doubtRepeatedRows()
 	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has replaced the first values of the rows with those that the database has now")

@@ -94,16 +94,12 @@ func keyOfChanges(key, columns, identity []string, isFull bool) []string {
 	switch {
 	case key == nil:
 		return nil
-	case containsAll(told, key):
+	case catalog.ContainsAll(told, key):
 		return key
 	case isFull:
 		return nil
 	}
 	return slices.Sorted(slices.Values(identity))
-}
-
-func containsAll(names, wanted []string) bool {
-	return !slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(names, name) })
 }
 
 // appendValue adds the object of a row. Unsent columns are left out.

@@ -138,7 +138,9 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
 		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
 		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
-		p.next.Copy.Unaltered = unalteredColumns(&manifest.Postgres{Table: table.PostgresTable}, table)
+		for _, c := range table.definition.Columns {
+			p.next.Copy.Unaltered = append(p.next.Copy.Unaltered, c.Name)
+		}
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		if s.hasRows {
 			p.repair = "the topic had rows before its first snapshot"

@@ -50,6 +50,8 @@ func TestWhatACursorNeeds(t *testing.T) {
 		"another key":                 {func(f *facts) { f.table.Key = "k2" }, whole + " rekey", ""},
 		"a column with a default":     {func(f *facts) { f.table.shapeOf = func(int) string { return "s2" } }, whole, ""},
 		"a column without a default":  {func(f *facts) { f.table.Columns, f.table.Shape = 3, "s2" }, idle + " commit", ""},
+		"harmless DDL on a column":    {func(f *facts) { f.table.ColumnVersions = []string{"v2"} }, idle + " commit", ""},
+		"such DDL, in a cut window":   {func(f *facts) { f.table.ColumnVersions, f.isCut = []string{"v2"}, true }, idle, ""},
 		"a change that does not fit":  {func(f *facts) { f.misfit = 100 }, whole, ""},
 		"the same, before the cursor": {func(f *facts) { f.misfit = 99 }, idle, ""},
 		"a lost value":                {func(f *facts) { f.hasLostValue = true }, whole, ""},

@@ -98,6 +98,32 @@ func TestASnapshotThatPausesReportsRowsThatMayCountTwice(t *testing.T) {
 	}
 }
 
+func TestASnapshotThatPausesReportsAnUpdateWithoutItsLargeValue(t *testing.T) {
+	t.Parallel()
+	server := peers.StartPostgres(t)
+	for name, c := range map[string]struct {
+		then  string
+		isGap bool
+	}{
+		"the snapshot has the row": {"", false},
+		"the row is deleted":       {"delete from t where n = 2", true},
+		"the row gets another key": {"update t set id = 0 where n = 2", true},
+		"the column is rewritten":  {"alter table t alter doc type text using 'b' || doc", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := startHurried(t, server.Create(t))
+			h.db.Query(`create table t (id int primary key, n int, doc text); alter table t alter doc set storage external;
+				insert into t select generate_series(1, 3999); insert into t values (4000, 1, repeat('a', 9000));
+				create publication lake for table t`)
+			h.pausesAndFinishes("update t set n = 2 where n = 1;" + c.then)
+			h.shows(h.inDatabase(), "after the snapshot")
+			h.hasGap(false)
+			h.showEachChange(false)
+			h.hasGap(c.isGap)
+		})
+	}
+}
+
 // showEachChange makes the topic an event table, or gives it a history.
 func (h *hurried) showEachChange(asEventTable bool) {
 	h.Helper()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -34,7 +35,7 @@ func unalteredColumns(was *manifest.Postgres, table fingerprint) (names []string
 			names = append(names, c.Name)
 		}
 	}
-	if was.Table.Key != table.Key || !containsAll(names, table.definition.Key) {
+	if was.Table.Key != table.Key || !catalog.ContainsAll(names, table.definition.Key) {
 		return nil
 	}
 	return names
@@ -42,8 +43,12 @@ func unalteredColumns(was *manifest.Postgres, table fingerprint) (names []string
 
 // checkKey notices a key that has moved to other columns and back, which only the changes in between show.
 func (r *importer) checkKey(c *change) {
-	if !c.layout.fits && !slices.Equal(namesOf(c.layout.key), r.definition.Key) {
-		r.cursor.Copy.Unaltered = nil
+	if c.Kind == pgoutput.Truncate || c.layout.fits || slices.Equal(namesOf(c.layout.key), r.definition.Key) {
+		return
+	}
+	r.cursor.Copy.Unaltered = nil
+	if len(r.filled) > 0 {
+		r.doubtFilled() // checkFilled cannot tell which row the change belongs to
 	}
 }
 
@@ -54,7 +59,7 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		return nil, nil
 	}
 	columns := slices.Sorted(slices.Values(namesOf(unsent)))
-	if r.cursor.Copy.IsActive && !containsAll(r.cursor.Copy.Unaltered, columns) {
+	if r.cursor.Copy.IsActive && !catalog.ContainsAll(r.cursor.Copy.Unaltered, columns) {
 		r.doubtLog(forEachChange, alteredReason)
 		if oldKey != nil {
 			r.doubtLog(forFirstValues, alteredReason)

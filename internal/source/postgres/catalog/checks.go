@@ -82,9 +82,9 @@ func (rel *relation) breaks(sender *relation) string {
 	case isFull:
 	case identity == nil:
 		return fmt.Sprintf("%s has no replica identity; give it a primary key that is not deferrable, or run: ALTER TABLE %[1]s REPLICA IDENTITY FULL;", rel.SQLName)
-	case sender.Published != nil && !containsAll(sender.Published, identity):
+	case sender.Published != nil && !ContainsAll(sender.Published, identity):
 		return fmt.Sprintf("the column list of %s lacks a part of its replica identity (%s); add it", sender.SQLName, strings.Join(identity, ", "))
-	case !containsAll(identity, sender.FilterUses):
+	case !ContainsAll(identity, sender.FilterUses):
 		return fmt.Sprintf("the row filter of %s uses columns outside of its replica identity; run: ALTER TABLE %s REPLICA IDENTITY FULL;", sender.SQLName, rel.SQLName)
 	}
 	return ""

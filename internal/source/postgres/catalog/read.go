@@ -245,15 +245,16 @@ func (t *Table) chooseKey(root *relation, leaves []*relation) []string {
 		published = append(published, c.Name)
 	}
 	for _, key := range [][]string{root.PrimaryKey, root.IdentityKey} {
-		hidesOldKey := func(leaf *relation) bool { return leaf.identity() != nil && !containsAll(leaf.identity(), key) }
-		if key != nil && containsAll(published, key) && !slices.ContainsFunc(leaves, hidesOldKey) {
+		hidesOldKey := func(leaf *relation) bool { return leaf.identity() != nil && !ContainsAll(leaf.identity(), key) }
+		if key != nil && ContainsAll(published, key) && !slices.ContainsFunc(leaves, hidesOldKey) {
 			return key
 		}
 	}
 	return nil
 }
 
-func containsAll(set, names []string) bool {
+// ContainsAll reports whether a set of column names has all of some names.
+func ContainsAll(set, names []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(set, name) })
 }
 
