@@ -91,7 +91,7 @@ func (k DoubtKind) Remedy() string {
 	case DoubtErasedRows:
 		return "let the source send all rows again if it still has rows of erased keys, then run `compact acknowledge TOPIC erased_rows`"
 	case DoubtLogGap:
-		return "sync repairs the rows by itself, but the missed changes are not in the log; run `compact acknowledge TOPIC log_gap`"
+		return "sync repairs the rows by itself, but the log may still lack changes or have wrong ones; run `compact acknowledge TOPIC log_gap`"
 	case DoubtUnerased:
 		return "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"
 	case DoubtRemovedFile:

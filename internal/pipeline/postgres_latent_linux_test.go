@@ -26,8 +26,8 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 			addHistory(d, "left the table")
 		},
 		"a large value from the snapshot": func(d *database) {
-			d.beginWithDocument("")
-			d.repairs([]string{"alter table t add more int default 7", "update t set n = 4", "update t set n = 5, doc = 'b' || doc"})
+			d.beginWithPartitions("table t")
+			d.repairs([]string{d.newPartitionWithDocument(20), "update t set n = 4", "update t set secret = 'b'"})
 			addHistory(d, "later values")
 		},
 		"a large value that a rewrite has replaced": func(d *database) {
@@ -101,8 +101,8 @@ func TestAFoldThatIsChosenLaterLearnsOfEarlierGaps(t *testing.T) {
 	}
 	eachRelease(t, map[string]func(*database){
 		"a new key with a large value from the snapshot": func(d *database) {
-			d.beginWithDocument("")
-			d.repairs([]string{"alter table t add more int default 7", "update t set id = 2", "update t set doc = 'b' || doc"})
+			d.beginWithPartitions("table t")
+			d.repairs([]string{d.newPartitionWithDocument(20), "update t set id = id + 1", "update t set secret = 'b'"})
 			hasGapAs(d, manifest.FoldFirst)
 		},
 		"updates that a repair has repeated": func(d *database) {

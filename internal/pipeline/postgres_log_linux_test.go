@@ -46,6 +46,12 @@ func (d *database) beginWithPartitions(publication string) {
 	d.cycle("t", 1)
 }
 
+// newPartitionWithDocument returns the SQL that adds a partition with one large row to the table of beginWithPartitions.
+// In that cycle, updates of the row get their unsent values from the snapshot.
+func (d *database) newPartitionWithDocument(id int) string {
+	return fmt.Sprintf("create table p%d partition of t for values from (%[1]d) to (%[1]d + 10); insert into t values (%[1]d, 1, %s)", id, d.bigText)
+}
+
 func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 	eachRelease(t, map[string]func(*database){
 		"an update during a repair keeps the large value of its time": func(d *database) {
@@ -53,15 +59,19 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.beginWithDocument("")
 			d.sql("update t set n = 2", "update t set n = 3, doc = 'b' || doc", "vacuum full t")
 			d.cycle("t", 2)
-			d.hasDocuments("1a 2a 3b")
+			d.sql("alter table t add more int default 7", "update t set n = 4", "update t set n = 5, doc = 'c' || doc")
+			d.cycle("t", 2)
+			d.sql("update t set n = 6", "reindex table concurrently t", "update t set n = 7, doc = 'd' || doc")
+			d.cycle("t", 2)
+			d.hasDocuments("1a 2a 3b 4b 5c 6c 7d")
 		},
 		"a large value from the snapshot that was replaced later is a gap": func(d *database) {
 			d.read("history: true")
-			d.beginWithDocument("")
-			d.sql("alter table t add added int default 7", "update t set n = 2", "update t set n = 3")
-			d.cycle("t", 2)
-			d.sql("alter table t add more int default 7", "update t set n = 4", "update t set n = 5, doc = 'b' || doc")
-			d.cycleWithGap("t", 2, "later values")
+			d.beginWithPartitions("table t")
+			d.sql(d.newPartitionWithDocument(20), "update t set n = 2 where id = 20", "update t set n = 3 where id = 20")
+			d.cycle("t", 3)
+			d.sql(d.newPartitionWithDocument(30), "update t set n = 4 where id = 30", "update t set secret = 'b' where id = 30")
+			d.cycleWithGap("t", 3, "later values")
 		},
 		"a large value is not taken from a row outside of the filter": func(d *database) {
 			if d.isOld {
@@ -72,7 +82,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 				"alter table t alter shared set not null, alter doc set storage external, replica identity using index i",
 				"insert into t values (1, 1, 'a' || "+d.bigText+", true); create publication lake for table t where (shared)")
 			d.sync("")
-			d.sql("alter table t add added int default 7", "update t set n = 2", "update t set shared = false, doc = 's' || doc")
+			d.sql("alter table t alter doc type varchar", "update t set n = 2", "update t set shared = false, doc = 's' || doc")
 			d.sync("")
 			d.hasDocuments("1a 2a")
 		},

@@ -256,7 +256,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("create type e as enum ('a'); create domain k as e; create type pair as (a int, b int)",
 				"create table t (id k, p pair, big text, n int, primary key (id, p)); insert into t values ('a', '(1,2)', "+d.bigText+", 0); create publication lake for table t")
 			d.sync("")
-			d.sql("update t set n = 1", "vacuum full t")
+			d.sql("update t set n = 1", "alter table t alter big type varchar") // so the value is looked up in the snapshot
 			d.sync("")
 			d.matches("t", "select id, p::text, big, n from t")
 		},

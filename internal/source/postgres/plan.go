@@ -187,7 +187,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	} else if s.isCut {
 		next.Table.ColumnVersions = was.ColumnVersions // the DDL may be in the rest of the window
 	}
-	if !s.cursor.Copy.IsActive && !hasOtherRows {
+	if !s.cursor.Copy.IsActive && p.gap == "" {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
 		if !slices.ContainsFunc(table.PartOIDs, func(oid uint32) bool { return !p.hasRowsOf(oid) }) {
 			p.current = append(p.current, table.OID)
@@ -211,7 +211,7 @@ func (p *plan) repairReason(s state, table fingerprint) string {
 	case !slices.Equal(was.ColumnShapes, table.ColumnShapes):
 		return "columns were added, dropped, renamed or redefined"
 	case was.Shape != table.shapeOf(was.Columns):
-		return "the definition of the table has changed, or a standby was promoted"
+		return "the definition of the table or the index of its key has changed, or a standby was promoted"
 	case !slices.Equal(was.PartOIDs, table.PartOIDs):
 		return "a partition was added or removed"
 	case !slices.Equal(was.Parts, table.Parts):

@@ -221,5 +221,5 @@ func keyObjects(columns []field, keys [][]byte) string {
 // doubtUnlogged raises the doubt, and ends the search for more such changes.
 func (r *importer) doubtUnlogged() {
 	r.audit.suspect, r.audit.rewritten = nil, nil
-	r.doubtLog(forEachChange, "rows may have changed without being logged, as in an unlogged table or a newly attached partition")
+	r.doubtLog(forEachChange, "rows may have changed without being logged, as by ALTER ... USING, in an unlogged table or in a newly attached partition")
 }

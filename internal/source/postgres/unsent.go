@@ -59,14 +59,15 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		return nil, nil
 	}
 	columns := slices.Sorted(slices.Values(namesOf(unsent)))
-	if r.cursor.Copy.IsActive && !catalog.ContainsAll(r.cursor.Copy.Unaltered, columns) {
+	isAltered := r.cursor.Copy.IsActive && !catalog.ContainsAll(r.cursor.Copy.Unaltered, columns)
+	if isAltered {
 		r.doubtLog(forEachChange, alteredReason)
 		if oldKey != nil {
 			r.doubtLog(forFirstValues, alteredReason)
 		}
 	}
 	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
-	prefersSnapshot := !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
+	prefersSnapshot := isAltered || !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		if isFound {
