@@ -134,19 +134,32 @@ func TestAKeyUpdateCarriesUnsentColumnsOver(t *testing.T) {
 	w.wantLostValue("without an old key", true)
 }
 
-func TestAHistoryLearnsOfALostValueThatTheSameCommitRepairs(t *testing.T) {
-	w := newWorld(t)
-	_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
-	w.must(ingest.Result{}, err)
-	w.changes(changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2))
-	if got := w.latest().LastLogDoubt(); got.Kind != "" {
-		t.Errorf("with an older row, the history gets the doubt %v", got)
-	}
-
-	w.changes(changeLine("u", 2, `{"doc":`+notSent+`}`, 3), changeLine("u", 2, `{"doc":"b"}`, 4))
-	w.wantLostValue("after the whole row", false)
-	if got := w.latest().LastLogDoubt(); got.Kind != manifest.DoubtLostValue {
-		t.Errorf("without an older row, the history gets the doubt %v", got)
+func TestAHistoryLearnsOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T) {
+	const overtaking = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
+	created, update := changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2)
+	replaced, deleted := changeLine("u", 1, `{"doc":"b"}`, 3), changeLine("d", 1, "null", 4)
+	for name, c := range map[string]struct {
+		first, second []string
+		want          manifest.DoubtKind
+	}{
+		"in order":                    {[]string{created}, []string{update, replaced}, ""},
+		"the last event is resent":    {[]string{created, update}, []string{update}, ""},
+		"without an older row":        {[]string{update, replaced}, []string{deleted}, manifest.DoubtLostValue},
+		"resent after a delete":       {[]string{created, update, deleted}, []string{update, deleted}, manifest.DoubtLostValue},
+		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, manifest.DoubtLostValue},
+		"a key update that overtakes": {[]string{created}, []string{overtaking, replaced, deleted, changeLine("d", 2, "null", 5)}, manifest.DoubtLostValue},
+	} {
+		for _, setting := range []string{"fold=last", "order=event_time"} {
+			w := newWorld(t, setting)
+			_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
+			w.must(ingest.Result{}, err)
+			w.must(w.as(format.NDJSON, []byte(text(c.first)), changeEvents))
+			w.must(w.as(format.NDJSON, []byte(text(c.second)), changeEvents))
+			w.wantLostValue(name, false)
+			if got := w.latest().LastLogDoubt().Kind; got != c.want {
+				t.Errorf("%s, %s: the history gets the doubt %q, want %q", name, setting, got, c.want)
+			}
+		}
 	}
 }
 

@@ -56,8 +56,8 @@ func (m *Manifest) carryLatentGaps(base *Manifest, edit Edit) {
 			}
 		}
 	}
-	if e, _ := edit.(Append); e.LostValues.HasIncomplete {
-		const reason = "an update was recorded without its large columns, which the topic did not have"
+	if e, _ := edit.(Append); e.LostValues.IsLogInexact {
+		const reason = "an update did not send its large columns, and the topic did not have their values"
 		gaps[ForHistory] = reason
 		gaps[ForEvents] = reason
 	}

@@ -82,8 +82,8 @@ type LostValues struct {
 	Rows     []segments.Digest // other keys, whose rows lack a value now
 	Reason   string            // of the doubt, if there are Rows
 
-	// HasIncomplete says that a message lacks a value. It stays in the log, even if a later message has repaired its row.
-	HasIncomplete bool
+	// IsLogInexact says that a message lacks a value or may have a wrong one. It stays in the log, even if its row is repaired.
+	IsLogInexact bool
 }
 
 // Doubts returns the doubt that is raised, if any.
@@ -116,7 +116,7 @@ func (e LostValues) apply(m *Manifest) {
 		}
 	}
 	m.raise(e.Doubts())
-	if e.HasIncomplete && m.History.State != HistoryNone {
+	if e.IsLogInexact && m.History.State != HistoryNone {
 		m.History.LogDoubt = LogDoubt{DoubtLostValue, m.Version}
 	}
 }

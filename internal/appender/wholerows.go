@@ -35,6 +35,8 @@ type wholeRows struct {
 	aborted map[segments.TxnID]bool // by markers of the segment
 	version *manifest.Manifest      // that has the older rows
 	column  string                  // the first one whose value is lost
+
+	isLogInexact bool // see manifest.LostValues
 }
 
 // needsOlder reports whether the rows of a record are stored with something of the older rows of their keys.
@@ -167,14 +169,21 @@ func (w *wholeRows) rewrite(ctx context.Context, add func(*segments.Message) err
 
 // apply returns what is stored for a message, and updates the row of its key.
 func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message, from *origin) (stored []segments.Message, err error) {
-	if row.heir != nil {
-		row.heir.isLost = row.heir.isLost || m.Kind != segments.KindTombstone
-		row.heir = nil
+	if row.heir != nil && m.Kind != segments.KindTombstone {
+		row.heir.isLost = true
+		w.isLogInexact = true
 	}
+	row.heir = nil
+	isAborted := m.Txn.Valid && w.aborted[m.Txn.V]
 	var lacking []string
 	if omission := from.omissionOf(&m); omission != nil && m.Kind == segments.KindMessage {
 		if m.Value, lacking, err = w.inherit(ctx, row, &m, omission); err != nil {
 			return nil, err
+		}
+		// A late or repeated event inherits from a row that may have got other values since.
+		isLate := !row.Deletes && m.EventTime.Valid && fold.Rank(&m).Before(row.Event)
+		if !isAborted && (isLate || len(lacking) > 0) {
+			w.isLogInexact = true
 		}
 	}
 	stored = []segments.Message{m}
@@ -191,7 +200,7 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 			m.Value = fold.Merged(held.Value, m.Value)
 		}
 	}
-	if effect == fold.Keep && !w.keepsFirst() || m.Txn.Valid && w.aborted[m.Txn.V] {
+	if effect == fold.Keep && !w.keepsFirst() || isAborted {
 		return stored, nil
 	}
 	if effect == fold.Replace {
@@ -269,7 +278,7 @@ func (w *wholeRows) lostValues() (lost manifest.LostValues) {
 			lost.Repaired = append(lost.Repaired, w.topic.Hasher().Digest([]byte(key)))
 		}
 	}
-	lost.HasIncomplete = w.column != ""
+	lost.IsLogInexact = w.isLogInexact || len(lost.Rows) > 0
 	switch {
 	case len(lost.Rows) == 0:
 	case w.column == "":

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
 var migrationSeeds = flag.Int("migration-seeds", 4, "how many random workloads mix migrations with updates of large rows")
@@ -130,8 +131,9 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 	}
 	const away, back = "alter table t drop constraint t_pkey, add primary key (other)", "alter table t drop constraint t_pkey, add primary key (id)"
 	for name, steps := range map[string][]string{
-		"while the key is another column":  {away, updateLargeRow, back},
-		"before the key is another column": {"update t set n = # where id = 1", away, "update t set doc = 'd', note = 'n' where id = 1", back},
+		"while the key is another column": {away, updateLargeRow, back},
+		"while the key has more columns": {"alter table t drop constraint t_pkey, add primary key (id, other)",
+			"insert into t values (1, 0, 'twin' || BIG, '', 9)", "update t set n = # where other = 2", "delete from t where other = 9", back},
 	} {
 		cases[name] = func(d *database) {
 			l := beginWithLargeRows(d, 0)
@@ -147,6 +149,16 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		l.isExact()
 		l.run(updateLargeRow, "vacuum full t", addDefault, updateLargeRow)
 		d.equal("whether the cycle is exact", l.isExact(), true)
+	}
+	cases["a restored row"] = func(d *database) {
+		l := beginWithLargeRows(d, 0)
+		earlier := readerlib.Numbered(d.latest("public.t").Version)
+		l.run("update t set doc = 'b' || doc")
+		l.isExact()
+		_, err := d.runner.Restore(d.Context(), d.topic("public.t"), jobs.RestoreOptions{Version: earlier})
+		d.ok(err)
+		l.run(addDefault, updateLargeRow)
+		d.equal("whether the cycle is exact", l.isExact(), false)
 	}
 	cases["an erased row"] = func(d *database) {
 		l := beginWithLargeRows(d, 0)

@@ -20,6 +20,9 @@ type layout struct {
 
 	// fits says that the columns and the key are those of the table, but for columns that were added later.
 	fits bool
+
+	// hasWiderIdentity says that more columns than the key identified a row, so the key may not have been unique at that time.
+	hasWiderIdentity bool
 }
 
 type field struct {
@@ -82,6 +85,7 @@ func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, types pgtype.Defini
 	}
 	l := newLayout(all, key, drop)
 	l.fits = fits && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
+	l.hasWiderIdentity = !m.HasFullIdentity && len(identity) > len(key)
 	return l
 }
 

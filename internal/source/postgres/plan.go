@@ -28,6 +28,7 @@ type state struct {
 	hasRows      bool
 	keepsFirst   bool // it has fold=first
 	hasLostValue bool // an update has lacked a value that the topic did not have, and a repair can add it
+	isRestored   bool // its rows were set back, so they may differ from those of the table
 
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
@@ -49,6 +50,7 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 	}
 	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), keepsFirst: m.Settings.Fold == manifest.FoldFirst}
 	s.hasLostValue = m.HasDoubt(manifest.DoubtLostValue) && !s.keepsFirst
+	s.isRestored = m.HasDoubt(manifest.DoubtRestored)
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)
 	}
@@ -126,7 +128,8 @@ type plan struct {
 
 	mayHaveStrayChanges bool // see state.mayPrecedeAttach
 
-	// current has the OIDs of the tables and partitions whose rows the topic has as they are at its cursor.
+	// current has the OIDs of the tables and partitions whose rows the topic has as they are at its cursor. DDL may since have
+	// replaced the values of any column that is not in next.Copy.Unaltered.
 	current []uint32
 }
 

@@ -23,7 +23,8 @@ import (
 //
 // DDL can replace values too, without a change in the stream: ALTER ... USING, or another column that takes the name. The catalog
 // shows that DDL has run on a column, but neither what it did nor when. So both the topic and the snapshot are trusted only if no
-// DDL has run on the column, or on the key by which the row is found. Any DDL that can replace values also starts a copy.
+// DDL has run on the column, or on the key by which the row is found. Otherwise the log is in doubt, and the snapshot is the better
+// guess, because it is right for an update after the DDL. Any DDL that can replace values also starts a copy.
 
 const alteredReason = "an update did not send its large columns, and they or the key were altered at about that time, so it may have got earlier or later values"
 
@@ -67,7 +68,7 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		}
 	}
 	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
-	prefersSnapshot := isAltered || !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
+	prefersSnapshot := isAltered || c.layout.hasWiderIdentity || !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		if isFound {
@@ -79,6 +80,9 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		if isFound || err != nil {
 			return nil, err
 		}
+	}
+	if r.state.isRestored {
+		r.doubtLog(forEachChange, "an update after a restore did not send its large columns, and may have got their earlier values")
 	}
 	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
 }
