@@ -133,7 +133,7 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 	for name, steps := range map[string][]string{
 		"while the key is another column": {away, updateLargeRow, back},
 		"while the key has more columns": {"alter table t drop constraint t_pkey, add primary key (id, other)",
-			"insert into t values (1, 0, 'twin' || BIG, '', 9)", "update t set n = # where other = 2", "delete from t where other = 9", back},
+			"insert into t values (1, 0, 'twin' || BIG, '', 9)", "update t set n = # where other = 2", "delete from t where id = 1", back},
 	} {
 		cases[name] = func(d *database) {
 			l := beginWithLargeRows(d, 0)
@@ -148,6 +148,13 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		l.run("alter table t alter doc set not null")
 		l.isExact()
 		l.run(updateLargeRow, "vacuum full t", addDefault, updateLargeRow)
+		d.equal("whether the cycle is exact", l.isExact(), true)
+	}
+	cases["a replica identity that always has more columns"] = func(d *database) {
+		l := beginWithLargeRows(d, 0)
+		l.run("alter table t alter n set not null; create unique index i on t (id, n); alter table t replica identity using index i")
+		l.isExact()
+		l.run(updateLargeRow, "update t set doc = 'b'", addDefault)
 		d.equal("whether the cycle is exact", l.isExact(), true)
 	}
 	cases["a restored row"] = func(d *database) {

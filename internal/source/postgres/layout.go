@@ -21,8 +21,8 @@ type layout struct {
 	// fits says that the columns and the key are those of the table, but for columns that were added later.
 	fits bool
 
-	// hasWiderIdentity says that more columns than the key identified a row, so the key may not have been unique at that time.
-	hasWiderIdentity bool
+	// hasOtherKey says that other columns identified a row than do now, or more columns, so that the key may not have been unique.
+	hasOtherKey bool
 }
 
 type field struct {
@@ -85,7 +85,7 @@ func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, types pgtype.Defini
 	}
 	l := newLayout(all, key, drop)
 	l.fits = fits && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
-	l.hasWiderIdentity = !m.HasFullIdentity && len(identity) > len(key)
+	l.hasOtherKey = !slices.Equal(key, t.Key) || !m.HasFullIdentity && len(identity) > max(len(key), t.IdentityWidth)
 	return l
 }
 

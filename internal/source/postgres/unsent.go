@@ -44,7 +44,7 @@ func unalteredColumns(was *manifest.Postgres, table fingerprint) (names []string
 
 // checkKey notices a key that has moved to other columns and back, which only the changes in between show.
 func (r *importer) checkKey(c *change) {
-	if c.Kind == pgoutput.Truncate || c.layout.fits || slices.Equal(namesOf(c.layout.key), r.definition.Key) {
+	if c.Kind == pgoutput.Truncate || !c.layout.hasOtherKey {
 		return
 	}
 	r.cursor.Copy.Unaltered = nil
@@ -68,7 +68,7 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		}
 	}
 	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
-	prefersSnapshot := isAltered || c.layout.hasWiderIdentity || !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
+	prefersSnapshot := isAltered || !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
 	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		if isFound {

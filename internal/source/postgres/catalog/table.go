@@ -26,6 +26,9 @@ type Table struct {
 	// RowBytes estimates the mean size of a row. It is 0 without statistics, and if values are stored outside of their rows (TOAST).
 	RowBytes int64
 
+	// IdentityWidth is the greatest number of columns in the index of a replica identity, of the table or of a partition.
+	IdentityWidth int
+
 	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
 	IsViaRoot  bool // the changes of partitions arrive under the OID of this table
 
