@@ -86,7 +86,7 @@ type PostgresTable struct {
 
 	ColumnShapes []string `json:"column_shapes,omitempty"` // for each published column, a digest of its number, name and type
 
-	// ColumnVersions has a digest for each published column, which changes with any DDL on that column.
+	// ColumnVersions has a digest for each published column, which changes with any DDL on that column, and with a new key constraint.
 	ColumnVersions []string `json:"column_versions,omitempty"`
 }
 

@@ -132,6 +132,8 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 	const away, back = "alter table t drop constraint t_pkey, add primary key (other)", "alter table t drop constraint t_pkey, add primary key (id)"
 	for name, steps := range map[string][]string{
 		"while the key is another column": {away, updateLargeRow, back},
+		"while the replica identity is another column": {"create unique index i on t (other); alter table t replica identity using index i",
+			updateLargeRow, "alter table t replica identity default"},
 		"while the key has more columns": {"alter table t drop constraint t_pkey, add primary key (id, other)",
 			"insert into t values (1, 0, 'twin' || BIG, '', 9)", "update t set n = # where other = 2", "delete from t where id = 1", back},
 	} {

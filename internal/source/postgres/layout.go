@@ -20,9 +20,6 @@ type layout struct {
 
 	// fits says that the columns and the key are those of the table, but for columns that were added later.
 	fits bool
-
-	// hasOtherKey says that other columns identified a row than do now, or more columns, so that the key may not have been unique.
-	hasOtherKey bool
 }
 
 type field struct {
@@ -85,7 +82,6 @@ func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, types pgtype.Defini
 	}
 	l := newLayout(all, key, drop)
 	l.fits = fits && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
-	l.hasOtherKey = !slices.Equal(key, t.Key) || !m.HasFullIdentity && len(identity) > max(len(key), t.IdentityWidth)
 	return l
 }
 

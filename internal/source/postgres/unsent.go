@@ -42,9 +42,9 @@ func unalteredColumns(was *manifest.Postgres, table fingerprint) (names []string
 	return names
 }
 
-// checkKey notices a key that has moved to other columns and back, which only the changes in between show.
+// checkKey notices a replica identity that has moved to other columns and back, which only the changes in between show.
 func (r *importer) checkKey(c *change) {
-	if c.Kind == pgoutput.Truncate || !c.layout.hasOtherKey {
+	if c.Kind == pgoutput.Truncate || c.layout.fits || slices.Equal(namesOf(c.layout.key), r.definition.Key) {
 		return
 	}
 	r.cursor.Copy.Unaltered = nil

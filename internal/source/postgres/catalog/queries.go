@@ -66,6 +66,7 @@ type relation struct {
 	PrimaryKey  []string
 	IdentityKey []string
 	KeyIndexes  []uint32 // OIDs of the indexes of these two
+	Constraints []uint32 // the same, but those of their constraints where they have any, which REINDEX CONCURRENTLY keeps
 	IsReadable  bool
 	ShowsRowIDs bool // the role may read the system columns that a copy needs; a grant of some columns does not cover them
 	HidesRows   bool
@@ -103,6 +104,9 @@ const relationsQuery = `
 			where indrelid = c.oid and indisreplident and indisvalid
 			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as identityKey,
 		(select array_agg(indexrelid::int8 order by indexrelid) from pg_index where indrelid = c.oid and (indisprimary or indisreplident)) as keyIndexes,
+		(select array_agg(coalesce(k.oid, indexrelid)::int8 order by indisprimary) from pg_index
+			left join pg_constraint k on conrelid = indrelid and conindid = indexrelid and contype in ('p', 'u')
+			where indrelid = c.oid and (indisprimary or indisreplident)) as constraints,
 		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
 		(has_column_privilege(c.oid, 'ctid', 'select') and has_column_privilege(c.oid, 'tableoid', 'select')) is not false as showsRowIDs,
 		row_security_active(c.oid) as hidesRows,

@@ -163,7 +163,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		}
 		t.Columns = append(t.Columns, Column{
 			Name: a.Name, TypeOID: a.Type, Modifier: a.Modifier, Type: definitions.Of(a.Type, a.Modifier, a.Dimensions),
-			Shape: digest(a.shape()...)[:8], Version: digest(a.shape(), a.AlteredBy)[:8],
+			Shape: digest(a.shape()...)[:8], Version: digest(a.shape(), a.AlteredBy, root.Constraints)[:8],
 		})
 		if !a.IsReadable {
 			t.Grant = Grant(root.Role, root.SQLSchema, root.SQLName)
@@ -174,14 +174,12 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	t.Key = t.chooseKey(root, leaves)
 	t.Refusal = cmp.Or(refusalOf(root, leaves), r.unsentColumn(t, leaves))
 	t.RowBytes = rowBytesOf(leaves)
-	t.IdentityWidth = len(root.identity())
 	for _, leaf := range leaves {
 		t.Parts = append(t.Parts, r.part(root, leaf))
 		if !root.ShowsRowIDs && (!leaf.IsReadable || leaf.HidesRows) {
 			t.Grant = cmp.Or(t.Grant, fmt.Sprintf("GRANT SELECT (ctid, tableoid) ON %s TO %s;", root.SQLName, root.Role))
 		}
 		t.Rows += leaf.Rows
-		t.IdentityWidth = max(t.IdentityWidth, len(leaf.identity()))
 		t.layouts[leaf.OID] = r.attributes[leaf.OID]
 		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)), r.unpublishedIdentity(root, leaf))
 	}

@@ -26,9 +26,6 @@ type Table struct {
 	// RowBytes estimates the mean size of a row. It is 0 without statistics, and if values are stored outside of their rows (TOAST).
 	RowBytes int64
 
-	// IdentityWidth is the greatest number of columns in the index of a replica identity, of the table or of a partition.
-	IdentityWidth int
-
 	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
 	IsViaRoot  bool // the changes of partitions arrive under the OID of this table
 
@@ -62,7 +59,10 @@ type Column struct {
 	Modifier int32
 	Type     pgtype.Type
 	Shape    string // a short digest of its number, its name and its type
-	Version  string // a short digest that changes with Shape, and with any DDL on the column, even if that is undone
+
+	// Version is a short digest that changes with Shape, and with any DDL on the column, even if that is undone. It also changes
+	// if the table's key was dropped and added again, because rows may have shared a key in between.
+	Version string
 }
 
 // Part is a table without partitions, or a leaf partition.
