@@ -18,8 +18,6 @@ import org.apache.pulsar.broker.service.persistent.PersistentTopic;
 import org.apache.pulsar.client.admin.PulsarAdmin;
 import org.apache.pulsar.common.naming.TopicName;
 import org.apache.pulsar.common.policies.data.BacklogQuota;
-import org.apache.pulsar.compaction.Compactor;
-import org.apache.pulsar.compaction.PulsarCompactionServiceFactory;
 
 /** The commands that administer topics. Each returns when its effect is complete, and applies to all partitions. */
 class Topics {
@@ -75,14 +73,7 @@ class Topics {
 
     Object compact(JsonNode request) throws Exception {
         for (PersistentTopic topic : load(request)) {
-            var compaction = (PulsarCompactionServiceFactory) topic.getBrokerService().pulsar().getCompactionServiceFactory();
-            Long ledger = compaction.getCompactor().compact(topic.getName()).get(1, TimeUnit.MINUTES);
-            if (ledger < 0) { // there was nothing to compact
-                continue;
-            }
-            // The compactor does not wait for the broker to process its acknowledgement. Until then, a trim keeps the originals.
-            ManagedCursor cursor = topic.getSubscription(Compactor.COMPACTION_SUBSCRIPTION).getCursor();
-            await("the compacted ledger", () -> ledger.equals(cursor.getProperties().get(Compactor.COMPACTED_TOPIC_LEDGER_PROPERTY)));
+            topic.getTopicCompactionService().compact().get(1, TimeUnit.MINUTES);
         }
         return null;
     }
