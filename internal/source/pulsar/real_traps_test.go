@@ -108,12 +108,8 @@ func TestRealFirstImportsGetAllLiveKeysOfACompactedTopic(t *testing.T) {
 			t.Run(name+"/"+ending, func(t *testing.T) {
 				m := newMirror(t, 0)
 				m.source.Produce(peers.PulsarSend{Messages: written("a=1 b=1 gone=1 c=1 a=2 gone= d=1"), Batch: batch})
-				m.source.Compact()
-				m.source.Trim()
+				m.source.KeepOnlyCompacted()
 				m.send(news)
-				if originals := m.source.Read(); len(originals) != len(written(news)) {
-					t.Fatalf("the trim has left %d originals", len(originals))
-				}
 				m.ingest()
 				m.equal(m.messages(), m.source.ReadCompacted())
 				if news == "" {
@@ -130,8 +126,7 @@ func TestRealFirstImportsGetAllLiveKeysOfACompactedTopic(t *testing.T) {
 func TestRealLaterImportsSeeDeletesThatACompactionHasDropped(t *testing.T) {
 	m := newMirror(t, 0)
 	m.send("a=1 b=1")
-	m.source.Compact()
-	m.source.Trim()
+	m.source.KeepOnlyCompacted()
 	m.ingest()
 	m.send("a b=2")
 	m.source.Compact()
@@ -144,8 +139,7 @@ func TestRealChunksThatACompactionHasDestroyedAreReported(t *testing.T) {
 	m := newMirror(t, 0)
 	m.source.Produce(peers.PulsarSend{Messages: []peers.PulsarMessage{{Key: []byte("large"), Value: bytes.Repeat([]byte("x"), 2000)}}, ChunkBytes: 300})
 	m.send("small=1")
-	m.source.Compact()
-	m.source.Trim()
+	m.source.KeepOnlyCompacted()
 	added, err := m.try()
 	m.must(err)
 	m.hasDoubts(manifest.DoubtMissedRecords)

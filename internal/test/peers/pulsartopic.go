@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // PulsarNamespace belongs to one test. Its methods and those of its topics fail that test on an error.
@@ -204,6 +205,25 @@ func (p *PulsarTopic) Roll() {
 func (p *PulsarTopic) Trim() {
 	p.t.Helper()
 	p.do("trim", map[string]any{}, nil)
+}
+
+// KeepOnlyCompacted compacts the topic and trims all its original messages. It fails the test if a subscription retains them.
+func (p *PulsarTopic) KeepOnlyCompacted() {
+	p.t.Helper()
+	p.Compact()
+	// The compactor returns before the broker has moved its cursor, and until then a trim keeps the originals.
+	deadline := time.Now().Add(time.Minute)
+	for {
+		p.Trim()
+		originals := p.Read()
+		if len(originals) == 0 {
+			return
+		}
+		if time.Now().After(deadline) {
+			p.t.Fatalf("trims have left %d original messages in %s", len(originals), p.Name)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 // Expire moves each durable subscription past some entries, or past all if their number is 0, as a TTL does.
