@@ -28,7 +28,6 @@ type state struct {
 	hasRows      bool
 	keepsFirst   bool // it has fold=first
 	hasLostValue bool // an update has lacked a value that the topic did not have, and a repair can add it
-	isRestored   bool // its rows were set back, so they may differ from those of the table
 
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
@@ -50,7 +49,6 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 	}
 	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), keepsFirst: m.Settings.Fold == manifest.FoldFirst}
 	s.hasLostValue = m.HasDoubt(manifest.DoubtLostValue) && !s.keepsFirst
-	s.isRestored = m.HasDoubt(manifest.DoubtRestored)
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)
 	}
@@ -141,9 +139,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
 		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
 		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
-		for _, c := range table.definition.Columns {
-			p.next.Copy.Unaltered = append(p.next.Copy.Unaltered, c.Name)
-		}
+		p.next.Copy.Unaltered = table.definition.ColumnNames()
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		if s.hasRows {
 			p.repair = "the topic had rows before its first snapshot"

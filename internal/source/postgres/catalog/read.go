@@ -240,10 +240,7 @@ func (r *reader) isFilled(leaf *relation, column string) bool {
 // chooseKey returns the primary key, or else the index of the replica identity. A key must be published, and a part of the identity
 // of each leaf: otherwise an update could change it without telling the old one.
 func (t *Table) chooseKey(root *relation, leaves []*relation) []string {
-	var published []string
-	for _, c := range t.Columns {
-		published = append(published, c.Name)
-	}
+	published := t.ColumnNames()
 	for _, key := range [][]string{root.PrimaryKey, root.IdentityKey} {
 		hidesOldKey := func(leaf *relation) bool { return leaf.identity() != nil && !ContainsAll(leaf.identity(), key) }
 		if key != nil && ContainsAll(published, key) && !slices.ContainsFunc(leaves, hidesOldKey) {
@@ -251,6 +248,15 @@ func (t *Table) chooseKey(root *relation, leaves []*relation) []string {
 		}
 	}
 	return nil
+}
+
+// ColumnNames returns the names of the published columns, in a new slice.
+func (t *Table) ColumnNames() []string {
+	var names []string
+	for _, c := range t.Columns {
+		names = append(names, c.Name)
+	}
+	return names
 }
 
 // ContainsAll reports whether a set of column names has all of some names.
