@@ -134,10 +134,26 @@ func TestAKeyUpdateCarriesUnsentColumnsOver(t *testing.T) {
 	w.wantLostValue("without an old key", true)
 }
 
-func TestAHistoryLearnsOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T) {
+func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T) {
 	const overtaking = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
 	created, update := changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2)
 	replaced, deleted := changeLine("u", 1, `{"doc":"b"}`, 3), changeLine("d", 1, "null", 4)
+	commit := func(w *world, edit manifest.Edit) {
+		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: edit})
+		w.must(ingest.Result{}, err)
+	}
+	addHistory := func(w *world) { commit(w, manifest.SetHistory{State: manifest.HistoryOn}) }
+	setFoldAll := func(w *world) {
+		was := w.latest().Settings
+		now := was
+		now.Fold = manifest.FoldAll
+		commit(w, manifest.Set{Was: was, Now: now})
+	}
+	wantNoGap := func(w *world) {
+		if m := w.latest(); m.HasDoubt(manifest.DoubtLogGap) {
+			t.Errorf("a table of the latest rows has the doubts %v", m.Doubts)
+		}
+	}
 	for name, c := range map[string]struct {
 		first, second []string
 		want          manifest.DoubtKind
@@ -149,13 +165,29 @@ func TestAHistoryLearnsOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T) {
 		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, manifest.DoubtLostValue},
 		"a key update that overtakes": {[]string{created}, []string{overtaking, replaced, deleted, changeLine("d", 2, "null", 5)}, manifest.DoubtLostValue},
 	} {
-		for _, setting := range []string{"fold=last", "order=event_time"} {
-			w := newWorld(t, setting)
-			_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.SetHistory{State: manifest.HistoryOn}})
-			w.must(ingest.Result{}, err)
+		importEvents := func(w *world) {
 			w.must(w.as(format.NDJSON, []byte(text(c.first)), changeEvents))
 			w.must(w.as(format.NDJSON, []byte(text(c.second)), changeEvents))
 			w.wantLostValue(name, false)
+		}
+		for use, steps := range map[string][]func(*world){
+			"an event table":      {setFoldAll, importEvents},
+			"a later event table": {importEvents, wantNoGap, setFoldAll},
+			"a later history":     {importEvents, wantNoGap, addHistory},
+		} {
+			w := newWorld(t)
+			for _, step := range steps {
+				step(w)
+			}
+			if m := w.latest(); m.HasDoubt(manifest.DoubtLogGap) != (c.want != "") {
+				t.Errorf("%s, %s: the doubts are %v", name, use, m.Doubts)
+			}
+		}
+		for _, setting := range []string{"fold=last", "order=event_time"} {
+			w := newWorld(t, setting)
+			addHistory(w)
+			importEvents(w)
+			wantNoGap(w)
 			if got := w.latest().LastLogDoubt().Kind; got != c.want {
 				t.Errorf("%s, %s: the history gets the doubt %q, want %q", name, setting, got, c.want)
 			}

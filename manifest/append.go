@@ -48,6 +48,9 @@ type Append struct {
 	Settles Settle
 	Doubts  []Doubt
 
+	// LatentGaps are added to those of the topic. One for a use that the topic has becomes DoubtLogGap.
+	LatentGaps LatentGaps
+
 	// Snapshots is what the rows say about the snapshots of a change stream, in order. It is applied after Doubts, so
 	// a doubt that a snapshot settles must not be raised for a record in the middle of the segments.
 	Snapshots []SnapshotStep

@@ -47,7 +47,7 @@ const (
 	DoubtDeleteColumn  DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
 	DoubtFileOrder     DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
 	DoubtErasedRows    DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
-	DoubtLogGap        DoubtKind = "log_gap"           // the log lacks changes of a database; its rows are repaired
+	DoubtLogGap        DoubtKind = "log_gap"           // the log lacks changes of a database, or has inexact ones
 	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
 	DoubtChanges       DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
 	DoubtRemovedFile   DoubtKind = "removed_file"      // a file was removed before all its rows were imported
@@ -91,7 +91,8 @@ func (k DoubtKind) Remedy() string {
 	case DoubtErasedRows:
 		return "let the source send all rows again if it still has rows of erased keys, then run `compact acknowledge TOPIC erased_rows`"
 	case DoubtLogGap:
-		return "sync repairs the rows by itself, but the log may still lack changes or have wrong ones; run `compact acknowledge TOPIC log_gap`"
+		return "missing or wrong changes in the log cannot be repaired, so run `compact acknowledge TOPIC log_gap`; " +
+			"if sync reads Postgres directly, it repairs the current rows by itself"
 	case DoubtUnerased:
 		return "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"
 	case DoubtRemovedFile:

@@ -55,7 +55,10 @@ func apply(ctx context.Context, base *Manifest, c Change) (*Manifest, error) {
 	m.TombstoneExpiry = TombstoneExpiry{}
 	err := c.Edit.apply(ctx, &m)
 	if err == nil {
-		m.carryLatentGaps(base, c.Edit)
+		if e, isAppend := c.Edit.(Append); isAppend {
+			m.noteGaps(base, e)
+		}
+		m.raiseLatentGaps()
 		err = m.guardHistory(base, c.Edit)
 	}
 	if err == nil {
@@ -142,6 +145,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Schema, m.Settings.Schema, m.Merged, m.LastLog = "", "", nil, ""
 	m.LastDelete = DeleteEvent{}
 	m.Postgres = nil
+	m.LatentGaps = nil
 	m.Points = nil
 	return nil
 }

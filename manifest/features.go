@@ -53,6 +53,7 @@ var features = []feature{
 	exactTypes,
 	sortedSources,
 	doubts,
+	latentGaps,
 	eventNanos,
 	timeUnit,
 	rebuilt,

@@ -1,13 +1,13 @@
 package manifest
 
 import (
-	"cmp"
 	"maps"
+	"slices"
 )
 
-// The log of a Postgres table can be inexact although the latest rows are correct. That is no reason to doubt a topic whose table
+// The log of a database table can be inexact although the latest rows are correct. That is no reason to doubt a topic whose table
 // shows only those rows. But a history, fold=all and fold=first are computed from the earlier log, also if they are chosen later.
-// So the cursor keeps such a finding as a latent gap, and the commit that makes it matter turns it into DoubtLogGap.
+// So the topic keeps such a finding as a latent gap, and the commit that makes it matter turns it into DoubtLogGap.
 
 // LogUse is a result that depends on more of a log than the latest message of each key.
 type LogUse string
@@ -34,52 +34,60 @@ func (m *Manifest) UsesLog(use LogUse) bool {
 	return false
 }
 
-// AddLatentGap records why the log may be wrong for a use, unless the cursor has an earlier reason. Like Doubt.Reason, the reason
-// must name no key and no value.
-func (p *Postgres) AddLatentGap(use LogUse, reason string) {
-	if p.LatentGaps == nil {
-		p.LatentGaps = make(map[LogUse]string)
-	}
-	p.LatentGaps[use] = cmp.Or(p.LatentGaps[use], reason)
-}
+// LatentGaps says why a log may be wrong for some uses. Like Doubt.Reason, a reason must name no key and no value.
+// Versions share the map, so it must not be changed.
+type LatentGaps map[LogUse]string
 
-// carryLatentGaps keeps the latent gaps of base in m, which the edit has made from it, and raises those that matter now.
-func (m *Manifest) carryLatentGaps(base *Manifest, edit Edit) {
-	if m.Postgres == nil {
-		return
-	}
-	gaps := make(map[LogUse]string)
-	if reason := m.gapOfResync(base, edit); reason != "" {
-		for _, use := range logUses {
-			if !m.UsesLog(use) {
-				gaps[use] = reason
-			}
+// With returns the gaps with a reason for each of the uses that has none yet. It does not change g, which may be nil.
+func (g LatentGaps) With(reason string, uses ...LogUse) LatentGaps {
+	for _, use := range uses {
+		if g[use] == "" {
+			next := LatentGaps{use: reason}
+			maps.Copy(next, g)
+			g = next
 		}
 	}
-	if e, _ := edit.(Append); e.LostValues.IsLogInexact {
-		const reason = "an update did not send its large columns, and the topic did not have their values"
-		gaps[ForHistory] = reason
-		gaps[ForEvents] = reason
+	return g
+}
+
+// latentGaps keeps out programs that would drop the gaps, or give the topic a use without its doubt.
+var latentGaps = feature{name: "latent_gaps", need: byWriters, isUsed: func(m *Manifest) bool { return len(m.LatentGaps) > 0 }}
+
+// noteGaps records what an append has found out about the log. The append has made m from base.
+func (m *Manifest) noteGaps(base *Manifest, e Append) {
+	for use, reason := range e.LatentGaps {
+		m.LatentGaps = m.LatentGaps.With(reason, use)
 	}
-	maps.Copy(gaps, m.Postgres.LatentGaps)
-	if base.Postgres != nil {
-		maps.Copy(gaps, base.Postgres.LatentGaps)
+	if e.LostValues.IsLogInexact {
+		const reason = "an update did not send its large columns, and the topic did not have the values that they had at that time"
+		m.LatentGaps = m.LatentGaps.With(reason, ForEvents)
+		if m.Postgres == nil && m.History.State != HistoryNone {
+			// Connectors resend events after each restart, so only the history becomes suspect, and the main topic stays healthy.
+			m.History.LogDoubt = LogDoubt{DoubtLostValue, m.Version}
+		} else {
+			m.LatentGaps = m.LatentGaps.With(reason, ForHistory)
+		}
 	}
+	if reason := m.gapOfResync(base, e); reason != "" {
+		unused := slices.DeleteFunc(slices.Clone(logUses), m.UsesLog)
+		m.LatentGaps = m.LatentGaps.With(reason, unused...)
+	}
+}
+
+// raiseLatentGaps turns the gaps that matter now into a doubt.
+func (m *Manifest) raiseLatentGaps() {
 	for _, use := range logUses {
-		if gaps[use] != "" && m.UsesLog(use) {
-			m.raise([]Doubt{{Kind: DoubtLogGap, Reason: gaps[use]}})
-			delete(gaps, use)
+		if reason := m.LatentGaps[use]; reason != "" && m.UsesLog(use) {
+			m.raise([]Doubt{{Kind: DoubtLogGap, Reason: reason}})
+			m.LatentGaps = maps.Clone(m.LatentGaps)
+			delete(m.LatentGaps, use)
 		}
-	}
-	if !maps.Equal(gaps, m.Postgres.LatentGaps) {
-		m.Postgres = m.Postgres.Clone() // base may share it
-		m.Postgres.LatentGaps = gaps
 	}
 }
 
-// gapOfResync returns why the log is inexact after an edit that completes a resync, or "". A resync repairs only the latest rows.
-func (m *Manifest) gapOfResync(base *Manifest, edit Edit) string {
-	e, _ := edit.(Append)
+// gapOfResync returns why the log is inexact after an append that completes a resync of a Postgres table, or "".
+// A resync repairs only the latest rows.
+func (m *Manifest) gapOfResync(base *Manifest, e Append) string {
 	if e.Takeover == nil || base.Postgres == nil {
 		return ""
 	}
@@ -88,7 +96,7 @@ func (m *Manifest) gapOfResync(base *Manifest, edit Edit) string {
 			return d.Reason
 		}
 	}
-	if len(m.Postgres.Table.KeyColumns) == 0 && !m.Last.IsNone() {
+	if m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && !m.Last.IsNone() {
 		return "the table has no key, so a resync has recorded a delete and an insert of each row"
 	}
 	return ""

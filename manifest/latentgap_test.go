@@ -2,6 +2,7 @@ package manifest_test
 
 import (
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
@@ -34,14 +35,17 @@ func TestALatentGapBecomesADoubtOnceATableDependsOnTheLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scratch, w := testtopic.New(t), testtopic.New(t)
 			none := w.Head().Last
-			w.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1, LatentGaps: c.gap}})
+			w.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1}, LatentGaps: c.gap})
 			base := w.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 2}})
-			resynced := scratch.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1, LatentGaps: inChanges}})
+			resynced := scratch.Apply(manifest.Append{After: none, Postgres: &manifest.Postgres{Turn: 1}, LatentGaps: inChanges})
 			base = w.Apply(manifest.Append{After: none, Comparison: &manifest.Comparison{With: base}, Takeover: &manifest.Takeover{From: resynced}})
 
 			m := w.Apply(c.edit(base.Settings))
-			if len(base.Doubts) > 0 || !maps.Equal(base.Postgres.LatentGaps, c.gap) {
-				t.Errorf("after an import and a resync, the doubts are %v and the gap is %+v", base.Doubts, base.Postgres.LatentGaps)
+			if len(base.Doubts) > 0 || !maps.Equal(base.LatentGaps, c.gap) {
+				t.Errorf("after an import and a resync, the doubts are %v and the gap is %+v", base.Doubts, base.LatentGaps)
+			}
+			if !slices.Contains(base.Features(), "latent_gaps") {
+				t.Errorf("the features are %v, want latent_gaps among them", base.Features())
 			}
 			if m.HasDoubt(manifest.DoubtLogGap) != c.isDoubt {
 				t.Errorf("the doubts are %v, want a gap: %t", m.Doubts, c.isDoubt)
@@ -57,8 +61,8 @@ func TestALatentGapBecomesADoubtOnceATableDependsOnTheLog(t *testing.T) {
 func TestAnImportThatBeganUnderAnotherFoldStillRaisesItsGap(t *testing.T) {
 	w := testtopic.New(t, "fold=first")
 	cursor := &manifest.Postgres{Turn: 1}
-	cursor.AddLatentGap(manifest.ForFirstValues, "missed")
-	if m := w.Apply(manifest.Append{After: w.Head().Last, Postgres: cursor}); !m.HasDoubt(manifest.DoubtLogGap) {
+	gaps := manifest.LatentGaps{manifest.ForFirstValues: "missed"}
+	if m := w.Apply(manifest.Append{After: w.Head().Last, Postgres: cursor, LatentGaps: gaps}); !m.HasDoubt(manifest.DoubtLogGap) {
 		t.Errorf("the doubts are %v, want log_gap", m.Doubts)
 	}
 }

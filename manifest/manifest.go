@@ -104,6 +104,9 @@ type Manifest struct {
 	// Doubts are the reasons why the topic may differ from its source, oldest first.
 	Doubts []Doubt `json:"doubts,omitempty"`
 
+	// LatentGaps are flaws in the log that matter only to uses that the topic does not have yet.
+	LatentGaps LatentGaps `json:"latent_gaps,omitempty"`
+
 	// Jobs below MinJob may not commit any more. A collection has deleted what those below
 	// Swept had left without a commit. Of the versions below ExpiredBefore only tagged and
 	// pinned ones are kept.

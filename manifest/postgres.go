@@ -58,10 +58,6 @@ type Postgres struct {
 
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`
-
-	// LatentGaps says why the log may be wrong for uses that the topic does not have yet. Later cursors inherit the entries, so
-	// an Append has only those that its import has found.
-	LatentGaps map[LogUse]string `json:"latent_gaps,omitempty"`
 }
 
 // PostgresCommit identifies a transaction.
@@ -148,7 +144,6 @@ func (p *Postgres) Clone() *Postgres {
 	c.Copy.Migrated = slices.Clone(p.Copy.Migrated)
 	c.Copy.Unaltered = slices.Clone(p.Copy.Unaltered)
 	c.Dropped = maps.Clone(p.Dropped)
-	c.LatentGaps = maps.Clone(p.LatentGaps)
 	return &c
 }
 

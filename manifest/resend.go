@@ -116,7 +116,4 @@ func (e LostValues) apply(m *Manifest) {
 		}
 	}
 	m.raise(e.Doubts())
-	if e.IsLogInexact && m.History.State != HistoryNone {
-		m.History.LogDoubt = LogDoubt{DoubtLostValue, m.Version}
-	}
 }

@@ -110,7 +110,6 @@ func (e *Takeover) takeLogs(m *Manifest, taken map[string]Source) {
 	m.LastLog = cmp.Or(e.From.LastLog, m.LastLog)
 	if next := e.From.Postgres.Clone(); next != nil {
 		next.Turn = m.postgresTurn() + 1
-		next.LatentGaps = nil // they are about the log of the other topic
 		m.Postgres = next
 	}
 }

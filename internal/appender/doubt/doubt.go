@@ -49,6 +49,11 @@ func (p *Pending) Tell(committed []manifest.Doubt, m *manifest.Manifest) {
 			p.warn(d)
 		}
 	}
+	for _, d := range m.Doubts {
+		if d.Version == m.Version { // a commit can raise doubts by itself
+			p.warn(d)
+		}
+	}
 }
 
 // warn is called with the lock held.

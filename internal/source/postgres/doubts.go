@@ -44,9 +44,7 @@ func (r *importer) doubtLog(uses []manifest.LogUse, reason string) {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", reason)
 		return
 	}
-	for _, use := range uses {
-		r.cursor.AddLatentGap(use, reason)
-	}
+	r.latentGaps = r.latentGaps.With(reason, uses...)
 }
 
 // The uses that a flaw in the log can affect.

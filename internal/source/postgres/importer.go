@@ -35,6 +35,7 @@ type importer struct {
 	cursor     manifest.Postgres // through the last message that was added
 	isComplete bool              // the topic has all of the window
 	usesTxn    bool
+	latentGaps manifest.LatentGaps
 	marked     mark
 	turn       int64 // of the last commit
 
@@ -55,6 +56,7 @@ type importer struct {
 type mark struct {
 	cursor     *manifest.Postgres // nil: there is nothing to commit
 	isComplete bool
+	latentGaps manifest.LatentGaps
 }
 
 // Load plans the import. It cannot go on behind another writer, since what it has compared may have changed. So it starts again then.
@@ -72,7 +74,6 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	if r.to.Env.ResyncOf != nil && r.reached.Through >= r.cursor.Position { // what the slot's progress says of the topic stays of use
 		r.cursor.Last = r.reached.Last
 	}
-	r.cursor.LatentGaps = nil // the topic keeps the earlier ones
 	r.cursor.Dropped = r.numbersOf(r.drop)
 	r.layout = layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
 	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {
@@ -177,7 +178,7 @@ func (r *importer) add(ctx context.Context, key, value []byte, omission *format.
 
 func (r *importer) Mark() {
 	if r.hasWork() {
-		r.marked = mark{r.cursor.Clone(), r.isComplete}
+		r.marked = mark{r.cursor.Clone(), r.isComplete, r.latentGaps}
 	}
 }
 
@@ -187,6 +188,7 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 	}
 	to.Postgres = r.marked.cursor
 	to.Postgres.Turn = r.turn + 1
+	to.LatentGaps = r.marked.latentGaps
 	if r.usesTxn {
 		to.CopiedFrom = segments.Some(r.start.Version) // a copy knows only of the erasures through that version
 	}
