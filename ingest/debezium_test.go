@@ -107,7 +107,7 @@ func TestValuesAloneNeedAKey(t *testing.T) {
 		{`{"before":null,"after":"{","op":"c"}`, "line 1: after: "},
 	}, keyed("region"))
 	refuse(t, format.Debezium, []refused{
-		{`{"before":null,"after":{"id":1},"op":"c"}`, "line 1: after: the event has no key; say with --key"},
+		{`{"before":null,"after":{"id":1},"op":"c"}`, "line 1: after: the event has no key; name the key columns, as in --key id"},
 		{`{"key":null,"value":{"before":{"id":1},"after":null,"op":"d"}}`, "line 1: before: the event has no key"},
 		{`{"key":{"schema":null,"payload":null},"value":{"before":{"id":1},"after":null,"op":"d"}}`, "the event has no key"},
 		{`null`, "line 1: a null without a key"},

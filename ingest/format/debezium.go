@@ -240,7 +240,7 @@ func (d *eventDecoder) keyOf(memory *[]byte, row, written jsontext.Value) ([]byt
 		row = written
 	}
 	if len(d.keyColumns) == 0 {
-		return nil, option.Errorf("the event has no key; say with {key} which columns are")
+		return nil, option.Errorf("the event has no key; name the key columns, as in {key id}")
 	}
 	if isNull(row) {
 		return nil, errors.New("there is no row to take the key from")

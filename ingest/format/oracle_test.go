@@ -333,7 +333,7 @@ func (f *oracle) keyOf(row, written jsontext.Value) ([]byte, error) {
 		row = written
 	}
 	if len(f.keys) == 0 {
-		return nil, option.Errorf("the event has no key; say with {key} which columns are")
+		return nil, option.Errorf("the event has no key; name the key columns, as in {key id}")
 	}
 	if isNull(row) {
 		return nil, errors.New("there is no row to take the key from")

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
@@ -185,16 +186,27 @@ func (r *Rebinding) ChangedKeys() string {
 	return strings.Join(keys, ", ")
 }
 
+// AllowsResync reports whether a resync with some options can correct the topic. The differences between two states are changes of
+// rows, so in an event table any other events that are wrong or missing would stay so.
+func (r *Rebinding) AllowsResync(o *Options, version *manifest.Manifest) bool {
+	return !version.IsEventTable() || o.Snapshot || version.Postgres != nil || r.Memory.HasEvents()
+}
+
 // refusal returns the ErrRebound with which an ordinary import stops, or nil.
-func (r *Rebinding) refusal(o *Options, topic string) error {
-	advice := "`compact sync FILE --resync " + shell.Quote(topic) + "`"
+func (r *Rebinding) refusal(o *Options, version *manifest.Manifest) error {
+	advice := "`compact sync FILE --resync " + shell.Quote(version.Name) + "`"
+	goBack, reread := "run "+advice+" to go back to this one", "run "+advice+" to read the source again, or undo the change"
+	if !r.AllowsResync(o, version) {
+		goBack = "remove this one"
+		reread = "undo the change. To read the source again, " + doubt.ReloadAdvice(version.Name)
+	}
 	switch {
 	case r.HasMoved() && r.Next.Place == r.Stored.Former:
-		return fmt.Errorf("%w: another source, %s, has filled it since this one did; give each source a topic of its own, or run %s to go back to this one",
-			ErrRebound, r.Stored.From, advice)
+		return fmt.Errorf("%w: another source, %s, has filled it since this one did; give each source a topic of its own, or %s",
+			ErrRebound, r.Stored.From, goBack)
 	case len(r.Changed) > 0 && !o.ResetReading:
-		return fmt.Errorf("%w: its rows were read with another %s; run %s to read the source again, or undo the change. "+
-			"If the change is meant only for new records, run one cycle with `reset-reading: true`", ErrRebound, r.ChangedKeys(), advice)
+		return fmt.Errorf("%w: its rows were read with another %s; %s. "+
+			"If the change is meant only for new records, run one cycle with `reset-reading: true`", ErrRebound, r.ChangedKeys(), reread)
 	}
 	return nil
 }
@@ -210,7 +222,7 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 		return nil
 	}
 	if err == nil {
-		err = r.refusal(&t.Options, t.Topic.Name())
+		err = r.refusal(&t.Options, t.Latest)
 	}
 	if err != nil {
 		return err

@@ -167,7 +167,7 @@ func (m *Match) Backlog(ctx context.Context, env Env, version *manifest.Manifest
 		return b, err
 	}
 	b.HasWork = b.HasWork || !b.IsEmpty && r.text != r.Next.Text()
-	return b, r.refusal(&m.Options, version.Name)
+	return b, r.refusal(&m.Options, version)
 }
 
 // Import is Source.Import for an open topic. After an error the result is what was added before.

@@ -33,7 +33,7 @@ type Settings struct {
 func Open(settings Settings, env func(string) string) (objstore.Store, error) {
 	s, err := open(settings, env)
 	if err != nil {
-		return nil, fmt.Errorf("open minio bucket %s of %s: %w", settings.Bucket, settings.Alias, err)
+		return nil, fmt.Errorf("open bucket %q of MinIO alias %q: %w", settings.Bucket, settings.Alias, err)
 	}
 	return s, nil
 }

@@ -18,7 +18,7 @@ import (
 func OpenAlias(name string, settings Settings, env func(string) string) (objstore.Store, error) {
 	host, err := alias.Lookup(name, env)
 	if err != nil {
-		return nil, fmt.Errorf("open minio bucket %s of %s: %w", settings.Bucket, name, err)
+		return nil, fmt.Errorf("open bucket %q of MinIO alias %q: %w", settings.Bucket, name, err)
 	}
 	settings.Endpoint = "http://" + host.Address
 	if host.Secure {

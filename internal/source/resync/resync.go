@@ -156,9 +156,7 @@ func (r *run) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The differences between two states are changes of rows. Other events that are wrong or missing would stay so.
-	hasChanges := r.match.Options.Snapshot || base.Postgres != nil || binding.Memory.HasEvents()
-	if base.IsEventTable() && !hasChanges {
+	if !binding.AllowsResync(&r.match.Options, base) {
 		return fmt.Errorf("%w: it compares rows by key, and cannot correct the events of a topic with fold=all. "+
 			"To correct them, %s. To keep them, use `compact acknowledge`, and take a corrected file out of the source",
 			ErrRefused, doubt.ReloadAdvice(base.Name))

@@ -30,7 +30,7 @@ func Lookup(name string, env func(string) string) (Host, error) {
 // do not repeat the text, which is a secret.
 func parseHost(text string) (Host, error) {
 	if text == "" {
-		return Host{}, errors.New("not set, want https://key:secret@host")
+		return Host{}, errors.New("not set; this environment variable must hold the server's address, as in https://key:secret@host")
 	}
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok || scheme != "http" && scheme != "https" {
