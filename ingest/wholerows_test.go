@@ -138,16 +138,19 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 	const overtaking = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
 	created, update := changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2)
 	replaced, deleted := changeLine("u", 1, `{"doc":"b"}`, 3), changeLine("d", 1, "null", 4)
+	transaction := []string{update, update, strings.Replace(replaced, `"ts_ms":3`, `"ts_ms":2`, 1), update}
 	commit := func(w *world, edit manifest.Edit) {
 		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: edit})
 		w.must(ingest.Result{}, err)
 	}
 	addHistory := func(w *world) { commit(w, manifest.SetHistory{State: manifest.HistoryOn}) }
-	setFoldAll := func(w *world) {
-		was := w.latest().Settings
-		now := was
-		now.Fold = manifest.FoldAll
-		commit(w, manifest.Set{Was: was, Now: now})
+	setFold := func(fold manifest.Fold) func(*world) {
+		return func(w *world) {
+			was := w.latest().Settings
+			now := was
+			now.Fold = fold
+			commit(w, manifest.Set{Was: was, Now: now})
+		}
 	}
 	wantNoGap := func(w *world) {
 		if m := w.latest(); m.HasDoubt(manifest.DoubtLogGap) {
@@ -160,6 +163,8 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 	}{
 		"in order":                    {[]string{created}, []string{update, replaced}, ""},
 		"the last event is resent":    {[]string{created, update}, []string{update}, ""},
+		"one transaction":             {[]string{created}, transaction, ""},
+		"a resent transaction":        {append([]string{created}, transaction...), transaction, manifest.DoubtLostValue},
 		"without an older row":        {[]string{update, replaced}, []string{deleted}, manifest.DoubtLostValue},
 		"resent after a delete":       {[]string{created, update, deleted}, []string{update, deleted}, manifest.DoubtLostValue},
 		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, manifest.DoubtLostValue},
@@ -171,8 +176,9 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 			w.wantLostValue(name, false)
 		}
 		for use, steps := range map[string][]func(*world){
-			"an event table":      {setFoldAll, importEvents},
-			"a later event table": {importEvents, wantNoGap, setFoldAll},
+			"an event table":      {setFold(manifest.FoldAll), importEvents},
+			"a later event table": {importEvents, wantNoGap, setFold(manifest.FoldAll)},
+			"later first values":  {importEvents, wantNoGap, setFold(manifest.FoldFirst)},
 			"a later history":     {importEvents, wantNoGap, addHistory},
 		} {
 			w := newWorld(t)
@@ -191,6 +197,20 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 			if got := w.latest().LastLogDoubt().Kind; got != c.want {
 				t.Errorf("%s, %s: the history gets the doubt %q, want %q", name, setting, got, c.want)
 			}
+		}
+	}
+}
+
+func TestAValueThatIsInheritedAfterARestoreIsInexact(t *testing.T) {
+	w := newWorld(t)
+	w.changes(changeLine("c", 1, `{"doc":"a"}`, 1))
+	restored := manifest.Append{After: w.latest().Last, Doubts: []manifest.Doubt{{Kind: manifest.DoubtRestored, Reason: "restored"}}}
+	_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: restored})
+	w.must(ingest.Result{}, err)
+	for i, doc := range []string{`"b"`, notSent} {
+		w.changes(changeLine("u", 1, `{"doc":`+doc+`}`, 2+i))
+		if gaps := w.latest().LatentGaps; (gaps[manifest.ForHistory] != "") != (doc == notSent) {
+			t.Errorf("after an update with %s, the gaps are %v", doc, gaps)
 		}
 	}
 }

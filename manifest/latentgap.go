@@ -58,20 +58,29 @@ func (m *Manifest) noteGaps(base *Manifest, e Append) {
 	for use, reason := range e.LatentGaps {
 		m.LatentGaps = m.LatentGaps.With(reason, use)
 	}
-	if e.LostValues.IsLogInexact {
-		const reason = "an update did not send its large columns, and the topic did not have the values that they had at that time"
-		m.LatentGaps = m.LatentGaps.With(reason, ForEvents)
-		if m.Postgres == nil && m.History.State != HistoryNone {
-			// Connectors resend events after each restart, so only the history becomes suspect, and the main topic stays healthy.
-			m.History.LogDoubt = LogDoubt{DoubtLostValue, m.Version}
-		} else {
-			m.LatentGaps = m.LatentGaps.With(reason, ForHistory)
-		}
+	// A resync reports its incomplete rows only by their doubt.
+	if e.LostValues.IsLogInexact || slices.ContainsFunc(e.Doubts, func(d Doubt) bool { return d.Kind == DoubtLostValue }) {
+		m.noteInexactValues()
 	}
 	if reason := m.gapOfResync(base, e); reason != "" {
 		unused := slices.DeleteFunc(slices.Clone(logUses), m.UsesLog)
 		m.LatentGaps = m.LatentGaps.With(reason, unused...)
 	}
+}
+
+func (m *Manifest) noteInexactValues() {
+	const reason = "an update did not send its large columns, and the topic may not have had the values that they had at that time"
+	uses := []LogUse{ForEvents}
+	if !m.UsesLog(ForFirstValues) { // under that fold, a first row that lacks a value has DoubtLostValue
+		uses = append(uses, ForFirstValues)
+	}
+	if m.Postgres == nil && m.History.State != HistoryNone {
+		// Connectors often resend events, so only the history becomes suspect, and the main topic stays healthy.
+		m.History.LogDoubt = LogDoubt{DoubtLostValue, m.Version}
+	} else {
+		uses = append(uses, ForHistory)
+	}
+	m.LatentGaps = m.LatentGaps.With(reason, uses...)
 }
 
 // raiseLatentGaps turns the gaps that matter now into a doubt.
@@ -85,10 +94,9 @@ func (m *Manifest) raiseLatentGaps() {
 	}
 }
 
-// gapOfResync returns why the log is inexact after an append that completes a resync of a Postgres table, or "".
-// A resync repairs only the latest rows.
+// gapOfResync returns why the log is inexact after an append that completes a resync, or "". A resync repairs only the latest rows.
 func (m *Manifest) gapOfResync(base *Manifest, e Append) string {
-	if e.Takeover == nil || base.Postgres == nil {
+	if e.Takeover == nil {
 		return ""
 	}
 	for _, d := range base.Doubts {
@@ -96,7 +104,7 @@ func (m *Manifest) gapOfResync(base *Manifest, e Append) string {
 			return d.Reason
 		}
 	}
-	if m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && !m.Last.IsNone() {
+	if base.Postgres != nil && m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && !m.Last.IsNone() {
 		return "the table has no key, so a resync has recorded a delete and an insert of each row"
 	}
 	return ""

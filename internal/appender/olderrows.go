@@ -40,6 +40,8 @@ type olderRow struct {
 	// heir is the row of a key update that has taken values from this one before its delete came. The two can be in different
 	// partitions. The values are right only if the delete is the next message of this key.
 	heir *olderRow
+
+	tied tiedValues
 }
 
 // want adds a key, which holds nothing until load.

@@ -36,6 +36,7 @@ type wholeRows struct {
 	version *manifest.Manifest      // that has the older rows
 	column  string                  // the first one whose value is lost
 
+	mayResend    bool // the source can send an event twice
 	isLogInexact bool // see manifest.LostValues
 }
 
@@ -52,6 +53,7 @@ func (a *Appender) planWholeRows(ctx context.Context, u *upload, sealed []part) 
 	w := &wholeRows{
 		topic: a.topic, rule: rule, maxBytes: a.segmentBytes(), sealed: sealed, origins: u.segment.origins,
 		older: olderRows{byKey: make(map[string]*olderRow), room: a.segmentBytes()}, aborted: make(map[segments.TxnID]bool),
+		mayResend: u.edit.Postgres == nil,
 	}
 	origins := originsOfRows{left: w.origins}
 	for m, err := range messagesOf(ctx, sealed, segments.Headers) {
@@ -175,15 +177,26 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 	}
 	row.heir = nil
 	isAborted := m.Txn.Valid && w.aborted[m.Txn.V]
+	hasTimes := !row.Deletes && m.EventTime.Valid
+	isLate := hasTimes && fold.Rank(&m).Before(row.Event)
+	isTied := hasTimes && !isLate && !row.Event.Before(fold.Rank(&m))
+	if !isTied {
+		row.tied = nil
+	}
+	if !isAborted && row.tied.areSentBy(m.Value) {
+		w.isLogInexact = true
+	}
 	var lacking []string
 	if omission := from.omissionOf(&m); omission != nil && m.Kind == segments.KindMessage {
 		if m.Value, lacking, err = w.inherit(ctx, row, &m, omission); err != nil {
 			return nil, err
 		}
-		// A late or repeated event inherits from a row that may have got other values since.
-		isLate := !row.Deletes && m.EventTime.Valid && fold.Rank(&m).Before(row.Event)
-		if !isAborted && (isLate || len(lacking) > 0) {
+		// A late or repeated event inherits from a row that may have got other values since, and a restored row may have earlier ones.
+		if !isAborted && (isLate || len(lacking) > 0 || w.version.HasDoubt(manifest.DoubtRestored)) {
 			w.isLogInexact = true
+		}
+		if !isAborted && isTied && w.mayResend {
+			row.tied.add(m.Value, omission.Columns)
 		}
 	}
 	stored = []segments.Message{m}

@@ -81,9 +81,6 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 			return nil, err
 		}
 	}
-	if r.start.HasDoubt(manifest.DoubtRestored) {
-		r.doubtLog(forEachChange, "an update after a restore did not send its large columns, and may have got their earlier values")
-	}
 	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
 }
 

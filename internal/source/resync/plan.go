@@ -301,8 +301,8 @@ func (p *plan) repairs(kind manifest.DoubtKind) bool {
 	return true
 }
 
-// isDisproved reports whether a doubt of the scratch topic is only due to first records that the topic has read, and
-// whose rows the differences leave alone.
+// isDisproved reports whether a doubt of the scratch topic does not hold for the topic: it is about events that are not copied,
+// or only due to first records that the topic has read, and whose rows the differences leave alone.
 func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
 	losesRows := d.Absent > p.result.Kept || p.scratch.keyChange != "" && d.Deleted > 0
 	switch kind {
@@ -310,6 +310,8 @@ func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
 		return p.hadBeginning && !losesRows
 	case manifest.DoubtLostValue:
 		return p.hadBeginning && d.Added+d.Changed == 0
+	case manifest.DoubtLogGap: // Postgres raises it in the scratch topic on behalf of the real one
+		return p.wanted.Postgres == nil
 	}
 	return false
 }
