@@ -138,7 +138,10 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 	const overtaking = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
 	created, update := changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2)
 	replaced, deleted := changeLine("u", 1, `{"doc":"b"}`, 3), changeLine("d", 1, "null", 4)
-	transaction := []string{update, update, strings.Replace(replaced, `"ts_ms":3`, `"ts_ms":2`, 1), update}
+	withUpdate := strings.NewReplacer(`"ts_ms":1`, `"ts_ms":2`, `"ts_ms":3`, `"ts_ms":2`, `"ts_ms":4`, `"ts_ms":2`).Replace // in its transaction
+	transaction := []string{update, update, withUpdate(replaced), update}
+	reinsert := []string{update, withUpdate(deleted), withUpdate(replaced)}
+	savedAgain := []string{withUpdate(created), update, changeLine("u", 1, `{"doc":"a"}`, 2)}
 	commit := func(w *world, edit manifest.Edit) {
 		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: edit})
 		w.must(ingest.Result{}, err)
@@ -165,6 +168,8 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 		"the last event is resent":    {[]string{created, update}, []string{update}, ""},
 		"one transaction":             {[]string{created}, transaction, ""},
 		"a resent transaction":        {append([]string{created}, transaction...), transaction, manifest.DoubtLostValue},
+		"a value that is saved again": {savedAgain, []string{deleted}, ""},
+		"a resent delete and insert":  {append([]string{created}, reinsert...), reinsert, manifest.DoubtLostValue},
 		"without an older row":        {[]string{update, replaced}, []string{deleted}, manifest.DoubtLostValue},
 		"resent after a delete":       {[]string{created, update, deleted}, []string{update, deleted}, manifest.DoubtLostValue},
 		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, manifest.DoubtLostValue},

@@ -177,27 +177,17 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 	}
 	row.heir = nil
 	isAborted := m.Txn.Valid && w.aborted[m.Txn.V]
-	hasTimes := !row.Deletes && m.EventTime.Valid
-	isLate := hasTimes && fold.Rank(&m).Before(row.Event)
-	isTied := hasTimes && !isLate && !row.Event.Before(fold.Rank(&m))
-	if !isTied {
-		row.tied = nil
-	}
-	if !isAborted && row.tied.areSentBy(m.Value) {
-		w.isLogInexact = true
-	}
+	sent := m.Value
+	omission := from.omissionOf(&m)
 	var lacking []string
-	if omission := from.omissionOf(&m); omission != nil && m.Kind == segments.KindMessage {
+	if omission != nil && m.Kind == segments.KindMessage {
 		if m.Value, lacking, err = w.inherit(ctx, row, &m, omission); err != nil {
 			return nil, err
 		}
-		// A late or repeated event inherits from a row that may have got other values since, and a restored row may have earlier ones.
-		if !isAborted && (isLate || len(lacking) > 0 || w.version.HasDoubt(manifest.DoubtRestored)) {
-			w.isLogInexact = true
-		}
-		if !isAborted && isTied && w.mayResend {
-			row.tied.add(m.Value, omission.Columns)
-		}
+	}
+	if m.Kind == segments.KindMessage && !isAborted {
+		w.isLogInexact = w.isLogInexact || len(lacking) > 0
+		w.checkInherited(row, &m, sent, omission)
 	}
 	stored = []segments.Message{m}
 	effect := w.rule.Next(row.Row, fold.RowOf(&m))
@@ -226,6 +216,24 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 		row.hasDeleteEvent = true
 	}
 	return stored, w.older.hold(row, &m)
+}
+
+// checkInherited notes if a message may have inherited values of another time, or shows that an earlier one has. sent is its value
+// as it came, and omission is nil if that was whole.
+func (w *wholeRows) checkInherited(row *olderRow, m *segments.Message, sent []byte, omission *format.Omission) {
+	time := fold.Rank(m)
+	row.tied.advance(time, omission == nil)
+	hasTimes := !row.Deletes && m.EventTime.Valid
+	switch {
+	case row.tied.areSentBy(sent):
+		w.isLogInexact = true
+	case omission == nil:
+	case hasTimes && time.Before(row.Event), // the row may have got other values since
+		w.version.HasDoubt(manifest.DoubtRestored): // it may have earlier ones
+		w.isLogInexact = true
+	case hasTimes && time == row.Event && w.mayResend:
+		row.tied.add(m.Value, omission.Columns)
+	}
 }
 
 // inherit returns the value of a message with its unsent columns, and the names of those that no older row has.

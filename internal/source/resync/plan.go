@@ -311,7 +311,7 @@ func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
 	case manifest.DoubtLostValue:
 		return p.hadBeginning && d.Added+d.Changed == 0
 	case manifest.DoubtLogGap: // Postgres raises it in the scratch topic on behalf of the real one
-		return p.wanted.Postgres == nil
+		return p.wanted.Postgres == nil && d.Added+d.Changed == 0
 	}
 	return false
 }
