@@ -141,6 +141,7 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 	withUpdate := strings.NewReplacer(`"ts_ms":1`, `"ts_ms":2`, `"ts_ms":3`, `"ts_ms":2`, `"ts_ms":4`, `"ts_ms":2`).Replace // in its transaction
 	transaction := []string{update, update, withUpdate(replaced), update}
 	reinsert := []string{update, withUpdate(deleted), withUpdate(replaced)}
+	keyChange := []string{deleted, changeLine("c", 2, `{"doc":`+notSent+`}`, 4), changeLine("d", 2, "null", 5), changeLine("c", 1, `{"doc":"z"}`, 6)}
 	savedAgain := []string{withUpdate(created), update, changeLine("u", 1, `{"doc":"a"}`, 2)}
 	commit := func(w *world, edit manifest.Edit) {
 		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: edit})
@@ -170,6 +171,9 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 		"a resent transaction":        {append([]string{created}, transaction...), transaction, manifest.DoubtLostValue},
 		"a value that is saved again": {savedAgain, []string{deleted}, ""},
 		"a resent delete and insert":  {append([]string{created}, reinsert...), reinsert, manifest.DoubtLostValue},
+		"a key change":                {[]string{created}, keyChange, ""},
+		"a resent key change":         {append([]string{created}, keyChange...), keyChange, manifest.DoubtLostValue},
+		"a split transaction, resent": {[]string{created, update}, append([]string{withUpdate(replaced)}, transaction...), manifest.DoubtLostValue},
 		"without an older row":        {[]string{update, replaced}, []string{deleted}, manifest.DoubtLostValue},
 		"resent after a delete":       {[]string{created, update, deleted}, []string{update, deleted}, manifest.DoubtLostValue},
 		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, manifest.DoubtLostValue},
@@ -202,6 +206,17 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 			if got := w.latest().LastLogDoubt().Kind; got != c.want {
 				t.Errorf("%s, %s: the history gets the doubt %q, want %q", name, setting, got, c.want)
 			}
+		}
+	}
+}
+
+func TestAResendUnderFoldFirstIsComparedWithTheLastValue(t *testing.T) {
+	w := newWorld(t, "fold=first")
+	w.changes(changeLine("c", 1, `{"doc":"a"}`, 1))
+	for _, isResent := range []bool{false, true} {
+		w.changes(changeLine("u", 1, `{"doc":`+notSent+`}`, 2), changeLine("u", 1, `{"doc":"b"}`, 3))
+		if gaps := w.latest().LatentGaps; (gaps[manifest.ForEvents] != "") != isResent {
+			t.Errorf("resent: %t, and the gaps are %v", isResent, gaps)
 		}
 	}
 }

@@ -58,8 +58,7 @@ func (m *Manifest) noteGaps(base *Manifest, e Append) {
 	for use, reason := range e.LatentGaps {
 		m.LatentGaps = m.LatentGaps.With(reason, use)
 	}
-	// A resync reports its incomplete rows only by their doubt.
-	if e.LostValues.IsLogInexact || slices.ContainsFunc(e.Doubts, func(d Doubt) bool { return d.Kind == DoubtLostValue }) {
+	if e.LostValues.IsLogInexact || e.Takeover != nil && e.Takeover.HasInexactRows {
 		m.noteInexactValues()
 	}
 	if reason := m.gapOfResync(base, e); reason != "" {

@@ -23,6 +23,9 @@ type Takeover struct {
 
 	// Erasures are copies of erasures for the keys that the erased rows have now, if these differ.
 	Erasures []Erasure
+
+	// HasInexactRows says that rows were copied from a log with inexact events; see LostValues.IsLogInexact.
+	HasInexactRows bool
 }
 
 func (e *Takeover) apply(ctx context.Context, m *Manifest) error {

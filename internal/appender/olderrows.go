@@ -32,6 +32,7 @@ type olderRow struct {
 	// The last value of the key, which a delete leaves in place: an update of the key needs it afterwards.
 	inMemory     []byte
 	offset, size int64 // in the file, if inMemory is nil; size is 0 without a value
+	valueTime    segments.Null[segments.Instant]
 
 	hasDeleteEvent bool // the segment has deleted the row, so far
 	wasLost        bool // the topic's doubt names the key
@@ -42,6 +43,11 @@ type olderRow struct {
 	heir *olderRow
 
 	tied tiedValues
+}
+
+// isNewerThan reports whether the last value of the row is known to have a later event time than a message.
+func (r *olderRow) isNewerThan(m *segments.Message) bool {
+	return r.valueTime.Valid && m.EventTime.Valid && fold.Rank(m).Before(r.valueTime.V)
 }
 
 // want adds a key, which holds nothing until load.
@@ -61,10 +67,12 @@ func (o *olderRows) hold(row *olderRow, m *segments.Message) error {
 	if row.Deletes {
 		return nil
 	}
-	return o.setValue(row, m.Value)
+	return o.setValue(row, m)
 }
 
-func (o *olderRows) setValue(row *olderRow, value []byte) (err error) {
+func (o *olderRows) setValue(row *olderRow, m *segments.Message) (err error) {
+	value := m.Value
+	row.valueTime = segments.Some(fold.Rank(m))
 	o.room += int64(len(row.inMemory))
 	row.inMemory, row.size = nil, int64(len(value))
 	if row.size <= o.room {
@@ -173,7 +181,7 @@ func (o *olderRows) loadFrom(ctx context.Context, t *manifest.Topic, m *manifest
 			continue
 		}
 		found[t.Hasher().Digest(message.Key)] = true
-		if err := o.setValue(o.byKey[string(message.Key)], message.Value); err != nil {
+		if err := o.setValue(o.byKey[string(message.Key)], &message); err != nil {
 			return nil, err
 		}
 	}

@@ -20,9 +20,9 @@ type tiedValues struct {
 }
 
 // advance forgets the values if an event belongs to another transaction.
-func (t *tiedValues) advance(time segments.Instant, isWhole bool) {
+func (t *tiedValues) advance(time segments.Instant, beginsWhole bool) {
 	if t.time != time {
-		*t = tiedValues{time: time, beginsWhole: isWhole}
+		*t = tiedValues{time: time, beginsWhole: beginsWhole}
 	}
 }
 

@@ -172,7 +172,7 @@ func (w *wholeRows) rewrite(ctx context.Context, add func(*segments.Message) err
 // apply returns what is stored for a message, and updates the row of its key.
 func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message, from *origin) (stored []segments.Message, err error) {
 	if row.heir != nil && m.Kind != segments.KindTombstone {
-		row.heir.isLost = true
+		row.heir.isLost = !row.heir.Deletes
 		w.isLogInexact = true
 	}
 	row.heir = nil
@@ -222,16 +222,17 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 // as it came, and omission is nil if that was whole.
 func (w *wholeRows) checkInherited(row *olderRow, m *segments.Message, sent []byte, omission *format.Omission) {
 	time := fold.Rank(m)
-	row.tied.advance(time, omission == nil)
-	hasTimes := !row.Deletes && m.EventTime.Valid
+	isTied := !row.Deletes && m.EventTime.Valid && row.valueTime == segments.Some(time)
+	row.tied.advance(time, omission == nil && !isTied)
 	switch {
 	case row.tied.areSentBy(sent):
 		w.isLogInexact = true
 	case omission == nil:
-	case hasTimes && time.Before(row.Event), // the row may have got other values since
-		w.version.HasDoubt(manifest.DoubtRestored): // it may have earlier ones
+	case row.isNewerThan(m),
+		row.Deletes && omission.OldKey != nil && w.older.byKey[string(omission.OldKey)].isNewerThan(m),
+		w.version.HasDoubt(manifest.DoubtRestored): // the row may have earlier values
 		w.isLogInexact = true
-	case hasTimes && time == row.Event && w.mayResend:
+	case isTied && w.mayResend:
 		row.tied.add(m.Value, omission.Columns)
 	}
 }

@@ -229,6 +229,13 @@ func (p *plan) changesKeys() bool {
 	return slices.Contains(p.binding.Changed, "key") || mayChange && (p.result.Added > 0 || p.base.HasDoubt(manifest.DoubtResync))
 }
 
+// copiesInexactRows reports whether the differences, or those of a killed resync, may have unsent columns with wrong or no values.
+// The scratch topic has no history, so it keeps a latent gap for such events. From Postgres it reads only whole rows.
+func (p *plan) copiesInexactRows() bool {
+	copiesRows := p.result.Added+p.result.Changed > 0 || p.base.HasDoubt(manifest.DoubtResync)
+	return copiesRows && p.wanted.Postgres == nil && p.wanted.LatentGaps[manifest.ForHistory] != ""
+}
+
 func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 	next := p.binding.Next
 	next.HasOthers, next.HasOtherKeys = keepsRows, false
@@ -236,7 +243,7 @@ func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 	next.IsFromStart = true
 	t := &manifest.Takeover{
 		From: p.wanted, Sources: []manifest.Source{manifest.BindingSource(next.Text())},
-		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)),
+		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)), HasInexactRows: p.copiesInexactRows(),
 	}
 	if !p.match.IsLog && !keepsRows && !p.hasHoles() && !p.match.Options.Snapshot {
 		name := cmp.Or(p.match.Options.Source, "files")
@@ -301,7 +308,7 @@ func (p *plan) repairs(kind manifest.DoubtKind) bool {
 	return true
 }
 
-// isDisproved reports whether a doubt of the scratch topic does not hold for the topic: it is about events that are not copied,
+// isDisproved reports whether a doubt of the scratch topic does not hold for the topic: it is about the scratch log,
 // or only due to first records that the topic has read, and whose rows the differences leave alone.
 func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
 	losesRows := d.Absent > p.result.Kept || p.scratch.keyChange != "" && d.Deleted > 0
@@ -310,8 +317,8 @@ func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
 		return p.hadBeginning && !losesRows
 	case manifest.DoubtLostValue:
 		return p.hadBeginning && d.Added+d.Changed == 0
-	case manifest.DoubtLogGap: // Postgres raises it in the scratch topic on behalf of the real one
-		return p.wanted.Postgres == nil && d.Added+d.Changed == 0
+	case manifest.DoubtLogGap: // Postgres raises it in the scratch topic on behalf of the real one; otherwise see copiesInexactRows
+		return p.wanted.Postgres == nil
 	}
 	return false
 }
