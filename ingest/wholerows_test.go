@@ -174,6 +174,7 @@ func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T
 		"a key change":                {[]string{created}, keyChange, ""},
 		"a resent key change":         {append([]string{created}, keyChange...), keyChange, manifest.DoubtLostValue},
 		"a split transaction, resent": {[]string{created, update}, append([]string{withUpdate(replaced)}, transaction...), manifest.DoubtLostValue},
+		"resent before a key change":  {append([]string{created, update}, keyChange[:2]...), append([]string{update}, keyChange[:2]...), manifest.DoubtLostValue},
 		"without an older row":        {[]string{update, replaced}, []string{deleted}, manifest.DoubtLostValue},
 		"resent after a delete":       {[]string{created, update, deleted}, []string{update, deleted}, manifest.DoubtLostValue},
 		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, manifest.DoubtLostValue},
@@ -238,10 +239,19 @@ func TestAValueThatIsInheritedAfterARestoreIsInexact(t *testing.T) {
 func TestAKeyUpdateThatOvertakesChangesOfItsOldKeyIsADoubt(t *testing.T) {
 	const insert = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
 	update, deleted := changeLine("u", 1, `{"doc":"b"}`, 2), changeLine("d", 1, "null", 3)
+	movesOn := []string{changeLine("d", 2, "null", 4), `{"key":{"id":2},"value":null}`, changeLine("c", 3, `{"doc":`+notSent+`}`, 4)}
 	for _, c := range []struct {
 		after   []string
 		isDoubt bool
-	}{{nil, true}, {[]string{update, deleted}, true}, {[]string{deleted}, false}} {
+	}{
+		{nil, true}, {[]string{update, deleted}, true}, {[]string{deleted}, false},
+		{slices.Concat(movesOn, []string{update, deleted}), true},
+		{slices.Concat([]string{update, deleted}, movesOn), true},
+		{slices.Concat(movesOn[:2], []string{update, deleted}, movesOn[2:]), true},
+		{slices.Concat(movesOn, []string{deleted}), false},
+		{[]string{update, deleted, changeLine("u", 2, `{"doc":`+notSent+`}`, 4)}, true},
+		{[]string{update, deleted, changeLine("u", 2, `{"doc":"c"}`, 4)}, false},
+	} {
 		w := newWorld(t)
 		w.changes(changeLine("c", 1, `{"doc":"a"}`, 1))
 		w.must(w.as(format.NDJSON, []byte(text(append([]string{insert}, c.after...))), changeEvents))

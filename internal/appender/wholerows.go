@@ -173,6 +173,7 @@ func (w *wholeRows) rewrite(ctx context.Context, add func(*segments.Message) err
 func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message, from *origin) (stored []segments.Message, err error) {
 	if row.heir != nil && m.Kind != segments.KindTombstone {
 		row.heir.isLost = !row.heir.Deletes
+		row.heir.isDeletedLost = row.heir.Deletes
 		w.isLogInexact = true
 	}
 	row.heir = nil
@@ -207,7 +208,10 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 		return stored, nil
 	}
 	if effect == fold.Replace {
-		row.isLost = len(lacking) > 0
+		isDelete := m.Kind == segments.KindTombstone
+		isLost := !isDelete && (len(lacking) > 0 || w.inheritsLoss(row, &m, omission))
+		row.isDeletedLost = isDelete && (row.isLost || row.isDeletedLost)
+		row.isLost = isLost
 	}
 	if len(lacking) > 0 && w.column == "" {
 		w.column = lacking[0]
@@ -237,23 +241,40 @@ func (w *wholeRows) checkInherited(row *olderRow, m *segments.Message, sent []by
 	}
 }
 
+// inheritsLoss reports whether unsent columns come from a row that is in doubt itself. omission may be nil.
+func (w *wholeRows) inheritsLoss(own *olderRow, m *segments.Message, omission *format.Omission) bool {
+	switch {
+	case omission == nil:
+		return false
+	case !usesOldKey(own, m, omission):
+		return own.isLost
+	}
+	old := w.older.byKey[string(omission.OldKey)]
+	return own.isLost || old.isLost || old.isDeletedLost
+}
+
+// usesOldKey reports whether a message takes its unsent columns from the row of its old key.
+func usesOldKey(own *olderRow, m *segments.Message, omission *format.Omission) bool {
+	// A connector that restarts sends events again. The old key of such an insert may belong to another row by now.
+	isRepeated := !own.Deletes && m.EventTime.Valid && !own.Event.Before(fold.Rank(m))
+	return omission.OldKey != nil && !isRepeated
+}
+
 // inherit returns the value of a message with its unsent columns, and the names of those that no older row has.
 func (w *wholeRows) inherit(ctx context.Context, own *olderRow, m *segments.Message, omission *format.Omission) (value []byte, lacking []string, _ error) {
 	var before []*olderRow
 	if !own.Deletes {
 		before = append(before, own)
 	}
-	// A connector that restarts sends events again. The old key of such an insert may belong to another row by now.
-	isRepeated := !own.Deletes && m.EventTime.Valid && !own.Event.Before(fold.Rank(m))
-	if omission.OldKey != nil && !isRepeated {
+	if usesOldKey(own, m, omission) {
 		old := w.older.byKey[string(omission.OldKey)]
 		if old.size == 0 && !old.hasDeleteEvent { // an earlier commit has the delete
 			if err := w.loadLastValues(ctx, []string{string(omission.OldKey)}); err != nil {
 				return nil, nil, err
 			}
 		}
-		if !old.Deletes && old != own {
-			old.heir = own
+		if old != own {
+			old.passTo(own)
 		}
 		before = slices.Insert(before, 0, old)
 	}
