@@ -58,7 +58,7 @@ var ErrSyncFileExists = errors.New(pipeline.DefaultFile + " already exists")
 // Hints that several errors share. A command that commits more than once may have done
 // so before it failed.
 const (
-	hintRestore = "earlier commits are kept, and nothing else was changed. `compact verify TOPIC --repair` rebuilds key indexes (x/). Restore other objects from a backup; see docs/reference/operations.md"
+	hintRestore = "other stored data is kept. `compact verify TOPIC --repair` rebuilds key indexes (x/). Restore other objects from a backup; see docs/reference/operations.md"
 	hintFull    = "earlier commits are kept, and nothing else was changed. Free some space, for example with `compact trim` and `compact gc`, or make the store writable; then run the same command again"
 	hintRetry   = "no data is lost; run the same command again"
 )
@@ -162,15 +162,15 @@ var outcomes = []struct {
 
 	// It is an objstore.ErrInvalid, too.
 	{doctor.ErrUnfit, Failed, "nothing was committed. Use another store: a folder, AWS S3, or one that passes `compact doctor URL`; see docs/stores.md"},
-	{objstore.ErrDenied, Usage, "earlier commits are kept, and nothing else was changed. Check the credentials and their permissions for the bucket: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or your AWS profile) for s3://, MC_HOST_ALIAS for minio://"},
-	{objstore.ErrInvalid, Usage, "earlier commits are kept, and nothing else was changed. Check the address of the store: does the bucket exist? Ledgerfold does not create buckets"},
+	{objstore.ErrDenied, Usage, "anything already stored is kept. Check the credentials and their permissions for the bucket: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or your AWS profile) for s3://, MC_HOST_ALIAS for minio://"},
+	{objstore.ErrInvalid, Usage, "anything already stored is kept. Check the address of the store: does the bucket exist? Ledgerfold does not create buckets"},
 	// Other packages handle objects that may be missing. So this one should exist.
 	{objstore.ErrNotFound, Corrupt, hintRestore},
 	{objstore.ErrFull, Failed, hintFull},
 	{syscall.ENOSPC, Failed, hintFull},
 	{syscall.EDQUOT, Failed, hintFull},
 	{syscall.EROFS, Failed, hintFull},
-	{fs.ErrPermission, Failed, "earlier commits are kept, and nothing else was changed. Check the owner and the permissions of the file or folder"},
+	{fs.ErrPermission, Failed, "anything already stored is kept. Check the owner and the permissions of the file or folder"},
 
 	{objstore.ErrNoStore, Retryable, "no data is lost. A web page, a login or a proxy answers at this address; check the endpoint and its port"},
 	{retry.ErrUnreachable, Retryable, hintRetry + ". If it keeps failing, check the endpoint and that the server is running"},
