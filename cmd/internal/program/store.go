@@ -95,7 +95,7 @@ func nearestTopic(ctx context.Context, store objstore.Store, name string) string
 	if len(names) == 0 {
 		return "the store has no topics; is its address right? "
 	}
-	return didYouMean("%q", name, names)
+	return suggestTopic(name, names)
 }
 
 // CreateTopic creates a topic in an open store. Settings are like name=value; the others are the
