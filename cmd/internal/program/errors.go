@@ -162,8 +162,8 @@ var outcomes = []struct {
 
 	// It is an objstore.ErrInvalid, too.
 	{doctor.ErrUnfit, Failed, "nothing was committed. Use another store: a folder, AWS S3, or one that passes `compact doctor URL`; see docs/stores.md"},
-	{objstore.ErrDenied, Usage, "anything already stored is kept. Check the credentials and their permissions for the bucket: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or your AWS profile) for s3://, MC_HOST_ALIAS for minio://"},
-	{objstore.ErrInvalid, Usage, "anything already stored is kept. Check the address of the store: does the bucket exist? Ledgerfold does not create buckets"},
+	{objstore.ErrDenied, Usage, "anything already stored is kept. Check the credentials and their permissions for the bucket: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (or your AWS profile) for s3://, or the variable of the alias for minio://, such as MC_HOST_local"},
+	{objstore.ErrInvalid, Usage, "anything already stored is kept. Check the address of the store. Ledgerfold does not create buckets; use `mc mb` or `aws s3 mb` for that"},
 	// Other packages handle objects that may be missing. So this one should exist.
 	{objstore.ErrNotFound, Corrupt, hintRestore},
 	{objstore.ErrFull, Failed, hintFull},
