@@ -36,13 +36,10 @@ type olderRow struct {
 
 	hasDeleteEvent bool // the segment has deleted the row, so far
 	wasLost        bool // the topic's doubt names the key
-	isLost         bool // the row lacks a value, or may have an outdated one
-	isDeletedLost  bool // it was lost when the segment deleted it
 
-	// heir is the row of a key update that has taken values from this one before its delete came. The two can be in different
-	// partitions. The values are right only if the delete is the next message of this key.
-	heir  *olderRow
-	donor *olderRow // whose heir this row is or was
+	shown    *lineage // of the row that the table shows
+	last     *lineage // of the last value, also after a delete
+	handover *lineage // of a key update that has taken values from this row before its delete came
 
 	tied tiedValues
 }
@@ -50,18 +47,6 @@ type olderRow struct {
 // isNewerThan reports whether the last value of the row is known to have a later event time than a message.
 func (r *olderRow) isNewerThan(m *segments.Message) bool {
 	return r.valueTime.Valid && m.EventTime.Valid && fold.Rank(m).Before(r.valueTime.V)
-}
-
-// passTo records that a key update has taken the values of the row.
-func (r *olderRow) passTo(next *olderRow) {
-	if !r.Deletes {
-		r.heir = next
-		next.donor = r
-	}
-	if r.donor != nil && r.donor.heir == r { // the values come from a still earlier key, whose delete is outstanding
-		r.donor.heir = next
-		next.donor = r.donor
-	}
 }
 
 // want adds a key, which holds nothing until load.

@@ -1,6 +1,7 @@
 package appender
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 // wholeRows makes each change event of a segment the whole row of its key, just before the segment is stored:
 //
 //   - A column that the database has not sent gets the value of the row before the change. If there is none, the topic
-//     gets the doubt lost_value, which ends when the key has a whole row again.
+//     gets the doubt lost_value, which ends when one event replaces or deletes the whole row.
 //   - With fold=partial, a field that the event lacks would keep its older value. So the older row is deleted first.
 //
 // Readers and compactions therefore need not know about change events. Cursors have seen the records as they came,
@@ -34,7 +35,8 @@ type wholeRows struct {
 	older   olderRows
 	aborted map[segments.TxnID]bool // by markers of the segment
 	version *manifest.Manifest      // that has the older rows
-	column  string                  // the first one whose value is lost
+
+	handovers handovers
 
 	mayResend    bool // the source can send an event twice
 	isLogInexact bool // see manifest.LostValues
@@ -69,7 +71,9 @@ func (a *Appender) planWholeRows(ctx context.Context, u *upload, sealed []part) 
 		}
 		if len(u.lostRows) > 0 && slices.Contains(u.lostRows, a.topic.Hasher().Digest(m.Key)) {
 			row := w.older.want(m.Key)
-			row.wasLost, row.isLost = true, true
+			row.wasLost = true
+			row.shown = &lineage{reason: reasonInherited}
+			row.last = row.shown
 		}
 		if m.Kind != segments.KindMessage {
 			continue
@@ -171,13 +175,10 @@ func (w *wholeRows) rewrite(ctx context.Context, add func(*segments.Message) err
 
 // apply returns what is stored for a message, and updates the row of its key.
 func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message, from *origin) (stored []segments.Message, err error) {
-	if row.heir != nil && m.Kind != segments.KindTombstone {
-		row.heir.isLost = !row.heir.Deletes
-		row.heir.isDeletedLost = row.heir.Deletes
-		w.isLogInexact = true
-	}
-	row.heir = nil
 	isAborted := m.Txn.Valid && w.aborted[m.Txn.V]
+	if !isAborted {
+		row.settleHandover(m.Kind == segments.KindTombstone)
+	}
 	sent := m.Value
 	omission := from.omissionOf(&m)
 	var lacking []string
@@ -186,7 +187,9 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 			return nil, err
 		}
 	}
+	var inherited *lineage
 	if m.Kind == segments.KindMessage && !isAborted {
+		inherited = w.trace(row, &m, omission, lacking)
 		w.isLogInexact = w.isLogInexact || len(lacking) > 0
 		w.checkInherited(row, &m, sent, omission)
 	}
@@ -208,13 +211,10 @@ func (w *wholeRows) apply(ctx context.Context, row *olderRow, m segments.Message
 		return stored, nil
 	}
 	if effect == fold.Replace {
-		isDelete := m.Kind == segments.KindTombstone
-		isLost := !isDelete && (len(lacking) > 0 || w.inheritsLoss(row, &m, omission))
-		row.isDeletedLost = isDelete && (row.isLost || row.isDeletedLost)
-		row.isLost = isLost
+		row.shown = inherited
 	}
-	if len(lacking) > 0 && w.column == "" {
-		w.column = lacking[0]
+	if effect != fold.Merge && m.Kind == segments.KindMessage {
+		row.last = inherited
 	}
 	if m.Kind == segments.KindTombstone && from.event != format.NoEvent {
 		row.hasDeleteEvent = true
@@ -241,16 +241,20 @@ func (w *wholeRows) checkInherited(row *olderRow, m *segments.Message, sent []by
 	}
 }
 
-// inheritsLoss reports whether unsent columns come from a row that is in doubt itself. omission may be nil.
-func (w *wholeRows) inheritsLoss(own *olderRow, m *segments.Message, omission *format.Omission) bool {
+// trace returns the lineage of a message, and records a key update. omission may be nil.
+func (w *wholeRows) trace(own *olderRow, m *segments.Message, omission *format.Omission, lacking []string) (l *lineage) {
 	switch {
 	case omission == nil:
-		return false
-	case !usesOldKey(own, m, omission):
-		return own.isLost
+		return nil
+	case len(lacking) > 0:
+		return lackingColumn(lacking[0])
+	case !own.Deletes:
+		l = own.last
 	}
-	old := w.older.byKey[string(omission.OldKey)]
-	return own.isLost || old.isLost || old.isDeletedLost
+	if old := w.older.byKey[string(omission.OldKey)]; usesOldKey(own, m, omission) && old != own {
+		return w.handovers.add(old, l)
+	}
+	return l
 }
 
 // usesOldKey reports whether a message takes its unsent columns from the row of its old key.
@@ -272,9 +276,6 @@ func (w *wholeRows) inherit(ctx context.Context, own *olderRow, m *segments.Mess
 			if err := w.loadLastValues(ctx, []string{string(omission.OldKey)}); err != nil {
 				return nil, nil, err
 			}
-		}
-		if old != own {
-			old.passTo(own)
 		}
 		before = slices.Insert(before, 0, old)
 	}
@@ -308,26 +309,17 @@ func (w *wholeRows) overwrite(held *segments.Message, m segments.Message, from *
 
 // lostValues returns which rows lack a value at the end of the segment, and which no longer do.
 func (w *wholeRows) lostValues() (lost manifest.LostValues) {
-	for _, row := range w.older.byKey {
-		if row.heir != nil && !row.heir.Deletes {
-			row.heir.isLost = true
-		}
-	}
+	hasDoubtfulHandover := w.handovers.resolve()
 	for _, key := range w.older.keys {
-		switch row := w.older.byKey[key]; {
-		case row.isLost && !row.wasLost:
+		row := w.older.byKey[key]
+		switch reason := row.shown.doubt(); {
+		case reason != "" && !row.wasLost:
 			lost.Rows = append(lost.Rows, w.topic.Hasher().Digest([]byte(key)))
-		case row.wasLost && !row.isLost:
+			lost.Reason = cmp.Or(lost.Reason, reason)
+		case reason == "" && row.wasLost:
 			lost.Repaired = append(lost.Repaired, w.topic.Hasher().Digest([]byte(key)))
 		}
 	}
-	lost.IsLogInexact = w.isLogInexact || len(lost.Rows) > 0
-	switch {
-	case len(lost.Rows) == 0:
-	case w.column == "":
-		lost.Reason = "an update of a primary key came before the last events of the old key, so its unsent columns may have older values"
-	default:
-		lost.Reason = fmt.Sprintf("an update has not sent the column %q, and the topic has no older value for it", w.column)
-	}
+	lost.IsLogInexact = w.isLogInexact || hasDoubtfulHandover || len(lost.Rows) > 0
 	return lost
 }
