@@ -87,3 +87,21 @@ func TestAMovedRowIsInDoubtExactlyIfItIsWrong(t *testing.T) {
 		}
 	}
 }
+
+func TestOneDeleteConfirmsAllCopiesOfAnEarlyInsert(t *testing.T) {
+	early := []string{movesDoc(1, 2, 3), deletesDoc(2, 4)}
+	latest := afterKeyChanges(t, slices.Concat(early, early, []string{movesDoc(2, 3, 4), deletesDoc(1, 3)})).latest()
+	if len(latest.Doubts) > 0 || latest.LastLogDoubt().Kind != "" {
+		t.Errorf("the topic has the doubts %v, and its history %v", latest.Doubts, latest.LastLogDoubt())
+	}
+}
+
+func TestAnOutdatedValueBehindAFirstValueStaysInDoubt(t *testing.T) {
+	w := newWorld(t, "fold=first")
+	w.changes(setsDoc(1, 1), setsDoc(2, 2))
+	w.must(w.as(format.NDJSON, []byte(text([]string{movesDoc(1, 2, 4), setsDoc(1, 3), deletesDoc(1, 4)})), changeEvents))
+	w.must(w.as(format.NDJSON, []byte(text([]string{deletesDoc(2, 5), movesDoc(2, 3, 5)})), changeEvents))
+	if !w.latest().HasDoubt(manifest.DoubtLostValue) {
+		t.Errorf("the rows %v have no doubt", w.state())
+	}
+}

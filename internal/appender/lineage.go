@@ -3,6 +3,8 @@ package appender
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Reasons for the doubt lost_value.
@@ -36,15 +38,31 @@ func (l *lineage) doubt() string {
 // values are then right only if the delete is the next message of the old key. They may have been passed on by that time.
 type handovers []*lineage
 
+// insertID is equal for the copies of an insert that a connector sends again.
+type insertID struct {
+	row  *olderRow
+	time segments.Null[segments.Millis]
+}
+
+// handover is a key update that has taken values from a row before its delete came.
+type handover struct {
+	insert  insertID
+	lineage *lineage
+}
+
 // add returns the lineage of a value with columns from the row of its old key. own is that of its own key's row.
-func (h *handovers) add(old *olderRow, own *lineage) *lineage {
+func (h *handovers) add(insert insertID, old *olderRow, own *lineage) *lineage {
 	if old.Deletes && old.last == nil {
 		return own
 	}
 	l := &lineage{parents: [2]*lineage{old.last, own}}
-	if !old.Deletes {
+	switch {
+	case old.Deletes:
+	case old.handover != nil && old.handover.insert == insert:
+		l.parents[0] = old.handover.lineage
+	default:
 		l.reason = reasonOvertaken
-		old.handover = cmp.Or(old.handover, l) // one delete confirms one insert
+		old.handover = cmp.Or(old.handover, &handover{insert, l}) // one delete confirms one insert
 	}
 	*h = append(*h, l)
 	return l
@@ -53,9 +71,17 @@ func (h *handovers) add(old *olderRow, own *lineage) *lineage {
 // settleHandover takes the next message of the row's key.
 func (r *olderRow) settleHandover(isDelete bool) {
 	if r.handover != nil && isDelete {
-		r.handover.reason = ""
+		r.handover.lineage.reason = ""
 	}
 	r.handover = nil
+}
+
+// doubt returns why the row needs the doubt lost_value, or "".
+func (r *olderRow) doubt() string {
+	if !r.Deletes && r.last.doubt() == reasonOvertaken { // fold=first may hide this value until a later segment moves it
+		return reasonOvertaken
+	}
+	return r.shown.doubt()
 }
 
 // resolve passes doubts on to their heirs at the end of the segment, and reports whether there are any.

@@ -37,9 +37,9 @@ type olderRow struct {
 	hasDeleteEvent bool // the segment has deleted the row, so far
 	wasLost        bool // the topic's doubt names the key
 
-	shown    *lineage // of the row that the table shows
-	last     *lineage // of the last value, also after a delete
-	handover *lineage // of a key update that has taken values from this row before its delete came
+	shown    *lineage  // of the row that the table shows
+	last     *lineage  // of the last value, also after a delete
+	handover *handover // that waits for the delete of this row
 
 	tied tiedValues
 }

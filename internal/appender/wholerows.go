@@ -252,7 +252,7 @@ func (w *wholeRows) trace(own *olderRow, m *segments.Message, omission *format.O
 		l = own.last
 	}
 	if old := w.older.byKey[string(omission.OldKey)]; usesOldKey(own, m, omission) && old != own {
-		return w.handovers.add(old, l)
+		return w.handovers.add(insertID{own, m.EventTime}, old, l)
 	}
 	return l
 }
@@ -312,7 +312,7 @@ func (w *wholeRows) lostValues() (lost manifest.LostValues) {
 	hasDoubtfulHandover := w.handovers.resolve()
 	for _, key := range w.older.keys {
 		row := w.older.byKey[key]
-		switch reason := row.shown.doubt(); {
+		switch reason := row.doubt(); {
 		case reason != "" && !row.wasLost:
 			lost.Rows = append(lost.Rows, w.topic.Hasher().Digest([]byte(key)))
 			lost.Reason = cmp.Or(lost.Reason, reason)
