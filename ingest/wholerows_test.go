@@ -371,3 +371,15 @@ func TestAFileWithUnsentColumnsGoesOnAfterAnEarlierRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestASnapshotClearsALostValueOnlyIfItReplacesTheRow(t *testing.T) {
+	const snapshot = `{"key":{"id":1},"value":{"op":"r","after":{"doc":"a"},"source":{"snapshot":"last","table":"t","lsn":2,"ts_ms":2}}}`
+	for setting, isLost := range map[string]bool{"fold=last": false, "fold=partial": false, "fold=first": true} {
+		w := newWorld(t, setting)
+		w.changes(changeLine("u", 1, `{"doc":`+notSent+`}`, 1))
+		w.changes(snapshot)
+		if w.latest().HasDoubt(manifest.DoubtLostValue) != isLost {
+			t.Errorf("%s: the rows %v have the doubts %v", setting, w.state(), w.latest().Doubts)
+		}
+	}
+}

@@ -67,8 +67,8 @@ func (k DoubtKind) Remedy() string {
 	const resync = "`compact sync FILE --resync TOPIC`"
 	switch k {
 	case DoubtLostValue:
-		return "let the source send all rows again, as with a new blocking snapshot of Debezium; if sync reads Postgres directly, its next cycle does that, " +
-			"but with fold=first, delete the row in the database and insert it again"
+		return "let the source send all rows again, as with a new blocking snapshot of Debezium; if sync reads Postgres directly, its next cycle does that. " +
+			"With fold=first, neither repairs a row: delete the row in the database and insert it again, or run `compact acknowledge TOPIC lost_value`"
 	case DoubtBeginning, DoubtReusedColumn:
 		return "let the source send all rows again, as with a new blocking snapshot of Debezium"
 	case DoubtMissedRecords:

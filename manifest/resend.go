@@ -40,10 +40,11 @@ func (m *Manifest) followSnapshots(steps []SnapshotStep) {
 	if len(steps) == 0 || len(m.Doubts) == 0 {
 		return
 	}
+	replacesRows := m.Settings.Fold != FoldFirst
 	var left []Doubt
 	for _, d := range m.Doubts {
 		isRepaired := false
-		if d.Kind == DoubtBeginning || d.Kind == DoubtLostValue || d.Kind == DoubtReusedColumn {
+		if d.Kind == DoubtBeginning || d.Kind == DoubtLostValue && replacesRows || d.Kind == DoubtReusedColumn {
 			d.Resending, isRepaired = d.Resending.after(steps)
 		}
 		if !isRepaired {
