@@ -28,7 +28,7 @@ type cluster struct {
 func newCluster(t *testing.T, options ...kfake.Opt) *cluster {
 	t.Helper()
 	c := &cluster{T: t}
-	if (tier.IsSecond() || os.Getenv("LEDGERFOLD_TEST_KAFKA") != "") && len(options) == 0 {
+	if (tier.IsSecond(t) || os.Getenv("LEDGERFOLD_TEST_KAFKA") != "") && len(options) == 0 {
 		c.seeds = peers.Kafka(t)
 	} else {
 		c.fake = kfake.MustCluster(append(options, kfake.NumBrokers(1))...)

@@ -40,7 +40,7 @@ func TestMutationsReachEveryGuardOfArrow(t *testing.T) {
 	for i, good := range [][]byte{
 		rareTypes(t), footerOnly, seeds["grown, none, file false"], seeds["dictionaries, zstd, file true"],
 	} {
-		for what, bad := range damagedWords(good, tier.Depth(1, 10)) {
+		for what, bad := range damagedWords(good, tier.Depth(t, 1, 10)) {
 			if err := lookAtArrow(t, bad, fmt.Sprintf("file %d, %s", i, what)); err != nil {
 				text := err.Error()
 				unreached = slices.DeleteFunc(unreached, func(guard string) bool { return strings.Contains(text, guard) })

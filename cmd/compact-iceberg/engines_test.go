@@ -30,11 +30,14 @@ func inEngines(t *testing.T, script string, path []string, args ...string) strin
 }
 
 func TestEnginesReadWhatTheDocsSay(t *testing.T) {
-	clickHouse, spark := peers.ClickHouse(t), peers.Spark3(t)
-	rows := inEngines(t, "readers.py", []string{clickHouse}, append([]string{spark}, peers.Spark(t)...)...)
-	if page, err := os.ReadFile("../../docs/reference/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
-		t.Errorf("docs/reference/tables.md does not have these rows (%v):\n%s", err, rows)
+	compare := func(t *testing.T, sparks ...string) {
+		rows := inEngines(t, "readers.py", []string{peers.ClickHouse(t)}, sparks...)
+		if page, err := os.ReadFile("../../docs/reference/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
+			t.Errorf("docs/reference/tables.md does not have these rows (%v):\n%s", err, rows)
+		}
 	}
+	t.Run("without Spark", func(t *testing.T) { compare(t) })
+	t.Run("with Spark", func(t *testing.T) { compare(t, append([]string{peers.Spark3(t)}, peers.Spark(t)...)...) })
 }
 
 func TestEnginesOfSpark3ReadOldDates(t *testing.T) {

@@ -348,14 +348,16 @@ func TestARestoredDatabaseIsRepaired(t *testing.T) {
 func TestAnInvalidatedSlotIsReplaced(t *testing.T) {
 	t.Parallel()
 	for _, release := range []string{peers.OldestPostgres, peers.NewestPostgres} {
-		d := newDatabase(t, peers.StartPostgresRelease(t, release, "max_slot_wal_keep_size=1MB"))
-		d.begin()
-		d.sql("delete from t where id = 1")
-		for range 3 {
-			d.sql("update t set v = v || '+' where id = 2", "select pg_switch_wal()", "checkpoint")
-		}
-		d.equal("the slot", d.slot("wal_status"), "lost")
-		d.cycleWithGap("t", 2, "was lost")
+		t.Run(release, func(t *testing.T) {
+			d := newDatabase(t, peers.StartPostgresRelease(t, release, "max_slot_wal_keep_size=1MB"))
+			d.begin()
+			d.sql("delete from t where id = 1")
+			for range 3 {
+				d.sql("update t set v = v || '+' where id = 2", "select pg_switch_wal()", "checkpoint")
+			}
+			d.equal("the slot", d.slot("wal_status"), "lost")
+			d.cycleWithGap("t", 2, "was lost")
+		})
 	}
 }
 

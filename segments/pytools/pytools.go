@@ -65,7 +65,7 @@ func micromamba(packages []string) func(folder string) []string {
 // or LEDGERFOLD_TEST_PEERS.
 func Spark(t *testing.T) []string {
 	t.Helper()
-	if os.Getenv("LEDGERFOLD_TEST_SPARK") == "" && !tier.IsSecond() {
+	if os.Getenv("LEDGERFOLD_TEST_SPARK") == "" && !tier.IsSecond(t) {
 		return nil
 	}
 	folder := Programs(t, "pyspark==4.1.2", "python==3.14.8")

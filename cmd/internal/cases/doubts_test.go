@@ -51,7 +51,7 @@ func (w *syncedWorld) wantGauges(t *testing.T, value string) {
 			t.Errorf("no %s in\n%s", series, text)
 		}
 	}
-	if tier.IsSecond() {
+	if tier.IsSecond(t) {
 		alerts := newPrometheus(t).alerts(t, filepath.Join(module, "deploy", "alerts.yaml"), w.metrics)
 		if fires := slices.ContainsFunc(alerts, func(a alert) bool { return a.Alert == "LedgerfoldSuspect" }); fires != (value != "0") {
 			t.Errorf("with %s doubts, the alerts are %v", value, alerts)

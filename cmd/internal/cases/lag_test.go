@@ -47,7 +47,7 @@ func TestAStuckSourceIsToldFromAnIdleOne(t *testing.T) {
 		t.Log(try(t, []string{"BROKER=" + broker}, "", "compact", "sync", file, "--store", w.store, "--metrics-file", w.metrics, "--now", at))
 	}
 	var alarm prometheus
-	if tier.IsSecond() {
+	if tier.IsSecond(t) {
 		alarm = newPrometheus(t)
 	}
 	// want has the state, records, files and seconds of each topic.
@@ -69,7 +69,7 @@ func TestAStuckSourceIsToldFromAnIdleOne(t *testing.T) {
 		if got := strings.ReplaceAll(strings.Join(got, ", "), "<nil>", "-"); got != states {
 			t.Errorf("got %s, want %s", got, states)
 		}
-		if !tier.IsSecond() {
+		if !tier.IsSecond(t) {
 			return
 		}
 		for _, a := range alarm.alerts(t, filepath.Join(module, "deploy", "alerts.yaml"), w.metrics) {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestAnEventTableHasEachChangeOfPostgresOnce(t *testing.T) {
-	r := openReplica(t, peers.OldestPostgres, "fold: all", "lake")
+	r := openReplica(t, peers.NewestPostgres, "fold: all", "lake")
 	for _, sql := range []string{
 		"create table t (id int primary key, v text); insert into t values (1, 'a'), (2, 'b'); create publication lake for table t",
 		"update t set v = 'c' where id = 1; update t set v = 'd' where id = 1; delete from t where id = 2",

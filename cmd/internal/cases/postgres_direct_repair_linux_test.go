@@ -8,7 +8,7 @@ import (
 )
 
 func TestSyncPrintsTheReasonForAPostgresRepair(t *testing.T) {
-	r := openReplica(t, peers.OldestPostgres, "", "lake")
+	r := openReplica(t, peers.NewestPostgres, "", "lake")
 	r.query("create table t (id int primary key); insert into t values (1); create publication lake for table t")
 	succeed(t, r.env(), "compact", "sync", r.file)
 	for output, want := range map[string]string{"table": "\nrepair of t: the table or a partition was rewritten", "json": `"repair":"the table or`} {

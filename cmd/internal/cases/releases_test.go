@@ -113,7 +113,7 @@ func TestAnUpgradeCanBeKilledAnywhere(t *testing.T) {
 		want, ofUpgrade := keptIn(t, s, topic), counted.Calls()
 		for _, f := range []fault.Fault{fault.Before, fault.After, fault.Late} {
 			for n := int64(0); ; n++ {
-				if n > ofUpgrade && n%tier.Depth[int64](13, 1) != 0 {
+				if n > ofUpgrade && n%tier.Depth[int64](t, 13, 1) != 0 {
 					continue
 				}
 				s := oldStore()

@@ -20,7 +20,7 @@ import (
 // page is not allowed to load, fail the test.
 func openBrowser(t *testing.T) context.Context {
 	t.Helper()
-	tier.Second(t)
+	tier.Third(t)
 	program := ""
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome"} {
 		if path, err := exec.LookPath(name); err == nil {

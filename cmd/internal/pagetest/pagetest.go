@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,16 +17,29 @@ import (
 
 // Run runs the blocks of shell and Python on a page in their order. A server runs until the end. Each
 // program in Python must print what the orders of ann and bob come to. The test must have called
-// testscript.Main. It is in the second tier.
+// testscript.Main. It is in the second tier, and the programs for Spark are in the third.
 func Run(t *testing.T, page string) {
-	tools := peers.PythonPath(t)
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
+	blocks := regexp.MustCompile("(?s)```(sh|python)\n(.*?)```").FindAllStringSubmatch(string(text), -1)
+	if slices.ContainsFunc(blocks, needsSpark) {
+		t.Run("Spark", func(t *testing.T) { run(t, blocks, peers.Spark(t)) })
+	}
+	run(t, slices.DeleteFunc(slices.Clone(blocks), needsSpark), nil)
+}
+
+func needsSpark(block []string) bool {
+	return block[1] == "python" && strings.Contains(block[2], "pyspark")
+}
+
+// run runs blocks, which are the matches of a language and a text. spark starts a Python with Spark.
+func run(t *testing.T, blocks [][]string, spark []string) {
+	tools := peers.PythonPath(t)
 	address := peers.FreeAddress(t)
 	var script, files strings.Builder
-	for i, block := range regexp.MustCompile("(?s)```(sh|python)\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+	for i, block := range blocks {
 		switch {
 		case block[2] == "compact serve\n":
 			fmt.Fprintf(&script, "exec compact serve --listen %s &\nexec python3 wait\n", address)
@@ -33,8 +47,8 @@ func Run(t *testing.T, page string) {
 			fmt.Fprintf(&script, "exec sh -e %d\n", i)
 		default:
 			python := []string{"python3"}
-			if strings.Contains(block[2], "pyspark") {
-				python = peers.Spark(t)
+			if needsSpark(block) {
+				python = spark
 			}
 			fmt.Fprintf(&script, "exec '%s' %d\nstdout 'ann.*11\\.0'\nstdout 'bob.*12\\.5'\n", strings.Join(python, "' '"), i)
 		}

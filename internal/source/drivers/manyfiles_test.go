@@ -18,7 +18,7 @@ import (
 )
 
 func TestTheBookkeepingOfSmallFilesIsLinear(t *testing.T) {
-	n := int64(tier.Depth(10_000, 100_000))
+	n := int64(tier.Depth(t, 10_000, 100_000))
 	w, inputs := newWorld(t), new(mem.Store)
 	store := count.New(w.store)
 	w.env.Store, w.env.Bucket = store, func(context.Context, string) (objstore.Store, error) { return inputs, nil }

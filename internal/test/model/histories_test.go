@@ -165,7 +165,7 @@ func report(h *history, wound func(*world)) string {
 // TestHistories is the comparison of the product with the model.
 func TestHistories(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // histories are small, and make much garbage
-	count := cmp.Or(*histories, tier.Depth(40, 500))
+	count := cmp.Or(*histories, tier.Depth(t, 40, 500))
 	start := time.Now()
 	var all struct {
 		sync.Mutex

@@ -1,5 +1,7 @@
 // Package peers gives tests the real programs that Ledgerfold works with, in pinned versions. Each function
 // puts its test into the second tier (see package tier), and installs the peer in the user's cache on first use.
+// Spark, Airflow, Kubernetes and older releases of PostgreSQL put it into the third tier, so ask for them in a
+// subtest if the test also has cheaper parts.
 package peers
 
 import (
@@ -40,14 +42,14 @@ func Python(t *testing.T, args ...string) *exec.Cmd {
 // Spark returns the words that start a Python with Apache Spark.
 func Spark(t *testing.T) []string {
 	t.Helper()
-	tier.Second(t)
+	tier.Third(t)
 	return pytools.Spark(t)
 }
 
 // Spark3 returns a folder for PYTHONPATH with the oldest Spark that must read the tables.
 func Spark3(t *testing.T) string {
 	t.Helper()
-	tier.Second(t)
+	tier.Third(t)
 	return pytools.Install(t, "pyspark==3.5.6", "py4j==0.10.9.7")
 }
 
@@ -64,13 +66,14 @@ var airflow string
 // Airflow returns a folder for PYTHONPATH with Apache Airflow.
 func Airflow(t *testing.T) string {
 	t.Helper()
-	tier.Second(t)
+	tier.Third(t)
 	return pytools.Install(t, tier.Pins(airflow)...)
 }
 
 // Kubernetes returns a folder with the programs of a control plane, kubectl and jq.
 func Kubernetes(t *testing.T) string {
 	t.Helper()
+	tier.Third(t)
 	return programs(t, "etcd==3.4.16", "jq==1.8.2", "kubernetes-client==1.34.3", "kubernetes-server==1.34.3")
 }
 
@@ -88,6 +91,9 @@ func Postgres(t *testing.T) string {
 
 func postgresRelease(t *testing.T, release string) string {
 	t.Helper()
+	if release != NewestPostgres {
+		tier.Third(t)
+	}
 	return programs(t, "postgresql=="+release)
 }
 

@@ -230,7 +230,7 @@ func TestNoChangedObjectIsBelieved(t *testing.T) {
 	folders := slices.Sorted(maps.Keys(questions))
 	right, refused := map[string]int{}, map[string]int{}
 	var most uint64
-	count := cmp.Or(*mutations, tier.Depth(100, 400))
+	count := cmp.Or(*mutations, tier.Depth(t, 100, 400))
 	for i := range count {
 		folder := folders[i%len(folders)]
 		store, key := stores[folder], pick(d, objects[folder]...)

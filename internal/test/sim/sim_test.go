@@ -88,7 +88,7 @@ func TestSimulation(t *testing.T) {
 		counts             map[string]int
 	}
 	all.counts = map[string]int{}
-	worlds := cmp.Or(*seeds, tier.Depth(40, 200))
+	worlds := cmp.Or(*seeds, tier.Depth(t, 40, 200))
 	turn := func() (uint64, bool) {
 		all.Lock()
 		defer all.Unlock()
@@ -138,7 +138,7 @@ func TestSimulation(t *testing.T) {
 // TestTheSameSeedMakesTheSameTrace: only then can a failure be repeated. A trace has
 // each request with its answer, and a checksum of each object.
 func TestTheSameSeedMakesTheSameTrace(t *testing.T) {
-	worlds, lines := tier.Depth(4, 20), 0
+	worlds, lines := tier.Depth(t, 4, 20), 0
 	for seed := *firstSeed; seed < *firstSeed+uint64(worlds); seed++ {
 		first, second := new(strings.Builder), new(strings.Builder)
 		simulate(t, seed, rules{}, first)

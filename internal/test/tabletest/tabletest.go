@@ -147,7 +147,7 @@ func compare(t *testing.T, f Format, address string, getenv func(string) string,
 		t.Error("no old segment was written again")
 	}
 	if f.Name == "delta" && options == nil {
-		inSpark(t, url, question["file"].(string))
+		t.Run("Spark", func(t *testing.T) { inSpark(t, url, question["file"].(string)) })
 	}
 }
 

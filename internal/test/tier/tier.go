@@ -1,10 +1,12 @@
-// Package tier divides the tests into two tiers.
+// Package tier divides the tests into three tiers. Each includes the ones before it.
 //
 // The first tier is plain "go test ./...". It needs only Go and the modules of go.mod. With
 // LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers), and more
-// rounds of the seeded tests. Then a test that cannot run fails.
+// rounds of the seeded tests. Then a test that cannot run fails. LEDGERFOLD_TEST_PEERS=all adds the third tier:
+// peers that take too long for each run of the gate, such as Spark, a browser or an older server.
 //
-// Tests skip only through this package; internal/test/arch checks that.
+// Tests skip only through this package; internal/test/arch checks that. A test that leaves work to a later tier
+// says so in its log, and the gate reads from there which tests it must run again.
 package tier
 
 import (
@@ -13,6 +15,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -21,32 +24,67 @@ const (
 	dataVariable   = "LEDGERFOLD_TEST_DATA"
 )
 
-// IsSecond reports whether the second tier runs. Any value of the switch but an empty or a false one turns it on,
-// so that "yes" does not pass by skipping.
-func IsSecond() bool {
+// These lines in the log of a test say that it has left work to a later tier.
+const (
+	MoreInSecond = "more in the second tier: set " + switchVariable + "=1"
+	OnlyInThird  = "only in the third tier: set " + switchVariable + "=all"
+)
+
+var (
+	hasLogged   sync.Map // the tests that have logged MoreInSecond
+	leftToThird sync.Map // the tests that Third has skipped
+)
+
+// isSwitchedOn accepts any value of the switch but an empty or a false one, so that "yes" does not pass by skipping.
+func isSwitchedOn() bool {
 	value := os.Getenv(switchVariable)
 	on, err := strconv.ParseBool(value)
 	return on || err != nil && value != ""
 }
 
+// IsSecond reports whether the second tier runs. If it does not, the test is noted as one that has more to do there.
+func IsSecond(t testing.TB) bool {
+	t.Helper()
+	if isSwitchedOn() {
+		return true
+	}
+	if _, isRepeated := hasLogged.LoadOrStore(t, true); !isRepeated {
+		t.Log(MoreInSecond)
+	}
+	return false
+}
+
+// IsThird reports whether the third tier runs. Prefer [Third] in a subtest, because the gate lists those.
+func IsThird() bool { return os.Getenv(switchVariable) == "all" }
+
 // Second puts a test into the second tier. Without the switch the test is skipped. With it, the test
-// fails if anything skips it later.
+// fails if anything but [Third] skips it later.
 func Second(t testing.TB) {
 	t.Helper()
-	if !IsSecond() {
-		t.Skipf("second tier: set %s=1", switchVariable)
+	if !IsSecond(t) {
+		t.SkipNow()
 	}
 	t.Cleanup(func() {
-		if t.Skipped() {
+		if _, isThird := leftToThird.Load(t); t.Skipped() && !isThird {
 			t.Errorf("with %s, a skip is a failure", switchVariable)
 		}
 	})
 }
 
-// Depth returns the value for the tier that runs, such as a number of seeds. Call it inside a test: go test
-// does not see variables that are read earlier, and would reuse the cached result of the other tier.
-func Depth[T any](first, second T) T {
-	if IsSecond() {
+// Third puts the rest of a test into the third tier. Call it in a subtest if other parts belong to an earlier tier.
+func Third(t testing.TB) {
+	t.Helper()
+	if !IsThird() {
+		leftToThird.Store(t, true)
+		t.Skip(OnlyInThird)
+	}
+	Second(t)
+}
+
+// Depth returns the value for the tier that runs, such as a number of seeds.
+func Depth[T any](t testing.TB, first, second T) T {
+	t.Helper()
+	if IsSecond(t) {
 		return second
 	}
 	return first
@@ -55,7 +93,7 @@ func Depth[T any](first, second T) T {
 // Missing ends a test that this machine cannot run: with a skip in the first tier, and a failure in the second.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
-	if IsSecond() {
+	if IsSecond(t) {
 		t.Fatalf(format, args...)
 	}
 	t.Skipf(format, args...)
@@ -67,7 +105,7 @@ func Missing(t testing.TB, format string, args ...any) {
 func Outside(t testing.TB, pattern string) []string {
 	t.Helper()
 	folder := os.Getenv(dataVariable)
-	if !IsSecond() || folder == "" {
+	if !IsSecond(t) || folder == "" {
 		t.Logf("%s is read only with %s and %s", pattern, switchVariable, dataVariable)
 		return nil
 	}
@@ -89,7 +127,7 @@ func FewerChecks() {
 		_ = seed.Value.Set("1")
 	}
 	for _, name := range []string{"checks", "steps"} {
-		if count := flag.Lookup("rapid." + name); count != nil && !IsSecond() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
+		if count := flag.Lookup("rapid." + name); count != nil && !isSwitchedOn() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
 			_ = count.Value.Set("10") // it is a number
 		}
 	}

@@ -14,21 +14,23 @@ func TestTheSwitchTurnsSkipsIntoFailures(t *testing.T) {
 		Installed(t, []string{"pin"}, func(folder string) []string { return append(words, folder) })
 	}
 	kinds := map[string]struct {
-		run           func()
-		first, second string
+		run                  func()
+		first, second, third string
 	}{
-		"second tier":       {func() { Second(t) }, "SKIP", "PASS"},
-		"a later skip":      {func() { Second(t); t.SkipNow() }, "SKIP", "FAIL"},
-		"a failed install":  {func() { install("false") }, "SKIP", "FAIL"},
-		"installed already": {func() { install("mkdir"); install("false") }, "PASS", "PASS"},
-		"absent files":      {func() { Outside(t, "absent/*") }, "PASS", "FAIL"},
+		"second tier":         {func() { Second(t) }, "SKIP", "PASS", "PASS"},
+		"third tier":          {func() { Second(t); Third(t) }, "SKIP", "SKIP", "PASS"},
+		"a skip in the third": {func() { Third(t); t.SkipNow() }, "SKIP", "SKIP", "FAIL"},
+		"a later skip":        {func() { Second(t); t.SkipNow() }, "SKIP", "FAIL", "FAIL"},
+		"a failed install":    {func() { install("false") }, "SKIP", "FAIL", "FAIL"},
+		"installed already":   {func() { install("mkdir"); install("false") }, "PASS", "PASS", "PASS"},
+		"absent files":        {func() { Outside(t, "absent/*") }, "PASS", "FAIL", "FAIL"},
 	}
 	if kind, isChild := kinds[os.Getenv(kindVariable)]; isChild {
 		kind.run()
 		return
 	}
 	for name, kind := range kinds {
-		for value, want := range map[string]string{"": kind.first, "0": kind.first, "1": kind.second, "yes": kind.second} {
+		for value, want := range map[string]string{"": kind.first, "0": kind.first, "1": kind.second, "yes": kind.second, "all": kind.third} {
 			home := t.TempDir()
 			cmd := exec.Command(os.Args[0], "-test.v")
 			cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, dataVariable + "=" + home, kindVariable + "=" + name, switchVariable + "=" + value}

@@ -18,7 +18,7 @@ import (
 
 // Imports are stopped after random records, while consumers are closed and connections are lost at random frames.
 func TestInterruptedImportsAddEachMessageOnce(t *testing.T) {
-	for seed := range uint64(tier.Depth(12, 100)) {
+	for seed := range uint64(tier.Depth(t, 12, 100)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		partitions := int(seed % 3)
 		w := newWorld(t, partitions)
@@ -69,7 +69,7 @@ func TestInterruptedImportsAddEachMessageOnce(t *testing.T) {
 
 // Two imports run at once with small segments, and each dies at a random write.
 func TestKilledAndRivalImportsAddEachMessageOnce(t *testing.T) {
-	for seed := range uint64(tier.Depth(12, 100)) {
+	for seed := range uint64(tier.Depth(t, 12, 100)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		partitions := int(seed % 3)
 		w := newWorld(t, partitions)
