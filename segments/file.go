@@ -88,6 +88,9 @@ func Open(ctx context.Context, object string, data, index Source, info Info) (*F
 	if f.head, err = parseHead(head.bytes, info); err != nil {
 		return nil, f.corrupt(fmt.Errorf("key index head: %w", err))
 	}
+	if len(f.head.Secret) > 0 {
+		f.UseHasher(NewHasher([SecretBytes]byte(f.head.Secret)))
+	}
 	f.blocks = make([]Block, len(f.head.Blocks))
 	for i := range f.head.Blocks {
 		f.blocks[i] = f.head.Blocks[i].block()

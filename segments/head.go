@@ -24,6 +24,10 @@ type head struct {
 	Filter     headFilter     `json:"filter,omitzero"`
 	Front      headFront      `json:"front,omitzero"`
 	Directory  headDirectory  `json:"directory,omitzero"`
+
+	// Secret is that of the topic's Hasher. Only an index without pages has it, so that a File can hash the keys
+	// of the segment. Release 8874cbe neither writes nor reads it.
+	Secret []byte `json:"digest_secret,omitempty"`
 }
 
 // headFront describes the bytes before the first block of a segment with LayoutColumns; see front.go.
@@ -123,6 +127,9 @@ func parseHead(b []byte, info Info) (*head, error) {
 	}
 	if want := formatOf(info.Layout); h.Format != want {
 		return nil, fmt.Errorf("it has format version %d, want %d", h.Format, want)
+	}
+	if n := len(h.Secret); n != 0 && n != SecretBytes {
+		return nil, fmt.Errorf("its secret has %d bytes, want %d", n, SecretBytes)
 	}
 	if err := h.checkBlocks(info); err != nil {
 		return nil, err

@@ -114,6 +114,6 @@ type IndexInfo struct {
 
 	FilterBytes int64 `json:"filter_bytes,omitempty"`
 
-	// HasNoPages says that only the filter tells of the keys; see WriterSettings.IsOriginal and File.UseHasher.
+	// HasNoPages says that only the filter tells of the keys; see WriterSettings.IsOriginal.
 	HasNoPages bool `json:"no_pages,omitempty"`
 }

@@ -14,11 +14,12 @@ import (
 // A key index without pages (IndexInfo.HasNoPages) has only the filter. Pages take 20 bytes a row, nearly as much as a shredded row, and an
 // original needs them once, for its compaction. So a File makes them from the column of keys when it is asked for them.
 
-// UseHasher gives the file the hasher of its topic. If its key index has no pages, Lookup, Pages and LiveIndex fail without one.
+// UseHasher gives the file the hasher of its topic. Only an original that release 8874cbe has written needs it: if its
+// key index has no pages, Lookup, Pages and LiveIndex fail without one. Later indexes bring the hasher themselves.
 // Call it before the file is shared.
 func (f *File) UseHasher(h Hasher) { f.hasher = &h }
 
-var errNoHasher = errors.New("its key index has no pages, and the file has no hasher to make them")
+var errNoHasher = errors.New("its key index has no pages, and the file has no hasher to make them; use Topic.OpenSegment, or call File.UseHasher")
 
 // eachKey calls do for each row with a key, which is valid during the call. It decodes no other headers.
 func (f *File) eachKey(ctx context.Context, do func(h *Hasher, key []byte, kind Kind, row uint32)) error {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"runtime"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -293,10 +294,6 @@ func TestAnIndexWithoutPagesAnswersFromFilterAndKeys(t *testing.T) {
 		t.Errorf("a missing key: got %v after %d reads of the segment: %v", found, s.data.reads.Load(), err)
 	}
 	key := []Digest{testHasher().Digest(rows[7].Key)}
-	bare, _ := Open(ctx, "object-1", s.data, s.index, s.info)
-	if _, err := bare.Lookup(ctx, key); !errors.Is(err, errNoHasher) {
-		t.Errorf("without a hasher: got %v", err)
-	}
 
 	body, info, err := f.LiveIndex(ctx, roaring.BitmapOf(7, 29_999))
 	if err != nil {
@@ -309,6 +306,46 @@ func TestAnIndexWithoutPagesAnswersFromFilterAndKeys(t *testing.T) {
 	entries, _ := collect(live.Entries(ctx, AllDigests()))
 	if found, err := live.Lookup(ctx, key); err != nil || !slices.Equal(found[0], []uint32{7}) || len(entries) != 2 {
 		t.Errorf("the live index has %d entries, and finds %v: %v", len(entries), found, err)
+	}
+}
+
+func TestLookupNeedsNoCallButOpen(t *testing.T) {
+	rows, ctx := orders(30_000), t.Context()
+	for _, layout := range []Layout{LayoutRows, LayoutColumns} {
+		s := store(t, WriterSettings{Layout: layout, Compression: CompressionLZ4, IsOriginal: true}, rows)
+		if s.info.Index.HasNoPages != (layout == LayoutColumns) {
+			t.Fatalf("%v: the index is %+v", layout, s.info.Index)
+		}
+		f, err := Open(ctx, "object-1", s.data, s.index, s.info)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found, err := f.Lookup(ctx, []Digest{testHasher().Digest(rows[7].Key)}); err != nil || !slices.Equal(found[0], []uint32{7}) {
+			t.Errorf("%v: Lookup finds %v: %v", layout, found, err)
+		}
+		if entries, err := collect(f.Entries(ctx, AllDigests())); err != nil || len(entries) != len(rows) {
+			t.Errorf("%v: %d entries: %v", layout, len(entries), err)
+		}
+		index, err := Reindex(ctx, "object-1", s.data, s.info, testHasher())
+		if err != nil || string(all(t, index)) != string(s.index.bytes) {
+			t.Errorf("%v: the index made anew has other bytes, or %v", layout, err)
+		}
+	}
+}
+
+func TestAnIndexOf8874cbeWithoutPagesAsksForItsHasher(t *testing.T) {
+	s := readGolden(t, filepath.Join("testdata", "golden-v2"))
+	f, err := Open(t.Context(), "object-1", s.data, s.index, s.info)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := []Digest{testHasher().Digest(goldenValues()[7].Key)}
+	if _, err := f.Lookup(t.Context(), key); !errors.Is(err, errNoHasher) {
+		t.Errorf("without a hasher: got %v", err)
+	}
+	f.UseHasher(testHasher())
+	if found, err := f.Lookup(t.Context(), key); err != nil || !slices.Contains(found[0], 7) {
+		t.Errorf("with a hasher: got %v, %v", found, err)
 	}
 }
 

@@ -20,21 +20,23 @@ func Reindex(ctx context.Context, object string, data Source, info Info, h Hashe
 	if err != nil {
 		return nil, fmt.Errorf("reindex %s: %w", object, err)
 	}
-	style := pagesAndFilter
+	style, secrets := pagesAndFilter, [][]byte{nil}
 	if info.Index.HasNoPages {
-		style = onlyFilter
+		style, secrets = onlyFilter, [][]byte{h.secret[:], nil} // release 8874cbe has left the secret out
 	}
-	index, made, err := writeIndex([]indexPart{r.index}, outline, style)
-	if err != nil {
-		return nil, fmt.Errorf("reindex %s: %w", object, err)
+	for _, outline.Secret = range secrets {
+		index, made, err := writeIndex([]indexPart{r.index}, outline, style)
+		if err != nil {
+			return nil, fmt.Errorf("reindex %s: %w", object, err)
+		}
+		if info.Index.FilterBytes == 0 { // manifests of release 7f1263a do not have it
+			made.FilterBytes = 0
+		}
+		if made == info.Index {
+			return index, nil
+		}
 	}
-	if info.Index.FilterBytes == 0 { // manifests of release 7f1263a do not have it
-		made.FilterBytes = 0
-	}
-	if made != info.Index {
-		return nil, fmt.Errorf("reindex %s: this program makes another index of it than its writer did", object)
-	}
-	return index, nil
+	return nil, fmt.Errorf("reindex %s: this program makes another index of it than its writer did", object)
 }
 
 type reindexer struct {

@@ -261,7 +261,7 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	w.batches = nil
 	style := pagesAndFilter
 	if !w.pagesPay(int64(entryBytes*countEntries(parts)), sealed.Info.Bytes) {
-		style = onlyFilter
+		style, outline.Secret = onlyFilter, w.hasher.secret[:]
 	}
 	if sealed.Index, sealed.Info.Index, err = writeIndex(parts, outline, style); err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
