@@ -2,6 +2,7 @@ package reader
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -9,9 +10,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// checkBound refuses a --to that would pass for time travel. A folded view that is cut off is not the state of that point:
+// warnOfBound warns of a --to that could pass for time travel. A folded view that is cut off is not the state of that point:
 // it lacks every key that got a later message. The cut is harmless if nothing after it is folded.
-func checkBound(ctx context.Context, s *program.Session, m *manifest.Manifest, o readerlib.Options, sel *selection) error {
+func warnOfBound(ctx context.Context, s *program.Session, m *manifest.Manifest, o readerlib.Options, sel *selection) error {
 	if !s.Flags.IsSet("to") || o.View == readerlib.Raw || o.View == readerlib.Compacted && m.Unfolded && m.IsFoldedAsSet() {
 		return nil
 	}
@@ -38,16 +39,11 @@ func checkBound(ctx context.Context, s *program.Session, m *manifest.Manifest, o
 		}
 		cutsFolded = !isPage
 	}
-	if !cutsFolded {
-		return nil
+	if cutsFolded {
+		s.Log.Warn(fmt.Sprintf("%s with --to %s is not an earlier state: it lacks the keys that have changed since; use --as-of for the state of a time",
+			view, s.Flags.String("to")))
 	}
-	if _, err := segments.ParsePosition(s.Flags.String("from")); err == nil && o.View == readerlib.Compacted && !sel.until.Valid {
-		// Programs page through the compacted view by two positions, and their first page must work too.
-		s.Log.Warn("this range of today's compacted view is not an earlier state; --as-of gives that")
-		return nil
-	}
-	return program.Usagef("%s with --to %s is not an earlier state: it would lack the keys that have changed since", view, s.Flags.String("to")).
-		WithHint("%s", "use --as-of TIME for the state of a time, --limit for a page of the present one, or leave out "+view+" for a range of the log")
+	return nil
 }
 
 // isLaterPage reports whether --from is a position that skips the beginning of the topic. A range from there cannot pass for a state.

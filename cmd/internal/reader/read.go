@@ -135,7 +135,7 @@ values, headers and times. If it is stopped, run it again: each message is writt
 				}
 				defer release()
 			}
-			if err := checkBound(ctx, s, r.Snapshot(), o, sel); err != nil {
+			if err := warnOfBound(ctx, s, r.Snapshot(), o, sel); err != nil {
 				return err
 			}
 			if sel.key != nil {
