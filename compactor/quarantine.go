@@ -61,7 +61,7 @@ func (r *run) lift(ctx, work context.Context, m *manifest.Manifest) error {
 }
 
 func (r *run) edit(ctx context.Context, e manifest.Edit) (*manifest.Manifest, error) {
-	return r.topic.Commit(ctx, manifest.Change{Commit: r.commit, Job: r.job.ID, Now: r.now, Edit: e})
+	return r.topic.Commit(ctx, manifest.Change{Commit: r.commit, Job: r.job.ID, Edit: e})
 }
 
 // quarantine handles the error of a step. If it is about a segment of m that can't be read,

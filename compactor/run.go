@@ -443,7 +443,7 @@ func tombstonesExpired(m *version, p *Plan) segments.Null[segments.Position] {
 func (w *worker) commitPlan(ctx context.Context, edit *manifest.Compact) error {
 	next, err := w.topic.Recent(ctx)
 	if err == nil {
-		next, err = w.topic.Commit(ctx, manifest.Change{Commit: w.commit, Job: w.objects.job, Now: w.now, Base: next, Edit: *edit})
+		next, err = w.topic.Commit(ctx, manifest.Change{Commit: w.commit, Job: w.objects.job, Base: next, Edit: *edit})
 	}
 	if err != nil {
 		if hasLost(err) {

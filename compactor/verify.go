@@ -512,7 +512,7 @@ func repairLiveIndex(ctx context.Context, t *manifest.Topic, m *manifest.Manifes
 		return nil, err
 	}
 	edit := manifest.ReplaceLiveIndex{Object: s.Object, Was: *s.LiveIndex, Now: *index}
-	if _, err = t.Commit(ctx, manifest.Change{Commit: t.NewCommitID(), Job: o.job, Now: t.Now(), Edit: edit}); hasLost(err) {
+	if _, err = t.Commit(ctx, manifest.Change{Commit: t.NewCommitID(), Job: o.job, Edit: edit}); hasLost(err) {
 		o.discard(ctx)
 	}
 	return wrong, err

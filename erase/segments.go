@@ -158,7 +158,7 @@ func (e *eraser) commit(ctx context.Context, found []*hit, r *Receipt) error {
 		e.discard(ctx)
 		return err
 	}
-	e.m, err = e.topic.Commit(ctx, manifest.Change{Job: e.job, Now: r.Time, Edit: edit})
+	e.m, err = e.topic.Commit(ctx, manifest.Change{Job: e.job, Edit: edit})
 	if errors.Is(err, manifest.ErrConflict) || errors.Is(err, manifest.ErrFenced) || errors.Is(err, manifest.ErrTopicNotFound) {
 		e.discard(ctx)
 	}

@@ -186,7 +186,7 @@ func (m *merger) noteFailure(ctx context.Context, t *manifest.Topic) {
 	}
 	s.Turn, s.Lag.Oldest, s.Lag.Failing = s.Turn+1, was.Oldest, cmp.Or(was.Failing, m.now.UTC())
 	_, _ = t.Commit(ctx, manifest.Change{
-		Commit: t.NewCommitID(), Job: t.NewJobID(latest), Now: t.Now(), Base: latest,
+		Commit: t.NewCommitID(), Job: t.NewJobID(latest), Base: latest,
 		Edit: manifest.Append{After: latest.Last, ProducerCutoff: math.MinInt64, Merged: &s},
 	})
 }

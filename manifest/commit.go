@@ -19,9 +19,12 @@ import (
 
 // Change is one attempt to change a topic. Zero fields are filled in by Commit.
 type Change struct {
-	Commit CommitID  // of this attempt, also if Commit is called again with it
-	Job    JobID     // whose folder holds the new objects that Edit names
-	Now    time.Time // when the change is made
+	Commit CommitID // of this attempt, also if Commit is called again with it
+	Job    JobID    // whose folder holds the new objects that Edit names
+
+	// Now is the time of the version. Jobs leave it zero: Commit then reads the topic's clock anew for each
+	// try. A time from the start of a job would let time travel show the version before any reader could see it.
+	Now time.Time
 
 	// Base is a version that was the latest a moment ago. It saves the requests that read the
 	// latest one. If other changes were committed since, Commit reads it after all.
@@ -81,13 +84,14 @@ func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
 	if c.Job == "" {
 		c.Job = t.NewJobID(base)
 	}
-	if c.Now.IsZero() {
-		c.Now = t.Now()
-	}
+	followsClock := c.Now.IsZero()
 	stored := make(map[string][]byte) // nodes, by object
 	for n := max(1, c.Try); ; n++ {
 		if base.contains(c.Commit) {
 			return t.committed(ctx, base, c)
+		}
+		if followsClock {
+			c.Now = t.Now()
 		}
 		began := time.Now()
 		next, err := apply(ctx, base, c)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -134,6 +135,24 @@ func TestAnAppendIsAppliedToTheResultOfACompaction(t *testing.T) {
 	got := mustCommit(t, slower, "3", appendTo(m, "J3", at(1, 0)))
 	if got.Version != 3 || got.Horizon != at(0, 4) || got.Last != at(1, 0) {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestEachTryOfACommitReadsTheClockAndTimesNeverGoBack(t *testing.T) {
+	base := new(mem.Store)
+	topic := newTopic(t, base)
+	now := epoch.Add(2 * time.Hour)
+	overtaken := through(topic, before(base, fault.Put, versionKey(topic, 1), func() {
+		mustCommit(t, topic, "1", appendTo(latest(t, topic), "J1", at(0, 4)))
+		now = epoch.Add(3 * time.Hour)
+	}))
+	overtaken.env.Now = func() time.Time { return now }
+	for _, want := range []Version{2, 3} {
+		m, err := overtaken.Commit(t.Context(), Change{Job: "J2", Edit: ResetTypes{}})
+		if err != nil || m.Version != want || !m.Time.Equal(epoch.Add(3*time.Hour)) {
+			t.Fatalf("want version %d at the time of the second try, got %+v, %v", want, m, err)
+		}
+		now = epoch
 	}
 }
 

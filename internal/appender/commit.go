@@ -131,7 +131,7 @@ func (a *Appender) remember(ctx context.Context) (err error) {
 const freshFor = 10 * time.Second
 
 func (a *Appender) change(id manifest.CommitID, edit manifest.Edit) manifest.Change {
-	c := manifest.Change{Commit: id, Job: a.job, Now: a.now, Edit: edit}
+	c := manifest.Change{Commit: id, Job: a.job, Edit: edit}
 	if a.topic.Now().Sub(a.baseAt).Abs() < freshFor {
 		c.Base = a.base
 	}

@@ -19,7 +19,7 @@ func (a *Appender) Version() *manifest.Manifest { return a.base }
 // Settings returns those that the topic had when the run began. Later changes are for the next run.
 func (a *Appender) Settings() manifest.Settings { return a.settings }
 
-// Now returns the time of all that the run adds.
+// Now returns the start of the run, which is the publish time of the messages that bring none.
 func (a *Appender) Now() time.Time { return a.now }
 
 // Line returns the highest Record.Line that was added, found to be a duplicate, or rejected.

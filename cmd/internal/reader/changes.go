@@ -2,6 +2,7 @@ package reader
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -33,7 +34,10 @@ func changes() program.Command {
 
 It prints the new messages in order, and then {"key":...,"deleted":true} for each key that no longer
 has a value. If you apply them to a copy of the earlier version, you get the later one. If the topic
-has order=event_time, or a fold other than last, it prints the folded value of each key that has changed.`,
+has order=event_time, or a fold other than last, it prints the folded value of each key that has changed.
+
+A job that polls for changes should keep a version as its cursor, because times depend on the clocks
+of the writers. "reader stats TOPIC" prints the newest version.`,
 		Run: runChanges,
 	}
 }
@@ -57,14 +61,19 @@ func runChanges(ctx context.Context, s *program.Session) error {
 	if err != nil {
 		return err
 	}
-	old, err := open(ctx, s, readerlib.Options{View: readerlib.ByKey, Version: from.version()})
+	t, err := s.Topic(ctx, s.Args[0])
 	if err != nil {
 		return err
 	}
-	if isTyped(s) {
-		return printChangedRows(ctx, s, old, to.version())
+	old, err := openIn(ctx, t, readerlib.Options{View: readerlib.ByKey, Version: from.version(ctx, t)})
+	if err != nil {
+		return err
 	}
-	for change, err := range old.ChangesUntil(ctx, to.version()) {
+	until := to.version(ctx, t)
+	if isTyped(s) {
+		return printChangedRows(ctx, s, old, until)
+	}
+	for change, err := range old.ChangesUntil(ctx, until) {
 		switch {
 		case err != nil:
 		case change.Deleted:
@@ -112,9 +121,14 @@ func parseEndpoint(s *program.Session, name string) (endpoint, error) {
 	return e, nil
 }
 
-func (e endpoint) version() readerlib.Version {
+// version replays a number that gc has deleted, so that the number stays usable as a job's cursor. A kept version is
+// read as it is stored: unlike a replay, it still has the keys that were erased since, and can name them as deleted.
+func (e endpoint) version(ctx context.Context, t *manifest.Topic) readerlib.Version {
 	switch {
 	case e.number.Valid:
+		if _, err := t.At(ctx, e.number.V); errors.Is(err, manifest.ErrVersionNotFound) {
+			return readerlib.Recalled(e.number.V)
+		}
 		return readerlib.Numbered(e.number.V)
 	case e.at.Valid:
 		return readerlib.AsOf(e.at.V)

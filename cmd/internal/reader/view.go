@@ -71,6 +71,11 @@ func open(ctx context.Context, s *program.Session, o readerlib.Options) (*source
 	if err != nil {
 		return nil, err
 	}
+	return openIn(ctx, t, o)
+}
+
+// openIn is open for a topic that the command has opened already.
+func openIn(ctx context.Context, t *manifest.Topic, o readerlib.Options) (*source, error) {
 	r, err := readerlib.Open(ctx, t, o)
 	if err != nil {
 		if o.Version == readerlib.Newest() {
