@@ -2,11 +2,13 @@ package arch_test
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"flag"
 	"go/token"
 	"go/types"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -49,6 +51,134 @@ func TestTheAPIOfEachReleaseStillWorks(t *testing.T) {
 			}
 		}
 	}
+}
+
+// lastRelease is the release that new names are counted from.
+const lastRelease = "8874cbe"
+
+// TestEachNewExportedNameIsMeantForUsers keeps the API small, because a release promises each of its names for good.
+func TestEachNewExportedNameIsMeantForUsers(t *testing.T) {
+	const list = "internal/test/arch/testdata/new-names.txt"
+	text, err := os.ReadFile("../../../" + list)
+	if err != nil {
+		t.Fatal(err)
+	}
+	added := addedNames(readAPI(t, "testdata/"+lastRelease+".api.gz"), publicPackages(t, "../../.."))
+	for line := range strings.Lines(string(text)) {
+		name, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
+		switch {
+		case name == "" || name[0] == '#':
+		case reason == "":
+			t.Errorf("%s: %s has no reason", list, name)
+		case !added[name]:
+			t.Errorf("%s: %s is listed twice, is gone, or is in release %s; remove the line", list, name, lastRelease)
+		}
+		delete(added, name)
+	}
+	if len(added) > 0 {
+		t.Errorf("these exported names are new since release %s, and the next release would promise them for good:\n\n%s\n\n"+
+			"Unexport each, or move it to a package below internal/. If users need it, or if it is a field that must be\n"+
+			"stored or printed as JSON, add a line with the name and the reason to %s.",
+			lastRelease, strings.Join(slices.Sorted(maps.Keys(added)), "\n"), list)
+	}
+}
+
+func TestNewNamesOfEachKindAreFound(t *testing.T) {
+	added := addedNames(readAPI(t, "testdata/4eccab7.api.gz"), readAPI(t, "testdata/8874cbe.api.gz"))
+	for _, name := range []string{
+		"scan.Latest", "segments.LayoutColumns", "segments.File.UseHasher", "manifest.Manifest.Postgres", "ledgerfold.Topic.Rebuild",
+		"internal/pipeline.Result.Repair",
+	} {
+		if !added[name] {
+			t.Errorf("%s is not among the %d new names", name, len(added))
+		}
+	}
+	if added["segments.File.Lookup"] {
+		t.Error("an old name counts as new")
+	}
+}
+
+func addedNames(then, now []*types.Package) map[string]bool {
+	added := exportedNames(now)
+	for name := range exportedNames(then) {
+		delete(added, name)
+	}
+	return added
+}
+
+// exportedNames returns what other modules can use of some packages, as "manifest.Topic" and "manifest.Topic.Commit". This
+// includes the fields and methods of internal and unexported types, if an alias, a field or a signature leads to them.
+func exportedNames(public []*types.Package) map[string]bool {
+	w := apiWalk{names: map[string]bool{}, seen: map[*types.TypeName]bool{}}
+	for _, p := range public {
+		for _, name := range p.Scope().Names() {
+			object := p.Scope().Lookup(name)
+			if object.Exported() {
+				w.names[qualified(object)] = true
+				w.follow(qualified(object), object.Type())
+			}
+		}
+	}
+	return w.names
+}
+
+type apiWalk struct {
+	names map[string]bool
+	seen  map[*types.TypeName]bool
+}
+
+// follow adds the members of a type, and of the types that it leads to. Those of a type without a name count as the owner's.
+func (w apiWalk) follow(owner string, typ types.Type) {
+	switch typ := types.Unalias(typ).(type) {
+	case *types.Named:
+		for argument := range typ.TypeArgs().Types() {
+			w.follow(owner, argument)
+		}
+		typ = typ.Origin()
+		name := typ.Obj()
+		isOurs := name.Pkg() != nil && strings.HasPrefix(name.Pkg().Path(), top)
+		if !isOurs || w.seen[name] {
+			return
+		}
+		w.seen[name] = true
+		for method := range typ.Methods() {
+			w.addMember(qualified(name), method)
+		}
+		w.follow(qualified(name), typ.Underlying())
+	case *types.Struct:
+		for field := range typ.Fields() {
+			w.addMember(owner, field)
+			if field.Embedded() { // its members are promoted, also if its own name is not exported
+				w.follow(owner, field.Type())
+			}
+		}
+	case *types.Interface:
+		for method := range typ.Methods() {
+			w.addMember(owner, method)
+		}
+	case *types.Signature:
+		for _, v := range slices.AppendSeq(slices.Collect(typ.Params().Variables()), typ.Results().Variables()) {
+			w.follow(owner, v.Type())
+		}
+	case *types.Map:
+		w.follow(owner, typ.Key())
+		w.follow(owner, typ.Elem())
+	case interface{ Elem() types.Type }: // a pointer, slice, array or channel
+		w.follow(owner, typ.Elem())
+	}
+}
+
+func (w apiWalk) addMember(owner string, member types.Object) {
+	if name := owner + "." + member.Name(); member.Exported() && !w.names[name] {
+		w.names[name] = true
+		w.follow(name, member.Type())
+	}
+}
+
+// qualified names an object by the folder of its package, or by "ledgerfold" for the package at the top.
+func qualified(object types.Object) string {
+	folder := strings.TrimPrefix(strings.TrimPrefix(object.Pkg().Path(), top), "/")
+	return cmp.Or(folder, object.Pkg().Name()) + "." + object.Name()
 }
 
 // publicPackages returns the packages below a folder that other modules can import.
