@@ -1,6 +1,7 @@
 package model_test
 
 import (
+	"flag"
 	"testing"
 	"time"
 
@@ -52,6 +53,8 @@ var faults = map[string]func(t *model.Topic, now time.Time) string{
 	},
 }
 
+var shortest = flag.Bool("shortest", false, "TestEveryFaultIsFound logs the shortest history for each fault, which takes some hundred histories more")
+
 // TestEveryFaultIsFound makes each of the faults, and counts how many histories
 // it takes until one tells the model from the product.
 func TestEveryFaultIsFound(t *testing.T) {
@@ -65,7 +68,7 @@ func TestEveryFaultIsFound(t *testing.T) {
 				h := newHistory(*firstSeed + n)
 				if o := lead(h, wound); o.failure != "" {
 					t.Logf("found in history %d from seed %d: %s", n+1, *firstSeed, o.failure)
-					if testing.Verbose() { // it takes some hundred histories more
+					if *shortest {
 						t.Logf("the shortest that tells:\n%s", report(h, wound))
 					}
 					return

@@ -67,7 +67,8 @@ func Build(t *testing.T, commit string, names ...string) string {
 		t.Fatalf("git archive %s: %v; the clone needs its history", commit, err)
 	}
 	programs := t.TempDir()
-	// Without -trimpath, so that the libraries come from the build cache.
+	// With the GOFLAGS of the tests, so that the libraries come from the build cache. If these have -trimpath, as in
+	// the gate, so do the packages of the release.
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", programs)
 	for _, name := range names {
 		build.Args = append(build.Args, "./cmd/"+name)

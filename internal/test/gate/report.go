@@ -1,0 +1,173 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+)
+
+// event is a line of "go test -json"; see "go doc cmd/test2json".
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
+}
+
+// name is that of a test or subtest.
+type name struct{ pkg, test string }
+
+func (n name) String() string { return n.pkg + " " + n.test }
+
+func (n name) topLevel() name {
+	test, _, _ := strings.Cut(n.test, "/")
+	return name{n.pkg, test}
+}
+
+// report follows one run of go test.
+type report struct {
+	out      io.Writer
+	isStrict bool
+
+	logs     map[name][]string // of the tests that have not ended
+	subtests map[name]float64  // the seconds that the subtests of such a test have taken
+	seconds  map[name]float64  // of the top-level tests that have ended
+	counts   map[string]int    // of tests and subtests, by their last action
+	later    map[name]bool     // the tests that have left work to a later tier
+	faults   []error
+}
+
+func newReport(out io.Writer, isStrict bool) *report {
+	return &report{
+		out: out, isStrict: isStrict,
+		logs: map[name][]string{}, subtests: map[name]float64{}, seconds: map[name]float64{}, counts: map[string]int{}, later: map[name]bool{},
+	}
+}
+
+func (r *report) read(in io.Reader) error {
+	for events := json.NewDecoder(in); ; {
+		var e event
+		err := events.Decode(&e)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return fmt.Errorf("read the output of go test -json: %w", err)
+		}
+		if e.Test == "" {
+			r.addOfPackage(e)
+		} else {
+			r.addOfTest(e)
+		}
+	}
+	if len(r.counts) == 0 {
+		r.faults = append(r.faults, errors.New("no test has run"))
+	}
+	return nil
+}
+
+func (r *report) addOfPackage(e event) {
+	if e.Output != "PASS\n" {
+		fmt.Fprint(r.out, e.Output)
+	}
+	if e.Action != "fail" {
+		return
+	}
+	// After a panic or a timeout, the cause is in the log of a test that has not ended.
+	for _, n := range slices.SortedFunc(maps.Keys(r.logs), byName) {
+		if n.pkg == e.Package {
+			r.printLog(n)
+		}
+	}
+	r.faults = append(r.faults, fmt.Errorf("%s has failed", e.Package))
+}
+
+// fewerChecks matches what rapid logs for a property that tier.FewerChecks has shortened from its 100 cases.
+var fewerChecks = regexp.MustCompile(`\[rapid\] OK, passed \d\d? tests`)
+
+func (r *report) addOfTest(e event) {
+	n := name{e.Package, e.Test}
+	switch e.Action {
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			r.logs[n] = append(r.logs[n], e.Output)
+		}
+		hasMore := strings.Contains(e.Output, tier.MoreInSecond) || fewerChecks.MatchString(e.Output)
+		if hasMore && !r.isStrict {
+			r.later[n.topLevel()] = true
+		}
+		return
+	case "pass":
+	case "fail":
+		r.printLog(n)
+	case "skip":
+		r.addSkip(n)
+	default:
+		return
+	}
+	r.counts[e.Action]++
+	seconds := max(e.Elapsed, r.subtests[n]) // the time of a test lacks that of its parallel subtests
+	if end := strings.LastIndex(n.test, "/"); end >= 0 {
+		r.subtests[name{n.pkg, n.test[:end]}] += seconds
+	} else {
+		r.seconds[n] = seconds
+	}
+	delete(r.logs, n)
+	delete(r.subtests, n)
+}
+
+func (r *report) addSkip(n name) {
+	isThird := slices.ContainsFunc(r.logs[n], func(line string) bool { return strings.Contains(line, tier.OnlyInThird) })
+	switch {
+	case !r.isStrict:
+		r.later[n.topLevel()] = true // subtests may depend on each other, so the second tier repeats the whole test
+	case isThird:
+		r.later[n] = true
+	default:
+		r.printLog(n)
+		r.faults = append(r.faults, fmt.Errorf("%s was skipped", n))
+	}
+}
+
+func (r *report) printLog(n name) {
+	fmt.Fprintf(r.out, "=== %s\n%s", n, strings.Join(r.logs[n], ""))
+}
+
+// expect notes a fault for each test of a list that has not run.
+func (r *report) expect(list string) {
+	for line := range strings.Lines(list) {
+		pkg, test, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if _, hasRun := r.seconds[name{pkg, test}]; !hasRun {
+			r.faults = append(r.faults, fmt.Errorf("%s %s has not run", pkg, test))
+		}
+	}
+}
+
+// left lists the tests that have left work to a later tier.
+func (r *report) left() string {
+	var list strings.Builder
+	for _, n := range slices.SortedFunc(maps.Keys(r.later), byName) {
+		fmt.Fprintln(&list, n)
+	}
+	return list.String()
+}
+
+func (r *report) printSummary() {
+	const shown = 20
+	slowest := slices.SortedFunc(maps.Keys(r.seconds), func(a, b name) int {
+		return cmp.Or(cmp.Compare(r.seconds[b], r.seconds[a]), byName(a, b))
+	})
+	fmt.Fprintln(r.out, "the slowest tests, with their subtests:")
+	for _, n := range slowest[:min(shown, len(slowest))] {
+		fmt.Fprintf(r.out, "%7.1f s  %s\n", r.seconds[n], n)
+	}
+	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.counts["pass"], r.counts["fail"], r.counts["skip"])
+}
+
+func byName(a, b name) int { return strings.Compare(a.String(), b.String()) }
