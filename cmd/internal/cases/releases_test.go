@@ -26,6 +26,11 @@ func TestTheStoreOf6fcb881OpensWhole(t *testing.T) {
 	releasetest.Unpack(t, "6fcb881").Replay()
 }
 
+func TestTheStoreOf8874cbeOpensWhole(t *testing.T) {
+	t.Parallel()
+	releasetest.Unpack(t, "8874cbe").Replay()
+}
+
 func TestTheStoresOf7f1263aOpenWholeAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	for archive, topic := range map[string]string{"7f1263a": "devices", "7f1263a-more": "copy"} {

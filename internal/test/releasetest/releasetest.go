@@ -138,6 +138,8 @@ func (f *Folder) Replay() {
 		switch name := step.Run[0]; {
 		case name == "table-rows":
 			got = f.tableRows(step.Run[1])
+		case name == "cursors":
+			got = f.cursors(step.Run[1])
 		case f.Steps[name] != nil:
 			f.Steps[name](step.Run[1:])
 		default:
@@ -190,6 +192,21 @@ func (f *Folder) tableRows(table string) string {
 		rows += n
 	}
 	return fmt.Sprintf(`{"id":%q,"rows":%d}`, id, rows)
+}
+
+// cursors returns the newest version of a topic as it is stored, which has the cursors of Postgres and Pulsar.
+func (f *Folder) cursors(topic string) string {
+	versions, err := fs.Glob(os.DirFS(f.Path), "store/*/m/*")
+	must(f.T, err)
+	for _, file := range slices.Backward(versions) {
+		text := f.read(file)
+		var version struct{ Name string }
+		must(f.T, json.Unmarshal([]byte(text), &version))
+		if version.Name == topic {
+			return text
+		}
+	}
+	return ""
 }
 
 // parse returns the value of each line, or its text if it is no JSON.
