@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"encoding/json/jsontext"
 	"fmt"
+	"math"
 	"math/big"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"pgregory.net/rapid"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -41,11 +43,42 @@ func TestNumbersGetTheLowestTypeThatIsExact(t *testing.T) {
 		"9223372036854775808": String, "1e3": Double, "1.50": Double, "0.1": Double, "0.30000000000000004": Double,
 		"0.3000000000000000400001": String, "1e400": String, "1e-400": String, "5e-324": Double, "0.0e9": Double,
 		"1e22": Double, "123456789012345678901": String, "1.7976931348623157e308": Double, "3e-324": String,
+		"19.989999999999998": Double, "1.998999999999999844e+01": Double, "4.9E-324": Double, "1.9999999999999998E23": Double,
+		"19.989999999999997": String, "18446744073709551616": String, "18446744073709551616.0": Double, "9007199254740993.0": String,
 	} {
 		if got := numberType([]byte(text)); got != want {
 			t.Errorf("%s is %v, want %v", text, got, want)
 		}
 	}
+}
+
+func TestAFloatColumnTakesEverySpellingOfItsValues(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		want, size, precision := rapid.Float64().Draw(t, "double"), 64, rapid.IntRange(16, 40).Draw(t, "precision")
+		given, err := Parse("x double")
+		if err != nil {
+			t.Fatal(err)
+		}
+		row := func(k declared.Kind) Schema { return new(Schema).WithDeclared(of(declared.Struct, of(k))) }
+		all, name := []Schema{given, {}, row(declared.Double), row(declared.Cell)}, "double"
+		if rapid.Bool().Draw(t, "is float") {
+			want, size, precision = float64(rapid.Float32().Draw(t, "float")), 32, precision-8
+			all, name = []Schema{row(declared.Float)}, "float"
+		}
+		text := strconv.FormatFloat(want, rapid.SampledFrom([]byte("eE")).Draw(t, "form"), precision, 64)
+		if 1e-3 < math.Abs(want) && math.Abs(want) < 1e30 && rapid.Bool().Draw(t, "without exponent") {
+			text = strconv.FormatFloat(want, 'f', precision+3, 64)
+		}
+		for i, s := range all {
+			value := text
+			if i == 3 {
+				value = strconv.Quote(text) // as in CSV
+			}
+			if got := tableOf(t, s, `{"x":`+value+`}`); strings.TrimPrefix(got, "x "+name+"; ") != strconv.FormatFloat(want, 'g', -1, size) {
+				t.Fatalf("%s in schema %d: got %s", value, i, got)
+			}
+		}
+	})
 }
 
 // jsonValues are values of all types, near the bounds of each.

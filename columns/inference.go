@@ -161,7 +161,7 @@ func (in *inference) addLeaves(e *segments.Excerpt, l segments.Leaves, rows []in
 			return e.Corrupt(row)
 		}
 		in.set(&in.field, name, json)
-		if l.IsDecimal() && in.field.typ == Long {
+		if l.IsDecimal() && (in.field.typ == Long || in.field.typ == String) {
 			in.needsSpelling = true
 		} else {
 			in.widen()

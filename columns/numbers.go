@@ -65,10 +65,50 @@ func numberType(text []byte) Type {
 			return Long
 		}
 	}
-	if isFloat(text, 64) {
+	// A whole number with more digits than a double needs is rather an id than a double, even if a double has its value.
+	if _, spelled := parseFloat(text, 64); spelled == shortest || spelled == faithful && !isWhole {
 		return Double
 	}
 	return String
+}
+
+// spelling says how the digits of a number relate to the nearest float.
+type spelling int
+
+const (
+	rounded  spelling = iota // the float loses digits of the number
+	loose                    // no more digits than programs print for a double, but the last one is not that of the double
+	faithful                 // the float has these digits, if it is printed with as many: 19.989999999999998 for 19.99
+	shortest                 // the fewest digits that tell the float from its neighbours
+)
+
+// parseFloat returns the float of so many bits that is nearest to a JSON number.
+func parseFloat(text []byte, size int) (float64, spelling) {
+	f, err := strconv.ParseFloat(string(text), size)
+	if err != nil || math.IsInf(f, 0) {
+		return 0, rounded
+	}
+	digits, exponent := decimal(text, new(digitRoom))
+	printsAs := func(precision int) bool {
+		printed, e := decimal(strconv.AppendFloat(new(digitRoom)[:0], f, 'e', precision, size), new(digitRoom))
+		return e == exponent && bytes.Equal(printed, digits)
+	}
+	const (
+		printedDigits  = 17        // tell any two doubles apart
+		longestDouble  = 767       // digits of its exact value
+		longestID      = 20        // digits of 64 bits
+		smallestNormal = 0x1p-1022 // smaller doubles have fewer digits
+	)
+	mayBeID := len(digits) <= exponent && exponent <= longestID
+	switch {
+	case printsAs(-1):
+		return f, shortest
+	case len(digits) <= longestDouble && printsAs(len(digits)-1):
+		return f, faithful
+	case size == 64 && len(digits) <= printedDigits && !mayBeID && math.Abs(f) >= smallestNormal:
+		return f, loose // as the fast printers of some JSON libraries write it
+	}
+	return f, rounded
 }
 
 func isFloat(text []byte, size int) bool {
@@ -79,13 +119,8 @@ func isFloat(text []byte, size int) bool {
 // floatOf reads a number, and reports whether it is one that a program prints for a float of so many bits. Others
 // have more digits than it keeps.
 func floatOf(text []byte, size int) (float64, bool) {
-	f, err := strconv.ParseFloat(string(text), size)
-	if err != nil || math.IsInf(f, 0) {
-		return 0, false
-	}
-	digits, exponent := decimal(text, new(digitRoom))
-	shortest, e := decimal(strconv.AppendFloat(new(digitRoom)[:0], f, 'e', -1, size), new(digitRoom))
-	return f, e == exponent && bytes.Equal(shortest, digits)
+	f, spelled := parseFloat(text, size)
+	return f, spelled != rounded
 }
 
 // digitRoom is memory for the digits of a usual number, which stays on the stack.

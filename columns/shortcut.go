@@ -64,7 +64,9 @@ func addDouble(to *vector, text []byte) (ok bool) {
 		n, fraction, isShort := shortNumber(text)
 		f, ok = float64(n)/float64(powersOfTen[fraction]), isShort // both are exact, so the quotient is the nearest double
 	} else if bytes.IndexByte(text, '.') >= 0 && jsonscan.IsNumber(text) {
-		f, ok = floatOf(text, 64)
+		var spelled spelling
+		f, spelled = parseFloat(text, 64)
+		ok = spelled >= faithful // also an inferred column takes these
 	}
 	if ok {
 		to.addFloat(f)
