@@ -3,6 +3,8 @@ package publish
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
@@ -54,7 +56,7 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 		r.schema = r.schema.WithKey() // also before the first row
 	}
 	if was, err := columns.Decode(cmp.Or(r.snapshot.Schema, "*")); err == nil {
-		r.result.Surprises = strings.Join(r.schema.Surprises(&was), "; ")
+		r.result.Surprises = strings.Join(append(r.schema.Surprises(&was), r.renamed(&was)...), "; ")
 	}
 	c := &Change{
 		ID: r.id, Time: r.topic.Now(), Topic: string(r.topic.ID()), Name: r.topic.Name(), TopicVersion: int64(r.m.Version), Put: r.store,
@@ -82,22 +84,49 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	return c, r.keepSchema(ctx, &found)
 }
 
+// renamed describes the columns that the format of the table gives another name: new ones of fields, and all
+// while the table may have the names of an earlier release. was is the schema of the table until now.
+func (r *run) renamed(was *columns.Schema) (all []string) {
+	inTable, known := r.columns(), was.Names()
+	for i, name := range r.schema.Names() {
+		other := inTable.Field(i).Name
+		if other == name {
+			continue
+		}
+		isNewField := i < len(r.schema.Columns()) && !slices.Contains(known, name)
+		if isNewField || r.snapshot.IsAltered {
+			all = append(all, fmt.Sprintf("%s is called %s, because the format does not allow its name", name, other))
+		}
+	}
+	return all
+}
+
 // update gives the pairs their vectors and files. Both are made at the same time, unless deleted rows
 // decide which files are written.
 func (r *run) update(ctx context.Context, pairs []*pair) error {
 	marked := r.mark(ctx, pairs)
-	if r.m.Settings.CopyOnWrite || r.snapshot.ForbidsVectors {
-		if err := marked(); err != nil {
+	if r.allowsVectors() {
+		err := r.complete(ctx, pairs)
+		if err = cmp.Or(marked(), err); err != nil || r.allowsVectors() { // a new column can forbid them
 			return err
 		}
-		for _, p := range pairs {
-			if p.vector != nil || p.file != nil && p.file.Deleted > 0 {
-				p.file = nil
-			}
+	}
+	if err := marked(); err != nil {
+		return err
+	}
+	for _, p := range pairs {
+		if !p.isNew && (p.vector != nil || p.file != nil && p.file.Deleted > 0) {
+			p.file = nil
 		}
 	}
-	err := r.complete(ctx, pairs)
-	return cmp.Or(marked(), err)
+	return r.complete(ctx, pairs)
+}
+
+// allowsVectors reports whether the table may have deletion vectors, with the columns that the run has found so far.
+func (r *run) allowsVectors() bool {
+	_, isDelta := r.log.(deltaLog)
+	confusesSpark := isDelta && slices.ContainsFunc(r.schema.Columns(), isNamedLikeSparksOwn)
+	return !r.m.Settings.CopyOnWrite && !r.snapshot.ForbidsVectors && !confusesSpark
 }
 
 // pairs returns the compacted segments that may have rows of the table, with the files that the table

@@ -2,9 +2,12 @@ package publish
 
 import (
 	"context"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -25,6 +28,15 @@ const (
 
 // maxTagBytes bounds the tag of a file, which the log repeats with each new deletion vector.
 const maxTagBytes = 1 << 10
+
+// sparksOwnColumns are those that Spark adds to a scan in order to apply deletion vectors. It cannot read a table that has
+// both vectors and a column with such a name. Delta Lake cannot rename a column without column mapping, so such a table
+// keeps its names and gets no vectors.
+var sparksOwnColumns = []string{"_metadata", "_tmp_metadata_row_index", "__delta_internal_is_row_deleted", "__delta_internal_row_index"}
+
+func isNamedLikeSparksOwn(c columns.Column) bool {
+	return slices.ContainsFunc(sparksOwnColumns, func(name string) bool { return strings.EqualFold(name, c.Name) })
+}
 
 // NewDeltaLog returns the log of the table of Delta Lake in a folder.
 func NewDeltaLog(folder objstore.Store) Log { return deltaLog{delta.Table{Objects: folder}} }

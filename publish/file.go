@@ -163,16 +163,32 @@ func (r *run) fits(ctx context.Context, d *draft) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", f.Path, err)
 	}
-	ids := make(map[string]string)
-	for _, c := range d.columns.Fields() {
-		ids[c.Name], _ = c.Metadata.GetValue(parquet.FieldID)
+	return d.hasIDs(footer.FieldIDs, &schema) && d.schema.CanRead(&schema, footer.Metadata[metaUnfit] != "0"), nil
+}
+
+// hasIDs reports whether the table still gives each column of a file the number that the file has for it. The file was
+// written with the schema old.
+//
+// A format may rename a column, and a name can pass from one column to another. So the file may have a column under
+// its name in the schema or under that in the table, but only if it has that column of the schema at all.
+func (d *draft) hasIDs(inFile map[string]string, old *columns.Schema) bool {
+	if len(inFile) == 0 {
+		return true // the format has no numbers
 	}
-	for name, id := range footer.FieldIDs {
-		if ids[name] != id {
-			return false, nil // the column was dropped or renamed in between
+	wasWritten := make(map[string]bool)
+	for _, c := range old.Columns() {
+		wasWritten[c.Name] = true
+	}
+	found := 0
+	for i, name := range d.schema.Names() {
+		inTable := d.columns.Field(i)
+		id, hasID := inTable.Metadata.GetValue(parquet.FieldID)
+		isBuiltIn := i >= len(d.schema.Columns())
+		if hasID && (isBuiltIn || wasWritten[name]) && (inFile[name] == id || inFile[inTable.Name] == id) {
+			found++
 		}
 	}
-	return d.schema.CanRead(&schema, footer.Metadata[metaUnfit] != "0"), nil
+	return found == len(inFile)
 }
 
 func (r *run) footer(ctx context.Context, f *File) (parquet.Footer, error) {

@@ -83,7 +83,8 @@ type Snapshot struct {
 	// was just published; otherwise 0.
 	PurgesThrough int64
 
-	// IsAltered says that another program has changed the table, so that its files may not have its columns.
+	// IsAltered says that another program has changed the table, so that its files may not have its columns, or that
+	// an earlier release has left it in a form that engines misread. A run then commits even if nothing is new.
 	IsAltered bool
 
 	// Required has the paths of the columns, and of their parts, that a user has made NOT NULL. The part of a list

@@ -264,7 +264,13 @@ func (t *task) readDigest(m *manifest.Manifest, state string) uint64 {
 	return digest(m.Commit, t.source.way, state)
 }
 
+// icebergRevision changes when Iceberg tables of earlier releases need an update although their topics have nothing new.
+const icebergRevision = 1
+
 func (t *task) settledDigest(m *manifest.Manifest) uint64 {
+	if t.source.publishes && t.Jobs.Tables.Kind == manifest.PlaceIceberg {
+		return digest(m.Commit, t.source.to, t.Catalog, icebergRevision)
+	}
 	return digest(m.Commit, t.source.publishes, t.source.to, t.Catalog)
 }
 

@@ -144,11 +144,12 @@ func otherRefs(m table.Metadata) string {
 	return strings.Join(refs, ", ")
 }
 
-// The names of objects. Those of this package have the id of their run.
+// The names of objects. Those of this package have the id of their run. A number before the id tells the vectors
+// of a run apart, or marks a list; see listKey.
 var (
-	listName     = regexp.MustCompile(`^metadata/snap-([^/]+)\.avro$`) // also of other engines
+	listName     = regexp.MustCompile(`^metadata/snap-(?:\d+\.)?([^/]+)\.avro$`) // also of other engines
 	manifestName = regexp.MustCompile(`^metadata/(?:data|deletes)-([^/]+)\.avro$`)
-	vectorsName  = regexp.MustCompile(`^d/vectors-([^/]+)\.puffin$`)
+	vectorsName  = regexp.MustCompile(`^d/vectors-(?:\d+\.)?([^/]+)\.puffin$`)
 	fileName     = regexp.MustCompile(`^d/.+\.arrow\.([^/]+)-\d+\.parquet$`)
 )
 

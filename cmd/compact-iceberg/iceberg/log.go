@@ -9,7 +9,7 @@
 //
 // The format: https://iceberg.apache.org/spec/
 //
-// To read the code: log.go makes snapshots, writer.go writes their objects, schema.go has their
+// To read the code: log.go makes snapshots, writer.go and vectors.go write their objects, schema.go has their
 // columns, expire.go says which are old, collect.go deletes old objects, unlisted.go leaves that to
 // a catalog, folder.go has tables without a catalog, and rest.go those of a REST catalog.
 package iceberg
@@ -142,7 +142,7 @@ func (l *Log) snapshot(ctx context.Context, own *state) (*publish.Snapshot, erro
 	s := &publish.Snapshot{
 		Version: own.metadata.LastSequenceNumber(), Topic: own.metadata.Properties()[publish.PropertyTopic],
 		Schema: own.metadata.Properties()[publish.PropertySchema], ID: own.metadata.TableUUID().String(), Own: own,
-		Measure: measureOf(own.metadata.Properties()), Required: required(new(own.metadata.CurrentSchema().AsStruct()), nil),
+		Measure: measureOf(own.metadata.Properties()), Required: requiredColumns(own.metadata.CurrentSchema()),
 		Number: func(s *arrow.Schema) *arrow.Schema {
 			return number(own.metadata.CurrentSchema(), own.metadata.LastColumnID(), s)
 		},
@@ -179,7 +179,10 @@ func (l *Log) snapshot(ctx context.Context, own *state) (*publish.Snapshot, erro
 			return isStale, err
 		}
 	}
-	s.IsAltered = !l.isOwn(current) || current.SequenceNumber != s.Version || valueOr(current.SchemaID, -1) != own.metadata.CurrentSchema().ID
+	isForeign := !l.isOwn(current) || current.SequenceNumber != s.Version || valueOr(current.SchemaID, -1) != own.metadata.CurrentSchema().ID
+	// Earlier releases wrote tables that engines misread or refuse. Any commit corrects them.
+	isOutdated := len(l.sharedVectors(own.vectors)) > 0 || slices.ContainsFunc(own.metadata.CurrentSchema().Fields(), hasReservedName)
+	s.IsAltered = isForeign || isOutdated
 	deleted, altered, vectors := make(map[string]int64), make(map[string]bool), make(map[string]publish.Extent)
 	for _, v := range own.vectors {
 		f := v.DataFile()
@@ -320,7 +323,7 @@ func (l *Log) commit(ctx context.Context, was table.Metadata, old content, c *pu
 	}
 	next := &table.Snapshot{
 		SnapshotID: id, SequenceNumber: sequence, TimestampMs: max(c.Time.UnixMilli(), was.LastUpdatedMillis()), SchemaID: &schema.ID,
-		ManifestList: l.address("metadata/snap-" + c.ID + ".avro"), Summary: w.summary(),
+		ManifestList: l.address(w.listKey()), Summary: w.summary(),
 	}
 	var parent *int64
 	if current := was.CurrentSnapshot(); current != nil {

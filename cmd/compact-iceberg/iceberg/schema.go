@@ -36,6 +36,10 @@ func typeOf(t arrow.DataType, was iceberg.Type) iceberg.Type {
 		return &iceberg.MapType{KeyID: parts[0].ID, KeyType: parts[0].Type, ValueID: parts[1].ID, ValueType: parts[1].Type, ValueRequired: parts[1].Required}
 	case *arrow.Decimal128Type:
 		return iceberg.DecimalTypeOf(int(t.Precision), int(t.Scale))
+	case *arrow.TimestampType:
+		if t.TimeZone == "" {
+			return iceberg.PrimitiveTypes.Timestamp
+		}
 	}
 	return types[t.ID()]
 }
@@ -65,7 +69,9 @@ func byName(t iceberg.Type) map[string]iceberg.NestedField {
 
 // hasColumns reports whether a table has exactly these columns, which have numbers.
 func hasColumns(s *iceberg.Schema, want *arrow.Schema) bool {
-	return slices.EqualFunc(s.Fields(), want.Fields(), func(f iceberg.NestedField, w arrow.Field) bool { return f.ID == idOf(w) })
+	return slices.EqualFunc(s.Fields(), want.Fields(), func(f iceberg.NestedField, w arrow.Field) bool {
+		return f.ID == idOf(w) && f.Name == w.Name
+	})
 }
 
 // firstSchema has the columns that all tables have. A new table has only these, so that their numbers are known
@@ -77,11 +83,18 @@ func firstSchema() *iceberg.Schema {
 
 // number gives each column its number, by which readers find it in the files. A column keeps that of the schema was.
 // Others get numbers after last: also those that have another type now, which Iceberg does not allow.
+//
+// Columns whose names Iceberg cannot have are renamed. One that an earlier release has given a reserved name keeps its
+// number, so its files stay.
 func number(was *iceberg.Schema, last int, columns *arrow.Schema) *arrow.Schema {
 	fields, old := slices.Clone(columns.Fields()), byName(new(was.AsStruct()))
 	renameDotted(fields)
+	renameReserved(fields)
 	for i, c := range fields {
 		known := old[c.Name]
+		if reserved, ok := old[columns.Field(i).Name]; ok && hasReservedName(reserved) {
+			known = reserved
+		}
 		if fields[i] = withIDs(c, known, new(last)); known.Type == nil || !known.Type.Equals(typeOf(fields[i].Type, known.Type)) {
 			fields[i] = withIDs(c, iceberg.NestedField{}, &last)
 		}
@@ -121,6 +134,13 @@ func idOf(f arrow.Field) int {
 
 // newSchema returns the schema of columns that have numbers. They keep what users have set in was.
 func newSchema(was *iceberg.Schema, columns *arrow.Schema) *iceberg.Schema {
+	renamed := slices.Clone(was.Fields())
+	for i, old := range renamed {
+		if n := slices.IndexFunc(columns.Fields(), func(c arrow.Field) bool { return idOf(c) == old.ID }); n >= 0 {
+			renamed[i].Name = columns.Field(n).Name
+		}
+	}
+	was = iceberg.NewSchemaWithIdentifiers(was.ID, was.IdentifierFieldIDs, renamed...)
 	row := typeOf(arrow.StructOf(columns.Fields()...), new(was.AsStruct()))
 	s := iceberg.NewSchema(0, row.(*iceberg.StructType).FieldList...)
 	var identifiers []int
@@ -134,6 +154,20 @@ func newSchema(was *iceberg.Schema, columns *arrow.Schema) *iceberg.Schema {
 		identifiers = append(identifiers, f.ID)
 	}
 	return iceberg.NewSchemaWithIdentifiers(0, identifiers, s.Fields()...)
+}
+
+// requiredColumns returns the paths that can't be null, with the names that the next commit gives to the columns.
+func requiredColumns(s *iceberg.Schema) [][]string {
+	columns := make([]arrow.Field, s.NumFields())
+	row := iceberg.StructType{FieldList: slices.Clone(s.Fields())}
+	for i, f := range row.FieldList {
+		columns[i].Name = f.Name
+	}
+	renameReserved(columns)
+	for i, c := range columns {
+		row.FieldList[i].Name = c.Name
+	}
+	return required(&row, nil)
 }
 
 // required returns the paths of the parts of a type that can't be null.

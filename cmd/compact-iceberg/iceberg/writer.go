@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/apache/iceberg-go"
-	"github.com/apache/iceberg-go/puffin"
 	"github.com/apache/iceberg-go/table"
 
-	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
@@ -39,8 +38,16 @@ func (w *writer) writeManifests(ctx context.Context, old content) error {
 	for _, e := range old.files {
 		keepsVector[w.log.keyOf(e)] = !removed[w.log.keyOf(e)]
 	}
+	var added []vector
 	for _, m := range w.change.Mark {
 		keepsVector[m.File.Path] = false
+		added = append(added, vector{file: w.log.address(m.File.Path), rows: m.Rows})
+	}
+	for _, e := range w.log.sharedVectors(old.vectors) {
+		if file := w.log.key(referenced(e)); keepsVector[file] {
+			keepsVector[file] = false
+			added = append(added, vector{file: referenced(e), was: e})
+		}
 	}
 	var files []iceberg.DataFile
 	for _, f := range w.change.Add {
@@ -53,7 +60,7 @@ func (w *writer) writeManifests(ctx context.Context, old content) error {
 		}
 		files = append(files, file.Build())
 	}
-	vectors, err := w.writeVectors(ctx)
+	vectors, err := w.writeVectors(ctx, added)
 	if err != nil {
 		return err
 	}
@@ -69,54 +76,6 @@ func (w *writer) writeManifests(ctx context.Context, old content) error {
 
 func dataFile(content iceberg.ManifestEntryContent, address string, format iceberg.FileFormat, rows, size int64) (*iceberg.DataFileBuilder, error) {
 	return iceberg.NewDataFileBuilder(*iceberg.UnpartitionedSpec, content, address, format, nil, nil, nil, rows, size)
-}
-
-// writeVectors writes the deletion vectors of the files that the change marks.
-func (w *writer) writeVectors(ctx context.Context) (files []iceberg.DataFile, err error) {
-	if len(w.change.Mark) == 0 {
-		return nil, nil
-	}
-	var body bytes.Buffer
-	to, err := puffin.NewWriter(&body)
-	if err != nil {
-		return nil, err
-	}
-	var blobs []puffin.BlobMetadata
-	vectors := delta.NewVectors(w.change.ID) // the formats share the bytes of a vector
-	for _, m := range w.change.Mark {
-		v, err := vectors.Add(m.Rows)
-		if err != nil {
-			return nil, err
-		}
-		const sizeAndChecksum = 8
-		bitmap := make([]byte, v.Bytes+sizeAndChecksum)
-		if _, err := vectors.Body().ReadAt(bitmap, int64(v.Offset)); err != nil {
-			return nil, err
-		}
-		blob, err := to.AddBlob(puffin.BlobMetadataInput{
-			Type: puffin.BlobTypeDeletionVector, SnapshotID: -1, SequenceNumber: -1, Fields: []int32{},
-			Properties: map[string]string{
-				propertyReferenced: w.log.address(m.File.Path), "cardinality": strconv.FormatInt(v.Cardinality, 10),
-			},
-		}, bitmap)
-		if err != nil {
-			return nil, err
-		}
-		blobs = append(blobs, blob)
-	}
-	if err := to.Finish(); err != nil {
-		return nil, err
-	}
-	key := "d/vectors-" + w.change.ID + ".puffin"
-	for i, m := range w.change.Mark {
-		f, err := dataFile(iceberg.EntryContentPosDeletes, w.log.address(key), iceberg.PuffinFile, int64(m.Rows.GetCardinality()), int64(body.Len()))
-		if err != nil {
-			return nil, err
-		}
-		f.ReferencedDataFile(w.log.address(m.File.Path)).ContentOffset(blobs[i].Offset).ContentSizeInBytes(blobs[i].Length)
-		files = append(files, f.Build())
-	}
-	return files, w.change.Put(ctx, key, bytes.NewReader(body.Bytes()))
 }
 
 // writeManifest writes a manifest that has the old entries and new files. It says which of the old
@@ -169,6 +128,19 @@ func remove(to *iceberg.ManifestWriter, e iceberg.ManifestEntry) (err error) {
 		}
 	}
 	return to.Delete(e)
+}
+
+// listKey returns the key of the manifest list, once the manifests are written.
+//
+// Release 8874cbe and earlier recognize their own snapshots by this name, and take two shortcuts for them. They keep the
+// objects of such a snapshot by name, and would delete all its vectors but the first. And they trust that its files have the
+// columns that they would give the table, so a renamed column would become null. A number in the name makes them
+// treat the snapshot like that of another engine: they read its manifests, and check its files.
+func (w *writer) listKey() string {
+	if w.vectors.added > 1 || slices.ContainsFunc(w.schema.Fields(), mayBeRenamed) {
+		return "metadata/snap-2." + w.change.ID + ".avro"
+	}
+	return "metadata/snap-" + w.change.ID + ".avro"
 }
 
 // writeList writes the list of the manifests of a snapshot. From version 3 on, each row has a number; the
