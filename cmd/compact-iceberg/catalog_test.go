@@ -159,3 +159,38 @@ func TestATableCanBeInACatalog(t *testing.T) {
 		}
 	}
 }
+
+func TestATableThatAthenaCannotReadGetsOneWarning(t *testing.T) {
+	for name, value := range map[string]string{"ACCESS_KEY_ID": "dummy", "SECRET_ACCESS_KEY": "dummy", "REGION": "us-east-1", "EC2_METADATA_DISABLED": "true"} {
+		t.Setenv("AWS_"+name, value)
+	}
+	for _, c := range []struct {
+		flag, mode         string
+		ofFormat, ofColumn bool
+	}{
+		{"--catalog-sign=glue", "merge-on-read", true, false},
+		{"--catalog-sign=glue", "copy-on-write", false, false},
+		{"--catalog-sign=s3tables", "merge-on-read", true, true},
+		{"--warehouse=1:s3tablescatalog/lake", "copy-on-write", false, true},
+		{"--warehouse=other", "merge-on-read", false, false},
+	} {
+		t.Setenv("LEDGERFOLD_STORE", t.TempDir())
+		url := catalogServer(t, filepath.Join(t.TempDir(), "warehouse"))
+		run := func(p *program.Program, in string, words ...string) string {
+			var errs strings.Builder
+			if code := p.Run(t.Context(), words, program.Streams{In: strings.NewReader(in), Out: io.Discard, Err: &errs}); code != program.Done {
+				t.Fatalf("%q: exit %d\n%s", words, code, errs.String())
+			}
+			return errs.String()
+		}
+		run(compact.Program(), "", "create", "orders", "--set", "table_mode="+c.mode)
+		for i, line := range []string{`{"key":"a","value":"{\"Total\":1}"}`, `{"key":"b","value":"{\"Total\":2}"}`} {
+			run(compact.Program(), line, "ingest", "orders")
+			got := run(icebergProgram(), "", "publish", "orders", "--catalog", url, "--namespace", "shop", c.flag)
+			isFirst := i == 0
+			if strings.Contains(got, "table_mode=copy-on-write") != (c.ofFormat && isFirst) || strings.Contains(got, "Total") != (c.ofColumn && isFirst) {
+				t.Errorf("%+v, update %d: got %q", c, i, got)
+			}
+		}
+	}
+}

@@ -149,5 +149,9 @@ func openInCatalog(ctx context.Context, s *program.Session, t *manifest.Topic, t
 	at.Catalog = catalogFlags(s)
 	location := at.Address
 	at.Objects, err = catalog.OpenStore(ctx, func(ctx context.Context) (objstore.Store, error) { return open(ctx, location) })
-	return at, &iceberg.Log{Objects: at.Objects, Location: at.Address, Catalog: catalog}, err
+	table := &iceberg.Log{Objects: at.Objects, Location: at.Address, Catalog: catalog}
+	if service := icebergmeta.ServiceOf(s.Flags.String("catalog"), s.Flags.String("warehouse"), s.Flags.String("catalog-sign")); service != "" {
+		return at, awsLog{table, service, s.Log}, err
+	}
+	return at, table, err
 }

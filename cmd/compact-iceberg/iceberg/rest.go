@@ -19,6 +19,7 @@ import (
 	"github.com/apache/iceberg-go/table"
 
 	"github.com/ledgerfold/ledgerfold/delta"
+	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
@@ -62,7 +63,7 @@ type RESTSettings struct {
 // OpenREST opens the catalog for the table that is called name in a namespace, which can have dots. In S3 Tables,
 // the characters of name that the service does not allow are replaced. Requests are retried while the catalog is busy.
 func OpenREST(ctx context.Context, s RESTSettings, namespace, name string) (*REST, error) {
-	if s.isS3Tables() {
+	if icebergmeta.ServiceOf(s.URL, s.Warehouse, s.Sign) == icebergmeta.S3Tables {
 		var err error
 		if name, err = nameInS3Tables(namespace, name); err != nil {
 			return nil, fmt.Errorf("open Iceberg catalog: %w", err)

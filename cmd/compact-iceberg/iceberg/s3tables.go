@@ -9,12 +9,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-// isS3Tables reports whether the settings name a table bucket of Amazon S3 Tables, directly or through AWS Glue.
-func (s RESTSettings) isS3Tables() bool {
-	return s.Sign == "s3tables" || strings.Contains(s.Warehouse, ":s3tables:") || strings.Contains(s.Warehouse, "s3tablescatalog/") ||
-		strings.Contains(s.URL, "://s3tables.")
-}
-
 // s3TablesName matches the names that S3 Tables allows for a table or a namespace.
 var s3TablesName = regexp.MustCompile(`^[0-9a-z]([0-9a-z_]{0,253}[0-9a-z])?$`)
 
