@@ -35,7 +35,7 @@ func (s *Schema) Arrow() *arrow.Schema {
 		if c.Type == Nested {
 			f.Type = nestedType(s.structure(i))
 		} else {
-			f.Type = c.Type.arrowType()
+			f.Type = c.Type.arrowType(s.origins[i].hint.Kind)
 		}
 		fields = append(fields, f)
 	}

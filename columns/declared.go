@@ -45,6 +45,8 @@ func (s *Schema) WithDeclared(row declared.Type) Schema {
 		switch {
 		case i < 0:
 			all.addFor(origin{member: f.Name, hint: hint}, first)
+		case hint.Kind.IsTimestamp() && all.origins[i].hint.Kind.IsTimestamp(): // only the zone may differ, and the values do not decide that
+			all.columns[i].Type, all.origins[i].hint = first, hint
 		case all.columns[i].IsGiven:
 			if first == Binary && all.columns[i].Type == Binary {
 				all.origins[i].hint = hint
@@ -111,8 +113,8 @@ func (s *Schema) Surprises(old *Schema) (all []string) {
 		switch i, member := old.find([]byte(c.Name)), s.origins[n].member; {
 		case i < 0 && c.Name != cmp.Or(columnName(member), "_"):
 			all = append(all, fmt.Sprintf("%s has the field %q, whose name is taken", c.Name, member))
-		case i >= 0 && !c.IsGiven && old.columns[i].Type != None && old.columns[i].Type.shown() != c.Type.shown():
-			all = append(all, fmt.Sprintf("%s was %s and is %s", c.Name, old.columns[i].Type.shown(), c.Type.shown()))
+		case i >= 0 && !c.IsGiven && old.columns[i].Type != None && old.typeName(i) != s.typeName(n):
+			all = append(all, fmt.Sprintf("%s was %s and is %s", c.Name, old.typeName(i), s.typeName(n)))
 		case i >= 0 && c.Type == Nested:
 			all = appendChangedParts(all, c.Name, old.structure(i), s.structure(n))
 		}
@@ -125,12 +127,14 @@ func (s *Schema) Surprises(old *Schema) (all []string) {
 	return all
 }
 
+func (s *Schema) typeName(i int) string { return s.columns[i].Type.nameWith(s.origins[i].hint.Kind) }
+
 // appendChangedParts describes the parts of a nested column that have another type now.
 func appendChangedParts(all []string, path string, was, now declared.Type) []string {
 	if was.Kind == declared.Any {
 		return all
 	}
-	if from, to := partType(was), partType(now); from != to {
+	if from, to := partType(was).nameWith(was.Kind), partType(now).nameWith(now.Kind); from != to {
 		return append(all, fmt.Sprintf("%s was %s and is %s", path, from, to))
 	}
 	for n, f := range now.Fields {
@@ -167,6 +171,8 @@ func startOf(t declared.Type) (first Type, hint declared.Type) {
 		return Date, t
 	case declared.Timestamp, declared.LocalTimestamp:
 		return Timestamp, declared.Type{Kind: declared.Timestamp}
+	case declared.Zoneless:
+		return Timestamp, t
 	case declared.Decimal:
 		if t.Precision > MaxDigits && 0 <= t.Scale && t.Scale <= MaxDigits/2 {
 			return Decimal(MaxDigits, t.Scale), t

@@ -102,7 +102,11 @@ func textOf(column arrow.Array, row int) []byte {
 	case *array.Decimal128:
 		return []byte(column.Value(row).ToString(column.DataType().(*arrow.Decimal128Type).Scale))
 	case *array.Timestamp:
-		return timeText(column.Value(row))
+		text := timeText(column.Value(row))
+		if column.DataType().(*arrow.TimestampType).TimeZone == "" {
+			return bytes.TrimSuffix(text, []byte("Z"))
+		}
+		return text
 	case *array.Struct, *array.List, *array.Map:
 		return appendJSON(nil, column, row)
 	}

@@ -34,7 +34,7 @@ func keyOf(t declared.Type) declared.Type {
 func nestedType(t declared.Type) arrow.DataType {
 	switch part := partType(t); {
 	case part != Nested:
-		return part.arrowType()
+		return part.arrowType(t.Kind)
 	case t.Kind == declared.List:
 		return arrow.ListOfField(arrow.Field{Name: "element", Type: nestedType(t.Fields[0].Type), Nullable: true})
 	case t.Kind == declared.Map:

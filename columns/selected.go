@@ -54,7 +54,7 @@ func (s *Selector) newSelected(choice Choice) *selected {
 		c.to = newVector(nestedType(s.schema.structure(c.column)))
 		c.add = nestedAdder(s.schema.structure(c.column), c.to, &s.splitter)
 	default:
-		c.to = newVector(c.Type.arrowType())
+		c.to = newVector(c.Type.arrowType(hint))
 		c.add = leafAdder(c.Type, hint, c.to, &s.splitter)
 		c.shortcut = shortcutOf(Column{Type: c.Type, IsGiven: true}, hint, &s.splitter)
 		c.takesBytes = c.Type == Binary && hint != declared.Base64

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -78,7 +79,7 @@ func NewSelector(table Schema, choices []Choice) (*Selector, error) {
 			i = s.builder.fields.FieldIndices(c.Name)[0]
 		}
 		f.Type, s.built[c.Name] = s.builder.fields.Field(i).Type, i
-		if c.Type != None && !arrow.TypeEqual(f.Type, c.Type.arrowType()) {
+		if c.Type != None && !arrow.TypeEqual(f.Type, c.Type.arrowType(declared.Any)) {
 			return nil, fmt.Errorf("column %q has the type %s, and cannot be read as %s", c.Name, f.Type, c.Type)
 		}
 		s.selected, fields = append(s.selected, nil), append(fields, f)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 )
 
 // Type is the type of a column.
@@ -41,7 +43,7 @@ const (
 
 	Date
 	DateDays
-	Timestamp // all timestamps have microseconds, and are in UTC
+	Timestamp // all timestamps have microseconds, and are in UTC unless their input has declared that they have no zone
 	TimestampSeconds
 	TimestampMillis
 	TimestampMicros
@@ -93,6 +95,16 @@ func (t Type) shown() Type {
 	return t
 }
 
+// nameWith returns the name of the type that other tools see, for a column with a hint.
+func (t Type) nameWith(hint declared.Kind) string {
+	if t.isZoneless(hint) {
+		return "timestamp without a zone"
+	}
+	return t.shown().String()
+}
+
+func (t Type) isZoneless(hint declared.Kind) bool { return t == Timestamp && hint == declared.Zoneless }
+
 var decimalText = regexp.MustCompile(`^decimal\((\d+)(?:,(\d+))?\)$`)
 
 // parseType reads what String prints.
@@ -125,8 +137,11 @@ func (t Type) holds(u Type) bool { return t.Join(u) == t }
 // isLike reports whether columns of t and u have the same values of the same messages.
 func (t Type) isLike(u Type) bool { return t == u || min(t, u) == Int53 && max(t, u) == Long }
 
-// arrowType returns the type of t in Arrow.
-func (t Type) arrowType() arrow.DataType {
+// arrowType returns the type in Arrow of a column of type t that has a hint.
+func (t Type) arrowType(hint declared.Kind) arrow.DataType {
+	if t.isZoneless(hint) {
+		return zonelessMicros
+	}
 	switch t {
 	case Int53, Long:
 		return arrow.PrimitiveTypes.Int64
@@ -149,4 +164,7 @@ func (t Type) arrowType() arrow.DataType {
 	return &arrow.Decimal128Type{Precision: int32(digits), Scale: int32(scale)}
 }
 
-var micros = &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"}
+var (
+	micros         = &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "UTC"}
+	zonelessMicros = &arrow.TimestampType{Unit: arrow.Microsecond}
+)

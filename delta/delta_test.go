@@ -87,6 +87,30 @@ func TestACheckpointHasWhatTheCommitsHave(t *testing.T) {
 
 // TestChangesOfOthersCount: properties are kept and used, and a table that needs something unknown
 // is not written.
+func TestTheProtocolFollowsTimesWithoutAZone(t *testing.T) {
+	zoneless := arrow.NewSchema([]arrow.Field{{Name: "list", Type: arrow.ListOf(&arrow.TimestampType{Unit: arrow.Microsecond})}}, nil)
+	table := &Table{Objects: new(mem.Store)}
+	for i, step := range []struct {
+		change Change
+		want   string
+	}{
+		{Change{Schema: schema}, "{3 7 [deletionVectors] [deletionVectors]}"},
+		{Change{Schema: zoneless}, "{3 7 [deletionVectors timestampNtz] [deletionVectors timestampNtz]}"},
+		{Change{Schema: schema}, "{3 7 [deletionVectors timestampNtz] [deletionVectors timestampNtz]}"},
+		{Change{Schema: schema, DropVectors: true}, "{1 2 [] []}"},
+		{Change{Schema: zoneless}, "{3 7 [timestampNtz] [appendOnly invariants timestampNtz]}"},
+	} {
+		s, _ := latest(t, table)
+		step.change.ID, step.change.Time = fmt.Sprint(i), start
+		if _, err := table.Commit(ctx, s, step.change); err != nil {
+			t.Fatal(err)
+		}
+		if s, _ = latest(t, table); fmt.Sprint(*s.protocol) != step.want {
+			t.Errorf("step %d: got %v, want %s", i, *s.protocol, step.want)
+		}
+	}
+}
+
 func TestChangesOfOthersCount(t *testing.T) {
 	store := new(mem.Store)
 	table := &Table{Objects: store}

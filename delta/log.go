@@ -162,7 +162,7 @@ type Change struct {
 	Add        []*File
 
 	// DropVectors makes the table one for readers of version 1. No file may have a deletion vector after
-	// the commit. AllowVectors takes that back. A new table allows them.
+	// the commit, and a timestamp without a zone keeps the table at version 3. AllowVectors takes that back. A new table allows them.
 	DropVectors, AllowVectors bool
 
 	// Later runs the work that follows a commit and does not decide whether it counts. It may do so in the background.

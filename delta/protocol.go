@@ -17,6 +17,7 @@ type protocol struct {
 
 const (
 	featureVectors  = "deletionVectors"
+	featureZoneless = "timestampNtz"
 	propertyVectors = "delta.enableDeletionVectors"
 )
 
@@ -30,20 +31,32 @@ var impliedFeatures = [][]string{2: {"appendOnly", "invariants"}, 3: {"checkCons
 
 // changedProtocol returns the protocol after c, or nil if it stays as it is. Features of others are kept.
 func (s *State) changedProtocol(c Change) *protocol {
-	if s.protocol != nil && !c.DropVectors && !c.AllowVectors {
+	needsZoneless := hasZoneless(c.Schema.Fields())
+	lacksZoneless := needsZoneless && s.protocol != nil && !slices.Contains(s.protocol.ReaderFeatures, featureZoneless)
+	if s.protocol != nil && !c.DropVectors && !c.AllowVectors && !lacksZoneless {
 		return nil
 	}
 	var readers, writers []string
 	if p := s.protocol; p != nil {
-		isVectors := func(f string) bool { return f == featureVectors }
-		readers, writers = slices.DeleteFunc(slices.Clone(p.ReaderFeatures), isVectors), slices.DeleteFunc(slices.Clone(p.WriterFeatures), isVectors)
+		readers, writers = slices.Clone(p.ReaderFeatures), slices.Clone(p.WriterFeatures)
 		if p.MinWriter < 7 {
 			writers = slices.Concat(impliedFeatures[:max(0, p.MinWriter)+1]...)
 		}
 	}
+	set := func(feature string, isOn bool) {
+		isSame := func(f string) bool { return f == feature }
+		readers, writers = slices.DeleteFunc(readers, isSame), slices.DeleteFunc(writers, isSame)
+		if isOn {
+			readers, writers = append(readers, feature), append(writers, feature)
+		}
+	}
+	if s.protocol == nil || c.DropVectors || c.AllowVectors {
+		set(featureVectors, !c.DropVectors)
+	}
+	if needsZoneless || c.DropVectors {
+		set(featureZoneless, needsZoneless)
+	}
 	switch {
-	case !c.DropVectors:
-		return &protocol{3, 7, append(readers, featureVectors), append(writers, featureVectors)}
 	case len(readers) > 0:
 		return &protocol{3, 7, readers, writers}
 	case slices.ContainsFunc(writers, func(f string) bool { return !slices.Contains(impliedFeatures[2], f) }):
@@ -57,7 +70,7 @@ func (s *State) changedProtocol(c Change) *protocol {
 // files of its own: readers derive it from the files that a commit adds and removes.
 var knownFeatures = []string{
 	featureVectors, "appendOnly", "invariants", "checkConstraints", "generatedColumns", "identityColumns", "changeDataFeed",
-	"timestampNtz", "variantType", "vacuumProtocolCheck",
+	featureZoneless, "variantType", "vacuumProtocolCheck",
 }
 
 // check returns an error if another program has changed the table so that this one would write

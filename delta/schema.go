@@ -77,12 +77,28 @@ func typeOf(t arrow.DataType, was compound) json.RawMessage {
 		value = fmt.Sprintf("decimal(%d,%d)", t.Precision, t.Scale)
 	default:
 		value = typeNames[t.ID()]
+		if isZoneless(t) {
+			value = "timestamp_ntz"
+		}
 	}
 	text, err := json.Marshal(value)
 	if err != nil {
 		panic(err) // it has only texts, and JSON that was read
 	}
 	return text
+}
+
+func isZoneless(t arrow.DataType) bool {
+	timestamp, ok := t.(*arrow.TimestampType)
+	return ok && timestamp.TimeZone == ""
+}
+
+// hasZoneless reports whether a column, or a part of one, is a timestamp without a zone.
+func hasZoneless(columns []arrow.Field) bool {
+	return slices.ContainsFunc(columns, func(f arrow.Field) bool {
+		nested, isNested := f.Type.(arrow.NestedType)
+		return isZoneless(f.Type) || isNested && hasZoneless(nested.Fields())
+	})
 }
 
 func fieldsOf(t *arrow.StructType, was compound) []field {

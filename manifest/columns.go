@@ -54,6 +54,9 @@ type types struct {
 
 	// Replaced holds the rows of all earlier types, which the log has up to its entry.
 	Replaced nextTypes `json:"replaced,omitzero"`
+
+	// IsZoneless says that timestamps without a zone get columns without one. See zoneless.go.
+	IsZoneless bool `json:"zoneless,omitempty"`
 }
 
 // typesSource has the types in its Origin, for the reason that readingSource gives.
@@ -73,7 +76,11 @@ func (m *Manifest) types(ctx context.Context) (t types, err error) {
 	return t.at(m.Horizon), nil
 }
 
-func (t types) changes() ([]change[Source], error) {
+// storeTypes returns the changes that give m the types, and names the feature that they may need.
+func (m *Manifest) storeTypes(t types) ([]change[Source], error) {
+	if t.hasZonelessTimes() {
+		m.require(zonelessTimes)
+	}
 	text, err := json.Marshal(t)
 	return []change[Source]{put(Source{Name: typesSource, Lines: 1, Origin: string(text)})}, err
 }
@@ -95,7 +102,10 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 		return nil, err
 	}
 	if t.wasReplaced() {
-		return t.withNext(m.Last, all).changes()
+		return m.storeTypes(t.withNext(m.Last, all))
+	}
+	if t.Declared.Kind != declared.Struct {
+		t = m.decideZones(t)
 	}
 	replaced := make(map[string]bool)
 	for i, f := range all.Fields {
@@ -105,7 +115,7 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 		}
 	}
 	if t.Declared = all; len(replaced) == 0 || !m.isTyped(t) {
-		return t.changes()
+		return m.storeTypes(t)
 	}
 	return m.forget(t, func(field string) bool { return replaced[field] })
 }
@@ -113,16 +123,16 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 // forget returns what stores t without the types that the columns of some fields have got.
 func (m *Manifest) forget(t types, isMeant func(field string) bool) ([]change[Source], error) {
 	if m.Schema = ""; t.Columns == "" {
-		return t.changes()
+		return m.storeTypes(t)
 	}
 	s, err := columns.Decode(t.Columns)
 	if err != nil {
 		return nil, err
 	}
 	s = s.WithoutTypes(isMeant)
-	s = s.WithDeclared(t.Declared)
+	s = s.WithDeclared(m.columnTypes(t))
 	t.Columns = s.Encode()
-	return t.changes()
+	return m.storeTypes(t)
 }
 
 // isTyped reports whether the tables of the topic get the types of its inputs.
@@ -134,13 +144,13 @@ func (m *Manifest) isTyped(t types) bool {
 }
 
 // inferred returns the columns that are known without the setting schema.
-func (t types) inferred(detects bool) (columns.Schema, error) {
+func (m *Manifest) inferred(t types) (columns.Schema, error) {
 	s, err := columns.Decode(cmp.Or(t.Columns, "*"))
-	s = s.WithDetection(detects)
+	s = s.WithDetection(m.Settings.detects())
 	if t.IsExact {
-		return s.OnlyDeclared(t.Declared), err
+		return s.OnlyDeclared(m.columnTypes(t)), err
 	}
-	return s.WithDeclared(t.Declared), err
+	return s.WithDeclared(m.columnTypes(t)), err
 }
 
 // HasLostTypes reports whether the topic had typed tables, and then one was published without types, as by
@@ -179,15 +189,15 @@ func (m *Manifest) valueColumns(ctx context.Context) (columns.Schema, error) {
 	if err != nil || !m.isTyped(t) {
 		return plain, err
 	}
-	inferred, err := t.inferred(m.Settings.detects())
+	inferred, err := m.inferred(t)
 	s := plain.Given()
 	s = s.WithDetection(m.Settings.detects())
 	s = s.WithDeclared(declared.Type{})
 	s = s.Join(&inferred)
 	if t.IsExact {
-		return s.OnlyDeclared(t.Declared), err
+		return s.OnlyDeclared(m.columnTypes(t)), err
 	}
-	s = s.WithDeclared(t.Declared)
+	s = s.WithDeclared(m.columnTypes(t))
 	if s.IsPlain() { // then release 6fcb881 infers the same columns, and may have widened them
 		s = s.Join(&plain)
 	}
@@ -221,12 +231,12 @@ func (m *Manifest) widenTyped(ctx context.Context, s *columns.Schema) (all colum
 	if err != nil {
 		return all, err
 	}
-	if all, err = t.inferred(m.Settings.detects()); err != nil {
+	if all, err = m.inferred(t); err != nil {
 		return all, err
 	}
 	all = all.Join(s)
 	t.Columns = all.Encode()
-	changes, err := t.changes()
+	changes, err := m.storeTypes(t)
 	if err != nil {
 		return all, err
 	}
@@ -235,7 +245,7 @@ func (m *Manifest) widenTyped(ctx context.Context, s *columns.Schema) (all colum
 
 // ResetTypes makes the topic learn the types of its columns again: inferred ones from the rows that it has now,
 // and declared ones from the next input that has values for them. It also ends the effect of Append.ReplacesTypes, so
-// fields that are not declared get columns again. It conflicts with nothing. If the tables of the topic are not typed,
+// fields that are not declared get columns again, and times without a zone get the type that a new topic would give them. It conflicts with nothing. If the tables of the topic are not typed,
 // the error is ErrUntyped.
 type ResetTypes struct{}
 
@@ -253,7 +263,7 @@ func (ResetTypes) apply(ctx context.Context, m *Manifest) error {
 		t = types{Declared: t.newest()}
 	}
 	t.Declared = t.Declared.Emptied()
-	changes, err := m.forget(t, func(string) bool { return true })
+	changes, err := m.forget(m.decideZones(t), func(string) bool { return true })
 	if err != nil {
 		return err
 	}

@@ -91,10 +91,13 @@ func (m *Manifest) replaceTypes(ctx context.Context, rows declared.Type) ([]chan
 		return nil, err
 	}
 	m.require(exactTypes)
+	if t.newest().Kind != declared.Struct {
+		t = m.decideZones(t)
+	}
 	if earlier := t.ofLog(m.RetainedAfter); earlier.Kind == declared.Struct {
 		t.Replaced = nextTypes{Through: m.Last, Declared: earlier}
 	}
-	return t.withNext(m.Last, rows).changes()
+	return m.storeTypes(t.withNext(m.Last, rows))
 }
 
 // LogTypes is DeclaredTypes for the rows of the log after an entry, including those whose types a source has replaced since.
@@ -126,7 +129,7 @@ func (m *Manifest) restoreReplacedTypes(ctx context.Context) error {
 	if err != nil || !t.hasReplacedAfter(m.RetainedAfter) {
 		return err
 	}
-	changes, err := m.forget(types{Declared: t.ofLog(m.RetainedAfter)}, func(string) bool { return true })
+	changes, err := m.forget(types{Declared: t.ofLog(m.RetainedAfter), IsZoneless: t.IsZoneless}, func(string) bool { return true })
 	if err != nil {
 		return err
 	}

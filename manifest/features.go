@@ -61,6 +61,7 @@ var features = []feature{
 	historyFeature,
 	detectedColumns,
 	foldAll,
+	zonelessTimes,
 }
 
 // eventNanos is named while parts of a millisecond decide which message of a key wins.

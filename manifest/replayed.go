@@ -64,6 +64,7 @@ func (m *Manifest) details(ctx context.Context) (Details, error) {
 	if err != nil {
 		return d, err
 	}
+	known.IsZoneless = m.isZoneless(known)
 	known.Next = nil
 	known.Replaced = nextTypes{}
 	hasOffsets := slices.ContainsFunc(m.Merged, func(source Merged) bool { return source.Pulsar == nil })
@@ -155,6 +156,7 @@ func (m *Manifest) Replayed(then Moment, compacted []Segment) (*Manifest, error)
 	past.Settings.EventTimeOrder = then.EventTimeOrder
 	past.Settings.Schema = state.Setting
 	past.Settings.Columns = state.Mode
+	past.Settings.CopyOnWrite = false // the types of the state already follow the mode of that time
 	if state.HasOffsets {
 		past.Merged = m.Merged
 	}

@@ -71,6 +71,9 @@ func deltaBound(t arrow.DataType, bound any, isUpper bool) any {
 		if isUpper {
 			at = at.Add(time.Millisecond - time.Microsecond)
 		}
+		if t.(*arrow.TimestampType).TimeZone == "" {
+			return timeBound(at, "2006-01-02T15:04:05.000")
+		}
 		return timeBound(at, "2006-01-02T15:04:05.000Z")
 	}
 	return bound

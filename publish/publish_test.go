@@ -2,13 +2,18 @@ package publish_test
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/test/tabletest"
+	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
@@ -119,4 +124,30 @@ func TestATableFromBeforeTheSnapshotCanBePurged(t *testing.T) {
 
 func TestADamagedTableIsRepairedAtAPoint(t *testing.T) {
 	tabletest.ADamagedTableIsRepairedAtAPoint(t, deltaTables)
+}
+
+func TestTimesWithoutAZoneKeepNone(t *testing.T) {
+	tabletest.TimesWithoutAZoneKeepNone(t, deltaTables)
+}
+
+func TestAColumnNamedLikeOneOfSparkEndsTheVectors(t *testing.T) {
+	topic, table := testtopic.New(t, "segment_bytes=1KiB", "max_dead_share=1"), new(mem.Store)
+	padding := strings.Repeat("x", 400)
+	for step, messages := range [][]string{
+		{`0:0 a={"s":"` + padding + `"}`, `0:1 b={"s":"` + padding + `"}`, `0:2 c={"s":"` + padding + `"}`},
+		{`0:3 a={"s":""}`},
+		{`0:4 b={"_metadata":1}`},
+	} {
+		topic.Add(messages...)
+		_, err := compactor.Run(t.Context(), topic.Topic, compactor.Job{})
+		topic.Must(err)
+		result, err := publish.Run(t.Context(), topic.Topic, table, publish.Options{})
+		topic.Must(err)
+		s, err := publish.NewDeltaLog(table).Latest(t.Context())
+		topic.Must(err)
+		hasVectors := slices.ContainsFunc(s.Files, func(f *publish.File) bool { return f.Deleted > 0 })
+		if hasVectors != (step == 1) || result.Rows != 3 {
+			t.Errorf("step %d: %d rows, vectors: %t", step, result.Rows, hasVectors)
+		}
+	}
 }

@@ -2,6 +2,8 @@
 // JSON, which does not tell a decimal from a double, or a date from a text.
 package declared
 
+import "slices"
+
 // Type is the type of a value. Each value can also be null. A Type is not changed after it is made.
 type Type struct {
 	Kind      Kind    `json:"kind"`
@@ -46,7 +48,31 @@ const (
 	List                       // a list
 	Map                        // an object
 	Base64                     // bytes, which are base64 under the plain name of their member, as Kafka Connect writes them
+
+	// Zoneless is a LocalTimestamp whose column has no zone either. No input declares it; see Type.WithZonelessTimes.
+	// The column of a plain LocalTimestamp takes the times as UTC.
+	Zoneless
 )
+
+// IsTimestamp reports whether a value of kind k has a date and a time of day.
+func (k Kind) IsTimestamp() bool { return k == Timestamp || k == LocalTimestamp || k == Zoneless }
+
+// HasLocalTimes reports whether t or one of its parts is a LocalTimestamp.
+func (t Type) HasLocalTimes() bool {
+	return t.Kind == LocalTimestamp || slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Type.HasLocalTimes() })
+}
+
+// WithZonelessTimes returns t with Zoneless in the place of each LocalTimestamp.
+func (t Type) WithZonelessTimes() Type {
+	if t.Kind == LocalTimestamp {
+		return Type{Kind: Zoneless}
+	}
+	t.Fields = slices.Clone(t.Fields)
+	for i, f := range t.Fields {
+		t.Fields[i].Type = f.Type.WithZonelessTimes()
+	}
+	return t
+}
 
 // BinaryFields returns the names of the fields of bytes that no other field has with a suffix. A nil type has none.
 func (t *Type) BinaryFields(suffix string) (names []string) {

@@ -39,8 +39,10 @@ func (t Type) Join(u Type) Type {
 		return u.Join(Type{Kind: Decimal, Precision: 19})
 	case t.Kind >= Int && u.Kind <= Decimal:
 		return Type{Kind: Double}
-	case (t.Kind == Date || t.Kind == Timestamp) && (u.Kind == Timestamp || u.Kind == LocalTimestamp):
-		return Type{Kind: Timestamp}
+	case t.Kind == Date && u.Kind.IsTimestamp():
+		return u
+	case t.Kind == Timestamp && u.Kind == LocalTimestamp:
+		return t
 	}
 	return Type{Kind: String}
 }
@@ -132,7 +134,7 @@ func (t Type) bounded(depth int, parts *int) Type {
 var kindNames = []string{
 	Any: "any", Cell: "cell", Boolean: "boolean", Int: "int", Long: "long", Float: "float", Double: "double", Decimal: "decimal",
 	String: "string", Binary: "binary", Date: "date", Time: "time", Timestamp: "timestamp", LocalTimestamp: "local_timestamp",
-	Struct: "struct", List: "list", Map: "map", Base64: "base64",
+	Struct: "struct", List: "list", Map: "map", Base64: "base64", Zoneless: "zoneless",
 }
 
 func (k Kind) String() string { return kindNames[k] }

@@ -48,7 +48,7 @@ func nodeOf(t arrow.DataType) parquet.Node {
 	case arrow.INT64:
 		return parquet.Int(64)
 	case arrow.TIMESTAMP:
-		return parquet.Timestamp(parquet.Microsecond)
+		return parquet.TimestampAdjusted(parquet.Microsecond, t.(*arrow.TimestampType).TimeZone != "")
 	case arrow.DATE32:
 		return parquet.Date()
 	case arrow.DECIMAL128:

@@ -137,3 +137,7 @@ func TestATableFromBeforeTheSnapshotCanBePurged(t *testing.T) {
 func TestADamagedTableIsRepairedAtAPoint(t *testing.T) {
 	tabletest.ADamagedTableIsRepairedAtAPoint(t, icebergTables)
 }
+
+func TestTimesWithoutAZoneKeepNone(t *testing.T) {
+	tabletest.TimesWithoutAZoneKeepNone(t, icebergTables)
+}

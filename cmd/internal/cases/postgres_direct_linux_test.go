@@ -167,7 +167,7 @@ func (r *replica) icebergScan(topic string) string {
 var duckTypes = map[string]string{
 	"smallint": "BIGINT", "integer": "BIGINT", "bigint": "BIGINT", "boolean": "BOOLEAN", "bytea": "BLOB", "real": "FLOAT", "double precision": "DOUBLE",
 	"numeric": "DECIMAL", "numeric(12,2)": "DECIMAL(12,2)", "numeric(20,4)": "DECIMAL(20,4)", "numeric(38,10)": "DECIMAL(38,10)",
-	"date": "DATE", "timestamp without time zone": "TIMESTAMP WITH TIME ZONE", "timestamp with time zone": "TIMESTAMP WITH TIME ZONE",
+	"date": "DATE", "timestamp without time zone": "TIMESTAMP", "timestamp with time zone": "TIMESTAMP WITH TIME ZONE",
 	"price": "DECIMAL(12,2)", "counts": "BIGINT[]", // domains
 }
 

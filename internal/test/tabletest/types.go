@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/ledgerfold/ledgerfold"
@@ -16,6 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
+	"github.com/ledgerfold/ledgerfold/scan"
 )
 
 // rowType returns the type of rows with fields such as "id long".
@@ -131,20 +133,101 @@ func ReplacedTypesWaitForTheirRows(t *testing.T, format Format) {
 	w.wantTable("c19 boolean", `_key="a" c19=true`)
 }
 
+// TimesWithoutAZoneKeepNone tests which topics give such times a column without a zone, and when that changes.
+func TimesWithoutAZoneKeepNone(t *testing.T, format Format) {
+	row := rowType("wall local_timestamp", "never local_timestamp", "instant timestamp")
+	row.Fields[1].IsEmpty = true
+	row.Fields = append(row.Fields, declared.Field{Name: "inner", Type: rowType("wall local_timestamp")})
+	const message = `a={"wall":"2026-03-01T02:00:00","instant":"2026-03-01T02:00:00Z","inner":{"wall":"2026-03-01T02:00:00"}}`
+	const zoneless = "wall never inner.wall"
+	for _, fold := range []string{"fold=last", "fold=all"} {
+		for _, isExact := range []bool{false, true} {
+			begin := func(mode string) *world {
+				w := newWorld(t, format, fold, "table_mode="+mode)
+				w.appendRows(message)
+				w.commitCursor(manifest.Append{ConsistentAt: "0/1", Types: row, ReplacesTypes: isExact}, false)
+				w.compact()
+				return w
+			}
+			w := begin("merge-on-read")
+			w.wantZoneless(zoneless, "")
+			if !slices.Contains(w.Head().Features(), "zoneless_times") {
+				t.Errorf("earlier releases may write the topic: %v", w.Head().Features())
+			}
+			w.Set("table_mode=copy-on-write")
+			w.wantZoneless("", "wall was timestamp without a zone and is timestamp")
+			w.Set("table_mode=merge-on-read")
+			w.wantZoneless(zoneless, "inner.wall was timestamp and is timestamp without a zone")
+
+			w = begin("copy-on-write")
+			w.wantZoneless("", "")
+			w.Set("table_mode=merge-on-read")
+			w.wantZoneless("", "")
+			if slices.Contains(w.Head().Features(), "zoneless_times") {
+				t.Error("earlier releases are refused without need")
+			}
+			w.Apply(manifest.ResetTypes{})
+			w.wantZoneless(zoneless, "never was timestamp and is timestamp without a zone")
+		}
+	}
+}
+
+// wantZoneless publishes, and compares the columns that have no zone in the table's one file, and a part of the warning.
+func (w *world) wantZoneless(want, surprise string) {
+	w.Helper()
+	result, err := w.publish(w.table)
+	w.Must(err)
+	if !strings.Contains(result.Surprises, surprise) || (surprise == "") != (result.Surprises == "") || result.Wrote.Unfit > 0 {
+		w.Fatalf("got %+v, want the surprise %q", result, surprise)
+	}
+	snapshot, err := w.format.Log(w.table, Address).Latest(context.Background())
+	w.Must(err)
+	body, err := w.table.Get(context.Background(), snapshot.Files[0].Path, 1<<30)
+	w.Must(err)
+	file, err := parquet.OpenFile(bytes.NewReader(body), int64(len(body)))
+	w.Must(err)
+	var got []string
+	for _, path := range file.Schema().Columns() {
+		leaf, _ := file.Schema().Lookup(path...)
+		if strings.Contains(leaf.Node.Type().String(), "isAdjustedToUTC=false") {
+			got = append(got, strings.Join(path, "."))
+		}
+	}
+	if len(snapshot.Files) != 1 || strings.Join(got, " ") != want {
+		w.Fatalf("the first of %d files has no zone in %q, want %q", len(snapshot.Files), got, want)
+	}
+	w.wantZonelessScan(want != "")
+}
+
+// wantZonelessScan compares the type of the column wall in a scan. A scan that asks for a timestamp always gets UTC.
+func (w *world) wantZonelessScan(want bool) {
+	w.Helper()
+	for i, option := range []scan.Option{scan.Columns("wall"), scan.Columns("wall", "_rest"), scan.Column("wall", scan.Timestamp)} {
+		s, err := scan.Of(w.Topic.Topic).Scan(context.Background(), option)
+		w.Must(err)
+		schema, err := s.Schema(context.Background())
+		w.Must(err)
+		if zone := schema.Field(0).Type.(*arrow.TimestampType).TimeZone; (zone == "") != (want && i < 2) {
+			w.Fatalf("scan %d has the zone %q", i, zone)
+		}
+	}
+}
+
 // replaceAll gives all keys of Compare new rows, and replaces the types. One column goes, one is renamed, two get
-// other types, and three have values that are not finite.
+// other types, three have values that are not finite, and one has no zone.
 func replaceAll(ctx context.Context, topic *ledgerfold.Topic) error {
 	var list []ledgerfold.Message
 	for key := range 400 {
 		sign := []string{"", "-"}[key%2]
-		value := fmt.Appendf(nil, `{"number":%d,"parent":"k%d","mixed":%[2]d,"remark":"näh","until":"%[3]sinfinity","ends":"%[3]sinfinity","ratio":"%[3]sInfinity"}`,
+		value := fmt.Appendf(nil, `{"number":%d,"parent":"k%d","mixed":%[2]d,"remark":"näh","until":"%[3]sinfinity","ends":"%[3]sinfinity","ratio":"%[3]sInfinity",`+
+			`"wall":"2026-03-01T02:00:00.%06[1]d"}`,
 			key, key/2, sign)
 		list = append(list, ledgerfold.Message{Key: fmt.Appendf(nil, "k%d", key), Value: value})
 	}
 	if err := topic.Append(ctx, list...); err != nil {
 		return err
 	}
-	types := rowType("number long", "parent string", "mixed long", "remark string", "until date", "ends timestamp", "ratio double")
+	types := rowType("number long", "parent string", "mixed long", "remark string", "until date", "ends timestamp", "ratio double", "wall local_timestamp")
 	m, err := topic.Manifest().Latest(ctx)
 	if err != nil {
 		return err

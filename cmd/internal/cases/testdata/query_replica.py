@@ -61,6 +61,8 @@ def parse(text, kind):
             return bytes.fromhex(text[2:])
         case "DATE":
             return datetime.datetime.fromisoformat(LIMITS.get(text, text)).date()
+        case "TIMESTAMP":
+            return datetime.datetime.fromisoformat(LIMITS.get(text, text))
         case "TIMESTAMP WITH TIME ZONE":
             return datetime.datetime.fromisoformat(LIMITS.get(text, text)).replace(tzinfo=datetime.UTC)
     return text
@@ -69,7 +71,7 @@ def parse(text, kind):
 def is_in_rest(text, kind):
     if kind.startswith("DECIMAL"):
         return text in NO_DECIMALS
-    return kind in ("DATE", "TIMESTAMP WITH TIME ZONE") and text in LIMITS
+    return kind in ("DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE") and text in LIMITS
 
 
 def comparable(value):

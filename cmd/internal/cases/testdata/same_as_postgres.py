@@ -37,7 +37,7 @@ def is_same(got, want):
         case list():
             return len(got) == len(want) and all(map(is_same, got, want))
         case datetime.datetime():
-            return got == datetime.datetime.fromisoformat(want).replace(tzinfo=datetime.UTC)
+            return got == datetime.datetime.fromisoformat(want)
         case datetime.date():
             return got.isoformat() == want
         case bytes():
