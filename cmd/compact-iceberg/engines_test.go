@@ -30,14 +30,16 @@ func inEngines(t *testing.T, script string, path []string, args ...string) strin
 }
 
 func TestEnginesReadWhatTheDocsSay(t *testing.T) {
-	compare := func(t *testing.T, sparks ...string) {
-		rows := inEngines(t, "readers.py", []string{peers.ClickHouse(t)}, sparks...)
+	compare := func(t *testing.T, inJava ...string) {
+		rows := inEngines(t, "readers.py", []string{peers.ClickHouse(t)}, append([]string{startBroker(t)}, inJava...)...)
 		if page, err := os.ReadFile("../../docs/reference/tables.md"); err != nil || rows == "" || !strings.Contains(string(page), rows) {
 			t.Errorf("docs/reference/tables.md does not have these rows (%v):\n%s", err, rows)
 		}
 	}
 	t.Run("without Spark", func(t *testing.T) { compare(t) })
-	t.Run("with Spark", func(t *testing.T) { compare(t, append([]string{peers.Spark3(t)}, peers.Spark(t)...)...) })
+	t.Run("with Spark and Trino", func(t *testing.T) {
+		compare(t, append([]string{peers.Trino(t), peers.Spark3(t)}, peers.Spark(t)...)...)
+	})
 }
 
 func TestEnginesOfSpark3ReadOldDates(t *testing.T) {

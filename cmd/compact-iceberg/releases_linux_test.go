@@ -40,6 +40,14 @@ func TestProgramsOf4eccab7TakeTurnsWithTodays(t *testing.T) {
 	}
 }
 
+func TestTablesOf8874cbeAreRepairedAndKeepTheirTypes(t *testing.T) {
+	t.Parallel()
+	old := releasetest.Build(t, "8874cbe", "compact", "compact-iceberg")
+	if got := inEngines(t, "upgrade.py", nil, old); got != "the tables are right\n" {
+		t.Error(got)
+	}
+}
+
 // withSources starts the broker and the bucket that the sync files of an archive name.
 func withSources(t *testing.T, f *releasetest.Folder) *releasetest.Folder {
 	broker := startBroker(t)

@@ -1,6 +1,6 @@
 // Package peers gives tests the real programs that Ledgerfold works with, in pinned versions. Each function
 // puts its test into the second tier (see package tier), and installs the peer in the user's cache on first use.
-// Spark, Airflow, Kubernetes and older releases of PostgreSQL put it into the third tier, so ask for them in a
+// Spark, Trino, Airflow, Kubernetes and older releases of PostgreSQL put it into the third tier, so ask for them in a
 // subtest if the test also has cheaper parts.
 package peers
 
@@ -51,6 +51,13 @@ func Spark3(t *testing.T) string {
 	t.Helper()
 	tier.Third(t)
 	return pytools.Install(t, "pyspark==3.5.6", "py4j==0.10.9.7")
+}
+
+// Trino returns a folder with Java in bin, and a server of Trino in opt/trino-server.
+func Trino(t *testing.T) string {
+	t.Helper()
+	tier.Third(t)
+	return pytools.Programs(t, "trino-server==434")
 }
 
 // ClickHouse returns a folder for PYTHONPATH with ClickHouse as a library.

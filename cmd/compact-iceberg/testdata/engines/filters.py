@@ -24,6 +24,7 @@ VALUES = {
     "price": [Decimal(d) for d in ("-1.29", "0.00", "0.10", "1.28", "12345678901234567.89")],
     "day": [dt.date(1969, 12, 31), at.date(), dt.date(9999, 12, 31)],
     "seen": [at + dt.timedelta(microseconds=n) for n in (-1, 0, 1, 999, 1000)],
+    "wall": [at.replace(tzinfo=None) + dt.timedelta(microseconds=n) for n in (-1, 0, 1, 999, 1000)],
     "flag": [True, False],
 }
 OPERATORS = {"=": operator.eq, "<>": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
@@ -47,9 +48,10 @@ dataset = deltalake.DeltaTable(folder("delta", "plain")).to_pyarrow_dataset()
 for name in list(VALUES) * 6:
     value, (sign, compare) = dice.choice(VALUES[name]), dice.choice(list(OPERATORS.items()))
     query = f"select id from {{}} where {name} {sign} ?"
-    results = {"pyarrow": [t.filter(compare(ds.field(name), value)).to_table()["id"].to_pylist() for t in (dataset, ds.dataset(rows))]}
-    if str(value) == "nan":
-        del results["pyarrow"]  # it takes x < NaN for true in any file that has bounds
+    results = {}
+    # pyarrow takes x < NaN for true in any file that has bounds, and its table has no times without a zone.
+    if str(value) != "nan" and name != "wall":
+        results["pyarrow"] = [t.filter(compare(ds.field(name), value)).to_table()["id"].to_pylist() for t in (dataset, ds.dataset(rows))]
     for form in "delta", "iceberg":
         path = folder(form, "vectors")
         results["DuckDB " + form] = [duck.execute(query.format(t), [value]).fetchall() for t in (f"{form}_scan('{path}')", "alive")]
