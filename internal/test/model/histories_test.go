@@ -16,6 +16,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
+// Histories are small, and make much garbage.
+func init() { debug.SetGCPercent(400) }
+
 var (
 	histories = flag.Int("histories", 0, "random histories that TestHistories leads through the product and the model; 0: as the tier says")
 	firstSeed = flag.Uint64("seed", 1, "of the first of them; the others have the seeds after it")
@@ -164,7 +167,6 @@ func report(h *history, wound func(*world)) string {
 
 // TestHistories is the comparison of the product with the model.
 func TestHistories(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // histories are small, and make much garbage
 	count := cmp.Or(*histories, tier.Depth(t, 40, 500))
 	start := time.Now()
 	var all struct {
