@@ -125,7 +125,7 @@ func (f pulsarLive) Next(rec *Record) error {
 // applySchema decodes the message of a record by the schema that its entry names.
 func (f pulsarLive) applySchema(rec *Record) error {
 	version := f.current.metadata.text[schemaVersion]
-	if len(version) == 0 || f.settings.Schemas != nil {
+	if len(version) == 0 || f.Schema == nil || f.settings.Schemas != nil {
 		return nil
 	}
 	decoder := f.schemas[string(version)]

@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import org.apache.pulsar.broker.service.persistent.PersistentTopic;
+import org.apache.pulsar.client.api.BatcherBuilder;
 import org.apache.pulsar.client.api.CompressionType;
 import org.apache.pulsar.client.api.MessageId;
 import org.apache.pulsar.client.api.Producer;
@@ -43,6 +44,9 @@ class Producers {
             .initialSequenceId(request.path("firstSequence").asLong() - 1).blockIfQueueFull(true).enableBatching(batch > 0);
         if (batch > 0) {
             settings.batchingMaxMessages(batch).batchingMaxBytes(1 << 20).batchingMaxPublishDelay(1, TimeUnit.MINUTES);
+        }
+        if (request.path("byKey").asBoolean()) {
+            settings.batcherBuilder(BatcherBuilder.KEY_BASED);
         }
         if (request.has("chunkBytes")) {
             settings.enableChunking(true).chunkMaxMessageSize(request.get("chunkBytes").asInt());

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // An import reads up to the last message id, and the broker derives that id from how the topic ends. Each ending is tried
@@ -89,4 +90,17 @@ func TestRealImportsEndOnATopicThatIsTrimmedToNothing(t *testing.T) {
 	m.send("c=3")
 	m.ingest()
 	m.has("a=1 b=2 c=3")
+}
+
+func TestRealFirstImportsOfATopicThatIsTrimmedToNothingDoubtOnlyItsBeginning(t *testing.T) {
+	m := newMirror(t, 0)
+	m.send("a=1 b=2")
+	m.source.Trim()
+	for _, list := range []string{"", "", "c=3"} {
+		m.send(list)
+		_, err := m.try()
+		m.must(err)
+		m.has(list)
+		m.hasDoubts(manifest.DoubtBeginning)
+	}
 }

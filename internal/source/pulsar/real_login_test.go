@@ -81,6 +81,7 @@ func TestRealChallengesAreAnsweredDuringACommit(t *testing.T) {
 			const lifetime = 5
 			m := newMirrorIn(t, "secure", 0)
 			m.service = service
+			m.ingest("pulsar-token=" + c.Token(t, 0)) // only later imports have a consumer while they commit
 			m.send("a=1")
 			file := filepath.Join(t.TempDir(), "token")
 			m.must(os.WriteFile(file, []byte(c.Token(t, lifetime)), 0o600))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -13,8 +14,11 @@ import (
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
 // The broker creates topics for any client that lets it, as by Pulsar's default.
@@ -182,5 +186,92 @@ func TestRealUnsubscribeRemovesOnlyTheSubscriptionOfItsTopic(t *testing.T) {
 			m.hasLive("a=1 b=2 c=3")
 			m.hasDoubts()
 		})
+	}
+}
+
+func TestRealFirstImportsMakeNoBacklogOfRetainedMessages(t *testing.T) {
+	m := newMirror(t, 0)
+	m.send(strings.Repeat("k="+strings.Repeat("x", 2000)+" ", 20))
+	m.source.Roll()
+	m.send("a=1")
+	if _, err := m.try("key=misspelt"); !errors.Is(err, ledgerfold.ErrBadInput) || len(m.source.State().Cursors) > 0 {
+		t.Fatalf("after the error %v, the subscriptions are %v", err, m.source.State().Cursors)
+	}
+
+	m.store = new(mem.Store)
+	_, err := storeOn(m.store).Create(t.Context(), "t", "segment_bytes=1024")
+	m.must(err)
+	commits := 0
+	_, err = m.tryWith(func(op fault.Op) fault.Fault {
+		if isCommit(op) {
+			commits++
+		}
+		if commits > 1 {
+			return fault.Before
+		}
+		return fault.None
+	})
+	if cursor, last := m.acknowledged(), m.source.State().Last; err == nil || cursor != last {
+		t.Fatalf("after the error %v, the cursor is %v, want %v", err, cursor, last)
+	}
+	m.ingest()
+	m.equalsReader()
+}
+
+// refusedDryRun waits until a dry run notices a policy, which brokers apply in the background, and returns its error.
+func (m *mirror) refusedDryRun() error {
+	m.Helper()
+	for range 200 {
+		file := m.syncFile("pulsar-subscription: " + mirrorSubscription)
+		if _, err := storeOn(m.store).Sync(m.Context(), "sync.yaml", ledgerfold.SyncOptions{Text: file, DryRun: true}); err != nil {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	m.Fatal("dry runs do not notice the policy")
+	return nil
+}
+
+func TestRealRefusalsOfTheSubscriptionNameTheirCause(t *testing.T) {
+	m := newMirror(t, 0)
+	m.send("a=1")
+	policies := "namespaces/" + m.namespace.Name
+	m.cluster.Administer(t, "POST", policies+"/autoSubscriptionCreation", `{"allowAutoSubscriptionCreation":false}`)
+	ofDryRun := m.refusedDryRun()
+	if _, err := m.try(); !errors.Is(err, wire.ErrNoSubscription) || !errors.Is(ofDryRun, wire.ErrNoSubscription) {
+		t.Fatalf("the errors are %v and %v", ofDryRun, err)
+	}
+	m.cluster.Administer(t, "PUT", "persistent/"+m.source.Name+"/subscription/"+mirrorSubscription, "")
+	m.ingest()
+	m.has("a=1")
+
+	m.send("b=1")
+	m.cluster.Administer(t, "POST", policies+"/maxConsumersPerTopic", "1")
+	ofDryRun = m.refusedDryRun()
+	if _, err := m.try(); !errors.Is(err, failure.ErrBlocked) || !errors.Is(ofDryRun, failure.ErrBlocked) {
+		t.Fatalf("the errors are %v and %v", ofDryRun, err)
+	}
+}
+
+func TestRealQuotasAreReadFromTheAdminAPI(t *testing.T) {
+	m := newMirror(t, 2)
+	admin, err := url.Parse(m.cluster.Admin)
+	m.must(err)
+	client := wire.Client{Login: wire.Login{Token: wire.TokenOf(m.cluster.AdminToken(t))}}
+	for _, want := range []string{"[]", "[{0 60 producer_exception}]"} {
+		quotas, err := client.BlockingQuotas(t.Context(), admin, "persistent://"+m.source.Name)
+		if fmt.Sprint(quotas) != want || err != nil {
+			t.Errorf("the quotas are %v, %v; want %s", quotas, err, want)
+		}
+		m.source.LimitBacklog(60)
+	}
+}
+
+func TestRealBatchesByKeyRaiseNoDoubt(t *testing.T) {
+	for _, list := range []string{"a=0 b=1 a=2 b=3", "a=0 b=1 c=2 c=3 a=4"} {
+		m := newMirror(t, 0)
+		m.source.Produce(peers.PulsarSend{Messages: written(list), Batch: 10, ByKey: true})
+		m.ingest()
+		m.equalsReader()
 	}
 }

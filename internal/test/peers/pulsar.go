@@ -24,6 +24,7 @@ import (
 type PulsarCluster struct {
 	Plain, TLS      string // addresses of the broker, such as pulsar://127.0.0.1:6650
 	Proxy, ProxyTLS string // addresses of the proxy, which always needs a token
+	Admin           string // URL of the admin API
 	CA, Cert, Key   string // PEM files: the authority of both servers, and the certificate and key of a client
 
 	control string // host and port that take commands
@@ -89,6 +90,33 @@ func (c *PulsarCluster) Token(t testing.TB, seconds int) (token string) {
 	t.Helper()
 	c.must(t, "token", map[string]any{"seconds": seconds}, &token)
 	return token
+}
+
+// AdminToken returns the token of a superuser.
+func (c *PulsarCluster) AdminToken(t testing.TB) (token string) {
+	t.Helper()
+	c.must(t, "token", map[string]any{"role": "admin"}, &token)
+	return token
+}
+
+// Administer sends a request to a path below /admin/v2/ of the admin API. body is JSON, or empty.
+func (c *PulsarCluster) Administer(t testing.TB, method, path, body string) {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), method, c.Admin+"/admin/v2/"+path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+c.AdminToken(t))
+	request.Header.Set("Content-Type", "application/json")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode >= http.StatusMultipleChoices {
+		text, _ := io.ReadAll(response.Body)
+		t.Fatalf("%s %s: %s: %s", method, path, response.Status, text)
+	}
 }
 
 func (c *PulsarCluster) must(t testing.TB, command string, arguments, reply any) {

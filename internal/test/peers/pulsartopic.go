@@ -60,6 +60,7 @@ type PulsarTopic struct {
 type PulsarSend struct {
 	Messages    []PulsarMessage `json:"messages"`
 	Batch       int             `json:"batch,omitempty"`       // messages in a batch, or 0 for no batches
+	ByKey       bool            `json:"byKey,omitempty"`       // a Batch is split into one entry for each key
 	ChunkBytes  int             `json:"chunkBytes,omitempty"`  // larger messages are split; not with Batch
 	Compression string          `json:"compression,omitempty"` // LZ4, ZLIB, ZSTD or SNAPPY
 	Producer    string          `json:"producer,omitempty"`    // the broker chooses a name otherwise

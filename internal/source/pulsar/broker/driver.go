@@ -1,7 +1,8 @@
 // Package broker is the driver for live topics of Pulsar.
 //
 // An import holds a durable subscription, which only keeps Pulsar from trimming. It reads with another subscription from
-// the cursor in the topic up to the last message id, commits, and then acknowledges.
+// the cursor in the topic up to the last message id, commits, and then acknowledges. The first import creates the durable
+// subscription only after it has committed.
 //
 //	source.go        the source.Source: one topic of Pulsar, or one of its partitions
 //	progress.go      its stored cursor
@@ -11,6 +12,7 @@
 //	predecessor.go   the same if the topic has offloaded ledgers
 //	loss.go          whether Pulsar has removed entries that were not read
 //	subscription.go  the durable subscription; hidden.go moves it past markers and aborted messages
+//	quota.go         what a dry run says about its backlog
 package broker
 
 import (
@@ -21,6 +23,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -85,6 +88,10 @@ func (d Driver) Discover(ctx context.Context, o source.Options, shared *source.S
 	if err != nil {
 		return nil, err
 	}
+	quotaNote, err := source.Once(shared, fmt.Sprintf("pulsar quotas %q", a.hosts), func() (*sync.Once, error) { return new(sync.Once), nil })
+	if err != nil {
+		return nil, err
+	}
 	o.Source = cmp.Or(o.Source, defaultSource) // or a resync would take the name of the log that was read last
 	topics, err := topicsOf(ctx, client, a)
 	if err != nil {
@@ -94,6 +101,9 @@ func (d Driver) Discover(ctx context.Context, o source.Options, shared *source.S
 		found, err := matchesOf(ctx, client, name, o)
 		if err != nil {
 			return nil, explain(err)
+		}
+		for _, m := range found {
+			m.Source.(*topic).quotaNote = quotaNote
 		}
 		matches = append(matches, found...)
 	}
@@ -206,7 +216,14 @@ func explain(err error) error {
 	case errors.Is(err, wire.ErrNoTopic):
 		return source.Missing(fmt.Errorf("%w; Ledgerfold creates no topics, and `pulsar-admin topics list TENANT/NAMESPACE` lists those that exist", err))
 	case errors.Is(err, wire.ErrBusy):
-		return fmt.Errorf("%w: %w", manifest.ErrConflict, err)
+		return busyError{err}
+	case errors.Is(err, wire.ErrNotAllowed):
+		return source.Usagef("%w", err).WithHint("Ledgerfold needs the subscription types Exclusive and Failover, and {pulsar-subscription} sets the name")
 	}
 	return err
 }
+
+// busyError is a manifest.ErrConflict without its text, which speaks of commits.
+type busyError struct{ error }
+
+func (busyError) Is(target error) bool { return target == manifest.ErrConflict }

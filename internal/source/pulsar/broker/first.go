@@ -2,9 +2,11 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -17,8 +19,8 @@ import (
 //	originals                e f g h i j
 //	first import     a . c . e f g h i j
 //
-// The durable subscription is made first. So a key that a later compaction removes from the view has its delete among
-// the originals that Pulsar keeps for the import.
+// The first original is chosen before the view is read. So a key that a later compaction removes from the view has its delete
+// among the originals that the import reads. If Pulsar trims those in between, the import notices the gap.
 
 // lostBeginning is the First of a cursor that has not read the first entries of its partition. It precedes them all.
 var lostBeginning = segments.At(0, 0)
@@ -66,7 +68,7 @@ func (p *partition) beginFirstImport(ctx context.Context) error {
 	p.cursor.Next, p.firstTime = first.At, first.PublishTime
 	if first.At.IsNone() {
 		held := p.acknowledged
-		if p.isDryRun {
+		if !p.isSubscribed() {
 			held = beginning
 		}
 		p.cursor.Next = later(viewEnd, held).NextEntry()
@@ -109,12 +111,69 @@ func (p *partition) leaveCompactedView() {
 	}
 }
 
-// checkSequence raises a doubt if the first entry of all begins a ledger, and is not the first of its producer. Producers count
-// from 0. Later in a ledger, aborted messages could be the earlier ones.
-func (p *partition) checkSequence(e entry) {
-	if p.cursor.First.IsNone() && e.At.Entry == 0 && e.Sequence > 0 {
+// checkSequence raises a doubt if the first entry of all begins a ledger, and its producer had sent an earlier message that
+// Pulsar no longer has. Producers count from 0. Later in a ledger, aborted messages could be the earlier ones.
+func (p *partition) checkSequence(ctx context.Context, e entry) error {
+	if !p.cursor.First.IsNone() || e.At.Entry != 0 || e.Sequence <= 0 {
+		return nil
+	}
+	isThere, err := p.hasFirstMessage(ctx, e)
+	if err == nil && !isThere {
 		p.doubtBeginning(e.PublishTime, fmt.Sprintf("%s begins at entry %s, whose producer had sent earlier messages that Pulsar no longer has", p.name, e.At))
 	}
+	return err
+}
+
+// hasFirstMessage searches for message 0 of the producer of an entry, from that entry on.
+//
+// A producer that batches by key splits each batch into one entry for each key. Such an entry has the highest sequence id of its
+// messages, and the entries are sent in that order. So if messages 0 to 3 have the keys a, b, b, a, the topic begins with the entry
+// of 1 and 2. The entry with message 0 follows within the same batch, and has the earliest publish time. That time tells it from
+// the first message of a producer that was restarted under the same name.
+func (p *partition) hasFirstMessage(ctx context.Context, first entry) (bool, error) {
+	const maxEntries, maxBytes = 2000, 16 << 20 // by default, a batch has up to 1,000 messages and 128 KiB
+	c, err := p.subscribe(ctx, wire.Subscription{From: first.At})
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	var entries format.PulsarEntries
+	decoder, err := format.Open(&entries, liveFormat(format.Settings{}))
+	if err != nil {
+		return false, err
+	}
+	defer decoder.Close()
+	var producer segments.Null[string]
+	end, at, bytes := p.end, segments.None, 0
+	for n := 0; n < maxEntries && bytes < maxBytes && at.Before(end); n++ {
+		e, err := p.receive(ctx, c, &end)
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return false, err
+		}
+		at, bytes = e.At, bytes+len(e.Data)
+		if e.PublishTime > first.PublishTime {
+			continue
+		}
+		entries.Set(0, e.At, e.Data, segments.None)
+		var rec format.Record
+		for err := decoder.Next(&rec); err != io.EOF; err = decoder.Next(&rec) {
+			if err != nil && !errors.Is(err, format.ErrBadRecord) {
+				return false, err
+			}
+			for _, m := range rec.Messages {
+				if e.At == first.At {
+					producer = m.Producer
+				}
+				if m.Producer == producer && m.Sequence == segments.Some[int64](0) {
+					return true, nil
+				}
+			}
+		}
+	}
+	return false, nil
 }
 
 // doubtBeginning raises the doubt that a snapshot settles. until is the time of the first entry that is left, or 0.

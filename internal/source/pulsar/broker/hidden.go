@@ -35,8 +35,14 @@ func (p *partition) passHidden(ctx context.Context) error {
 	if _, err := p.look(ctx); err != nil {
 		return err
 	}
-	if p.acknowledged.After(read) {
-		if isKept, err := p.keepsLedger(ctx, read.Ledger, written); !isKept {
+	if !p.retains(read) {
+		isKept, err := p.keepsLedger(ctx, read.Ledger, written)
+		if last := p.cursor.Last.EntryPosition(); err == nil && !isKept && !last.IsNone() {
+			var again entry
+			again, err = p.probe(ctx, wire.Subscription{From: last})
+			isKept = again.At == last
+		}
+		if !isKept {
 			return err
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
-	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
 // Imports are stopped after random records, while consumers are closed and connections are lost at random frames.
@@ -73,10 +72,8 @@ func TestKilledAndRivalImportsAddEachMessageOnce(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		partitions := int(seed % 3)
 		w := newWorld(t, partitions)
-		w.env.Store = new(mem.Store)
+		w.configure("segment_bytes=1024")
 		var err error
-		w.topic, err = manifest.Create(t.Context(), w.env.Store, manifest.NewTopic{Name: "t", Set: []string{"compression=none", "segment_bytes=1024"}}, w.env.Topics)
-		w.ok(err)
 		w.add()
 		var sent []string
 		name := func() string {

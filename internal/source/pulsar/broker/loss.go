@@ -47,12 +47,12 @@ func (p *partition) checkContinuity(ctx context.Context, e entry) (isNext bool, 
 			return false, err
 		}
 	case e.At.Ledger != p.checkedLedger:
-		// A trim also moves a reader that is under way, if the durable subscription is ahead of it.
+		// A trim also moves a reader that is under way, if the durable subscription is ahead of it or does not exist yet.
 		if _, err := p.look(ctx); err != nil {
 			return false, err
 		}
 		p.checkedLedger = e.At.Ledger
-		if p.acknowledged.After(before(c.Next)) {
+		if !p.retains(before(c.Next)) {
 			p.closeReader()
 			return false, nil
 		}
@@ -92,7 +92,7 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 	switch {
 	case p.isDryRun:
 		reason = fmt.Sprintf("Pulsar has trimmed %s beyond entry %s; the import stops or is suspect unless its subscription shows that nothing has expired", p.name, passed)
-	case held.After(passed) && held.Entry >= 0:
+	case isAhead(held, passed):
 		reason = fmt.Sprintf("Pulsar has expired unread entries of %s after %s, through %s, and has trimmed the ledger that was read last", p.name, passed, held)
 		if !p.allowsLoss {
 			return option.Errorf("%w: %s. Let the source send all rows again, then run `compact sync FILE --resync TOPIC`; or go on without the entries by "+

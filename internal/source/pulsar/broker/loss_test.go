@@ -210,3 +210,21 @@ func TestATopicWhoseEntriesAreAllTrimmedLacksItsBeginning(t *testing.T) {
 	w.add()
 	w.hasDoubts(manifest.DoubtBeginning)
 }
+
+func TestBatchesByKeyShowWhetherTheBeginningIsThere(t *testing.T) {
+	for _, keys := range []string{"a=0 b=1 a=2 b=3", "a=0 b=1 b=2 a=3", "a=0 b=1 c=2 a=3"} {
+		w := newWorld(t, 0)
+		w.SendByKey("in", messages(keys)...)
+		w.equal("messages", w.add().Messages, 4)
+		w.hasDoubts()
+
+		w = newWorld(t, 0)
+		w.send("x=1")
+		w.trim()
+		w.SendByKey("in", messages(keys)...)
+		w.RestartProducer("in")
+		w.SendByKey("in", messages(keys)...)
+		w.add()
+		w.hasDoubts(manifest.DoubtBeginning)
+	}
+}

@@ -74,7 +74,6 @@ func (m *merger) keepsIDs() bool { return !m.state.IsPartitioned }
 
 func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 	m.run, m.through = a, a.Version().Last
-	m.entries.Schema = m.schemas(ctx)
 	m.decoder, err = m.settings.OpenDecoder(ctx, &m.entries, a.Version())
 	if err != nil {
 		return err
@@ -83,9 +82,15 @@ func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 	if err != nil {
 		return err
 	}
+	m.entries.Schema = m.schemas(ctx)
 	m.noteSiblings()
 	for number, p := range m.partitions {
 		p.doubt = m.raise
+		if p.awaitsCommit && m.to.Env.ResyncOf == nil { // so that nothing is stored without a subscription to follow
+			if err := p.checkSubscription(ctx); err != nil {
+				return err
+			}
+		}
 		if err := p.open(ctx); err != nil {
 			return err
 		}
@@ -106,6 +111,11 @@ func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 			return err
 		}
 	}
+	if m.stored.Pulsar == nil {
+		return nil
+	}
+	// The subscription may be new, or have missed a commit. Its backlog must not wait for this import to succeed.
+	_ = m.acknowledge(ctx) // the end of the import tries again
 	return nil
 }
 
@@ -118,13 +128,13 @@ func (m *merger) noteSiblings() {
 	m.state.Siblings = m.siblings
 }
 
-// takeOver does what is due once the subscription holds the partitions. An earlier subscription would keep all messages for ever.
+// takeOver does what is due if the import follows offloaded ledgers, or imports with another subscription.
 func (m *merger) takeOver(ctx context.Context) error {
 	switch last := m.stored.Pulsar; {
 	case m.continuesCopy:
 		return m.doubtSchema(ctx)
-	case last != nil && last.Subscription != m.state.Subscription:
-		return m.unsubscribe(ctx, last.Subscription)
+	case last != nil && last.Subscription != m.state.Subscription && m.to.Env.ResyncOf == nil:
+		return m.retire(ctx, last.Subscription)
 	}
 	return nil
 }
@@ -273,10 +283,21 @@ func (m *merger) acknowledge(ctx context.Context) error {
 	}
 	for number, stored := range m.stored.Pulsar.Partitions {
 		if err := m.partitions[number].acknowledge(ctx, stored); err != nil {
-			return fmt.Errorf("the messages are stored, but Pulsar still keeps them: %w", err)
+			return fmt.Errorf("the messages are stored, but not acknowledged: %w", err)
 		}
 	}
 	return nil
+}
+
+// hasLeftUnretained reports whether a pass that has reached its end has created the subscription behind that end. Nothing keeps
+// the entries in between.
+func (m *merger) hasLeftUnretained() bool {
+	if !m.isFirst || m.entriesLeft() > 0 {
+		return false
+	}
+	return slices.ContainsFunc(m.partitions, func(p *partition) bool {
+		return p.isSubscribed() && isAhead(p.acknowledged, before(p.cursor.Next))
+	})
 }
 
 // isOvertaken reports whether another import has committed since this one did.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,6 +23,7 @@ const (
 	keyOption          = "pulsar-key"
 	oauthOption        = "pulsar-oauth"
 	audienceOption     = "pulsar-audience"
+	adminOption        = "pulsar-admin"
 
 	group = "Pulsar options"
 )
@@ -35,6 +38,7 @@ var definitions = []source.Definition{
 	{Name: keyOption, Group: group, Usage: "PEM file with the client's private key"},
 	{Name: oauthOption, Group: group, Usage: "key file for OAuth client credentials: JSON with client_id, client_secret and issuer_url"},
 	{Name: audienceOption, Group: group, Usage: "audience of the OAuth tokens"},
+	{Name: adminOption, Group: group, Usage: "URL of the admin API, which a dry run asks for backlog quotas"},
 }
 
 func (Driver) Complete(o *source.Options, folder string, getenv func(string) string) {
@@ -62,13 +66,29 @@ func validateLogin(o *source.Options, a address) error {
 	case !a.hasTLS && (o.Value(certOption) != "" || o.Value(caOption) != "" && o.Value(oauthOption) == ""):
 		return source.Usagef("{pulsar-ca} and {pulsar-cert} are for TLS, which needs an address with pulsar+ssl://")
 	}
-	return nil
+	admin, err := adminAddress(o)
+	if admin != nil && a.hasTLS && admin.Scheme != "https" {
+		return source.Usagef("{pulsar-admin} must begin with https:// if {from} uses TLS, because it gets the same login")
+	}
+	return err
+}
+
+// adminAddress returns the address of the admin API, or nil if the options have none.
+func adminAddress(o *source.Options) (*url.URL, error) {
+	if o.Value(adminOption) == "" {
+		return nil, nil
+	}
+	u, err := url.Parse(o.Value(adminOption))
+	if err != nil || u.Hostname() == "" || u.User != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
+		return nil, source.Usagef("{pulsar-admin} is no address of Pulsar's admin API; want http://HOST:8080 or https://HOST:8443")
+	}
+	return u, nil
 }
 
 // loginKey is equal for options that log in alike.
 func loginKey(o *source.Options) (key []string) {
 	for _, d := range definitions {
-		if d.Name != subscriptionOption {
+		if d.Name != subscriptionOption && d.Name != adminOption {
 			key = append(key, o.Value(d.Name))
 		}
 	}

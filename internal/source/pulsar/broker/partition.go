@@ -26,6 +26,7 @@ type partition struct {
 	mayBeAbsent  bool // Pulsar creates a partition when it is first used
 	allowsLoss   bool
 	isDryRun     bool
+	awaitsCommit bool // before it touches the durable subscription; see subscription.go
 	doubt        func(manifest.Doubt)
 
 	// cursor is moved by whoever takes the entries. It has passed each entry before the next one is asked for.
@@ -123,13 +124,13 @@ func (p *partition) ask(ctx context.Context, s wire.Subscription) (last, acknowl
 	return c.Last(ctx)
 }
 
-// look returns the last readable entry, and notes where the durable subscription is. A dry run cannot know that.
+// look returns the last readable entry, and notes where the durable subscription is, if the import uses that.
 func (p *partition) look(ctx context.Context) (last segments.Position, err error) {
-	if p.isDryRun {
+	if !p.isSubscribed() {
 		last, _, err = p.ask(ctx, wire.Subscription{IsAtEnd: true})
 		return last, err
 	}
-	if err := p.hold(ctx); err != nil {
+	if err := p.hold(ctx, atEarliest); err != nil {
 		return last, err
 	}
 	last, p.acknowledged, err = p.holder.Last(ctx)
@@ -141,7 +142,7 @@ func (p *partition) isAbsent(err error) bool {
 	return p.mayBeAbsent && p.cursor.Next.IsNone() && errors.Is(err, wire.ErrNoTopic)
 }
 
-// open makes sure that the durable subscription exists, and sets the end.
+// open sets the end.
 func (p *partition) open(ctx context.Context) error {
 	p.end, p.received, p.acknowledged = segments.None, segments.None, segments.None
 	err := p.retry(ctx, func() (err error) {
@@ -208,7 +209,9 @@ func (p *partition) nextOriginal(ctx context.Context) (e entry, err error) {
 		if err != nil {
 			return e, err
 		}
-		p.checkSequence(e)
+		if err := p.checkSequence(ctx, e); err != nil {
+			return e, err
+		}
 		isNext, err := p.checkContinuity(ctx, e)
 		if err != nil || isNext && e.At.After(p.received) {
 			return e, err
@@ -255,7 +258,8 @@ func (p *partition) receive(ctx context.Context, c *wire.Consumer, end *segments
 			return entry{}, io.EOF
 		}
 	}
-	return entry{}, fmt.Errorf("%w: %s has entries through %s, and has sent none for %s; a dispatch rate or an entry filter may hold them back",
+	return entry{}, fmt.Errorf("%w: %s has entries through %s, and has sent none for %s; a dispatch rate or an entry filter may hold them back, "+
+		"or an old broker names a transaction marker as the last message",
 		failure.ErrUnreachable, p.name, *end, p.client.Patience())
 }
 

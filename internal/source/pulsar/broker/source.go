@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -21,14 +22,25 @@ type topic struct {
 	client   *wire.Client
 	name     string // as in persistent://public/default/orders
 	siblings int    // if it is one partition: how many there are
+
+	quotaNote *sync.Once // shared by the sources of a cluster; see warnOfQuotas
 }
 
 func (t *topic) Import(ctx context.Context, to *source.Import) error {
+	again, err := t.importToEnd(ctx, to)
+	if again && err == nil {
+		_, err = t.importToEnd(ctx, to)
+	}
+	return explain(err)
+}
+
+// importToEnd imports through the end that the topic has now. again says that the entries after that end must not wait.
+func (t *topic) importToEnd(ctx context.Context, to *source.Import) (again bool, _ error) {
 	settings, err := settingsOf(ctx, to)
 	if err != nil {
-		return err
+		return false, err
 	}
-	return explain(conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
+	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
 		m := &merger{topic: t, to: to, settings: settings}
 		defer m.close()
 		result, err := ingest.RunLive(ctx, to.Topic, m, settings)
@@ -47,8 +59,10 @@ func (t *topic) Import(ctx context.Context, to *source.Import) error {
 		}
 		held, err := m.heldBack(ctx)
 		to.Result.Lag = lag.Backlog{IsKnown: true, Records: m.entriesLeft() + held}
+		again = m.hasLeftUnretained()
 		return err
-	}))
+	})
+	return again, err
 }
 
 // settingsOf returns how a topic reads the source. Under the default name that is as it has read offloaded ledgers.
@@ -75,7 +89,11 @@ func (t *topic) DryRun(ctx context.Context, job *source.Job, to *source.Import) 
 		latest = to.Latest
 	}
 	found := doubt.Pending{Found: job.Env.Doubted}
-	return explain(t.try(ctx, job, latest, found.Add))
+	if err := t.try(ctx, job, latest, found.Add); err != nil {
+		return explain(err)
+	}
+	t.warnOfQuotas(ctx, job, latest == nil || !latest.ReadsPulsar())
+	return nil
 }
 
 // try meets the errors and the doubts with which an import behind a version would begin.
@@ -91,7 +109,10 @@ func (t *topic) try(ctx context.Context, job *source.Job, m *manifest.Manifest, 
 		if err == nil {
 			_, err = partition.next(ctx)
 		}
-		if err != nil && err != io.EOF {
+		if err == nil || err == io.EOF {
+			err = partition.checkSubscription(ctx) // beside the reader, as in an import
+		}
+		if err != nil {
 			return err
 		}
 	}

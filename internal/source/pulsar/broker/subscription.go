@@ -3,13 +3,29 @@ package broker
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
+
+// All that a durable subscription has not acknowledged is backlog, and a backlog quota can block the topic's producers. A new
+// subscription at the earliest entry would make a backlog of all that Pulsar retains. And it could not safely be taken back after a
+// failure: a broker does not tell whether a request has created the subscription, and another import may rely on it by then.
+//
+// So the first import reads without the subscription, and creates it after its first commit. An import that stores nothing
+// leaves nothing, even if it is killed. Where the subscription begins depends on what is left to read:
+//
+//   - Only the last ledger, which Pulsar has even without a retention policy. The subscription begins at the cursor.
+//   - Older ledgers, which something else has kept so far. The subscription begins at the end of the topic, and stays there until
+//     the imports have caught up. If Pulsar trims an unread ledger meanwhile, loss.go notices it.
+//
+// A subscription that an administrator has made stays where it is in both cases, until a commit passes it.
 
 // subscriptionOf returns the name of the durable subscription for a version, which can be nil. By default each topic has its
 // own, because a second one that shared it would acknowledge what the first has not stored.
@@ -20,14 +36,74 @@ func subscriptionOf(job *source.Job, m *manifest.Manifest) string {
 	if known := cursorIn(m, func(s manifest.Merged) bool { return s.Name == sourceName(job) }); known != nil {
 		return known.Subscription
 	}
+	return defaultSubscription(m)
+}
+
+func defaultSubscription(m *manifest.Manifest) string {
 	return "ledgerfold-" + strings.ToLower(string(m.Topic))
 }
 
-func (p *partition) hold(ctx context.Context) (err error) {
+// isSubscribed reports whether the import uses the durable subscription.
+func (p *partition) isSubscribed() bool { return !p.isDryRun && !p.awaitsCommit }
+
+// retains reports whether the subscription, when it was last seen, kept Pulsar from trimming the entries after a position.
+func (p *partition) retains(after segments.Position) bool {
+	return p.isSubscribed() && !p.acknowledged.After(after)
+}
+
+// start is where a subscription begins if it does not exist yet.
+type start int
+
+const (
+	atEarliest start = iota
+	atEnd
+)
+
+// hold attaches to the durable subscription, and creates it if it is missing.
+func (p *partition) hold(ctx context.Context, at start) (err error) {
 	if p.holder == nil {
-		p.holder, err = p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: p.subscription, IsDurable: true})
+		p.holder, err = p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: p.subscription, IsDurable: true, IsAtEnd: at == atEnd})
+	}
+	return p.explainRefusal(err)
+}
+
+// checkSubscription returns the error that hold would, as far as that can be known without creating the subscription.
+func (p *partition) checkSubscription(ctx context.Context) error {
+	err := p.retry(ctx, func() error { return p.client.CheckDurable(ctx, p.name, p.subscription) })
+	if p.isAbsent(err) {
+		return nil
+	}
+	return p.explainRefusal(err)
+}
+
+// explainRefusal says what to do if a broker refuses the durable subscription.
+func (p *partition) explainRefusal(err error) error {
+	switch {
+	case errors.Is(err, wire.ErrNoSubscription):
+		return source.Usagef("%w", err).WithHint("have an administrator run `pulsar-admin topics create-subscription %s -s %s`, and set {pulsar-subscription %s}",
+			shell.Quote(partitionSuffix().ReplaceAllString(p.name, "")), shell.Quote(p.subscription), shell.Quote(p.subscription))
+	case errors.Is(err, wire.ErrBusy): // imports never exclude each other
+		return source.Usagef("%v", err).WithHint("another application consumes from it; give Ledgerfold its own with {pulsar-subscription NAME}")
 	}
 	return err
+}
+
+// subscribeAfterCommit ends the time in which the first import reads without the durable subscription.
+func (p *partition) subscribeAfterCommit(ctx context.Context) error {
+	at := atEarliest
+	if p.cursor.Next.Ledger < p.end.Ledger {
+		at = atEnd
+	}
+	return p.retry(ctx, func() error {
+		if err := p.hold(ctx, at); err != nil {
+			return err
+		}
+		_, acknowledged, err := p.holder.Last(ctx)
+		if err == nil {
+			p.acknowledged, p.awaitsCommit = acknowledged, false
+		}
+		return err
+	})
 }
 
 // needless returns the entry through which Pulsar need not keep anything for a cursor, or None.
@@ -43,12 +119,17 @@ func needless(c manifest.PulsarPartition) segments.Position {
 
 // acknowledge lets Pulsar trim what a stored cursor no longer needs.
 func (p *partition) acknowledge(ctx context.Context, stored manifest.PulsarPartition) error {
+	if p.awaitsCommit && !p.cursor.Next.IsNone() {
+		if err := p.subscribeAfterCommit(ctx); err != nil {
+			return err
+		}
+	}
 	through := needless(stored)
 	if !through.After(p.acknowledged) {
 		return nil
 	}
 	return p.retry(ctx, func() error {
-		err := p.hold(ctx)
+		err := p.hold(ctx, atEarliest)
 		if err == nil {
 			err = p.holder.Acknowledge(ctx, through)
 		}
@@ -88,25 +169,74 @@ func (t *topic) Unsubscribe(ctx context.Context, job *source.Job, m *manifest.Ma
 // unsubscribe removes a subscription from all partitions.
 func (p *progress) unsubscribe(ctx context.Context, name string) error {
 	for _, each := range p.partitions {
-		other := &partition{client: each.client, name: each.name, subscription: name, mayBeAbsent: each.mayBeAbsent, cursor: manifest.NewPulsarPartition()}
-		err := other.unsubscribe(ctx)
-		other.detach()
-		if err != nil {
+		if err := each.visit(ctx, name, atEnd, func(c *wire.Consumer) error { return c.Unsubscribe(ctx) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *partition) unsubscribe(ctx context.Context) error {
-	err := p.retry(ctx, func() error {
-		if err := p.hold(ctx); err != nil {
+// visit calls use with a consumer of a durable subscription, unless that neither exists nor can be created.
+func (p *partition) visit(ctx context.Context, name string, at start, use func(*wire.Consumer) error) error {
+	err := p.client.Retry(ctx, func() error {
+		c, err := p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: name, IsDurable: true, IsAtEnd: at == atEnd})
+		if err != nil {
 			return err
 		}
-		return p.holder.Unsubscribe(ctx)
+		defer c.Close()
+		return use(c)
 	})
-	if p.isAbsent(err) {
+	if p.isAbsent(err) || errors.Is(err, wire.ErrNoSubscription) {
 		return nil
 	}
 	return err
+}
+
+// retire deals with the subscription that the topic has used before the options named another one. Left alone it would keep
+// all messages for ever, but a removal cannot be undone. So it is removed only if it has the name that Ledgerfold gives to this
+// topic alone, and nothing needs it. Otherwise the user is told how to remove it.
+func (m *merger) retire(ctx context.Context, earlier string) error {
+	version := m.run.Version()
+	isShared := cursorIn(version, func(s manifest.Merged) bool {
+		return s.Name != m.stored.Name && s.Topic == m.name && s.Pulsar.Subscription == earlier
+	}) != nil
+	if isShared {
+		return nil
+	}
+	leave := func(why string) error {
+		m.to.Warn(fmt.Sprintf("the earlier subscription is left in Pulsar, because %s. Its backlog can block producers; unless something else uses it, run "+
+			"`pulsar-admin topics unsubscribe %s -s %s`", why, shell.Quote(m.name), shell.Quote(earlier)))
+		return nil
+	}
+	if earlier != defaultSubscription(version) {
+		return leave("Ledgerfold may not have created it")
+	}
+	for _, p := range m.partitions {
+		if p.cursor.Next.IsNone() {
+			continue
+		}
+		read := before(p.cursor.Next)
+		if !p.retains(read) && p.end.After(read) {
+			m.state.Subscription = earlier // only that one keeps the unread entries, so the next import decides
+			return nil
+		}
+		acknowledged := segments.None
+		err := p.visit(ctx, earlier, atEarliest, func(c *wire.Consumer) (err error) {
+			_, acknowledged, err = c.Last(ctx)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if isAhead(acknowledged, read) {
+			return leave("it is ahead of the topic, as if a copy of the store used it")
+		}
+	}
+	return m.unsubscribe(ctx, earlier)
+}
+
+// isAhead reports whether a subscription has acknowledged an entry after a position. The beginning of a ledger proves nothing,
+// because Pulsar also moves a subscription there when it closes the ledger before.
+func isAhead(acknowledged, of segments.Position) bool {
+	return acknowledged.Entry >= 0 && acknowledged.After(of)
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,6 +33,30 @@ type world struct {
 	env     source.Env
 	topic   *manifest.Topic
 	now     time.Time
+	log     *warnings
+}
+
+// warnings is a source.Logger that keeps the texts of warnings.
+type warnings struct {
+	mu    sync.Mutex
+	texts []string
+}
+
+func (*warnings) Info(string, ...any) {}
+
+func (l *warnings) Warn(message string, _ ...any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.texts = append(l.texts, message)
+}
+
+// hasWarned checks a part of each warning since the last call.
+func (w *world) hasWarned(parts ...string) {
+	w.Helper()
+	if !slices.EqualFunc(w.log.texts, parts, strings.Contains) {
+		w.Fatalf("the warnings are %q, want %q", w.log.texts, parts)
+	}
+	w.log.texts = nil
 }
 
 func newWorld(t *testing.T, partitions int, options ...string) *world {
@@ -46,6 +71,8 @@ func worldAt(t *testing.T, b *brokertest.Broker, partitions int, options ...stri
 		Now:   func() time.Time { return w.now },
 		Sleep: func(context.Context, time.Duration) error { return nil },
 	}}
+	w.log = new(warnings)
+	w.env.Log = w.log
 	w.set(options...)
 	var err error
 	w.topic, err = manifest.Create(t.Context(), w.env.Store, manifest.NewTopic{Name: "t", Set: []string{"compression=none"}}, w.env.Topics)
@@ -128,6 +155,19 @@ func (w *world) fails(kind error, text string) {
 	}
 }
 
+func (w *world) dryRun() error {
+	return w.withMatch(func(m *source.Match) error { return m.DryRun(w.Context(), w.env, w.topic, source.Backlog{}) })
+}
+
+// configure replaces the topic by an empty one with a setting.
+func (w *world) configure(setting string) {
+	w.Helper()
+	w.env.Store = new(mem.Store)
+	var err error
+	w.topic, err = manifest.Create(w.Context(), w.env.Store, manifest.NewTopic{Name: "t", Set: []string{"compression=none", setting}}, w.env.Topics)
+	w.ok(err)
+}
+
 func (w *world) resync(o resync.Options) error {
 	return w.withMatch(func(m *source.Match) error {
 		m.Place, m.IsLog, m.WasSynced = "in", true, true
@@ -177,7 +217,7 @@ func (w *world) hasState(want string) {
 	state := make(map[string]string)
 	for _, m := range w.read() {
 		state[string(m.Key)] = show(m)
-		if m.Value == nil {
+		if m.Kind == segments.KindTombstone {
 			delete(state, string(m.Key))
 		}
 	}

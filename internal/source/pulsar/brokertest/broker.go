@@ -4,6 +4,7 @@ package brokertest
 
 import (
 	"crypto/tls"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"net"
@@ -42,6 +43,9 @@ type topic struct {
 	written   segments.Position // the last entry, or the beginning of the first ledger
 	sequence  int64
 	cursors   map[string]segments.Position // acknowledged, by subscription
+
+	forbidsSubscriptions bool
+	maxConsumers         int // 0 for no limit
 }
 
 type stored struct {
@@ -134,6 +138,34 @@ func (b *Broker) Send(name string, entries ...Entry) {
 	})
 }
 
+// SendByKey appends one batch of a producer that batches by key: an entry for each key, in the order of their last messages.
+func (b *Broker) SendByKey(name string, messages ...Message) {
+	b.change(name, func(t *topic) {
+		for last, m := range messages {
+			hasKey := func(other Message) bool { return string(other.Key) == string(m.Key) }
+			if slices.ContainsFunc(messages[last+1:], hasKey) {
+				continue
+			}
+			var batch []Message
+			for i, other := range messages {
+				if hasKey(other) {
+					other.sequence = segments.Some(t.sequence + int64(i))
+					batch = append(batch, other)
+				}
+			}
+			e := Batch(batch...)
+			published := b.now + 1 + int64(slices.IndexFunc(messages, hasKey))
+			t.entries = append(t.entries, stored{Entry: e, at: t.next, data: e.encode(t.sequence+int64(last), published)})
+			t.written, t.next = t.next, t.next.NextEntry()
+		}
+		t.sequence += int64(len(messages))
+		b.now += int64(len(messages))
+	})
+}
+
+// RestartProducer makes the sequence ids of a topic begin at 0 again.
+func (b *Broker) RestartProducer(name string) { b.change(name, func(t *topic) { t.sequence = 0 }) }
+
 // SetTime makes the next entries have publish times from one on, unless they have passed it.
 func (b *Broker) SetTime(at time.Time) { b.locked(func() { b.now = max(b.now, at.UnixMilli()-1) }) }
 
@@ -210,6 +242,21 @@ func (b *Broker) Cursors(name string) (cursors map[string]segments.Position) {
 	return cursors
 }
 
+// Subscribe creates a durable subscription that is acknowledged through a position, as an administrator does.
+func (b *Broker) Subscribe(name, subscription string, through segments.Position) {
+	b.change(name, func(t *topic) { t.cursors[subscription] = through })
+}
+
+// ForbidSubscriptions keeps clients from creating durable subscriptions.
+func (b *Broker) ForbidSubscriptions(name string) {
+	b.change(name, func(t *topic) { t.forbidsSubscriptions = true })
+}
+
+// LimitConsumers sets how many consumers a topic can have at once.
+func (b *Broker) LimitConsumers(name string, n int) {
+	b.change(name, func(t *topic) { t.maxConsumers = n })
+}
+
 // AddSchema registers a schema for all topics, and returns its version. kind is a Schema.Type of the protocol, and properties
 // are pairs of a name and a value.
 func (b *Broker) AddSchema(kind int64, definition []byte, properties ...string) (version []byte) {
@@ -218,11 +265,14 @@ func (b *Broker) AddSchema(kind int64, definition []byte, properties ...string) 
 		schema = schema.WithBytes(5, wire.Fields(nil).WithText(1, pair[0]).WithText(2, pair[1]))
 	}
 	b.locked(func() {
-		version = []byte{byte(len(b.schemas))}
+		version = binary.BigEndian.AppendUint64(nil, uint64(len(b.schemas)))
 		b.schemas = append(b.schemas, schema)
 	})
 	return version
 }
+
+// DeleteSchemas deletes all versions of the schema. Their numbers are not used again.
+func (b *Broker) DeleteSchemas() { b.locked(func() { clear(b.schemas) }) }
 
 // Unload closes all consumers, as a broker does when a topic moves to another one.
 func (b *Broker) Unload() {

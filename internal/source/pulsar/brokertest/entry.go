@@ -1,18 +1,30 @@
 package brokertest
 
 import (
+	"encoding/base64"
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 	"maps"
 	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Message is what a producer sends. A nil Key is none, and a nil Value is null.
 type Message struct {
 	Key, Value []byte
 	Properties map[string]string
+
+	sequence segments.Null[int64] // in a batch whose sequence ids have gaps
 }
 
 // Text returns a message. The value "-" stands for null.
@@ -51,6 +63,9 @@ func Batch(messages ...Message) Entry {
 		single := wire.Fields(nil).WithInt(3, int64(len(m.Value))).WithBool(9, m.Value == nil)
 		if m.Key != nil {
 			single = single.WithBytes(2, m.Key)
+		}
+		if m.sequence.Valid {
+			single = single.WithInt(8, m.sequence.V)
 		}
 		e.payload = slices.Concat(e.payload, withLength(withProperties(single, 1, m.Properties)), m.Value)
 	}
@@ -114,4 +129,21 @@ func (e Entry) encode(sequence, publishTime int64) []byte {
 	checked := append(withLength(metadata), e.payload...)
 	sum := crc32.Checksum(checked, crc32.MakeTable(crc32.Castagnoli))
 	return append(binary.BigEndian.AppendUint32([]byte{0x0e, 0x01}, sum), checked...)
+}
+
+// NativeProtobuf returns the definition of a PROTOBUF_NATIVE schema for a message. descriptor is a FileDescriptorProto in Protobuf's
+// text format, without its name. It can use google.protobuf.Timestamp.
+func NativeProtobuf(t testing.TB, descriptor, message string) []byte {
+	const name = "test.proto"
+	imported := protodesc.ToFileDescriptorProto(timestamppb.File_google_protobuf_timestamp_proto)
+	file := new(descriptorpb.FileDescriptorProto)
+	if err := prototext.Unmarshal(fmt.Appendf(nil, `name: %q syntax: "proto3" dependency: %q %s`, name, imported.GetName(), descriptor), file); err != nil {
+		t.Fatal(err)
+	}
+	set := &descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{file, imported}}
+	encoded, err := proto.Marshal(set)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Appendf(nil, `{"fileDescriptorSet":%q,"rootMessageTypeName":%q,"rootFileDescriptorName":%q}`, base64.StdEncoding.EncodeToString(encoded), message, name)
 }

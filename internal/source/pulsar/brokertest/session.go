@@ -1,6 +1,7 @@
 package brokertest
 
 import (
+	"encoding/binary"
 	"maps"
 	"net"
 	"slices"
@@ -76,9 +77,9 @@ func (s *Session) handle(command wire.Command, in wire.Fields) {
 	case wire.GetSchema:
 		version := len(b.schemas) - 1
 		if in.Has(3) {
-			version = int(in.Bytes(3)[0])
+			version = int(binary.BigEndian.Uint64(in.Bytes(3)))
 		}
-		if version < 0 {
+		if version < 0 || version >= len(b.schemas) || b.schemas[version] == nil {
 			s.Send(wire.GetSchemaAnswer, out.WithInt(1, in.Int(1)).WithInt(2, wire.CodeTopicNotFound))
 		} else {
 			s.Send(wire.GetSchemaAnswer, out.WithInt(1, in.Int(1)).WithBytes(4, b.schemas[version]))
@@ -102,10 +103,23 @@ func (s *Session) subscribe(in wire.Fields) {
 		s.Refuse(in.Int(5), wire.CodeTopicNotFound, "no such topic")
 		return
 	}
+	_, exists := t.cursors[in.Text(2)]
+	const shared = 1
+	switch {
+	case t.maxConsumers > 0 && s.broker.consumersOf(t) >= t.maxConsumers:
+		s.Refuse(in.Int(5), wire.CodeConsumerBusy, "Topic reached max consumers limit")
+		return
+	case in.Int(8) == 1 && !exists && t.forbidsSubscriptions:
+		s.Refuse(in.Int(5), wire.CodeUnknown, "Subscription does not exist")
+		return
+	case in.Int(3) == shared && in.Int(11) == 1:
+		s.Refuse(in.Int(5), wire.CodeNotAllowed, "readCompacted only allowed on failover or exclusive subscriptions")
+		return
+	}
 	c := &consumer{topic: t, subscription: in.Text(2), isDurable: in.Int(8) == 1, isCompacted: in.Int(11) == 1, sent: segments.None}
 	beginning := segments.At(t.first, -1)
 	switch start := in.Position(9); {
-	case c.isDurable:
+	case c.isDurable && in.Int(13) == 1:
 	case !in.Has(9) || start.After(t.written.NextEntry()):
 		c.sent, beginning = t.written, t.written
 	case !start.IsNone():
@@ -113,11 +127,22 @@ func (s *Session) subscribe(in wire.Fields) {
 		beginning = slices.MaxFunc([]segments.Position{beginning, c.sent}, segments.Position.Compare)
 	}
 	c.acknowledged = beginning
-	if _, exists := t.cursors[c.subscription]; c.isDurable && !exists {
+	if c.isDurable && !exists {
 		t.cursors[c.subscription] = beginning
 	}
 	s.consumers[in.Int(4)] = c
 	s.Send(wire.Success, wire.Fields(nil).WithInt(1, in.Int(5)))
+}
+
+func (b *Broker) consumersOf(t *topic) (n int) {
+	for s := range b.sessions {
+		for _, c := range s.consumers {
+			if c.topic == t {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 func (s *Session) handleFor(id int64, c *consumer, command wire.Command, in wire.Fields) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/big"
 	"net"
 	"net/url"
 	"sync"
@@ -168,7 +169,7 @@ func (c *Client) Schema(ctx context.Context, topic string, version []byte) (Sche
 	}
 	answer, err := c.ask(ctx, GetSchema, request)
 	if err != nil {
-		return Schema{}, fmt.Errorf("get version %x of the schema of %s: %w", version, topic, err)
+		return Schema{}, fmt.Errorf("get version %s of the schema of %s: %w", VersionText(version), topic, err)
 	}
 	found := answer.Bytes(4)
 	s := Schema{Type: schemaTypes[found.Int(4)], Definition: found.Bytes(3), Properties: make(map[string]string)}
@@ -176,6 +177,14 @@ func (c *Client) Schema(ctx context.Context, topic string, version []byte) (Sche
 		s.Properties[property.Text(1)] = property.Text(2)
 	}
 	return s, nil
+}
+
+// VersionText returns a version of a schema as pulsar-admin prints it.
+func VersionText(version []byte) string {
+	if version == nil {
+		return "latest"
+	}
+	return new(big.Int).SetBytes(version).String()
 }
 
 const maxRedirects = 20

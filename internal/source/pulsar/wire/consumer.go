@@ -16,14 +16,19 @@ type Subscription struct {
 	Name  string
 
 	// IsDurable makes a subscription that outlives its consumers, and keeps Pulsar from trimming what it has not acknowledged.
-	// A new one begins at the earliest entry. Any number of consumers can acknowledge there.
+	// Any number of consumers can acknowledge there.
 	IsDurable bool
+
+	// IsAtEnd makes a new subscription begin behind the last entry that was ever written. Otherwise a durable one begins at
+	// the earliest entry, and another one at From.
+	IsAtEnd bool
 
 	// The other fields are for subscriptions that are not durable.
 	From        segments.Position // the first entry, or the next one that is or will be there; None for the earliest one
-	IsAtEnd     bool              // in place of From: behind the last entry that was ever written
 	IsCompacted bool              // read the compacted view
 	QueueBytes  int64             // of the entries that wait for Receive
+
+	isImpossible bool // see CheckDurable
 }
 
 // Entry is a message, a batch or a chunk, as the broker has stored it.
@@ -67,19 +72,37 @@ func (c *Client) Subscribe(ctx context.Context, s Subscription) (*Consumer, erro
 	owner.mu.Unlock()
 	if _, err := consumer.request(ctx, Subscribe, s.command(consumer.id)); err != nil {
 		consumer.Close()
-		return nil, fmt.Errorf("subscribe to %s: %w", s.Topic, err)
+		return nil, fmt.Errorf("subscribe to %s as %q: %w", s.Topic, s.Name, err)
 	}
 	return consumer, nil
+}
+
+// CheckDurable returns the error that a durable subscription would meet, as far as a broker tells that without creating it.
+//
+// The protocol has no such question. But a broker checks permissions, the name, its limit on consumers and whether clients may
+// create subscriptions before it looks at the options, and creates a subscription only after that. So the request has options
+// that no broker accepts.
+func (c *Client) CheckDurable(ctx context.Context, topic, name string) error {
+	consumer, err := c.Subscribe(ctx, Subscription{Topic: topic, Name: name, IsDurable: true, IsAtEnd: true, isImpossible: true})
+	if err == nil {
+		consumer.Close()
+	}
+	if errors.Is(err, errSharedCompacted) {
+		return nil
+	}
+	return err
 }
 
 func (s Subscription) command(consumer int64) Fields {
 	const (
 		subType, durable, start, readCompacted, isEarliest, mayCreate = 3, 8, 9, 11, 13, 15
-		exclusive, failover                                           = 0, 2
+		exclusive, shared, failover                                   = 0, 1, 2
 	)
 	body := Fields(nil).WithText(1, s.Topic).WithText(2, s.Name).WithInt(4, consumer).
-		WithBool(durable, s.IsDurable).WithBool(isEarliest, s.IsDurable).WithBool(mayCreate, false)
+		WithBool(durable, s.IsDurable).WithBool(isEarliest, s.IsDurable && !s.IsAtEnd).WithBool(mayCreate, false)
 	switch {
+	case s.isImpossible:
+		return body.WithInt(subType, shared).WithBool(readCompacted, true)
 	case s.IsDurable:
 		return body.WithInt(subType, failover) // an exclusive one would refuse a second job
 	case s.IsAtEnd:

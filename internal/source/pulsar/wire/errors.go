@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 )
@@ -14,6 +15,12 @@ var (
 
 	// ErrBusy says that a subscription has other consumers.
 	ErrBusy = errors.New("the subscription is in use")
+
+	// ErrNoSubscription says that a durable subscription does not exist, and that only administrators can create it.
+	ErrNoSubscription = errors.New("the subscription does not exist, and Pulsar does not let clients create one")
+
+	// ErrNotAllowed says that a policy or a rule of the broker forbids a request.
+	ErrNotAllowed = errors.New("the broker does not allow it")
 
 	// ErrInterrupted says that a connection or a consumer was closed, as when a topic moves to another broker. A new
 	// lookup may help at once. It is a failure.ErrUnreachable.
@@ -38,10 +45,32 @@ const (
 	CodeNoSubscription  = 12
 	CodeNoConsumer      = 13
 	CodeTooManyRequests = 14
+	CodeProducerBusy    = 16 // also for a wrong name of a subscription
+	CodeNotAllowed      = 22
 )
+
+// causes are the refusals that share their code with others, so that only the broker's text tells them apart.
+var causes = []struct {
+	text string
+	kind error
+}{
+	{"Subscription does not exist", ErrNoSubscription},
+	{"consumers limit", fmt.Errorf("%w by a limit on consumers, of which each import needs up to three for a partition", failure.ErrBlocked)},
+	{"maximum number of subscriptions", fmt.Errorf("%w by a limit on subscriptions, of which each import needs up to three for a partition", failure.ErrBlocked)},
+	{"subscribe rate limit", fmt.Errorf("%w, because it limits the rate of new consumers", ErrInterrupted)},
+	{"readCompacted only allowed", errSharedCompacted},
+}
+
+// errSharedCompacted is the refusal that CheckDurable expects.
+var errSharedCompacted = errors.New("a shared subscription cannot read the compacted view")
 
 // serverError is the error for an answer with a ServerError.
 func serverError(code int64, text string) error {
+	for _, cause := range causes {
+		if strings.Contains(text, cause.text) {
+			return fmt.Errorf("%w: %.300q", cause.kind, text)
+		}
+	}
 	var kind error
 	switch code {
 	case CodeAuthentication, CodeAuthorization:
@@ -50,6 +79,8 @@ func serverError(code int64, text string) error {
 		kind = ErrNoTopic
 	case CodeConsumerBusy:
 		kind = ErrBusy
+	case CodeNotAllowed, CodeProducerBusy:
+		kind = ErrNotAllowed
 	case CodeUnknown, CodeMetadata, CodePersistence, CodeNotReady, CodeNoSubscription, CodeNoConsumer, CodeTooManyRequests:
 		kind = ErrInterrupted
 	default:

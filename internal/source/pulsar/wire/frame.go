@@ -4,6 +4,7 @@
 //	conn.go      one connection: requests, answers, pings and challenges
 //	client.go    lookups, and the requests about topics
 //	consumer.go  subscriptions
+//	admin.go     the one request to the admin API
 //	login.go     TLS, tokens and OAuth
 //
 // docs/internals/dependencies.md says why this is not Pulsar's own Go client.
