@@ -48,6 +48,7 @@ var features = []feature{
 	rekeying,
 	mergedPartitions,
 	pulsarCursor,
+	pulsarProtobuf,
 	postgresCursor,
 	consistentPoints,
 	exactTypes,

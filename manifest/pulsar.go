@@ -17,6 +17,10 @@ type Pulsar struct {
 
 	IsPartitioned bool `json:"partitioned,omitzero"` // so positions are assigned, and are no message ids
 
+	// DecodesProtobuf says that messages with a native Protobuf schema are stored as JSON. A topic that has read messages
+	// without it keeps their bytes.
+	DecodesProtobuf bool `json:"decodes_protobuf,omitzero"`
+
 	// Siblings is set if the source is one partition of several, and is how many there were at the last import.
 	Siblings int `json:"siblings,omitempty"`
 
@@ -98,3 +102,7 @@ func (m *Manifest) Subscriptions() (list []string) {
 }
 
 var pulsarCursor = feature{name: "pulsar_cursor", need: byWriters, isUsed: (*Manifest).ReadsPulsar}
+
+var pulsarProtobuf = feature{name: "pulsar_protobuf", need: byWriters, isUsed: func(m *Manifest) bool {
+	return slices.ContainsFunc(m.Merged, func(s Merged) bool { return s.Pulsar != nil && s.Pulsar.DecodesProtobuf })
+}}

@@ -149,6 +149,7 @@ type Record struct {
 	HasSchema bool // the format has decoded its key or its value by a schema that the input names
 
 	hasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
+	mayBeEmpty   bool // its schema is that of strings, so an empty value can be meant as one
 
 	// Types is what the input declares of the values, or nil. It is the same pointer while they stay the same.
 	Types *declared.Type
@@ -402,6 +403,8 @@ func (s Settings) Validate() error {
 // HasEvents reports whether the values are change events.
 func (s Settings) HasEvents() bool { return s.Name == Debezium || s.Value == Debezium }
 
+func (s Settings) isPulsar() bool { return s.Name == Pulsar || s.Name == PulsarOffload }
+
 // hasMessages reports whether the input has messages with keys of their own, whatever the paths say. Other inputs
 // have rows if there are paths.
 func (s Settings) hasMessages() bool {
@@ -488,6 +491,9 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	checksDropAtEnd := s.Findings == nil && !isPiecewise
 	if s.Findings == nil {
 		s.Findings = new(mapping.Findings)
+	}
+	if s.isPulsar() && s.Schemas == nil && !s.EmptyDeletes {
+		r.format = &emptyPayloads{format: r.format, settings: s}
 	}
 	decodes := s.HasEvents() || s.Schemas != nil
 	if decodes {

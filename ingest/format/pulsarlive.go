@@ -1,12 +1,17 @@
 package format
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"math"
+	"slices"
 
+	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -16,14 +21,15 @@ import (
 // A broker sends only committed messages and no markers, so the records belong to no transaction. Their ID has the
 // message id, but is not Valid: the caller decides which positions they get.
 type PulsarEntries struct {
-	// Schema returns a version of the topic's schema. Each is asked for once, and none if Settings.Schemas is set.
+	// Schema returns a version of the topic's schema, or the latest for nil. Its error is schema.ErrData if there is no such
+	// version, which makes bad records of the messages that name it. It may be nil, and is not called if Settings.Schemas is set.
 	Schema func(version []byte) (PulsarSchema, error)
 
 	settings   *Settings
 	partitions map[int]*pulsarLedger // each has its own chunks
 	current    *pulsarLedger
-	schemas    map[string]*pulsarDecoder // by version
-	header     pulsarLedger              // of which Inspect uses the metadata
+	schemas    map[string][]*pulsarDecoder // by version; see fetchDecoders
+	header     pulsarLedger                // of which Inspect uses the metadata
 
 	entry []byte // until it was taken
 	at    segments.Position
@@ -42,7 +48,7 @@ type PulsarHeader struct {
 func (f *PulsarEntries) Read([]byte) (int, error) { return 0, io.EOF }
 
 func (f *PulsarEntries) open(s *Settings) format {
-	f.settings, f.partitions, f.schemas = s, make(map[int]*pulsarLedger), make(map[string]*pulsarDecoder)
+	f.settings, f.partitions, f.schemas = s, make(map[int]*pulsarLedger), make(map[string][]*pulsarDecoder)
 	return pulsarLive{f}
 }
 
@@ -122,25 +128,100 @@ func (f pulsarLive) Next(rec *Record) error {
 	}
 }
 
-// applySchema decodes the message of a record by the schema that its entry names.
+// applySchema decodes the message of a record by the schema that its entry names, or else by that of the topic.
 func (f pulsarLive) applySchema(rec *Record) error {
-	version := f.current.metadata.text[schemaVersion]
-	if len(version) == 0 || f.Schema == nil || f.settings.Schemas != nil {
+	if f.Schema == nil || f.settings.Schemas != nil {
 		return nil
 	}
-	decoder := f.schemas[string(version)]
-	if decoder == nil {
-		schema, err := f.Schema(version)
-		if err != nil {
+	version := f.current.metadata.text[schemaVersion]
+	decoders, isKnown := f.schemas[string(version)]
+	if !isKnown {
+		var err error
+		if decoders, err = f.fetchDecoders(version); err != nil {
 			return fmt.Errorf("entry %s: %w", rec.ID.V, err)
 		}
-		decoder = newPulsarDecoder(schema, f.settings)
-		f.schemas[string(version)] = decoder
+		f.schemas[string(version)] = decoders
+	}
+	err := decodeWithFirstFit(rec, decoders)
+	switch {
+	case err == nil:
+		return nil
+	case len(version) > 0:
+		return Entries.BadRecord(rec, err)
+	case isJSONObject(rec.Messages[0].Value): // as from before the topic had a schema
+		return nil
+	}
+	return Entries.BadRecord(rec, fmt.Errorf("it names no schema version, and does not fit the schema of its topic: %w", err))
+}
+
+// fetchDecoders returns the decoder of a version. For no version it returns those of all that the topic has, the latest first:
+// Pulsar's consumers use the latest, but a producer that names none may have been written for an earlier one.
+func (f pulsarLive) fetchDecoders(version []byte) ([]*pulsarDecoder, error) {
+	if len(version) == 0 {
+		version = nil
+	}
+	wanted, err := f.Schema(version)
+	switch isMissing := errors.Is(err, schema.ErrData); {
+	case isMissing && version == nil:
+		return nil, nil
+	case isMissing:
+		return []*pulsarDecoder{{err: err}}, nil
+	case err != nil:
+		return nil, err
+	}
+	latest := newPulsarDecoder(wanted, f.settings)
+	if version != nil || !latest.key.isBinary() && !latest.value.isBinary() {
+		return []*pulsarDecoder{latest}, nil
+	}
+	const maxVersions = 1000 // in case the latest is deleted meanwhile
+	var all []*pulsarDecoder
+	for number := range uint64(maxVersions) {
+		earlier, err := f.Schema(binary.BigEndian.AppendUint64(nil, number))
+		if errors.Is(err, schema.ErrData) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if earlier.equals(wanted) {
+			break
+		}
+		// Other types, such as strings, would fit any bytes.
+		if d := newPulsarDecoder(earlier, f.settings); d.key.kind == latest.key.kind && d.value.kind == latest.value.kind {
+			all = append(all, d)
+		}
+	}
+	all = append(all, latest)
+	slices.Reverse(all)
+	return all, nil
+}
+
+// decodeWithFirstFit decodes a record with the first decoder that accepts it. If none does, the record stays as it is, and the error is
+// that of the first. Avro has no field names in its data, so the record is Unsure if another version reads it differently.
+func decodeWithFirstFit(rec *Record, decoders []*pulsarDecoder) (firstErr error) {
+	if len(decoders) == 0 {
+		return nil
 	}
 	asSent := rec.Messages[0]
-	if err := decoder.decode(rec); err != nil {
-		rec.Messages[0] = asSent
-		return Entries.BadRecord(rec, err)
+	for i, d := range decoders {
+		if err := d.decode(rec); err != nil {
+			firstErr = cmp.Or(firstErr, err)
+			rec.Messages[0] = asSent
+			*rec = Record{Line: rec.Line, ID: rec.ID, Messages: rec.Messages}
+			continue
+		}
+		if d.key.kind != "AVRO" && d.value.kind != "AVRO" {
+			return nil
+		}
+		for _, other := range decoders[i+1:] {
+			trial := Record{Messages: []segments.Message{asSent}}
+			m, t := &rec.Messages[0], &trial.Messages[0]
+			if other.decode(&trial) == nil && !(bytes.Equal(t.Key, m.Key) && bytes.Equal(t.Value, m.Value)) {
+				rec.Unsure = "a message names no schema version, and several versions read it differently; the latest of them was used, " +
+					"and the option schema chooses another"
+			}
+		}
+		return nil
 	}
-	return nil
+	return firstErr
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"strconv"
 
@@ -22,18 +23,23 @@ type PulsarSchema struct {
 	Properties map[string]string
 }
 
-// ChangesBytes reports whether keys or values are stored otherwise than they were sent.
+// ChangesBytes reports whether keys or values are stored otherwise than they were sent, in a topic that already has
+// undecoded messages. Such a topic leaves native Protobuf as it is.
 func (s PulsarSchema) ChangesBytes() bool {
 	return s.Type == "AVRO" || s.Type == "KEY_VALUE" || pulsarSizes[s.Type] > 0
 }
 
-// pulsarDecoder decodes the messages of one PulsarSchema. Records of Avro become JSON, and numbers become text. All else
+func (s PulsarSchema) equals(other PulsarSchema) bool {
+	return s.Type == other.Type && bytes.Equal(s.Definition, other.Definition) && maps.Equal(s.Properties, other.Properties)
+}
+
+// pulsarDecoder decodes the messages of one PulsarSchema. Avro and native Protobuf become JSON, and numbers become text. All else
 // stays as it is.
 type pulsarDecoder struct {
 	key, value pulsarPart
 	isInline   bool  // the payload has the key, too
 	err        error // why the schema cannot be used
-	avro       *schemas
+	binary     *schemas
 }
 
 // pulsarPart is the schema of keys or of values.
@@ -43,7 +49,12 @@ type pulsarPart struct {
 	text  []byte         // of the last number
 }
 
-// The Avro of keys and of values is decoded as if a registry had their schemas under these ids.
+const nativeProtobuf = "PROTOBUF_NATIVE"
+
+// isBinary reports whether the part is decoded by package schema.
+func (p *pulsarPart) isBinary() bool { return p.kind == "AVRO" || p.kind == nativeProtobuf }
+
+// Binary keys and values are decoded as if a registry had their schemas under these ids.
 var pulsarKeyID, pulsarValueID = []byte{0, 0, 0, 0, 1}, []byte{0, 0, 0, 0, 2}
 
 func newPulsarDecoder(of PulsarSchema, s *Settings) *pulsarDecoder {
@@ -53,7 +64,10 @@ func newPulsarDecoder(of PulsarSchema, s *Settings) *pulsarDecoder {
 		d.key.kind, d.value.kind = of.Properties["key.schema.type"], of.Properties["value.schema.type"]
 		d.isInline = of.Properties["kv.encoding.type"] != "SEPARATED"
 		if len(of.Definition) > 0 {
-			keyText, valueText, d.err = splitKeyValue(of.Definition)
+			var err error
+			if keyText, valueText, err = splitKeyValue(of.Definition); err != nil {
+				d.err = fmt.Errorf("its schema: %w", err)
+			}
 		}
 	}
 	if d.value.kind == "JSON" {
@@ -62,15 +76,15 @@ func newPulsarDecoder(of PulsarSchema, s *Settings) *pulsarDecoder {
 			d.value.types = new(typeOfPlainJSON(*types))
 		}
 	}
-	withAvro := *s
-	withAvro.Schemas = schema.Registered(func(id int) (schema.Text, error) {
+	registered := *s
+	registered.Schemas = schema.Registered(func(id int) (schema.Text, error) {
 		if id == int(pulsarKeyID[4]) {
-			return schema.Text{Text: string(keyText)}, nil
+			return schema.Text{Type: d.key.kind, Text: string(keyText)}, nil
 		}
-		return schema.Text{Text: string(valueText)}, nil
+		return schema.Text{Type: d.value.kind, Text: string(valueText)}, nil
 	})
-	withAvro.EarlierKeys = nil
-	d.avro = newSchemas(&withAvro)
+	registered.EarlierKeys = nil
+	d.binary = newSchemas(&registered)
 	return d
 }
 
@@ -112,13 +126,14 @@ func splitKeyValue(b []byte) (key, value []byte, err error) {
 // decode replaces the key and the value of a record with one message. They are valid until the next call.
 func (d *pulsarDecoder) decode(rec *Record) (err error) {
 	if d.err != nil {
-		return fmt.Errorf("its schema: %w", d.err)
+		return d.err
 	}
 	m := &rec.Messages[0]
-	d.avro.json.reset(nil, anyNames)
-	rec.HasSchema = d.key.kind == "AVRO" || d.value.kind == "AVRO"
+	d.binary.json.reset(nil, anyNames)
+	rec.HasSchema = d.key.isBinary() || d.value.isBinary()
 	if d.isInline && len(m.Value) == 0 {
-		return nil // a delete, whose key is that of the message
+		d.binary.deleteIfEmpty(m) // its key is that of the message
+		return nil
 	}
 	if d.isInline {
 		m.Key, m.Value, err = splitKeyValue(m.Value)
@@ -130,9 +145,21 @@ func (d *pulsarDecoder) decode(rec *Record) (err error) {
 		return fmt.Errorf("key: %w", err)
 	}
 	switch {
-	case len(m.Value) == 0: // null, or what Pulsar's compaction takes for a delete
+	case d.value.kind == nativeProtobuf:
+		// A producer may mean either. The row can be undone, so it is kept.
+		mayBeDelete := isEmpty(m.Value) && m.Key != nil && !d.isInline && !d.binary.emptyDeletes
+		if mayBeDelete {
+			rec.Unsure = "an empty payload was stored as a Protobuf message with default values, but Pulsar's compaction takes it for a delete; " +
+				"if it is one, set empty_is_tombstone=true, and otherwise name the .proto file in the option schema"
+		}
+		return d.binary.decodeValue(rec, m, pulsarValueID)
+	case len(m.Value) == 0:
+		rec.mayBeEmpty = d.value.kind == "STRING"
+		if d.value.kind == "AVRO" || d.value.kind == "JSON" || pulsarSizes[d.value.kind] > 0 {
+			d.binary.deleteIfEmpty(m)
+		}
 	case d.value.kind == "AVRO":
-		return d.avro.decodeValue(rec, m, pulsarValueID)
+		return d.binary.decodeValue(rec, m, pulsarValueID)
 	case d.value.kind == "JSON":
 		rec.Types = d.value.types
 	default:
@@ -144,17 +171,17 @@ func (d *pulsarDecoder) decode(rec *Record) (err error) {
 func (d *pulsarDecoder) decodeKey(rec *Record, m *segments.Message) (err error) {
 	switch {
 	case m.Key == nil:
-	case d.key.kind == "AVRO":
-		key, err := d.avro.reader.Key(m.Key, pulsarKeyID, nil)
+	case d.key.isBinary():
+		key, err := d.binary.reader.Key(m.Key, pulsarKeyID, nil)
 		if err != nil {
 			return err
 		}
-		return d.avro.setKey(rec, m, key)
+		return d.binary.setKey(rec, m, key)
 	case d.key.kind == "JSON":
 		if !jsontext.Value(m.Key).IsValid() {
 			return errors.New("it is no JSON")
 		}
-		return d.avro.setKey(rec, m, schema.Decoded{JSON: bytes.TrimSpace(m.Key)})
+		return d.binary.setKey(rec, m, schema.Decoded{JSON: bytes.TrimSpace(m.Key)})
 	default:
 		m.Key, err = d.key.textOf(m.Key)
 	}

@@ -20,6 +20,7 @@ type schemas struct {
 	messages []segments.Message
 
 	emptyDeletes bool
+	isPulsar     bool // see emptyPayloads
 }
 
 func newSchemas(s *Settings) *schemas {
@@ -30,7 +31,7 @@ func newSchemas(s *Settings) *schemas {
 	if rules := s.rules(); len(rules.DeleteWhen) > 0 {
 		style.DefaultIsNull = rules.TestsForNull
 	}
-	f := &schemas{unit: s.Unit(), emptyDeletes: s.EmptyDeletes, reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
+	f := &schemas{unit: s.Unit(), emptyDeletes: s.EmptyDeletes, isPulsar: s.isPulsar(), reader: schema.Reader{Decoder: s.Schemas, Style: style, Earlier: s.EarlierKeys}}
 	f.keyOf = f.json.key
 	return f
 }
@@ -92,6 +93,8 @@ func (f *schemas) decodeValue(rec *Record, m *segments.Message, header []byte) e
 	}
 	value, err := f.reader.Value(m.Value, header)
 	switch {
+	case f.isPulsar && errors.Is(err, schema.ErrData) && f.deleteIfEmpty(m):
+		return nil
 	case err != nil:
 		return fmt.Errorf("value: %w", err)
 	case value.Bare != nil:
@@ -103,6 +106,17 @@ func (f *schemas) decodeValue(rec *Record, m *segments.Message, header []byte) e
 	}
 	rec.IsRevised = rec.IsRevised || value.IsRevised
 	return err
+}
+
+// deleteIfEmpty makes a delete of a message with a key and an empty value, and reports whether it is such a message.
+func (f *schemas) deleteIfEmpty(m *segments.Message) bool {
+	if m.Key == nil || !isEmpty(m.Value) {
+		return false
+	}
+	if !f.emptyDeletes { // or it is one already
+		m.Value = nil
+	}
+	return true
 }
 
 // takeHeader returns the last header of a name, or nil, and takes all of them from a message: they say nothing

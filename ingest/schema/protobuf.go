@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -27,9 +27,15 @@ import (
 type protobuf struct {
 	*protoFiles
 	file     protoreflect.FileDescriptor
-	types    linker.Resolver // for google.protobuf.Any
-	index    []int           // of the message, if the data does not say it
-	declared sync.Map        // the *declared.Type of each message and style
+	types    protoTypes // for google.protobuf.Any
+	index    []int      // of the message, if the data does not say it
+	declared sync.Map   // the *declared.Type of each message and style
+}
+
+// protoTypes finds the messages and extensions of a schema.
+type protoTypes interface {
+	protoregistry.MessageTypeResolver
+	protoregistry.ExtensionTypeResolver
 }
 
 func (p *protobuf) decode(w *writer, data []byte, index []int) *declared.Type {
@@ -43,6 +49,10 @@ func (p *protobuf) decode(w *writer, data []byte, index []int) *declared.Type {
 			return nil
 		}
 	}
+	return p.decodeAs(w, data, message)
+}
+
+func (p *protobuf) decodeAs(w *writer, data []byte, message protoreflect.MessageDescriptor) *declared.Type {
 	if most := max(w.MaxBytes, minMemory); int64(len(data))*messageMemory > most && memoryFor(data, message, 0) > most {
 		w.refuse(option.Errorf("its fields would take more than %d bytes of memory; {max-line} allows more", most))
 		return nil

@@ -34,7 +34,7 @@ type decoder interface {
 
 // Text is a schema as a registry has it.
 type Text struct {
-	Type       string // AVRO, PROTOBUF or JSON; "" is AVRO
+	Type       string // AVRO, PROTOBUF, JSON, or Pulsar's PROTOBUF_NATIVE; "" is AVRO
 	Text       string
 	References []Reference // those that it needs, after what they need themselves
 }
@@ -178,6 +178,8 @@ func newDecoder(t Text) (decoder, error) {
 		return d, err
 	case "PROTOBUF":
 		return newProtobuf(t)
+	case "PROTOBUF_NATIVE":
+		return newNativeProtobuf(t)
 	case "JSON":
 		return plain{}, nil
 	}

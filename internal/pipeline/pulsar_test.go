@@ -62,3 +62,18 @@ func TestASyncGoesFromOffloadedLedgersToTheBrokerWithoutADoubt(t *testing.T) {
 	w.has("stock", "a=1 b=1")
 	w.equal("messages", w.messages("stock"), 2)
 }
+
+func TestAnEmptyPayloadInAnOffloadedLedgerDeletesItsRow(t *testing.T) {
+	var messages []segments.Message
+	for i, m := range []brokertest.Message{pulsarRow("a", "1"), pulsarRow("b", "1"), brokertest.Text("a", "")} {
+		messages = append(messages, segments.Message{
+			Position: segments.At(13, int64(i)), Key: m.Key, Value: m.Value, PublishTime: 1767225600001, Producer: segments.Some("p"),
+		})
+	}
+	folder, ledger := t.TempDir(), offload.Ledger(messages)
+	w := newWorld(t, "sources: [{from: '"+folder+"', format: pulsar-offload}]")
+	w.ok(os.WriteFile(filepath.Join(folder, "id-ledger-13"), ledger, 0o600))
+	w.ok(os.WriteFile(filepath.Join(folder, "id-ledger-13-index"), offload.Index("public/default/persistent/stock", ledger, 3), 0o600))
+	w.sync("")
+	w.has("stock", "b=1")
+}

@@ -38,3 +38,14 @@ func keysOf(t *manifest.Topic) func(context.Context) iter.Seq2[[]byte, error] {
 		}
 	}
 }
+
+// valuesOf yields the values that a topic has when the iteration begins. Each is valid until the next one.
+func valuesOf(ctx context.Context, t *manifest.Topic) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		for m, err := range Read(ctx, t, readerlib.Options{View: readerlib.Compacted}) {
+			if (err != nil || len(m.Value) > 0) && !yield(m.Value, err) {
+				return
+			}
+		}
+	}
+}

@@ -21,6 +21,7 @@ type Sample struct {
 	Parts     [][]SampledRecord // one for each file or partition
 	IsPartial bool              // the source may have more records
 	IsJSON    bool              // the last file has JSON lines
+	Warnings  []string          // that an import would give; they quote no data
 
 	// A database declares its keys, so no records are read. PrimaryKey is empty for a table without one.
 	IsDeclared bool

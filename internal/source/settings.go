@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
@@ -65,6 +66,7 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 	s.Format.KeySpelling, s.Format.Warn = t.Saved.SpellingFor(choice), func(message string) { t.Warn(message) }
 	s.Format.Doubt = func(kind manifest.DoubtKind, reason string) { t.Doubts.Raise(kind, "%s", reason) }
 	s.Format.Findings, s.Format.NeedsKeys = t.Saved.Findings(), t.Env.NeedsKeys && !t.Latest.IsEventTable()
+	mapping.SetStoredValues(s.Format.Findings, valuesOf(ctx, t.Topic))
 	t.choice = choice
 	if err := s.Validate(); err != nil {
 		return s, Usagef("%w", err)

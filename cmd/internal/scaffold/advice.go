@@ -75,6 +75,9 @@ func (a *advisor) advise(ctx context.Context) (advice, error) {
 	if err == nil && a.keepsAll && a.hasDeletes() {
 		err = source.Usagef("snapshots and deletes need a key, and no column is clearly the key").WithHint("add {key COLUMN}")
 	}
+	for _, warning := range a.sample.Warnings {
+		a.note("Warning: %s.", warning)
+	}
 	// The log of a database is in order already, and a snapshot wins whatever its times are.
 	isInOrder := a.sample.IsDeclared || a.hasEvents() || a.match.Options.Snapshot
 	a.isTimed = a.match.Options.Format.EventTime != "" && !a.keepsAll && !isInOrder

@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"sync"
 
@@ -36,8 +37,25 @@ type Findings struct {
 
 	markers Markers
 
+	storedValues iter.Seq2[[]byte, error]
+
 	decimals       Decimals
 	reportedDoubts int // of decimals.Doubtful
+}
+
+// SetStoredValues lets the inputs that are opened from now on ask their topic for its values. Like StoredValues it is no method,
+// because the public API exposes those.
+func SetStoredValues(f *Findings, values iter.Seq2[[]byte, error]) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.storedValues = values
+}
+
+// StoredValues yields the values that the topic has so far. It is nil if there is no topic to ask.
+func StoredValues(f *Findings) iter.Seq2[[]byte, error] {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.storedValues
 }
 
 // Add adds what is known from elsewhere.

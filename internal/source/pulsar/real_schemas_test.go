@@ -3,10 +3,12 @@ package pulsar_test
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 )
 
@@ -212,4 +214,44 @@ func TestRealChangeEventsInAvroGetTheDeclaredTypes(t *testing.T) {
 	m.hasLive(`{"id":3}={"id":3,"count":1,"price":0.5}`)
 	m.hasColumns(realOrderColumns + ", *")
 	m.hasDoubts()
+}
+
+func TestRealNativeProtobufIsDecoded(t *testing.T) {
+	definition := brokertest.NativeProtobuf(t, `package: "shop" message_type {name: "Order" field {name: "id" number: 1 type: TYPE_INT64 label: LABEL_OPTIONAL}}`, "shop.Order")
+	native := &peers.PulsarSchema{Type: "PROTOBUF_NATIVE", Definition: string(definition)}
+	m := newMirror(t, 0)
+	m.source.Produce(peers.PulsarSend{Schema: native, Messages: written("a=\x08\x01")})
+	m.send("b=\x08\x02")
+	m.ingest()
+	m.has(`a={"id":1} b={"id":2}`)
+
+	m = newMirror(t, 0)
+	pair := &peers.PulsarSchema{Type: "KEY_VALUE", Encoding: "SEPARATED", Key: native, Value: native}
+	m.source.Produce(peers.PulsarSend{Schema: pair, Messages: written("\x08\x01=\x08\x02")})
+	m.ingest()
+	m.has(`{"id":1}={"id":2}`)
+}
+
+func TestRealDeletedSchemasMakeBadRecordsAndLaterOnesAreUsed(t *testing.T) {
+	peers.Pulsar(t)
+	const id, day = `{"name":"id","type":"long"}`, `{"name":"day","type":"int","default":0}`
+	avro := func(fields string) *peers.PulsarSchema {
+		return &peers.PulsarSchema{Type: "AVRO", Definition: recordOf("Order", fields)}
+	}
+	for _, force := range []string{"false", "true"} {
+		m := newMirror(t, 0)
+		m.source.Produce(peers.PulsarSend{Schema: avro(id), Messages: written(`a={"id":1}`)})
+		m.cluster.Administer(t, "DELETE", "schemas/"+m.source.Name+"/schema?force="+force, "")
+		if _, err := m.try(); !errors.Is(err, ledgerfold.ErrBadInput) || !strings.Contains(err.Error(), "was deleted") {
+			t.Fatal(err)
+		}
+		_, _ = m.try("rejects=" + filepath.Join(t.TempDir(), "rejects.ndjson"))
+
+		m.source.Produce(peers.PulsarSend{Schema: avro(id), Messages: written(`b={"id":2}`)})
+		m.source.Produce(peers.PulsarSend{Schema: avro(id + "," + day), Messages: written(`c={"id":3,"day":4}`)})
+		m.send("d=\x08 e=\x02\x02 b=")
+		_, err := m.try()
+		m.must(err)
+		m.hasLive(`c={"id":3,"day":4} d={"id":4} e={"id":1,"day":1}`)
+	}
 }

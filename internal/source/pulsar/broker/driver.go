@@ -13,6 +13,7 @@
 //	loss.go          whether Pulsar has removed entries that were not read
 //	subscription.go  the durable subscription; hidden.go moves it past markers and aborted messages
 //	quota.go         what a dry run says about its backlog
+//	schema.go        the versions of the topic's schema
 package broker
 
 import (

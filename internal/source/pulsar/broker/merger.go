@@ -82,7 +82,7 @@ func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 	if err != nil {
 		return err
 	}
-	m.entries.Schema = m.schemas(ctx)
+	m.entries.Schema = m.schemas(ctx, m.to.Job, m.progress, m.settings.Format.Warn)
 	m.noteSiblings()
 	for number, p := range m.partitions {
 		p.doubt = m.raise

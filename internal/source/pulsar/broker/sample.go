@@ -17,21 +17,21 @@ func (t *topic) Sample(ctx context.Context, job *source.Job, limit int) (sample 
 		return sample, explain(err)
 	}
 	defer p.close()
+	schemas := t.schemas(ctx, job, p, func(text string) { sample.Warnings = append(sample.Warnings, text) })
 	for _, partition := range p.partitions {
-		if err := t.samplePartition(ctx, job, partition, &sample, limit/len(p.partitions)+1); err != nil {
+		if err := samplePartition(ctx, job, partition, &format.PulsarEntries{Schema: schemas}, &sample, limit/len(p.partitions)+1); err != nil {
 			return sample, explain(err)
 		}
 	}
 	return sample, nil
 }
 
-func (t *topic) samplePartition(ctx context.Context, job *source.Job, p *partition, sample *source.Sample, limit int) error {
+func samplePartition(ctx context.Context, job *source.Job, p *partition, entries *format.PulsarEntries, sample *source.Sample, limit int) error {
 	p.isDryRun, p.doubt = true, func(manifest.Doubt) {}
 	if err := p.open(ctx); err != nil {
 		return err
 	}
-	entries := format.PulsarEntries{Schema: t.schemas(ctx)}
-	decoder, err := job.OpenSample(ctx, &entries, liveFormat(job.Format))
+	decoder, err := job.OpenSample(ctx, entries, liveFormat(job.Format))
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -69,14 +68,6 @@ func (t *topic) importToEnd(ctx context.Context, to *source.Import) (again bool,
 func settingsOf(ctx context.Context, to *source.Import) (ingest.Settings, error) {
 	to.Saved.HasNamedLog = sourceName(to.Job) != defaultSource
 	return to.LogSettings(ctx, liveFormat(to.Format))
-}
-
-// schemas returns a function that fetches a version of the topic's schema.
-func (t *topic) schemas(ctx context.Context) func(version []byte) (format.PulsarSchema, error) {
-	return func(version []byte) (format.PulsarSchema, error) {
-		found, err := t.client.Schema(ctx, t.name, version)
-		return format.PulsarSchema(found), err
-	}
 }
 
 // DryRun reads the first new entry of each partition. It makes no durable subscription.
