@@ -45,7 +45,8 @@ func (s *Schema) WithDeclared(row declared.Type) Schema {
 		switch {
 		case i < 0:
 			all.addFor(origin{member: f.Name, hint: hint}, first)
-		case hint.Kind.IsTimestamp() && all.origins[i].hint.Kind.IsTimestamp(): // only the zone may differ, and the values do not decide that
+		case declared.IsTimestamp(hint.Kind) && declared.IsTimestamp(all.origins[i].hint.Kind):
+			// Only the zone can differ. The declaration decides that, even for a field that has had no value.
 			all.columns[i].Type, all.origins[i].hint = first, hint
 		case all.columns[i].IsGiven:
 			if first == Binary && all.columns[i].Type == Binary {

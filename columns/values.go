@@ -54,7 +54,7 @@ func leafAdder(t Type, hint declared.Kind, to *vector, s *splitter) adder {
 // readCut reads the nearest value for a declared date or time that tables cannot have: one with nanoseconds, or an
 // infinite one. A null would be further from the truth. The field goes into _rest, too.
 func readCut(hint declared.Kind, f *field, v *value) bool {
-	isTimestamp := hint.IsTimestamp()
+	isTimestamp := declared.IsTimestamp(hint)
 	if !isTimestamp && hint != declared.Date {
 		return false
 	}

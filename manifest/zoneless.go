@@ -26,8 +26,8 @@ func (m *Manifest) decideZones(t types) types {
 
 // hasZonelessTimes reports whether the topic has columns without a zone, or gets them when its horizon moves.
 func (t types) hasZonelessTimes() bool {
-	isLocal := func(n nextTypes) bool { return n.Declared.HasLocalTimes() }
-	return t.IsZoneless && (t.Declared.HasLocalTimes() || slices.ContainsFunc(t.Next, isLocal))
+	isLocal := func(n nextTypes) bool { return declared.HasLocalTimes(n.Declared) }
+	return t.IsZoneless && (declared.HasLocalTimes(t.Declared) || slices.ContainsFunc(t.Next, isLocal))
 }
 
 // isZoneless reports whether the columns of local times have no zone in this version.
@@ -36,7 +36,7 @@ func (m *Manifest) isZoneless(t types) bool { return t.IsZoneless && !m.Settings
 // columnTypes returns the declared types as the columns of this version have them.
 func (m *Manifest) columnTypes(t types) declared.Type {
 	if m.isZoneless(t) {
-		return t.Declared.WithZonelessTimes()
+		return declared.WithZonelessTimes(t.Declared)
 	}
 	return t.Declared
 }

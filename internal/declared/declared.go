@@ -49,27 +49,29 @@ const (
 	Map                        // an object
 	Base64                     // bytes, which are base64 under the plain name of their member, as Kafka Connect writes them
 
-	// Zoneless is a LocalTimestamp whose column has no zone either. No input declares it; see Type.WithZonelessTimes.
+	// Zoneless is a LocalTimestamp whose column has no zone either. No input declares it; see WithZonelessTimes.
 	// The column of a plain LocalTimestamp takes the times as UTC.
 	Zoneless
 )
 
-// IsTimestamp reports whether a value of kind k has a date and a time of day.
-func (k Kind) IsTimestamp() bool { return k == Timestamp || k == LocalTimestamp || k == Zoneless }
+// The following are no methods, because those of Type and Kind are part of the public API.
+
+// IsTimestamp reports whether a value of a kind has a date and a time of day.
+func IsTimestamp(k Kind) bool { return k == Timestamp || k == LocalTimestamp || k == Zoneless }
 
 // HasLocalTimes reports whether t or one of its parts is a LocalTimestamp.
-func (t Type) HasLocalTimes() bool {
-	return t.Kind == LocalTimestamp || slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Type.HasLocalTimes() })
+func HasLocalTimes(t Type) bool {
+	return t.Kind == LocalTimestamp || slices.ContainsFunc(t.Fields, func(f Field) bool { return HasLocalTimes(f.Type) })
 }
 
 // WithZonelessTimes returns t with Zoneless in the place of each LocalTimestamp.
-func (t Type) WithZonelessTimes() Type {
+func WithZonelessTimes(t Type) Type {
 	if t.Kind == LocalTimestamp {
 		return Type{Kind: Zoneless}
 	}
 	t.Fields = slices.Clone(t.Fields)
 	for i, f := range t.Fields {
-		t.Fields[i].Type = f.Type.WithZonelessTimes()
+		t.Fields[i].Type = WithZonelessTimes(f.Type)
 	}
 	return t
 }

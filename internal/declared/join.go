@@ -39,7 +39,7 @@ func (t Type) Join(u Type) Type {
 		return u.Join(Type{Kind: Decimal, Precision: 19})
 	case t.Kind >= Int && u.Kind <= Decimal:
 		return Type{Kind: Double}
-	case t.Kind == Date && u.Kind.IsTimestamp():
+	case t.Kind == Date && IsTimestamp(u.Kind):
 		return u
 	case t.Kind == Timestamp && u.Kind == LocalTimestamp:
 		return t

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/ledgerfold/ledgerfold"
@@ -207,8 +206,8 @@ func (w *world) wantZonelessScan(want bool) {
 		w.Must(err)
 		schema, err := s.Schema(context.Background())
 		w.Must(err)
-		if zone := schema.Field(0).Type.(*arrow.TimestampType).TimeZone; (zone == "") != (want && i < 2) {
-			w.Fatalf("scan %d has the zone %q", i, zone)
+		if got := schema.Field(0).Type.String(); (got == "timestamp[us]") != (want && i < 2) {
+			w.Fatalf("scan %d has the type %s", i, got)
 		}
 	}
 }

@@ -66,7 +66,7 @@ def fill_typed() -> list[Row]:
                 "name": "näme" * (1 + key % 5) + str(step),
                 "Unit Price": decimal.Decimal(dice.randrange(1000, 9999)).scaleb(-2),
                 "seen": datetime.datetime(2026, 1, 1 + step, microsecond=key, tzinfo=datetime.UTC),
-                "wall": datetime.datetime(2026, 3, 8, 2, step, microsecond=key),  # noqa: DTZ001 (it has no zone)
+                "wall": datetime.datetime(2026, 3, 8, 2, step, microsecond=key),
                 "number": step + 0.5 if step >= 12 else step,
                 "tags": ["a", "b"][: key % 3],
                 "who": {"age": key, "_file": step},

@@ -14,7 +14,7 @@ from pyiceberg.table import StaticTable
 
 OLD, NEW = sys.argv[1] + "/", ""
 ICEBERG = folder("iceberg", "t")
-WALL = datetime.datetime(2026, 3, 1, 2)  # noqa: DTZ001 (it has no zone)
+WALL = datetime.datetime(2026, 3, 1, 2)
 state: dict[int, int] = {}
 
 
