@@ -77,7 +77,7 @@ func (r *run) trim(ctx context.Context) (TrimResult, error) {
 		Through:       m.RetainedAfter,
 	}
 	if plan.waitsForHistory {
-		result.WaitsForHistory = m.Name + manifest.HistorySuffix
+		result.WaitsForHistory = m.HistoryName()
 	}
 	return result, nil
 }

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -24,12 +24,13 @@ type history struct {
 	settings Settings
 	isListed bool // the store had a topic with its name at the survey
 
+	opened    string // its name, once it was found
 	result    Result
 	isCleared bool
 }
 
 func (p *history) name() Held {
-	return Held{By: "history", Place: p.origin.topic.Name() + manifest.HistorySuffix}
+	return Held{By: "history", Place: cmp.Or(p.opened, p.origin.topic.Name()+manifest.HistorySuffix)}
 }
 
 // open returns a finder for the history, or nil if there is none. isRecorded says that the origin has committed its erasure.
@@ -43,6 +44,7 @@ func (p *history) open(ctx context.Context, isRecorded bool) (*finder, error) {
 	if t == nil {
 		return nil, err
 	}
+	p.opened = t.Name()
 	isOwn := m.Origin.Topic == origin.topic.ID()
 	if !isOwn && origin.onlyErased {
 		return p.openForeign(ctx, t, m)
@@ -165,7 +167,7 @@ func (p *history) report(r *Result) {
 // checkOrigin refuses to erase keys from a history alone while its origin has values for them. The history would
 // no longer equal the origin, and under fold=partial its next rows would lack their older fields.
 func checkOrigin(ctx context.Context, t *manifest.Topic, keys [][]byte) error {
-	name, mayBeHistory := strings.CutSuffix(t.Name(), manifest.HistorySuffix)
+	name, mayBeHistory := names.Origin(t.Name())
 	if !mayBeHistory {
 		return nil
 	}

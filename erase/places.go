@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -57,8 +58,8 @@ func placesOf(ctx context.Context, f *finder, s Settings) ([]place, error) {
 		}
 	}
 	s.Check = nil // it is for the messages of the topic itself
-	name := f.topic.Name() + manifest.HistorySuffix
-	return append(all, &history{origin: f, settings: s, isListed: slices.Contains(s.Survey.names, name)}), nil
+	isListed := slices.ContainsFunc(names.Histories(f.topic.Name()), func(name string) bool { return slices.Contains(s.Survey.names, name) })
+	return append(all, &history{origin: f, settings: s, isListed: isListed}), nil
 }
 
 // lookAt looks at places. One that fails may have the keys, and does not hold up the others.

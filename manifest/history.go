@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -18,7 +20,7 @@ import (
 //	orders          Manifest.History   whether trims wait, and under which folds the messages were compacted
 //	orders_history  Manifest.Origin    which topic it follows, and how far it has come
 
-// HistorySuffix follows the name of a topic in the name of its history.
+// HistorySuffix follows the name of a topic in the name of its history, unless another topic has that name. See Manifest.HistoryName.
 const HistorySuffix = "_history"
 
 // HistoryState says what has become of the history of a topic.
@@ -35,6 +37,9 @@ const (
 // History is what a topic records about its history.
 type History struct {
 	State HistoryState `json:"state"`
+
+	// Name is that of the history, or "" if that is the topic's name with HistorySuffix.
+	Name string `json:"name,omitempty"`
 
 	// EarlierFolds are in order of position. With them, a history that lags folds each message as the topic did.
 	EarlierFolds []EarlierFold `json:"earlier_folds,omitempty"`
@@ -87,6 +92,14 @@ var historyFeature = feature{name: "history", need: byWriters, isUsed: func(m *M
 	return m.HasHistory() || m.IsHistory()
 }}
 
+// historyNameFeature keeps out programs that would look for the history under its usual name, and so not erase a key from it.
+var historyNameFeature = feature{name: "history_name", need: byWriters, isUsed: func(m *Manifest) bool {
+	return m.History.Name != "" || (m.IsHistory() && !strings.HasSuffix(m.Name, HistorySuffix))
+}}
+
+// HistoryName returns the name that the history of the topic has or had. It ends with ".history" if another topic had the usual name.
+func (m *Manifest) HistoryName() string { return cmp.Or(m.History.Name, m.Name+HistorySuffix) }
+
 // HasHistory reports whether the topic has a history, which may be switched off.
 func (m *Manifest) HasHistory() bool {
 	return m.History.State == HistoryOn || m.History.State == HistoryOff
@@ -130,7 +143,16 @@ func (m *Manifest) HasOffsets() bool {
 // OpenHistory opens the history with the name of t, and reads its latest version. Both are nil if there is no such topic,
 // or if it is no history. Its Origin tells whether it follows t, or a deleted topic that had the same name.
 func (t *Topic) OpenHistory(ctx context.Context) (*Topic, *Manifest, error) {
-	history, err := t.Sibling(ctx, t.name+HistorySuffix)
+	for _, name := range names.Histories(t.name) {
+		if history, m, err := t.openHistory(ctx, name); history != nil || err != nil {
+			return history, m, err
+		}
+	}
+	return nil, nil, nil
+}
+
+func (t *Topic) openHistory(ctx context.Context, name string) (*Topic, *Manifest, error) {
+	history, err := t.Sibling(ctx, name)
 	var m *Manifest
 	if err == nil {
 		m, err = history.Latest(ctx)
@@ -148,7 +170,15 @@ func (t *Topic) OpenHistory(ctx context.Context) (*Topic, *Manifest, error) {
 
 // CreateHistory creates the empty history of t. Its errors are those of Create. Commit SetHistory to t before filling it.
 func (t *Topic) CreateHistory(ctx context.Context, s Settings) error {
-	_, err := createTopic(ctx, t.store, NewTopic{Name: t.name + HistorySuffix, Settings: s, Secret: t.hasher.Secret()}, t.id, t.env)
+	return t.CreateHistoryAs(ctx, t.name+HistorySuffix, s)
+}
+
+// CreateHistoryAs is CreateHistory with a name, which is that of t followed by HistorySuffix or by ".history". Any other is an ErrTopicName.
+func (t *Topic) CreateHistoryAs(ctx context.Context, name string, s Settings) error {
+	if !slices.Contains(names.Histories(t.name), name) {
+		return fmt.Errorf("%w: %q cannot be the history of %q", ErrTopicName, name, t.name)
+	}
+	_, err := createTopic(ctx, t.store, NewTopic{Name: name, Settings: s, Secret: t.hasher.Secret()}, t.id, t.env)
 	return err
 }
 
@@ -164,14 +194,26 @@ func (s Settings) CheckHistory() error {
 	return nil
 }
 
-// SetHistory changes the state of a topic's history. It conflicts with nothing.
-type SetHistory struct{ State HistoryState }
+// SetHistory changes the state of a topic's history. It conflicts only if the topic has a history under another name.
+type SetHistory struct {
+	State HistoryState
+	Name  string // as for CreateHistoryAs; "" leaves it as it is
+}
 
 func (SetHistory) kind() string { return "history" }
 
 func (e SetHistory) apply(_ context.Context, m *Manifest) error {
 	if e.State == HistoryOn && m.IsEventTable() {
 		return Settings{Fold: FoldAll}.CheckHistory() // its rows have that fold until it is rebuilt
+	}
+	if e.Name != "" && e.Name != m.HistoryName() {
+		if m.HasHistory() {
+			return conflict("its history is %q", m.HistoryName())
+		}
+		m.History.Name = e.Name
+		if e.Name == m.Name+HistorySuffix {
+			m.History.Name = ""
+		}
 	}
 	m.History.State = e.State
 	return nil
@@ -300,7 +342,7 @@ func (m *Manifest) moveOrigin(was *Manifest, next Origin) error {
 	}
 	if next.LogDoubt.Version > m.Origin.LogDoubt.Version {
 		reason := fmt.Sprintf("%q had the doubt %s, so its history may have missing, wrong or misordered changes",
-			strings.TrimSuffix(m.Name, HistorySuffix), next.LogDoubt.Kind)
+			m.originName(), next.LogDoubt.Kind)
 		m.raise([]Doubt{{Kind: DoubtChanges, Reason: reason}})
 	}
 	m.Origin = next
@@ -338,11 +380,16 @@ func (m *Manifest) guardHistory(base *Manifest, edit Edit) error {
 	return nil
 }
 
+func (m *Manifest) originName() string {
+	name, _ := names.Origin(m.Name)
+	return name
+}
+
 func (m *Manifest) refuseInHistory() error {
 	if !m.IsHistory() {
 		return nil
 	}
-	return fmt.Errorf("%w: it is the history of %q, and gets its rows only from that topic", ErrSetting, strings.TrimSuffix(m.Name, HistorySuffix))
+	return fmt.Errorf("%w: it is the history of %q, and gets its rows only from that topic", ErrSetting, m.originName())
 }
 
 func (m *Manifest) noteEarlierFold(was Settings) {

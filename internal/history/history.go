@@ -30,6 +30,11 @@ var ErrRefused = errors.New("the history cannot be kept")
 
 // Start creates the history of a topic unless it exists, and makes trims wait for it.
 func Start(ctx context.Context, origin *manifest.Topic) error {
+	return StartAs(ctx, origin, origin.Name()+manifest.HistorySuffix)
+}
+
+// StartAs is Start with one of names.Histories.
+func StartAs(ctx context.Context, origin *manifest.Topic, name string) error {
 	m, err := origin.Latest(ctx)
 	if err != nil {
 		return err
@@ -37,20 +42,28 @@ func Start(ctx context.Context, origin *manifest.Topic) error {
 	if err := m.Settings.CheckHistory(); err != nil {
 		return err
 	}
-	err = origin.CreateHistory(ctx, settingsFor(m.Settings, manifest.Forever))
+	err = origin.CreateHistoryAs(ctx, name, settingsFor(m.Settings, manifest.Forever))
 	if errors.Is(err, manifest.ErrTopicExists) {
-		_, _, err = open(ctx, origin)
+		_, _, err = openAs(ctx, origin, name)
 	}
 	if err != nil || m.History.State == manifest.HistoryOn {
 		return err
 	}
-	_, err = origin.Commit(ctx, manifest.Change{Base: m, Edit: manifest.SetHistory{State: manifest.HistoryOn}})
+	_, err = origin.Commit(ctx, manifest.Change{Base: m, Edit: manifest.SetHistory{State: manifest.HistoryOn, Name: name}})
 	return err
 }
 
 // open returns the history of a topic, and its latest version.
 func open(ctx context.Context, origin *manifest.Topic) (*manifest.Topic, *manifest.Manifest, error) {
-	t, err := origin.Sibling(ctx, origin.Name()+manifest.HistorySuffix)
+	m, err := origin.Recent(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return openAs(ctx, origin, m.HistoryName())
+}
+
+func openAs(ctx context.Context, origin *manifest.Topic, name string) (*manifest.Topic, *manifest.Manifest, error) {
+	t, err := origin.Sibling(ctx, name)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -52,7 +52,7 @@ On a terminal, it asks before it deletes something. ` + patternHelp,
 				}
 				if m, err := t.Recent(ctx); err == nil {
 					warnOfSubscriptions(s, m)
-					history := t.Name() + manifest.HistorySuffix
+					history := m.HistoryName()
 					if m.HasHistory() && !slices.Contains(names, history) {
 						s.Log.Warn("the history of the topic is not deleted with it", "topic", t.Name(), "history", history)
 					}

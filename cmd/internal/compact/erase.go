@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -176,10 +177,10 @@ func eraseKeys(ctx context.Context, s *program.Session) error {
 }
 
 // originsFirst puts each topic before its history, which refuses to erase keys that the topic still has.
-func originsFirst(names []string) (ordered []string) {
-	for i, name := range names {
-		origin, mayBeHistory := strings.CutSuffix(name, manifest.HistorySuffix)
-		if mayBeHistory && slices.Contains(names[i:], origin) {
+func originsFirst(topics []string) (ordered []string) {
+	for i, name := range topics {
+		origin, mayBeHistory := names.Origin(name)
+		if mayBeHistory && slices.Contains(topics[i:], origin) {
 			ordered = append(ordered, origin)
 		}
 		ordered = append(ordered, name)

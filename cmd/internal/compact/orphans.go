@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/erase"
@@ -19,7 +18,8 @@ import (
 // chosenOrphans returns the tables of the deleted topics that --all or the arguments choose, and those of their deleted histories.
 func chosenOrphans(s *program.Session, store objstore.Store, dryRun bool) *erase.Orphans {
 	chooses := func(topic string) bool {
-		return isChosen(s, topic) || isChosen(s, strings.TrimSuffix(topic, manifest.HistorySuffix))
+		origin, _ := names.Origin(topic)
+		return isChosen(s, topic) || isChosen(s, origin)
 	}
 	return runner(s).Orphans(store, chooses, dryRun)
 }
@@ -51,7 +51,8 @@ func chosenLiveTopics(ctx context.Context, s *program.Session, store objstore.St
 		return chosenTopics(ctx, s, store, s.Args)
 	}
 	for _, name := range slices.Concat(deleted, histories) {
-		deleted = append(deleted, strings.TrimSuffix(name, manifest.HistorySuffix))
+		origin, _ := names.Origin(name)
+		deleted = append(deleted, origin)
 	}
 	chosen, err := matching(slices.Concat(existing, deleted), s.Args)
 	chosen = slices.DeleteFunc(chosen, func(name string) bool {
@@ -63,7 +64,7 @@ func chosenLiveTopics(ctx context.Context, s *program.Session, store objstore.St
 // leftHistories returns those of the existing topics that are histories of chosen topics which were deleted.
 func leftHistories(ctx context.Context, s *program.Session, store objstore.Store, existing []string) (histories []string, _ error) {
 	for _, name := range existing {
-		origin, hasSuffix := strings.CutSuffix(name, manifest.HistorySuffix)
+		origin, hasSuffix := names.Origin(name)
 		if !hasSuffix || !isChosen(s, origin) || slices.Contains(existing, origin) {
 			continue
 		}
