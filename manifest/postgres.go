@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"maps"
 	"slices"
@@ -84,6 +85,16 @@ type PostgresTable struct {
 
 	// ColumnVersions has a digest for each published column, which changes with any DDL on that column, and with a new key constraint.
 	ColumnVersions []string `json:"column_versions,omitempty"`
+
+	// Definition has the facts behind the digests, in a form that only the source reads. It is optional: release 8874cbe keeps it
+	// without updating it. It is shared between clones, and must not be changed.
+	Definition jsontext.Value `json:"definition,omitempty"`
+
+	// Notes say for people what the topic lacks of the table, and what has become of a table that was renamed or dropped. They are optional.
+	Notes []string `json:"notes,omitempty"`
+
+	// HasMoney says that the topic stores values of the type money as amounts.
+	HasMoney bool `json:"money,omitzero"`
 }
 
 // PostgresCopy is the progress of copying the rows of a table.
@@ -138,6 +149,7 @@ func (p *Postgres) Clone() *Postgres {
 	c.Table.KeyColumns = slices.Clone(p.Table.KeyColumns)
 	c.Table.ColumnShapes = slices.Clone(p.Table.ColumnShapes)
 	c.Table.ColumnVersions = slices.Clone(p.Table.ColumnVersions)
+	c.Table.Notes = slices.Clone(p.Table.Notes)
 	c.FormerParts = slices.Clone(p.FormerParts)
 	c.Copy.Parts = slices.Clone(p.Copy.Parts)
 	c.Copy.PartStates = maps.Clone(p.Copy.PartStates)
@@ -148,6 +160,11 @@ func (p *Postgres) Clone() *Postgres {
 }
 
 var postgresCursor = feature{name: "postgres_cursor", need: byWriters, isUsed: func(m *Manifest) bool { return m.Postgres != nil }}
+
+// postgresMoney keeps out programs that would store money as text in dollars.
+var postgresMoney = feature{name: "postgres_money", need: byWriters, isUsed: func(m *Manifest) bool {
+	return m.Postgres != nil && m.Postgres.Table.HasMoney
+}}
 
 // postgresTurn returns the turn of the cursor, or 0 if there is none.
 func (m *Manifest) postgresTurn() int64 {

@@ -307,6 +307,11 @@ func (a *Appender) countSkipped(rec *Record, messages int, reason error) {
 	a.input.Events.Skipped(at, reason)
 }
 
+// Refuse treats a record as if Next had returned it with an error. It returns the error unless the record was rejected.
+func (a *Appender) Refuse(ctx context.Context, rec *Record, err error) error {
+	return a.reject(ctx, rec, err)
+}
+
 // reject goes on after an error of a record. It returns the error if that is not possible.
 func (a *Appender) reject(ctx context.Context, rec *Record, err error) error {
 	in := a.input

@@ -76,7 +76,7 @@ const (
 	UpToDate State = "up_to_date" // nothing was new
 	Behind   State = "behind"     // time was over; the next cycle continues
 	Waiting  State = "waiting"    // a pattern has no match, or a folder no file
-	Gone     State = "gone"       // a pattern does not find the source any more; the topic and its table stay
+	Gone     State = "gone"       // the source was dropped or renamed, or a pattern does not find it any more; the topic and its table stay
 	Planned  State = "planned"    // a dry run has found work
 	Failed   State = "failed"
 )
@@ -317,6 +317,9 @@ func (c *cycle) lookAtAll(ctx context.Context) <-chan *task {
 				var tasks []*task
 				for _, i := range together {
 					finds[i] = c.find(ctx, c.file.sources[i])
+				}
+				for _, i := range together {
+					c.followFormer(ctx, c.file.sources[i], &finds[i])
 					tasks = append(tasks, finds[i].tasks...)
 				}
 				look(c.readGroup(ctx, c.file.sources[together[0]], tasks))
@@ -362,6 +365,7 @@ func (c *cycle) find(ctx context.Context, s *spec) find {
 		if !match.IsFirstPartition() || !c.wasOnlyPartition(s, topic, match.Suffix) {
 			topic += match.Suffix
 		}
+		topic = c.besideHistory(ctx, s, topic)
 		f.topics[topic] = true
 		f.names = append(f.names, match.Name, strings.TrimPrefix(match.Name, s.DefaultPrefix))
 		if !s.takes(match.Name) || c.file.yields(s, match.Name) || !c.takes(s, topic) {
@@ -380,7 +384,7 @@ func (c *cycle) find(ctx context.Context, s *spec) find {
 // wasOnlyPartition reports whether a source has filled a topic without a suffix. If Kafka gets more partitions, the
 // first one goes on there.
 func (c *cycle) wasOnlyPartition(s *spec, topic, suffix string) bool {
-	return c.marks[c.markFolder(topic)].source == s.id() && c.marks[c.markFolder(topic+suffix)].source == 0
+	return c.wasOf(s, topic) && c.marks[c.markFolder(topic+suffix)].source == 0
 }
 
 // claim gives a topic to one match. Of two services that have a match of the same name, the one that had it keeps it.
@@ -407,12 +411,12 @@ func (c *cycle) claim(s *spec, topic string) error {
 // published and trimmed. A source without any topic gets a task that only reports that.
 func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 	for _, topic := range c.listing.Names() {
-		if c.marks[c.markFolder(topic)].source == s.id() && !f.topics[topic] && c.owners[topic] == nil && c.takes(s, topic) {
+		if c.wasOf(s, topic) && !f.topics[topic] && c.owners[topic] == nil && c.takes(s, topic) {
 			tasks = append(tasks, c.newTask(s, topic, nil, f.err))
 		}
 	}
 	isOfShard := s.Group == "" || c.Shard.has(s.Group)
-	if len(tasks)+len(f.topics) == 0 && isOfShard && (c.Resync == "" || f.err != nil) {
+	if len(tasks)+len(f.tasks)+len(f.topics) == 0 && isOfShard && (c.Resync == "" || f.err != nil) {
 		tasks = append(tasks, c.newTask(s, "", nil, f.err))
 	}
 	return tasks

@@ -44,8 +44,10 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 	pass.IsDryRun, pass.IsResync = c.DryRun, c.Resync != ""
 	for _, t := range tasks {
 		if t.match != nil {
-			pass.Members = append(pass.Members, source.Member{Source: t.match.Source, Topic: t.result.Topic, Latest: t.latestForGroup})
+			member := source.Member{Source: t.match.Source, Topic: t.result.Topic, KeepsAll: t.source.keepsAll(), Latest: t.latestForGroup}
+			pass.Members = append(pass.Members, member)
 		}
+		pass.HasOtherMembers = pass.HasOtherMembers || t.holdsGroup
 	}
 	if pass.IsResync && len(pass.Members) == 0 {
 		return tasks

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/history"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -26,20 +27,65 @@ func (s *spec) historyTable() string {
 	return strings.TrimRight(folder, "/") + manifest.HistorySuffix + s.to[len(folder):]
 }
 
-// checkHistoryName returns an error if the history of s would have the topic or the table of another source.
-func (s *spec) checkHistoryName(other *spec) error {
-	name := s.ownTopic + manifest.HistorySuffix
-	switch {
-	case s.history != manifest.HistoryOn || !s.isSingle():
-	case name == other.ownTopic:
-		return fmt.Errorf("the topic %q of line %d is also the history of the source in line %d; name another with topic", name, other.line, s.line)
-	case s.to != "" && s.historyTable() == other.ownTable:
+// checkHistoryTable returns an error if the history of s would have the table of another source.
+func (s *spec) checkHistoryTable(other *spec) error {
+	hasFixedTable := s.history == manifest.HistoryOn && s.isSingle() && s.to != ""
+	if hasFixedTable && s.historyTable() == other.ownTable {
 		return fmt.Errorf("the table of line %d is also that of the history of the source in line %d", other.line, s.line)
 	}
 	return nil
 }
 
-func (t *task) historyName() string { return t.result.Topic + manifest.HistorySuffix }
+// A source can have the name that the history of another one would get, as the table orders_history has beside orders. Whichever of
+// the two exists keeps that name. In a tie the source gets it. The other one gets a name with a dot.
+
+// besideHistorySuffix follows the name of a topic of a pattern if a history has that name.
+const besideHistorySuffix = ".table"
+
+// besideHistory returns the topic for a match of a pattern that would get a topic with a name.
+func (c *cycle) besideHistory(ctx context.Context, s *spec, topic string) string {
+	if _, mayBeHistory := names.Origin(topic); !mayBeHistory || s.isSingle() || c.wasOf(s, topic) {
+		return topic
+	}
+	other := topic + besideHistorySuffix
+	if c.wasOf(s, other) {
+		return other
+	}
+	if !c.listing.Has(topic) {
+		return topic
+	}
+	if m, _ := c.newTask(s, topic, nil, nil).latest(ctx); m == nil || !m.IsHistory() { // the look meets the same error
+		return topic
+	}
+	c.log.Warn("a history has the name of the source, so its topic gets another one", "history", topic, "topic", other)
+	return other
+}
+
+// chooseHistoryName returns the name that the history of the topic has or gets. m is the latest version of the topic.
+func (t *task) chooseHistoryName(ctx context.Context, m *manifest.Manifest) (string, error) {
+	if m.HasHistory() {
+		return m.HistoryName(), nil
+	}
+	candidates := names.Histories(t.result.Topic)
+	isTaken := make(map[string]bool)
+	for _, name := range candidates {
+		t.mu.Lock()
+		isTaken[name] = t.owners[name] != nil
+		t.mu.Unlock()
+		if !t.listing.Has(name) {
+			continue
+		}
+		head, err := t.newTask(t.source, name, nil, nil).latest(ctx)
+		if err != nil || (head != nil && head.IsHistory()) {
+			return name, err
+		}
+		isTaken[name] = isTaken[name] || head != nil
+	}
+	if isTaken[candidates[0]] {
+		return candidates[1], nil
+	}
+	return candidates[0], nil
+}
 
 func (t *task) keepsHistory() bool { return t.historyState == manifest.HistoryOn }
 
@@ -72,9 +118,12 @@ func (t *task) planHistory(ctx context.Context, m *manifest.Manifest) {
 	t.needs.update = t.needs.update || t.needsTurn()
 }
 
-func (t *task) lookAtHistory(ctx context.Context, m *manifest.Manifest) error {
+func (t *task) lookAtHistory(ctx context.Context, m *manifest.Manifest) (err error) {
 	stored := m.History.State
-	if err := manifest.CheckName(t.historyName()); err != nil {
+	if t.historyName, err = t.chooseHistoryName(ctx, m); err != nil {
+		return err
+	}
+	if err := manifest.CheckName(t.historyName); err != nil {
 		return err
 	}
 	follower := t.newHistoryTask()
@@ -82,7 +131,6 @@ func (t *task) lookAtHistory(ctx context.Context, m *manifest.Manifest) error {
 	exists := !follower.isNew
 	staysOff := t.source.history == manifest.HistoryOff || stored == manifest.HistoryOff && t.source.history == manifest.HistoryNone
 	if !exists || !staysOff {
-		var err error
 		head, err = follower.latest(ctx)
 		if err != nil {
 			return err
@@ -118,8 +166,8 @@ func (t *task) checkHistoryOwner(ctx context.Context, m, head *manifest.Manifest
 	if head == nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.owners[t.historyName()] != nil {
-			return history.NameTaken(t.historyName())
+		if t.owners[t.historyName] != nil {
+			return history.NameTaken(t.historyName)
 		}
 		return nil
 	}
@@ -136,10 +184,10 @@ func (t *task) checkHistoryOwner(ctx context.Context, m, head *manifest.Manifest
 }
 
 func (t *task) newHistoryTask() *task {
-	s := &spec{line: t.source.line, from: t.source.from, topic: t.historyName(), to: t.source.historyTable(), publishes: t.source.publishes}
-	follower := t.newTask(s, t.historyName(), nil, nil)
+	s := &spec{line: t.source.line, from: t.source.from, topic: t.historyName, to: t.source.historyTable(), publishes: t.source.publishes}
+	follower := t.newTask(s, t.historyName, nil, nil)
 	follower.result.HistoryOf = t.result.Topic
-	follower.isNew = !t.listing.Has(t.historyName())
+	follower.isNew = !t.listing.Has(t.historyName)
 	return follower
 }
 
@@ -148,7 +196,8 @@ func (t *task) checkIsNoHistory(m *manifest.Manifest) error {
 	if m == nil || !m.IsHistory() || t.result.HistoryOf != "" {
 		return nil
 	}
-	return fmt.Errorf("%w: the topic is the history of %q; name another with topic, or use exclude", ErrFile, strings.TrimSuffix(m.Name, manifest.HistorySuffix))
+	origin, _ := names.Origin(m.Name)
+	return fmt.Errorf("%w: the topic is the history of %q; name another with topic, or use exclude", ErrFile, origin)
 }
 
 // startHistory switches the history on, if that is due.
@@ -156,7 +205,7 @@ func (t *turn) startHistory(ctx context.Context) error {
 	if !t.needs.switchHistory || !t.keepsHistory() {
 		return nil
 	}
-	if err := history.Start(ctx, t.topic); err != nil {
+	if err := history.StartAs(ctx, t.topic, t.historyName); err != nil {
 		return err
 	}
 	if follower := t.history; follower.needs.create {
@@ -164,8 +213,11 @@ func (t *turn) startHistory(ctx context.Context) error {
 		follower.mark.mark = mark{kept: instantOf(t.Topics.Now())}
 		follower.changed()
 	}
+	if usual := t.result.Topic + manifest.HistorySuffix; t.historyName != usual {
+		t.log.Warn("another topic has the usual name of the history, so it gets another one", "topic", t.result.Topic, "history", t.historyName)
+	}
 	if !t.wasEmpty {
-		t.log.Warn("the history is switched on; it begins with the changes that the topic still has", "topic", t.result.Topic, "history", t.historyName())
+		t.log.Warn("the history is switched on; it begins with the changes that the topic still has", "topic", t.result.Topic, "history", t.historyName)
 	}
 	t.needs.switchHistory = false
 	t.changed()
@@ -180,7 +232,7 @@ func (t *turn) stopHistory(ctx context.Context) error {
 	if _, err := t.topic.Commit(ctx, manifest.Change{Edit: manifest.SetHistory{State: t.historyState}}); err != nil {
 		return err
 	}
-	t.log.Warn("the history is switched off: it gets no more rows, and trims do not wait for it", "topic", t.result.Topic, "history", t.historyName())
+	t.log.Warn("the history is switched off: it gets no more rows, and trims do not wait for it", "topic", t.result.Topic, "history", t.historyName)
 	t.needs.switchHistory = false
 	t.changed()
 	return nil

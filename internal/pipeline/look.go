@@ -34,8 +34,12 @@ type task struct {
 	grouped *manifest.Manifest // the version that its group or its origin has read, until the look takes it; can be nil
 	looked  *manifest.Manifest // the version of the look, until a turn takes it; can be nil
 
+	absence    error // why there is no match, if its group knows
+	holdsGroup bool  // it could not be asked for the source of the topic, so it must keep the topic's records
+
 	history      *task                 // of the topic's history; nil unless that is kept
 	historyState manifest.HistoryState // that the cycle gives to it
+	historyName  string
 
 	hasHadTurn bool
 	notes      sync.WaitGroup // requests that store notes, and that only the next job on the topic must wait for
@@ -100,8 +104,11 @@ func (t *task) look(ctx context.Context) {
 		}
 		t.remaining = lag.Backlog{}
 		t.importErr = fs.ErrNotExist // a lost permission looks the same, and must raise the alarm
-		t.log.Warn("the source of the topic is gone; the topic and its table stay. If that is intended, add the topic's name to exclude",
-			"topic", t.result.Topic, "source", t.source.from)
+		warning := "the source of the topic is gone; the topic and its table stay."
+		if t.absence != nil {
+			warning = t.absence.Error()
+		}
+		t.log.Warn(warning+" If that is intended, add the topic's name to exclude", "topic", t.result.Topic, "source", t.source.from)
 	}
 	if t.result.Topic == "" {
 		return
@@ -183,7 +190,7 @@ func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
 func (t *task) inputs() source.Env {
 	return source.Env{
 		Store: t.store, Topics: t.Topics, Writer: t.Jobs.Writer, Log: drivers.Respelling(t.log, option.Key), Bucket: t.Bucket,
-		NeedsKeys: t.source.publishes, KeepsAll: slices.Contains(t.source.settings, "fold=all"), Doubted: t.noteDoubt, Closing: t.closing,
+		NeedsKeys: t.source.publishes, KeepsAll: t.source.keepsAll(), Doubted: t.noteDoubt, Closing: t.closing,
 	}
 }
 
@@ -202,6 +209,9 @@ func (t *task) lookAtSource(ctx context.Context, m *manifest.Manifest) error {
 	t.needs.ingest = b.HasWork
 	if !b.HasWork {
 		t.imported = importComplete
+	}
+	if b.IsGone {
+		t.result.State = Gone
 	}
 	if b.IsEmpty && (m == nil || t.source.options.Snapshot) { // files with changes may be deleted after they were read
 		t.result.State = Waiting

@@ -69,7 +69,7 @@ func (s *spec) check(earlier []*spec) (err error) {
 		if other.ownTopic == "" {
 			continue // it is wrong itself
 		}
-		if err := errors.Join(s.checkHistoryName(other), other.checkHistoryName(s)); err != nil {
+		if err := errors.Join(s.checkHistoryTable(other), other.checkHistoryTable(s)); err != nil {
 			return err
 		}
 		switch {
@@ -81,6 +81,8 @@ func (s *spec) check(earlier []*spec) (err error) {
 	}
 	return manifest.CheckName(topic)
 }
+
+func (s *spec) keepsAll() bool { return slices.Contains(s.settings, "fold=all") }
 
 func (s *spec) isPattern() bool { return names.IsPattern(s.Name) }
 

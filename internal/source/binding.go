@@ -117,6 +117,9 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	r.Next.Former, r.Next.HasOthers, r.Next.Unknown = r.Stored.Former, r.Stored.HasOthers, r.Stored.Unknown
 	r.Next.HasOtherKeys = r.Stored.HasOtherKeys
 	r.Next.HasEarlierKeys = r.Stored.HasEarlierKeys
+	if m.IsFormer {
+		r.Next.Place, r.Next.Series = r.Stored.Place, r.Stored.Series
+	}
 	r.Changed = r.Memory.Changed(r.Stored.Options, r.Next.Options)
 	if successor, ok := m.Source.(Successor); ok && r.HasMoved() {
 		continues, err := successor.Continues(ctx, version)

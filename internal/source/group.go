@@ -16,6 +16,11 @@ type Group interface {
 	// Read reads what the topics of the members lack, through one position. An error is that of all members.
 	Read(ctx context.Context, pass Pass) error
 
+	// Follow returns the source of a topic that Discover no longer finds with some options, as after its table was dropped or renamed.
+	// As a member, the topic gets the last records of that source. The error is an ErrMissing if the source still exists, and says how
+	// to bring it back. Both results are nil if the topic is not of this group. Follow may be called concurrently, before Read.
+	Follow(ctx context.Context, o Options, m *manifest.Manifest) (*Match, error)
+
 	// Acknowledge lets the system forget what all members have committed. It is not called in a dry run or a resync.
 	Acknowledge(ctx context.Context) error
 }
@@ -37,6 +42,8 @@ func NewPass(env Env, members ...Member) Pass { return Pass{Env: env.withDefault
 type Member struct {
 	Source Source
 	Topic  string
+
+	KeepsAll bool // the topic is about to get fold=all
 
 	// Latest returns the latest version of the topic, or nil if there is no such topic.
 	Latest func(context.Context) (*manifest.Manifest, error)

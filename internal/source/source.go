@@ -131,6 +131,7 @@ type Backlog struct {
 	lag.Backlog
 	HasWork bool   // an import has something to add, to note or to refuse
 	IsEmpty bool   // the source has nothing so far, as a folder without files
+	IsGone  bool   // the source no longer exists, or not under this name, and that is no fault
 	State   string // stays the same as long as the source does
 
 	Absence  string // why it is empty, unless it is a folder
@@ -151,6 +152,7 @@ type Match struct {
 	From      string // names it for people, without secrets
 	IsLog     bool   // its cursor has the name that manifest.Manifest.LogName gives it
 	WasSynced bool   // an earlier cycle has read it into the topic
+	IsFormer  bool   // Group.Follow has found it, so the topic keeps its place
 }
 
 // IsFirstPartition reports whether the match is the first of several partitions.

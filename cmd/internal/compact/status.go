@@ -19,6 +19,7 @@ import (
 type topicStatus struct {
 	Topic string `json:"topic"`
 	jobs.Health
+	Notes []string `json:"notes,omitempty"` // what the topic lacks of its source by design, or what has become of the source
 	lag.Status
 	Folder           manifest.TopicID       `json:"folder"` // of the topic's objects in the store
 	Version          manifest.Version       `json:"version,string"`
@@ -67,6 +68,9 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 		Settings:         m.Settings,
 		Quarantined:      append([]manifest.Quarantined{}, m.Quarantined...), // [], not null
 	}
+	if m.Postgres != nil {
+		st.Notes = m.Postgres.Table.Notes
+	}
 	st.Originals, st.Compacted = tierOf(m.OriginalTotals()), tierOf(m.CompactedTotals())
 	st.Compacted.LiveRows = new(m.CompactedTotals().Live)
 	return st, nil
@@ -89,7 +93,7 @@ func status() program.Command {
   compact status orders --query duckdb | python3
 
 SOURCES shows how many records and seconds the topic is behind each source. TABLE shows where the
-table is, and how old it is.
+table is, and how old it is. NOTES names the columns and rows of a Postgres table that are not replicated.
 
 HEALTH is one of:
 ` + healthHelp,

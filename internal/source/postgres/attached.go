@@ -48,8 +48,8 @@ func joinedParts(had []string, table *catalog.Table) (joined []catalog.Part) {
 }
 
 // noteJoined decides what the partitions that have joined a table need, and reports whether that is a repair of all its rows.
-func (p *plan) noteJoined(s state, table *catalog.Table) (needsRepair bool) {
-	for _, part := range joinedParts(s.cursor.Table.Parts, table) {
+func (p *plan) noteJoined(s state, had []string, table *catalog.Table) (needsRepair bool) {
+	for _, part := range joinedParts(had, table) {
 		_, hasChanges := s.writes.firstChange[part.OID]
 		if hasChanges {
 			p.next.Copy.Sweeps = true // the stream can lack the removal of these rows

@@ -16,13 +16,14 @@ type change struct {
 	pgoutput.Message
 	layout *layout
 	commit manifest.PostgresCommit
-	number int64 // among the changes of the table in its transaction, from 0
+	number int64  // among the changes of the table in its transaction, from 0
+	index  uint64 // among all changes in the spool, from 0
 }
 
 // eachChange calls use for the changes after the cursor with which the import has begun.
-func (r *importer) eachChange(use func(*change) error) error {
+func (r *importer) eachChange(ctx context.Context, use func(*change) error) error {
 	from := &r.plan.next
-	if !r.lane.hasChangesFrom(from.Position) {
+	if !r.lane.hasChangesFrom(from.Position) || r.skipsLastChanges() {
 		return nil
 	}
 	layouts, widths := make(map[uint32]*layout), make(map[uint32]int)
@@ -39,6 +40,9 @@ func (r *importer) eachChange(use func(*change) error) error {
 			c.commit, c.number = c.Commit, 0
 			continue
 		case pgoutput.Relation:
+			if err := decodeNames(ctx, r.feed.decoder, &c.Message); err != nil {
+				return err
+			}
 			layouts[c.Table] = r.layoutOfChanges(&c.Message)
 			widths[c.Table] = len(c.Columns)
 			continue
@@ -47,12 +51,19 @@ func (r *importer) eachChange(use func(*change) error) error {
 		if !c.HasWidth(widths[c.Table]) {
 			return fmt.Errorf("%w: a change of %s has other columns than its description", failure.ErrProtocol, r.definition.Name)
 		}
-		if c.commit.LSN > from.Position || c.commit.LSN == from.Position && c.number >= from.Changes {
+		isNew := c.commit.LSN > from.Position || (c.commit.LSN == from.Position && c.number >= from.Changes)
+		if isNew {
+			if err := r.decodeChange(ctx, &c); err != nil {
+				return err
+			}
 			if err := use(&c); err != nil {
 				return err
 			}
 		}
-		c.number++
+		if !r.truncatesParts(&c) { // release 8874cbe does not count these; repeating one before the next change deletes nothing
+			c.number++
+		}
+		c.index++
 	}
 	return nil
 }
@@ -64,8 +75,13 @@ func (r *importer) addChanges(ctx context.Context) error {
 		return err
 	}
 	r.usesTxn = r.usesTxn || twins != nil // a twin that is missing makes the import a repair
+	reinserts, err := r.findReinserts(ctx)
+	if err != nil {
+		return err
+	}
+	defer reinserts.close()
 	var current manifest.PostgresCommit
-	err = r.eachChange(func(c *change) error {
+	err = r.eachChange(ctx, func(c *change) error {
 		if current.LSN != 0 && current != c.commit {
 			r.cursor.Last = current
 		}
@@ -76,8 +92,12 @@ func (r *importer) addChanges(ctx context.Context) error {
 			return err
 		}
 		r.checkKey(c)
-		c.fillFromOld()
+		if err := r.deleteIfReinserted(ctx, c, reinserts); err != nil {
+			return err
+		}
 		switch {
+		case r.truncatesParts(c):
+			return r.truncateParts(ctx, c.Tables)
 		case c.Kind == pgoutput.Truncate:
 			return r.truncate(ctx)
 		case len(c.layout.key) == 0:
@@ -143,26 +163,5 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 		return err
 	}
 	r.value = l.appendValue(r.value[:0], c.New)
-	return r.add(ctx, r.key, r.value, omission)
-}
-
-// truncate deletes all rows. The cursor stays before the change until the last one is deleted, so a later import deletes the rest.
-func (r *importer) truncate(ctx context.Context) error {
-	stored, err := r.readStored(ctx, false)
-	if err != nil {
-		return err
-	}
-	defer stored.close()
-	for {
-		row, err := stored.next()
-		if row == nil || err != nil {
-			return err
-		}
-		if err := r.nextStep(ctx, false); err != nil {
-			return err
-		}
-		if err := r.add(ctx, row.key, nil, nil); err != nil {
-			return err
-		}
-	}
+	return r.addRow(ctx, omission)
 }

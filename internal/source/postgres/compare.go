@@ -94,7 +94,7 @@ func (r *importer) hasRows(ctx context.Context, rows region) (hasRows bool, _ er
 	for i := 0; err == nil && !hasRows && i < len(rows.parts); i++ {
 		var query string
 		if query, err = r.beginScan(ctx, conn, rows.parts[i], 0, ""); err == nil {
-			err = conn.Rows(ctx, query+" limit 1", nil, func([][]byte) error {
+			err = conn.Rows(ctx, query+" limit 1", func([][]byte) error {
 				hasRows = true
 				return nil
 			})
@@ -163,12 +163,15 @@ func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error 
 }
 
 func (c *comparison) merge(ctx context.Context, stored *storedRows, wanted spill.Reader) error {
+	ignoresUpdates := slices.Contains(c.definition.Unpublished, "update")
 	var record spill.Record
 	recordErr := wanted(&record)
 	row, err := stored.next()
 	for err == nil && (recordErr == nil || recordErr == io.EOF && row != nil) {
 		order := c.order(row, &record, recordErr == nil)
 		switch {
+		case order < 0 && c.definition.KeepsDeletedRows():
+		case order == 0 && ignoresUpdates:
 		case order < 0 && c.sweeps:
 			err = c.noteStale(ctx, row.key)
 		case order > 0:
@@ -220,13 +223,8 @@ func (c *comparison) deleteStale(ctx context.Context) error {
 	if err := c.auditDeletes(ctx, c.stale); err != nil {
 		return err
 	}
-	for _, key := range c.stale {
-		if err := c.nextStep(ctx, false); err != nil {
-			return err
-		}
-		if err := c.add(ctx, key, nil, nil); err != nil {
-			return err
-		}
+	if err := c.deleteKeys(ctx, c.stale); err != nil {
+		return err
 	}
 	c.stale = c.stale[:0]
 	return nil

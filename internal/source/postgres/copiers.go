@@ -2,67 +2,105 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 )
 
-// copiers has the connections for copies that are not in use, with nil for each that is not open. Tables share them, because a login
-// costs the server more than the copy of a small table.
-type copiers chan *server.Conn
+// copiers has the connections that read tables. Tables share them, because a login costs the server more than the copy of a small table.
+type copiers struct {
+	idle chan *server.Conn
+	open chan struct{} // has an element for each connection that is open or being opened
+}
 
 // maxCopies is how many tables are copied at a time.
 const maxCopies = 4
 
-func newCopiers() copiers {
-	c := make(copiers, maxCopies)
-	for range maxCopies {
-		c <- nil
-	}
-	return c
+func newCopiers() *copiers {
+	return &copiers{idle: make(chan *server.Conn, maxCopies), open: make(chan struct{}, maxCopies)}
 }
 
-// enter waits for a connection, and makes it read a snapshot that holder has exported. The caller gives it back with leave.
-func (c copiers) enter(ctx context.Context, holder *server.Conn, s server.Snapshot) (conn *server.Conn, err error) {
-	select {
-	case conn = <-c:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	if conn != nil {
-		if conn.Enter(ctx, s) == nil {
+// enter waits for a connection, and makes it read a snapshot that holder has exported, or the current state if s is nil. The caller gives
+// it back with leave.
+func (c *copiers) enter(ctx context.Context, holder *server.Conn, s *server.Snapshot) (*server.Conn, error) {
+	for {
+		conn, isNew, err := c.take(ctx, holder)
+		if err != nil {
+			return nil, err
+		}
+		if s != nil {
+			err = conn.Enter(ctx, *s)
+		} else {
+			err = conn.BeginReading(ctx)
+		}
+		if err == nil {
 			return conn, nil
 		}
-		conn.Close() // it may have been cut while it was idle
+		c.discard(conn)
+		if isNew { // an idle one may have been cut
+			return nil, err
+		}
 	}
-	conn, err = holder.Again(ctx)
-	if err != nil {
-		c <- nil
-		return nil, err
+}
+
+// take returns an idle connection, or a new one. If the server has none free, it waits for one of this cycle for as long as that takes,
+// and for those of other users only for a while.
+func (c *copiers) take(ctx context.Context, holder *server.Conn) (conn *server.Conn, isNew bool, err error) {
+	const maxPause = 10 * time.Second // the server logs each refusal
+	giveUp := time.Now().Add(server.WaitLimit(ctx))
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, maxPause) {
+		select {
+		case conn = <-c.idle:
+			return conn, false, nil
+		default:
+		}
+		select {
+		case conn = <-c.idle:
+			return conn, false, nil
+		case <-ctx.Done():
+			return nil, false, context.Cause(ctx)
+		case c.open <- struct{}{}:
+		}
+		if conn, err = holder.Again(ctx); err == nil {
+			return conn, true, nil
+		}
+		<-c.open
+		if len(c.open) > 0 {
+			giveUp = time.Now().Add(server.WaitLimit(ctx))
+		}
+		if !errors.Is(err, server.ErrFull) || time.Now().After(giveUp) {
+			return nil, false, err
+		}
+		select {
+		case conn = <-c.idle:
+			return conn, false, nil
+		case <-ctx.Done():
+			return nil, false, context.Cause(ctx)
+		case <-time.After(pause):
+		}
 	}
-	if err := conn.Enter(ctx, s); err != nil {
-		c.leave(conn)
-		return nil, err
-	}
-	return conn, nil
 }
 
 // leave ends the transaction of a connection, whose locks would block DDL on the table that it has read.
-func (c copiers) leave(conn *server.Conn) {
+func (c *copiers) leave(conn *server.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if conn.EndReading(ctx) != nil { // as after a scan that was ended early
-		conn.Close()
-		conn = nil
+		c.discard(conn)
+		return
 	}
-	c <- conn
+	c.idle <- conn
+}
+
+func (c *copiers) discard(conn *server.Conn) {
+	conn.Close()
+	<-c.open
 }
 
 // close closes the connections that are not in use.
-func (c copiers) close() {
-	for range len(c) {
-		if conn := <-c; conn != nil {
-			conn.Close()
-		}
+func (c *copiers) close() {
+	for range len(c.idle) {
+		c.discard(<-c.idle)
 	}
 }

@@ -69,7 +69,8 @@ func (r *importer) copy(ctx context.Context) error {
 		return err
 	}
 	job.Parts, job.Row = nil, 0
-	if job.Sweeps {
+	isIdleSweep := r.definition.Key != nil && r.definition.KeepsDeletedRows()
+	if job.Sweeps && !isIdleSweep {
 		if err := r.sweep(ctx); err != nil {
 			return err
 		}
@@ -99,7 +100,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 	if len(r.layout.key) == 0 {
 		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
 		r.auditRow(part, rowAbsent)
-		return r.add(ctx, r.key, r.value, nil)
+		return r.addRow(ctx, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
 	if how == rowAbsent && r.start.ErasedIn > 0 {
@@ -109,7 +110,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 		}
 	}
 	r.auditRow(part, how)
-	return r.add(ctx, r.key, r.value, nil)
+	return r.addRow(ctx, nil)
 }
 
 // scan calls use for each row of a region, with the columns of a layout.
@@ -128,7 +129,7 @@ func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(pl
 		if err != nil {
 			return err
 		}
-		err = conn.Rows(ctx, query, nil, func(values [][]byte) error {
+		err = conn.Rows(ctx, query, func(values [][]byte) error {
 			at := place{i, parseRowID(values[len(row)])}
 			if !at.isAfter(last) {
 				return fmt.Errorf("%w: the rows of %s do not come in the order of their ids", failure.ErrProtocol, r.definition.Name)
@@ -136,6 +137,10 @@ func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(pl
 			last = at
 			for column := range row {
 				row[column].Text = values[column]
+			}
+			r.badText = nil
+			if err := r.decode(ctx, l.fields, row); err != nil {
+				return err
 			}
 			return use(at, row)
 		})
@@ -148,17 +153,21 @@ func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(pl
 
 // pauseAfterDDL leaves a table that has lost a column or its name since the snapshot to the next cycle.
 func pauseAfterDDL(err error) error {
-	if errors.Is(err, server.ErrUndefined) {
+	if errors.Is(err, server.ErrUndefined) || err == errOvertakenByDDL {
 		return errPaused
 	}
 	return err
 }
 
 // beginScan returns the query for the rows of a part after an id. Some statements, such as TRUNCATE and a rewrite, make a table look
-// empty to older snapshots. So it locks the part against them, and returns errPaused if one has come first.
+// empty to older snapshots, and others give a name to another column. So it locks the part against them, and returns errPaused if one
+// has come first.
 func (r *importer) beginScan(ctx context.Context, conn *server.Conn, part catalog.Part, after uint64, columns string) (query string, _ error) {
 	const inOrder = "set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off; "
 	if err := conn.Exec(ctx, inOrder+"select from "+part.From+" limit 0"); err != nil {
+		return "", pauseAfterDDL(err)
+	}
+	if err := r.checkColumns(ctx, conn, part.From, part.FromOID); err != nil {
 		return "", pauseAfterDDL(err)
 	}
 	type check struct {
@@ -167,7 +176,7 @@ func (r *importer) beginScan(ctx context.Context, conn *server.Conn, part catalo
 	}
 	checks, err := server.Select[check](ctx, conn, fmt.Sprintf(`
 		select pg_relation_filenode(%d) = %d and to_regclass($1) = %d::oid as isSame, pg_get_partition_constraintdef(%[1]d) as bounds`,
-		part.OID, part.FileNode, part.FromOID), strings.TrimPrefix(part.From, "only "))
+		part.OID, part.File, part.FromOID), strings.TrimPrefix(part.From, "only "))
 	if err != nil {
 		return "", err
 	}
@@ -185,6 +194,28 @@ func (r *importer) beginScan(ctx context.Context, conn *server.Conn, part catalo
 		query += " and " + checks[0].Bounds
 	}
 	return query, nil
+}
+
+// checkColumns locks the table or a partition, and returns errOvertakenByDDL unless the names in the snapshot still stand for the same
+// columns with the same types. A query reads the snapshot's rows, but through the names of today.
+func (r *importer) checkColumns(ctx context.Context, conn *server.Conn, from string, oid uint32) error {
+	names := r.definition.ColumnNames()
+	for _, part := range r.definition.Parts {
+		names = append(names, part.FilterUses...)
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	var quoted []string
+	var wanted []server.Origin
+	for _, name := range names {
+		quoted = append(quoted, server.Quote(name))
+		wanted = append(wanted, r.definition.Origin(oid, name))
+	}
+	found, err := conn.Origins(ctx, "select "+strings.Join(quoted, ", ")+" from "+from)
+	if errors.Is(err, server.ErrUndefined) || (err == nil && !slices.Equal(found, wanted)) {
+		return errOvertakenByDDL
+	}
+	return err
 }
 
 func selectList(fields []field) string {

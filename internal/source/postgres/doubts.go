@@ -18,6 +18,12 @@ func (r *importer) raiseDoubts() {
 	if r.plan.mayHaveStrayChanges {
 		r.doubtLog(forAllUses, "rows of a partition may have been removed before it was attached, so the log may have changes that the table never had")
 	}
+	if r.skipsLastChanges() && r.lane.hasChangesFrom(r.plan.next.Position) {
+		r.doubtLog(forAllUses, "the last changes before the table was dropped are left out, because they may have a column of drop under another name")
+	}
+	if r.isDropped() && len(r.lane.truncated) > 0 && !r.plan.appliesTruncates {
+		r.doubtLog(forEachChange, "partitions were truncated before the table was dropped, so the log lacks those deletes")
+	}
 	r.doubtRepeatedRows()
 	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "a resync has replaced the first values of the rows with those that the database has now")

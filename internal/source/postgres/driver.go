@@ -12,8 +12,12 @@
 //	progress.go    what the store knows of the slot, and of topics that had nothing to commit
 //	router.go      divides the stream among the tables; spool.go keeps their parts
 //	plan.go        what a cursor needs: nothing, changes, a copy, or a repair after a gap
+//	migration.go   the migrations that need none of these; evidence.go asks the server where the catalog cannot tell
+//	former.go      the topics of tables that were dropped or renamed
 //	table.go       the source.Source; importer.go is one import, with its cursor and its transaction
 //	changes.go     the messages of changes; keyless.go has those of tables without a key, and unsent.go the large columns
+//	truncate.go    the deletes of a TRUNCATE; bounds.go tells which keys belong into a partition
+//	text.go        rows with text that cannot be converted to UTF-8
 //	copiers.go     the connections that read the snapshot
 //	copy.go        the rows of a snapshot; compare.go finds those that differ from the rows of stored.go
 //	layout.go      keys and values
@@ -76,9 +80,9 @@ func (Driver) Validate(o *source.Options) error {
 		return err
 	case o.Value(publicationOption) == "":
 		return source.Usagef("{publication} is missing").WithHint("name one with {publication lake}; if it does not exist, the error has the SQL that creates it")
-	case o.Source != "" || o.Snapshot || o.FileOrder != "" || o.MergePartitions || o.Schema != "" || o.Registry != "" || o.Rejects != "" || o.OnKeyChange != 0,
+	case o.Source != "" || o.Snapshot || o.FileOrder != "" || o.MergePartitions || o.Schema != "" || o.Registry != "" || o.OnKeyChange != 0,
 		!reflect.DeepEqual(o.Format, format.Settings{Drop: o.Format.Drop}):
-		return source.Usagef("keys, values and event times come from the database, so of the options for reading, Postgres takes only {drop}")
+		return source.Usagef("keys, values and event times come from the database, so of the options for reading, Postgres takes only {drop} and {rejects}")
 	}
 	return nil
 }
@@ -228,7 +232,7 @@ func (Driver) Unsubscribe(ctx context.Context, job *source.Job, topic string) (n
 		}
 	}
 	isNamed := job.Value(slotOption) != "" || t.publication == ""
-	return t.slot, dropSlot(ctx, job.Env.Store, t, isNamed)
+	return t.slot, dropSlot(ctx, job.Env.Store, t, topic, isNamed)
 }
 
 func slotOfTopic(ctx context.Context, job *source.Job, topic string) (string, error) {

@@ -135,5 +135,5 @@ func (r *importer) layoutOfChanges(m *pgoutput.Message) *layout {
 	if len(doubtful) > 0 {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "the changes during a migration lack the columns %q, which may have been a dropped column under another name", doubtful)
 	}
-	return layoutOfRelation(m, r.definition, r.feed.catalog.Types, drop)
+	return layoutOfRelation(m, r.definition, r.lane.record, r.feed.catalog.Types, drop)
 }

@@ -108,7 +108,9 @@ func (f *feed) saveDrops(ctx context.Context) error {
 	now, isKept := make(map[uint32]tableDrop), make(map[uint32]bool)
 	for _, t := range f.members {
 		t.recordPending()
-		t.addDrops(now, isKept)
+		if t.former == nil || t.former.successor == nil {
+			t.addDrops(now, isKept)
+		}
 	}
 	for oid, d := range now {
 		if isKept[oid] {

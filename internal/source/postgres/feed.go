@@ -12,6 +12,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -20,6 +22,8 @@ import (
 type feed struct {
 	target
 	conn     *server.Conn
+	decoder  *server.Decoder
+	started  string // see catalog.Setup
 	identity server.Identity
 	catalog  *catalog.Catalog // is never older than identity
 
@@ -27,13 +31,21 @@ type feed struct {
 	members  []*table
 	progress *progress
 	window   window
-	retained int64 // bytes of WAL
+	useless  *server.Slot // the slot as it was when the catalog showed that it cannot be read, or nil
+	retained int64        // bytes of WAL
 	spool    *spool
 	isCut    bool // the time was too short to read through the end of the log
 
 	snapshot    *server.Snapshot // nil: no member needs one, or snapshotErr
 	snapshotErr error
-	copiers     copiers
+	copiers     *copiers
+
+	// departed is what Follow has found out of tables that were dropped or renamed.
+	departed struct {
+		sync.Mutex
+		logEnd manifest.LSN       // after the catalog was read
+		types  pgtype.Definitions // of their columns
+	}
 
 	// hasStrangers says that tables have joined the publication since the matches were made. Another cycle may be copying them.
 	hasStrangers bool
@@ -45,7 +57,7 @@ func openFeed(ctx context.Context, t target) (*feed, error) {
 	if err != nil {
 		return nil, classify(err)
 	}
-	f := &feed{target: t, conn: conn, spool: new(spool), copiers: newCopiers()}
+	f := &feed{target: t, conn: conn, decoder: conn.Decoder(), spool: new(spool), copiers: newCopiers()}
 	if err := f.inspect(ctx); err != nil {
 		f.Close()
 		return nil, err
@@ -58,6 +70,7 @@ func (f *feed) inspect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	f.started = setup.Started
 	var identifyErr, catalogErr error
 	f.identity, identifyErr = f.conn.Identify(ctx)
 	if err := f.conn.BeginReading(ctx); err != nil {
@@ -88,10 +101,11 @@ func (f *feed) Read(ctx context.Context, pass source.Pass) error {
 		t.Member = m
 		f.members = append(f.members, t)
 	}
+	f.addDepartedTypes()
 	const maxTries = 3
-	err := f.read(ctx, false)
+	err := f.read(ctx)
 	for try := 1; try < maxTries && (errors.Is(err, errSlotMoved) || errors.Is(err, errSlotUseless)); try++ {
-		err = f.read(ctx, errors.Is(err, errSlotUseless))
+		err = f.read(ctx)
 	}
 	if err != nil {
 		return classify(err)
@@ -104,7 +118,7 @@ func (f *feed) Read(ctx context.Context, pass source.Pass) error {
 
 // read is one try. The slot is read before the store, and other cycles write the store before they move the slot. So the store
 // is never found behind the slot because of a race.
-func (f *feed) read(ctx context.Context, replacesSlot bool) error {
+func (f *feed) read(ctx context.Context) error {
 	if f.snapshot != nil {
 		f.snapshot = nil
 		if err := f.conn.EndReading(ctx); err != nil {
@@ -118,9 +132,12 @@ func (f *feed) read(ctx context.Context, replacesSlot bool) error {
 	if err := f.loadStore(ctx, slot); err != nil {
 		return err
 	}
-	slot.IsLost = slot.IsLost || replacesSlot
 	if err := f.openWindow(ctx, slot); err != nil {
 		return err
+	}
+	for _, t := range f.members {
+		t.settleDeparture()
+		t.expectEvidence()
 	}
 	if err := f.snapshotIfNeeded(ctx); err != nil {
 		return err
@@ -136,7 +153,9 @@ func (f *feed) read(ctx context.Context, replacesSlot bool) error {
 
 // loadStore reads the progress of the slot, and then the topics.
 func (f *feed) loadStore(ctx context.Context, slot server.Slot) (err error) {
-	load := func() (*progress, error) { return loadProgress(ctx, f.pass.Env.Store, f.identity.System, f.slot) }
+	load := func() (*progress, error) {
+		return loadProgress(ctx, f.pass.Env.Store, f.identity.System, f.slot, f.reader(slot))
+	}
 	f.progress, err = load()
 	if err == nil && slot.Exists && slot.Confirmed > f.progress.Through { // a listing can miss a record that is just being replaced
 		f.progress, err = load()
@@ -144,6 +163,22 @@ func (f *feed) loadStore(ctx context.Context, slot server.Slot) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := f.loadTopics(ctx); err != nil || !slot.Exists || f.ownsSlot() {
+		return err
+	}
+	return f.adoptUpgradedSlot(ctx, slot)
+}
+
+// reader returns who reads a slot in this cycle.
+func (f *feed) reader(slot server.Slot) reader {
+	r := reader{address: f.address.String(), started: f.started, slot: slot, topics: make(map[string]bool)}
+	for _, t := range f.members {
+		r.topics[t.Topic] = true
+	}
+	return r
+}
+
+func (f *feed) loadTopics(ctx context.Context) error {
 	var loading errgroup.Group
 	loading.SetLimit(16)
 	for _, t := range f.members {
@@ -161,7 +196,7 @@ func (f *feed) lacksSnapshot() bool {
 	if f.snapshot != nil || f.snapshotErr != nil {
 		return false
 	}
-	needsCopy := func(t *table) bool { return t.isReadable() && t.plan(t.loaded).next.Copy.IsActive }
+	needsCopy := func(t *table) bool { return t.isReadable() && t.needsSnapshot(new(t.plan(t.loaded))) }
 	return f.pass.IsResync || !f.pass.IsDryRun && slices.ContainsFunc(f.members, needsCopy)
 }
 
@@ -174,7 +209,7 @@ func (f *feed) snapshotIfNeeded(ctx context.Context) (err error) {
 	var s server.Snapshot
 	if f.pass.IsDryRun {
 		s, f.snapshotErr = f.conn.TakeLooseSnapshot(ctx, f.window.end)
-	} else {
+	} else if f.snapshotErr = f.conn.Claim(ctx, f.slot, f.window.end); f.snapshotErr == nil {
 		s, f.snapshotErr = f.conn.TakeSnapshot(ctx)
 	}
 	if f.snapshotErr != nil {
@@ -189,14 +224,30 @@ func (f *feed) snapshotIfNeeded(ctx context.Context) (err error) {
 	for name := range f.catalog.Tables {
 		f.hasStrangers = f.hasStrangers || before.Tables[name] == nil
 	}
+	f.addDepartedTypes()
 	for _, t := range f.members {
-		now := f.catalog.Tables[t.definition.Name]
-		t.hasLeft = now == nil
-		if now != nil {
-			t.define(now)
-		}
+		t.redefine()
 	}
 	return nil
+}
+
+// redefine takes the table from a newer catalog.
+func (t *table) redefine() {
+	if t.isDropped() || t.isRetired() {
+		return
+	}
+	now := t.feed.catalog.Tables[t.definition.Name]
+	if t.former != nil {
+		now = t.feed.catalog.WithOID(t.definition.OID)
+	}
+	t.hasLeft = now == nil
+	switch {
+	case t.hasLeft:
+	case t.former != nil:
+		t.defineRenamed(now)
+	default:
+		t.define(now)
+	}
 }
 
 // maxSpoolBytes bounds the changes that a cycle with a deadline takes, as they are compressed in its temporary file. A Lambda function
@@ -206,9 +257,9 @@ const maxSpoolBytes = 256 << 20
 // stream reads the changes of the window into the spool. If they are too many for this cycle, the window ends earlier.
 func (f *feed) stream(ctx context.Context) error {
 	f.spool.close()
-	r := newRouter(f.spool, f.catalog.Types)
+	r := f.newRouter(ctx)
 	for _, t := range f.members {
-		t.lane = &lane{table: t.definition, from: f.window.end}
+		t.lane = &lane{table: t.definition, record: t.loaded.record(t.definition.OID), from: f.window.end}
 		if t.isReadable() && t.loaded.cursor != nil {
 			next := t.plan(t.loaded).next
 			t.lane.from = next.Position
@@ -217,7 +268,7 @@ func (f *feed) stream(ctx context.Context) error {
 		}
 	}
 	if len(r.lanes) == 0 || f.window.confirmed >= f.window.end {
-		return nil
+		return f.gatherEvidence(ctx)
 	}
 	isEnough := func() bool { return false }
 	if deadline, ends := ctx.Deadline(); ends && !f.pass.IsResync {
@@ -232,10 +283,19 @@ func (f *feed) stream(ctx context.Context) error {
 	if err := f.restreamPartitioned(ctx); err != nil {
 		return err
 	}
+	if err := f.gatherEvidence(ctx); err != nil {
+		return err
+	}
 	for _, t := range f.members {
 		t.checkHistory()
 	}
 	return nil
+}
+
+func (f *feed) newRouter(ctx context.Context) *router {
+	r := newRouter(f.spool, f.catalog.Types)
+	r.decodeNames = func(m *pgoutput.Message) error { return decodeNames(ctx, f.decoder, m) }
+	return r
 }
 
 // route gives a router the stream from a position on. The window ends where the router does.
@@ -274,9 +334,9 @@ func (f *feed) restreamPartitioned(ctx context.Context) error {
 			continue
 		}
 		if routers[from] == nil {
-			routers[from] = newRouter(f.spool, f.catalog.Types)
+			routers[from] = f.newRouter(ctx)
 		}
-		t.lane = &lane{table: t.definition, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted, former: t.lane.former, taken: t.lane.taken}
+		t.lane = &lane{table: t.definition, record: t.lane.record, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted, former: t.lane.former, taken: t.lane.taken}
 		routers[from].add(t.lane)
 	}
 	for from, r := range routers {

@@ -42,7 +42,11 @@ type importer struct {
 	filled map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
 	audit  audit               // of the copy; see unlogged.go
 
-	conn    *server.Conn // in the snapshot; nil until it is needed
+	conn              *server.Conn // in the snapshot; nil until it is needed
+	hasCheckedColumns bool         // on conn, for the whole table
+
+	badText *badText // of the row that was decoded last, or nil
+
 	line    int64
 	bytes   int64
 	steps   int
@@ -70,6 +74,9 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	}
 	r.noteIfOwn(r.state)
 	r.plan = r.table.plan(r.state)
+	if r.isDropped() {
+		r.plan.next.Copy = manifest.PostgresCopy{} // there is nothing left to compare with
+	}
 	r.cursor, r.turn = *r.plan.next.Clone(), r.state.turn()
 	if r.to.Env.ResyncOf != nil && r.reached.Through >= r.cursor.Position { // what the slot's progress says of the topic stays of use
 		r.cursor.Last = r.reached.Last
@@ -113,10 +120,11 @@ func (r *importer) Next(ctx context.Context, _ *format.Record) error {
 const maxSmallBytes = 1 << 20
 
 func (r *importer) addAll(ctx context.Context) error {
-	if r.cursor.Copy.IsActive && r.feed.snapshotErr != nil {
+	if r.needsSnapshot(&r.plan) && r.feed.snapshotErr != nil {
 		return r.feed.snapshotErr
 	}
 	r.raiseDoubts()
+	r.warnOfNotes()
 	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)
 	r.usesTxn = r.state.isOpen || r.cursor.Copy.IsActive || r.lane.hasTruncate || isLarge
 	err := r.addChanges(ctx)
@@ -125,6 +133,9 @@ func (r *importer) addAll(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if r.isDropped() {
+		r.cursor.Copy = manifest.PostgresCopy{} // a change may have asked for one
 	}
 	if r.cursor.Copy.IsActive {
 		if err := r.copy(ctx); err != nil {
@@ -199,7 +210,7 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 		to.ConsistentAt = r.feed.window.end.String()
 		to.Types = r.layout.declared()
 		keepsOlderRows := r.run.Settings().Fold == manifest.FoldFirst || r.run.Settings().Fold == manifest.FoldAll
-		to.ReplacesTypes = r.plan.next.Copy.IsActive && !keepsOlderRows
+		to.ReplacesTypes = r.needsSnapshot(&r.plan) && !keepsOlderRows
 	}
 	return appender.Required
 }
@@ -208,7 +219,17 @@ func (r *importer) Committed(context.Context) {
 	r.turn++
 	s := r.state
 	s.cursor, s.through = r.marked.cursor, 0
+	s.definition = definitionOf(s.cursor)
 	r.noteIfOwn(s)
+}
+
+// warnOfNotes tells the notes that the topic does not have yet.
+func (r *importer) warnOfNotes() {
+	for _, note := range r.cursor.Table.Notes {
+		if r.state.cursor == nil || !slices.Contains(r.state.cursor.Table.Notes, note) {
+			r.to.Env.Log.Warn(note, "topic", r.Topic)
+		}
+	}
 }
 
 // Bytes is that of ingest.Live.
@@ -220,7 +241,7 @@ func (r *importer) KeySpelling() string { return "" }
 // inSnapshot returns a connection that reads the snapshot of the feed.
 func (r *importer) inSnapshot(ctx context.Context) (_ *server.Conn, err error) {
 	if r.conn == nil {
-		r.conn, err = r.feed.copiers.enter(ctx, r.feed.conn, *r.feed.snapshot)
+		r.conn, err = r.feed.copiers.enter(ctx, r.feed.conn, r.feed.snapshot)
 	}
 	return r.conn, err
 }
@@ -228,6 +249,6 @@ func (r *importer) inSnapshot(ctx context.Context) (_ *server.Conn, err error) {
 func (r *importer) leaveSnapshot() {
 	if r.conn != nil {
 		r.feed.copiers.leave(r.conn)
-		r.conn = nil
+		r.conn, r.hasCheckedColumns = nil, false
 	}
 }

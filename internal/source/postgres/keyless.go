@@ -66,7 +66,7 @@ func (r *importer) findTwins(ctx context.Context) (twins, error) {
 		return nil, nil // changes from before it had one are repaired anyway
 	}
 	found := make(twins)
-	err := r.eachChange(func(c *change) error {
+	err := r.eachChange(ctx, func(c *change) error {
 		if len(c.Old) > 0 && len(c.layout.key) == 0 {
 			r.value = c.layout.appendValue(r.value[:0], c.Old)
 			found[r.digestOf(c.layout, r.value)] = nil
@@ -126,10 +126,10 @@ func (r *importer) addKeyless(ctx context.Context, c *change, known twins) error
 		const noRowID = 0 // so the key differs from those of copied rows
 		r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.Table), noRowID, uint64(c.number))
 	}
-	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins {
+	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins && r.badText == nil {
 		known[digest] = append(keys, string(r.key))
 	}
-	return r.add(ctx, r.key, r.value, nil)
+	return r.addRow(ctx, nil)
 }
 
 func (r *importer) deleteTwin(ctx context.Context, c *change, known twins) error {

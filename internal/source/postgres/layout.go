@@ -20,6 +20,11 @@ type layout struct {
 
 	// fits says that the columns and the key are those of the table, but for columns that were added later.
 	fits bool
+
+	hasTableKey bool // the key has the columns of the table's key, perhaps under other names
+
+	// misnamed has the names that stand for another column than they do now, and the names that those columns have now.
+	misnamed []string
 }
 
 type field struct {
@@ -36,7 +41,7 @@ func newField(name string, typ pgtype.Type, at int) field {
 
 // newLayout returns the layout of rows with some columns. The dropped ones are left out of values.
 func newLayout(all []field, key, drop []string) *layout {
-	l := &layout{fits: true}
+	l := &layout{fits: true, hasTableKey: true}
 	for _, name := range key {
 		l.key = append(l.key, all[slices.IndexFunc(all, func(f field) bool { return f.name == name })])
 	}
@@ -56,50 +61,72 @@ func layoutOfColumns(t *catalog.Table, takes func(name string) bool) *layout {
 }
 
 // layoutOfRelation returns the layout of the changes that follow a Relation message. These can be older than the table's definition.
-func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, types pgtype.Definitions, drop []string) *layout {
+// was is what the topic remembers of the table, or nil.
+func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, was *catalog.Record, types pgtype.Definitions, drop []string) *layout {
 	place := make(map[string]int, len(t.Columns))
 	for i, c := range t.Columns {
 		place[c.Name] = i
 	}
 	var all []field
-	var names, identity []string
+	var names []string
 	fits := true
 	for at, c := range m.Columns {
 		i, isKnown := place[c.Name]
-		fits = fits && isKnown && i < len(m.Columns) && t.Columns[i].TypeOID == c.Type && t.Columns[i].Modifier == c.Modifier
+		fits = fits && isKnown && i < len(m.Columns) && types.Family(t.Columns[i].TypeOID) == types.Family(c.Type)
 		all = append(all, newField(c.Name, types.Of(c.Type, c.Modifier, 0), at))
 		names = append(names, c.Name)
-		if c.IsIdentity {
-			identity = append(identity, c.Name)
-		}
 	}
 	if fits { // a partition can have its columns in another order
 		slices.SortFunc(all, func(a, b field) int { return place[a.name] - place[b.name] })
 	}
-	key := keyOfChanges(t.Key, names, identity, m.HasFullIdentity)
+	numbers := t.NumbersOf(m.Table, names, was)
+	key, isTableKey := keyOfChanges(m, numbers, t, was)
 	if slices.ContainsFunc(key, func(name string) bool { return slices.Contains(drop, name) }) {
-		key = nil
+		key, isTableKey = nil, false
 	}
 	l := newLayout(all, key, drop)
-	l.fits = fits && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
+	l.hasTableKey = isTableKey
+	l.fits = fits && isTableKey && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
+	for at, name := range names {
+		if now := t.NameOf(numbers[at]); now != name {
+			l.misnamed = append(l.misnamed, name, now)
+		}
+	}
 	return l
 }
 
-// keyOfChanges returns the key of the table if changes with some columns and a replica identity tell it, and else the key that they had.
-func keyOfChanges(key, columns, identity []string, isFull bool) []string {
-	told := identity
-	if len(identity) == 0 { // then there are only inserts
-		told = columns
+// keyOfChanges returns the names that the columns of the table's key have in a Relation message, whose columns have some numbers.
+// If the changes do not tell that key, it returns the key that they had, or nil.
+func keyOfChanges(m *pgoutput.Message, numbers []int, t *catalog.Table, was *catalog.Record) (key []string, isTableKey bool) {
+	if t.Key == nil {
+		return nil, true
 	}
-	switch {
-	case key == nil:
-		return nil
-	case catalog.ContainsAll(told, key):
-		return key
-	case isFull:
-		return nil
+	var identity []string
+	for _, c := range m.Columns {
+		if c.IsIdentity {
+			identity = append(identity, c.Name)
+		}
 	}
-	return slices.Sorted(slices.Values(identity))
+	namesOfKey := func(key []int) (names []string) {
+		for _, number := range key {
+			at := slices.Index(numbers, number)
+			if at < 0 {
+				return nil
+			}
+			names = append(names, m.Columns[at].Name)
+		}
+		slices.Sort(names)
+		return names
+	}
+	hasOnlyInserts := len(identity) == 0
+	if key = namesOfKey(t.KeyNumbers()); key != nil && (hasOnlyInserts || catalog.ContainsAll(identity, key)) {
+		return key, true
+	}
+	if m.HasFullIdentity {
+		return namesOfKey(was.KeyNumbers()), false
+	}
+	slices.Sort(identity)
+	return identity, false
 }
 
 // appendValue adds the object of a row. Unsent columns are left out.

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -17,6 +18,13 @@ type window struct {
 	confirmed, end manifest.LSN
 	flushed        manifest.LSN // the end of the log after the topics were read
 	isNewSlot      bool
+
+	formerSystem string // the cluster from which pg_upgrade has carried the slot over, or ""
+}
+
+// continues reports whether the positions of a cursor are those of the window's log.
+func (w *window) continues(c *manifest.Postgres) bool {
+	return c.System == w.system || (c.System == w.formerSystem && c.System != "")
 }
 
 // state is what a plan needs to know of a topic. The zero value is that of a topic that does not exist.
@@ -25,19 +33,25 @@ type state struct {
 	cursor  *manifest.Postgres
 	through manifest.LSN // by the progress of the slot; it may be before the cursor
 
+	definition *definition // of the cursor, or nil
+
 	hasRows      bool
 	keepsFirst   bool // it has fold=first
+	keepsAll     bool // it has fold=all
 	hasLostValue bool // an update has lacked a value that the topic did not have, and a repair can add it
 
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
 
 	// What the stream has shown.
-	isDiverged bool            // the log has other transactions before the cursor than the topic has got
-	misfit     manifest.LSN    // see lane.misfit
-	truncated  map[uint32]bool // see lane.truncated
-	writes     partWrites
-	isCut      bool // it has ended early, so any part may have more changes
+	isDiverged    bool            // the log has other transactions before the cursor than the topic has got
+	misfit        manifest.LSN    // see lane.misfit
+	truncated     map[uint32]bool // see lane.truncated
+	truncatesSome bool            // see lane.truncatesSome
+	misnamed      map[string]bool // see lane.misnamed
+	evidence      evidence
+	writes        partWrites
+	isCut         bool // it has ended early, so any part may have more changes
 }
 
 // coordinator is the first half of the ids of this source's transactions in a topic. It spells "postgres".
@@ -48,6 +62,7 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 		return s, nil
 	}
 	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), keepsFirst: m.Settings.Fold == manifest.FoldFirst}
+	s.definition, s.keepsAll = definitionOf(s.cursor), m.Settings.Fold == manifest.FoldAll
 	s.hasLostValue = m.HasDoubt(manifest.DoubtLostValue) && !s.keepsFirst
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)
@@ -90,7 +105,10 @@ func (s *state) turn() int64 {
 type fingerprint struct {
 	manifest.PostgresTable
 	definition *catalog.Table
+	record     definition               // that PostgresTable has
 	shapeOf    func(columns int) string // see catalog.Table.Shape
+
+	isRemembered bool // the table was dropped, so this is what its cursor says
 }
 
 func fingerprintOf(t *catalog.Table) fingerprint {
@@ -110,6 +128,9 @@ func fingerprintOf(t *catalog.Table) fingerprint {
 		f.ColumnVersions = append(f.ColumnVersions, c.Version)
 	}
 	f.KeyColumns = t.KeyNumbers()
+	f.HasMoney = t.HasMoney()
+	f.record = definition{Record: t.Record()}
+	f.record.storeIn(&f.PostgresTable)
 	return f
 }
 
@@ -125,6 +146,8 @@ type plan struct {
 	comparesAll bool   // a repair of the whole table begins
 
 	mayHaveStrayChanges bool // see state.mayPrecedeAttach
+
+	appliesTruncates bool // the TRUNCATE of a partition deletes its rows at its place in the log; see truncate.go
 
 	// current has the OIDs of the tables and partitions whose rows the topic has as they are at its cursor. DDL may since have
 	// replaced the values of any column that is not in next.Copy.Unaltered.
@@ -156,35 +179,51 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.isAhead = true
 		return p
 	}
-	was := s.cursor.Table
+	was := carryOver(&s, &table)
+	isUpgraded := next.System != w.system && w.continues(next)
+	if isUpgraded {
+		was.carryOverUpgrade(&table)
+	}
 	if was.Membership != table.Membership && !w.isNewSlot && next.System == w.system {
 		p.gap = "the table was replaced, or its place in the publication has changed, so it may not have been published for a while"
 	}
 	p.rekeys = was.Key != table.Key
 	next.Table = table.PostgresTable
 	hasOtherParts := followParts(next, was.Parts)
+	if !slices.Equal(s.cursor.Table.PartOIDs, table.PartOIDs) {
+		next.PartsFrom = w.end
+	}
 	mayHaveHitOthers := false
 	if hasOtherParts {
 		next.PartsFrom = w.end
-		mayHaveHitOthers = p.noteJoined(s, table.definition)
+		mayHaveHitOthers = p.noteJoined(s, was.Parts, table.definition)
 	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
-	hasOtherRows := p.gap != "" || p.rekeys || was.Shape != table.shapeOf(was.Columns)
-	switch {
-	case hasOtherRows, s.misfit >= next.Position, mayHaveHitOthers,
-		s.hasLostValue && !s.cursor.Copy.IsActive,
-		hasOtherParts && next.Changes > 0: // the changes of other parts would be counted
+	p.appliesTruncates = s.canApplyTruncates(table.definition)
+
+	hasOtherValues := p.rekeys || was.Shape != table.shapeOf(was.Columns) || s.misfit >= next.Position
+	if table.definition.KeepsDeletedRows() && slices.Contains(table.definition.Unpublished, "update") {
+		hasOtherValues = false // the topic has its rows as they were inserted
+	}
+	hasUnknownDeletes := len(s.truncated) > 0 && !p.appliesTruncates
+	lacksValue := s.hasLostValue && !s.cursor.Copy.IsActive
+	wouldMiscount := hasOtherParts && next.Changes > 0 // the changes of other parts would be counted
+	if p.gap != "" || isUpgraded || hasOtherValues || hasUnknownDeletes || mayHaveHitOthers || lacksValue || wouldMiscount {
 		repair(next)
 		p.comparesAll = true
 	}
 	if next.Copy.IsActive {
-		p.noteMigrated(was, table)
-		p.notePartStates(s, table)
-		next.Copy.Unaltered = unalteredColumns(s.cursor, table)
-		p.repair = p.repairReason(s, table)
-	} else if s.isCut {
+		p.noteMigrated(was.PostgresTable, table)
+		p.notePartStates(s, was.PostgresTable, table, isUpgraded)
+		next.Copy.Unaltered = unalteredColumns(s.cursor, was, table)
+		p.repair = p.repairReason(was.PostgresTable, table, isUpgraded)
+	} else if s.isCut && !slices.Equal(was.ColumnVersions, table.ColumnVersions) {
 		next.Table.ColumnVersions = was.ColumnVersions // the DDL may be in the rest of the window
+		next.Table.Definition = was.Definition
+		if digestsOf(&next.Table) != digestsOf(&s.cursor.Table) {
+			table.record.storeIn(&next.Table)
+		}
 	}
 	if !s.cursor.Copy.IsActive && p.gap == "" {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
@@ -192,19 +231,26 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 			p.current = append(p.current, table.OID)
 		}
 	}
-	isAltered := was.Shape != table.Shape || was.Columns != table.Columns || !slices.Equal(was.ColumnVersions, next.Table.ColumnVersions)
+	isAltered := !isSameTable(&s.cursor.Table, &next.Table)
 	p.mustCommit = next.Copy.IsActive || s.isOpen || isAltered || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot
 	return p
 }
 
+// isSameTable reports whether two cursors say the same of their table.
+func isSameTable(a, b *manifest.PostgresTable) bool {
+	return digestsOf(a) == digestsOf(b) && a.Columns == b.Columns && bytes.Equal(a.Definition, b.Definition) && slices.Equal(a.Notes, b.Notes)
+}
+
 // repairReason returns the main reason for the copy in the next cursor, or "" if that only continues the first snapshot.
-func (p *plan) repairReason(s state, table fingerprint) string {
-	switch was := s.cursor.Table; {
+func (p *plan) repairReason(was manifest.PostgresTable, table fingerprint, isUpgraded bool) string {
+	switch {
 	case !p.next.Copy.Compares:
 		return ""
 	case p.gap != "":
 		return "the log has a gap"
+	case isUpgraded:
+		return "the cluster was upgraded"
 	case p.rekeys:
 		return "the columns of the key or their types have changed"
 	case !slices.Equal(was.ColumnShapes, table.ColumnShapes):
@@ -224,7 +270,7 @@ func (p *plan) repairReason(s state, table fingerprint) string {
 // gapOf says why the window does not continue a cursor, or returns "".
 func (w *window) gapOf(s state) string {
 	switch at := s.position(); {
-	case s.cursor.System != w.system:
+	case !w.continues(s.cursor):
 		return "the table is now read from another cluster of Postgres"
 	case at > w.flushed, s.isDiverged:
 		return "the log of Postgres is not the one that the topic has read, as after a restore of the database"

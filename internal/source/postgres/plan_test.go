@@ -20,7 +20,7 @@ func TestWhatACursorNeeds(t *testing.T) {
 	copying := func(f *facts) { f.cursor.Copy = manifest.PostgresCopy{IsActive: true, Parts: []string{"b"}, Row: 7} }
 	addPart := func(f *facts) {
 		f.table.Parts = []string{"a", "b", "c"}
-		f.table.definition.Parts = []catalog.Part{{ID: "a", OID: 1}, {ID: "b", OID: 2}, {ID: "c", OID: 3, FileNode: 3, CreatedBy: 50}}
+		f.table.definition.Parts = []catalog.Part{{ID: "a", OID: 1}, {ID: "b", OID: 2}, {ID: "c", OID: 3, Storage: catalog.Storage{File: 3}, CreatedBy: 50}}
 	}
 	deleteInPart := func(f *facts, by pgoutput.Xid) {
 		addPart(f)
@@ -54,6 +54,7 @@ func TestWhatACursorNeeds(t *testing.T) {
 		"such DDL, in a cut window":   {func(f *facts) { f.table.ColumnVersions, f.isCut = []string{"v2"}, true }, idle, ""},
 		"a change that does not fit":  {func(f *facts) { f.misfit = 100 }, whole, ""},
 		"the same, before the cursor": {func(f *facts) { f.misfit = 99 }, idle, ""},
+		"a truncated partition":       {func(f *facts) { f.truncated = map[uint32]bool{9: true} }, whole, ""},
 		"a lost value":                {func(f *facts) { f.hasLostValue = true }, whole, ""},
 		"a new partition":             {func(f *facts) { addPart(f); f.writes.firstChange = map[uint32]pgoutput.Xid{1: 51} }, "100+0 copy [c]@0 compare commit", ""},
 		"the same, with changes":      {func(f *facts) { addPart(f); f.writes.firstChange = map[uint32]pgoutput.Xid{3: 51} }, "100+0 copy [c]@0 compare sweep commit", ""},

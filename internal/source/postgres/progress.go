@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -27,6 +28,8 @@ type progress struct {
 	folder string
 	keys   []string // of the records that were read
 	stored []byte   // the only one of them, or nil
+
+	isClaimed bool // the slot belongs to this store, although no record is known to be of these topics
 }
 
 // record is an object in slots/SYSTEM/SLOT/. That it exists says that the slot belongs to this store.
@@ -34,6 +37,12 @@ type record struct {
 	Through   manifest.LSN `json:"through"`            // this store may have advanced the slot so far; 0: the slot is new
 	Overtaken int          `json:"overtaken,omitzero"` // cycles in a row that have found it further
 	Topics    []fact       `json:"topics"`
+
+	// Address and Started say where the slot was last read; see reader. Release 8874cbe writes neither.
+	Address string `json:"address,omitempty"`
+	Started string `json:"started,omitempty"`
+
+	FormerSystem string `json:"former_system,omitempty"` // from which pg_upgrade has carried the slot over
 
 	// Drops has the tables and partitions whose topics leave out columns, by OID. It outlasts their names; see droprecord.go.
 	Drops map[uint32]tableDrop `json:"drops,omitempty"`
@@ -51,10 +60,40 @@ type fact struct {
 
 const maxRecordBytes = 64 << 20
 
-func loadProgress(ctx context.Context, store objstore.Store, system, slot string) (*progress, error) {
+// reader is what a cycle knows of the slot that it reads.
+//
+// Clones of one backup have the same system identifier, and so the same folder of records. But so do a primary and the standby that
+// succeeds it, and nothing in the server tells the two cases apart. The topics do: after a failover the same ones go on.
+type reader struct {
+	address string // of the server and the database
+	started string // see catalog.Setup
+	slot    server.Slot
+	topics  map[string]bool
+}
+
+// owns reports whether a record is that of the reader's slot.
+func (me reader) owns(r *record) bool {
+	sharesTopic := slices.ContainsFunc(r.Topics, func(f fact) bool { return me.topics[f.Name] })
+	if sharesTopic || r.Started == me.started {
+		return true
+	}
+	if r.Address == "" {
+		return me.slot.Exists
+	}
+	return r.Address == me.address && (len(r.Topics) == 0 || r.Through == me.slot.Confirmed)
+}
+
+// mayOwn reports whether a record can be that of the reader's slot, as after a restart of the server if all topics are new. Such a record
+// shows that the slot is this store's, and is otherwise left alone.
+func (me reader) mayOwn(r *record) bool {
+	return me.slot.Exists && (r.Address == me.address || r.Through == me.slot.Confirmed)
+}
+
+func loadProgress(ctx context.Context, store objstore.Store, system, slot string, me reader) (*progress, error) {
 	for try := 1; ; try++ {
 		p := &progress{store: store, folder: path.Join("slots", manifest.EscapeName(system), slot) + "/"}
-		err := p.load(ctx)
+		p.Address, p.Started = me.address, me.started
+		err := p.load(ctx, me)
 		switch {
 		case err == nil:
 			return p, nil
@@ -66,7 +105,7 @@ func loadProgress(ctx context.Context, store objstore.Store, system, slot string
 	}
 }
 
-func (p *progress) load(ctx context.Context) error {
+func (p *progress) load(ctx context.Context, me reader) error {
 	for e, err := range p.store.List(ctx, p.folder, "") {
 		if err != nil {
 			return err
@@ -75,12 +114,17 @@ func (p *progress) load(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		var r record
+		if json.Unmarshal(data, &r) != nil { // a damaged one counts as lost
+			r = record{}
+		}
+		if !me.owns(&r) {
+			p.isClaimed = p.isClaimed || me.mayOwn(&r)
+			continue
+		}
 		p.keys = append(p.keys, e.Key)
 		p.stored = data
-		var r record
-		if json.Unmarshal(data, &r) == nil { // a damaged one counts as lost
-			p.join(r)
-		}
+		p.join(r)
 	}
 	if len(p.keys) > 1 {
 		p.stored = nil
@@ -94,6 +138,7 @@ func (r *record) join(other record) {
 	if other.Through >= r.Through {
 		r.Through, r.Overtaken = other.Through, other.Overtaken
 	}
+	r.FormerSystem = cmp.Or(r.FormerSystem, other.FormerSystem)
 	for _, f := range other.Topics {
 		r.add(f)
 	}
@@ -103,6 +148,18 @@ func (r *record) join(other record) {
 	for topic, p := range other.Pending {
 		r.addPending(topic, p)
 	}
+}
+
+// continueAt takes over the record of a slot that pg_upgrade has moved from another cluster to a position.
+func (p *progress) continueAt(at manifest.LSN, old record, system string) {
+	for i, f := range old.Topics {
+		if f.Through >= old.Through {
+			old.Topics[i].Through = at
+		}
+	}
+	old.Through, old.Overtaken, old.FormerSystem = at, 0, system
+	p.join(old)
+	p.isClaimed = true
 }
 
 func compareFacts(a, b fact) int {

@@ -16,8 +16,9 @@ import (
 
 // lane is one table's part of the stream.
 type lane struct {
-	table *catalog.Table
-	from  manifest.LSN // the topic has the transactions that commit before it
+	table  *catalog.Table
+	record *catalog.Record // what the topic remembers of it, or nil
+	from   manifest.LSN    // the topic has the transactions that commit before it
 
 	// queue has the changes, each behind the Begin of its transaction and the Relation that describes it. It is nil without any.
 	queue          *queue
@@ -26,7 +27,7 @@ type lane struct {
 	before         manifest.PostgresCommit // the last transaction before from that the stream has had
 
 	// misfit is the last transaction that shows what the catalog no longer does, or 0: other columns or another key, a partition that has come
-	// and gone, a truncated one, or that the table was a partition itself. The table then needs a repair, as it does for a new row that lacks values.
+	// and gone, or that the table was a partition itself. The table then needs a repair, as it does for a new row that lacks values.
 	misfit manifest.LSN
 
 	// wasDiverted says that changes before from have arrived under the name of a table that their partition has left since, and that this
@@ -41,15 +42,18 @@ type lane struct {
 	isPartitioned bool
 	writes        partWrites // only if it is
 
-	hasTruncate bool
-	truncated   map[uint32]bool      // the OIDs of the partitions whose TRUNCATE the window has
-	described   map[uint32]*relation // what the queue last said of each OID
+	misnamed map[string]bool // see layout.misnamed; of all changes in the queue
+
+	truncates // see truncate.go
+
+	described map[uint32]*relation // what the queue last said of each OID
 }
 
 // relation is a Relation message.
 type relation struct {
 	message  []byte
 	fits     bool // see layout.fits
+	misnamed []string
 	tellsRow bool // an update or a delete says which row it has changed
 }
 
@@ -57,6 +61,9 @@ type relation struct {
 type router struct {
 	spool *spool
 	types pgtype.Definitions
+
+	decodeNames func(*pgoutput.Message) error // may be nil
+
 	lanes map[uint32][]*lane // by the OIDs of their tables and partitions
 
 	watching map[uint32][]*lane // by the OIDs of their former partitions
@@ -165,8 +172,13 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 	case pgoutput.Relation:
 		r.describes = m.Table
 		if lanes := r.lanes[m.Table]; len(lanes) > 0 {
-			l := layoutOfRelation(m, lanes[0].table, r.types, nil)
-			r.relations[m.Table] = &relation{message: bytes.Clone(data), fits: l.fits, tellsRow: len(l.key) > 0 || m.HasFullIdentity}
+			if r.decodeNames != nil {
+				if err := r.decodeNames(m); err != nil {
+					return 0, err
+				}
+			}
+			l := layoutOfRelation(m, lanes[0].table, lanes[0].record, r.types, nil)
+			r.relations[m.Table] = &relation{message: bytes.Clone(data), fits: l.fits, misnamed: l.misnamed, tellsRow: len(l.key) > 0 || m.HasFullIdentity}
 		}
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
 		r.noteDiverted(describes, m.Table)
@@ -213,7 +225,7 @@ func (r *router) enter(l *lane) (isNew bool, _ error) {
 		return false, nil
 	case l.queue == nil:
 		l.queue, l.first = r.spool.newQueue(), r.commit
-		l.described, l.truncated = make(map[uint32]*relation), make(map[uint32]bool)
+		l.described, l.misnamed = make(map[uint32]*relation), make(map[string]bool)
 	case l.last == r.commit:
 		return true, nil
 	}
@@ -233,6 +245,9 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	}
 	if l.described[oid] != rel {
 		l.described[oid] = rel
+		for _, name := range rel.misnamed {
+			l.misnamed[name] = true
+		}
 		if err := l.queue.add(rel.message); err != nil {
 			return err
 		}
@@ -243,29 +258,29 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	if !rel.fits || !isOfPart || lacksValues || r.message.Kind != pgoutput.Insert && !rel.tellsRow {
 		l.misfit = r.commit.LSN
 	}
+	l.truncates.noteChange(r.message.Kind, r.xid)
 	l.changes++
 	l.bytes += int64(len(data))
 	return l.queue.add(data)
 }
 
-// addTruncate queues a TRUNCATE of a whole table. That of a partition does not tell which rows are gone.
+// addTruncate queues a TRUNCATE for each lane of its tables and partitions, once.
 func (r *router) addTruncate(data []byte) error {
+	isQueued := make(map[*lane]bool)
 	for _, oid := range r.message.Tables {
 		for _, l := range r.lanes[oid] {
 			isNew, err := r.enter(l)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case !isNew:
-			case oid != l.table.OID:
-				l.misfit = r.commit.LSN
-				l.truncated[oid] = true
-			default:
-				l.hasTruncate = true
-				l.changes++
-				if err := l.queue.add(data); err != nil {
-					return err
-				}
+			}
+			if !isNew || isQueued[l] {
+				continue
+			}
+			isQueued[l] = true
+			l.truncates.note(l, r.message.Tables, r.xid)
+			l.changes++
+			if err := l.queue.add(data); err != nil {
+				return err
 			}
 		}
 	}

@@ -173,7 +173,10 @@ func TestACopyContinuesWhileTheTableChanges(t *testing.T) {
 func TestATableThatIsAlteredAfterTheSnapshotWaitsForTheNextOne(t *testing.T) {
 	t.Parallel()
 	server := peers.StartPostgres(t)
-	for _, statement := range []string{"alter table t alter n type bigint", "truncate t; insert into t values (7, 7)", "alter table t rename n to m"} {
+	for _, statement := range []string{
+		"alter table t alter n type bigint", "truncate t; insert into t values (7, 7)", "alter table t rename n to m",
+		"alter table t rename n to m; alter table t add n int", "alter table t rename n to m; alter table t rename id to n; alter table t rename m to id",
+	} {
 		h := startHurried(t, server.Create(t))
 		h.db.Query("create table t (id int primary key, n int); insert into t values (1, 1); create publication lake for table t")
 		if h.cycle(statement) {

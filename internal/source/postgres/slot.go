@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -35,7 +36,9 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 		return source.Usagef("the replication slot %s exists, and this store has not created it. Two stores must not share a slot, because each would miss "+
 			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)
 	}
-	if slot.Exists && !slot.IsLost {
+	isUseless := slot.IsLost || (f.useless != nil && f.useless.Confirmed == slot.Confirmed)
+	if slot.Exists && !isUseless {
+		f.window.formerSystem = f.progress.FormerSystem
 		err = f.countOvertaking(ctx, slot)
 	} else {
 		f.window.isNewSlot = true
@@ -58,9 +61,39 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 }
 
 func (f *feed) ownsSlot() bool {
-	return f.progress.exists() || slices.ContainsFunc(f.members, func(t *table) bool {
+	return f.progress.exists() || f.progress.isClaimed || slices.ContainsFunc(f.members, func(t *table) bool {
 		return t.loaded.cursor != nil && t.loaded.cursor.System == f.identity.System && t.loaded.cursor.Slot == f.slot
 	})
+}
+
+// adoptUpgradedSlot makes the slot this store's own if pg_upgrade has carried it over from the cluster that the topics have read.
+//
+// The new cluster has another system identifier, and nothing in it names the old one. So everything else must fit: pg_upgrade has made
+// it, a topic's table has kept its OID, and the log goes on after the old slot's position. pg_upgrade takes only slots without unread
+// changes, so a topic that had come as far as the old slot lacks nothing before the new one.
+func (f *feed) adoptUpgradedSlot(ctx context.Context, slot server.Slot) error {
+	const firstWithSlots = 17
+	i := slices.IndexFunc(f.members, func(t *table) bool {
+		return t.hasCursorOfTable() && t.loaded.cursor.Slot == f.slot && t.loaded.cursor.Position <= slot.Confirmed
+	})
+	if i < 0 || f.conn.Version < firstWithSlots {
+		return nil
+	}
+	if wasUpgraded, err := catalog.WasUpgraded(ctx, f.conn); !wasUpgraded || err != nil {
+		return err
+	}
+	system := f.members[i].loaded.cursor.System
+	old, err := loadProgress(ctx, f.pass.Env.Store, system, f.slot, f.reader(server.Slot{}))
+	if err != nil || !old.exists() || old.Through > slot.Confirmed {
+		return err
+	}
+	f.progress.continueAt(slot.Confirmed, old.record, system)
+	if !f.pass.IsDryRun {
+		if err := f.progress.save(ctx); err != nil {
+			return err
+		}
+	}
+	return f.loadTopics(ctx)
 }
 
 // countOvertaking refuses a slot that something else keeps advancing, such as a copy of this store.
@@ -94,12 +127,12 @@ func (f *feed) replaceSlot(ctx context.Context, old server.Slot) (server.Slot, e
 	if f.pass.IsDryRun || !isWanted {
 		return server.Slot{Confirmed: f.window.end + 1}, nil // where a new one would begin at the earliest
 	}
-	f.progress.Through, f.progress.Overtaken = 0, 0
+	f.progress.Through, f.progress.Overtaken, f.progress.FormerSystem = 0, 0, ""
 	if err := f.progress.save(ctx); err != nil {
 		return old, err
 	}
 	if old.Exists {
-		if err := f.conn.DropSlot(ctx, f.slot); err != nil && !errors.Is(err, server.ErrUndefined) {
+		if err := f.conn.DropSlotIfSame(ctx, f.slot, old); err != nil && !errors.Is(err, server.ErrUndefined) {
 			return old, err
 		}
 	}
@@ -115,8 +148,8 @@ func (f *feed) replaceSlot(ctx context.Context, old server.Slot) (server.Slot, e
 // errSlotUseless says that Postgres cannot decode the log from the position of the slot, now or later.
 var errSlotUseless = errors.New("the replication slot cannot be read")
 
-// explainStream finds out whether an error of the stream needs a new slot. That is so if Postgres has invalidated the slot, or if the
-// publication did not exist at some time since its position.
+// explainStream finds out whether an error of the stream needs a new slot. Dropping a slot loses its unread changes for good, so the
+// catalog must prove it: Postgres has invalidated the slot, or the publication did not exist at some time since its position.
 func (f *feed) explainStream(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, server.ErrBusy) {
 		return err
@@ -127,14 +160,21 @@ func (f *feed) explainStream(ctx context.Context, err error) error {
 		return err
 	case !slot.Exists || slot.Confirmed > f.window.confirmed:
 		return errSlotMoved
-	case slot.IsLost || errors.Is(err, server.ErrUndefined):
-		return fmt.Errorf("%w: %w", errSlotUseless, err)
 	}
-	return err
+	isUseless := slot.IsLost
+	if !isUseless && errors.Is(err, server.ErrUnpublished) {
+		isUseless, _ = f.conn.PredatesPublication(ctx, f.slot, f.publication) // without an answer there is no proof
+	}
+	if !isUseless {
+		return err
+	}
+	f.useless = &slot
+	return fmt.Errorf("%w: %w", errSlotUseless, err)
 }
 
 // Acknowledge is that of source.Group. It advances the slot as far as all topics have come.
 func (f *feed) Acknowledge(ctx context.Context) error {
+	f.copiers.close() // the role may have no further connection
 	if f.snapshot != nil {
 		if err := f.conn.EndReading(ctx); err != nil {
 			return err
@@ -153,6 +193,11 @@ func (f *feed) Acknowledge(ctx context.Context) error {
 			f.progress.add(t.reached)
 		}
 	}
+	beginning, err := f.neededByBeginners(ctx)
+	if err != nil {
+		return err
+	}
+	through = min(through, beginning)
 	if f.pass.HasOtherMembers {
 		others, err := f.neededByOthers(ctx)
 		if err != nil {
@@ -167,11 +212,37 @@ func (f *feed) Acknowledge(ctx context.Context) error {
 	if err := f.progress.saveIfChanged(ctx); err != nil || through <= f.window.confirmed {
 		return err
 	}
-	err := f.conn.Advance(ctx, f.slot, f.publication, through)
+	err = f.conn.Advance(ctx, f.slot, f.publication, through)
 	if errors.Is(err, server.ErrBusy) || errors.Is(err, server.ErrUndefined) {
 		return nil // another cycle has it, or it was dropped
 	}
 	return err
+}
+
+// neededByBeginners returns the position from which the members that have not begun may need the log, because another cycle is just
+// copying them. That cycle holds a claim until it has committed, so the claims are read before the topics.
+func (f *feed) neededByBeginners(ctx context.Context) (manifest.LSN, error) {
+	if !slices.ContainsFunc(f.members, (*table).hasNotBegun) {
+		return f.window.end, nil
+	}
+	needed, err := f.conn.Unclaimed(ctx, f.slot, f.window.end)
+	if err != nil {
+		return 0, err
+	}
+	job := source.NewJob(source.Options{}, f.pass.Env)
+	for _, t := range f.members {
+		if !t.hasNotBegun() || t.refusal() != nil {
+			continue
+		}
+		m, err := job.LatestOf(ctx, t.Topic)
+		if err != nil {
+			return 0, err
+		}
+		if m != nil && m.Postgres != nil {
+			needed = min(needed, m.Postgres.Position)
+		}
+	}
+	return needed, nil
 }
 
 // neededByOthers returns the position from which topics outside of the pass need the log.
@@ -196,7 +267,7 @@ func (f *feed) neededByOthers(ctx context.Context) (manifest.LSN, error) {
 }
 
 // dropSlot drops a slot, and what the store knows of it. It drops that of another store only if the user has named it.
-func dropSlot(ctx context.Context, store objstore.Store, t target, isNamed bool) error {
+func dropSlot(ctx context.Context, store objstore.Store, t target, topic string, isNamed bool) error {
 	conn, err := t.address.Connect(ctx)
 	if err != nil {
 		return classify(err)
@@ -215,11 +286,15 @@ func dropSlot(ctx context.Context, store objstore.Store, t target, isNamed bool)
 	if err != nil {
 		return err
 	}
-	p, err := loadProgress(ctx, store, identity.System, t.slot)
+	setup, err := catalog.ReadSetup(ctx, conn)
 	if err != nil {
 		return err
 	}
-	if !p.exists() && !isNamed {
+	p, err := loadProgress(ctx, store, identity.System, t.slot, reader{t.address.String(), setup.Started, slot, map[string]bool{topic: true}})
+	if err != nil {
+		return err
+	}
+	if !p.exists() && !p.isClaimed && !isNamed {
 		return source.Usagef("the replication slot %s does not belong to this store", t.slot).WithHint("check the store; to drop the slot all the same, add {slot %s}", t.slot)
 	}
 	if err := conn.DropSlot(ctx, t.slot); err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -80,6 +79,7 @@ func tuple(row string) []byte {
 }
 
 func insert(row string) []byte        { return encode("I", tableOID, "N", tuple(row)) }
+func insertInPart(row string) []byte { return encode("I", partOID, "N", tuple(row)) }
 func update(row string) []byte        { return encode("U", tableOID, "N", tuple(row)) }
 func rekey(old, row string) []byte    { return encode("U", tableOID, "K", tuple(old), "N", tuple(row)) }
 func remove(old string) []byte        { return encode("D", tableOID, "K", tuple(old)) }
@@ -87,17 +87,19 @@ func truncateTable(oid uint32) []byte { return encode("T", uint32(1), "\x00", oi
 
 var described = describeTable(tableOID, "id", "a", "b")
 
-func definition() *catalog.Table {
-	t := &catalog.Table{OID: tableOID, Name: "public.t", Key: []string{"id"}, Parts: []catalog.Part{{ID: "p", OID: partOID}}}
-	for _, name := range []string{"id", "a", "b"} {
-		t.Columns = append(t.Columns, catalog.Column{Name: name, TypeOID: textOID, Modifier: -1, Type: pgtype.Definitions{}.Of(textOID, -1, 0)})
+func testTable() *catalog.Table {
+	record := catalog.Record{Name: "public.t", ColumnCount: 3}
+	for i, name := range []string{"id", "a", "b"} {
+		record.Columns = append(record.Columns, catalog.RecordedColumn{Number: i + 1, Name: name, IsKey: i == 0, Type: textOID, Modifier: -1})
 	}
+	t := record.Table(tableOID, nil)
+	t.Parts = []catalog.Part{{ID: "p", OID: partOID}}
 	return t
 }
 
 // route reads a script into a lane that begins at 10.
 func route(t *testing.T, s script, end manifest.LSN, isEnough bool) (*lane, manifest.LSN, error) {
-	r, l := newRouter(new(spool), nil), &lane{table: definition(), from: 10}
+	r, l := newRouter(new(spool), nil), &lane{table: testTable(), from: 10}
 	t.Cleanup(r.spool.close)
 	r.add(l)
 	reached, err := r.read(&s, end, func() bool { return isEnough })
@@ -137,10 +139,10 @@ func TestWhichChangesCallForARepair(t *testing.T) {
 		want     manifest.LSN
 	}{
 		"the columns of the table":  {[]any{described, describeTable(partOID, "id"), insert("1 a b")}, 0},
-		"in another order":          {[]any{describeTable(tableOID, "id", "b", "a"), insert("1 b a")}, 0},
+		"in another order":          {[]any{describeTable(partOID, "id", "b", "a"), insertInPart("1 b a")}, 0},
 		"before a new column":       {[]any{describeTable(tableOID, "id", "a"), insert("1 a")}, 0},
 		"a truncated table":         {[]any{described, truncateTable(tableOID)}, 0},
-		"a truncated partition":     {[]any{truncateTable(partOID)}, 49},
+		"a truncated partition":     {[]any{truncateTable(partOID)}, 0},
 		"an insert without a value": {[]any{described, insert("1 ~ b")}, 49},
 		"a column in the middle":    {[]any{describeTable(tableOID, "id", "b"), insert("1 b")}, 49},
 		"another name":              {[]any{describeTable(tableOID, "id", "a", "c"), insert("1 a b")}, 49},
@@ -174,7 +176,7 @@ func importScript(t *testing.T, store objstore.Store, s script) (*table, error) 
 		t.Fatal(err)
 	}
 	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: window{confirmed: 10, end: 100, flushed: 100}}
-	one := &table{feed: f, lane: l}
+	one := &table{feed: f, lane: l, loaded: state{cursor: new(manifest.Postgres)}}
 	one.define(l.table)
 	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Pause: func(context.Context, int) error { return errors.New("gave up") }})
 	if err == nil {
@@ -189,7 +191,7 @@ func emptyTopic(t *testing.T, store objstore.Store) *manifest.Topic {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cursor := &manifest.Postgres{Turn: 1, Position: 10, Last: manifest.PostgresCommit{LSN: 10}, Table: fingerprintOf(definition()).PostgresTable}
+	cursor := &manifest.Postgres{Turn: 1, Position: 10, Last: manifest.PostgresCommit{LSN: 10}, Table: fingerprintOf(testTable()).PostgresTable}
 	m, err := topic.Latest(t.Context())
 	if err == nil {
 		_, err = topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: m.Last, Postgres: cursor}})
@@ -216,7 +218,7 @@ func TestChangesBecomeMessages(t *testing.T) {
 	_, err := importScript(t, store, slices.Concat(
 		txn(5, described, insert("0 old old")),
 		txn(20, insert("1 large -"), insert("2 a b"), update("1 ~ b")),
-		txn(30, rekey("1 - -", "3 ~ c"), remove("2 - -"), describeTable(tableOID, "id", "b", "a"), insert("4 b a")),
+		txn(30, rekey("1 - -", "3 ~ c"), remove("2 - -"), describeTable(partOID, "id", "b", "a"), insertInPart("4 b a")),
 		txn(40, remove("4 - -"), truncateTable(tableOID), insert("5 - -")),
 	))
 	want := []string{
@@ -313,7 +315,7 @@ func TestTheSpoolKeepsEachQueueInOrder(t *testing.T) {
 func TestRecordsOfOverlappingCyclesAreJoined(t *testing.T) {
 	store := new(mem.Store)
 	load := func() *progress {
-		p, err := loadProgress(t.Context(), store, "system", "slot")
+		p, err := loadProgress(t.Context(), store, "system", "slot", reader{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,18 +31,25 @@ type table struct {
 	givenDrop    []string // by the options
 	unknownDrops []string // columns to drop that no table of its pattern has
 
-	loaded  state // of the topic when the feed read it
-	loadErr error
-	pending pendingDrop // of the record when the feed read it
-	hasLeft bool        // the publication, during the cycle
-	lane    *lane
-	reached fact // what is known of the topic; zero: it has no cursor that the slot continues
+	loaded   state // of the topic when the feed read it
+	loadErr  error
+	pending  pendingDrop // of the record when the feed read it
+	hasLeft  bool        // the publication, during the cycle
+	former   *former     // nil unless the table was dropped or renamed
+	lane     *lane
+	evidence evidence
+	reached  fact // what is known of the topic; zero: it has no cursor that the slot continues
 }
 
 // define sets what the catalog says of the table.
 func (t *table) define(d *catalog.Table) {
 	t.definition = d
 	t.current = fingerprintOf(d)
+	for _, o := range d.Omissions {
+		if o.Column == "" || !slices.Contains(t.givenDrop, o.Column) {
+			t.current.Notes = append(t.current.Notes, o.Text)
+		}
+	}
 }
 
 func (t *table) load(ctx context.Context) {
@@ -67,12 +75,30 @@ func (t *table) refusal() error {
 	return nil
 }
 
-func (t *table) isReadable() bool { return t.loadErr == nil && t.refusal() == nil }
+// checkActions returns an error if the topic needs changes that the publication leaves out. An event table needs only inserts.
+func (t *table) checkActions() error {
+	keepsAll := t.KeepsAll || t.loaded.keepsAll
+	if len(t.definition.Unpublished) == 0 || keepsAll {
+		return nil
+	}
+	return source.Usagef("%s Or, to keep a row for each published change, give the topic fold=all", catalog.LackingActions(t.feed.publication, t.definition.Unpublished))
+}
+
+func (t *table) isReadable() bool {
+	return t.loadErr == nil && t.refusal() == nil && t.checkActions() == nil && !t.isRetired()
+}
+
+// needsSnapshot reports whether a plan of the table copies or compares rows.
+func (t *table) needsSnapshot(p *plan) bool { return p.next.Copy.IsActive && !t.isDropped() }
 
 // plan returns what a topic needs. What the stream has shown of the cursor that was loaded holds only for that one.
 func (t *table) plan(s state) plan {
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
-	s.misfit, s.truncated = t.lane.misfit, t.lane.truncated
+	s.misfit = t.lane.misfit
+	s.misnamed, s.evidence = t.lane.misnamed, t.evidence
+	if t.lane.hasChangesFrom(s.position()) {
+		s.truncated, s.truncatesSome = t.lane.truncated, t.lane.truncatesSome
+	}
 	s.writes, s.isCut = t.lane.writes, t.feed.isCut
 	w := t.feed.window
 	if s.turn() != t.loaded.turn() { // it was committed after the end of the log was asked for
@@ -112,7 +138,10 @@ func (t *table) checkHistory() {
 func (t *table) note(s state) {
 	t.reached = fact{}
 	p := t.plan(s)
-	if s.cursor == nil || p.next.Last != s.cursor.Last || s.cursor.System != t.feed.window.system {
+	if s.cursor == nil || t.isRetired() {
+		return
+	}
+	if p.next.Last != s.cursor.Last || !t.feed.window.continues(s.cursor) {
 		return // a gap
 	}
 	t.reached = fact{Name: t.Topic, Topic: s.topic, Last: s.cursor.Last, Through: s.position()}
@@ -126,15 +155,20 @@ func (t *table) needsFrom() manifest.LSN {
 	switch {
 	case t.reached.Topic != "" && !t.hasLeft && !t.definition.IsUnlogged:
 		return t.reached.Through
-	case t.refusal() != nil:
+	case t.refusal() != nil, t.isRetired(), t.hasNotBegun():
 		return t.feed.window.end
 	}
-	return 0 // another cycle may be copying the table from a snapshot of its own
+	return 0 // it could not be read, or has yet to record a gap
+}
+
+// hasNotBegun reports whether the topic has no cursor, as far as this cycle knows. It will begin with a snapshot, and needs no earlier log.
+func (t *table) hasNotBegun() bool {
+	return t.loadErr == nil && t.loaded.cursor == nil && t.reached.Topic == ""
 }
 
 // check returns why the table cannot be imported with some options. dropped are the columns of drop that the topic has met before.
 func (t *table) check(drop, dropped []string) error {
-	if err := errors.Join(t.loadErr, t.refusal()); err != nil {
+	if err := cmp.Or(t.loadErr, t.refusal(), t.checkActions()); err != nil {
 		return err
 	}
 	for _, name := range drop {
@@ -155,6 +189,11 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 	if t.definition.IsUnlogged && m == nil && !t.isNamed {
 		return source.Backlog{Backlog: lag.None, IsEmpty: true, Absence: t.definition.Refusal}, nil
 	}
+	b.IsGone = t.isGone()
+	if t.isRetired() {
+		b.Backlog = lag.None
+		return b, nil
+	}
 	var memory reading.Memory
 	if m != nil && len(t.unknownDrops) > 0 {
 		if memory, err = reading.Of(ctx, m); err != nil {
@@ -173,7 +212,7 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 	b.Backlog = t.backlog(&p)
 	b.HasWork = !p.isAhead && (p.mustCommit || t.lane.hasChangesFrom(p.next.Position) || t.feed.isCut)
 	b.Position = max(t.feed.window.end, p.next.Position).String()
-	if p.next.Copy.IsActive && !p.isAhead {
+	if t.needsSnapshot(&p) && !p.isAhead {
 		b.RecordBytes = 2 * t.definition.RowBytes // as JSON
 		return b, t.feed.snapshotErr
 	}
@@ -189,7 +228,7 @@ func (t *table) backlog(p *plan) lag.Backlog {
 	if t.lane.hasChangesFrom(p.next.Position) {
 		b.Records, b.Oldest = t.lane.changes, time.UnixMicro(t.lane.first.Micros)
 	}
-	if p.next.Copy.IsActive {
+	if t.needsSnapshot(p) {
 		b.Records += max(t.definition.Rows, 1)
 	}
 	if t.feed.isCut {
@@ -202,7 +241,10 @@ func (t *table) DryRun(ctx context.Context, job *source.Job, to *source.Import) 
 	if t.definition.Breaks != "" {
 		job.Env.Log.Warn("Postgres refuses updates and deletes of a published table: "+t.definition.Breaks, "topic", t.Topic)
 	}
-	if to == nil {
+	for _, note := range t.current.Notes {
+		job.Env.Log.Warn(note, "topic", t.Topic)
+	}
+	if to == nil || t.isRetired() {
 		return nil
 	}
 	s, err := stateOf(ctx, to.Latest, t.feed.progress)
@@ -219,6 +261,9 @@ func (t *table) DryRun(ctx context.Context, job *source.Job, to *source.Import) 
 var errOvertaken = fmt.Errorf("%w: another cycle is reading the same table", manifest.ErrConflict)
 
 func (t *table) Import(ctx context.Context, to *source.Import) error {
+	if t.isGone() && t.feed.pass.IsResync {
+		return source.Missing(errors.New(t.former.note()))
+	}
 	settings, err := to.LogSettings(ctx, to.Format)
 	if err != nil {
 		return err
@@ -240,13 +285,20 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		to.Result.State = ingest.AlreadyIngested
 	}
 	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
-	to.Result.Repair = r.plan.repair
+	if !t.isDropped() {
+		to.Result.Repair = r.plan.repair
+	}
 	to.Result.IsUnfinished = err == nil && (!r.isComplete || t.feed.isCut)
 	if err != nil || to.Result.IsUnfinished {
 		to.Result.Lag = t.backlog(&r.plan)
 		to.Result.Lag.Records = max(to.Result.Lag.Records, 1)
 	}
 	return err
+}
+
+// Continues is that of source.Successor: a topic goes on with its table under any name.
+func (t *table) Continues(_ context.Context, m *manifest.Manifest) (bool, error) {
+	return m.Postgres != nil && t.feed.window.continues(m.Postgres) && m.Postgres.Table.OID == t.definition.OID, nil
 }
 
 // checkResync returns an error if the snapshot cannot replace the rows of a version, which is nil outside of a resync.

@@ -3,15 +3,11 @@ package postgres
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
-	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
 // A table that was unlogged for a while looks like any other rewritten table in the catalog. So a repair takes a difference in a
@@ -28,12 +24,10 @@ func (p *plan) noteMigrated(was manifest.PostgresTable, table fingerprint) {
 }
 
 // notePartStates records in the next cursor what the stream may have missed of each part. The states last until the copy ends.
-func (p *plan) notePartStates(s state, table fingerprint) {
-	job, was, now := &p.next.Copy, s.cursor.Table, table.definition
-	mayBeUnlogged := now.HasOpenPublication || now.IsPartitioned() // Postgres refuses SET UNLOGGED only for a table that a publication names
-	hidesTruncates := now.IsViaRoot && now.IsPartitioned()         // Postgres does not send the TRUNCATE of its partitions
+func (p *plan) notePartStates(s state, was manifest.PostgresTable, table fingerprint, isUpgraded bool) {
+	job, now := &p.next.Copy, table.definition
 	isUnmatched := p.rekeys || now.Key == nil && !slices.Equal(was.ColumnShapes, table.ColumnShapes)
-	isExplained := p.gap != "" || isUnmatched && !mayBeUnlogged
+	isExplained := p.gap != "" || (isUnmatched && !now.MayHaveBeenUnlogged())
 	states := make(map[uint32]manifest.PartState)
 	for _, part := range now.Parts {
 		state := job.PartStates[part.OID]
@@ -42,6 +36,8 @@ func (p *plan) notePartStates(s state, table fingerprint) {
 		switch {
 		case isExplained:
 			state = manifest.PartUnread
+		case isSame && isUpgraded && state == "": // nothing else would show that the store was restored before the upgrade
+			state = manifest.PartRewritten
 		case isSame, state == manifest.PartUnread:
 		case isKnown, part.IsRewritten:
 			state = manifest.PartRewritten
@@ -50,7 +46,7 @@ func (p *plan) notePartStates(s state, table fingerprint) {
 		default:
 			state = manifest.PartUnread
 		}
-		if state == manifest.PartRewritten && (hidesTruncates || s.truncated[part.OID]) {
+		if state == manifest.PartRewritten && (now.HidesPartTruncates() || s.truncated[part.OID]) {
 			state = manifest.PartTruncated
 		}
 		if state != "" {
@@ -167,7 +163,12 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 	if err := conn.Exec(ctx, "savepoint audit"); err != nil {
 		return err
 	}
-	if isInside, err := r.isInRewrittenPart(ctx, conn, keys); isInside || err != nil {
+	test, err := readKeyTest(ctx, conn, r.definition, r.audit.rewritten)
+	var inside []int
+	if err == nil {
+		inside, err = test.inside(ctx, conn, r.audit.rewritten, keys)
+	}
+	if len(inside) > 0 || err != nil {
 		r.doubtUnlogged()
 	}
 	return conn.Exec(ctx, "rollback to audit; release audit")
@@ -180,42 +181,6 @@ func (r *importer) mayNameRewrittenPart(key []byte) bool {
 	state := r.cursor.Copy.PartStates[part]
 	isExplained := slices.Contains(r.plan.next.FormerParts, part) || state != "" && state != manifest.PartRewritten
 	return !isNamed || !isExplained
-}
-
-// isInRewrittenPart fails if the columns of the key do not decide the partition.
-func (r *importer) isInRewrittenPart(ctx context.Context, conn *server.Conn, keys [][]byte) (bool, error) {
-	var inBase64 []int
-	for _, f := range r.layout.key {
-		if f.typ.Declared.Kind == declared.Base64 {
-			inBase64 = append(inBase64, r.definition.NumberOf(f.name))
-		}
-	}
-	type definition struct{ Bounds, Columns string }
-	definitions, err := server.Select[definition](ctx, conn, fmt.Sprintf(`
-		select (select string_agg(coalesce(pg_get_partition_constraintdef(part), 'true'), ' or ') from unnest($1::oid[]) part) as bounds,
-			string_agg(concat(
-				case when attnum = any($3::int2[]) then 'decode(key->>' || quote_literal(attname) || ', ''base64'')'
-					else '(key->>' || quote_literal(attname) || ')' end,
-				'::', format_type(atttypid, atttypmod), ' collate ' || nullif(attcollation, 0)::regcollation, ' as ', quote_ident(attname)), ', ') as columns
-		from pg_attribute where attrelid = %d and attnum = any($2::int2[])`, r.definition.OID),
-		server.Array(r.audit.rewritten), server.Array(r.cursor.Table.KeyColumns), server.Array(inBase64))
-	if err != nil {
-		return false, err
-	}
-	query := fmt.Sprintf("select from (select %s from json_array_elements($1::json) key) deleted where %s limit 1", definitions[0].Columns, definitions[0].Bounds)
-	rows, err := server.Select[struct{}](ctx, conn, query, keyObjects(r.layout.key, keys))
-	return len(rows) > 0, err
-}
-
-// keyObjects returns a JSON array with the columns of each key as an object.
-func keyObjects(columns []field, keys [][]byte) string {
-	objects := slices.Clone(keys)
-	if len(columns) == 1 {
-		for i, key := range keys {
-			objects[i] = fmt.Appendf(nil, "{%s%s}", columns[0].member[len(","):], jsonvalue.AppendText(nil, string(key)))
-		}
-	}
-	return "[" + string(bytes.Join(objects, []byte(","))) + "]"
 }
 
 // doubtUnlogged raises the doubt, and ends the search for more such changes.

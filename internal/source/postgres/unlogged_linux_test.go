@@ -21,7 +21,7 @@ func TestARepairThatPausesStillReportsAGap(t *testing.T) {
 		"an unlogged delete":                                             {[]string{unlogged + "delete from t where id = 1" + logged}, "", true},
 		"an unlogged update and a migration":                             {[]string{unlogged + "update t set n = 2 where id = 10000" + logged}, migration, true},
 		"an unlogged insert during a repair":                             {[]string{migration}, unlogged + "insert into t values (0, 1)" + logged, true},
-		"a rewrite and a migration":                                      {[]string{"vacuum full t"}, migration, false},
+		"a rewrite and a migration":                                      {[]string{unlogged + "select" + logged}, migration, false},
 		"a rewrite during a migration":                                   {[]string{migration}, "vacuum full t", false},
 		"a large value from the topic that is replaced after the pause":  {[]string{migration, replacement}, "", false},
 		"a large value from the snapshot that is replaced after a pause": {[]string{migration}, replacement, true},

@@ -3,7 +3,6 @@ package postgres
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,30 +22,37 @@ import (
 //
 // DDL can replace values too, without a change in the stream: ALTER ... USING, or another column that takes the name. The catalog
 // shows that DDL has run on a column, but neither what it did nor when. So both the topic and the snapshot are trusted only if no
-// DDL has run on the column, or on the key by which the row is found. Otherwise the log is in doubt, and the snapshot is the better
-// guess, because it is right for an update after the DDL. Any DDL that can replace values also starts a copy.
+// DDL has run on the column, or on the key by which the row is found, or if that DDL can have done neither of the two. Otherwise the
+// log is in doubt, and the snapshot is the better guess, because it is right for an update after the DDL. Any DDL that can replace
+// values also starts a copy.
 
 const alteredReason = "an update did not send its large columns, and they or the key were altered at about that time, so it may have got earlier or later values"
 
 // unalteredColumns returns manifest.PostgresCopy.Unaltered for the cursor that follows another one.
-func unalteredColumns(was *manifest.Postgres, table fingerprint) (names []string) {
+func unalteredColumns(cursor *manifest.Postgres, was carried, table fingerprint) (names []string) {
 	for _, c := range table.definition.Columns {
-		wasUnaltered := !was.Copy.IsActive || slices.Contains(was.Copy.Unaltered, c.Name)
-		if wasUnaltered && slices.Contains(was.Table.ColumnVersions, c.Version) {
+		wasUnaltered := !cursor.Copy.IsActive || slices.Contains(cursor.Copy.Unaltered, c.Name)
+		staysUnaltered := slices.Contains(was.ColumnVersions, c.Version) || slices.Contains(was.intact, c.Name)
+		if wasUnaltered && staysUnaltered {
 			names = append(names, c.Name)
 		}
 	}
-	if was.Table.Key != table.Key || !catalog.ContainsAll(names, table.definition.Key) {
+	if was.Key != table.Key || !catalog.ContainsAll(names, table.definition.Key) {
 		return nil
 	}
 	return names
 }
 
-// checkKey notices a replica identity that has moved to other columns and back, which only the changes in between show.
+// checkKey notices a change that is stored under another key than the table has, as when the replica identity has moved to other
+// columns and back. Only the changes in between show that.
 func (r *importer) checkKey(c *change) {
-	if c.Kind == pgoutput.Truncate || c.layout.fits || slices.Equal(namesOf(c.layout.key), r.definition.Key) {
+	if c.Kind == pgoutput.Truncate || c.layout.hasTableKey {
 		return
 	}
+	if len(c.layout.key) == 0 && !r.plan.rekeys {
+		r.doubtLog(forAllUses, "the key of the table could not be found in some changes during a migration, so they have generated keys")
+	}
+	r.to.NoteEarlierKeys()
 	r.cursor.Copy.Unaltered = nil
 	if len(r.filled) > 0 {
 		r.doubtFilled() // checkFilled cannot tell which row the change belongs to
@@ -69,7 +75,7 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	}
 	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
 	prefersSnapshot := isAltered || !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
-	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil {
+	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil && !r.isDropped() {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		if isFound {
 			r.noteFilled(columns)
@@ -90,28 +96,32 @@ func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []fie
 	if err != nil {
 		return false, err
 	}
+	if !r.hasCheckedColumns {
+		if err := r.checkColumns(ctx, conn, r.definition.From, r.definition.OID); err != nil {
+			return false, err
+		}
+		r.hasCheckedColumns = true
+	}
 	conditions := []string{r.definition.Filter()}
-	var key [][]byte
-	for i, f := range c.layout.key {
+	for _, f := range c.layout.key {
 		column := server.Quote(f.name)
 		if !f.typ.IsBuiltIn { // its operators may be outside of the search path
 			column = "format('%s', " + column + ")"
 		}
-		conditions = append(conditions, fmt.Sprintf("%s = $%d", column, i+1))
-		key = append(key, c.New[f.at].Text)
+		conditions = append(conditions, column+" = "+server.Literal(string(c.New[f.at].Text)))
 	}
 	query := fmt.Sprintf("select %s from %s where %s", selectList(unsent), r.definition.From, strings.Join(conditions, " and "))
-	err = conn.Rows(ctx, query, key, func(values [][]byte) error {
+	err = conn.Rows(ctx, query, func(values [][]byte) error {
 		isFound = true
 		for i, f := range unsent {
 			c.New[f.at] = pgoutput.Value{Text: bytes.Clone(values[i])}
 		}
 		return nil
 	})
-	if errors.Is(err, server.ErrUndefined) {
-		return false, errOvertakenByDDL
+	if err != nil {
+		return false, err
 	}
-	return isFound, err
+	return isFound, r.decode(ctx, unsent, c.New)
 }
 
 // errOvertakenByDDL says that the table was altered after the snapshot was taken.

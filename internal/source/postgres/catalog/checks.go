@@ -110,12 +110,13 @@ type Setup struct {
 	Role         string // with quotes where they are needed
 	IsLogical    bool   // wal_level
 	MayReplicate bool   // by its attributes; hosted services grant this in other ways
+	Started      string // when the server was started, which tells it from a clone
 }
 
 // ReadSetup asks for it.
 func ReadSetup(ctx context.Context, c *server.Conn) (Setup, error) {
 	rows, err := server.Select[Setup](ctx, c, `
-		select quote_ident(current_user) as role, current_setting('wal_level') = 'logical' as isLogical,
+		select quote_ident(current_user) as role, current_setting('wal_level') = 'logical' as isLogical, pg_postmaster_start_time() as started,
 			(select rolreplication or rolsuper from pg_roles where rolname = current_user) as mayReplicate`)
 	if err != nil {
 		return Setup{}, err
@@ -152,4 +153,30 @@ func ReadCandidates(ctx context.Context, c *server.Conn) ([]Candidate, error) {
 // Grant returns the statements that let a role read a table.
 func Grant(role, schema, table string) string {
 	return fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s; GRANT SELECT ON %s TO %[2]s;", schema, role, table)
+}
+
+// WasUpgraded reports whether pg_upgrade has made the cluster. It updates the catalog rows of all system tables in one statement,
+// whereas initdb writes those of pg_catalog and of information_schema in different transactions.
+func WasUpgraded(ctx context.Context, c *server.Conn) (bool, error) {
+	rows, err := server.Select[struct{}](ctx, c, `
+		select from pg_class a, pg_class b join pg_namespace n on n.oid = b.relnamespace
+		where a.oid = 'pg_am'::regclass and nspname = 'information_schema' and b.relkind = 'r' and a.xmin = b.xmin`)
+	return len(rows) > 0, err
+}
+
+// FindTable returns the SQL name of the table that has a name, as Table.Name spells it, or else of the one with an OID. It returns ""
+// if there is neither.
+func FindTable(ctx context.Context, c *server.Conn, name string, oid uint32) (sqlName string, hasName bool, _ error) {
+	type table struct {
+		SQLName string
+		HasName bool
+	}
+	rows, err := server.Select[table](ctx, c, `
+		select c.oid::regclass::text as sqlName, nspname || '.' || relname = $1 as hasName
+		from pg_class c join pg_namespace n on n.oid = relnamespace
+		where relkind in ('r', 'p') and (nspname || '.' || relname = $1 or c.oid = $2::oid) order by 2 desc limit 1`, name, fmt.Sprint(oid))
+	if len(rows) == 0 {
+		return "", false, err
+	}
+	return rows[0].SQLName, rows[0].HasName, nil
 }

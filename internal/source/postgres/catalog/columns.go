@@ -3,6 +3,8 @@ package catalog
 import (
 	"maps"
 	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 )
 
 // A column keeps its number through renames, and no other column gets that number. Each partition numbers its columns by itself.
@@ -74,4 +76,111 @@ func (t *Table) Locate(oid uint32, number int, earlier []string) (candidates []s
 	}
 	isRenamed := wanted.isPublished && len(earlier) >= t.NumberIn(oid, wanted.Name) && t.NumberOf(candidates[0]) == 0
 	return candidates, isRenamed || len(earlier) == len(own)
+}
+
+// Origin returns what a query should find behind the name of a column, in the table or its partition with an OID.
+func (t *Table) Origin(oid uint32, name string) server.Origin {
+	number := t.NumberIn(oid, name)
+	if number == 0 {
+		return server.Origin{}
+	}
+	return server.Origin{Table: oid, Number: number, Type: t.types.Base(t.layouts[oid][number-1].Type)}
+}
+
+// NumbersOf identifies the columns that the table, or its partition with an OID, has published at an earlier time. It returns the
+// number that each of them has in the table, or 0 if the column is gone or cannot be told. was may be nil.
+//
+// Changes have their columns in the order of their numbers, and a new column gets the highest number. So a position tells the column,
+// unless columns before it were dropped: those may or may not have been there. Names then decide, as they are now or were in was.
+func (t *Table) NumbersOf(oid uint32, earlier []string, was *Record) []int {
+	numbers := make([]int, len(earlier))
+	own, isKnown := t.layouts[oid]
+	if !isKnown || t.isRemembered { // the catalog no longer has its columns
+		for i, name := range earlier {
+			numbers[i] = t.NumberOf(name)
+		}
+		return numbers
+	}
+	columns := t.possibleColumns(oid, own, was)
+	next := 0 // the first of columns that can be at the position
+	for at, name := range earlier {
+		last := min(nextCertain(columns, next), len(columns)-(len(earlier)-at))
+		if last < next {
+			return make([]int, len(earlier))
+		}
+		found := next
+		if last > next {
+			hasName := func(c possibleColumn) bool { return c.name == name || c.formerName == name }
+			i := slices.IndexFunc(columns[next:last+1], hasName)
+			if i < 0 {
+				return t.numbersByName(numbers[:at], earlier, columns[next:])
+			}
+			found = next + i
+		}
+		numbers[at] = columns[found].number
+		next = found + 1
+	}
+	return numbers
+}
+
+// numbersByName completes NumbersOf from a column on that has an unknown name, and may be one that was dropped since. It trusts the
+// later names if they are in the order of the table. known has the numbers before that column, and columns are those from it on.
+func (t *Table) numbersByName(known []int, earlier []string, columns []possibleColumn) []int {
+	numbers := make([]int, len(earlier))
+	copy(numbers, known)
+	next := 0
+	for at := len(known); at < len(earlier); at++ {
+		i := slices.IndexFunc(columns, func(c possibleColumn) bool { return c.name == earlier[at] || c.formerName == earlier[at] })
+		switch {
+		case i < 0:
+		case i < next, at == len(known): // columns have swapped their names
+			clear(numbers[len(known):])
+			return numbers
+		default:
+			numbers[at] = columns[i].number
+			next = i + 1
+		}
+	}
+	return numbers
+}
+
+// possibleColumn is a column that earlier changes may have.
+type possibleColumn struct {
+	number           int // in the table; 0 if it is gone
+	name, formerName string
+	isCertain        bool // changes that have a later column have this one, too
+}
+
+func (t *Table) possibleColumns(oid uint32, own []attribute, was *Record) (columns []possibleColumn) {
+	inTable := make(map[string]*attribute, len(t.attributes))
+	for i := range t.attributes {
+		inTable[t.attributes[i].Name] = &t.attributes[i]
+	}
+	for _, a := range own {
+		var c possibleColumn
+		var recorded *RecordedColumn
+		if a.IsDropped && oid == t.OID {
+			recorded = was.column(a.Number)
+		} else if same := inTable[a.Name]; !a.IsDropped && same != nil {
+			recorded = was.column(same.Number)
+			if !same.isPublished && recorded == nil {
+				continue
+			}
+			wasUnpublished := was != nil && recorded == nil && same.Number <= was.ColumnCount
+			c = possibleColumn{number: same.Number, name: a.Name, isCertain: same.isPublished && !wasUnpublished}
+		}
+		if recorded != nil {
+			c.formerName = recorded.Name
+		}
+		columns = append(columns, c)
+	}
+	return columns
+}
+
+// nextCertain returns the index of the first certain column from an index on, or else the number of columns.
+func nextCertain(columns []possibleColumn, from int) int {
+	for from < len(columns) && !columns[from].isCertain {
+		from++
+	}
+	return from
 }

@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -18,16 +19,18 @@ type publication struct {
 	Database     uint32
 	Name         string
 	Xmin         string
+	Owner        uint32
 	HasAll       bool
 	IsViaRoot    bool     // changes of partitions arrive as those of their table
 	HasGenerated bool     // it publishes stored generated columns
-	Lacks        []string // actions that it does not publish
+	Lacks        []string // actions that it does not publish, but for truncate
+	HasTruncate  bool
 	Schemas      map[uint32]uint32
 	FinishDetach string // the statement that completes a pending DETACH PARTITION CONCURRENTLY in the database, or ""
 }
 
 const publicationsQuery = `
-	select p.oid::int8, d.oid::int8 as database, pubname as name, p.xmin::text, puballtables as hasAll,
+	select p.oid::int8, d.oid::int8 as database, pubname as name, p.xmin::text, pubowner::int8 as owner, puballtables as hasAll, pubtruncate as hasTruncate,
 		pubviaroot as isViaRoot, to_jsonb(p)->>'pubgencols' = 's' as hasGenerated,
 		array_remove(array[case when not pubinsert then 'insert' end, case when not pubupdate then 'update' end,
 			case when not pubdelete then 'delete' end], null) as lacks,
@@ -49,6 +52,9 @@ func readPublications(ctx context.Context, c *server.Conn) ([]publication, error
 // relation is a row of pg_class, with its place in the publication.
 type relation struct {
 	OID, FileNode, Schema uint32
+	Toast, Tablespace     uint32
+	IsNextToItsIndex      bool // see Part.isNextToItsIndex
+	IsDefault             bool // it is a default partition
 	Name, SQLName         string
 	SQLSchema, Role       string
 	Kind                  string // r: it has rows; p: it has partitions; f: it is foreign
@@ -66,6 +72,7 @@ type relation struct {
 	PrimaryKey  []string
 	IdentityKey []string
 	KeyIndexes  []uint32 // OIDs of the indexes of these two
+	KeyFiles    []uint32 // the same, but their files, which a change of type without a rewrite keeps; 0 for a partitioned table
 	Constraints []uint32 // the same, but those of their constraints where they have any, which REINDEX CONCURRENTLY keeps
 	IsReadable  bool
 	ShowsRowIDs bool // the role may read the system columns that a copy needs; a grant of some columns does not cover them
@@ -88,6 +95,10 @@ const relationsQuery = `
 	select c.oid::int8, relfilenode::int8 as fileNode, relnamespace::int8 as schema, nspname || '.' || relname as name,
 		quote_ident(nspname) || '.' || quote_ident(relname) as sqlName, quote_ident(nspname) as sqlSchema, quote_ident(current_user) as role,
 		relkind as kind, relpersistence = 'p' as isLogged, c.xmin::text,
+		reltoastrelid::int8 as toast, reltablespace::int8 as tablespace,
+		exists (select from pg_class other where other.relfilenode::int8 = c.relfilenode::int8 + 1
+			and other.oid = any(array(select indexrelid from pg_index where indrelid = c.oid) || c.reltoastrelid)) as isNextToItsIndex,
+		c.oid in (select partdefid from pg_partitioned_table) as isDefault,
 		greatest(reltuples::int8, pg_stat_get_live_tuples(c.oid)) as rows,
 		case when reltuples > 0 and pg_stat_get_live_tuples(reltoastrelid) = 0
 			and not exists (select from pg_class toast where toast.oid = c.reltoastrelid and toast.relpages > 0)
@@ -104,6 +115,8 @@ const relationsQuery = `
 			where indrelid = c.oid and indisreplident and indisvalid
 			and attrelid = c.oid and attnum = any((indkey::int2[])[0:indnkeyatts-1])) as identityKey,
 		(select array_agg(indexrelid::int8 order by indexrelid) from pg_index where indrelid = c.oid and (indisprimary or indisreplident)) as keyIndexes,
+		(select array_agg(i.relfilenode::int8 order by indisprimary) from pg_index join pg_class i on i.oid = indexrelid
+			where indrelid = c.oid and (indisprimary or indisreplident)) as keyFiles,
 		(select array_agg(coalesce(k.oid, indexrelid)::int8 order by indisprimary) from pg_index
 			left join pg_constraint k on conrelid = indrelid and conindid = indexrelid and contype in ('p', 'u')
 			where indrelid = c.oid and (indisprimary or indisreplident)) as constraints,
@@ -131,7 +144,9 @@ type typeRow struct {
 	Dimensions         int
 	Delimiter          string
 	Parts              []uint32 // the types that it is made of
-	Definition         string   // what decides the text of an enum or of a composite type
+	Definition         string   // what decides the text of an enum, of a composite type or of money
+	Labels             []string // of an enum, each behind its OID in ten digits. Later labels have higher ones
+	Scale              int      // of money
 }
 
 const typesQuery = `
@@ -141,7 +156,8 @@ const typesQuery = `
 		array(select atttypid::int8 from pg_attribute where attrelid = typrelid and attnum > 0 and not attisdropped
 			union select rngsubtype::int8 from pg_range where t.oid in (rngtypid, rngmultitypid) order by 1) as parts,
 		concat((select string_agg(enumlabel || e.xmin::text, ',' order by e.oid) from pg_enum e where enumtypid = t.oid),
-			(select string_agg(attnum || ':' || atttypid, ',' order by attnum) from pg_attribute where attrelid = typrelid and attnum > 0)) as definition
+			(select string_agg(attnum || ':' || atttypid, ',' order by attnum) from pg_attribute where attrelid = typrelid and attnum > 0)) as definition,
+		array(select lpad(e.oid::text, 10, '0') || enumlabel || e.xmin::text from pg_enum e where enumtypid = t.oid) as labels
 	from pg_type t where t.oid = any($1::oid[])`
 
 // types has the rows of some types and of all that these are made of.
@@ -165,11 +181,50 @@ func (known types) read(ctx context.Context, c *server.Conn, oids []uint32) erro
 	}
 	var parts []uint32
 	for _, row := range rows {
+		if row.OID == pgtype.Money {
+			if err := row.readCurrency(ctx, c); err != nil {
+				return err
+			}
+		}
 		row.Parts = append(row.Parts, row.Base, row.Element)
 		known[row.OID] = row
 		parts = append(parts, row.Parts...)
 	}
 	return known.read(ctx, c, parts)
+}
+
+// readCurrency completes the row of money. Postgres stores an integer, and lc_monetary says where its decimal point is.
+func (row *typeRow) readCurrency(ctx context.Context, c *server.Conn) error {
+	rows, err := server.Select[typeRow](ctx, c, "select scale(1::money::numeric), $1 || 1::money::text as definition", moneyMark)
+	if err == nil {
+		row.Scale, row.Definition = rows[0].Scale, rows[0].Definition
+	}
+	return err
+}
+
+// moneyMark begins the definition of money.
+const moneyMark = "\x01money "
+
+// contentsOf returns the labels of all enums in a type, oldest first, and the definitions of its other parts.
+func (known types) contentsOf(oid uint32) (labels []string, structure string) {
+	labels = slices.Clone(known[oid].Labels)
+	if len(labels) == 0 {
+		structure = known[oid].Definition
+	}
+	for _, part := range known[oid].Parts {
+		moreLabels, moreStructure := known.contentsOf(part)
+		labels = append(labels, moreLabels...)
+		structure += moreStructure
+	}
+	slices.Sort(labels)
+	return labels, structure
+}
+
+// ReadTypes returns the definitions of those types that exist, and of all that they are made of.
+func ReadTypes(ctx context.Context, c *server.Conn, oids []uint32) (pgtype.Definitions, error) {
+	known := make(types)
+	err := known.read(ctx, c, oids)
+	return known.definitions(), err
 }
 
 // definitionOf returns the definitions of all enums and composite types in a type.
@@ -185,7 +240,7 @@ func (known types) definitions() pgtype.Definitions {
 	all := make(pgtype.Definitions)
 	for oid, row := range known {
 		delimiter := (row.Delimiter + ",")[0]
-		all[oid] = pgtype.Definition{Base: row.Base, Modifier: row.Modifier, Dimensions: row.Dimensions, Element: row.Element, Delimiter: delimiter}
+		all[oid] = pgtype.Definition{Base: row.Base, Modifier: row.Modifier, Dimensions: row.Dimensions, Element: row.Element, Delimiter: delimiter, Scale: row.Scale}
 	}
 	return all
 }

@@ -21,6 +21,16 @@ type Catalog struct {
 	Types  pgtype.Definitions
 }
 
+// WithOID returns the table with an OID, or nil.
+func (c *Catalog) WithOID(oid uint32) *Table {
+	for _, t := range c.Tables {
+		if t.OID == oid {
+			return t
+		}
+	}
+	return nil
+}
+
 // ErrNoPublication says that the database has no publication with a name.
 var ErrNoPublication = errors.New("there is no such publication")
 
@@ -32,6 +42,9 @@ func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog,
 		return nil, err
 	}
 	if err := r.readRelations(ctx, c); err != nil {
+		return nil, err
+	}
+	if err := r.readChildren(ctx, c); err != nil {
 		return nil, err
 	}
 	catalog := &Catalog{Tables: make(map[string]*Table), Types: r.types.definitions()}
@@ -57,7 +70,10 @@ type reader struct {
 	publication publication
 	relations   map[uint32]*relation
 	attributes  map[uint32][]attribute // by relation
+	children    map[uint32][]child     // the same
 	types       types
+
+	hasPartitioned bool // one of the relations
 }
 
 func (r *reader) readPublication(ctx context.Context, c *server.Conn, name string) error {
@@ -75,9 +91,8 @@ func (r *reader) readPublication(ctx context.Context, c *server.Conn, name strin
 	switch p := r.publication; {
 	case p.OID == 0:
 		return fmt.Errorf("%w: %q; the database has %s", ErrNoPublication, name, cmp.Or(strings.Join(names, ", "), "none"))
-	case len(p.Lacks) > 0:
-		return fmt.Errorf("%w: the publication %q does not publish %s, so its tables would be wrong. Run: ALTER PUBLICATION %s SET (publish = 'insert, update, delete, truncate');",
-			server.ErrSetup, name, strings.Join(p.Lacks, " and "), server.Quote(name))
+	case slices.Contains(p.Lacks, "insert"):
+		return fmt.Errorf("%w: %s", server.ErrSetup, LackingActions(name, p.Lacks))
 	case p.HasAll && p.IsViaRoot && p.FinishDetach != "":
 		return fmt.Errorf("%w: a partition is half detached, and Postgres would crash if it sent a change of that partition through the publication %q. "+
 			"If the partition was written to in that state, drop the slot with `compact unsubscribe --from ADDRESS --publication %[2]s`. "+
@@ -85,6 +100,12 @@ func (r *reader) readPublication(ctx context.Context, c *server.Conn, name strin
 			server.ErrSetup, name, p.FinishDetach)
 	}
 	return nil
+}
+
+// LackingActions says that a publication does not publish some actions, and how to add them.
+func LackingActions(publication string, actions []string) string {
+	return fmt.Sprintf("the publication %q does not publish %s, so its tables would be wrong. Run: ALTER PUBLICATION %s SET (publish = 'insert, update, delete, truncate');",
+		publication, strings.Join(actions, " and "), server.Quote(publication))
 }
 
 func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
@@ -102,6 +123,7 @@ func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
 			rel.Filter, rel.FilterUses = "", nil
 		}
 		r.relations[rel.OID] = rel
+		r.hasPartitioned = r.hasPartitioned || rel.Kind == "p"
 	}
 	attributes, err := server.Select[attribute](ctx, c, attributesQuery, server.Array(slices.Collect(maps.Keys(r.relations))))
 	if err != nil {
@@ -149,14 +171,19 @@ func (r *reader) leavesByRoot() map[uint32][]*relation {
 
 func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.Definitions) *Table {
 	slices.SortFunc(leaves, func(a, b *relation) int { return cmp.Compare(a.OID, b.OID) })
-	t := &Table{OID: root.OID, Name: root.Name, SQLName: root.SQLName, Membership: r.membership(root), timeline: r.timeline, keyIndexes: root.KeyIndexes}
+	t := &Table{OID: root.OID, Name: root.Name, SQLName: root.SQLName, timeline: r.timeline, types: definitions}
+	t.keyIndexes, t.keyIdentities = root.KeyIndexes, root.keyIdentities()
+	r.setMembership(t, root)
+	t.Unpublished, t.publishesTruncates = r.publication.Lacks, r.publication.HasTruncate
 	t.IsViaRoot = r.publication.IsViaRoot
+	t.mayHaveBeenPartition = t.IsViaRoot && r.hasPartitioned
 	t.HasLateRouting = r.version <= 14
 	t.HasOpenPublication = r.publication.HasAll || len(r.publication.Schemas) > 0
 	for _, a := range r.attributes[root.OID] {
 		a.isPublished = !a.IsDropped && r.publishes(root, leaves, a)
 		a.IsFilled = slices.ContainsFunc(leaves, func(leaf *relation) bool { return r.isFilled(leaf, a.Name) })
 		a.definition = r.types.definitionOf(a.Type)
+		a.labels, a.structure = r.types.contentsOf(a.Type)
 		t.attributes = append(t.attributes, a)
 		if !a.isPublished {
 			continue
@@ -183,6 +210,10 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		t.layouts[leaf.OID] = r.attributes[leaf.OID]
 		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)), r.unpublishedIdentity(root, leaf))
 	}
+	if slices.Contains(t.Unpublished, "update") && slices.Contains(t.Unpublished, "delete") {
+		t.Breaks = "" // these need no replica identity then
+	}
+	t.Omissions = r.omissions(root, t)
 	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
 	return t
 }
@@ -198,17 +229,19 @@ func rowBytesOf(leaves []*relation) (most int64) {
 	return most
 }
 
-func (r *reader) membership(root *relation) string {
+func (r *reader) setMembership(t *Table, root *relation) {
 	p := r.publication
-	facts := []any{p.Database, p.OID, p.Xmin, root.OID}
+	var entry []any
 	switch {
 	case p.HasAll:
 	case p.Schemas[root.Schema] != 0:
-		facts = append(facts, p.Schemas[root.Schema], root.SchemaXmin)
+		entry = []any{p.Schemas[root.Schema], root.SchemaXmin}
 	default:
-		facts = append(facts, root.Entry)
+		entry = []any{root.Entry}
 	}
-	return digest(facts...)
+	t.Membership = digest(append([]any{p.Database, p.OID, p.Xmin, root.OID}, entry...)...)
+	t.place = digest(p.Database, p.OID, root.OID, entry, p.Lacks, p.HasTruncate, p.IsViaRoot)
+	t.publicationAttributes = digest(p.Owner, p.HasGenerated)
 }
 
 // sender returns the relation whose column list and row filter hold for the changes of a leaf.
@@ -278,19 +311,23 @@ func (rel *relation) identity() []string {
 func (r *reader) part(root, leaf *relation) Part {
 	sender := r.sender(root, leaf)
 	facts := []any{leaf.OID, sender.Filter}
-	hasLaterParent := false
+	hasLaterParent, isDefault := false, false
 	for _, rel := range r.lineage(leaf) {
 		if rel == root {
 			break
 		}
 		facts = append(facts, rel.ParentXmin, rel.Entry)
 		hasLaterParent = hasLaterParent || rel.wasAttachedAfter(leaf)
+		isDefault = isDefault || rel.IsDefault
 	}
 	id := fmt.Sprintf("%s-%x", digest(facts...), leaf.FileNode)
-	p := Part{ID: id, OID: leaf.OID, FileNode: leaf.FileNode, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true")}
+	p := Part{ID: id, OID: leaf.OID, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true"), FilterUses: sender.FilterUses, IsDefault: isDefault}
+	p.Storage = Storage{File: leaf.FileNode, Toast: leaf.Toast, Tablespace: leaf.Tablespace}
+	p.isNextToItsIndex = leaf.IsNextToItsIndex
+	p.ChangedBy = parseXid(leaf.Xmin)
 	wasCreatedAsPart := leaf.SchemaXmin == leaf.ParentXmin
 	if wasCreatedAsPart && !hasLaterParent {
-		p.CreatedBy = leaf.attachedBy()
+		p.CreatedBy = parseXid(leaf.ParentXmin)
 	}
 	p.IsRewritten = wasCreatedAsPart && !p.HasFirstFile() && leaf.Xmin != leaf.ParentXmin
 	if !leaf.IsReadable || leaf.HidesRows {
@@ -299,10 +336,20 @@ func (r *reader) part(root, leaf *relation) Part {
 	return p
 }
 
-// attachedBy returns the transaction that made the relation a partition, or 0 if it is none.
-func (rel *relation) attachedBy() pgoutput.Xid {
-	xid, _ := strconv.ParseUint(rel.ParentXmin, 10, 32)
+// parseXid returns 0 for an empty text.
+func parseXid(text string) pgoutput.Xid {
+	xid, _ := strconv.ParseUint(text, 10, 32)
 	return pgoutput.Xid(xid)
+}
+
+// keyIdentities returns digests of the OIDs, the constraints and the files of the indexes of the key. A key that is dropped and added
+// again gets new ones of all three. REINDEX CONCURRENTLY keeps the constraint, and a wider varchar keeps the file.
+func (rel *relation) keyIdentities() [3]string {
+	identities := [3]string{digest(rel.KeyIndexes), digest(rel.Constraints)}
+	if rel.Kind != "p" {
+		identities[2] = digest(rel.KeyFiles)
+	}
+	return identities
 }
 
 // wasAttachedAfter compares the ages of two links. Their ids would not do: a frozen row keeps its id, which after 2^31 transactions

@@ -44,12 +44,26 @@ type Table struct {
 	// Breaks says why Postgres refuses updates and deletes of the table while it is published, and what to do. It is "" if it does not.
 	Breaks string
 
+	// Unpublished has those of the actions update and delete that the publication leaves out.
+	Unpublished []string
+
+	Omissions []Omission
+
 	Membership string // a digest that changes if the table is replaced, or was not published for a while
 
 	attributes []attribute            // all columns that the table ever had
 	layouts    map[uint32][]attribute // the same of the table and of each partition, by OID
 	timeline   string
 	keyIndexes []uint32
+	types      pgtype.Definitions
+
+	publishesTruncates   bool
+	mayHaveBeenPartition bool // for a while, of a table under whose name its changes were sent, and without its TRUNCATE
+	isRemembered         bool // it is made from a Record
+
+	// As in Record.
+	place, publicationAttributes string
+	keyIdentities                [3]string
 }
 
 // Column is a published column.
@@ -67,9 +81,18 @@ type Column struct {
 
 // Part is a table without partitions, or a leaf partition.
 type Part struct {
-	ID       string // it changes if the part is rewritten, truncated, or detached and attached again; see AttachmentOf
-	OID      uint32
-	FileNode uint32
+	ID  string // it changes if the part is rewritten, truncated, or detached and attached again; see AttachmentOf
+	OID uint32
+	Storage
+
+	IsDefault bool // it or a partition above it is a default partition, so its bounds depend on the other partitions
+
+	// ChangedBy is the last transaction that has truncated, rewritten or otherwise altered it.
+	ChangedBy pgoutput.Xid
+
+	// isNextToItsIndex says that the number of its file is followed by that of one of its indexes, or of its table for large values.
+	// Only TRUNCATE and SET TABLESPACE number files so. A rewrite creates a table first, whose types take the next two numbers.
+	isNextToItsIndex bool
 
 	// CreatedBy is the transaction that created it, if it has been a partition of the table since that one ended. Otherwise it is 0.
 	CreatedBy pgoutput.Xid
@@ -80,10 +103,12 @@ type Part struct {
 	From    string // what a query selects from: the part, or the partitioned table if the role may read only that
 	FromOID uint32
 	Filter  string // the condition for the published rows
+
+	FilterUses []string // columns
 }
 
 // HasFirstFile reports whether the part was never rewritten or truncated. Postgres names the first file after the OID.
-func (p Part) HasFirstFile() bool { return p.FileNode == p.OID }
+func (p Part) HasFirstFile() bool { return p.File == p.OID }
 
 // AttachmentOf returns the portion of a Part.ID that a rewrite or a TRUNCATE does not change.
 func AttachmentOf(id string) string {
@@ -108,6 +133,17 @@ type attribute struct {
 
 	isPublished bool
 	definition  string // of the enums and composite types in its type
+
+	// The same in two parts; see types.contentsOf.
+	labels    []string
+	structure string
+}
+
+func (a *attribute) hasMoney() bool { return strings.Contains(a.structure, moneyMark) }
+
+// HasMoney reports whether a published column has values of the type money.
+func (t *Table) HasMoney() bool {
+	return slices.ContainsFunc(t.attributes, func(a attribute) bool { return a.isPublished && a.hasMoney() })
 }
 
 // shape returns what decides the values of a column in stored rows.
@@ -138,12 +174,16 @@ func (t *Table) Shape(columns int) string {
 func (t *Table) KeyDigest() string {
 	var facts []any
 	for _, a := range t.attributes {
-		switch {
-		case !a.isPublished || !slices.Contains(t.Key, a.Name):
-		case len(t.Key) == 1: // the key is the bare value
+		if !a.isPublished || !slices.Contains(t.Key, a.Name) {
+			continue
+		}
+		if len(t.Key) == 1 { // the key is the bare value
 			facts = append(facts, a.Number, a.Type, a.Modifier)
-		default:
+		} else {
 			facts = append(facts, a.Name, a.Type, a.Modifier)
+		}
+		if a.hasMoney() {
+			facts = append(facts, a.structure)
 		}
 	}
 	return digest(facts...)
@@ -153,6 +193,20 @@ func (t *Table) KeyDigest() string {
 func (t *Table) IsPartitioned() bool {
 	return slices.ContainsFunc(t.Parts, func(p Part) bool { return p.OID != t.OID })
 }
+
+// MayHaveBeenUnlogged reports whether Postgres allows SET UNLOGGED for a part. It refuses that only for a table that a publication names.
+func (t *Table) MayHaveBeenUnlogged() bool { return t.HasOpenPublication || t.IsPartitioned() }
+
+// HidesPartTruncates reports whether the stream has the TRUNCATE of the table at most, and never that of a single partition.
+func (t *Table) HidesPartTruncates() bool { return t.IsViaRoot && t.IsPartitioned() }
+
+// SendsTruncates reports whether the stream has each TRUNCATE of each part.
+func (t *Table) SendsTruncates() bool {
+	return t.publishesTruncates && !t.HidesPartTruncates() && !t.mayHaveBeenPartition
+}
+
+// KeepsDeletedRows reports whether the publication leaves out deletes, so that a topic has rows that the table no longer has.
+func (t *Table) KeepsDeletedRows() bool { return slices.Contains(t.Unpublished, "delete") }
 
 // HasPart reports whether an OID is that of the table or of one of its parts.
 func (t *Table) HasPart(oid uint32) bool {

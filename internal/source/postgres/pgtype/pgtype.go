@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
+	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -17,11 +19,14 @@ import (
 func Settings() map[string]string {
 	return map[string]string{
 		"client_encoding": "UTF8", "datestyle": "ISO, YMD", "intervalstyle": "postgres", "timezone": "UTC", "extra_float_digits": "3",
-		"bytea_output": "hex", "lc_monetary": "C", "search_path": "pg_catalog", "quote_all_identifiers": "off",
+		"bytea_output": "hex", "search_path": "pg_catalog", "quote_all_identifiers": "off",
 	}
 }
 
-// Definition is what pg_type says of a domain or an array. It is zero for other types.
+// Money is the OID of that type. Its text follows the lc_monetary of the database, which also decides its scale.
+const Money = 790
+
+// Definition is what the catalog says of a domain, an array or money. It is zero for other types.
 type Definition struct {
 	Base       uint32 // OID of the type below a domain
 	Modifier   int32  // that the domain gives it
@@ -29,6 +34,8 @@ type Definition struct {
 
 	Element   uint32 // OID of the elements of an array
 	Delimiter byte   // between them
+
+	Scale int // of money
 }
 
 // Definitions has types by their OIDs.
@@ -48,6 +55,7 @@ type Type struct {
 
 	element   *Type // of an array, whatever its dimensions are
 	delimiter byte
+	isMoney   bool
 }
 
 // Of returns the type with an OID and a modifier. dimensions are those that an array was declared with, or 0.
@@ -64,6 +72,10 @@ func (d Definitions) Of(oid uint32, modifier int32, dimensions int) Type {
 		}
 		return Type{Declared: list, element: &element, delimiter: definition.Delimiter}
 	}
+	if _, hasScale := d[Money]; oid == Money && hasScale {
+		const digits = 19 // it is an integer of 64 bits
+		return Type{Declared: declared.Type{Kind: declared.Decimal, Precision: digits, Scale: definition.Scale}, IsBuiltIn: true, isMoney: true}
+	}
 	kind, isKnown := kinds[oid]
 	switch {
 	case !isKnown:
@@ -73,6 +85,40 @@ func (d Definitions) Of(oid uint32, modifier int32, dimensions int) Type {
 	}
 	const firstUserOID = 10000
 	return Type{Declared: declared.Type{Kind: kind}, IsBuiltIn: oid < firstUserOID}
+}
+
+// Base returns a type without its domains.
+func (d Definitions) Base(oid uint32) uint32 {
+	for d[oid].Base != 0 {
+		oid = d[oid].Base
+	}
+	return oid
+}
+
+// Family returns the same OID for types that store a value alike and spell it alike, whatever their modifiers are.
+func (d Definitions) Family(oid uint32) uint32 {
+	const text, varchar = 25, 1043
+	if oid = d.Base(oid); oid == varchar {
+		return text
+	}
+	return oid
+}
+
+// Spelling returns the same text for types that spell every value alike which they both can hold.
+func (d Definitions) Spelling(oid uint32, modifier int32) string {
+	if definition := d[oid]; definition.Base != 0 {
+		return d.Spelling(definition.Base, definition.Modifier)
+	}
+	const text = 25
+	switch t := d.Of(oid, modifier, 0); {
+	case t.Declared.Kind == declared.Int, t.Declared.Kind == declared.Long:
+		return "integer"
+	case d.Family(oid) == text:
+		return "text"
+	case t.Declared.Kind == declared.Decimal && t.Declared.Precision > 0:
+		return "decimal " + strconv.Itoa(t.Declared.Scale)
+	}
+	return fmt.Sprint(oid, modifier)
 }
 
 // decimal returns the type of numeric(p,s). Postgres 15 and later allow a scale below 0 or above the precision.
@@ -104,6 +150,9 @@ func (t *Type) AppendJSON(dst, text []byte) []byte {
 	case declared.Double:
 		return appendFloat(dst, text, 64)
 	case declared.Decimal:
+		if t.isMoney {
+			return appendMoney(dst, text, t.Declared.Scale)
+		}
 		if endsWithDigit(text) {
 			return append(dst, text...)
 		}
@@ -124,8 +173,26 @@ func (t *Type) AppendJSON(dst, text []byte) []byte {
 			return list
 		}
 	}
-	dst, _ = jsonscan.AppendQuote(dst, text) // the server has checked that it is UTF-8
+	dst, _ = jsonscan.AppendQuote(dst, text) // the server or a server.Decoder has checked that it is UTF-8
 	return dst
+}
+
+// appendMoney adds an amount in the format of any locale, such as -$1,234.50, (1.234,50 €) or ￥1,980. Postgres always writes
+// all digits of the fraction, and at least one before it.
+func appendMoney(dst, text []byte, scale int) []byte {
+	if bytes.ContainsAny(text, "-(−") {
+		dst = append(dst, '-')
+	}
+	from := len(dst)
+	for _, c := range text {
+		if c-'0' <= 9 {
+			dst = append(dst, c)
+		}
+	}
+	if scale == 0 || len(dst)-from <= scale {
+		return dst
+	}
+	return slices.Insert(dst, len(dst)-scale, '.')
 }
 
 // appendFloat spells a number as the other sources do. Postgres also writes the fewest digits, but uses exponents sooner.

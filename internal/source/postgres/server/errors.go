@@ -23,6 +23,15 @@ var (
 	// ErrWaited says that other transactions have held a lock for too long. It is a failure.ErrBlocked.
 	ErrWaited = fmt.Errorf("%w by a long transaction, which pg_stat_activity shows", failure.ErrBlocked)
 
+	// ErrFull says that the server, the database or the role has no free connection. It is a failure.ErrBlocked.
+	ErrFull = fmt.Errorf("%w by its limit on connections", failure.ErrBlocked)
+
+	// ErrStandby says that Postgres holds changes back until a standby has them. It is a failure.ErrBlocked.
+	ErrStandby = fmt.Errorf("%w by a standby in synchronized_standby_slots that is down or behind; the slot keeps all changes until the standby has caught up", failure.ErrBlocked)
+
+	// ErrUnpublished says that the publication did not exist at the position that a stream has reached.
+	ErrUnpublished = errors.New("the publication did not exist at the position of the slot")
+
 	// ErrUndefined says that a slot, a publication, a table or a column does not exist, or no longer.
 	ErrUndefined = errors.New("it is gone")
 )
@@ -45,10 +54,19 @@ func explain(ctx context.Context, err error) error {
 			text = strings.TrimSuffix(text, ".") + ". " + strings.TrimSuffix(more, ".")
 		}
 	}
+	if isMissingPublication(answer.Code, answer.Routine) {
+		return fmt.Errorf("%w: %s", ErrUnpublished, text)
+	}
 	if kind := kindOf(answer.Code); kind != nil {
 		return fmt.Errorf("%w: %s", kind, text)
 	}
 	return fmt.Errorf("%s (SQLSTATE %s)", text, answer.Code)
+}
+
+// isMissingPublication takes the SQLSTATE and the C function of an error or a warning. Through version 17 this is an error, and from
+// 18 on a warning. Both codes have other meanings too, and the message may be translated.
+func isMissingPublication(code, routine string) bool {
+	return (code == "42704" || code == "55000") && strings.Contains(strings.ToLower(routine), "publication")
 }
 
 // kindOf returns the kind of an SQLSTATE, or nil.
@@ -60,6 +78,10 @@ func kindOf(code string) error {
 		return ErrWaited
 	case "42704", "42P01", "42703":
 		return ErrUndefined
+	case "53300":
+		return ErrFull
+	case "25P03": // the session has timed out while the cycle was frozen
+		return failure.ErrUnreachable
 	case "42501":
 		return failure.ErrDenied
 	case "3D000", "53400": // no such database, or no free slot

@@ -1,14 +1,18 @@
 // Package server talks to one server of Postgres: queries, replication slots, exported snapshots and the stream of changes.
 // Its errors have the kinds of package failure.
+//
+//	address.go    connection strings; keywords.go has the keywords of libpq that pgconn lacks
+//	session.go    the settings of a session, and the timeouts that protect the server from a cycle that has vanished
+//	encoding.go   text from a database that is not in UTF-8
+//	slot.go       slots and snapshots; stream.go reads and advances a slot
+//	claim.go      how overlapping cycles keep each other from advancing a slot too far
 package server
 
 import (
-	"cmp"
 	"context"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"strconv"
 	"strings"
@@ -16,90 +20,51 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// Address is a parsed connection string.
-type Address struct{ config *pgconn.Config }
-
-// sessionSettings keep the settings of the database and the role from cutting a long read short, or from changing its result.
-var sessionSettings = map[string]string{
-	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "wal_sender_timeout": "0", "lock_timeout": "0",
-	"row_security":                    "off", // a policy then fails the query, and does not filter it
-	"standard_conforming_strings":     "on",
-	"synchronize_seqscans":            "off", // rows come in the order of their ids
-	"max_parallel_workers_per_gather": "0",
-	"jit":                             "off",
-}
-
-// Parse reads a connection string as psql does, together with the PG* variables and the password and service files.
-// Its error has no password.
-func Parse(text string) (Address, error) {
-	config, err := parseConfig(text)
-	if err != nil {
-		return Address{}, err
-	}
-	config.Database = cmp.Or(config.Database, config.User)
-	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 15*time.Second)
-	settings := map[string]string{"application_name": "ledgerfold"}
-	for name, value := range config.RuntimeParams {
-		settings[strings.ToLower(name)] = value
-	}
-	delete(settings, "replication")
-	maps.Copy(settings, sessionSettings)
-	maps.Copy(settings, pgtype.Settings())
-	config.RuntimeParams = settings
-	return Address{config}, nil
-}
-
-var errSyntax = errors.New("want postgres://USER:PASSWORD@HOST:PORT/DATABASE, with %40 for an @ in the password, %2F for a / and so on, or host=HOST dbname=DATABASE")
-
-// parseConfig never quotes a text that it cannot divide, since any part of that may be the password.
-func parseConfig(text string) (*pgconn.Config, error) {
-	if scheme, rest, isURL := strings.Cut(text, "://"); isURL && !strings.Contains(scheme, "=") {
-		rest, _, _ = strings.Cut(rest, "?")
-		server, database, _ := strings.Cut(rest, "/")
-		if scheme != "postgres" && scheme != "postgresql" || strings.Count(server, "@") > 1 || strings.Contains(database, "@") {
-			return nil, errSyntax
-		}
-	}
-	config, err := pgconn.ParseConfig(text)
-	parseErr, isParseErr := errors.AsType[*pgconn.ParseConfigError](err)
-	if !isParseErr {
-		return config, err
-	}
-	parseErr.ConnString = ""
-	cause := strings.TrimPrefix(parseErr.Error(), "cannot parse ``: ")
-	if strings.HasPrefix(cause, "failed to parse as") || strings.HasPrefix(cause, "invalid port") {
-		return nil, errSyntax
-	}
-	return nil, errors.New(cause)
-}
-
-// Database returns the name of the database.
-func (a Address) Database() string { return a.config.Database }
-
-// String names the server and the database, without the login.
-func (a Address) String() string {
-	return fmt.Sprintf("%s:%d/%s", a.config.Host, a.config.Port, a.config.Database)
-}
-
-// Conn is one connection. It is not safe for concurrent use.
+// Conn is one connection. Several goroutines may use it, and their statements then take turns.
 type Conn struct {
 	Version int // the major one
 
-	conn *pgconn.PgConn
-	same Address // leads to this server, even if the connection string has several
+	conn  *pgconn.PgConn
+	minor int
+	same  Address // leads to this server, even if the connection string has several
+
+	turn         chan struct{} // has an element while a statement runs
+	endHeartbeat func()
 }
 
 // OldestVersion is the first one that can scan a range of row ids.
 const OldestVersion = 14
 
-// Connect opens a connection for queries. The caller closes it.
-func (a Address) Connect(ctx context.Context) (*Conn, error) { return a.connect(ctx, false) }
+// Connect opens a connection for queries. If the server or the role has none free, it waits for a while. The caller closes the result.
+func (a Address) Connect(ctx context.Context) (*Conn, error) { return a.connectWhenFree(ctx, false) }
 
-// Again opens another connection to the same server. It may be called during a use of c.
+// Again opens another connection to the same server, or returns ErrFull at once. It may be called during a use of c.
 func (c *Conn) Again(ctx context.Context) (*Conn, error) { return c.same.connect(ctx, false) }
+
+func (a Address) connectWhenFree(ctx context.Context, replicates bool) (conn *Conn, _ error) {
+	err := retry(ctx, ErrFull, WaitLimit(ctx), func() (err error) {
+		conn, err = a.connect(ctx, replicates)
+		return err
+	})
+	return conn, err
+}
+
+// retry calls try until it returns another error than transient, or the limit is over.
+func retry(ctx context.Context, transient error, limit time.Duration, try func() error) error {
+	began := time.Now()
+	for pause := time.Millisecond; ; pause = min(2*pause, limit/15) {
+		if err := try(); !errors.Is(err, transient) || time.Since(began) > limit {
+			return err
+		}
+		if err := manifest.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
 
 func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	config := a.config.Copy()
@@ -118,80 +83,126 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	if err != nil {
 		return nil, explainConnect(ctx, a, err)
 	}
-	c := &Conn{conn: conn, same: a.pinnedTo(reached)}
-	if err := c.prepare(ctx); err != nil {
+	c := &Conn{conn: conn, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
+	patience := patienceFor(ctx)
+	if err := c.prepare(ctx, patience); err != nil {
 		c.Close()
 		return nil, err
+	}
+	if !replicates { // a replication connection is never idle
+		c.startHeartbeat(patience)
 	}
 	return c, nil
 }
 
-func (a Address) pinnedTo(reached string) Address {
-	pinned := a.config.Copy()
-	pinned.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
-		if address != reached {
-			return nil, errors.New("another server was reached first")
-		}
-		return a.config.DialFunc(ctx, network, address)
-	}
-	return Address{pinned}
-}
-
-// prepare checks the version, and switches off the timeouts that older versions do not know.
-func (c *Conn) prepare(ctx context.Context) error {
-	version := c.conn.ParameterStatus("server_version")
-	_, _ = fmt.Sscanf(version, "%d", &c.Version) // 0 is too old
-	if c.Version < OldestVersion {
-		return fmt.Errorf("%w: it has version %s, and %d or later is needed; read older versions through Debezium", ErrSetup, version, OldestVersion)
-	}
-	statements := "set idle_session_timeout = 0"
-	if c.Version >= 17 {
-		statements += "; set transaction_timeout = 0"
-	}
-	return c.Exec(ctx, statements)
-}
+// IsStandby reports whether the server is in recovery.
+func (c *Conn) IsStandby() bool { return c.conn.ParameterStatus("in_hot_standby") == "on" }
 
 // Close ends the connection, with its transaction and its temporary slots.
 func (c *Conn) Close() {
+	c.endHeartbeat()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = c.conn.Close(ctx) // the socket is closed in any case
 }
 
-// Exec runs statements whose results are not needed.
-func (c *Conn) Exec(ctx context.Context, sql string) error {
-	_, err := c.conn.Exec(ctx, sql).ReadAll()
-	return explain(ctx, err)
-}
-
-// Rows calls use for each row of a query. A null is nil, and the values are valid until use returns. An error of use closes the
-// connection, since the rest of the result may be large.
-func (c *Conn) Rows(ctx context.Context, sql string, arguments [][]byte, use func(values [][]byte) error) error {
-	result := c.conn.ExecParams(ctx, sql, arguments, nil, nil, nil)
-	for result.NextRow() {
-		if err := use(result.Values()); err != nil {
-			_ = c.conn.Conn().Close()
-			_, _ = result.Close()
-			return err
-		}
+// inTurn calls use when no other statement runs on the connection.
+func (c *Conn) inTurn(ctx context.Context, use func() error) error {
+	select {
+	case c.turn <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
-	_, err := result.Close()
-	return explain(ctx, err)
+	defer func() { <-c.turn }()
+	return use()
 }
 
-// Select returns the rows of a query. Its columns are the JSON names of the fields of T.
-func Select[T any](ctx context.Context, c *Conn, sql string, arguments ...string) (rows []T, _ error) {
+var errSilent = fmt.Errorf("%w: Postgres has sent nothing for %v", failure.ErrUnreachable, maxPatience)
+
+// run returns the results of short statements.
+func (c *Conn) run(ctx context.Context, sql string) (results []*pgconn.Result, _ error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, maxPatience, errSilent)
+	defer cancel()
+	err := c.inTurn(ctx, func() (err error) {
+		results, err = c.conn.Exec(ctx, sql).ReadAll()
+		return explain(ctx, err)
+	})
+	return results, err
+}
+
+// Exec runs short statements whose results are not needed.
+func (c *Conn) Exec(ctx context.Context, sql string) error {
+	_, err := c.run(ctx, sql)
+	return err
+}
+
+// Rows calls use for each row of a query. A null is nil, and the values are valid until use returns. Text is in the encoding of the
+// database; see Decoder. An error of use closes the connection, since the rest of the result may be large. c must be in a transaction.
+func (c *Conn) Rows(ctx context.Context, sql string, use func(values [][]byte) error) error {
+	if !c.isUTF8() { // the server converts the whole text of the statements before it runs the first
+		sql = "set local client_encoding = SQL_ASCII; " + sql + "; set local client_encoding = UTF8"
+	}
+	return c.inTurn(ctx, func() error {
+		results := c.conn.Exec(ctx, sql)
+		for results.NextResult() {
+			for rows := results.ResultReader(); rows.NextRow(); {
+				if err := use(rows.Values()); err != nil {
+					_ = c.conn.Conn().Close()
+					_ = results.Close()
+					return err
+				}
+			}
+		}
+		return explain(ctx, results.Close())
+	})
+}
+
+// Origin says which column of which table a column of a result is.
+type Origin struct {
+	Table  uint32
+	Number int
+	Type   uint32 // without domains
+}
+
+// Origins returns the origins of the columns of a query, and locks its tables until the transaction ends. The catalog tables would
+// answer as of the snapshot, but this answer is that of the query itself.
+func (c *Conn) Origins(ctx context.Context, sql string) (origins []Origin, _ error) {
+	err := c.inTurn(ctx, func() error {
+		statement, err := c.conn.Prepare(ctx, "", sql, nil)
+		if err != nil {
+			return explain(ctx, err)
+		}
+		for _, f := range statement.Fields {
+			origins = append(origins, Origin{f.TableOID, int(f.TableAttributeNumber), f.DataTypeOID})
+		}
+		return nil
+	})
+	return origins, err
+}
+
+// Select returns the rows of a short query. Its columns are the JSON names of the fields of T.
+func Select[T any](ctx context.Context, c *Conn, sql string, arguments ...string) ([]T, error) {
 	texts := make([][]byte, len(arguments))
 	for i, argument := range arguments {
 		texts[i] = []byte(argument)
 	}
-	err := c.Rows(ctx, "select to_json(result) from ("+sql+") result", texts, func(values [][]byte) error {
-		var row T
-		err := json.Unmarshal(values[0], &row, json.MatchCaseInsensitiveNames(true))
-		rows = append(rows, row)
-		return err
+	ctx, cancel := context.WithTimeoutCause(ctx, maxPatience, errSilent)
+	defer cancel()
+	var result *pgconn.Result
+	err := c.inTurn(ctx, func() error {
+		result = c.conn.ExecParams(ctx, "select to_json(result) from ("+sql+") result", texts, nil, nil, nil).Read()
+		return explain(ctx, result.Err)
 	})
-	return rows, err
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]T, len(result.Rows))
+	for i, values := range result.Rows {
+		if err := json.Unmarshal(values[0], &rows[i], json.MatchCaseInsensitiveNames(true)); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
 }
 
 // Quote returns a name as an identifier of SQL.
@@ -207,16 +218,4 @@ func Array[N int | uint32](numbers []N) string {
 		texts[i] = strconv.FormatInt(int64(n), 10)
 	}
 	return "{" + strings.Join(texts, ",") + "}"
-}
-
-// maxWait is how long a statement waits for other transactions.
-const maxWait = 30 * time.Second
-
-// limitWaits makes statements fail with ErrWaited after maxWait, or after a third of the time that is left.
-func (c *Conn) limitWaits(ctx context.Context) error {
-	limit := maxWait
-	if end, ends := ctx.Deadline(); ends {
-		limit = min(limit, time.Until(end)/3)
-	}
-	return c.Exec(ctx, "set lock_timeout = "+strconv.FormatInt(max(limit.Milliseconds(), 1), 10))
 }

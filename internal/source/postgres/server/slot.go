@@ -19,7 +19,7 @@ type Identity struct {
 
 // withSender calls use with a new replication connection.
 func (c *Conn) withSender(ctx context.Context, use func(sender *Conn) error) error {
-	sender, err := c.same.connect(ctx, true)
+	sender, err := c.same.connectWhenFree(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -27,16 +27,20 @@ func (c *Conn) withSender(ctx context.Context, use func(sender *Conn) error) err
 	return use(sender)
 }
 
-// command returns the one row of a replication command, which has at least so many columns.
+// command returns the one row of a replication command, or of the last of some statements, which has at least so many columns.
 func (c *Conn) command(ctx context.Context, text string, columns int) ([][]byte, error) {
-	results, err := c.conn.Exec(ctx, text).ReadAll()
+	results, err := c.run(ctx, text)
 	if err != nil {
-		return nil, explain(ctx, err)
+		return nil, err
 	}
-	if len(results) == 0 || len(results[0].Rows) != 1 || len(results[0].Rows[0]) < columns {
+	var rows [][][]byte
+	if len(results) > 0 {
+		rows = results[len(results)-1].Rows
+	}
+	if len(rows) != 1 || len(rows[0]) < columns {
 		return nil, fmt.Errorf("%w: no result of %s", failure.ErrProtocol, text)
 	}
-	return results[0].Rows[0], nil
+	return rows[0], nil
 }
 
 // Identify asks for the end of the log. It fails if the role may not replicate.
@@ -91,7 +95,7 @@ func (c *Conn) SettledSlot(ctx context.Context, name string) (slot Slot, _ error
 // standbys can keep a copy of the slot for a failover.
 func (c *Conn) CreateSlot(ctx context.Context, name string) error {
 	options := "NOEXPORT_SNAPSHOT"
-	if c.Version >= 17 && c.conn.ParameterStatus("in_hot_standby") != "on" {
+	if c.Version >= 17 && !c.IsStandby() {
 		options = "(SNAPSHOT 'nothing', FAILOVER true)"
 	}
 	return c.withSender(ctx, func(sender *Conn) error {
@@ -100,13 +104,20 @@ func (c *Conn) CreateSlot(ctx context.Context, name string) error {
 	})
 }
 
+var errIdlePrimary = fmt.Errorf("%w until the primary of this standby has ended its open transactions and has logged that; "+
+	"if the primary is idle, run there during a cycle: SELECT pg_log_standby_snapshot();", failure.ErrBlocked)
+
 func (c *Conn) createSlot(ctx context.Context, arguments string) ([][]byte, error) {
 	if err := c.limitWaits(ctx); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*maxWait, ErrWaited) // a standby waits for its primary without a lock
+	limit, cause := 2*maxWait, ErrWaited
+	if c.IsStandby() { // it waits for its primary, without a lock
+		limit, cause = 2*WaitLimit(ctx), errIdlePrimary
+	}
+	waiting, cancel := context.WithTimeoutCause(ctx, limit, cause)
 	defer cancel()
-	row, err := c.command(ctx, "CREATE_REPLICATION_SLOT "+arguments, 3)
+	row, err := c.command(waiting, "CREATE_REPLICATION_SLOT "+arguments, 3)
 	if err != nil {
 		return nil, fmt.Errorf("create a replication slot: %w", err)
 	}
@@ -116,6 +127,22 @@ func (c *Conn) createSlot(ctx context.Context, arguments string) ([][]byte, erro
 // DropSlot drops a slot, so that Postgres no longer keeps its log.
 func (c *Conn) DropSlot(ctx context.Context, name string) error {
 	return whenFree(ctx, func() error { return c.Exec(ctx, "select pg_drop_replication_slot("+Literal(name)+")") })
+}
+
+// DropSlotIfSame is DropSlot, but leaves a slot alone that has moved or was replaced since it was looked up.
+func (c *Conn) DropSlotIfSame(ctx context.Context, name string, was Slot) error {
+	statement := fmt.Sprintf("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = %s and coalesce(confirmed_flush_lsn, '0/0') = '%s'",
+		Literal(name), was.Confirmed)
+	return whenFree(ctx, func() error { return c.Exec(ctx, statement) })
+}
+
+// PredatesPublication reports whether the catalog confirms an ErrUnpublished: the publication was created or altered by a transaction
+// that the slot has not passed. If it was not, it has existed under its name for as long as the slot can read.
+func (c *Conn) PredatesPublication(ctx context.Context, slot, publication string) (bool, error) {
+	rows, err := Select[struct{}](ctx, c, `
+		select from pg_replication_slots s, pg_publication p
+		where slot_name = $1 and pubname = $2 and age(p.xmin) between 0 and age(s.catalog_xmin)`, slot, publication)
+	return len(rows) > 0, err
 }
 
 // Snapshot is a state of the database that any number of connections can read.

@@ -3,9 +3,9 @@ package server
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -15,40 +15,48 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
-// Stream is the changes of a publication from a position on. While it is open, no other process can use or move its slot.
+// Stream is the changes of a publication from a position on, with text in the encoding of the database. While it is open,
+// no other process can use or move its slot.
 type Stream struct {
 	Confirmed manifest.LSN // the position of the slot; Postgres skips what commits before it, in silence
 
+	slot    string
 	sender  *Conn
+	control *Conn // asks what the sender is doing
 	ctx     context.Context
-	cancel  func()
+	cancel  context.CancelCauseFunc
 	writing sync.Mutex
+
+	hasHeard atomic.Bool // a message since watch last looked
+
+	// The position of the last keep-alive, since when nothing else has come, and when the server was last asked why.
+	stalledAt           manifest.LSN
+	stalledSince, asked time.Time
 }
 
 // busyFor is how long a slot may be in use before that is an error. Postgres frees it only a moment after its reader has left.
 const busyFor = 3 * time.Second
 
-func whenFree(ctx context.Context, use func() error) error {
-	began := time.Now()
-	for pause := time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		if err := use(); !errors.Is(err, ErrBusy) || time.Since(began) > busyFor {
-			return err
-		}
-		if err := manifest.Sleep(ctx, pause); err != nil {
-			return err
-		}
-	}
-}
+func whenFree(ctx context.Context, use func() error) error { return retry(ctx, ErrBusy, busyFor, use) }
 
 // Stream begins to read a slot on a new connection. The stream ends with ctx, and the caller closes it.
 func (c *Conn) Stream(ctx context.Context, slot, publication string, from manifest.LSN) (*Stream, error) {
-	sender, err := c.same.connect(ctx, true)
+	publication, err := c.encode(ctx, publication)
 	if err != nil {
 		return nil, err
 	}
+	sender, err := c.same.connectWhenFree(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	if !c.isUTF8() { // see Decoder
+		err = sender.Exec(ctx, "set client_encoding = SQL_ASCII")
+	}
 	command := fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names %s)", Quote(slot), from, Literal(Quote(publication)))
 	var state Slot
-	err = whenFree(ctx, func() error { return sender.start(ctx, command) })
+	if err == nil {
+		err = whenFree(ctx, func() error { return sender.start(ctx, command) })
+	}
 	if err == nil {
 		state, err = c.Slot(ctx, slot)
 	}
@@ -56,8 +64,8 @@ func (c *Conn) Stream(ctx context.Context, slot, publication string, from manife
 		sender.Close()
 		return nil, err
 	}
-	s := &Stream{Confirmed: state.Confirmed, sender: sender}
-	s.ctx, s.cancel = context.WithCancel(ctx)
+	s := &Stream{Confirmed: state.Confirmed, slot: slot, sender: sender, control: c}
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	go s.watch()
 	return s, nil
 }
@@ -88,10 +96,16 @@ func (c *Conn) start(ctx context.Context, command string) error {
 }
 
 // watch asks the server for its position, which it would not tell while it skips the log of other tables. It also ends a
-// waiting Next, which spares that the cost of watching a context for each message.
+// waiting Next if the context ends or the server falls silent, which spares that the cost of a timer for each message.
 func (s *Stream) watch() {
+	heard := time.Now()
 	for manifest.Sleep(s.ctx, 100*time.Millisecond) == nil {
-		if s.report(0) != nil {
+		if s.hasHeard.Swap(false) {
+			heard = time.Now()
+		}
+		if time.Since(heard) > maxPatience {
+			s.cancel(errSilent)
+		} else if s.report(0) != nil {
 			return // Next meets the same fault
 		}
 	}
@@ -125,20 +139,23 @@ func (s *Stream) Next() (message []byte, passed manifest.LSN, _ error) {
 		if err != nil {
 			return nil, 0, explain(s.ctx, err)
 		}
+		s.hasHeard.Store(true)
 		switch m := received.(type) {
 		case *pgproto3.CopyData:
 			switch {
 			case len(m.Data) > dataHeader && m.Data[0] == 'w':
+				s.stalledAt = 0
 				return m.Data[dataHeader:], 0, nil
 			case len(m.Data) == keepAliveSize && m.Data[0] == 'k':
-				return nil, manifest.LSN(binary.BigEndian.Uint64(m.Data[1:])), nil
+				passed = manifest.LSN(binary.BigEndian.Uint64(m.Data[1:]))
+				return nil, passed, s.checkStall(passed)
 			}
 			return nil, 0, fmt.Errorf("%w: an unknown message of %d bytes in the stream", failure.ErrProtocol, len(m.Data))
 		case *pgproto3.ErrorResponse:
 			return nil, 0, explain(s.ctx, pgconn.ErrorResponseToPgError(m))
 		case *pgproto3.NoticeResponse:
-			if m.Code == "55000" { // Postgres 18 only warns of a missing publication, and skips the changes
-				return nil, 0, fmt.Errorf("%w: Postgres says: %s", ErrUndefined, m.Message)
+			if isMissingPublication(m.Code, m.Routine) { // Postgres 18 would go on, and skip the changes
+				return nil, 0, fmt.Errorf("%w: Postgres says: %s", ErrUnpublished, m.Message)
 			}
 		case *pgproto3.CopyDone, *pgproto3.CommandComplete:
 			return nil, 0, fmt.Errorf("%w: it has ended the stream, as it does before a shutdown", failure.ErrUnreachable)
@@ -146,16 +163,48 @@ func (s *Stream) Next() (message []byte, passed manifest.LSN, _ error) {
 	}
 }
 
+// checkStall takes the position of a keep-alive, and returns ErrStandby if the server has long been waiting for a standby there.
+// A stream also stands still while the server works through a large transaction of other tables.
+func (s *Stream) checkStall(passed manifest.LSN) error {
+	now := time.Now()
+	if passed != s.stalledAt {
+		s.stalledAt, s.stalledSince = passed, now
+	}
+	if now.Sub(s.stalledSince) < WaitLimit(s.ctx) || now.Sub(s.asked) < time.Second {
+		return nil
+	}
+	s.asked = now
+	if err := s.control.Exec(s.ctx, "select pg_stat_clear_snapshot()"); err != nil { // a transaction keeps the first one
+		return err
+	}
+	waiting, err := Select[struct{}](s.ctx, s.control, `
+		select from pg_stat_activity, pg_replication_slots
+		where pid = active_pid and slot_name = $1 and wait_event = 'WaitForStandbyConfirmation'`, s.slot)
+	if len(waiting) > 0 {
+		return ErrStandby
+	}
+	return err
+}
+
 // Close frees the slot. It can be called again.
 func (s *Stream) Close() {
-	s.cancel()
+	s.cancel(nil)
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.sender.Close()
 }
 
-// Advance moves a slot to a position, unless it is there already or beyond. Postgres then frees the log before it.
+// Advance moves a slot to a position, unless it is there already or beyond. Postgres can then free the log before it.
+// c must not be in a transaction.
 func (c *Conn) Advance(ctx context.Context, slot, publication string, to manifest.LSN) error {
+	if err := c.confirm(ctx, slot, publication, to); err != nil {
+		return err
+	}
+	c.releaseLog(ctx, slot)
+	return nil
+}
+
+func (c *Conn) confirm(ctx context.Context, slot, publication string, to manifest.LSN) error {
 	s, err := c.Stream(ctx, slot, publication, to)
 	if err != nil {
 		return err
@@ -178,4 +227,21 @@ func (c *Conn) Advance(ctx context.Context, slot, publication string, to manifes
 			return err
 		}
 	}
+}
+
+// safeAdvanceSince has the first minor release of each version whose pg_replication_slot_advance keeps the catalog rows that
+// an open transaction needs for its decoding. Later versions always do.
+var safeAdvanceSince = map[int]int{14: 18, 15: 13, 16: 9, 17: 5}
+
+// releaseLog moves the restart position of a slot as close to its confirmed position as open transactions allow. Postgres does that
+// only when it reads the log between the two again. Otherwise the next cycle would, and the slot would keep the log of two cycles.
+// For the same reason a failure costs nothing but that delay, and is not reported.
+func (c *Conn) releaseLog(ctx context.Context, slot string) {
+	if c.minor < safeAdvanceSince[c.Version] {
+		return
+	}
+	statements := fmt.Sprintf(`set local statement_timeout = %s;
+		select pg_replication_slot_advance(slot_name, confirmed_flush_lsn) from pg_replication_slots where slot_name = %s`, millis(WaitLimit(ctx)), Literal(slot))
+	const senderExit = 500 * time.Millisecond // the slot is in use until then
+	_ = retry(ctx, ErrBusy, senderExit, func() error { return c.Exec(ctx, statements) })
 }

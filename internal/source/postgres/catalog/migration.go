@@ -1,0 +1,141 @@
+package catalog
+
+import "slices"
+
+// Migration is the difference between a table and an earlier Record of it. Each method reports true only if the catalog proves it.
+//
+// DDL can replace values in two ways. It can change how the same bytes are spelled, which the types of the columns show. Or it can
+// write other bytes, as ALTER ... USING does, and that always gives the table a new file.
+type Migration struct {
+	Was *Record
+	Now *Table
+}
+
+// KeepsPlace reports whether the table has stayed in the publication although Table.Membership has changed. That changes with each
+// ALTER PUBLICATION, since an option that was switched off and on again leaves no other trace. A new owner, or another choice for
+// generated columns, explains such a change.
+func (m Migration) KeepsPlace() bool {
+	return m.Was.Place == m.Now.place && m.Was.Attributes != m.Now.publicationAttributes
+}
+
+// KeepsKeySpelling reports whether a row with the same values has the same message key as before.
+func (m Migration) KeepsKeySpelling() bool {
+	numbers := m.Now.KeyNumbers()
+	if !slices.Equal(numbers, m.Was.KeyNumbers()) {
+		return false
+	}
+	for _, number := range numbers {
+		was := m.Was.column(number)
+		now := m.Now.recorded(&m.Now.attributes[number-1], 0)
+		isBareValue := len(numbers) == 1 // a key of several columns has their names
+		if was.Spelling != now.Spelling || (!isBareValue && was.Name != now.Name) {
+			return false
+		}
+	}
+	return true
+}
+
+// KeepsKeyIndex reports whether the key has been unique all the time.
+func (m Migration) KeepsKeyIndex() bool {
+	for i, was := range m.Was.KeyIndexes {
+		if was != "" && was == m.Now.keyIdentities[i] {
+			return true
+		}
+	}
+	return false
+}
+
+// KeepsSpelling reports whether the column with a number is still published, and spells the same bytes as it did.
+func (m Migration) KeepsSpelling(number int) bool {
+	was := m.Was.column(number)
+	if was == nil || number > len(m.Now.attributes) || !m.Now.attributes[number-1].isPublished {
+		return false
+	}
+	now := m.Now.recorded(&m.Now.attributes[number-1], was.Labels)
+	return was.Family == now.Family && was.Dimensions == now.Dimensions && was.Contents == now.Contents
+}
+
+// KeepsName reports whether the column with a number has the name that it had.
+func (m Migration) KeepsName(number int) bool {
+	was := m.Was.column(number)
+	return was != nil && was.Name == m.Now.NameOf(number)
+}
+
+// IsNewAndEmpty reports whether the column with a number was added since, under a new name and without values for the older rows.
+func (m Migration) IsNewAndEmpty(number int) bool {
+	a := &m.Now.attributes[number-1]
+	reusesName := slices.ContainsFunc(m.Was.Columns, func(c RecordedColumn) bool { return c.Name == a.Name })
+	return number > m.Was.ColumnCount && !a.IsDropped && !a.IsFilled && !reusesName && !slices.ContainsFunc(m.Now.Parts, m.mayHideDefaults)
+}
+
+// mayHideDefaults reports whether a part may have been copied to a new file after a column was added with a default. The copy has that
+// value in each row, and the catalog forgets the default.
+func (m Migration) mayHideDefaults(p Part) bool {
+	was, wasThere := m.Was.Files[p.OID]
+	return wasThere && was.File != p.File && m.Was.ColumnCount != m.Now.ColumnCount() && !m.wasTruncatedLast(p)
+}
+
+// wasTruncatedLast reports whether a part with a new file has got it from a TRUNCATE.
+func (m Migration) wasTruncatedLast(p Part) bool {
+	return p.isNextToItsIndex && m.Was.Files[p.OID].Tablespace == p.Tablespace
+}
+
+// KeepsShape reports whether a row that is still in the same file makes the same message as before, but for new columns that are null.
+func (m Migration) KeepsShape() bool {
+	if m.Was.Timeline != m.Now.timeline || !m.KeepsKeyIndex() || m.Was.ColumnCount > m.Now.ColumnCount() {
+		return false
+	}
+	for _, a := range m.Now.attributes {
+		var isKept bool
+		switch {
+		case m.Was.column(a.Number) != nil:
+			isKept = m.KeepsName(a.Number) && m.KeepsSpelling(a.Number)
+		case a.isPublished:
+			isKept = m.IsNewAndEmpty(a.Number)
+		default: // the changes can have a column that has come and gone
+			isKept = a.Number <= m.Was.ColumnCount || !a.IsDropped
+		}
+		if !isKept {
+			return false
+		}
+	}
+	return true
+}
+
+// keepsBytes reports whether no ALTER TABLE has rewritten a part that the record has. It may have got a new file by TRUNCATE, VACUUM FULL
+// or CLUSTER. These keep its table for large values, which ALTER TABLE replaces. For a part without one, all reasons for ALTER TABLE
+// to rewrite it must be ruled out: a retyped column, a new column with a volatile default, and SET UNLOGGED.
+func (m Migration) keepsBytes(p Part) bool {
+	was := m.Was.Files[p.OID]
+	if was.File == p.File || (was.Toast != 0 && was.Toast == p.Toast) {
+		return true
+	}
+	if m.Now.MayHaveBeenUnlogged() || m.Was.ColumnCount != m.Now.ColumnCount() {
+		return false
+	}
+	isAltered := func(c RecordedColumn) bool { return c.AlteredBy != uint32(m.Now.attributes[c.Number-1].AlteredBy) }
+	return !slices.ContainsFunc(m.Was.Columns, isAltered)
+}
+
+// KeepsBytes reports whether no ALTER TABLE has rewritten any part that the table had and has.
+func (m Migration) KeepsBytes() bool {
+	isKept := len(m.Was.Files) == 0
+	for _, p := range m.Now.Parts {
+		if _, wasThere := m.Was.Files[p.OID]; wasThere {
+			if !m.keepsBytes(p) {
+				return false
+			}
+			isKept = true
+		}
+	}
+	return isKept
+}
+
+// KeepsRows reports whether a part with a new file has only the rows that it had before, or that it has got since a TRUNCATE.
+// Whether the stream has such a TRUNCATE is another question; see Table.SendsTruncates.
+func (m Migration) KeepsRows(p Part) bool {
+	if _, wasThere := m.Was.Files[p.OID]; !wasThere {
+		return false
+	}
+	return m.wasTruncatedLast(p) || (m.keepsBytes(p) && !m.mayHideDefaults(p))
+}

@@ -1,0 +1,152 @@
+package postgres
+
+import (
+	"crypto/sha256"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// A plan repairs a topic whenever a digest in its cursor differs from that of the table. Many routine migrations change a digest and no
+// row: a new label of an enum, a wider varchar, a new owner, a TRUNCATE that the stream has. So a plan first carries the cursor's digests
+// over those migrations that the catalog proves harmless, and compares what is left.
+
+// definition is manifest.PostgresTable.Definition.
+type definition struct {
+	catalog.Record `json:",embed"`
+
+	// Digests is one of the digests that it was stored with. Release 8874cbe changes those, and leaves the definition as it is.
+	Digests string `json:"digests"`
+
+	// Left is the end of the log when the table was first found dropped or renamed, or 0. See former.go.
+	Left manifest.LSN `json:"left,omitzero"`
+}
+
+func digestsOf(t *manifest.PostgresTable) string {
+	text := fmt.Sprintln(t.OID, t.Membership, t.Key, t.Shape, t.Parts, t.ColumnShapes, t.ColumnVersions)
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text)))
+}
+
+// storeIn makes d the definition of a table with its digests as they are.
+func (d definition) storeIn(t *manifest.PostgresTable) {
+	d.Digests = digestsOf(t)
+	t.Definition, _ = json.Marshal(d, json.Deterministic(true), jsontext.AllowInvalidUTF8(true)) // it has only plain values
+}
+
+// definitionOf returns the definition in a cursor, or nil if there is none that belongs to its digests. The cursor may be nil.
+func definitionOf(c *manifest.Postgres) *definition {
+	var d definition
+	if c == nil || json.Unmarshal(c.Table.Definition, &d) != nil || d.Digests != digestsOf(&c.Table) {
+		return nil
+	}
+	return &d
+}
+
+// record returns what the topic remembers of the table with an OID, or nil.
+func (s *state) record(oid uint32) *catalog.Record {
+	if s.definition == nil || s.cursor.Table.OID != oid {
+		return nil
+	}
+	return &s.definition.Record
+}
+
+// carried is the table of a cursor, as if it had been read after the harmless migrations since.
+type carried struct {
+	manifest.PostgresTable
+
+	// intact has the columns whose values no DDL can have replaced, whatever their versions say.
+	intact []string
+}
+
+// carryOver returns the table of a state's cursor, with the digests of now where the difference is harmless.
+func carryOver(s *state, now *fingerprint) carried {
+	was := carried{PostgresTable: s.cursor.Clone().Table}
+	if was.OID != now.OID || now.isRemembered {
+		return was
+	}
+	was.carryParts(s, now)
+	record := s.record(now.OID)
+	if record == nil {
+		return was
+	}
+	m := catalog.Migration{Was: record, Now: now.definition}
+	if m.KeepsPlace() {
+		was.Membership = now.Membership
+	}
+	if m.KeepsKeySpelling() {
+		was.Key = now.Key
+	}
+	if m.KeepsShape() {
+		was.Shape = now.shapeOf(was.Columns)
+	}
+	if m.KeepsBytes() {
+		was.carryColumns(m, s)
+	}
+	return was
+}
+
+// carryParts gives the cursor the IDs of the parts whose rows the topic has, or gets from the stream.
+func (was *carried) carryParts(s *state, now *fingerprint) {
+	if s.cursor.Copy.IsActive { // the copy goes by the ids of rows, which a new file changes
+		return
+	}
+	m := catalog.Migration{Was: s.record(now.OID), Now: now.definition}
+	needsNoTruncates := now.definition.KeepsDeletedRows()
+	isExplained := func(part catalog.Part) bool {
+		if s.evidence.streamed[part.OID] {
+			return true
+		}
+		return m.Was != nil && m.KeepsRows(part) && (now.definition.SendsTruncates() || needsNoTruncates)
+	}
+	at := make(map[string]int, len(was.Parts))
+	for i, id := range was.Parts {
+		at[catalog.AttachmentOf(id)] = i
+	}
+	for _, part := range now.definition.Parts {
+		i, isKnown := at[catalog.AttachmentOf(part.ID)]
+		if isKnown && isExplained(part) {
+			was.Parts[i] = part.ID
+		} else if !isKnown && s.evidence.streamed[part.OID] {
+			was.Parts = append(was.Parts, part.ID)
+		}
+	}
+	slices.Sort(was.Parts)
+}
+
+// carryColumns is for a table that no ALTER TABLE has rewritten.
+func (was *carried) carryColumns(m catalog.Migration, s *state) {
+	// The rest of a cut window can still show that columns have had each other's names.
+	trustsNames := !s.isCut && m.KeepsKeyIndex()
+	for _, c := range m.Now.Columns {
+		number := m.Now.NumberOf(c.Name)
+		isSame := m.KeepsName(number) && m.KeepsSpelling(number)
+		if isSame {
+			i := slices.IndexFunc(m.Was.Columns, func(recorded catalog.RecordedColumn) bool { return recorded.Number == number })
+			was.ColumnShapes[i] = c.Shape
+		}
+		isSameKey := slices.Contains(m.Now.Key, c.Name) && m.KeepsSpelling(number) // a key is found by its number
+		isSameValue := (isSame || m.IsNewAndEmpty(number)) && !s.misnamed[c.Name]
+		if trustsNames && (isSameKey || isSameValue) {
+			was.intact = append(was.intact, c.Name)
+		}
+	}
+}
+
+// carryOverUpgrade gives the cursor the digests that pg_upgrade changes. It writes the catalog anew, and keeps only the OIDs of tables,
+// indexes and types.
+func (was *carried) carryOverUpgrade(now *fingerprint) {
+	if was.OID != now.OID {
+		return
+	}
+	was.Membership = now.Membership
+	was.Parts = nil
+	for _, part := range now.definition.Parts {
+		if slices.Contains(was.PartOIDs, part.OID) {
+			was.Parts = append(was.Parts, part.ID)
+		}
+	}
+}

@@ -1,0 +1,322 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// A TRUNCATE becomes a delete of each row that it has removed. Which rows those are is found in one of three ways:
+//
+//	the whole table, or all its partitions    all rows of the topic
+//	some partitions                           the rows whose keys are within their bounds; see keyTest
+//	the stream lacks it, or neither works     a repair deletes the rows that are gone, and a key that was inserted again is deleted first
+
+// truncates is what a lane has seen of TRUNCATE.
+type truncates struct {
+	hasTruncate   bool
+	truncated     map[uint32]bool // the OIDs of the partitions that one has named
+	truncatesSome bool            // one has named only some of the partitions
+
+	// lastTruncate is the last one that names the table itself, with the changes that follow it in its transaction.
+	lastTruncate struct {
+		by               pgoutput.Xid
+		changes, inserts int64
+	}
+}
+
+// note takes the OIDs that a TRUNCATE names.
+func (t *truncates) note(l *lane, oids []uint32, by pgoutput.Xid) {
+	t.hasTruncate = true
+	if slices.Contains(oids, l.table.OID) {
+		t.lastTruncate.by = by
+		t.lastTruncate.changes, t.lastTruncate.inserts = 0, 0
+		return
+	}
+	if t.truncated == nil {
+		t.truncated = make(map[uint32]bool)
+	}
+	for _, oid := range oids {
+		if l.table.HasPart(oid) || slices.Contains(l.taken, oid) {
+			t.truncated[oid] = true
+		}
+	}
+	t.truncatesSome = t.truncatesSome || !coversParts(oids, l.table)
+}
+
+func (t *truncates) noteChange(kind pgoutput.Kind, by pgoutput.Xid) {
+	if by != t.lastTruncate.by {
+		return
+	}
+	t.lastTruncate.changes++
+	if kind == pgoutput.Insert {
+		t.lastTruncate.inserts++
+	}
+}
+
+func coversParts(oids []uint32, t *catalog.Table) bool {
+	return !slices.ContainsFunc(t.Parts, func(part catalog.Part) bool { return !slices.Contains(oids, part.OID) })
+}
+
+// canApplyTruncates reports whether it is known which rows each TRUNCATE of partitions has removed. The catalog has the bounds of today,
+// and a partition that has joined or left in the meantime may have had others, or have changed those of a default partition.
+func (s *state) canApplyTruncates(t *catalog.Table) bool {
+	c := s.cursor
+	if len(s.truncated) == 0 || c.Copy.IsActive || c.PartsFrom > s.position() || (s.truncatesSome && s.evidence.keys == nil) {
+		return false
+	}
+	joined := joinedParts(c.Table.Parts, t)
+	hasSameParts := len(joined) == 0 && len(c.Table.Parts) == len(t.Parts) && len(c.FormerParts) == 0
+	for oid := range s.truncated {
+		isIt := func(part catalog.Part) bool { return part.OID == oid }
+		i := slices.IndexFunc(t.Parts, isIt)
+		if i < 0 || slices.ContainsFunc(joined, isIt) || (t.Parts[i].IsDefault && !hasSameParts) {
+			return false
+		}
+	}
+	return s.truncatesSome || hasSameParts
+}
+
+// truncatesParts reports whether a change is a TRUNCATE that names partitions, and not the table.
+func (r *importer) truncatesParts(c *change) bool {
+	return c.Kind == pgoutput.Truncate && !slices.Contains(c.Tables, r.definition.OID)
+}
+
+// truncate deletes all rows. The cursor stays before the change until the last one is deleted, so a later import deletes the rest.
+func (r *importer) truncate(ctx context.Context) error {
+	return r.deleteStored(ctx, func(keys [][]byte) ([][]byte, error) { return keys, nil })
+}
+
+// truncateParts deletes the rows of the partitions among some OIDs, unless the plan leaves that to a repair.
+func (r *importer) truncateParts(ctx context.Context, oids []uint32) error {
+	if !r.plan.appliesTruncates {
+		return nil
+	}
+	if !r.lane.truncatesSome {
+		return r.truncate(ctx)
+	}
+	return r.deleteStored(ctx, func(keys [][]byte) (inside [][]byte, _ error) {
+		err := r.withConnection(ctx, func(conn *server.Conn) error {
+			indexes, err := r.evidence.keys.inside(ctx, conn, oids, keys)
+			for _, i := range indexes {
+				inside = append(inside, keys[i])
+			}
+			return err
+		})
+		return inside, err
+	})
+}
+
+// withConnection calls use with any connection. An import never holds two, since others may be waiting for them.
+func (r *importer) withConnection(ctx context.Context, use func(*server.Conn) error) error {
+	if r.conn != nil {
+		return use(r.conn)
+	}
+	return r.feed.query(ctx, use)
+}
+
+// deleteStored passes the keys of all rows of the topic to choose, in batches, and deletes those that it returns.
+func (r *importer) deleteStored(ctx context.Context, choose func(keys [][]byte) ([][]byte, error)) error {
+	const batchKeys = 4096
+	stored, err := r.readStored(ctx, false)
+	if err != nil {
+		return err
+	}
+	defer stored.close()
+	for {
+		var keys [][]byte
+		for len(keys) < batchKeys {
+			row, err := stored.next()
+			if err != nil {
+				return err
+			}
+			if row == nil {
+				break
+			}
+			keys = append(keys, bytes.Clone(row.key))
+		}
+		if len(keys) == 0 {
+			return nil
+		}
+		if keys, err = choose(keys); err != nil {
+			return err
+		}
+		if err := r.deleteKeys(ctx, keys); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *importer) deleteKeys(ctx context.Context, keys [][]byte) error {
+	for _, key := range keys {
+		if err := r.nextStep(ctx, false); err != nil {
+			return err
+		}
+		if err := r.add(ctx, key, nil, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reinserts yields the indexes of the changes that insert a key which the topic has at that point, in order. The zero value has none.
+type reinserts struct {
+	sorter *spill.Sorter
+	read   spill.Reader
+	next   spill.Record
+	err    error // of reading next
+}
+
+func (re *reinserts) close() {
+	if re.sorter != nil {
+		re.sorter.Close()
+	}
+}
+
+// mayLackTruncates reports whether rows were removed by a TRUNCATE that the import cannot apply.
+func (r *importer) mayLackTruncates() bool {
+	if r.definition.Key == nil || r.definition.KeepsDeletedRows() || r.plan.appliesTruncates {
+		return false
+	}
+	return len(r.lane.truncated) > 0 || slices.Contains(slices.Collect(maps.Values(r.cursor.Copy.PartStates)), manifest.PartTruncated)
+}
+
+// What a change does to a key.
+const (
+	keyRemoved byte = iota
+	keyUpdated
+	keyInserted
+)
+
+// findReinserts replays the changes of each key against the topic. Postgres inserts only a key that its table lacks, so such an insert
+// proves a delete that the stream does not have.
+func (r *importer) findReinserts(ctx context.Context) (*reinserts, error) {
+	found := new(reinserts)
+	if !r.mayLackTruncates() || !r.lane.hasChangesFrom(r.plan.next.Position) {
+		return found, nil
+	}
+	steps := r.newSorter() // by key, and then by index
+	defer steps.Close()
+	var truncatedAt []uint64 // indexes at which the whole table was
+	hasher := r.run.Topic().Hasher()
+	err := r.eachChange(ctx, func(c *change) error {
+		if c.Kind == pgoutput.Truncate {
+			if !r.truncatesParts(c) {
+				truncatedAt = append(truncatedAt, c.index)
+			}
+			return nil
+		}
+		oldKey, newKey := c.keys()
+		note := func(key []byte, step byte) error {
+			id := identityOf(hasher.Digest(key))
+			return steps.Add(spill.Key{id[0], id[1], c.index}, []byte{step})
+		}
+		if oldKey != nil {
+			if err := note(oldKey, keyRemoved); err != nil {
+				return err
+			}
+		}
+		switch {
+		case newKey == nil:
+			return nil
+		case c.Kind == pgoutput.Insert || oldKey != nil:
+			return note(newKey, keyInserted)
+		}
+		return note(newKey, keyUpdated)
+	})
+	if err != nil {
+		return found, err
+	}
+	found.sorter = r.newSorter()
+	if err = r.replayKeys(ctx, steps, truncatedAt, found.sorter); err == nil {
+		found.read, err = found.sorter.Sorted(ctx)
+	}
+	if err != nil {
+		found.close()
+		return new(reinserts), err
+	}
+	found.err = found.read(&found.next)
+	return found, nil
+}
+
+// keys returns the key that a change removes, and the one that it writes. Either can be nil.
+func (c *change) keys() (oldKey, newKey []byte) {
+	l := c.layout
+	if len(l.key) == 0 {
+		return nil, nil
+	}
+	if len(c.Old) > 0 && l.hasKey(c.Old) {
+		oldKey = l.appendKey([]byte{}, c.Old)
+	}
+	if len(c.New) > 0 && l.hasKey(c.New) {
+		newKey = l.appendKey([]byte{}, c.New)
+	}
+	if newKey != nil && bytes.Equal(oldKey, newKey) {
+		oldKey = nil
+	}
+	return oldKey, newKey
+}
+
+// replayKeys adds to found the index of each step that inserts a key which has a row.
+func (r *importer) replayKeys(ctx context.Context, steps *spill.Sorter, truncatedAt []uint64, found *spill.Sorter) error {
+	stored, err := r.readStored(ctx, false)
+	if err != nil {
+		return err
+	}
+	defer stored.close()
+	read, err := steps.Sorted(ctx)
+	if err != nil {
+		return err
+	}
+	var step spill.Record
+	var key identity
+	var hasRow bool
+	var truncates int // before the last step of the key
+	row, err := stored.next()
+	for isFirst := true; err == nil; isFirst = false {
+		if err = read(&step); err != nil {
+			break
+		}
+		if id := identity(step.Key[:2]); isFirst || id != key {
+			for err == nil && row != nil && slices.Compare(row.id[:], id[:]) < 0 {
+				row, err = stored.next()
+			}
+			key, truncates = id, 0
+			hasRow = row != nil && row.id == id
+		}
+		index := step.Key[2]
+		if before, _ := slices.BinarySearch(truncatedAt, index); before > truncates {
+			hasRow, truncates = false, before
+		}
+		if err == nil && hasRow && step.Data[0] == keyInserted {
+			err = found.Add(spill.Key{index}, nil)
+		}
+		hasRow = step.Data[0] != keyRemoved
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// deleteIfReinserted adds the delete that must have come before a change, if that is one of reinserts.
+func (r *importer) deleteIfReinserted(ctx context.Context, c *change, re *reinserts) error {
+	if re.read == nil || re.err == io.EOF {
+		return nil
+	}
+	if re.err != nil || re.next.Key[0] != c.index {
+		return re.err
+	}
+	re.err = re.read(&re.next)
+	_, key := c.keys()
+	r.checkFilled(key, nil)
+	return r.add(ctx, key, nil, nil)
+}
