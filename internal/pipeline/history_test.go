@@ -277,25 +277,19 @@ func TestATrimWaitsForTheHistoryUntilItIsSwitchedOff(t *testing.T) {
 func TestTheNameOfAHistoryIsNotShared(t *testing.T) {
 	const other = "{from: s3://in/t/, key: id, topic: t_history}"
 	w := newWorld(t, "sources: [{"+withHistory+"}, "+other+"]")
-	_, err := w.try(t.Context(), Env{})
-	w.equal("the file is refused", errors.Is(err, ErrFile), true)
-
 	w.put("t/1.csv", "I,a,1")
-	w.text = "sources: [" + other + "]"
-	w.sync("t_history:synced")
-	w.reads(withHistory)
-	w.refuses(history.ErrRefused, "another topic has its name")
-	w.reads(changeFiles)
-	w.sync("t:synced")
+	w.sync("t:synced t.history:synced t_history:synced")
+	w.equal("the features", strings.Contains(fmt.Sprint(w.latest("t").Features()), "history_name"), true)
 	w.erase("a")
 	w.has("t_history", "a=1")
+	w.equal("the rows of the history", w.latest("t.history").CompactedTotals().Live, 0)
 
-	w.ok(w.topic("t_history").Delete(t.Context(), manifest.Change{}))
-	w.reads(withHistory)
+	w = historyWorld(t, withHistory)
+	w.put("t/1.csv", "I,a,1")
 	w.sync(bothSynced)
 	w.text = "sources: [" + other + "]"
 	w.refuses(ErrFile, `is the history of "t"`)
-	_, err = ingest.Run(t.Context(), w.topic("t_history"), strings.NewReader(`{"key":"a","value":"1"}`), ingest.Settings{})
+	_, err := ingest.Run(t.Context(), w.topic("t_history"), strings.NewReader(`{"key":"a","value":"1"}`), ingest.Settings{})
 	w.equal("an ingest is refused", errors.Is(err, manifest.ErrSetting), true)
 }
 
@@ -320,7 +314,8 @@ func TestEachMatchOfAPatternHasItsHistoryInItsShard(t *testing.T) {
 	kafka.create(1, "shop.b", "shop.b_history")
 	kafka.send("shop.b", 1, 1)
 	kafka.send("shop.b_history", 1, 2)
-	w.refuses(history.ErrRefused, "another topic has its name")
+	w.sync("")
+	w.equal("the name of its history", w.latest("shop.b").HistoryName(), "shop.b.history")
 	w.has("shop.b_history", "0=2")
 }
 

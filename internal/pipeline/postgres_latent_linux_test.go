@@ -108,9 +108,10 @@ func TestAFoldThatIsChosenLaterLearnsOfEarlierGaps(t *testing.T) {
 		"updates that a repair has repeated": func(d *database) {
 			d.read("set: {fold: first}")
 			d.begin()
-			d.sql("update t set v = 'w' where id = 1", "vacuum full t")
+			const rewrite = "alter table t alter v type text using v || ''"
+			d.sql("update t set v = 'w' where id = 1", rewrite)
 			d.equal("the messages of an update beside a repair", d.resultOf("t", d.sync("")).Messages, 1)
-			d.sql("vacuum full t")
+			d.sql(rewrite)
 			d.equal("the messages of a later repair", d.resultOf("t", d.sync("")).Messages, 1)
 			hasGapAs(d, manifest.FoldAll)
 		},

@@ -10,6 +10,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
+// rewriteNumbers changes no value, which only a comparison can tell.
+const rewriteNumbers = "alter table t alter n type int using n + 0"
+
 // hasDocuments checks n and the first letter of doc in each row of the history of t.
 func (d *database) hasDocuments(want string) {
 	d.Helper()
@@ -57,7 +60,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 		"an update during a repair keeps the large value of its time": func(d *database) {
 			d.read("history: true")
 			d.beginWithDocument("")
-			d.sql("update t set n = 2", "update t set n = 3, doc = 'b' || doc", "vacuum full t")
+			d.sql("update t set n = 2", "update t set n = 3, doc = 'b' || doc", rewriteNumbers)
 			d.cycle("t", 2)
 			d.sql("alter table t add more int default 7", "update t set n = 4", "update t set n = 5, doc = 'c' || doc")
 			d.cycle("t", 2)
@@ -168,7 +171,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 		"fold first reports a new key whose large value was replaced later": func(d *database) {
 			d.read("set: {fold: first}")
 			d.beginWithDocument("")
-			d.sql("update t set id = 2", "update t set doc = 'b' || doc", "vacuum full t")
+			d.sql("update t set id = 2", "update t set doc = 'b' || doc", rewriteNumbers)
 			d.sync("")
 			d.doubtsOf("public.t", manifest.DoubtLogGap)
 		},
@@ -247,7 +250,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 		"a repair adds nothing to a history with fold first": func(d *database) {
 			d.read("set: {fold: first}, history: true")
 			d.beginWithDocument("")
-			for _, statement := range []string{"update t set n = 2", "vacuum full t"} {
+			for _, statement := range []string{"update t set n = 2", rewriteNumbers} {
 				d.sql(statement)
 				d.sync("")
 				d.doubtsOf("public.t")

@@ -16,8 +16,10 @@ func TestACycleSaysWhyItRepairsAPostgresTable(t *testing.T) {
 			{"alter table t rename v to name", "columns were added, dropped, renamed or redefined"},
 			{"alter table t drop n", "columns were added, dropped, renamed or redefined"},
 			{"alter table t add u uuid default gen_random_uuid()", "columns were added, dropped, renamed or redefined"},
-			{"vacuum full low", "the table or a partition was rewritten, truncated or reattached"},
-			{"create table rest partition of t default", "a partition was added or removed"},
+			{"vacuum full low", ""},
+			{"alter table low set unlogged; alter table low set logged", "the table or a partition was rewritten, truncated or reattached"},
+			{"create table high partition of t for values from (10) to (20)", ""},
+			{"create table rest partition of t default; insert into t values (30, 'c')", "a partition was added or removed"},
 			{"alter table t drop constraint t_pkey, add primary key (id, name)", "the columns of the key or their types have changed"},
 			{"alter publication lake drop table t; alter publication lake add table t", "the log has a gap"},
 		} {

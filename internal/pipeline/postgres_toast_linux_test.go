@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -14,8 +13,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
-
-var migrationSeeds = flag.Int("migration-seeds", 4, "how many random workloads mix migrations with updates of large rows")
 
 // largeRows is a table t with two large columns. Each update leaves at least one of them unchanged, and gives n a new value.
 type largeRows struct {
@@ -100,9 +97,10 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		"alter table t alter doc set not null", "alter table t alter note type text using 's#' || note", "alter table t alter id type int using 3 - id",
 		"alter table t add x text; update t set x = 'x#' || note; alter table t drop note; alter table t rename x to note"}
 	cases := make(map[string]func(*database))
-	for seed := range *migrationSeeds {
+	for i := range *migrationSeeds / 2 {
+		seed := *firstMigrationSeed + i
 		cases[fmt.Sprint("seed ", seed)] = func(d *database) {
-			l := beginWithLargeRows(d, uint64(seed))
+			l := beginWithLargeRows(d, seed)
 			anyOf := func(list []string) string { return list[l.random.IntN(len(list))] }
 			for range 10 {
 				steps := []string{updateLargeRow, anyOf(changes), anyOf(migrations), anyOf(slices.Concat(changes, migrations))}

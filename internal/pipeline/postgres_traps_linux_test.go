@@ -282,7 +282,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.matches("t", "select id from t")
 			if d.is18 {
 				d.sql("alter publication lake set (publish_generated_columns = stored)", "insert into t values (3)")
-				d.cycleWithGap("t", 3, "its place in the publication")
+				d.cycle("t", 3)
 			}
 		},
 		"only a partition generates a column": func(d *database) {

@@ -20,7 +20,8 @@ import (
 type Database struct {
 	Host, Port, Password string
 	Name                 string
-	Data                 string // the folder of the server
+	Data                 string   // the folder of the server
+	Env                  []string // of the server, from its next start on
 
 	t      *testing.T
 	bin    string
@@ -60,15 +61,23 @@ func LaunchPostgres(ctx context.Context, dir string, settings ...string) (*Datab
 func launchPostgres(bin, dir, address string, settings []string) (*Database, error) {
 	db := &Database{Name: "postgres", Password: rand.Text(), Data: filepath.Join(dir, "data"), bin: bin}
 	db.Host, db.Port, _ = strings.Cut(address, ":")
-	password := filepath.Join(dir, "password")
-	if err := os.WriteFile(password, []byte(db.Password), 0o600); err != nil {
+	if err := db.create(); err != nil {
 		return nil, err
+	}
+	return db, db.start(settings)
+}
+
+// create makes the files of a new cluster.
+func (db *Database) create() error {
+	password := filepath.Join(filepath.Dir(db.Data), "password")
+	if err := os.WriteFile(password, []byte(db.Password), 0o600); err != nil {
+		return err
 	}
 	create := db.Command("initdb", "-D", db.Data, "-U", "postgres", "-A", "scram-sha-256", "--pwfile", password, "-E", "UTF8", "--no-locale", "--no-sync")
 	if out, err := create.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("initdb: %w\n%s", err, out)
+		return fmt.Errorf("initdb: %w\n%s", err, out)
 	}
-	return db, db.start(settings)
+	return nil
 }
 
 // Command returns a program of the release, such as pgbench, with the variables that lead it to the database. Postgres does not run
@@ -99,7 +108,7 @@ func (db *Database) start(settings []string) error {
 		arguments = append(arguments, "-c", setting)
 	}
 	server := db.Command("postgres", arguments...)
-	server.Env = nil
+	server.Env = db.Env
 	log, err := server.StderrPipe()
 	if err == nil {
 		err = server.Start()
@@ -136,11 +145,55 @@ func (db *Database) Stop() {
 	}
 }
 
-// Create returns a new database in the same server, for another test.
-func (db *Database) Create(t *testing.T) *Database {
+// Standby starts a standby of the server, which streams through a physical slot with a name.
+func (db *Database) Standby(slot string, settings ...string) *Database {
+	standby := db.sibling(db.bin)
+	db.run(db.Command("pg_basebackup", "-D", standby.Data, "-d", db.Address(), "--write-recovery-conf", "--create-slot", "--slot", slot, "-c", "fast", "--no-sync"))
+	standby.Start(settings...)
+	return standby
+}
+
+// Upgrade stops the server, and starts the cluster of the newest release that pg_upgrade makes of it.
+func (db *Database) Upgrade() *Database {
+	db.Stop()
+	next := db.sibling(postgresRelease(db.t, NewestPostgres))
+	if err := next.create(); err != nil {
+		db.t.Fatal(err)
+	}
+	sockets, err := os.MkdirTemp("", "pg") // their paths must be short
+	if err != nil {
+		db.t.Fatal(err)
+	}
+	defer os.RemoveAll(sockets)
+	const options = "-c wal_level=logical -c fsync=off"
+	upgrade := next.Command("pg_upgrade", "-b", db.bin, "-d", db.Data, "-D", next.Data, "-p", db.Port, "-P", next.Port, "-o", options, "-O", options, "-s", sockets, "--no-sync")
+	upgrade.Dir = sockets
+	upgrade.Env = []string{"PGUSER=postgres", "PGPASSWORD=" + db.Password}
+	db.run(upgrade)
+	next.Start()
+	return next
+}
+
+// sibling returns a server with the same login that has no files yet.
+func (db *Database) sibling(bin string) *Database {
+	other := &Database{Password: db.Password, Name: db.Name, Data: filepath.Join(db.t.TempDir(), "data"), t: db.t, bin: bin}
+	other.Host, other.Port, _ = strings.Cut(FreeAddress(db.t), ":")
+	db.t.Cleanup(other.Stop)
+	return other
+}
+
+func (db *Database) run(cmd *exec.Cmd) {
+	db.t.Helper()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		db.t.Fatalf("%s: %v\n%s", filepath.Base(cmd.Path), err, out)
+	}
+}
+
+// Create returns a new database in the same server, for another test. options are those of CREATE DATABASE.
+func (db *Database) Create(t *testing.T, options ...string) *Database {
 	other := &Database{Host: db.Host, Port: db.Port, Password: db.Password, Name: db.Name, t: t, bin: db.bin}
 	name := "db" + strings.ToLower(rand.Text()[:12])
-	other.Query("create database " + name + " template template0")
+	other.Query("create database " + name + " template template0 " + strings.Join(options, " "))
 	other.Name = name
 	return other
 }

@@ -1,0 +1,235 @@
+package pipeline
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// isHealthy runs a cycle, whose results must have some states and need no person.
+func (d *database) isHealthy(states string) {
+	d.Helper()
+	for _, r := range d.sync(states) {
+		d.equal("the health of "+r.Topic, []any{r.Health, r.Doubts}, "[ok []]")
+	}
+}
+
+func (d *database) notes(table string) string {
+	return strings.Join(d.latest("public."+table).Postgres.Table.Notes, "\n")
+}
+
+func TestATopicGetsTheLastChangesOfItsTable(t *testing.T) {
+	begin := func(d *database, keys string) {
+		d.read(keys)
+		d.sql("create table t (id int primary key, n int, secret text); insert into t values (1, 1), (2, 1); create publication lake for table t")
+		d.sync("")
+		d.sql("update t set n = 2 where id = 1", "delete from t where id = 2")
+	}
+	eachRelease(t, map[string]func(*database){
+		"it is dropped": func(d *database) {
+			begin(d, "history: true")
+			d.sql("drop table t")
+			d.isHealthy("public.t:gone public.t_history:synced")
+			d.hasHistory("public.t", "1=1 2=1 1=2 -2")
+			d.equal("the notes", d.notes("t"), "the table public.t was dropped; the topic keeps its last rows")
+			version := d.latest("public.t").Version
+			for range 3 {
+				d.sql("create table if not exists other (n int); insert into other values (1)")
+				d.isHealthy("public.t:gone public.t_history:up_to_date")
+			}
+			d.equal("the version", d.latest("public.t").Version, version)
+			d.sql("create table t (id int primary key, n int)")
+			d.equal("the health", d.sync("")[0].Health, "failing")
+			d.equal("the advice", strings.Contains(d.log.String(), "ADD TABLE public.t;"), true)
+		},
+		"the source names it, and it is dropped": func(d *database) {
+			begin(d, "table: t")
+			d.sql("drop table t")
+			d.isHealthy("public.t:gone")
+			d.has("public.t", "1=2")
+		},
+		"a column of drop had another name before it was dropped": func(d *database) {
+			begin(d, "drop: secret")
+			d.sql("alter table t rename secret to other", "update t set other = 'ann@example.com'", "drop table t")
+			d.sync("public.t:gone")
+			d.equal("whether the value is stored", strings.Contains(fmt.Sprint(d.values("t")), "ann@"), false)
+			d.equal("whether a later history learns of the gap", d.latest("public.t").LatentGaps[manifest.ForHistory] != "", true)
+		},
+		"it is renamed, and its new topic begins late": func(d *database) {
+			begin(d, "history: true")
+			d.sql("alter table t rename to u")
+			_, err := manifest.Create(d.Context(), d.store, manifest.NewTopic{Name: "public.u"}, manifest.Env{})
+			d.ok(err)
+			d.fails(d.refusing("u"), "access denied")
+			d.sql("update u set n = 3", "update u set n = 4")
+			d.isHealthy("")
+			d.sql("update u set n = 5")
+			d.isHealthy("public.t:gone public.t_history:up_to_date public.u:synced public.u_history:synced")
+			d.hasHistory("public.t", "1=1 2=1 1=2 -2 1=3 1=4")
+			d.hasHistory("public.u", "1=4 1=5")
+
+			d.sql("alter table u rename to t")
+			d.equal("the doubt of the topic that has missed a change", d.sync("")[0].Doubts[0].Kind, manifest.DoubtLogGap)
+			d.matches("t", "select * from t")
+		},
+		"its new name is excluded": func(d *database) {
+			begin(d, "exclude: 'old_*'")
+			d.sql("alter table t rename to old_t")
+			d.isHealthy("public.t:gone")
+			d.isHealthy("public.t:gone")
+			d.sql("update old_t set n = 3")
+			d.isHealthy("public.t:gone")
+			d.has("public.t", "1=2")
+		},
+		"the source names it, and it is renamed": func(d *database) {
+			begin(d, "table: t, history: true")
+			d.sql("alter table t rename to u", "update u set n = 3")
+			d.isHealthy("public.t:synced public.t_history:synced")
+			d.sql("alter table u add more int default 1", "update u set n = 4")
+			d.isHealthy("public.t:synced public.t_history:synced")
+			d.equal("the notes", d.notes("t"), "the table public.t was renamed to public.u")
+			d.read("table: u, topic: public.t, history: true")
+			d.sql("update u set n = 5")
+			d.isHealthy("public.t:synced public.t_history:synced")
+			d.hasHistory("public.t", "1=1 2=1 1=2 -2 1=3 1=4 1=5")
+			d.equal("the notes", d.notes("t"), "")
+		},
+		"another table takes its name, outside of the publication": func(d *database) {
+			begin(d, "table: t")
+			d.sql("create table next (like t including all); alter table t rename to old; alter table next rename to t")
+			d.fails(Env{}, `ALTER PUBLICATION "lake" ADD TABLE public.t;`)
+		},
+	})
+}
+
+func TestATruncateIsADeleteOfEachRow(t *testing.T) {
+	cases := make(map[string]func(*database))
+	for name, c := range map[string]struct {
+		options, statements, want string
+		repairs                   bool
+	}{
+		"all partitions":                  {"", "truncate t; insert into t values (1, 2)", "-1 -10 1=2", false},
+		"one partition":                   {"", "truncate low; insert into t values (1, 2)", "-1 1=2", false},
+		"one partition, twice":            {"", "truncate low; insert into t values (2, 2); truncate low", "-1 2=2 -2", false},
+		"the root":                        {"with (publish_via_partition_root)", "truncate t; insert into t values (1, 2)", "-1 -10 1=2", false},
+		"one partition under its root":    {"with (publish_via_partition_root)", "truncate low; insert into t values (1, 2)", "-1 1=2", true},
+		"the root, and then a partition":  {"with (publish_via_partition_root)", "truncate t; insert into t values (1, 2); truncate low", "-1 -10 1=2 -1", true},
+		"a partition that is dropped too": {"", "truncate high; drop table high", "-10", true},
+	} {
+		cases[name] = func(d *database) {
+			d.read("history: true")
+			d.beginWithPartitions("table t " + c.options)
+			d.sql(c.statements)
+			r := d.cycle("t", int64(len(strings.Fields(c.want))))
+			d.equal("whether the table is compared", r.Repair != "", c.repairs)
+			var changes []string
+			for _, m := range d.historyRows("public.t")[2:] {
+				changes = append(changes, fmt.Sprint(string(m.Key), m.Value == nil))
+			}
+			want := strings.NewReplacer("-10", "10true", "-1", "1true", "-2", "2true", "=2", "false").Replace(c.want)
+			inEitherOrder := strings.NewReplacer("10true 1true", "1true 10true") // the rows of one TRUNCATE
+			d.equal("the history", inEitherOrder.Replace(strings.Join(changes, " ")), want)
+		}
+	}
+	eachRelease(t, cases)
+}
+
+func TestPostgresTablesNeedNoPerson(t *testing.T) {
+	eachRelease(t, map[string]func(*database){
+		"a table has the name of a history": func(d *database) {
+			d.read("history: true")
+			d.sql("create table t (id int primary key, n int); create table t_history (like t including all); create table u (like t including all)",
+				"insert into t values (1, 1); insert into t_history values (7, 7); create publication lake for all tables")
+			d.isHealthy("public.t:synced public.t.history:synced public.t_history:synced public.t_history_history:synced public.u:synced public.u_history:synced")
+			d.sql("create table u_history (like t including all); insert into u_history values (8, 8)", "update t set n = 2", "delete from t")
+			for range 2 {
+				d.isHealthy("")
+			}
+			d.has("public.t_history", "7=7")
+			d.has("public.u_history.table", "8=8")
+			keys := func() (keys []string) {
+				for m, err := range source.Read(d.Context(), d.topic("public.t.history"), readerlib.Options{View: readerlib.Compacted}) {
+					d.ok(err)
+					keys = append(keys, string(m.Key))
+				}
+				return keys
+			}
+			d.equal("the keys in the history", keys(), "[1 1 1]")
+			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
+			d.ok(err)
+			d.equal("the keys after an erasure", keys(), "[]")
+		},
+		"an event table keeps the rows that an insert-only publication lets go": func(d *database) {
+			d.sql("create table t (id int primary key, n int); create table u (n int); insert into t values (1, 1); insert into u values (1)",
+				"create publication lake for all tables with (publish = 'insert')")
+			d.fails(Env{}, "does not publish update and delete", "fold=all")
+			d.equal("the slots", d.slot("slot_name"), "")
+			d.read("set: {fold: all}")
+			d.isHealthy("public.t:synced public.u:synced")
+			d.sql("insert into t values (2, 2); insert into u values (2)", "update t set n = 9; update u set n = 9", "delete from t where id = 1; truncate u",
+				"alter table t add more int default 1; alter table u add more int default 1", "vacuum full t")
+			for _, r := range d.sync("") {
+				d.equal("the result of "+r.Topic, []any{r.Health, r.Messages, *r.Rows}, "[ok 1 2]")
+			}
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			d.sql("insert into t values (3, 3)")
+			r := d.sync("")[0]
+			d.equal("the result after a gap", []any{r.Health, r.Messages, *r.Rows}, "[suspect 1 3]")
+		},
+		"what a table lacks is named": func(d *database) {
+			d.sql("create table t (id int primary key, twice int generated always as (2 * id) stored); create publication lake for table t",
+				"create table child () inherits (t); create table grandchild () inherits (child)")
+			d.syncWith(Env{DryRun: true}, "")
+			dryRun := d.log.String()
+			d.isHealthy("public.t:synced")
+			for _, text := range []string{"twice", "SET (publish_generated_columns = stored);", "ADD TABLE public.child, public.grandchild;"} {
+				d.equal("whether the dry run and the topic have "+text, []bool{strings.Contains(dryRun, text), strings.Contains(d.notes("t"), text)}, "[true true]")
+			}
+			d.sql("drop table child cascade")
+			d.isHealthy("")
+			d.equal("whether the child is still named", strings.Contains(d.notes("t"), "child"), false)
+		},
+	})
+}
+
+func TestAByteThatIsNoCharacterIsOneBadRecord(t *testing.T) {
+	t.Parallel()
+	server := peers.StartPostgres(t)
+	for encoding, c := range map[string]struct{ good, bad string }{"SQL_ASCII": {"é", `\xe9`}, "WIN1252": {"€é", `\x81`}, "EUC_JP": {"日ｱ丂", `\xf5a1`}} {
+		t.Run(encoding, func(t *testing.T) {
+			d := newDatabase(t, server.Create(t, "encoding", encoding))
+			bad := fmt.Sprintf("convert_from('%s', '%s')", c.bad, encoding)
+			d.sql(fmt.Sprintf(`create table t (id text primary key, "%s" text[], v text, secret text); alter table t replica identity full`, c.good),
+				fmt.Sprintf("insert into t values ('%s', '{%[1]s}', 'a', %s); create table u (id int primary key); create publication lake for all tables", c.good, bad))
+			d.read("drop: secret")
+			d.sync("")
+			d.sql(fmt.Sprintf("insert into t values ('%s2', '{%[1]s}', 'a', %s)", c.good, bad))
+			d.sync("")
+			stored := fmt.Sprintf(`select id, "%s", v from t`, c.good)
+			d.matches("t", stored)
+
+			d.sql("insert into t values ('x', null, "+bad+")", "insert into u values (1)")
+			d.equal("whether it is a bad record", errors.Is(d.fails(Env{}, `column "v" of public.t`, `key "x"`, "--resync public.t"), ingest.ErrBadRecord), true)
+			d.matches("u", "select * from u")
+			d.sql("update t set v = 'corrected' where id = 'x'")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.matches("t", stored)
+
+			_, err := manifest.Create(d.Context(), d.store, manifest.NewTopic{Name: "bad"}, manifest.Env{})
+			d.ok(err)
+			d.read("drop: secret, rejects: bad")
+			d.sql("insert into t values ('y', null, "+bad+")", "update t set v = 'corrected' where id = 'y'", "insert into t values ('z', null, "+bad+")", "alter table t add n int default 1")
+			d.equal("whether rows are rejected", errors.Is(d.fails(Env{}), ingest.ErrRejected), true)
+			d.matches("t", fmt.Sprintf(`select id, "%s", v, n from t where id <> 'z'`, c.good))
+			d.doubtsOf("public.t", manifest.DoubtLogGap, manifest.DoubtRejects) // the resync has left changes out
+		})
+	}
+}
