@@ -56,8 +56,9 @@ def fill_typed() -> list[Row]:
     dice, state = random.Random(1), {}
     for topic, mode in zip(topics("typed"), MODES, strict=True):
         run("compact", "create", topic, "--set", "table_mode=" + mode, "--set", "segment_bytes=4MiB")
-    # The last update gives the first file a vector of kilobytes, and the later files short ones.
-    steps = [range(30_000), *(dice.sample(range(400), 40) for _ in range(23)), [*dice.sample(range(8000), 1500), 20_000, 29_999]]
+    # The last update gives the first file a vector of kilobytes, and two later files short ones. In one Puffin file,
+    # the first would be longer than all that follows it, and DuckDB 1.5.5 would return wrong rows.
+    steps = [range(30_000), *(dice.sample(range(400), 40) for _ in range(23)), [*dice.sample(range(400, 8000), 1500), 20_000, 29_999]]
     for step, keys in enumerate(steps):
         rows = [
             {
