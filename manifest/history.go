@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/util/names"
+	topicnames "github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -143,7 +143,7 @@ func (m *Manifest) HasOffsets() bool {
 // OpenHistory opens the history with the name of t, and reads its latest version. Both are nil if there is no such topic,
 // or if it is no history. Its Origin tells whether it follows t, or a deleted topic that had the same name.
 func (t *Topic) OpenHistory(ctx context.Context) (*Topic, *Manifest, error) {
-	for _, name := range names.Histories(t.name) {
+	for _, name := range topicnames.Histories(t.name) {
 		if history, m, err := t.openHistory(ctx, name); history != nil || err != nil {
 			return history, m, err
 		}
@@ -175,7 +175,7 @@ func (t *Topic) CreateHistory(ctx context.Context, s Settings) error {
 
 // CreateHistoryAs is CreateHistory with a name, which is that of t followed by HistorySuffix or by ".history". Any other is an ErrTopicName.
 func (t *Topic) CreateHistoryAs(ctx context.Context, name string, s Settings) error {
-	if !slices.Contains(names.Histories(t.name), name) {
+	if !slices.Contains(topicnames.Histories(t.name), name) {
 		return fmt.Errorf("%w: %q cannot be the history of %q", ErrTopicName, name, t.name)
 	}
 	_, err := createTopic(ctx, t.store, NewTopic{Name: name, Settings: s, Secret: t.hasher.Secret()}, t.id, t.env)
@@ -381,7 +381,7 @@ func (m *Manifest) guardHistory(base *Manifest, edit Edit) error {
 }
 
 func (m *Manifest) originName() string {
-	name, _ := names.Origin(m.Name)
+	name, _ := topicnames.Origin(m.Name)
 	return name
 }
 
