@@ -97,7 +97,7 @@ var historyNameFeature = feature{name: "history_name", need: byWriters, isUsed: 
 	return m.History.Name != "" || (m.IsHistory() && !strings.HasSuffix(m.Name, HistorySuffix))
 }}
 
-// HistoryName returns the name that the history of the topic has or had. It ends with ".history" if another topic had the usual name.
+// HistoryName returns the name that the history of the topic has or had. It ends with ".changes" if another topic had the usual name.
 func (m *Manifest) HistoryName() string { return cmp.Or(m.History.Name, m.Name+HistorySuffix) }
 
 // HasHistory reports whether the topic has a history, which may be switched off.
@@ -173,7 +173,7 @@ func (t *Topic) CreateHistory(ctx context.Context, s Settings) error {
 	return t.CreateHistoryAs(ctx, t.name+HistorySuffix, s)
 }
 
-// CreateHistoryAs is CreateHistory with a name, which is that of t followed by HistorySuffix or by ".history". Any other is an ErrTopicName.
+// CreateHistoryAs is CreateHistory with a name, which is that of t followed by HistorySuffix or by ".changes". Any other is an ErrTopicName.
 func (t *Topic) CreateHistoryAs(ctx context.Context, name string, s Settings) error {
 	if !slices.Contains(topicnames.Histories(t.name), name) {
 		return fmt.Errorf("%w: %q cannot be the history of %q", ErrTopicName, name, t.name)

@@ -308,7 +308,7 @@ func (a *Appender) countSkipped(rec *Record, messages int, reason error) {
 }
 
 // Refuse treats a record as if Next had returned it with an error. It returns the error unless the record was rejected.
-func (a *Appender) Refuse(ctx context.Context, rec *Record, err error) error {
+func Refuse(ctx context.Context, a *Appender, rec *Record, err error) error {
 	return a.reject(ctx, rec, err)
 }
 

@@ -278,11 +278,11 @@ func TestTheNameOfAHistoryIsNotShared(t *testing.T) {
 	const other = "{from: s3://in/t/, key: id, topic: t_history}"
 	w := newWorld(t, "sources: [{"+withHistory+"}, "+other+"]")
 	w.put("t/1.csv", "I,a,1")
-	w.sync("t:synced t.history:synced t_history:synced")
+	w.sync("t:synced t.changes:synced t_history:synced")
 	w.equal("the features", strings.Contains(fmt.Sprint(w.latest("t").Features()), "history_name"), true)
 	w.erase("a")
 	w.has("t_history", "a=1")
-	w.equal("the rows of the history", w.latest("t.history").CompactedTotals().Live, 0)
+	w.equal("the rows of the history", w.latest("t.changes").CompactedTotals().Live, 0)
 
 	w = historyWorld(t, withHistory)
 	w.put("t/1.csv", "I,a,1")
@@ -315,7 +315,7 @@ func TestEachMatchOfAPatternHasItsHistoryInItsShard(t *testing.T) {
 	kafka.send("shop.b", 1, 1)
 	kafka.send("shop.b_history", 1, 2)
 	w.sync("")
-	w.equal("the name of its history", w.latest("shop.b").HistoryName(), "shop.b.history")
+	w.equal("the name of its history", w.latest("shop.b").HistoryName(), "shop.b.changes")
 	w.has("shop.b_history", "0=2")
 }
 

@@ -33,6 +33,18 @@ func TestATopicGetsTheLastChangesOfItsTable(t *testing.T) {
 		d.sync("")
 		d.sql("update t set n = 2 where id = 1", "delete from t where id = 2")
 	}
+	isAbandoned := func(d *database, reason string) {
+		d.Helper()
+		for range 2 {
+			r := d.resultOf("t", d.sync(""))
+			d.equal(fmt.Sprint("the state, and whether this is the doubt: ", r.Doubts), []any{r.State, strings.Contains(fmt.Sprint(r.Doubts), reason)}, "[gone true]")
+		}
+		d.has("public.t", "1=1 2=1")
+		d.sql("create table other (n int)")
+		end := d.db.Query("select pg_current_wal_flush_lsn()")[0]
+		d.sync("")
+		d.equal("whether the slot advances", d.slot("confirmed_flush_lsn >= '"+end+"'"), "t")
+	}
 	eachRelease(t, map[string]func(*database){
 		"it is dropped": func(d *database) {
 			begin(d, "history: true")
@@ -56,12 +68,64 @@ func TestATopicGetsTheLastChangesOfItsTable(t *testing.T) {
 			d.isHealthy("public.t:gone")
 			d.has("public.t", "1=2")
 		},
-		"a column of drop had another name before it was dropped": func(d *database) {
+		"a column of drop has taken the place of another before it was dropped": func(d *database) {
 			begin(d, "drop: secret")
-			d.sql("alter table t rename secret to other", "update t set other = 'ann@example.com'", "drop table t")
-			d.sync("public.t:gone")
-			d.equal("whether the value is stored", strings.Contains(fmt.Sprint(d.values("t")), "ann@"), false)
-			d.equal("whether a later history learns of the gap", d.latest("public.t").LatentGaps[manifest.ForHistory] != "", true)
+			d.sql("alter table t drop n; alter table t rename secret to n", "update t set n = 'ann@example.com'", "drop table t")
+			isAbandoned(d, "a column of drop")
+		},
+		"a column of drop is renamed with it": func(d *database) {
+			begin(d, "drop: secret, exclude: 'old_*'")
+			d.sql("alter table t rename to old_t; alter table old_t rename secret to other")
+			isAbandoned(d, "a column of drop")
+		},
+		"its key has changed before it was dropped": func(d *database) {
+			begin(d, "")
+			d.sql("alter table t drop constraint t_pkey, add primary key (n)", "update t set id = 7", "drop table t")
+			isAbandoned(d, "their columns")
+		},
+		"the slot was lost before it was dropped": func(d *database) {
+			begin(d, "")
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			d.sql("drop table t; create table u (id int primary key); alter publication lake add table u")
+			isAbandoned(d, "no longer has them")
+		},
+		"the options change after it was dropped": func(d *database) {
+			begin(d, "")
+			d.sql("drop table t; create table u (id int primary key, other int); alter publication lake add table u")
+			d.read("drop: other")
+			for range 2 {
+				d.isHealthy("")
+			}
+			d.has("public.t", "1=2")
+		},
+		"it moves to a schema that the role may not use": func(d *database) {
+			role := d.db.Name
+			d.sql("create role "+role+" login replication password '"+d.db.Password+"'; create schema archive", "alter default privileges grant select on tables to "+role)
+			d.text = fmt.Sprintf("sources: [{from: '%s', publication: lake, table: 'public.*'}]", strings.Replace(d.db.Address(), "//postgres:", "//"+role+":", 1))
+			d.sql("create table t (id int primary key, n int); insert into t values (1, 1); create publication lake for table t")
+			d.sync("")
+			d.sql("update t set n = 2", "alter table t set schema archive")
+			d.isHealthy("public.t:gone")
+			d.has("public.t", "1=2")
+		},
+		"it is a partition during one cycle": func(d *database) {
+			d.sql("create table t (id int primary key, n int); create table p (like t including all) partition by range (id); insert into t values (1, 1), (2, 1)",
+				"create publication lake for all tables with (publish_via_partition_root)")
+			d.sync("")
+			d.sql("alter table p attach partition t default", "delete from p where id = 2")
+			d.sync("")
+			d.sql("alter table p detach partition t")
+			d.sync("")
+			d.matches("t", "select * from t")
+			d.doubtsOf("public.t", manifest.DoubtLogGap)
+		},
+		"the source names it, and it is renamed and later dropped": func(d *database) {
+			begin(d, "table: t")
+			d.sql("alter table t rename to u")
+			d.isHealthy("public.t:synced")
+			d.sql("update u set n = 9", "drop table u")
+			d.isHealthy("public.t:gone")
+			d.has("public.t", "1=9")
 		},
 		"it is renamed, and its new topic begins late": func(d *database) {
 			begin(d, "history: true")
@@ -139,7 +203,37 @@ func TestATruncateIsADeleteOfEachRow(t *testing.T) {
 			d.equal("the history", inEitherOrder.Replace(strings.Join(changes, " ")), want)
 		}
 	}
+	for name, c := range map[string]struct {
+		setup, statements string
+		repairs           bool
+	}{
+		"a table without an index":  {"create table t (n int); insert into t values (1)", "truncate t; insert into t values (2)", false},
+		"the same, loaded unlogged": {"create table t (n int)", "truncate t; alter table t set unlogged; insert into t values (2); alter table t set logged", true},
+		"a rewrite behind a move":   {"create table t (id int primary key, n int, s text); insert into t values (1, 1)", rewriteInTablespace, true},
+		"a key that is an array":    {"create table t (id int[] primary key) partition by list (id);" + twoPartitions("'{1}'", "'{2}'"), "truncate a", true},
+		"a key that is added too":   {"create table t (id int not null) partition by list (id);" + twoPartitions("1", "2"), "truncate a; alter table t add primary key (id)", true},
+		"a table that was attached": {"create table t (id int primary key, s text); insert into t values (1); alter publication lake set (publish_via_partition_root)",
+			"create table p (like t including all) partition by list (id); alter table p attach partition t default; truncate t; alter table p detach partition t; drop table p", true},
+	} {
+		cases[name] = func(d *database) {
+			if strings.Contains(c.statements, "tablespace") {
+				d.ok(d.db.Command("psql", "-X", "-c", "set allow_in_place_tablespaces = on", "-c", "create tablespace big location ''").Run())
+			}
+			d.sql("create publication lake for all tables", c.setup)
+			d.sync("")
+			d.sql(c.statements)
+			d.equal("whether the table is compared", d.resultOf("t", d.sync("")).Repair != "", c.repairs)
+			d.matches("t", "select * from t")
+		}
+	}
 	eachRelease(t, cases)
+}
+
+// rewriteInTablespace leaves the files numbered as a TRUNCATE does.
+const rewriteInTablespace = "alter table t set tablespace big; alter table t alter n type int using n * 100; alter table t set tablespace pg_default"
+
+func twoPartitions(a, b string) string {
+	return fmt.Sprintf("create table a partition of t for values in (%s); create table b partition of t for values in (%s); insert into t values (%[1]s), (%[2]s)", a, b)
 }
 
 func TestPostgresTablesNeedNoPerson(t *testing.T) {
@@ -148,7 +242,7 @@ func TestPostgresTablesNeedNoPerson(t *testing.T) {
 			d.read("history: true")
 			d.sql("create table t (id int primary key, n int); create table t_history (like t including all); create table u (like t including all)",
 				"insert into t values (1, 1); insert into t_history values (7, 7); create publication lake for all tables")
-			d.isHealthy("public.t:synced public.t.history:synced public.t_history:synced public.t_history_history:synced public.u:synced public.u_history:synced")
+			d.isHealthy("public.t:synced public.t.changes:synced public.t_history:synced public.t_history_history:synced public.u:synced public.u_history:synced")
 			d.sql("create table u_history (like t including all); insert into u_history values (8, 8)", "update t set n = 2", "delete from t")
 			for range 2 {
 				d.isHealthy("")
@@ -156,7 +250,7 @@ func TestPostgresTablesNeedNoPerson(t *testing.T) {
 			d.has("public.t_history", "7=7")
 			d.has("public.u_history.table", "8=8")
 			keys := func() (keys []string) {
-				for m, err := range source.Read(d.Context(), d.topic("public.t.history"), readerlib.Options{View: readerlib.Compacted}) {
+				for m, err := range source.Read(d.Context(), d.topic("public.t.changes"), readerlib.Options{View: readerlib.Compacted}) {
 					d.ok(err)
 					keys = append(keys, string(m.Key))
 				}
@@ -184,6 +278,18 @@ func TestPostgresTablesNeedNoPerson(t *testing.T) {
 			r := d.sync("")[0]
 			d.equal("the result after a gap", []any{r.Health, r.Messages, *r.Rows}, "[suspect 1 3]")
 		},
+		"and repeats none of a table without a key": func(d *database) {
+			d.read("set: {fold: all}")
+			d.sql("create table t (n int); create table p (n int) partition by list (n); create table p1 partition of p for values in (1)",
+				"insert into t values (1); insert into p values (1); create publication lake for table t, p with (publish = 'insert')")
+			d.sync("")
+			d.sql("alter table t add u uuid default gen_random_uuid(); alter table p add c int default 7")
+			d.isHealthy("")
+			d.sql("create table p2 partition of p for values in (2); insert into p values (2); insert into t values (2)")
+			for _, r := range d.sync("") {
+				d.equal("the result of "+r.Topic, []any{r.Health, *r.Rows}, "[ok 2]")
+			}
+		},
 		"what a table lacks is named": func(d *database) {
 			d.sql("create table t (id int primary key, twice int generated always as (2 * id) stored); create publication lake for table t",
 				"create table child () inherits (t); create table grandchild () inherits (child)")
@@ -209,6 +315,7 @@ func TestAByteThatIsNoCharacterIsOneBadRecord(t *testing.T) {
 			bad := fmt.Sprintf("convert_from('%s', '%s')", c.bad, encoding)
 			d.sql(fmt.Sprintf(`create table t (id text primary key, "%s" text[], v text, secret text); alter table t replica identity full`, c.good),
 				fmt.Sprintf("insert into t values ('%s', '{%[1]s}', 'a', %s); create table u (id int primary key); create publication lake for all tables", c.good, bad))
+			d.sql("create type e as enum ('a'); alter table u add e e", "update pg_enum set enumlabel = "+bad)
 			d.read("drop: secret")
 			d.sync("")
 			d.sql(fmt.Sprintf("insert into t values ('%s2', '{%[1]s}', 'a', %s)", c.good, bad))

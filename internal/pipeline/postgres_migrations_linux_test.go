@@ -212,7 +212,7 @@ func (w *workload) migrations() []migration {
 		w.run("create role "+role+" superuser", "alter publication lake owner to "+role, "alter table {t} owner to "+role)
 	}
 	truncate, rewrite := harmless, harmless
-	if w.isPartitioned && w.isViaRoot { // the stream lacks the TRUNCATE of a partition, so a new file may be one
+	if w.isViaRoot { // the stream lacks the TRUNCATE of a partition, which any table may have been for a while, so a new file may be one
 		truncate, rewrite = harmlessAlone, changesRows
 	}
 	list := []migration{

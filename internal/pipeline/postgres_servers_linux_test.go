@@ -166,6 +166,12 @@ func TestACycleDoesNoHarmToPostgres(t *testing.T) {
 			d.text = copying
 			d.cycle("u", 1)
 		},
+		"a login that can never succeed is not retried": func(d *database) {
+			for _, words := range []string{"channel_binding=require", "require_auth=md5"} {
+				d.text = fmt.Sprintf("sources: [{from: '%s?%s', publication: lake}]", d.db.Address(), words)
+				d.equal("whether it is denied with "+words, errors.Is(d.fails(Env{}), failure.ErrDenied), true)
+			}
+		},
 		"copies wait for a connection": func(d *database) {
 			role := d.db.Name
 			d.sql("create role " + role + " login replication connection limit 2 password '" + d.db.Password + "'; grant pg_read_all_data to " + role)

@@ -117,6 +117,10 @@ func (m *Match) Rebind(ctx context.Context, version *manifest.Manifest) (r Rebin
 	r.Next.Former, r.Next.HasOthers, r.Next.Unknown = r.Stored.Former, r.Stored.HasOthers, r.Stored.Unknown
 	r.Next.HasOtherKeys = r.Stored.HasOtherKeys
 	r.Next.HasEarlierKeys = r.Stored.HasEarlierKeys
+	if departing, ok := m.Source.(Departing); ok && departing.IsGone() { // it cannot be read again with other options
+		r.Next = r.Stored
+		return r, nil
+	}
 	if m.IsFormer {
 		r.Next.Place, r.Next.Series = r.Stored.Place, r.Stored.Series
 	}

@@ -113,6 +113,12 @@ type Successor interface {
 	Continues(ctx context.Context, m *manifest.Manifest) (bool, error)
 }
 
+// Departing is a Source that a Group can find after it has lost its name.
+type Departing interface {
+	// IsGone reports whether the topic no longer follows the source, apart from its last records. It is known after Group.Read.
+	IsGone() bool
+}
+
 // Subscriber is a Source whose system keeps records until an import acknowledges them.
 type Subscriber interface {
 	// Unsubscribe removes what makes the system keep them, and returns its name. m is nil if the topic does not exist.

@@ -80,3 +80,11 @@ func (test *keyTest) objects(keys [][]byte) string {
 	}
 	return "[" + string(bytes.Join(objects, []byte(","))) + "]"
 }
+
+// hasScalarKey reports whether a table has a key without arrays, whose JSON Postgres could not cast.
+func hasScalarKey(t *catalog.Table) bool {
+	isArrayInKey := func(c catalog.Column) bool {
+		return c.Type.Declared.Kind == declared.List && slices.Contains(t.Key, c.Name)
+	}
+	return t.Key != nil && !slices.ContainsFunc(t.Columns, isArrayInKey)
+}

@@ -23,7 +23,7 @@ type change struct {
 // eachChange calls use for the changes after the cursor with which the import has begun.
 func (r *importer) eachChange(ctx context.Context, use func(*change) error) error {
 	from := &r.plan.next
-	if !r.lane.hasChangesFrom(from.Position) || r.skipsLastChanges() {
+	if !r.lane.hasChangesFrom(from.Position) {
 		return nil
 	}
 	layouts, widths := make(map[uint32]*layout), make(map[uint32]int)

@@ -98,6 +98,9 @@ func (r *importer) copyParts(ctx context.Context) error {
 func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []pgoutput.Value, how difference) error {
 	r.value = r.layout.appendValue(r.value[:0], row)
 	if len(r.layout.key) == 0 {
+		if r.mayBeStoredOtherwise(part) {
+			return nil
+		}
 		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
 		r.auditRow(part, rowAbsent)
 		return r.addRow(ctx, nil)
@@ -111,6 +114,23 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 	}
 	r.auditRow(part, how)
 	return r.addRow(ctx, nil)
+}
+
+// mayBeStoredOtherwise reports whether a row without a key that a comparison has not found may be in the topic with other values. That is
+// so if the topic keeps deleted rows: nothing replaces a row that has changed without a message. Only the rows of a new part are added.
+func (r *importer) mayBeStoredOtherwise(part uint32) bool {
+	job := &r.cursor.Copy
+	if !r.definition.KeepsDeletedRows() || !job.Compares {
+		return false
+	}
+	state := job.PartStates[part]
+	isNew := state == manifest.PartUnread || state == manifest.PartAttached
+	if isNew && len(job.Migrated) > 0 {
+		r.doubtLog(forEachChange, "rows without a key were compared during a migration, so the log may have some of them twice")
+	} else if !isNew && state != "" {
+		r.doubtUnlogged()
+	}
+	return !isNew
 }
 
 // scan calls use for each row of a region, with the columns of a layout.

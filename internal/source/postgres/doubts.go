@@ -11,6 +11,9 @@ func (r *importer) raiseDoubts() {
 	if r.plan.gap != "" {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", r.plan.gap)
 	}
+	if r.plan.abandons {
+		return
+	}
 	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting
 	if r.lane.hasFormerChanges && !isRoutedExactly {
 		r.doubtLog(forAllUses, "a partition was changed around the time that it left the table, so the log may lack its last changes or have later ones")
@@ -18,11 +21,8 @@ func (r *importer) raiseDoubts() {
 	if r.plan.mayHaveStrayChanges {
 		r.doubtLog(forAllUses, "rows of a partition may have been removed before it was attached, so the log may have changes that the table never had")
 	}
-	if r.skipsLastChanges() && r.lane.hasChangesFrom(r.plan.next.Position) {
-		r.doubtLog(forAllUses, "the last changes before the table was dropped are left out, because they may have a column of drop under another name")
-	}
-	if r.isDropped() && len(r.lane.truncated) > 0 && !r.plan.appliesTruncates {
-		r.doubtLog(forEachChange, "partitions were truncated before the table was dropped, so the log lacks those deletes")
+	if c := r.state.cursor; c != nil && r.state.definition == nil && !c.Table.HasMoney && r.cursor.Table.HasMoney && r.state.hasRows {
+		r.doubtLog(forAllUses, "an earlier release has stored money as text in dollars, and a repair has recorded the rows again with their amounts")
 	}
 	r.doubtRepeatedRows()
 	if of := r.to.Env.ResyncOf; of != nil && of.Postgres != nil && of.Settings.Fold == manifest.FoldFirst {

@@ -20,35 +20,35 @@ type evidence struct {
 	keys *keyTest
 }
 
-// unexplainedParts returns the new partitions that may be empty, and the parts whose new file may be that of a TRUNCATE of the whole table.
-func (t *table) unexplainedParts() (created, truncated []catalog.Part) {
+// unexplainedParts returns the new partitions that may be empty, and the parts whose new file only a TRUNCATE in the stream can explain.
+func (t *table) unexplainedParts() (created, rewritten []catalog.Part) {
 	s, d := t.loaded, t.definition
-	if !t.isReadable() || !t.hasCursorOfTable() || s.cursor.Copy.IsActive || t.isDropped() {
+	record := s.record(d.OID)
+	if !t.isReadable() || record == nil || s.cursor.Copy.IsActive || t.current.isRemembered {
 		return nil, nil
 	}
 	was := carryOver(&s, &t.current)
+	m := catalog.Migration{Was: record, Now: d}
 	joined := joinedParts(was.Parts, d)
-	for _, part := range joined {
-		if part.CreatedBy != 0 && part.HasFirstFile() && !d.HasLateRouting {
+	for _, part := range d.Parts {
+		_, isExplained := slices.BinarySearch(was.Parts, part.ID)
+		hasJoined := slices.ContainsFunc(joined, func(p catalog.Part) bool { return p.OID == part.OID })
+		switch {
+		case isExplained:
+		case hasJoined && part.CreatedBy != 0 && part.HasFirstFile() && !d.HasLateRouting:
 			created = append(created, part)
+		case !hasJoined && (m.LooksTruncated(part) || !part.HasIndexOrToast):
+			rewritten = append(rewritten, part)
 		}
 	}
-	isUnexplained := func(part catalog.Part) bool {
-		_, isThere := slices.BinarySearch(was.Parts, part.ID)
-		return !isThere && part.ChangedBy == d.Parts[0].ChangedBy
-	}
-	isOfOneTransaction := !slices.ContainsFunc(d.Parts, func(part catalog.Part) bool { return !isUnexplained(part) })
-	if len(joined) == 0 && d.IsViaRoot && isOfOneTransaction {
-		truncated = d.Parts
-	}
-	return created, truncated
+	return created, rewritten
 }
 
 // expectEvidence assumes the best before the stream is read, so that the cycle takes no snapshot that it may not need.
 func (t *table) expectEvidence() {
 	t.evidence = evidence{streamed: make(map[uint32]bool)}
-	created, truncated := t.unexplainedParts()
-	for _, part := range slices.Concat(created, truncated) {
+	created, rewritten := t.unexplainedParts()
+	for _, part := range slices.Concat(created, rewritten) {
 		t.evidence.streamed[part.OID] = true
 	}
 }
@@ -57,42 +57,62 @@ func (t *table) expectEvidence() {
 func (f *feed) gatherEvidence(ctx context.Context) error {
 	for _, t := range f.members {
 		t.evidence = evidence{streamed: make(map[uint32]bool)}
-		created, truncated := t.unexplainedParts()
+		created, rewritten := t.unexplainedParts()
 		for _, part := range created {
 			_, hasChanges := t.lane.writes.firstChange[part.OID]
 			if !hasChanges && !f.isCut && !t.lane.truncated[part.OID] {
 				t.evidence.streamed[part.OID] = f.proves(ctx, fmt.Sprintf("select where pg_relation_size(%d) = 0", part.OID))
 			}
 		}
-		if len(truncated) > 0 && t.wasTruncatedLast(ctx) {
-			for _, part := range truncated {
-				t.evidence.streamed[part.OID] = true
-			}
+		isCounted := make(map[uint32]bool)
+		for _, part := range rewritten {
+			t.evidence.streamed[part.OID] = t.wasTruncatedLast(ctx, part, isCounted)
 		}
-		if t.lane.truncatesSome && t.definition.Key != nil && !t.isDropped() {
+		if t.lane.truncatesSome && hasScalarKey(t.definition) && !t.current.isRemembered {
 			t.evidence.keys = t.testOfTruncated(ctx)
 		}
 	}
 	return ctx.Err()
 }
 
-// wasTruncatedLast reports whether the last TRUNCATE in the stream is the last thing that has happened to the files of the table.
-// Postgres does not send the TRUNCATE of a single partition, and leaves no trace of one that follows in the same transaction.
-// So the rows of that transaction are counted.
-func (t *table) wasTruncatedLast(ctx context.Context) bool {
-	last, d := t.lane.lastTruncate, t.definition
+// wasTruncatedLast reports whether a TRUNCATE in the stream is the last thing that has happened to the file of a part, and whether no DDL
+// has replaced values before it. isCounted has the answers of countsRight so far.
+func (t *table) wasTruncatedLast(ctx context.Context, part catalog.Part, isCounted map[uint32]bool) bool {
+	d := t.definition
 	m := catalog.Migration{Was: t.lane.record, Now: d}
-	if last.by == 0 || last.by != d.Parts[0].ChangedBy || m.Was == nil {
+	sender, from := part.OID, part.From
+	if d.IsViaRoot {
+		sender, from = d.OID, d.From
+	}
+	last := t.lane.lastTruncates[sender]
+	if last == nil {
 		return false
 	}
-	if slices.ContainsFunc(d.Parts, func(part catalog.Part) bool { return !m.KeepsRows(part) }) {
-		return false
-	}
-	if last.changes == 0 || !d.IsPartitioned() {
+	keepsBytes, looksTruncated := m.KeepsBytesOf(part), m.LooksTruncated(part)
+	if looksTruncated && keepsBytes && d.SendsTruncates() {
 		return true
 	}
-	return last.inserts == last.changes &&
-		t.feed.proves(ctx, fmt.Sprintf("select from %s where xmin = '%d' having count(*) = %d", d.From, last.by, last.inserts))
+	if last.by != part.ChangedBy || (m.HasAlteredColumns() && !keepsBytes) {
+		return false
+	}
+	// Only the transaction of the TRUNCATE is left. It can have gone on to truncate a partition, which leaves no trace, or to rewrite
+	// the table, which the number of the file would show.
+	if looksTruncated && !d.HidesPartTruncates() {
+		return true
+	}
+	if !looksTruncated && m.HasNewColumns() {
+		return false
+	}
+	if _, isKnown := isCounted[sender]; !isKnown {
+		isCounted[sender] = t.countsRight(ctx, from, last)
+	}
+	return isCounted[sender]
+}
+
+// countsRight reports whether a table has as many rows of the transaction of a TRUNCATE as the stream has inserts of it.
+func (t *table) countsRight(ctx context.Context, from string, last *lastTruncate) bool {
+	query := fmt.Sprintf("select from %s where xmin = '%d' having count(*) = %d", from, last.by, last.inserts)
+	return last.inserts == last.changes && t.feed.proves(ctx, query)
 }
 
 // testOfTruncated returns the test for the truncated partitions, or nil if it does not work, or if their bounds may no longer be

@@ -233,7 +233,7 @@ func (f *feed) snapshotIfNeeded(ctx context.Context) (err error) {
 
 // redefine takes the table from a newer catalog.
 func (t *table) redefine() {
-	if t.isDropped() || t.isRetired() {
+	if t.current.isRemembered || t.isRetired() {
 		return
 	}
 	now := t.feed.catalog.Tables[t.definition.Name]

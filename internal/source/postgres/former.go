@@ -22,14 +22,18 @@ import (
 //	was renamed, and another topic has it now        until the snapshot with which that topic begins
 //	was renamed, and the pattern no longer has it    until then
 //	was renamed, and the options name its old name   from now on, too
+//
+// A table that is gone can be neither corrected nor copied again. So if its last changes cannot be imported exactly, the topic abandons
+// them: it keeps its last consistent state, records a gap, and is retired.
 type former struct {
 	name    string // that the table had
 	newName string // "" if it was dropped
 	parent  string // the table of which it has become a partition, or ""
 
-	left      manifest.LSN // a position after the table has lost its name
-	successor *table       // the member that has it under its new name, or nil
-	isRetired bool
+	left       manifest.LSN // a position after the table has lost its name
+	successor  *table       // the member that has it under its new name, or nil
+	isRecorded bool         // the cursor has this departure and that position
+	isRetired  bool
 }
 
 func (f *former) note() string {
@@ -42,15 +46,14 @@ func (f *former) note() string {
 	return fmt.Sprintf("the table %s was renamed to %s", f.name, f.newName)
 }
 
-func (t *table) isDropped() bool { return t.former != nil && t.former.newName == "" }
 func (t *table) isRetired() bool { return t.former != nil && t.former.isRetired }
 
-// isGone reports whether the topic no longer follows a table, apart from its last changes.
-func (t *table) isGone() bool {
+// IsGone is that of source.Departing.
+func (t *table) IsGone() bool {
 	if t.former == nil {
 		return false
 	}
-	return t.isDropped() || t.isRetired() || !t.isNamed || t.former.successor != nil
+	return t.current.isRemembered || t.isRetired() || !t.isNamed || t.former.successor != nil
 }
 
 // Follow is that of source.Group.
@@ -67,26 +70,34 @@ func (f *feed) Follow(ctx context.Context, o source.Options, m *manifest.Manifes
 	stored := definitionOf(c)
 	switch {
 	case stored != nil:
-		t.former.name, t.former.left = stored.Name, stored.Left
+		t.former.name = stored.Name
 	case t.isNamed:
 		t.former.name = options.tables
 	}
 	renamed := f.catalog.WithOID(c.Table.OID)
-	hasEnded := t.former.left != 0 && !t.isNamed
+	if renamed != nil {
+		t.former.newName = renamed.Name
+	}
+	hasEnded := stored != nil && stored.Left != 0 && !t.isNamed
 	if err := f.checkUnpublished(ctx, t.former, c.Table.OID, renamed != nil || hasEnded); err != nil {
 		return nil, err
+	}
+	t.former.isRecorded = stored != nil && stored.Left != 0 && slices.Contains(c.Table.Notes, t.former.note())
+	if t.former.isRecorded {
+		t.former.left = stored.Left
+	}
+	// In another cluster the OID may be that of any table. After pg_upgrade it tells what it told before.
+	if c.System != f.identity.System && !t.former.isRecorded {
+		return nil, nil
 	}
 	if err := f.noteDeparture(ctx, t.former, stored); err != nil {
 		return nil, err
 	}
-	if renamed != nil {
-		t.defineRenamed(renamed)
+	isOutOfReach := renamed == nil || (!t.isNamed && renamed.Grant+renamed.Refusal != "")
+	if isOutOfReach {
+		t.defineRemembered(c, stored)
 	} else {
-		t.defineDropped(c, stored)
-	}
-	// In another cluster the OID may be that of any table. After pg_upgrade it tells what it told before.
-	if c.System != f.identity.System && !slices.Contains(c.Table.Notes, t.former.note()) {
-		return nil, nil
+		t.defineRenamed(renamed)
 	}
 	return &source.Match{Name: t.former.name, Options: o, Source: t, IsFormer: true}, nil
 }
@@ -160,12 +171,18 @@ func (t *table) defineRenamed(now *catalog.Table) {
 	t.recordDeparture()
 }
 
-// defineDropped is define for a table of which only a cursor is left. stored may be nil.
-func (t *table) defineDropped(c *manifest.Postgres, stored *definition) {
+// defineRemembered is define for a table of which only a cursor is left. stored may be nil.
+func (t *table) defineRemembered(c *manifest.Postgres, stored *definition) {
 	t.current = fingerprint{PostgresTable: c.Clone().Table, shapeOf: func(int) string { return c.Table.Shape }}
 	if stored != nil {
 		t.current.record = *stored
+	} else {
+		t.current.record.Name, t.current.record.Files = t.former.name, make(map[uint32]catalog.Storage)
+		for _, oid := range c.Table.PartOIDs {
+			t.current.record.Files[oid] = catalog.Storage{}
+		}
 	}
+	t.current.Membership = "" // so the topic records a gap if the table comes back
 	t.feed.departed.Lock()
 	defer t.feed.departed.Unlock()
 	t.definition = t.current.record.Table(c.Table.OID, maps.Clone(t.feed.departed.types))
@@ -190,16 +207,16 @@ func (t *table) settleDeparture() {
 	if i >= 0 {
 		gone.successor = t.feed.members[i]
 	}
+	hasGap := t.feed.window.gapOf(*s) != ""
+	hasEndedEarlier := s.definition != nil && s.definition.Left != 0 && !t.isNamed
 	gone.isRetired = false
 	switch {
 	case !t.hasCursorOfTable():
 		gone.isRetired = true
-	case !t.isGone():
-	case t.feed.window.gapOf(*s) != "":
-		gone.isRetired = true // the log no longer has its changes
-	case t.isDropped() && (s.definition == nil || s.cursor.Copy.IsActive):
-		gone.isRetired = true // without its columns or its rows, the changes are of no use
-	case s.definition == nil || s.definition.Left == 0 || s.isOpen || s.cursor.Copy.IsActive:
+	case !t.IsGone():
+	case s.definition != nil && s.definition.IsAbandoned, hasGap && (gone.isRecorded || hasEndedEarlier):
+		gone.isRetired = true
+	case !gone.isRecorded || s.isOpen || s.cursor.Copy.IsActive:
 	case gone.successor != nil:
 		gone.isRetired = gone.successor.hasCursorOfTable() && s.position() >= gone.successor.loaded.position()
 	default:
@@ -207,11 +224,41 @@ func (t *table) settleDeparture() {
 	}
 }
 
-// skipsLastChanges reports whether the changes of a dropped table may have a column of drop under another name. Only its catalog
-// could have told.
-func (r *importer) skipsLastChanges() bool {
-	if !r.isDropped() || len(r.drop) == 0 {
-		return false
+// whyAbandoned returns why the topic of a table that is gone cannot import its last changes, or "" if it can or need not.
+func (t *table) whyAbandoned() string {
+	if !t.IsGone() || t.isRetired() || t.loadErr != nil {
+		return ""
 	}
-	return r.lane.misfit > 0 || r.definition.IsPartitioned()
+	s := &t.loaded
+	drop := t.namesInDrop()
+	hasChanges := t.lane.hasChangesFrom(s.position())
+	hasRenamedDrop := slices.ContainsFunc(drop, func(name string) bool { return t.newNameOf(name, drop) != "" })
+	hadDrop := slices.ContainsFunc(drop, func(name string) bool { return len(t.knownNumbers(name)) > 0 })
+	switch {
+	case t.feed.window.gapOf(*s) != "":
+		return "the slot no longer has them"
+	case hasRenamedDrop, t.current.isRemembered && hadDrop && hasChanges:
+		return "they may have a column of drop under another name"
+	case !t.current.isRemembered:
+		return ""
+	case s.cursor.Copy.IsActive:
+		return "a snapshot or a repair was unfinished"
+	case hasChanges && (s.definition == nil || t.lane.misfit >= s.position()):
+		return "the topic does not know their columns"
+	case hasChanges && t.lane.truncatesSome:
+		return "they truncate partitions whose bounds are no longer known"
+	}
+	return ""
+}
+
+// planToAbandon returns the plan that retires a topic with the rows that it has.
+func (t *table) planToAbandon(s state, reason string) plan {
+	p := plan{next: *s.cursor.Clone(), mustCommit: true, abandons: true}
+	p.gap = fmt.Sprintf("the last changes of %s are left out, because %s", t.former.name, reason)
+	last := t.current.record
+	last.IsAbandoned = true
+	p.next.Table.Membership = ""
+	p.next.Table.Notes = []string{t.former.note()}
+	last.storeIn(&p.next.Table)
+	return p
 }

@@ -74,7 +74,7 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	}
 	r.noteIfOwn(r.state)
 	r.plan = r.table.plan(r.state)
-	if r.isDropped() {
+	if r.current.isRemembered && !r.plan.abandons {
 		r.plan.next.Copy = manifest.PostgresCopy{} // there is nothing left to compare with
 	}
 	r.cursor, r.turn = *r.plan.next.Clone(), r.state.turn()
@@ -125,6 +125,9 @@ func (r *importer) addAll(ctx context.Context) error {
 	}
 	r.raiseDoubts()
 	r.warnOfNotes()
+	if r.plan.abandons {
+		return errPaused
+	}
 	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)
 	r.usesTxn = r.state.isOpen || r.cursor.Copy.IsActive || r.lane.hasTruncate || isLarge
 	err := r.addChanges(ctx)
@@ -134,8 +137,9 @@ func (r *importer) addAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.isDropped() {
-		r.cursor.Copy = manifest.PostgresCopy{} // a change may have asked for one
+	if r.current.isRemembered && r.cursor.Copy.IsActive {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "some of the last changes of %s could not be applied to the stored rows", r.definition.Name)
+		r.cursor.Copy = manifest.PostgresCopy{}
 	}
 	if r.cursor.Copy.IsActive {
 		if err := r.copy(ctx); err != nil {

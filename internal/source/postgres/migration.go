@@ -23,7 +23,8 @@ type definition struct {
 	Digests string `json:"digests"`
 
 	// Left is the end of the log when the table was first found dropped or renamed, or 0. See former.go.
-	Left manifest.LSN `json:"left,omitzero"`
+	Left        manifest.LSN `json:"left,omitzero"`
+	IsAbandoned bool         `json:"abandoned,omitzero"` // the topic has not got its last changes, and never will
 }
 
 func digestsOf(t *manifest.PostgresTable) string {
@@ -48,7 +49,7 @@ func definitionOf(c *manifest.Postgres) *definition {
 
 // record returns what the topic remembers of the table with an OID, or nil.
 func (s *state) record(oid uint32) *catalog.Record {
-	if s.definition == nil || s.cursor.Table.OID != oid {
+	if s.definition == nil || s.definition.IsAbandoned || s.cursor.Table.OID != oid {
 		return nil
 	}
 	return &s.definition.Record
@@ -97,7 +98,8 @@ func (was *carried) carryParts(s *state, now *fingerprint) {
 	m := catalog.Migration{Was: s.record(now.OID), Now: now.definition}
 	needsNoTruncates := now.definition.KeepsDeletedRows()
 	isExplained := func(part catalog.Part) bool {
-		if s.evidence.streamed[part.OID] {
+		missesNoInsert := now.definition.SendsOnlyInserts() && !now.definition.MayHaveBeenUnlogged()
+		if s.evidence.streamed[part.OID] || missesNoInsert {
 			return true
 		}
 		return m.Was != nil && m.KeepsRows(part) && (now.definition.SendsTruncates() || needsNoTruncates)

@@ -108,7 +108,7 @@ type fingerprint struct {
 	record     definition               // that PostgresTable has
 	shapeOf    func(columns int) string // see catalog.Table.Shape
 
-	isRemembered bool // the table was dropped, so this is what its cursor says
+	isRemembered bool // the table can no longer be read, so this is what its cursor says
 }
 
 func fingerprintOf(t *catalog.Table) fingerprint {
@@ -139,6 +139,7 @@ type plan struct {
 	next manifest.Postgres // the cursor with which an import begins
 
 	isAhead     bool   // another cycle has brought the topic beyond the window, so this one knows less and leaves it alone
+	abandons    bool   // the table is gone, and the topic only records that it lacks its last changes; see former
 	mustCommit  bool   // there is work even without changes
 	gap         string // why the log lacks changes; "" if it does not
 	repair      string // why the topic is compared with its table; "" if it is not
@@ -184,7 +185,8 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if isUpgraded {
 		was.carryOverUpgrade(&table)
 	}
-	if was.Membership != table.Membership && !w.isNewSlot && next.System == w.system {
+	hasOtherPlace := was.Membership != table.Membership && !table.isRemembered
+	if hasOtherPlace && !w.isNewSlot && next.System == w.system {
 		p.gap = "the table was replaced, or its place in the publication has changed, so it may not have been published for a while"
 	}
 	p.rekeys = was.Key != table.Key
@@ -200,11 +202,15 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
 	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
-	p.appliesTruncates = s.canApplyTruncates(table.definition)
+	hasKnownKeys := p.gap == "" && !p.rekeys && s.misfit < next.Position
+	p.appliesTruncates = s.canApplyTruncates(table.definition) && (hasKnownKeys || !s.truncatesSome)
+	if table.isRemembered { // it has the partitions that it had
+		p.appliesTruncates = len(s.truncated) > 0 && !s.truncatesSome
+	}
 
 	hasOtherValues := p.rekeys || was.Shape != table.shapeOf(was.Columns) || s.misfit >= next.Position
-	if table.definition.KeepsDeletedRows() && slices.Contains(table.definition.Unpublished, "update") {
-		hasOtherValues = false // the topic has its rows as they were inserted
+	if table.definition.SendsOnlyInserts() {
+		hasOtherValues = false
 	}
 	hasUnknownDeletes := len(s.truncated) > 0 && !p.appliesTruncates
 	lacksValue := s.hasLostValue && !s.cursor.Copy.IsActive
@@ -274,6 +280,8 @@ func (w *window) gapOf(s state) string {
 		return "the table is now read from another cluster of Postgres"
 	case at > w.flushed, s.isDiverged:
 		return "the log of Postgres is not the one that the topic has read, as after a restore of the database"
+	case at < w.confirmed && s.definition != nil && s.definition.Left != 0 && !w.isNewSlot:
+		return "the topic has not followed the table while that had another name, or was a partition"
 	case at < w.confirmed && w.isNewSlot:
 		return fmt.Sprintf("the replication slot %s was lost or is new, so the changes from %s to %s cannot be read", w.slot, at, w.confirmed)
 	case at < w.confirmed:

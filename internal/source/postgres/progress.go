@@ -29,7 +29,8 @@ type progress struct {
 	keys   []string // of the records that were read
 	stored []byte   // the only one of them, or nil
 
-	isClaimed bool // the slot belongs to this store, although no record is known to be of these topics
+	isClaimed bool   // the slot belongs to this store, although no record is known to be of these topics
+	doubtful  []fact // of the records that may be of this slot; see reader.mayOwn
 }
 
 // record is an object in slots/SYSTEM/SLOT/. That it exists says that the slot belongs to this store.
@@ -74,19 +75,20 @@ type reader struct {
 // owns reports whether a record is that of the reader's slot.
 func (me reader) owns(r *record) bool {
 	sharesTopic := slices.ContainsFunc(r.Topics, func(f fact) bool { return me.topics[f.Name] })
-	if sharesTopic || r.Started == me.started {
+	isAtSlot := me.slot.Exists && r.Through == me.slot.Confirmed
+	if sharesTopic || isAtSlot || r.Started == me.started {
 		return true
 	}
 	if r.Address == "" {
 		return me.slot.Exists
 	}
-	return r.Address == me.address && (len(r.Topics) == 0 || r.Through == me.slot.Confirmed)
+	return r.Address == me.address && len(r.Topics) == 0
 }
 
 // mayOwn reports whether a record can be that of the reader's slot, as after a restart of the server if all topics are new. Such a record
-// shows that the slot is this store's, and is otherwise left alone.
+// shows that the slot is this store's, and its topics keep their place in the log. But it is not replaced.
 func (me reader) mayOwn(r *record) bool {
-	return me.slot.Exists && (r.Address == me.address || r.Through == me.slot.Confirmed)
+	return me.slot.Exists && r.Address == me.address
 }
 
 func loadProgress(ctx context.Context, store objstore.Store, system, slot string, me reader) (*progress, error) {
@@ -119,7 +121,10 @@ func (p *progress) load(ctx context.Context, me reader) error {
 			r = record{}
 		}
 		if !me.owns(&r) {
-			p.isClaimed = p.isClaimed || me.mayOwn(&r)
+			if me.mayOwn(&r) {
+				p.isClaimed = true
+				p.doubtful = append(p.doubtful, r.furthest()...)
+			}
 			continue
 		}
 		p.keys = append(p.keys, e.Key)

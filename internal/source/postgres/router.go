@@ -258,7 +258,7 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	if !rel.fits || !isOfPart || lacksValues || r.message.Kind != pgoutput.Insert && !rel.tellsRow {
 		l.misfit = r.commit.LSN
 	}
-	l.truncates.noteChange(r.message.Kind, r.xid)
+	l.truncates.noteChange(&r.message, r.xid)
 	l.changes++
 	l.bytes += int64(len(data))
 	return l.queue.add(data)

@@ -249,7 +249,7 @@ func (f *feed) neededByBeginners(ctx context.Context) (manifest.LSN, error) {
 func (f *feed) neededByOthers(ctx context.Context) (manifest.LSN, error) {
 	needed := f.window.end
 	job := source.NewJob(source.Options{}, f.pass.Env)
-	for _, other := range f.progress.furthest() {
+	for _, other := range slices.Concat(f.progress.furthest(), f.progress.doubtful) {
 		isMember := slices.ContainsFunc(f.members, func(t *table) bool { return t.Topic == other.Name })
 		if isMember || other.Through < f.window.confirmed || other.Through >= needed {
 			continue

@@ -79,7 +79,7 @@ func tuple(row string) []byte {
 }
 
 func insert(row string) []byte        { return encode("I", tableOID, "N", tuple(row)) }
-func insertInPart(row string) []byte { return encode("I", partOID, "N", tuple(row)) }
+func insertInPart(row string) []byte  { return encode("I", partOID, "N", tuple(row)) }
 func update(row string) []byte        { return encode("U", tableOID, "N", tuple(row)) }
 func rekey(old, row string) []byte    { return encode("U", tableOID, "K", tuple(old), "N", tuple(row)) }
 func remove(old string) []byte        { return encode("D", tableOID, "K", tuple(old)) }

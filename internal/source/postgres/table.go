@@ -89,10 +89,15 @@ func (t *table) isReadable() bool {
 }
 
 // needsSnapshot reports whether a plan of the table copies or compares rows.
-func (t *table) needsSnapshot(p *plan) bool { return p.next.Copy.IsActive && !t.isDropped() }
+func (t *table) needsSnapshot(p *plan) bool {
+	return p.next.Copy.IsActive && !p.abandons && !t.current.isRemembered
+}
 
 // plan returns what a topic needs. What the stream has shown of the cursor that was loaded holds only for that one.
 func (t *table) plan(s state) plan {
+	if reason := t.whyAbandoned(); reason != "" && s.turn() == t.loaded.turn() {
+		return t.planToAbandon(s, reason)
+	}
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
 	s.misfit = t.lane.misfit
 	s.misnamed, s.evidence = t.lane.misnamed, t.evidence
@@ -141,7 +146,7 @@ func (t *table) note(s state) {
 	if s.cursor == nil || t.isRetired() {
 		return
 	}
-	if p.next.Last != s.cursor.Last || !t.feed.window.continues(s.cursor) {
+	if p.abandons || p.next.Last != s.cursor.Last || !t.feed.window.continues(s.cursor) {
 		return // a gap
 	}
 	t.reached = fact{Name: t.Topic, Topic: s.topic, Last: s.cursor.Last, Through: s.position()}
@@ -171,6 +176,9 @@ func (t *table) check(drop, dropped []string) error {
 	if err := cmp.Or(t.loadErr, t.refusal(), t.checkActions()); err != nil {
 		return err
 	}
+	if t.whyAbandoned() != "" || t.current.isRemembered { // no change with such a column is imported
+		return nil
+	}
 	for _, name := range drop {
 		switch now := t.newNameOf(name, drop); {
 		case now != "":
@@ -189,7 +197,7 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 	if t.definition.IsUnlogged && m == nil && !t.isNamed {
 		return source.Backlog{Backlog: lag.None, IsEmpty: true, Absence: t.definition.Refusal}, nil
 	}
-	b.IsGone = t.isGone()
+	b.IsGone = t.IsGone()
 	if t.isRetired() {
 		b.Backlog = lag.None
 		return b, nil
@@ -261,7 +269,7 @@ func (t *table) DryRun(ctx context.Context, job *source.Job, to *source.Import) 
 var errOvertaken = fmt.Errorf("%w: another cycle is reading the same table", manifest.ErrConflict)
 
 func (t *table) Import(ctx context.Context, to *source.Import) error {
-	if t.isGone() && t.feed.pass.IsResync {
+	if t.IsGone() && t.feed.pass.IsResync {
 		return source.Missing(errors.New(t.former.note()))
 	}
 	settings, err := to.LogSettings(ctx, to.Format)
@@ -269,6 +277,9 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		return err
 	}
 	drop := slices.Concat(settings.Format.Drop, to.Env.AlsoDrop)
+	if t.IsGone() { // no resync could follow a change of the option
+		drop = append(drop, t.namesInDrop()...)
+	}
 	if err := errors.Join(t.check(drop, to.Saved.Dropped), t.checkResync(to.Env.ResyncOf, drop)); err != nil {
 		return err
 	}
@@ -285,10 +296,10 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		to.Result.State = ingest.AlreadyIngested
 	}
 	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
-	if !t.isDropped() {
+	if !t.current.isRemembered {
 		to.Result.Repair = r.plan.repair
 	}
-	to.Result.IsUnfinished = err == nil && (!r.isComplete || t.feed.isCut)
+	to.Result.IsUnfinished = err == nil && !r.plan.abandons && (!r.isComplete || t.feed.isCut)
 	if err != nil || to.Result.IsUnfinished {
 		to.Result.Lag = t.backlog(&r.plan)
 		to.Result.Lag.Records = max(to.Result.Lag.Records, 1)

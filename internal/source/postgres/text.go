@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
@@ -79,12 +80,14 @@ func (r *importer) addRow(ctx context.Context, omission *format.Omission) error 
 	cause := r.badText.err
 	if !r.run.KeepsRejects() {
 		remedy := fmt.Sprintf("correct the row and run `compact sync FILE --resync %s`", shell.Quote(r.Topic))
-		if r.state.cursor == nil {
+		if r.IsGone() {
+			remedy = "add the topic to exclude"
+		} else if r.state.cursor == nil {
 			remedy = "correct the row"
 		}
 		cause = fmt.Errorf("in the row with the key %.100q, %w; %s, or set such rows aside with rejects", r.key, cause, remedy)
 	}
 	rejected := format.Record{Line: r.line, Messages: []segments.Message{{BatchSize: 1, Key: r.key, Value: r.value, PublishTime: format.Untimed}}}
 	place := fmt.Sprintf("column %q of %s", r.badText.column, r.definition.Name)
-	return r.run.Refuse(ctx, &rejected, &format.Error{Place: place, Err: cause, IsRecord: true})
+	return appender.Refuse(ctx, r.run, &rejected, &format.Error{Place: place, Err: cause, IsRecord: true})
 }

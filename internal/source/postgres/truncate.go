@@ -3,10 +3,12 @@ package postgres
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -26,39 +28,39 @@ type truncates struct {
 	truncated     map[uint32]bool // the OIDs of the partitions that one has named
 	truncatesSome bool            // one has named only some of the partitions
 
-	// lastTruncate is the last one that names the table itself, with the changes that follow it in its transaction.
-	lastTruncate struct {
-		by               pgoutput.Xid
-		changes, inserts int64
-	}
+	lastTruncates map[uint32]*lastTruncate // by the OID of each table or partition that one has named
+}
+
+// lastTruncate is the last TRUNCATE of a table or a partition, with the changes of it that follow in the same transaction.
+type lastTruncate struct {
+	by               pgoutput.Xid
+	changes, inserts int64
 }
 
 // note takes the OIDs that a TRUNCATE names.
 func (t *truncates) note(l *lane, oids []uint32, by pgoutput.Xid) {
-	t.hasTruncate = true
-	if slices.Contains(oids, l.table.OID) {
-		t.lastTruncate.by = by
-		t.lastTruncate.changes, t.lastTruncate.inserts = 0, 0
-		return
+	if !t.hasTruncate {
+		t.hasTruncate = true
+		t.truncated, t.lastTruncates = make(map[uint32]bool), make(map[uint32]*lastTruncate)
 	}
-	if t.truncated == nil {
-		t.truncated = make(map[uint32]bool)
-	}
+	namesTable := slices.Contains(oids, l.table.OID)
 	for _, oid := range oids {
-		if l.table.HasPart(oid) || slices.Contains(l.taken, oid) {
+		t.lastTruncates[oid] = &lastTruncate{by: by}
+		if !namesTable && (l.table.HasPart(oid) || slices.Contains(l.taken, oid)) {
 			t.truncated[oid] = true
 		}
 	}
-	t.truncatesSome = t.truncatesSome || !coversParts(oids, l.table)
+	t.truncatesSome = t.truncatesSome || (!namesTable && !coversParts(oids, l.table))
 }
 
-func (t *truncates) noteChange(kind pgoutput.Kind, by pgoutput.Xid) {
-	if by != t.lastTruncate.by {
+func (t *truncates) noteChange(m *pgoutput.Message, by pgoutput.Xid) {
+	last := t.lastTruncates[m.Table]
+	if last == nil || last.by != by {
 		return
 	}
-	t.lastTruncate.changes++
-	if kind == pgoutput.Insert {
-		t.lastTruncate.inserts++
+	last.changes++
+	if m.Kind == pgoutput.Insert {
+		last.inserts++
 	}
 }
 
@@ -67,7 +69,7 @@ func coversParts(oids []uint32, t *catalog.Table) bool {
 }
 
 // canApplyTruncates reports whether it is known which rows each TRUNCATE of partitions has removed. The catalog has the bounds of today,
-// and a partition that has joined or left in the meantime may have had others, or have changed those of a default partition.
+// so a partition that has joined in the meantime may have had others, and a default partition at any time.
 func (s *state) canApplyTruncates(t *catalog.Table) bool {
 	c := s.cursor
 	if len(s.truncated) == 0 || c.Copy.IsActive || c.PartsFrom > s.position() || (s.truncatesSome && s.evidence.keys == nil) {
@@ -78,7 +80,7 @@ func (s *state) canApplyTruncates(t *catalog.Table) bool {
 	for oid := range s.truncated {
 		isIt := func(part catalog.Part) bool { return part.OID == oid }
 		i := slices.IndexFunc(t.Parts, isIt)
-		if i < 0 || slices.ContainsFunc(joined, isIt) || (t.Parts[i].IsDefault && !hasSameParts) {
+		if i < 0 || slices.ContainsFunc(joined, isIt) || (t.Parts[i].IsDefault && s.truncatesSome) {
 			return false
 		}
 	}
@@ -103,24 +105,23 @@ func (r *importer) truncateParts(ctx context.Context, oids []uint32) error {
 	if !r.lane.truncatesSome {
 		return r.truncate(ctx)
 	}
+	r.leaveSnapshot() // an import never holds two connections, since others may be waiting for them
 	return r.deleteStored(ctx, func(keys [][]byte) (inside [][]byte, _ error) {
-		err := r.withConnection(ctx, func(conn *server.Conn) error {
+		err := r.feed.query(ctx, func(conn *server.Conn) error {
 			indexes, err := r.evidence.keys.inside(ctx, conn, oids, keys)
 			for _, i := range indexes {
 				inside = append(inside, keys[i])
 			}
 			return err
 		})
-		return inside, err
+		isTransient := ctx.Err() != nil || errors.Is(err, failure.ErrUnreachable) || errors.Is(err, failure.ErrBlocked)
+		if err == nil || isTransient {
+			return inside, err
+		}
+		repair(&r.cursor) // as for a key that another program has added, and that is not of the key's type
+		r.doubtLog(forEachChange, "the rows of a truncated partition could not be told, so the log may lack their deletes")
+		return nil, nil
 	})
-}
-
-// withConnection calls use with any connection. An import never holds two, since others may be waiting for them.
-func (r *importer) withConnection(ctx context.Context, use func(*server.Conn) error) error {
-	if r.conn != nil {
-		return use(r.conn)
-	}
-	return r.feed.query(ctx, use)
 }
 
 // deleteStored passes the keys of all rows of the topic to choose, in batches, and deletes those that it returns.

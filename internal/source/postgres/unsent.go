@@ -75,7 +75,7 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	}
 	// Under fold=first, no repair could add the large values if the topic lacked the row after all.
 	prefersSnapshot := isAltered || !r.plan.hasRowsOf(c.Table) || r.state.keepsFirst
-	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil && !r.isDropped() {
+	if r.cursor.Copy.IsActive && prefersSnapshot && c.layout.fits && r.feed.snapshot != nil && !r.current.isRemembered {
 		isFound, err := r.fillFromSnapshot(ctx, c, unsent)
 		if isFound {
 			r.noteFilled(columns)

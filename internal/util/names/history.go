@@ -3,10 +3,10 @@ package names
 import "strings"
 
 // The history of a topic has the topic's name and a suffix. That is the dotted one if another topic needs the usual name, as the
-// table orders_history does beside orders.
+// table orders_history does beside orders. The two also differ in catalogs that turn a dot into an underscore.
 const (
 	HistorySuffix       = "_history"
-	DottedHistorySuffix = ".history"
+	DottedHistorySuffix = ".changes"
 )
 
 // Histories returns the names that the history of a topic can have, the usual one first.

@@ -61,23 +61,34 @@ func (m Migration) KeepsName(number int) bool {
 	return was != nil && was.Name == m.Now.NameOf(number)
 }
 
-// IsNewAndEmpty reports whether the column with a number was added since, under a new name and without values for the older rows.
-func (m Migration) IsNewAndEmpty(number int) bool {
+// isAddedWithoutDefault reports whether the catalog shows the column with a number as added since, under a new name and without
+// values for the older rows. See mayHideDefaults.
+func (m Migration) isAddedWithoutDefault(number int) bool {
 	a := &m.Now.attributes[number-1]
 	reusesName := slices.ContainsFunc(m.Was.Columns, func(c RecordedColumn) bool { return c.Name == a.Name })
-	return number > m.Was.ColumnCount && !a.IsDropped && !a.IsFilled && !reusesName && !slices.ContainsFunc(m.Now.Parts, m.mayHideDefaults)
+	return number > m.Was.ColumnCount && !a.IsDropped && !a.IsFilled && !reusesName
+}
+
+// IsNewAndEmpty reports whether the column with a number was added since, and has only the values that changes have given it.
+func (m Migration) IsNewAndEmpty(number int) bool {
+	return m.isAddedWithoutDefault(number) && !slices.ContainsFunc(m.Now.Parts, m.mayHideDefaults)
 }
 
 // mayHideDefaults reports whether a part may have been copied to a new file after a column was added with a default. The copy has that
 // value in each row, and the catalog forgets the default.
 func (m Migration) mayHideDefaults(p Part) bool {
 	was, wasThere := m.Was.Files[p.OID]
-	return wasThere && was.File != p.File && m.Was.ColumnCount != m.Now.ColumnCount() && !m.wasTruncatedLast(p)
+	return wasThere && was.File != p.File && m.HasNewColumns()
 }
 
-// wasTruncatedLast reports whether a part with a new file has got it from a TRUNCATE.
-func (m Migration) wasTruncatedLast(p Part) bool {
-	return p.isNextToItsIndex && m.Was.Files[p.OID].Tablespace == p.Tablespace
+// HasNewColumns reports whether a column was added since, even if it was dropped again.
+func (m Migration) HasNewColumns() bool { return m.Was.ColumnCount != m.Now.ColumnCount() }
+
+// HasAlteredColumns reports whether any DDL has run on a column that the record has.
+func (m Migration) HasAlteredColumns() bool {
+	return slices.ContainsFunc(m.Was.Columns, func(c RecordedColumn) bool {
+		return c.Number > m.Now.ColumnCount() || c.AlteredBy != uint32(m.Now.attributes[c.Number-1].AlteredBy)
+	})
 }
 
 // KeepsShape reports whether a row that is still in the same file makes the same message as before, but for new columns that are null.
@@ -91,7 +102,7 @@ func (m Migration) KeepsShape() bool {
 		case m.Was.column(a.Number) != nil:
 			isKept = m.KeepsName(a.Number) && m.KeepsSpelling(a.Number)
 		case a.isPublished:
-			isKept = m.IsNewAndEmpty(a.Number)
+			isKept = m.isAddedWithoutDefault(a.Number)
 		default: // the changes can have a column that has come and gone
 			isKept = a.Number <= m.Was.ColumnCount || !a.IsDropped
 		}
@@ -102,19 +113,15 @@ func (m Migration) KeepsShape() bool {
 	return true
 }
 
-// keepsBytes reports whether no ALTER TABLE has rewritten a part that the record has. It may have got a new file by TRUNCATE, VACUUM FULL
+// KeepsBytesOf reports whether no ALTER TABLE has rewritten a part that the record has. It may have got a new file by TRUNCATE, VACUUM FULL
 // or CLUSTER. These keep its table for large values, which ALTER TABLE replaces. For a part without one, all reasons for ALTER TABLE
 // to rewrite it must be ruled out: a retyped column, a new column with a volatile default, and SET UNLOGGED.
-func (m Migration) keepsBytes(p Part) bool {
+func (m Migration) KeepsBytesOf(p Part) bool {
 	was := m.Was.Files[p.OID]
 	if was.File == p.File || (was.Toast != 0 && was.Toast == p.Toast) {
 		return true
 	}
-	if m.Now.MayHaveBeenUnlogged() || m.Was.ColumnCount != m.Now.ColumnCount() {
-		return false
-	}
-	isAltered := func(c RecordedColumn) bool { return c.AlteredBy != uint32(m.Now.attributes[c.Number-1].AlteredBy) }
-	return !slices.ContainsFunc(m.Was.Columns, isAltered)
+	return !m.Now.MayHaveBeenUnlogged() && !m.HasNewColumns() && !m.HasAlteredColumns()
 }
 
 // KeepsBytes reports whether no ALTER TABLE has rewritten any part that the table had and has.
@@ -122,7 +129,7 @@ func (m Migration) KeepsBytes() bool {
 	isKept := len(m.Was.Files) == 0
 	for _, p := range m.Now.Parts {
 		if _, wasThere := m.Was.Files[p.OID]; wasThere {
-			if !m.keepsBytes(p) {
+			if !m.KeepsBytesOf(p) {
 				return false
 			}
 			isKept = true
@@ -131,11 +138,16 @@ func (m Migration) KeepsBytes() bool {
 	return isKept
 }
 
-// KeepsRows reports whether a part with a new file has only the rows that it had before, or that it has got since a TRUNCATE.
-// Whether the stream has such a TRUNCATE is another question; see Table.SendsTruncates.
+// KeepsRows reports whether a part with a new file has the rows that it had before, unless it was truncated. Whether the stream has
+// such a TRUNCATE is another question; see Table.SendsTruncates.
 func (m Migration) KeepsRows(p Part) bool {
-	if _, wasThere := m.Was.Files[p.OID]; !wasThere {
-		return false
-	}
-	return m.wasTruncatedLast(p) || (m.keepsBytes(p) && !m.mayHideDefaults(p))
+	_, wasThere := m.Was.Files[p.OID]
+	return wasThere && m.KeepsBytesOf(p) && !m.mayHideDefaults(p)
+}
+
+// LooksTruncated reports whether the last new file of a part is that of a TRUNCATE, unless the part has been in another tablespace in
+// the meantime. That alone is no proof.
+func (m Migration) LooksTruncated(p Part) bool {
+	was, wasThere := m.Was.Files[p.OID]
+	return wasThere && p.isNextToItsIndex && was.Tablespace == p.Tablespace
 }

@@ -54,6 +54,7 @@ type relation struct {
 	OID, FileNode, Schema uint32
 	Toast, Tablespace     uint32
 	IsNextToItsIndex      bool // see Part.isNextToItsIndex
+	HasIndex              bool
 	IsDefault             bool // it is a default partition
 	Name, SQLName         string
 	SQLSchema, Role       string
@@ -95,7 +96,7 @@ const relationsQuery = `
 	select c.oid::int8, relfilenode::int8 as fileNode, relnamespace::int8 as schema, nspname || '.' || relname as name,
 		quote_ident(nspname) || '.' || quote_ident(relname) as sqlName, quote_ident(nspname) as sqlSchema, quote_ident(current_user) as role,
 		relkind as kind, relpersistence = 'p' as isLogged, c.xmin::text,
-		reltoastrelid::int8 as toast, reltablespace::int8 as tablespace,
+		reltoastrelid::int8 as toast, reltablespace::int8 as tablespace, relhasindex as hasIndex,
 		exists (select from pg_class other where other.relfilenode::int8 = c.relfilenode::int8 + 1
 			and other.oid = any(array(select indexrelid from pg_index where indrelid = c.oid) || c.reltoastrelid)) as isNextToItsIndex,
 		c.oid in (select partdefid from pg_partitioned_table) as isDefault,
@@ -149,15 +150,18 @@ type typeRow struct {
 	Scale              int      // of money
 }
 
+// label stands for the label of an enum. Outside of UTF-8 it may have a byte that cannot be sent.
+const label = `case when getdatabaseencoding() = 'UTF8' then enumlabel::text else md5(enumlabel) end`
+
 const typesQuery = `
 	select t.oid::int8, typbasetype::int8 as base, typtypmod as modifier, typndims as dimensions,
 		case when typinput = 'array_in'::regproc then typelem::int8 end as element,
 		(select e.typdelim from pg_type e where e.oid = t.typelem) as delimiter,
 		array(select atttypid::int8 from pg_attribute where attrelid = typrelid and attnum > 0 and not attisdropped
 			union select rngsubtype::int8 from pg_range where t.oid in (rngtypid, rngmultitypid) order by 1) as parts,
-		concat((select string_agg(enumlabel || e.xmin::text, ',' order by e.oid) from pg_enum e where enumtypid = t.oid),
+		concat((select string_agg(` + label + ` || e.xmin::text, ',' order by e.oid) from pg_enum e where enumtypid = t.oid),
 			(select string_agg(attnum || ':' || atttypid, ',' order by attnum) from pg_attribute where attrelid = typrelid and attnum > 0)) as definition,
-		array(select lpad(e.oid::text, 10, '0') || enumlabel || e.xmin::text from pg_enum e where enumtypid = t.oid) as labels
+		array(select lpad(e.oid::text, 10, '0') || ` + label + ` || e.xmin::text from pg_enum e where enumtypid = t.oid) as labels
 	from pg_type t where t.oid = any($1::oid[])`
 
 // types has the rows of some types and of all that these are made of.

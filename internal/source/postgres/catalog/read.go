@@ -72,8 +72,6 @@ type reader struct {
 	attributes  map[uint32][]attribute // by relation
 	children    map[uint32][]child     // the same
 	types       types
-
-	hasPartitioned bool // one of the relations
 }
 
 func (r *reader) readPublication(ctx context.Context, c *server.Conn, name string) error {
@@ -123,7 +121,6 @@ func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
 			rel.Filter, rel.FilterUses = "", nil
 		}
 		r.relations[rel.OID] = rel
-		r.hasPartitioned = r.hasPartitioned || rel.Kind == "p"
 	}
 	attributes, err := server.Select[attribute](ctx, c, attributesQuery, server.Array(slices.Collect(maps.Keys(r.relations))))
 	if err != nil {
@@ -176,7 +173,6 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 	r.setMembership(t, root)
 	t.Unpublished, t.publishesTruncates = r.publication.Lacks, r.publication.HasTruncate
 	t.IsViaRoot = r.publication.IsViaRoot
-	t.mayHaveBeenPartition = t.IsViaRoot && r.hasPartitioned
 	t.HasLateRouting = r.version <= 14
 	t.HasOpenPublication = r.publication.HasAll || len(r.publication.Schemas) > 0
 	for _, a := range r.attributes[root.OID] {
@@ -210,7 +206,7 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		t.layouts[leaf.OID] = r.attributes[leaf.OID]
 		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)), r.unpublishedIdentity(root, leaf))
 	}
-	if slices.Contains(t.Unpublished, "update") && slices.Contains(t.Unpublished, "delete") {
+	if t.SendsOnlyInserts() {
 		t.Breaks = "" // these need no replica identity then
 	}
 	t.Omissions = r.omissions(root, t)
@@ -323,7 +319,7 @@ func (r *reader) part(root, leaf *relation) Part {
 	id := fmt.Sprintf("%s-%x", digest(facts...), leaf.FileNode)
 	p := Part{ID: id, OID: leaf.OID, From: leaf.from(), FromOID: leaf.OID, Filter: cmp.Or(sender.Filter, "true"), FilterUses: sender.FilterUses, IsDefault: isDefault}
 	p.Storage = Storage{File: leaf.FileNode, Toast: leaf.Toast, Tablespace: leaf.Tablespace}
-	p.isNextToItsIndex = leaf.IsNextToItsIndex
+	p.isNextToItsIndex, p.HasIndexOrToast = leaf.IsNextToItsIndex, leaf.HasIndex || leaf.Toast != 0
 	p.ChangedBy = parseXid(leaf.Xmin)
 	wasCreatedAsPart := leaf.SchemaXmin == leaf.ParentXmin
 	if wasCreatedAsPart && !hasLaterParent {

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
@@ -131,8 +132,8 @@ func (r *Record) Table(oid uint32, types pgtype.Definitions) *Table {
 	}
 	slices.Sort(t.Key)
 	t.layouts = map[uint32][]attribute{oid: t.attributes}
-	for part, storage := range r.Files {
-		t.Parts = append(t.Parts, Part{OID: part, Storage: storage})
+	for _, part := range slices.Sorted(maps.Keys(r.Files)) {
+		t.Parts = append(t.Parts, Part{OID: part, Storage: r.Files[part]})
 	}
 	return t
 }

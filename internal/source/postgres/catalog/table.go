@@ -57,9 +57,8 @@ type Table struct {
 	keyIndexes []uint32
 	types      pgtype.Definitions
 
-	publishesTruncates   bool
-	mayHaveBeenPartition bool // for a while, of a table under whose name its changes were sent, and without its TRUNCATE
-	isRemembered         bool // it is made from a Record
+	publishesTruncates bool
+	isRemembered       bool // it is made from a Record
 
 	// As in Record.
 	place, publicationAttributes string
@@ -89,6 +88,8 @@ type Part struct {
 
 	// ChangedBy is the last transaction that has truncated, rewritten or otherwise altered it.
 	ChangedBy pgoutput.Xid
+
+	HasIndexOrToast bool
 
 	// isNextToItsIndex says that the number of its file is followed by that of one of its indexes, or of its table for large values.
 	// Only TRUNCATE and SET TABLESPACE number files so. A rewrite creates a table first, whose types take the next two numbers.
@@ -200,13 +201,18 @@ func (t *Table) MayHaveBeenUnlogged() bool { return t.HasOpenPublication || t.Is
 // HidesPartTruncates reports whether the stream has the TRUNCATE of the table at most, and never that of a single partition.
 func (t *Table) HidesPartTruncates() bool { return t.IsViaRoot && t.IsPartitioned() }
 
-// SendsTruncates reports whether the stream has each TRUNCATE of each part.
+// SendsTruncates reports whether the stream has each TRUNCATE of each part. With IsViaRoot, any table may have been a partition for a while.
 func (t *Table) SendsTruncates() bool {
-	return t.publishesTruncates && !t.HidesPartTruncates() && !t.mayHaveBeenPartition
+	return t.publishesTruncates && !t.IsViaRoot
 }
 
 // KeepsDeletedRows reports whether the publication leaves out deletes, so that a topic has rows that the table no longer has.
 func (t *Table) KeepsDeletedRows() bool { return slices.Contains(t.Unpublished, "delete") }
+
+// SendsOnlyInserts reports whether the publication leaves out updates too, so that a topic has its rows as they were inserted.
+func (t *Table) SendsOnlyInserts() bool {
+	return t.KeepsDeletedRows() && slices.Contains(t.Unpublished, "update")
+}
 
 // HasPart reports whether an OID is that of the table or of one of its parts.
 func (t *Table) HasPart(oid uint32) bool {

@@ -109,6 +109,8 @@ func explainConnect(ctx context.Context, a Address, err error) error {
 		return fmt.Errorf("connect to %s: %w; neither the address, PGPASSWORD nor the password file has a password", a, explain(ctx, err))
 	case isAnswer || ctx.Err() != nil:
 		return fmt.Errorf("connect to %s: %w", a, explain(ctx, err))
+	case strings.Contains(text, "channel binding") || strings.Contains(text, "channel_binding") || strings.Contains(text, "require_auth"):
+		return fmt.Errorf("%w: %s", failure.ErrDenied, text)
 	case isRefused:
 		return fmt.Errorf("%w: %s", failure.ErrDenied, text+"; check sslmode and sslrootcert")
 	}
