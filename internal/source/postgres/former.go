@@ -208,7 +208,7 @@ func (t *table) settleDeparture() {
 		gone.successor = t.feed.members[i]
 	}
 	hasGap := t.feed.window.gapOf(*s) != ""
-	hasEndedEarlier := s.definition != nil && s.definition.Left != 0 && !t.isNamed
+	hasEndedEarlier := s.left() != 0 && !t.isNamed
 	gone.isRetired = false
 	switch {
 	case !t.hasCursorOfTable():
@@ -216,12 +216,30 @@ func (t *table) settleDeparture() {
 	case !t.IsGone():
 	case s.definition != nil && s.definition.IsAbandoned, hasGap && (gone.isRecorded || hasEndedEarlier):
 		gone.isRetired = true
-	case !gone.isRecorded || s.isOpen || s.cursor.Copy.IsActive:
-	case gone.successor != nil:
-		gone.isRetired = gone.successor.hasCursorOfTable() && s.position() >= gone.successor.loaded.position()
-	default:
+	case s.left() == 0 || s.isOpen || s.cursor.Copy.IsActive:
+	case slices.ContainsFunc(t.feed.members, t.isSucceededBy):
+		gone.isRetired = true
+	case gone.isRecorded && gone.successor == nil:
 		gone.isRetired = s.position() >= gone.left
 	}
+}
+
+// left returns definition.Left, or 0 without a definition.
+func (s *state) left() manifest.LSN {
+	if s.definition == nil {
+		return 0
+	}
+	return s.definition.Left
+}
+
+// isSucceededBy reports whether another topic has had the table later, and goes on where this one ends. The table may have lost that
+// topic's name too.
+func (t *table) isSucceededBy(other *table) bool {
+	if other == t || other.loadErr != nil || other.loaded.cursor == nil || other.loaded.cursor.Table.OID != t.definition.OID {
+		return false
+	}
+	isLater := other.former == nil || other.loaded.left() == 0 || other.loaded.left() > t.loaded.left()
+	return isLater && t.loaded.position() >= other.loaded.position()
 }
 
 // whyAbandoned returns why the topic of a table that is gone cannot import its last changes, or "" if it can or need not.

@@ -22,6 +22,7 @@ type layout struct {
 	fits bool
 
 	hasTableKey bool // the key has the columns of the table's key, perhaps under other names
+	isKeyUnique bool // the replica identity is an index on just these columns
 
 	// misnamed has the names that stand for another column than they do now, and the names that those columns have now.
 	misnamed []string
@@ -86,6 +87,8 @@ func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, was *catalog.Record
 	}
 	l := newLayout(all, key, drop)
 	l.hasTableKey = isTableKey
+	isOtherIdentity := func(c pgoutput.Column) bool { return c.IsIdentity != slices.Contains(key, c.Name) }
+	l.isKeyUnique = isTableKey && !m.HasFullIdentity && !slices.ContainsFunc(m.Columns, isOtherIdentity)
 	l.fits = fits && isTableKey && slices.Equal(key, t.Key) && t.IsInOrder(m.Table, names)
 	for at, name := range names {
 		if now := t.NameOf(numbers[at]); now != name {

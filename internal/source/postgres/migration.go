@@ -121,8 +121,9 @@ func (was *carried) carryParts(s *state, now *fingerprint) {
 
 // carryColumns is for a table that no ALTER TABLE has rewritten.
 func (was *carried) carryColumns(m catalog.Migration, s *state) {
-	// The rest of a cut window can still show that columns have had each other's names.
-	trustsNames := !s.isCut && m.KeepsKeyIndex()
+	// The rest of a cut window can still show that columns have had each other's names, or rows each other's keys.
+	hasUniqueKey := m.KeepsKeyIndex() || !s.mayShareKeys
+	trustsNames := !s.isCut && hasUniqueKey
 	for _, c := range m.Now.Columns {
 		number := m.Now.NumberOf(c.Name)
 		isSame := m.KeepsName(number) && m.KeepsSpelling(number)

@@ -49,6 +49,7 @@ type state struct {
 	truncated     map[uint32]bool // see lane.truncated
 	truncatesSome bool            // see lane.truncatesSome
 	misnamed      map[string]bool // see lane.misnamed
+	mayShareKeys  bool            // see lane.mayShareKeys
 	evidence      evidence
 	writes        partWrites
 	isCut         bool // it has ended early, so any part may have more changes
@@ -280,7 +281,7 @@ func (w *window) gapOf(s state) string {
 		return "the table is now read from another cluster of Postgres"
 	case at > w.flushed, s.isDiverged:
 		return "the log of Postgres is not the one that the topic has read, as after a restore of the database"
-	case at < w.confirmed && s.definition != nil && s.definition.Left != 0 && !w.isNewSlot:
+	case at < w.confirmed && s.left() != 0 && !w.isNewSlot:
 		return "the topic has not followed the table while that had another name, or was a partition"
 	case at < w.confirmed && w.isNewSlot:
 		return fmt.Sprintf("the replication slot %s was lost or is new, so the changes from %s to %s cannot be read", w.slot, at, w.confirmed)

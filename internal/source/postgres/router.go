@@ -42,7 +42,8 @@ type lane struct {
 	isPartitioned bool
 	writes        partWrites // only if it is
 
-	misnamed map[string]bool // see layout.misnamed; of all changes in the queue
+	misnamed     map[string]bool // see layout.misnamed; of all changes in the queue
+	mayShareKeys bool            // one of them does not show that the key was unique; see layout.isKeyUnique
 
 	truncates // see truncate.go
 
@@ -51,10 +52,11 @@ type lane struct {
 
 // relation is a Relation message.
 type relation struct {
-	message  []byte
-	fits     bool // see layout.fits
-	misnamed []string
-	tellsRow bool // an update or a delete says which row it has changed
+	message     []byte
+	fits        bool // see layout.fits
+	misnamed    []string
+	isKeyUnique bool // see layout
+	tellsRow    bool // an update or a delete says which row it has changed
 }
 
 // router divides a stream among the lanes of its tables.
@@ -178,7 +180,7 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 				}
 			}
 			l := layoutOfRelation(m, lanes[0].table, lanes[0].record, r.types, nil)
-			r.relations[m.Table] = &relation{message: bytes.Clone(data), fits: l.fits, misnamed: l.misnamed, tellsRow: len(l.key) > 0 || m.HasFullIdentity}
+			r.relations[m.Table] = &relation{message: bytes.Clone(data), fits: l.fits, misnamed: l.misnamed, isKeyUnique: l.isKeyUnique, tellsRow: len(l.key) > 0 || m.HasFullIdentity}
 		}
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
 		r.noteDiverted(describes, m.Table)
@@ -245,6 +247,7 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	}
 	if l.described[oid] != rel {
 		l.described[oid] = rel
+		l.mayShareKeys = l.mayShareKeys || !rel.isKeyUnique
 		for _, name := range rel.misnamed {
 			l.misnamed[name] = true
 		}

@@ -100,7 +100,7 @@ func (t *table) plan(s state) plan {
 	}
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
 	s.misfit = t.lane.misfit
-	s.misnamed, s.evidence = t.lane.misnamed, t.evidence
+	s.misnamed, s.mayShareKeys, s.evidence = t.lane.misnamed, t.lane.mayShareKeys, t.evidence
 	if t.lane.hasChangesFrom(s.position()) {
 		s.truncated, s.truncatesSome = t.lane.truncated, t.lane.truncatesSome
 	}
