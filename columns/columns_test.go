@@ -44,7 +44,8 @@ func TestNumbersGetTheLowestTypeThatIsExact(t *testing.T) {
 		"0.3000000000000000400001": String, "1e400": String, "1e-400": String, "5e-324": Double, "0.0e9": Double,
 		"1e22": Double, "123456789012345678901": String, "1.7976931348623157e308": Double, "3e-324": String,
 		"19.989999999999998": Double, "1.998999999999999844e+01": Double, "4.9E-324": Double, "1.9999999999999998E23": Double,
-		"19.989999999999997": String, "18446744073709551616": String, "18446744073709551616.0": Double, "9007199254740993.0": String,
+		"19.989999999999997": String, "18446744073709551616": String, "18446744073709551616.0": String, "9007199254740993.0": String,
+		"1234567890123456.2": Double, "1234567890123456.25": String,
 	} {
 		if got := numberType([]byte(text)); got != want {
 			t.Errorf("%s is %v, want %v", text, got, want)
@@ -68,6 +69,9 @@ func TestAFloatColumnTakesEverySpellingOfItsValues(t *testing.T) {
 		text := strconv.FormatFloat(want, rapid.SampledFrom([]byte("eE")).Draw(t, "form"), precision, 64)
 		if 1e-3 < math.Abs(want) && math.Abs(want) < 1e30 && rapid.Bool().Draw(t, "without exponent") {
 			text = strconv.FormatFloat(want, 'f', precision+3, 64)
+			if size == 64 {
+				all = []Schema{given, row(declared.Double)} // an inferred column takes so many digits for a decimal
+			}
 		}
 		for i, s := range all {
 			value := text
@@ -79,6 +83,17 @@ func TestAFloatColumnTakesEverySpellingOfItsValues(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestADoubleColumnRoundsNoNumber(t *testing.T) {
+	for text, want := range map[string]bool{
+		"9007199254740992.5": false, "99999999999999.991": false, "9007199254740993e10": false, "9007199254740.993": false,
+		"19.989999999999997": false, "19.989999999999998": true, "1234567890123456.25": true, "0.100000000000000006": true,
+	} {
+		if got := isFloat([]byte(text), 64); got != want {
+			t.Errorf("%s fits: %t, want %t", text, got, want)
+		}
+	}
 }
 
 // jsonValues are values of all types, near the bounds of each.

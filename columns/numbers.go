@@ -77,7 +77,7 @@ type spelling int
 
 const (
 	rounded  spelling = iota // the float loses digits of the number
-	loose                    // no more digits than programs print for a double, but the last one is not that of the double
+	lengthy                  // as faithful, but with over 17 digits and no exponent, as decimals are written: 1234567890123456.25
 	faithful                 // the float has these digits, if it is printed with as many: 19.989999999999998 for 19.99
 	shortest                 // the fewest digits that tell the float from its neighbours
 )
@@ -94,21 +94,18 @@ func parseFloat(text []byte, size int) (float64, spelling) {
 		return e == exponent && bytes.Equal(printed, digits)
 	}
 	const (
-		printedDigits  = 17        // tell any two doubles apart
-		longestDouble  = 767       // digits of its exact value
-		longestID      = 20        // digits of 64 bits
-		smallestNormal = 0x1p-1022 // smaller doubles have fewer digits
+		printedDigits = 17  // tell any two doubles apart
+		longestDouble = 767 // digits of its exact value
 	)
-	mayBeID := len(digits) <= exponent && exponent <= longestID
 	switch {
 	case printsAs(-1):
 		return f, shortest
-	case len(digits) <= longestDouble && printsAs(len(digits)-1):
-		return f, faithful
-	case size == 64 && len(digits) <= printedDigits && !mayBeID && math.Abs(f) >= smallestNormal:
-		return f, loose // as the fast printers of some JSON libraries write it
+	case len(digits) > longestDouble || !printsAs(len(digits)-1):
+		return f, rounded
+	case len(digits) > printedDigits && !bytes.ContainsAny(text, "eE"):
+		return f, lengthy
 	}
-	return f, rounded
+	return f, faithful
 }
 
 func isFloat(text []byte, size int) bool {
