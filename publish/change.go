@@ -84,18 +84,26 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	return c, r.keepSchema(ctx, &found)
 }
 
-// renamed describes the columns that the format of the table gives another name: new ones of fields, and all
-// while the table may have the names of an earlier release. was is the schema of the table until now.
+// renamed describes the columns that the format of the table gives another name: new ones of fields, those that must give
+// their name to a new field, and all while the table may have the names of an earlier release. was is the schema of the
+// table until now.
 func (r *run) renamed(was *columns.Schema) (all []string) {
-	inTable, known := r.columns(), was.Names()
+	if r.snapshot.Number == nil {
+		return nil
+	}
+	inTable, wasInTable, known := r.columns(), r.snapshot.Number(was.Arrow()), was.Names()
 	for i, name := range r.schema.Names() {
 		other := inTable.Field(i).Name
 		if other == name {
 			continue
 		}
-		isNewField := i < len(r.schema.Columns()) && !slices.Contains(known, name)
-		if isNewField || r.snapshot.IsAltered {
+		at := slices.Index(known, name)
+		isNewField := i < len(r.schema.Columns()) && at < 0
+		switch {
+		case isNewField || r.snapshot.IsAltered:
 			all = append(all, fmt.Sprintf("%s is called %s, because the format does not allow its name", name, other))
+		case at >= 0 && wasInTable.Field(at).Name != other:
+			all = append(all, fmt.Sprintf("%s is called %s and no longer %s, because other fields have come or gone", name, other, wasInTable.Field(at).Name))
 		}
 	}
 	return all

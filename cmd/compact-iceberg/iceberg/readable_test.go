@@ -101,7 +101,9 @@ func TestAFileIsWrittenAgainWhenTheNameOfItsColumnPassesToAnotherField(t *testin
 		t.Errorf("a new column gives %+v, want one written row and no warning", r)
 	}
 	first := o.latest().Files
-	o.add(fmt.Sprintf(`c={"_deleted_":3,"text":%q}`, padding))
+	if r := o.add(fmt.Sprintf(`c={"_deleted_":3,"text":%q}`, padding)); !strings.Contains(r.Surprises, "_deleted is called _deleted__ and no longer _deleted_") {
+		t.Errorf("got the warning %q", r.Surprises)
+	}
 	for _, f := range o.latest().Files {
 		if slices.ContainsFunc(first, func(old *publish.File) bool { return old.Path == f.Path }) {
 			t.Errorf("%s stays, and gives _deleted_ the values of _deleted", f.Path)
