@@ -105,7 +105,7 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 		return m.storeTypes(t.withNext(m.Last, all))
 	}
 	if t.Declared.Kind != declared.Struct {
-		t = m.decideZones(t)
+		t = m.decideFirstZones(t)
 	}
 	replaced := make(map[string]bool)
 	for i, f := range all.Fields {

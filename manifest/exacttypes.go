@@ -92,7 +92,7 @@ func (m *Manifest) replaceTypes(ctx context.Context, rows declared.Type) ([]chan
 	}
 	m.require(exactTypes)
 	if t.newest().Kind != declared.Struct {
-		t = m.decideZones(t)
+		t = m.decideFirstZones(t)
 	}
 	if earlier := t.ofLog(m.RetainedAfter); earlier.Kind == declared.Struct {
 		t.Replaced = nextTypes{Through: m.Last, Declared: earlier}

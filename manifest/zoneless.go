@@ -1,15 +1,18 @@
 package manifest
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 )
 
 // An input can declare timestamps without a zone, as Postgres does for the type timestamp. Their columns have no zone
 // either, so that every engine shows the same date and time. Release 8874cbe and earlier took them as UTC, and a column
 // must not change its type unasked. So a topic decides once, in types.IsZoneless: when its first types are declared,
-// and again when the user resets them. A topic whose first types an earlier release has stored keeps UTC.
+// and again when the user resets them. A topic whose first types an earlier release has stored keeps UTC,
+// and so does one whose tables have inferred timestamps by then.
 //
 // Delta Lake has that type only for readers of version 3, and table_mode=copy-on-write promises version 1. So a topic
 // decides for UTC in that mode, and one that has decided otherwise gets UTC for as long as it has the mode.
@@ -22,6 +25,17 @@ var zonelessTimes = feature{name: "zoneless_times", need: byWriters}
 func (m *Manifest) decideZones(t types) types {
 	t.IsZoneless = !m.Settings.CopyOnWrite
 	return t
+}
+
+// decideFirstZones is decideZones for the first declared types. Nobody has asked for other columns, so a topic keeps UTC if its
+// tables may have a timestamp already.
+func (m *Manifest) decideFirstZones(t types) types {
+	inferred, err := columns.Decode(cmp.Or(t.Columns, "*")) // whoever uses the columns reports the error
+	mayHaveTimes := func(c columns.Column) bool { return c.Type == columns.Timestamp || c.Type == columns.Nested }
+	if err != nil || slices.ContainsFunc(inferred.Columns(), mayHaveTimes) {
+		return t
+	}
+	return m.decideZones(t)
 }
 
 // hasZonelessTimes reports whether the topic has columns without a zone, or gets them when its horizon moves.

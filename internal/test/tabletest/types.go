@@ -169,6 +169,14 @@ func TimesWithoutAZoneKeepNone(t *testing.T, format Format) {
 			w.wantZoneless(zoneless, "never was timestamp and is timestamp without a zone")
 		}
 	}
+
+	w := newWorld(t, format, "columns=detect")
+	w.appendRows(`a={"wall":"2026-03-01T02:00:00+02:00"}`)
+	w.compact()
+	w.wantZoneless("", "")
+	w.commitCursor(manifest.Append{ConsistentAt: "0/1", Types: rowType("wall local_timestamp")}, false)
+	w.compact()
+	w.wantZoneless("", "") // the table had the column before its type was declared
 }
 
 // wantZoneless publishes, and compares the columns that have no zone in the table's one file, and a part of the warning.
