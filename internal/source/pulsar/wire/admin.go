@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -42,6 +43,8 @@ func (c *Client) BlockingQuotas(ctx context.Context, admin *url.URL, topic strin
 }
 
 // get decodes an answer of the admin API. A broker redirects the request to the owner of the topic, which needs the token too.
+// But the address may also be a gateway that redirects anywhere. So the token goes only to the host of the address, and to
+// brokers that have got it already. Any other host is asked without it.
 func (c *Client) get(ctx context.Context, address *url.URL, answer any) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
 	if err != nil {
@@ -62,6 +65,9 @@ func (c *Client) get(ctx context.Context, address *url.URL, answer any) error {
 				return errors.New("it redirects too often, or to another scheme")
 			}
 			next.Header = request.Header.Clone()
+			if host := next.URL.Hostname(); !strings.EqualFold(host, address.Hostname()) && !c.hasLoggedInAt(host) {
+				next.Header.Del("Authorization")
+			}
 			return nil
 		},
 	}
@@ -74,4 +80,18 @@ func (c *Client) get(ctx context.Context, address *url.URL, answer any) error {
 		return fmt.Errorf("the admin API answers %s", response.Status)
 	}
 	return json.UnmarshalRead(io.LimitReader(response.Body, 1<<20), answer)
+}
+
+// hasLoggedInAt reports whether the client has connected to a broker on a host, directly or through a proxy.
+func (c *Client) hasLoggedInAt(host string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for to := range c.conns {
+		for _, address := range []string{to.host, to.broker} {
+			if name, _, err := net.SplitHostPort(address); err == nil && strings.EqualFold(name, host) {
+				return true
+			}
+		}
+	}
+	return false
 }
