@@ -48,7 +48,7 @@ var features = []feature{
 	rekeying,
 	mergedPartitions,
 	pulsarCursor,
-	pulsarProtobuf,
+	pulsarDecoding,
 	postgresCursor,
 	postgresMoney,
 	consistentPoints,

@@ -17,9 +17,10 @@ type Pulsar struct {
 
 	IsPartitioned bool `json:"partitioned,omitzero"` // so positions are assigned, and are no message ids
 
-	// DecodesProtobuf says that messages with a native Protobuf schema are stored as JSON. A topic that has read messages
-	// without it keeps their bytes.
-	DecodesProtobuf bool `json:"decodes_protobuf,omitzero"`
+	// DecodesAll says that messages with a native Protobuf schema, and those that name no schema version, are decoded like
+	// all others. It is set if the first messages have a schema that changes their bytes. A topic that has read messages
+	// without it keeps the bytes of those two kinds.
+	DecodesAll bool `json:"decodes_all,omitzero"`
 
 	// Siblings is set if the source is one partition of several, and is how many there were at the last import.
 	Siblings int `json:"siblings,omitempty"`
@@ -103,6 +104,6 @@ func (m *Manifest) Subscriptions() (list []string) {
 
 var pulsarCursor = feature{name: "pulsar_cursor", need: byWriters, isUsed: (*Manifest).ReadsPulsar}
 
-var pulsarProtobuf = feature{name: "pulsar_protobuf", need: byWriters, isUsed: func(m *Manifest) bool {
-	return slices.ContainsFunc(m.Merged, func(s Merged) bool { return s.Pulsar != nil && s.Pulsar.DecodesProtobuf })
+var pulsarDecoding = feature{name: "pulsar_decoding", need: byWriters, isUsed: func(m *Manifest) bool {
+	return slices.ContainsFunc(m.Merged, func(s Merged) bool { return s.Pulsar != nil && s.Pulsar.DecodesAll })
 }}

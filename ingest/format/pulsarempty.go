@@ -15,6 +15,8 @@ import (
 //   - Its schema has no empty value. The decoders of schemas see to that.
 //   - The options take a key, a value or a change event from it.
 //   - The other values of the topic are JSON objects.
+//
+// Where the other values do not tell, the record is Unsure.
 
 // emptyPayloads is a layer over the formats of Pulsar for the last two cases.
 type emptyPayloads struct {
@@ -23,6 +25,7 @@ type emptyPayloads struct {
 
 	hasRows, hasOthers bool // among the values so far: JSON objects, and anything else
 	hasRecalled        bool // the values of earlier inputs count, too
+	hasStoredEmpty     bool // the topic has an empty value from an earlier input
 	hasWarned          bool
 }
 
@@ -41,7 +44,7 @@ func (f *emptyPayloads) Next(rec *Record) error {
 				m.Value = nil
 			}
 		case mapping.StoredValues(s.Findings) != nil:
-			if err := f.judge(m, rec.mayBeEmpty); err != nil {
+			if err := f.judge(rec, m); err != nil {
 				return err
 			}
 		}
@@ -49,28 +52,41 @@ func (f *emptyPayloads) Next(rec *Record) error {
 	return nil
 }
 
-// judge decides about an empty payload by the other values of the topic. isText says that its schema is that of strings.
-func (f *emptyPayloads) judge(m *segments.Message, isText bool) error {
+// judge decides about an empty payload by the other values of the topic.
+func (f *emptyPayloads) judge(rec *Record, m *segments.Message) error {
 	if err := f.recall(); err != nil {
 		return err
 	}
-	// If a topic begins with an empty payload, nothing is known yet. A table is then taken to be one of rows.
-	expectsRows := !f.hasOthers && !isText && f.settings.NeedsKeys
+	s := f.settings
+	hasTable := s.NeedsKeys || s.IsForEventTable
+	mayBeValue := f.hasOthers || f.hasStoredEmpty || rec.mayBeEmpty
 	switch {
-	case !f.hasRows && !expectsRows:
-	case m.Key != nil:
+	case m.Key == nil:
+		if f.hasRows && s.IsForEventTable && !f.hasWarned {
+			f.hasWarned = true
+			s.Warn("a message has an empty payload and no key, so its row has no values")
+		}
+	case f.hasRows:
 		m.Kind = segments.KindTombstone // the value stays empty, so the message is the same if it is read again
-	case f.settings.IsForEventTable && !f.hasWarned:
-		f.hasWarned = true
-		f.settings.Warn("a message has an empty payload and no key, so its row has no values")
+		if f.hasOthers {
+			rec.Unsure = "an empty payload has deleted its key, but it may be a value, because only some values of the topic are JSON objects; " +
+				"if it is a delete, set empty_is_tombstone=true"
+		}
+	case hasTable && !mayBeValue: // the topic begins with a delete, or it is a set of keys
+		rec.Unsure = "an empty payload was stored as a value, because the topic has no other values yet, but Pulsar's compaction takes it for a delete; " +
+			"if it is one, set empty_is_tombstone=true"
 	}
 	return nil
 }
 
 func (f *emptyPayloads) see(value []byte) {
-	if !f.hasRows && len(value) > 0 {
-		f.hasRows = isJSONObject(value)
-		f.hasOthers = !f.hasRows
+	switch {
+	case len(value) == 0:
+	case f.hasRows && value[0] == '{': // spares the parsing of each row
+	case isJSONObject(value):
+		f.hasRows = true
+	default:
+		f.hasOthers = true
 	}
 }
 
@@ -79,19 +95,23 @@ func (f *emptyPayloads) recall() error {
 	if f.hasRows || f.hasRecalled {
 		return nil
 	}
-	const enough = 100
-	seen := 0
+	const enough, enoughEmpty = 100, 100_000 // an earlier release has stored deletes as empty values, so those say less
+	seen, seenEmpty := 0, 0
 	for value, err := range mapping.StoredValues(f.settings.Findings) {
 		if err != nil {
 			return err
 		}
 		f.see(value)
-		seen++
-		if f.hasRows || seen == enough {
+		if len(value) == 0 {
+			seenEmpty++
+		} else {
+			seen++
+		}
+		if f.hasRows || seen == enough || seenEmpty == enoughEmpty {
 			break
 		}
 	}
-	f.hasRecalled = true
+	f.hasRecalled, f.hasStoredEmpty = true, seenEmpty > 0
 	return nil
 }
 

@@ -142,16 +142,34 @@ func (f pulsarLive) applySchema(rec *Record) error {
 		}
 		f.schemas[string(version)] = decoders
 	}
-	err := decodeWithFirstFit(rec, decoders)
-	switch {
-	case err == nil:
-		return nil
-	case len(version) > 0:
-		return Entries.BadRecord(rec, err)
-	case isJSONObject(rec.Messages[0].Value): // as from before the topic had a schema
+	if len(version) == 0 {
+		decodeUnversioned(rec, decoders)
 		return nil
 	}
-	return Entries.BadRecord(rec, fmt.Errorf("it names no schema version, and does not fit the schema of its topic: %w", err))
+	if err := decodeWithFirstFit(rec, decoders); err != nil {
+		return Entries.BadRecord(rec, err)
+	}
+	return nil
+}
+
+// decodeUnversioned decodes a message that names no schema version. It may have been sent before the topic had a schema, and
+// binary formats accept many texts by chance: as Avro, {"id":1,"name":"a"} is the number -62 and a string of 17 bytes. So
+// a JSON object stays as it is, and so does a message that fits no schema.
+func decodeUnversioned(rec *Record, decoders []*pulsarDecoder) {
+	if len(decoders) == 0 {
+		return
+	}
+	latest, sent := decoders[0], rec.Messages[0]
+	isAmbiguous := !latest.isInline && (latest.key.fitsAsText(sent.Key) || latest.value.fitsAsText(sent.Value))
+	changesValues := latest.isInline || latest.value.isBinary() || pulsarSizes[latest.value.kind] > 0
+	isPlain := changesValues && isJSONObject(sent.Value)
+	switch {
+	case !isPlain && decodeWithFirstFit(rec, decoders) != nil:
+		rec.Unsure = "a message names no schema version and does not fit the schema of its topic, so it was stored unchanged; " +
+			"the option schema names another"
+	case isAmbiguous:
+		rec.Unsure = "a message names no schema version, and can be either text or a binary number of the topic's schema"
+	}
 }
 
 // fetchDecoders returns the decoder of a version. For no version it returns those of all that the topic has, the latest first:
@@ -199,15 +217,12 @@ func (f pulsarLive) fetchDecoders(version []byte) ([]*pulsarDecoder, error) {
 // decodeWithFirstFit decodes a record with the first decoder that accepts it. If none does, the record stays as it is, and the error is
 // that of the first. Avro has no field names in its data, so the record is Unsure if another version reads it differently.
 func decodeWithFirstFit(rec *Record, decoders []*pulsarDecoder) (firstErr error) {
-	if len(decoders) == 0 {
-		return nil
-	}
-	asSent := rec.Messages[0]
+	undecoded, asSent := *rec, rec.Messages[0]
 	for i, d := range decoders {
 		if err := d.decode(rec); err != nil {
 			firstErr = cmp.Or(firstErr, err)
 			rec.Messages[0] = asSent
-			*rec = Record{Line: rec.Line, ID: rec.ID, Messages: rec.Messages}
+			*rec = undecoded
 			continue
 		}
 		if d.key.kind != "AVRO" && d.value.kind != "AVRO" {

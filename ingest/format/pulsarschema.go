@@ -193,6 +193,11 @@ var pulsarSizes = map[string]int{
 	"BOOLEAN": 1, "INT8": 1, "INT16": 2, "INT32": 4, "INT64": 8, "FLOAT": 4, "DOUBLE": 8, "DATE": 8, "TIME": 8, "TIMESTAMP": 8,
 }
 
+// fitsAsText reports whether data has the size of the part's binary number, but is also JSON, as the text 1234 is for INT32.
+func (p *pulsarPart) fitsAsText(data []byte) bool {
+	return len(data) > 0 && len(data) == pulsarSizes[p.kind] && jsontext.Value(data).IsValid()
+}
+
 // textOf returns a number as text, and the data of any other type as it is.
 func (p *pulsarPart) textOf(data []byte) ([]byte, error) {
 	size, isNumber := pulsarSizes[p.kind]

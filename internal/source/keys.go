@@ -43,7 +43,8 @@ func keysOf(t *manifest.Topic) func(context.Context) iter.Seq2[[]byte, error] {
 func valuesOf(ctx context.Context, t *manifest.Topic) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for m, err := range Read(ctx, t, readerlib.Options{View: readerlib.Compacted}) {
-			if (err != nil || len(m.Value) > 0) && !yield(m.Value, err) {
+			hasValue := m.Value != nil && m.Kind == segments.KindMessage
+			if (err != nil || hasValue) && !yield(m.Value, err) {
 				return
 			}
 		}

@@ -189,7 +189,7 @@ func TestRealUnsubscribeRemovesOnlyTheSubscriptionOfItsTopic(t *testing.T) {
 	}
 }
 
-func TestRealFirstImportsMakeNoBacklogOfRetainedMessages(t *testing.T) {
+func TestRealFirstImportsSubscribeAtTheirCursorOnceTheyHaveOne(t *testing.T) {
 	m := newMirror(t, 0)
 	m.send(strings.Repeat("k="+strings.Repeat("x", 2000)+" ", 20))
 	m.source.Roll()
@@ -211,8 +211,8 @@ func TestRealFirstImportsMakeNoBacklogOfRetainedMessages(t *testing.T) {
 		}
 		return fault.None
 	})
-	if cursor, last := m.acknowledged(), m.source.State().Last; err == nil || cursor != last {
-		t.Fatalf("after the error %v, the cursor is %v, want %v", err, cursor, last)
+	if cursor, last := m.acknowledged(), m.source.State().Last; err == nil || cursor.Ledger >= last.Ledger || cursor.Entry < 0 {
+		t.Fatalf("after the error %v, the cursor is %v, want an entry of a ledger before %v", err, cursor, last)
 	}
 	m.ingest()
 	m.equalsReader()

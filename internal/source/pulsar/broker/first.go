@@ -64,6 +64,7 @@ func (p *partition) beginFirstImport(ctx context.Context) error {
 	hasExpired := p.acknowledged.Entry >= 0 && !p.resynced.Next.IsNone() && p.resynced.First.IsNone() && beginning.Ledger > p.resynced.Next.Ledger
 	p.beginningIsLost = hasWrittenMore || hasExpired || isTrimmed(p.resynced, first.At)
 
+	p.writtenAtStart = written
 	p.end, p.cursor.IsCompacted = later(end, first.At), true
 	p.cursor.Next, p.firstTime = first.At, first.PublishTime
 	if first.At.IsNone() {

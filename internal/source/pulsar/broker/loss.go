@@ -17,7 +17,7 @@ import (
 //
 //   - The reader gets an entry of the cursor's ledger, or of an earlier one.
 //   - That ledger still exists, although the reader gets nothing of it.
-//   - The durable subscription is where the last import has left it.
+//   - The durable subscription is where the last import has left it. A new one proves nothing; see subscription.go.
 //   - No entry was written after the cursor.
 //
 // Otherwise a subscription at a later entry shows that Pulsar has expired unread messages. One at the beginning of a later
@@ -67,7 +67,7 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 		return err
 	}
 	held, passed := p.acknowledged, before(p.cursor.Next)
-	if !held.Before(needless(p.cursor)) && !held.After(passed) {
+	if !p.isUnproven && !held.Before(needless(p.cursor)) && !held.After(passed) {
 		return nil
 	}
 	_, written, err := p.ask(ctx, wire.Subscription{IsAtEnd: true})
@@ -100,6 +100,7 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 		}
 	}
 	p.doubt(manifest.Doubt{Kind: manifest.DoubtMissedRecords, Reason: reason})
+	p.hasGap = true
 	p.cursor.First, p.cursor.Next, p.cursor.Unfinished = lostBeginning, next, segments.None
 	return nil
 }

@@ -26,6 +26,7 @@ type merger struct {
 	*topic
 	to       *source.Import
 	settings ingest.Settings
+	unproven []string // the partitions for which the pass before has left that state; see partition.isUnproven
 
 	*progress
 	run     *appender.Appender
@@ -85,7 +86,7 @@ func (m *merger) open(ctx context.Context, a *appender.Appender) (err error) {
 	m.entries.Schema = m.schemas(ctx, m.to.Job, m.progress, m.settings.Format.Warn)
 	m.noteSiblings()
 	for number, p := range m.partitions {
-		p.doubt = m.raise
+		p.doubt, p.isUnproven = m.raise, slices.Contains(m.unproven, p.name)
 		if p.awaitsCommit && m.to.Env.ResyncOf == nil { // so that nothing is stored without a subscription to follow
 			if err := p.checkSubscription(ctx); err != nil {
 				return err
@@ -281,23 +282,31 @@ func (m *merger) acknowledge(ctx context.Context) error {
 	if m.to.Env.ResyncOf != nil {
 		return nil
 	}
+	hasStoredDoubts := len(m.doubts) == 0 && len(m.markedDoubts) == 0
 	for number, stored := range m.stored.Pulsar.Partitions {
-		if err := m.partitions[number].acknowledge(ctx, stored); err != nil {
+		if err := m.partitions[number].acknowledge(ctx, stored, hasStoredDoubts); err != nil {
 			return fmt.Errorf("the messages are stored, but not acknowledged: %w", err)
 		}
 	}
 	return nil
 }
 
-// hasLeftUnretained reports whether a pass that has reached its end has created the subscription behind that end. Nothing keeps
-// the entries in between.
-func (m *merger) hasLeftUnretained() bool {
-	if !m.isFirst || m.entriesLeft() > 0 {
+// leftUnproven returns the partitions whose new subscription may have come too late.
+func (m *merger) leftUnproven() (names []string) {
+	for _, p := range m.partitions {
+		if p.isUnproven {
+			names = append(names, p.name)
+		}
+	}
+	return names
+}
+
+// lacksSubscription reports whether the pass belongs to a first import that has not subscribed to all that it has opened.
+func (m *merger) lacksSubscription() bool {
+	if m.progress == nil || m.to.Env.ResyncOf != nil {
 		return false
 	}
-	return slices.ContainsFunc(m.partitions, func(p *partition) bool {
-		return p.isSubscribed() && isAhead(p.acknowledged, before(p.cursor.Next))
-	})
+	return slices.ContainsFunc(m.partitions, func(p *partition) bool { return p.awaitsCommit && !p.cursor.Next.IsNone() })
 }
 
 // isOvertaken reports whether another import has committed since this one did.

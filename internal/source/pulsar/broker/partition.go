@@ -27,6 +27,8 @@ type partition struct {
 	allowsLoss   bool
 	isDryRun     bool
 	awaitsCommit bool // before it touches the durable subscription; see subscription.go
+	isUnproven   bool // that subscription is new, and may have come too late to keep the entries after the cursor
+	hasGap       bool // a loss was found since the last acknowledgement
 	doubt        func(manifest.Doubt)
 
 	// cursor is moved by whoever takes the entries. It has passed each entry before the next one is asked for.
@@ -43,6 +45,7 @@ type partition struct {
 	viewEnd         segments.Position // of the compacted view, while the reader reads that
 	isContinuous    bool              // the reader has shown that nothing is missing behind the cursor
 	checkedLedger   int64             // the last one whose beginning was checked for a gap
+	writtenAtStart  segments.Position // the last entry of any kind when a first import began, or None
 	firstTime       segments.Millis   // of the first original in a first import, or 0
 	beginningIsLost bool              // is known, unless the compacted view has it
 
@@ -130,7 +133,7 @@ func (p *partition) look(ctx context.Context) (last segments.Position, err error
 		last, _, err = p.ask(ctx, wire.Subscription{IsAtEnd: true})
 		return last, err
 	}
-	if err := p.hold(ctx, atEarliest); err != nil {
+	if err := p.hold(ctx); err != nil {
 		return last, err
 	}
 	last, p.acknowledged, err = p.holder.Last(ctx)
@@ -145,6 +148,7 @@ func (p *partition) isAbsent(err error) bool {
 // open sets the end.
 func (p *partition) open(ctx context.Context) error {
 	p.end, p.received, p.acknowledged = segments.None, segments.None, segments.None
+	p.writtenAtStart = segments.None
 	err := p.retry(ctx, func() (err error) {
 		if p.cursor.Next.IsNone() {
 			return p.beginFirstImport(ctx)

@@ -16,7 +16,6 @@ type progress struct {
 	state      manifest.Pulsar // without the cursors, which the partitions have
 	partitions []*partition
 
-	isFirst       bool // the topic has no subscription at this source yet
 	continuesCopy bool // the topic has ledgers of Pulsar from another source, and no cursor yet
 }
 
@@ -40,9 +39,9 @@ func (t *topic) load(ctx context.Context, job *source.Job, m *manifest.Manifest)
 		p.state = *known
 	}
 	p.state.Subscription = subscriptionOf(job, cmp.Or(job.Env.ResyncOf, m))
-	p.isFirst = p.stored.Pulsar == nil
+	isFirst := p.stored.Pulsar == nil // the topic has no subscription at this source yet
 	if real := job.Env.ResyncOf; real != nil {
-		p.isFirst = cursorIn(real, func(s manifest.Merged) bool {
+		isFirst = cursorIn(real, func(s manifest.Merged) bool {
 			return s.Topic == t.name && s.Pulsar.Subscription == p.state.Subscription
 		}) == nil
 	}
@@ -54,7 +53,7 @@ func (t *topic) load(ctx context.Context, job *source.Job, m *manifest.Manifest)
 		if number < len(p.state.Partitions) {
 			next.cursor = p.state.Partitions[number]
 		}
-		next.resynced, next.awaitsCommit = resyncedCursor(job, number), p.isFirst
+		next.resynced, next.awaitsCommit = resyncedCursor(job, number), isFirst
 		next.allowsLoss, next.queueBytes = job.Format.AllowIncomplete, queueBytes(job.Env.MaxMemory, max(count, 1))
 		p.partitions = append(p.partitions, next)
 	}

@@ -107,7 +107,54 @@ func TestMessagesWithoutAVersionAreDecodedByTheSchemaOfTheTopic(t *testing.T) {
 	w.hasDoubts()
 
 	w.send("none=\x02\x02\x02")
-	w.fails(ingest.ErrBadRecord, "entry 13:3: it names no schema version")
+	w.add()
+	w.hasState(`earlier={"id":2} json={"id":3} latest={"id":1,"day":"1970-01-02"} ` + "none=\x02\x02\x02")
+	w.hasDoubts(manifest.DoubtInput)
+}
+
+func TestTextWithoutAVersionIsNotTakenForBinaryInSilence(t *testing.T) {
+	w := newWorld(t, 0)
+	w.AddSchema(avroSchema, record(idField+`,{"name":"name","type":"string"}`))
+	w.send(`a={"id":1,"name":"a"}`) // also fits the schema
+	w.add()
+	w.hasState(`a={"id":1,"name":"a"}`)
+	w.hasDoubts()
+
+	w = newWorld(t, 0)
+	w.AddSchema(int32Schema, nil)
+	w.send("a=\x00\x00\x04\xd2")
+	w.add()
+	w.hasState("a=1234")
+	w.hasDoubts()
+	w.send("b=1234")
+	w.add()
+	w.hasDoubts(manifest.DoubtInput)
+}
+
+func TestATopicWithUndecodedKeysKeepsTheirSpellingUntilAResync(t *testing.T) {
+	w := newWorld(t, 0)
+	w.send("\x02=\x02 \x04=\x02")
+	w.add()
+	w.AddSchema(keyValueSchema, brokertest.Pair(record(idField), record(idField)), "key.schema.type", "AVRO", "value.schema.type", "AVRO", "kv.encoding.type", "SEPARATED")
+	w.send("\x02=\x06 \x04=-")
+	w.add()
+	w.hasState("\x02=\x06")
+	w.hasWarned("--resync")
+
+	w.ok(w.resync(resync.Options{}))
+	w.send("\x06=\x02")
+	w.add()
+	w.hasState(`{"id":1}={"id":3} {"id":3}={"id":1}`)
+}
+
+func TestATopicThatBeginsWithVersionsAlsoDecodesMessagesWithoutOne(t *testing.T) {
+	w := newWorld(t, 0)
+	w.Send("in", brokertest.Single(brokertest.Text("a", "\x02")).WithSchema(w.AddSchema(avroSchema, record(idField))))
+	w.add()
+	w.send("b=\x04")
+	w.add()
+	w.hasState(`a={"id":1} b={"id":2}`)
+	w.hasWarned()
 }
 
 func TestAMessageThatVersionsReadDifferentlyIsADoubt(t *testing.T) {
@@ -158,7 +205,7 @@ func TestNativeProtobufIsDecoded(t *testing.T) {
 	w.add()
 	w.hasState(`a={"id":7,"tags":["x"],"at":"1970-01-01T00:00:01Z"} b={"id":2,"tags":[]}`)
 	w.hasTypes(declared.Int, declared.List, declared.Timestamp)
-	w.equal("it names the feature", strings.Contains(fmt.Sprint(w.latest().Features()), "pulsar_protobuf"), true)
+	w.equal("it names the feature", strings.Contains(fmt.Sprint(w.latest().Features()), "pulsar_decoding"), true)
 	w.hasWarned()
 }
 
@@ -253,12 +300,27 @@ func TestAnEmptyPayloadDeletesUnlessItCanBeAValue(t *testing.T) {
 	}
 }
 
-func TestAnEmptyPayloadThatBeginsATableIsNoRow(t *testing.T) {
-	w := newWorld(t, 0)
-	w.env.NeedsKeys = true
-	w.send(`a= b={"id":1}`)
-	w.add()
-	w.hasState(`b={"id":1}`)
+func TestAnEmptyPayloadIsADoubtIfTheOtherValuesDoNotTell(t *testing.T) {
+	for _, c := range []struct {
+		name, stored, sent, want string
+		isDoubt                  bool
+	}{
+		{name: "a new set of keys", sent: "a= b=", want: "a= b=", isDoubt: true},
+		{name: "an existing set of keys", stored: "a= b=", sent: "a= c=", want: "a= b= c="},
+		{name: "rows after empty values", stored: `a= b={"id":1}`, sent: "a=", want: `b={"id":1}`},
+		{name: "rows among texts", sent: `a=text b={"id":1} a=`, want: `b={"id":1}`, isDoubt: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t, 0)
+			w.send(c.stored)
+			w.add()
+			w.env.NeedsKeys = true
+			w.send(c.sent)
+			w.add()
+			w.hasState(c.want)
+			w.equal("a doubt", w.latest().HasDoubt(manifest.DoubtInput), c.isDoubt)
+		})
+	}
 }
 
 func TestAResyncRemovesTheRowThatAnEmptyPayloadHasLeft(t *testing.T) {

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -26,21 +28,23 @@ type topic struct {
 }
 
 func (t *topic) Import(ctx context.Context, to *source.Import) error {
-	again, err := t.importToEnd(ctx, to)
-	if again && err == nil {
-		_, err = t.importToEnd(ctx, to)
+	unproven, err := t.importToEnd(ctx, to, nil)
+	if len(unproven) > 0 && err == nil {
+		_, err = t.importToEnd(ctx, to, unproven) // finds the gap, and stores the doubt
 	}
 	return explain(err)
 }
 
-// importToEnd imports through the end that the topic has now. again says that the entries after that end must not wait.
-func (t *topic) importToEnd(ctx context.Context, to *source.Import) (again bool, _ error) {
+// importToEnd imports through the end that the topic has now. It takes and returns the partitions whose new subscription may have
+// come too late.
+func (t *topic) importToEnd(ctx context.Context, to *source.Import, unproven []string) (stillUnproven []string, _ error) {
 	settings, err := settingsOf(ctx, to)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
+	var m *merger
 	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
-		m := &merger{topic: t, to: to, settings: settings}
+		m = &merger{topic: t, to: to, settings: settings, unproven: unproven}
 		defer m.close()
 		result, err := ingest.RunLive(ctx, to.Topic, m, settings)
 		if result.State == ingest.Empty {
@@ -58,10 +62,15 @@ func (t *topic) importToEnd(ctx context.Context, to *source.Import) (again bool,
 		}
 		held, err := m.heldBack(ctx)
 		to.Result.Lag = lag.Backlog{IsKnown: true, Records: m.entriesLeft() + held}
-		again = m.hasLeftUnretained()
+		stillUnproven = m.leftUnproven()
 		return err
 	})
-	return again, err
+	if err != nil && m != nil && m.lacksSubscription() {
+		to.Warn(fmt.Sprintf("the first import has not subscribed, so Pulsar keeps no messages for this topic yet, and may trim them unnoticed; "+
+			"unless the subscription exists or a retention policy keeps them, import again soon, or run `pulsar-admin topics create-subscription %s -s %s -m earliest`",
+			shell.Quote(t.name), shell.Quote(m.state.Subscription)))
+	}
+	return stillUnproven, err
 }
 
 // settingsOf returns how a topic reads the source. Under the default name that is as it has read offloaded ledgers.

@@ -19,13 +19,16 @@ import (
 // failure: a broker does not tell whether a request has created the subscription, and another import may rely on it by then.
 //
 // So the first import reads without the subscription, and creates it after its first commit. An import that stores nothing
-// leaves nothing, even if it is killed. Where the subscription begins depends on what is left to read:
+// leaves nothing, even if it is killed. The subscription begins at the earliest entry and is acknowledged to the cursor, so what
+// is still unread becomes a backlog: that can be worked off, and trimmed messages cannot.
 //
-//   - Only the last ledger, which Pulsar has even without a retention policy. The subscription begins at the cursor.
-//   - Older ledgers, which something else has kept so far. The subscription begins at the end of the topic, and stays there until
-//     the imports have caught up. If Pulsar trims an unread ledger meanwhile, loss.go notices it.
+// Until then Pulsar may trim the cursor's ledger, and the new subscription does not show it. On a topic that is trimmed to
+// nothing, it begins in the ledger of the last entry although that is gone, and the broker accepts acknowledgements there:
 //
-// A subscription that an administrator has made stays where it is in both cases, until a commit passes it.
+//	read a b    c is written    ledger 7 is trimmed    commit 7:1    subscribe at 7:-1    acknowledge 7:1
+//
+// Later imports take a subscription at the cursor for proof that nothing is lost; see loss.go. So a new subscription is
+// acknowledged only once it is proven to keep all that follows the cursor, or once the topic has stored the doubt.
 
 // subscriptionOf returns the name of the durable subscription for a version, which can be nil. By default each topic has its
 // own, because a second one that shared it would acknowledge what the first has not stored.
@@ -48,21 +51,13 @@ func (p *partition) isSubscribed() bool { return !p.isDryRun && !p.awaitsCommit 
 
 // retains reports whether the subscription, when it was last seen, kept Pulsar from trimming the entries after a position.
 func (p *partition) retains(after segments.Position) bool {
-	return p.isSubscribed() && !p.acknowledged.After(after)
+	return p.isSubscribed() && !p.isUnproven && !p.acknowledged.After(after)
 }
 
-// start is where a subscription begins if it does not exist yet.
-type start int
-
-const (
-	atEarliest start = iota
-	atEnd
-)
-
 // hold attaches to the durable subscription, and creates it if it is missing.
-func (p *partition) hold(ctx context.Context, at start) (err error) {
+func (p *partition) hold(ctx context.Context) (err error) {
 	if p.holder == nil {
-		p.holder, err = p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: p.subscription, IsDurable: true, IsAtEnd: at == atEnd})
+		p.holder, err = p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: p.subscription, IsDurable: true})
 	}
 	return p.explainRefusal(err)
 }
@@ -90,20 +85,38 @@ func (p *partition) explainRefusal(err error) error {
 
 // subscribeAfterCommit ends the time in which the first import reads without the durable subscription.
 func (p *partition) subscribeAfterCommit(ctx context.Context) error {
-	at := atEarliest
-	if p.cursor.Next.Ledger < p.end.Ledger {
-		at = atEnd
-	}
 	return p.retry(ctx, func() error {
-		if err := p.hold(ctx, at); err != nil {
+		if err := p.hold(ctx); err != nil {
 			return err
 		}
 		_, acknowledged, err := p.holder.Last(ctx)
 		if err == nil {
-			p.acknowledged, p.awaitsCommit = acknowledged, false
+			p.acknowledged, p.awaitsCommit, p.isUnproven = acknowledged, false, true
 		}
 		return err
 	})
+}
+
+// hasAllAfter reports whether Pulsar certainly has all the messages that were written after an entry.
+func (p *partition) hasAllAfter(ctx context.Context, passed segments.Position) (hasAll bool, _ error) {
+	err := p.retry(ctx, func() error {
+		_, written, err := p.ask(ctx, wire.Subscription{IsAtEnd: true})
+		if err != nil {
+			return err
+		}
+		isCaughtUp := written == p.writtenAtStart && !p.end.After(passed) // only hidden entries can follow
+		if !written.After(passed) || isCaughtUp {
+			hasAll = true
+			return nil
+		}
+		if hasAll, err = p.keepsLedger(ctx, passed.Ledger, written); hasAll || err != nil {
+			return err
+		}
+		first, err := p.probe(ctx, wire.Subscription{From: segments.None})
+		hasAll = !first.At.IsNone() && first.At.Ledger <= passed.Ledger
+		return err
+	})
+	return hasAll && err == nil, err
 }
 
 // needless returns the entry through which Pulsar need not keep anything for a cursor, or None.
@@ -117,19 +130,30 @@ func needless(c manifest.PulsarPartition) segments.Position {
 	return before(c.Next)
 }
 
-// acknowledge lets Pulsar trim what a stored cursor no longer needs.
-func (p *partition) acknowledge(ctx context.Context, stored manifest.PulsarPartition) error {
+// acknowledge lets Pulsar trim what a stored cursor no longer needs. hasStoredDoubts says that all doubts so far are committed.
+func (p *partition) acknowledge(ctx context.Context, stored manifest.PulsarPartition, hasStoredDoubts bool) error {
 	if p.awaitsCommit && !p.cursor.Next.IsNone() {
 		if err := p.subscribeAfterCommit(ctx); err != nil {
 			return err
 		}
 	}
+	switch {
+	case stored.Next.IsNone():
+		return nil
+	case p.hasGap && !hasStoredDoubts:
+		return nil // if this import dies, the next one must find the gap again
+	case p.isUnproven && !p.hasGap:
+		if hasAll, err := p.hasAllAfter(ctx, before(stored.Next)); !hasAll {
+			return err
+		}
+	}
+	p.isUnproven, p.hasGap = false, false
 	through := needless(stored)
 	if !through.After(p.acknowledged) {
 		return nil
 	}
 	return p.retry(ctx, func() error {
-		err := p.hold(ctx, atEarliest)
+		err := p.hold(ctx)
 		if err == nil {
 			err = p.holder.Acknowledge(ctx, through)
 		}
@@ -169,7 +193,7 @@ func (t *topic) Unsubscribe(ctx context.Context, job *source.Job, m *manifest.Ma
 // unsubscribe removes a subscription from all partitions.
 func (p *progress) unsubscribe(ctx context.Context, name string) error {
 	for _, each := range p.partitions {
-		if err := each.visit(ctx, name, atEnd, func(c *wire.Consumer) error { return c.Unsubscribe(ctx) }); err != nil {
+		if err := each.visit(ctx, wire.Subscription{Name: name, IsAtEnd: true}, func(c *wire.Consumer) error { return c.Unsubscribe(ctx) }); err != nil {
 			return err
 		}
 	}
@@ -177,9 +201,10 @@ func (p *progress) unsubscribe(ctx context.Context, name string) error {
 }
 
 // visit calls use with a consumer of a durable subscription, unless that neither exists nor can be created.
-func (p *partition) visit(ctx context.Context, name string, at start, use func(*wire.Consumer) error) error {
+func (p *partition) visit(ctx context.Context, s wire.Subscription, use func(*wire.Consumer) error) error {
+	s.Topic, s.IsDurable = p.name, true
 	err := p.client.Retry(ctx, func() error {
-		c, err := p.client.Subscribe(ctx, wire.Subscription{Topic: p.name, Name: name, IsDurable: true, IsAtEnd: at == atEnd})
+		c, err := p.client.Subscribe(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -221,7 +246,7 @@ func (m *merger) retire(ctx context.Context, earlier string) error {
 			return nil
 		}
 		acknowledged := segments.None
-		err := p.visit(ctx, earlier, atEarliest, func(c *wire.Consumer) (err error) {
+		err := p.visit(ctx, wire.Subscription{Name: earlier}, func(c *wire.Consumer) (err error) {
 			_, acknowledged, err = c.Last(ctx)
 			return err
 		})

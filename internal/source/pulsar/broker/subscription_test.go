@@ -104,6 +104,7 @@ func TestAFirstImportHasNoSubscriptionUntilItHasStoredSomething(t *testing.T) {
 	w := newWorld(t, 0, "key=misspelt")
 	w.send(`1={"id":1}`)
 	w.fails(ingest.ErrBadRecord, "misspelt")
+	w.hasWarned("Pulsar keeps no messages for this topic yet")
 	if err := w.resync(resync.Options{DryRun: true}); !errors.Is(err, ingest.ErrBadRecord) {
 		t.Fatal(err)
 	}
@@ -125,60 +126,94 @@ func TestAFirstImportHasNoSubscriptionUntilItHasStoredSomething(t *testing.T) {
 	w.isAcknowledged("13:0")
 }
 
-func TestALongFirstImportMakesNoBacklogOfRetainedLedgers(t *testing.T) {
-	for _, isMadeByAdministrator := range []bool{false, true} {
-		w := newWorld(t, 0, "pulsar-subscription=s")
-		w.send("a=1 b=1")
-		w.Roll("in")
-		w.send("c=1 d=1")
-		want := []string{"16:1", "16:1", "16:1", "16:1"}
-		if isMadeByAdministrator {
-			w.Subscribe("in", "s", segments.At(13, -1))
-			want = []string{"13:0", "13:1", "16:0", "16:1"}
+func TestAFirstImportThatStopsEarlyKeepsTheUnreadHistory(t *testing.T) {
+	w := newWorld(t, 0)
+	w.send("a=1 b=1")
+	w.Roll("in")
+	w.send("c=1 d=1")
+	w.env.Stop = func() bool { return true }
+	for _, position := range []string{"13:0", "13:1", "16:0", "16:1"} {
+		w.add()
+		w.isAcknowledged(position)
+		if position == "13:0" {
+			w.Trim("in")
 		}
-		w.env.Stop = func() bool { return true }
-		for _, position := range want {
-			w.add()
-			w.isAcknowledged(position)
-		}
-		w.hasState("a=1 b=1 c=1 d=1")
-		w.hasDoubts()
 	}
+	w.hasState("a=1 b=1 c=1 d=1")
+	w.hasDoubts()
 }
 
-func TestAFirstImportReadsOnToWhereItsSubscriptionBegins(t *testing.T) {
-	w := newWorld(t, 0)
-	w.configure("segment_bytes=1024")
-	value := strings.Repeat("x", 2000)
-	for i := range 20 {
-		w.send(fmt.Sprint("k", i, "=", value))
+// beforeCommits calls a function before each commit, which it can make fail.
+func (w *world) beforeCommits(do func(number int) fault.Fault) {
+	commits := 0
+	var err error
+	w.topic, err = manifest.Open(w.Context(), fault.New(w.env.Store, func(op fault.Op) fault.Fault {
+		if op.Verb != fault.Put || !strings.Contains(op.Key, "/m/") {
+			return fault.None
+		}
+		commits++
+		return do(commits)
+	}), "t", w.env.Topics)
+	w.ok(err)
+}
+
+func TestATrimBeforeTheFirstCommitIsADoubtIfItTakesUnreadMessages(t *testing.T) {
+	for _, c := range []struct {
+		name, read, lost string
+		failingImports   int // that cannot commit the doubt
+	}{
+		{name: "nothing is lost", read: "a=1 b=1"},
+		{name: "messages are lost", read: "a=1 b=1", lost: "c=1 a=-"},
+		{name: "the topic was empty", lost: "c=1"},
+		{name: "imports die before they store the doubt", read: "a=1 b=1", lost: "c=1", failingImports: 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t, 0)
+			w.send(c.read)
+			isDown := c.failingImports > 0
+			w.beforeCommits(func(number int) fault.Fault {
+				if number == 1 {
+					w.send(c.lost)
+					w.trim()
+				} else if isDown {
+					return fault.Before
+				}
+				return fault.None
+			})
+			for range c.failingImports {
+				if _, err := w.try(); err == nil {
+					t.Fatal("the import has not tried to store a doubt")
+				}
+			}
+			isDown = false
+			w.add()
+			w.hasState(c.read)
+			if c.lost == "" {
+				w.hasDoubts()
+				return
+			}
+			w.hasDoubts(manifest.DoubtMissedRecords)
+
+			_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.latest().Version}})
+			w.ok(err)
+			w.add()
+			w.send("d=1")
+			w.add()
+			w.hasDoubts() // the same loss is reported once
+			w.isAcknowledged("16:0")
+		})
 	}
-	w.Roll("in")
-	w.send("a=1")
-	w.atFrame(wire.Flow, 4, func() { w.send("late=1") })
-	w.equal("messages", w.add().Messages, 22)
-	w.isAcknowledged("16:1")
 }
 
 func TestATrimThatOvertakesAFirstImportIsNoticed(t *testing.T) {
-	prepared := func() *world {
-		w := newWorld(t, 0)
-		w.send("a=1 b=1")
-		w.Roll("in")
-		w.send("c=1")
-		return w
-	}
-	w := prepared()
+	w := newWorld(t, 0)
+	w.send("a=1 b=1")
+	w.Roll("in")
+	w.send("c=1")
 	w.atFrame(wire.Flow, 4, func() { w.Trim("in") }) // a has arrived
 	w.add()
 	w.hasState("a=1 c=1")
 	w.hasDoubts(manifest.DoubtMissedRecords)
-
-	w = prepared()
-	w.env.Stop = func() bool { return true }
-	w.add()
-	w.Trim("in")
-	w.fails(failure.ErrLost, "after 13:0")
 }
 
 func TestASubscriptionThatIsMadeAgainIsAcknowledgedEvenIfTheImportFails(t *testing.T) {

@@ -120,6 +120,7 @@ func (s *Session) subscribe(in wire.Fields) {
 	beginning := segments.At(t.first, -1)
 	switch start := in.Position(9); {
 	case c.isDurable && in.Int(13) == 1:
+		beginning.Ledger = min(beginning.Ledger, t.written.Ledger) // even if that ledger is trimmed
 	case !in.Has(9) || start.After(t.written.NextEntry()):
 		c.sent, beginning = t.written, t.written
 	case !start.IsNone():
