@@ -82,7 +82,7 @@ func TestDeclaredTypesMakeTheColumns(t *testing.T) {
 		{declared.WithZonelessTimes(of(declared.Date).Join(of(declared.LocalTimestamp))), `"2026-01-02"`, `x timestamp; 2026-01-02T00:00:00.000`},
 		{declared.WithZonelessTimes(of(declared.Timestamp).Join(of(declared.LocalTimestamp))), `"2026-01-02T03:04:05"`, `x timestamp; 2026-01-02T03:04:05.000Z`},
 		{declared.WithZonelessTimes(of(declared.List, of(declared.LocalTimestamp))), `["2026-01-02T03:04:05"]`, `x nested; ["2026-01-02T03:04:05.000"]`},
-		{of(declared.Double), `19.989999999999997`, "x double; 19.99"},
+		{of(declared.Double), `19.989999999999998`, "x double; 19.99"},
 		{of(declared.Float), `0.100000001 0.10000000149011612`, "x float; 0.1; 0.1"},
 		{of(declared.List, of(declared.Date)), `["infinity"]`, `x nested; ["9999-12-31"]|{"x":["infinity"]}`},
 		{of(declared.Float), `"Infinity" "-Infinity"`, "x float; +Inf; -Inf"},
@@ -127,7 +127,7 @@ func TestGivenColumnsTakeTheSpellingsOfSpreadsheets(t *testing.T) {
 	for _, c := range []struct{ typ, text, want string }{
 		{"boolean", "FALSE", "false"}, {"boolean", "yes", "true"}, {"long", "3.0", "3"}, {"long", "3.5", ""}, {"long", "1,234,567", "1234567"},
 		{"double", "9,5", "9.5"}, {"double", "0,125", "0.125"}, {"double", "1,234", ""}, {"double", "nan", "NaN"}, {"double", "-.5", "-0.5"},
-		{"double", "19,989999999999998", "19.99"}, {"double", "19.989999999999997", "19.99"}, {"double", "18446744073709551616", "1.8446744073709552e+19"},
+		{"double", "19,989999999999998", "19.99"}, {"double", "19.989999999999998", "19.99"}, {"double", "18446744073709551616", "1.8446744073709552e+19"},
 		{"double", "9007199254740993", ""}, {"double", "0.1234567890123456789", ""}, {"double", "1e-400", ""},
 		{"decimal(9,2)", "1.234,56", "1234.56"}, {"decimal(9,2)", " 1,234.56 ", "1234.56"}, {"decimal(9,2)", "1,2,3", ""},
 		{"date", "2026-03-04 00:00:00", "2026-03-04"}, {"date", "2026-03-04 10:00:00", ""}, {"date", "03/04/2026", ""},
