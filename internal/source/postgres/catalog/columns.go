@@ -113,7 +113,7 @@ func (t *Table) NumbersOf(oid uint32, earlier []string, was *Record) []int {
 			hasName := func(c possibleColumn) bool { return c.name == name || c.formerName == name }
 			i := slices.IndexFunc(columns[next:last+1], hasName)
 			if i < 0 {
-				return t.numbersByName(numbers[:at], earlier, columns[next:])
+				return numbersByName(numbers[:at], earlier, columns[next:])
 			}
 			found = next + i
 		}
@@ -124,22 +124,32 @@ func (t *Table) NumbersOf(oid uint32, earlier []string, was *Record) []int {
 }
 
 // numbersByName completes NumbersOf from a column on that has an unknown name, and may be one that was dropped since. It trusts the
-// later names if they are in the order of the table. known has the numbers before that column, and columns are those from it on.
-func (t *Table) numbersByName(known []int, earlier []string, columns []possibleColumn) []int {
+// later names if they are in the order of the table. The unknown names before such a name are identified too, if there are just enough
+// of them for the columns that must be there. known has the numbers before that column, and columns are those from it on.
+func numbersByName(known []int, earlier []string, columns []possibleColumn) []int {
 	numbers := make([]int, len(earlier))
 	copy(numbers, known)
-	next := 0
+	next, unknownFrom := 0, len(known)
 	for at := len(known); at < len(earlier); at++ {
 		i := slices.IndexFunc(columns, func(c possibleColumn) bool { return c.name == earlier[at] || c.formerName == earlier[at] })
-		switch {
-		case i < 0:
-		case i < next, at == len(known): // columns have swapped their names
+		if i < 0 {
+			continue
+		}
+		var certain []int // between the last known name and this one
+		for _, c := range columns[min(next, i):i] {
+			if c.isCertain {
+				certain = append(certain, c.number)
+			}
+		}
+		if i < next || len(certain) > at-unknownFrom { // columns have swapped their names
 			clear(numbers[len(known):])
 			return numbers
-		default:
-			numbers[at] = columns[i].number
-			next = i + 1
 		}
+		if len(certain) == at-unknownFrom {
+			copy(numbers[unknownFrom:], certain)
+		}
+		numbers[at] = columns[i].number
+		next, unknownFrom = i+1, at+1
 	}
 	return numbers
 }
