@@ -234,7 +234,11 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	if !s.cursor.Copy.IsActive && p.gap == "" {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
-		if !slices.ContainsFunc(table.PartOIDs, func(oid uint32) bool { return !p.hasRowsOf(oid) }) {
+		hasUnknownRows := func(oid uint32) bool { // among the changes that arrive under the name of the table
+			_, hasChanges := s.writes.firstChange[oid]
+			return !p.hasRowsOf(oid) && (hasChanges || table.definition.HasLateRouting)
+		}
+		if was.OID == table.OID && !slices.ContainsFunc(table.PartOIDs, hasUnknownRows) {
 			p.current = append(p.current, table.OID)
 		}
 	}
