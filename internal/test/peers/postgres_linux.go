@@ -73,7 +73,7 @@ func (db *Database) create() error {
 	if err := os.WriteFile(password, []byte(db.Password), 0o600); err != nil {
 		return err
 	}
-	create := db.Command("initdb", "-D", db.Data, "-U", "postgres", "-A", "scram-sha-256", "--pwfile", password, "-E", "UTF8", "--no-locale", "--no-sync")
+	create := db.Command("initdb", "-D", db.Data, "-U", "postgres", "-A", "scram-sha-256", "--pwfile", password, "-E", "UTF8", "--no-locale", "--no-sync", "--data-checksums")
 	if out, err := create.CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w\n%s", err, out)
 	}
