@@ -120,7 +120,8 @@ func (t *task) planHistory(ctx context.Context, m *manifest.Manifest) {
 
 func (t *task) lookAtHistory(ctx context.Context, m *manifest.Manifest) (err error) {
 	stored := m.History.State
-	if t.historyName, err = t.chooseHistoryName(ctx, m); err != nil {
+	t.historyName, err = t.chooseHistoryName(ctx, m)
+	if err != nil {
 		return err
 	}
 	if err := manifest.CheckName(t.historyName); err != nil {

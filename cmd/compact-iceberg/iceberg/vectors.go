@@ -65,7 +65,8 @@ func (w *writer) writeVectors(ctx context.Context, vectors []vector) ([]iceberg.
 
 func (w *writer) writeVector(ctx context.Context, key string, v vector) (_ iceberg.DataFile, err error) {
 	if v.rows == nil {
-		if v.rows, err = w.log.readVector(ctx, v.was); err != nil {
+		v.rows, err = w.log.readVector(ctx, v.was)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -209,8 +209,8 @@ func (f *feed) snapshotIfNeeded(ctx context.Context) (err error) {
 	var s server.Snapshot
 	if f.pass.IsDryRun {
 		s, f.snapshotErr = f.conn.TakeLooseSnapshot(ctx, f.window.end)
-	} else if f.snapshotErr = f.conn.Claim(ctx, f.slot, f.window.end); f.snapshotErr == nil {
-		s, f.snapshotErr = f.conn.TakeSnapshot(ctx)
+	} else {
+		s, f.snapshotErr = f.takeClaimedSnapshot(ctx)
 	}
 	if f.snapshotErr != nil {
 		return ctx.Err()
@@ -229,6 +229,14 @@ func (f *feed) snapshotIfNeeded(ctx context.Context) (err error) {
 		t.redefine()
 	}
 	return nil
+}
+
+// takeClaimedSnapshot claims the log first, so that no overlapping cycle advances the slot past the snapshot.
+func (f *feed) takeClaimedSnapshot(ctx context.Context) (server.Snapshot, error) {
+	if err := f.conn.Claim(ctx, f.slot, f.window.end); err != nil {
+		return server.Snapshot{}, err
+	}
+	return f.conn.TakeSnapshot(ctx)
 }
 
 // redefine takes the table from a newer catalog.
