@@ -145,9 +145,10 @@ def expected(engine: str, form: str, mode: str, row: Row) -> Row:
     """Returns a row of the source as an engine must show it. The names are in lower case, as Trino has them."""
     if "wall" in row and mode == "copy-on-write":
         row = row | {"wall": row["wall"].replace(tzinfo=datetime.UTC)}
-    if engine.startswith("Trino") and form == "delta":  # its type for Delta's timestamp has milliseconds
+    if engine.startswith("Trino") and form == "delta":  # it rounds Delta's timestamp to milliseconds
         zoned = {name: at for name, at in row.items() if isinstance(at, datetime.datetime) and at.tzinfo}
-        row = row | {name: at.replace(microsecond=at.microsecond // 1000 * 1000) for name, at in zoned.items()}
+        later = {name: at + datetime.timedelta(microseconds=500) for name, at in zoned.items()}
+        row = row | {name: at.replace(microsecond=at.microsecond // 1000 * 1000) for name, at in later.items()}
     names = RENAMED | (RENAMED_IN_ICEBERG if form == "iceberg" else {})
     return {names.get(name, name).lower(): value for name, value in row.items()}
 
