@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json/jsontext"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
@@ -26,6 +27,7 @@ type emptyPayloads struct {
 	hasRows, hasOthers bool // among the values so far: JSON objects, and anything else
 	hasRecalled        bool // the values of earlier inputs count, too
 	hasStoredEmpty     bool // the topic has an empty value from an earlier input
+	hasTrustedEmpty    bool // this input has stored one without a doubt, because the other values are no rows
 	hasWarned          bool
 }
 
@@ -39,6 +41,11 @@ func (f *emptyPayloads) Next(rec *Record) error {
 		switch {
 		case !isEmpty(m.Value):
 			f.see(m.Value)
+			if f.hasRows && f.hasTrustedEmpty {
+				f.hasTrustedEmpty = false
+				rec.Unsure = cmp.Or(rec.Unsure, "an empty payload was stored as a value, but it may be a delete, because JSON objects have followed it; "+
+					"if it is one, set empty_is_tombstone=true")
+			}
 		case s.HasEvents() || s.mapsValues():
 			if m.Key != nil {
 				m.Value = nil
@@ -75,6 +82,8 @@ func (f *emptyPayloads) judge(rec *Record, m *segments.Message) error {
 	case hasTable && !mayBeValue: // the topic begins with a delete, or it is a set of keys
 		rec.Unsure = "an empty payload was stored as a value, because the topic has no other values yet, but Pulsar's compaction takes it for a delete; " +
 			"if it is one, set empty_is_tombstone=true"
+	default:
+		f.hasTrustedEmpty = hasTable
 	}
 	return nil
 }

@@ -154,7 +154,8 @@ func (f pulsarLive) applySchema(rec *Record) error {
 
 // decodeUnversioned decodes a message that names no schema version. It may have been sent before the topic had a schema, and
 // binary formats accept many texts by chance: as Avro, {"id":1,"name":"a"} is the number -62 and a string of 17 bytes. So
-// a JSON object stays as it is, and so does a message that fits no schema.
+// a JSON object stays as it is, and so does a message that fits no schema. But an object behind white space is decoded if it fits,
+// because that is how Avro and Protobuf begin a string that holds JSON.
 func decodeUnversioned(rec *Record, decoders []*pulsarDecoder) {
 	if len(decoders) == 0 {
 		return
@@ -162,9 +163,10 @@ func decodeUnversioned(rec *Record, decoders []*pulsarDecoder) {
 	latest, sent := decoders[0], rec.Messages[0]
 	isAmbiguous := !latest.isInline && (latest.key.fitsAsText(sent.Key) || latest.value.fitsAsText(sent.Value))
 	changesValues := latest.isInline || latest.value.isBinary() || pulsarSizes[latest.value.kind] > 0
-	isPlain := changesValues && isJSONObject(sent.Value)
+	isJSON := changesValues && isJSONObject(sent.Value)
+	isPlain := isJSON && sent.Value[0] == '{'
 	switch {
-	case !isPlain && decodeWithFirstFit(rec, decoders) != nil:
+	case !isPlain && decodeWithFirstFit(rec, decoders) != nil && !isJSON:
 		rec.Unsure = "a message names no schema version and does not fit the schema of its topic, so it was stored unchanged; " +
 			"the option schema names another"
 	case isAmbiguous:

@@ -39,12 +39,20 @@ func keysOf(t *manifest.Topic) func(context.Context) iter.Seq2[[]byte, error] {
 	}
 }
 
-// valuesOf yields the values that a topic has when the iteration begins. Each is valid until the next one.
+// valuesOf yields the values that a topic has when the iteration begins, or if all its keys are deleted, those in its log. Each is valid
+// until the next one.
 func valuesOf(ctx context.Context, t *manifest.Topic) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for m, err := range Read(ctx, t, readerlib.Options{View: readerlib.Compacted}) {
-			hasValue := m.Value != nil && m.Kind == segments.KindMessage
-			if (err != nil || hasValue) && !yield(m.Value, err) {
+		hasYielded := false
+		for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
+			for m, err := range Read(ctx, t, readerlib.Options{View: view}) {
+				hasValue := m.Value != nil && m.Kind == segments.KindMessage
+				hasYielded = hasYielded || hasValue
+				if (err != nil || hasValue) && !yield(m.Value, err) {
+					return
+				}
+			}
+			if hasYielded {
 				return
 			}
 		}

@@ -121,6 +121,12 @@ func TestTextWithoutAVersionIsNotTakenForBinaryInSilence(t *testing.T) {
 	w.hasDoubts()
 
 	w = newWorld(t, 0)
+	w.AddSchema(avroSchema, record(`{"name":"text","type":"string"}`))
+	w.Send("in", brokertest.Single(brokertest.Text("a", ` {"id":1,"n":222}`))) // the length 16 is a space
+	w.add()
+	w.hasState(`a={"text":"{\"id\":1,\"n\":222}"}`)
+
+	w = newWorld(t, 0)
 	w.AddSchema(int32Schema, nil)
 	w.send("a=\x00\x00\x04\xd2")
 	w.add()
@@ -309,6 +315,8 @@ func TestAnEmptyPayloadIsADoubtIfTheOtherValuesDoNotTell(t *testing.T) {
 		{name: "an existing set of keys", stored: "a= b=", sent: "a= c=", want: "a= b= c="},
 		{name: "rows after empty values", stored: `a= b={"id":1}`, sent: "a=", want: `b={"id":1}`},
 		{name: "rows among texts", sent: `a=text b={"id":1} a=`, want: `b={"id":1}`, isDoubt: true},
+		{name: "rows after a text and an empty value", stored: "j=ping", sent: `a= b={"id":1}`, want: `a= b={"id":1} j=ping`, isDoubt: true},
+		{name: "rows that are all deleted", stored: `a={"id":1} a=`, sent: "a=", want: ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, 0)
