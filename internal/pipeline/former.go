@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -14,9 +15,12 @@ import (
 // renamed. Each topic that the group still knows gets a task in f.
 func (c *cycle) followFormer(ctx context.Context, s *spec, f *find) {
 	group := c.shared.Group(s.Group)
-	topics := c.formerTopics(s, f)
-	if group == nil || len(topics) == 0 {
+	if group == nil {
 		return
+	}
+	topics := c.formerTopics(s, f, c.wasOf)
+	if strays := c.formerTopics(s, f, c.hasNoSource); len(strays) > 0 && !s.isSingle() {
+		topics = append(topics, group.Served(ctx, c.Store, strays)...)
 	}
 	tasks := make([]*task, len(topics))
 	var following errgroup.Group
@@ -31,6 +35,7 @@ func (c *cycle) followFormer(ctx context.Context, s *spec, f *find) {
 	for _, t := range tasks {
 		switch {
 		case t == nil:
+		case !s.isSingle() && t.absence != nil && !c.wasOf(s, t.result.Topic):
 		case !s.isSingle():
 			if c.claim(s, t.result.Topic) == nil {
 				f.tasks = append(f.tasks, t)
@@ -43,11 +48,8 @@ func (c *cycle) followFormer(ctx context.Context, s *spec, f *find) {
 	}
 }
 
-// formerTopics returns the existing topics of a source with a group for which f has no match.
-func (c *cycle) formerTopics(s *spec, f *find) (topics []string) {
-	if s.Group == "" {
-		return nil
-	}
+// formerTopics returns the existing topics for which f has no match. A pattern has those that pass a test.
+func (c *cycle) formerTopics(s *spec, f *find, mayBeOf func(*spec, string) bool) (topics []string) {
 	if s.isSingle() {
 		if topic := s.topicFor(s.Name); errors.Is(f.err, source.ErrMissing) && c.listing.Has(topic) {
 			return []string{topic}
@@ -58,7 +60,7 @@ func (c *cycle) formerTopics(s *spec, f *find) (topics []string) {
 		return nil
 	}
 	for _, topic := range c.listing.Names() {
-		if c.wasOf(s, topic) && !f.topics[topic] && !s.excludes(topic) && c.takes(s, topic) {
+		if mayBeOf(s, topic) && !f.topics[topic] && !s.excludes(topic) && c.takes(s, topic) {
 			topics = append(topics, topic)
 		}
 	}
@@ -68,6 +70,13 @@ func (c *cycle) formerTopics(s *spec, f *find) (topics []string) {
 // wasOf reports whether a topic had its last turn for a source.
 func (c *cycle) wasOf(s *spec, topic string) bool {
 	return c.marks[c.markFolder(topic)].source == s.id()
+}
+
+// hasNoSource reports whether a topic had its last turn for a source that the file no longer has. That may be an earlier form of any
+// source, since a new pattern or address gives a source another id.
+func (c *cycle) hasNoSource(_ *spec, topic string) bool {
+	hadTurn := c.marks[c.markFolder(topic)].source != 0
+	return hadTurn && !slices.ContainsFunc(c.file.sources, func(s *spec) bool { return c.wasOf(s, topic) })
 }
 
 // follow returns the task of a topic whose source was not found, or nil if the group does not know it.

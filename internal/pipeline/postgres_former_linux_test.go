@@ -52,6 +52,9 @@ func TestATopicGetsTheLastChangesOfItsTable(t *testing.T) {
 			d.isHealthy("public.t:gone public.t_history:synced")
 			d.hasHistory("public.t", "1=1 2=1 1=2 -2")
 			d.equal("the notes", d.notes("t"), "the table public.t was dropped; the topic keeps its last rows")
+			for range 2 { // until it is retired
+				d.isHealthy("")
+			}
 			version := d.latest("public.t").Version
 			for range 3 {
 				d.sql("create table if not exists other (n int); insert into other values (1)")
@@ -210,6 +213,7 @@ func TestATruncateIsADeleteOfEachRow(t *testing.T) {
 		"a table without an index":  {"create table t (n int); insert into t values (1)", "truncate t; insert into t values (2)", false},
 		"the same, loaded unlogged": {"create table t (n int)", "truncate t; alter table t set unlogged; insert into t values (2); alter table t set logged", true},
 		"a rewrite behind a move":   {"create table t (id int primary key, n int, s text); insert into t values (1, 1)", rewriteInTablespace, true},
+		"a default behind a move":   {"create table t (id int primary key, s text)", "truncate t; insert into t values (1)\n" + defaultInTablespace, true},
 		"a key that is an array":    {"create table t (id int[] primary key) partition by list (id);" + twoPartitions("'{1}'", "'{2}'"), "truncate a", true},
 		"a key that is added too":   {"create table t (id int not null) partition by list (id);" + twoPartitions("1", "2"), "truncate a; alter table t add primary key (id)", true},
 		"a table that was attached": {"create table t (id int primary key, s text); insert into t values (1); alter publication lake set (publish_via_partition_root)",
@@ -217,11 +221,11 @@ func TestATruncateIsADeleteOfEachRow(t *testing.T) {
 	} {
 		cases[name] = func(d *database) {
 			if strings.Contains(c.statements, "tablespace") {
-				d.ok(d.db.Command("psql", "-X", "-c", "set allow_in_place_tablespaces = on", "-c", "create tablespace big location ''").Run())
+				d.ok(d.db.Command("psql", "-X", "-c", "set allow_in_place_tablespaces = on", "-c", "create tablespace "+d.db.Name+" location ''").Run())
 			}
 			d.sql("create publication lake for all tables", c.setup)
 			d.sync("")
-			d.sql(c.statements)
+			d.sql(strings.Split(strings.ReplaceAll(c.statements, "big", d.db.Name), "\n")...)
 			d.equal("whether the table is compared", d.resultOf("t", d.sync("")).Repair != "", c.repairs)
 			d.matches("t", "select * from t")
 		}
@@ -231,6 +235,8 @@ func TestATruncateIsADeleteOfEachRow(t *testing.T) {
 
 // rewriteInTablespace leaves the files numbered as a TRUNCATE does.
 const rewriteInTablespace = "alter table t set tablespace big; alter table t alter n type int using n * 100; alter table t set tablespace pg_default"
+
+const defaultInTablespace = "alter table t add z int default 5\nvacuum full t\nalter table t set tablespace big\nalter table t set tablespace pg_default"
 
 func twoPartitions(a, b string) string {
 	return fmt.Sprintf("create table a partition of t for values in (%s); create table b partition of t for values in (%s); insert into t values (%[1]s), (%[2]s)", a, b)
@@ -288,6 +294,32 @@ func TestPostgresTablesNeedNoPerson(t *testing.T) {
 			d.sql("create table p2 partition of p for values in (2); insert into p values (2); insert into t values (2)")
 			for _, r := range d.sync("") {
 				d.equal("the result of "+r.Topic, []any{r.Health, *r.Rows}, "[ok 2]")
+			}
+		},
+		"and gets the rows that a partition brings along": func(d *database) {
+			d.read("set: {fold: all}")
+			d.sql("create table p (n int) partition by list (n); create table p1 partition of p for values in (1, 2)",
+				"insert into p values (1); create publication lake for table p with (publish = 'insert')")
+			d.sync("")
+			d.sql("alter table p detach partition p1", "insert into p1 values (2)", "alter table p attach partition p1 for values in (1, 2)",
+				"create unlogged table p3 partition of p for values in (3); insert into p values (3)", "alter table p3 set logged")
+			d.equal("the rows", *d.resultOf("p", d.sync("")).Rows, 3)
+		},
+		"a label that is added, used and renamed has its new name": func(d *database) {
+			d.sql("create type e as enum ('a'); create type pair as (e e, n int); create table scalar (id int primary key, v e); create table key (v e primary key)",
+				"create table list (id int primary key, v e[]); create table composite (id int primary key, v pair); create publication lake for all tables")
+			d.sync("")
+			d.sql("alter type e add value 'b c'", "insert into scalar values (1, 'b c'); insert into key values ('b c')",
+				`insert into list values (1, '{{a,NULL},{a,"b c"}}'); insert into composite values (1, ('b c', 1))`,
+				"alter type e rename value 'b c' to 'd'", "alter type e add value 'b c'")
+			d.isHealthy("")
+			for _, table := range []string{"scalar", "key", "list"} {
+				d.matches(table, "select * from "+table)
+			}
+			d.matches("composite", "select id, v::text from composite")
+			d.sql("insert into scalar values (2, 'd'); insert into list values (2, '{d,NULL}'); insert into composite values (2, ('d', 1))")
+			for _, r := range d.sync("") {
+				d.equal("the repair of "+r.Topic, r.Repair, "")
 			}
 		},
 		"what a table lacks is named": func(d *database) {

@@ -79,13 +79,7 @@ func beginWorkload(d *database, seed uint64) *workload {
 		database: d, random: rand.New(rand.NewPCG(seed, 7)), tables: []string{"t"}, historySize: make(map[string]int), states: make(map[string][]string),
 		columns: map[string][]string{"id": {"id"}, "n": {"n"}, "doc": {"doc"}, "state": {"state"}},
 	}
-	var err error
-	w.conn, err = pgconn.Connect(d.Context(), d.db.Address())
-	d.ok(err)
-	d.Cleanup(func() {
-		_ = w.conn.Close(context.Background())
-		d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
-	})
+	w.connect()
 	w.isPartitioned = w.random.IntN(3) == 0
 	w.isViaRoot = w.random.IntN(3) == 0
 	w.keyType = w.anyOf("int", "int", "varchar(10)")
@@ -114,6 +108,16 @@ func beginWorkload(d *database, seed uint64) *workload {
 	d.read("history: true")
 	w.check(harmless)
 	return w
+}
+
+func (w *workload) connect() {
+	var err error
+	w.conn, err = pgconn.Connect(w.Context(), w.db.Address())
+	w.ok(err)
+	w.Cleanup(func() {
+		_ = w.conn.Close(context.Background())
+		w.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+	})
 }
 
 func (w *workload) anyOf(list ...string) string { return list[w.random.IntN(len(list))] }
@@ -232,6 +236,11 @@ func (w *workload) migrations() []migration {
 		{changesRows, rename("n")},
 		{changesRows, func() {
 			w.run("alter type mood rename value '" + string(w.query("select enum_first(null::mood)")[0][0]) + "' to 'r#'")
+		}},
+		{changesRows, func() {
+			label := fmt.Sprint("'typo", w.serial, "'")
+			w.run("alter type mood add value "+label, "update {t} set {n} = #, {state} = "+label, "alter type mood rename value "+label+" to 'r#'")
+			w.hasUnsent = true
 		}},
 		{replacesValues, rename("doc")},
 		{replacesValues, add("float8 default floor(random() * 100)")},

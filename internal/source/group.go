@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // Group is several sources that come through one log, as the tables of a database do. The log is read once for all of them, and
@@ -15,6 +16,9 @@ import (
 type Group interface {
 	// Read reads what the topics of the members lack, through one position. An error is that of all members.
 	Read(ctx context.Context, pass Pass) error
+
+	// Served returns those of some topics for which the system may still keep records. It may be called concurrently, before Read.
+	Served(ctx context.Context, store objstore.Store, topics []string) []string
 
 	// Follow returns the source of a topic that Discover no longer finds with some options, as after its table was dropped or renamed.
 	// As a member, the topic gets the last records of that source. The error is an ErrMissing if the source still exists, and says how

@@ -11,7 +11,7 @@ func (r *importer) raiseDoubts() {
 	if r.plan.gap != "" {
 		r.to.Doubts.Raise(manifest.DoubtLogGap, "%s", r.plan.gap)
 	}
-	if r.plan.abandons {
+	if r.plan.retires {
 		return
 	}
 	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting

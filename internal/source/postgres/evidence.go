@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -90,7 +91,7 @@ func (t *table) wasTruncatedLast(ctx context.Context, part catalog.Part, isCount
 	}
 	keepsBytes, looksTruncated := m.KeepsBytesOf(part), m.LooksTruncated(part)
 	if looksTruncated && keepsBytes && d.SendsTruncates() {
-		return true
+		return last.by == part.ChangedBy || t.hasOnlyNulls(ctx, part, m.NewColumns())
 	}
 	if last.by != part.ChangedBy || (m.HasAlteredColumns() && !keepsBytes) {
 		return false
@@ -107,6 +108,15 @@ func (t *table) wasTruncatedLast(ctx context.Context, part catalog.Part, isCount
 		isCounted[sender] = t.countsRight(ctx, from, last)
 	}
 	return isCounted[sender]
+}
+
+// hasOnlyNulls reports whether no row of a part has a value in some columns. A copy to a new file would hide that they have a default.
+func (t *table) hasOnlyNulls(ctx context.Context, part catalog.Part, columns []string) bool {
+	for i, name := range columns {
+		columns[i] = server.Quote(name)
+	}
+	query := fmt.Sprintf("select where not exists (select from %s where num_nonnulls(%s) > 0)", part.From, strings.Join(columns, ", "))
+	return len(columns) == 0 || t.feed.proves(ctx, query)
 }
 
 // countsRight reports whether a table has as many rows of the transaction of a TRUNCATE as the stream has inserts of it.

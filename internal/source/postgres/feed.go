@@ -268,6 +268,7 @@ func (f *feed) stream(ctx context.Context) error {
 	r := f.newRouter(ctx)
 	for _, t := range f.members {
 		t.lane = &lane{table: t.definition, record: t.loaded.record(t.definition.OID), from: f.window.end}
+		t.lane.isRemembered, t.lane.hasParent = t.current.isRemembered, t.former != nil && t.former.parent != ""
 		if t.isReadable() && t.loaded.cursor != nil {
 			next := t.plan(t.loaded).next
 			t.lane.from = next.Position
@@ -303,6 +304,7 @@ func (f *feed) stream(ctx context.Context) error {
 func (f *feed) newRouter(ctx context.Context) *router {
 	r := newRouter(f.spool, f.catalog.Types)
 	r.decodeNames = func(m *pgoutput.Message) error { return decodeNames(ctx, f.decoder, m) }
+	r.exists = f.catalog.HasRelation
 	return r
 }
 
@@ -344,7 +346,11 @@ func (f *feed) restreamPartitioned(ctx context.Context) error {
 		if routers[from] == nil {
 			routers[from] = f.newRouter(ctx)
 		}
-		t.lane = &lane{table: t.definition, record: t.lane.record, from: from, before: t.lane.before, wasDiverted: t.lane.wasDiverted, former: t.lane.former, taken: t.lane.taken}
+		l := t.lane
+		t.lane = &lane{
+			table: l.table, record: l.record, from: from, before: l.before, wasDiverted: l.wasDiverted, former: l.former, taken: l.taken,
+			isRemembered: l.isRemembered, hasParent: l.hasParent,
+		}
 		routers[from].add(t.lane)
 	}
 	for from, r := range routers {

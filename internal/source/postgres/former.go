@@ -12,10 +12,12 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // former is what has become of a table that a topic no longer finds under its name. The stream knows tables by their OIDs, so the topic
-// stays a member of the feed until it has all changes that no other topic gets. Then it is retired, and needs no log any more.
+// stays a member of the feed until it has all changes that no other topic gets. Then it commits that it is retired, and only that commit
+// lets the slot pass it.
 //
 //	the table                                        the topic gets its changes
 //	was dropped, or has become a partition           until then
@@ -33,6 +35,7 @@ type former struct {
 	left       manifest.LSN // a position after the table has lost its name
 	successor  *table       // the member that has it under its new name, or nil
 	isRecorded bool         // the cursor has this departure and that position
+	isComplete bool         // the topic has all its changes
 	isRetired  bool
 }
 
@@ -56,6 +59,21 @@ func (t *table) IsGone() bool {
 	return t.current.isRemembered || t.isRetired() || !t.isNamed || t.former.successor != nil
 }
 
+// Served is that of source.Group.
+func (f *feed) Served(ctx context.Context, store objstore.Store, topics []string) []string {
+	me := reader{address: f.address.String(), started: f.started, topics: make(map[string]bool)}
+	for _, topic := range topics {
+		me.topics[topic] = true
+	}
+	p, err := loadProgress(ctx, store, f.identity.System, f.slot, me)
+	if err != nil {
+		return topics
+	}
+	return slices.DeleteFunc(slices.Clone(topics), func(topic string) bool {
+		return !slices.ContainsFunc(p.Topics, func(known fact) bool { return known.Name == topic })
+	})
+}
+
 // Follow is that of source.Group.
 func (f *feed) Follow(ctx context.Context, o source.Options, m *manifest.Manifest) (*source.Match, error) {
 	c := m.Postgres
@@ -77,6 +95,9 @@ func (f *feed) Follow(ctx context.Context, o source.Options, m *manifest.Manifes
 	renamed := f.catalog.WithOID(c.Table.OID)
 	if renamed != nil {
 		t.former.newName = renamed.Name
+	}
+	if !t.isNamed && t.former.newName == t.former.name { // the options have left the topic, and not the table
+		return nil, nil
 	}
 	hasEnded := stored != nil && stored.Left != 0 && !t.isNamed
 	if err := f.checkUnpublished(ctx, t.former, c.Table.OID, renamed != nil || hasEnded); err != nil {
@@ -197,7 +218,7 @@ func (t *table) recordDeparture() {
 	t.current.record.storeIn(&t.current.PostgresTable)
 }
 
-// settleDeparture decides whether the topic of a former table is retired. The window must be open.
+// settleDeparture decides whether the topic of a former table is complete or retired. The window must be open.
 func (t *table) settleDeparture() {
 	gone, s := t.former, &t.loaded
 	if gone == nil || t.loadErr != nil {
@@ -207,21 +228,22 @@ func (t *table) settleDeparture() {
 	if i >= 0 {
 		gone.successor = t.feed.members[i]
 	}
-	hasGap := t.feed.window.gapOf(*s) != ""
-	hasEndedEarlier := s.left() != 0 && !t.isNamed
-	gone.isRetired = false
+	gone.isRetired = !t.hasCursorOfTable() || (t.IsGone() && s.isRetired())
 	switch {
-	case !t.hasCursorOfTable():
-		gone.isRetired = true
-	case !t.IsGone():
-	case s.definition != nil && s.definition.IsAbandoned, hasGap && (gone.isRecorded || hasEndedEarlier):
-		gone.isRetired = true
-	case s.left() == 0 || s.isOpen || s.cursor.Copy.IsActive:
+	case gone.isRetired, !t.IsGone(), s.left() == 0, s.isOpen, s.cursor.Copy.IsActive:
+		gone.isComplete = false
 	case slices.ContainsFunc(t.feed.members, t.isSucceededBy):
-		gone.isRetired = true
-	case gone.isRecorded && gone.successor == nil:
-		gone.isRetired = s.position() >= gone.left
+		gone.isComplete = true
+	default:
+		gone.isComplete = gone.isRecorded && gone.successor == nil && s.position() >= gone.left
 	}
+}
+
+func (s *state) isRetired() bool { return s.definition != nil && s.definition.IsRetired }
+
+// isRetiring reports whether all that is left for the topic is the commit that retires it.
+func (t *table) isRetiring() bool {
+	return t.former != nil && (t.former.isComplete || t.whyAbandoned() != "")
 }
 
 // left returns definition.Left, or 0 without a definition.
@@ -244,7 +266,7 @@ func (t *table) isSucceededBy(other *table) bool {
 
 // whyAbandoned returns why the topic of a table that is gone cannot import its last changes, or "" if it can or need not.
 func (t *table) whyAbandoned() string {
-	if !t.IsGone() || t.isRetired() || t.loadErr != nil {
+	if !t.IsGone() || t.isRetired() || t.former.isComplete || t.loadErr != nil {
 		return ""
 	}
 	s := &t.loaded
@@ -261,22 +283,35 @@ func (t *table) whyAbandoned() string {
 		return ""
 	case s.cursor.Copy.IsActive:
 		return "a snapshot or a repair was unfinished"
-	case hasChanges && (s.definition == nil || t.lane.misfit >= s.position()):
-		return "the topic does not know their columns"
+	case hasChanges && s.definition == nil, t.lane.misfit >= s.position():
+		return "the topic does not know their columns or their partition"
+	case slices.ContainsFunc(slices.Collect(maps.Keys(t.lane.described)), t.hasOutlived):
+		return "some may have come after their partition was detached"
 	case hasChanges && t.lane.truncatesSome:
 		return "they truncate partitions whose bounds are no longer known"
 	}
 	return ""
 }
 
-// planToAbandon returns the plan that retires a topic with the rows that it has.
-func (t *table) planToAbandon(s state, reason string) plan {
-	p := plan{next: *s.cursor.Clone(), mustCommit: true, abandons: true}
-	p.gap = fmt.Sprintf("the last changes of %s are left out, because %s", t.former.name, reason)
-	last := t.current.record
-	last.IsAbandoned = true
-	p.next.Table.Membership = ""
+// hasOutlived reports whether an OID is that of a partition which still exists.
+func (t *table) hasOutlived(oid uint32) bool {
+	return oid != t.definition.OID && t.feed.catalog.WithOID(t.definition.OID) == nil && t.feed.catalog.HasRelation(oid)
+}
+
+// planToRetire returns the plan that retires a topic with the rows that it has.
+func (t *table) planToRetire(s state) plan {
+	p := plan{next: *s.cursor.Clone(), mustCommit: true, retires: true}
+	p.next.Position = s.position()
 	p.next.Table.Notes = []string{t.former.note()}
+	last := t.current.record
+	if reason := t.whyAbandoned(); reason != "" {
+		p.gap = fmt.Sprintf("the last changes of %s are left out, because %s", t.former.name, reason)
+		last.IsAbandoned = true
+		p.next.Table.Membership = ""
+	} else {
+		last = *s.definition
+	}
+	last.IsRetired = true
 	last.storeIn(&p.next.Table)
 	return p
 }

@@ -74,7 +74,7 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 	}
 	r.noteIfOwn(r.state)
 	r.plan = r.table.plan(r.state)
-	if r.current.isRemembered && !r.plan.abandons {
+	if r.current.isRemembered && !r.plan.retires {
 		r.plan.next.Copy = manifest.PostgresCopy{} // there is nothing left to compare with
 	}
 	r.cursor, r.turn = *r.plan.next.Clone(), r.state.turn()
@@ -125,7 +125,7 @@ func (r *importer) addAll(ctx context.Context) error {
 	}
 	r.raiseDoubts()
 	r.warnOfNotes()
-	if r.plan.abandons {
+	if r.plan.retires {
 		return errPaused
 	}
 	isLarge := r.lane.bytes > min(maxSmallBytes, r.run.Settings().SegmentBytes/2)

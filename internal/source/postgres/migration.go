@@ -24,7 +24,8 @@ type definition struct {
 
 	// Left is the end of the log when the table was first found dropped or renamed, or 0. See former.go.
 	Left        manifest.LSN `json:"left,omitzero"`
-	IsAbandoned bool         `json:"abandoned,omitzero"` // the topic has not got its last changes, and never will
+	IsRetired   bool         `json:"retired,omitzero"`   // the topic needs no more changes
+	IsAbandoned bool         `json:"abandoned,omitzero"` // it is retired without its last changes
 }
 
 func digestsOf(t *manifest.PostgresTable) string {

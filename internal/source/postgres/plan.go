@@ -140,7 +140,7 @@ type plan struct {
 	next manifest.Postgres // the cursor with which an import begins
 
 	isAhead     bool   // another cycle has brought the topic beyond the window, so this one knows less and leaves it alone
-	abandons    bool   // the table is gone, and the topic only records that it lacks its last changes; see former
+	retires     bool   // the table is gone, and the topic only records that it needs no more changes; see former
 	mustCommit  bool   // there is work even without changes
 	gap         string // why the log lacks changes; "" if it does not
 	repair      string // why the topic is compared with its table; "" if it is not

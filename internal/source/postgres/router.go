@@ -27,8 +27,12 @@ type lane struct {
 	before         manifest.PostgresCommit // the last transaction before from that the stream has had
 
 	// misfit is the last transaction that shows what the catalog no longer does, or 0: other columns or another key, a partition that has come
-	// and gone, or that the table was a partition itself. The table then needs a repair, as it does for a new row that lacks values.
+	// and gone, a label of an enum, or that the table was a partition itself. The table then needs a repair, as it does for a new row that
+	// lacks values.
 	misfit manifest.LSN
+
+	isRemembered bool // see fingerprint
+	hasParent    bool // the table has become a partition, so the changes under its parent's name are not for this topic
 
 	// wasDiverted says that changes before from have arrived under the name of a table that their partition has left since, and that this
 	// is one of the two. Then before does not tell what the topic has got.
@@ -57,6 +61,20 @@ type relation struct {
 	misnamed    []string
 	isKeyUnique bool // see layout
 	tellsRow    bool // an update or a delete says which row it has changed
+
+	enums []field // the columns that have labels
+}
+
+// mayHaveFormerLabel is that of pgtype.Type for the rows of a change.
+func (rel *relation) mayHaveFormerLabel(m *pgoutput.Message, by pgoutput.Xid) bool {
+	for _, row := range [...][]pgoutput.Value{m.Old, m.New} {
+		for i := range rel.enums {
+			if f := &rel.enums[i]; f.at < len(row) && f.typ.MayHaveFormerLabel(row[f.at].Text, by) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // router divides a stream among the lanes of its tables.
@@ -70,6 +88,11 @@ type router struct {
 
 	watching map[uint32][]*lane // by the OIDs of their former partitions
 
+	// A dropped table may have had a partition that no cycle has seen, and only the names of the columns tell whose its changes are.
+	exists  func(oid uint32) bool // in the catalog
+	dropped []*lane               // of partitioned tables
+	unseen  map[uint32][]*lane    // some of those, by the OID of such a partition
+
 	relations map[uint32]*relation // the latest for each OID
 	describes uint32               // OID of the message before if that was a Relation, else 0
 	begin     []byte               // of the transaction that is arriving; empty between two
@@ -79,12 +102,18 @@ type router struct {
 }
 
 func newRouter(s *spool, types pgtype.Definitions) *router {
-	return &router{spool: s, types: types, lanes: make(map[uint32][]*lane), watching: make(map[uint32][]*lane), relations: make(map[uint32]*relation)}
+	return &router{
+		spool: s, types: types, relations: make(map[uint32]*relation),
+		lanes: make(map[uint32][]*lane), watching: make(map[uint32][]*lane), unseen: make(map[uint32][]*lane),
+	}
 }
 
 func (r *router) add(l *lane) {
 	l.isPartitioned = l.table.IsPartitioned()
 	l.writes = newPartWrites()
+	if l.isRemembered && l.isPartitioned {
+		r.dropped = append(r.dropped, l)
+	}
 	r.lanes[l.table.OID] = append(r.lanes[l.table.OID], l)
 	for _, part := range l.table.Parts {
 		if part.OID != l.table.OID {
@@ -173,17 +202,12 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 		return m.End, nil
 	case pgoutput.Relation:
 		r.describes = m.Table
-		if lanes := r.lanes[m.Table]; len(lanes) > 0 {
-			if r.decodeNames != nil {
-				if err := r.decodeNames(m); err != nil {
-					return 0, err
-				}
-			}
-			l := layoutOfRelation(m, lanes[0].table, lanes[0].record, r.types, nil)
-			r.relations[m.Table] = &relation{message: bytes.Clone(data), fits: l.fits, misnamed: l.misnamed, isKeyUnique: l.isKeyUnique, tellsRow: len(l.key) > 0 || m.HasFullIdentity}
-		}
+		return 0, r.describe(data)
 	case pgoutput.Insert, pgoutput.Update, pgoutput.Delete:
 		r.noteDiverted(describes, m.Table)
+		for _, l := range r.unseen[m.Table] {
+			l.misfit = r.commit.LSN
+		}
 		for _, l := range r.watching[m.Table] {
 			l.hasFormerChanges = l.hasFormerChanges || r.commit.LSN >= l.from
 		}
@@ -203,12 +227,47 @@ func (r *router) route(data []byte) (passed manifest.LSN, _ error) {
 	return 0, nil
 }
 
+// describe takes a Relation message.
+func (r *router) describe(data []byte) error {
+	m := &r.message
+	lanes := r.lanes[m.Table]
+	mayBeUnseen := len(lanes) == 0 && len(r.dropped) > 0 && !r.exists(m.Table)
+	if len(lanes) == 0 && !mayBeUnseen {
+		return nil
+	}
+	if r.decodeNames != nil {
+		if err := r.decodeNames(m); err != nil {
+			return err
+		}
+	}
+	if mayBeUnseen {
+		r.unseen[m.Table] = slices.DeleteFunc(slices.Clone(r.dropped), func(l *lane) bool { return !hasColumnsOf(m, l.table) })
+		return nil
+	}
+	l := layoutOfRelation(m, lanes[0].table, lanes[0].record, r.types, nil)
+	r.relations[m.Table] = &relation{
+		message: bytes.Clone(data), fits: l.fits, misnamed: l.misnamed, isKeyUnique: l.isKeyUnique, tellsRow: len(l.key) > 0 || m.HasFullIdentity,
+		enums: slices.DeleteFunc(l.fields, func(f field) bool { return !f.typ.HasLabels() }),
+	}
+	return nil
+}
+
+// hasColumnsOf reports whether a Relation message has all columns of a table.
+func hasColumnsOf(m *pgoutput.Message, t *catalog.Table) bool {
+	var names []string
+	for _, c := range m.Columns {
+		names = append(names, c.Name)
+	}
+	return catalog.ContainsAll(names, t.ColumnNames())
+}
+
 // noteDiverted takes the OIDs of a description and of the change right behind it. If they belong to different tables, the described one
 // was a partition of the other for a while, and its own lane lacks the changes of that time.
 func (r *router) noteDiverted(described, changed uint32) {
 	for _, l := range r.lanes[described] {
 		switch {
 		case l.table.HasPart(changed):
+		case l.hasParent && r.commit.LSN >= l.from:
 		case r.commit.LSN < l.from:
 			l.wasDiverted = true
 		default:
@@ -258,7 +317,8 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	l.hasFormerChanges = l.hasFormerChanges || !isOfPart
 	// An update that brings a row into a row filter arrives as an insert, and still lacks the unchanged large columns.
 	lacksValues := r.message.Kind == pgoutput.Insert && slices.ContainsFunc(r.message.New, func(v pgoutput.Value) bool { return v.IsUnsent })
-	if !rel.fits || !isOfPart || lacksValues || r.message.Kind != pgoutput.Insert && !rel.tellsRow {
+	hasFormerLabel := !l.isRemembered && rel.mayHaveFormerLabel(&r.message, r.xid)
+	if !rel.fits || !isOfPart || lacksValues || hasFormerLabel || r.message.Kind != pgoutput.Insert && !rel.tellsRow {
 		l.misfit = r.commit.LSN
 	}
 	l.truncates.noteChange(&r.message, r.xid)

@@ -90,13 +90,16 @@ func (t *table) isReadable() bool {
 
 // needsSnapshot reports whether a plan of the table copies or compares rows.
 func (t *table) needsSnapshot(p *plan) bool {
-	return p.next.Copy.IsActive && !p.abandons && !t.current.isRemembered
+	return p.next.Copy.IsActive && !p.retires && !t.current.isRemembered
 }
 
 // plan returns what a topic needs. What the stream has shown of the cursor that was loaded holds only for that one.
 func (t *table) plan(s state) plan {
-	if reason := t.whyAbandoned(); reason != "" && s.turn() == t.loaded.turn() {
-		return t.planToAbandon(s, reason)
+	if t.IsGone() && s.isRetired() {
+		return plan{next: *s.cursor.Clone(), isAhead: true}
+	}
+	if t.isRetiring() && s.turn() == t.loaded.turn() {
+		return t.planToRetire(s)
 	}
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
 	s.misfit = t.lane.misfit
@@ -142,11 +145,14 @@ func (t *table) checkHistory() {
 // note remembers how far a topic is complete, which decides how far the slot may advance.
 func (t *table) note(s state) {
 	t.reached = fact{}
-	p := t.plan(s)
+	if t.IsGone() && s.isRetired() {
+		t.former.isRetired = true
+	}
 	if s.cursor == nil || t.isRetired() {
 		return
 	}
-	if p.abandons || p.next.Last != s.cursor.Last || !t.feed.window.continues(s.cursor) {
+	p := t.plan(s)
+	if (p.retires && p.gap != "") || p.next.Last != s.cursor.Last || !t.feed.window.continues(s.cursor) {
 		return // a gap
 	}
 	t.reached = fact{Name: t.Topic, Topic: s.topic, Last: s.cursor.Last, Through: s.position()}
@@ -158,7 +164,7 @@ func (t *table) note(s state) {
 // needsFrom returns the position from which Postgres must keep its log for the topic.
 func (t *table) needsFrom() manifest.LSN {
 	switch {
-	case t.reached.Topic != "" && !t.hasLeft && !t.definition.IsUnlogged:
+	case t.reached.Topic != "" && !t.definition.IsUnlogged:
 		return t.reached.Through
 	case t.refusal() != nil, t.isRetired(), t.hasNotBegun():
 		return t.feed.window.end
@@ -176,7 +182,7 @@ func (t *table) check(drop, dropped []string) error {
 	if err := cmp.Or(t.loadErr, t.refusal(), t.checkActions()); err != nil {
 		return err
 	}
-	if t.whyAbandoned() != "" || t.current.isRemembered { // no change with such a column is imported
+	if t.isRetiring() || t.current.isRemembered { // no change with such a column is imported
 		return nil
 	}
 	for _, name := range drop {
@@ -230,7 +236,7 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 // backlog counts the changes in the spool, and estimates the rows to copy.
 func (t *table) backlog(p *plan) lag.Backlog {
 	b := lag.Backlog{IsKnown: true, Retained: t.feed.retained}
-	if p.isAhead {
+	if p.isAhead || p.retires {
 		return b
 	}
 	if t.lane.hasChangesFrom(p.next.Position) {
@@ -299,7 +305,7 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 	if !t.current.isRemembered {
 		to.Result.Repair = r.plan.repair
 	}
-	to.Result.IsUnfinished = err == nil && !r.plan.abandons && (!r.isComplete || t.feed.isCut)
+	to.Result.IsUnfinished = err == nil && !r.plan.retires && (!r.isComplete || t.feed.isCut)
 	if err != nil || to.Result.IsUnfinished {
 		to.Result.Lag = t.backlog(&r.plan)
 		to.Result.Lag.Records = max(to.Result.Lag.Records, 1)

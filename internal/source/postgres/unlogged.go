@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -28,6 +29,10 @@ func (p *plan) notePartStates(s state, was manifest.PostgresTable, table fingerp
 	job, now := &p.next.Copy, table.definition
 	isUnmatched := p.rekeys || now.Key == nil && !slices.Equal(was.ColumnShapes, table.ColumnShapes)
 	isExplained := p.gap != "" || (isUnmatched && !now.MayHaveBeenUnlogged())
+	var takesAll []catalog.Part // see mayBeStoredOtherwise
+	if now.Key == nil && now.KeepsDeletedRows() {
+		takesAll = joinedParts(was.Parts, now)
+	}
 	states := make(map[uint32]manifest.PartState)
 	for _, part := range now.Parts {
 		state := job.PartStates[part.OID]
@@ -41,6 +46,9 @@ func (p *plan) notePartStates(s state, was manifest.PostgresTable, table fingerp
 		case isSame, state == manifest.PartUnread:
 		case isKnown, part.IsRewritten:
 			state = manifest.PartRewritten
+			if slices.ContainsFunc(takesAll, func(p catalog.Part) bool { return p.OID == part.OID }) {
+				state = manifest.PartAttached
+			}
 		case now.HasLateRouting:
 			state = manifest.PartAttached
 		default:

@@ -84,6 +84,11 @@ func (m Migration) mayHideDefaults(p Part) bool {
 // HasNewColumns reports whether a column was added since, even if it was dropped again.
 func (m Migration) HasNewColumns() bool { return m.Was.ColumnCount != m.Now.ColumnCount() }
 
+// NewColumns returns the names of the published columns that were added since, in a new slice.
+func (m Migration) NewColumns() []string {
+	return slices.DeleteFunc(m.Now.ColumnNames(), func(name string) bool { return m.Now.NumberOf(name) <= m.Was.ColumnCount })
+}
+
 // HasAlteredColumns reports whether any DDL has run on a column that the record has.
 func (m Migration) HasAlteredColumns() bool {
 	return slices.ContainsFunc(m.Was.Columns, func(c RecordedColumn) bool {

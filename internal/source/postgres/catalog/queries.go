@@ -2,9 +2,12 @@ package catalog
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 )
@@ -148,6 +151,10 @@ type typeRow struct {
 	Definition         string   // what decides the text of an enum, of a composite type or of money
 	Labels             []string // of an enum, each behind its OID in ten digits. Later labels have higher ones
 	Scale              int      // of money
+
+	// LabelsBy has the labels of an enum as hexadecimal bytes, each with the transaction that has added or renamed it. That is 0 if its
+	// id is too old to be compared.
+	LabelsBy map[string]pgoutput.Xid
 }
 
 // label stands for the label of an enum. Outside of UTF-8 it may have a byte that cannot be sent.
@@ -161,7 +168,9 @@ const typesQuery = `
 			union select rngsubtype::int8 from pg_range where t.oid in (rngtypid, rngmultitypid) order by 1) as parts,
 		concat((select string_agg(` + label + ` || e.xmin::text, ',' order by e.oid) from pg_enum e where enumtypid = t.oid),
 			(select string_agg(attnum || ':' || atttypid, ',' order by attnum) from pg_attribute where attrelid = typrelid and attnum > 0)) as definition,
-		array(select lpad(e.oid::text, 10, '0') || ` + label + ` || e.xmin::text from pg_enum e where enumtypid = t.oid) as labels
+		array(select lpad(e.oid::text, 10, '0') || ` + label + ` || e.xmin::text from pg_enum e where enumtypid = t.oid) as labels,
+		(select json_object_agg(encode(convert_to(enumlabel::text, getdatabaseencoding()), 'hex'),
+			case when age(e.xmin) between -1e8 and 1e9 then e.xmin::text::int8 else 0 end) from pg_enum e where enumtypid = t.oid) as labelsBy
 	from pg_type t where t.oid = any($1::oid[])`
 
 // types has the rows of some types and of all that these are made of.
@@ -244,7 +253,23 @@ func (known types) definitions() pgtype.Definitions {
 	all := make(pgtype.Definitions)
 	for oid, row := range known {
 		delimiter := (row.Delimiter + ",")[0]
-		all[oid] = pgtype.Definition{Base: row.Base, Modifier: row.Modifier, Dimensions: row.Dimensions, Element: row.Element, Delimiter: delimiter, Scale: row.Scale}
+		all[oid] = pgtype.Definition{
+			Base: row.Base, Modifier: row.Modifier, Dimensions: row.Dimensions, Element: row.Element, Delimiter: delimiter, Scale: row.Scale,
+			Labels: known.labelsOf(oid), IsEnum: len(row.LabelsBy) > 0,
+		}
 	}
 	return all
+}
+
+// labelsOf returns pgtype.Definition.Labels.
+func (known types) labelsOf(oid uint32) map[string]pgoutput.Xid {
+	labels := make(map[string]pgoutput.Xid)
+	for digits, by := range known[oid].LabelsBy {
+		name, _ := hex.DecodeString(digits) // Postgres has written them
+		labels[string(name)] = by
+	}
+	for _, part := range known[oid].Parts {
+		maps.Copy(labels, known.labelsOf(part))
+	}
+	return labels
 }

@@ -31,6 +31,16 @@ func (c *Catalog) WithOID(oid uint32) *Table {
 	return nil
 }
 
+// HasRelation reports whether an OID is that of a table or of one of its leaf partitions.
+func (c *Catalog) HasRelation(oid uint32) bool {
+	for _, t := range c.Tables {
+		if t.OID == oid || t.HasPart(oid) {
+			return true
+		}
+	}
+	return false
+}
+
 // ErrNoPublication says that the database has no publication with a name.
 var ErrNoPublication = errors.New("there is no such publication")
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
@@ -36,6 +37,11 @@ type Definition struct {
 	Delimiter byte   // between them
 
 	Scale int // of money
+
+	// Labels has the labels of all enums in the type, in the encoding of the database. With each is the transaction that has added or
+	// renamed it, or 0 if that was long ago.
+	Labels map[string]pgoutput.Xid
+	IsEnum bool
 }
 
 // Definitions has types by their OIDs.
@@ -56,6 +62,9 @@ type Type struct {
 	element   *Type // of an array, whatever its dimensions are
 	delimiter byte
 	isMoney   bool
+
+	labels map[string]pgoutput.Xid // see Definition
+	isEnum bool
 }
 
 // Of returns the type with an OID and a modifier. dimensions are those that an array was declared with, or 0.
@@ -70,7 +79,7 @@ func (d Definitions) Of(oid uint32, modifier int32, dimensions int) Type {
 		for range max(dimensions, 1) {
 			list = declared.Type{Kind: declared.List, Fields: []declared.Field{{Type: list}}}
 		}
-		return Type{Declared: list, element: &element, delimiter: definition.Delimiter}
+		return Type{Declared: list, element: &element, delimiter: definition.Delimiter, labels: definition.Labels}
 	}
 	if _, hasScale := d[Money]; oid == Money && hasScale {
 		const digits = 19 // it is an integer of 64 bits
@@ -84,7 +93,7 @@ func (d Definitions) Of(oid uint32, modifier int32, dimensions int) Type {
 		return Type{Declared: decimal(modifier - 4), IsBuiltIn: true}
 	}
 	const firstUserOID = 10000
-	return Type{Declared: declared.Type{Kind: kind}, IsBuiltIn: oid < firstUserOID}
+	return Type{Declared: declared.Type{Kind: kind}, IsBuiltIn: oid < firstUserOID, labels: definition.Labels, isEnum: definition.IsEnum}
 }
 
 // Base returns a type without its domains.
