@@ -99,7 +99,10 @@ func (r *report) addOfTest(e event) {
 			r.logs[n] = append(r.logs[n], e.Output)
 		}
 		hasMore := strings.Contains(e.Output, tier.MoreInSecond) || fewerChecks.MatchString(e.Output)
-		if hasMore && !r.isStrict {
+		if r.isStrict {
+			hasMore = strings.Contains(e.Output, tier.MoreInThird)
+		}
+		if hasMore {
 			r.later[n.topLevel()] = true
 		}
 		return

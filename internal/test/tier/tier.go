@@ -3,7 +3,7 @@
 // The first tier is plain "go test ./...". It needs only Go and the modules of go.mod. With
 // LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers), and more
 // rounds of the seeded tests. Then a test that cannot run fails. LEDGERFOLD_TEST_PEERS=all adds the third tier:
-// peers that take too long for each run of the gate, such as Spark, a browser or an older server.
+// peers and rounds that take too long for each run of the gate, such as Spark, a browser or an older server.
 //
 // Tests skip only through this package; internal/test/arch checks that. A test that leaves work to a later tier
 // says so in its log, and the gate reads from there which tests it must run again.
@@ -27,6 +27,7 @@ const (
 // These lines in the log of a test say that it has left work to a later tier.
 const (
 	MoreInSecond = "more in the second tier: set " + switchVariable + "=1"
+	MoreInThird  = "more in the third tier: set " + switchVariable + "=all"
 	OnlyInThird  = "only in the third tier: set " + switchVariable + "=all"
 )
 
@@ -88,6 +89,16 @@ func Depth[T any](t testing.TB, first, second T) T {
 		return second
 	}
 	return first
+}
+
+// Thorough is Depth for a test whose full depth takes too long for the gate. It returns third only in the third tier.
+func Thorough[T any](t testing.TB, earlier, third T) T {
+	t.Helper()
+	if IsThird() {
+		return third
+	}
+	t.Log(MoreInThird)
+	return earlier
 }
 
 // Missing ends a test that this machine cannot run: with a skip in the first tier, and a failure in the second.
