@@ -49,6 +49,7 @@ type state struct {
 	truncated     map[uint32]bool // see lane.truncated
 	truncatesSome bool            // see lane.truncatesSome
 	misnamed      map[string]bool // see lane.misnamed
+	relabeled     map[string]bool // see lane.relabeled
 	mayShareKeys  bool            // see lane.mayShareKeys
 	evidence      evidence
 	writes        partWrites
@@ -221,7 +222,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.comparesAll = true
 	}
 	if next.Copy.IsActive {
-		p.noteMigrated(was.PostgresTable, table)
+		p.noteMigrated(s, was.PostgresTable, table)
 		p.notePartStates(s, was.PostgresTable, table, isUpgraded)
 		next.Copy.Unaltered = unalteredColumns(s.cursor, was, table)
 		p.repair = p.repairReason(was.PostgresTable, table, isUpgraded)

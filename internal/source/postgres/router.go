@@ -47,6 +47,7 @@ type lane struct {
 	writes        partWrites // only if it is
 
 	misnamed     map[string]bool // see layout.misnamed; of all changes in the queue
+	relabeled    map[string]bool // the columns in which one of them may have a former label of an enum
 	mayShareKeys bool            // one of them does not show that the key was unique; see layout.isKeyUnique
 
 	truncates // see truncate.go
@@ -65,16 +66,17 @@ type relation struct {
 	enums []field // the columns that have labels
 }
 
-// mayHaveFormerLabel is that of pgtype.Type for the rows of a change.
-func (rel *relation) mayHaveFormerLabel(m *pgoutput.Message, by pgoutput.Xid) bool {
+// noteFormerLabels reports whether a change may have a label that was renamed since, and notes the columns with one.
+func (l *lane) noteFormerLabels(rel *relation, m *pgoutput.Message, by pgoutput.Xid) (hasAny bool) {
 	for _, row := range [...][]pgoutput.Value{m.Old, m.New} {
 		for i := range rel.enums {
 			if f := &rel.enums[i]; f.at < len(row) && f.typ.MayHaveFormerLabel(row[f.at].Text, by) {
-				return true
+				l.relabeled[f.name] = true
+				hasAny = true
 			}
 		}
 	}
-	return false
+	return hasAny
 }
 
 // router divides a stream among the lanes of its tables.
@@ -287,6 +289,7 @@ func (r *router) enter(l *lane) (isNew bool, _ error) {
 	case l.queue == nil:
 		l.queue, l.first = r.spool.newQueue(), r.commit
 		l.described, l.misnamed = make(map[uint32]*relation), make(map[string]bool)
+		l.relabeled = make(map[string]bool)
 	case l.last == r.commit:
 		return true, nil
 	}
@@ -317,7 +320,7 @@ func (r *router) addChange(l *lane, data []byte, isOfPart bool) error {
 	l.hasFormerChanges = l.hasFormerChanges || !isOfPart
 	// An update that brings a row into a row filter arrives as an insert, and still lacks the unchanged large columns.
 	lacksValues := r.message.Kind == pgoutput.Insert && slices.ContainsFunc(r.message.New, func(v pgoutput.Value) bool { return v.IsUnsent })
-	hasFormerLabel := !l.isRemembered && rel.mayHaveFormerLabel(&r.message, r.xid)
+	hasFormerLabel := !l.isRemembered && l.noteFormerLabels(rel, &r.message, r.xid)
 	if !rel.fits || !isOfPart || lacksValues || hasFormerLabel || r.message.Kind != pgoutput.Insert && !rel.tellsRow {
 		l.misfit = r.commit.LSN
 	}

@@ -15,10 +15,11 @@ import (
 // rewritten part as a change that the log lacks, unless something else explains it. If it cannot tell, it raises the doubt.
 
 // noteMigrated records in the next cursor which columns are new or redefined. They stay so until the copy ends.
-func (p *plan) noteMigrated(was manifest.PostgresTable, table fingerprint) {
+func (p *plan) noteMigrated(s state, was manifest.PostgresTable, table fingerprint) {
 	job := &p.next.Copy
 	for _, c := range table.definition.Columns {
-		if !slices.Contains(was.ColumnShapes, c.Shape) && !slices.Contains(job.Migrated, c.Name) {
+		isMigrated := !slices.Contains(was.ColumnShapes, c.Shape) || s.relabeled[c.Name]
+		if isMigrated && !slices.Contains(job.Migrated, c.Name) {
 			job.Migrated = append(job.Migrated, c.Name)
 		}
 	}
