@@ -82,7 +82,14 @@ class Server:
         name = os.path.basename(path)
         location = "file://" + path if form == "delta" else path  # as Iceberg's metadata spells it
         self.query(f"call {form}.system.register_table('lake', '{name}', '{location}')")
-        return self.query(f"select * from {form}.lake.{name}")
+        deadline = time.monotonic() + START_SECONDS
+        while True:
+            try:
+                return self.query(f"select * from {form}.lake.{name}")
+            except RuntimeError as error:  # the server announces its catalogs to itself a few seconds after its start
+                if "No nodes available" not in str(error) or time.monotonic() > deadline:
+                    raise
+                time.sleep(1)
 
     def query(self, sql: str) -> list[dict[str, Any]]:
         headers = {"X-Trino-User": "test", "X-Trino-Time-Zone": "America/New_York", "X-Trino-Client-Capabilities": "PARAMETRIC_DATETIME"}
