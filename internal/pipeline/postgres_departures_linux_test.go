@@ -183,7 +183,8 @@ func (w *departures) step() {
 
 // dropPartitioned drops a table whose partitions are no longer those that its topic knows.
 func (w *departures) dropPartitioned(t *departing) {
-	if w.random.IntN(2) == 0 {
+	crashesAfterDetach := w.isOld && w.isViaRoot // TestATopicGetsTheLastChangesOfItsTable has that case
+	if w.random.IntN(2) == 0 || crashesAfterDetach {
 		w.exec("create table %s partition of %s for values from (10) to (20)", w.newName("p"), t.name())
 		w.writeTo(t, 11)
 		w.exec("%s", w.dropping(t))

@@ -92,6 +92,19 @@ func TestATopicGetsTheLastChangesOfItsTable(t *testing.T) {
 			d.sql("drop table t; create table u (id int primary key); alter publication lake add table u")
 			isAbandoned(d, "no longer has them")
 		},
+		"a partition outlives it, and is written to": func(d *database) {
+			d.sql("create table t (id int primary key, n int) partition by list (id); create table a partition of t default; insert into t values (1, 1), (2, 1)",
+				"create publication lake for all tables with (publish_via_partition_root)")
+			d.sync("")
+			d.sql("update t set n = 2", "alter table t detach partition a", "drop table t", "update a set n = 3")
+			if !d.isOld {
+				isAbandoned(d, "was detached")
+				return
+			}
+			d.fails(Env{}, "Postgres 14 would crash", "compact unsubscribe")
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			isAbandoned(d, "no longer has them")
+		},
 		"the options change after it was dropped": func(d *database) {
 			begin(d, "")
 			d.sql("drop table t; create table u (id int primary key, other int); alter publication lake add table u")

@@ -279,6 +279,9 @@ func (f *feed) stream(ctx context.Context) error {
 	if len(r.lanes) == 0 || f.window.confirmed >= f.window.end {
 		return f.gatherEvidence(ctx)
 	}
+	if err := f.checkFormerRoots(); err != nil {
+		return err
+	}
 	isEnough := func() bool { return false }
 	if deadline, ends := ctx.Deadline(); ends && !f.pass.IsResync {
 		// The time counts from the first question. Before it, the stream repeats what most topics have.

@@ -298,6 +298,22 @@ func (t *table) hasOutlived(oid uint32) bool {
 	return oid != t.definition.OID && t.feed.catalog.WithOID(t.definition.OID) == nil && t.feed.catalog.HasRelation(oid)
 }
 
+// checkFormerRoots returns an error if reading the window could crash the server; see catalog.Catalog.KeepsFormerRoots.
+func (f *feed) checkFormerRoots() error {
+	if !f.catalog.KeepsFormerRoots {
+		return nil
+	}
+	for _, t := range f.members {
+		mayBeInWindow := t.current.isRemembered && !t.isRetired() && f.window.gapOf(t.loaded) == ""
+		if mayBeInWindow && slices.ContainsFunc(t.current.PartOIDs, t.hasOutlived) {
+			return fmt.Errorf("%w: the table %s was dropped after a partition was detached from it, and Postgres 14 would crash if it sent a later change "+
+				"of that partition. Drop the slot with `compact unsubscribe --from ADDRESS --publication %s`; the next cycle then repairs all tables",
+				server.ErrSetup, t.former.name, f.publication)
+		}
+	}
+	return nil
+}
+
 // planToRetire returns the plan that retires a topic with the rows that it has.
 func (t *table) planToRetire(s state) plan {
 	p := plan{next: *s.cursor.Clone(), mustCommit: true, retires: true}

@@ -19,6 +19,10 @@ import (
 type Catalog struct {
 	Tables map[string]*Table // by name
 	Types  pgtype.Definitions
+
+	// KeepsFormerRoots says that a stream goes on sending a detached partition under the name of its former table. Postgres 14 does
+	// that for a publication of all tables via their roots, and crashes if that table was dropped.
+	KeepsFormerRoots bool
 }
 
 // WithOID returns the table with an OID, or nil.
@@ -58,6 +62,7 @@ func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog,
 		return nil, err
 	}
 	catalog := &Catalog{Tables: make(map[string]*Table), Types: r.types.definitions()}
+	catalog.KeepsFormerRoots = r.version <= 14 && r.publication.HasAll && r.publication.IsViaRoot
 	leaves := r.leavesByRoot()
 	for _, oid := range slices.Sorted(maps.Keys(leaves)) {
 		root := r.relations[oid]
