@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -41,6 +42,17 @@ func eachRelease(t *testing.T, cases map[string]func(*database)) {
 			}
 		})
 	}
+}
+
+// someOf is for cases that combine each workload with each of some options. It leaves every other one to the third tier.
+func someOf(t *testing.T, cases map[string]func(*database)) map[string]func(*database) {
+	step := tier.Thorough(t, 2, 1)
+	for i, name := range slices.Sorted(maps.Keys(cases)) {
+		if i%step != 0 {
+			delete(cases, name)
+		}
+	}
+	return cases
 }
 
 func newDatabase(t *testing.T, db *peers.Database) *database {
