@@ -84,8 +84,11 @@ func TestTheProgramsOfTheDocsRun(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	const sum, structs, timeTravel, splits, appends, watches = 0, 1, 2, 3, 4, 5
+	const sum, structs, incremental, timeTravel, splits, appends, watches = 0, 1, 2, 3, 4, 5, 6
 	run(appends)
+	if first, second := run(incremental), run(incremental); first != "7.5" || second != "" {
+		t.Errorf("the incremental job prints %q, and then %q", first, second)
+	}
 	for i, want := range map[int]string{sum: "7.5", structs: "o1 7.5 false", splits: "[7.5]"} {
 		if got := run(i); got != want {
 			t.Errorf("program %d prints %s, want %s", i, got, want)

@@ -91,6 +91,9 @@ func (s *Schema) OnlyDeclared(row declared.Type) Schema {
 	return all
 }
 
+// HasOnlyDeclared reports whether s comes from OnlyDeclared.
+func (s *Schema) HasOnlyDeclared() bool { return s.hasOnlyDeclared }
+
 // isOpen reports whether the values of a declared field decide the type of its column.
 func isOpen(t declared.Type) bool {
 	return t.Kind == declared.Any || t.Kind == declared.Cell || t.Kind == declared.Decimal && !isFixed(t)

@@ -12,7 +12,7 @@
 //		}
 //		process(m)
 //	}
-//	save(r.Place().String()) // another reader continues with Start: After(place)
+//	save(r.Cursor()) // another reader continues there with Resume
 //
 // A reader reads one version of the topic, its snapshot, and answers everything from one
 // list of messages. So a message that is reported as available can always be read, and

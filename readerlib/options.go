@@ -168,7 +168,7 @@ func Last(n int) Start {
 func At(p segments.Position) Start { return Start{from: fromAfter, pos: before(p)} }
 
 // After begins with the first message after p. An entry without batch index lies before
-// the messages of its batch.
+// the messages of its batch. p may lie beyond the end, or before a trim; Reader.Resume refuses both.
 func After(p segments.Position) Start {
 	if p.Before(segments.None) {
 		p = segments.None

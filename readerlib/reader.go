@@ -66,7 +66,7 @@ func (r *Reader) set(snap *snapshot, list view) {
 func (r *Reader) Snapshot() *manifest.Manifest { return r.snap.manifest }
 
 // Place is the position after which the reader continues. Another reader can continue
-// there with Start: After(place).
+// there with Start: After(place). A job that saves its place for later should save the Cursor.
 func (r *Reader) Place() segments.Position { return r.place }
 
 // Seek moves the reader to a start. After an error the place is unchanged.

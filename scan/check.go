@@ -3,6 +3,7 @@ package scan
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -19,29 +20,170 @@ import (
 
 // checkFields returns ErrUnknownField if the topic lacks a field, at any depth.
 //
-// A topic need not have a schema, so a field exists if the table of the version has it, or any row of the whole view. A rare
-// field therefore does not fail a short range or a split. Superseded rows and other versions do not count, or a renamed
-// column would read as nulls. The search ends as soon as all fields are found, which is usually without reading a row, or in
-// the first block. If the view has no field at all in some place, any name is accepted there.
+// A topic need not have a schema, and its table keeps the columns that the source has renamed or dropped. So the rows decide: a
+// field exists if a row of the scan has it, even as null. A field that they all lack may be rare, and must not fail a short
+// range or a split. It exists if a later row has it, or a current one. Superseded rows and other versions do not count, or a
+// renamed column would read as nulls. The search ends as soon as all fields are found, which is usually in the last row.
+//
+// Types count only for fields that no row has had yet. If there is no field at all in some place, any name is accepted there.
 func (s *Scan) checkFields(ctx context.Context, row *shape) error {
 	for _, f := range row.fields {
 		f.isFound = s.table.IsMetadata(f.Name)
 	}
-	if err := s.search(ctx, row); err != nil {
-		return err
+	if s.hasExactTypes { // the source keeps them up to date, and older rows lack a column that it has added
+		row.searchType(s.declared)
 	}
-	if row.isComplete() || len(row.seen) > 0 && s.unknownField(row) == nil {
-		return nil
-	}
-	if err := s.searchView(ctx, row, s.view, readerlib.Recalled(s.Version())); err != nil {
-		return err
-	}
-	if len(row.seen) == 0 { // the view is empty, but the log can still reveal a misspelling
-		if err := s.searchView(ctx, row, readerlib.Raw, readerlib.Newest()); err != nil {
+	for _, search := range []func(context.Context, *shape) error{s.searchLastRow, s.searchRange, s.searchOtherRows, s.searchAnnounced} {
+		if row.isComplete() {
+			return nil
+		}
+		if err := search(ctx, row); err != nil {
 			return err
 		}
 	}
 	return s.unknownField(row)
+}
+
+// searchLastRow looks for the fields in the last row of the view, which costs a single block.
+func (s *Scan) searchLastRow(ctx context.Context, row *shape) error {
+	err := s.reader.Seek(ctx, readerlib.Last(1))
+	if errors.Is(err, ErrExpired) {
+		return nil // the next search replays the version
+	}
+	if err != nil {
+		return err
+	}
+	last := s.reader.Bounds()
+	last.After = s.reader.Place()
+	return s.search(ctx, row, last)
+}
+
+// searchRange looks for the fields in the rows of the scan, and in those after them.
+func (s *Scan) searchRange(ctx context.Context, row *shape) error {
+	onward := s.reader.Bounds()
+	onward.After, onward.Published.Since, onward.Event.Since = s.start, s.bounds.Published.Since, s.bounds.Event.Since
+	return s.search(ctx, row, onward)
+}
+
+// searchOtherRows looks for the fields in the rows before the scan that are still current.
+func (s *Scan) searchOtherRows(ctx context.Context, row *shape) error {
+	m, whole := s.reader.Snapshot(), s.reader.Bounds()
+	isFromStart := s.start.IsNone() && s.bounds.Published.Since.IsZero() && s.bounds.Event.Since.IsZero()
+	switch {
+	case isFromStart:
+		return nil
+	case s.view == readerlib.Latest, len(row.seen) == 0:
+		return s.search(ctx, row, whole)
+	case !m.IsEventTable() && m.OriginalTotals().Counts.Keyless == 0:
+		return s.searchView(ctx, row, readerlib.Latest, readerlib.Recalled(s.Version()))
+	}
+	// Events are never superseded, so all earlier ones count, but only for a field that was rare among them.
+	var ended []*field
+	for _, f := range row.fields {
+		if f.isFound || f.isOptional {
+			continue
+		}
+		wasUsual, err := s.wasInEveryRow(ctx, f)
+		if err != nil {
+			return err
+		}
+		if wasUsual {
+			ended = append(ended, f)
+		}
+	}
+	err := s.search(ctx, row, whole)
+	for _, f := range ended {
+		f.isFound, f.isFormer = false, true
+	}
+	return err
+}
+
+// wasInEveryRow reports whether a field was a regular column, as far as the first rows of the view tell. A column of CSV always
+// is. For other declared fields few rows are enough, since only Protobuf leaves them out.
+func (s *Scan) wasInEveryRow(ctx context.Context, f *field) (bool, error) {
+	const enoughRows = 100
+	known, isDeclared := s.declaredField(f)
+	if known.Type.Kind == declared.Cell {
+		return true, nil
+	}
+	var room []byte
+	var walker jsonWalker
+	count := 0 // of the rows before the first one that lacks the field
+	err := s.read(ctx, s.reader.Bounds(), &segments.Projection{Member: func(string) bool { return false }}, func(part readerlib.Projected) error {
+		for _, i := range part.Rows {
+			value, err := part.Value(i, &room)
+			if err != nil {
+				return err
+			}
+			one := shapeOfField(f)
+			isObject := len(value) > 0 && one.searchJSON(&walker, value)
+			if count == enoughRows || (isObject && !one.isComplete()) {
+				return errStop
+			}
+			if isObject {
+				count++
+			}
+		}
+		return nil
+	})
+	return count == enoughRows || (isDeclared && count > 1), err
+}
+
+// shapeOfField returns a row that has only the name of a field, for a search of its own.
+func shapeOfField(f *field) *shape {
+	return &shape{kind: reflect.Struct, fields: []*field{{Choice: f.Choice}}}
+}
+
+// searchAnnounced accepts the missing fields that the setting schema or the type of an input announces, unless the topic has had
+// them before. In a place where the rows have no members at all, any field of the log or the table is accepted.
+func (s *Scan) searchAnnounced(ctx context.Context, row *shape) error {
+	var missing, former []*field
+	row.eachMissing("", map[*shape]bool{}, func(_ string, in *shape, f *field) {
+		if len(in.seen) > 0 {
+			missing = append(missing, f)
+		}
+	})
+	isEmpty := len(row.seen) == 0
+	if isEmpty || len(missing) > 0 {
+		if err := s.searchView(ctx, row, readerlib.Raw, readerlib.Newest()); err != nil {
+			return err
+		}
+	}
+	for _, f := range missing {
+		if f.isFound || f.isFormer || (slices.Contains(row.fields, f) && s.hadValue(f)) { // the types also know the trimmed messages
+			former = append(former, f)
+		}
+	}
+	for _, c := range s.table.Columns() {
+		if c.Name != keyColumn && (isEmpty || c.IsGiven) {
+			row.note(c.Name)
+		}
+	}
+	for _, f := range row.fields {
+		_, hint, isColumn := s.table.Lookup(f.Choice)
+		known, isDeclared := s.declaredField(f)
+		f.isFound = f.isFound || isColumn || isDeclared
+		if isDeclared {
+			hint = known.Type
+		}
+		if isDeclared || (f.shape != nil && len(f.shape.seen) == 0) {
+			f.shape.searchType(hint)
+		}
+	}
+	for _, f := range former {
+		f.isFound, f.isFormer = false, true
+	}
+	return nil
+}
+
+// hadValue reports whether the types of the topic show that a field of the row has had a value.
+func (s *Scan) hadValue(f *field) bool {
+	if known, isDeclared := s.declaredField(f); isDeclared {
+		return !known.IsEmpty
+	}
+	inferred := s.table.Inferred()
+	t, _, _ := inferred.Lookup(f.Choice)
+	return t != columns.None
 }
 
 // searchView looks for the fields of a row in a whole view of the topic.
@@ -50,22 +192,23 @@ func (s *Scan) searchView(ctx context.Context, row *shape, view readerlib.View, 
 	if err := whole.open(ctx, view, version); err != nil {
 		return err
 	}
-	return whole.search(ctx, row)
+	return whole.search(ctx, row, whole.bounds)
 }
 
-// search looks for the fields of a row in the table and the messages of s.
-func (s *Scan) search(ctx context.Context, row *shape) error {
-	for _, c := range s.table.Columns() {
-		if c.Name != keyColumn {
-			row.note(c.Name)
-		}
+// declaredField returns the type that inputs have declared for a field of the row.
+func (s *Scan) declaredField(f *field) (declared.Field, bool) {
+	i := slices.IndexFunc(s.declared.Fields, func(d declared.Field) bool { return d.Name == f.Name })
+	if i < 0 {
+		i = slices.IndexFunc(s.declared.Fields, func(d declared.Field) bool { return f.Matches(d.Name) })
 	}
-	for _, f := range row.fields {
-		if _, hint, ok := s.table.Lookup(f.Choice); ok {
-			f.isFound = true
-			f.shape.searchType(hint)
-		}
+	if i < 0 {
+		return declared.Field{}, false
 	}
+	return s.declared.Fields[i], true
+}
+
+// search looks for the fields of a row in the messages within some bounds.
+func (s *Scan) search(ctx context.Context, row *shape, in readerlib.Bounds) error {
 	if row.isComplete() {
 		return nil
 	}
@@ -75,7 +218,7 @@ func (s *Scan) search(ctx context.Context, row *shape) error {
 	}
 	var room, last []byte
 	var walker jsonWalker
-	return s.read(ctx, s.bounds, &segments.Projection{Member: isNested}, func(part readerlib.Projected) error {
+	return s.read(ctx, in, &segments.Projection{Member: isNested}, func(part readerlib.Projected) error {
 		for n, i := range part.Rows {
 			value, err := part.Value(i, &room)
 			if err != nil {
@@ -83,6 +226,7 @@ func (s *Scan) search(ctx context.Context, row *shape) error {
 			}
 			if len(value) > 0 && !bytes.Equal(value, last) && !row.searchJSON(&walker, value) {
 				row.note(declared.ValueName)
+				row.hasScalars = true
 			}
 			last = append(last[:0], value...)
 			if n%64 == 0 && row.isComplete() {
@@ -179,13 +323,16 @@ func (s *Scan) unknownField(row *shape) (err error) {
 		if err != nil || len(in.seen) == 0 {
 			return
 		}
-		known := slices.Sorted(maps.Keys(in.seen))
+		known := slices.DeleteFunc(slices.Sorted(maps.Keys(in.seen)), f.Matches)
 		advice := fmt.Sprintf("the fields are %.300s", strings.Join(known, ", "))
 		if in == row {
-			known = append(append(known, keyColumn), s.table.Names()...)
+			known = append(append(known, keyColumn), slices.DeleteFunc(s.table.Names(), func(name string) bool { return !s.table.IsMetadata(name) })...)
 		}
 		if nearest := names.Nearest(f.Name, known); nearest != "" {
 			advice = fmt.Sprintf("did you mean %q?", path+nearest)
+		}
+		if f.isFormer {
+			advice = "no current row has it, as after it was renamed or dropped; " + advice
 		}
 		if f.Name == columns.OpColumn {
 			advice = "only the log and event tables have it"

@@ -141,7 +141,6 @@ func TestOneColumnCostsAQuarterOfTheBytesAtMost(t *testing.T) {
 		t.Errorf("one column has cost %d of %d bytes", read, stored)
 	}
 	// Messages that are not compacted may replace any row, so they add the keys, and nothing else.
-	// With a table, the scan need not also read the first blocks to see that the field exists.
 	must(o.Publish(t.Context(), ledgerfold.PublishOptions{}))
 	withKeys := bytesOf(amount, scan.Column("_key", scan.String))
 	o.add(orders(10)...)

@@ -47,6 +47,18 @@ func (d *decoder) decode(to reflect.Value, s *shape, hint declared.Type, text []
 	return err
 }
 
+// decodeField is decode for a field of a struct.
+func (d *decoder) decodeField(to reflect.Value, f *field, hint declared.Type, text []byte) error {
+	if f.encoding == asQuoted && hint.Kind == declared.Any && text[0] == '"' {
+		inner := jsonscan.Unquote(new([]byte), text)
+		if !bytes.HasPrefix(inner, []byte(`"`)) || !json.Valid(inner) {
+			return fmt.Errorf(`%.100s has no JSON string inside, as the json option string says; tag the field with ledgerfold:",text" to take it as it is`, text)
+		}
+		text = inner
+	}
+	return d.decode(to, f.shape, hint, text)
+}
+
 func (d *decoder) decodeStruct(to reflect.Value, s *shape, hint declared.Type, object []byte) error {
 	taken := make(map[*field][]byte) // the names of their members
 	return d.walker.each(object, false, func(name, text []byte) error {
@@ -60,10 +72,10 @@ func (d *decoder) decodeStruct(to reflect.Value, s *shape, hint declared.Type, o
 			}
 			taken[f] = name
 			part := partOf(hint, string(name))
-			if f.isBase64(string(name)) {
+			if f.isBase64(string(name)) || f.readsBase64(string(name) == f.Name, part) {
 				part.Kind = declared.Base64
 			}
-			if err := d.decode(to.FieldByIndex(f.index), f.shape, part, text); err != nil {
+			if err := d.decodeField(to.FieldByIndex(f.index), f, part, text); err != nil {
 				return fmt.Errorf("field %q: %w", name, err)
 			}
 		}
@@ -135,6 +147,8 @@ func (d *decoder) decodeLeaf(to reflect.Value, hint declared.Type, text []byte) 
 		as = d.timeType
 	case t.Kind() == reflect.Interface && hint.Kind == declared.Base64:
 		return cannotHold(to, "bytes")
+	case as == Binary && hint.Kind == declared.Base64 && text[0] != '"':
+		return errNoBase64(string(text))
 	case as == columns.None || t.PkgPath() != "" && decodesItself(t):
 		standard := json.NewDecoder(bytes.NewReader(text))
 		standard.UseNumber()
@@ -179,7 +193,9 @@ func setLeaf(to reflect.Value, value any, isBase64 bool) (err error) {
 	case string:
 		content := []byte(v)
 		if isBase64 {
-			content, err = base64.StdEncoding.DecodeString(v)
+			if content, err = base64.StdEncoding.DecodeString(v); err != nil {
+				return errNoBase64(strconv.Quote(v))
+			}
 		}
 		if to.Kind() == reflect.String {
 			to.SetString(string(content))
@@ -187,7 +203,11 @@ func setLeaf(to reflect.Value, value any, isBase64 bool) (err error) {
 			to.SetBytes(content)
 		}
 	}
-	return err
+	return nil
+}
+
+func errNoBase64(value string) error {
+	return fmt.Errorf(`%.100s is not base64, as which JSON has bytes; tag the field with ledgerfold:",text" to get the bytes of a text`, value)
 }
 
 func setInteger(to reflect.Value, n int64) error {

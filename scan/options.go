@@ -21,6 +21,7 @@ type settings struct {
 	version          readerlib.Version
 	after            Position
 	hasAfter         bool
+	cursor           Cursor
 	through          *Position
 	published, event readerlib.Period
 	isUnpinned       bool
@@ -117,7 +118,7 @@ func (o *settings) choose(f *field) {
 	o.fields.fields = append(o.fields.fields, f)
 }
 
-// Optional allows chosen columns that no message has yet. They are null instead of being ErrUnknownField.
+// Optional allows chosen columns that no message has yet, or any more. They are null instead of being ErrUnknownField.
 func Optional(names ...string) Option {
 	return func(o *settings) { o.optional = append(o.optional, names...) }
 }
@@ -145,8 +146,13 @@ func withVersion(v readerlib.Version) Option {
 	return once("the version", func(o *settings) { o.version = v })
 }
 
-// After keeps the rows after a position, such as Scan.End of an earlier scan. If a scan of the log would miss trimmed messages,
-// the error is ErrTrimmed. The latest view has only the keys that have a value, so a job that must see deletes needs Log.
+// Resume keeps the rows that were added since the scan with a Scan.Cursor. The empty cursor keeps all. If the topic was replaced
+// since, the error is ErrStaleCursor, and if a scan of the log would miss trimmed messages, it is ErrTrimmed. The latest view has only
+// the keys that have a value, so a job that must see deletes needs Log.
+func Resume(c Cursor) Option { return once("the first position", func(o *settings) { o.cursor = c }) }
+
+// After keeps the rows after a position. It has the errors of Resume, but notices a replaced topic only while that ends before
+// the position. So incremental jobs should use Resume.
 func After(p Position) Option {
 	return once("the first position", func(o *settings) { o.after, o.hasAfter = wholeEntry(p), true })
 }

@@ -24,6 +24,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -37,7 +38,7 @@ import (
 var (
 	ErrTopicNotFound = manifest.ErrTopicNotFound
 
-	// ErrUnknownField says that neither the table nor any row of the scanned view and version has a chosen field.
+	// ErrUnknownField says that neither a scanned row nor a current one has a chosen field, as after it was renamed.
 	// The error suggests the nearest name.
 	ErrUnknownField = errors.New("unknown field")
 
@@ -46,6 +47,10 @@ var (
 
 	// ErrTrimmed says that the log no longer has all messages of the chosen range of positions.
 	ErrTrimmed = readerlib.ErrTrimmed
+
+	// ErrStaleCursor says that a Cursor, or the position of After, is not of the topic as it is now: the topic was deleted and created
+	// again, restored from a backup, or rebuilt. The job must start again from the beginning.
+	ErrStaleCursor = readerlib.ErrStaleCursor
 
 	// ErrUnknownState says that an earlier state cannot be reconstructed exactly.
 	ErrUnknownState = readerlib.ErrUnknownState
@@ -56,6 +61,9 @@ var (
 
 // Position is the place of a message in its topic. It can be stored as text or JSON.
 type Position = segments.Position
+
+// Cursor is what an incremental job saves between its runs: text with the end of a scan, its topic and its version.
+type Cursor = readerlib.Cursor
 
 // Topic is a topic that is open for scans. It is safe for concurrent use and needs no closing.
 type Topic struct{ topic *manifest.Topic }
@@ -87,6 +95,11 @@ type Scan struct {
 	reader *readerlib.Reader
 	view   readerlib.View
 	bounds readerlib.Bounds
+	start  Position // after which the scan begins; of a split, the scan that it is a part of
+	cursor Cursor   // at End
+
+	declared      declared.Type // of the rows, by the inputs of the topic
+	hasExactTypes bool          // the source has replaced them, so they have no former columns
 
 	table      columns.Schema
 	fields     *shape           // nil: all columns
@@ -109,7 +122,7 @@ func (t *Topic) Scan(ctx context.Context, options ...Option) (*Scan, error) {
 		err = s.openView(ctx, &o)
 	}
 	if err == nil {
-		err = s.narrow(&o)
+		err = s.narrow(ctx, &o)
 	}
 	if err == nil && s.fields != nil {
 		err = s.resolve(ctx)
@@ -147,7 +160,11 @@ func (s *Scan) use(ctx context.Context, r *readerlib.Reader) (err error) {
 	if trimmed := s.reader.Snapshot().RetainedAfter; s.view == readerlib.Raw && !trimmed.IsNone() {
 		s.bounds.After = trimmed.EndOfEntry()
 	}
-	s.table, err = s.reader.Snapshot().TableColumns(ctx)
+	if s.declared, err = r.Snapshot().DeclaredTypes(ctx); err != nil {
+		return err
+	}
+	s.table, err = r.Snapshot().TableColumns(ctx)
+	s.hasExactTypes = s.table.HasOnlyDeclared()
 	if s.view != readerlib.Latest {
 		s.table = s.table.WithOp()
 	}
@@ -155,7 +172,7 @@ func (s *Scan) use(ctx context.Context, r *readerlib.Reader) (err error) {
 }
 
 // narrow applies the ranges of the options.
-func (s *Scan) narrow(o *settings) error {
+func (s *Scan) narrow(ctx context.Context, o *settings) error {
 	if s.view == readerlib.Latest && (o.through != nil || !o.published.Until.IsZero() || !o.event.Until.IsZero()) {
 		return errors.New("an upper bound on the latest values would look like an earlier state, but lack the keys that have changed since; " +
 			"use AsOf for that state, or Log for the messages")
@@ -165,8 +182,41 @@ func (s *Scan) narrow(o *settings) error {
 		s.bounds.Through = *o.through
 	}
 	if o.hasAfter {
+		if err := s.checkReached(ctx, o.after); err != nil {
+			return err
+		}
 		s.bounds.After = o.after
 	}
+	if strings.TrimSpace(string(o.cursor)) != "" {
+		if err := s.reader.Resume(ctx, o.cursor); err != nil {
+			return err
+		}
+		s.bounds.After = s.reader.Place()
+	}
+	s.start = s.bounds.After
+	return s.finishBounds(ctx)
+}
+
+// checkReached returns ErrStaleCursor if a position lies beyond the end of the topic. A job that went on from there would skip
+// the messages up to it.
+func (s *Scan) checkReached(ctx context.Context, p Position) error {
+	if !p.EntryPosition().After(s.reader.Snapshot().Last) {
+		return nil
+	}
+	newest, err := s.topic.Latest(ctx) // the scan may be of an earlier version
+	if err == nil && p.EntryPosition().After(newest.Last) {
+		err = fmt.Errorf("%w: the position %s lies beyond the end of the topic, %s, as after the topic was created again or restored from a backup",
+			ErrStaleCursor, p.EntryPosition(), newest.Last)
+	}
+	return err
+}
+
+// finishBounds checks the bounds once they are final, and makes the cursor of their end.
+func (s *Scan) finishBounds(ctx context.Context) error {
+	if err := s.reader.Seek(ctx, readerlib.After(s.End())); err != nil {
+		return err
+	}
+	s.cursor = s.reader.Cursor()
 	return s.checkRetained(s.reader, s.bounds.After)
 }
 
@@ -182,5 +232,14 @@ func (s *Scan) checkRetained(r *readerlib.Reader, after Position) error {
 // Version returns the number of the version that the scan reads.
 func (s *Scan) Version() manifest.Version { return s.reader.Snapshot().Version }
 
-// End returns the position at which the scan ends. A later scan with Log and After(End()) has what was added since.
-func (s *Scan) End() Position { return s.bounds.Through }
+// End returns the position at which the scan ends. It is never before the one after which the scan begins.
+func (s *Scan) End() Position {
+	if s.bounds.After.After(s.bounds.Through) {
+		return s.bounds.After
+	}
+	return s.bounds.Through
+}
+
+// Cursor returns the end of the scan, for a job to save once it has processed all rows. A later scan with Log and Resume has
+// what was added since.
+func (s *Scan) Cursor() Cursor { return s.cursor }

@@ -44,9 +44,12 @@ func minute(n int64) time.Time { return start.Add(time.Duration(n) * time.Minute
 
 func newTopicIn(t *testing.T, store objstore.Store, settings ...string) *topic {
 	o := &topic{t: t}
-	env := manifest.Env{Now: func() time.Time { return minute(o.minutes.Load()) }}
-	o.Topic = must(ledgerfold.New(store, env).Create(t.Context(), "t", settings...))
+	o.Topic = must(ledgerfold.New(store, o.env()).Create(t.Context(), "t", settings...))
 	return o
+}
+
+func (o *topic) env() manifest.Env {
+	return manifest.Env{Now: func() time.Time { return minute(o.minutes.Load()) }}
 }
 
 // newTopic has small batches, so that small segments have several blocks and a column directory.
@@ -192,12 +195,13 @@ func TestRangesSelectRows(t *testing.T) {
 
 func TestARangeOfTheLogThatWasTrimmedIsRefused(t *testing.T) {
 	o := newTopic(t, "retention=1h").add(`a={"n":1}`)
-	end := o.scan().End()
+	end, cursor := o.scan().End(), o.scan().Cursor()
 	o.add(`a={"n":2}`).compact().minutes.Add(600)
 	o.add(`a={"n":3}`)
 	must(o.Trim(t.Context()))
 	o.want("3", scan.Log(), scan.Columns("n"))
 	o.wantError(scan.ErrTrimmed, "", scan.Log(), scan.After(end))
+	o.wantError(scan.ErrTrimmed, "", scan.Log(), scan.Resume(cursor))
 }
 
 func TestTimeTravelReachesCollectedVersions(t *testing.T) {
@@ -225,18 +229,60 @@ func TestAnUnknownFieldIsAnErrorThatSuggestsAName(t *testing.T) {
 }
 
 func TestARenamedFieldIsUnknownAndARareOneIsNot(t *testing.T) {
-	eachLayout(t, func(t *testing.T, layout string) {
-		o := newTopic(t, layout).add(numbered(200, `k#={"amount":1}`)...).compact()
+	for _, settings := range [][]string{{"layout=rows"}, {"layout=columns"}, {"publish=true"}, {"publish=true", "schema=amount double, *"}} {
+		o := newTopic(t, settings...).add(numbered(200, `k#={"amount":1}`)...).compact()
+		before := o.scan().End()
 		o.add(numbered(200, `k#={"total":1}`)...).add(`r={"rare":1}`)
 		end := o.scan().End()
 		o.add(`z={"total":2}`)
 		for range 2 {
 			o.wantError(scan.ErrUnknownField, "amount", scan.Column("amount", scan.Double))
+			wantRefused[struct{ Amount float64 }](o, scan.ErrUnknownField, "total")
 			o.want("2|(null)", scan.After(end), scan.Columns("total", "rare"))
-			o.want("2|(null)", scan.Log(), scan.After(end), scan.Columns("total", "amount"))
+			o.want("2|(null)", scan.Log(), scan.After(end), scan.Columns("total", "rare"))
+			o.wantError(scan.ErrUnknownField, "amount", scan.Log(), scan.After(end), scan.Columns("total", "amount"))
+			o.want("2|(null)", scan.Log(), scan.After(end), scan.Columns("total", "amount"), scan.Optional("amount"))
+			must(o.rows(scan.Log(), scan.Through(before), scan.Columns("total", "amount")))
+			for _, split := range must(o.scan(scan.Log(), scan.Unpinned()).Splits(t.Context(), 4)) {
+				must(collect(scan.Structs[struct{ Amount, Total float64 }](t.Context(), must(o.ScanSplit(t.Context(), split)))))
+			}
 			o.compact()
 		}
-	})
+	}
+}
+
+func TestARenamedColumnOfAnExportIsUnknownUnderEachFold(t *testing.T) {
+	for _, fold := range []string{"last", "first", "partial", "all"} {
+		o := newTopic(t, "publish=true", "fold="+fold)
+		export := func(header string) {
+			options := []string{"format=csv", "key=id", "snapshot"}
+			if fold == "all" {
+				options = options[:2]
+			}
+			must(o.IngestReader(t.Context(), strings.NewReader(header+"\n1,10\n2,20\n"), options...))
+			o.compact()
+		}
+		export("id,amount")
+		cursor := o.scan().Cursor()
+		export("id,total")
+		o.wantError(scan.ErrUnknownField, "renamed or dropped", scan.Resume(cursor), scan.Columns("amount"))
+		o.wantError(scan.ErrUnknownField, "renamed or dropped", scan.Log(), scan.Resume(cursor), scan.Columns("amount"))
+		o.want("10 20", scan.Resume(cursor), scan.Columns("total"))
+	}
+}
+
+func TestARenamedNestedFieldIsUnknownAndAnAnnouncedOneIsNot(t *testing.T) {
+	o := newTopic(t, "publish=true", "columns=detect", "schema=coupon string, *").add(`a={"address":{"zip":1}}`).compact()
+	o.add(`a={"address":{"postcode":1}}`).compact()
+	wantRefused[struct{ Address struct{ Zip int } }](o, scan.ErrUnknownField, "Address.Zip")
+	o.want("(null)", scan.Columns("coupon"))
+}
+
+func TestAFieldOfEventsIsUnknownOnlyIfItWasRegular(t *testing.T) {
+	o := newTopic(t, "fold=all").add(`={"amount":1,"rare":1}`).add(numbered(100, `={"amount":#}`)...)
+	since := scan.Resume(o.scan().Cursor())
+	o.add(`={"total":1}`).want("1|(null)", since, scan.Columns("total", "rare"))
+	o.wantError(scan.ErrUnknownField, "renamed or dropped", since, scan.Columns("amount"))
 }
 
 func TestAValueThatDoesNotFitIsAnError(t *testing.T) {

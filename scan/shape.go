@@ -21,6 +21,8 @@ type shape struct {
 	element *shape       // of a slice, array or map
 
 	seen map[string][]*field // the names that the topic has in the place of a struct, with their fields
+
+	hasScalars bool // of a row: some values are no objects
 }
 
 // field is a chosen column, or a field of a Go struct.
@@ -28,11 +30,13 @@ type field struct {
 	columns.Choice
 	isOptional bool
 	isFound    bool
+	isFormer   bool // only rows that do not count have it
 
 	// Only of Go structs.
 	index    []int
 	shape    *shape
 	isNested bool
+	encoding textEncoding
 }
 
 func (s *shape) named(name string) *field {
@@ -145,17 +149,21 @@ func (all *shapes) addFields(to *shape, t reflect.Type, index []int) error {
 
 func (all *shapes) addField(to *shape, from reflect.StructField, index []int) (err error) {
 	tag, hasTag := from.Tag.Lookup("ledgerfold")
-	name, option, _ := strings.Cut(tag, ",")
+	name, optionList, _ := strings.Cut(tag, ",")
+	isSkipped := name == "-"
 	if name == "" {
 		name, _, _ = strings.Cut(from.Tag.Get("json"), ",")
+		isSkipped = from.Tag.Get("json") == "-"
 	}
+	options := strings.FieldsFunc(optionList, func(r rune) bool { return r == ',' })
+	unknown := slices.IndexFunc(options, func(o string) bool { return o != "optional" && o != "text" && o != "base64" })
 	t := valueType(from.Type)
 	isEmbedded := from.Anonymous && name == "" && t.Kind() == reflect.Struct && !decodesItself(t)
 	switch {
-	case name == "-":
+	case isSkipped:
 		return nil
-	case option != "" && option != "optional":
-		return fmt.Errorf("its tag has the unknown option %q; want optional", option)
+	case unknown >= 0:
+		return fmt.Errorf("its tag has the unknown option %q; want optional, text or base64", options[unknown])
 	case isEmbedded && t != from.Type:
 		return errors.New("embed the struct itself instead of a pointer, or name it in a tag")
 	case isEmbedded:
@@ -165,7 +173,10 @@ func (all *shapes) addField(to *shape, from reflect.StructField, index []int) (e
 	case !from.IsExported():
 		return nil
 	}
-	f := &field{Choice: choiceOf(t), isOptional: option != "", index: index}
+	f := &field{Choice: choiceOf(t), isOptional: slices.Contains(options, "optional"), index: index}
+	if f.encoding, err = encodingOf(from, options); err != nil {
+		return err
+	}
 	f.Name, f.IsLoose = cmp.Or(name, from.Name), name == ""
 	if to.named(f.Name) != nil {
 		return fmt.Errorf("another field also has the name %q", f.Name)

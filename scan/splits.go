@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Split is a part of a scan, as text that is safe in command lines, URLs and JSON. It has the version, the view, the columns and a
@@ -29,6 +30,7 @@ type splitBody struct {
 	Bounds  readerlib.Bounds `json:"bounds"`
 	Table   string           `json:"table"`
 	Choices []columns.Choice `json:"choices"`
+	Start   Position         `json:"start"` // of the whole scan
 }
 
 // Splits divides the scan into at most n parts of about the same size, in order of position. There is at least one. Together they have
@@ -59,7 +61,7 @@ func (s *Scan) divide(ctx context.Context, n int) (splits []Split, _ error) {
 		return nil, err
 	}
 	for _, part := range parts {
-		body, err := json.Marshal(splitBody{splitFormat, s.topic.ID(), s.topic.Name(), s.Version(), s.view, part, s.table.Encode(), s.choices})
+		body, err := json.Marshal(splitBody{splitFormat, s.topic.ID(), s.topic.Name(), s.Version(), s.view, part, s.table.Encode(), s.choices, s.start})
 		if err != nil {
 			return nil, err
 		}
@@ -118,10 +120,12 @@ func (s *Scan) openSplit(ctx context.Context, split Split) error {
 		return err
 	}
 	s.bounds, s.table, s.choices = body.Bounds, s.table.WithColumnsOf(&table), body.Choices
-	return s.checkRetained(s.reader, s.bounds.After)
+	s.start = body.Start
+	return s.finishBounds(ctx)
 }
 
 func (split Split) parse() (body splitBody, table columns.Schema, err error) {
+	body.Start = segments.None // earlier releases have not written it
 	text, err := base64.RawURLEncoding.DecodeString(string(split))
 	if err == nil {
 		err = json.Unmarshal(text, &body)

@@ -34,7 +34,10 @@ import (
 // Fields can be booleans, numbers, strings, []byte, time.Time (in UTC, with nanoseconds), structs, slices, arrays, maps, any (whose
 // numbers are json.Number), and types that implement json.Unmarshaler or encoding.TextUnmarshaler. A value that would be rounded or
 // overflow is ErrUnfit. A null or missing field leaves the zero value; use a pointer or sql.Null to tell them apart.
-// Bytes inside a list or map of Parquet or Arrow are stored as text, so they arrive as base64 unless they are UTF-8.
+//
+// A []byte gets back what encoding/json has written: a string of JSON is base64 if the field has a json tag, or if it has no name in a
+// tag and the member has exactly its Go name. Otherwise, and if the input declares the type, it gets the bytes of the value. The tag options
+// text and base64 decide that explicitly. Bytes inside a list or map of Parquet or Arrow are stored as text, so they arrive as base64 unless they are UTF-8.
 func Structs[T any](ctx context.Context, s *Scan) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var row, zero T
@@ -58,13 +61,15 @@ func (s *Scan) eachStruct(ctx context.Context, to reflect.Value, next func() boo
 	if err := s.checkFields(ctx, row); err != nil {
 		return err
 	}
+	cells := make([]cell, len(row.fields))
+	for i, f := range row.fields {
+		if cells[i], err = s.newCell(ctx, f, to.FieldByIndex(f.index)); err != nil {
+			return err
+		}
+	}
 	selector, err := columns.NewSelector(s.table, row.choices(&s.table))
 	if err != nil {
 		return err
-	}
-	cells := make([]cell, len(row.fields))
-	for i, f := range row.fields {
-		cells[i] = s.newCell(f, to.FieldByIndex(f.index))
 	}
 	return s.eachBatch(ctx, selector, func(batch arrow.RecordBatch, part readerlib.Projected) error {
 		for c := range cells {
@@ -97,12 +102,38 @@ type cell struct {
 	hasNulls bool
 }
 
-func (s *Scan) newCell(f *field, to reflect.Value) cell {
+// newCell may change the choice of the field: an encoded text is taken from its JSON.
+func (s *Scan) newCell(ctx context.Context, f *field, to reflect.Value) (cell, error) {
 	t, hint, _ := s.table.Lookup(f.Choice)
 	if !t.IsTime() {
 		t = Timestamp
 	}
-	return cell{field: f, to: to, hint: hint, isMetadata: s.table.IsMetadata(f.Name), decoder: decoder{timeType: t}}
+	if hint.Kind != declared.Base64 { // the table also has detected types, which say nothing about an encoding
+		known, _ := s.declaredField(f)
+		hint = known.Type
+	}
+	c := cell{field: f, to: to, hint: hint, isMetadata: s.table.IsMetadata(f.Name), decoder: decoder{timeType: t}}
+	if f.encoding == asText || (c.isMetadata && f.encoding != asBase64) || hint.Kind == declared.Base64 {
+		return c, nil
+	}
+	// The first row with the field tells how it is spelled, and whether it stands for values that are no objects.
+	first := shapeOfField(f)
+	first.fields[0].isFound = c.isMetadata
+	if err := s.search(ctx, first, s.bounds); err != nil {
+		return c, err
+	}
+	_, hasGoName := first.seen[f.Name]
+	isWholeValue := first.hasScalars && f.Matches(declared.ValueName)
+	switch {
+	case isWholeValue && f.encoding != asBase64:
+		return c, nil
+	case f.readsBase64(hasGoName, hint):
+		c.hint = declared.Type{Kind: declared.Base64}
+	case f.encoding != asQuoted:
+		return c, nil
+	}
+	f.Type, f.Form = String, columns.EqualJSON
+	return c, nil
 }
 
 // set takes row n of the current batch, which was made of part.
@@ -142,7 +173,7 @@ func (c *cell) setText(text string) error {
 		present(c.to).SetBytes([]byte(text))
 		return nil
 	case !c.isMetadata:
-		return c.decoder.decode(c.to, c.shape, c.hint, []byte(text))
+		return c.decoder.decodeField(c.to, c.field, c.hint, []byte(text))
 	}
 	quoted, isText := jsonscan.AppendQuote(nil, []byte(text))
 	if !isText {

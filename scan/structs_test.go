@@ -146,6 +146,55 @@ func TestNestedKeysAndBytesAreNotChanged(t *testing.T) {
 	wantRefused[struct{ O struct{ V any } }](o, scan.ErrUnfit, "bytes")
 }
 
+func TestStructsGetBackWhatEncodingJSONHasWritten(t *testing.T) {
+	type Part struct {
+		Sum    []byte `json:"sum"`
+		Plain  []byte
+		Quoted string `json:"quoted,string"`
+	}
+	type File struct {
+		Part
+		Optional *[]byte           `json:"optional,omitempty" ledgerfold:",optional"`
+		List     [][]byte          `json:"list"`
+		ByName   map[string][]byte `json:"by_name"`
+		Parts    []Part            `json:"parts"`
+		Value    []byte            `json:"value"`
+		Dash     int               `json:"-,"`
+		Empty    []byte            `json:"empty"`
+		Null     []byte            `json:"null"`
+	}
+	b := []byte{1, 2, 255}
+	part := Part{b, []byte("abc"), `a"b`}
+	want := File{part, &b, [][]byte{b, nil}, map[string][]byte{"x": b}, []Part{part}, b, 7, []byte{}, nil}
+	for _, settings := range [][]string{{"layout=rows"}, {"layout=columns"}, {"columns=detect", "publish=true"}} {
+		o := newTopic(t, settings...).add(numbered(100, "k#="+string(must(json.Marshal(want))))...).compact()
+		wantLast(o, want)
+	}
+}
+
+func TestBytesThatEncodingJSONHasNotWrittenStayAsTheyAre(t *testing.T) {
+	type Tagged struct {
+		Key  []byte `json:"_key"`
+		Name []byte `json:"name"`
+	}
+	type Options struct {
+		Name []byte `json:"name" ledgerfold:",text"`
+		Sum  []byte `ledgerfold:"sum,base64,optional"`
+	}
+	type Whole struct {
+		Value []byte `json:"value"`
+	}
+	o := newTopic(t).add(`abcd={"name":"a b","sum":"AQL/"}`)
+	wantRefused[Tagged](o, scan.ErrUnfit, `ledgerfold:",text"`)
+	wantLast(o, Options{[]byte("a b"), []byte{1, 2, 255}})
+	wantRefused[Tagged](o.add(`abcd={"name":1234}`), scan.ErrUnfit, "1234 is not base64")
+	wantLast(newTopic(t).add("k=abcd"), Whole{[]byte("abcd")})
+
+	o = newTopic(t)
+	must(o.IngestReader(t.Context(), strings.NewReader("id,name\nabcd,test\n"), "format=csv", "key=id"))
+	wantLast(o, Tagged{[]byte("abcd"), []byte("test")})
+}
+
 type fanOut[T any] struct{ A, B, C, D, E, F, G, H, I, J []T }
 
 func TestAStructWithCountlessPathsIsRefused(t *testing.T) {

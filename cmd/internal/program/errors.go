@@ -76,6 +76,7 @@ var outcomes = []struct {
 	{readerlib.ErrSnapshotExpired, Retryable, "no data is lost, and what was printed is correct. gc deleted the version during the read; read again"},
 	{readerlib.ErrBadRange, Usage, ""},
 	{readerlib.ErrTrimmed, NotFound, ""},
+	{readerlib.ErrStaleCursor, NotFound, "nothing was printed. Discard what the job has derived from the topic, and read it again from the beginning"},
 	{fetch.ErrTooLarge, Usage, ""},
 
 	{pipeline.ErrFile, Usage, ""},

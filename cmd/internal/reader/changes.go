@@ -20,8 +20,8 @@ func changes() program.Command {
 		Usage: "print what changed between two times or versions",
 		Args:  "TOPIC",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "from", Usage: "the earlier state: the number of a version, or a time like " + program.TimeHelp},
-			&cli.StringFlag{Name: "to", Usage: "the later state, as a version or a time (default: the newest)"},
+			&cli.StringFlag{Name: "from", Usage: "the earlier state: a cursor of reader stats, the number of a version, or a time like " + program.TimeHelp},
+			&cli.StringFlag{Name: "to", Usage: "the later state, as a cursor, a version or a time (default: the newest)"},
 			&cli.StringFlag{Name: "from-version", Usage: "the earlier version, instead of --from"},
 			&cli.StringFlag{Name: "to-version", Usage: "the later version, instead of --to"},
 			fieldsFlag(),
@@ -36,8 +36,8 @@ It prints the new messages in order, and then {"key":...,"deleted":true} for eac
 has a value. If you apply them to a copy of the earlier version, you get the later one. If the topic
 has order=event_time, or a fold other than last, it prints the folded value of each key that has changed.
 
-A job that polls for changes should keep a version as its cursor, because times depend on the clocks
-of the writers. "reader stats TOPIC" prints the newest version.`,
+A job that polls for changes should keep the cursor that "reader stats TOPIC -o json" prints. Times
+depend on the clocks of the writers, and version numbers repeat in a topic that is created again.`,
 		Run: runChanges,
 	}
 }
@@ -65,6 +65,9 @@ func runChanges(ctx context.Context, s *program.Session) error {
 	if err != nil {
 		return err
 	}
+	if err := errors.Join(from.resolve(ctx, t), to.resolve(ctx, t)); err != nil {
+		return err
+	}
 	old, err := openIn(ctx, t, readerlib.Options{View: readerlib.ByKey, Version: from.version(ctx, t)})
 	if err != nil {
 		return err
@@ -88,9 +91,10 @@ func runChanges(ctx context.Context, s *program.Session) error {
 	return plain.close()
 }
 
-// endpoint is one end of the changes: a version by number or by time, or else the newest.
+// endpoint is one end of the changes: a version by cursor, number or time, or else the newest.
 type endpoint struct {
 	flag   string // with its value, as it was given
+	cursor readerlib.Cursor
 	number segments.Null[manifest.Version]
 	at     segments.Null[time.Time]
 }
@@ -108,6 +112,10 @@ func parseEndpoint(s *program.Session, name string) (endpoint, error) {
 	}
 	text := s.Flags.String(name)
 	e := endpoint{flag: "--" + name + " " + text}
+	e.cursor = cursorFlag(s, name)
+	if e.cursor != "" {
+		return e, nil
+	}
 	number, err := program.ParseVersion(text)
 	if err == nil || isVersion {
 		e.number = segments.Some(number)
@@ -119,6 +127,16 @@ func parseEndpoint(s *program.Session, name string) (endpoint, error) {
 	}
 	e.at = segments.Some(at)
 	return e, nil
+}
+
+// resolve checks a cursor against its topic, and takes the number of its version.
+func (e *endpoint) resolve(ctx context.Context, t *manifest.Topic) error {
+	if e.cursor == "" {
+		return nil
+	}
+	number, err := e.cursor.Version(ctx, t)
+	e.number = segments.Some(number)
+	return err
 }
 
 // version replays a number that gc has deleted, so that the number stays usable as a job's cursor. A kept version is

@@ -34,9 +34,9 @@ func read() program.Command {
 				&cli.BoolFlag{Name: "hold", Usage: "protect the version from compact gc while it is read; writes to the store"},
 			),
 			program.FlagGroup("Range options",
-				&cli.StringFlag{Name: "from", Value: "earliest", Usage: "where to start: earliest, latest, a position like 3:0 or 3:0:1, @TIME, or -10 for the last ten messages"},
+				&cli.StringFlag{Name: "from", Value: "earliest", Usage: "where to start: earliest, latest, a position like 3:0 or 3:0:1, @TIME, a cursor of reader stats, or -10 for the last ten messages"},
 				&cli.BoolFlag{Name: "exclusive", Usage: "start after the position of --from"},
-				&cli.StringFlag{Name: "to", Usage: "where to stop: a position (inclusive) or @TIME (exclusive); or kafka://HOST:PORT/TOPIC to send the messages to Kafka"},
+				&cli.StringFlag{Name: "to", Usage: "where to stop: a position (inclusive), a cursor or @TIME (exclusive); or kafka://HOST:PORT/TOPIC to send the messages to Kafka"},
 				&cli.Int64Flag{Name: "limit", Usage: "maximum number of messages to print", Value: math.MaxInt64, DefaultText: "all"},
 				&cli.BoolFlag{Name: "follow", Usage: "keep waiting for new messages until interrupted, or until --to or --limit is reached"},
 				intervalFlag(),
@@ -83,10 +83,13 @@ values, headers and times. If it is stopped, run it again: each message is writt
 			if err != nil {
 				return err
 			}
-			if o.Start, err = start(s, "--from", s.Flags.String("from"), s.Flags.Bool("exclusive")); err != nil {
-				return err
+			isCopy := kafka.IsAddress(s.Flags.String("to")) // which keeps its own cursor
+			if isCopy || cursorFlag(s, "from") == "" {
+				if o.Start, err = start(s, "--from", s.Flags.String("from"), s.Flags.Bool("exclusive")); err != nil {
+					return err
+				}
 			}
-			if kafka.IsAddress(s.Flags.String("to")) {
+			if isCopy {
 				return restore(ctx, s, o)
 			}
 			sel, err := newSelection(s)
@@ -135,6 +138,10 @@ values, headers and times. If it is stopped, run it again: each message is writt
 				}
 				defer release()
 			}
+			if o, err = applyCursors(ctx, s, r, o, sel); err != nil {
+				return err
+			}
+			warnOfLostPosition(s, r.Snapshot(), o)
 			if err := warnOfBound(ctx, s, r.Snapshot(), o, sel); err != nil {
 				return err
 			}
@@ -259,7 +266,7 @@ func newSelection(s *program.Session) (*selection, error) {
 			return nil, program.Usagef("--to: %w", err)
 		}
 		sel.until = segments.Some(segments.MillisOf(t.Add(time.Millisecond - 1))) // rounded up, as readerlib.Since does
-	} else if s.Flags.IsSet("to") && !kafka.IsAddress(to) {
+	} else if s.Flags.IsSet("to") && !kafka.IsAddress(to) && cursorFlag(s, "to") == "" {
 		to, err := rangePosition(s, "--to", to)
 		if err != nil {
 			return nil, err

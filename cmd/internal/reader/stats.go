@@ -19,6 +19,7 @@ type topicStats struct {
 	Originals tierStats        `json:"originals"`
 	Compacted tierStats        `json:"compacted"`
 	Producers int64            `json:"producers"` // that are known; some may have expired
+	Cursor    readerlib.Cursor `json:"cursor"`    // at the end of the version
 }
 
 // tierStats are numbers about the segments of one tier. Trimmed rows count until their
@@ -49,19 +50,20 @@ func stats() program.Command {
 
 "originals" describes the log of original messages, and "compacted" the messages that compaction has
 kept. Rows include tombstones and transaction markers. Live rows have not been replaced or deleted.
-Bytes are the size in the store.`,
+Bytes are the size in the store. With -o json, "cursor" is the end of the version, for --from and --to
+of reader read and reader changes.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			o, err := options(s)
 			if err != nil {
 				return err
 			}
-			o.Start = readerlib.Earliest()
+			o.Start = readerlib.End()
 			r, err := openStored(ctx, s, o)
 			if err != nil {
 				return err
 			}
 			m := r.Snapshot()
-			st := topicStats{m.Name, m.Version, tierOf(m.OriginalTotals()), tierOf(m.CompactedTotals()), m.Producers()}
+			st := topicStats{m.Name, m.Version, tierOf(m.OriginalTotals()), tierOf(m.CompactedTotals()), m.Producers(), r.Cursor()}
 			if s.JSON() {
 				return s.Out.JSON(st)
 			}
