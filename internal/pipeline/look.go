@@ -190,7 +190,7 @@ func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
 func (t *task) inputs() source.Env {
 	return source.Env{
 		Store: t.store, Topics: t.Topics, Writer: t.Jobs.Writer, Log: drivers.Respelling(t.log, option.Key), Bucket: t.Bucket,
-		NeedsKeys: t.source.publishes, KeepsAll: t.source.keepsAll(), Doubted: t.noteDoubt, Closing: t.closing,
+		NeedsKeys: t.source.publishes, NewSettings: t.source.settings, Doubted: t.noteDoubt, Closing: t.closing,
 	}
 }
 

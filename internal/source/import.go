@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -221,6 +222,20 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 	}
 	t.Result = Result{Topic: topic.Name(), Result: t.Nothing(ingest.Empty)}
 	return t, nil
+}
+
+// BeginEmpty returns an import into a topic as it will be when it is created, for a dry run. That topic exists only in memory.
+func (j *Job) BeginEmpty(ctx context.Context) (*Import, error) {
+	defaults, err := manifest.Defaults(ctx, j.Env.Store, j.Env.Topics)
+	if err != nil {
+		return nil, err
+	}
+	empty := manifest.NewTopic{Name: "not-created-yet", Settings: defaults, Set: j.Env.NewSettings}
+	topic, err := manifest.Create(ctx, new(mem.Store), empty, manifest.Env{Now: j.Env.Topics.Now})
+	if err != nil {
+		return nil, err
+	}
+	return j.begin(ctx, topic)
 }
 
 // errStopped says that Env.Stop has ended an import.

@@ -38,8 +38,8 @@ type Env struct {
 	// NeedsKeys says that the topic has a table, so records without a key are a doubt.
 	NeedsKeys bool
 
-	// KeepsAll tells a dry run that the topic will have fold=all, so its files need no key.
-	KeepsAll bool
+	// NewSettings tells a dry run how a topic that does not exist yet will differ from the store's defaults, as in "fold=all".
+	NewSettings []string
 
 	// Again waits until a live source is to be read again. Without it the source is read once.
 	Again func(context.Context) error

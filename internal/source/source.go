@@ -191,7 +191,8 @@ func (m *Match) Import(ctx context.Context, env Env, t *manifest.Topic) (Result,
 // DryRun is Source.DryRun, and checks the schema or the registry. t is nil if there is no topic yet.
 func (m *Match) DryRun(ctx context.Context, env Env, t *manifest.Topic, backlog Backlog) error {
 	job := NewJob(m.Options, env)
-	if err := job.checkSchemas(ctx); err != nil || backlog.IsEmpty {
+	isIdle := backlog.IsEmpty && !backlog.HasWork
+	if err := job.checkSchemas(ctx); err != nil || isIdle {
 		return err
 	}
 	if t == nil {

@@ -231,20 +231,37 @@ func (c checking) Next(ctx context.Context, rec *appender.Record) error {
 	return c.Stream.Next(ctx, rec)
 }
 
-// IsCounted reports whether a stream is the input that its source has counted, or has grown since. It compares all
-// counted lines, as a run does, and commits nothing.
-func IsCounted(ctx context.Context, t *manifest.Topic, s *Stream) (bool, error) {
+// check reads a stream through the last line that its source has counted, and commits nothing. It returns errChecked if
+// the stream has all these lines, and nil if it ends before.
+func check(ctx context.Context, t *manifest.Topic, s *Stream) error {
 	batch, err := appender.NewBatch(ctx, t)
 	if err != nil {
-		return false, err
+		return err
 	}
 	dropRejects := func(context.Context, []segments.Message) error { return nil }
 	_, err = batch.Add(ctx, checking{s}, appender.Options{Unit: s.settings.Unit, Reject: dropRejects})
-	switch {
+	return err
+}
+
+// Compare returns the error with which a run would refuse a stream that differs from what its source has counted. It commits
+// nothing. Afterwards Stream.Lacks tells whether the stream is too short.
+func Compare(ctx context.Context, t *manifest.Topic, s *Stream) error {
+	err := check(ctx, t, s)
+	if errors.Is(err, errChecked) || errors.Is(err, appender.ErrNeedsOwnCommit) {
+		return nil
+	}
+	return err
+}
+
+// IsCounted reports whether a stream is the input that its source has counted, or has grown since. It compares all
+// counted lines, as a run does, and commits nothing.
+func IsCounted(ctx context.Context, t *manifest.Topic, s *Stream) (bool, error) {
+	switch err := check(ctx, t, s); {
 	case errors.Is(err, errChecked):
 		return !s.lines.passed.isUnsure || s.lines.source.Last.Line > 0, nil
 	case errors.Is(err, format.ErrBadInput), errors.Is(err, appender.ErrNeedsOwnCommit):
 		return false, nil
+	default:
+		return false, err
 	}
-	return false, err
 }

@@ -86,6 +86,28 @@ func TestANewFullLoadReplacesTheTable(t *testing.T) {
 	}
 }
 
+func TestAReloadWithAnUntouchedPartLeavesTheSourceUsable(t *testing.T) {
+	t.Parallel()
+	inDMS(t, func(f *folder) {
+		f.put(load1, "1,a|")
+		f.cycle("1=a")
+		f.put(load2, "2,b|")
+		f.killBeforeStates() // so the summary still covers only the first part
+		f.put(load2, "2,x|")
+		f.cycle("1=a 2=x")
+		if _, hasStray, err := f.latest().Source(t.Context(), "s="); hasStray || err != nil {
+			t.Errorf("the topic has a state without a path, or %v", err)
+		}
+
+		// Release 8874cbe has stored the state of the first part without its path here, and took that for the record of a snapshot.
+		stray := manifest.Source{Name: "s=", Lines: 4, Last: manifest.Fingerprint{Line: 4, Digest: 1}}
+		_, err := f.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: f.latest().Last, Sources: []manifest.Source{stray}}})
+		f.ok(err)
+		f.put(change1, "U,1,a2|")
+		f.cycle("1=a2 2=x")
+	})
+}
+
 func TestAReloadSurvivesKillsAndOverlaps(t *testing.T) {
 	t.Parallel()
 	for n := range 8 {

@@ -17,6 +17,10 @@ func TestTheNewestExportIsTheState(t *testing.T) {
 		{"", "2025/12/30/a.csv", "2025/12/31/a.csv"},
 		{"/cust*", "customers-1.csv", "customers-2.csv"},
 		{"", "archive/1.csv", "archive/2.csv"},
+		{"", "2026/12/customers-2026-12-01.csv", "2026/12/customers-2026-12-02.csv"},
+		{"", "2026/12/01.csv", "2026/12/02.csv"},
+		{"", "2026/12/01/9/a.csv", "2026/12/01/10/a.csv"},
+		{"", "2026/week-9/a.csv", "2026/week-10/a.csv"},
 	} {
 		inFolders(t, func(f *folder) {
 			names := c[1:]

@@ -43,22 +43,18 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 
 // exportBacklog is Backlog for snapshots, which have their record in the topic.
 func (j *job) exportBacklog(ctx context.Context, m *manifest.Manifest, in Found) (l source.Backlog, _ error) {
-	c, err := j.chooseExport(ctx, m, in)
+	p, err := j.planExport(ctx, m, in, nil)
 	if err != nil {
 		return l, err
 	}
-	left := c.waiting
-	if c.export != nil {
-		export, isApplied, err := j.findExport(ctx, m, c.files, c.details)
-		if err != nil {
-			return l, err
+	left := p.waiting
+	if p.export != nil {
+		if !p.isApplied {
+			left = slices.Concat(p.files, left)
 		}
-		if !isApplied {
-			left = slices.Concat(c.files, left)
-		}
-		l.State = export.Files + " " + strings.Join(export.Details, " ")
+		l.State = p.identity.Files + " " + strings.Join(p.identity.Details, " ")
 	}
-	l.Backlog, l.HasWork = backlogOf(left), len(left) > 0 || c.usesSuccess
+	l.Backlog, l.HasWork = backlogOf(left), len(left) > 0 || p.usesSuccess || p.needsKeys
 	return l, nil
 }
 
@@ -68,15 +64,18 @@ func (j *job) filesBeyond(ctx context.Context, m *manifest.Manifest, in Found) (
 	if m == nil {
 		return backlogOf(in.Files), len(in.Files) > 0, nil
 	}
-	set, err := loadFileSet(ctx, &target{Import: &source.Import{Job: j.Job, Latest: m}}, in)
+	inv, err := takeInventory(setName(j.Source), versionSources{ctx, m}, in)
 	if err != nil {
 		return lag.Backlog{}, false, err
 	}
-	left, err := set.unfinished(ctx, in.Files)
-	if err != nil {
-		return lag.Backlog{}, false, err
+	var left []*File
+	for i, f := range in.Files {
+		if !inv.records[i].isUpToDate {
+			left = append(left, f)
+		}
 	}
-	return backlogOf(left), len(left) > 0 || len(set.partlyReadAndGone(ctx, in.Files)) > 0, nil
+	probe := fileProbe{ctx, &target{Import: &source.Import{Job: j.Job}}}
+	return backlogOf(left), len(left) > 0 || len(inv.partlyReadAndGone(in.Files, probe)) > 0, nil
 }
 
 func backlogOf(files []*File) lag.Backlog {

@@ -1,15 +1,16 @@
 // Package files is the driver for files, folders and patterns, on this machine and in buckets, and for standard input.
 // Their rows are changes, or with the option snapshot the whole state of a topic.
+//
+// Each job begins with a listing (find.go), which is in the order of the import (order.go). For files with changes, plan.go
+// decides what the listing means for the topic, and execute.go carries that out. For snapshots, exports.go and snapshot.go do the same.
 package files
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -165,51 +166,4 @@ func (t *target) addFound(ctx context.Context, in Found) (err error) {
 		})
 	}
 	return err
-}
-
-// DryRun opens the last file as the topic would read it. For a new topic it reads the first row of the first file,
-// which shows a missing permission or a wrong column. It reports the doubts of the file that it opens.
-func (d Driver) DryRun(ctx context.Context, sourceJob *source.Job, to *source.Import) error {
-	j := &job{sourceJob, d.Log}
-	if to == nil && (j.Schema != "" || j.Registry != "" || !countsLines(j.Format)) {
-		return nil
-	}
-	in, err := j.findFiles(ctx)
-	if err != nil {
-		return err
-	}
-	if j.Newest {
-		exports := j.exportsOf(in)
-		in.Files = exports[len(exports)-1].files
-	}
-	if to != nil {
-		t := &target{Import: to, log: d.Log}
-		last, settings, err := t.open(ctx, in.Files[len(in.Files)-1], func(string) {})
-		if err != nil {
-			return err
-		}
-		return errors.Join(t.foreseeLast(ctx, in, last, settings.Format), last.Close())
-	}
-	switch err := j.readFirstRow(ctx, in.Files[0]); {
-	case err == nil, err == io.EOF, errors.Is(err, format.ErrCutOff), errors.Is(err, format.ErrBadRecord) && j.Rejects != "":
-		return j.foreseeFirst(ctx, in.Files[0])
-	default:
-		return in.Files[0].blame(err)
-	}
-}
-
-func (j *job) readFirstRow(ctx context.Context, f *File) error {
-	in, err := f.open(ctx)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	s := j.firstFormatOf(ctx, f)
-	s.Partial, s.IsFullLoad, s.MayBeNarrow = true, f.isFullLoad(), new(target).mayBeNarrow(f)
-	records, err := format.Open(in, s)
-	if err != nil {
-		return err
-	}
-	defer records.Close()
-	return records.Next(new(format.Record))
 }

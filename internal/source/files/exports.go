@@ -21,7 +21,7 @@ import (
 )
 
 // An export is the files that are together the whole state. Usually these are all files that were found. With the option
-// newest, each file or subfolder is one, and the last complete one counts.
+// newest, the files are several exports, and the last complete one counts. exportbounds.go says where one export ends.
 //
 // The parts of an export appear one by one, and those that are there look like a whole table. So Spark, Hadoop and others
 // write an empty file _SUCCESS last. Once an export of a source has had one, later exports wait for theirs.
@@ -31,23 +31,31 @@ const successName = "_SUCCESS"
 // export is the files of one state.
 type export struct {
 	name  string // its path below the folder that was named; "" unless it is one of several
+	outer string // the highest folder whose _SUCCESS counts for it, or else its name
 	files []*File
 
 	unfinished string // a file that shows that it is still written, or ""
 }
 
-// choice is what an import does with the exports that it has found.
-type choice struct {
-	*export          // that is applied; nil if none is complete
-	details []string // for the record of the export
+// exportPlan is what an import does with the exports of a listing. It is to snapshots what plan is to files with changes: the
+// import, the dry run, the backlog and the resync all use it.
+type exportPlan struct {
+	*export // that is applied; nil if none is complete
+
+	identity  manifest.Export // for the record of the export
+	wasRead   bool            // the topic's record is that of the same files
+	isApplied bool            // and the state of the topic is that of the export already
+	isOld     bool            // the topic may have read it before an erasure, so it brings back no erased key
 
 	usesSuccess bool    // the export or an earlier one has a _SUCCESS, and the topic does not know that yet
 	waiting     []*File // of later exports
 	waitsFor    string  // what the last of these lacks
 
-	hasReturned bool // the topic has had a later export, which is gone
+	needsKeys bool // the plan is only a guess, because it was made without a probe
 
-	doubt, warning string // for the import that applies the export
+	// For the import that applies the export. Either may be zero.
+	doubt   manifest.Doubt
+	warning string
 }
 
 // detailWritten is the detail of an export that says when the last of its files and markers was written, in nanoseconds.
@@ -65,73 +73,131 @@ func detailOf(record manifest.ExportRecord, name string) string {
 
 func (j *job) successSource() string { return "\x00success:" + j.Source }
 
-// chooseExport returns the last complete export. m is nil if there is no topic yet.
-func (j *job) chooseExport(ctx context.Context, m *manifest.Manifest, in Found) (c choice, err error) {
-	var record manifest.ExportRecord
-	var knowsSuccess bool
-	if m != nil && j.Source != "" && in.isSet {
-		if record, err = m.ExportRecord(ctx, j.snapshotSource()); err != nil {
-			return c, err
-		}
-		if _, knowsSuccess, err = m.Source(ctx, j.successSource()); err != nil {
-			return c, err
-		}
-	}
-	var applied time.Time
-	if n, err := strconv.ParseInt(detailOf(record, detailWritten), 10, 64); err == nil {
-		applied = time.Unix(0, n)
-	}
-
-	exports, needsSuccess := j.exportsOf(in), knowsSuccess
-	var written time.Time
-	for _, e := range exports {
-		at, lacks := e.success(in.markers, applied)
-		isKnown := needsSuccess && lacks != "" && e.name == record.Name && j.exportAs(record, e.files, m).Files == record.Files
-		switch {
-		case j.Format.AllowIncomplete, isKnown:
-		case j.Newest && e.unfinished != "":
-			c.waiting, c.waitsFor = append(c.waiting, e.files...), e.unfinished+" to be gone"
-			continue
-		case needsSuccess && lacks != "":
-			c.waiting, c.waitsFor = append(c.waiting, e.files...), lacks
-			continue
-		}
-		c.export, c.waiting, written = e, nil, at
-		needsSuccess = needsSuccess || lacks == ""
-	}
-	c.usesSuccess = needsSuccess && !knowsSuccess && j.Source != ""
-	if c.export == nil {
-		return c, nil
-	}
-	if !written.IsZero() {
-		c.details = append(c.details, fmt.Sprint(detailWritten, written.UnixNano()))
-	}
-	if j.Newest {
-		c.checkNewest(exports, record.Name)
-	}
-	return c, nil
+// exportChooser has what a topic knows of the exports of a source.
+type exportChooser struct {
+	*job
+	listing      Found
+	version      *manifest.Manifest // nil if there is no topic yet
+	record       manifest.ExportRecord
+	knowsSuccess bool // an export has had a _SUCCESS
 }
 
-// checkNewest looks for signs that the chosen export is not the newest one. applied is the name of the one that the topic has.
-func (c *choice) checkNewest(exports []*export, applied string) {
-	pair := []*File{exportPath(applied), exportPath(c.name)}
-	if applied != "" && applied != c.name && shapeOf(applied) == shapeOf(c.name) && ordered(pair)[0].ID == "/"+c.name {
-		if len(c.waiting) > 0 {
-			c.export = nil // the later one is being written again
-			return
-		}
-		c.hasReturned = true
-		c.warning = fmt.Sprintf("the export %s is gone, so the topic goes back to %s", applied, c.name)
-	}
-	var rival *export // the one that was written last, so that each new one raises the doubt again
-	for _, e := range exports[:slices.Index(exports, c.export)] {
-		if doubt := c.doubtAbout(e); doubt != "" && (rival == nil || !e.modified().Before(rival.modified())) {
-			rival, c.doubt = e, doubt
+// planExport chooses the last complete export of a listing. m is nil if there is no topic yet. Without a probe it opens no file.
+func (j *job) planExport(ctx context.Context, m *manifest.Manifest, in Found, probe probe) (_ exportPlan, err error) {
+	c := exportChooser{job: j, listing: in, version: m}
+	if m != nil && j.Source != "" {
+		if c.record, err = m.ExportRecord(ctx, j.snapshotSource()); err != nil {
+			return exportPlan{}, err
 		}
 	}
-	if rival != nil {
-		c.details = append(c.details, "later"+hex.EncodeToString([]byte(rival.name)))
+	if m != nil && j.Source != "" && in.isSet {
+		if _, c.knowsSuccess, err = m.Source(ctx, j.successSource()); err != nil {
+			return exportPlan{}, err
+		}
 	}
+	if !j.Newest {
+		return c.choose([]*export{{files: in.Files, unfinished: in.lastUnfinished()}}), nil
+	}
+	return c.chooseNewest(probe)
+}
+
+// choose returns the plan for the last complete one of some exports. Its record gets some more details.
+func (c exportChooser) choose(exports []*export, details ...string) (p exportPlan) {
+	var applied time.Time
+	if n, err := strconv.ParseInt(detailOf(c.record, detailWritten), 10, 64); err == nil {
+		applied = time.Unix(0, n)
+	}
+	needsSuccess := c.knowsSuccess
+	var written time.Time
+	for _, e := range exports {
+		at, lacks := e.success(c.listing.markers, applied)
+		wasTakenAsItIs := needsSuccess && lacks != "" && c.isRecorded(e)
+		switch {
+		case c.Format.AllowIncomplete, wasTakenAsItIs:
+		case c.Newest && e.unfinished != "":
+			p.waiting, p.waitsFor = append(p.waiting, e.files...), e.unfinished+" to be gone"
+			continue
+		case needsSuccess && lacks != "":
+			p.waiting, p.waitsFor = append(p.waiting, e.files...), lacks
+			continue
+		}
+		p.export, p.waiting, written = e, nil, at
+		needsSuccess = needsSuccess || lacks == ""
+	}
+	p.usesSuccess = needsSuccess && !c.knowsSuccess && c.Source != ""
+	if p.export == nil {
+		return p
+	}
+	if !written.IsZero() {
+		details = append(details, fmt.Sprint(detailWritten, written.UnixNano()))
+	}
+
+	if c.Newest && c.listing.isSet {
+		if isEarlierExport(p.name, c.record.Name) {
+			if len(p.waiting) > 0 {
+				p.export = nil // the later one is being written again
+				return p
+			}
+			p.warning = fmt.Sprintf("the export %s is gone, so the topic goes back to %s", c.record.Name, p.name)
+		}
+		p.isOld = p.warning != "" || c.hasReadPartBeforeErasure(p.export)
+		if rival, reason := p.findRival(exports); rival != nil {
+			p.doubt = manifest.Doubt{Kind: manifest.DoubtInput, Reason: reason}
+			details = append(details, "later"+hex.EncodeToString([]byte(rival.name)))
+		}
+	}
+
+	p.identity = c.exportAs(c.record, p.files, c.version)
+	p.identity.Name = p.name
+	p.identity.Details = append(p.identity.Details, details...)
+	p.wasRead = p.identity.Files == c.record.Files
+	p.isApplied = p.wasRead && c.record.Equals(p.identity, c.version)
+	return p
+}
+
+// isRecorded reports whether the topic's record is that of an export's files. It may name them by a longer or shorter path.
+func (c exportChooser) isRecorded(e *export) bool {
+	x, y := cutToSameDepth(e.name, c.record.Name)
+	return x == y && c.exportAs(c.record, e.files, c.version).Files == c.record.Files
+}
+
+// hasReadPartBeforeErasure reports whether the topic has taken a part of an export for the whole, and a key was erased since.
+// Release 8874cbe did that with the last subfolder of a monthly export.
+func (c exportChooser) hasReadPartBeforeErasure(e *export) bool {
+	part := c.record.Name
+	if part == e.name || !strings.HasPrefix(part, e.name) || c.version.ErasedIn == 0 {
+		return false
+	}
+	files := slices.DeleteFunc(slices.Clone(e.files), func(f *File) bool { return !strings.HasPrefix(f.ID, routeOf(f).root+part) })
+	read := manifest.Comparison{Record: c.record, Export: c.exportAs(c.record, files, c.version), ReadAfter: c.version.Version}
+	return read.Predates(manifest.Erasure{In: c.version.ErasedIn})
+}
+
+// isEarlierExport reports whether the names of two exports are of one series, in which name comes before other.
+func isEarlierExport(name, other string) bool {
+	name, other = cutToSameDepth(name, other)
+	if name == other || shapeOf(name) != shapeOf(other) {
+		return false
+	}
+	return ordered([]*File{exportPath(other), exportPath(name)})[0].ID == "/"+name
+}
+
+// cutToSameDepth cuts the longer one of two paths after as many elements as the other one has.
+func cutToSameDepth(a, b string) (string, string) {
+	x, y := elementsOf(a), elementsOf(b)
+	n := min(len(x), len(y))
+	return strings.Join(x[:n], ""), strings.Join(y[:n], "")
+}
+
+// findRival returns an export before this one that may be newer, or another part of it, and the reason. Of several it returns
+// the one that was written last, so that each new one raises the doubt again.
+func (e *export) findRival(exports []*export) (rival *export, reason string) {
+	for _, other := range exports[:slices.Index(exports, e)] {
+		if doubt := e.doubtAbout(other); doubt != "" && (rival == nil || !other.modified().Before(rival.modified())) {
+			rival, reason = other, doubt
+		}
+	}
+	return rival, reason
 }
 
 // exportPath returns a stand-in for the name of an export.
@@ -148,6 +214,9 @@ const partsTime = 5 * time.Minute
 // doubtAbout says why an export may not replace one that sorts before it, or returns "".
 func (e *export) doubtAbout(other *export) string {
 	path, otherPath := exportPath(e.name), exportPath(other.name)
+	if e.outer == other.outer && e.name != other.name { // the date of their common folder would hide their own times
+		path, otherPath = exportPath(e.name[len(e.outer):]), exportPath(other.name[len(e.outer):])
+	}
 	name, otherName := routeOf(path).rest, routeOf(otherPath).rest
 	lead := e.modified().Sub(other.modified())
 	areDated := moment().MatchString(name) && moment().MatchString(otherName)
@@ -189,7 +258,8 @@ func (e *export) success(markers map[string]time.Time, applied time.Time) (writt
 	for _, f := range e.files {
 		var marked time.Time
 		found := ""
-		top := routeOf(f).root + strings.TrimSuffix(e.name, f.Base())
+		root := routeOf(f).root
+		top := root + strings.TrimSuffix(e.outer, f.Base())
 		for folder := range foldersOf(f.ID) {
 			if at, ok := markers[folder]; ok && len(folder) >= len(top) && (found == "" || at.After(marked)) {
 				marked, found = at, folder
@@ -197,49 +267,13 @@ func (e *export) success(markers map[string]time.Time, applied time.Time) (writt
 		}
 		switch {
 		case found == "":
-			return time.Time{}, top + successName
+			return time.Time{}, root + strings.TrimSuffix(e.name, f.Base()) + successName
 		case !applied.IsZero() && !marked.After(applied) && f.modified.After(applied):
 			return time.Time{}, "a new " + found + successName
 		}
 		written = slices.MaxFunc([]time.Time{written, marked, f.modified}, time.Time.Compare)
 	}
 	return written, ""
-}
-
-// exportFolder matches the folder of an export. That of a date can have several levels, as in 2026/12/01/.
-var exportFolder = lazy.Regexp(`^(?:(?:year=)?20[0-9]{2}/(?:(?:month=)?[0-9]{1,2}/)?)?[^/]+/`)
-
-// exportsOf returns the exports among some files, in their order.
-func (j *job) exportsOf(in Found) (exports []*export) {
-	if !j.Newest {
-		return []*export{{files: in.Files, unfinished: in.lastUnfinished()}}
-	}
-	byPath := make(map[string]*export)
-	for _, f := range in.Files {
-		root := routeOf(f).root
-		name := f.ID[len(root):]
-		// An archive holds exports, and is none itself.
-		archive, below, isBelow := strings.Cut(name, "/")
-		if !isBelow || !isArchive(archive) {
-			below = name
-		}
-		if folder := exportFolder().FindString(below); folder != "" {
-			name = name[:len(name)-len(below)] + folder
-		}
-		if len(j.Files) > 1 && f.isOfSet { // each argument is one, as when a shell has expanded a pattern
-			name = ""
-		}
-		e := byPath[root+name]
-		if e == nil {
-			e = &export{name: name}
-			if i := slices.IndexFunc(in.unfinished, func(u *File) bool { return strings.HasPrefix(u.ID, root+name) }); i >= 0 && root+name != f.ID {
-				e.unfinished = in.unfinished[i].Name
-			}
-			byPath[root+name], exports = e, append(exports, e)
-		}
-		e.files = append(e.files, f)
-	}
-	return exports
 }
 
 // checkRepeated is ingest.SnapshotSettings.CheckRepeated for the files of one folder or pattern. The parts of one export share
@@ -258,15 +292,15 @@ func (t *target) checkRepeated(keys, all int64) error {
 }
 
 // exportGaps keeps a resync from taking an export that the topic waits for. A first import would not know that it is incomplete.
-func (j *job) exportGaps(ctx context.Context, m *manifest.Manifest, in Found) (source.Gaps, error) {
+func (t *target) exportGaps(ctx context.Context, in Found) (source.Gaps, error) {
 	if len(in.Files) == 0 {
 		return source.Gaps{Lost: "an export"}, nil
 	}
-	c, err := j.chooseExport(ctx, m, in)
-	if err != nil || c.export != nil {
+	p, err := t.job().planExport(ctx, t.Latest, in, fileProbe{ctx, t})
+	if err != nil || p.export != nil {
 		return source.Gaps{}, err
 	}
-	return source.Gaps{Lost: "a complete export (it waits for " + c.waitsFor + ")", HasHoles: true}, nil
+	return source.Gaps{Lost: "a complete export (it waits for " + p.waitsFor + ")", HasHoles: true}, nil
 }
 
 // markersOf returns the pattern of the markers that belong to the files of a pattern, or "". Files with names of their own,

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"context"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
@@ -19,33 +18,29 @@ type forgottenLoad struct {
 	Memory reading.Memory  `json:"reading"` // that the cursor fits; the resync may have changed the options
 }
 
-func (s *fileSet) forgottenName(standIn *File) string {
-	return "\x00forgotten:" + s.name(":", standIn.ID)
-}
-
-// forgottenLoads returns the sources that a resync stores for the full loads that are gone.
-func (s *fileSet) forgottenLoads(v *inventory) (notes []manifest.Source, _ error) {
-	for _, d := range v.deliveries {
+// forgottenLoads returns the sources that a resync stores for the full loads that are gone. memory is that of the topic.
+func forgottenLoads(set setName, full *fullInventory, memory reading.Memory) (notes []manifest.Source, _ error) {
+	for _, d := range full.deliveries {
 		if !d.matters() || d.isListed() || !d.first.isFullLoad() || !d.first.isFirstPart() {
 			continue
 		}
 		k := d.furthest()
-		text, err := json.Marshal(forgottenLoad{k.cursor, k.state, s.Saved.Memory}, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
+		text, err := json.Marshal(forgottenLoad{k.cursor, k.state, memory}, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
 		if err != nil {
 			return nil, err
 		}
-		notes = append(notes, manifest.Source{Name: s.forgottenName(d.first), Lines: 1, Origin: string(text)})
+		notes = append(notes, manifest.Source{Name: set.forgotten(d.first.ID), Lines: 1, Origin: string(text)})
 	}
 	return notes, nil
 }
 
 // stateAfterResync is partStateOf for a file that the topic does not know. It is partNew unless the file differs from a
 // forgottenLoad with its name.
-func (s *fileSet) stateAfterResync(ctx context.Context, f *File) (partState, error) {
-	if !f.isFirstPart() || s.summary.Forgotten != "" { // a sweep may have forgotten a later load
+func (p *planner) stateAfterResync(f *File) (partState, error) {
+	if !f.isFirstPart() || p.summary.Forgotten != "" { // a sweep may have forgotten a later load
 		return partNew, nil
 	}
-	stored, isKnown, err := s.Latest.Source(ctx, s.forgottenName(s.standIn(f.resolved)))
+	stored, isKnown, err := p.inv.stored.get(p.set.forgotten(p.folder.standIn(f.resolved).ID))
 	if !isKnown {
 		return partNew, err
 	}
@@ -56,13 +51,11 @@ func (s *fileSet) stateAfterResync(ctx context.Context, f *File) (partState, err
 	if cursor.HasRejects(old.Cursor) {
 		return partNew, nil // the file may be a correction
 	}
-	then := *s
-	then.target, err = withoutOptions(s.Job).targetFor(ctx, s.Topic, s.Latest)
+	then, err := p.probe.withMemory(old.Memory)
 	if err != nil {
 		return partNew, err
 	}
-	then.Saved.Memory = old.Memory
-	state, err := then.partStateOf(ctx, f, &knownFile{cursor: old.Cursor, state: old.State})
+	state, err := comparePart(then, f, old.Cursor, old.State)
 	switch {
 	case errors.Is(err, reading.ErrContradicts): // the file has another format now, so the two cannot be compared
 		return partNew, nil

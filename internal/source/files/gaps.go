@@ -15,6 +15,7 @@ import (
 var _ source.GapFinder = Driver{}
 
 // Gaps compares the files that a version has read with those that a first import would read now. It writes nothing.
+// The plan says which files were moved or replaced by a full load, so these count as lost exactly if an import would lose them.
 func (d Driver) Gaps(ctx context.Context, sourceJob *source.Job, m *manifest.Manifest) (source.Gaps, error) {
 	if d.Log != nil || !countsLines(sourceJob.Format) {
 		return source.Gaps{}, nil
@@ -24,26 +25,60 @@ func (d Driver) Gaps(ctx context.Context, sourceJob *source.Job, m *manifest.Man
 	if err != nil && !errors.Is(err, source.ErrEmpty) {
 		return source.Gaps{}, err
 	}
-	if j.Snapshot {
-		return j.exportGaps(ctx, m, in)
-	}
-	if _, isSet, err := m.Source(ctx, j.Source+":"); err != nil || !isSet {
-		return source.Gaps{}, err
+	if !j.Snapshot {
+		if _, isSet, err := m.Source(ctx, setName(j.Source).marker()); err != nil || !isSet {
+			return source.Gaps{}, err
+		}
 	}
 	topic, err := j.Env.OpenTopic(ctx, m.Name, false)
 	if err != nil {
 		return source.Gaps{}, err
 	}
+	if j.Snapshot { // no cursor has to fit, so the options count
+		j.Format = sourceJob.Format
+	}
 	t, err := j.targetFor(ctx, topic, m)
 	if err != nil {
 		return source.Gaps{}, err
 	}
-	s, err := loadFileSet(ctx, t, in)
+	if j.Snapshot {
+		return t.exportGaps(ctx, in)
+	}
+	return t.fileGaps(ctx, in, sourceJob.Format.Key != "")
+}
+
+// fileGaps is Gaps for files with changes. hasKey says that the options of the resync name a key.
+func (t *target) fileGaps(ctx context.Context, in Found, hasKey bool) (source.Gaps, error) {
+	set := setName(t.Source)
+	inv, err := takeInventory(set, versionSources{ctx, t.Latest}, in)
 	if err != nil {
 		return source.Gaps{}, err
 	}
-	return s.gaps(ctx, in.Files)
+	settings, probe := t.planSettings(), fileProbe{ctx, t}
+	settings.hasKeys = settings.hasKeys || hasKey
+	p, err := makePlan(in.Files, inv, settings, withoutKeys{probe})
+	if err != nil {
+		return source.Gaps{}, err
+	}
+	known := p.full
+	if known == nil {
+		if known, err = takeFullInventory(set, inv.stored, settings.folder, in.Files); err != nil {
+			return source.Gaps{}, err
+		}
+	}
+	finder := gapFinder{plan: p, planSettings: settings, listing: in.Files, known: known, probe: probe, hasForgotten: inv.summary.Forgotten != ""}
+	gaps, err := finder.find(t.Latest.Settings)
+	if err != nil {
+		return gaps, err
+	}
+	gaps.Notes, err = forgottenLoads(set, known, t.Saved.Memory)
+	return gaps, err
 }
+
+// withoutKeys is a probe that reads no keys. They only decide whether late files cause a doubt, and a resync reads no file late.
+type withoutKeys struct{ probe }
+
+func (withoutKeys) keys(*File, int) (keySet, error) { return keySet{}, nil }
 
 // withoutOptions returns a job that reads files as the topic remembers. The cursors fit that way, which the options may no longer have.
 func withoutOptions(given *source.Job) *job {
@@ -58,87 +93,60 @@ func (j *job) targetFor(ctx context.Context, topic *manifest.Topic, m *manifest.
 	return &target{Import: &source.Import{Job: j.Job, Topic: topic, Latest: m, Saved: saved}}, err
 }
 
-func (s *fileSet) gaps(ctx context.Context, files []*File) (gaps source.Gaps, _ error) {
-	pending, err := s.pending(ctx, files)
-	if err != nil {
-		return gaps, err
-	}
-	v, err := s.survey(ctx, pending, files)
-	if err != nil {
-		return gaps, err
-	}
-	gaps.IsUnread = s.unread(v, pending)
-	gaps.Notes, err = s.forgottenLoads(v)
-	if err != nil {
-		return gaps, err
-	}
+// gapFinder reads from a plan what a first import would lack.
+type gapFinder struct {
+	*plan
+	planSettings
+	listing      []*File
+	known        *fullInventory // as it is after the plan's moves and reload
+	probe        probe
+	hasForgotten bool // a sweep has forgotten files
+}
 
-	r, err := s.findReload(ctx, files, v)
-	switch {
-	case err != nil && !blamesInput(err):
-		return gaps, err
-	case err == nil && r != nil && len(r.older) > 0:
+// find returns the gaps for a topic with some settings.
+func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
+	gaps.IsUnread = g.unread()
+	if r := g.reload; r != nil && len(r.older) > 0 {
 		gaps.Lost, gaps.HasHoles = mixedLoads(r.older[0]), true
 		return gaps, nil
-	case err == nil && r != nil:
-		if r.isNew && r.doubt == "" {
-			for _, f := range r.parts {
-				gaps.Reloaded = append(gaps.Reloaded, s.name(":", f.ID))
-			}
+	} else if r != nil && r.isNew && r.doubt.Kind == "" {
+		for _, s := range r.parts {
+			gaps.Reloaded = append(gaps.Reloaded, g.set.cursor(s.file.ID))
 		}
-		s.supersede(r, v, new(manifest.Append))
-		s.summary.Forgotten = ""
-		pending = slices.DeleteFunc(pending, (*File).isFullLoad)
 	}
-	gaps.Lost, gaps.HasHoles = s.lostFiles(files, v)
-	if !gaps.HasHoles && s.root != "" && !s.Latest.Settings.EventTimeOrder {
-		found, err := s.findMisordered(ctx, nil, files)
+	gaps.Lost, gaps.HasHoles = g.lostFiles()
+	if !gaps.HasHoles && g.folder.givesOrder() && !topic.EventTimeOrder {
+		order := orderChecker{folder: g.folder, fileOrder: g.fileOrder, probe: g.probe}
+		found, err := order.findMisordered(nil, g.listing)
 		if err != nil {
 			return gaps, err
 		}
 		if found != nil {
-			gaps.Lost = "a known order (" + s.doubtOf(*found).Reason + "; set `file-order` to time or name)"
+			gaps.Lost = "a known order (" + order.doubtOf(*found).Reason + "; set `file-order` to time or name)"
 			gaps.HasHoles = true
 		}
 	}
-	if gaps.Lost != "" {
-		return gaps, nil
+	if gaps.Lost == "" {
+		gaps.Lost, err = g.lostRows()
 	}
-	gaps.Lost, err = s.lostRows(ctx, pending, v)
 	return gaps, err
 }
 
-// survey takes an inventory in which the moved files are known. It writes nothing.
-func (s *fileSet) survey(ctx context.Context, pending, listing []*File) (*inventory, error) {
-	v, err := s.takeInventory(ctx, listing)
-	if err != nil {
-		return nil, err
-	}
-	s.raiseMark(s.namesInPlace(v))
-	s.findLate(listing)
-	moves, err := s.findMoves(ctx, v, pending)
-	if err != nil {
-		return nil, err
-	}
-	for _, found := range moves {
-		s.noteMove(found, v)
-	}
-	return v, nil
-}
-
 // unread returns Gaps.IsUnread. It leaves out the files that may be known ones under another name, or forgotten ones.
-func (s *fileSet) unread(v *inventory, pending []*File) func(string) bool {
+func (g gapFinder) unread() func(string) bool {
 	goneSizes := make(map[int64]bool)
-	for _, d := range v.deliveries {
+	for _, d := range g.known.deliveries {
 		if !d.isListed() && d.paths[0].cursor.Lines > 0 {
 			goneSizes[d.paths[0].state.Last.Line] = true
 		}
 	}
 	names := make(map[string]bool)
-	for _, f := range pending {
-		mayBeOld := goneSizes[f.Size] || s.summary.Forgotten != ""
-		if v.listed[f] == nil && !(mayBeOld && s.members[f.ID].precedes != nil) {
-			names[s.name(":", f.ID)] = true
+	for i := range g.steps {
+		s := &g.steps[i]
+		isNew := s.action != skipFile && g.known.listed[s.file] == nil
+		mayBeOld := s.isBehind && (goneSizes[s.file.Size] || g.hasForgotten)
+		if isNew && !mayBeOld {
+			names[g.set.cursor(s.file.ID)] = true
 		}
 	}
 	return func(name string) bool { return names[name] }
@@ -146,43 +154,44 @@ func (s *fileSet) unread(v *inventory, pending []*File) func(string) bool {
 
 // lostFiles names a file that is gone, and reports whether a first import would leave rows that are older than those of the
 // topic. That is so if it lacks a file after one that it reads, and also if it reads files in another order.
-func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles bool) {
+func (g gapFinder) lostFiles() (lost string, hasHoles bool) {
 	var names []*File              // of all files, as they were first read
 	isGone := make(map[*File]bool) // of these
 	nameOf := make(map[*File]*File)
-	for _, d := range v.deliveries {
-		if !d.matters() || d.isLeftOver() && !d.isListed() {
+	for _, d := range g.known.deliveries {
+		if !d.matters() || (d.isLeftOver() && !d.isListed()) {
 			continue
 		}
-		if d.isListed() || s.isInPlace(d.first) {
+		if d.isListed() || g.folder.contains(d.first) {
 			names, isGone[d.first] = append(names, d.first), !d.isListed()
 		} else {
 			lost = cmp.Or(lost, d.first.Name) // its name says nothing about its place in the order
 		}
 	}
-	if s.summary.Forgotten != "" {
-		forgotten := s.standIn(s.summary.Forgotten)
+	if g.summary.Forgotten != "" {
+		forgotten := g.folder.standIn(g.summary.Forgotten)
 		names, isGone[forgotten] = append(names, forgotten), true
 	}
-	for _, f := range files {
-		switch k := v.listed[f]; {
-		case k == nil || k.IsSuperseded && k.cursor.Lines == 0:
-			nameOf[f] = s.standIn(f.resolved)
+	for i := range g.steps {
+		f, isUpToDate := g.steps[i].file, g.steps[i].isUpToDate
+		switch k := g.known.listed[f]; {
+		case k == nil, k.IsSuperseded && k.cursor.Lines == 0:
+			nameOf[f] = g.folder.standIn(f.resolved)
 			names = append(names, nameOf[f])
-		case k.IsSuperseded, k.IsLeftOver && f.isFullLoad() && s.members[f.ID].isRead:
+		case k.IsSuperseded, k.IsLeftOver && f.isFullLoad() && isUpToDate:
 			return mixedLoads(f), true
 		case k.delivery.matters():
 			nameOf[f] = k.delivery.first
 		}
 	}
 
-	wasMoved := func(f *File) bool { return v.listed[f] != nil && v.listed[f].From != "" }
-	if s.FileOrder == source.ByTime { // the set does not remember the times that files had
+	wasMoved := func(f *File) bool { return g.known.listed[f] != nil && g.known.listed[f].From != "" }
+	if g.fileOrder == source.ByTime { // the set does not remember the times that files had
 		if i := slices.IndexFunc(names, func(name *File) bool { return isGone[name] }); i >= 0 {
 			return names[i].Name, true
 		}
-		if i := slices.IndexFunc(files, wasMoved); i >= 0 {
-			return "the time that " + files[i].Name + " had before it was moved", true
+		if i := slices.IndexFunc(g.listing, wasMoved); i >= 0 {
+			return "the time that " + g.listing[i].Name + " had before it was moved", true
 		}
 		return lost, lost != ""
 	}
@@ -200,11 +209,11 @@ func (s *fileSet) lostFiles(files []*File, v *inventory) (lost string, hasHoles 
 	}
 
 	var before *File
-	for _, f := range files {
+	for _, f := range g.listing {
 		if nameOf[f] == nil {
 			continue
 		}
-		isComparable := before != nil && s.isInPlace(nameOf[f]) == s.isInPlace(nameOf[before])
+		isComparable := before != nil && g.folder.contains(nameOf[f]) == g.folder.contains(nameOf[before])
 		if isComparable && ranks[nameOf[f]] < ranks[nameOf[before]] && (wasMoved(f) || wasMoved(before)) {
 			if !wasMoved(f) {
 				f = before
@@ -223,14 +232,15 @@ func mixedLoads(f *File) string {
 
 // lostRows names a file that was overwritten with one that begins differently, as a log after its rotation. Other changes of a
 // file are taken for corrections.
-func (s *fileSet) lostRows(ctx context.Context, pending []*File, v *inventory) (string, error) {
-	for _, f := range pending {
-		k := v.listed[f]
-		if k == nil || k.cursor.First.Line == 0 || k.state.Last == (manifest.Fingerprint{Line: f.Size, Digest: f.stamp}) {
+func (g gapFinder) lostRows() (string, error) {
+	for i := range g.steps {
+		f := g.steps[i].file
+		k := g.known.listed[f]
+		if g.steps[i].action != addFile || k == nil || k.cursor.First.Line == 0 || k.state.Last == f.fingerprint() {
 			continue
 		}
 		var first manifest.Fingerprint
-		err := s.tally(ctx, f, func(lines *cursor.Tally) (err error) {
+		err := g.probe.tally(f, func(lines *cursor.Tally) (err error) {
 			first, err = lines.First()
 			return err
 		})

@@ -1,8 +1,6 @@
 package files
 
 import (
-	"cmp"
-	"context"
 	"os"
 	"path"
 	"path/filepath"
@@ -61,44 +59,41 @@ var spellings = []func(*File) string{
 	func(f *File) string { return f.fromShell },
 }
 
-// identify returns the path under which the set has a file, and its stored state. A new file keeps its ID.
-func (s *fileSet) identify(ctx context.Context, f *File) (id string, state manifest.Source, isKnown bool, err error) {
+// identity is the path under which a set has a file. A new file keeps its ID.
+type identity struct {
+	id       string
+	state    manifest.Source
+	hasState bool
+	aliases  []manifest.Source // of a new file; they must be stored before its rows
+}
+
+// identify tries the spellings of a file until it finds one that the set knows.
+func identify(set setName, stored storedSources, f *File) (identity, error) {
+	hasOneSpelling := f.resolved == f.ID && f.fromShell == f.ID
 	var tried []string
 	for _, spell := range spellings {
-		id = spell(f)
+		id := spell(f)
 		if slices.Contains(tried, id) {
 			continue
 		}
 		tried = append(tried, id)
-		state, isKnown, err = s.Latest.Source(ctx, s.name("=", id))
+		state, hasState, err := stored.get(set.state(id))
 		if err == nil && state.Target() != "" {
 			id = state.Target()
-			state, isKnown, err = s.Latest.Source(ctx, s.name("=", id))
-			return id, state, isKnown, err
+			state, hasState, err = stored.get(set.state(id))
+			return identity{id: id, state: state, hasState: hasState}, err
 		}
-		if err != nil || isKnown || f.resolved == f.ID && f.fromShell == f.ID {
-			return id, state, isKnown, err
+		if err != nil || hasState || hasOneSpelling {
+			return identity{id: id, state: state, hasState: hasState}, err
 		}
 		// A file gets its state only after its last line.
-		if _, hasLines, err := s.Latest.Source(ctx, s.name(":", id)); err != nil || hasLines {
-			return id, state, false, err
+		if _, hasCursor, err := stored.get(set.cursor(id)); err != nil || hasCursor {
+			return identity{id: id}, err
 		}
 	}
+	found := identity{id: f.ID}
 	if f.resolved != f.ID {
-		s.aliases = append(s.aliases, manifest.Alias(s.name("=", f.resolved), f.ID), manifest.Alias(s.name(":", f.resolved), f.ID))
+		found.aliases = []manifest.Source{manifest.Alias(set.state(f.resolved), f.ID), manifest.Alias(set.cursor(f.resolved), f.ID)}
 	}
-	return f.ID, state, false, nil
-}
-
-// idOf returns the path under which the set has a member.
-func (s *fileSet) idOf(f *File) string { return cmp.Or(s.members[f.ID].id, f.ID) }
-
-// saveAliases stores the aliases of new files. It must precede their rows.
-func (s *fileSet) saveAliases(ctx context.Context) error {
-	if s == nil || len(s.aliases) == 0 {
-		return nil
-	}
-	aliases := s.aliases
-	s.aliases = nil
-	return s.CommitState(ctx, manifest.Append{Sources: aliases})
+	return found, nil
 }

@@ -2,16 +2,11 @@ package files
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"io"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -22,6 +17,14 @@ import (
 // But equal contents alone prove no move. If a price goes from 5 to 6 and back, the first and the third file are equal,
 // and the third must be added. The paths decide between the two; see relationOf.
 
+// move says that a listed file is a known one under a new path.
+type move struct {
+	from          string          // the path that the topic knows
+	cursor, state manifest.Source // for the new path
+	reusesPath    bool            // the new path was that of another file before, whose cursor may be further
+	doubt         manifest.Doubt  // zero unless the file may be a new one all the same
+}
+
 // relation says what a new file is, if it has the contents of a known one.
 type relation int
 
@@ -31,11 +34,102 @@ const (
 	moved
 )
 
-// relationOf returns what a new file is, if it has the contents of a known one. at is its stand-in. isNext says that
-// the import reads no other file before it.
-func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished, isNext bool) relation {
-	was := k.delivery.first
-	keepsTime := f.info != nil && k.state.Last.Digest == f.stamp // as in a rename
+// match is a known path whose lines a new file has.
+type match struct {
+	known    *knownPath // nil: there is none
+	relation relation
+}
+
+// moveFinder compares new files with the known ones.
+type moveFinder struct {
+	*planner
+	byFirstLine map[manifest.Fingerprint][]*knownPath
+	vanished    map[*delivery]bool
+}
+
+// planMoves finds the moved files among the pending ones, and adds their new paths to the full inventory.
+func (p *planner) planMoves(pending []*step) error {
+	finder := moveFinder{p, make(map[manifest.Fingerprint][]*knownPath), make(map[*delivery]bool)}
+	for _, d := range p.full.deliveries {
+		k := d.furthest()
+		if k.cursor.First.Line == 0 {
+			continue
+		}
+		finder.byFirstLine[k.cursor.First] = append(finder.byFirstLine[k.cursor.First], k)
+		if d.hasVanished(p.probe) {
+			finder.vanished[d] = true
+		}
+	}
+	candidates := slices.DeleteFunc(slices.Clone(pending), func(s *step) bool { return !finder.mayBeMoved(s.file) })
+	moves := 0
+	for some := range slices.Chunk(candidates, batchBytes/smallBytes) {
+		for i, contents := range p.probe.prefetch(filesOf(some)) {
+			s := some[i]
+			isNext := s == pending[moves] // all pending files before it were moved
+			found, err := finder.recognize(s, contents, isNext)
+			if err != nil {
+				return err
+			}
+			if found.known != nil {
+				finder.adopt(s, found)
+				moves++
+			}
+		}
+	}
+	return nil
+}
+
+// mayBeMoved reports whether a file is worth comparing with the known ones.
+func (m moveFinder) mayBeMoved(f *File) bool {
+	k := m.full.listed[f]
+	isNew := k == nil || (k.IsSuperseded && f.isFullLoad() && routeOf(f).isArchived) // each load has the same names
+	mayBeCopy := routeOf(f).labels != "" || slices.ContainsFunc(strings.Split(f.folder(), "/"), isArchive)
+	return isNew && f.stream == nil && len(m.byFirstLine) > 0 && (len(m.vanished) > 0 || mayBeCopy)
+}
+
+// recognize compares a new file with the known ones that have its first line. contents is the file, or its prefetched copy.
+// isNext says that the import reads no other file before it.
+func (m moveFinder) recognize(s *step, contents *File, isNext bool) (best match, _ error) {
+	at := m.folder.standIn(s.file.resolved)
+	rank := func(found match) int {
+		if found.known != nil && keepsName(found.known.delivery.first, at) {
+			return 2*int(found.relation) + 1
+		}
+		return 2 * int(found.relation)
+	}
+	err := m.probe.tally(contents, func(lines *cursor.Tally) error {
+		first, err := lines.First()
+		if err != nil {
+			return err
+		}
+		var possible []match
+		for _, k := range m.byFirstLine[first] {
+			if r := m.relationOf(s, at, k, isNext); r != deliveredAgain {
+				possible = append(possible, match{k, r})
+			}
+		}
+		slices.SortStableFunc(possible, func(a, b match) int { return cmp.Compare(a.known.cursor.Lines, b.known.cursor.Lines) })
+		for _, found := range possible {
+			isSame, err := lines.Reaches(found.known.cursor)
+			if err != nil {
+				return err
+			}
+			if isSame && rank(found) >= rank(best) {
+				best = found
+			}
+		}
+		return nil
+	})
+	if endsComparison(err) {
+		err = nil
+	}
+	return best, err
+}
+
+// relationOf returns what a new file is, if it has the contents of a known one. at is its stand-in.
+func (m moveFinder) relationOf(s *step, at *File, k *knownPath, isNext bool) relation {
+	was, hasVanished := k.delivery.first, m.vanished[k.delivery]
+	keepsTime := s.file.info != nil && k.state.Last.Digest == s.file.stamp // as in a rename
 	switch {
 	case areSiblings(was, at):
 		if hasVanished && keepsTime {
@@ -46,12 +140,40 @@ func (s *fileSet) relationOf(f, at *File, k *knownFile, hasVanished, isNext bool
 		return moved // or copied, which in a bucket is the first half of a move
 	case !hasVanished:
 		return deliveredAgain
-	case keepsTime, isFiledAway(was, at), keepsName(was, at) && hasDigit(was.Base()), s.members[f.ID].precedes != nil:
+	case keepsTime, isFiledAway(was, at), keepsName(was, at) && hasDigit(was.Base()), s.isLate():
 		return moved
-	case was.ID == s.summary.Mark && isNext && !s.Latest.IsEventTable():
+	case was.ID == m.summary.Mark && isNext && !m.isEventTable:
 		return moved // no file came between the two, so the rows would change nothing
 	}
 	return maybeMoved
+}
+
+// adopt makes a step take its file for a known one. Unless the file has grown, it need not be read again.
+func (m moveFinder) adopt(s *step, found match) {
+	f, from := s.file, found.known
+	hasGrown := from.state.Name == "" || from.state.Last.Line != f.Size
+	s.note, s.wasRead, s.lines = from.note, true, from.cursor.Lines
+	s.From = cmp.Or(from.From, from.id)
+
+	k := &knownPath{id: s.id, cursor: from.cursor, state: s.state(m.set, f), note: s.note, listed: f, delivery: from.delivery}
+	k.cursor.Name = m.set.cursor(s.id)
+	if hasGrown {
+		k.state.Last = manifest.Fingerprint{}
+	} else {
+		s.action, s.isUpToDate = adoptFile, true
+	}
+	former := m.full.listed[f]
+	if former != nil {
+		former.listed = nil
+	}
+	k.delivery.paths, m.full.listed[f] = append(k.delivery.paths, k), k
+	delete(m.vanished, k.delivery)
+
+	s.move = &move{from: from.id, cursor: k.cursor, state: k.state, reusesPath: former != nil}
+	if found.relation == maybeMoved {
+		reason := fmt.Sprintf("%s has the rows of %s, which is gone; it was taken for that file, but may be a new one", f.Name, from.id)
+		s.move.doubt = manifest.Doubt{Kind: manifest.DoubtInput, Reason: reason}
+	}
 }
 
 // areSiblings reports whether two paths look like different files of one series.
@@ -106,220 +228,5 @@ func isFiledAway(was, now *File) bool {
 	isNewArchive := func(folder string) bool { return isArchive(folder) && !slices.Contains(before, folder) }
 	below, isBelow := strings.CutPrefix(now.folder(), was.folder())
 	label, _, _ := strings.Cut(below, "/")
-	return slices.ContainsFunc(strings.Split(now.folder(), "/"), isNewArchive) || isBelow && label != "" && !hasDigit(label)
-}
-
-// move is a new path of a known file.
-type move struct {
-	file     *File
-	from     *knownFile
-	relation relation
-	hasGrown bool
-	replaces bool // the path was that of another file before
-}
-
-// findMoves returns the moves among some files, and adds them to the inventory.
-func (s *fileSet) findMoves(ctx context.Context, v *inventory, pending []*File) (moves []move, _ error) {
-	byFirstLine := make(map[manifest.Fingerprint][]*knownFile)
-	vanished := make(map[*delivery]bool)
-	for _, d := range v.deliveries {
-		k := d.furthest()
-		if k.cursor.First.Line == 0 {
-			continue
-		}
-		byFirstLine[k.cursor.First] = append(byFirstLine[k.cursor.First], k)
-		if s.hasVanished(d) {
-			vanished[d] = true
-		}
-	}
-	var candidates []*File
-	for _, f := range pending {
-		canBeCopy := routeOf(f).labels != "" || slices.ContainsFunc(strings.Split(f.folder(), "/"), isArchive)
-		isNew := v.listed[f] == nil || v.listed[f].IsSuperseded && f.isFullLoad() && routeOf(f).isArchived // each load has the same names
-		if isNew && f.stream == nil && len(byFirstLine) > 0 && (len(vanished) > 0 || canBeCopy) {
-			candidates = append(candidates, f)
-		}
-	}
-	const together = batchBytes / smallBytes
-	for some := range slices.Chunk(candidates, together) {
-		copies := make([]*File, len(some))
-		for i, f := range some {
-			copies[i] = new(*f) // what is read ahead goes with the copy
-		}
-		readAhead(ctx, copies)
-		for i, f := range some {
-			found, err := s.recognize(ctx, copies[i], byFirstLine, vanished, f == pending[len(moves)])
-			if err != nil {
-				return nil, err
-			}
-			if found.from == nil {
-				continue
-			}
-			found.file, found.replaces = f, v.listed[f] != nil
-			if former := v.listed[f]; former != nil {
-				former.listed = nil
-			}
-			moves = append(moves, found)
-			d := found.from.delivery
-			k := &knownFile{id: s.idOf(f), cursor: found.from.cursor, note: found.from.note, listed: f, delivery: d}
-			k.cursor.Name, k.From = s.name(":", k.id), cmp.Or(found.from.From, found.from.id)
-			d.paths, v.listed[f] = append(d.paths, k), k
-			delete(vanished, d)
-		}
-	}
-	return moves, nil
-}
-
-// recognize compares a new file with the known ones that have its first line. If it is none of them, the move is zero.
-func (s *fileSet) recognize(ctx context.Context, f *File, byFirstLine map[manifest.Fingerprint][]*knownFile, vanished map[*delivery]bool, isNext bool) (best move, _ error) {
-	err := s.tally(ctx, f, func(lines *cursor.Tally) error {
-		first, err := lines.First()
-		if err != nil {
-			return err
-		}
-		var possible []move
-		at := s.standIn(f.resolved)
-		for _, k := range byFirstLine[first] {
-			if r := s.relationOf(f, at, k, vanished[k.delivery], isNext); r != deliveredAgain {
-				possible = append(possible, move{from: k, relation: r})
-			}
-		}
-		slices.SortStableFunc(possible, func(a, b move) int { return cmp.Compare(a.from.cursor.Lines, b.from.cursor.Lines) })
-		rank := func(m move) int {
-			if m.from != nil && keepsName(m.from.delivery.first, at) {
-				return 2*int(m.relation) + 1
-			}
-			return 2 * int(m.relation)
-		}
-		for _, m := range possible {
-			isSame, err := lines.Reaches(m.from.cursor)
-			if err != nil {
-				return err
-			}
-			if isSame && rank(m) >= rank(best) {
-				best = m
-			}
-		}
-		return nil
-	})
-	if best.from != nil {
-		best.hasGrown = best.from.state.Name == "" || best.from.state.Last.Line != f.Size
-	}
-	if endsComparison(err) {
-		err = nil
-	}
-	return best, err
-}
-
-// endsComparison reports whether an error only says that a file has no more lines that can be compared. If the file is bad,
-// that is reported when it is added.
-func endsComparison(err error) bool { return err == io.EOF || errors.Is(err, ingest.ErrBadInput) }
-
-// tally opens a file as the import reads it, and lets look follow its lines.
-func (s *fileSet) tally(ctx context.Context, f *File, look func(*cursor.Tally) error) error {
-	return s.lookAt(ctx, f, func(records *format.Reader) error { return look(cursor.NewTally(records)) })
-}
-
-// lookAt opens a file as the import reads it, for a caller that adds nothing.
-func (s *fileSet) lookAt(ctx context.Context, f *File, look func(*format.Reader) error) error {
-	defer func(width int) { s.width = width }(s.width)
-	compared := *f
-	compared.isCounted = true
-	in, settings, err := s.open(ctx, &compared, func(string) {})
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	settings.Format.Warn, settings.Format.Doubt = func(string) {}, nil
-	records, err := ingest.Records(ctx, s.Latest, in, settings)
-	if err != nil {
-		return err
-	}
-	defer records.Close()
-	return look(records)
-}
-
-// adopt gives moved files their cursors. Those that have not grown need not be read again.
-func (s *fileSet) adopt(ctx context.Context, v *inventory, moves []move) error {
-	if len(moves) == 0 {
-		return nil
-	}
-	var edit manifest.Append
-	for _, found := range moves {
-		f, k := found.file, v.listed[found.file]
-		if found.relation == maybeMoved {
-			s.Doubts.Raise(manifest.DoubtInput, "%s has the rows of %s, which is gone; it was taken for that file, but may be a new one", f.Name, found.from.id)
-		}
-		s.noteMove(found, v)
-		edit.Sources = append(edit.Sources, k.state)
-		if found.replaces {
-			edit.Rewound = append(edit.Rewound, k.cursor)
-		} else {
-			edit.Sources = append(edit.Sources, k.cursor)
-		}
-		s.Env.Log.Info("a file was moved, and its rows are not added again", "file", f.Name, "from", found.from.id)
-	}
-	if err := s.saveAliases(ctx); err != nil {
-		return err
-	}
-	s.hasSaved = true
-	return s.CommitState(ctx, edit)
-}
-
-// noteMove makes the set take a moved file for one that it has read.
-func (s *fileSet) noteMove(found move, v *inventory) {
-	f, k := found.file, v.listed[found.file]
-	m := s.members[f.ID]
-	m.note, m.isOld, m.hasLines, m.isRead = k.note, true, true, !found.hasGrown
-	s.members[f.ID] = m
-	k.state = s.state(f)
-	if found.hasGrown {
-		k.state.Last = manifest.Fingerprint{}
-	}
-}
-
-// A file can be moved while two imports overlap, so that each has listed it under another path and neither knows of the
-// other. Whichever commits second must not add the rows again.
-
-// findRivals notes the files that other imports have read since this one began, and that this one has not listed.
-func (s *fileSet) findRivals(ctx context.Context, now *manifest.Manifest) error {
-	listed := make(map[string]bool)
-	for id, m := range s.members {
-		listed[s.name(":", cmp.Or(m.id, id))] = true
-	}
-	s.rivals = nil
-	for item, err := range s.items(ctx, now) {
-		if err != nil {
-			return err
-		}
-		id, isCursor := strings.CutPrefix(item.Name, s.Source+":")
-		if !isCursor || listed[item.Name] || item.Target() != "" {
-			continue
-		}
-		was, _, err := s.Latest.Source(ctx, item.Name)
-		if err != nil {
-			return err
-		}
-		if was.Lines != item.Lines {
-			s.rivals = append(s.rivals, s.standIn(id))
-		}
-	}
-	return nil
-}
-
-// checkRivals returns a conflict if another import may have read a file under another path.
-func (s *fileSet) checkRivals(f *File) error {
-	if len(s.rivals) == 0 {
-		return nil
-	}
-	at := s.standIn(f.resolved)
-	for _, rival := range s.rivals {
-		if areSiblings(rival, at) {
-			continue
-		}
-		if keepsName(rival, at) && isFiledAway(rival, at) || keepsName(at, rival) && isFiledAway(at, rival) || s.isGone(rival.ID) || s.isGone(at.ID) {
-			return fmt.Errorf("%s: %w: another import has just read %s, which may be the same file", f.Name, manifest.ErrConflict, rival.Name)
-		}
-	}
-	return nil
+	return slices.ContainsFunc(strings.Split(now.folder(), "/"), isNewArchive) || (isBelow && label != "" && !hasDigit(label))
 }

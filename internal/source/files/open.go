@@ -54,6 +54,13 @@ func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadC
 	return p.rewound(), s, nil
 }
 
+// openQuietly is open for a caller that adds nothing. Reading the file gives no warning, and raises no doubt.
+func (t *target) openQuietly(ctx context.Context, f *File) (io.ReadCloser, ingest.Settings, error) {
+	in, s, err := t.open(ctx, f, func(string) {})
+	s.Format.Warn, s.Format.Doubt = func(string) {}, nil
+	return in, s, err
+}
+
 // prober reads the first records of an open input in several ways.
 type prober struct {
 	*target

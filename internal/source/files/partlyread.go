@@ -6,6 +6,7 @@ import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -35,68 +36,66 @@ const headBytes = 64 << 10
 // partlyReadFiles is the list, by the IDs of the files. In a list of changes, the zero value removes an entry.
 type partlyReadFiles map[string]partlyRead
 
-func (s *fileSet) partlyReadName() string { return "\x00partly:" + s.Source }
-
 // loadPartlyRead returns the list that a version has, and how often it was changed.
-func (s *fileSet) loadPartlyRead(ctx context.Context, m *manifest.Manifest) (_ partlyReadFiles, revision int64, _ error) {
+func loadPartlyRead(set setName, stored storedSources) (_ partlyReadFiles, revision int64, _ error) {
 	list := make(partlyReadFiles)
-	stored, isKnown, err := m.Source(ctx, s.partlyReadName())
+	item, isKnown, err := stored.get(set.partlyRead())
 	if !isKnown {
 		return list, 0, err
 	}
-	if err := json.Unmarshal([]byte(stored.Origin), &list); err != nil {
+	if err := json.Unmarshal([]byte(item.Origin), &list); err != nil {
 		return nil, 0, errors.Join(manifest.ErrUnsupported, err)
 	}
-	return list, stored.Lines, nil
+	return list, item.Lines, nil
 }
 
-// savePartlyRead stores the changes of the list, and the doubts that go with them.
-func (s *fileSet) savePartlyRead(ctx context.Context) error {
-	if s == nil || len(s.partlyChanged) == 0 {
+// savePartlyRead stores changes of the list, and the doubts that go with them.
+func (t *target) savePartlyRead(ctx context.Context, changes partlyReadFiles) error {
+	if len(changes) == 0 {
 		return nil
 	}
-	ctx = cmp.Or(s.Env.Closing, ctx)
-	err := s.CommitStateFor(ctx, func(base *manifest.Manifest) (manifest.Append, error) {
-		list, revision, err := s.loadPartlyRead(ctx, base)
+	ctx, set := cmp.Or(t.Env.Closing, ctx), setName(t.Source)
+	return t.CommitStateFor(ctx, func(base *manifest.Manifest) (manifest.Append, error) {
+		list, revision, err := loadPartlyRead(set, versionSources{ctx, base})
 		if err != nil {
 			return manifest.Append{}, err
 		}
-		maps.Copy(list, s.partlyChanged)
+		maps.Copy(list, changes)
 		maps.DeleteFunc(list, func(_ string, p partlyRead) bool { return p == partlyRead{} })
 		text, err := json.Marshal(list, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
-		return manifest.Append{Sources: []manifest.Source{{Name: s.partlyReadName(), Lines: revision + 1, Origin: string(text)}}}, err
+		return manifest.Append{Sources: []manifest.Source{{Name: set.partlyRead(), Lines: revision + 1, Origin: string(text)}}}, err
 	})
-	if err == nil {
-		clear(s.partlyChanged)
-	}
-	return err
 }
 
-// setPartlyRead changes an entry. The zero value removes it.
-func (s *fileSet) setPartlyRead(id string, p partlyRead) {
-	if s.partly[id] == p {
+// partlyReadList is a copy of the list that keeps track of its changes.
+type partlyReadList struct{ entries, changes partlyReadFiles }
+
+func (l partlyReadList) clone() partlyReadList {
+	c := partlyReadList{make(partlyReadFiles), make(partlyReadFiles)}
+	maps.Copy(c.entries, l.entries)
+	maps.Copy(c.changes, l.changes)
+	return c
+}
+
+// set changes an entry. The zero value removes it.
+func (l *partlyReadList) set(id string, p partlyRead) {
+	if l.entries[id] == p {
 		return
 	}
-	s.partlyChanged[id] = p
-	s.partly[id] = p
+	l.changes[id] = p
+	l.entries[id] = p
 	if p == (partlyRead{}) {
-		delete(s.partly, id)
+		delete(l.entries, id)
 	}
 }
 
-// noteEnd records whether an import has reached the end of a file. hasLines says that the import has read whole lines of it.
-func (s *fileSet) noteEnd(ctx context.Context, f *File, isReached, hasLines bool) {
-	if s == nil || f.stream != nil {
-		return
-	}
-	var p partlyRead
-	if !isReached {
-		p.Size = f.Size
-	}
-	if !isReached && !hasLines && !s.members[f.ID].hasLines {
-		p.Head = f.head(ctx, f.Size)
-	}
-	s.setPartlyRead(s.idOf(f), p)
+func (l *partlyReadList) remove(id string) { l.set(id, partlyRead{}) }
+
+// takeChanges returns the changes since the last call.
+func (l *partlyReadList) takeChanges() partlyReadFiles {
+	changes := l.changes
+	l.changes = make(partlyReadFiles)
+	return changes
 }
 
 // head returns partlyRead.Head for the time when a file had a size, or 0 if that part cannot be read.
@@ -116,20 +115,20 @@ func (f *File) head(ctx context.Context, size int64) uint64 {
 	return sum.Sum64()
 }
 
-// partlyReadAndGone returns the IDs of the partly read files that were removed, moved or replaced. All files of the listing
-// must be members.
-func (s *fileSet) partlyReadAndGone(ctx context.Context, listing []*File) (gone []string) {
-	if len(s.partly) == 0 {
+// partlyReadAndGone returns the IDs of the partly read files that were removed, moved or replaced.
+func (inv *inventory) partlyReadAndGone(listing []*File, probe probe) (gone []string) {
+	if len(inv.partlyRead) == 0 {
 		return nil
 	}
 	listed := make(map[string]*File)
-	for _, f := range listing {
-		listed[s.idOf(f)] = f
+	for i, f := range listing {
+		listed[inv.records[i].id] = f
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.partly)) {
-		f, p := listed[id], s.partly[id]
-		isReplaced := f != nil && p.Head != 0 && f.head(ctx, p.Size) != p.Head // the cursor of any other file refuses that
-		if isReplaced || f == nil && s.isGone(id) {
+	for _, id := range slices.Sorted(maps.Keys(inv.partlyRead)) {
+		f, entry := listed[id], inv.partlyRead[id]
+		isRemoved := f == nil && probe.isGone(id)
+		isReplaced := f != nil && entry.Head != 0 && probe.head(f, entry.Size) != entry.Head // the cursor of any other file refuses that
+		if isRemoved || isReplaced {
 			gone = append(gone, id)
 		}
 	}
@@ -137,72 +136,42 @@ func (s *fileSet) partlyReadAndGone(ctx context.Context, listing []*File) (gone 
 }
 
 // dropFinished takes the files off the list that something else, such as a resync, has read to their ends.
-func (s *fileSet) dropFinished(listing []*File, gone []string) {
-	for i := 0; i < len(listing) && len(s.partly) > 0; i++ {
-		f, id := listing[i], s.idOf(listing[i])
-		if _, isListed := s.partly[id]; isListed && s.members[f.ID].isRead && !slices.Contains(gone, id) && f.isUnchanged() {
-			s.setPartlyRead(id, partlyRead{})
+func (p *planner) dropFinished(gone []string) {
+	for i := 0; i < len(p.steps) && len(p.partlyRead.entries) > 0; i++ {
+		s := &p.steps[i]
+		_, isOnList := p.partlyRead.entries[s.id]
+		if isOnList && s.isUpToDate && !slices.Contains(gone, s.id) && p.probe.isUnchanged(s.file) {
+			p.partlyRead.remove(s.id)
 		}
 	}
 }
 
-// accountForGone takes partly read files that are gone off the list, and raises a doubt if rows went with them. The
-// inventory must have the moves among the pending files.
-func (s *fileSet) accountForGone(ctx context.Context, gone []string, pending []*File, v *inventory) {
+// accountForGone takes partly read files that are gone off the list, and plans a doubt if rows went with them. The moves
+// must be planned already.
+func (p *planner) accountForGone(gone []string, pending []*step) {
 	for _, id := range gone {
-		p, isListed := s.partly[id]
-		if !isListed {
+		entry, isOnList := p.partlyRead.entries[id]
+		if !isOnList {
 			continue // a full load has replaced its rows
 		}
-		s.setPartlyRead(id, partlyRead{})
-		known := v.byID[s.key(id)]
-		if known != nil && known.delivery.wasReadThrough(p.Size) {
+		p.partlyRead.remove(id)
+		known := p.full.byKey[p.set.key(id)]
+		if known != nil && known.delivery.wasReadThrough(entry.Size) {
 			continue // by an overlapping import, or by a release that does not keep the list
 		}
-		i := slices.IndexFunc(pending, func(f *File) bool {
-			if p.Head != 0 {
-				return !areSiblings(s.standIn(id), s.standIn(f.resolved)) && f.head(ctx, p.Size) == p.Head
+		isItsNewPath := func(s *step) bool {
+			if entry.Head != 0 {
+				isSibling := areSiblings(p.folder.standIn(id), p.folder.standIn(s.file.resolved))
+				return !isSibling && p.probe.head(s.file, entry.Size) == entry.Head
 			}
-			return known != nil && v.listed[f] != nil && v.listed[f].delivery == known.delivery
-		})
-		if i >= 0 {
-			s.setPartlyRead(s.idOf(pending[i]), p) // it was moved
+			k := p.full.listed[s.file]
+			return known != nil && k != nil && k.delivery == known.delivery
+		}
+		if i := slices.IndexFunc(pending, isItsNewPath); i >= 0 {
+			p.partlyRead.set(pending[i].id, entry)
 			continue
 		}
-		s.Doubts.Raise(manifest.DoubtRemovedFile, "%s was removed or replaced before its last rows were imported", id)
+		reason := fmt.Sprintf("%s was removed or replaced before its last rows were imported", id)
+		p.doubts = append(p.doubts, manifest.Doubt{Kind: manifest.DoubtRemovedFile, Reason: reason})
 	}
-}
-
-// dropPartlyRead takes the files off the list whose rows a full load has replaced. It is called before that load counts as
-// applied, so an import that is killed in between does it again.
-func (s *fileSet) dropPartlyRead(ctx context.Context, r *reload) error {
-	for _, f := range r.parts {
-		s.setPartlyRead(s.idOf(f), partlyRead{})
-	}
-	if r.isNew {
-		for id := range s.partly {
-			s.setPartlyRead(id, partlyRead{})
-		}
-	}
-	return s.savePartlyRead(ctx)
-}
-
-// wasReadThrough reports whether an import has read all of the file when it had at least size bytes.
-func (d *delivery) wasReadThrough(size int64) bool {
-	return slices.ContainsFunc(d.paths, func(k *knownFile) bool { return k.state.Last.Line >= size })
-}
-
-// importNoFiles is the import of a source whose files are all gone. It returns errEmpty unless one of them was partly read.
-func (t *target) importNoFiles(ctx context.Context, errEmpty error) error {
-	set, err := loadFileSet(ctx, t, Found{})
-	if err != nil {
-		return err
-	}
-	if len(set.partlyReadAndGone(ctx, nil)) == 0 {
-		return errEmpty
-	}
-	if err := set.prepare(ctx, ctx, Found{}); err != nil {
-		return err
-	}
-	return set.savePartlyRead(ctx)
 }

@@ -1,8 +1,6 @@
 package files
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -25,17 +23,39 @@ import (
 // After a kill before 2, the next import finds the same reload, and repeats it. An import that overlaps sees the count of
 // loads change, and ends with a conflict. DMS does not say when a load is complete, so parts that come later are simply added.
 
-// reload is a full load that replaces the rows of the topic.
+// reload is the part of a plan in which a full load replaces the rows of the topic.
 type reload struct {
-	parts   []*File
-	changes []*File // that the topic has read already, and that still come after the load
-	doubt   string  // why the result may be wrong, or ""
-	older   []*File // the last parts, if they may be left from the old load
+	parts   []*step
+	changes []*File        // that the topic has read already, and that still come after the load
+	older   []*File        // the last parts, if they may be left from the old load
+	doubt   manifest.Doubt // zero unless the result may be wrong
 
 	isNew bool // DMS has sent all rows again. Otherwise the load is the old one, with a late or corrected part
+
+	// partlyRead has changes of that list. They are stored before the load counts as applied, so an import that is killed
+	// in between stores them again.
+	partlyRead partlyReadFiles
+
+	// The commit of step 2 stores these, beside the cursors of the parts.
+	states  []manifest.Source // of the parts, and of the files that they supersede
+	rewound []manifest.Source // the cursors of old parts that are gone
+	summary summary
 }
 
-func (r *reload) files() []*File { return slices.Concat(r.parts, r.changes) }
+// files returns the files whose rows are the new state of the topic, in their order. Those of the changes are marked copies.
+func (r *reload) files() []*File {
+	files := filesOf(r.parts)
+	for _, f := range r.changes {
+		replayed := *f
+		replayed.isReplayed = true
+		files = append(files, &replayed)
+	}
+	return files
+}
+
+func (r *reload) setDoubt(reason string, args ...any) {
+	r.doubt = manifest.Doubt{Kind: manifest.DoubtLateFile, Reason: fmt.Sprintf(reason, args...)}
+}
 
 // partState says what has become of a file of a full load since the topic has read it.
 type partState int
@@ -48,29 +68,37 @@ const (
 	partReplaced
 )
 
-// partStateOf compares a listed file of a full load with what the topic has of it. k is nil if that is nothing.
-func (s *fileSet) partStateOf(ctx context.Context, f *File, k *knownFile) (partState, error) {
+// partStateOf compares a listed file of a full load with what the topic has of it.
+func (p *planner) partStateOf(s *step) (partState, error) {
+	k := p.full.listed[s.file]
 	switch {
-	case s.members[f.ID].isRead:
+	case s.isUpToDate:
 		return partUntouched, nil
 	case k == nil:
-		return s.stateAfterResync(ctx, f)
-	case k.cursor.Lines == 0:
+		return p.stateAfterResync(s.file)
+	}
+	return comparePart(p.probe, s.file, k.cursor, k.state)
+}
+
+// comparePart compares a file of a full load with the cursor and the state that were stored under its name.
+func comparePart(probe probe, f *File, counted, stored manifest.Source) (partState, error) {
+	switch {
+	case counted.Lines == 0:
 		return partNew, nil
-	case k.cursor.First.Line == 0, routeOf(f).isArchived:
+	case counted.First.Line == 0, routeOf(f).isArchived:
 		return partUntouched, nil // the ordinary import compares it
-	case f.store == nil && k.state.Last == manifest.Fingerprint{Line: f.Size, Digest: f.stamp}:
+	case f.store == nil && stored.Last == f.fingerprint():
 		return partUntouched, nil // as after chmod
 	}
 	state := partReplaced
-	err := s.tally(ctx, f, func(lines *cursor.Tally) error {
-		if first, err := lines.First(); err != nil || first != k.cursor.First {
+	err := probe.tally(f, func(lines *cursor.Tally) error {
+		if first, err := lines.First(); err != nil || first != counted.First {
 			return err
 		}
-		if isSame, err := lines.Reaches(k.cursor); err != nil || !isSame {
+		if isSame, err := lines.Reaches(counted); err != nil || !isSame {
 			return err
 		}
-		if k.state.Last == (manifest.Fingerprint{}) { // an earlier import has not got to its end
+		if stored.Last == (manifest.Fingerprint{}) { // an earlier import has not got to its end
 			state = partUntouched
 			return nil
 		}
@@ -90,89 +118,124 @@ func (s *fileSet) partStateOf(ctx context.Context, f *File, k *knownFile) (partS
 // isFirstPart reports whether a file begins a full load, or that of a partition.
 func (f *File) isFirstPart() bool { return strings.Contains(f.Base(), "LOAD00000001.") }
 
-// findReload returns the full load that replaces the rows of the topic, or nil if the listing has none.
-func (s *fileSet) findReload(ctx context.Context, files []*File, v *inventory) (*reload, error) {
-	if !slices.ContainsFunc(files, func(f *File) bool { return f.isFullLoad() && !s.members[f.ID].isRead }) {
-		return nil, nil
+// listedLoad is the full load that a listing has, compared with the one that the topic has read.
+type listedLoad struct {
+	*planner
+	parts  []*step
+	states map[*step]partState
+}
+
+// planReload adds a reload to the plan if the listing has a full load that replaces the rows of the topic.
+func (p *planner) planReload() error {
+	hasPendingPart := slices.ContainsFunc(p.steps, func(s step) bool { return s.action == addFile && s.file.isFullLoad() })
+	if !hasPendingPart || !p.hasKeys { // rows without keys replace nothing
+		return nil
 	}
-	var oldParts []*delivery
-	hasChanges, hasAll := false, true
-	for _, d := range v.deliveries {
+	load := listedLoad{planner: p, states: make(map[*step]partState)}
+	for i := range p.steps {
+		s := &p.steps[i]
+		k := p.full.listed[s.file]
+		isOfOldLoad := k != nil && k.IsSuperseded && s.isUpToDate
+		if !s.file.isFullLoad() || isOfOldLoad {
+			continue
+		}
+		state, err := p.partStateOf(s)
+		if err != nil {
+			return err
+		}
+		load.parts, load.states[s] = append(load.parts, s), state
+	}
+	r := load.decide()
+	if r == nil {
+		return nil
+	}
+	other, err := load.findOtherTable(r)
+	if err != nil {
+		return err
+	}
+	if other != "" {
+		p.refusal = fmt.Errorf("%w: %s is a new full load, but the topic also has rows of %s; with all of its files in one source, run "+
+			"`compact sync FILE --resync %s --missing delete`, or use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other, shell.Quote(p.topic))
+		return nil
+	}
+	p.addReload(r)
+	return nil
+}
+
+// decide returns the reload that the parts call for, or nil if they are simply added.
+func (l listedLoad) decide() *reload {
+	if !slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() }) {
+		return nil // these files are not the whole table
+	}
+	oldParts, hasChanges, hasAllFiles := 0, false, true
+	for _, d := range l.full.deliveries {
 		if !d.matters() {
 			continue
 		}
-		hasChanges, hasAll = hasChanges || d.first.isChangeFile(), hasAll && d.isListed()
+		hasChanges = hasChanges || d.first.isChangeFile()
+		hasAllFiles = hasAllFiles && d.isListed()
 		if d.first.isFullLoad() {
-			oldParts = append(oldParts, d)
-		}
-	}
-
-	r := new(reload)
-	states := make(map[*File]partState)
-	for _, f := range files {
-		if k := v.listed[f]; f.isFullLoad() && !(k != nil && k.IsSuperseded && s.members[f.ID].isRead) {
-			state, err := s.partStateOf(ctx, f, k)
-			if err != nil {
-				return nil, err
-			}
-			r.parts, states[f] = append(r.parts, f), state
+			oldParts++
 		}
 	}
 	has := func(state partState) bool {
-		return slices.ContainsFunc(r.parts, func(f *File) bool { return states[f] == state })
+		return slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] == state })
 	}
-	isFiled := func(f *File) bool {
-		return states[f] == partUntouched && (routeOf(f).isArchived || s.members[f.ID].From != "")
+	wasFiledAway := func(s *step) bool {
+		return l.states[s] == partUntouched && (routeOf(s.file).isArchived || s.From != "")
 	}
-	begins := slices.ContainsFunc(r.parts, func(f *File) bool { return f.isFirstPart() && states[f] != partUntouched })
-	isAllNew := begins && !slices.ContainsFunc(r.parts, func(f *File) bool { return states[f] != partNew && !isFiled(f) })
+	beginsAnew := slices.ContainsFunc(l.parts, func(s *step) bool { return s.file.isFirstPart() && l.states[s] != partUntouched })
+	isAllNew := beginsAnew && !slices.ContainsFunc(l.parts, func(s *step) bool { return l.states[s] != partNew && !wasFiledAway(s) })
 
+	// A part has other rows than the topic has read of it.
+	wasOverwritten := has(partReplaced)
+	// A part has more rows, although DMS had finished it, since changes or further parts came after it.
+	grewAfterItsLoad := has(partGrown) && (hasChanges || (beginsAnew && oldParts > 1))
+	// The parts have new paths, and the topic has had a load and its changes before.
+	isSecondLoad := isAllNew && hasChanges && oldParts > 0
+	// The load, or a part of it, comes after its changes.
+	comesLate := has(partNew) && hasChanges && (hasAllFiles || isAllNew)
+	// The load was written again with the same rows, and files are gone.
+	mayBeReload := has(partRewritten) && beginsAnew && !hasAllFiles
+
+	const lostChanges = "%s has replaced the rows of files that are gone, and that may have been newer"
+	r := &reload{parts: slices.Clone(l.parts)}
 	switch {
-	case !slices.ContainsFunc(r.parts, (*File).isFirstPart):
-		return nil, nil // these files are not the whole table
-	case has(partReplaced), has(partGrown) && (hasChanges || begins && len(oldParts) > 1), isAllNew && hasChanges && len(oldParts) > 0:
-		if begins {
-			r.parts = slices.DeleteFunc(r.parts, isFiled)
+	case wasOverwritten, grewAfterItsLoad, isSecondLoad:
+		if beginsAnew {
+			r.parts = slices.DeleteFunc(r.parts, wasFiledAway)
 		}
-		r.replace(files, v, states)
-		r.isNew = r.isNew && begins
-		if !r.isNew && !hasAll {
-			r.doubt = cmp.Or(r.doubt, r.lostChanges())
+		l.replace(r)
+		r.isNew = r.isNew && beginsAnew
+		if !r.isNew && !hasAllFiles && r.doubt.Kind == "" {
+			r.setDoubt(lostChanges, r.parts[0].file.Name)
 		}
-	case has(partNew) && hasChanges && (hasAll || isAllNew):
-		// The load, or a part of it, comes late. All changes are applied again after it.
-		r.changes = slices.DeleteFunc(slices.Clone(files), func(f *File) bool {
-			return f.isFullLoad() || v.listed[f] == nil || v.listed[f].IsSuperseded
+	case comesLate: // all changes are applied again after it
+		r.changes = slices.DeleteFunc(slices.Clone(l.listing), func(f *File) bool {
+			return f.isFullLoad() || l.full.listed[f] == nil || l.full.listed[f].IsSuperseded
 		})
-		if left := leftOversOfDMS(r.changes, r.parts); len(left) > 0 {
-			r.doubt = left[0].reason
+		if left := leftOversOfDMS(r.changes, filesOf(r.parts)); len(left) > 0 {
+			r.setDoubt("%s", left[0].reason)
 		}
-		if !hasAll {
-			r.doubt = r.lostChanges()
+		if !hasAllFiles {
+			r.setDoubt(lostChanges, r.parts[0].file.Name)
 		}
-	case has(partRewritten) && begins && !hasAll:
-		s.suspectReload(r.parts[0], v)
-		return nil, nil
+	case mayBeReload:
+		l.doubtIfCleared()
+		return nil
 	default:
-		return nil, nil
+		return nil
 	}
-	for _, f := range r.changes {
-		f.isReplayed = true
-	}
-	return r, s.checkOneTable(ctx, r, v, states)
-}
-
-func (r *reload) lostChanges() string {
-	return fmt.Sprintf("%s has replaced the rows of files that are gone, and that may have been newer", r.parts[0].Name)
+	return r
 }
 
 // replace completes a reload whose files were written again.
-func (r *reload) replace(files []*File, v *inventory, states map[*File]partState) {
-	first := r.parts[slices.IndexFunc(r.parts, func(f *File) bool { return states[f] != partUntouched })]
-	isCorrection := v.listed[first] != nil && cursor.HasRejects(v.listed[first].cursor)
+func (l listedLoad) replace(r *reload) {
+	first := r.parts[slices.IndexFunc(r.parts, func(s *step) bool { return l.states[s] != partUntouched })].file
+	isCorrection := l.full.listed[first] != nil && cursor.HasRejects(l.full.listed[first].cursor)
 	r.isNew = !isCorrection
-	for _, f := range files {
-		k := v.listed[f]
+	for _, f := range l.listing {
+		k := l.full.listed[f]
 		if k == nil || k.IsSuperseded || !f.isChangeFile() {
 			continue
 		}
@@ -185,16 +248,17 @@ func (r *reload) replace(files []*File, v *inventory, states map[*File]partState
 			r.changes = append(r.changes, f)
 		case isCorrection:
 			r.changes = append(r.changes, f)
-			r.doubt = fmt.Sprintf("%s had rejects and was written again; it was taken for a correction, so %s still counts", first.Name, f.Name)
+			r.setDoubt("%s had rejects and was written again; it was taken for a correction, so %s still counts", first.Name, f.Name)
 		case !routeOf(f).isArchived:
-			r.doubt = fmt.Sprintf("%s was taken for a new full load, so %s and the other files from before it no longer count; if that is right, remove them", first.Name, f.Name)
+			r.setDoubt("%s was taken for a new full load, so %s and the other files from before it no longer count; if that is right, remove them", first.Name, f.Name)
 		}
 	}
-	for _, f := range slices.Backward(r.parts) {
-		if states[f] != partUntouched || !f.modified.Before(first.modified) {
+	for _, s := range slices.Backward(r.parts) {
+		if l.states[s] != partUntouched || !s.file.modified.Before(first.modified) {
 			break
 		}
-		r.older, r.doubt = append(r.older, f), olderPart(f, first)
+		r.older = append(r.older, s.file)
+		r.setDoubt("%s", olderPart(s.file, first))
 	}
 }
 
@@ -202,211 +266,129 @@ func olderPart(f, first *File) string {
 	return fmt.Sprintf("%s is older than %s, and was taken for a part of the same full load; remove it if it is none", f.Name, first.Name)
 }
 
-// suspectReload raises a doubt about a full load that was written again with the same rows, if the files after it are
+// doubtIfCleared plans a doubt about a full load that was written again with the same rows, if the files after it are
 // gone. That is how a reload looks, but also a copy of a folder that was cleared up.
-func (s *fileSet) suspectReload(first *File, v *inventory) {
-	lacksPart, hasChange, lacksChange := false, false, false
-	for _, d := range v.deliveries {
-		if d.matters() {
-			lacksPart = lacksPart || d.first.isFullLoad() && !d.isListed()
-			hasChange = hasChange || d.first.isChangeFile() && d.isListed()
-			lacksChange = lacksChange || d.first.isChangeFile() && !d.isListed()
+func (l listedLoad) doubtIfCleared() {
+	lacksFile := false
+	for _, d := range l.full.deliveries {
+		switch {
+		case !d.matters():
+		case d.first.isChangeFile() && d.isListed():
+			return
+		case d.first.isChangeFile(), d.first.isFullLoad() && !d.isListed():
+			lacksFile = true
 		}
 	}
-	if !hasChange && (lacksPart || lacksChange) {
-		s.Doubts.Raise(manifest.DoubtInput, "%s was written again with the same rows, and the files after it are gone; it may be a new full load", first.Name)
+	if lacksFile {
+		reason := l.parts[0].file.Name + " was written again with the same rows, and the files after it are gone; it may be a new full load"
+		l.doubts = append(l.doubts, manifest.Doubt{Kind: manifest.DoubtInput, Reason: reason})
 	}
 }
 
-// checkOneTable returns an error if the topic has rows that a reload would delete although they are of another table.
-func (s *fileSet) checkOneTable(ctx context.Context, r *reload, v *inventory, states map[*File]partState) error {
-	refuse := func(other string) error {
-		return fmt.Errorf("%w: %s is a new full load, but the topic also has rows of %s; with all of its files in one source, run "+
-			"`compact sync FILE --resync %s --missing delete`, or use a new topic", ingest.ErrDeletes, r.parts[0].Name, other, shell.Quote(s.Topic.Name()))
-	}
-	for item, err := range s.Latest.AllSources(ctx) {
+// findOtherTable names the origin of rows that a reload would delete although they are of another table, or returns "".
+func (l listedLoad) findOtherTable(r *reload) (string, error) {
+	for item, err := range l.inv.stored.scan("") {
 		if err != nil {
-			return err
+			return "", err
 		}
 		name, _, _ := strings.Cut(strings.Replace(item.Name, "=", ":", 1), ":")
-		if !strings.HasPrefix(item.Name, "\x00") && name != s.Source && !strings.HasPrefix(item.Name, s.Source+":") && !strings.HasPrefix(item.Name, s.Source+"=") {
-			return refuse(fmt.Sprintf("the source %q", name))
+		isOfSet := name == string(l.set) || strings.HasPrefix(item.Name, string(l.set)+":") || strings.HasPrefix(item.Name, string(l.set)+"=")
+		if !isOfSet && !strings.HasPrefix(item.Name, "\x00") {
+			return fmt.Sprintf("the source %q", name), nil
 		}
 	}
 	reloaded := make(map[string]bool) // the folders of the load, and those above them
-	for _, f := range r.parts {
-		for folder := range foldersOf(s.standIn(f.resolved).home()) {
-			reloaded[folder] = reloaded[folder] || states[f] != partUntouched
+	for _, s := range r.parts {
+		for folder := range foldersOf(l.folder.standIn(s.file.resolved).home()) {
+			reloaded[folder] = reloaded[folder] || l.states[s] != partUntouched
 		}
 	}
 	others := make(map[string]bool) // folders of other loads
-	for _, d := range v.deliveries {
+	for _, d := range l.full.deliveries {
 		if !d.matters() || !d.first.isFullLoad() {
 			continue
 		}
-		if !d.isListed() && !s.hasVanished(d) {
-			return refuse(d.first.Name)
+		if !d.isListed() && !d.hasVanished(l.probe) {
+			return d.first.Name, nil
 		}
 		others[d.first.home()] = !reloaded[d.first.home()]
 	}
-	for _, d := range v.deliveries {
-		if !d.matters() || !d.first.isChangeFile() || slices.ContainsFunc(d.paths, func(k *knownFile) bool { return slices.Contains(r.changes, k.listed) }) {
+	isReplayed := func(k *knownPath) bool { return slices.Contains(r.changes, k.listed) }
+	for _, d := range l.full.deliveries {
+		if !d.matters() || !d.first.isChangeFile() || slices.ContainsFunc(d.paths, isReplayed) {
 			continue
 		}
 		for folder := range foldersOf(d.first.home()) {
 			if others[folder] {
-				return refuse(folder)
+				return folder, nil
 			}
 		}
 	}
-	return nil
+	return "", nil
 }
 
-// reloadIfDue replaces the rows of the topic if the listing has a new full load.
-func (s *fileSet) reloadIfDue(ctx, working context.Context, in Found, v *inventory) error {
-	if s.Format.Key == "" && len(s.Saved.Ways) == 0 {
-		return nil // rows without keys replace nothing
-	}
-	r, err := s.findReload(ctx, in.Files, v)
-	if r == nil || err != nil {
-		return err
-	}
-	if r.doubt != "" {
-		s.Doubts.Raise(manifest.DoubtLateFile, "%s", r.doubt)
-	}
-	s.width = 0
-	settings := s.snapshotSettings(ctx)
-	settings.AllowMassDelete = true
-	settings.IsOld = !r.isNew
-	settings.CheckRepeated = func(int64, int64) error { return nil }
-	settings.CheckCurrent = func(context.Context) error { return s.checkLoadIsCurrent(ctx, in) }
-	result, err := s.applySnapshot(ctx, working, r.files(), settings, true)
-	if err != nil {
-		return err
-	}
-	if result.Rejected > 0 {
-		s.Doubts.Raise(manifest.DoubtRejects, "the full load %s has rejects, so the rows that it lacks were not deleted", r.parts[0].Name)
-	}
-	s.Env.Log.Info("a full load has replaced the rows of the topic", "topic", s.Topic.Name(), "file", r.parts[0].Name, "deleted", result.Deleted)
-	return s.commitReload(working, r, v)
-}
-
-// checkLoadIsCurrent returns a conflict if the files of the load have changed, or another import has applied one.
-func (s *fileSet) checkLoadIsCurrent(ctx context.Context, in Found) error {
-	latest, err := s.Topic.Latest(ctx)
-	if err != nil {
-		return err
-	}
-	now, err := s.job().findFiles(ctx)
-	if err != nil {
-		return err
-	}
-	parts := func(files []*File) []*File {
-		return slices.DeleteFunc(slices.Clone(files), func(f *File) bool { return !f.isFullLoad() })
-	}
-	if was := parts(in.Files); !slices.EqualFunc(was, parts(now.Files), (*File).isSameAs) {
-		return errChanged(was[0].Name)
-	}
-	return s.checkSameLoad(ctx, latest)
-}
-
-func (s *fileSet) loadsName() string { return "\x00loads:" + s.Source }
-
-var errReloaded = fmt.Errorf("%w: another import has just applied a new full load", manifest.ErrConflict)
-
-// checkSameLoad returns a conflict if another import has applied a full load since this one began.
-func (s *fileSet) checkSameLoad(ctx context.Context, now *manifest.Manifest) error {
-	was, _, err := s.Latest.Source(ctx, s.loadsName())
-	if err != nil {
-		return err
-	}
-	if len(s.reloaded) > 0 {
-		was.Lines++
-	}
-	loads, _, err := now.Source(ctx, s.loadsName())
-	if err == nil && loads.Lines != was.Lines {
-		err = errReloaded
-	}
-	return err
-}
-
-// commitReload stores that the topic has a full load. Its files are counted only now, because a snapshot counts no lines.
-func (s *fileSet) commitReload(ctx context.Context, r *reload, v *inventory) error {
-	if err := s.saveAliases(ctx); err != nil {
-		return err
-	}
-	edit := manifest.Append{Rewound: []manifest.Source{{Name: s.widthName(), Lines: int64(s.width)}}}
-	for _, f := range r.parts {
-		err := s.tally(ctx, f, func(lines *cursor.Tally) error {
-			counted, err := lines.Finish(s.source(f))
-			edit.Rewound = append(edit.Rewound, counted)
-			return err
-		})
-		if err != nil {
-			return f.blame(err)
+// addReload completes a reload, and makes the rest of the plan start from the state after it.
+func (p *planner) addReload(r *reload) {
+	for _, s := range r.parts {
+		s.action, s.wasRead, s.isUpToDate = reloadFile, true, true
+		s.IsSuperseded, s.IsEmpty, s.IsLeftOver = false, false, slices.Contains(r.older, s.file)
+		if k := p.full.listed[s.file]; k != nil {
+			k.IsSuperseded, k.IsEmpty, k.IsLeftOver = s.IsSuperseded, s.IsEmpty, s.IsLeftOver
 		}
-		if !f.isUnchanged() {
-			return errChanged(f.Name)
+		r.states = append(r.states, s.state(p.set, s.file))
+		p.partlyRead.remove(s.id)
+	}
+	if r.isNew {
+		for id := range p.partlyRead.entries {
+			p.partlyRead.remove(id)
 		}
-		m := s.members[f.ID]
-		m.isOld, m.isRead, m.IsSuperseded, m.IsEmpty = true, true, false, false
-		m.IsLeftOver = slices.Contains(r.older, f)
-		s.members[f.ID] = m
-		edit.Sources = append(edit.Sources, s.state(f))
 	}
-	s.supersede(r, v, &edit)
-	if err := s.dropPartlyRead(ctx, r); err != nil {
-		return err
-	}
-	s.summary.Count, s.summary.Mark, s.summary.Forgotten = 0, "", ""
-	var names []*File
-	for _, f := range r.files() {
-		names = append(names, s.firstName(f))
-	}
-	s.raiseMark(names)
-	edit.Sources = append(edit.Sources, s.nextSummary())
+	r.partlyRead = p.partlyRead.takeChanges()
 
-	err := s.CommitStateFor(ctx, func(base *manifest.Manifest) (manifest.Append, error) {
-		if err := s.checkSameLoad(ctx, base); err != nil {
-			return manifest.Append{}, err
-		}
-		loads, _, err := base.Source(ctx, s.loadsName())
-		s.seen = base.Last
-		counted := edit
-		counted.Sources = append(slices.Clip(edit.Sources), manifest.Source{Name: s.loadsName(), Lines: loads.Lines + 1})
-		return counted, err
-	})
-	s.reloaded, s.storedWidth, s.hasSaved = r.parts, s.width, true
-	return err
-}
-
-// supersede adds to an edit that the files from before a load no longer matter. Parts of the old load that are gone lose their
-// cursors, so that later parts of the new one can have their names.
-func (s *fileSet) supersede(r *reload, v *inventory, edit *manifest.Append) {
 	stays := make(map[*File]bool)
-	for _, f := range r.files() {
+	for _, f := range slices.Concat(filesOf(r.parts), r.changes) {
 		stays[f] = true
 	}
-	for _, d := range v.deliveries {
-		isKept := d.first.isChangeFile() && slices.ContainsFunc(d.paths, func(k *knownFile) bool { return stays[k.listed] })
+	superseded := p.supersede(r, stays)
+	var names []*File
+	for i := range p.steps {
+		s := &p.steps[i]
+		if k := superseded[s.file]; k != nil {
+			s.note = k.note
+		}
+		if stays[s.file] {
+			names = append(names, p.folder.firstName(s.file, s.note))
+		}
+	}
+	p.summary.Count, p.summary.Mark, p.summary.Forgotten = 0, "", ""
+	p.summary.raiseMark(p.folder, names)
+	r.summary = p.summary
+	p.reload = r
+}
+
+// supersede adds to a reload that the files from before it no longer matter, and returns the listed ones. Parts of the old load
+// that are gone lose their cursors, so that later parts of the new one can have their names.
+func (p *planner) supersede(r *reload, stays map[*File]bool) map[*File]*knownPath {
+	listed := make(map[*File]*knownPath)
+	for _, d := range p.full.deliveries {
+		isReplayed := d.first.isChangeFile() && slices.ContainsFunc(d.paths, func(k *knownPath) bool { return stays[k.listed] })
 		for _, k := range d.paths {
-			if isKept || stays[k.listed] || k.IsSuperseded {
+			if isReplayed || stays[k.listed] || k.IsSuperseded {
 				continue
 			}
 			k.IsSuperseded = true
 			state := k.state
-			state.Name, state.Origin = s.name("=", k.id), k.note.String()
+			state.Name, state.Origin = p.set.state(k.id), k.note.String()
 			if k.listed != nil {
-				m := s.members[k.listed.ID]
-				m.note = k.note
-				s.members[k.listed.ID] = m
+				listed[k.listed] = k
 			} else if d.first.isFullLoad() {
 				state.Last = manifest.Fingerprint{}
-				edit.Rewound = append(edit.Rewound, manifest.Source{Name: s.name(":", k.id)})
+				r.rewound = append(r.rewound, manifest.Source{Name: p.set.cursor(k.id)})
 			}
-			edit.Sources = append(edit.Sources, state)
+			r.states = append(r.states, state)
 		}
 	}
+	return listed
 }
 
 // copyTime is how much earlier than its full load a change file may have been written, if the folder is a copy.

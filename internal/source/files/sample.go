@@ -25,7 +25,7 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 	}
 	files := found.Files
 	if j.Newest {
-		exports := j.exportsOf(found)
+		exports := j.groupExports(found, func(b exportBounds) (string, string) { return b.byDate, b.byDate })
 		files = exports[len(exports)-1].files
 	}
 	count := min(len(files), maxSampledFiles)

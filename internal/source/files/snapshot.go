@@ -24,46 +24,40 @@ import (
 // topic's state is theirs already.
 func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 	j := t.job()
-	c, err := j.chooseExport(ctx, t.Latest, in)
+	probe := rememberKeys(fileProbe{ctx, t}) // each commit checks the plan again
+	p, err := j.planExport(ctx, t.Latest, in, probe)
 	if err != nil {
 		return err
 	}
-	if c.usesSuccess {
+	if p.usesSuccess {
 		if err := t.CommitState(working, manifest.Append{Sources: []manifest.Source{{Name: j.successSource(), Lines: 1}}}); err != nil {
 			return err
 		}
 	}
-	if len(c.waiting) > 0 {
+	if len(p.waiting) > 0 {
 		t.Result.Waits = true
-		t.Warn("an export is not complete, and waits for " + c.waitsFor + "; --allow-incomplete takes it as it is")
+		t.Warn("an export is not complete, and waits for " + p.waitsFor + "; --allow-incomplete takes it as it is")
 	}
-	if c.export == nil {
+	isRecorded := t.Source != "" && !in.hasStream()
+	if p.export == nil || (isRecorded && p.isApplied && !t.ResetReading) {
 		t.Result.State = ingest.AlreadyIngested
 		return nil
 	}
 	settings := t.snapshotSettings(ctx)
-	settings.Unfinished = c.unfinished
-	settings.IsOld = c.hasReturned
-	settings.CheckCurrent = func(context.Context) error { return t.checkCurrent(ctx, in, c.export) }
+	settings.Unfinished = p.unfinished
+	settings.IsOld = p.isOld
+	settings.CheckCurrent = func(context.Context) error { return t.checkCurrent(ctx, in, p.export, probe) }
 	if len(t.Files) <= 1 { // who names several inputs lets the later ones correct the earlier ones
 		settings.CheckRepeated = t.checkRepeated
 	}
-	if t.Source != "" && !in.hasStream() {
-		export, isApplied, err := j.findExport(ctx, t.Latest, c.files, c.details)
-		export.Name = c.name
-		settings.Source, settings.Export = j.snapshotSource(), export
-		if err != nil || isApplied && !t.ResetReading {
-			t.Result.State = ingest.AlreadyIngested
-			return err
-		}
+	if isRecorded {
+		settings.Source, settings.Export = j.snapshotSource(), p.identity
 	}
-	if c.warning != "" {
-		t.Warn(c.warning)
+	if p.warning != "" {
+		t.Warn(p.warning)
 	}
-	if c.doubt != "" {
-		t.Doubts.Raise(manifest.DoubtInput, "%s", c.doubt)
-	}
-	_, err = t.applySnapshot(ctx, working, c.files, settings, in.isSet)
+	t.raise(p.doubt)
+	_, err = t.applySnapshot(ctx, working, p.files, settings, in.isSet)
 	return err
 }
 
@@ -113,8 +107,10 @@ func (t *target) refuseSnapshots(ctx context.Context) error {
 	if t.Source == "" {
 		return nil
 	}
-	_, known, err := t.Latest.Source(ctx, t.job().snapshotSource())
-	if known {
+	record, isKnown, err := t.Latest.Source(ctx, t.job().snapshotSource())
+	// With a full load, release 8874cbe could store the state of a file under the same name.
+	isFileState := record.Origin == "" || noteOf(record) != (note{})
+	if isKnown && !isFileState {
 		return source.Usagef("source %q has brought snapshots, and without {snapshot} the keys that it lacks would stay", t.Source).
 			WithHint("add {snapshot true}, or use another {source} for files with changes")
 	}
@@ -138,20 +134,6 @@ func (j *job) exportOf(files []*File, m *manifest.Manifest, spell func(*File) st
 	return manifest.Export{Files: hex.EncodeToString(sum.Sum(nil)), Details: details}
 }
 
-// findExport returns the export that files are, with some more details, and whether the state of a version is theirs. If the
-// version's record has these files, the export spells their paths as the record does. Otherwise they are resolved. m can be nil.
-func (j *job) findExport(ctx context.Context, m *manifest.Manifest, files []*File, details []string) (export manifest.Export, isApplied bool, err error) {
-	var record manifest.ExportRecord
-	if m != nil {
-		if record, err = m.ExportRecord(ctx, j.snapshotSource()); err != nil {
-			return export, false, err
-		}
-	}
-	export = j.exportAs(record, files, m)
-	export.Details = append(export.Details, details...)
-	return export, export.Files == record.Files && record.Equals(export, m), nil
-}
-
 // exportAs is exportOf with the spelling and the order of paths that fit a record, or else with resolved paths.
 func (j *job) exportAs(record manifest.ExportRecord, files []*File, m *manifest.Manifest) manifest.Export {
 	resolved := j.exportOf(files, m, func(f *File) string { return f.resolved })
@@ -169,7 +151,7 @@ func (j *job) exportAs(record manifest.ExportRecord, files []*File, m *manifest.
 }
 
 // checkCurrent finds the files of the job again, and returns ErrChanged if an export is no longer the one to apply.
-func (t *target) checkCurrent(ctx context.Context, in Found, was *export) error {
+func (t *target) checkCurrent(ctx context.Context, in Found, was *export, probe probe) error {
 	if in.hasStream() {
 		return nil
 	}
@@ -179,11 +161,11 @@ func (t *target) checkCurrent(ctx context.Context, in Found, was *export) error 
 	} else if err != nil {
 		return err
 	}
-	c, err := t.job().chooseExport(ctx, t.Latest, found)
+	p, err := t.job().planExport(ctx, t.Latest, found, probe)
 	if err != nil {
 		return err
 	}
-	now := cmp.Or(c.export, new(export))
+	now := cmp.Or(p.export, new(export))
 	for i, f := range was.files {
 		if i == len(now.files) || !f.isSameAs(now.files[i]) {
 			return errChanged(f.Name)

@@ -1,16 +1,9 @@
 package files
 
 import (
-	"cmp"
-	"context"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -35,7 +28,7 @@ type summary struct {
 	// Last is the last entry of the topic when the summary was written. If the topic has more, Mark may be too low.
 	Last string `json:"last,omitempty"`
 
-	// Parallel counts the imports in which the lanes of a group have shared no key; see lanes.go.
+	// Parallel counts the imports in which the writers of a group have shared no key; see writers.go.
 	Parallel map[string]int `json:"parallel,omitempty"`
 
 	SweptAt   time.Time `json:"swept_at,omitzero"`   // of the last search for files that are gone
@@ -44,164 +37,45 @@ type summary struct {
 	revision int64 // counts the changes, so that a slow import does not store an older summary
 }
 
-// A large set looks for files that are gone every sweepEvery, and forgets those that all looks have missed for forgetAfter.
-// A single look proves little: a volume may not have been mounted.
-const (
-	sweepEvery  = 7 * 24 * time.Hour
-	forgetAfter = 30 * 24 * time.Hour
-)
-
-func (s *fileSet) summaryName() string { return "\x00files:" + s.Source }
-
-// loadSummary reads the summary, and notes the files that it covers.
-func (s *fileSet) loadSummary(ctx context.Context, in Found) error {
-	stored, isKnown, err := s.Latest.Source(ctx, s.summaryName())
+// loadSummary reads the summary of a set. It is zero if none is stored.
+func loadSummary(set setName, stored storedSources) (s summary, _ error) {
+	item, isKnown, err := stored.get(set.summary())
 	if !isKnown {
-		return err
+		return s, err
 	}
-	if err := json.Unmarshal([]byte(stored.Origin), &s.summary); err != nil {
-		return errors.Join(manifest.ErrUnsupported, err)
+	if err := json.Unmarshal([]byte(item.Origin), &s); err != nil {
+		return s, errors.Join(manifest.ErrUnsupported, err)
 	}
-	s.summary.revision = stored.Lines
-	n := s.summary.Count
-	s.isIntact = n <= len(in.digests) && in.digest(n) == s.summary.Digest
-	if s.isIntact {
-		for _, f := range in.Files[:n] {
-			s.members[f.ID] = member{isOld: true, isRead: true}
-		}
-	}
-	return nil
+	s.revision = item.Lines
+	return s, nil
 }
 
-// summarize adds the new summary to an edit, and the result of a sweep if one is due.
-func (s *fileSet) summarize(ctx context.Context, in Found, edit *manifest.Append) error {
-	next := &s.summary
-	next.Count = slices.IndexFunc(in.Files, func(f *File) bool { return !s.members[f.ID].isRead })
-	if next.Count < 0 {
-		next.Count = len(in.Files)
-	}
-	next.Digest, next.Last = in.digest(next.Count), s.seen.String()
-	s.raiseMark(s.added)
-	now := s.Topic.Now()
-	if next.SweptAt.IsZero() {
-		next.SweptAt = now
-	}
-	if s.isSweepDue() {
-		next.SweptAt = now
-		if err := s.sweep(ctx, in.Files, now, edit); err != nil {
-			return err
-		}
-		if err := s.noteForgotten(ctx, in.Files, edit.Forget); err != nil {
-			return err
-		}
-	}
-	edit.Sources = append(slices.Clip(edit.Sources), s.nextSummary())
-	return nil
+// nextRevision returns the source that stores the summary as it is now.
+func (s *summary) nextRevision(set setName) manifest.Source {
+	s.revision++
+	text, _ := json.Marshal(s, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
+	return manifest.Source{Name: set.summary(), Lines: s.revision, Origin: string(text)}
 }
 
-func (s *fileSet) isSweepDue() bool {
-	last := s.summary.SweptAt
-	return s.Latest.HasManySources() && len(s.reloaded) == 0 && !last.IsZero() && s.Topic.Now().Sub(last).Abs() >= sweepEvery
+// covers reports whether a summary is stored, and a listing begins with its files.
+func (s *summary) covers(listing Found) bool {
+	return s.revision > 0 && s.Count <= len(listing.digests) && listing.digest(s.Count) == s.Digest
 }
 
-// nextSummary returns the source that stores the summary as it is now.
-func (s *fileSet) nextSummary() manifest.Source {
-	s.summary.revision++
-	text, _ := json.Marshal(s.summary, jsontext.AllowInvalidUTF8(true))
-	return manifest.Source{Name: s.summaryName(), Lines: s.summary.revision, Origin: string(text)}
-}
-
-// noteForgotten keeps in the summary that the topic has rows of files that it no longer knows.
-func (s *fileSet) noteForgotten(ctx context.Context, files []*File, forget []string) error {
-	if len(forget) == 0 {
+// mark returns a stand-in for the high-water mark, or nil. Names from another folder say nothing about the order.
+func (s *summary) mark(folder inputFolder) *File {
+	if s.Mark == "" || s.Place == "" || s.Place != folder.place {
 		return nil
 	}
-	v, err := s.takeInventory(ctx, files)
-	if err != nil {
-		return err
-	}
-	isForgotten := make(map[string]bool)
-	for _, name := range forget {
-		isForgotten[name] = true
-	}
-	var names []*File
-	if s.summary.Forgotten != "" {
-		names = append(names, s.standIn(s.summary.Forgotten))
-	}
-	for _, d := range v.deliveries {
-		if d.matters() && !slices.ContainsFunc(d.paths, func(k *knownFile) bool { return !isForgotten[k.state.Name] }) {
-			names = append(names, d.first)
-		}
-	}
-	if len(names) > 0 {
-		s.summary.Forgotten = ordered(names)[len(names)-1].ID
-	}
-	return nil
+	return folder.standIn(s.Mark)
 }
 
-// place returns the folder that the files of the import come from, or "" if they are in the order of several arguments.
-func (s *fileSet) place() string {
-	from := s.From
-	if from == "" && len(s.Files) == 1 {
-		from = s.Files[0]
+// raiseMark moves the high-water mark to the last of some stand-ins, unless it is behind them all. It may change read.
+func (s *summary) raiseMark(folder inputFolder, read []*File) {
+	if mark := s.mark(folder); mark != nil {
+		read = append(read, mark)
 	}
-	if from == "" {
-		return ""
+	if len(read) > 0 {
+		s.Mark, s.Place = ordered(read)[len(read)-1].ID, folder.place
 	}
-	return rootOf(from)
-}
-
-// sweep adds to an edit which files are gone, which are back, and which are forgotten.
-func (s *fileSet) sweep(ctx context.Context, files []*File, now time.Time, edit *manifest.Append) error {
-	listed, rewritten := make(map[string]bool), make(map[string]bool)
-	for _, f := range files {
-		id, _, _, err := s.identify(ctx, f)
-		if err != nil {
-			return err
-		}
-		listed[s.name("=", id)] = true
-	}
-	s.aliases = nil // those of new files are stored already
-	for _, state := range edit.Sources {
-		rewritten[state.Name] = true
-	}
-	for state, err := range s.Latest.SourcesWithPrefix(ctx, s.Source+"=") {
-		if err != nil {
-			return err
-		}
-		id := strings.TrimPrefix(state.Name, s.Source+"=")
-		file := cmp.Or(state.Target(), id)
-		isGone := !listed[s.name("=", file)] && s.isGone(file)
-		wasGone := !state.GoneSince.IsZero()
-		switch {
-		case rewritten[state.Name]:
-		case state.Target() != "": // an alias goes after its file
-			_, isKnown, err := s.Latest.Source(ctx, s.name("=", file))
-			if err != nil {
-				return err
-			}
-			if isGone && !isKnown {
-				edit.Forget = append(edit.Forget, state.Name, s.Source+":"+id)
-			}
-		case !isGone && wasGone:
-			state.GoneSince = time.Time{}
-			edit.Sources = append(edit.Sources, state)
-		case isGone && !wasGone:
-			state.GoneSince = now
-			edit.Sources = append(edit.Sources, state)
-		case isGone && now.Sub(state.GoneSince) >= forgetAfter:
-			edit.Forget = append(edit.Forget, state.Name, s.Source+":"+id)
-		}
-	}
-	return nil
-}
-
-// isGone reports whether a file that the import has not found no longer exists. Its pattern may just not match the file.
-func (s *fileSet) isGone(id string) bool {
-	if !bucketAddress.MatchString(id) {
-		name := filepath.FromSlash(id)
-		_, err := os.Lstat(name)
-		return filepath.IsAbs(name) && errors.Is(err, fs.ErrNotExist)
-	}
-	return slices.ContainsFunc(append([]string{s.From}, s.Files...), func(arg string) bool { return lists(arg, id) })
 }

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,7 +39,7 @@ func namesTellOrder(first, second *File) bool {
 		return padded(rewrite(a)) < padded(rewrite(b))
 	}
 	haveOneWriter := x.labels == y.labels || x.labels == "" || y.labels == ""
-	return padded(a) < padded(b) && (isDated(a) || haveOneWriter && countsUp(a, b))
+	return padded(a) < padded(b) && (isDated(a) || (haveOneWriter && countsUp(a, b)))
 }
 
 // countsUp reports whether no number falls from one path to a later one of the same shape, unless a year has risen before it.
@@ -50,7 +49,7 @@ func countsUp(a, b string) bool {
 	for i, number := range digits().FindAllString(a, -1) {
 		order := strings.Compare(padded(number), padded(later[i]))
 		isYear := len(number) == 4 && strings.HasPrefix(number, "20")
-		if order > 0 || order < 0 && isYear {
+		if order > 0 || (order < 0 && isYear) {
 			return order < 0
 		}
 	}
@@ -58,11 +57,11 @@ func countsUp(a, b string) bool {
 }
 
 // mayBeNewer reports whether a file may be newer than one that is added after it.
-func (s *fileSet) mayBeNewer(f, next *File) bool {
+func (c *orderChecker) mayBeNewer(f, next *File) bool {
 	switch {
-	case s.FileOrder == source.ByName, f.modified.Before(next.modified):
+	case c.fileOrder == source.ByName, f.modified.Before(next.modified):
 		return false
-	case s.FileOrder == source.ByTime && f.modified.After(next.modified):
+	case c.fileOrder == source.ByTime && f.modified.After(next.modified):
 		return true
 	}
 	return !namesTellOrder(f, next)
@@ -72,8 +71,8 @@ func (s *fileSet) mayBeNewer(f, next *File) bool {
 type misorder struct{ first, second *File }
 
 // doubtOf returns the doubt that the rows of the second file cause.
-func (s *fileSet) doubtOf(m misorder) manifest.Doubt {
-	if s.FileOrder == source.ByTime && m.first.modified.After(m.second.modified) {
+func (c *orderChecker) doubtOf(m misorder) manifest.Doubt {
+	if c.fileOrder == source.ByTime && m.first.modified.After(m.second.modified) {
 		return lateFile(m.second, m.first)
 	}
 	reason := fmt.Sprintf("the names of %s and %s do not tell which is newer, and their times do not confirm this order", m.first.Name, m.second.Name)
@@ -81,8 +80,10 @@ func (s *fileSet) doubtOf(m misorder) manifest.Doubt {
 }
 
 // doubtOfLate returns the doubt about a new file that comes before one that the topic has read.
-func (s *fileSet) doubtOfLate(f, later *File) manifest.Doubt {
-	if s.FileOrder != "" || s.root == "" || f.modified.Before(later.modified) || namesTellOrder(s.firstName(f), later) {
+func (c *orderChecker) doubtOfLate(s *step) manifest.Doubt {
+	f, later := s.file, s.precedes
+	isOrderGiven := c.fileOrder != "" || !c.folder.givesOrder()
+	if isOrderGiven || f.modified.Before(later.modified) || namesTellOrder(c.folder.firstName(f, s.note), later) {
 		return lateFile(f, later)
 	}
 	reason := fmt.Sprintf("%s sorts before %s but came after it, and the names do not tell which is newer", f.Name, later.Name)
@@ -97,22 +98,22 @@ func lateFile(f, later *File) manifest.Doubt {
 // findMisordered returns a new file and a possibly newer one whose rows it would replace, or nil. files are the new files in
 // their order, and read are files that the topic has added before them.
 // Keys are read only if names and times leave an order open.
-func (s *fileSet) findMisordered(ctx context.Context, read, files []*File) (*misorder, error) {
+func (c *orderChecker) findMisordered(read, files []*File) (*misorder, error) {
 	all := slices.Concat(read, files)
-	open := s.openOrders(all, len(read))
+	open := c.openOrders(all, len(read))
 	if len(open) == 0 {
 		return nil, nil
 	}
 	lastWith := make(map[uint64]*File)
 	for i, f := range all {
-		keys, err := s.keysOf(ctx, f, comparedKeys-len(lastWith))
+		keys, err := c.probe.keys(f, comparedKeys-len(lastWith))
 		if err != nil {
 			return nil, err
 		}
 		isCompared := map[*File]bool{nil: true, f: true}
 		for _, hash := range keys.hashes {
 			earlier := lastWith[hash]
-			if i >= len(read) && !isCompared[earlier] && s.mayBeNewer(earlier, f) {
+			if i >= len(read) && !isCompared[earlier] && c.mayBeNewer(earlier, f) {
 				return &misorder{earlier, f}, nil
 			}
 			isCompared[earlier] = true
@@ -127,7 +128,7 @@ func (s *fileSet) findMisordered(ctx context.Context, read, files []*File) (*mis
 
 // openOrders returns the pairs whose order neither names nor times confirm. It compares each of files[from:] with its
 // predecessor, and with the most recently written file before it.
-func (s *fileSet) openOrders(files []*File, from int) (open []misorder) {
+func (c *orderChecker) openOrders(files []*File, from int) (open []misorder) {
 	var newest *File
 	for i := 1; i < len(files); i++ {
 		if newest == nil || !files[i-1].modified.Before(newest.modified) {
@@ -137,7 +138,7 @@ func (s *fileSet) openOrders(files []*File, from int) (open []misorder) {
 			continue
 		}
 		for _, before := range slices.Compact([]*File{files[i-1], newest}) {
-			if s.mayBeNewer(before, files[i]) {
+			if c.mayBeNewer(before, files[i]) {
 				open = append(open, misorder{before, files[i]})
 			}
 		}
@@ -148,7 +149,7 @@ func (s *fileSet) openOrders(files []*File, from int) (open []misorder) {
 // firstOfOneWriter decides for files with too many keys to compare. Only parallel writers are trusted to share none.
 func firstOfOneWriter(open []misorder) *misorder {
 	for _, m := range open {
-		if !areAbreast(m.first, m.second) && !areAbreast(m.second, m.first) {
+		if !seemConcurrent(m.first, m.second) && !seemConcurrent(m.second, m.first) {
 			return &m
 		}
 	}
@@ -157,14 +158,11 @@ func firstOfOneWriter(open []misorder) *misorder {
 
 // readSince returns the listed files that the topic has read, and that were written after one of some new files. The time of a
 // file that was moved says nothing.
-func (s *fileSet) readSince(files, listing []*File) (read []*File) {
-	if len(files) == 0 {
-		return nil
-	}
+func readSince(files []*File, all []step) (read []*File) {
 	oldest := slices.MinFunc(files, compareTimes)
-	for _, f := range listing {
-		if m := s.members[f.ID]; m.isRead && m.note == (note{}) && f.modified.After(oldest.modified) {
-			read = append(read, f)
+	for i := range all {
+		if s := &all[i]; s.isUpToDate && s.note == (note{}) && s.file.modified.After(oldest.modified) {
+			read = append(read, s.file)
 		}
 	}
 	slices.SortStableFunc(read, compareTimes)
