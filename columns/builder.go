@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -73,6 +72,7 @@ type Widener struct {
 	Schema Schema // may have columns from the start
 	splitter
 	detector detector
+	claims   claims
 }
 
 // Add widens the schema so that it holds m.
@@ -84,6 +84,7 @@ func (w *Widener) Add(m *segments.Message) {
 		s.widen(&f, s.expected(keyName, 0), &w.detector)
 	}
 	members, isScalar := w.split(s.valueOf(m))
+	w.claims.reset()
 	if isScalar {
 		f = w.scalar(m.Value)
 		s.widen(&f, s.columnOf(&f), &w.detector)
@@ -95,7 +96,7 @@ func (w *Widener) Add(m *segments.Message) {
 			continue // it holds any JSON
 		}
 		if w.set(&f, name, member.Value(w.json)); i < 0 {
-			i = s.columnOf(&f)
+			i = w.claims.columnOf(s, &w.splitter, members, &f)
 		}
 		s.widen(&f, i, &w.detector)
 	}
@@ -129,6 +130,8 @@ type Builder struct {
 	members []jsonscan.Member
 	field   field
 	rest    []byte
+
+	claims, widerClaims claims // of schema and of wider
 }
 
 // target is a column of the schema, with the ways to add to it.
@@ -217,6 +220,9 @@ func (b *Builder) Add(m *segments.Message) {
 func (b *Builder) beginRow(m *segments.Message, bytes int64) {
 	b.bytes += max(bytes, b.nullRowBytes)
 	b.rest = b.rest[:0]
+	b.members = nil
+	b.claims.reset()
+	b.widerClaims.reset()
 	if m.Key != nil {
 		b.field = textField(keyName, m.Key)
 		b.addField(b.schema.expected(keyName, 0))
@@ -299,7 +305,7 @@ func (b *Builder) addField(i int) {
 			b.addRest(f)
 		}
 	default:
-		b.isWide = b.wider.widen(f, b.wider.columnOf(f), &b.detector) || b.isWide
+		b.isWide = b.wider.widen(f, b.widerClaims.columnOf(&b.wider, &b.splitter, b.members, f), &b.detector) || b.isWide
 		b.addRest(f)
 	}
 }
@@ -312,11 +318,11 @@ func (b *Builder) addRest(f *field) {
 }
 
 // columnOf returns the number of the column of a field, or -1. A field that only has a similar name
-// leaves the column to the one of its row that has the very name. Of names that differ only in case, or by
+// leaves the column to the one of its row that has the very name. Of names that differ only by
 // _base64, the first one counts: fold=partial puts the newest fields first.
 func (b *Builder) columnOf(f *field) int {
-	i := b.schema.columnOf(f)
-	if i < 0 || f.isBase64 || strings.EqualFold(b.schema.origins[i].member, string(f.name)) {
+	i := b.claims.columnOf(&b.schema, &b.splitter, b.members, f)
+	if i < 0 || f.isBase64 || f.isRespelled || b.schema.origins[i].member == string(f.name) {
 		return i
 	}
 	for _, m := range b.members[:min(len(b.members), MaxColumns)] {

@@ -3,8 +3,8 @@ package columns
 import (
 	"slices"
 	"strings"
-	"unicode"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 )
 
@@ -14,7 +14,7 @@ type Choice struct {
 	Type Type   // None is the type that the schema has for it
 	Form Form
 
-	// IsLoose ignores case and separators in the name, so that UnitPrice finds unit_price.
+	// IsLoose says that the name prefers no spelling, as that of a Go field. So a row with two spellings of it does not fit.
 	IsLoose bool
 }
 
@@ -28,21 +28,13 @@ const (
 	VerbatimJSON      // as the message has it
 )
 
-// Matches reports whether the choice names a field.
+// Matches reports whether the choice names a field, in any spelling: UnitPrice finds unit_price.
 func (c Choice) Matches(field string) bool {
-	return c.Name == field || c.Name == columnName(field) || c.IsLoose && looseName(c.Name) == looseName(field)
+	return c.IsNameOf(field) || colname.Same(c.Name, field)
 }
 
-// looseName keeps a separator at the beginning, so that _id is not id.
-func looseName(name string) string {
-	var loose strings.Builder
-	for i, r := range name {
-		if i == 0 || r != '_' && r != '-' && !isForbidden(r) {
-			loose.WriteRune(unicode.ToLower(r))
-		}
-	}
-	return loose.String()
-}
+// IsNameOf reports whether the choice has the very name of a field, or of the column that a table makes for it.
+func (c Choice) IsNameOf(field string) bool { return c.Name == field || c.Name == columnName(field) }
 
 // IsMetadata reports whether a name is that of a column that is no field of the values, such as _key.
 func (s *Schema) IsMetadata(name string) bool {
@@ -63,21 +55,41 @@ func (s *Schema) Lookup(c Choice) (_ Type, _ declared.Type, ok bool) {
 
 // chosen returns the number of the column of a choice, or -1.
 func (s *Schema) chosen(c Choice) int {
+	if i := s.named(c); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(s.origins, func(o origin) bool { return c.Matches(o.member) && (c.IsLoose || o.member != keyColumn) })
+}
+
+// named returns the number of the column that has the very name of a choice, or whose field has it, or -1.
+func (s *Schema) named(c Choice) int {
 	if i := s.find([]byte(c.Name)); i >= 0 {
 		return i
 	}
 	if i := s.exact([]byte(c.Name)); i >= 0 {
 		return i
 	}
-	if i := s.given([]byte(c.Name)); i >= 0 {
-		return i
-	}
-	return slices.IndexFunc(s.origins, func(o origin) bool { return c.Matches(o.member) })
+	return s.given([]byte(c.Name))
+}
+
+// isAmbiguous reports whether several columns could be meant by a choice.
+func (s *Schema) isAmbiguous(c Choice) bool {
+	return !c.IsLoose && s.named(c) < 0 && s.byKey[colname.Key(c.Name)] == ambiguous
 }
 
 // withChoices returns s with a column for the key and for each chosen field, with the chosen types.
 func (s *Schema) withChoices(choices []Choice) Schema {
-	all := s.WithKey()
+	var distinct []string // whoever chooses two spellings means two fields
+	for _, c := range choices {
+		isOther := func(d Choice) bool {
+			return !d.IsLoose && !c.IsNameOf(d.Name) && !d.IsNameOf(c.Name) && colname.Same(c.Name, d.Name)
+		}
+		if !c.IsLoose && !s.IsMetadata(c.Name) && s.named(c) < 0 && slices.ContainsFunc(choices, isOther) {
+			distinct = append(distinct, c.Name)
+		}
+	}
+	all := s.WithOwnColumns(distinct)
+	all = all.WithKey()
 	for _, c := range choices {
 		i := all.chosen(c)
 		switch {

@@ -33,6 +33,10 @@ func (o origin) equal(p origin) bool { return o.member == p.member && o.hint.Equ
 func (s *Schema) WithDeclared(row declared.Type) Schema {
 	all := s.Clone()
 	all.isTyped = true
+	isClaimed := make(map[string]bool, len(row.Fields)) // by the members of columns
+	for _, f := range row.Fields {
+		isClaimed[f.Name] = true
+	}
 	for _, f := range row.Fields {
 		if isReserved(f.Name) {
 			continue
@@ -41,6 +45,10 @@ func (s *Schema) WithDeclared(row declared.Type) Schema {
 		i := all.exact([]byte(f.Name))
 		if i < 0 {
 			i = all.given([]byte(f.Name))
+		}
+		if other := all.respelled([]byte(f.Name)); i < 0 && other >= 0 && !isClaimed[all.origins[other].member] {
+			i = other
+			isClaimed[all.origins[i].member] = true
 		}
 		switch {
 		case i < 0:
@@ -317,8 +325,9 @@ func (s *Schema) given(member []byte) int {
 	return -1
 }
 
-// columnOf returns the number of the column of a field, or -1. It sets f.isBase64.
+// columnOf returns the number of the column of a field, or -1. It sets f.isBase64 and f.isRespelled.
 func (s *Schema) columnOf(f *field) int {
+	f.isRespelled = false
 	if f.hasNoColumn {
 		return -1
 	}
@@ -329,17 +338,18 @@ func (s *Schema) columnOf(f *field) int {
 		return i
 	}
 	if name, ok := bytes.CutSuffix(f.name, []byte(jsonvalue.BinarySuffix)); ok {
-		if i := s.exact(name); i >= 0 && hasBytes(s.origins[i].hint) {
+		i := s.exact(name)
+		if i < 0 {
+			i = s.respelled(name)
+		}
+		if i >= 0 && hasBytes(s.origins[i].hint) {
 			f.isBase64 = true
 			return i
 		}
 	}
-	// Headers of CSV files change their case.
-	i, ok := s.byName[strings.ToLower(columnName(string(f.name)))]
-	if ok && s.origins[i].hint.Kind == declared.Cell && strings.EqualFold(s.origins[i].member, string(f.name)) {
-		return i
-	}
-	return -1
+	i := s.respelled(f.name)
+	f.isRespelled = i >= 0
+	return i
 }
 
 // hasBytes reports whether the name of a field says if its values are base64.

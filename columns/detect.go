@@ -213,6 +213,9 @@ func (d *detector) widenStruct(t declared.Type, object []byte, depth int) (_ dec
 	for n, m := range scanner.Members {
 		name := jsonscan.Unquote(&room, object[m.NameFrom:m.NameTo])
 		i := fieldIndex(t, name, n)
+		if i < 0 {
+			i = respelledField(t, name, object, scanner.Members)
+		}
 		var known declared.Type
 		if i >= 0 {
 			known = t.Fields[i].Type

@@ -19,6 +19,7 @@ type field struct {
 
 	hasNoColumn bool // its name is that of a column which the value does not fill
 	isBase64    bool // its name says so, and its column has bytes
+	isRespelled bool // its column was made for another spelling of its name
 	isCut       bool // its column has only a part of it
 }
 

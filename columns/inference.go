@@ -4,7 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
@@ -53,14 +55,7 @@ func (s *Schema) isSettled(i int) bool {
 
 // stemOf is the same for all fields that can share a column, or compete for its name.
 func stemOf(name string) string {
-	name = columnName(strings.TrimSuffix(name, jsonvalue.BinarySuffix))
-	for {
-		shorter := strings.TrimRight(name, "0123456789")
-		if !strings.HasSuffix(shorter, "_") {
-			return strings.ToLower(name)
-		}
-		name = shorter[:len(shorter)-1]
-	}
+	return strings.TrimRight(colname.Key(strings.TrimSuffix(name, jsonvalue.BinarySuffix)), "_0123456789")
 }
 
 type inference struct {
@@ -126,19 +121,23 @@ func (in *inference) add(e *segments.Excerpt, rows []int) error {
 
 func (in *inference) addValue(value []byte) {
 	members, isScalar := in.split(value)
+	in.claims.reset()
 	if isScalar && in.wanted.get(valueName, in.wants) {
 		in.field = in.scalar(value)
-		in.widen()
+		in.widen(nil)
 	}
 	for _, m := range members {
 		if name := in.unquote(in.json[m.NameFrom:m.NameTo]); in.wanted.get(name, in.wants) {
 			in.set(&in.field, name, m.Value(in.json))
-			in.widen()
+			in.widen(members)
 		}
 	}
 }
 
-func (in *inference) widen() { in.Schema.widen(&in.field, in.Schema.columnOf(&in.field), &in.detector) }
+// widen makes the schema hold in.field, which is one of some members unless it has a column of its own.
+func (in *inference) widen(members []jsonscan.Member) {
+	in.Schema.widen(&in.field, in.claims.columnOf(&in.Schema, &in.splitter, members, &in.field), &in.detector)
+}
 
 func (in *inference) addLeaves(e *segments.Excerpt, l segments.Leaves, rows []int) error {
 	name := []byte(l.Member)
@@ -164,7 +163,7 @@ func (in *inference) addLeaves(e *segments.Excerpt, l segments.Leaves, rows []in
 		if l.IsDecimal() && (in.field.typ == Long || in.field.typ == String) {
 			in.needsSpelling = true
 		} else {
-			in.widen()
+			in.widen(nil)
 		}
 	}
 	return nil

@@ -202,6 +202,10 @@ func (p *part) addMembers(object *field) bool {
 			i, ok = p.byName[string(bytes.TrimSuffix(f.name, []byte(jsonvalue.BinarySuffix)))]
 			ok, f.isBase64 = ok && hasBytes(p.parts[i].Type), true
 		}
+		if !ok {
+			i = respelledField(p.Type, f.name, object.json, p.scanner.Members)
+			ok, f.isBase64 = i >= 0, false
+		}
 		switch {
 		case ok && !p.filled[i] && p.parts[i].add(f):
 			p.filled[i], object.isCut = true, object.isCut || f.isCut

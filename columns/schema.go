@@ -8,7 +8,7 @@
 // not fit the schema goes into the column _rest as JSON, so that nothing is lost.
 //
 // To read the code: schema.go decides what fits, declared.go adds the types that inputs declare, detect.go those that columns=detect infers,
-// fields.go splits a message into fields, values.go, numbers.go, spelling.go and nested.go read them,
+// respelled.go decides which names share a column, fields.go splits a message into fields, values.go, numbers.go, spelling.go and nested.go read them,
 // shortcut.go reads the usual ones faster, and builder.go and vector.go build Arrow columns.
 package columns
 
@@ -42,6 +42,7 @@ type Schema struct {
 	origins  []origin       // of the columns
 	byMember map[string]int // by the names of their fields
 	byName   map[string]int // also has names in lower case, since most engines ignore case
+	byKey    map[string]int // by the colname.Key of their fields
 	taken    nameSet
 	isClosed bool // it gets no other columns
 
@@ -137,10 +138,14 @@ func (s *Schema) insert(c Column, o origin) {
 	if s.byName == nil {
 		s.byName, s.byMember, s.taken = make(map[string]int), make(map[string]int), make(nameSet)
 	}
+	if first == 0 {
+		s.byKey = make(map[string]int)
+	}
 	s.taken.add(c.Name)
 	for i := first; i < len(s.columns); i++ {
 		name := s.columns[i].Name
 		s.byName[name], s.byName[strings.ToLower(name)], s.byMember[s.origins[i].member] = i, i, i
+		s.indexSpelling(i)
 	}
 }
 
@@ -176,7 +181,10 @@ func (s *Schema) CanRead(old *Schema, hasRest bool) bool {
 	}
 	for n, c := range s.columns {
 		i := old.find([]byte(c.Name))
-		if i < 0 && hasRest || i >= 0 && (!old.columns[i].Type.isLike(c.Type) || !old.readsLike(i, s, n)) {
+		if i < 0 && (hasRest || old.respelled([]byte(s.origins[n].member)) >= 0) {
+			return false // the rows may have the field in _rest, or in the column of another spelling
+		}
+		if i >= 0 && (!old.columns[i].Type.isLike(c.Type) || !old.readsLike(i, s, n)) {
 			return false
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -24,6 +23,8 @@ type Selector struct {
 
 	selected []*selected // by choice; nil for a column of builder
 	routes   nameCache[[]route]
+
+	hasOtherSpellings bool
 
 	// builder makes the columns of metadata, and all columns if _rest is chosen. It is nil if there are none.
 	builder *Builder
@@ -64,6 +65,9 @@ func NewSelector(table Schema, choices []Choice) (*Selector, error) {
 	hasRest := slices.ContainsFunc(choices, func(c Choice) bool { return c.Name == restColumn })
 	var fields []arrow.Field
 	for _, c := range choices {
+		if s.schema.isAmbiguous(c) {
+			return nil, fmt.Errorf("column %q could be several fields, which differ only in their spelling; write it as the rows do", c.Name)
+		}
 		f := arrow.Field{Name: c.Name, Nullable: true}
 		if !hasRest && !table.IsMetadata(c.Name) {
 			column := s.newSelected(c)
@@ -90,6 +94,10 @@ func NewSelector(table Schema, choices []Choice) (*Selector, error) {
 
 // Arrow returns the schema of the batches.
 func (s *Selector) Arrow() *arrow.Schema { return s.fields }
+
+// HasOtherSpellings reports whether a chosen field has been taken from a member with another spelling of its name. That is wrong if
+// some row has both, and the schema does not know it yet; see Schema.WithOwnColumns. It is false if _rest is chosen.
+func (s *Selector) HasOtherSpellings() bool { return s.hasOtherSpellings }
 
 func (s *Selector) builds(name string) bool {
 	_, ok := s.built[name]
@@ -119,14 +127,18 @@ func (s *Selector) findRoutes(name string) (routes []route) {
 	f := field{name: []byte(name)}
 	column := s.schema.columnOf(&f)
 	for _, c := range s.selected {
+		if c == nil {
+			continue
+		}
+		isOwn := c.column == column
 		switch {
-		case c == nil:
-		case c.column == column && (f.isBase64 || strings.EqualFold(s.schema.origins[column].member, name)):
+		case isOwn && (f.isBase64 || s.schema.origins[column].member == name || s.schema.takesFirstSpelling(column, f.name)):
 			routes = append(routes, route{c, byName, f.isBase64})
-		case c.column == column:
-			routes = append(routes, route{c, bySimilarName, false})
-		case c.IsLoose && c.Matches(name):
+		case c.IsLoose && c.Matches(name) && (!isOwn || f.isRespelled):
 			routes = append(routes, route{c, byLooseName, false})
+		case isOwn, column < 0 && !s.schema.isTyped && c.Matches(name):
+			routes = append(routes, route{c, bySimilarName, false})
+			s.hasOtherSpellings = true
 		}
 	}
 	return routes

@@ -48,7 +48,7 @@ func (b *Builder) AddRow(r *segments.Row) error {
 		return err
 	}
 	b.beginRow(&r.Message, r.Bytes())
-	b.members, b.room, b.hasEscapes, b.scanner.IsIrregular = nil, b.room[:0], true, false
+	b.room, b.hasEscapes, b.scanner.IsIrregular = b.room[:0], true, false
 	b.scanner.MaxMembers = math.MaxInt32 // as in split
 	s := &b.shredded
 	for m := &s.moves[pieces[0]]; !m.IsEnd; m = &s.moves[pieces[0]] {

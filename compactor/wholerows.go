@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -30,7 +31,7 @@ func mayChangeColumns(m *manifest.Manifest) bool {
 func columnsOf(value []byte) (set columnSet, isObject bool) {
 	names := partial.Names(value)
 	for _, name := range names {
-		set = append(set, uint32(xxhash.Sum64(name)))
+		set = append(set, uint32(xxhash.Sum64String(colname.Key(name))))
 	}
 	return set.with(nil), len(names) > 0 || partial.IsObject(value)
 }

@@ -106,7 +106,17 @@ func wantsRows(s format.Settings) bool { return s.Schemas == nil && s.Value != f
 
 func base64Of(value string) string { return base64.StdEncoding.EncodeToString([]byte(value)) }
 
-func parquetSource(w *world, values []string, s ingest.Settings) (ingest.Result, error) {
+// asRows returns a source of tables. Their rows are the changes where these have no key and value of their own, or always.
+func asRows(write func(w *world, values []string, s ingest.Settings, hasRows bool) (ingest.Result, error), always bool) matrixSource {
+	return func(w *world, values []string, s ingest.Settings) (ingest.Result, error) {
+		if always {
+			s.Format.Key = "id" // such events have no key of their own
+		}
+		return write(w, values, s, always || wantsRows(s.Format))
+	}
+}
+
+func parquetSource(w *world, values []string, s ingest.Settings, hasRows bool) (ingest.Result, error) {
 	type after struct {
 		ID   int    `parquet:"id"`
 		At   int    `parquet:"at"`
@@ -116,6 +126,11 @@ func parquetSource(w *world, values []string, s ingest.Settings) (ingest.Result,
 		Op    string `parquet:"op"`
 		After after  `parquet:"after"`
 	}
+	type event struct {
+		row
+		Before after `parquet:"before"`
+	}
+	var events []event
 	type message struct {
 		Key   string `parquet:"key"`
 		Value []byte `parquet:"value"`
@@ -124,14 +139,18 @@ func parquetSource(w *world, values []string, s ingest.Settings) (ingest.Result,
 	var messages []message
 	for i, c := range changes {
 		rows = append(rows, row{c.op, after{c.id, c.seconds(), "m"}})
+		events = append(events, event{rows[i], rows[i].After})
 		messages = append(messages, message{c.key(), []byte(values[i])})
 	}
 	var file strings.Builder
 	var err error
-	if wantsRows(s.Format) {
-		err = pq.Write(&file, rows)
-	} else {
+	switch {
+	case !hasRows:
 		err = pq.Write(&file, messages)
+	case s.Format.HasEvents():
+		err = pq.Write(&file, events)
+	default:
+		err = pq.Write(&file, rows)
 	}
 	if err != nil {
 		return ingest.Result{}, err
@@ -163,8 +182,8 @@ func csvSource(w *world, values []string, s ingest.Settings) (ingest.Result, err
 	return w.runAs(format.CSV, file.String(), s)
 }
 
-func arrowSource(w *world, values []string, s ingest.Settings) (ingest.Result, error) {
-	if !wantsRows(s.Format) {
+func arrowSource(w *world, values []string, s ingest.Settings, hasRows bool) (ingest.Result, error) {
+	if !hasRows {
 		var messages []segments.Message
 		for i, c := range changes {
 			messages = append(messages, segments.Message{Key: []byte(c.key()), Value: []byte(values[i])})
@@ -173,7 +192,14 @@ func arrowSource(w *world, values []string, s ingest.Settings) (ingest.Result, e
 	}
 	text, number := arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64
 	after := arrow.StructOf(arrow.Field{Name: "id", Type: number}, arrow.Field{Name: "at", Type: number}, arrow.Field{Name: "mail", Type: text})
-	columns := arrow.NewSchema([]arrow.Field{{Name: "op", Type: text}, {Name: "after", Type: after}}, nil)
+	fields := []arrow.Field{{Name: "op", Type: text}, {Name: "after", Type: after}}
+	if s.Format.HasEvents() {
+		fields, values = append(fields, arrow.Field{Name: "before", Type: after}), slices.Clone(values)
+		for i, c := range changes {
+			values[i] = fmt.Sprintf(`{"before":{"id":%d, "at":0, "mail":""},%s`, c.id, values[i][1:])
+		}
+	}
+	columns := arrow.NewSchema(fields, nil)
 	rows, _, err := array.RecordFromJSON(memory.DefaultAllocator, columns, strings.NewReader("["+strings.Join(values, ",")+"]"))
 	if err != nil {
 		return ingest.Result{}, err
@@ -292,9 +318,11 @@ func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 			}
 			return fmt.Sprintf(`{"key":%s,"value_base64":%q}`+"\n", key, base64Of(value))
 		}),
-		"CSV file":     csvSource,
-		"Parquet file": parquetSource,
-		"Arrow file":   arrowSource,
+		"CSV file":               csvSource,
+		"Parquet file":           asRows(parquetSource, false),
+		"Arrow file":             asRows(arrowSource, false),
+		"Parquet file of events": asRows(parquetSource, true),
+		"Arrow file of events":   asRows(arrowSource, true),
 		"Debezium file": ofFile(format.Debezium, func(_ int, key, value string, _ format.Settings) string {
 			return fmt.Sprintf(`{"key":%s,"value":%s}`+"\n", key, value)
 		}),
@@ -328,6 +356,8 @@ func TestEachSourceWorksWithEachDecodingAndMapping(t *testing.T) {
 		switch {
 		case source == "Debezium file" && s.Value != format.Debezium:
 			return "the format says that its lines are change events; as ndjson they are rows"
+		case strings.HasSuffix(source, "of events") && (s.Value != format.Debezium || encoding != "JSON"):
+			return "its rows are change events in the file's own encoding; the other cells are those of the plain file"
 		case (source == "rpk" || source == "Pulsar client") && encoding != "JSON":
 			return "the program prints values as text, which loses bytes"
 		}

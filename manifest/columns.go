@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -111,13 +113,13 @@ func (m *Manifest) declare(ctx context.Context, rows declared.Type) ([]change[So
 	for i, f := range all.Fields {
 		if was := t.Declared.Fields; i < len(was) && was[i].IsEmpty && !was[i].Type.Equal(f.Type) ||
 			len(was) == 0 && (m.Settings.Columns == ColumnsTyped || m.Settings.detects()) { // the user has asked for the types of the inputs
-			replaced[f.Name] = true
+			replaced[colname.Key(f.Name)] = true
 		}
 	}
 	if t.Declared = all; len(replaced) == 0 || !m.isTyped(t) {
 		return m.storeTypes(t)
 	}
-	return m.forget(t, func(field string) bool { return replaced[field] })
+	return m.forget(t, func(field string) bool { return replaced[colname.Key(field)] })
 }
 
 // forget returns what stores t without the types that the columns of some fields have got.
@@ -147,10 +149,26 @@ func (m *Manifest) isTyped(t types) bool {
 func (m *Manifest) inferred(t types) (columns.Schema, error) {
 	s, err := columns.Decode(cmp.Or(t.Columns, "*"))
 	s = s.WithDetection(m.Settings.detects())
+	row := m.withoutRespelledGiven(m.columnTypes(t), &s)
 	if t.IsExact {
-		return s.OnlyDeclared(m.columnTypes(t)), err
+		return s.OnlyDeclared(row), err
 	}
-	return s.WithDeclared(m.columnTypes(t)), err
+	return s.WithDeclared(row), err
+}
+
+// withoutRespelledGiven returns a row without the fields that the setting schema gives in another spelling. They fill the given
+// columns, unless the known columns have one for them already.
+func (m *Manifest) withoutRespelledGiven(row declared.Type, known *columns.Schema) declared.Type {
+	if m.Settings.Schema == "" {
+		return row
+	}
+	given, _ := columns.Parse(m.Settings.Schema) // settings are valid
+	row.Fields = slices.DeleteFunc(slices.Clone(row.Fields), func(f declared.Field) bool {
+		isRespelled := slices.ContainsFunc(given.Columns(), func(c columns.Column) bool { return c.Name != f.Name && colname.Same(c.Name, f.Name) })
+		_, _, isKnown := known.Lookup(columns.Choice{Name: f.Name})
+		return isRespelled && !isKnown
+	})
+	return row
 }
 
 // HasLostTypes reports whether the topic had typed tables, and then one was published without types, as by

@@ -28,9 +28,9 @@ func (s *Scan) Schema(ctx context.Context) (*arrow.Schema, error) {
 // the caller, and needs no Release. An error ends the sequence.
 func (s *Scan) Batches(ctx context.Context) iter.Seq2[arrow.RecordBatch, error] {
 	return func(yield func(arrow.RecordBatch, error) bool) {
-		selector, err := s.selector(ctx)
+		err := s.resolve(ctx)
 		if err == nil {
-			err = s.eachBatch(ctx, selector, func(batch arrow.RecordBatch, _ readerlib.Projected) error {
+			err = s.eachBatch(ctx, s.choices, func(batch arrow.RecordBatch, _ readerlib.Projected) error {
 				return stopUnless(yield(batch, nil))
 			})
 		}
@@ -71,6 +71,11 @@ func (s *Scan) resolve(ctx context.Context) error {
 	} else if err := s.checkFields(ctx, s.fields); err != nil {
 		return err
 	}
+	if s.fields != nil && s.fields.named(restColumn) != nil { // the selector does not tell then
+		if err := s.separateSpellings(ctx, choices); err != nil {
+			return err
+		}
+	}
 	s.choices = choices
 	_, err = columns.NewSelector(s.table, choices)
 	return err
@@ -80,11 +85,31 @@ func (s *Scan) resolve(ctx context.Context) error {
 const batchCells = 1 << 20
 
 // eachBatch calls do with each batch and the rows that it was made of.
-func (s *Scan) eachBatch(ctx context.Context, selector *columns.Selector, do func(arrow.RecordBatch, readerlib.Projected) error) error {
+func (s *Scan) eachBatch(ctx context.Context, choices []columns.Choice, do func(arrow.RecordBatch, readerlib.Projected) error) error {
+	selector, err := columns.NewSelector(s.table, choices)
+	if err != nil {
+		return err
+	}
+	knowsSpellings := false
+	build := func(part readerlib.Projected) (arrow.RecordBatch, error) {
+		batch, err := selector.Batch(part.Excerpt, part.Rows)
+		if knowsSpellings || !selector.HasOtherSpellings() {
+			return batch, err
+		}
+		knowsSpellings = true
+		if err := s.separateSpellings(ctx, choices); err != nil {
+			return nil, err
+		}
+		// The new selector needs no column that the running read lacks.
+		if selector, err = columns.NewSelector(s.table, choices); err != nil {
+			return nil, err
+		}
+		return selector.Batch(part.Excerpt, part.Rows)
+	}
 	return s.read(ctx, s.bounds, selector.Projection(), func(part readerlib.Projected) error {
 		for rows := range slices.Chunk(part.Rows, max(1, batchCells/selector.Arrow().NumFields())) {
 			part.Rows = rows
-			batch, err := selector.Batch(part.Excerpt, rows)
+			batch, err := build(part)
 			if err == nil {
 				err = do(batch, part)
 			}

@@ -28,7 +28,9 @@ import (
 // Types count only for fields that no row has had yet. If there is no field at all in some place, any name is accepted there.
 func (s *Scan) checkFields(ctx context.Context, row *shape) error {
 	for _, f := range row.fields {
+		_, hint, _ := s.table.Lookup(f.Choice)
 		f.isFound = s.table.IsMetadata(f.Name)
+		f.hasBytes = slices.Contains([]declared.Kind{declared.Binary, declared.List, declared.Map}, hint.Kind)
 	}
 	if s.hasExactTypes { // the source keeps them up to date, and older rows lack a column that it has added
 		row.searchType(s.declared)
@@ -243,8 +245,10 @@ func (s *shape) note(name string) []*field {
 	if isSeen {
 		return fields
 	}
+	own := s.named(name)
 	for _, f := range s.fields {
-		if f.Matches(name) || f.isBase64(name) {
+		isOfAnother := own != nil && !f.IsNameOf(name) && !own.IsLoose && !f.IsLoose
+		if (f.Matches(name) && !isOfAnother) || f.isBase64(name) {
 			f.isFound = true
 			fields = append(fields, f)
 		}
@@ -258,10 +262,10 @@ func (s *shape) note(name string) []*field {
 	return fields
 }
 
-// isBase64 reports whether a member has the bytes of a nested field, which are not UTF-8.
+// isBase64 reports whether a member has the bytes of a field in base64.
 func (f *field) isBase64(member string) bool {
 	name, hasSuffix := strings.CutSuffix(member, jsonvalue.BinarySuffix)
-	return hasSuffix && f.isNested && f.Matches(name)
+	return hasSuffix && (f.isNested || f.hasBytes) && f.Matches(name)
 }
 
 func (s *shape) searchType(t declared.Type) {

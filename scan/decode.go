@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 )
@@ -67,6 +68,9 @@ func (d *decoder) decodeStruct(to reflect.Value, s *shape, hint declared.Type, o
 			if text[0] == 'n' || isTaken && bytes.Equal(first, name) {
 				continue
 			}
+			if !f.IsLoose && string(name) != f.Name && !f.isBase64(string(name)) && d.hasMember(object, f.Name) {
+				continue // the very name comes first
+			}
 			if isTaken {
 				return fmt.Errorf("%s could be the field %q or %q; name one of them in a tag", f.Name, first, name)
 			}
@@ -81,6 +85,10 @@ func (d *decoder) decodeStruct(to reflect.Value, s *shape, hint declared.Type, o
 		}
 		return nil
 	})
+}
+
+func (d *decoder) hasMember(object []byte, wanted string) bool {
+	return errStop == d.walker.each(object, false, func(name, _ []byte) error { return stopUnless(string(name) != wanted) })
 }
 
 func (d *decoder) decodeList(to reflect.Value, s *shape, hint declared.Type, list []byte) error {
@@ -129,6 +137,9 @@ func partOf(t declared.Type, member string) declared.Type {
 	i := len(t.Fields) - 1
 	if t.Kind == declared.Struct {
 		i = slices.IndexFunc(t.Fields, func(f declared.Field) bool { return f.Name == member })
+	}
+	if t.Kind == declared.Struct && i < 0 {
+		i = slices.IndexFunc(t.Fields, func(f declared.Field) bool { return colname.Same(f.Name, member) })
 	}
 	switch {
 	case t.Kind == declared.Base64: // the name of a list says it for all elements

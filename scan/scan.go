@@ -100,6 +100,7 @@ type Scan struct {
 
 	declared      declared.Type // of the rows, by the inputs of the topic
 	hasExactTypes bool          // the source has replaced them, so they have no former columns
+	isPublished   bool          // each compaction updates the table
 
 	table      columns.Schema
 	fields     *shape           // nil: all columns
@@ -165,6 +166,7 @@ func (s *Scan) use(ctx context.Context, r *readerlib.Reader) (err error) {
 	}
 	s.table, err = r.Snapshot().TableColumns(ctx)
 	s.hasExactTypes = s.table.HasOnlyDeclared()
+	s.isPublished = r.Snapshot().Settings.Publish
 	if s.view != readerlib.Latest {
 		s.table = s.table.WithOp()
 	}

@@ -218,7 +218,7 @@ func TestAnUnknownFieldIsAnErrorThatSuggestsAName(t *testing.T) {
 		o := newTopic(t, layout)
 		o.want("", scan.Columns("anything"))
 		o.add(`gone={"rare":1}`, "gone").add(numbered(200, `a={"amount":#,"note":null,"Unit Price":2}`)...)
-		o.wantError(scan.ErrUnknownField, `did you mean "amount"?`, scan.Column("Amount", scan.Double))
+		o.want("199", scan.Column("Amount", scan.Double))
 		o.wantError(scan.ErrUnknownField, `did you mean "amount"?`, scan.Columns("amuont"), scan.After(o.scan().End()))
 		o.wantError(scan.ErrUnknownField, `did you mean "_publish_time"?`, scan.Columns("_published_time"))
 		o.wantError(scan.ErrUnknownField, "amount, note, rare", scan.Log(), scan.Columns("zzz"))

@@ -31,6 +31,7 @@ type field struct {
 	isOptional bool
 	isFound    bool
 	isFormer   bool // only rows that do not count have it
+	hasBytes   bool // its column may also take the member NAME_base64
 
 	// Only of Go structs.
 	index    []int

@@ -28,7 +28,8 @@ import (
 //		Cache     []int `ledgerfold:"-"`
 //	}
 //
-// The name of a field is that in its tag ledgerfold, or else json. Without a name in a tag, case and separators do not matter.
+// The name of a field is that in its tag ledgerfold, or else json. Case and separators do not matter, unless a row has
+// two such spellings; then only a tag tells which one is meant.
 // The fields of an embedded struct count as T's own. A field that the topic lacks is ErrUnknownField, also in nested structs.
 //
 // Fields can be booleans, numbers, strings, []byte, time.Time (in UTC, with nanoseconds), structs, slices, arrays, maps, any (whose
@@ -67,11 +68,7 @@ func (s *Scan) eachStruct(ctx context.Context, to reflect.Value, next func() boo
 			return err
 		}
 	}
-	selector, err := columns.NewSelector(s.table, row.choices(&s.table))
-	if err != nil {
-		return err
-	}
-	return s.eachBatch(ctx, selector, func(batch arrow.RecordBatch, part readerlib.Projected) error {
+	return s.eachBatch(ctx, row.choices(&s.table), func(batch arrow.RecordBatch, part readerlib.Projected) error {
 		for c := range cells {
 			cells[c].column = batch.Column(c)
 			cells[c].hasNulls = batch.Column(c).NullN() > 0

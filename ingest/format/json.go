@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
@@ -219,7 +220,7 @@ func (t *jsonText) object(names []string, member func(name string) error) error 
 // isMisspelling reports whether an unknown name was probably meant as a member. That includes the columns of
 // tables, such as _key and _event_time.
 func isMisspelling(name []byte, member string) bool {
-	return keyspell.IsAlike(bytes.TrimLeft(name, "_"), []byte(member))
+	return colname.Same(bytes.TrimLeft(name, "_"), member)
 }
 
 // canonical writes a key, in place, in the form that all writers of the same value share.

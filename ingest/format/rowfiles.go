@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
@@ -23,7 +24,7 @@ import (
 // hasRows reports whether package rows reads the input.
 func (s Settings) hasRows() bool {
 	name := s.withDefaults().Name
-	return name == NDJSON || name == CSV || name == Parquet || name == Arrow && s.hasPaths()
+	return name == NDJSON || name == CSV || name == Parquet || (name == Arrow && (s.hasPaths() || (s.HasEvents() && s.Schemas == nil)))
 }
 
 // validateRows reports the wrong settings of rows.
@@ -64,9 +65,17 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	case Parquet:
 		file, err = r.openParquet(in, whole, text, s)
 	case Arrow:
-		if err = foreign(in, s.Name); err == nil {
-			file, err = arrowrows.Open(newArrowReader(in, s), text.MaxBytes)
+		if err = foreign(in, s.Name); err != nil {
+			break
 		}
+		table, hasMessages := io.Reader(in), false
+		if s.HasEvents() {
+			table, hasMessages = probeArrow(in, s)
+		}
+		if hasMessages {
+			return newArrow(bufio.NewReader(table), s), nil
+		}
+		file, err = arrowrows.Open(newArrowReader(table, s), text.MaxBytes)
 	default:
 		if text.In, err = decode(in, s, guess.note); err == nil && s.Name == CSV {
 			csv := s.csv()
@@ -91,6 +100,11 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		f := newKeyedRows(file, s, ahead, &r.speller)
 		r.onClose(f.results.Close)
 		return guess.over(f), nil
+	}
+	if s.hasEventRows(file.Types()) {
+		f := newEventRows(file, s, ahead)
+		r.onClose(f.results.Close)
+		return f, nil
 	}
 	f, err := newMessageRows(file, s, ahead)
 	if err != nil {
@@ -200,7 +214,7 @@ func (s *Settings) csv() rows.CSV {
 	c.IsForTable, c.IsFullLoad = len(rules.Key) > 0 || s.IsForEventTable, s.IsFullLoad
 	for _, p := range append(rules.Key, rules.Value, rules.EventTime) {
 		name := p.String()
-		if name != "" && !slices.ContainsFunc(s.Constants, func(c Constant) bool { return strings.EqualFold(c.Name, name) }) {
+		if name != "" && !slices.ContainsFunc(s.Constants, func(c Constant) bool { return colname.Same(c.Name, name) }) {
 			c.Wanted = append(c.Wanted, name)
 		}
 	}

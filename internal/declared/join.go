@@ -3,7 +3,8 @@ package declared
 import (
 	"iter"
 	"slices"
-	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 )
 
 // Equal reports whether two types are the same.
@@ -47,22 +48,30 @@ func (t Type) Join(u Type) Type {
 	return Type{Kind: String}
 }
 
-// joinFields joins fields by their names. A header of CSV that has only changed its case is the same field.
+// joinFields joins fields by their names. A field that has only changed its spelling keeps the earlier one.
 func joinFields(old, now []Field) []Field {
 	all, isNamed := slices.Clone(old), make(map[string]bool)
 	for _, f := range now {
 		isNamed[f.Name] = true
 	}
-	places, cells := make(map[string]int), make(map[string]bool)
+	places, unnamed := make(map[string]int), make(map[string]int)
 	for i, f := range old {
-		if places[f.Name] = i; f.Type.Kind == Cell && !isNamed[f.Name] {
-			cells[strings.ToLower(f.Name)] = true
+		places[f.Name] = i
+		if !isNamed[f.Name] {
+			unnamed[colname.Key(f.Name)] = i
 		}
 	}
 	for _, f := range now {
-		if i, ok := places[f.Name]; ok {
+		i, ok := places[f.Name]
+		if !ok {
+			key := colname.Key(f.Name)
+			i, ok = unnamed[key]
+			delete(unnamed, key) // a second spelling in the same row is another field
+		}
+		if ok {
+			f.Name = all[i].Name
 			all[i] = all[i].join(f)
-		} else if f.Type.Kind != Cell || !cells[strings.ToLower(f.Name)] {
+		} else {
 			all = append(all, f)
 		}
 	}
@@ -94,6 +103,9 @@ func (t Type) Conflicts(u Type) iter.Seq2[Field, Field] {
 	return func(yield func(was, now Field) bool) {
 		for _, was := range t.Fields {
 			i := slices.IndexFunc(u.Fields, func(f Field) bool { return f.Name == was.Name })
+			if i < 0 {
+				i = slices.IndexFunc(u.Fields, func(f Field) bool { return colname.Same(f.Name, was.Name) && !t.has(f.Name) })
+			}
 			if i < 0 || was.IsEmpty || was.Type.Kind == String || was.Type.Kind <= Cell && u.Fields[i].Type.Kind == String {
 				continue
 			}
@@ -102,6 +114,10 @@ func (t Type) Conflicts(u Type) iter.Seq2[Field, Field] {
 			}
 		}
 	}
+}
+
+func (t Type) has(name string) bool {
+	return slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Name == name })
 }
 
 // What a topic keeps of the type of its rows.

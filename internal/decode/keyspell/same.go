@@ -2,9 +2,12 @@ package keyspell
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json/jsontext"
 	"slices"
 	"strconv"
+
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 )
 
 // Older programs and message lines store keys as they are written, so a topic can have one row under
@@ -44,12 +47,12 @@ func (w *Speller) Likeness(key []byte) string {
 		k = w.Stored(key)
 	}
 	w.split(k)
-	slices.SortStableFunc(w.values, func(a, b value) int { return bytes.Compare(bytes.ToLower(a.name), bytes.ToLower(b.name)) })
+	slices.SortStableFunc(w.values, func(a, b value) int { return cmp.Compare(colname.Key(a.name), colname.Key(b.name)) })
 	loose := part{IsLiteral: true, Time: "TZ", Case: "true"}
 	w.key = w.key[:0]
 	for _, v := range w.values {
 		if len(w.values) > 1 {
-			w.key = strconv.AppendQuote(w.key, string(bytes.ToLower(v.name)))
+			w.key = strconv.AppendQuote(w.key, colname.Key(v.name))
 		}
 		v.isString = false
 		w.key, _ = loose.append(w.key, &v, true, true)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -63,7 +64,7 @@ func (s Schema) TypeOf(column string) Type {
 	}
 	i := slices.IndexFunc(s.Row.Fields, func(f declared.Field) bool { return f.Name == column })
 	if i < 0 {
-		i = slices.IndexFunc(s.Row.Fields, func(f declared.Field) bool { return IsAlike([]byte(f.Name), []byte(column)) })
+		i = slices.IndexFunc(s.Row.Fields, func(f declared.Field) bool { return colname.Same(f.Name, column) })
 	}
 	if i < 0 {
 		return ""

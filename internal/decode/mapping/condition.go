@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 )
 
 // Condition is a value that a column can have, or that the column is not null.
@@ -37,7 +37,7 @@ func ParseConditions(texts []string) (list []Condition, err error) {
 // TestsForNull reports whether a condition deletes rows in which a field with this name is not null.
 func (r *Rules) TestsForNull(field string) bool {
 	return slices.ContainsFunc(r.DeleteWhen, func(c Condition) bool {
-		return c.IsNotNull && keyspell.IsAlike([]byte(c.Path[len(c.Path)-1]), []byte(field))
+		return c.IsNotNull && colname.Same(c.Path[len(c.Path)-1], field)
 	})
 }
 

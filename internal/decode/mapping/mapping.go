@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
@@ -36,7 +37,7 @@ func (r *Rules) NoMarker() string {
 	return fmt.Sprintf("no row has the column %q of --delete-when, so none deletes", r.DeleteWhen[0].Path)
 }
 
-// Constant is a member that each row gets, unless it has one of this name in any case.
+// Constant is a member that each row gets, unless it has one of this name in any spelling.
 type Constant struct {
 	Name string
 	JSON []byte
@@ -205,7 +206,7 @@ func (m *mapper) addConstants(row *rows.Object, room *[]byte) {
 	for _, c := range m.Constants {
 		if slices.ContainsFunc(m.members, func(has jsonscan.Member) bool {
 			m.name = m.name[:0]
-			return bytes.EqualFold(jsonscan.Unquote(&m.name, json[from:][has.NameFrom:has.NameTo]), []byte(c.Name))
+			return colname.Same(jsonscan.Unquote(&m.name, json[from:][has.NameFrom:has.NameTo]), c.Name)
 		}) {
 			continue
 		}

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 )
 
 // Markers says what the inputs of a topic have shown about the columns of Rules.DeleteWhen. A column is true once an input
@@ -85,4 +85,4 @@ func declares(t *declared.Type, p Path) bool {
 	return slices.ContainsFunc(t.Fields, func(f declared.Field) bool { return isAlike(f.Name, p[0]) && declares(&f.Type, p[1:]) })
 }
 
-func isAlike(a, b string) bool { return a == b || keyspell.IsAlike([]byte(a), []byte(b)) }
+func isAlike(a, b string) bool { return a == b || colname.Same(a, b) }

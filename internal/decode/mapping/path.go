@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
@@ -168,7 +168,7 @@ func (f *finder) member(object []byte, members []jsonscan.Member, name string, i
 		f.name = f.name[:0]
 		written := jsonscan.Unquote(&f.name, object[m.NameFrom:m.NameTo])
 		is := func(written []byte) bool {
-			return string(written) == name || isLoose && keyspell.IsAlike(written, []byte(name))
+			return string(written) == name || isLoose && colname.Same(written, name)
 		}
 		plain, hasSuffix := bytes.CutSuffix(written, []byte(jsonvalue.BinarySuffix))
 		switch {

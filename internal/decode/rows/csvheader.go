@@ -10,9 +10,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
@@ -181,7 +181,7 @@ func (s *CSV) wantsSpaces() bool {
 func (s *CSV) hasWanted(r *record) bool {
 	var room []byte
 	for _, name := range s.Wanted {
-		if !slices.ContainsFunc(r.cells, func(c cell) bool { return keyspell.IsAlike(bytes.TrimSpace(c.unescaped(&room)), []byte(name)) }) {
+		if !slices.ContainsFunc(r.cells, func(c cell) bool { return colname.Same(bytes.TrimSpace(c.unescaped(&room)), name) }) {
 			return false
 		}
 	}
@@ -286,7 +286,7 @@ func (f *csvFile) hasValuesForOperations(h *candidate) bool {
 	rows, values := 0, 0
 	for text := f.rest[:min(len(f.rest), max(h.size, chunkBytes/2))]; rows < sampleRows && len(text) > 0; text = text[r.size:] {
 		f.read(&r, text)
-		if r.isBlank() || r.err != nil || len(r.cells) < len(f.Columns) || strings.EqualFold(string(r.cells[0].text), f.Columns[0]) {
+		if r.isBlank() || r.err != nil || len(r.cells) < len(f.Columns) || colname.Same(r.cells[0].text, f.Columns[0]) {
 			continue
 		}
 		rows++
@@ -308,7 +308,7 @@ func (f *csvFile) lackingColumns(h *candidate) int {
 		columns++
 	}
 	switch {
-	case columns > len(f.Columns), strings.EqualFold(string(h.cells[0].text), f.Columns[0]): // or it is a header
+	case columns > len(f.Columns), colname.Same(h.cells[0].text, f.Columns[0]): // or it is a header
 		return 0
 	case columns < len(f.Columns) && (!h.isEnded || !f.beginsAlike(h)): // the row may be cut off
 		return 0

@@ -4,8 +4,10 @@ package partial
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 )
 
@@ -20,8 +22,10 @@ const (
 // have. A member whose newer value is unavailable counts as one that it does not have. If the newer value
 // has all members, or one of the two is no object, it is the newer value as it is.
 //
-// Members keep their bytes; blanks between them are left out. Merge is associative as long as all
-// values are objects. The result may share the memory of newer.
+// A member that has only changed its spelling is the same member; see adoptSpellings.
+//
+// Members keep their bytes; blanks between them are left out. Values must be merged from the oldest one on, except as
+// CanMergeEarly allows. The result may share the memory of newer.
 func Merge(older, newer []byte) []byte {
 	now, ok := membersOf(newer)
 	if !ok {
@@ -35,6 +39,7 @@ func Merge(older, newer []byte) []byte {
 	for _, m := range now {
 		has[string(m.name)] = !m.isUnavailable()
 	}
+	adoptSpellings(was, now, has)
 	stay := slices.DeleteFunc(was, func(m member) bool { return has[string(m.name)] })
 	if len(stay) == 0 {
 		return newer
@@ -45,6 +50,80 @@ func Merge(older, newer []byte) []byte {
 	}
 	now = slices.DeleteFunc(now, func(m member) bool { return stays[string(m.name)] })
 	return join(append(now, stay...))
+}
+
+// adoptSpellings gives members the name under which other members have the same column. A pair is a name that only some
+// has and one that only others has, if no third such name is of that column. So an object with both a and A loses
+// neither. The keys of inOthers are the names of others. It reports whether it has found a pair.
+func adoptSpellings(some, others []member, inOthers map[string]bool) (found bool) {
+	isShared := func(m *member) bool {
+		_, ok := inOthers[string(m.name)]
+		return ok
+	}
+	shared := 0
+	for i := range some {
+		if isShared(&some[i]) {
+			shared++
+		}
+	}
+	if shared == len(some) || shared >= len(inOthers) {
+		return false
+	}
+	type pair struct{ own, other []*member }
+	pairs, inSome := make(map[string]*pair), namesOf(some)
+	for i := range others {
+		if m := &others[i]; !inSome[string(m.name)] {
+			key := colname.Key(m.name)
+			pairs[key] = cmp.Or(pairs[key], new(pair))
+			pairs[key].other = append(pairs[key].other, m)
+		}
+	}
+	for i := range some {
+		if p := pairs[colname.Key(some[i].name)]; p != nil && !isShared(&some[i]) {
+			p.own = append(p.own, &some[i])
+		}
+	}
+	for _, p := range pairs {
+		if len(p.own) == 1 && len(p.other) == 1 {
+			p.own[0].name, p.own[0].quoted = p.other[0].name, p.other[0].quoted
+			found = true
+		}
+	}
+	return found
+}
+
+func namesOf(members []member) map[string]bool {
+	names := make(map[string]bool, len(members))
+	for _, m := range members {
+		names[string(m.name)] = true
+	}
+	return names
+}
+
+// CanMergeEarly reports whether two values can be merged before the ones that precede them are known. They cannot if they have two
+// spellings of a name: an earlier value may show that these are two members.
+func CanMergeEarly(older, newer []byte) bool {
+	was, _ := membersOf(older)
+	now, _ := membersOf(newer)
+	spellings := make(map[string][]byte, len(now)) // by key
+	for _, m := range slices.Concat(was, now) {
+		key := colname.Key(m.name)
+		if first, ok := spellings[key]; ok && !bytes.Equal(first, m.name) {
+			return false
+		}
+		spellings[key] = m.name
+	}
+	return true
+}
+
+// Respelled returns an object whose members are spelled as in another one. If none is spelled otherwise, it is the object as it is.
+func Respelled(object, like []byte) []byte {
+	all, _ := membersOf(object)
+	others, _ := membersOf(like)
+	if !adoptSpellings(all, others, namesOf(others)) {
+		return object
+	}
+	return join(all)
 }
 
 // IsObject reports whether a value is a JSON object, which Merge merges.
@@ -84,6 +163,14 @@ func Inherit(older, newer []byte, names []string, suffix string) (object []byte,
 		return newer, names
 	}
 	sent := len(all)
+	wanted := slices.Clone(all)
+	for _, name := range names {
+		for _, spelling := range []string{name, name + suffix} {
+			quoted, _ := jsonscan.AppendQuote(nil, []byte(spelling))
+			wanted = append(wanted, member{name: []byte(spelling), quoted: quoted})
+		}
+	}
+	adoptSpellings(was, wanted, namesOf(wanted)) // the older row may be that of an export
 	for _, name := range names {
 		isFound := slices.ContainsFunc(all[sent:], func(m member) bool { return string(m.name) == name }) // as the spelling of another name
 		for _, m := range was {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -16,7 +16,7 @@ func pathsOf(text string) []mapping.Path {
 	return paths
 }
 
-func isSameName(a, b string) bool { return keyspell.IsAlike([]byte(a), []byte(b)) }
+func isSameName(a, b string) bool { return colname.Same(a, b) }
 
 // namesOf splits a path at all its dots, since a.b also finds a column that is called "a.b".
 func namesOf(p mapping.Path) []string { return strings.Split(p.String(), ".") }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/ndjson"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -239,10 +240,10 @@ func (w Way) firstLine(probe Probe) (names int, fits bool) {
 	}
 	has := make(map[string]bool)
 	for _, cell := range cells {
-		has[strings.ToLower(cell)] = true
+		has[colname.Key(cell)] = true
 	}
 	for _, name := range w.Columns {
-		if has[strings.ToLower(name)] {
+		if has[colname.Key(name)] {
 			names++
 		}
 	}

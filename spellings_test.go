@@ -1,0 +1,163 @@
+package ledgerfold_test
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pq "github.com/parquet-go/parquet-go"
+
+	"github.com/ledgerfold/ledgerfold"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/scan"
+)
+
+// spelledTopic is a topic whose inputs spell their columns in several ways.
+type spelledTopic struct{ *agingTopic }
+
+func (s spelledTopic) ingest(text string, options ...string) {
+	s.t.Helper()
+	_, err := s.writer.IngestReader(s.t.Context(), strings.NewReader(text), options...)
+	s.Must(err)
+}
+
+// wantTable publishes the topic, and compares the rows of its columns, without the metadata and the nulls.
+func (s spelledTopic) wantTable(want string, options ...scan.Option) {
+	s.t.Helper()
+	ctx := s.t.Context()
+	_, err := s.writer.Compact(ctx)
+	s.Must(err)
+	all, err := s.writer.Scan(ctx, options...)
+	s.Must(err)
+	var rows []string
+	for batch, err := range all.Batches(ctx) {
+		s.Must(err)
+		for i := range int(batch.NumRows()) {
+			var cells []string
+			for c, column := range batch.Columns() {
+				if name := batch.ColumnName(c); column.IsValid(i) && (name[0] != '_' || name == "_rest") {
+					cells = append(cells, name+"="+column.ValueStr(i))
+				}
+			}
+			rows = append(rows, strings.Join(cells, ","))
+		}
+	}
+	if got := strings.Join(rows, " "); got != want {
+		s.t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestAnExportAndItsEventsShareTheirColumns(t *testing.T) {
+	for _, setting := range []string{"fold=last", "fold=partial", "layout=rows", "columns=detect"} {
+		s := spelledTopic{newAgingTopic(t, "publish=true", setting)}
+		s.ingest("ID,Full Name,BIO\n1,ann,x\n2,bob,y\n", "format=csv", "key=ID")
+		s.wantTable("ID=1,Full_Name=ann,BIO=x ID=2,Full_Name=bob,BIO=y")
+		s.ingest(`{"op":"u","after":{"id":1,"full_name":null,"bio":"__debezium_unavailable_value"}}`+"\n", "format=debezium", "key=id")
+		s.wantTable("ID=2,Full_Name=bob,BIO=y ID=1,BIO=x")
+		s.wantTable("id=2,fullName=bob id=1", scan.Column("id", scan.Long), scan.Columns("fullName"))
+	}
+}
+
+func TestAGivenColumnTakesAnotherSpelling(t *testing.T) {
+	s := spelledTopic{newAgingTopic(t, "publish=true", "schema=unit_price double, *")}
+	s.ingest("id,UnitPrice\n1,2.5\n", "format=csv", "key=id")
+	s.wantTable("unit_price=2.5,id=1")
+	s.wantTable("unit_price=2.5,id=1")
+}
+
+func TestARowWithTwoSpellingsHasTwoColumns(t *testing.T) {
+	for _, setting := range []string{"publish=true", "publish=false"} {
+		s := spelledTopic{newAgingTopic(t, setting, "columns=detect")}
+		s.ingest(`{"k":1,"a":1,"o":{"b":1}}`+"\n"+`{"k":2,"A":2,"o":{"B":2}}`+"\n", "key=k")
+		s.wantTable(`k=1,a=1,o={"b":1} k=2,a=2,o={"b":2}`)
+		s.wantTable("a=1 a=2", scan.Column("a", scan.Long))
+		s.ingest(`{"k":3,"A":3,"a":4,"o":{"b":5,"B":6}}`+"\n", "key=k")
+		s.wantTable("a=1  a=4", scan.Column("a", scan.Long))
+		s.wantTable("a=1 A=2 a=4,A=3", scan.Column("a", scan.Long), scan.Column("A", scan.Long))
+		s.wantTable(`k=1,a=1,o={"B_2":null,"b":1} k=2,o={"B_2":2,"b":null},A_2=2 k=3,a=4,o={"B_2":6,"b":5},A_2=3`)
+	}
+}
+
+func TestASnapshotWhoseHeaderChangesItsSpellingChangesNoRow(t *testing.T) {
+	s := spelledTopic{newAgingTopic(t)}
+	s.ingest("id,full_name\n1,ann\n2,bob\n", "format=csv", "key=id", "snapshot")
+	s.ingest("Full Name,ID\nann,1\nBob,2\n", "format=csv", "key=id", "snapshot")
+	s.wantTable("id=1,full_name=ann id=2,full_name=bob id=2,full_name=Bob", scan.Log())
+}
+
+// The merge of two spellings depends on the values before them, so it must not depend on where compactions and segments end.
+func TestPartialValuesMergeTheirSpellingsInOrder(t *testing.T) {
+	for seed := range tier.Depth(t, 30, 300) {
+		r, s := rand.New(rand.NewPCG(uint64(seed), 0)), spelledTopic{newAgingTopic(t, "fold=partial")}
+		want := map[string]any{}
+		for n := range 8 {
+			update := pickOne(r, []string{"a"}, []string{"A"}, []string{"a"}, []string{"A"}, []string{"b"}, []string{"a", "A"})
+			row := map[string]any{}
+			for _, name := range update {
+				row[name] = pickOne[any](r, float64(n), nil)
+			}
+			if _, isKnown := want[update[0]]; !isKnown && len(update) == 1 {
+				maps.DeleteFunc(want, func(name string, _ any) bool { return strings.EqualFold(name, update[0]) })
+			}
+			maps.Copy(want, row)
+			value, err := json.Marshal(row)
+			s.Must(err)
+			s.Must(s.writer.Append(t.Context(), ledgerfold.Message{Key: []byte("k"), Value: value}))
+			if r.IntN(4) == 0 {
+				_, err = s.writer.Compact(t.Context())
+				s.Must(err)
+			}
+			for m, err := range s.writer.Latest(t.Context()) {
+				var got map[string]any
+				s.Must(err)
+				s.Must(json.Unmarshal(m.Value, &got))
+				if !maps.Equal(got, want) {
+					t.Fatalf("seed %d, message %d: got %s, want %v", seed, n, m.Value, want)
+				}
+			}
+		}
+	}
+}
+
+func pickOne[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+func TestChangeEventsInParquetKeepTheirTypes(t *testing.T) {
+	type row struct {
+		ID    int64     `parquet:"id"`
+		Price int64     `parquet:"price,decimal(2:10)"`
+		At    time.Time `parquet:"at,timestamp(microsecond)"`
+		Photo []byte    `parquet:"photo"`
+	}
+	type event struct {
+		Before *row   `parquet:"before,optional"`
+		After  *row   `parquet:"after,optional"`
+		Op     string `parquet:"op"`
+	}
+	type unwrapped struct {
+		row
+		Deleted string `parquet:"__deleted"`
+	}
+	a, b := row{1, 1250, time.Unix(0, 0), []byte("a")}, row{2, 199, time.Unix(60, 0), []byte{0xff}}
+	var events, rows bytes.Buffer
+	if err := cmp.Or(pq.Write(&events, []event{{nil, &a, "c"}, {nil, &b, "c"}, {&a, nil, "d"}}),
+		pq.Write(&rows, []unwrapped{{a, "false"}, {b, "false"}, {a, "true"}})); err != nil {
+		t.Fatal(err)
+	}
+	for file, options := range map[*bytes.Buffer][]string{&events: nil, &rows: {"unwrapped"}} {
+		s := spelledTopic{newAgingTopic(t, "publish=true")}
+		s.ingest(file.String(), slices.Concat(options, []string{"format=parquet", "value=debezium", "key=id"})...)
+		s.wantTable("id=2,price=1.99,at=1970-01-01T00:01:00Z,photo=/w==", scan.Columns("id", "price", "at", "photo"))
+		columns, err := s.Head().TableColumns(t.Context())
+		s.Must(err)
+		if got := fmt.Sprint(columns); !strings.Contains(got, "price decimal(10,2), at timestamp, photo binary") {
+			t.Errorf("the columns are %s", got)
+		}
+	}
+}
