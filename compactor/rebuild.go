@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -165,16 +166,12 @@ func (b *rebuild) do(ctx context.Context) (err error) {
 
 // settles returns the doubts that a rebuild of the base removes.
 func (b *rebuild) settles() manifest.Settle {
-	s := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtFold}, Through: b.base.Version}
-	if b.base.Settings.EventTimeOrder {
-		s.Kinds = append(s.Kinds, manifest.DoubtOlderRow)
-	}
-	return s
+	return b.base.SettledBy(repairs.Report{Job: repairs.Rebuild})
 }
 
 // settleDoubts commits the settled doubts of a topic whose view needs no change.
 func (b *rebuild) settleDoubts(ctx context.Context) (err error) {
-	if s := b.settles(); slices.ContainsFunc(s.Kinds, b.base.HasDoubt) {
+	if s := b.settles(); len(s.Kinds) > 0 {
 		b.base, err = b.edit(ctx, s)
 	}
 	return err

@@ -71,6 +71,10 @@ type Settings struct {
 	// keys. It can be nil, and must be safe for concurrent use.
 	Normalize func(key []byte) []byte
 
+	// LeavesOtherKeys says that the rows may also be stored under keys that are not given. The erasures record that until one
+	// with HasAllKeys says that the caller has named them all.
+	LeavesOtherKeys, HasAllKeys bool
+
 	// OpenStore opens the folder of a table outside the store. If it is nil, these are reported.
 	OpenStore func(ctx context.Context, address string) (objstore.Store, error)
 

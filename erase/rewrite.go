@@ -27,13 +27,54 @@ func (e *eraser) rewrite(ctx context.Context, found []*hit, r *Receipt) (manifes
 	for _, k := range r.Keys {
 		counts[k.Digest] = k.Messages
 	}
+	deleted, err := e.deletedKeys(ctx, found)
+	if err != nil {
+		return edit, err
+	}
 	// A key that only earlier versions or other places had is erased, too.
 	for i := range e.finder.seen {
 		digest := e.finder.digests[i]
-		edit.Keys = append(edit.Keys, manifest.Erasure{Digest: digest, Messages: counts[digest]})
+		wasDeleted, hasMessages := deleted[digest]
+		if !hasMessages {
+			wasDeleted = e.finder.erasures[i].WasDeleted
+		}
+		edit.Keys = append(edit.Keys, manifest.Erasure{
+			Digest: digest, Messages: counts[digest], WasDeleted: wasDeleted, LeavesOtherKeys: e.leavesOtherKeys(i),
+		})
 	}
 	slices.SortFunc(edit.Keys, func(a, b manifest.Erasure) int { return a.Digest.Compare(b.Digest) })
 	return edit, nil
+}
+
+// leavesOtherKeys returns that field of the next erasure of a digest.
+func (e *eraser) leavesOtherKeys(i int) bool {
+	return e.settings.LeavesOtherKeys || (e.finder.erasures[i].LeavesOtherKeys && !e.settings.HasAllKeys)
+}
+
+// deletedKeys returns, for each key of a Postgres table with messages, whether the database has deleted its row.
+func (e *eraser) deletedKeys(ctx context.Context, found []*hit) (map[segments.Digest]bool, error) {
+	if e.m.Postgres == nil {
+		return nil, nil
+	}
+	isOfDatabase := !e.m.HasDoubt(manifest.DoubtRestored)
+	isDeleted, last := make(map[segments.Digest]bool), make(map[segments.Digest]segments.Position)
+	for _, h := range found {
+		file, err := e.topic.OpenSegment(ctx, h.segment())
+		if err != nil {
+			return nil, err
+		}
+		for m, err := range file.Gather(ctx, h.all()) {
+			if err != nil {
+				return nil, err
+			}
+			digest := e.topic.Hasher().Digest(m.Key)
+			if at, isKnown := last[digest]; !isKnown || m.Position.After(at) {
+				last[digest] = m.Position
+				isDeleted[digest] = m.Kind == segments.KindTombstone && isOfDatabase
+			}
+		}
+	}
+	return isDeleted, nil
 }
 
 func (e *eraser) rewriteFile(ctx context.Context, h *hit, edit *manifest.Erase) error {

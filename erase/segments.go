@@ -56,6 +56,11 @@ func (e *eraser) find(ctx context.Context) (err error) {
 	for _, h := range e.found {
 		f.see(h.rows)
 	}
+	for i, erasure := range f.erasures {
+		if erasure.Job != "" && erasure.LeavesOtherKeys != e.leavesOtherKeys(i) && !f.onlyErased {
+			f.seen[i], f.isNew = true, true // only the record changes
+		}
+	}
 	if err := f.inOlder(ctx, e.m); err != nil {
 		return err
 	}

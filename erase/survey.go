@@ -11,6 +11,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
 
+	topicnames "github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/readerlib/consume"
@@ -25,6 +26,7 @@ import (
 type Survey struct {
 	names   []string
 	origins []map[string]manifest.PlaceKind // for each of names
+	tables  []*manifest.Postgres            // likewise; nil unless the topic is a table of Postgres
 
 	// Unread has the topics that could not be read, because they are damaged, denied or of another format.
 	Unread []string
@@ -77,11 +79,17 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 		names = append(names, name)
 	}
 	origins, errs := make([]map[string]manifest.PlaceKind, len(names)), make([]error, len(names))
+	tables := make([]*manifest.Postgres, len(names))
 	var g errgroup.Group
 	g.SetLimit(maxScans)
 	for i, name := range names {
 		g.Go(func() error {
-			origins[i], errs[i] = originsIn(ctx, t, name)
+			sibling, m, err := latestOf(ctx, t, name)
+			if err == nil {
+				tables[i] = m.Postgres
+				origins[i], err = originsIn(ctx, sibling, m)
+			}
+			errs[i] = err
 			return nil
 		})
 	}
@@ -98,20 +106,40 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 			return fmt.Errorf("look for dead letters and rejects: %w", err)
 		}
 	}
-	s.names, s.origins, s.Unread = names, origins, unread
+	s.names, s.origins, s.tables, s.Unread = names, origins, tables, unread
 	return nil
 }
 
-// originsIn returns the topics of which the topic called name has dead letters or rejects.
-func originsIn(ctx context.Context, sibling *manifest.Topic, name string) (map[string]manifest.PlaceKind, error) {
+// FormerTopics returns the topics that have the rows of a topic's Postgres table from before it was renamed. It reads nothing, and
+// knows none until an erasure has used the survey.
+func (s *Survey) FormerTopics(topic string) (names []string) {
+	i := slices.Index(s.names, topic)
+	if i < 0 || s.tables[i] == nil || wasRenamed(s.tables[i]) {
+		return nil
+	}
+	for j, other := range s.tables {
+		if other != nil && wasRenamed(other) && other.System == s.tables[i].System && other.Slot == s.tables[i].Slot && other.Table.OID == s.tables[i].Table.OID {
+			names = append(names, s.names[j])
+		}
+	}
+	return names
+}
+
+func wasRenamed(cursor *manifest.Postgres) bool {
+	return slices.ContainsFunc(cursor.Table.Notes, topicnames.IsRenameNote)
+}
+
+func latestOf(ctx context.Context, sibling *manifest.Topic, name string) (*manifest.Topic, *manifest.Manifest, error) {
 	t, err := sibling.Sibling(ctx, name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	m, err := t.Latest(ctx)
-	if err != nil {
-		return nil, err
-	}
+	return t, m, err
+}
+
+// originsIn returns the topics of which a version of a topic has dead letters or rejects.
+func originsIn(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (map[string]manifest.PlaceKind, error) {
 	files, err := filesOf(ctx, m, manifest.All)
 	if err != nil || len(files) == 0 {
 		return nil, err

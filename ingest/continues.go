@@ -6,7 +6,8 @@ import (
 	"io"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/change"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -28,7 +29,7 @@ func IsCounted(ctx context.Context, t *manifest.Topic, in io.Reader, s Settings)
 	s.Format.Warn = nil
 	stream := s.stream(s.Format.Unit(), nil, opener(ctx, in, s))
 	defer stream.Close()
-	return cursor.IsCounted(ctx, t, stream)
+	return cursor.IsCounted(ctx, t, stream, change.NewStage(nil, s.MaxMemory))
 }
 
 // Records opens an input as Run does behind a version, for a caller that only looks at it.

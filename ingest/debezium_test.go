@@ -113,7 +113,6 @@ func TestValuesAloneNeedAKey(t *testing.T) {
 		{`null`, "line 1: a null without a key"},
 		{`{"key":null,"value":null}`, "line 1: a null without a key"},
 		{`{"value":null}`, "line 1: a null without a key"},
-		{"\n" + `{"key":{"id":1},"value":{"op":"t"}}`, "line 2: it empties a table"},
 		{`{"key":{"id":1},"value":{"op":"x","after":{}}}`, `op "x" is none of`},
 		{`{"key":{"id":1},"value":{"op":7}}`, `"op": a number`},
 		{`{"key":{"id":1},"value":{"id":1,"name":"a"}}`, `line 1: no "op"`},

@@ -22,7 +22,7 @@
 //
 // # Reading the code
 //
-// This package joins a decoder from package format with a cursor from internal/appender/cursor, and gives both to
+// This package joins a decoder from package format with a cursor from internal/cursor, and gives both to
 // internal/appender, which adds the records. several.go lets small inputs share a commit, appender.go and group.go do
 // that for concurrent calls, and snapshot.go compares an input with the topic. docs/reference/inputs.md describes the formats.
 package ingest

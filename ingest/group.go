@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/change"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -19,7 +20,7 @@ func appendGroup(ctx context.Context, calls []*call) map[*call]error {
 		_, err := Append(ctx, calls[0].topic, slices.Values(calls[0].messages), Settings{})
 		return allWith(calls, err)
 	}
-	batch, err := appender.NewBatch(ctx, calls[0].topic)
+	batch, err := appender.NewBatch(ctx, calls[0].topic, change.NewStage(nil, 0))
 	if err != nil {
 		return allWith(calls, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -36,23 +37,25 @@ func afterKeyChanges(t *testing.T, segments ...[]string) *world {
 func TestADoubtFollowsAValueThroughKeyChanges(t *testing.T) {
 	for name, c := range map[string]struct {
 		segments [][]string
-		reason   string // of the topic's doubt; the history always has one
+		reason   string // of the topic's doubt; the log always has a marked row
 	}{
 		"the last heir is deleted": {[][]string{{movesDoc(1, 2, 3), movesDoc(2, 3, 4), deletesDoc(3, 5)}}, "came before"},
 		"the only heir is deleted": {[][]string{{movesDoc(1, 2, 3), deletesDoc(2, 4)}, {setsDoc(1, 2), deletesDoc(1, 3)}}, ""},
 		"the value is replaced": {[][]string{
-			{movesDoc(1, 2, 3), setsDoc(2, 4), deletesDoc(2, 5), movesDoc(2, 3, 5), setsDoc(1, 2), deletesDoc(1, 3)},
+			{movesDoc(1, 2, 3), setsDoc(2, 4), deletesDoc(2, 5), movesDoc(2, 3, 5)}, {setsDoc(1, 2), deletesDoc(1, 3)},
 		}, ""},
 		"a doubt of an earlier segment": {[][]string{
-			{movesDoc(1, 2, 3), setsDoc(1, 2), deletesDoc(1, 3)}, {deletesDoc(2, 4), movesDoc(2, 3, 4)},
-		}, "from a row whose values"},
+			{movesDoc(1, 2, 3)}, {setsDoc(1, 2), deletesDoc(1, 3)}, {deletesDoc(2, 4), movesDoc(2, 3, 4)},
+		}, "came before"},
 	} {
-		latest := afterKeyChanges(t, c.segments...).latest()
-		if latest.HasDoubt(manifest.DoubtLostValue) != (c.reason != "") || !strings.Contains(fmt.Sprint(latest.Doubts), c.reason) {
+		w := afterKeyChanges(t, c.segments...)
+		w.wantLostValue(name, c.reason != "")
+		latest := w.latest()
+		if !strings.Contains(fmt.Sprint(latest.Doubts), c.reason) {
 			t.Errorf("%s: the doubts are %v, want %q", name, latest.Doubts, c.reason)
 		}
-		if latest.LastLogDoubt().Kind != manifest.DoubtLostValue {
-			t.Errorf("%s: the history has no doubt", name)
+		if latest.OriginalTotals().Counts.Inexact == 0 {
+			t.Errorf("%s: the log has no marked row", name)
 		}
 	}
 }
@@ -99,9 +102,50 @@ func TestOneDeleteConfirmsAllCopiesOfAnEarlyInsert(t *testing.T) {
 func TestAnOutdatedValueBehindAFirstValueStaysInDoubt(t *testing.T) {
 	w := newWorld(t, "fold=first")
 	w.changes(setsDoc(1, 1), setsDoc(2, 2))
-	w.must(w.as(format.NDJSON, []byte(text([]string{movesDoc(1, 2, 4), setsDoc(1, 3), deletesDoc(1, 4)})), changeEvents))
+	w.must(w.as(format.NDJSON, []byte(movesDoc(1, 2, 4)), changeEvents))
+	w.changes(setsDoc(1, 3), deletesDoc(1, 4))
 	w.must(w.as(format.NDJSON, []byte(text([]string{deletesDoc(2, 5), movesDoc(2, 3, 5)})), changeEvents))
 	if !w.latest().HasDoubt(manifest.DoubtLostValue) {
 		t.Errorf("the rows %v have no doubt", w.state())
+	}
+}
+
+func TestTwoMovesInOneMillisecondAreNoCopies(t *testing.T) {
+	inOneMillisecond := strings.NewReplacer(`"ts_ms":3`, `"ts_ms":2`, `"ts_ms":4`, `"ts_ms":2`, `"ts_ms":5`, `"ts_ms":2`).Replace
+	second := []string{movesDoc(1, 2, 2), deletesDoc(2, 3), movesDoc(1, 2, 5)}
+	first := []string{deletesDoc(1, 2), movesDoc(2, 1, 3), setsDoc(1, 4), deletesDoc(1, 5)}
+	w := afterKeyChanges(t, []string{inOneMillisecond(text(slices.Concat(second, first)))})
+	equal(t, "state", w.state(), []string{`{"id":2}={"doc":"v4"}`})
+	w.wantLostValue("two moves", false)
+}
+
+func TestASnapshotRowThatLosesSettlesNothing(t *testing.T) {
+	const snapshot = `{"key":{"id":1},"value":{"op":"r","after":{"doc":"a"},"source":{"snapshot":"last","table":"t","lsn":2,"ts_ms":2}}}`
+	for _, setting := range []string{"fold=last", "fold=first", "order=event_time"} {
+		w := newWorld(t, setting)
+		w.changes(changeLine("u", 1, `{"doc":`+notSent+`}`, 5))
+		reused := manifest.Doubt{Kind: manifest.DoubtReusedColumn, Reason: "reused", Resending: manifest.Resending{IsReady: true}}
+		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: w.latest().Last, Doubts: []manifest.Doubt{reused}}})
+		w.must(ingest.Result{}, err)
+		w.changes(snapshot)
+		w.wantLostValue(setting, setting != "fold=last")
+		if w.latest().HasDoubt(manifest.DoubtReusedColumn) != (setting != "fold=last") {
+			t.Errorf("%s: the doubts are %v", setting, w.latest().Doubts)
+		}
+	}
+}
+
+func TestALostValueOutlastsAChangeOfTheFoldAndBack(t *testing.T) {
+	w := newWorld(t, "fold=first")
+	w.changes(changeLine("u", 1, `{"doc":`+notSent+`}`, 1), setsDoc(1, 2))
+	for _, fold := range []manifest.Fold{manifest.FoldLast, manifest.FoldFirst} {
+		was := w.latest().Settings
+		now := was
+		now.Fold = fold
+		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Set{Was: was, Now: now}})
+		w.must(ingest.Result{}, err)
+		_, err = compactor.Rebuild(t.Context(), w.topic, compactor.RebuildOptions{})
+		w.must(ingest.Result{}, err)
+		w.wantLostValue(string(fold), fold == manifest.FoldFirst)
 	}
 }

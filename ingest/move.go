@@ -3,17 +3,15 @@ package ingest
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -26,7 +24,7 @@ type Moves struct {
 	// Move is called for each row, and may give it another Key and Value. A nil Key deletes it.
 	Move func(row *segments.Message) error
 
-	// Confirm is called after all calls of Move, and before anything is added. It is told whether a row will have the
+	// Confirm is called after all calls of Move and Omit, and before anything is added. It is told whether a row will have the
 	// key Wanted. An error ends the run. It may be nil.
 	Confirm func(hasWanted bool) error
 	Wanted  []byte
@@ -45,21 +43,17 @@ var ErrSameKey = errors.New("several rows would get the same key")
 // The error is a manifest.ErrConflict if another writer appends or erases meanwhile. Of the settings, those of an input
 // have no meaning.
 func MoveKeys(ctx context.Context, t *manifest.Topic, moves Moves, s Settings) (Result, error) {
-	const defaultSortBytes = 64 << 20
-	sortBytes := int64(defaultSortBytes)
-	if s.MaxMemory > 0 {
-		sortBytes = min(sortBytes, max(s.MaxMemory/16, 1<<20))
-	}
-	m := &mover{Moves: moves, hasher: t.Hasher(), rule: fold.Of(moves.With.Settings), byNewKey: spill.NewSorter(sortBytes)}
+	rule := fold.Of(moves.With.Settings)
+	m := &mover{Moves: moves, rule: rule, byNewKey: reconcile.NewJoin(t.Hasher(), rule, s.MaxMemory)}
 	defer m.byNewKey.Close()
-	if err := m.plan(ctx, spill.NewSorter(sortBytes)); err != nil {
+	if err := m.findNewKeys(ctx, reconcile.NewJoin(t.Hasher(), rule, s.MaxMemory)); err != nil {
 		return Result{}, err
 	}
-	if err := m.check(ctx); err != nil {
+	if err := m.emitMoves(ctx); err != nil {
 		return Result{}, err
 	}
 	var err error
-	if m.next, err = m.byNewKey.Sorted(ctx); err != nil {
+	if m.next, err = m.byNewKey.Differences(ctx); err != nil {
 		return Result{}, err
 	}
 	o := s.options(format.Messages, m)
@@ -72,115 +66,75 @@ func MoveKeys(ctx context.Context, t *manifest.Topic, moves Moves, s Settings) (
 type mover struct {
 	appender.NoCursor
 	Moves
-	hasher segments.Hasher
-	rule   fold.Rule
+	rule fold.Rule
 
-	// byNewKey has, for each key, first the message that stays under it, with the number 0. Then come the rows that move
-	// to it, each behind its old key.
-	byNewKey *spill.Sorter
-	packed   []byte
+	// The stored side of byNewKey has what stays under its key. The wanted side has the rows that move, with their old keys as notes.
+	byNewKey *reconcile.Join
 
-	next     spill.Reader
-	held     segments.Message // the last one that stays
+	next     func(*reconcile.Difference) error
 	messages []segments.Message
 	line     int64
 }
 
-func (m *mover) sortKey(key []byte, number uint64) spill.Key {
-	digest := m.hasher.Digest(key)
-	return spill.Key{binary.BigEndian.Uint64(digest[:]), binary.BigEndian.Uint64(digest[8:]), number}
-}
-
-func isSameKey(a, b spill.Key) bool { return a[0] == b[0] && a[1] == b[1] }
-
-// plan folds the stored messages with a sorter, which it closes, and fills byNewKey.
-func (m *mover) plan(ctx context.Context, byOldKey *spill.Sorter) error {
+// findNewKeys folds the stored messages with a join, which it closes, and fills byNewKey.
+func (m *mover) findNewKeys(ctx context.Context, byOldKey *reconcile.Join) error {
 	defer byOldKey.Close()
-	var number uint64
-	for stored, err := range m.Stored {
-		if err == nil && stored.Key != nil {
-			number++
-			m.packed = pack(m.packed[:0], &stored)
-			err = byOldKey.Add(m.sortKey(stored.Key, number), m.packed)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	next, err := byOldKey.Sorted(ctx)
-	if err != nil {
+	if err := byOldKey.ReadStored(m.Stored); err != nil {
 		return err
 	}
-	var r spill.Record
-	var state side
-	for err = next(&r); err == nil; {
-		state.reset()
-		for key := r.Key; err == nil && isSameKey(r.Key, key); err = next(&r) {
-			state.add(m.rule, &r)
+	return byOldKey.Each(ctx, func(held, _ *reconcile.State) error {
+		row := held.Message
+		if fold.HasValue(&row) {
+			if err := m.Move(&row); err != nil {
+				return err
+			}
 		}
-		if err := errors.Join(m.place(state.message, state.number), ctx.Err()); err != nil {
-			return err
+		switch {
+		case row.Key == nil:
+			return m.byNewKey.Emit(reconcile.Place{Number: held.Number}, m.deleteOf(held.Key, &row))
+		case bytes.Equal(row.Key, held.Key):
+			row.Value, row.Properties = nil, nil
+			return m.byNewKey.AddStored(&row)
 		}
-	}
-	if err == io.EOF {
-		return nil
-	}
-	return err
+		return m.byNewKey.AddWanted(&row, held.Number, held.Key)
+	})
 }
 
-// place adds what a key holds to byNewKey.
-func (m *mover) place(row segments.Message, number uint64) error {
-	oldKey := row.Key
-	if fold.HasValue(&row) {
-		if err := m.Move(&row); err != nil {
-			return err
-		}
-	}
-	if row.Key == nil {
-		row.Key, row.Value, row.Properties, row.Kind = oldKey, nil, nil, segments.KindTombstone
-	} else if bytes.Equal(row.Key, oldKey) {
-		row.Value, row.Properties = nil, nil
-		m.packed = pack(m.packed[:0], &row)
-		return m.byNewKey.Add(m.sortKey(oldKey, 0), m.packed)
-	}
-	m.packed = append(binary.AppendUvarint(m.packed[:0], uint64(len(oldKey))), oldKey...)
-	m.packed = pack(m.packed, &row)
-	return m.byNewKey.Add(m.sortKey(row.Key, number), m.packed)
+// deleteOf returns the message that deletes a row under its old key.
+func (m *mover) deleteOf(oldKey []byte, row *segments.Message) segments.Message {
+	old := *row
+	old.Key = oldKey
+	return m.rule.Overwrite(&old, new(fold.NoValue()))[0]
 }
 
-// unpackMove reads a record of byNewKey. oldKey is nil for a message that stays.
-func unpackMove(r *spill.Record) (oldKey []byte, row segments.Message) {
-	if r.Key[2] == 0 {
-		return nil, unpack(r.Data)
-	}
-	size, n := binary.Uvarint(r.Data)
-	rest := r.Data[n:]
-	return rest[:size], unpack(rest[size:])
-}
-
-// check returns an error unless the new keys are unique and confirmed.
-func (m *mover) check(ctx context.Context) error {
-	next, err := m.byNewKey.Sorted(ctx)
-	if err != nil {
-		return err
-	}
-	var r spill.Record
-	var last spill.Key
-	wanted, hasWanted := m.sortKey(m.Wanted, 0), false
-	for err = next(&r); err == nil; err = next(&r) {
-		if _, row := unpackMove(&r); !fold.HasValue(&row) {
-			continue
+// emitMoves returns an error unless the new keys are unique and confirmed.
+func (m *mover) emitMoves(ctx context.Context) error {
+	hasWanted := false
+	err := m.byNewKey.Each(ctx, func(stays, moved *reconcile.State) (err error) {
+		if fold.HasValue(&stays.Message) {
+			hasWanted = hasWanted || bytes.Equal(stays.Key, m.Wanted)
 		}
-		if isSameKey(r.Key, last) {
+		if moved.Key == nil {
+			return nil
+		}
+		if fold.HasValue(&stays.Message) || moved.FirstNumber != moved.Number {
 			return ErrSameKey
 		}
-		last, hasWanted = r.Key, hasWanted || isSameKey(r.Key, wanted)
-	}
-	if err != io.EOF {
+		hasWanted = hasWanted || bytes.Equal(moved.Key, m.Wanted)
+		isDropped := false
+		if m.Omit != nil {
+			if isDropped, err = m.Omit(ctx, moved.Note, &moved.Message); err != nil {
+				return err
+			}
+		}
+		messages := []segments.Message{m.deleteOf(moved.Note, &moved.Message)}
+		if !isDropped { // what stays is a delete, whose event time may be later than that of the row
+			messages = append(messages, m.rule.Overwrite(&stays.Message, &moved.Message)...)
+		}
+		return m.byNewKey.Emit(reconcile.Place{Number: moved.Number}, messages...)
+	})
+	if err != nil || m.Confirm == nil {
 		return err
-	}
-	if m.Confirm == nil {
-		return nil
 	}
 	return m.Confirm(hasWanted)
 }
@@ -194,51 +148,23 @@ func (m *mover) Load(ctx context.Context, a *appender.Appender) error {
 	return (&manifest.Comparison{With: m.With}).Check(ctx, v)
 }
 
-func (m *mover) Next(ctx context.Context, rec *appender.Record) error {
-	var r spill.Record
-	for {
-		if err := m.next(&r); err != nil {
+// Next makes one entry of the messages of a row.
+func (m *mover) Next(_ context.Context, rec *appender.Record) error {
+	m.messages = m.messages[:0]
+	for next := (reconcile.Difference{Following: 1}); next.Following > 0; {
+		if err := m.next(&next); err != nil {
 			return err
 		}
-		oldKey, row := unpackMove(&r)
-		if oldKey == nil {
-			m.held = row.Clone()
-			continue
-		}
-		if err := m.move(ctx, oldKey, row); err != nil {
-			return err
-		}
-		m.line++
-		*rec = appender.Record{Line: m.line, Messages: m.messages, Batch: len(m.messages) > 1}
-		return nil
+		next.PublishTime = format.Untimed
+		m.messages = append(m.messages, next.Clone())
 	}
-}
-
-// move sets the messages of one row.
-func (m *mover) move(ctx context.Context, oldKey []byte, row segments.Message) (err error) {
-	old, none := row, fold.NoValue()
-	old.Key, old.Kind = oldKey, segments.KindMessage
-	m.messages = m.rule.Overwrite(&old, &none)
-	isDropped := !fold.HasValue(&row)
-	if !isDropped && m.Omit != nil {
-		isDropped, err = m.Omit(ctx, oldKey, &row)
-	}
-	if !isDropped {
-		held := &none
-		if bytes.Equal(m.held.Key, row.Key) { // a delete, whose event time may be later than that of the row
-			held = &m.held
-		}
+	m.line++
+	*rec = appender.Record{Line: m.line, Messages: m.messages}
+	if isMove := len(m.messages) > 1; isMove {
 		m.messages[0].Producer = segments.Some(primarykey.Mover)
-		m.messages = append(m.messages, m.rule.Overwrite(held, &row)...)
+		makeEntry(rec)
 	}
-	for i := range m.messages {
-		message := &m.messages[i]
-		message.PublishTime = format.Untimed
-		if len(m.messages) > 1 {
-			message.Position.Batch, message.BatchSize = int32(i), int32(len(m.messages))
-		}
-	}
-	return err
+	return nil
 }
 
 // Save makes the commit conflict with an erasure, whose rows it could bring back.

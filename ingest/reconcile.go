@@ -7,12 +7,13 @@ import (
 	"io"
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -26,6 +27,10 @@ type ReconcileSettings struct {
 	// are, unless they have no value either.
 	Wanted iter.Seq2[segments.Message, error]
 	Types  *declared.Type // of its rows; may be nil
+
+	// HeldBack yields those messages with keys of the wanted log that the topic has never had, in order. They are appended as they are,
+	// before the differences, so that the log of the topic has each change. It may be nil.
+	HeldBack iter.Seq2[segments.Message, error]
 
 	// Decide is asked when all differences are known, before any is added. Its error ends the call.
 	Decide func(Differences) (Decision, error)
@@ -56,6 +61,11 @@ type Differences struct {
 	Deleted int64 // the topic has a value, and the log a delete
 	Absent  int64 // the topic has a value, and the log no message
 	Ahead   int64 // with order=event_time: the key keeps a later event time than the log has
+
+	Inexact int64 // of the changed keys, those whose wanted row is marked
+
+	// Overtaken counts the keys whose last held-back message is not their last wanted one.
+	Overtaken int64
 }
 
 // Decision says what is done with the differences, and what else is committed with the last of them.
@@ -80,10 +90,9 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	}
 	s := &snapshot{topic: t, types: []typesFrom{{0, settings.Types}}}
 	s.MaxMemory = cmp.Or(settings.MaxMemory, 512<<20)
-	s.rows = s.newSorter()
-	defer s.rows.Close()
-	d := &differences{snapshot: s, rule: fold.Of(base.Settings), sorted: s.newSorter(), comparison: &manifest.Comparison{With: base}}
-	defer d.sorted.Close()
+	d := &differences{snapshot: s, rule: fold.Of(base.Settings), comparison: &manifest.Comparison{With: base}}
+	s.join = reconcile.NewJoin(t.Hasher(), d.rule, s.MaxMemory)
+	defer s.join.Close()
 	r := &reconciliation{
 		differenceReader: differenceReader{differences: d, types: s.types},
 		continuesLedger:  settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys, hadRecord: settings.HadRecord,
@@ -92,17 +101,26 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	if err := r.read(settings.Wanted); err != nil {
 		return Result{}, err
 	}
-	err := d.join(ctx, settings.Stored, func(held, want *side) error { return r.compare(ctx, held, want) })
+	if err := s.join.ReadStored(settings.Stored); err != nil {
+		return Result{}, err
+	}
+	if settings.HeldBack != nil {
+		if err := s.join.ReadPending(settings.HeldBack); err != nil {
+			return Result{}, err
+		}
+	}
+	err := s.join.Each(ctx, func(held, want *reconcile.State) error { return r.compare(ctx, held, want) })
 	if err != nil {
 		return Result{}, err
 	}
 	if r.decision, err = settings.Decide(r.counts); err != nil || r.decision.IsDryRun {
 		return Result{}, err
 	}
-	if r.next, err = d.sorted.Sorted(ctx); err != nil {
+	if r.next, err = s.join.Differences(ctx); err != nil {
 		return Result{}, err
 	}
-	added, err := appender.RunAfter(ctx, t, base, r, appender.Options{Unit: format.Messages, Writer: settings.Writer, MaxMemory: s.MaxMemory})
+	adding := Settings{Writer: settings.Writer, MaxMemory: s.MaxMemory}
+	added, err := appender.RunAfter(ctx, t, base, r, adding.options(format.Messages, s))
 	return resultOf(added, nil, err), withAdvice(err, errRunAgain)
 }
 
@@ -114,8 +132,9 @@ type reconciliation struct {
 	addsTimedDeletes bool
 	hadRecord        func(key []byte) bool
 
-	counts   Differences
-	decision Decision
+	counts     Differences
+	keepsMarks bool // the table has a marked row afterwards, so only a compaction can settle lost_value
+	decision   Decision
 }
 
 // read sorts in the wanted log.
@@ -125,9 +144,9 @@ func (r *reconciliation) read(log iter.Seq2[segments.Message, error]) error {
 		switch {
 		case err != nil:
 		case m.Key != nil:
-			err = r.sortIn(r.rows, &m, ofInput|r.count)
+			err = r.join.AddWanted(&m, r.count, nil)
 		case m.Value != nil:
-			err = r.add(spill.Key{partKeyless, r.count}, m)
+			err = r.join.Emit(reconcile.Place{Part: reconcile.Keyless, Number: r.count}, m)
 		}
 		if err != nil {
 			return err
@@ -136,12 +155,12 @@ func (r *reconciliation) read(log iter.Seq2[segments.Message, error]) error {
 	return nil
 }
 
-// compare adds the differences of one key.
-func (r *reconciliation) compare(ctx context.Context, topic, log *side) error {
-	held, want, base := &topic.message, &log.message, r.comparison.With
-	if base.ErasedIn > 0 && fold.HasValue(held) && !r.hasOtherKeys {
+// compare adds the differences of one key. They are counted against what the topic has now, and apply after the held-back messages.
+func (r *reconciliation) compare(ctx context.Context, topic, log *reconcile.State) error {
+	held, want, base := topic.Stored(), &log.Message, r.comparison.With
+	if fold.HasValue(held) && !r.hasOtherKeys {
 		// The log lacks the older messages of an erased key, so what the key holds is the start.
-		_, isErased, err := base.Erasure(ctx, r.topic.Hasher().Digest(held.Key))
+		_, isErased, err := reconcile.Erasure(ctx, base, r.topic.Hasher(), held.Key)
 		switch {
 		case err != nil:
 			return err
@@ -153,33 +172,73 @@ func (r *reconciliation) compare(ctx context.Context, topic, log *side) error {
 			*want = r.rule.Apply(*held, *want)
 		}
 	}
-	later := 0
-	if r.rule.ByEvent() && fold.HasValue(want) {
-		later = fold.Rank(want).Compare(fold.Rank(held))
+	if r.rule.ByEvent() && fold.HasValue(want) && want.EventTime.Valid && fold.Rank(want).Before(fold.Rank(held)) {
+		r.counts.Ahead++ // a full load of DMS has no times, and the changes after it have later ones
 	}
-	if later < 0 && want.EventTime.Valid { // a full load of DMS has no times, and the changes after it have later ones
-		r.counts.Ahead++
+	outcome := r.outcomeOf(held, log)
+	r.countKey(outcome, want)
+	if topic.HasPending() {
+		held = &topic.Message
+		outcome = r.outcomeOf(held, log)
+		isSettled := outcome == reconcile.Unchanged || outcome == reconcile.NoRow
+		if !isSettled && r.rule.IsPlain() {
+			r.counts.Overtaken++
+		}
 	}
-	key := spill.Key{partRows, log.number}
-	switch {
-	case r.addsTimedDeletes && !fold.HasValue(held) && !fold.HasValue(want) && fold.Rank(held).Before(fold.Rank(want)):
-	case !fold.HasValue(held) && (!fold.HasValue(want) || fold.IsOld(log.published, base.ValuesSince)):
-		return nil // it is deleted, or has expired
-	case want.Key == nil:
-		r.counts.Absent++
-		key = spill.Key{partAbsent, topic.number}
-	case !fold.HasValue(want):
-		r.counts.Deleted++
-		key = spill.Key{partDeletes, topic.number}
-	case !fold.HasValue(held):
-		r.counts.Added++
-	case !fold.IsSameRow(held, want) || later > 0:
-		r.counts.Changed++
-	default:
-		r.counts.Unchanged++
+	r.keepsMarks = r.keepsMarks || want.Exactness != segments.Exact
+	at := reconcile.Place{Part: reconcile.Rows, Number: log.Number}
+	switch outcome {
+	case reconcile.Unchanged:
 		return nil
+	case reconcile.NoRow:
+		isLaterDelete := !fold.HasValue(want) && fold.Rank(held).Before(fold.Rank(want))
+		if !r.addsTimedDeletes || !isLaterDelete {
+			return nil
+		}
+	case reconcile.Deleted:
+		at = reconcile.Place{Part: reconcile.Deletes, Number: topic.Number}
+	case reconcile.Absent:
+		at = reconcile.Place{Part: reconcile.Absences, Number: topic.Number}
 	}
-	return r.add(key, r.rule.Overwrite(held, want)...)
+	_, err := r.join.Overwrite(at, held, want)
+	return err
+}
+
+// outcomeOf is reconcile.Compare with the expiry and the event times of the topic. It clears the mark of a wanted row that the topic
+// knows to be exact.
+func (r *reconciliation) outcomeOf(held *segments.Message, log *reconcile.State) reconcile.Outcome {
+	want := &log.Message
+	outcome := reconcile.Compare(held, want)
+	switch outcome {
+	case reconcile.Added:
+		if fold.IsOld(log.Published, r.comparison.With.ValuesSince) {
+			return reconcile.NoRow // it has expired
+		}
+	case reconcile.Unchanged:
+		want.Exactness = held.Exactness
+		if r.rule.ByEvent() && fold.Rank(held).Before(fold.Rank(want)) {
+			return reconcile.Changed
+		}
+	}
+	return outcome
+}
+
+func (r *reconciliation) countKey(outcome reconcile.Outcome, want *segments.Message) {
+	switch outcome {
+	case reconcile.Unchanged:
+		r.counts.Unchanged++
+	case reconcile.Added:
+		r.counts.Added++
+	case reconcile.Changed:
+		r.counts.Changed++
+		if want.Exactness != segments.Exact {
+			r.counts.Inexact++
+		}
+	case reconcile.Deleted:
+		r.counts.Deleted++
+	case reconcile.Absent:
+		r.counts.Absent++
+	}
 }
 
 func (r *reconciliation) Load(ctx context.Context, a *appender.Appender) error {
@@ -191,7 +250,7 @@ func (r *reconciliation) Load(ctx context.Context, a *appender.Appender) error {
 
 func (r *reconciliation) Next(ctx context.Context, rec *appender.Record) error {
 	err := r.differenceReader.Next(ctx, rec)
-	if err == nil && r.record.Key[0] == partAbsent && !r.decision.DeletesAbsent {
+	if err == nil && r.record.Part == reconcile.Absences && !r.decision.DeletesAbsent {
 		r.isRead = true
 		return io.EOF
 	}
@@ -206,7 +265,11 @@ func (r *reconciliation) Save(to *manifest.Append, _ bool) appender.Urgency {
 		return appender.Required
 	}
 	to.Takeover, to.Doubts = r.decision.Takeover, r.decision.Doubts
-	to.Settles = manifest.Settle{Kinds: r.decision.Settles, Through: math.MaxUint64} // a new case would have come with rows, which conflict
+	settled := append(slices.Clip(r.decision.Settles), manifest.DoubtResync) // of the earlier commits
+	if r.keepsMarks {
+		settled = slices.DeleteFunc(settled, func(kind manifest.DoubtKind) bool { return kind == manifest.DoubtLostValue })
+	}
+	to.Settles = manifest.Settle{Kinds: settled, Through: math.MaxUint64} // a new case would have come with rows, which conflict
 	return appender.Required
 }
 

@@ -12,9 +12,10 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/change"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -63,8 +64,7 @@ type Settings struct {
 	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
 	Guards []appender.Guard
 
-	// Keys yields the keys that have a value in the topic when it is called, and may yield others.
-	// Without it, an input that empties a table is refused.
+	// Deprecated: Keys is not called. An input that empties a table deletes the keys that the topic has.
 	Keys func(context.Context) iter.Seq2[[]byte, error]
 
 	// Reject keeps the records that cannot be added, and returns when they are durable. It may get a record
@@ -254,7 +254,7 @@ type decoder interface {
 func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 	o := appender.Options{
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
-		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Order: s.Order,
+		Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Stage: change.NewStage(s.Order, s.MaxMemory),
 	}
 	o.Guards = s.Guards
 	if unit == format.Messages {

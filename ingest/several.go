@@ -9,7 +9,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/change"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -99,7 +100,7 @@ func aloneIfLarge(decompressed int64) error {
 // runTogether adds the first of some inputs in one commit. Rows cannot be taken out of a segment. So if an
 // input fails, or another ingest is faster, it adds nothing, and says how many inputs to try next.
 func runTogether(ctx context.Context, t *manifest.Topic, inputs []Input, search *cursor.Search, closing closingFunc) (results []Result, next int, err error) {
-	batch, err := appender.NewBatch(ctx, t)
+	batch, err := appender.NewBatch(ctx, t, change.NewStage(nil, 0))
 	if err != nil {
 		return []Result{{}}, 0, err
 	}

@@ -15,19 +15,14 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
-	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// A snapshot is an input with the whole state of a topic. It is compared with the topic by a sort-merge join,
-// so the memory does not grow with the number of keys:
-//
-//	rows of the inputs  --sort by key--+
-//	                                   +--> differences --sort as in the input, deletes last--> segments
-//	compacted view      --sort by key--+
+// A snapshot is an input with the whole state of a topic. Package reconcile compares it with the compacted view.
 //
 // Nothing is added before all is read and the deletes are counted. The differences hold for the version that
 // was read, so each of their commits conflicts with whatever changes the state (see manifest.Comparison). After
@@ -95,8 +90,8 @@ func Snapshot(ctx context.Context, t *manifest.Topic, inputs []Input, settings S
 	settings.MaxMemory = cmp.Or(settings.MaxMemory, 512<<20)
 	s := &snapshot{SnapshotSettings: settings, topic: t, unended: make(map[uint64]bool)}
 	s.result.Result = Result{State: AlreadyIngested, First: segments.None, Last: segments.None}
-	s.rows = s.newSorter()
-	defer s.rows.Close()
+	s.join = reconcile.NewJoin(t.Hasher(), fold.Rule(0), settings.MaxMemory) // each comparison sets the rule
+	defer s.join.Close()
 	began, err := t.Recent(ctx)
 	if err == nil {
 		s.began = began.Version
@@ -124,15 +119,14 @@ type snapshot struct {
 	adding Settings         // of the run that adds the differences
 	result SnapshotResult
 
-	spelling string // of the keys of the last input
-	rows     *spill.Sorter
+	spelling string           // of the keys of the last input
+	join     *reconcile.Join  // the rows are its wanted side
 	count    uint64           // of rows
 	ends     []uint64         // the count after each input
 	types    []typesFrom      // of rows
 	unended  map[uint64]bool  // numbers of last rows without a line end
 	hasBlank bool             // an input has no bytes
 	doubts   []manifest.Doubt // that the inputs give cause for
-	packed   []byte
 }
 
 // typesFrom is what the inputs declare of the rows from a number on.
@@ -140,9 +134,6 @@ type typesFrom struct {
 	row   uint64
 	types *declared.Type
 }
-
-// newSorter returns one of three sorters. The rest of the memory is for blocks, a segment, and the collector.
-func (s *snapshot) newSorter() *spill.Sorter { return spill.NewSorter(min(s.MaxMemory/16, 32<<20)) }
 
 func (s *snapshot) warn(text string, args ...any) {
 	if s.Warn != nil {
@@ -254,7 +245,7 @@ func (s *snapshot) take(rec *format.Record, unit format.Unit, emptyIsTombstone b
 		if rec.Unended {
 			s.unended[s.count] = true
 		}
-		if err := s.sortIn(s.rows, m, ofInput|s.count); err != nil {
+		if err := s.join.AddWanted(m, s.count, nil); err != nil {
 			return err
 		}
 		s.count++
@@ -293,10 +284,10 @@ func (s *snapshot) apply(ctx context.Context) error {
 
 func (s *snapshot) applyTo(ctx context.Context, base *manifest.Manifest) (err error) {
 	d := &differences{
-		snapshot: s, rule: fold.Of(base.Settings), renews: renewsBefore(base.Settings, s.topic.Now()), sorted: s.newSorter(),
+		snapshot: s, rule: fold.Of(base.Settings), renews: renewsBefore(base.Settings, s.topic.Now()),
 		comparison: &manifest.Comparison{With: base, Source: s.Source, Export: s.Export, ReadAfter: s.began, IsOld: s.IsOld},
 	}
-	defer d.sorted.Close()
+	s.join.Restart(d.rule)
 	if s.Source != "" {
 		if d.comparison.Record, err = base.ExportRecord(ctx, s.Source); err != nil {
 			return err
@@ -309,7 +300,7 @@ func (s *snapshot) applyTo(ctx context.Context, base *manifest.Manifest) (err er
 		return err
 	}
 	d.raiseDoubts()
-	next, err := d.sorted.Sorted(ctx)
+	next, err := s.join.Differences(ctx)
 	if err != nil {
 		return err
 	}

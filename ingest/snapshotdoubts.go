@@ -4,11 +4,9 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
-
-// settledBySnapshot are the doubts about earlier changes that a snapshot without rejects repairs, since it replaces all rows.
-var settledBySnapshot = []manifest.DoubtKind{manifest.DoubtRejects, manifest.DoubtInput, manifest.DoubtRestored}
 
 // note keeps the first doubt of each kind until the comparison has shown whether the inputs are new.
 func (s *snapshot) note(kind manifest.DoubtKind, reason string) {
@@ -34,9 +32,9 @@ func (d *differences) raiseDoubts() {
 
 // settle makes the last commit of a complete snapshot remove the doubts that it repairs, and reports whether there are any.
 func (d *differences) settle(to *manifest.Append) bool {
-	if d.count == 0 || !slices.ContainsFunc(settledBySnapshot, d.comparison.With.HasDoubt) {
+	if d.count == 0 {
 		return false
 	}
-	to.Settles = manifest.Settle{Kinds: settledBySnapshot, Through: d.comparison.With.Version}
-	return true
+	to.Settles = d.comparison.With.SettledBy(repairs.Report{Job: repairs.Export})
+	return len(to.Settles.Kinds) > 0
 }

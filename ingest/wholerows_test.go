@@ -52,8 +52,11 @@ func sortedRow(row []byte) string {
 	return string(sorted)
 }
 
+// wantLostValue compacts first, because that is what settles the doubt.
 func (w *world) wantLostValue(what string, want bool) {
 	w.t.Helper()
+	_, err := compactor.Run(context.Background(), w.topic, compactor.Job{})
+	w.must(ingest.Result{}, err)
 	if m := w.latest(); m.HasDoubt(manifest.DoubtLostValue) != want {
 		w.t.Errorf("%s: the doubts are %v", what, m.Doubts)
 	}
@@ -134,90 +137,36 @@ func TestAKeyUpdateCarriesUnsentColumnsOver(t *testing.T) {
 	w.wantLostValue("without an old key", true)
 }
 
-func TestTablesOfTheLogLearnOfAnInexactEventAlthoughTheRowsAreRight(t *testing.T) {
-	const overtaking = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
-	created, update := changeLine("c", 1, `{"doc":"a"}`, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2)
-	replaced, deleted := changeLine("u", 1, `{"doc":"b"}`, 3), changeLine("d", 1, "null", 4)
-	withUpdate := strings.NewReplacer(`"ts_ms":1`, `"ts_ms":2`, `"ts_ms":3`, `"ts_ms":2`, `"ts_ms":4`, `"ts_ms":2`).Replace // in its transaction
-	transaction := []string{update, update, withUpdate(replaced), update}
-	reinsert := []string{update, withUpdate(deleted), withUpdate(replaced)}
-	keyChange := []string{deleted, changeLine("c", 2, `{"doc":`+notSent+`}`, 4), changeLine("d", 2, "null", 5), changeLine("c", 1, `{"doc":"z"}`, 6)}
-	savedAgain := []string{withUpdate(created), update, changeLine("u", 1, `{"doc":"a"}`, 2)}
-	commit := func(w *world, edit manifest.Edit) {
-		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: edit})
-		w.must(ingest.Result{}, err)
-	}
-	addHistory := func(w *world) { commit(w, manifest.SetHistory{State: manifest.HistoryOn}) }
-	setFold := func(fold manifest.Fold) func(*world) {
-		return func(w *world) {
-			was := w.latest().Settings
-			now := was
-			now.Fold = fold
-			commit(w, manifest.Set{Was: was, Now: now})
-		}
-	}
-	wantNoGap := func(w *world) {
-		if m := w.latest(); m.HasDoubt(manifest.DoubtLogGap) {
-			t.Errorf("a table of the latest rows has the doubts %v", m.Doubts)
-		}
-	}
+func TestOnlyAnInexactEventMakesAnEventTableSuspect(t *testing.T) {
+	created, update := setsDoc(1, 1), changeLine("u", 1, `{"doc":`+notSent+`}`, 2)
+	replaced, deleted := setsDoc(1, 3), deletesDoc(1, 4)
+	keyChange := []string{deleted, changeLine("c", 2, `{"doc":`+notSent+`}`, 4), deletesDoc(2, 5), setsDoc(1, 6)}
 	for name, c := range map[string]struct {
 		first, second []string
-		want          manifest.DoubtKind
+		isInexact     bool
 	}{
-		"in order":                    {[]string{created}, []string{update, replaced}, ""},
-		"the last event is resent":    {[]string{created, update}, []string{update}, ""},
-		"one transaction":             {[]string{created}, transaction, ""},
-		"a resent transaction":        {append([]string{created}, transaction...), transaction, manifest.DoubtLostValue},
-		"a value that is saved again": {savedAgain, []string{deleted}, ""},
-		"a resent delete and insert":  {append([]string{created}, reinsert...), reinsert, manifest.DoubtLostValue},
-		"a key change":                {[]string{created}, keyChange, ""},
-		"a resent key change":         {append([]string{created}, keyChange...), keyChange, manifest.DoubtLostValue},
-		"a split transaction, resent": {[]string{created, update}, append([]string{withUpdate(replaced)}, transaction...), manifest.DoubtLostValue},
-		"resent before a key change":  {append([]string{created, update}, keyChange[:2]...), append([]string{update}, keyChange[:2]...), manifest.DoubtLostValue},
-		"without an older row":        {[]string{update, replaced}, []string{deleted}, manifest.DoubtLostValue},
-		"resent after a delete":       {[]string{created, update, deleted}, []string{update, deleted}, manifest.DoubtLostValue},
-		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, manifest.DoubtLostValue},
-		"a key update that overtakes": {[]string{created}, []string{overtaking, replaced, deleted, changeLine("d", 2, "null", 5)}, manifest.DoubtLostValue},
+		"in order":                    {[]string{created}, []string{update, replaced}, false},
+		"the last event is resent":    {[]string{created, update}, []string{update}, false},
+		"a key change":                {[]string{created}, keyChange, false},
+		"a resent key change":         {append([]string{created}, keyChange...), keyChange, false},
+		"resent before a key change":  {append([]string{created, update}, keyChange[:2]...), append([]string{update}, keyChange[:2]...), false},
+		"resent after a delete":       {[]string{created, update, deleted}, []string{update, deleted}, false},
+		"resent after another value":  {[]string{created, update, replaced}, []string{update, replaced}, false},
+		"without an older row":        {[]string{update, replaced}, []string{deleted}, true},
+		"a key update that overtakes": {[]string{created, movesDoc(1, 2, 4)}, []string{replaced, deleted, deletesDoc(2, 5)}, true},
 	} {
-		importEvents := func(w *world) {
+		for _, setting := range []string{"fold=last", "fold=first", "order=event_time", "fold=all"} {
+			w := newWorld(t, setting)
 			w.must(w.as(format.NDJSON, []byte(text(c.first)), changeEvents))
 			w.must(w.as(format.NDJSON, []byte(text(c.second)), changeEvents))
-			w.wantLostValue(name, false)
-		}
-		for use, steps := range map[string][]func(*world){
-			"an event table":      {setFold(manifest.FoldAll), importEvents},
-			"a later event table": {importEvents, wantNoGap, setFold(manifest.FoldAll)},
-			"later first values":  {importEvents, wantNoGap, setFold(manifest.FoldFirst)},
-			"a later history":     {importEvents, wantNoGap, addHistory},
-		} {
-			w := newWorld(t)
-			for _, step := range steps {
-				step(w)
+			m := w.latest()
+			hasMarks, wantsGap := m.OriginalTotals().Counts.Inexact > 0, c.isInexact && setting == "fold=all"
+			if hasMarks != c.isInexact || m.HasDoubt(manifest.DoubtLogGap) != wantsGap || len(m.LatentGaps) > 0 {
+				t.Errorf("%s, %s: marks: %t, doubts: %v, gaps: %v", name, setting, hasMarks, m.Doubts, m.LatentGaps)
 			}
-			if m := w.latest(); m.HasDoubt(manifest.DoubtLogGap) != (c.want != "") {
-				t.Errorf("%s, %s: the doubts are %v", name, use, m.Doubts)
+			if setting != "fold=all" {
+				w.wantLostValue(name+", "+setting, false)
 			}
-		}
-		for _, setting := range []string{"fold=last", "order=event_time"} {
-			w := newWorld(t, setting)
-			addHistory(w)
-			importEvents(w)
-			wantNoGap(w)
-			if got := w.latest().LastLogDoubt().Kind; got != c.want {
-				t.Errorf("%s, %s: the history gets the doubt %q, want %q", name, setting, got, c.want)
-			}
-		}
-	}
-}
-
-func TestAResendUnderFoldFirstIsComparedWithTheLastValue(t *testing.T) {
-	w := newWorld(t, "fold=first")
-	w.changes(changeLine("c", 1, `{"doc":"a"}`, 1))
-	for _, isResent := range []bool{false, true} {
-		w.changes(changeLine("u", 1, `{"doc":`+notSent+`}`, 2), changeLine("u", 1, `{"doc":"b"}`, 3))
-		if gaps := w.latest().LatentGaps; (gaps[manifest.ForEvents] != "") != isResent {
-			t.Errorf("resent: %t, and the gaps are %v", isResent, gaps)
 		}
 	}
 }
@@ -237,24 +186,24 @@ func TestAValueThatIsInheritedAfterARestoreIsInexact(t *testing.T) {
 }
 
 func TestAKeyUpdateThatOvertakesChangesOfItsOldKeyIsADoubt(t *testing.T) {
-	const insert = `{"key":{"id":2},"properties":[{"key":"__debezium.oldkey","value":"{\"id\":1}"}],"value":{"op":"c","after":{"doc":` + notSent + `}}}`
 	update, deleted := changeLine("u", 1, `{"doc":"b"}`, 2), changeLine("d", 1, "null", 3)
 	movesOn := []string{changeLine("d", 2, "null", 4), `{"key":{"id":2},"value":null}`, changeLine("c", 3, `{"doc":`+notSent+`}`, 4)}
 	for _, c := range []struct {
 		after   []string
 		isDoubt bool
 	}{
-		{nil, true}, {[]string{update, deleted}, true}, {[]string{deleted}, false},
+		{[]string{update, deleted}, true}, {[]string{deleted}, true},
 		{slices.Concat(movesOn, []string{update, deleted}), true},
 		{slices.Concat([]string{update, deleted}, movesOn), true},
 		{slices.Concat(movesOn[:2], []string{update, deleted}, movesOn[2:]), true},
-		{slices.Concat(movesOn, []string{deleted}), false},
+		{slices.Concat(movesOn[:2], []string{deleted}), false},
 		{[]string{update, deleted, changeLine("u", 2, `{"doc":`+notSent+`}`, 4)}, true},
 		{[]string{update, deleted, changeLine("u", 2, `{"doc":"c"}`, 4)}, false},
 	} {
 		w := newWorld(t)
 		w.changes(changeLine("c", 1, `{"doc":"a"}`, 1))
-		w.must(w.as(format.NDJSON, []byte(text(append([]string{insert}, c.after...))), changeEvents))
+		w.must(w.as(format.NDJSON, []byte(movesDoc(1, 2, 3)), changeEvents))
+		w.changes(c.after...)
 		w.wantLostValue(fmt.Sprint(c.after), c.isDoubt)
 	}
 }
@@ -283,9 +232,13 @@ func TestALostValueIsADoubtUntilItsRowIsWholeAgain(t *testing.T) {
 	}
 	w.changes(many...)
 	w.changes(changeLine("r", 10, `{"doc":"a"}`, 2))
-	w.wantLostValue("more rows than the doubt names", true)
 	w.changes(`{"key":{"id":11},"value":{"op":"r","after":{"doc":"a"},"source":{"snapshot":"last"}}}`)
-	w.wantLostValue("after a snapshot", false)
+	w.wantLostValue("after a snapshot that has lacked rows", true)
+	for id := range many {
+		many[id] = changeLine("r", 10+id, `{"doc":"a"}`, 2)
+	}
+	w.changes(many...)
+	w.wantLostValue("after all rows", false)
 
 	w.must(w.as(format.Debezium, []byte(lacking(999)), func(s *ingest.Settings) { s.Format.Drop = []string{"doc", "n"} }))
 	w.wantLostValue("a column that is dropped", false)
@@ -378,8 +331,6 @@ func TestASnapshotClearsALostValueOnlyIfItReplacesTheRow(t *testing.T) {
 		w := newWorld(t, setting)
 		w.changes(changeLine("u", 1, `{"doc":`+notSent+`}`, 1))
 		w.changes(snapshot)
-		if w.latest().HasDoubt(manifest.DoubtLostValue) != isLost {
-			t.Errorf("%s: the rows %v have the doubts %v", setting, w.state(), w.latest().Doubts)
-		}
+		w.wantLostValue(setting, isLost)
 	}
 }

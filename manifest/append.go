@@ -55,8 +55,10 @@ type Append struct {
 	// a doubt that a snapshot settles must not be raised for a record in the middle of the segments.
 	Snapshots []SnapshotStep
 
-	LostValues LostValues  // is applied after Snapshots
-	LastDelete DeleteEvent // see Manifest.LastDelete
+	LostValues LostValues // is applied after Snapshots
+
+	// Deprecated: see DeleteEvent.
+	LastDelete DeleteEvent
 
 	// CopiedFrom is the version from whose rows the segments have values, if they have any. The append conflicts with
 	// each later erasure, so that it cannot bring an erased value back.
@@ -66,12 +68,6 @@ type Append struct {
 	// Aborts are those of the new markers.
 	Transactions []txnfilter.Interval
 	Aborts       []txnfilter.Abort
-}
-
-// DeleteEvent identifies a delete of a change stream. The zero value is none.
-type DeleteEvent struct {
-	LogPosition int64           `json:"log_position,string"` // in the database
-	Key         segments.Digest `json:"key"`
 }
 
 func (Append) kind() string { return "append" }
@@ -101,12 +97,10 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if err := e.setPostgres(m); err != nil {
 		return err
 	}
-	if err := e.Settles.apply(ctx, m); err != nil {
-		return err
-	}
+	m.settle(e.Settles)
 	m.raise(e.Doubts)
 	m.followSnapshots(e.Snapshots)
-	e.LostValues.apply(m)
+	e.LostValues.applyRows(m)
 	var producers []change[Producer]
 	for _, p := range e.Producers {
 		producers = append(producers, put(p))

@@ -58,6 +58,7 @@ func apply(ctx context.Context, base *Manifest, c Change) (*Manifest, error) {
 		if e, isAppend := c.Edit.(Append); isAppend {
 			m.noteGaps(base, e)
 		}
+		m.followMarks(ctx, base, c.Edit)
 		m.raiseLatentGaps()
 		err = m.guardHistory(base, c.Edit)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -27,6 +28,12 @@ type Erasure struct {
 
 	// In is the version that the erasure has made. It is 0 if release 4eccab7 or an earlier one has made it.
 	In Version `json:"in,string,omitempty"`
+
+	// WasDeleted says that the last erased message was a delete from Postgres. So any row that the database has later is a new one.
+	WasDeleted bool `json:"deleted,omitempty"`
+
+	// LeavesOtherKeys says that the same row may still be stored under another key.
+	LeavesOtherKeys bool `json:"other_keys,omitempty"`
 }
 
 func (e Erasure) key() key      { return digestKey(e.Digest[:]) }
@@ -123,7 +130,35 @@ func (e Erase) apply(ctx context.Context, m *Manifest) error {
 		keys = append(keys, put(k))
 	}
 	m.ErasedIn, m.ExpiredBefore = m.Version, m.Version
+	if err := m.recordMerged(ctx, e.Was); err != nil {
+		return err
+	}
 	return changeList(ctx, m, &m.lists.Erasures, "erasures", keys...)
+}
+
+// Each erasure records where the merged sources of its topic stood, in a source of its own. Other cursors do that themselves; see
+// Source.Erasures.
+func erasureSource(in Version) string { return fmt.Sprint("\x00erasure:", uint64(in)) }
+
+func (m *Manifest) recordMerged(ctx context.Context, was *Manifest) error {
+	text, err := json.Marshal(was.Merged)
+	if err != nil {
+		return err
+	}
+	return changeList(ctx, m, &m.lists.Sources, "sources", put(Source{Name: erasureSource(m.Version), Origin: string(text)}))
+}
+
+// MergedAt returns Merged as it was at an erasure. It reports false if an earlier release has made the erasure, and has
+// recorded no cursors.
+func (m *Manifest) MergedAt(ctx context.Context, e Erasure) (merged []Merged, isRecorded bool, _ error) {
+	stored, isRecorded, err := m.Source(ctx, erasureSource(e.In))
+	if err != nil || !isRecorded {
+		return nil, false, err
+	}
+	if err := json.Unmarshal([]byte(stored.Origin), &merged); err != nil {
+		return nil, false, fmt.Errorf("read the cursors at the erasure of version %d: %w: %w", e.In, ErrUnsupported, err)
+	}
+	return merged, true, nil
 }
 
 // Dropped yields the segments of m whose files next does not name. A file can be that of two segments.

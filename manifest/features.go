@@ -56,6 +56,7 @@ var features = []feature{
 	sortedSources,
 	doubts,
 	latentGaps,
+	inexactRows,
 	eventNanos,
 	timeUnit,
 	rebuilt,

@@ -113,26 +113,11 @@ func (m *Manifest) IsHistory() bool { return m.Origin.Topic != "" }
 func (m *Manifest) LastLogDoubt() LogDoubt {
 	last := m.History.LogDoubt
 	for _, d := range m.Doubts {
-		if d.Kind.isAboutLog() && d.Version > last.Version {
+		if d.isAboutLog() && d.Version > last.Version {
 			last = LogDoubt{d.Kind, d.Version}
 		}
 	}
 	return last
-}
-
-// isAboutLog reports whether the log may lack changes of the source, or have wrong ones.
-func (k DoubtKind) isAboutLog() bool {
-	switch k {
-	case DoubtFold: // a rebuild recomputes the history too
-		return false
-	case DoubtResync: // every long resync has it until its last commit
-		return false
-	case DoubtRestored: // the user has asked for these changes
-		return false
-	case DoubtDeleteColumn: // it ends by itself with the first delete, and nothing was wrong
-		return false
-	}
-	return true
 }
 
 // HasOffsets reports whether the tables of the topic have the partition and the offset that each row had in Kafka.

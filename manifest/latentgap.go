@@ -58,8 +58,12 @@ func (m *Manifest) noteGaps(base *Manifest, e Append) {
 	for use, reason := range e.LatentGaps {
 		m.LatentGaps = m.LatentGaps.With(reason, use)
 	}
-	if e.LostValues.IsLogInexact || e.Takeover != nil && e.Takeover.HasInexactRows {
+	if e.LostValues.IsLogInexact || (e.Takeover != nil && e.Takeover.HasInexactRows) {
 		m.noteInexactValues()
+	}
+	if e.Takeover != nil && e.Takeover.LogGap != "" {
+		m.noteGapForHistory(DoubtLogGap, e.Takeover.LogGap)
+		m.LatentGaps = m.LatentGaps.With(e.Takeover.LogGap, ForEvents)
 	}
 	if reason := m.gapOfResync(base, e); reason != "" {
 		unused := slices.DeleteFunc(slices.Clone(logUses), m.UsesLog)
@@ -68,18 +72,20 @@ func (m *Manifest) noteGaps(base *Manifest, e Append) {
 }
 
 func (m *Manifest) noteInexactValues() {
-	const reason = "an update did not send its large columns, and the topic may not have had the values that they had at that time"
-	uses := []LogUse{ForEvents}
-	if !m.UsesLog(ForFirstValues) { // under that fold, a first row that lacks a value has DoubtLostValue
-		uses = append(uses, ForFirstValues)
+	m.LatentGaps = m.LatentGaps.With(inexactReason, ForEvents)
+	if !m.UsesLog(ForFirstValues) { // the message was an update, so it has lost under that fold
+		m.LatentGaps = m.LatentGaps.With(inexactReason, ForFirstValues)
 	}
+	m.noteGapForHistory(DoubtLostValue, inexactReason)
+}
+
+// noteGapForHistory makes only the history suspect, if there is one. The rows of the main topic are right, so it stays healthy.
+func (m *Manifest) noteGapForHistory(kind DoubtKind, reason string) {
 	if m.Postgres == nil && m.History.State != HistoryNone {
-		// Connectors often resend events, so only the history becomes suspect, and the main topic stays healthy.
-		m.History.LogDoubt = LogDoubt{DoubtLostValue, m.Version}
-	} else {
-		uses = append(uses, ForHistory)
+		m.History.LogDoubt = LogDoubt{kind, m.Version}
+		return
 	}
-	m.LatentGaps = m.LatentGaps.With(reason, uses...)
+	m.LatentGaps = m.LatentGaps.With(reason, ForHistory)
 }
 
 // raiseLatentGaps turns the gaps that matter now into a doubt.

@@ -126,8 +126,7 @@ type Manifest struct {
 	// LastLog is the name of the source that has added offsets last, or empty.
 	LastLog string `json:"last_log,omitempty"`
 
-	// LastDelete is the last change event of the last append with rows, if that is a delete. It may be the first half of
-	// an update of a primary key. It is optional: one that is out of date matches no later event.
+	// Deprecated: see DeleteEvent.
 	LastDelete DeleteEvent `json:"last_delete,omitzero"`
 
 	// Merged are the sources that have all partitions of a topic of Kafka or Pulsar. The one that was committed last is at the end.

@@ -55,9 +55,7 @@ func (e Rebuild) apply(ctx context.Context, m *Manifest) error {
 	m.noteFold()
 	m.Unfolded = m.Settings.Fold == FoldAll
 	m.recordFolded()
-	if err := e.Settles.apply(ctx, m); err != nil {
-		return err
-	}
+	m.settle(e.Settles)
 	m.raise(e.Doubts)
 	if err := m.doubtLateRows(ctx); err != nil {
 		return err

@@ -3,6 +3,7 @@ package manifest
 import (
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -18,14 +19,13 @@ type Resending struct {
 	// IsReady is set once an event has shown that the next snapshot to end was read from its first row.
 	IsReady bool `json:"ready,omitzero"`
 
-	// Rows are the keys whose rows lack a value. Unless there are more than these, the doubt also ends when each has
-	// been written whole or deleted. As in an Erasure, a digest does not reveal its key.
+	// HasMarks says that all rows in doubt are marked (see marks.go). The doubt then ends when the table has no such row.
+	HasMarks bool `json:"marks,omitzero"`
+
+	// Rows are some keys for which an earlier release has raised DoubtLostValue. As in an Erasure, a digest does not reveal its key.
 	Rows        []segments.Digest `json:"rows,omitempty"`
 	HasMoreRows bool              `json:"more_rows,omitzero"`
 }
-
-// maxLostRows bounds Resending.Rows, which each version repeats.
-const maxLostRows = 100
 
 // SnapshotStep is what some consecutive events of an Append say about the snapshots of their stream.
 type SnapshotStep struct {
@@ -33,6 +33,10 @@ type SnapshotStep struct {
 	IsEnd bool
 
 	Time segments.Millis // the latest publish time of these events
+
+	// HasKeptRows says that a row of the snapshot has lost against a stored row, as under fold=first. The other fields of such a
+	// step have no meaning.
+	HasKeptRows bool
 }
 
 // followSnapshots settles the doubts that a complete snapshot has repaired.
@@ -40,24 +44,29 @@ func (m *Manifest) followSnapshots(steps []SnapshotStep) {
 	if len(steps) == 0 || len(m.Doubts) == 0 {
 		return
 	}
-	replacesRows := m.Settings.Fold != FoldFirst
-	var left []Doubt
-	for _, d := range m.Doubts {
-		isRepaired := false
-		if d.Kind == DoubtBeginning || d.Kind == DoubtLostValue && replacesRows || d.Kind == DoubtReusedColumn {
-			d.Resending, isRepaired = d.Resending.after(steps)
+	hasKeptRows := slices.ContainsFunc(steps, func(s SnapshotStep) bool { return s.HasKeptRows })
+	settle := Settle{Through: m.Version}
+	m.Doubts = slices.Clone(m.Doubts)
+	for i := range m.Doubts {
+		d := &m.Doubts[i]
+		if !d.isRepairedBy(repairs.Report{Job: repairs.ConnectorSnapshot, KeptRows: hasKeptRows}, m) {
+			d.Resending.IsReady = d.Resending.IsReady && !hasKeptRows // only a later snapshot can count
+			continue
 		}
-		if !isRepaired {
-			left = append(left, d)
+		next, isComplete := d.Resending.after(steps)
+		d.Resending = next
+		if isComplete {
+			settle.Kinds = append(settle.Kinds, d.Kind)
 		}
 	}
-	m.Doubts = left
+	m.settle(settle)
 }
 
 // after returns the state after some steps, and reports whether they have completed a snapshot.
 func (r Resending) after(steps []SnapshotStep) (_ Resending, isComplete bool) {
 	for _, step := range steps {
 		switch {
+		case step.HasKeptRows:
 		case step.IsEnd && r.IsReady:
 			return r, true
 		case !step.IsEnd && (r.NotBefore == 0 || step.Time >= r.NotBefore):
@@ -70,51 +79,10 @@ func (r Resending) after(steps []SnapshotStep) (_ Resending, isComplete bool) {
 // join returns the state after another case of the doubt.
 func (r Resending) join(next Resending) Resending {
 	next.NotBefore = max(r.NotBefore, next.NotBefore)
+	next.HasMarks = r.HasMarks && next.HasMarks
 	next.Rows, next.HasMoreRows = slices.Concat(r.Rows, next.Rows), r.HasMoreRows || next.HasMoreRows
 	if next.HasMoreRows || len(next.Rows) > maxLostRows {
 		next.Rows, next.HasMoreRows = nil, true // only a snapshot can settle the doubt now
 	}
 	return next
-}
-
-// LostValues is what the rows of an Append change about the doubt DoubtLostValue.
-type LostValues struct {
-	Repaired []segments.Digest // keys of Manifest.LostRows that are whole or deleted now
-	Rows     []segments.Digest // other keys, whose rows lack a value now
-	Reason   string            // of the doubt, if there are Rows
-
-	// IsLogInexact says that a message lacks a value or may have a wrong one. It stays in the log, even if its row is repaired.
-	IsLogInexact bool
-}
-
-// Doubts returns the doubt that is raised, if any.
-func (e LostValues) Doubts() []Doubt {
-	if len(e.Rows) == 0 {
-		return nil
-	}
-	// An update is outside of snapshots, so the next one is read from its first row.
-	return []Doubt{{Kind: DoubtLostValue, Reason: e.Reason, Resending: Resending{IsReady: true, Rows: e.Rows}}}
-}
-
-// LostRows returns the keys whose rows must be repaired to end the doubt DoubtLostValue, if these are known.
-func (m *Manifest) LostRows() []segments.Digest {
-	for _, d := range m.Doubts {
-		if d.Kind == DoubtLostValue {
-			return d.Resending.Rows
-		}
-	}
-	return nil
-}
-
-func (e LostValues) apply(m *Manifest) {
-	if len(e.Repaired) > 0 && len(m.LostRows()) > 0 {
-		left := slices.DeleteFunc(slices.Clone(m.LostRows()), func(key segments.Digest) bool { return slices.Contains(e.Repaired, key) })
-		i := slices.IndexFunc(m.Doubts, func(d Doubt) bool { return d.Kind == DoubtLostValue })
-		m.Doubts = slices.Clone(m.Doubts)
-		m.Doubts[i].Resending.Rows = left
-		if len(left) == 0 {
-			m.Doubts = slices.Delete(m.Doubts, i, i+1)
-		}
-	}
-	m.raise(e.Doubts())
 }

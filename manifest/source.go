@@ -29,6 +29,9 @@ type Source struct {
 	// GoneSince is when a file whose state this is was first found to be gone, or zero.
 	GoneSince time.Time `json:"gone_since,omitzero"`
 
+	// Erasures says how many Lines the source had at the erasures of its topic. It is optional: without it, all lines count as older.
+	Erasures string `json:"erasures,omitempty"`
+
 	Log *Log `json:"log,omitempty"` // nil if its lines are not offsets
 }
 

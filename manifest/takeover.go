@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/checkpoints"
 )
 
 // Takeover gives a topic the cursors of another one, which has just read the same source from its beginning. It is part of
@@ -24,7 +26,10 @@ type Takeover struct {
 	// Erasures are copies of erasures for the keys that the erased rows have now, if these differ.
 	Erasures []Erasure
 
-	// HasInexactRows says that rows were copied from a log with inexact events; see LostValues.IsLogInexact.
+	// LogGap says why the log may lack changes that the other topic has read, or have them in another order. It may be empty.
+	LogGap string
+
+	// Deprecated: copied rows keep their marks. HasInexactRows acts as LostValues.IsLogInexact does.
 	HasInexactRows bool
 }
 
@@ -69,11 +74,18 @@ func (e *Takeover) sources(ctx context.Context, m *Manifest) (map[string]Source,
 		if s.Name == typesSource {
 			continue
 		}
+		known, isKnown, err := m.Source(ctx, s.Name)
+		if err != nil {
+			return nil, err
+		}
+		s.Erasures = known.Erasures
+		if s.Log == nil && s.Origin != known.Origin {
+			s.Erasures = checkpoints.Rewritten(known.Erasures)
+		}
+		if s.Log != nil && s.Lines > known.Lines && isKnown {
+			s.Erasures = checkpoints.Advance(s.Erasures, uint64(m.ErasedIn), known.Lines)
+		}
 		if isExport := strings.HasSuffix(s.Name, "=") && s.Last == (Fingerprint{}); isExport {
-			_, isKnown, err := m.Source(ctx, s.Name)
-			if err != nil {
-				return nil, err
-			}
 			if isKnown {
 				continue
 			}
@@ -82,10 +94,6 @@ func (e *Takeover) sources(ctx context.Context, m *Manifest) (map[string]Source,
 			s.Origin = files + " #1 ^0"
 		}
 		if s.Log != nil {
-			known, _, err := m.Source(ctx, s.Name)
-			if err != nil {
-				return nil, err
-			}
 			s.Log = new(*s.Log)
 			s.Log.Ledger = -1 // that of the other topic means nothing here
 			if known.Log != nil {

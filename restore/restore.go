@@ -10,7 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/replay"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -156,42 +157,61 @@ func run(ctx context.Context, t *manifest.Topic, s Settings, find func(*manifest
 	if err != nil {
 		return Result{}, err
 	}
+	join := reconcile.NewJoin(t.Hasher(), fold.Of(newest.Snapshot().Settings), 0)
+	defer join.Close()
+	if err := findDifferences(ctx, t, newest, earlier, join, &result); err != nil {
+		return Result{}, err
+	}
+	hasChanges := result.Values+result.Deletes > 0
+	result.IsSuspect = hasChanges && binding != ""
+	if s.DryRun {
+		result.State = Planned
+		return result, nil
+	}
+	if !hasChanges {
+		return result, nil
+	}
 	var doubts doubt.Pending
-	appending, stop := context.WithCancel(ctx)
-	defer stop()
-	changes := func(yield func(segments.Message) bool) {
-		for m, changeErr := range differences(ctx, t, newest, earlier, &result) {
-			if err = changeErr; err != nil {
-				stop() // the segment that is being written must not be committed
+	for _, d := range earlier.doubts { // they come back with the rows that they were about
+		if !d.Resending.HasMarks { // marked rows raise theirs themselves
+			doubts.Raise(d.Kind, "%s", d.Reason)
+		}
+	}
+	if result.IsSuspect {
+		doubts.Raise(manifest.DoubtRestored, "a restore has given rows earlier values, which their source no longer has")
+	}
+	result.State = Restored
+	result.Version, err = appendDifferences(ctx, t, join, ingest.Settings{Writer: s.Writer, Skip: newerThan(t, newest.Snapshot()), Doubts: &doubts})
+	if err != nil {
+		return Result{}, err
+	}
+	return result, nil
+}
+
+func appendDifferences(ctx context.Context, t *manifest.Topic, join *reconcile.Join, s ingest.Settings) (manifest.Version, error) {
+	next, err := join.Differences(ctx)
+	if err != nil {
+		return 0, err
+	}
+	appending, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	messages := func(yield func(segments.Message) bool) {
+		var d reconcile.Difference
+		for err := next(&d); err != io.EOF; err = next(&d) {
+			if err != nil {
+				stop(err) // the segment that is being written must not be committed
 				return
 			}
-			if binding != "" && !result.IsSuspect {
-				result.IsSuspect = true
-				doubts.Raise(manifest.DoubtRestored, "a restore has given rows earlier values, which their source no longer has")
-			}
-			if !yield(m) {
+			if !yield(d.Clone()) {
 				return
 			}
 		}
 	}
-	if s.DryRun {
-		changes(func(segments.Message) bool { return true })
-		result.State = Planned
-		return result, err
+	added, err := ingest.Append(appending, t, messages, s)
+	if cause := context.Cause(appending); cause != nil && ctx.Err() == nil {
+		return 0, cause
 	}
-	for _, d := range earlier.doubts { // they come back with the rows that they were about
-		doubts.Raise(d.Kind, "%s", d.Reason)
-	}
-	added, appendErr := ingest.Append(appending, t, changes, ingest.Settings{Writer: s.Writer, Skip: newerThan(t, newest.Snapshot()), Doubts: &doubts})
-	switch {
-	case err != nil:
-		return Result{}, err
-	case appendErr != nil:
-		return Result{}, appendErr
-	case result.Values+result.Deletes > 0:
-		result.State, result.Version = Restored, added.Version
-	}
-	return result, nil
+	return added.Version, err
 }
 
 // newerThan tells which messages are left out: those whose key has a message that is newer than base.
@@ -216,34 +236,42 @@ func newerThan(t *manifest.Topic, base *manifest.Manifest) func(context.Context,
 // chunk is how many keys are looked up at once.
 const chunk = 1000
 
-// differences yields the messages that give the keys their former values again, and counts the keys.
-func differences(ctx context.Context, t *manifest.Topic, newest *readerlib.Reader, earlier state, counts *Result) iter.Seq2[segments.Message, error] {
-	u := undo{newest.Snapshot().Settings, segments.InstantOf(t.Now().Add(clockSkew)), counts}
-	return func(yield func(segments.Message, error) bool) {
-		for keys := range slices.Chunk(earlier.keys, chunk) {
-			var present []segments.Null[segments.Message]
-			former, err := earlier.get(ctx, keys)
-			if err == nil {
-				present, err = newest.Winners(ctx, keys)
-			}
-			if err == nil {
-				err = forget(ctx, t, newest.Snapshot(), former)
-			}
-			for i := 0; err == nil && i < len(keys); i++ {
-				var messages []segments.Message
-				messages, err = u.messages(keys[i], former[i].V, present[i])
-				for _, m := range messages {
-					if !yield(m, nil) {
-						return
-					}
-				}
-			}
+// findDifferences emits the messages that give the keys their former values again, and counts the keys. It looks up only the keys
+// that may have changed.
+func findDifferences(ctx context.Context, t *manifest.Topic, newest *readerlib.Reader, earlier state, join *reconcile.Join, counts *Result) error {
+	var number uint64
+	for keys := range slices.Chunk(earlier.keys, chunk) {
+		former, err := earlier.get(ctx, keys)
+		if err != nil {
+			return err
+		}
+		present, err := newest.Winners(ctx, keys)
+		if err != nil {
+			return err
+		}
+		for i, key := range keys {
+			erasure, _, err := reconcile.Erasure(ctx, newest.Snapshot(), t.Hasher(), key)
 			if err != nil {
-				yield(segments.Message{}, err)
-				return
+				return err
+			}
+			was := former[i].V
+			if !former[i].Valid || erasure.Has(was.Position) {
+				was = segments.Message{Key: key, Kind: segments.KindTombstone}
+			}
+			number++
+			if err := errors.Join(join.AddWanted(&was, number, nil), join.AddStored(&present[i].V)); err != nil {
+				return err
 			}
 		}
 	}
+	u := undo{newest.Snapshot().Settings, segments.InstantOf(t.Now().Add(clockSkew)), counts}
+	return join.Each(ctx, func(present, was *reconcile.State) error {
+		isChanged, err := u.decide(&present.Message, &was.Message)
+		if isChanged {
+			_, err = join.Overwrite(reconcile.Place{Number: was.Number}, &present.Message, &was.Message)
+		}
+		return err
+	})
 }
 
 // clockSkew is how far an event time may be ahead without being in the future.
@@ -256,61 +284,37 @@ type undo struct {
 	counts   *Result
 }
 
-// messages returns those that give a key the value of was, which may be nil. present may be a tombstone.
-func (u undo) messages(key []byte, was segments.Message, present segments.Null[segments.Message]) ([]segments.Message, error) {
+// decide reports whether a key that holds one message must get another one again, and counts it. Either may be a tombstone.
+func (u undo) decide(present, was *segments.Message) (isChanged bool, _ error) {
 	rule := fold.Of(u.settings)
-	m := segments.Message{Key: key, Value: was.Value, EventTime: was.EventTime, EventNanos: was.EventNanos, OrderingKey: was.OrderingKey, Properties: was.Properties}
-	isAhead := fold.Later(u.future, fold.Rank(&was)).Before(fold.Rank(&present.V))
-	if rule.ByEvent() { // it replaces the present message, but not those that are newer than that
-		fold.SetRank(&m, fold.Later(fold.Rank(&m), fold.Rank(&present.V)))
-		if isAhead {
-			u.counts.Ahead++
-			u.counts.AheadUntil = max(u.counts.AheadUntil, m.EventTime.V)
-		}
+	isAhead := fold.Later(u.future, fold.Rank(was)).Before(fold.Rank(present))
+	if rule.ByEvent() && isAhead { // the restored row gets that time, or it would lose
+		u.counts.Ahead++
+		u.counts.AheadUntil = max(u.counts.AheadUntil, present.EventTime.V)
 	}
 	switch {
-	case isSame(&m, &present.V) && (!isAhead || rule.ByEvent()):
-		return nil, nil
-	case m.Value == nil:
+	case isSame(was, present) && (!isAhead || rule.ByEvent()):
+		return false, nil
+	case !fold.HasValue(was):
 		u.counts.Deletes++
-		m.Kind = segments.KindTombstone
-	case fold.Deletes(&m, u.settings.EmptyIsTombstone):
-		return nil, fmt.Errorf("%w: key %q had an empty value, which would delete it now; set empty_is_tombstone=false, and restore again", manifest.ErrSetting, key)
+	case fold.Deletes(was, u.settings.EmptyIsTombstone):
+		return false, fmt.Errorf("%w: key %q had an empty value, which would delete it now; set empty_is_tombstone=false, and restore again", manifest.ErrSetting, was.Key)
 	default:
 		u.counts.Values++
 	}
-	held := fold.NoValue()
-	if present.Valid {
-		held = present.V
-	}
-	return rule.Overwrite(&held, &m), nil
+	return true, nil
 }
 
-// forget removes the messages that were erased since.
-func forget(ctx context.Context, t *manifest.Topic, newest *manifest.Manifest, former []segments.Null[segments.Message]) error {
-	for i, m := range former {
-		if !m.Valid {
-			continue
-		}
-		erasure, _, err := newest.Erasure(ctx, t.Hasher().Digest(m.V.Key))
-		if err != nil {
-			return err
-		}
-		if erasure.Has(m.V.Position) {
-			former[i] = segments.Null[segments.Message]{}
-		}
-	}
-	return nil
+// isSame reports whether an earlier message says the same of its key as the present one. Unlike an export, a restore also brings
+// back the order of columns, and removes properties.
+func isSame(was, present *segments.Message) bool {
+	outcome := reconcile.Compare(present, was)
+	return outcome == reconcile.NoRow ||
+		(outcome == reconcile.Unchanged && bytes.Equal(was.Value, present.Value) && slices.EqualFunc(was.Properties, present.Properties, isSameProperty))
 }
 
-// isSame reports whether a new message says the same of its key as the present one.
-func isSame(m, present *segments.Message) bool {
-	if hasNone := present.Value == nil || present.Kind == segments.KindTombstone; hasNone || m.Value == nil {
-		return hasNone && m.Value == nil
-	}
-	return bytes.Equal(m.Value, present.Value) && slices.EqualFunc(m.Properties, present.Properties, func(a, b segments.Property) bool {
-		return a.Key == b.Key && bytes.Equal(a.Value, b.Value) && (a.Value == nil) == (b.Value == nil)
-	})
+func isSameProperty(a, b segments.Property) bool {
+	return a.Key == b.Key && bytes.Equal(a.Value, b.Value) && (a.Value == nil) == (b.Value == nil)
 }
 
 // ofVersion returns the state of the version that old reads.

@@ -20,6 +20,8 @@ type columns struct {
 	rows       int
 	properties int
 	nanos      []byte // Message.EventNanos, through the last row in which that is not 0
+
+	changes []rowChange // through the last row that has an id or is inexact
 }
 
 // The arrays inside the column of properties follow it.
@@ -77,6 +79,10 @@ func (c *columns) add(m *Message) {
 		if m.EventNanos != 0 {
 			c.nanos = little.AppendUint32(padded(c.nanos, nanosBytes*row), uint32(m.EventNanos))
 		}
+	}
+	if m.Change != (ChangeID{}) || m.Exactness != Exact {
+		c.changes = append(c.changes, make([]rowChange, row-len(c.changes))...)
+		c.changes = append(c.changes, rowChange{m.Change, m.Exactness})
 	}
 	if m.Producer.Valid {
 		addText(&a[columnProducer], row, m.Producer.V)
@@ -240,6 +246,7 @@ func (c *columns) reset() {
 		*b = buffers{field: b.field, valid: b.valid[:0], offsets: b.offsets[:0], data: b.data[:0]}
 	}
 	c.rows, c.properties, c.nanos = 0, 0, c.nanos[:0]
+	c.changes = c.changes[:0]
 }
 
 // batch ends the record batch of the rows so far. It is valid until the next row is added.

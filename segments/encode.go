@@ -119,6 +119,11 @@ func encode(c *columns, size int64, compression Compression, window int, layout 
 	if size > reusedBytes {
 		e.body = *bytes.NewBuffer(make([]byte, 0, size+size/64)) // pages that are never written cost nothing
 	}
+	if len(c.changes) > 0 {
+		if err := e.addChangeList(c.changes, c.rows, codec); err != nil {
+			return nil, err
+		}
+	}
 	for i := range arrayCount {
 		if i == headerColumns {
 			out.payload = len(out.places)

@@ -57,6 +57,8 @@ type Counts struct {
 	Aborts     int64 `json:"aborts"`
 	Keyless    int64 `json:"keyless"`
 	InTxn      int64 `json:"in_txn"`
+
+	Inexact int64 `json:"inexact,omitempty"` // messages that are not Exact
 }
 
 // Add adds d to c.
@@ -67,6 +69,7 @@ func (c *Counts) Add(d Counts) {
 	c.Aborts += d.Aborts
 	c.Keyless += d.Keyless
 	c.InTxn += d.InTxn
+	c.Inexact += d.Inexact
 }
 
 // Rows is the number of rows of any kind.

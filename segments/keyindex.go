@@ -73,6 +73,7 @@ func (e *entry) hasLowerDigest(than *entry) bool {
 type indexPart struct {
 	entries    []entry // in order of row
 	tombstones []uint32
+	inexact    []uint32
 }
 
 // add notes a row of the segment. Its key is nil if it has none.
@@ -217,6 +218,12 @@ func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo
 	}
 	if filter != nil {
 		h.Filter = headFilter{Offset: end, Bytes: int64(len(filter)), CRC: crc32c(filter)}
+	}
+
+	var err error
+	h.Inexact, err = storeInexact(parts)
+	if err != nil {
+		return nil, IndexInfo{}, fmt.Errorf("write inexact rows: %w", err)
 	}
 
 	text, err := h.marshal()

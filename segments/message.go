@@ -178,6 +178,12 @@ type Message struct {
 	// EventNanos is the part of the event time below a millisecond, from 0 to 999,999. It orders messages with the same
 	// EventTime, and is ignored without one.
 	EventNanos int32
+
+	// Exactness stays with the value wherever that is copied. A message that is not Exact is called marked.
+	Exactness Exactness
+
+	// Change identifies the change event that the message was made of. It is zero for all other messages.
+	Change ChangeID
 }
 
 // Clone returns a copy that shares no memory with m.
@@ -214,6 +220,8 @@ func (m *Message) check(cols Columns) error {
 		return fmt.Errorf("a row outside a batch has batch size %d, want 1", m.BatchSize)
 	case p.Batch >= 0 && p.Batch >= m.BatchSize:
 		return fmt.Errorf("batch index %d is outside a batch of %d", p.Batch, m.BatchSize)
+	case m.Exactness > Guessed:
+		return fmt.Errorf("exactness %d is none of 0 to 2", m.Exactness)
 	case uint32(m.EventNanos) >= NanosPerMilli:
 		return fmt.Errorf("its event time has %d nanoseconds within a millisecond", m.EventNanos)
 	}

@@ -108,6 +108,9 @@ func (r *reindexer) note(rows *Rows) Block {
 	b := Block{FirstRow: r.rows, Rows: uint32(rows.Len()), First: rows.Position(0), Last: rows.Position(rows.Len() - 1), MaxPublish: rows.PublishTime(0)}
 	for i := range rows.Len() {
 		r.index.add(&r.hasher, rows.Key(i), rows.Kind(i), r.rows)
+		if rows.changes != nil && rows.changes[i].exactness != Exact {
+			r.index.inexact = append(r.index.inexact, r.rows)
+		}
 		b.MaxPublish = max(b.MaxPublish, rows.PublishTime(i))
 		r.rows++
 	}

@@ -36,6 +36,8 @@ type Rows struct {
 	epoch                 *array.Int32
 	nanos                 []int32 // nil if the segment has no such column. It is not a part of batch
 
+	changes []rowChange // nil if the block has no change list
+
 	// Only where the payload was read. Row i has the properties in table from
 	// offset i to i+1.
 	value      *array.Binary
@@ -151,6 +153,9 @@ func (r *Rows) fill(i int, m *Message) {
 	m.Position, m.BatchSize, m.Kind = r.Position(i), r.batchSize[i], r.Kind(i)
 	m.Key, m.OrderingKey, m.Txn = r.Key(i), bytesAt(r.orderingKey, i), r.Txn(i)
 	m.PublishTime, m.EventTime, m.EventNanos = r.PublishTime(i), r.EventTime(i), r.EventNanos(i)
+	if r.changes != nil {
+		m.Change, m.Exactness = r.changes[i].id, r.changes[i].exactness
+	}
 	if r.producer.IsValid(i) {
 		m.Producer = Some(r.producer.Value(i))
 	}
@@ -209,7 +214,7 @@ func (r *Rows) WithValues(values map[int][]byte) (*Rows, error) {
 	columns[valueColumn] = b.NewArray()
 	with, err := newRows(array.NewRecordBatch(r.batch.Schema(), columns, r.batch.NumRows()), r.cols)
 	if err == nil {
-		with.first, with.nanos = r.first, r.nanos
+		with.first, with.nanos, with.changes = r.first, r.nanos, r.changes
 	}
 	return with, err
 }
@@ -227,14 +232,23 @@ func (r *Rows) Pick(picked []int) arrow.RecordBatch {
 // subset is the picked rows, in memory of their own.
 func (r *Rows) subset(picked []int) (*Rows, error) {
 	rows, err := newRows(r.copyOf(picked), r.cols)
-	if err != nil || r.nanos == nil {
-		return rows, err
+	if err != nil {
+		return nil, err
 	}
-	rows.nanos = make([]int32, len(picked))
-	for n, i := range picked {
-		rows.nanos[n] = r.nanos[i]
-	}
+	rows.nanos, rows.changes = pickOptional(r.nanos, picked), pickOptional(r.changes, picked)
 	return rows, nil
+}
+
+// pickOptional copies some values of a column that is nil if the block lacks it.
+func pickOptional[T any](column []T, picked []int) []T {
+	if column == nil {
+		return nil
+	}
+	values := make([]T, len(picked))
+	for n, i := range picked {
+		values[n] = column[i]
+	}
+	return values
 }
 
 // copyOf is Pick in memory of its own.
@@ -396,5 +410,9 @@ func (d decoding) rows(m message, body []byte) (rows *Rows, err error) {
 		return nil, err
 	}
 	rows.nanos, rows.shapes = nanos, shapes
+	rows.changes, err = loadChangeList(m, body, rows.Len())
+	if err != nil {
+		return nil, err
+	}
 	return rows, nil
 }

@@ -41,6 +41,9 @@ func (t *tally) add(m *Message) {
 	if m.Txn.Valid && !m.Kind.IsMarker() {
 		t.counts.InTxn++
 	}
+	if m.Exactness != Exact {
+		t.counts.Inexact++
+	}
 }
 
 // fill puts the sums into info.

@@ -21,7 +21,7 @@ import (
 // the memory of one. Each batch is checked against its own checksum before it
 // is decoded; the digest of the whole is known at the end.
 func (f *File) Verify(ctx context.Context) error {
-	v := verifier{File: f, sum: sha256.New(), keyed: roaring.New(), tombstones: roaring.New()}
+	v := verifier{File: f, sum: sha256.New(), keyed: roaring.New(), tombstones: roaring.New(), inexact: roaring.New()}
 	if err := v.data(ctx); err != nil {
 		return err
 	}
@@ -35,6 +35,7 @@ type verifier struct {
 	tally      tally
 	keyed      *roaring.Bitmap
 	tombstones *roaring.Bitmap
+	inexact    *roaring.Bitmap
 }
 
 // read reads e of the segment and adds it to the digest.
@@ -102,6 +103,9 @@ func (v *verifier) count(rows *Rows, b Block) error {
 		if m.Kind == KindTombstone {
 			v.tombstones.Add(row)
 		}
+		if m.Exactness != Exact {
+			v.inexact.Add(row)
+		}
 		newest = max(newest, m.PublishTime)
 	}
 	if newest != b.MaxPublish {
@@ -137,6 +141,13 @@ func (v *verifier) index(ctx context.Context) error {
 	}
 	if !tombstones.Equals(v.tombstones) {
 		return v.corrupt(fmt.Errorf("key index has %d tombstones, want %d", tombstones.GetCardinality(), v.tombstones.GetCardinality()))
+	}
+	inexact, err := v.Inexact()
+	if err != nil {
+		return err
+	}
+	if !inexact.Equals(v.inexact) {
+		return v.corrupt(fmt.Errorf("key index has %d inexact rows, want %d", inexact.GetCardinality(), v.inexact.GetCardinality()))
 	}
 	return nil
 }

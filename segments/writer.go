@@ -211,6 +211,11 @@ func (w *Writer) encode(b *batch, isOnly bool) {
 	for i := range c.rows {
 		b.index.add(&w.hasher, keys.text(i), c.kind(i), b.FirstRow+uint32(i))
 	}
+	for i, change := range c.changes {
+		if change.exactness != Exact {
+			b.index.inexact = append(b.index.inexact, b.FirstRow+uint32(i))
+		}
+	}
 	if b.columns = nil; b.bytes <= reusedBytes {
 		c.reset()
 		freeColumns.Put(c)

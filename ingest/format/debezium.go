@@ -101,6 +101,10 @@ func (d *eventDecoder) interpret(c *change) error {
 		c.changedAt = *e.Source.Time
 	}
 	c.event = eventKindOf(e.Op, e.Source.Snapshot)
+	isOfPostgres := e.Source.Connector == nil || string(e.Source.Connector) == `"postgresql"`
+	if isOfPostgres {
+		c.identify(e.Op, e.Source.LSN)
+	}
 	switch e.Op {
 	case "c", "r", "u":
 		if !isNull(e.After) {
@@ -133,6 +137,15 @@ func (d *eventDecoder) interpret(c *change) error {
 	return fmt.Errorf("op %q is none of c, r, u, d, t, m", e.Op)
 }
 
+// identify gives the message of a streamed event its change id. Only the LSN of Postgres is known to tell one change from another,
+// and to stay the same when an event is sent again.
+func (c *change) identify(op string, lsn jsontext.Value) {
+	isStreamed := c.event == StreamedEvent || op == "t"
+	if n := wholeNumber(lsn); isStreamed && n != 0 {
+		c.message.Change = segments.ChangeID{Time: c.changedAt, LSN: n}
+	}
+}
+
 // tombstone decodes a null value, which deletes its key. In a table without a primary key, a null without a key
 // follows each delete and says nothing more.
 func (d *eventDecoder) tombstone(c *change) error {
@@ -161,7 +174,9 @@ func (d *eventDecoder) unwrappedRow(c *change) error {
 	if added.SourceTime != nil {
 		c.changedAt = *added.SourceTime
 	}
-	c.event = eventKindOf(string(bytes.Trim(added.Op, `"`)), added.Snapshot)
+	op := string(bytes.Trim(added.Op, `"`))
+	c.event = eventKindOf(op, added.Snapshot)
+	c.identify(op, added.lsn())
 	if string(added.Deleted) == `"true"` || string(added.Deleted) == "true" || string(added.Op) == `"d"` {
 		return d.delete(c, "row", row)
 	}

@@ -93,7 +93,7 @@ func (f *decimalCommas) Next(rec *Record) error {
 	}
 	f.message[0] = rec.Messages[0]
 	f.message[0].Value = f.row
-	rec.replace(f.message[:])
+	replaceMessages(rec, f.message[:])
 	return nil
 }
 

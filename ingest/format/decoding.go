@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -69,7 +70,7 @@ func (f *decoding) accept(rec *Record, p *pending) bool {
 	d := &p.decoded
 	f.message[0] = d.message
 	*rec = p.Record
-	rec.Messages, rec.Types, rec.IsRevised, rec.hasTypedKeys = f.message[:], d.types, d.isRevised, d.hasTypedKey
+	rec.Messages, rec.Types, rec.IsRevised, record.NotesOf(rec).HasTypedKeys = f.message[:], d.types, d.isRevised, d.hasTypedKey
 	return f.events == nil || f.events.accept(rec, &d.change)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -159,7 +160,7 @@ func outcomes(s Settings, in []byte, chunks int, isBatched bool) (all []string) 
 		if types[rec.Types] == 0 {
 			types[rec.Types], all = len(types)+1, append(all, fmt.Sprint(rec.Types))
 		}
-		text := fmt.Sprintln(err, rec.Line, rec.Offset, rec.Batch, rec.IsRevised, rec.hasTypedKeys, rec.Order, rec.Unsent, types[rec.Types], string(rec.Text))
+		text := fmt.Sprintln(err, rec.Line, rec.Offset, rec.Batch, rec.IsRevised, record.NotesOf(&rec).HasTypedKeys, rec.Order, rec.Unsent, types[rec.Types], string(rec.Text))
 		if rec.Truncates != nil {
 			text += fmt.Sprintln(rec.Truncates([]byte(sampleKey)))
 		}

@@ -67,7 +67,7 @@ func (f *dropping) Next(rec *Record) error {
 		}
 		f.messages = append(f.messages, m)
 	}
-	rec.replace(f.messages)
+	replaceMessages(rec, f.messages)
 	rec.Types = f.types.of(rec.Types)
 	if len(rec.Unsent) > 0 {
 		rec.Unsent = slices.DeleteFunc(slices.Clone(rec.Unsent), f.dropper.DropsColumn)

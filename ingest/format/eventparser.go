@@ -93,9 +93,20 @@ type addedMembers struct {
 	Table       jsontext.Value `json:"__table"`
 	SourceTable jsontext.Value `json:"__source_table"`
 
+	// The position in the log of Postgres, likewise.
+	LSN       jsontext.Value `json:"__lsn"`
+	SourceLSN jsontext.Value `json:"__source_lsn"`
+
 	// A value with these two members was not unwrapped.
 	PlainOp jsontext.Value `json:"op"`
 	Source  jsontext.Value `json:"source"`
+}
+
+func (a *addedMembers) lsn() jsontext.Value {
+	if a.SourceLSN != nil {
+		return a.SourceLSN
+	}
+	return a.LSN
 }
 
 func (p *eventParser) init(s *Settings) {

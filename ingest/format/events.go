@@ -6,6 +6,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -22,6 +23,10 @@ type events struct {
 	vanished     vanished
 	named        table // whose Record.Table is name
 	name         string
+
+	// The last delete that has a log position but no change id, as those of MySQL. The insert of a key update follows it.
+	deletedKey []byte
+	deletedAt  int64
 
 	// Of the current record.
 	messages  []segments.Message
@@ -98,6 +103,7 @@ func (f *events) apply(rec *Record, c *change) error {
 	switch c.kind {
 	case rowChange:
 		f.add(&c.message)
+		f.noteDelete(c)
 		f.noteOmission(rec, c)
 		f.hasNull = f.hasNull || c.isNull
 		rec.Event = max(rec.Event, f.eventOf(c))
@@ -127,6 +133,12 @@ func (f *events) eventOf(c *change) EventKind {
 	return c.event
 }
 
+func (f *events) noteDelete(c *change) {
+	if c.message.Value == nil && c.order[1] != 0 && c.message.Change == (segments.ChangeID{}) {
+		f.deletedKey, f.deletedAt = append(f.deletedKey[:0], c.message.Key...), c.order[1]
+	}
+}
+
 // noteOmission notes what the message that was added last lacks.
 func (f *events) noteOmission(rec *Record, c *change) {
 	if c.omission == nil {
@@ -136,6 +148,10 @@ func (f *events) noteOmission(rec *Record, c *change) {
 	omission.Batch = c.message.Position.Batch
 	if c.oldKey != nil {
 		omission.Batch = 1 // behind the delete; see makeBatch
+	}
+	followsItsDelete := omission.IsInsert && f.deletedAt != 0 && f.deletedAt == c.order[1]
+	if followsItsDelete { // the header may spell the key otherwise
+		omission.OldKey = bytes.Clone(f.deletedKey)
 	}
 	f.omissions, f.unsent = append(f.omissions, omission), omission.Columns
 	rec.WasRefused = rec.WasRefused || c.wasRefused
@@ -156,7 +172,7 @@ func (f *events) end(rec *Record) {
 	}
 	rec.Messages, rec.Unsent, rec.Omissions = f.messages, f.unsent, f.omissions
 	rec.HasBareNull = f.hasNull
-	rec.hasTypedKeys = !f.decoder.keysAsWritten
+	record.NotesOf(rec).HasTypedKeys = !f.decoder.keysAsWritten
 	if !f.decoder.isUnwrapped {
 		rec.Types = rowType(rec.Types)
 	}

@@ -40,6 +40,8 @@ const (
 	rowSnapshot
 	rowTable
 	rowSourceTable
+	rowLSN
+	rowSourceLSN
 	rowPlainOp
 	rowValue
 	rowSchema
@@ -59,7 +61,7 @@ func valuePaths(s *Settings) [][]string {
 		return [][]string{
 			rowDeleted: {"__deleted"}, rowOp: {"__op"}, rowTime: {"__ts_ms"}, rowSourceTime: {"__source_ts_ms"},
 			rowSourceMicros: {"__source_ts_us"}, rowSourceNanos: {"__source_ts_ns"},
-			rowTable: {"__table"}, rowSourceTable: {"__source_table"},
+			rowTable: {"__table"}, rowSourceTable: {"__source_table"}, rowLSN: {"__lsn"}, rowSourceLSN: {"__source_lsn"},
 			rowSnapshot: {"__source_snapshot"}, rowPlainOp: {"op"}, rowValue: {"value"}, rowSchema: {"schema"}, rowWhole: {},
 		}
 	}
@@ -141,6 +143,7 @@ func (p *eventParser) takeMembers(v [][]byte) bool {
 		e.added = addedMembers{Deleted: v[rowDeleted], Op: v[rowOp], Time: times[0], SourceTime: times[1], Snapshot: v[rowSnapshot]}
 		e.added.SourceMicros, e.added.SourceNanos = v[rowSourceMicros], v[rowSourceNanos]
 		e.added.Table, e.added.SourceTable = v[rowTable], v[rowSourceTable]
+		e.added.LSN, e.added.SourceLSN = v[rowLSN], v[rowSourceLSN]
 		return true
 	}
 	// Events without a row are told apart by members that are not scanned.

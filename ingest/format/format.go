@@ -15,10 +15,10 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
-	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -38,155 +38,6 @@ const (
 	Pulsar        = "pulsar"         // what pulsar-client consume and read print
 	PulsarOffload = "pulsar-offload" // ledgers that Pulsar has put into a bucket
 )
-
-// Record is a message, a batch of messages, or a marker that ends a transaction. One without
-// messages says only how far the input is.
-type Record struct {
-	// Line counts the input through this record: the number of its line, row or
-	// message, or its offset or entry plus 1.
-	Line int64
-
-	// ID is the position that the input gives: of the message, of the entry that the
-	// batch makes, or of the marker.
-	ID segments.Null[segments.Position]
-
-	// Copy is set for a record of a live log whose cursor alone tells whether it is new. Its producer and its sequence are only
-	// stored. Its source gives it another position than ID if the topic has passed that one.
-	Copy segments.Null[LogPlace]
-
-	// Offset is the record's place in a partition of Kafka, which becomes its entry.
-	// The transactions of such a record have no sequence.
-	Offset segments.Null[int64]
-
-	// Of a record with an offset, as far as the input says it: the partition, as in "orders-0";
-	// the leader epoch in which the record was written; and the offset after the last one that
-	// the input lacks before the record, because Kafka has deleted it.
-	Partition   string
-	LeaderEpoch segments.Null[int32]
-	GapEnd      int64
-
-	// Messages are one message, those of a batch, or none for a marker. They have no Kind
-	// yet, and no Position but for the index in a batch. If ID has an index, BatchSize is
-	// that of the entry.
-	Messages []segments.Message
-	Batch    bool // Messages are all of an entry
-
-	// Former has the messages as earlier releases read this record, if they differ from Messages: with
-	// the key as it is written, for example. The fingerprints that those releases compare are made of them.
-	Former []segments.Message
-
-	// IsRevised says that another release or topic makes other values of the same Avro or Protobuf, which are
-	// not in Former.
-	IsRevised bool
-
-	// Order sorts the change events of one connector: when it has made the event, in nanoseconds, and the place in
-	// the log of the database. What is unknown is 0.
-	Order [2]int64
-
-	// IsChange says that the record comes from a change stream. A delete of such a stream applies to the row as it is,
-	// so if it has no event time, it gets that of the row.
-	IsChange bool
-
-	// Timing says where the event times come from.
-	Timing Timing
-
-	// HasCounter says that the event times of the topic are numbers that count, as versions or log positions do.
-	HasCounter bool
-
-	// HasOtherUnit says that the event time is a number that was read in the unit of the topic, and looks like a time in
-	// another one.
-	HasOtherUnit bool
-
-	isTimeCut bool // the event time seems to be half written
-
-	// Event says which kind of change event of Debezium the record is.
-	Event EventKind
-
-	// Skip says why messages of the record are left out, although they are not wrong, and Skipped counts them. Messages
-	// has the others of a batch, or none.
-	Skip    error
-	Skipped int
-
-	// Unsure says why the record may have been misread, without a key or a value. An import stores that as a doubt if the
-	// record is new to its topic. So the old lines of a file that grows do not bring back a doubt that was acknowledged.
-	Unsure string
-
-	// HasBareNull says that a message is a null value among change events, as Debezium sends after each delete event.
-	// A topic with fold=all leaves it out if its key is deleted already.
-	HasBareNull bool
-
-	// MaySkip says that earlier records decide whether this one is skipped, so another import may have decided otherwise.
-	MaySkip bool
-
-	// WasBad says that earlier releases have taken the record for a bad one. Their checksums have its Text.
-	WasBad bool
-
-	// Redact, if it is not nil, returns what may be kept of the record as a reject.
-	Redact func(*Record) *Record
-
-	// Unsent names the columns that the database has not sent, and that the row of the last message lacks.
-	Unsent []string
-
-	// Omissions has an entry for each message with such columns.
-	Omissions []Omission
-
-	// WasRefused says that release 4eccab7 has taken the record for a bad one because of such columns. Unlike with
-	// WasBad, only the checksums of that release and earlier ones have its Text.
-	WasRefused bool
-
-	// Of a change event: its table, or "" if it names none; whether it updates a row; and whether its key has got the spelling
-	// of a file with which the topic began.
-	Table       string
-	IsUpdate    bool
-	IsRespelled bool
-
-	// Also of a change event: what its columns tell, and when the database has made the change, or 0. Unlike the event
-	// time, that is never taken from the row.
-	Columns   ColumnRule
-	ColumnsOf string // Table, or the table that an unwrapped row names
-	ChangedAt segments.Millis
-
-	HasSchema bool // the format has decoded its key or its value by a schema that the input names
-
-	hasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
-	mayBeEmpty   bool // its schema is that of strings, so an empty value can be meant as one
-
-	// Types is what the input declares of the values, or nil. It is the same pointer while they stay the same.
-	Types *declared.Type
-
-	// Unended says that the record is the last row of a CSV file, and has no line end. If the file is
-	// still written, its last cell may grow.
-	Unended bool
-
-	// Raw is a row of CSV as the file has it, in UTF-8 and without its line end.
-	Raw []byte
-
-	// Text is the record as the input has it. Of formats that are no text it is nil.
-	Text []byte
-
-	// Missing says why a message at ID is not in Messages; nil if none is missing.
-	Missing *MissingChunks
-
-	// Truncates, if it is not nil, makes a record delete keys that the topic has: those for
-	// which it returns true. The one message is then what these deletes have in common.
-	Truncates func(key []byte) (bool, error)
-
-	// Of a marker: KindCommit or KindAbort, the transaction, its coordinator's low-water
-	// mark, and with an offset the epoch of the producer. Kind is KindMessage otherwise.
-	Kind  segments.Kind
-	Txn   segments.TxnID
-	Mark  segments.Null[uint64]
-	Epoch int32
-}
-
-// LogPlace is where a message is in a topic of Pulsar.
-type LogPlace struct {
-	Partition int32 // index in manifest.Pulsar.Partitions
-	ID        segments.Position
-}
-
-// Untimed is the PublishTime of a message that has none.
-const Untimed segments.Millis = math.MinInt64
 
 // format makes records of an input. What Next puts into rec is valid until the next
 // call. After the last record it returns io.EOF. Errors are an Error if the input is
@@ -576,7 +427,7 @@ func (r *interruptible) Next(rec *Record) error {
 	r.unchecked--
 	err := r.format.Next(rec)
 	rec.Timing = r.timing
-	if rec.isTimeCut {
+	if record.NotesOf(rec).IsTimeCut {
 		rec.Timing = TimingUnchecked
 	}
 	if err == nil || err == io.EOF {
@@ -596,12 +447,6 @@ func (r *Reader) KeySpelling() string { return r.speller.String() }
 // Close frees what the reader holds. It does not close the input.
 func (r *Reader) Close() { r.close() }
 
-// ErrBadInput says that the input is wrong, and will be wrong again.
-var ErrBadInput = errors.New("bad input")
-
-// ErrBadRecord is an ErrBadInput of one record. The others can be added without it.
-var ErrBadRecord = errors.New("bad record")
-
 // ErrCutOff is an ErrBadInput of a text that ends within its last record, as a file that is still
 // written does. All records before it were read. Of CSV it is an ErrBadRecord, too.
 var ErrCutOff = errors.New("the input is cut off")
@@ -611,74 +456,5 @@ type cutOff struct{ error }
 
 func (c cutOff) Unwrap() []error { return []error{c.error, ErrCutOff} }
 
-// Error is ErrBadInput with the place, as in "line 3" or "offset 17".
-type Error struct {
-	Place    string
-	Err      error
-	IsRecord bool // it is an ErrBadRecord, too
-}
-
-func (e *Error) Error() string { return e.Place + ": " + e.Err.Error() }
-
-// Unwrap returns what is wrong there.
-func (e *Error) Unwrap() error { return e.Err }
-
-// Is makes every Error an ErrBadInput.
-func (e *Error) Is(target error) bool {
-	return target == ErrBadInput || e.IsRecord && target == ErrBadRecord
-}
-
-// badRecord is the error for a record at a place, if the others can be added without it.
-func badRecord(place string, err error) error {
-	return &Error{Place: place, Err: err, IsRecord: !errors.As(err, new(wrongInput))}
-}
-
-// wrongInput is an error that a record shows, and that others are likely to have, too.
-type wrongInput struct{ error }
-
-func (w wrongInput) Unwrap() error { return w.error }
-
-// Unit is what the records of a format are counted in.
-type Unit string
-
-// The units.
-const (
-	Lines    Unit = "line"
-	Rows     Unit = "row"
-	Offsets  Unit = "offset"
-	Entries  Unit = "entry" // of a ledger, which has its own positions
-	Messages Unit = "message"
-)
-
 // Unit is that of the format.
 func (s Settings) Unit() Unit { return formats[s.withDefaults().Name].unit }
-
-// number is what the record with a Line is called.
-func (u Unit) number(line int64) int64 {
-	if u == Offsets || u == Entries {
-		return line - 1
-	}
-	return line
-}
-
-// Bad is the error for an input that is refused at a record.
-func (u Unit) Bad(rec *Record, err error) error {
-	if u == Entries {
-		return &Error{Place: fmt.Sprintf("entry %s", rec.ID.V), Err: err}
-	}
-	return &Error{Place: fmt.Sprintf("%s %d", u, u.number(rec.Line)), Err: err}
-}
-
-// BadRecord is the error for a record that is refused alone.
-func (u Unit) BadRecord(rec *Record, err error) error {
-	return badRecord(u.Bad(rec, err).(*Error).Place, err)
-}
-
-// Range names the records from one Line to another.
-func (u Unit) Range(from, to int64) string {
-	plural := string(u) + "s"
-	if u == Entries {
-		plural = "entries"
-	}
-	return fmt.Sprintf("%s %d to %d", plural, u.number(from), u.number(to))
-}

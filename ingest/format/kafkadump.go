@@ -10,6 +10,7 @@ import (
 	"math"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -68,7 +69,7 @@ func (d *dump) record(text []byte, options []jsontext.Options, names []string, h
 func (d *dump) badRecord(rec *Record, text []byte, bad error) error {
 	p := &d.printed
 	switch {
-	case errors.As(bad, new(wrongInput)):
+	case errors.As(bad, new(record.WrongInput)):
 		return bad
 	case d.chosen.Valid && p.partition.Valid && p.partition != d.chosen:
 		return nil
@@ -113,7 +114,7 @@ func (d *dump) take(p *printed, rec *Record) (bool, error) {
 	}
 	switch {
 	case string(p.topic) != d.topic:
-		return false, wrongInput{fmt.Errorf("it is of topic %q, and those before it are of %q; a topic is one partition", p.topic, d.topic)}
+		return false, record.WrongInput{Err: fmt.Errorf("it is of topic %q, and those before it are of %q; a topic is one partition", p.topic, d.topic)}
 	case p.partition != d.partition:
 		return false, errPartition(p.partition.V, d.partition.V)
 	case !p.offset.Valid:
@@ -134,7 +135,7 @@ func (d *dump) take(p *printed, rec *Record) (bool, error) {
 }
 
 func errPartition(is, before int32) error {
-	return wrongInput{option.Errorf("it is of partition %d, and those before it are of %d; a topic is one partition, so choose one with {partition}", is, before)}
+	return record.WrongInput{Err: option.Errorf("it is of partition %d, and those before it are of %d; a topic is one partition, so choose one with {partition}", is, before)}
 }
 
 // addHeader keeps a header. Its name must be text.
@@ -316,7 +317,7 @@ func (f *rpk) Next(rec *Record) error {
 		f.in.read = 0
 		taken, err := f.object(text, rec)
 		if err != nil {
-			err = f.badRecord(rec, text, badRecord(f.line(text), err))
+			err = f.badRecord(rec, text, record.BadAt(f.line(text), err))
 		}
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -21,7 +22,7 @@ type eventKeys struct {
 }
 
 func (f *eventKeys) Next(rec *Record) error {
-	if err := f.format.Next(rec); err != nil || !rec.hasTypedKeys {
+	if err := f.format.Next(rec); err != nil || !record.NotesOf(rec).HasTypedKeys {
 		return err
 	}
 	f.messages, f.keys = f.messages[:0], f.keys[:0]

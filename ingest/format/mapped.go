@@ -71,7 +71,7 @@ func (f *mapped) Next(rec *Record) error {
 	if rec.Truncates != nil {
 		f.messages = append(f.messages[:0], rec.Messages...)
 		f.untime(&f.messages[0])
-		rec.replace(f.messages)
+		replaceMessages(rec, f.messages)
 		return nil
 	}
 	f.values.Reset()
@@ -89,14 +89,14 @@ func (f *mapped) Next(rec *Record) error {
 			m.Value, rec.Truncates = nil, refuseAnyKey(skip)
 			f.messages = append(f.messages, m)
 		case skip != nil:
-			rec.Skip = errors.Join(rec.Skip, f.settings.Unit().skipped(rec, skip))
+			rec.Skip = errors.Join(rec.Skip, skipped(f.settings.Unit(), rec, skip))
 			rec.Skipped++
 		default:
 			f.messages = append(f.messages, m)
 		}
 	}
 	rec.MaySkip = len(f.rules.Key) > 0 && slices.ContainsFunc(rec.Messages, func(m segments.Message) bool { return f.isNull(m.Value) })
-	rec.replace(f.messages)
+	replaceMessages(rec, f.messages)
 	rec.HasOtherUnit, rec.Unsure = f.hasOtherUnit, f.unsure
 	rec.Types = f.types.of(rec.Types)
 	return nil
@@ -238,9 +238,9 @@ func (s *Settings) doubtMarker(missing mapping.Path) {
 	}
 }
 
-// replace gives a record other messages. Its fingerprint stays that of the messages that it had, so a source can go on
+// replaceMessages gives a record other messages. Its fingerprint stays that of the messages that it had, so a source can go on
 // with other options.
-func (rec *Record) replace(messages []segments.Message) {
+func replaceMessages(rec *Record, messages []segments.Message) {
 	if len(rec.Former) == 0 {
 		rec.Former = rec.Messages
 	}
@@ -248,7 +248,7 @@ func (rec *Record) replace(messages []segments.Message) {
 }
 
 // skipped is the Skip of a record, with its place.
-func (u Unit) skipped(rec *Record, reason error) error {
+func skipped(u Unit, rec *Record, reason error) error {
 	return fmt.Errorf("%s: %w", u.Bad(rec, reason).(*Error).Place, reason)
 }
 

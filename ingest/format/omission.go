@@ -7,19 +7,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Omission describes a row that lacks columns, because the database has not sent them. They have the values of the row
-// before the change. Its memory stays valid after the next record.
-type Omission struct {
-	Batch   int32    // index of the message, if the record is a batch
-	Columns []string // in order of name
-	Order   []string // all columns, as the whole row has them; nil: the unsent ones come last
-
-	// IsInsert says that the row has a new key: Debezium sends an update of a primary key as a delete and an insert.
-	// OldKey is the key that the row had before, or nil if the record does not tell.
-	IsInsert bool
-	OldKey   []byte
-}
-
 // oldKeyHeader is the header in which Debezium names the old key of a row.
 const oldKeyHeader = "__debezium.oldkey"
 

@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -72,7 +73,7 @@ func (f *oracle) Next(rec *Record) error {
 		rec.Batch = true
 		makeBatch(f.messages)
 	}
-	rec.Messages, rec.Unsent, rec.hasTypedKeys = f.messages, f.lacks, !f.keysAsWritten
+	rec.Messages, rec.Unsent, record.NotesOf(rec).HasTypedKeys = f.messages, f.lacks, !f.keysAsWritten
 	if !f.isUnwrapped {
 		rec.Types = rowType(rec.Types)
 	}

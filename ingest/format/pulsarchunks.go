@@ -34,19 +34,6 @@ type chunked struct {
 // bytes is about what one takes in memory, beside its payload.
 func (one *chunked) bytes() int64 { return 200 + int64(len(one.id)) }
 
-// MissingChunks says that the input has the last chunk of a message, and not all others.
-type MissingChunks struct {
-	Count  int64                // chunks that the message has
-	Before segments.Null[int64] // the first ledger of the input, if the message begins before it
-}
-
-func (e *MissingChunks) Error() string {
-	if e.Before.Valid {
-		return fmt.Sprintf("a message of %d chunks ends here, and it begins before ledger %d", e.Count, e.Before.V)
-	}
-	return fmt.Sprintf("a message of %d chunks ends here, and Pulsar has lost some of them", e.Count)
-}
-
 // join adds the payload of a chunk. With the last it returns the message, else nil.
 func (c *chunks) join(m *fields, payload []byte, at segments.Position) (*chunked, error) {
 	id, chunk, count := string(m.text[chunkUUID]), int64(m.number[chunkID]), int64(m.number[numChunks])

@@ -6,6 +6,7 @@ import (
 	"encoding/json/jsontext"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -66,7 +67,7 @@ func (f *emptyPayloads) judge(rec *Record, m *segments.Message) error {
 	}
 	s := f.settings
 	hasTable := s.NeedsKeys || s.IsForEventTable
-	mayBeValue := f.hasOthers || f.hasStoredEmpty || rec.mayBeEmpty
+	mayBeValue := f.hasOthers || f.hasStoredEmpty || record.NotesOf(rec).MayBeEmpty
 	switch {
 	case m.Key == nil:
 		if f.hasRows && s.IsForEventTable && !f.hasWarned {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -154,7 +155,7 @@ func (d *pulsarDecoder) decode(rec *Record) (err error) {
 		}
 		return d.binary.decodeValue(rec, m, pulsarValueID)
 	case len(m.Value) == 0:
-		rec.mayBeEmpty = d.value.kind == "STRING"
+		record.NotesOf(rec).MayBeEmpty = d.value.kind == "STRING"
 		if d.value.kind == "AVRO" || d.value.kind == "JSON" || pulsarSizes[d.value.kind] > 0 {
 			d.binary.deleteIfEmpty(m)
 		}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -76,7 +77,7 @@ func (f *pulsarText) Next(rec *Record) error {
 	f.ready = f.ready[1:]
 	if m.wrong != nil {
 		*rec = Record{Line: m.count, Text: m.text}
-		return badRecord(fmt.Sprintf("line %d", m.line), m.wrong)
+		return record.BadAt(fmt.Sprintf("line %d", m.line), m.wrong)
 	}
 	f.one[0] = m.Message
 	f.one[0].BatchSize = f.size
@@ -262,7 +263,7 @@ func (f *pulsarText) metadata(b []byte, m *printedMessage) (content []byte, err 
 	case found == nil && f.chosen.Valid:
 		return nil, errors.New("its partition is not printed; --print-metadata does")
 	case found == nil && f.lines.cut:
-		return nil, wrongInput{errors.New("the input ends within it")}
+		return nil, record.WrongInput{Err: errors.New("the input ends within it")}
 	case found == nil && bytes.Contains(b, []byte(" org.apache.pulsar.")) && printedLog().Match(b):
 		return nil, errors.New("a line of pulsar-client's log follows, or is a part of it; take such lines out, or print with --print-metadata, which tells where a message ends")
 	case found == nil:

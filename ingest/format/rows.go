@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/textfile"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
@@ -170,7 +171,7 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 		return false, &Error{Place: f.place(r.Place), Err: errors.New(`it is an object of columns, as pandas writes by default; write rows with to_json(orient="records")`)}
 	}
 	m.Value, m.EventTime, m.EventNanos = r.Value, r.EventTime, r.EventNanos
-	rec.HasCounter, rec.HasOtherUnit, rec.isTimeCut = r.HasCounter, r.HasOtherUnit, r.IsTimeCut
+	rec.HasCounter, rec.HasOtherUnit, record.NotesOf(rec).IsTimeCut = r.HasCounter, r.HasOtherUnit, r.IsTimeCut
 	f.earlierTime = r.EarlierTime
 	if r.Key != nil {
 		f.key.Bytes, f.key.IsJSON = r.Key, r.IsKeyJSON
@@ -263,5 +264,5 @@ func (e *rowErrors) ofRow(rec *Record, place int64, err error) error {
 	if rec.Unended {
 		err = cutOff{err}
 	}
-	return badRecord(e.place(place), err)
+	return record.BadAt(e.place(place), err)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -44,7 +45,7 @@ func (f *schemas) decodeRecord(rec *Record) error {
 		if err := f.decode(rec, &m); errors.Is(err, schema.ErrData) {
 			return f.unit.BadRecord(rec, err)
 		} else if err != nil {
-			return fmt.Errorf("%s %d: %w", f.unit, f.unit.number(rec.Line), err)
+			return fmt.Errorf("%s %d: %w", f.unit, record.Number(f.unit, rec.Line), err)
 		}
 		if len(rec.Messages) > 1 { // the reader uses its memory again
 			m.Key, m.Value = bytes.Clone(m.Key), bytes.Clone(m.Value)
@@ -82,7 +83,7 @@ func (f *schemas) setKey(rec *Record, m *segments.Message, key schema.Decoded) (
 	if key.Bare == nil {
 		m.Key, err = f.keyOf(key.JSON)
 	}
-	rec.hasTypedKeys = key.JSON[0] != '"' // a text is the key, whatever it spells
+	record.NotesOf(rec).HasTypedKeys = key.JSON[0] != '"' // a text is the key, whatever it spells
 	rec.IsRevised = rec.IsRevised || key.IsRevised
 	return err
 }

@@ -2,16 +2,6 @@ package format
 
 import "github.com/ledgerfold/ledgerfold/segments"
 
-// Timing says where the event times of a record come from, and so which doubts they can cause.
-type Timing uint8
-
-// The timings.
-const (
-	TimingUnchecked Timing = iota // a program, a snapshot, a full load or a replay has made the record, or its time may be half written
-	TimingOfRecord                // the record has its own event time, or none
-	TimingOfColumn                // Settings.EventTime names it, so the rows of a key are expected in its order
-)
-
 func (s *Settings) timing() Timing {
 	switch {
 	case s.IsFullLoad, s.IsReplay:
@@ -38,7 +28,7 @@ func (f *fullLoad) Next(rec *Record) error {
 		m.EventTime, m.EventNanos = segments.Null[segments.Millis]{}, 0
 		f.untimed = append(f.untimed, m)
 	}
-	rec.replace(f.untimed)
+	replaceMessages(rec, f.untimed)
 	rec.HasOtherUnit = false
 	return nil
 }

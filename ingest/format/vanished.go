@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/record"
 )
 
 // vanished are the keys whose last event is an update of MongoDB without its document. By default Debezium looks
@@ -18,7 +20,7 @@ const sendDocuments = "set capture.mode=change_streams_update_full for the conne
 
 func (v vanished) add(key []byte) error {
 	if v[string(key)] = struct{}{}; len(v) > maxVanished {
-		return wrongInput{fmt.Errorf(`more than %d documents were updated without "after", and not deleted; %s`, maxVanished, sendDocuments)}
+		return record.WrongInput{Err: fmt.Errorf(`more than %d documents were updated without "after", and not deleted; %s`, maxVanished, sendDocuments)}
 	}
 	return nil
 }

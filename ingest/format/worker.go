@@ -6,6 +6,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 )
 
 // worker decodes records before it is their turn, on any goroutine; see decoding. Its results are valid until reset.
@@ -53,7 +54,7 @@ func (w *worker) reset() {
 
 func (w *worker) decode(p *pending) {
 	d := &p.decoded
-	*d = decoded{types: p.Types, isRevised: p.IsRevised, hasTypedKey: p.hasTypedKeys}
+	*d = decoded{types: p.Types, isRevised: p.IsRevised, hasTypedKey: record.NotesOf(&p.Record).HasTypedKeys}
 	switch {
 	case w.size > workerBytes:
 	case w.isOfLines:
@@ -96,7 +97,7 @@ func (w *worker) withSchema(d *decoded) bool {
 		}
 	}
 	err := w.schemas.decodeValue(&rec, m, header)
-	d.types, d.isRevised, d.hasTypedKey = rec.Types, d.isRevised || rec.IsRevised, rec.hasTypedKeys
+	d.types, d.isRevised, d.hasTypedKey = rec.Types, d.isRevised || rec.IsRevised, record.NotesOf(&rec).HasTypedKeys
 	return err == nil && (w.events == nil || w.events.decode(&d.change) == nil)
 }
 

@@ -9,9 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
-	"github.com/ledgerfold/ledgerfold/internal/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -29,14 +28,12 @@ type Appender struct {
 	baseAt time.Time // when it was the latest version
 	tail   *tail
 
-	segment    segment
-	pair       pair
-	keyUpdates keyUpdates
-	types      rowTypes
-	reading    manifest.Reading // that the next commit stores
-	doubts     *doubt.Pending   // likewise
-	order      *order.Checker
-	deletes    *deleteFilter // nil until a segment needs it
+	segment segment
+	pair    pair
+	types   rowTypes
+	reading manifest.Reading // that the next commit stores
+	doubts  *doubt.Pending   // likewise
+	stage   Stage
 
 	upload      *upload    // of the segment before, until it is settled
 	lost        []string   // objects of tries that met a conflict
@@ -61,7 +58,7 @@ type input struct {
 // Run adds the records of an input to the latest version of a topic, one segment after the other. Its errors,
 // beside those of the store and of the Reader, are:
 //
-//   - format.ErrBadInput: what was not committed by then is not added.
+//   - record.ErrBadInput: what was not committed by then is not added.
 //   - manifest.ErrConflict: other writers were faster too often.
 //   - *UnknownError: the last segment may have been added or not.
 //   - manifest.ErrTopicNotFound and ErrFenced, as Topic.Commit says.
@@ -101,7 +98,7 @@ func newAppender(t *manifest.Topic, base *manifest.Manifest) *Appender {
 func (a *Appender) setInput(in Reader, o Options) {
 	o.Events = o.Events.withDefaults()
 	a.doubts = cmp.Or(o.Doubts, a.doubts, &doubt.Pending{Warn: o.Events.Warn})
-	a.order = cmp.Or(o.Order, a.order, &order.Checker{MaxMemory: o.MaxMemory})
+	a.stage = cmp.Or(o.Stage, a.stage)
 	a.input = &input{
 		Reader: in, Options: o, rejects: NewRejects(a.topic.Name(), a.now, o.Reject, o.MaxRejects),
 		result: Result{First: segments.None, Last: segments.None, Version: a.base.Version},
@@ -168,11 +165,6 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 			return err
 		}
 	}
-	if rec.Event != format.NoEvent {
-		if err := a.pairKeyUpdate(ctx, rec); err != nil {
-			return err
-		}
-	}
 	if err := in.Admit(ctx, rec); err != nil {
 		return err
 	}
@@ -182,7 +174,7 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 		}
 	}
 	err := a.Add(ctx, rec)
-	if a.upload != nil && errors.Is(err, format.ErrBadRecord) {
+	if a.upload != nil && errors.Is(err, record.ErrBadRecord) {
 		// The refusal assumes that the upload succeeds. If that meets a conflict, the record may be a duplicate.
 		if err = a.awaitCommit(ctx); err == nil {
 			err = a.Add(ctx, rec)
@@ -203,8 +195,9 @@ func (a *Appender) omit(ctx context.Context, rec *Record) error {
 		}
 		if m := &rec.Messages[i]; omits {
 			m.Key, m.Value, m.OrderingKey, m.Properties, m.Kind = nil, nil, nil, nil, segments.KindMessage
+			m.Change, m.Exactness = segments.ChangeID{}, segments.Exact
 			rec.Unsent = nil
-			rec.Omissions = slices.DeleteFunc(slices.Clone(rec.Omissions), func(o format.Omission) bool { return len(rec.Messages) == 1 || int(o.Batch) == i })
+			rec.Omissions = slices.DeleteFunc(slices.Clone(rec.Omissions), func(o record.Omission) bool { return len(rec.Messages) == 1 || int(o.Batch) == i })
 		}
 	}
 	return nil
@@ -222,7 +215,7 @@ func (a *Appender) makeRoom(ctx context.Context, rec *Record) error {
 	}
 	staysInSegment := a.pair.holds(rec, isFull)
 	if rec.Truncates != nil && (a.upload != nil || a.segment.hasRows()) {
-		return a.commit(ctx) // Options.Keys must see all that came before
+		return a.commit(ctx) // Draft.Truncate must see all that came before
 	}
 	if !isFull || staysInSegment || rec.Line <= a.input.line || !a.tail.opensEntry(rec) {
 		return nil
@@ -268,8 +261,8 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 			return err
 		}
 	}
-	if rec.IsChange && a.settings.Fold == manifest.FoldAll && !a.tail.has(rec) {
-		if err := a.dropTrailingNulls(ctx, rec); err != nil {
+	if rec.IsChange && !a.tail.has(rec) {
+		if err := a.segment.draft.Filter(ctx, rec); err != nil {
 			return err
 		}
 	}
@@ -290,7 +283,7 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 		return nil
 	}
 	a.doubtIfUnsure(rec)
-	a.checkTimes(rec)
+	a.segment.draft.Note(rec, a.tail.last)
 	if rec.Skip != nil {
 		a.countSkipped(rec, rec.Skipped, rec.Skip)
 	}
@@ -315,7 +308,7 @@ func Refuse(ctx context.Context, a *Appender, rec *Record, err error) error {
 // reject goes on after an error of a record. It returns the error if that is not possible.
 func (a *Appender) reject(ctx context.Context, rec *Record, err error) error {
 	in := a.input
-	if !errors.Is(err, format.ErrBadRecord) {
+	if !errors.Is(err, record.ErrBadRecord) {
 		return err
 	}
 	isOld, cursorErr := in.Reader.Reject(ctx, rec)
@@ -346,10 +339,10 @@ func (a *Appender) doubtUnsure(rec *Record) {
 	a.Doubt(manifest.DoubtInput, "%s", UnsureReason(a.input.Name, a.input.Unit, rec))
 }
 
-func (a *Appender) isFull() bool { return a.segment.writer.Bytes() >= a.segmentBytes() }
+func (a *Appender) isFull() bool { return a.segment.writer.Bytes() >= a.SegmentBytes() }
 
-// segmentBytes is the size at which a segment is full.
-func (a *Appender) segmentBytes() int64 {
+// SegmentBytes is the size at which a segment is full.
+func (a *Appender) SegmentBytes() int64 {
 	if a.input.MaxMemory <= 0 {
 		return a.settings.SegmentBytes
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -25,8 +25,8 @@ type Batch struct {
 	cursors  batchCursors
 }
 
-// NewBatch begins an empty batch behind the latest version of a topic.
-func NewBatch(ctx context.Context, t *manifest.Topic) (*Batch, error) {
+// NewBatch begins an empty batch behind the latest version of a topic. Each input may replace the stage while the batch has no rows.
+func NewBatch(ctx context.Context, t *manifest.Topic, stage Stage) (*Batch, error) {
 	base, err := t.Recent(ctx)
 	if err == nil {
 		err = base.CheckWritable()
@@ -35,6 +35,7 @@ func NewBatch(ctx context.Context, t *manifest.Topic) (*Batch, error) {
 		return nil, err
 	}
 	b := &Batch{appender: newAppender(t, base)}
+	b.appender.stage = stage
 	b.Reset(ctx)
 	return b, nil
 }
@@ -42,12 +43,12 @@ func NewBatch(ctx context.Context, t *manifest.Topic) (*Batch, error) {
 // Reset forgets all inputs.
 func (b *Batch) Reset(ctx context.Context) {
 	b.cursors = batchCursors{}
-	b.appender.setInput(&b.cursors, Options{Unit: format.Messages})
+	b.appender.setInput(&b.cursors, Options{Unit: record.Messages})
 	_ = b.appender.rebase(ctx, b.appender.base) // only a cursor can fail
 }
 
 // Room returns how many more bytes of rows the segment takes.
-func (b *Batch) Room() int64 { return b.appender.segmentBytes() - b.appender.segment.writer.Bytes() }
+func (b *Batch) Room() int64 { return b.appender.SegmentBytes() - b.appender.segment.writer.Bytes() }
 
 // IsHalfFull reports whether the rows fill half a segment, whose size depends on the options of the last input.
 func (b *Batch) IsHalfFull() bool { return b.Room() <= b.appender.segment.writer.Bytes() }
@@ -68,7 +69,7 @@ func (b *Batch) Add(ctx context.Context, in Reader, o Options) (Result, error) {
 	a.setInput(in, o)
 	a.input.isBatched = true
 	if a.segment.writer.Rows() == 0 {
-		a.beginSegment() // with the name of the program
+		a.beginSegment(nil) // with the name of the program
 	}
 	after, messages, gaps := a.tail.last, a.segment.messages, a.segment.gaps
 	if err := in.Load(ctx, a); err != nil {
@@ -97,7 +98,7 @@ func (b *Batch) Add(ctx context.Context, in Reader, o Options) (Result, error) {
 func (b *Batch) Commit(ctx context.Context) (Result, error) {
 	a := b.appender
 	o := a.input.Options
-	a.setInput(&b.cursors, Options{Unit: format.Messages, Writer: o.Writer, Closing: b.Closing, Events: Events{Committed: o.Events.Committed}})
+	a.setInput(&b.cursors, Options{Unit: record.Messages, Writer: o.Writer, Closing: b.Closing, Events: Events{Committed: o.Events.Committed}})
 	a.input.line = a.segment.messages
 	err := a.commitLast(ctx)
 	return a.result(), a.topic.Diagnose(ctx, err)

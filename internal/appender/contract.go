@@ -13,29 +13,28 @@
 // what that writer has left. This is called a rebase.
 //
 // appender.go has the loop, tail.go decides what becomes of a record, commit.go and upload.go write, parts.go keeps a slow store busy, rebase.go handles
-// conflicts, and batch.go lets small inputs share a commit. Package cursor has the cursors.
+// conflicts, and batch.go lets small inputs share a commit. Package internal/cursor has the cursors. What a record means for the stored rows is
+// left to a Stage.
 package appender
 
 import (
 	"context"
-	"iter"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
-	"github.com/ledgerfold/ledgerfold/internal/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Record is a message, a batch of messages, or a marker that ends a transaction.
-type Record = format.Record
+type Record = record.Record
 
 // Reader is one input together with its cursor.
 type Reader interface {
 	Cursor
 
 	// Next sets rec to the next record, which is valid until the next call. It returns io.EOF at the end of the input.
-	// After a format.ErrBadRecord it can be called again. Record.Line must not decrease.
+	// After a record.ErrBadRecord it can be called again. Record.Line must not decrease.
 	Next(ctx context.Context, rec *Record) error
 }
 
@@ -101,9 +100,9 @@ func (NoCursor) Mark()                                            {}
 func (NoCursor) Save(*manifest.Append, bool) Urgency              { return Unchanged }
 func (NoCursor) Committed(context.Context)                        {}
 
-// Options say how an input is added. Unit is required.
+// Options say how an input is added. Unit and Stage are required.
 type Options struct {
-	Unit   format.Unit // names records in errors
+	Unit   record.Unit // names records in errors
 	Writer string      // program that writes, which segments record
 
 	// MaxMemory is that of the process, in bytes, or 0 for no limit. Segments end early if the topic's are
@@ -116,8 +115,7 @@ type Options struct {
 	Doubts *doubt.Pending
 	Name   string // of the input in the reasons of doubts; it may be empty
 
-	// Order lets the runs of one import share what they have read to find older rows. If it is nil, the run has its own.
-	Order *order.Checker
+	Stage Stage
 
 	// Remember is called before rows are committed behind a version. What it returns is stored with them.
 	// An error ends the run. It may be nil.
@@ -130,10 +128,6 @@ type Options struct {
 
 	// Guards are asked about each record, in order, before its cursor is.
 	Guards []Guard
-
-	// Keys yields the keys that have a value in the topic when it is called, and may yield others.
-	// Without it, a record that empties a table is refused.
-	Keys func(context.Context) iter.Seq2[[]byte, error]
 
 	// Reject keeps bad records, and returns when they are durable. If it is nil, the first one ends the run.
 	Reject     func(context.Context, []segments.Message) error

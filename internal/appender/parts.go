@@ -3,10 +3,8 @@ package appender
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 
-	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -56,12 +54,7 @@ func (a *Appender) mayGoOn() bool {
 	for _, p := range s.parts {
 		held += p.Info.Bytes + p.Info.Index.Bytes
 	}
-	rule := fold.Of(a.settings)
-	if s.times.span.HasCheckedRows() && !rule.Keeps() {
-		return false // checkOrder holds the keys of a whole commit, and the memory is enough for those of one segment
-	}
-	isRewritten := func(o origin) bool { return o.needsOlder(rule) || o.isChange && rule.ByEvent() } // by the upload, so the puts would be in vain
-	return held <= a.segmentBytes()/2 && !slices.ContainsFunc(s.origins, isRewritten)
+	return held <= a.SegmentBytes()/2 && s.draft.MayGrow()
 }
 
 // sealPart makes a part of the rows in the writer, whose last entry is through, and begins the next one.

@@ -23,7 +23,7 @@ func (a *Appender) newPieces(u *upload) *pieces {
 
 func (p *pieces) add(ctx context.Context, m *segments.Message) error {
 	entry := m.Position.EntryPosition()
-	if p.writer.Bytes() >= p.run.segmentBytes() && entry != p.last {
+	if p.writer.Bytes() >= p.run.SegmentBytes() && entry != p.last {
 		if err := p.put(ctx, p.last); err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -79,7 +79,7 @@ func (a *Appender) persist(ctx context.Context, u *upload) error {
 func (a *Appender) rebase(ctx context.Context, m *manifest.Manifest) error {
 	a.base, a.baseAt = m, a.topic.Now()
 	a.tail = newTail(m, a.settings, segments.MillisOf(a.now))
-	a.beginSegment()
+	a.beginSegment(nil)
 	if !a.input.result.HasRows() {
 		a.input.result.Version = m.Version
 	}
@@ -106,7 +106,7 @@ func (a *Appender) addAgain(ctx context.Context, lost segment) error {
 			return err
 		}
 		if from.hasID && m.PublishTime == a.tail.now && !lost.timedNow[m.Position] {
-			m.PublishTime = format.Untimed
+			m.PublishTime = record.Untimed
 		}
 		messages = append(messages, m.Clone())
 		if len(messages) < int(from.rows) {

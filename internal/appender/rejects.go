@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -48,18 +48,18 @@ func NewRejects(topic string, now time.Time, keep func(context.Context, []segmen
 	return &Rejects{topic: topic, now: now, keep: keep, limit: cmp.Or(limit, defaultMaxRejects)}
 }
 
-// Add takes a record with its error. It returns that error if it is no format.ErrBadRecord, if rejects are not
+// Add takes a record with its error. It returns that error if it is no record.ErrBadRecord, if rejects are not
 // kept, or if there are too many.
 func (r *Rejects) Add(ctx context.Context, rec *Record, err error) error {
-	bad, ok := errors.AsType[*format.Error](err)
-	if r.keep == nil || !ok || !errors.Is(err, format.ErrBadRecord) {
+	bad, ok := errors.AsType[*record.Error](err)
+	if r.keep == nil || !ok || !errors.Is(err, record.ErrBadRecord) {
 		return err
 	}
 	if r.kept+int64(len(r.held)) >= r.limit {
-		return &format.Error{Place: bad.Place, Err: option.Errorf("%w; %d were rejected before it, and {rejects-max} allows no more", bad.Err, r.limit)}
+		return &record.Error{Place: bad.Place, Err: option.Errorf("%w; %d were rejected before it, and {rejects-max} allows no more", bad.Err, r.limit)}
 	}
 	for _, m := range rejected(rec, bad, r.topic) {
-		if m.PublishTime == format.Untimed {
+		if m.PublishTime == record.Untimed {
 			m.PublishTime = segments.MillisOf(r.now)
 		}
 		r.held = append(r.held, m)
@@ -90,13 +90,13 @@ func (r *Rejects) Kept() int64 { return r.kept }
 // rejected returns what is kept of a record: one message with its text as the value, or if it is no text
 // its messages, as far as they could be read. Producers, sequences and transactions would have a meaning
 // where they are kept, so they have none.
-func rejected(rec *Record, bad *format.Error, topic string) (list []segments.Message) {
+func rejected(rec *Record, bad *record.Error, topic string) (list []segments.Message) {
 	if rec.Redact != nil {
 		rec = rec.Redact(rec)
 	}
 	messages := rec.Messages
 	if rec.Text != nil || len(messages) == 0 {
-		messages = []segments.Message{{PublishTime: format.Untimed, Value: rec.Text}}
+		messages = []segments.Message{{PublishTime: record.Untimed, Value: rec.Text}}
 	}
 	for _, from := range messages {
 		m := segments.Message{

@@ -4,10 +4,8 @@ import (
 	"context"
 	"iter"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
-	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -22,10 +20,7 @@ type segment struct {
 	marks    map[int64]segments.Null[uint64] // Mark of each record that has one, by its Line
 	messages int64
 	gaps     int64
-	times    eventTimes
-
-	lastChanges lastChanges             // only with fold=all
-	snapshots   []manifest.SnapshotStep // of its change events
+	draft    Draft
 
 	// timedNow are the positions whose publish time comes from the input, and equals the clock of the run.
 	timedNow map[segments.Position]bool
@@ -41,12 +36,12 @@ type origin struct {
 	line    int64  // of the first record
 	repeats uint32 // how many records follow the first
 	rows    int32  // of each record
-	event   format.EventKind
+	event   record.EventKind
 
 	isBatch, hasID, hasOffset, isCopy, isChange bool
-	timing                                      format.Timing
+	timing                                      record.Timing
 
-	omissions *[]format.Omission // nil if there are none; a pointer keeps origins small
+	omissions *[]record.Omission // nil if there are none; a pointer keeps origins small
 }
 
 // appendOrigin adds the origin of one record to a list.
@@ -100,11 +95,11 @@ func (o *originsOfRows) next() *origin {
 	return &o.record
 }
 
-// beginSegment makes an empty segment.
-func (a *Appender) beginSegment() {
+// beginSegment makes an empty segment. before is that of Stage.Begin.
+func (a *Appender) beginSegment(before Draft) {
 	a.segment = segment{
 		after: a.tail.last, marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(),
-		origins: make([]origin, 0, len(a.segment.origins)), times: eventTimes{span: order.NewSpan()},
+		origins: make([]origin, 0, len(a.segment.origins)), draft: a.stage.Begin(a, before),
 	}
 }
 
@@ -145,18 +140,6 @@ func (s *segment) note(rec *Record, sum added) {
 	if rec.Mark.Valid {
 		s.marks[rec.Line] = rec.Mark
 	}
-	if rec.Event >= format.StreamedEvent {
-		s.noteSnapshot(manifest.SnapshotStep{IsEnd: rec.Event == format.SnapshotEnd, Time: rec.Messages[0].PublishTime})
-	}
-}
-
-// noteSnapshot adds a step, or joins it with the last one if that is of the same kind.
-func (s *segment) noteSnapshot(step manifest.SnapshotStep) {
-	if last := len(s.snapshots) - 1; last >= 0 && s.snapshots[last].IsEnd == step.IsEnd {
-		s.snapshots[last].Time = max(s.snapshots[last].Time, step.Time)
-		return
-	}
-	s.snapshots = append(s.snapshots, step)
 }
 
 // noteTimes adds the messages of a record with a position to timedNow. Their rows do not tell them from

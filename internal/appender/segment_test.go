@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 )
 
 // originChanges has a change for each field of origin but repeats.
@@ -19,7 +19,7 @@ var originChanges = []func(*origin){
 	func(o *origin) { o.hasOffset = !o.hasOffset },
 	func(o *origin) { o.isCopy = !o.isCopy },
 	func(o *origin) { o.isChange = !o.isChange },
-	func(o *origin) { o.omissions = new([]format.Omission) },
+	func(o *origin) { o.omissions = new([]record.Omission) },
 }
 
 func TestEachRowGetsTheOriginOfItsRecord(t *testing.T) {

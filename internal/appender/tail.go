@@ -8,8 +8,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/txnfilter"
@@ -98,7 +98,7 @@ func (t *tail) has(rec *Record) bool {
 // IsDeduplicated reports whether the producer of a message tells whether it is new. A message that comes with its
 // position and its publish time is a copy, whose log has left out the duplicates before.
 func IsDeduplicated(rec *Record, m *segments.Message) bool {
-	return hasProducers(rec) && !(rec.ID.Valid && m.PublishTime != format.Untimed)
+	return hasProducers(rec) && !(rec.ID.Valid && m.PublishTime != record.Untimed)
 }
 
 // hasProducers reports whether the topic follows the sequences of a record's producers. Those of a live log count in one
@@ -211,7 +211,7 @@ func (t *tail) addMarker(rec *Record, w rows) (added, error) {
 func (t *tail) addMessage(rec *Record, m *segments.Message, at segments.Position, w rows) (isGap bool, err error) {
 	deletes := fold.Deletes(m, t.emptyIsTombstone)
 	m.Position, m.Kind = at, segments.KindMessage
-	if m.PublishTime == format.Untimed {
+	if m.PublishTime == record.Untimed {
 		m.PublishTime = t.now
 	}
 	if deletes {

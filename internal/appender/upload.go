@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -29,12 +28,10 @@ type upload struct {
 	edit    manifest.Append // put adds the segments and their ledgers
 	began   time.Time
 	base    *manifest.Manifest // that it continues
-	order   *order.Checker
 
 	line int64 // of the last record that it covers
 
 	isContinued func(ledger int64) bool
-	lostRows    []segments.Digest // keys whose rows lack a value in the version before
 
 	sending sync.WaitGroup // of what follows
 	isOver  atomic.Bool
@@ -52,11 +49,10 @@ func (a *Appender) cut(ctx context.Context, line int64, first manifest.CommitID,
 	u := &upload{
 		segment: a.segment, covers: segments.Range{After: a.base.Last, Through: a.tail.last}, line: line,
 		first: first, change: a.change(first.Again(try), nil), edit: a.tail.edit(a.base.Last), began: a.topic.Now(),
-		isContinued: a.tail.continued(), lostRows: a.base.LostRows(), base: a.base, order: a.order,
+		isContinued: a.tail.continued(), base: a.base,
 	}
 	u.change.Try = try
 	u.edit.Reading, u.edit.Types = a.reading, a.types.all()
-	u.edit.Snapshots, u.edit.LastDelete = a.segment.snapshots, a.keyUpdates.lastDelete(a.topic.Hasher())
 	a.input.Save(&u.edit, true)
 	if in := a.input; in.isAtEnd && in.Closing != nil && try == 1 {
 		r := a.result()
@@ -64,7 +60,7 @@ func (a *Appender) cut(ctx context.Context, line int64, first manifest.CommitID,
 		u.edit.Sources = append(slices.Clip(u.edit.Sources), in.Closing(ctx, r)...)
 	}
 	a.tail.settle()
-	a.beginSegment()
+	a.beginSegment(u.segment.draft)
 	return u, nil
 }
 
@@ -92,40 +88,32 @@ func (a *Appender) send(ctx context.Context, u *upload) {
 	}
 }
 
-// put seals the segment, completes its change events, and puts the result.
+// put seals the segment, lets the stage complete it, and puts the result.
 func (a *Appender) put(ctx context.Context, u *upload) (err error) {
 	if err := a.sealPart(&u.segment, u.covers.Through); err != nil {
 		return err
 	}
 	u.edit.Ledgers = ledgersOf(u.segment.parts)
-	if err := a.checkOrder(ctx, u); err != nil {
-		return err
-	}
-	timed, err := a.timeDeletes(ctx, u)
-	if err != nil {
-		return err
-	}
-	whole, err := a.planWholeRows(ctx, u, timed)
-	if err != nil {
-		return err
-	}
 	var noticing sync.WaitGroup
 	defer noticing.Wait()
 	if u.change.Base != nil {
 		noticing.Go(func() { u.change.Noticed = a.topic.PutNotice(ctx, u.base) })
 	}
-	if whole == nil {
-		for i := 0; i < len(timed) && err == nil; i++ {
-			err = a.putSegment(ctx, u, timed[i])
-		}
-		return err
-	}
-	defer whole.older.Close()
 	pieces := a.newPieces(u)
-	if err := whole.write(ctx, &u.edit, func(m *segments.Message) error { return pieces.add(ctx, m) }); err != nil {
+	rows := Rows{Base: u.base, Covers: u.covers, parts: u.segment.parts, origins: u.segment.origins}
+	isRewritten, err := u.segment.draft.Complete(ctx, rows, &u.edit, func(m *segments.Message) error { return pieces.add(ctx, m) })
+	if err != nil {
 		return err
 	}
-	return pieces.put(ctx, u.covers.Through)
+	if isRewritten {
+		return pieces.put(ctx, u.covers.Through)
+	}
+	for _, p := range u.segment.parts {
+		if err := a.putSegment(ctx, u, p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // putSegment puts the objects of a part, unless that has begun, and adds it to the edit.
@@ -177,7 +165,7 @@ func (a *Appender) settle(ctx context.Context, u *upload) error {
 	for i := range u.edit.Segments {
 		a.input.Events.Committed(&u.edit.Segments[i], u.line, m.Version)
 	}
-	a.doubts.Tell(append(u.edit.LostValues.Doubts(), u.edit.Doubts...), m)
+	a.doubts.Tell(u.edit.Doubts, m)
 	return nil
 }
 

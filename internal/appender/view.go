@@ -8,7 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// The methods in this file are what a Cursor may know of its run.
+// The methods in this file are what a Cursor or a Stage may know of its run.
 
 // Topic returns the topic that the run adds to.
 func (a *Appender) Topic() *manifest.Topic { return a.topic }
@@ -65,3 +65,6 @@ func (a *Appender) Transaction(ctx context.Context, rec *Record, id segments.Txn
 	err = a.tail.learnTransaction(ctx, a.base, rec, id)
 	return a.tail.txns.IsOpen(id), a.tail.txns.HasEnded(id), err
 }
+
+// HasPendingDoubt reports whether the next commit raises a doubt of a kind. It may be called from any goroutine.
+func (a *Appender) HasPendingDoubt(kind manifest.DoubtKind) bool { return a.doubts.Has(kind) }

@@ -35,6 +35,7 @@ func (r Rule) Overwrite(held, want *segments.Message) []segments.Message {
 		return []segments.Message{tombstone}
 	}
 	m.Value, m.Properties, m.OrderingKey = want.Value, want.Properties, want.OrderingKey
+	m.Exactness = want.Exactness
 	effect := r.Next(RowOf(held), RowOf(&m))
 	if effect == Keep || effect == Merge && !bytes.Equal(Merged(held.Value, m.Value), m.Value) {
 		return []segments.Message{tombstone, m}

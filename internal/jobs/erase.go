@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
@@ -22,7 +20,7 @@ type EraseOptions struct {
 	Mentions bool // see erase.Settings
 	Exact    bool // the keys are bytes as the topic has them, and not as a person may write them
 	Finish   bool // in place of keys: those of all earlier erasures, see erase.Finish
-	BothKeys bool // if the topic's key has changed, the keys include the earlier and the present one of each row
+	BothKeys bool // the keys include all that each row has had
 
 	ChecksForm bool // the keys are meant for this very topic, so one that it cannot have is ErrKeyForm
 
@@ -66,6 +64,13 @@ func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o 
 		keep := o.Ages.At(t.Now())
 		s.MinJob, s.PinsSince = keep.MinJob, keep.PinsSince
 	}
+	var otherKeys *erase.Held
+	if !o.BothKeys && !o.Finish {
+		if otherKeys, err = findOtherKeys(ctx, t, typed, speller.linked); err != nil {
+			return r, err
+		}
+	}
+	s.LeavesOtherKeys, s.HasAllKeys = otherKeys != nil, o.BothKeys && !o.Finish
 	if o.Finish {
 		r.Result, err = erase.Finish(ctx, t, s)
 	} else {
@@ -87,38 +92,22 @@ func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o 
 	if r.State == erase.Erased || r.State == erase.Waiting {
 		j.versioning.Do(func() { j.warnOfVersioning(ctx, t) })
 	}
-	if !o.BothKeys && !o.Finish {
-		if err := holdForOtherKeys(ctx, t, &r.Result, o.DryRun); err != nil {
+	if otherKeys == nil && !s.HasAllKeys {
+		if otherKeys, err = findRecordedOtherKeys(ctx, t, meaningsOf(typed)); err != nil {
 			return r, err
 		}
+	}
+	if otherKeys != nil {
+		hold(&r.Result, o.DryRun, *otherKeys)
+	}
+	o.Survey = s.Survey
+	if err := j.eraseInFormerTopics(ctx, t, keys, o, &r.Result); err != nil {
+		return r, err
 	}
 	if r.State == erase.Waiting {
 		return r, fmt.Errorf("erase keys of %q: %w", t.Name(), erase.ErrHeld)
 	}
 	return r, nil
-}
-
-// holdForOtherKeys makes an erasure incomplete if the rows may also be stored under other keys. These cannot be erased without
-// asking: nothing links them to the given ones, and a key that was replaced because it was not unique has other people's rows.
-func holdForOtherKeys(ctx context.Context, t *manifest.Topic, r *erase.Result, isDryRun bool) error {
-	m, err := t.Latest(ctx)
-	if err != nil {
-		return err
-	}
-	binding, err := source.BindingOf(ctx, m)
-	if err != nil || !binding.HasEarlierKeys {
-		return err
-	}
-	r.Held = append(r.Held, erase.Held{
-		By:      "other_key",
-		Reason:  "the key of the topic has changed, so a row has its history under its earlier key, and its state under the present one",
-		Command: "compact erase " + shell.Quote(t.Name()) + " --key EARLIER --key PRESENT --both-keys",
-	})
-	r.State = erase.Waiting
-	if isDryRun {
-		r.State = erase.Planned
-	}
-	return nil
 }
 
 // eraseSettings returns how Erase and Verify reach the places of a topic. Call done afterwards.

@@ -35,7 +35,9 @@ type speller struct {
 	newest    *manifest.Manifest
 	spelling  keyspell.Spelling
 	normalize func(key []byte) []byte
-	hasEvents bool // so its primary key may have changed
+	hasEvents bool // of a database, so its rows may have had other keys
+
+	linked []string // set by spell: keys that the rows may have had, and that it has not added
 
 	// The history still has keys that the topic has forgotten. These are nil if there is none.
 	history       *manifest.Topic
@@ -69,7 +71,8 @@ func (s *speller) spell(ctx context.Context, keys [][]byte, o EraseOptions) (all
 	if err := s.choose(ctx, all); err != nil || !s.hasEvents {
 		return all, err
 	}
-	return all, s.followMoves(ctx, all)
+	s.linked, err = s.followMoves(ctx, all)
+	return all, err
 }
 
 // load reads how the topic spells its keys.
@@ -90,7 +93,7 @@ func (s *speller) load(ctx context.Context) (err error) {
 	if s.spelling, err = reading.Spelling(ctx, s.topic, s.newest); err != nil {
 		return err
 	}
-	s.normalize, s.hasEvents = s.spelling.Normalize, len(memory.Keys) > 0
+	s.normalize, s.hasEvents = s.spelling.Normalize, len(memory.Keys) > 0 || memory.HasEvents() || s.newest.Postgres != nil
 	if memory.Spelling == "" { // the keys may not be made of columns, and then 17 is not {"id":17}
 		s.normalize = keyspell.AsWritten.Normalize
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
-	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestAResyncDeletesAnErasedKeyThatOnlyTheFormerSourceHasSentAgain(t *testing.T) {
@@ -76,7 +75,7 @@ func TestAResyncForgetsAllOptionsOfTheEarlierSource(t *testing.T) {
 	w.doubts()
 }
 
-func TestARowOfAnErasedKeyThatLostAgainstTheEarlierSourceIsADoubt(t *testing.T) {
+func TestARowThatWasSentAfterItsErasureCountsAlthoughItLostAgainstTheEarlierSource(t *testing.T) {
 	w := newWorld(t, "")
 	const keys = ", key: id, delete-when: Op=D, event-time: n, set: {order: event_time}"
 	w.reads("from: s3://in/one/" + keys)
@@ -89,6 +88,6 @@ func TestARowOfAnErasedKeyThatLostAgainstTheEarlierSourceIsADoubt(t *testing.T) 
 	w.put("two/1.csv", "I,a,1 I,b,1")
 	w.sync("t:synced")
 	w.resync(resync.Delete)
-	w.has("t", "b=1")
-	w.doubts(manifest.DoubtErasedRows)
+	w.has("t", "a=1 b=1")
+	w.doubts()
 }

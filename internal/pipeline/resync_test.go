@@ -357,7 +357,7 @@ func TestAResyncTakesAnErasedKeyFromANewFullLoad(t *testing.T) {
 	w.doubts()
 }
 
-func TestAResyncDoubtsTheDeleteOfAnErasedKeyThatIsARowNow(t *testing.T) {
+func TestAResyncKnowsThatADeleteWhichIsARowNowCameAfterTheErasure(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
 	w.put("t/1.csv", "I,a,1 I,b,1")
@@ -368,12 +368,12 @@ func TestAResyncDoubtsTheDeleteOfAnErasedKeyThatIsARowNow(t *testing.T) {
 	w.reads("from: s3://in/t/, key: id")
 	for range 2 {
 		w.resync("")
-		w.has("t", "b=1")
-		w.doubts(manifest.DoubtErasedRows)
+		w.has("t", "a=2 b=1")
+		w.doubts()
 	}
 }
 
-func TestARepeatedResyncKeepsTheDoubtAboutARowThatItCannotRead(t *testing.T) {
+func TestAResyncReadsARowThatWasSentInPartsAfterItsErasure(t *testing.T) {
 	w := newWorld(t, "")
 	send := func(file, row string) {
 		w.putText("t/"+file, `{"key":{"id":1},"value":{"op":"u","after":{"id":1,`+row+"}}}\n")
@@ -388,12 +388,9 @@ func TestARepeatedResyncKeepsTheDoubtAboutARowThatItCannotRead(t *testing.T) {
 	w.reads("from: s3://in/t/, format: debezium, drop: [n]")
 	for range 2 {
 		w.resync("")
-		w.doubts(manifest.DoubtResync)
+		w.has("t", "1=<nil>")
+		w.doubts()
 	}
-	send("4.json", `"n":3,"doc":"b"`)
-	w.resync("")
-	w.has("t", "1=<nil>")
-	w.doubts()
 }
 
 func TestAResyncLeavesNoOnceErasedRowUnderAnEarlierPrimaryKey(t *testing.T) {
@@ -410,10 +407,8 @@ func TestAResyncLeavesNoOnceErasedRowUnderAnEarlierPrimaryKey(t *testing.T) {
 	w.sync("t:synced")
 	send("4.json", `"1"`, `"n":4,"doc":"c"`)
 	w.reads("from: s3://in/t/, format: debezium, drop: [doc]")
-	w.fails(Env{Resync: "t"}, resync.ErrRefused, "before the primary key changed")
-	w.resync(resync.Delete)
-	w.has("t", "1=4")
 	w.resync("")
+	w.has("t", "1=4")
 	w.doubts()
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/appender/order"
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
@@ -107,7 +108,7 @@ func (t *Import) settleDeleteColumn(ctx context.Context) error {
 	if err != nil || !m.HasDoubt(manifest.DoubtDeleteColumn) {
 		return err
 	}
-	return t.CommitState(ctx, manifest.Append{Settles: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtDeleteColumn}, Through: m.Version}})
+	return t.CommitState(ctx, manifest.Append{Settles: m.SettledBy(repairs.Report{Job: repairs.DeleteColumnFound})})
 }
 
 func (t *Import) noteDoubt(d manifest.Doubt) {

@@ -134,7 +134,6 @@ func (c *keyChange) convert(ctx context.Context, m *manifest.Manifest, isResumed
 		if conversion.HasAssumed && needsRow && !hasRow && !isResumed {
 			return uncertainError{errors.New("the first event with the new key changes a row that none of them would become")}
 		}
-		c.keepLostValues(m)
 		c.into.Saved.BeginRekeying()
 		return nil
 	}
@@ -146,17 +145,6 @@ func (c *keyChange) convert(ctx context.Context, m *manifest.Manifest, isResumed
 		return uncertainError{err}
 	}
 	return err
-}
-
-// keepLostValues keeps the doubt lost_value through a re-keying. The doubt knows its rows by their keys, and would take
-// the deletes of these for repairs. From now on only a snapshot settles it.
-func (c *keyChange) keepLostValues(m *manifest.Manifest) {
-	for _, d := range m.Doubts {
-		if d.Kind == manifest.DoubtLostValue {
-			d.Resending.HasMoreRows = true
-			c.into.Doubts.Add(d)
-		}
-	}
 }
 
 // MovePrefix and the old key of a row are the source with which a re-keying calls Env.Omit. No input has such a name.

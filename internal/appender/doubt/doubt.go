@@ -34,7 +34,7 @@ func (p *Pending) Raise(kind manifest.DoubtKind, reason string, args ...any) {
 func (p *Pending) Add(d manifest.Doubt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.ContainsFunc(p.pending, func(known manifest.Doubt) bool { return known.Kind == d.Kind }) {
+	if !p.has(d.Kind) {
 		p.pending = append(p.pending, d)
 	}
 	p.warn(d)
@@ -91,4 +91,15 @@ func (p *Pending) Any() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.pending) > 0
+}
+
+// Has reports whether a doubt of a kind is pending.
+func (p *Pending) Has(kind manifest.DoubtKind) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.has(kind)
+}
+
+func (p *Pending) has(kind manifest.DoubtKind) bool {
+	return slices.ContainsFunc(p.pending, func(d manifest.Doubt) bool { return d.Kind == kind })
 }

@@ -16,6 +16,9 @@ import (
 // erasure can get from one to the other.
 const Mover = "ledgerfold.rekey"
 
+// Updater is Mover for a single row whose key the database has updated.
+const Updater = "ledgerfold.update"
+
 // Conversion gives stored rows the key that the first event after a change has. It knows three ways to a new key column:
 //
 //   - The row has the column. That is all it takes if the key has more, fewer or other columns.

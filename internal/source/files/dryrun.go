@@ -9,7 +9,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/change"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -215,7 +216,7 @@ func (r *dryRun) compare(ctx context.Context, f *File, name string) error {
 		cursor.Settings{Format: s.Format, Unit: s.Format.Unit(), Source: name, Grows: f.mayGrow(name, s.Format)},
 		func(m *manifest.Manifest) (*format.Reader, error) { return ingest.Records(ctx, m, in, s) })
 	defer stream.Close()
-	if err := cursor.Compare(ctx, r.Topic, stream); err != nil {
+	if err := cursor.Compare(ctx, r.Topic, stream, change.NewStage(nil, 0)); err != nil {
 		return err
 	}
 	r.raise(r.doubtIfShrunk(f, stream.Lacks(), stream.Waits()))

@@ -5,7 +5,7 @@ import (
 	"encoding/json/v2"
 	"errors"
 
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/internal/appender/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )

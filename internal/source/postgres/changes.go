@@ -154,14 +154,19 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 	}
 	if oldKey != nil {
 		r.checkFilled(oldKey, nil)
-		if err := r.add(ctx, oldKey, nil, nil); err != nil {
-			return err
-		}
 	}
 	omission, err := r.omissionOf(ctx, c, oldKey)
 	if err != nil {
 		return err
 	}
 	r.value = l.appendValue(r.value[:0], c.New)
+	if oldKey != nil && r.badText == nil {
+		return r.addMove(ctx, oldKey, omission)
+	}
+	if oldKey != nil {
+		if err := r.add(ctx, oldKey, nil, nil); err != nil {
+			return err
+		}
+	}
 	return r.addRow(ctx, omission)
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -24,7 +25,7 @@ type difference byte
 const (
 	rowAbsent difference = iota // it lacks the row
 	rowChanged
-	rowMigrated // only in columns that are new or redefined; see comparedDigest
+	rowMigrated // only in columns that are new or redefined (see comparedDigest), or in its mark
 )
 
 // comparison is that of the topic with a region of the table.
@@ -89,18 +90,13 @@ func (r *importer) sweep(ctx context.Context) error {
 	return c.addDiffering(ctx, func(place) {})
 }
 
-func (r *importer) hasRows(ctx context.Context, rows region) (hasRows bool, _ error) {
-	conn, err := r.inSnapshot(ctx)
-	for i := 0; err == nil && !hasRows && i < len(rows.parts); i++ {
-		var query string
-		if query, err = r.beginScan(ctx, conn, rows.parts[i], 0, ""); err == nil {
-			err = conn.Rows(ctx, query+" limit 1", func([][]byte) error {
-				hasRows = true
-				return nil
-			})
+func (r *importer) hasRows(ctx context.Context, rows region) (bool, error) {
+	for _, part := range rows.parts {
+		if hasRows, err := r.scans.hasRows(ctx, part); hasRows || err != nil {
+			return hasRows, pauseAfterDDL(err)
 		}
 	}
-	return hasRows, pauseAfterDDL(err)
+	return false, nil
 }
 
 // find notes the differing rows, and deletes the stale rows.
@@ -137,10 +133,10 @@ func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error 
 	err := c.scan(ctx, c.region, c.columns, func(at place, row []pgoutput.Value) error {
 		c.value = c.columns.appendValue(c.value[:0], row)
 		values := c.comparedDigest(c.columns, c.value)
-		id := identity{identityOf(values)[0]}
+		id := reconcile.Identity{reconcile.IdentityOf(values)[0]}
 		if len(c.columns.key) > 0 {
 			c.key = c.columns.appendKey(c.key[:0], row)
-			id = identityOf(c.run.Topic().Hasher().Digest(c.key))
+			id = reconcile.IdentityOf(c.run.Topic().Hasher().Digest(c.key))
 		}
 		data = binary.BigEndian.AppendUint64(append(data[:0], values[:]...), uint64(at.part))
 		data = binary.BigEndian.AppendUint64(data, at.row)
@@ -158,7 +154,7 @@ func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error 
 		return err
 	}
 	c.isPaused = true
-	c.leaveSnapshot() // the connection has ended with the scan
+	c.scans.release() // the connection has ended with the scan
 	return nil
 }
 
@@ -178,7 +174,7 @@ func (c *comparison) merge(ctx context.Context, stored *storedRows, wanted spill
 			err = c.noteDiffering(&record, rowAbsent)
 		case order == 0 && differInKeptColumns(row.values, segments.Digest(record.Data)):
 			err = c.noteDiffering(&record, rowChanged)
-		case order == 0 && row.values != segments.Digest(record.Data):
+		case order == 0 && (row.values != segments.Digest(record.Data) || row.isMarked):
 			err = c.noteDiffering(&record, rowMigrated)
 		}
 		if order >= 0 {
@@ -269,7 +265,7 @@ func (c *comparison) addDiffering(ctx context.Context, advance func(place)) erro
 	case nil:
 		return errPaused // rows are missing that the same snapshot had, so their partition was detached
 	case io.EOF:
-		c.leaveSnapshot()
+		c.scans.release()
 		return nil
 	}
 	return err

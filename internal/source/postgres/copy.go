@@ -1,13 +1,13 @@
 package postgres
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
@@ -106,14 +106,26 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 		return r.addRow(ctx, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
-	if how == rowAbsent && r.start.ErasedIn > 0 {
-		_, isErased, err := r.start.Erasure(ctx, r.run.Topic().Hasher().Digest(r.key))
-		if isErased || err != nil {
+	if how == rowAbsent {
+		if isErased, err := r.isErased(ctx); isErased || err != nil {
 			return err
 		}
 	}
 	r.auditRow(part, how)
 	return r.addRow(ctx, nil)
+}
+
+// isErased reports whether the row with r.key, which the topic lacks, is one that was erased. It is a new one if the database had
+// deleted the key by then. Otherwise it is the same, unless the log has missed a delete and an insert.
+func (r *importer) isErased(ctx context.Context) (bool, error) {
+	erasure, isErased, err := reconcile.Erasure(ctx, r.start, r.run.Topic().Hasher(), r.key)
+	if !isErased || erasure.WasDeleted {
+		return false, err
+	}
+	if r.plan.gap != "" || r.start.HasDoubt(manifest.DoubtLogGap) {
+		r.to.Doubts.Raise(manifest.DoubtErasedRows, "a repair has left out rows of erased keys, which the database may have written again while changes were missed")
+	}
+	return true, nil
 }
 
 // mayBeStoredOtherwise reports whether a row without a key that a comparison has not found may be in the topic with other values. That is
@@ -135,22 +147,14 @@ func (r *importer) mayBeStoredOtherwise(part uint32) bool {
 
 // scan calls use for each row of a region, with the columns of a layout.
 func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(place, []pgoutput.Value) error) error {
-	conn, err := r.inSnapshot(ctx)
-	if err != nil {
-		return err
-	}
 	row := make([]pgoutput.Value, len(l.fields))
 	for i, part := range rows.parts {
 		last := place{part: i}
 		if i == 0 {
 			last.row = rows.after
 		}
-		query, err := r.beginScan(ctx, conn, part, last.row, selectList(l.fields))
-		if err != nil {
-			return err
-		}
-		err = conn.Rows(ctx, query, func(values [][]byte) error {
-			at := place{i, parseRowID(values[len(row)])}
+		err := r.scans.scan(ctx, part, last.row, l.fields, func(id uint64, values [][]byte) error {
+			at := place{i, id}
 			if !at.isAfter(last) {
 				return fmt.Errorf("%w: the rows of %s do not come in the order of their ids", failure.ErrProtocol, r.definition.Name)
 			}
@@ -177,83 +181,4 @@ func pauseAfterDDL(err error) error {
 		return errPaused
 	}
 	return err
-}
-
-// beginScan returns the query for the rows of a part after an id. Some statements, such as TRUNCATE and a rewrite, make a table look
-// empty to older snapshots, and others give a name to another column. So it locks the part against them, and returns errPaused if one
-// has come first.
-func (r *importer) beginScan(ctx context.Context, conn *server.Conn, part catalog.Part, after uint64, columns string) (query string, _ error) {
-	const inOrder = "set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off; "
-	if err := conn.Exec(ctx, inOrder+"select from "+part.From+" limit 0"); err != nil {
-		return "", pauseAfterDDL(err)
-	}
-	if err := r.checkColumns(ctx, conn, part.From, part.FromOID); err != nil {
-		return "", pauseAfterDDL(err)
-	}
-	type check struct {
-		IsSame bool
-		Bounds string
-	}
-	checks, err := server.Select[check](ctx, conn, fmt.Sprintf(`
-		select pg_relation_filenode(%d) = %d and to_regclass($1) = %d::oid as isSame, pg_get_partition_constraintdef(%[1]d) as bounds`,
-		part.OID, part.File, part.FromOID), strings.TrimPrefix(part.From, "only "))
-	if err != nil {
-		return "", err
-	}
-	if !checks[0].IsSame {
-		return "", errPaused
-	}
-	if columns != "" {
-		columns += ", "
-	}
-	query = fmt.Sprintf("select %sctid from %s where (%s) and tableoid = %d", columns, part.From, part.Filter, part.OID)
-	if after > 0 {
-		query += fmt.Sprintf(" and ctid > '(%d,%d)'", after>>16, after&0xffff)
-	}
-	if part.FromOID != part.OID && checks[0].Bounds != "" { // spares the scans of the other partitions
-		query += " and " + checks[0].Bounds
-	}
-	return query, nil
-}
-
-// checkColumns locks the table or a partition, and returns errOvertakenByDDL unless the names in the snapshot still stand for the same
-// columns with the same types. A query reads the snapshot's rows, but through the names of today.
-func (r *importer) checkColumns(ctx context.Context, conn *server.Conn, from string, oid uint32) error {
-	names := r.definition.ColumnNames()
-	for _, part := range r.definition.Parts {
-		names = append(names, part.FilterUses...)
-	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-	var quoted []string
-	var wanted []server.Origin
-	for _, name := range names {
-		quoted = append(quoted, server.Quote(name))
-		wanted = append(wanted, r.definition.Origin(oid, name))
-	}
-	found, err := conn.Origins(ctx, "select "+strings.Join(quoted, ", ")+" from "+from)
-	if errors.Is(err, server.ErrUndefined) || (err == nil && !slices.Equal(found, wanted)) {
-		return errOvertakenByDDL
-	}
-	return err
-}
-
-func selectList(fields []field) string {
-	names := namesOf(fields)
-	for i, name := range names {
-		names[i] = server.Quote(name)
-	}
-	return strings.Join(names, ", ")
-}
-
-// parseRowID reads a ctid, as in (12,3).
-func parseRowID(text []byte) uint64 {
-	number := func(digits []byte) (n uint64) {
-		for _, digit := range digits {
-			n = 10*n + uint64(digit-'0')
-		}
-		return n
-	}
-	page, item, _ := bytes.Cut(bytes.Trim(text, "()"), []byte(","))
-	return number(page)<<16 | number(item)
 }

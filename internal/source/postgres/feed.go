@@ -39,6 +39,7 @@ type feed struct {
 	snapshot    *server.Snapshot // nil: no member needs one, or snapshotErr
 	snapshotErr error
 	copiers     *copiers
+	scansOf     func(*catalog.Table) scans
 
 	// departed is what Follow has found out of tables that were dropped or renamed.
 	departed struct {
@@ -58,6 +59,7 @@ func openFeed(ctx context.Context, t target) (*feed, error) {
 		return nil, classify(err)
 	}
 	f := &feed{target: t, conn: conn, decoder: conn.Decoder(), spool: new(spool), copiers: newCopiers()}
+	f.scansOf = func(t *catalog.Table) scans { return &sqlScans{feed: f, table: t} }
 	if err := f.inspect(ctx); err != nil {
 		f.Close()
 		return nil, err

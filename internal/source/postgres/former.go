@@ -46,7 +46,7 @@ func (f *former) note() string {
 	case f.newName == "":
 		return fmt.Sprintf("the table %s was dropped; the topic keeps its last rows", f.name)
 	}
-	return fmt.Sprintf("the table %s was renamed to %s", f.name, f.newName)
+	return names.RenameNote(f.name, f.newName)
 }
 
 func (t *table) isRetired() bool { return t.former != nil && t.former.isRetired }

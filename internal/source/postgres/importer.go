@@ -10,8 +10,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -39,21 +40,22 @@ type importer struct {
 	marked     mark
 	turn       int64 // of the last commit
 
+	hasOtherKeys bool // a change was stored under another key than the table has
+
 	filled map[string][]string // by key, the columns that an update has got from the snapshot; see unsent.go
 	audit  audit               // of the copy; see unlogged.go
 
-	conn              *server.Conn // in the snapshot; nil until it is needed
-	hasCheckedColumns bool         // on conn, for the whole table
+	scans scans
 
 	badText *badText // of the row that was decoded last, or nil
 
-	line    int64
-	bytes   int64
-	steps   int
-	record  format.Record
-	message [1]segments.Message
-	key     []byte
-	value   []byte
+	line     int64
+	bytes    int64
+	steps    int
+	record   format.Record
+	messages [2]segments.Message
+	key      []byte
+	value    []byte
 }
 
 // mark is what the next commit stores.
@@ -176,18 +178,40 @@ func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
 
 // add adds a message, which is a delete if value is nil. omission may be nil.
 func (r *importer) add(ctx context.Context, key, value []byte, omission *format.Omission) error {
-	m, rec := &r.message[0], &r.record
-	*m = segments.Message{
+	return r.take(ctx, append(r.messages[:0], r.messageOf(key, value)), omission)
+}
+
+// addMove adds an update that gives a row the key r.key. As in a re-keying, the delete of the old key and the value share an entry,
+// by which an erasure follows the row.
+func (r *importer) addMove(ctx context.Context, oldKey []byte, omission *format.Omission) error {
+	move := append(r.messages[:0], r.messageOf(oldKey, nil), r.messageOf(r.key, r.value))
+	move[0].Producer = segments.Some(primarykey.Updater)
+	for i := range move {
+		move[i].Position.Batch, move[i].BatchSize = int32(i), int32(len(move))
+	}
+	if omission != nil {
+		omission.Batch = 1
+	}
+	return r.take(ctx, move, omission)
+}
+
+func (r *importer) messageOf(key, value []byte) segments.Message {
+	return segments.Message{
 		BatchSize: 1, Key: key, Value: value, PublishTime: format.Untimed, EventTime: segments.Some(r.cursor.EventTime),
 		Txn: segments.Null[segments.TxnID]{V: r.state.txn, Valid: r.usesTxn},
 	}
-	rec.Line, rec.Messages, rec.Omissions = r.line, r.message[:], nil
+}
+
+// take adds the messages of one entry. Only the last can have a value.
+func (r *importer) take(ctx context.Context, messages []segments.Message, omission *format.Omission) error {
+	rec := &r.record
+	rec.Line, rec.Messages, rec.Batch, rec.Omissions = r.line, messages, len(messages) > 1, nil
 	rec.Event = format.OtherEvent // so the row replaces the older one under every fold
 	if omission != nil {
 		rec.Omissions = []format.Omission{*omission}
 	}
 	r.state.isOpen = r.usesTxn
-	r.bytes += int64(len(value))
+	r.bytes += int64(len(messages[len(messages)-1].Value))
 	return r.run.Take(ctx, rec)
 }
 
@@ -208,7 +232,7 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 		to.CopiedFrom = segments.Some(r.start.Version) // a copy knows only of the erasures through that version
 	}
 	if r.state.hasLostValue && r.plan.comparesAll {
-		to.Settles = manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLostValue}, Through: r.start.Version}
+		to.Settles = r.start.SettledBy(repairs.Report{Job: repairs.Comparison})
 	}
 	if r.marked.isComplete {
 		to.ConsistentAt = r.feed.window.end.String()
@@ -241,18 +265,3 @@ func (r *importer) Bytes() int64 { return r.bytes }
 
 // KeySpelling is that of ingest.Live.
 func (r *importer) KeySpelling() string { return "" }
-
-// inSnapshot returns a connection that reads the snapshot of the feed.
-func (r *importer) inSnapshot(ctx context.Context) (_ *server.Conn, err error) {
-	if r.conn == nil {
-		r.conn, err = r.feed.copiers.enter(ctx, r.feed.conn, r.feed.snapshot)
-	}
-	return r.conn, err
-}
-
-func (r *importer) leaveSnapshot() {
-	if r.conn != nil {
-		r.feed.copiers.leave(r.conn)
-		r.conn, r.hasCheckedColumns = nil, false
-	}
-}

@@ -33,6 +33,8 @@ type field struct {
 	member []byte // `,"name":`
 	typ    pgtype.Type
 	at     int // index in the row
+
+	typeOID uint32 // only of a change
 }
 
 func newField(name string, typ pgtype.Type, at int) field {
@@ -75,6 +77,7 @@ func layoutOfRelation(m *pgoutput.Message, t *catalog.Table, was *catalog.Record
 		i, isKnown := place[c.Name]
 		fits = fits && isKnown && i < len(m.Columns) && types.Family(t.Columns[i].TypeOID) == types.Family(c.Type)
 		all = append(all, newField(c.Name, types.Of(c.Type, c.Modifier, 0), at))
+		all[at].typeOID = c.Type
 		names = append(names, c.Name)
 	}
 	if fits { // a partition can have its columns in another order

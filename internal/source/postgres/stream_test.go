@@ -176,6 +176,7 @@ func importScript(t *testing.T, store objstore.Store, s script) (*table, error) 
 		t.Fatal(err)
 	}
 	f := &feed{catalog: new(catalog.Catalog), progress: new(progress), window: window{confirmed: 10, end: 100, flushed: 100}}
+	f.scansOf = func(*catalog.Table) scans { return new(heap) }
 	one := &table{feed: f, lane: l, loaded: state{cursor: new(manifest.Postgres)}}
 	one.define(l.table)
 	topic, err := manifest.Open(t.Context(), store, "t", manifest.Env{Pause: func(context.Context, int) error { return errors.New("gave up") }})

@@ -292,8 +292,8 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 	to.Saved.Findings().Add("", to.Format.Drop...)
 	var r *importer
 	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
-		r = &importer{table: t, to: to, drop: drop}
-		defer r.leaveSnapshot()
+		r = &importer{table: t, to: to, drop: drop, scans: t.feed.scansOf(t.definition)}
+		defer r.scans.release()
 		added, err := ingest.RunLive(ctx, to.Topic, r, settings)
 		to.Add(&added)
 		return err

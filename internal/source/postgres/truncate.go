@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
@@ -105,7 +106,7 @@ func (r *importer) truncateParts(ctx context.Context, oids []uint32) error {
 	if !r.lane.truncatesSome {
 		return r.truncate(ctx)
 	}
-	r.leaveSnapshot() // an import never holds two connections, since others may be waiting for them
+	r.scans.release() // an import never holds two connections, since others may be waiting for them
 	return r.deleteStored(ctx, func(keys [][]byte) (inside [][]byte, _ error) {
 		err := r.feed.query(ctx, func(conn *server.Conn) error {
 			indexes, err := r.evidence.keys.inside(ctx, conn, oids, keys)
@@ -217,7 +218,7 @@ func (r *importer) findReinserts(ctx context.Context) (*reinserts, error) {
 		}
 		oldKey, newKey := c.keys()
 		note := func(key []byte, step byte) error {
-			id := identityOf(hasher.Digest(key))
+			id := reconcile.IdentityOf(hasher.Digest(key))
 			return steps.Add(spill.Key{id[0], id[1], c.index}, []byte{step})
 		}
 		if oldKey != nil {
@@ -278,7 +279,7 @@ func (r *importer) replayKeys(ctx context.Context, steps *spill.Sorter, truncate
 		return err
 	}
 	var step spill.Record
-	var key identity
+	var key reconcile.Identity
 	var hasRow bool
 	var truncates int // before the last step of the key
 	row, err := stored.next()
@@ -286,7 +287,7 @@ func (r *importer) replayKeys(ctx context.Context, steps *spill.Sorter, truncate
 		if err = read(&step); err != nil {
 			break
 		}
-		if id := identity(step.Key[:2]); isFirst || id != key {
+		if id := reconcile.Identity(step.Key[:2]); isFirst || id != key {
 			for err == nil && row != nil && slices.Compare(row.id[:], id[:]) < 0 {
 				row, err = stored.next()
 			}

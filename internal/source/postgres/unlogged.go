@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -121,7 +122,9 @@ func (r *importer) comparedDigest(l *layout, value []byte) segments.Digest {
 }
 
 // differInKeptColumns takes two results of comparedDigest.
-func differInKeptColumns(a, b segments.Digest) bool { return identityOf(a)[1] != identityOf(b)[1] }
+func differInKeptColumns(a, b segments.Digest) bool {
+	return reconcile.IdentityOf(a)[1] != reconcile.IdentityOf(b)[1]
+}
 
 // keptOf returns the values of the kept columns, in the order of the table. An absent one counts as null.
 func (a *audit) keptOf(value []byte) []byte {
@@ -165,22 +168,11 @@ func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
 		}
 		return nil
 	}
-	conn, err := r.inSnapshot(ctx)
-	if err != nil {
-		return err
-	}
-	if err := conn.Exec(ctx, "savepoint audit"); err != nil {
-		return err
-	}
-	test, err := readKeyTest(ctx, conn, r.definition, r.audit.rewritten)
-	var inside []int
-	if err == nil {
-		inside, err = test.inside(ctx, conn, r.audit.rewritten, keys)
-	}
-	if len(inside) > 0 || err != nil {
+	mayHold, err := r.scans.mayHold(ctx, r.audit.rewritten, keys)
+	if mayHold {
 		r.doubtUnlogged()
 	}
-	return conn.Exec(ctx, "rollback to audit; release audit")
+	return err
 }
 
 // mayNameRewrittenPart reports false only for a generated key that names a part which has left, is new or was truncated. A repair

@@ -1,16 +1,13 @@
 package postgres
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -54,6 +51,7 @@ func (r *importer) checkKey(c *change) {
 	}
 	r.to.NoteEarlierKeys()
 	r.cursor.Copy.Unaltered = nil
+	r.hasOtherKeys = true
 	if len(r.filled) > 0 {
 		r.doubtFilled() // checkFilled cannot tell which row the change belongs to
 	}
@@ -66,7 +64,7 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 		return nil, nil
 	}
 	columns := slices.Sorted(slices.Values(namesOf(unsent)))
-	isAltered := r.cursor.Copy.IsActive && !catalog.ContainsAll(r.cursor.Copy.Unaltered, columns)
+	isAltered := r.cursor.Copy.IsActive && !catalog.ContainsAll(r.cursor.Copy.Unaltered, columns) && !r.precedesWiderKey(c, columns)
 	if isAltered {
 		r.doubtLog(forEachChange, alteredReason)
 		if oldKey != nil {
@@ -90,34 +88,22 @@ func (r *importer) omissionOf(ctx context.Context, c *change, oldKey []byte) (*f
 	return &format.Omission{Columns: columns, Order: c.layout.names(), IsInsert: oldKey != nil, OldKey: oldKey}, nil
 }
 
+// precedesWiderKey reports whether a change still has the type that the key had before it was widened, as from integer to bigint, and
+// whether no DDL has run on some columns. The topic then has the row before the change, whatever the rewrite has done later.
+func (r *importer) precedesWiderKey(c *change, columns []string) bool {
+	m := catalog.Migration{Was: r.state.record(r.definition.OID), Now: r.definition}
+	hadAllRows := m.Was != nil && !r.state.cursor.Copy.IsActive && r.plan.gap == ""
+	if !hadAllRows || r.hasOtherKeys || !c.layout.isKeyUnique || !m.KeepsKeySpelling() {
+		return false
+	}
+	hasFormerType := func(f field) bool { return m.IsFormerType(f.name, f.typeOID) }
+	isAltered := func(name string) bool { return !m.IsUntouched(name) || r.lane.misnamed[name] }
+	return slices.ContainsFunc(c.layout.key, hasFormerType) && !slices.ContainsFunc(columns, isAltered)
+}
+
 // fillFromSnapshot reports whether the snapshot has the row, whose key is r.key.
-func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []field) (isFound bool, _ error) {
-	conn, err := r.inSnapshot(ctx)
-	if err != nil {
-		return false, err
-	}
-	if !r.hasCheckedColumns {
-		if err := r.checkColumns(ctx, conn, r.definition.From, r.definition.OID); err != nil {
-			return false, err
-		}
-		r.hasCheckedColumns = true
-	}
-	conditions := []string{r.definition.Filter()}
-	for _, f := range c.layout.key {
-		column := server.Quote(f.name)
-		if !f.typ.IsBuiltIn { // its operators may be outside of the search path
-			column = "format('%s', " + column + ")"
-		}
-		conditions = append(conditions, column+" = "+server.Literal(string(c.New[f.at].Text)))
-	}
-	query := fmt.Sprintf("select %s from %s where %s", selectList(unsent), r.definition.From, strings.Join(conditions, " and "))
-	err = conn.Rows(ctx, query, func(values [][]byte) error {
-		isFound = true
-		for i, f := range unsent {
-			c.New[f.at] = pgoutput.Value{Text: bytes.Clone(values[i])}
-		}
-		return nil
-	})
+func (r *importer) fillFromSnapshot(ctx context.Context, c *change, unsent []field) (bool, error) {
+	isFound, err := r.scans.fill(ctx, c.New, c.layout.key, unsent)
 	if err != nil {
 		return false, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -26,6 +27,7 @@ type plan struct {
 	binding      *source.Rebinding
 	gaps         source.Gaps
 	isRecreated  bool // the source is a log with another id than the topic has read
+	newFiles     []manifest.Source
 	hadBeginning bool // the topic has the rows of the records that the source has lost at its beginning
 }
 
@@ -48,6 +50,10 @@ func (p *plan) inspect(ctx context.Context) error {
 	}
 	p.isRecreated = was.ID != "" && now.ID != "" && was.ID != now.ID
 	p.hadBeginning, err = p.provesBeginning(ctx)
+	if err != nil {
+		return err
+	}
+	p.newFiles, err = p.scratch.sieve.newFiles(ctx, p.wanted)
 	if err != nil {
 		return err
 	}
@@ -131,7 +137,7 @@ func (p *plan) risk(d ingest.Differences) string {
 		return "rows of the topic have expired, and files do not tell which of theirs these were"
 	case d.Changed == 0:
 		return ""
-	case p.wanted.HasDoubt(manifest.DoubtLostValue):
+	case d.Inexact > 0:
 		return "the source has no value for some unsent columns, which the topic may still have"
 	case p.scratch.rejected > 0:
 		return fmt.Sprintf("%d records are rejected, so the rows of the source may be older than those of the topic", p.scratch.rejected)
@@ -215,6 +221,7 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 		return ingest.Decision{}, err
 	}
 	decision := ingest.Decision{IsDryRun: p.DryRun, DeletesAbsent: !keeps, Takeover: p.takeover(r.Kept > 0)}
+	decision.Takeover.LogGap = p.logGap(d)
 	decision.Settles, decision.Doubts = p.doubts(d)
 	if stored := p.binding.Stored; stored.Place != "" && p.changesKeys() {
 		stored.HasEarlierKeys = true // an erasure must know that even if the resync is killed
@@ -229,11 +236,17 @@ func (p *plan) changesKeys() bool {
 	return slices.Contains(p.binding.Changed, "key") || mayChange && (p.result.Added > 0 || p.base.HasDoubt(manifest.DoubtResync))
 }
 
-// copiesInexactRows reports whether the differences, or those of a killed resync, may have unsent columns with wrong or no values.
-// The scratch topic has no history, so it keeps a latent gap for such events. From Postgres it reads only whole rows.
-func (p *plan) copiesInexactRows() bool {
-	copiesRows := p.result.Added+p.result.Changed > 0 || p.base.HasDoubt(manifest.DoubtResync)
-	return copiesRows && p.wanted.Postgres == nil && p.wanted.LatentGaps[manifest.ForHistory] != ""
+// logGap says why the log may not have each change of the source once and in order, although the held-back ones were appended.
+func (p *plan) logGap(d ingest.Differences) string {
+	switch {
+	case p.isRecreated:
+		return "the source was created again, and a resync has taken only the last state of its records"
+	case p.scratch.sieve.hasHeldBack && p.base.HasDoubt(manifest.DoubtResync):
+		return "an interrupted resync may have appended some changes twice"
+	case d.Overtaken > 0:
+		return "a resync has appended held-back changes that are older than rows which the topic had"
+	}
+	return ""
 }
 
 func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
@@ -242,8 +255,8 @@ func (p *plan) takeover(keepsRows bool) *manifest.Takeover {
 	next.HasEarlierKeys = next.HasEarlierKeys || p.changesKeys()
 	next.IsFromStart = true
 	t := &manifest.Takeover{
-		From: p.wanted, Sources: []manifest.Source{manifest.BindingSource(next.Text())},
-		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)), HasInexactRows: p.copiesInexactRows(),
+		From: p.wanted, Sources: append(p.newFiles, manifest.BindingSource(next.Text())),
+		Erasures: slices.Collect(maps.Values(p.scratch.sieve.moved)),
 	}
 	if !p.match.IsLog && !keepsRows && !p.hasHoles() && !p.match.Options.Snapshot {
 		name := cmp.Or(p.match.Options.Source, "files")
@@ -277,35 +290,17 @@ func (p *plan) doubts(d ingest.Differences) (settled []manifest.DoubtKind, raise
 		reason := fmt.Sprintf("%d rows keep a later event time than the source has for them, and ignore changes before that time", d.Ahead)
 		raised = append(raised, manifest.Doubt{Kind: manifest.DoubtLaterTime, Reason: reason})
 	}
-	settled = []manifest.DoubtKind{manifest.DoubtResync}
-	if p.result.Kept == 0 && !p.hasHoles() {
-		for _, known := range p.base.Doubts {
-			if p.repairs(known.Kind) {
-				settled = append(settled, known.Kind)
-			}
-		}
+	done := repairs.Report{
+		Job: repairs.Resync, KeptRows: p.result.Kept > 0 || p.hasHoles(),
+		IsSameLog: p.match.IsLog && !p.isRecreated && !p.binding.HasMoved(),
 	}
+	settled = p.base.SettledBy(done).Kinds
 	for _, found := range p.wanted.Doubts {
 		if !p.isDisproved(found.Kind, d) {
 			raised = append(raised, found)
 		}
 	}
 	return settled, raised
-}
-
-// repairs reports whether reading the whole source again removes the cause of a doubt.
-func (p *plan) repairs(kind manifest.DoubtKind) bool {
-	switch kind {
-	case manifest.DoubtErasedRows: // the cursors have passed these records, so each later resync leaves them out, too
-		return false
-	case manifest.DoubtLogGap: // an event table shows the log itself, which still lacks the changes
-		return !p.base.IsEventTable()
-	case manifest.DoubtRemovedFile: // neither the topic nor the source may have had any row of that file
-		return false
-	case manifest.DoubtReusedColumn: // Kafka's compaction can remove the events that show it, and keep those with its old values
-		return !p.match.IsLog || p.isRecreated || p.binding.HasMoved()
-	}
-	return true
 }
 
 // isDisproved reports whether a doubt of the scratch topic does not hold for the topic: it is about the scratch log,
@@ -315,9 +310,9 @@ func (p *plan) isDisproved(kind manifest.DoubtKind, d ingest.Differences) bool {
 	switch kind {
 	case manifest.DoubtBeginning:
 		return p.hadBeginning && !losesRows
-	case manifest.DoubtLostValue:
-		return p.hadBeginning && d.Added+d.Changed == 0
-	case manifest.DoubtLogGap: // Postgres raises it in the scratch topic on behalf of the real one; otherwise see copiesInexactRows
+	case manifest.DoubtLostValue: // marked rows raise it themselves if they are copied
+		return true
+	case manifest.DoubtLogGap: // Postgres raises it in the scratch topic on behalf of the real one
 		return p.wanted.Postgres == nil
 	}
 	return false

@@ -15,7 +15,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"math"
 	"slices"
 
@@ -87,6 +86,8 @@ type run struct {
 	topic  *manifest.Topic
 	result Result
 
+	hasCaughtUp bool // the ordinary import has succeeded
+
 	scratch *scratch // is kept for the next try, which reads only what is new
 }
 
@@ -105,6 +106,7 @@ func (r *run) catchUp(ctx context.Context) (isDone bool, _ error) {
 	}
 	added, err := r.match.Import(ctx, r.env, r.topic)
 	r.result.Messages += added.Messages
+	r.hasCaughtUp = err == nil
 	if errors.Is(err, source.ErrRebound) {
 		return false, r.catchUpWithBothDrops(ctx)
 	}
@@ -169,6 +171,7 @@ func (r *run) reconcile(ctx context.Context) error {
 			return err
 		}
 	}
+	r.scratch.sieve.setVersion(base) // a cycle may have read more of the source since the last try
 	wanted, err := r.scratch.fill(ctx)
 	if err != nil {
 		r.close() // a changed input would not fit what it has
@@ -194,7 +197,7 @@ func (r *run) reconcile(ctx context.Context) error {
 	// With unchanged options, the topic has had the deletes of the source and their times already.
 	addsTimedDeletes := len(binding.Changed) > 0 && !r.scratch.sieve.hasPositions
 	added, err := ingest.Reconcile(ctx, r.topic, ingest.ReconcileSettings{
-		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), Types: &types,
+		With: base, Stored: reader.Messages(ctx), Wanted: r.scratch.messages(ctx), HeldBack: r.scratch.heldBack(ctx), Types: &types,
 		HasOtherKeys: binding.HasOtherKeys(), HadRecord: hadRecord, AddsTimedDeletes: addsTimedDeletes,
 		Decide: p.decide, ContinuesLedger: r.scratch.sieve.hasPositions, MaxMemory: r.env.MaxMemory, Writer: r.env.Writer,
 	})
@@ -219,7 +222,8 @@ type scratch struct {
 func (r *run) newScratch(ctx context.Context, reader *readerlib.Reader, binding *source.Rebinding) (_ *scratch, err error) {
 	base := reader.Snapshot()
 	s := &sieve{
-		topic: r.topic, version: base, reader: reader, hasOtherKeys: binding.HasOtherKeys(),
+		cursors: cursors{version: base, areFilesUnchanged: r.hasCaughtUp, unreadFiles: make(map[string]bool)},
+		topic:   r.topic, reader: reader, hasOtherKeys: binding.HasOtherKeys(),
 		passed: make(map[string]bool), held: make(map[string]segments.Message), verdicts: make(map[place]verdict), moved: make(map[segments.Digest]manifest.Erasure),
 	}
 	if finder, ok := r.match.Source.(source.GapFinder); ok {
@@ -302,7 +306,8 @@ func (s *scratch) close() { _ = s.store.Close() } // nothing in it is needed
 // holdsFor reports whether what the scratch topic has was read as a later version of the topic needs it.
 func (s *scratch) holdsFor(m *manifest.Manifest) bool {
 	was := s.sieve.version
-	return m.ErasedIn == was.ErasedIn && m.Settings == was.Settings
+	hasReadHeldBack := s.sieve.hasHeldBack && m.Last != was.Last
+	return m.ErasedIn == was.ErasedIn && m.Settings == was.Settings && !hasReadHeldBack
 }
 
 // fill imports what the scratch topic lacks, and returns its latest version.
@@ -316,8 +321,4 @@ func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 	}
 	s.match.Options.ResetReading = false
 	return s.topic.Latest(ctx)
-}
-
-func (s *scratch) messages(ctx context.Context) iter.Seq2[segments.Message, error] {
-	return source.Read(ctx, s.topic, readerlib.Options{View: readerlib.Compacted})
 }

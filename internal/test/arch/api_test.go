@@ -41,9 +41,12 @@ func TestTheAPIOfEachReleaseStillWorks(t *testing.T) {
 	for _, name := range names {
 		then := readAPI(t, name)
 		for _, c := range apidiff.ModuleChanges(&apidiff.Module{Path: top, Packages: then}, &apidiff.Module{Path: top, Packages: now}).Changes {
-			if !c.Compatible {
+			if !c.Compatible && !isOnlyMove(c.Message) {
 				t.Errorf("%s: %s", name, c.Message)
 			}
+		}
+		for _, message := range changesOfMovedTypes(then, now) {
+			t.Errorf("%s: %s", name, message)
 		}
 		for field, was := range jsonNames(then) {
 			if is := nowInJSON[field]; is != was {
@@ -51,6 +54,32 @@ func TestTheAPIOfEachReleaseStillWorks(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Some types have moved from one package to another, and left aliases. Programs cannot tell, but apidiff follows no type out of
+// its package.
+const movedFrom, movedTo = top + "/ingest/format", top + "/internal/record"
+
+// isOnlyMove reports whether a change has the same type before and after, apart from those two packages.
+func isOnlyMove(message string) bool {
+	_, change, _ := strings.Cut(strings.NewReplacer(movedFrom+".", "", movedTo+".", "").Replace(message), ": changed from ")
+	before, after, isChange := strings.Cut(change, " to ")
+	return isChange && before == after
+}
+
+// changesOfMovedTypes returns the incompatible changes of what the new package has taken over.
+func changesOfMovedTypes(then, now []*types.Package) (messages []string) {
+	withPath := func(list []*types.Package, path string) *types.Package {
+		return list[slices.IndexFunc(list, func(p *types.Package) bool { return p.Path() == path })]
+	}
+	moved := types.Unalias(withPath(now, movedFrom).Scope().Lookup("Record").Type()).(*types.Named).Obj().Pkg()
+	for _, c := range apidiff.Changes(withPath(then, movedFrom), moved).Changes {
+		name := strings.FieldsFunc(c.Message, func(r rune) bool { return strings.ContainsRune("(*).:", r) })[0]
+		if !c.Compatible && moved.Scope().Lookup(name) != nil {
+			messages = append(messages, c.Message)
+		}
+	}
+	return messages
 }
 
 // lastRelease is the release that new names are counted from.
@@ -175,9 +204,11 @@ func (w apiWalk) addMember(owner string, member types.Object) {
 	}
 }
 
-// qualified names an object by the folder of its package, or by "ledgerfold" for the package at the top.
+// qualified names an object by the folder of its package, or by "ledgerfold" for the package at the top. A type that has moved
+// behind an alias keeps its name.
 func qualified(object types.Object) string {
-	folder := strings.TrimPrefix(strings.TrimPrefix(object.Pkg().Path(), top), "/")
+	path := strings.Replace(object.Pkg().Path(), movedTo, movedFrom, 1)
+	folder := strings.TrimPrefix(strings.TrimPrefix(path, top), "/")
 	return cmp.Or(folder, object.Pkg().Name()) + "." + object.Name()
 }
 

@@ -63,7 +63,7 @@ var onlyIn = map[string][]string{
 	"github.com/oklog/ulid":            {"objstore/doctor", "manifest", "cmd", "bench", "localstack"},
 	"github.com/vbauerster/mpb":        {"cmd"},
 	"github.com/jedib0t/go-pretty":     {"cmd", "bench"},
-	"github.com/RoaringBitmap/roaring": {"segments", "manifest", "compactor", "readerlib", "delta", "publish", "erase", "internal/appender", "internal/history", "internal/replay", "internal/test/tabletest", "cmd/compact-iceberg"},
+	"github.com/RoaringBitmap/roaring": {"segments", "manifest", "compactor", "readerlib", "delta", "publish", "erase", "internal/change", "internal/history", "internal/replay", "internal/test/tabletest", "cmd/compact-iceberg"},
 }
 
 // pkg is a package without its tests, as go list describes it.

@@ -47,6 +47,14 @@ func collect[T any](seq iter.Seq2[T, error]) (all []T) {
 	return all
 }
 
+// isSameMessage allows a mark that the model lacks, because the model does not follow marks through merges.
+func isSameMessage(got, want segments.Message) bool {
+	if want.Exactness == segments.Exact {
+		got.Exactness = segments.Exact
+	}
+	return reflect.DeepEqual(got, want)
+}
+
 func compare(what string, got, want []segments.Message) {
 	for i := range max(len(got), len(want)) {
 		switch {
@@ -54,7 +62,7 @@ func compare(what string, got, want []segments.Message) {
 			fail("%s: %d messages, want %d; the next is\n%s", what, len(got), len(want), model.Show(&want[i]))
 		case i >= len(want):
 			fail("%s: %d messages, want %d; too many from\n%s", what, len(got), len(want), model.Show(&got[i]))
-		case !reflect.DeepEqual(got[i], want[i]):
+		case !isSameMessage(got[i], want[i]):
 			fail("%s: message %d is\n%s\nwant\n%s", what, i, model.Show(&got[i]), model.Show(&want[i]))
 		}
 	}

@@ -197,7 +197,7 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 		}
 		want = append(want, line)
 		t.Ingest(want[len(want)-1:], "", w.Now)
-		m.Value = sent
+		m.Value, m.Exactness = sent, segments.Exact
 		records = append(records, m)
 	}
 	for range 1 + d.IntN(8) {
@@ -255,6 +255,9 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 			older := membersOf(t.Get(m.Key, true))["c"]
 			if older != nil && string(older) != `"__debezium_unavailable_value"` {
 				m.Value = fmt.Appendf(nil, `{"a":%d,"c":%s}`, w.values, older)
+			}
+			if !bytes.Contains(m.Value, []byte(`"c":`)) {
+				m.Exactness = segments.Incomplete
 			}
 			add(m, event("u", fmt.Appendf(nil, `{"a":%d,"c":"__debezium_unavailable_value"}`, w.values)))
 			row := t.Get(m.Key, true)

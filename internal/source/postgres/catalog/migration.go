@@ -61,6 +61,18 @@ func (m Migration) KeepsName(number int) bool {
 	return was != nil && was.Name == m.Now.NameOf(number)
 }
 
+// IsUntouched reports whether no DDL has run on the column with a name, or on its type.
+func (m Migration) IsUntouched(name string) bool {
+	number := m.Now.NumberOf(name)
+	return m.KeepsName(number) && m.KeepsSpelling(number) && m.Was.column(number).AlteredBy == uint32(m.Now.attributes[number-1].AlteredBy)
+}
+
+// IsFormerType reports whether the column with a name had a type, and has another one now.
+func (m Migration) IsFormerType(name string, oid uint32) bool {
+	number := m.Now.NumberOf(name)
+	return m.KeepsName(number) && m.Was.column(number).Type == oid && m.Now.attributes[number-1].Type != oid
+}
+
 // isAddedWithoutDefault reports whether the catalog shows the column with a number as added since, under a new name and without
 // values for the older rows. See mayHideDefaults.
 func (m Migration) isAddedWithoutDefault(number int) bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/util/checkpoints"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -76,7 +77,8 @@ func (c *counted) marked() manifest.Source {
 	if first.Line == 0 || first.Line == c.first.Line {
 		first = c.first
 	}
-	return manifest.Source{Name: c.name, Lines: c.markedLine, First: first, Last: c.markedLast}
+	erasures := checkpoints.Advance(c.source.Erasures, uint64(c.run.Version().ErasedIn), c.source.Lines)
+	return manifest.Source{Name: c.name, Lines: c.markedLine, First: first, Last: c.markedLast, Erasures: erasures}
 }
 
 // errOtherInput is the error for an input that is not what the source has counted.

@@ -233,8 +233,8 @@ func (c checking) Next(ctx context.Context, rec *appender.Record) error {
 
 // check reads a stream through the last line that its source has counted, and commits nothing. It returns errChecked if
 // the stream has all these lines, and nil if it ends before.
-func check(ctx context.Context, t *manifest.Topic, s *Stream) error {
-	batch, err := appender.NewBatch(ctx, t)
+func check(ctx context.Context, t *manifest.Topic, s *Stream, stage appender.Stage) error {
+	batch, err := appender.NewBatch(ctx, t, stage)
 	if err != nil {
 		return err
 	}
@@ -245,8 +245,8 @@ func check(ctx context.Context, t *manifest.Topic, s *Stream) error {
 
 // Compare returns the error with which a run would refuse a stream that differs from what its source has counted. It commits
 // nothing. Afterwards Stream.Lacks tells whether the stream is too short.
-func Compare(ctx context.Context, t *manifest.Topic, s *Stream) error {
-	err := check(ctx, t, s)
+func Compare(ctx context.Context, t *manifest.Topic, s *Stream, stage appender.Stage) error {
+	err := check(ctx, t, s, stage)
 	if errors.Is(err, errChecked) || errors.Is(err, appender.ErrNeedsOwnCommit) {
 		return nil
 	}
@@ -255,8 +255,8 @@ func Compare(ctx context.Context, t *manifest.Topic, s *Stream) error {
 
 // IsCounted reports whether a stream is the input that its source has counted, or has grown since. It compares all
 // counted lines, as a run does, and commits nothing.
-func IsCounted(ctx context.Context, t *manifest.Topic, s *Stream) (bool, error) {
-	switch err := check(ctx, t, s); {
+func IsCounted(ctx context.Context, t *manifest.Topic, s *Stream, stage appender.Stage) (bool, error) {
+	switch err := check(ctx, t, s, stage); {
 	case errors.Is(err, errChecked):
 		return !s.lines.passed.isUnsure || s.lines.source.Last.Line > 0, nil
 	case errors.Is(err, format.ErrBadInput), errors.Is(err, appender.ErrNeedsOwnCommit):

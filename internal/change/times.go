@@ -1,4 +1,4 @@
-package appender
+package change
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -27,39 +28,42 @@ type eventTimes struct {
 }
 
 // checkTimes takes a record that has just added rows.
-func (a *Appender) checkTimes(rec *Record) {
-	times := &a.segment.times
+func (d *draft) checkTimes(rec *appender.Record, at segments.Position) {
+	times := &d.times
 	if rec.HasOtherUnit && !times.hasOtherUnit {
 		times.hasOtherUnit = true
-		a.Doubt(manifest.DoubtInput, "the event time at position %s seems to have another unit than the earlier numbers of the topic, "+
-			"and was read in theirs; the option time-format names the unit of an input", a.tail.last)
+		d.run.Doubt(manifest.DoubtInput, "the event time at position %s seems to have another unit than the earlier numbers of the topic, "+
+			"and was read in theirs; the option time-format names the unit of an input", at)
 	}
-	needsTime := a.settings.EventTimeOrder && rec.Timing != format.TimingUnchecked
+	needsTime := d.rule.ByEvent() && rec.Timing != format.TimingUnchecked
 	for i := range rec.Messages {
 		switch m := &rec.Messages[i]; {
+		case rec.Truncates != nil:
+			d.hasUntimedDelete = d.hasUntimedDelete || !m.EventTime.Valid
 		case m.Key == nil:
 		case m.EventTime.Valid:
 			times.span.Add(fold.Rank(m), rec.Timing == format.TimingOfColumn)
-		case rec.IsChange && fold.Deletes(m, a.settings.EmptyIsTombstone): // it gets the time of its row; see timeDeletes
+		case rec.IsChange && m.Kind == segments.KindTombstone:
+			d.hasUntimedDelete = true
 		case needsTime && !times.hasUntimed:
 			times.hasUntimed = true
-			a.Doubt(manifest.DoubtUntimed, "the topic has order=event_time, and the row at position %s has no event time, "+
-				"so it counts as older than all rows that have one", a.tail.last)
+			d.run.Doubt(manifest.DoubtUntimed, "the topic has order=event_time, and the row at position %s has no event time, "+
+				"so it counts as older than all rows that have one", at)
 		}
 	}
 }
 
-// checkOrder adds the doubt older_row to the commit of an upload, if it has such a row. The doubt is not left pending,
+// checkOrder adds the doubt older_row to the commit of a segment, if it has such a row. The doubt is not left pending,
 // because after a conflict the row may be a duplicate.
-func (a *Appender) checkOrder(ctx context.Context, u *upload) error {
-	if rule := fold.Of(a.settings); rule.Keeps() || rule.KeepsAll() {
+func (d *draft) checkOrder(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs, edit *manifest.Append) error {
+	if d.rule.Keeps() || d.rule.KeepsAll() {
 		return nil
 	}
-	at, err := u.order.FindOlder(ctx, a.topic, order.Segment{Span: u.segment.times.span, Rows: u.orderedRows(ctx), Base: u.base})
+	at, err := d.order.FindOlder(ctx, d.run.Topic(), order.Segment{Span: d.times.span, Rows: orderedRows(ctx, rows, aborted), Base: rows.Base})
 	var reason string
 	switch {
 	case errors.Is(err, segments.ErrCorrupt), errors.Is(err, manifest.ErrMissing): // damage must not stop the ingests
-		reason = fmt.Sprintf("a row after position %s may have replaced one with a newer event time, which lies in a damaged segment", u.covers.After)
+		reason = fmt.Sprintf("a row after position %s may have replaced one with a newer event time, which lies in a damaged segment", rows.Covers.After)
 	case err != nil:
 		return fmt.Errorf("check the order of event times: %w", err)
 	case at.IsNone():
@@ -67,30 +71,22 @@ func (a *Appender) checkOrder(ctx context.Context, u *upload) error {
 	default:
 		reason = fmt.Sprintf("the row at position %s has replaced one with a newer event time, because the topic orders by position", at)
 	}
-	u.edit.Doubts = append(u.edit.Doubts, manifest.Doubt{Kind: manifest.DoubtOlderRow, Reason: reason})
+	edit.Doubts = append(edit.Doubts, manifest.Doubt{Kind: manifest.DoubtOlderRow, Reason: reason})
 	return nil
 }
 
-// orderedRows yields the rows of an upload that can replace others.
-func (u *upload) orderedRows(ctx context.Context) iter.Seq2[order.Row, error] {
+// orderedRows yields the rows that can replace others.
+func orderedRows(ctx context.Context, rows appender.Rows, aborted txnfilter.IDs) iter.Seq2[order.Row, error] {
 	return func(yield func(order.Row, error) bool) {
-		aborted := make(txnfilter.IDs)
-		for _, abort := range u.edit.Aborts {
-			for _, id := range abort.IDs {
-				aborted[id] = struct{}{}
-			}
-		}
-		origins := originsOfRows{left: u.segment.origins}
-		for m, err := range messagesOf(ctx, u.segment.parts, segments.Headers) {
+		for m, err := range rows.All(ctx, segments.Headers) {
 			if err != nil {
 				yield(order.Row{}, err)
 				return
 			}
-			from := origins.next()
 			if m.Key == nil || aborted.Hides(m.Kind, m.Txn) {
 				continue
 			}
-			row := order.Row{Key: m.Key, Position: m.Position, Time: fold.Rank(&m), IsChecked: from.timing == format.TimingOfColumn}
+			row := order.Row{Key: m.Key, Position: m.Position, Time: fold.Rank(&m.Message), IsChecked: m.Timing == format.TimingOfColumn}
 			if !yield(row, nil) {
 				return
 			}

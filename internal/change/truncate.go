@@ -1,0 +1,63 @@
+package change
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Truncate deletes the keys that have a value, or will have one if an open transaction is aborted. It keeps the order of their rows.
+func (d *draft) Truncate(ctx context.Context, rec *appender.Record, remove func(key []byte, index, count int32) error) error {
+	headers := view
+	headers.HeadersOnly = true
+	reader, err := readerlib.Open(ctx, d.run.Topic(), headers)
+	if err != nil {
+		return err
+	}
+	// The last message tells whether a key has a value, unless a delete has lost by its event time. A needless delete does no harm.
+	join := reconcile.NewJoin(d.run.Topic().Hasher(), fold.Rule(0), d.maxMemory)
+	defer join.Close()
+	mayNotCount := func(m *segments.Message) bool { return !isLastingDelete(reader.Snapshot(), m) || d.rule.ByEvent() }
+	for m, err := range reader.Messages(ctx) {
+		if err == nil && (fold.HasValue(&m) || !mayNotCount(&m)) {
+			err = join.AddStored(&m)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	count := int32(0)
+	err = join.Each(ctx, func(held, _ *reconcile.State) error {
+		if !fold.HasValue(&held.Message) {
+			return nil
+		}
+		isDeleted, err := rec.Truncates(held.Key)
+		switch {
+		case err != nil:
+			return &appender.RefusedKeyError{Err: err}
+		case !isDeleted:
+			return nil
+		case count == math.MaxInt32:
+			return &appender.RefusedKeyError{Err: errors.New("it deletes more keys than one entry can hold")}
+		}
+		count++
+		return join.Emit(reconcile.Place{Number: held.Number}, segments.Message{Key: held.Key})
+	})
+	if err != nil {
+		return err
+	}
+	differences, err := join.Differences(ctx)
+	for index := int32(0); err == nil && index < count; index++ {
+		var next reconcile.Difference
+		if err = differences(&next); err == nil {
+			err = remove(next.Key, index, count)
+		}
+	}
+	return err
+}

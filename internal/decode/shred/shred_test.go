@@ -1,0 +1,111 @@
+package shred
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// rebuilt shreds one batch, and returns its values as they come back. Those that have stayed whole are nil.
+func rebuilt(t *testing.T, s *Shredder, values []string) [][]byte {
+	t.Helper()
+	all := make([][]byte, len(values))
+	batch := s.Shred(len(values), func(row int) []byte { return []byte(values[row]) }, true)
+	if batch == nil {
+		return all
+	}
+	columns := make([]*Array, len(s.Fields()))
+	for _, c := range batch.Columns {
+		columns[c.Field.Number] = c.Array()
+		if columns[c.Field.Number].IsIndexed() {
+			columns[c.Field.Number].Dictionary = c.Field.Dictionary()
+		}
+	}
+	shapes, err := ParseShapes(batch.Shapes, len(values), columns)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sum Checksum
+	for row := range values {
+		if shapes.Has(row) == slices.Contains(batch.Whole, row) {
+			t.Fatalf("row %d must be either shredded or whole", row)
+		}
+		if !shapes.Has(row) {
+			continue
+		}
+		if all[row], err = shapes.Append(nil, row, 1<<20); err != nil {
+			t.Fatal(err)
+		}
+		sum.Add(all[row])
+	}
+	if err := shapes.Check(sum); err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func randomObject(r *rand.Rand, depth int) string {
+	leaves := []string{`0`, `-7`, `300000`, `12.50`, `-0.0`, `1e3`, `9223372036854775808`, `true`, `null`, `""`, `"a\/b"`, `"\u00e9"`, `"é"`, `[1, {}]`}
+	var members []string
+	for _, name := range r.Perm(4)[:r.IntN(5)] {
+		value := leaves[r.IntN(len(leaves))]
+		if depth > 0 && r.IntN(4) == 0 {
+			value = randomObject(r, depth-1)
+		}
+		members = append(members, fmt.Sprintf(`"m%d":%*s%s`, name, r.IntN(2), "", value))
+	}
+	return "{" + strings.Join(members, ",") + "}"
+}
+
+func TestValuesComeBackByteForByte(t *testing.T) {
+	shredded := 0
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		values := make([]string, 1+r.IntN(40))
+		for i := range values {
+			values[i] = randomObject(r, 2)
+		}
+		for row, got := range rebuilt(t, New(1000), values) {
+			if got != nil && string(got) != values[row] {
+				t.Fatalf("seed %d: got %s, want %s", seed, got, values[row])
+			}
+			if got != nil {
+				shredded++
+			}
+		}
+	}
+	if shredded < 1000 {
+		t.Errorf("only %d values were shredded", shredded)
+	}
+}
+
+func TestWhatIsNoPlainObjectStaysWhole(t *testing.T) {
+	values := slices.Repeat([]string{`{"a":1,"b":{"c":"x"}}`}, 50)
+	others := []string{`[1]`, `text`, `{"a":1`, `{"a":1,"a":2}`}
+	s := New(10)
+	for row, got := range rebuilt(t, s, append(others, values...)) {
+		if (got == nil) != (row < len(others)) {
+			t.Errorf("row %d comes back as %s", row, got)
+		}
+	}
+	var paths []string
+	for _, f := range s.Fields() {
+		paths = append(paths, strings.Join(f.Path, "."))
+	}
+	if !slices.Equal(paths, []string{"a", "b.c"}) {
+		t.Errorf("the columns are %q", paths)
+	}
+}
+
+func TestObjectsWhoseNamesAreDataGetOneColumn(t *testing.T) {
+	var values []string
+	for i := range 100 {
+		values = append(values, fmt.Sprintf(`{"id":%d,"by":{"user%[1]d":1}}`, i))
+	}
+	s := New(10)
+	if got := rebuilt(t, s, values); string(got[99]) != values[99] || len(s.Fields()) != 2 {
+		t.Errorf("got %s from %d columns", got[99], len(s.Fields()))
+	}
+}

@@ -1,0 +1,72 @@
+package pipeline
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// erases erases some keys, and returns the command that is left to do, or "".
+func (d *database) erases(table string, o jobs.EraseOptions, keys ...string) (left string) {
+	d.Helper()
+	var texts [][]byte
+	for _, key := range keys {
+		texts = append(texts, []byte(key))
+	}
+	r, err := d.runner.Erase(d.Context(), d.topic("public."+table), texts, o)
+	for _, held := range r.Held {
+		if held.By == "other_key" {
+			left = held.Command
+		}
+	}
+	d.equal(fmt.Sprint("whether the erasure fails: ", err), err != nil, left != "")
+	return left
+}
+
+func TestAnErasureFollowsARowOfPostgres(t *testing.T) {
+	begin := func(d *database, changes ...string) {
+		d.read("history: true")
+		d.sql("create table t (id int primary key, n int); insert into t values (1, 1), (9, 9); create publication lake for table t")
+		d.sync("")
+		d.sql(changes...)
+		d.sync("")
+	}
+	cases := map[string]func(*database){
+		"a key that another row has had is named": func(d *database) {
+			begin(d, "update t set id = 2 where id = 1", "insert into t values (1, 5)")
+			left := d.erases("t", jobs.EraseOptions{}, "2")
+			d.equal("whether the other key is in "+left, strings.Contains(left, "--key 1"), true)
+			d.has("public.t", "1=5 9=9")
+			d.equal("whether it is still incomplete", d.erases("t", jobs.EraseOptions{}, "2") != "", true)
+			d.equal("what is left", d.erases("t", jobs.EraseOptions{BothKeys: true}, "1", "2"), "")
+			d.hasHistory("public.t", "9=9")
+		},
+		"a deleted key comes back during a gap": func(d *database) {
+			begin(d, "delete from t where id = 1")
+			d.erases("t", jobs.EraseOptions{}, "1", "9")
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			d.sql("insert into t values (1, 2)")
+			d.sync("")
+			d.has("public.t", "1=2")
+			d.equal("the doubt about the key that was never deleted", d.latest("public.t").HasDoubt(manifest.DoubtErasedRows), true)
+		},
+		"a wider key needs no doubt": func(d *database) {
+			begin(d, "alter table t add doc text", "update t set doc = "+d.bigText)
+			d.sql("update t set n = 2 where id = 1", "alter table t alter id type bigint")
+			d.isHealthy("")
+			d.matches("t", "select * from t")
+		},
+	}
+	for _, key := range []string{"1", "2", "3"} {
+		cases["from its key "+key] = func(d *database) {
+			begin(d, "update t set id = 2 where id = 1", "update t set id = 3, n = 3 where id = 2")
+			d.equal("what is left", d.erases("t", jobs.EraseOptions{}, key), "")
+			d.has("public.t", "9=9")
+			d.hasHistory("public.t", "9=9")
+		}
+	}
+	eachRelease(t, cases)
+}

@@ -1,0 +1,82 @@
+package record
+
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrBadInput says that the input is wrong, and will be wrong again.
+var ErrBadInput = errors.New("bad input")
+
+// ErrBadRecord is an ErrBadInput of one record. The others can be added without it.
+var ErrBadRecord = errors.New("bad record")
+
+// Error is ErrBadInput with the place, as in "line 3" or "offset 17".
+type Error struct {
+	Place    string
+	Err      error
+	IsRecord bool // it is an ErrBadRecord, too
+}
+
+func (e *Error) Error() string { return e.Place + ": " + e.Err.Error() }
+
+// Unwrap returns what is wrong there.
+func (e *Error) Unwrap() error { return e.Err }
+
+// Is makes every Error an ErrBadInput.
+func (e *Error) Is(target error) bool {
+	return target == ErrBadInput || e.IsRecord && target == ErrBadRecord
+}
+
+// BadAt is the error for a record at a place, if the others can be added without it.
+func BadAt(place string, err error) error {
+	return &Error{Place: place, Err: err, IsRecord: !errors.As(err, new(WrongInput))}
+}
+
+// WrongInput is an error that a record shows, and that others are likely to have, too.
+type WrongInput struct{ Err error }
+
+func (w WrongInput) Error() string { return w.Err.Error() }
+func (w WrongInput) Unwrap() error { return w.Err }
+
+// Unit is what the records of a format are counted in.
+type Unit string
+
+// The units.
+const (
+	Lines    Unit = "line"
+	Rows     Unit = "row"
+	Offsets  Unit = "offset"
+	Entries  Unit = "entry" // of a ledger, which has its own positions
+	Messages Unit = "message"
+)
+
+// Number returns what the record with a Line is called in a unit.
+func Number(u Unit, line int64) int64 {
+	if u == Offsets || u == Entries {
+		return line - 1
+	}
+	return line
+}
+
+// Bad is the error for an input that is refused at a record.
+func (u Unit) Bad(rec *Record, err error) error {
+	if u == Entries {
+		return &Error{Place: fmt.Sprintf("entry %s", rec.ID.V), Err: err}
+	}
+	return &Error{Place: fmt.Sprintf("%s %d", u, Number(u, rec.Line)), Err: err}
+}
+
+// BadRecord is the error for a record that is refused alone.
+func (u Unit) BadRecord(rec *Record, err error) error {
+	return BadAt(u.Bad(rec, err).(*Error).Place, err)
+}
+
+// Range names the records from one Line to another.
+func (u Unit) Range(from, to int64) string {
+	plural := string(u) + "s"
+	if u == Entries {
+		plural = "entries"
+	}
+	return fmt.Sprintf("%s %d to %d", plural, Number(u, from), Number(u, to))
+}

@@ -1,0 +1,202 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+)
+
+// scans reads one table in the snapshot of a cycle. Copies and repairs know the database only through it. Values are text in the
+// encoding of the database, and nil for null. If DDL has overtaken the snapshot, the error is errPaused, or one that pauseAfterDDL knows.
+type scans interface {
+	// scan calls use for the rows of a part after an id, in the order of their ids. The values are valid during the call.
+	scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(id uint64, values [][]byte) error) error
+
+	hasRows(ctx context.Context, part catalog.Part) (bool, error)
+
+	// fill sets some fields of a row to those of the row with the same key, and reports whether there is one.
+	fill(ctx context.Context, row []pgoutput.Value, key, fields []field) (isFound bool, _ error)
+
+	// mayHold reports whether one of some message keys may lie within the bounds of some partitions.
+	mayHold(ctx context.Context, parts []uint32, keys [][]byte) (bool, error)
+
+	// release frees the connection. A later call takes another one.
+	release()
+}
+
+// sqlScans is the scans of a server.
+type sqlScans struct {
+	feed  *feed
+	table *catalog.Table
+
+	conn              *server.Conn // nil until it is needed
+	hasCheckedColumns bool         // on conn, for the whole table
+}
+
+func (s *sqlScans) enter(ctx context.Context) (err error) {
+	if s.conn == nil {
+		s.conn, err = s.feed.copiers.enter(ctx, s.feed.conn, s.feed.snapshot)
+	}
+	return err
+}
+
+func (s *sqlScans) release() {
+	if s.conn != nil {
+		s.feed.copiers.leave(s.conn)
+		s.conn, s.hasCheckedColumns = nil, false
+	}
+}
+
+func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(uint64, [][]byte) error) error {
+	query, err := s.beginScan(ctx, part, after, selectList(fields))
+	if err != nil {
+		return err
+	}
+	return s.conn.Rows(ctx, query, func(values [][]byte) error { return use(parseRowID(values[len(fields)]), values) })
+}
+
+func (s *sqlScans) hasRows(ctx context.Context, part catalog.Part) (hasRows bool, _ error) {
+	query, err := s.beginScan(ctx, part, 0, "")
+	if err != nil {
+		return false, err
+	}
+	err = s.conn.Rows(ctx, query+" limit 1", func([][]byte) error {
+		hasRows = true
+		return nil
+	})
+	return hasRows, err
+}
+
+func (s *sqlScans) fill(ctx context.Context, row []pgoutput.Value, key, fields []field) (isFound bool, _ error) {
+	if err := s.enter(ctx); err != nil {
+		return false, err
+	}
+	if !s.hasCheckedColumns {
+		if err := s.checkColumns(ctx, s.table.From, s.table.OID); err != nil {
+			return false, err
+		}
+		s.hasCheckedColumns = true
+	}
+	conditions := []string{s.table.Filter()}
+	for _, f := range key {
+		column := server.Quote(f.name)
+		if !f.typ.IsBuiltIn { // its operators may be outside of the search path
+			column = "format('%s', " + column + ")"
+		}
+		conditions = append(conditions, column+" = "+server.Literal(string(row[f.at].Text)))
+	}
+	query := fmt.Sprintf("select %s from %s where %s", selectList(fields), s.table.From, strings.Join(conditions, " and "))
+	err := s.conn.Rows(ctx, query, func(values [][]byte) error {
+		isFound = true
+		for i, f := range fields {
+			row[f.at] = pgoutput.Value{Text: bytes.Clone(values[i])}
+		}
+		return nil
+	})
+	return isFound, err
+}
+
+// mayHold also reports true if Postgres cannot test the keys.
+func (s *sqlScans) mayHold(ctx context.Context, parts []uint32, keys [][]byte) (bool, error) {
+	if err := s.enter(ctx); err != nil {
+		return false, err
+	}
+	if err := s.conn.Exec(ctx, "savepoint audit"); err != nil {
+		return false, err
+	}
+	test, err := readKeyTest(ctx, s.conn, s.table, parts)
+	var inside []int
+	if err == nil {
+		inside, err = test.inside(ctx, s.conn, parts, keys)
+	}
+	return len(inside) > 0 || err != nil, s.conn.Exec(ctx, "rollback to audit; release audit")
+}
+
+// beginScan returns the query for the rows of a part after an id. Some statements, such as TRUNCATE and a rewrite, make a table look
+// empty to older snapshots, and others give a name to another column. So it locks the part against them, and returns errPaused if one
+// has come first.
+func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint64, columns string) (query string, _ error) {
+	if err := s.enter(ctx); err != nil {
+		return "", err
+	}
+	const inOrder = "set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off; "
+	if err := s.conn.Exec(ctx, inOrder+"select from "+part.From+" limit 0"); err != nil {
+		return "", pauseAfterDDL(err)
+	}
+	if err := s.checkColumns(ctx, part.From, part.FromOID); err != nil {
+		return "", pauseAfterDDL(err)
+	}
+	type check struct {
+		IsSame bool
+		Bounds string
+	}
+	checks, err := server.Select[check](ctx, s.conn, fmt.Sprintf(`
+		select pg_relation_filenode(%d) = %d and to_regclass($1) = %d::oid as isSame, pg_get_partition_constraintdef(%[1]d) as bounds`,
+		part.OID, part.File, part.FromOID), strings.TrimPrefix(part.From, "only "))
+	if err != nil {
+		return "", err
+	}
+	if !checks[0].IsSame {
+		return "", errPaused
+	}
+	if columns != "" {
+		columns += ", "
+	}
+	query = fmt.Sprintf("select %sctid from %s where (%s) and tableoid = %d", columns, part.From, part.Filter, part.OID)
+	if after > 0 {
+		query += fmt.Sprintf(" and ctid > '(%d,%d)'", after>>16, after&0xffff)
+	}
+	if part.FromOID != part.OID && checks[0].Bounds != "" { // spares the scans of the other partitions
+		query += " and " + checks[0].Bounds
+	}
+	return query, nil
+}
+
+// checkColumns locks the table or a partition, and returns errOvertakenByDDL unless the names in the snapshot still stand for the same
+// columns with the same types. A query reads the snapshot's rows, but through the names of today.
+func (s *sqlScans) checkColumns(ctx context.Context, from string, oid uint32) error {
+	names := s.table.ColumnNames()
+	for _, part := range s.table.Parts {
+		names = append(names, part.FilterUses...)
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	var quoted []string
+	var wanted []server.Origin
+	for _, name := range names {
+		quoted = append(quoted, server.Quote(name))
+		wanted = append(wanted, s.table.Origin(oid, name))
+	}
+	found, err := s.conn.Origins(ctx, "select "+strings.Join(quoted, ", ")+" from "+from)
+	if errors.Is(err, server.ErrUndefined) || (err == nil && !slices.Equal(found, wanted)) {
+		return errOvertakenByDDL
+	}
+	return err
+}
+
+func selectList(fields []field) string {
+	names := namesOf(fields)
+	for i, name := range names {
+		names[i] = server.Quote(name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// parseRowID reads a ctid, as in (12,3).
+func parseRowID(text []byte) uint64 {
+	number := func(digits []byte) (n uint64) {
+		for _, digit := range digits {
+			n = 10*n + uint64(digit-'0')
+		}
+		return n
+	}
+	page, item, _ := bytes.Cut(bytes.Trim(text, "()"), []byte(","))
+	return number(page)<<16 | number(item)
+}

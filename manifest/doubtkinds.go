@@ -1,0 +1,195 @@
+package manifest
+
+import (
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
+)
+
+// DoubtKind says what is in doubt. A topic has at most one Doubt of each kind. Later releases can add kinds.
+type DoubtKind string
+
+// The kinds of doubts.
+const (
+	DoubtBeginning     DoubtKind = "missing_beginning" // the source had lost its first records before they were read
+	DoubtMissedRecords DoubtKind = "missed_records"    // the source may have removed later records before they were read
+	DoubtLostValue     DoubtKind = "lost_value"        // an update lacked a value, and the topic had no older one
+	DoubtLateFile      DoubtKind = "late_file"         // rows of a file may have replaced those of a later file
+	DoubtOlderRow      DoubtKind = "older_row"         // a row has replaced one with a newer event time
+	DoubtFold          DoubtKind = "changed_fold"      // rows were compacted under another fold or order
+	DoubtUntimed       DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
+	DoubtInput         DoubtKind = "unsure_input"      // an input may have been misread
+	DoubtRejects       DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
+	DoubtOtherSource   DoubtKind = "other_source"      // the topic was filled from two sources
+	DoubtResync        DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
+	DoubtLaterTime     DoubtKind = "later_time"        // rows keep a later event time than their source has for them
+	DoubtReusedColumn  DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
+	DoubtRestored      DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
+	DoubtDeleteColumn  DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
+	DoubtFileOrder     DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
+	DoubtErasedRows    DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
+	DoubtLogGap        DoubtKind = "log_gap"           // the log lacks changes of a database, or has inexact ones
+	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
+	DoubtChanges       DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
+	DoubtRemovedFile   DoubtKind = "removed_file"      // a file was removed before all its rows were imported
+)
+
+// doubtRule is all that the program knows of a kind of doubt.
+type doubtRule struct {
+	kind       DoubtKind
+	scope      doubtScope
+	repairedBy []settles // any one of them settles it; a user can always acknowledge it
+	remedy     string    // see DoubtKind.Remedy
+}
+
+// doubtScope says what a doubt is about.
+type doubtScope int
+
+const (
+	// ofLog: the log may lack changes of the source, or have wrong ones. A repair retracts no message, so a history stays suspect.
+	ofLog doubtScope = iota
+
+	// ofRows: only the current rows are in doubt.
+	ofRows
+)
+
+// settles reports whether the work of a job has removed the cause of a doubt of a version.
+type settles func(r repairs.Report, m *Manifest, d Doubt) bool
+
+const (
+	runResync = "run `compact sync FILE --resync TOPIC`"
+	sendAgain = "let the source send all rows again, as with a new blocking snapshot of Debezium"
+)
+
+var doubtRules = []doubtRule{
+	{DoubtBeginning, ofLog, []settles{by(repairs.Resync), byAny(repairs.ConnectorSnapshot)}, sendAgain},
+	{DoubtMissedRecords, ofLog, []settles{by(repairs.Resync)},
+		"let the source send all rows again unless it still has them, then " + runResync},
+	{DoubtLostValue, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), bySnapshotUnlessMarked, byLastMark},
+		sendAgain + "; if sync reads Postgres directly, its next cycle does that. " +
+			"With fold=first, neither repairs a row: delete the row in the database and insert it again, or run `compact acknowledge TOPIC lost_value`"},
+	{DoubtLateFile, ofLog, []settles{by(repairs.Resync)}, runResync},
+	{DoubtOlderRow, ofLog, []settles{by(repairs.Resync), byRebuildInEventOrder},
+		"run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`; if the sync file sets order, change it there too. " +
+			"That order needs fold=last: a topic that needs fold=partial must get the rows of its source in order, and then `compact sync FILE --resync TOPIC`"},
+
+	// A rebuild computes the history again, too.
+	{DoubtFold, ofRows, []settles{by(repairs.Resync), by(repairs.Rebuild), by(repairs.FoldRestored)}, "run `compact rebuild TOPIC`"},
+
+	{DoubtUntimed, ofLog, []settles{by(repairs.Resync)}, "name the event time or set order=position, then " + runResync},
+	{DoubtInput, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, "correct the input or the options for reading it, then " + runResync},
+	{DoubtRejects, ofLog, []settles{by(repairs.Resync), by(repairs.Export)},
+		"correct the input or the options for reading it, then " + runResync +
+			"; or ingest the corrected rejects, then run `compact acknowledge TOPIC rejected_records`"},
+	{DoubtOtherSource, ofLog, []settles{by(repairs.Resync)}, runResync},
+
+	// Every long resync has it until its last commit. One that keeps rows raises it again.
+	{DoubtResync, ofRows, []settles{byAny(repairs.Resync)}, "let the source send what it lacks, if anything, then " + runResync},
+
+	{DoubtLaterTime, ofLog, []settles{by(repairs.Resync)},
+		"give the source a new topic; or, if its rows come in order, set order=position and " + runResync},
+	{DoubtReusedColumn, ofLog, []settles{byResyncOfOtherLog, by(repairs.ConnectorSnapshot)}, sendAgain},
+
+	// The user has asked for these changes.
+	{DoubtRestored, ofRows, []settles{by(repairs.Resync), by(repairs.Export)},
+		"run `compact acknowledge TOPIC restored` to keep the restored rows, or `compact sync FILE --resync TOPIC` to return to those of the source"},
+
+	// It usually ends with the first delete, and nothing was wrong.
+	{DoubtDeleteColumn, ofRows, []settles{by(repairs.Resync), by(repairs.DeleteColumnFound)},
+		"correct or remove delete-when, then " + runResync + "; if the name is right, the first input with the column ends the doubt"},
+
+	{DoubtFileOrder, ofLog, []settles{by(repairs.Resync)},
+		"set file-order to time if the file that was written last is the newest, or to name if the last path is; then " + runResync},
+
+	// The cursors have passed these records, so each later resync leaves them out, too.
+	{DoubtErasedRows, ofLog, nil,
+		"let the source send all rows again if it still has rows of erased keys, then run `compact acknowledge TOPIC erased_rows`"},
+
+	{DoubtLogGap, ofLog, []settles{byResyncUnlessEventTable},
+		"missing or wrong changes in the log cannot be repaired, so run `compact acknowledge TOPIC log_gap`; " +
+			"if sync reads Postgres directly, it repairs the current rows by itself"},
+
+	// The rows stay under their new keys, which no erasure names.
+	{DoubtUnerased, ofLog, nil, "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"},
+
+	{DoubtChanges, ofLog, nil,
+		"repair the main topic, which adds its corrections to the history; earlier rows stay as they are, so then run " +
+			"`compact acknowledge TOPIC suspect_changes`"},
+
+	// Neither the topic nor the source may have had any row of that file.
+	{DoubtRemovedFile, ofLog, nil, "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"},
+}
+
+// by is the usual repair: a job whose rows have replaced all stored ones.
+func by(job repairs.Job) settles {
+	return func(r repairs.Report, _ *Manifest, _ Doubt) bool { return r.Job == job && !r.KeptRows }
+}
+
+// byAny is a job that repairs even if it has kept rows.
+func byAny(job repairs.Job) settles {
+	return func(r repairs.Report, _ *Manifest, _ Doubt) bool { return r.Job == job }
+}
+
+// bySnapshotUnlessMarked leaves a doubt with marks behind it to those: they show whether the snapshot had the rows.
+func bySnapshotUnlessMarked(r repairs.Report, m *Manifest, d Doubt) bool {
+	return by(repairs.ConnectorSnapshot)(r, m, d) && !d.Resending.HasMarks
+}
+
+// byLastMark does not hold for the doubts of earlier releases, which have marked no rows.
+func byLastMark(r repairs.Report, _ *Manifest, d Doubt) bool {
+	return r.Job == repairs.MarksGone && d.Resending.HasMarks
+}
+
+func byRebuildInEventOrder(r repairs.Report, m *Manifest, d Doubt) bool {
+	return by(repairs.Rebuild)(r, m, d) && m.Settings.EventTimeOrder
+}
+
+// byResyncOfOtherLog does not trust the same log again, because Kafka's compaction can remove the events that show the cause,
+// and keep those with its old values.
+func byResyncOfOtherLog(r repairs.Report, m *Manifest, d Doubt) bool {
+	return by(repairs.Resync)(r, m, d) && !r.IsSameLog
+}
+
+// byResyncUnlessEventTable excepts a table that shows the log itself, which still lacks the changes.
+func byResyncUnlessEventTable(r repairs.Report, m *Manifest, d Doubt) bool {
+	return by(repairs.Resync)(r, m, d) && !m.IsEventTable()
+}
+
+// rule returns the row of a kind. Nothing repairs a kind of a later release.
+func (k DoubtKind) rule() doubtRule {
+	if i := slices.IndexFunc(doubtRules, func(r doubtRule) bool { return r.kind == k }); i >= 0 {
+		return doubtRules[i]
+	}
+	return doubtRule{kind: k, scope: ofLog, remedy: "a later release has raised it; use that release to see its remedy"}
+}
+
+// DoubtKinds lists the kinds that this release knows.
+func DoubtKinds() []DoubtKind {
+	kinds := make([]DoubtKind, len(doubtRules))
+	for i, r := range doubtRules {
+		kinds[i] = r.kind
+	}
+	return kinds
+}
+
+// Remedy says what repairs the cause. TOPIC and FILE stand for the topic and its sync file.
+func (k DoubtKind) Remedy() string { return k.rule().remedy }
+
+// isAboutLog reports whether a doubt makes the history of its topic suspect. Marked rows do that only if they reach the history.
+func (d Doubt) isAboutLog() bool { return d.Kind.rule().scope == ofLog && !d.Resending.HasMarks }
+
+func (d Doubt) isRepairedBy(r repairs.Report, m *Manifest) bool {
+	return slices.ContainsFunc(d.Kind.rule().repairedBy, func(settles settles) bool { return settles(r, m, d) })
+}
+
+// SettledBy returns the edit that removes the doubts of this version that a job has repaired. Its Kinds are empty if there
+// are none. It is for the jobs of this module.
+func (m *Manifest) SettledBy(r repairs.Report) Settle {
+	settle := Settle{Through: m.Version}
+	for _, d := range m.Doubts {
+		if d.isRepairedBy(r, m) {
+			settle.Kinds = append(settle.Kinds, d.Kind)
+		}
+	}
+	return settle
+}

@@ -1,0 +1,66 @@
+package manifest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
+)
+
+func TestEachKindOfDoubtAgainstEachRepairAndFold(t *testing.T) {
+	reports := map[string]repairs.Report{
+		"resync":     {Job: repairs.Resync},
+		"same-log":   {Job: repairs.Resync, IsSameLog: true},
+		"kept-rows":  {Job: repairs.Resync, KeptRows: true},
+		"export":     {Job: repairs.Export},
+		"snapshot":   {Job: repairs.ConnectorSnapshot},
+		"lost-rows":  {Job: repairs.ConnectorSnapshot, KeptRows: true},
+		"comparison": {Job: repairs.Comparison},
+		"rebuild":    {Job: repairs.Rebuild},
+		"fold":       {Job: repairs.FoldRestored},
+		"column":     {Job: repairs.DeleteColumnFound},
+		"marks-gone": {Job: repairs.MarksGone},
+		"nothing":    {},
+	}
+	rules := []string{"fold=last", "fold=first", "fold=partial", "fold=all", "order=event_time"}
+
+	// A repair settles under all rules, only under the one after a colon, or under all but the one after an exclamation mark.
+	const resync = "resync same-log "
+	settledBy := map[DoubtKind]string{
+		DoubtBeginning: resync + "snapshot lost-rows", DoubtMissedRecords: resync, DoubtLostValue: resync + "snapshot comparison",
+		DoubtLateFile: resync, DoubtOlderRow: resync + "rebuild:order=event_time", DoubtFold: resync + "rebuild fold", DoubtUntimed: resync,
+		DoubtInput: resync + "export", DoubtRejects: resync + "export", DoubtOtherSource: resync, DoubtResync: resync + "kept-rows",
+		DoubtLaterTime: resync, DoubtReusedColumn: "resync snapshot", DoubtRestored: resync + "export", DoubtDeleteColumn: resync + "column",
+		DoubtFileOrder: resync, DoubtErasedRows: "", DoubtLogGap: "resync!fold=all same-log!fold=all", DoubtUnerased: "", DoubtChanges: "",
+		DoubtRemovedFile: "", "of_a_later_release": "",
+	}
+	check := func(d Doubt, repairers string) {
+		for _, rule := range rules {
+			settings, err := DefaultSettings().With(rule)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m := &Manifest{Settings: settings, Doubts: []Doubt{d}}
+			for name, report := range reports {
+				want := slices.ContainsFunc(strings.Fields(repairers), func(entry string) bool {
+					except, hasException := strings.CutPrefix(entry, name+"!")
+					return entry == name || entry == name+":"+rule || (hasException && except != rule)
+				})
+				if got := len(m.SettledBy(report).Kinds) > 0; got != want {
+					t.Errorf("%s with %s: %s settles it: %t, want %t", d.Kind, rule, name, got, want)
+				}
+			}
+		}
+	}
+	for kind, repairers := range settledBy {
+		check(Doubt{Kind: kind}, repairers)
+	}
+	check(Doubt{Kind: DoubtLostValue, Resending: Resending{HasMarks: true}}, resync+"comparison marks-gone")
+
+	for _, kind := range DoubtKinds() {
+		if _, isListed := settledBy[kind]; !isListed || kind.Remedy() == "" {
+			t.Errorf("%s is not in this test, or has no remedy", kind)
+		}
+	}
+}
