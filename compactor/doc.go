@@ -39,6 +39,7 @@
 //	quarantine.go  a segment that can't be read holds the horizon
 //
 // A rebuild takes the same steps, and commits them at once: see rebuild.go, selection.go and expiries.go.
+// A trim moves the base of replays: see base.go and basefiles.go.
 // With fold=all no keys are compared: see events.go.
 //
 // Other older segments stay as they are, and get a new deletion vector. So a run costs about

@@ -27,10 +27,14 @@ type TrimResult struct {
 
 	// WaitsForHistory names the history of the topic if originals stay only because it has not copied them yet.
 	WaitsForHistory string `json:"waits_for_history,omitempty"`
+
+	// LostPast says why the trim could not keep the state at its boundary. Deleted versions from before the trim may then be unknown.
+	LostPast string `json:"lost_past,omitempty"`
 }
 
 // Trim removes the originals that planTrim finds from the next version of a topic. Earlier
-// versions keep their files, and a collection deletes files that no kept version names.
+// versions keep their files, and a collection deletes files that no kept version names. The state at the
+// boundary stays as the base of replays, so time travel reaches all versions that have had the trimmed messages.
 func Trim(ctx context.Context, t *manifest.Topic, job Job) (TrimResult, error) {
 	r, err := newRun(t, job)
 	var result TrimResult
@@ -56,18 +60,24 @@ func (r *run) trim(ctx context.Context) (TrimResult, error) {
 	if err != nil {
 		return TrimResult{}, err
 	}
-	edit := plan.Trim
-	if edit.Through != m.RetainedAfter {
-		if err := saveRenewals(ctx, r.topic, m); err != nil {
-			return TrimResult{}, err
-		}
+	edit, loss, err := r.trimEdit(ctx, m, plan.Trim)
+	if err != nil {
+		return TrimResult{}, err
+	}
+	if plan.Through != m.RetainedAfter {
 		state = StateTrimmed
-		edit.Was = m
+	}
+	if edit != nil {
 		r.commit = r.topic.NewCommitID()
-		if m, err = r.edit(ctx, edit); err != nil {
+		m, err = r.edit(ctx, edit)
+		if hasLost(err) {
+			r.objects.discard(ctx)
+		}
+		r.objects.keep()
+		if err != nil {
 			return TrimResult{}, err
 		}
-		r.events.emit(Event{Kind: Committed, Commit: r.commit}, "trimmed through %s", edit.Through)
+		r.events.emit(Event{Kind: Committed, Commit: r.commit}, "trimmed through %s", plan.Through)
 	}
 	result := TrimResult{
 		Topic:         m.Name,
@@ -75,9 +85,27 @@ func (r *run) trim(ctx context.Context) (TrimResult, error) {
 		Version:       m.Version,
 		FirstRetained: m.FirstRetained,
 		Through:       m.RetainedAfter,
+		LostPast:      loss,
 	}
 	if plan.waitsForHistory {
 		result.WaitsForHistory = m.HistoryName()
 	}
 	return result, nil
+}
+
+// trimEdit writes what must outlive the originals of a planned trim, and returns the edit to commit, or nil. loss is TrimResult.LostPast.
+func (r *run) trimEdit(ctx context.Context, m *manifest.Manifest, trim manifest.Trim) (_ manifest.Edit, loss string, err error) {
+	if trim.Through == m.RetainedAfter {
+		base, loss, err := r.baseForIdleTopic(ctx, m)
+		if base == nil {
+			return nil, "", err
+		}
+		return *base, loss, err
+	}
+	if err := saveRenewals(ctx, r.topic, m); err != nil {
+		return nil, "", err
+	}
+	trim.Was = m
+	trim.Base, loss, err = r.baseForTrim(ctx, m, trim.Through)
+	return trim, loss, err
 }

@@ -427,10 +427,10 @@ func (v *verifier) accounts(ctx context.Context) error {
 	return nil
 }
 
-// stored yields the segments of both tiers that have rows, originals first.
+// stored yields the segments of all tiers that have rows, originals first.
 func stored(ctx context.Context, m *manifest.Manifest) iter.Seq2[*manifest.Segment, error] {
 	return func(yield func(*manifest.Segment, error) bool) {
-		for _, tier := range []iter.Seq2[*manifest.Segment, error]{m.Originals(ctx, manifest.All), m.Compacted(ctx, manifest.All)} {
+		for _, tier := range []iter.Seq2[*manifest.Segment, error]{m.Originals(ctx, manifest.All), m.Compacted(ctx, manifest.All), m.BaseSegments(ctx, manifest.All)} {
 			for s, err := range tier {
 				if (err != nil || s.Object != "") && !yield(s, err) || err != nil {
 					return
@@ -449,7 +449,7 @@ type Repaired struct {
 // Repair makes the key indexes of m again that are missing or damaged and whose segments
 // are whole. They get the same bytes as before, by their digest in the manifest, so the
 // version does not change. Segments and deletion vectors can't be made again. A live index
-// gets a new object, and a commit.
+// gets a new object, and a commit. A damaged base of replays is replaced by the compacted view.
 //
 // A damaged index is deleted and put again, and is missing in between. If a repair is
 // stopped there, the next one completes it.
@@ -484,7 +484,11 @@ func Repair(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) ([]Rep
 			done = append(done, Repaired{s.LiveIndex.Object, wrong.Error()})
 		}
 	}
-	return done, nil
+	restarted, err := repairBase(ctx, t, m)
+	if err != nil {
+		return done, fmt.Errorf("repair %q: %w", m.Name, err)
+	}
+	return append(done, restarted...), nil
 }
 
 // repairLiveIndex replaces the live index of s if only that is damaged, and returns what was wrong.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -53,9 +54,12 @@ func TestVerifyFindsWrongDeletions(t *testing.T) {
 // deletion vectors.
 func brokenWorld(t *testing.T) *world {
 	w := wideWorld(t, "retention=0s", "max_dead_share=0.9")
+	w.Now = w.Now.Add(time.Second)
 	w.run()
-	_, err := Trim(t.Context(), w.Topic.Topic, w.job())
-	w.Must(err)
+	for range 2 { // after the second trim, the base of replays has no files of its own
+		_, err := Trim(t.Context(), w.Topic.Topic, w.job())
+		w.Must(err)
+	}
 	return w
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -108,7 +109,12 @@ func TestAMovedFileOutlivesItsOriginal(t *testing.T) {
 	w.want(want...)
 
 	w.add("2:2 b=2\n2:3 d=2\n2:4 f=2")
+	w.Now = w.Now.Add(time.Second)
 	w.run()
+	for range 2 { // the base of replays has the file until it has passed the last compaction
+		_, err = Trim(t.Context(), w.Topic.Topic, w.job())
+		w.Must(err)
+	}
 	w.collect()
 	if _, err := w.OpenSegment(t.Context(), file); err == nil {
 		t.Error("the moved file is still there")

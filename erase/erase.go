@@ -2,7 +2,7 @@
 //
 //	result, err := erase.Keys(ctx, topic, [][]byte{[]byte("customer-17")}, erase.Settings{})
 //
-// The messages are removed from the originals and from the compacted segments. Only segments that have
+// The messages are removed from the originals, the compacted segments and the base of replays. Only segments that have
 // one of the keys are written again. All other messages stay, at the same positions. One commit replaces
 // the segments and expires all earlier versions. Then the objects that only these have are deleted.
 // Last come the copies: tables, dead letters, rejects and the history.

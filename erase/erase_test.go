@@ -185,8 +185,10 @@ func TestWhatAKilledCollectionLeavesIsNoUnfinishedJob(t *testing.T) {
 	topic.Now = topic.Now.Add(time.Hour)
 	_, err = compactor.Run(ctx, topic.Topic, compactor.Job{})
 	topic.Must(err)
-	_, err = compactor.Trim(ctx, topic.Topic, compactor.Job{})
-	topic.Must(err)
+	for range 2 { // the second trim moves the base of replays past the replaced values
+		_, err = compactor.Trim(ctx, topic.Topic, compactor.Job{})
+		topic.Must(err)
+	}
 	c, err := topic.PlanCollection(ctx, manifest.Keep{Since: topic.Now})
 	topic.Must(err)
 	topic.Must(c.Commit(ctx, manifest.Change{}))

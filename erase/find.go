@@ -2,6 +2,7 @@ package erase
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -159,17 +160,12 @@ type hit struct {
 	object, index string
 	rows          [][]uint32 // of each digest
 
-	// The segments that have the file: one of them, or both.
-	original, compacted *manifest.Segment
+	// The segments that have the file: at least one of them.
+	original, compacted, base *manifest.Segment
 }
 
 // segment returns one of the segments that have the file.
-func (h *hit) segment() *manifest.Segment {
-	if h.original != nil {
-		return h.original
-	}
-	return h.compacted
-}
+func (h *hit) segment() *manifest.Segment { return cmp.Or(h.original, h.compacted, h.base) }
 
 // all returns the rows of all keys.
 func (h *hit) all() *roaring.Bitmap {
@@ -246,6 +242,14 @@ func filesOf(ctx context.Context, m *manifest.Manifest, r segments.Range) ([]*hi
 		}
 		if s.Object != "" {
 			file(s).compacted = s
+		}
+	}
+	for s, err := range m.BaseSegments(ctx, r) {
+		if err != nil {
+			return nil, err
+		}
+		if s.Object != "" {
+			file(s).base = s
 		}
 	}
 	return all, nil

@@ -93,17 +93,23 @@ func (e *eraser) rewriteFile(ctx context.Context, h *hit, edit *manifest.Erase) 
 	if h.original != nil {
 		edit.Originals = append(edit.Originals, manifest.Replacement{Object: h.object, With: next})
 	}
-	if h.compacted == nil {
-		return nil
-	}
-	next.CompactedAt = h.compacted.CompactedAt
-	if next.Object != "" {
-		next.Moved = h.compacted.Moved
-		if err := e.mark(ctx, h.compacted, file, erased, &next); err != nil {
-			return err
+	for _, tier := range []struct {
+		was  *manifest.Segment
+		list *[]manifest.Replacement
+	}{{h.compacted, &edit.Compacted}, {h.base, &edit.Base}} {
+		if tier.was == nil {
+			continue
 		}
+		with := next
+		with.CompactedAt = tier.was.CompactedAt
+		if with.Object != "" {
+			with.Moved = tier.was.Moved
+			if err := e.mark(ctx, tier.was, file, erased, &with); err != nil {
+				return err
+			}
+		}
+		*tier.list = append(*tier.list, manifest.Replacement{Object: h.object, With: with})
 	}
-	edit.Compacted = append(edit.Compacted, manifest.Replacement{Object: h.object, With: next})
 	return nil
 }
 
@@ -133,7 +139,7 @@ func (e *eraser) write(ctx context.Context, h *hit, file *segments.File, erased 
 		return next, nil
 	}
 	settings := e.topic.SegmentWriter(e.m.Settings, e.settings.Writer)
-	settings.IsOriginal = h.compacted == nil
+	settings.IsOriginal = h.original != nil && h.compacted == nil
 	w := segments.NewWriter(settings, e.topic.Hasher())
 	for m, err := range file.Gather(ctx, left) {
 		if err == nil {
@@ -156,7 +162,7 @@ func (e *eraser) write(ctx context.Context, h *hit, file *segments.File, erased 
 	return next, e.put(ctx, next.Index, sealed.Index)
 }
 
-// mark gives next the deletion vector that the compacted segment s had, for the rows of the new file.
+// mark gives next the deletion vector that the compacted or base segment s had, for the rows of the new file.
 func (e *eraser) mark(ctx context.Context, s *manifest.Segment, file *segments.File, erased *roaring.Bitmap, next *manifest.Segment) error {
 	deleted, err := e.topic.Deletions(ctx, s)
 	if err != nil {

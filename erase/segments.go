@@ -127,8 +127,8 @@ func (e *eraser) receipt(found []*hit) Receipt {
 		if h.compacted != nil && h.compacted.LiveIndex != nil {
 			r.Objects = append(r.Objects, h.compacted.LiveIndex.Object)
 		}
-		if h.original == nil && h.compacted.Range.Through.After(e.m.RetainedAfter) {
-			continue // the originals have these messages, too
+		if h.original == nil && (h.compacted == nil || h.compacted.Range.Through.After(e.m.RetainedAfter)) {
+			continue // the originals have these messages, too, or no view has them
 		}
 		for i, rows := range h.rows {
 			counts[i] += int64(len(rows))

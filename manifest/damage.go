@@ -75,7 +75,7 @@ func (t *Topic) FindDamage(ctx context.Context, m *Manifest, most int) (damaged 
 }
 
 func (m *Manifest) segmentLists() []list[Segment] {
-	return []list[Segment]{m.lists.Originals, m.lists.Compacted}
+	return []list[Segment]{m.lists.Originals, m.lists.Compacted, m.lists.BaseTier}
 }
 
 // objectSizes returns the sizes of all objects that m names, as far as it can be read: the names in

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -50,25 +51,18 @@ func (m *Manifest) looksUp(ctx context.Context, object string) (bool, error) {
 // the items of a node come before the node, so that a collection that stops can go on.
 func (m *Manifest) without(ctx context.Context, next *Manifest) iter.Seq2[Garbage, error] {
 	return func(yield func(Garbage, error) bool) {
-		for _, tier := range []struct{ now, next list[Segment] }{
-			{m.lists.Originals, next.lists.Originals}, {m.lists.Compacted, next.lists.Compacted},
-		} {
-			for p, err := range changedItems(ctx, m.nodes, tier.now, tier.next, next.nodes) {
+		tiers, nextTiers := m.segmentLists(), next.segmentLists()
+		for t, tier := range tiers {
+			for p, err := range changedItems(ctx, m.nodes, tier, nextTiers[t], next.nodes) {
 				if err != nil {
 					yield(Garbage{}, err)
 					return
 				}
 				for _, s := range p.items {
-					objects := s.objects()
-					if s.Moved {
-						o, _, err := getItem(ctx, m.nodes, m.lists.Originals, s.key())
-						if err = m.nodes.unlessGone(err); err != nil {
-							yield(Garbage{}, err)
-							return
-						}
-						if o.Object == s.Object {
-							objects = objects[2:] // the others were yielded with the original
-						}
+					objects, err := m.unshared(ctx, s, tiers[:t])
+					if err != nil {
+						yield(Garbage{}, err)
+						return
 					}
 					for _, g := range objects {
 						isNamed, err := next.names(ctx, g.Key)
@@ -86,7 +80,7 @@ func (m *Manifest) without(ctx context.Context, next *Manifest) iter.Seq2[Garbag
 			}
 		}
 		for i, l := range m.lists.nodes(next.lists) {
-			if i < 2 && l.now != nil {
+			if i < len(tiers) && l.now != nil {
 				l = l.above() // the others were yielded with their segments
 			}
 			for l.now != nil {
@@ -110,6 +104,22 @@ func (m *Manifest) without(ctx context.Context, next *Manifest) iter.Seq2[Garbag
 			}
 		}
 	}
+}
+
+// unshared returns the objects of a segment that some other tiers of m do not name.
+func (m *Manifest) unshared(ctx context.Context, s *Segment, others []list[Segment]) ([]Garbage, error) {
+	objects := s.objects()
+	if !s.Moved && !s.CompactedAt.IsZero() { // a compaction has written it
+		return objects, nil
+	}
+	for _, tier := range others {
+		other, _, err := getItem(ctx, m.nodes, tier, s.key())
+		if err = m.nodes.unlessGone(err); err != nil {
+			return nil, err
+		}
+		objects = slices.DeleteFunc(objects, func(g Garbage) bool { return slices.Contains(other.objects(), g) })
+	}
+	return objects, nil
 }
 
 // Objects yields the objects that m names: segments, key indexes, deletion vectors, and the
@@ -144,10 +154,11 @@ type nodesOf struct {
 	next list[node]
 }
 
-// nodes pairs the nodes of each list with those that it has in another version.
+// nodes pairs the nodes of each list with those that it has in another version. The lists of segments come first.
 func (l lists) nodes(next lists) []nodesOf {
 	return []nodesOf{
-		pair(l.Originals, next.Originals), pair(l.Compacted, next.Compacted), pair(l.Ledgers, next.Ledgers),
+		pair(l.Originals, next.Originals), pair(l.Compacted, next.Compacted), pair(l.BaseTier, next.BaseTier),
+		pair(l.Ledgers, next.Ledgers),
 		pair(l.Producers, next.Producers), pair(l.Sources, next.Sources),
 		pair(l.Transactions, next.Transactions), pair(l.Aborts, next.Aborts),
 		pair(l.Erasures, next.Erasures), pair(l.SortedSources, next.SortedSources),

@@ -67,12 +67,13 @@ func (m *Manifest) Erasures(ctx context.Context) iter.Seq2[Erasure, error] {
 }
 
 // Erase replaces the segments that have some keys by segments without them, and expires all earlier
-// versions. It conflicts if the topic was compacted since Was, or if one of the segments is gone.
+// versions. It conflicts if the topic was compacted or its base has moved since Was, or if one of the segments is gone.
 // Messages that were appended since stay.
 type Erase struct {
 	Was       *Manifest // that it was made from
 	Originals []Replacement
 	Compacted []Replacement
+	Base      []Replacement
 	Keys      []Erasure // Through, Time, Job and In are filled in
 
 	// Through has the keys that are erased through another entry than Was.Last, as in a history. It can be nil.
@@ -92,11 +93,14 @@ func (e Erase) apply(ctx context.Context, m *Manifest) error {
 	if !reflect.DeepEqual(m.lists.Compacted, e.Was.lists.Compacted) {
 		return conflict("the topic was compacted")
 	}
+	if !m.hasBaseOf(e.Was) {
+		return conflict("the base of replays has moved")
+	}
 	for _, tier := range []struct {
 		name string
 		list *list[Segment]
 		with []Replacement
-	}{{"originals", &m.lists.Originals, e.Originals}, {"compacted", &m.lists.Compacted, e.Compacted}} {
+	}{{"originals", &m.lists.Originals, e.Originals}, {"compacted", &m.lists.Compacted, e.Compacted}, {"base", &m.lists.BaseTier, e.Base}} {
 		var changes []change[Segment]
 		for _, r := range tier.with {
 			was, ok, err := getItem(ctx, m.nodes, *tier.list, r.With.key())
@@ -161,13 +165,11 @@ func (m *Manifest) MergedAt(ctx context.Context, e Erasure) (merged []Merged, is
 	return merged, true, nil
 }
 
-// Dropped yields the segments of m whose files next does not name. A file can be that of two segments.
+// Dropped yields the segments of m whose files next does not name. A file can be that of several segments.
 func (m *Manifest) Dropped(ctx context.Context, next *Manifest) iter.Seq2[*Segment, error] {
 	return func(yield func(*Segment, error) bool) {
-		for _, tier := range []struct{ now, next list[Segment] }{
-			{m.lists.Originals, next.lists.Originals}, {m.lists.Compacted, next.lists.Compacted},
-		} {
-			for p, err := range changedItems(ctx, m.nodes, tier.now, tier.next, next.nodes) {
+		for t, tier := range m.segmentLists() {
+			for p, err := range changedItems(ctx, m.nodes, tier, next.segmentLists()[t], next.nodes) {
 				if err != nil {
 					yield(nil, err)
 					return

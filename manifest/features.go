@@ -66,6 +66,7 @@ var features = []feature{
 	detectedColumns,
 	foldAll,
 	zonelessTimes,
+	replayBase,
 }
 
 // eventNanos is named while parts of a millisecond decide which message of a key wins.

@@ -288,6 +288,7 @@ func (e RebuildHistory) apply(ctx context.Context, m *Manifest) error {
 	m.RetainedAfter, m.RolledUp = segments.None, m.Last
 	m.FirstRetained = segments.At(ledgers[0].Ledger, ledgers[0].First)
 	return errors.Join(
+		m.dropBase(ctx),
 		changeList(ctx, m, &m.lists.Compacted, "compacted", change[Segment]{key{}, endKey, moved}),
 		changeList(ctx, m, &m.lists.Originals, "originals", change[Segment]{key{}, endKey, e.Outputs}),
 		changeList(ctx, m, &m.lists.Ledgers, "ledgers", change[ledger]{key{}, endKey, ledgers}),

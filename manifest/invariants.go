@@ -20,6 +20,9 @@ func (m *Manifest) check() error {
 		return broken("trimmed through %s, horizon %s, max read position %s, last position %s are out of order",
 			m.RetainedAfter, m.Horizon, m.MaxRead, m.Last)
 	}
+	if b := m.Base(); b != nil && (b.Through.Before(m.RetainedAfter) || b.Through.After(m.Horizon)) {
+		return broken("the base ends at %s, outside the compacted part of the log", b.Through)
+	}
 	if open := m.lists.maxRead(m.Last); m.MaxRead != open {
 		return broken("the max read position is %s, and transactions are open after %s", m.MaxRead, open)
 	}
@@ -40,7 +43,7 @@ func (m *Manifest) check() error {
 func (l *lists) check() error {
 	return cmp.Or(checkItems(l.Originals.Items), checkItems(l.Compacted.Items), checkItems(l.Ledgers.Items),
 		checkItems(l.Producers.Items), checkItems(l.Sources.Items), checkItems(l.Transactions.Items), checkItems(l.Aborts.Items), checkItems(l.Erasures.Items),
-		checkItems(l.SortedSources.Items))
+		checkItems(l.SortedSources.Items), checkItems(l.BaseTier.Items))
 }
 
 // Check reads all lists, also what is in memory already, and checks them. Those of segments
@@ -71,6 +74,13 @@ func (m *Manifest) Check(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", tier.name, err)
 		}
 	}
+	base, err := Collect(m.BaseSegments(ctx, All))
+	if err == nil {
+		err = checkTiles(base, m.Base().coverOf(base))
+	}
+	if err != nil {
+		return fmt.Errorf("segments of the base: %w", err)
+	}
 	for _, q := range m.Quarantined {
 		if s, err := m.ToFold(ctx, q.Object); err != nil || s.Range != q.Range {
 			return broken("%s of %s is quarantined, and is not one segment that must be folded: %w", q.Object, q.Range, err)
@@ -81,14 +91,12 @@ func (m *Manifest) Check(ctx context.Context) error {
 
 // checkSegments checks new segments, which must cover a range.
 func checkSegments(list []Segment, covers segments.Range) error {
-	all := make([]*Segment, len(list))
 	for i := range list {
-		all[i] = &list[i]
 		if err := list[i].check(); err != nil {
 			return err
 		}
 	}
-	return checkTiles(all, covers)
+	return checkTiles(pointersOf(list), covers)
 }
 
 // checkTiles checks that each segment begins where the one before it ends, and that

@@ -181,6 +181,9 @@ type lists struct {
 	Erasures     list[Erasure]  `json:"erasures,omitzero"`
 
 	SortedSources list[sortedSource] `json:"sortedsources,omitzero"`
+
+	BaseTier list[Segment] `json:"base,omitzero"`
+	BaseInfo *Base         `json:"base_info,omitempty"`
 }
 
 // Originals yields the originals that have a part of r, in order. They are shared: a caller

@@ -259,11 +259,16 @@ func (m *Manifest) Damaged(ctx context.Context, err error) (*Segment, error) {
 
 // segmentOf returns the segment that has an object, or nil.
 func (m *Manifest) segmentOf(ctx context.Context, object string) (*Segment, error) {
+	return m.segmentIn(ctx, object, m.lists.Compacted, m.lists.Originals, m.lists.BaseTier)
+}
+
+// segmentIn is segmentOf for some tiers of m.
+func (m *Manifest) segmentIn(ctx context.Context, object string, tiers ...list[Segment]) (*Segment, error) {
 	place, ok, err := m.place(ctx, object)
 	if !ok {
 		return nil, err
 	}
-	for _, l := range []list[Segment]{m.lists.Compacted, m.lists.Originals} {
+	for _, l := range tiers {
 		s, ok, err := getItem(ctx, m.nodes, l, positionKey(place))
 		if err != nil {
 			return nil, err

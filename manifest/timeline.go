@@ -49,28 +49,33 @@ func (t *Topic) Timeline(ctx context.Context) ([]Moment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.timeline(ctx, first)
+	return t.timeline(ctx, 0, first)
 }
 
 // TimelineThrough returns the moments of m and of the versions before it, in order. Some may be missing, as in Timeline.
 // It reads all of these versions that no collection has deleted.
 func (t *Topic) TimelineThrough(ctx context.Context, m *Manifest) ([]Moment, error) {
+	return t.TimelineBetween(ctx, 0, m)
+}
+
+// TimelineBetween is TimelineThrough without the versions before first, which it does not read.
+func (t *Topic) TimelineBetween(ctx context.Context, first Version, m *Manifest) ([]Moment, error) {
 	for known := 0; ; {
-		moments, err := t.timeline(ctx, m)
+		moments, err := t.timeline(ctx, first, m)
 		if err != nil {
 			return nil, err
 		}
-		moments = slices.DeleteFunc(moments, func(later Moment) bool { return later.Version > m.Version })
+		moments = slices.DeleteFunc(moments, func(other Moment) bool { return other.Version < first || other.Version > m.Version })
 		// A collection may have deleted versions after their saved timeline was read. It has saved a newer one before.
-		if len(moments) > int(m.Version) || len(moments) <= known {
+		if len(moments) > int(m.Version-first) || len(moments) <= known {
 			return moments, nil
 		}
 		known = len(moments)
 	}
 }
 
-// timeline is the saved timeline, with the versions after it through a proven one.
-func (t *Topic) timeline(ctx context.Context, through *Manifest) ([]Moment, error) {
+// timeline is the saved timeline, with the versions after it through a proven one, but none before first.
+func (t *Topic) timeline(ctx context.Context, first Version, through *Manifest) ([]Moment, error) {
 	var saved, added []Moment
 	err := t.readSummary(ctx, timelineFolder, leastMomentColumns, func(row []int64, texts []string) { saved = append(saved, momentOfRow(row, texts)) })
 	if errors.Is(err, segments.ErrCorrupt) {
@@ -78,9 +83,9 @@ func (t *Topic) timeline(ctx context.Context, through *Manifest) ([]Moment, erro
 	} else if err != nil {
 		return nil, err
 	}
-	from := Version(0)
+	from := first
 	if len(saved) > 0 {
-		from = saved[len(saved)-1].Version + 1
+		from = max(first, saved[len(saved)-1].Version+1)
 	}
 	add := func(m *Manifest) (err error) {
 		moment := m.moment()
@@ -132,7 +137,7 @@ func (s *survey) saveTimeline(ctx context.Context) error {
 	if len(s.old) == 0 {
 		return nil
 	}
-	moments, err := s.topic.timeline(ctx, s.kept[len(s.kept)-1])
+	moments, err := s.topic.timeline(ctx, 0, s.kept[len(s.kept)-1])
 	if err != nil || len(moments) == 0 {
 		return err
 	}

@@ -17,6 +17,9 @@ type Trim struct {
 	// Was is the version that it was planned from, or nil. Renewals were saved for the values of that version, so the
 	// trim conflicts if the topic was rebuilt since, or has another fold or order.
 	Was *Manifest
+
+	// Base is applied first, unless it is nil. A base that ends before Through is dropped.
+	Base *ReplaceBase
 }
 
 func (Trim) kind() string { return "trim" }
@@ -37,6 +40,16 @@ func (e Trim) apply(ctx context.Context, m *Manifest) error {
 	next, err := e.next(ctx, m)
 	if err != nil {
 		return err
+	}
+	if e.Base != nil {
+		if err := e.Base.apply(ctx, m); err != nil {
+			return err
+		}
+	}
+	if b := m.Base(); b != nil && b.Through.Before(e.Through) {
+		if err := m.dropBase(ctx); err != nil {
+			return err
+		}
 	}
 	m.RetainedAfter, m.FirstRetained = e.Through, next
 

@@ -133,7 +133,7 @@ func TestASplitOfAnotherTopicOrACutOneIsRefused(t *testing.T) {
 }
 
 func TestAScanContinuesFromTheLogWhenGCDeletesItsVersion(t *testing.T) {
-	for _, isTrimmed := range []bool{false, true} {
+	for trims := range 3 { // the base of the first one still serves the version
 		ctx, o := t.Context(), newTopic(t, "segment_bytes=16KiB", "retention=1h")
 		for lines := range slices.Chunk(numbered(500, `k#={"n":#}`), 10) {
 			o.add(slices.Repeat(lines, 5)...)
@@ -152,13 +152,14 @@ func TestAScanContinuesFromTheLogWhenGCDeletesItsVersion(t *testing.T) {
 			}
 			o.minutes.Add(600)
 			o.add(numbered(500, `k#={"n":0}`)...).compact()
-			if isTrimmed {
+			for range trims {
 				must(o.Trim(ctx))
+				o.minutes.Add(600)
 			}
 			o.collect()
 		}
 		want := numbered(500, "k#|#")
-		if isTrimmed {
+		if trims == 2 {
 			wantError(t, failure, scan.ErrExpired, "replay")
 			want = want[:len(got)]
 		}

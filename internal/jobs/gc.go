@@ -19,6 +19,9 @@ func (j *Runner) Trim(ctx context.Context, t *manifest.Topic) (compactor.TrimRes
 		j.log().Warn("the trim waits for the history of the topic; run compact sync to fill it, or switch it off with history: false",
 			"topic", t.Name(), "history", r.WaitsForHistory)
 	}
+	if r.LostPast != "" {
+		j.log().Warn("the trim could not keep the state at its boundary, so time travel to deleted versions begins again now", "topic", t.Name(), "reason", r.LostPast)
+	}
 	return r, err
 }
 

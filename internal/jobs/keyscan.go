@@ -79,7 +79,7 @@ func segmentsOfAllVersions(ctx context.Context, t *manifest.Topic, m *manifest.M
 		}
 		return nil
 	}
-	if err := errors.Join(add(m.Originals(ctx, manifest.All)), add(m.Compacted(ctx, manifest.All))); err != nil {
+	if err := errors.Join(add(m.Originals(ctx, manifest.All)), add(m.Compacted(ctx, manifest.All)), add(m.BaseSegments(ctx, manifest.All))); err != nil {
 		return nil, err
 	}
 	next := m

@@ -22,18 +22,24 @@ type evidence struct {
 	*History
 	sorter  *Sorter
 	columns segments.Columns
-	keys    map[segments.Digest]bool // that are read; nil: all
+	keys    map[segments.Digest]bool   // that are read; nil: all
+	alone   map[string]*roaring.Bitmap // with keys, the rows of each object that are read although they have none of them
+	base    *manifest.Base             // that is read in place of the log through its end, or nil
+
+	replaced map[segments.Digest]bool // those of keys whose rows in the base cannot matter, so that the index is enough
 
 	isComplete   bool // it has today's compacted view and the whole log, so it serves any version
 	isByPosition bool // each message is sorted as if it had no key
 
-	segments  []*manifest.Segment // that RowIDs refer to: compacted ones, then originals
+	segments  []*manifest.Segment // that RowIDs refer to: compacted ones, then those of the base, then originals
+	wanted    []*roaring.Bitmap   // the rows of each that were looked at, or nil
 	compacted int                 // how many of them are compacted
+	logFrom   int                 // index of the first original
 	rows      int                 // in the sorter
 }
 
 func newEvidence(h *History, p *past, isComplete bool) *evidence {
-	e := &evidence{History: h, sorter: NewSorter(h.topic.Hasher(), sorterBytes), columns: segments.Headers, isComplete: isComplete, isByPosition: p.isEventTable}
+	e := &evidence{History: h, base: p.base, sorter: NewSorter(h.topic.Hasher(), sorterBytes), columns: segments.Headers, isComplete: isComplete, isByPosition: p.isEventTable}
 	if h.newest.Settings.Fold == manifest.FoldPartial || slices.Contains(h.newest.Folds, manifest.FoldPartial) {
 		e.columns = segments.All
 	}
@@ -62,7 +68,18 @@ func (e *evidence) read(ctx context.Context, through segments.Position) error {
 		}
 	}
 	e.compacted = len(e.segments)
-	log := segments.Range{After: e.newest.RetainedAfter, Through: through}
+	if e.base != nil {
+		for s, err := range e.newest.BaseSegments(ctx, e.beforeLog()) {
+			if err == nil {
+				err = e.readSegment(ctx, s, e.beforeLog(), true)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	e.logFrom = len(e.segments)
+	log := segments.Range{After: e.beforeLog().Through, Through: through}
 	for s, err := range e.newest.Originals(ctx, log) {
 		if err == nil {
 			err = e.readSegment(ctx, s, log, false)
@@ -74,33 +91,39 @@ func (e *evidence) read(ctx context.Context, through segments.Position) error {
 	return nil
 }
 
+// beforeLog returns the entries for which no originals are read.
+func (e *evidence) beforeLog() segments.Range {
+	if e.base != nil {
+		return segments.Range{After: segments.None, Through: e.base.Through}
+	}
+	return segments.Range{After: segments.None, Through: e.newest.RetainedAfter}
+}
+
 func (e *evidence) readSegment(ctx context.Context, s *manifest.Segment, in segments.Range, isCompacted bool) error {
-	e.segments = append(e.segments, s)
-	if s.LiveRows() == 0 {
+	e.segments, e.wanted = append(e.segments, s), append(e.wanted, nil)
+	hasNoWantedRow := e.keys != nil && len(e.keys) == 0 && e.alone[s.Object] == nil
+	if s.LiveRows() == 0 || hasNoWantedRow {
 		return nil
 	}
 	file, err := e.topic.OpenSegment(ctx, s.WithLiveIndex())
 	if err != nil {
 		return err
 	}
-	wanted, err := e.wantedRows(ctx, s, file)
+	wanted, replaced, err := e.wantedRows(ctx, s, file)
 	if err != nil || wanted.IsEmpty() {
 		return err
 	}
+	e.wanted[len(e.wanted)-1] = wanted
 	var aborted txnfilter.IDs
-	if !isCompacted {
+	if isCompacted {
+		wanted = roaring.AndNot(wanted, replaced)
+	} else {
 		aborted, err = e.newest.AbortedOf(ctx, s)
 		if err != nil {
 			return err
 		}
 	}
-	var blocks []int
-	for n, b := range file.Blocks() {
-		if !b.First.After(endOf(in.Through)) && wanted.IntersectsWithInterval(uint64(b.FirstRow), uint64(b.FirstRow)+uint64(b.Rows)) {
-			blocks = append(blocks, n)
-		}
-	}
-	for rows, err := range file.Scan(ctx, blocks, e.columns) {
+	for rows, err := range file.Scan(ctx, BlocksOf(file, wanted, in), e.columns) {
 		if err != nil {
 			return err
 		}
@@ -116,27 +139,47 @@ func (e *evidence) readSegment(ctx context.Context, s *manifest.Segment, in segm
 	return nil
 }
 
-// wantedRows returns the live rows of a segment that have one of the keys.
-func (e *evidence) wantedRows(ctx context.Context, s *manifest.Segment, file *segments.File) (*roaring.Bitmap, error) {
-	wanted := roaring.New()
+// BlocksOf returns the numbers of the blocks of a file that may have some of its rows within a range.
+func BlocksOf(file *segments.File, rows *roaring.Bitmap, in segments.Range) (blocks []int) {
+	for n, b := range file.Blocks() {
+		isInRange := b.Last.After(endOf(in.After)) && !b.First.After(endOf(in.Through))
+		if isInRange && rows.IntersectsWithInterval(uint64(b.FirstRow), uint64(b.FirstRow)+uint64(b.Rows)) {
+			blocks = append(blocks, n)
+		}
+	}
+	return blocks
+}
+
+// wantedRows returns the live rows of a segment that have one of the keys, and the rows of the replaced keys.
+func (e *evidence) wantedRows(ctx context.Context, s *manifest.Segment, file *segments.File) (wanted, replaced *roaring.Bitmap, _ error) {
+	wanted, replaced = roaring.New(), roaring.New()
 	if e.keys == nil {
 		wanted.AddRange(0, uint64(s.Info.Counts.Rows()))
-	} else {
-		found, err := file.Lookup(ctx, slices.SortedFunc(maps.Keys(e.keys), segments.Digest.Compare))
+	} else if len(e.keys) > 0 {
+		digests := slices.SortedFunc(maps.Keys(e.keys), segments.Digest.Compare)
+		found, err := file.Lookup(ctx, digests)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		wanted.AddMany(slices.Concat(found...))
+		for i, rows := range found {
+			wanted.AddMany(rows)
+			if e.replaced[digests[i]] {
+				replaced.AddMany(rows)
+			}
+		}
+	}
+	if alone := e.alone[s.Object]; alone != nil {
+		wanted.Or(alone)
 	}
 	if wanted.IsEmpty() {
-		return wanted, nil
+		return wanted, replaced, nil
 	}
 	deleted, err := e.topic.Deletions(ctx, s)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	wanted.AndNot(deleted)
-	return wanted, nil
+	return wanted, replaced, nil
 }
 
 // add adds a row of the last segment.
@@ -164,19 +207,9 @@ func (e *evidence) fold(ctx context.Context, p *past) ([]manifest.Segment, *Valu
 	merged := spill.NewSorter(sorterBytes)
 	defer merged.Close()
 
-	k, keys := newKey(p, e.isComplete), 0
-	add := func(id RowID, h Header, value []byte) error {
-		r := row{Header: h, id: id, value: value}
-		if id.Segment() < e.compacted {
-			k.show(r)
-		} else {
-			k.add(r)
-		}
-		return nil
-	}
-	finish := func(digest segments.Digest) error {
-		held, err := e.finish(ctx, &k, digest)
-		k = newKey(p, e.isComplete)
+	keys := 0
+	err := e.eachKey(ctx, p, func(k *key, digest segments.Digest) error {
+		held, err := e.finish(ctx, k, digest)
 		keys++
 		if err != nil || held.id == 0 {
 			return err
@@ -186,8 +219,8 @@ func (e *evidence) fold(ctx context.Context, p *past) ([]manifest.Segment, *Valu
 			return merged.Add(sortKey(held.At), held.value)
 		}
 		return nil
-	}
-	if err := e.sorter.Fold(ctx, add, finish); err != nil {
+	})
+	if err != nil {
 		return nil, nil, err
 	}
 	if keys < len(e.keys) && p.isTrimmed() && !p.provesAbsence() {
@@ -201,6 +234,29 @@ func (e *evidence) fold(ctx context.Context, p *past) ([]manifest.Segment, *Valu
 	return compacted, values, err
 }
 
+// eachKey calls finish for each key, after it has got all its rows.
+func (e *evidence) eachKey(ctx context.Context, p *past, finish func(*key, segments.Digest) error) error {
+	k := newKey(p, e.isComplete)
+	add := func(id RowID, h Header, value []byte) error {
+		r := row{Header: h, id: id, value: value}
+		if id.Segment() < e.compacted {
+			k.show(r)
+		} else {
+			r.isOfBase = id.Segment() < e.logFrom
+			k.add(r)
+		}
+		return nil
+	}
+	return e.sorter.Fold(ctx, add, func(digest segments.Digest) error {
+		err := finish(&k, digest)
+		k = newKey(p, e.isComplete)
+		return err
+	})
+}
+
+// isOnlyToday reports whether only today's compacted view has a row.
+func (e *evidence) isOnlyToday(r *row) bool { return r.id != 0 && r.id.Segment() < e.compacted }
+
 // finish returns the row of a key, or an UnknownError. Trimmed messages do not matter if they were erased anyway.
 func (e *evidence) finish(ctx context.Context, k *key, digest segments.Digest) (row, error) {
 	held, reason := k.finish()
@@ -213,25 +269,28 @@ func (e *evidence) finish(ctx context.Context, k *key, digest segments.Digest) (
 			reason = doubtTrimmed
 		}
 	}
+	if e.base != nil && e.isOnlyToday(&held) {
+		reason = doubtTrimmed
+	}
 	if reason != "" {
-		return row{}, unknown("its version is deleted, and message %s is in doubt: %s", k.example, reason)
+		return row{}, k.unknown(reason)
 	}
 	return held, nil
 }
 
 // segmentsOf returns compacted segments through an entry that show only the selected rows.
 func (e *evidence) segmentsOf(selected map[string]*roaring.Bitmap, through segments.Position) ([]manifest.Segment, error) {
-	trimmed := segments.Range{After: segments.None, Through: earlier(e.newest.RetainedAfter, through)}
+	trimmed := segments.Range{After: segments.None, Through: earlier(e.beforeLog().Through, through)}
 	retained := segments.Range{After: trimmed.Through, Through: through}
 	var list []manifest.Segment
 	for i, source := range e.segments {
 		s := *source
 		s.Range = source.Range.Clip(trimmed)
-		if i >= e.compacted {
+		if i >= e.logFrom {
 			s.Range = source.Range.Clip(retained)
-			s.Moved = true
 		}
-		if s.Range.IsEmpty() {
+		s.Moved = s.Moved || i >= e.compacted
+		if s.Range.IsEmpty() || (e.base != nil && i < e.compacted) {
 			continue
 		}
 		if s.Object != "" {

@@ -25,6 +25,7 @@ type row struct {
 	id       RowID
 	value    []byte // only if the topic may have merged values
 	isMerged bool   // the segment has another value
+	isOfBase bool
 }
 
 // key folds the messages of one key as the compactions through a version did. A message without a key, and each message of
@@ -36,10 +37,12 @@ type key struct {
 	shown row // in today's compacted view
 	held  row
 
+	renewer row // the message with the time in renewed, if it has lost against the held one
+
 	example   segments.Position // of a message, for errors
 	compacted int               // index of the moment that has compacted the last message
 	renewed   segments.Millis   // the latest publish time from the held message on
-	aborted   segments.Millis   // the latest one of aborted messages, which renewed values while they were open
+	aborted   segments.Millis   // the latest one of messages that may have renewed it: aborted ones, and those that the base lacks
 	highest   segments.Instant  // of the event times so far
 
 	isSettled  bool  // the messages through past.settled are folded
@@ -88,13 +91,40 @@ func (k *key) add(r row) {
 		k.shown.IsTimed = r.IsTimed
 	}
 	k.compacted = k.compactedAt(r.At)
-	if k.isAlone(&r) {
+	switch {
+	case r.isOfBase && k.held.id != 0:
+		k.renew(r)
+		k.mayBeGone = k.mayBeGone && (k.held.Deletes || fold.IsOld(k.renewed, k.base.UnsureValues) || len(k.valuesMayExpire) > 0)
+	case r.isOfBase && !(k.isAlone(&r) && r.At.After(endOf(k.base.Horizon))):
+		k.start(r)
+	case k.isAlone(&r):
 		k.holdAlone(r)
-	} else {
+	default:
 		k.apply(r)
 	}
 	if k.compacted <= k.rebuilt && k.hadEvents() && fold.IsOld(r.Published, k.moments[k.rebuilt].ValuesSince) {
 		k.doubt = doubtExpired // a rebuild leaves out the events that have expired
+	}
+}
+
+// start holds the row that the base has for the key. A second row of the base is the message that has renewed it.
+func (k *key) start(r row) {
+	r.value = bytes.Clone(r.value)
+	k.held, k.renewed, k.highest = r, r.Published, r.Event
+	if !k.isAlone(&r) {
+		k.aborted = max(k.aborted, k.base.Renewed)
+	}
+	if r.Deletes && !k.isEventTable {
+		k.mayBeGone = !r.At.After(endOf(k.base.UnsureTombstones))
+	} else {
+		k.mayBeGone = k.base.UnsureValues > 0 && fold.IsOld(r.Published, k.base.UnsureValues)
+	}
+}
+
+// renew notes a message that has lost against the held one.
+func (k *key) renew(r row) {
+	if r.Published > k.renewed {
+		k.renewed, k.renewer = r.Published, row{Header: r.Header, id: r.id}
 	}
 }
 
@@ -126,7 +156,7 @@ func (k *key) apply(r row) {
 	k.mayBeGone, k.hidesRival = false, false
 	k.highest = fold.Later(k.highest, r.Event)
 	if effect == fold.Keep {
-		k.renewed = max(k.renewed, r.Published)
+		k.renew(r)
 		return
 	}
 	if effect == fold.Merge {
@@ -135,7 +165,7 @@ func (k *key) apply(r row) {
 		r.value = merged
 	}
 	r.value = bytes.Clone(r.value)
-	k.held = r
+	k.held, k.renewer = r, row{}
 	k.renewed = r.Published
 }
 
@@ -172,12 +202,12 @@ func (k *key) age(next segments.Position) {
 	if to < len(k.moments) && followsGap(k.moments, to) {
 		unsureTo++ // the moment also stands for the versions in the gap
 	}
-	var isGone bool
+	var isGone, mayBeGone bool
 	if k.held.Deletes && !k.isEventTable {
 		from = max(from, k.rebuilt)
 		i, ok := k.tombstonesExpired.lastIn(from, to)
 		isGone = ok && !k.held.At.EntryPosition().After(k.moments[i].Details.TombstonesExpired.V)
-		_, k.mayBeGone = k.tombstonesMayGo.lastIn(from, unsureTo)
+		_, mayBeGone = k.tombstonesMayGo.lastIn(from, unsureTo)
 	} else {
 		isOld := func(list indexes, to int, published segments.Millis) bool {
 			i, ok := list.lastIn(from, to)
@@ -185,8 +215,9 @@ func (k *key) age(next segments.Position) {
 		}
 		// Once the next message was added, it may have renewed the value.
 		isGone = isOld(k.valuesExpired, k.addedAt(next), max(k.renewed, k.aborted))
-		k.mayBeGone = isOld(k.valuesMayExpire, unsureTo, k.renewed) || isOld(k.renewedMayExpire, unsureTo, k.held.Published)
+		mayBeGone = isOld(k.valuesMayExpire, unsureTo, k.renewed) || isOld(k.renewedMayExpire, unsureTo, k.held.Published)
 	}
+	k.mayBeGone = k.mayBeGone || mayBeGone
 	if isGone {
 		k.held = row{}
 		k.mayBeGone = false
@@ -216,12 +247,17 @@ func (k *key) settle(next segments.Position) {
 	}
 }
 
-// finish returns the row of the key in the version, or the reason why that is unknown. The caller must also check lacksStart.
-func (k *key) finish() (row, doubt) {
+// complete applies what has happened after the last message.
+func (k *key) complete() {
 	if !k.isSettled {
 		k.age(manifest.All.Through)
 		k.settle(manifest.All.Through)
 	}
+}
+
+// finish returns the row of the key in the version, or the reason why that is unknown. The caller must also check lacksStart.
+func (k *key) finish() (row, doubt) {
+	k.complete()
 	needsAllRows := k.Goal == Compacted || k.isEventTable
 	switch {
 	case k.held.IsKeyless && !needsAllRows:
@@ -230,4 +266,8 @@ func (k *key) finish() (row, doubt) {
 		return row{}, doubtExpired
 	}
 	return k.held, k.doubt
+}
+
+func (k *key) unknown(reason doubt) error {
+	return unknown("its version is deleted, and message %s is in doubt: %s", k.example, reason)
 }

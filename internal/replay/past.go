@@ -18,6 +18,8 @@ type past struct {
 
 	isEventTable bool
 
+	base *manifest.Base // that stands for the beginning of the log, or nil
+
 	// end is the last position that is folded. Through settled, today's compacted view can prove what the version had.
 	end, settled segments.Position
 
@@ -51,16 +53,35 @@ func (h *History) pastAt(n int, q Query) *past {
 	p := newPast(h.newest, h.moments[:n+1], q)
 	p.isRebuiltSince = h.newest.RebuiltIn > p.then.Version
 	p.anyExpiredSince = h.moments[len(h.moments)-1].Version < h.newest.Version
+	p.valuesExpiredSince = p.anyExpiredSince && h.newest.ValuesSince > 0
 	for i := n + 1; i < len(h.moments); i++ {
 		if m := &h.moments[i]; m.Expired || followsGap(h.moments, i) {
 			p.anyExpiredSince = true
 			p.valuesExpiredSince = p.valuesExpiredSince || m.ValuesSince > 0
 		}
 	}
+	if b := h.newest.Base(); p.canStartFrom(b) {
+		p.base, p.settled = b, endOf(p.then.Horizon)
+	}
 	for i := range p.moments {
-		p.index(i)
+		if p.base == nil || p.moments[i].Version > p.base.Since { // the base has the effects of the others
+			p.index(i)
+		}
 	}
 	return p
+}
+
+// canStartFrom reports whether a base, which can be nil, serves the query.
+func (p *past) canStartFrom(b *manifest.Base) bool {
+	switch {
+	case b == nil || p.Goal < State || p.then.Version < b.Since || p.newest.RebuiltIn > b.Since:
+		return false
+	case p.end.Before(b.Through): // the base has folded what the compacted view of the version had not
+		return false
+	case !b.IsEvents:
+		return !p.isEventTable
+	}
+	return !slices.ContainsFunc(p.moments, func(m manifest.Moment) bool { return m.Version >= b.Since && !isEventTable(&m) })
 }
 
 // pastThrough makes up a past in which one compaction has folded the log through a position.
@@ -81,7 +102,7 @@ func (h *History) pastThrough(through segments.Position, q Query) *past {
 func newPast(newest *manifest.Manifest, moments []manifest.Moment, q Query) *past {
 	then := moments[len(moments)-1]
 	p := &past{Query: q, newest: newest, moments: moments, then: then, rebuilt: -1}
-	p.isEventTable = then.Fold == manifest.FoldAll || then.Details.Unfolded
+	p.isEventTable = isEventTable(&then)
 	p.end = endOf(then.MaxRead)
 	if q.Goal == Compacted && !p.isEventTable {
 		p.end = endOf(then.Horizon)
@@ -159,7 +180,8 @@ func (p *past) errLostRows() error {
 	return unknown("its version is deleted, the messages through %s are trimmed, and an expiry or another fold may have dropped their rows since", p.newest.RetainedAfter)
 }
 
-func (p *past) isTrimmed() bool { return !p.newest.RetainedAfter.IsNone() }
+// isTrimmed reports whether messages are missing for which no base stands.
+func (p *past) isTrimmed() bool { return !p.newest.RetainedAfter.IsNone() && p.base == nil }
 
 // keepsAllSince reports whether the version is an event table, and no later one has folded by key.
 func (p *past) keepsAllSince() bool {
@@ -203,6 +225,8 @@ func (p *past) ruleAt(i int) (rule fold.Rule, isCertain bool) {
 }
 
 func (p *past) hadEvents() bool { return slices.Contains(p.newest.Folds, manifest.FoldAll) }
+
+func isEventTable(m *manifest.Moment) bool { return m.Fold == manifest.FoldAll || m.Details.Unfolded }
 
 func ruleOf(m *manifest.Moment) fold.Rule {
 	return fold.Of(manifest.Settings{Fold: m.Fold, EventTimeOrder: m.EventTimeOrder})

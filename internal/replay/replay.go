@@ -4,18 +4,19 @@
 // of the log are sorted by key, and each key is folded as those compactions did. The result is a manifest in memory whose
 // compacted segments are today's files with new deletion vectors, so readers treat it like any other version:
 //
-//	                  RetainedAfter        end of the version
+//	                  end of the base      end of the version
 //	                        v                      v
-//	today's compacted  |=x==x=|...
+//	today's base       |=x==x=|
 //	today's originals       |xx=x|=xxx=|==x=|x=x=xx|...          x: hidden by a deletion vector
 //
+// The base stands for the messages that are trimmed; see manifest.Base. A trim moves it by a replay of its own.
 // Only the merged values of fold=partial are in no file; see Values.
 //
-// A trim, an expiry or a gap in the timeline can leave the past of a key in doubt. Today's compacted view often settles
+// An expiry, a gap in the timeline, or a version from before the base can leave the past of a key in doubt. Today's compacted view often settles
 // that, because a row that it still has was there all along. If it does not, the answer is an UnknownError.
 //
-// To read the code: past.go interprets the timeline, evidence.go reads the log, and key.go folds one key. A rebuild of the
-// compacted view uses the Sorter too.
+// To read the code: past.go interprets the timeline, evidence.go reads the log, key.go folds one key, and base.go plans the next
+// base. A rebuild of the compacted view uses the Sorter too.
 package replay
 
 import (
@@ -210,7 +211,7 @@ func (r *run) replay(ctx context.Context, p *past) (Result, error) {
 func (r *run) fold(ctx context.Context, p *past) ([]manifest.Segment, *Values, error) {
 	isComplete := r.evidence != nil || p.isTrimmed()
 	for {
-		if r.evidence == nil || !r.evidence.isComplete || r.evidence.isByPosition != p.isEventTable {
+		if r.evidence == nil || !r.evidence.isComplete || r.evidence.isByPosition != p.isEventTable || r.evidence.base != p.base {
 			r.close()
 			r.evidence = newEvidence(r.History, p, isComplete)
 			if err := r.evidence.read(ctx, p.then.Last); err != nil {

@@ -133,7 +133,7 @@ func reportOn(ctx context.Context, s *program.Session, t *manifest.Topic) (*topi
 		return nil, err
 	}
 	r.Footprint = compactor.FootprintOf(m)
-	if err := errors.Join(r.add("original", m.Originals(ctx, manifest.All)), r.add("compacted", m.Compacted(ctx, manifest.All))); err != nil {
+	if err := errors.Join(r.add("original", m.Originals(ctx, manifest.All)), r.add("compacted", m.Compacted(ctx, manifest.All)), r.add("base", m.BaseOnly(ctx))); err != nil {
 		return nil, err
 	}
 

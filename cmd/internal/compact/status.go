@@ -2,6 +2,7 @@ package compact
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -31,6 +32,7 @@ type topicStatus struct {
 	OpenTransactions []segments.TxnID       `json:"open_transactions"`
 	Originals        tierStatus             `json:"originals"`
 	Compacted        tierStatus             `json:"compacted"`
+	Base             *baseStatus            `json:"base,omitempty"`
 	Quarantined      []manifest.Quarantined `json:"quarantined"` // these stop compaction
 	Settings         manifest.Settings      `json:"settings"`
 
@@ -43,6 +45,31 @@ type tierStatus struct {
 	Rows     int64  `json:"rows"`
 	LiveRows *int64 `json:"live_rows,omitempty"` // of the compacted tier
 	Bytes    int64  `json:"bytes"`
+}
+
+// baseStatus describes the base of replays, which a topic has after a trim. Its totals leave out the files that other tiers share.
+type baseStatus struct {
+	Since    string `json:"since"` // time travel reaches all times from this one on
+	Segments int64  `json:"segments"`
+	Bytes    int64  `json:"bytes"`
+}
+
+func baseOf(ctx context.Context, m *manifest.Manifest) (*baseStatus, error) {
+	if m.Base() == nil {
+		return nil, nil
+	}
+	st := &baseStatus{Since: m.Base().Time.UTC().Format(time.RFC3339Nano)}
+	for s, err := range m.BaseOnly(ctx) {
+		if errors.Is(err, manifest.ErrMissing) || errors.Is(err, segments.ErrCorrupt) {
+			break // the health reports damage
+		}
+		if err != nil {
+			return nil, fmt.Errorf("topic %q, version %d: %w", m.Name, m.Version, err)
+		}
+		st.Segments++
+		st.Bytes += s.Info.Bytes
+	}
+	return st, nil
 }
 
 func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *manifest.Manifest) (*topicStatus, error) {
@@ -73,7 +100,8 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	}
 	st.Originals, st.Compacted = tierOf(m.OriginalTotals()), tierOf(m.CompactedTotals())
 	st.Compacted.LiveRows = new(m.CompactedTotals().Live)
-	return st, nil
+	st.Base, err = baseOf(ctx, m)
+	return st, err
 }
 
 func tierOf(sum manifest.Totals) tierStatus {

@@ -242,6 +242,7 @@ var corners = []string{
 	"a rebuild that changes values", "a rebuild that leaves out what has expired", "refused: a rebuild after a trim",
 	"a rewrite of segments", "a topic with both layouts", "a key index without pages", "a live index",
 	"time travel: latest view, version kept: false", "time travel: compacted view, version kept: false", "refused: time travel",
+	"time travel from a base", "the base of an idle topic moves",
 	"a consistent point", "a point of another writer",
 	"a table read", "an erasure in a table", "followers whose version is gone", "a broker that lags",
 	"a copy in Kafka of the raw view", "a copy in Kafka of the compacted view", "refused: a copy to Kafka after another one",

@@ -72,7 +72,7 @@ func (w *world) takeRestore(d dice) {
 		w.reach("refused: a restore of an event table")
 	case errors.Is(err, manifest.ErrConflict) && before.MaxRead() != before.Last():
 		w.reach("refused: a restore behind an open transaction")
-	case errors.Is(err, restore.ErrUnknownState) && !w.kept(to.number) && (w.hasExpired || w.isRebuiltByEvent || !w.t.Trimmed.IsNone()):
+	case errors.Is(err, restore.ErrUnknownState) && !w.kept(to.number) && (w.hasExpired || w.isRebuiltByEvent || w.mayBeTrimmed(to, true)):
 		w.reach("refused: a restore of a state that is not known")
 	case errors.Is(err, manifest.ErrSetting) && w.t.Settings.EmptyIsTombstone && slices.Contains(slices.Collect(maps.Values(want)), ""):
 		w.reach("refused: a restore of an empty value")

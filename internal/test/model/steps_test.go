@@ -242,7 +242,11 @@ func (w *world) takeTrim() {
 	if t.Trimmed != w.t.Trimmed {
 		w.commit(t)
 		want = "trimmed"
+	} else if head := w.Head(); head.Kind == "rebase" && head.Version == w.newest().number+1 {
+		w.commit(w.t) // which changes no answer
+		w.reach("the base of an idle topic moves")
 	}
+	w.noteTrim(result.LostPast, want == "trimmed")
 	if string(result.State) != want || result.Version != w.newest().number || result.Through != w.t.Trimmed {
 		fail("trim came to %s, version %d, through %s, want %s, %d, %s",
 			result.State, result.Version, result.Through, want, w.newest().number, w.t.Trimmed)

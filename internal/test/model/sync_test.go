@@ -78,6 +78,10 @@ func (w *world) synced(lines []model.Line) {
 		case "trim":
 			must(t.Trim(w.Now, m.RetainedAfter))
 			w.commit(t)
+			w.noteTrim("", true)
+		case "rebase":
+			w.commit(t)
+			w.noteTrim("", false)
 		case "compact":
 			if state, _ := w.compacted(); state != "compacted" {
 				w.commit(t)

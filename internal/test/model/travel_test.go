@@ -34,10 +34,10 @@ func (w *world) checkSomePast(d dice) {
 // checkTravel reads the state of a time, one other view, one key, and the changes since.
 func (w *world) checkTravel(d dice, at time.Time) {
 	for _, vw := range []model.View{{Latest: true}, pick(d, views...)} {
-		w.travel(vw.String(), at, vw.Uncommitted, func(at time.Time) error { return w.readAsOf(at, vw) })
+		w.travel(vw.String(), at, vw.Uncommitted, vw.Latest, func(at time.Time) error { return w.readAsOf(at, vw) })
 	}
 	key := []byte(keys[d.IntN(w.nature.keys)])
-	w.travel("a key", at, false, func(at time.Time) error { return w.getAsOf(at, key) })
+	w.travel("a key", at, false, true, func(at time.Time) error { return w.getAsOf(at, key) })
 
 	until := pick(d, w.versions[w.asOf(at).number:]...).Time
 	err := w.applyChanges(at, until)
@@ -46,32 +46,64 @@ func (w *world) checkTravel(d dice, at time.Time) {
 	case isErased:
 		same("an erasure follows the start of refused changes", w.Head().ErasedIn > w.asOf(at).number, true)
 	case err != nil:
-		w.wantReason(err, w.asOf(at), false)
+		w.wantReason(err, w.asOf(at), false, true)
 	}
 }
 
 // travel wants a read to be right, or to be refused for a good reason with a later time for which it is right.
-func (w *world) travel(what string, at time.Time, isUncommitted bool, read func(time.Time) error) {
+func (w *world) travel(what string, at time.Time, isUncommitted, isState bool, read func(time.Time) error) {
 	err := read(at)
 	if err == nil {
 		w.reach(fmt.Sprintf("time travel: %s, version kept: %v", what, w.kept(w.asOf(at).number)))
+		if b := w.Head().Base(); b != nil && isState && w.asOf(at).number >= b.Since && !w.kept(w.asOf(at).number) {
+			w.reach("time travel from a base")
+			w.reach(fmt.Sprintf("time travel from a base: fold=%s, by event time: %v, with expiries: %v", w.asOf(at).Settings.Fold, w.asOf(at).Settings.EventTimeOrder, w.hasExpired))
+		}
 		return
 	}
-	refusal := w.wantReason(err, w.asOf(at), isUncommitted)
+	refusal := w.wantReason(err, w.asOf(at), isUncommitted, isState)
 	same("the time that a refusal names is later", refusal.Earliest.After(at), true)
 	must(read(refusal.Earliest))
 	w.reach("refused: time travel")
+	if b := w.Head().Base(); b != nil && isState && !isUncommitted && w.asOf(at).number >= b.Since {
+		w.reach("refused: time travel from a base")
+	}
 	w.reach("refused: time travel: " + positions.ReplaceAllString(refusal.Reason, "P"))
 }
 
 var positions = regexp.MustCompile(`\d+(:\d+)+`)
 
-func (w *world) wantReason(err error, v *version, isUncommitted bool) *readerlib.UnknownStateError {
+// noteTrim works out from the model alone which versions a trim must leave to time travel: those that have had all trimmed messages,
+// and have folded them as they are folded now. With nothing to trim, it may give up the versions from before the retention.
+func (w *world) noteTrim(lostPast string, hasTrimmed bool) {
+	hadEvents := slices.ContainsFunc(w.versions, func(v *version) bool { return v.KeepsAll() })
+	if lostPast != "" {
+		same("a trim loses the past only for a reason: "+lostPast, w.hasExpired || w.isRebuiltByEvent || hadEvents, true)
+		w.reach("a trim that loses the past")
+	}
+	for i, v := range w.versions[1:] {
+		before := w.versions[i]
+		lacksMessages := before.MaxRead().Before(w.t.Trimmed)
+		changesFold := before.Horizon.Before(w.t.Trimmed) && !v.Settings.FoldsAs(before.Settings)
+		isTooOld := !hasTrimmed && w.t.Settings.Retention != manifest.Forever && w.Now.Sub(v.Time) >= time.Duration(w.t.Settings.Retention)
+		if lacksMessages || changesFold || isTooOld || v.number <= w.rebuiltIn || lostPast != "" {
+			w.promised = max(w.promised, v.number)
+		}
+	}
+}
+
+// mayBeTrimmed reports whether trims may have taken what a read of a version needs. isState says that it reads only the values of keys.
+func (w *world) mayBeTrimmed(v *version, isState bool) bool {
+	hadEvents := slices.ContainsFunc(w.versions, func(v *version) bool { return v.KeepsAll() })
+	return !w.t.Trimmed.IsNone() && (!isState || v.number < w.promised || hadEvents)
+}
+
+func (w *world) wantReason(err error, v *version, isUncommitted, isState bool) *readerlib.UnknownStateError {
 	refusal, isRefusal := errors.AsType[*readerlib.UnknownStateError](err)
 	hasEvents := func(v *version) bool { return v.Settings.Fold == manifest.FoldAll }
 	switch {
 	case !isRefusal, v.number >= w.expired:
-	case !w.t.Trimmed.IsNone(), w.hasExpired, w.isRebuiltByEvent, isUncommitted && v.Last() != v.MaxRead():
+	case w.mayBeTrimmed(v, isState), w.hasExpired, w.isRebuiltByEvent, isUncommitted && v.Last() != v.MaxRead():
 		return refusal
 	case slices.ContainsFunc(w.versions, hasEvents) && (w.rebuiltIn > 0 || !w.Head().IsFoldedAsSet()):
 		return refusal

@@ -153,7 +153,10 @@ func (w *world) judge(t *topic) error {
 	if len(proof.Findings) > 0 {
 		return fmt.Errorf("verify: %v", proof.Findings)
 	}
-	return w.swept(topic, t)
+	if err := w.swept(topic, t); err != nil {
+		return err
+	}
+	return w.replaysFromBase(topic, t)
 }
 
 // clientsHave checks that all acknowledged messages are there. That each is there

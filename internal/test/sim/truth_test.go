@@ -47,6 +47,8 @@ type topic struct {
 type version struct {
 	*manifest.Manifest
 	originals, compacted []manifest.Segment
+	base                 []manifest.Segment
+	baseInfo             *manifest.Base
 	names                map[string]bool // of the objects that it names
 	erasures             []manifest.Erasure
 	foldings             []folding // in order
@@ -63,6 +65,8 @@ type wireManifest struct {
 	Transactions *wireList
 	Aborts       *wireList
 	Erasures     *wireList
+	BaseList     *wireList      `json:"base"`
+	BaseInfo     *manifest.Base `json:"base_info"`
 }
 
 // wireList is a list as JSON: the items of its nodes, and then its own.
@@ -117,6 +121,7 @@ func decode(b []byte, read func(string) []byte) (*version, error) {
 	}
 	v := &version{Manifest: &m.Manifest, names: map[string]bool{}}
 	v.originals, v.compacted = v.segments(read, m.OriginalList), v.segments(read, m.CompactList)
+	v.base, v.baseInfo = v.segments(read, m.BaseList), m.BaseInfo
 	for _, l := range []*wireList{m.Ledgers, m.Producers, m.Sources, m.Transactions, m.Aborts} {
 		v.items(read, l)
 	}
@@ -254,6 +259,7 @@ func (t *topic) claim(w *world, n manifest.Version, v *version) {
 	}
 	v.noteFolds(parent)
 	t.erase(v)
+	t.checkBase(w, v, parent)
 	snapshot, firstRow := w.snapshots[v.Job], len(t.rows)
 	for _, s := range v.originals {
 		switch {
