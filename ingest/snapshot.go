@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/hidden"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -334,14 +335,16 @@ func (s *snapshot) sumUp(r *Result, d *differences) {
 	sum.Messages, sum.Deleted, sum.Version = sum.Messages+r.Messages, sum.Deleted+max(0, r.Messages-d.updates), r.Version
 }
 
-// lineEndSource says in its Origin whether the snapshots of a topic end without a line end.
-const lineEndSource, noLineEnd = "\x00snapshot", "unended"
+// lineEndRecord has noLineEnd if the snapshots of a topic end without a line end.
+var lineEndRecord = hidden.Text("snapshot")
+
+const noLineEnd = "unended"
 
 // check returns an error if the deletes look like a mistake. A CSV file that is cut within its last cell looks
 // like a whole one without a line end. It is taken for whole if its last row is the one that the topic has, or
 // if the snapshots of the topic end so.
 func (d *differences) check(ctx context.Context, base *manifest.Manifest) error {
-	habit, isKnown, err := base.Source(ctx, lineEndSource)
+	habit, isKnown, err := base.Source(ctx, lineEndRecord.Name())
 	if err != nil {
 		return err
 	}
@@ -378,7 +381,7 @@ func (d *differences) check(ctx context.Context, base *manifest.Manifest) error 
 	if d.older > 0 {
 		d.warn("%d changed rows have an older event time than the topic has for their keys; they replace these values, and get their times", d.older)
 	}
-	ends := manifest.Source{Name: lineEndSource, Lines: 1}
+	ends := manifest.Source{Name: lineEndRecord.Name(), Lines: 1}
 	if len(d.unended) > 0 {
 		ends.Origin = noLineEnd
 	}

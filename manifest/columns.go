@@ -3,7 +3,6 @@ package manifest
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,21 +60,15 @@ type types struct {
 	IsZoneless bool `json:"zoneless,omitempty"`
 }
 
-// typesSource has the types in its Origin, for the reason that readingSource gives.
-const typesSource = "\x00types"
-
 func (m *Manifest) types(ctx context.Context) (t types, err error) {
 	if m.replayed != nil {
 		return m.replayed.Types, nil
 	}
-	s, ok, err := m.Source(ctx, typesSource)
-	if err != nil || !ok {
+	stored, err := typesRecord.Load(m.hiddenItems(ctx), segments.ErrCorrupt)
+	if !stored.IsStored {
 		return t, err
 	}
-	if err := json.Unmarshal([]byte(s.Origin), &t); err != nil {
-		return t, fmt.Errorf("types of topic %q: %w: %w", m.Name, segments.ErrCorrupt, err)
-	}
-	return t.at(m.Horizon), nil
+	return stored.V.at(m.Horizon), nil
 }
 
 // storeTypes returns the changes that give m the types, and names the feature that they may need.
@@ -83,8 +76,8 @@ func (m *Manifest) storeTypes(t types) ([]change[Source], error) {
 	if t.hasZonelessTimes() {
 		m.require(zonelessTimes)
 	}
-	text, err := json.Marshal(t)
-	return []change[Source]{put(Source{Name: typesSource, Lines: 1, Origin: string(text)})}, err
+	s, err := hiddenSource(typesRecord, t)
+	return []change[Source]{put(s)}, err
 }
 
 // DeclaredTypes returns what the inputs of the topic have declared of their rows. It may read a node of the manifest.

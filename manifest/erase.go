@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -140,29 +139,19 @@ func (e Erase) apply(ctx context.Context, m *Manifest) error {
 	return changeList(ctx, m, &m.lists.Erasures, "erasures", keys...)
 }
 
-// Each erasure records where the merged sources of its topic stood, in a source of its own. Other cursors do that themselves; see
-// Source.Erasures.
-func erasureSource(in Version) string { return fmt.Sprint("\x00erasure:", uint64(in)) }
-
 func (m *Manifest) recordMerged(ctx context.Context, was *Manifest) error {
-	text, err := json.Marshal(was.Merged)
+	s, err := hiddenSource(erasureRecord(m.Version), was.Merged)
 	if err != nil {
 		return err
 	}
-	return changeList(ctx, m, &m.lists.Sources, "sources", put(Source{Name: erasureSource(m.Version), Origin: string(text)}))
+	return changeList(ctx, m, &m.lists.Sources, "sources", put(s))
 }
 
 // MergedAt returns Merged as it was at an erasure. It reports false if an earlier release has made the erasure, and has
 // recorded no cursors.
 func (m *Manifest) MergedAt(ctx context.Context, e Erasure) (merged []Merged, isRecorded bool, _ error) {
-	stored, isRecorded, err := m.Source(ctx, erasureSource(e.In))
-	if err != nil || !isRecorded {
-		return nil, false, err
-	}
-	if err := json.Unmarshal([]byte(stored.Origin), &merged); err != nil {
-		return nil, false, fmt.Errorf("read the cursors at the erasure of version %d: %w: %w", e.In, ErrUnsupported, err)
-	}
-	return merged, true, nil
+	stored, err := erasureRecord(e.In).Load(m.hiddenItems(ctx), ErrUnsupported)
+	return stored.V, stored.IsStored, err
 }
 
 // Dropped yields the segments of m whose files next does not name. A file can be that of several segments.

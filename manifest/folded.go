@@ -61,16 +61,13 @@ func (s Settings) foldText() string {
 	return text("fold") + " " + text("order")
 }
 
-// outOfOrderSource is stored once an append had Reading.IsOutOfOrder. It stays, as those rows do in the log.
-const outOfOrderSource = "\x00out_of_order"
-
 // doubtLateRows is called before rows that were added under order=event_time may be folded under the current order.
 func (m *Manifest) doubtLateRows(ctx context.Context) error {
 	if m.Settings.EventTimeOrder || !m.EventOrdered {
 		return nil
 	}
-	_, hasLateRows, err := m.Source(ctx, outOfOrderSource)
-	if hasLateRows {
+	lateRows, err := outOfOrderRecord.Load(m.hiddenItems(ctx), ErrUnsupported)
+	if lateRows.IsStored {
 		m.raise([]Doubt{{Kind: DoubtLateFile, Reason: "files were added out of order while the topic had order=event_time, and now it orders by position"}})
 	}
 	return err

@@ -39,10 +39,6 @@ type Reading struct {
 	IsRekeying bool
 }
 
-// readingSource has the reading in its Origin. Release 6fcb881 would drop a new member of the manifest, and
-// keeps this source. The names of other sources have no NUL.
-const readingSource = "\x00reading"
-
 var deleteRule = feature{name: "delete_when", need: byWriters}
 
 var valueMapping = feature{name: "value_mapping", need: byWriters}
@@ -59,19 +55,17 @@ var rekeying = feature{name: "rekeying", need: byWriters}
 
 // Reading returns the text of the last Reading that was appended, or "".
 func (m *Manifest) Reading(ctx context.Context) (string, error) {
-	s, _, err := m.Source(ctx, readingSource)
-	return s.Origin, err
+	text, err := readingRecord.Load(m.hiddenItems(ctx), ErrUnsupported)
+	return text.V, err
 }
 
-const bindingSource = "\x00sync"
-
 // BindingSource returns the source that stores a Reading.Binding.
-func BindingSource(text string) Source { return Source{Name: bindingSource, Lines: 1, Origin: text} }
+func BindingSource(text string) Source { return textSource(bindingRecord, text) }
 
 // Binding returns the last Reading.Binding that was appended, or "".
 func (m *Manifest) Binding(ctx context.Context) (string, error) {
-	s, _, err := m.Source(ctx, bindingSource)
-	return s.Origin, err
+	text, err := bindingRecord.Load(m.hiddenItems(ctx), ErrUnsupported)
+	return text.V, err
 }
 
 // changes returns what stores the reading in m.
@@ -80,7 +74,7 @@ func (r Reading) changes(m *Manifest) (all []change[Source]) {
 		all = append(all, put(BindingSource(r.Binding)))
 	}
 	if r.IsOutOfOrder {
-		all = append(all, put(Source{Name: outOfOrderSource, Lines: 1}))
+		all = append(all, put(textSource(outOfOrderRecord, "")))
 	}
 	if r.Text == "" {
 		return all
@@ -94,5 +88,5 @@ func (r Reading) changes(m *Manifest) (all []change[Source]) {
 	if r.HasChangedKeys {
 		m.require(keySpelling)
 	}
-	return append(all, put(Source{Name: readingSource, Lines: 1, Origin: r.Text}))
+	return append(all, put(textSource(readingRecord, r.Text)))
 }

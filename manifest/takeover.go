@@ -48,7 +48,7 @@ func (e *Takeover) apply(ctx context.Context, m *Manifest) error {
 		}
 		_, isTaken := taken[s.Name]
 		isReplaced := slices.ContainsFunc(e.Replaces, func(prefix string) bool { return strings.HasPrefix(s.Name, prefix) })
-		if !isTaken && (isReplaced || s.Name == readingSource || e.From.mergedAt(s.Name) >= 0) {
+		if !isTaken && (isReplaced || s.Name == readingRecord.Name() || e.From.mergedAt(s.Name) >= 0) {
 			gone = append(gone, s.Name)
 		}
 	}
@@ -71,7 +71,7 @@ func (e *Takeover) sources(ctx context.Context, m *Manifest) (map[string]Source,
 		if err != nil {
 			return nil, err
 		}
-		if s.Name == typesSource {
+		if s.Name == typesRecord.Name() {
 			continue
 		}
 		known, isKnown, err := m.Source(ctx, s.Name)

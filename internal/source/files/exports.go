@@ -71,8 +71,6 @@ func detailOf(record manifest.ExportRecord, name string) string {
 	return ""
 }
 
-func (j *job) successSource() string { return "\x00success:" + j.Source }
-
 // exportChooser has what a topic knows of the exports of a source.
 type exportChooser struct {
 	*job
@@ -91,7 +89,7 @@ func (j *job) planExport(ctx context.Context, m *manifest.Manifest, in Found, pr
 		}
 	}
 	if m != nil && j.Source != "" && in.isSet {
-		if _, c.knowsSuccess, err = m.Source(ctx, j.successSource()); err != nil {
+		if _, c.knowsSuccess, err = m.Source(ctx, setName(j.Source).success()); err != nil {
 			return exportPlan{}, err
 		}
 	}

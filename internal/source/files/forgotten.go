@@ -1,8 +1,6 @@
 package files
 
 import (
-	"encoding/json/jsontext"
-	"encoding/json/v2"
 	"errors"
 
 	"github.com/ledgerfold/ledgerfold/internal/cursor"
@@ -25,11 +23,11 @@ func forgottenLoads(set setName, full *fullInventory, memory reading.Memory) (no
 			continue
 		}
 		k := d.furthest()
-		text, err := json.Marshal(forgottenLoad{k.cursor, k.state, memory}, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
+		s, err := sourceOfRecord(set.forgotten(d.first.ID), forgottenLoad{k.cursor, k.state, memory}, 1)
 		if err != nil {
 			return nil, err
 		}
-		notes = append(notes, manifest.Source{Name: set.forgotten(d.first.ID), Lines: 1, Origin: string(text)})
+		notes = append(notes, s)
 	}
 	return notes, nil
 }
@@ -40,14 +38,11 @@ func (p *planner) stateAfterResync(f *File) (partState, error) {
 	if !f.isFirstPart() || p.summary.Forgotten != "" { // a sweep may have forgotten a later load
 		return partNew, nil
 	}
-	stored, isKnown, err := p.inv.stored.get(p.set.forgotten(p.folder.standIn(f.resolved).ID))
-	if !isKnown {
+	record, err := loadRecord(p.set.forgotten(p.folder.standIn(f.resolved).ID), p.inv.stored)
+	if !record.IsStored {
 		return partNew, err
 	}
-	var old forgottenLoad
-	if err := json.Unmarshal([]byte(stored.Origin), &old); err != nil {
-		return partNew, errors.Join(manifest.ErrUnsupported, err)
-	}
+	old := record.V
 	if cursor.HasRejects(old.Cursor) {
 		return partNew, nil // the file may be a correction
 	}

@@ -3,9 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"encoding/json/jsontext"
-	"encoding/json/v2"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -39,14 +36,9 @@ type partlyReadFiles map[string]partlyRead
 // loadPartlyRead returns the list that a version has, and how often it was changed.
 func loadPartlyRead(set setName, stored storedSources) (_ partlyReadFiles, revision int64, _ error) {
 	list := make(partlyReadFiles)
-	item, isKnown, err := stored.get(set.partlyRead())
-	if !isKnown {
-		return list, 0, err
-	}
-	if err := json.Unmarshal([]byte(item.Origin), &list); err != nil {
-		return nil, 0, errors.Join(manifest.ErrUnsupported, err)
-	}
-	return list, item.Lines, nil
+	record, err := loadRecord(set.partlyRead(), stored)
+	maps.Copy(list, record.V)
+	return list, record.Revision, err
 }
 
 // savePartlyRead stores changes of the list, and the doubts that go with them.
@@ -62,8 +54,8 @@ func (t *target) savePartlyRead(ctx context.Context, changes partlyReadFiles) er
 		}
 		maps.Copy(list, changes)
 		maps.DeleteFunc(list, func(_ string, p partlyRead) bool { return p == partlyRead{} })
-		text, err := json.Marshal(list, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
-		return manifest.Append{Sources: []manifest.Source{{Name: set.partlyRead(), Lines: revision + 1, Origin: string(text)}}}, err
+		s, err := sourceOfRecord(set.partlyRead(), list, revision+1)
+		return manifest.Append{Sources: []manifest.Source{s}}, err
 	})
 }
 

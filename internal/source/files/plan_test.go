@@ -180,7 +180,7 @@ func TestAPlanSaysWhatAListingMeans(t *testing.T) {
 	partlyRead := func(name string) func(*testSources, *planSettings) {
 		return func(stored *testSources, _ *planSettings) {
 			delete(stored.items, testSet.state(testRoot+name))
-			stored.put(manifest.Source{Name: testSet.partlyRead(), Lines: 1, Origin: `{"` + testRoot + name + `":{"size":99}}`})
+			stored.put(manifest.Source{Name: testSet.partlyRead().Name(), Lines: 1, Origin: `{"` + testRoot + name + `":{"size":99}}`})
 		}
 	}
 	orderBy := func(order source.FileOrder) func(*testSources, *planSettings) {
@@ -203,7 +203,7 @@ func TestAPlanSaysWhatAListingMeans(t *testing.T) {
 			read: list{day3}, listed: list{day2}, want: "add day-2.csv (late_file)"},
 		"a late file after a kill that has not raised the mark": {
 			read: list{day3}, listed: list{day2}, want: "add day-2.csv (late_file)",
-			change: func(stored *testSources, _ *planSettings) { delete(stored.items, testSet.summary()) }},
+			change: func(stored *testSources, _ *planSettings) { delete(stored.items, testSet.summary().Name()) }},
 		"an earlier file that has grown": {
 			read: list{day1, day2}, listed: list{day1 + "3,c|", day2}, want: "add day-1.csv after line 3 (late_file), skip day-2.csv"},
 		"another writer with its own keys": {

@@ -30,7 +30,7 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 		return err
 	}
 	if p.usesSuccess {
-		if err := t.CommitState(working, manifest.Append{Sources: []manifest.Source{{Name: j.successSource(), Lines: 1}}}); err != nil {
+		if err := t.CommitState(working, manifest.Append{Sources: []manifest.Source{{Name: setName(j.Source).success(), Lines: 1}}}); err != nil {
 			return err
 		}
 	}

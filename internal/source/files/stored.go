@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/hidden"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -22,17 +23,39 @@ import (
 //	events=/data/10.ndjson      its state: its size, the time of its last change or its ETag, and a note
 //	events=/mnt/10.ndjson       an alias of that file, if /data is a link to /mnt; see identity.go
 //
-// The names of what the set stores as a whole begin with NUL.
+// What the set stores as a whole is in hidden records.
 type setName string
 
 func (s setName) marker() string             { return string(s) + ":" }
 func (s setName) cursor(id string) string    { return s.join(":", id) }
 func (s setName) state(id string) string     { return s.join("=", id) }
-func (s setName) summary() string            { return "\x00files:" + string(s) }
-func (s setName) partlyRead() string         { return "\x00partly:" + string(s) }
-func (s setName) width() string              { return "\x00width:" + string(s) }
-func (s setName) loads() string              { return "\x00loads:" + string(s) }
-func (s setName) forgotten(id string) string { return "\x00forgotten:" + s.cursor(id) }
+
+func (s setName) summary() hidden.Record[summary] { return hidden.JSON[summary]("files:" + string(s)) }
+
+func (s setName) partlyRead() hidden.Record[partlyReadFiles] {
+	return hidden.JSON[partlyReadFiles]("partly:" + string(s))
+}
+
+func (s setName) forgotten(id string) hidden.Record[forgottenLoad] {
+	return hidden.JSON[forgottenLoad]("forgotten:" + s.cursor(id))
+}
+
+// These records are numbers, which are their revisions.
+func (s setName) width() string   { return hidden.Text("width:" + string(s)).Name() }
+func (s setName) loads() string   { return hidden.Text("loads:" + string(s)).Name() }
+func (s setName) success() string { return hidden.Text("success:" + string(s)).Name() }
+
+func loadRecord[T any](r hidden.Record[T], stored storedSources) (hidden.Value[T], error) {
+	return r.Load(func(name string) (hidden.Item, bool, error) {
+		s, isStored, err := stored.get(name)
+		return hidden.Item{Name: name, Revision: s.Lines, Text: s.Origin}, isStored, err
+	}, manifest.ErrUnsupported)
+}
+
+func sourceOfRecord[T any](r hidden.Record[T], value T, revision int64) (manifest.Source, error) {
+	item, err := r.Item(value, revision)
+	return manifest.Source{Name: item.Name, Lines: item.Revision, Origin: item.Text}, err
+}
 
 // maxName is the longest name of a source, in bytes.
 const maxName = 512

@@ -1,9 +1,6 @@
 package files
 
 import (
-	"encoding/json/jsontext"
-	"encoding/json/v2"
-	"errors"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -38,23 +35,17 @@ type summary struct {
 }
 
 // loadSummary reads the summary of a set. It is zero if none is stored.
-func loadSummary(set setName, stored storedSources) (s summary, _ error) {
-	item, isKnown, err := stored.get(set.summary())
-	if !isKnown {
-		return s, err
-	}
-	if err := json.Unmarshal([]byte(item.Origin), &s); err != nil {
-		return s, errors.Join(manifest.ErrUnsupported, err)
-	}
-	s.revision = item.Lines
-	return s, nil
+func loadSummary(set setName, stored storedSources) (summary, error) {
+	record, err := loadRecord(set.summary(), stored)
+	record.V.revision = record.Revision
+	return record.V, err
 }
 
 // nextRevision returns the source that stores the summary as it is now.
 func (s *summary) nextRevision(set setName) manifest.Source {
 	s.revision++
-	text, _ := json.Marshal(s, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
-	return manifest.Source{Name: set.summary(), Lines: s.revision, Origin: string(text)}
+	stored, _ := sourceOfRecord(set.summary(), *s, s.revision)
+	return stored
 }
 
 // covers reports whether a summary is stored, and a listing begins with its files.
