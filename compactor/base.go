@@ -35,7 +35,8 @@ func (r *run) baseForTrim(ctx context.Context, m *manifest.Manifest, through seg
 		return edit, "", err
 	}
 	keepsRenewals := fold.Of(m.Settings).Keeps() && m.Settings.ValueRetention != manifest.Forever // see saveRenewals
-	return r.moveBase(ctx, m, replay.BaseGoal{Through: through, KeepsRenewals: keepsRenewals})
+	since := r.now.Add(-time.Duration(m.Settings.Retention))
+	return r.moveBase(ctx, m, replay.BaseGoal{Through: through, Since: since, KeepsRenewals: keepsRenewals})
 }
 
 // baseForIdleTopic returns the change of a base that no trim is going to move, or nil. Without it, a topic that gets no more messages
