@@ -7,7 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // A member is respelled if no column was made for its name, and one was made for another spelling of it (see package colname).

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // A shortcut adds the usual values of a column straight from their JSON, which jsonscan.Lenient has accepted and which is not null.

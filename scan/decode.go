@@ -17,7 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // decoder reads JSON into Go values. Unlike encoding/json, it converts leaves as columns do, so a nested field takes the same

@@ -12,7 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/shred"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // Rows is the decoded rows of one block. It needs no release. What its methods

@@ -10,7 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/shred"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // With LayoutColumns, a batch passes three stages:

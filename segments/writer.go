@@ -9,7 +9,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/shred"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // DefaultBatchBytes is the BatchBytes of settings that name none.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // changesOf returns the messages of events as key=value, and the warnings after them.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )

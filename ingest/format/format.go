@@ -15,9 +15,9 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"

@@ -13,11 +13,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // jsonText reads the JSON of one line or object by encoding/json/jsontext. What its

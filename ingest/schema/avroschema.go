@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 

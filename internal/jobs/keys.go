@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

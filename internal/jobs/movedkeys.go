@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
+	"github.com/ledgerfold/ledgerfold/internal/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )

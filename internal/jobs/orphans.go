@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/erase"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 

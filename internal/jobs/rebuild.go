@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
-	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
-	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

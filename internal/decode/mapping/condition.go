@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // Condition is a value that a column can have, or that the column is not null.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"unicode/utf16"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 )
 
 // sorted returns the paths of a key in the order of canonical JSON.

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 

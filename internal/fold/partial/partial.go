@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // Unavailable is what Debezium writes for a column that the database has not sent, unless it is

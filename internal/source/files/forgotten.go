@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/ledgerfold/ledgerfold/internal/cursor"
-	"github.com/ledgerfold/ledgerfold/internal/source/reading"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

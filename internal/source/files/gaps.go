@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/source/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // column reads the values of a leaf in a row group. It reads the pages from the first on and never seeks, because

@@ -7,8 +7,8 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // write takes the values of a row off the columns, and adds its object to *room.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
-	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"

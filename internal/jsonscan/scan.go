@@ -9,7 +9,7 @@ import (
 	"errors"
 	"math/bits"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // Member is the place of a member in the text of its object. The name includes its quotes.

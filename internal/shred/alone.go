@@ -3,7 +3,7 @@ package shred
 import (
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // A column can be read without the shapes of its batch if its member is never an object.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 )
 
 // Mover is the producer of the delete with which a row leaves its old key. The value in the same entry has the new key, so an

@@ -23,8 +23,8 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/decode/limits"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // Field is a column: the leaves of one kind at one path.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"maps"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/primarykey"
+	"github.com/ledgerfold/ledgerfold/internal/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 

@@ -3,7 +3,7 @@ package shred
 import (
 	"strconv"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // Piece is a piece of the shapes of a batch. A reader of columns looks at each once, and then needs no JSON for its rows.

@@ -3,7 +3,7 @@ package shred
 import (
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/decode/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // object stands for the objects at one path.
