@@ -60,9 +60,12 @@ func TestTheAPIOfEachReleaseStillWorks(t *testing.T) {
 // its package.
 const movedFrom, movedTo = top + "/ingest/format", top + "/internal/record"
 
-// isOnlyMove reports whether a change has the same type before and after, apart from those two packages.
+// formerPaths gives moved packages the paths that they had. No program could name the internal one.
+var formerPaths = strings.NewReplacer(movedTo, movedFrom, top+"/internal/shred", top+"/internal/decode/shred")
+
+// isOnlyMove reports whether a change has the same type before and after, apart from such moves.
 func isOnlyMove(message string) bool {
-	_, change, _ := strings.Cut(strings.NewReplacer(movedFrom+".", "", movedTo+".", "").Replace(message), ": changed from ")
+	_, change, _ := strings.Cut(strings.ReplaceAll(formerPaths.Replace(message), movedFrom+".", ""), ": changed from ")
 	before, after, isChange := strings.Cut(change, " to ")
 	return isChange && before == after
 }
@@ -207,7 +210,7 @@ func (w apiWalk) addMember(owner string, member types.Object) {
 // qualified names an object by the folder of its package, or by "ledgerfold" for the package at the top. A type that has moved
 // behind an alias keeps its name.
 func qualified(object types.Object) string {
-	path := strings.Replace(object.Pkg().Path(), movedTo, movedFrom, 1)
+	path := formerPaths.Replace(object.Pkg().Path())
 	folder := strings.TrimPrefix(strings.TrimPrefix(path, top), "/")
 	return cmp.Or(folder, object.Pkg().Name()) + "." + object.Name()
 }
