@@ -172,11 +172,12 @@ func appendWithPoint(dst, number []byte) []byte {
 
 // doubtfulPoints is a layer over the rows of a CSV file without Settings.DecimalMark. Once this file or an earlier
 // one has had a decimal comma, it declares each column that has had a cell such as 1.200 as text, so that no table makes
-// a number of it, and asks for the option.
+// a number of it, and asks for the option. If the schema of the topic makes one all the same, it raises a doubt.
 type doubtfulPoints struct {
 	format
 	findings *mapping.Findings
 	warn     func(string)
+	doubt    func(reason string)
 	scanner  jsonscan.Scanner
 
 	rows     int
@@ -239,8 +240,13 @@ func (f *doubtfulPoints) declare(row *declared.Type) {
 		}
 	}
 	for _, name := range f.findings.UnreportedDoubts() {
-		f.warn(fmt.Sprintf("this file or an earlier one has decimal commas, so a point in the column %q may separate thousands, and tables have the column as text; "+
-			"say which it is with `--decimal-mark %s` or `--decimal-mark %s`", name, decimalComma, decimalPoint))
+		const text = "this file or an earlier one has decimal commas, so a point in the column %q may separate thousands, %s; " +
+			"say which it is with `--decimal-mark %s` or `--decimal-mark %s`"
+		if mapping.IsTypedColumn(f.findings, name) {
+			f.doubt(fmt.Sprintf(text, name, "but the schema makes tables read it as a decimal point", decimalComma, decimalPoint))
+		} else {
+			f.warn(fmt.Sprintf(text, name, "and tables have the column as text", decimalComma, decimalPoint))
+		}
 	}
 	f.declared = len(f.known.Doubtful)
 }

@@ -365,7 +365,7 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		case decimalComma:
 			r.format = newDecimalCommas(r.format, s)
 		case "":
-			r.format = &doubtfulPoints{format: r.format, findings: s.Findings, warn: s.Warn}
+			r.format = &doubtfulPoints{format: r.format, findings: s.Findings, warn: s.Warn, doubt: s.doubtInput}
 		}
 	}
 	if len(s.Drop) > 0 {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
@@ -49,12 +50,24 @@ func Begin(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reset b
 		return nil, err
 	}
 	i := &Import{topic: t, base: m, known: map[string]bool{text: true}}
+	mapping.SetTypedColumns(&i.findings, typedColumns(m.Settings.Schema))
 	if i.Memory, err = parse(text, m); reset {
 		i.before, i.changes = new(i.Memory), text != ""
 		i.Ways, i.Drop, i.Dropped, i.RecordKeys, i.KeyColumns = nil, nil, nil, nil, nil
 		i.Decimals, i.TimeUnit = mapping.Decimals{}, eventtime.Unit{}
 	}
 	return i, err
+}
+
+// typedColumns returns the columns of a schema that are not text.
+func typedColumns(schema string) (names []string) {
+	parsed, _ := columns.Parse(schema) // the setting was checked when it was stored
+	for _, c := range parsed.Columns() {
+		if c.Type != columns.String {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // Resolve returns how an input is read for which some options are given. Afterwards Spelling is that of its keys.

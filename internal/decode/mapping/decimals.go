@@ -1,6 +1,10 @@
 package mapping
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/colname"
+)
 
 // Decimals is what CSV files have shown about how they write numbers. Topics store it.
 type Decimals struct {
@@ -31,4 +35,19 @@ func (f *Findings) UnreportedDoubts() []string {
 	names := f.decimals.Doubtful[f.reportedDoubts:]
 	f.reportedDoubts = len(f.decimals.Doubtful)
 	return names
+}
+
+// SetTypedColumns names the columns that the schema of the topic gives another type than text. Tables convert their cells, whatever
+// an input declares.
+func SetTypedColumns(f *Findings, names []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.typedColumns = names
+}
+
+// IsTypedColumn reports whether SetTypedColumns has named a column.
+func IsTypedColumn(f *Findings, name string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.typedColumns, func(typed string) bool { return colname.Same(typed, name) })
 }

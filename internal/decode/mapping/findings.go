@@ -40,7 +40,8 @@ type Findings struct {
 	storedValues iter.Seq2[[]byte, error]
 
 	decimals       Decimals
-	reportedDoubts int // of decimals.Doubtful
+	reportedDoubts int      // of decimals.Doubtful
+	typedColumns   []string // see SetTypedColumns
 }
 
 // SetStoredValues lets the inputs that are opened from now on ask their topic for its values. Like StoredValues it is no method,

@@ -37,6 +37,16 @@ func TestAPointIsInDoubtBesideTheDecimalCommasOfAnotherFile(t *testing.T) {
 	}
 }
 
+func TestAPointThatTheSchemaMakesADecimalPointIsADoubt(t *testing.T) {
+	for schema, isInDoubt := range map[string]bool{"Q double": true, "q decimal(9,3)": true, "q long": true, "q string": false, "id long": false} {
+		w := newWorld(t, "schema="+schema)
+		w.add(w.write("a.csv", "id;p;q|1;9,50;1.200|"), "key=id")
+		if got := w.latest().HasDoubt(manifest.DoubtInput); got != isInDoubt {
+			t.Errorf("with the schema %s, the doubts are %v", schema, w.latest().Doubts)
+		}
+	}
+}
+
 func TestAColumnInDoubtIsRepairedByAResetAndAnImportWithTheMark(t *testing.T) {
 	w := newWorld(t)
 	w.add(w.write("a.csv", "id;p;q|1;9,50;1.200|"), "key=id")
