@@ -64,7 +64,8 @@ type Settings struct {
 	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
 	Guards []appender.Guard
 
-	// Deprecated: Keys is not called. An input that empties a table deletes the keys that the topic has.
+	// Keys yields the keys that an input which empties a table may delete, and may yield keys that the topic lacks. If it
+	// is nil, such an input deletes all keys that have a value.
 	Keys func(context.Context) iter.Seq2[[]byte, error]
 
 	// Reject keeps the records that cannot be added, and returns when they are durable. It may get a record
@@ -254,7 +255,7 @@ type decoder interface {
 func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 	o := appender.Options{
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
-		Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Stage: change.NewStage(s.Order, s.MaxMemory),
+		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Stage: change.NewStage(s.Order, s.MaxMemory),
 	}
 	o.Guards = s.Guards
 	if unit == format.Messages {

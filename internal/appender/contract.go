@@ -19,6 +19,7 @@ package appender
 
 import (
 	"context"
+	"iter"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/record"
@@ -117,6 +118,9 @@ type Options struct {
 
 	Stage Stage
 
+	// Keys yields the keys that a record with Record.Truncates may delete. If it is nil, that is all of them.
+	Keys KeyList
+
 	// Remember is called before rows are committed behind a version. What it returns is stored with them.
 	// An error ends the run. It may be nil.
 	Remember func(ctx context.Context, after *manifest.Manifest) (manifest.Reading, error)
@@ -139,6 +143,9 @@ type Options struct {
 	// Skip reports whether a record of one message is left out. It is asked again after a rebase, and may be nil.
 	Skip func(ctx context.Context, after *manifest.Manifest, m *segments.Message) (bool, error)
 }
+
+// KeyList yields keys in any order, and may repeat them.
+type KeyList func(context.Context) iter.Seq2[[]byte, error]
 
 // Events are told what a run does, on its goroutine. They must not block. Each may be nil.
 type Events struct {

@@ -22,9 +22,9 @@ type Draft interface {
 	// Filter may remove messages from a new record with Record.IsChange, before they get their positions.
 	Filter(ctx context.Context, rec *Record) error
 
-	// Truncate calls remove for each key that a record with Record.Truncates deletes. All earlier records are committed. An
-	// error of Record.Truncates comes before the first call, as a *RefusedKeyError.
-	Truncate(ctx context.Context, rec *Record, remove func(key []byte, index, count int32) error) error
+	// Truncate calls remove for each key that a record with Record.Truncates deletes, of those in only unless that is nil. All
+	// earlier records are committed. An error of Record.Truncates comes before the first call, as a *RefusedKeyError.
+	Truncate(ctx context.Context, rec *Record, only KeyList, remove func(key []byte, index, count int32) error) error
 
 	// Note is told of each record that has added rows, and of their entry.
 	Note(rec *Record, at segments.Position)

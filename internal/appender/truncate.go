@@ -12,7 +12,7 @@ import (
 func (a *Appender) truncate(ctx context.Context, rec *Record) error {
 	var at segments.Position
 	var sum added
-	err := a.segment.draft.Truncate(ctx, rec, func(key []byte, index, count int32) (err error) {
+	err := a.segment.draft.Truncate(ctx, rec, a.input.Keys, func(key []byte, index, count int32) (err error) {
 		m := rec.Messages[0]
 		if index == 0 {
 			at, err = a.tail.place(rec)

@@ -3,6 +3,7 @@ package change
 import (
 	"context"
 	"errors"
+	"iter"
 	"math"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender"
@@ -13,7 +14,7 @@ import (
 )
 
 // Truncate deletes the keys that have a value, or will have one if an open transaction is aborted. It keeps the order of their rows.
-func (d *draft) Truncate(ctx context.Context, rec *appender.Record, remove func(key []byte, index, count int32) error) error {
+func (d *draft) Truncate(ctx context.Context, rec *appender.Record, only appender.KeyList, remove func(key []byte, index, count int32) error) error {
 	headers := view
 	headers.HeadersOnly = true
 	reader, err := readerlib.Open(ctx, d.run.Topic(), headers)
@@ -32,9 +33,15 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, remove func(
 			return err
 		}
 	}
+	if only != nil {
+		if err := addWantedKeys(join, only(ctx)); err != nil {
+			return err
+		}
+	}
 	count := int32(0)
-	err = join.Each(ctx, func(held, _ *reconcile.State) error {
-		if !fold.HasValue(&held.Message) {
+	err = join.Each(ctx, func(held, listed *reconcile.State) error {
+		isSpared := only != nil && listed.Key == nil
+		if isSpared || !fold.HasValue(&held.Message) {
 			return nil
 		}
 		isDeleted, err := rec.Truncates(held.Key)
@@ -60,4 +67,16 @@ func (d *draft) Truncate(ctx context.Context, rec *appender.Record, remove func(
 		}
 	}
 	return err
+}
+
+func addWantedKeys(join *reconcile.Join, keys iter.Seq2[[]byte, error]) error {
+	for key, err := range keys {
+		if err == nil {
+			err = join.AddWanted(&segments.Message{Key: key, Kind: segments.KindTombstone}, 1, nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

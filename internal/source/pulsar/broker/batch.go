@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -30,11 +32,14 @@ func (m *merger) renumber(ctx context.Context, l *lane) error {
 		if err := m.run.CommitSoFar(ctx); err != nil {
 			return err
 		}
-		for key, err := range m.settings.Keys(ctx) {
+		view := readerlib.Options{View: readerlib.Compacted, Isolation: readerlib.ReadUncommitted, HeadersOnly: true}
+		for message, err := range source.Read(ctx, m.run.Topic(), view) {
 			if err != nil {
 				return err
 			}
-			keys[string(key)] = true
+			if message.Key != nil && message.Kind == segments.KindMessage {
+				keys[string(message.Key)] = true
+			}
 		}
 	}
 	deletes, size := make([][]string, len(l.queue)), 0
