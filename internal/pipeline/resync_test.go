@@ -183,6 +183,28 @@ func TestTheStopAtRemovedRecordsNamesTheResync(t *testing.T) {
 	}
 }
 
+func TestAResyncThatSkipsEventsLeavesAGapInAnEventTableAndAHistory(t *testing.T) {
+	for keys, c := range map[string]struct {
+		topic string
+		kind  manifest.DoubtKind
+	}{"set: {fold: all}": {"t", manifest.DoubtLogGap}, "history: true": {"t_history", manifest.DoubtChanges}} {
+		for _, removed := range []int64{1, 2} {
+			w := newWorld(t, "")
+			w.reads("from: kafka://${BROKER}/t, value: debezium, " + keys)
+			b := w.startBroker("BROKER")
+			b.create(1, "t")
+			b.send("t", 1, 1)
+			w.sync("")
+			b.send("t", 1, 2)
+			b.send("t", 1, 3)
+			b.expire("t", removed)
+			w.syncWith(Env{Resync: "t"}, "")
+			w.sync("")
+			w.equal(fmt.Sprint(keys, ", ", removed, " removed: a doubt"), w.latest(c.topic).HasDoubt(c.kind), removed == 2)
+		}
+	}
+}
+
 func TestAResyncDoubtsTheBeginningOnlyIfTheTopicMayLackIt(t *testing.T) {
 	restoreFirstRow := func(w *world, first manifest.Version) {
 		_, err := w.runner.Restore(w.Context(), w.topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})

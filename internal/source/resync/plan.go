@@ -29,6 +29,7 @@ type plan struct {
 	isRecreated  bool // the source is a log with another id than the topic has read
 	newFiles     []manifest.Source
 	hadBeginning bool // the topic has the rows of the records that the source has lost at its beginning
+	skipsRecords bool // the source has removed records that the topic has not read
 }
 
 // inspect compares what the topic and the scratch topic have read.
@@ -49,8 +50,7 @@ func (p *plan) inspect(ctx context.Context) error {
 		return err
 	}
 	p.isRecreated = was.ID != "" && now.ID != "" && was.ID != now.ID
-	p.hadBeginning, err = p.provesBeginning(ctx)
-	if err != nil {
+	if err := p.inspectRemoved(ctx); err != nil {
 		return err
 	}
 	p.newFiles, err = p.scratch.sieve.newFiles(ctx, p.wanted)
@@ -63,16 +63,19 @@ func (p *plan) inspect(ctx context.Context) error {
 	return nil
 }
 
-// provesBeginning reports whether the topic has the rows of the first records, which the scratch topic could not read any more.
-// That is so if it has followed this source alone from the start, with these options and without a doubt, and its cursors
-// have passed those records. The source is asked after it was read, because retention goes on meanwhile.
-func (p *plan) provesBeginning(ctx context.Context) (bool, error) {
+// inspectRemoved finds out whether the topic has read the records that the source has removed. It has their rows if it has also followed
+// this source alone from the start, with these options and without a doubt. The source is asked after it was read, because retention
+// goes on meanwhile.
+func (p *plan) inspectRemoved(ctx context.Context) error {
 	b := p.binding
-	hasFollowed := b.Next.IsFromStart && !b.Next.HasOthers && len(b.Changed) == 0 && len(p.base.Doubts) == 0
-	if !hasFollowed || p.gaps.HasReadRemoved == nil || !p.wanted.HasDoubt(manifest.DoubtBeginning) {
-		return false, nil
+	if p.gaps.HasReadRemoved == nil || b.HasMoved() {
+		return nil
 	}
-	return p.gaps.HasReadRemoved(ctx)
+	hasRead, err := p.gaps.HasReadRemoved(ctx)
+	hasFollowed := b.Next.IsFromStart && !b.Next.HasOthers && len(b.Changed) == 0 && len(p.base.Doubts) == 0
+	p.hadBeginning = hasRead && hasFollowed
+	p.skipsRecords = !hasRead && !p.base.Last.IsNone()
+	return err
 }
 
 // findLostLedgers adds to the gaps the ledgers that the topic has and the source lacks.
@@ -238,6 +241,7 @@ func (p *plan) changesKeys() bool {
 
 // logGap says why the log may not have each change of the source once and in order, although the held-back ones were appended.
 func (p *plan) logGap(d ingest.Differences) string {
+	showsEvents := p.base.IsEventTable() && p.base.Postgres == nil && !p.match.Options.Snapshot
 	switch {
 	case p.isRecreated:
 		return "the source was created again, and a resync has taken only the last state of its records"
@@ -245,6 +249,12 @@ func (p *plan) logGap(d ingest.Differences) string {
 		return "an interrupted resync may have appended some changes twice"
 	case d.Overtaken > 0:
 		return "a resync has appended held-back changes that are older than rows which the topic had"
+	case p.skipsRecords:
+		return "the source has removed records before they were read, and a resync has gone on without them"
+	case p.wanted.Postgres == nil && p.wanted.LatentGaps[manifest.ForHistory] != "" && p.result.Added+p.result.Changed > 0:
+		return p.wanted.LatentGaps[manifest.ForHistory] // some of the differences may be inexact, and have no mark
+	case showsEvents && p.result.Added+p.result.Changed+p.result.Deleted > 0:
+		return "a resync has recorded differences in place of the events of the source"
 	}
 	return ""
 }
