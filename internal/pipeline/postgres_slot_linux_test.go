@@ -183,6 +183,14 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.equal("the dry run", []any{planned[0].Health, d.slot("slot_name")}, "[suspect ]")
 			d.cycleWithGap("t", 2, "was lost")
 		},
+		"a dry run foresees the gap of a detached partition": func(d *database) {
+			d.read("history: true")
+			d.sql("create table t (id int primary key) partition by list (id); create table p partition of t default; create publication lake for table t")
+			d.sync("")
+			d.sql("insert into t values (1)", "alter table t detach partition p")
+			planned := d.resultOf("t", d.syncWith(Env{DryRun: true}, ""))
+			d.equal("the health", []any{planned.Health, d.resultOf("t", d.sync("")).Health}, "[suspect suspect]")
+		},
 		"the publication is created again": func(d *database) {
 			d.begin()
 			d.sql("drop publication lake", "delete from t where id = 1", "create publication lake for table t")

@@ -265,8 +265,10 @@ func (t *table) DryRun(ctx context.Context, job *source.Job, to *source.Import) 
 	if err != nil {
 		return err
 	}
-	if gap := t.plan(s).gap; gap != "" {
-		to.Doubts.Raise(manifest.DoubtLogGap, "%s", gap)
+	r := &importer{table: t, to: to, start: to.Latest, state: s, plan: t.plan(s)}
+	r.cursor = r.plan.next
+	if r.hasWork() {
+		r.raiseDoubts()
 	}
 	return nil
 }
