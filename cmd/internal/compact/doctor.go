@@ -28,7 +28,8 @@ Checks that:
   -  deleted objects are gone
 
 The test makes about 2,600 requests and transfers 80 MiB. It writes below doctor/<id>/ and cleans up
-afterwards. The exit code is 0 if the store is suitable, and 1 if it is not.
+afterwards. The exit code is 0 if the store is suitable, 1 if it is not, and 2 if access is denied or
+the bucket is missing.
 
 The result is saved in the store. Without a saved result, compact create runs the most important
 checks itself (ten requests), and refuses a store that fails them.`,
