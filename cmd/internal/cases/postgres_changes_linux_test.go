@@ -3,11 +3,20 @@ package cases
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/open"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // alteration is a table, and the statement that changes it while it is in use.
@@ -177,5 +186,60 @@ func TestPostgresWhileItsTablesChange(t *testing.T) {
 	}
 	if r := quiet("compact", "verify", "--all"); r.code != 0 {
 		t.Errorf("verify: %v", r)
+	}
+}
+
+// A copy of the slot makes a second connector send the same changes, as a restart from an old offset does.
+func TestDebeziumResendsEventsWithTheirChangeIDs(t *testing.T) {
+	tier.Third(t)
+	s := openShop(t)
+	table := &shopTable{"moved", "id", [][3]string{{"id", "int", "k"}, {"v", "int", "n"}, {"notes", "text", noise("150")}}}
+	topic := s.topicOf(table)
+	_, err := s.admin.CreateTopic(t.Context(), 1, -1, nil, topic)
+	s.must(err)
+	s.db.Query("create table moved (id int primary key, v int, notes text)")
+	t.Run("first connector", func(t *testing.T) {
+		first := *s
+		first.T = t
+		ended := first.connect("snapshot.mode=no_data\n")
+		s.db.Query("select pg_copy_logical_replication_slot('debezium', 'again')")
+		s.db.Query(table.insert("(select k, k n from generate_series(1, 3) k) numbers"))
+		s.db.Query("update moved set v = 10 where id = 1; update moved set id = 4 where id = 1; update moved set id = 1 where id = 2")
+		s.db.Query("update moved set notes = reverse(notes) where id = 4; update moved set v = 11")
+		first.drain(ended)
+	})
+	sent, _ := s.records(topic)
+	ended := s.connect("snapshot.mode=no_data\nslot.name=again\n")
+	for records := sent; records < 2*sent; records, _ = s.records(topic) {
+		s.drain(ended)
+	}
+	p := &programs{t, append(os.Environ(), s.server.Env()...)}
+	p.run("", "compact", "sync", s.file)
+	s.compare(table, "id")
+
+	store, err := open.Open(t.Context(), s.server.URL(), s.server.Getenv)
+	s.must(err)
+	stored, err := manifest.Open(t.Context(), store, "pg_moved", manifest.Env{})
+	s.must(err)
+	r, err := readerlib.Open(t.Context(), stored, readerlib.Options{View: readerlib.Raw})
+	s.must(err)
+	var log []string
+	kindsByID := make(map[segments.ChangeID]string)
+	for m, err := range r.Messages(t.Context()) {
+		s.must(err)
+		log = append(log, fmt.Sprint(m.Change, m.Exactness == segments.Exact, string(m.Key), string(m.Value)))
+		if len(log) <= int(sent) && m.Change != (segments.ChangeID{}) {
+			kindsByID[m.Change] += map[bool]string{true: "d", false: "w"}[m.Value == nil]
+		}
+	}
+	if !slices.Equal(log[:sent], log[sent:]) {
+		t.Errorf("the resent messages differ from the first ones:\n%.150q", log)
+	}
+	const want = "dw dw w w w w w w w w" // only the two halves of a key update share an id
+	if got := strings.Join(slices.Sorted(maps.Values(kindsByID)), " "); got != want {
+		t.Errorf("the messages of each id are %s, want %s", got, want)
+	}
+	if m := r.Snapshot(); len(m.Doubts)+len(m.LatentGaps) > 0 {
+		t.Errorf("the topic has the doubts %v and the gaps %v", m.Doubts, m.LatentGaps)
 	}
 }
