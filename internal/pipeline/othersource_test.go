@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestAResyncDeletesAnErasedKeyThatOnlyTheFormerSourceHasSentAgain(t *testing.T) {
@@ -89,5 +90,5 @@ func TestARowThatWasSentAfterItsErasureCountsAlthoughItLostAgainstTheEarlierSour
 	w.sync("t:synced")
 	w.resync(resync.Delete)
 	w.has("t", "a=1 b=1")
-	w.doubts()
+	w.doubts(manifest.DoubtLaterTime) // the row has to beat the delete
 }

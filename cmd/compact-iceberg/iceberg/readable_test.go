@@ -101,7 +101,7 @@ func TestAFileIsWrittenAgainWhenTheNameOfItsColumnPassesToAnotherField(t *testin
 		t.Errorf("a new column gives %+v, want one written row and no warning", r)
 	}
 	first := o.latest().Files
-	if r := o.add(fmt.Sprintf(`c={"_deleted_":3,"text":%q}`, padding)); !strings.Contains(r.Surprises, "_deleted is called _deleted__ and no longer _deleted_") {
+	if r := o.add(fmt.Sprintf(`c={"_deleted":2,"_deleted_":3,"text":%q}`, padding)); !strings.Contains(r.Surprises, "_deleted is called _deleted__ and no longer _deleted_") {
 		t.Errorf("got the warning %q", r.Surprises)
 	}
 	for _, f := range o.latest().Files {

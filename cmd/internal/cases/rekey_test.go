@@ -107,7 +107,7 @@ func TestAResyncKeepsARowThatWasErasedAndSentAgainAndRekeyed(t *testing.T) {
 	f.expect(0, "", "compact", "erase", "t", "--key", `{"id":1}`)
 	f.send(`u false {"id":1} {"id":1,"v":"again"}`, `u false {"no":2} {"no":2,"v":"new"}`)
 	f.expect(0, "", "compact", "sync", f.file, "--resync", "t")
-	f.expect(6, "no record of 1 of 3 rows", "compact", "sync", f.file, "--resync", "t")
+	f.expect(0, `"unchanged":3`, "compact", "sync", f.file, "--resync", "t")
 	f.has("again", "c", "new")
 }
 
@@ -141,7 +141,7 @@ func TestAnErasureFindsARowUnderAllItsKeys(t *testing.T) {
 	if log := f.expect(0, "", "reader", "read", "t"); strings.Contains(log, `\":1`) || strings.Contains(log, `\":2`) || !strings.Contains(log, `\":4`) {
 		t.Errorf("the log after the erasure:\n%s", log)
 	}
-	f.expect(0, "deleted and written again", "compact", "erase", "t", "--key", `{"id":3}`)
+	f.expect(4, `--key '{"nr":3}' --both-keys`, "compact", "erase", "t", "--key", `{"id":3}`)
 	f.has("d", "e", "f", "other")
 	f.expect(0, "", "compact", "sync", f.file, "--resync", "t")
 	f.has("d", "e", "f", "other")

@@ -26,9 +26,9 @@ import (
 // What the set stores as a whole is in hidden records.
 type setName string
 
-func (s setName) marker() string             { return string(s) + ":" }
-func (s setName) cursor(id string) string    { return s.join(":", id) }
-func (s setName) state(id string) string     { return s.join("=", id) }
+func (s setName) marker() string          { return string(s) + ":" }
+func (s setName) cursor(id string) string { return s.join(":", id) }
+func (s setName) state(id string) string  { return s.join("=", id) }
 
 func (s setName) summary() hidden.Record[summary] { return hidden.JSON[summary]("files:" + string(s)) }
 

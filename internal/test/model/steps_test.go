@@ -246,7 +246,7 @@ func (w *world) takeTrim() {
 		w.commit(w.t) // which changes no answer
 		w.reach("the base of an idle topic moves")
 	}
-	w.noteTrim(result.LostPast, want == "trimmed")
+	w.noteTrim(result.LostPast)
 	if string(result.State) != want || result.Version != w.newest().number || result.Through != w.t.Trimmed {
 		fail("trim came to %s, version %d, through %s, want %s, %d, %s",
 			result.State, result.Version, result.Through, want, w.newest().number, w.t.Trimmed)

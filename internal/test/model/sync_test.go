@@ -78,10 +78,10 @@ func (w *world) synced(lines []model.Line) {
 		case "trim":
 			must(t.Trim(w.Now, m.RetainedAfter))
 			w.commit(t)
-			w.noteTrim("", true)
+			w.noteTrim("")
 		case "rebase":
 			w.commit(t)
-			w.noteTrim("", false)
+			w.noteTrim("")
 		case "compact":
 			if state, _ := w.compacted(); state != "compacted" {
 				w.commit(t)

@@ -74,8 +74,8 @@ func (w *world) travel(what string, at time.Time, isUncommitted, isState bool, r
 var positions = regexp.MustCompile(`\d+(:\d+)+`)
 
 // noteTrim works out from the model alone which versions a trim must leave to time travel: those that have had all trimmed messages,
-// and have folded them as they are folded now. With nothing to trim, it may give up the versions from before the retention.
-func (w *world) noteTrim(lostPast string, hasTrimmed bool) {
+// and have folded them as they are folded now. It may also give up the versions that were replaced before the retention.
+func (w *world) noteTrim(lostPast string) {
 	hadEvents := slices.ContainsFunc(w.versions, func(v *version) bool { return v.KeepsAll() })
 	if lostPast != "" {
 		same("a trim loses the past only for a reason: "+lostPast, w.hasExpired || w.isRebuiltByEvent || hadEvents, true)
@@ -85,7 +85,7 @@ func (w *world) noteTrim(lostPast string, hasTrimmed bool) {
 		before := w.versions[i]
 		lacksMessages := before.MaxRead().Before(w.t.Trimmed)
 		changesFold := before.Horizon.Before(w.t.Trimmed) && !v.Settings.FoldsAs(before.Settings)
-		isTooOld := !hasTrimmed && w.t.Settings.Retention != manifest.Forever && w.Now.Sub(v.Time) >= time.Duration(w.t.Settings.Retention)
+		isTooOld := w.t.Settings.Retention != manifest.Forever && w.Now.Sub(v.Time) >= time.Duration(w.t.Settings.Retention)
 		if lacksMessages || changesFold || isTooOld || v.number <= w.rebuiltIn || lostPast != "" {
 			w.promised = max(w.promised, v.number)
 		}
