@@ -150,7 +150,7 @@ func writeEvents(_ *rand.Rand, table []row, s *settings) string {
 
 // The inputs of a topic come in a random order, and each gets the spelling that the first has left.
 func TestATableHasTheSameKeysAndRowsInEachFormatAndDialect(t *testing.T) {
-	for seed := range uint64(tier.Depth(t, 40, tier.Thorough(t, 300, 1000))) {
+	for seed := range uint64(tier.Depth(t, 40, 1000)) {
 		d := rand.New(rand.NewPCG(seed, 0))
 		n := 1 + d.IntN(20)
 		if seed%250 == 0 {
@@ -184,7 +184,7 @@ func TestATableHasTheSameKeysAndRowsInEachFormatAndDialect(t *testing.T) {
 
 // A file that is still written gives the first rows of the whole one, at the same lines. Only an unended row may differ.
 func TestATextThatIsCutOffGivesItsFirstRows(t *testing.T) {
-	for seed := range uint64(tier.Depth(t, 30, tier.Thorough(t, 200, 600))) {
+	for seed := range uint64(tier.Depth(t, 30, 600)) {
 		d := rand.New(rand.NewPCG(seed, 1))
 		s := settings{Key: "id"}
 		input := oneOf(d, writeCSV, writeJSON)(d, randomTable(d, 12), &s)

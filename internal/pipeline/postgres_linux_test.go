@@ -46,7 +46,7 @@ func eachRelease(t *testing.T, cases map[string]func(*database)) {
 
 // someOf is for cases that combine each workload with each of some options. It leaves every other one to the third tier.
 func someOf(t *testing.T, cases map[string]func(*database)) map[string]func(*database) {
-	step := tier.Thorough(t, 2, 1)
+	step := tier.Depth(t, 2, 1)
 	for i, name := range slices.Sorted(maps.Keys(cases)) {
 		if i%step != 0 {
 			delete(cases, name)

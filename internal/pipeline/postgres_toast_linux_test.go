@@ -98,7 +98,7 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		"alter table t alter doc set not null", "alter table t alter note type text using 's#' || note", "alter table t alter id type int using 3 - id",
 		"alter table t add x text; update t set x = 'x#' || note; alter table t drop note; alter table t rename x to note"}
 	cases := make(map[string]func(*database))
-	for i := range *migrationSeeds / tier.Thorough[uint64](t, 8, 2) {
+	for i := range *migrationSeeds / tier.Depth[uint64](t, 8, 2) {
 		seed := *firstMigrationSeed + i
 		cases[fmt.Sprint("seed ", seed)] = func(d *database) {
 			l := beginWithLargeRows(d, seed)

@@ -18,7 +18,11 @@ import (
 // processes have printed are consistent with one sequence of commits.
 func TestACrowdLosesNothing(t *testing.T) {
 	const ingesters, compactors, rounds, perRound = 8, 2, 2, 50
-	w := newProgramsOn(t, tier.Depth(t, "folder", "s3"))
+	store := "folder"
+	if tier.IsSecond(t) {
+		store = "s3"
+	}
+	w := newProgramsOn(t, store)
 	w.run("", "compact", "create", "crowd")
 	c := &crowd{programs: w, begin: time.Now(), made: map[int64]bool{}}
 

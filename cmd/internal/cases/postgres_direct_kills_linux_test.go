@@ -85,7 +85,7 @@ func (o *ordeal) run() {
 	snapshotCycles, repairCycles := o.spanCycles()
 
 	const stages = 5
-	killsPerStage := tier.Thorough(o.T, 2, 10)
+	killsPerStage := tier.Depth(o.T, 2, 10)
 	dropsSlot := o.random.IntN(stages - 1) // the last stage shows that the new slot works
 	for stage := range stages {
 		for round := 0; round <= 2 || o.exitCodes[-1] < (stage+1)*killsPerStage; round++ {
@@ -98,7 +98,7 @@ func (o *ordeal) run() {
 		}
 		o.compareAll()
 	}
-	if o.alterations < tier.Thorough(o.T, 1, len(alterationKinds)) || o.overlaps == 0 {
+	if o.alterations < tier.Depth(o.T, 1, len(alterationKinds)) || o.overlaps == 0 {
 		o.Errorf("only %d alterations and %d overlaps", o.alterations, o.overlaps)
 	}
 	if slots := o.db.Query("select slot_name from pg_replication_slots order by 1"); !slices.Equal(slots, []string{"ledgerfold_postgres_lake", "ledgerfold_postgres_rooted"}) {

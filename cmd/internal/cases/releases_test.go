@@ -196,7 +196,7 @@ func keptIn(t *testing.T, s objstore.Store, name string) string {
 func TestProgramsOf6fcb881TakeTurnsWithTodays(t *testing.T) {
 	t.Parallel()
 	old := releasetest.Build(t, "6fcb881", "compact", "reader")
-	for _, turns := range [][]string{{"", old}, {old, ""}, {"", "", old}}[:tier.Thorough(t, 1, 3)] {
+	for _, turns := range [][]string{{"", old}, {old, ""}, {"", "", old}}[:tier.Depth(t, 1, 3)] {
 		f := releasetest.Unpack(t, "6fcb881")
 		f.Programs = turns
 		f.Replay()

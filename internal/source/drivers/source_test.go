@@ -86,7 +86,7 @@ func TestAFileThatGrowsByAnyStepsGivesTheStateOfTheWholeFile(t *testing.T) {
 				options := []string{"key=id", "event-time=at", "delete-when=op=D", "source=s"}
 				whole := newWorld(t, rule)
 				whole.add(whole.write(name, text), options...)
-				for _, step := range []int{5, 1, 2, 3, 7}[:tier.Thorough(t, 1, 5)] {
+				for _, step := range []int{5, 1, 2, 3, 7}[:tier.Depth(t, 1, 5)] {
 					w := newWorld(t, rule)
 					for end := strings.Index(text, "|"); end < len(text); end += step {
 						if _, err := w.try(w.write(name, text[:end]), options...); err != nil {

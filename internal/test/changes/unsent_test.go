@@ -33,7 +33,7 @@ var streams = flag.Int("streams", 0, "number of random change streams; 0: as the
 func TestEachStoredRowIsRightOrMarked(t *testing.T) {
 	n := *streams
 	if n == 0 {
-		n = tier.Depth(t, 150, tier.Thorough(t, 300, 1000))
+		n = tier.Depth(t, 150, 1000)
 	}
 	for i := range uint64(n) {
 		seed := *firstSeed + i

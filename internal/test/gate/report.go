@@ -30,6 +30,18 @@ func (n name) topLevel() name {
 	return name{n.pkg, test}
 }
 
+// tests is a set of tests or subtests.
+type tests map[name]bool
+
+// String has a line for each.
+func (set tests) String() string {
+	var list strings.Builder
+	for _, n := range slices.SortedFunc(maps.Keys(set), byName) {
+		fmt.Fprintln(&list, n)
+	}
+	return list.String()
+}
+
 // report follows one run of go test.
 type report struct {
 	out      io.Writer
@@ -39,14 +51,16 @@ type report struct {
 	subtests map[name]float64  // the seconds that the subtests of such a test have taken
 	seconds  map[name]float64  // of the top-level tests that have ended
 	counts   map[string]int    // of tests and subtests, by their last action
-	later    map[name]bool     // the tests that have left work to a later tier
+	toSecond tests             // that have left work to the second tier
+	toThird  tests
 	faults   []error
 }
 
 func newReport(out io.Writer, isStrict bool) *report {
 	return &report{
 		out: out, isStrict: isStrict,
-		logs: map[name][]string{}, subtests: map[name]float64{}, seconds: map[name]float64{}, counts: map[string]int{}, later: map[name]bool{},
+		logs: map[name][]string{}, subtests: map[name]float64{}, seconds: map[name]float64{}, counts: map[string]int{},
+		toSecond: tests{}, toThird: tests{},
 	}
 }
 
@@ -98,12 +112,11 @@ func (r *report) addOfTest(e event) {
 		if !strings.HasPrefix(e.Output, "=== ") {
 			r.logs[n] = append(r.logs[n], e.Output)
 		}
-		hasMore := strings.Contains(e.Output, tier.MoreInSecond) || fewerChecks.MatchString(e.Output)
-		if r.isStrict {
-			hasMore = strings.Contains(e.Output, tier.MoreInThird)
+		if strings.Contains(e.Output, tier.MoreInSecond) {
+			r.toSecond[n.topLevel()] = true // subtests may depend on each other, so the second tier repeats the whole test
 		}
-		if hasMore {
-			r.later[n.topLevel()] = true
+		if strings.Contains(e.Output, tier.MoreInThird) || fewerChecks.MatchString(e.Output) {
+			r.toThird[n.topLevel()] = true
 		}
 		return
 	case "pass":
@@ -128,10 +141,10 @@ func (r *report) addOfTest(e event) {
 func (r *report) addSkip(n name) {
 	isThird := slices.ContainsFunc(r.logs[n], func(line string) bool { return strings.Contains(line, tier.OnlyInThird) })
 	switch {
-	case !r.isStrict:
-		r.later[n.topLevel()] = true // subtests may depend on each other, so the second tier repeats the whole test
 	case isThird:
-		r.later[n] = true
+		r.toThird[n] = true
+	case !r.isStrict:
+		r.toSecond[n.topLevel()] = true
 	default:
 		r.printLog(n)
 		r.faults = append(r.faults, fmt.Errorf("%s was skipped", n))
@@ -150,15 +163,6 @@ func (r *report) expect(list string) {
 			r.faults = append(r.faults, fmt.Errorf("%s %s has not run", pkg, test))
 		}
 	}
-}
-
-// left lists the tests that have left work to a later tier.
-func (r *report) left() string {
-	var list strings.Builder
-	for _, n := range slices.SortedFunc(maps.Keys(r.later), byName) {
-		fmt.Fprintln(&list, n)
-	}
-	return list.String()
 }
 
 func (r *report) printSummary() {

@@ -32,13 +32,14 @@ func reportOn(t *testing.T, tiers, pattern string) (r *report, printed *strings.
 const sample = "github.com/ledgerfold/ledgerfold/internal/test/gate/testdata/sample "
 
 func TestEachTierListsWhatItLeavesToTheNext(t *testing.T) {
+	const third = "TestGoodDepth\nTestGoodProperty\nTestGoodSubtests/expensive\n"
 	for tiers, want := range map[string]string{
-		"0":   "TestGoodDepth\nTestGoodPeer\nTestGoodProperty\nTestGoodSubtests\n",
-		"1":   "TestGoodSubtests/expensive\n",
-		"all": "",
+		"0":   "TestGoodPeer\n|" + third,
+		"1":   "|" + third,
+		"all": "|",
 	} {
 		r, printed := reportOn(t, tiers, "Good")
-		if got := strings.ReplaceAll(r.left(), sample, ""); got != want || len(r.faults) > 0 {
+		if got := strings.ReplaceAll(r.toSecond.String()+"|"+r.toThird.String(), sample, ""); got != want || len(r.faults) > 0 {
 			t.Errorf("tiers %s: left %q with the faults %v, want %q", tiers, got, r.faults, want)
 		}
 		if !strings.HasPrefix(printed.String(), "ok  \t") || strings.Count(printed.String(), "\n") != 1 {

@@ -167,7 +167,7 @@ func report(h *history, wound func(*world)) string {
 
 // TestHistories is the comparison of the product with the model.
 func TestHistories(t *testing.T) {
-	count := cmp.Or(*histories, tier.Depth(t, 40, tier.Thorough(t, 150, 500)))
+	count := cmp.Or(*histories, tier.Depth(t, 40, 500))
 	start := time.Now()
 	var all struct {
 		sync.Mutex

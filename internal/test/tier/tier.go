@@ -1,9 +1,9 @@
 // Package tier divides the tests into three tiers. Each includes the ones before it.
 //
 // The first tier is plain "go test ./...". It needs only Go and the modules of go.mod. With
-// LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers), and more
-// rounds of the seeded tests. Then a test that cannot run fails. LEDGERFOLD_TEST_PEERS=all adds the third tier:
-// peers and rounds that take too long for each run of the gate, such as Spark, a browser or an older server.
+// LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers). Then a test that
+// cannot run fails. LEDGERFOLD_TEST_PEERS=all adds the third tier: the seeded tests at their full depth, and peers
+// that take too long for each run of the gate, such as Spark, a browser or an older server.
 //
 // Tests skip only through this package; internal/test/arch checks that. A test that leaves work to a later tier
 // says so in its log, and the gate reads from there which tests it must run again.
@@ -82,23 +82,14 @@ func Third(t testing.TB) {
 	Second(t)
 }
 
-// Depth returns the value for the tier that runs, such as a number of seeds.
-func Depth[T any](t testing.TB, first, second T) T {
-	t.Helper()
-	if IsSecond(t) {
-		return second
-	}
-	return first
-}
-
-// Thorough is Depth for a test whose full depth takes too long for the gate. It returns third only in the third tier.
-func Thorough[T any](t testing.TB, earlier, third T) T {
+// Depth returns full in the third tier, and quick before it. The values are usually numbers of seeds.
+func Depth[T any](t testing.TB, quick, full T) T {
 	t.Helper()
 	if IsThird() {
-		return third
+		return full
 	}
 	t.Log(MoreInThird)
-	return earlier
+	return quick
 }
 
 // Missing ends a test that this machine cannot run: with a skip in the first tier, and a failure in the second.
@@ -130,7 +121,7 @@ func Outside(t testing.TB, pattern string) []string {
 	return names
 }
 
-// FewerChecks makes rapid try each property 10 times in the first tier, with about 10 steps, and not 100 times with 30.
+// FewerChecks makes rapid try each property 10 times with about 10 steps, and only in the third tier 100 times with 30.
 // Call it from init in the tests of a package whose properties are slow. It also fixes the seed. The flags and
 // variables of rapid, as RAPID_SEED, override these; seed 0 is a random one.
 func FewerChecks() {
@@ -138,7 +129,7 @@ func FewerChecks() {
 		_ = seed.Value.Set("1")
 	}
 	for _, name := range []string{"checks", "steps"} {
-		if count := flag.Lookup("rapid." + name); count != nil && !isSwitchedOn() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
+		if count := flag.Lookup("rapid." + name); count != nil && !IsThird() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
 			_ = count.Value.Set("10") // it is a number
 		}
 	}
