@@ -2,10 +2,12 @@ package files
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // With the option newest, an export ends at the last path element that has a part of a date or a time. In a path without
@@ -19,7 +21,11 @@ import (
 // But a date may also name a partition of an export, as in v7/order_date=2025-03-01/, and a folder without one may be an export,
 // as 2026/week-9/. Release 8874cbe has read these two right: its exports ended at the first folder below a year and a month.
 // Where the two bounds group the files differently, the keys decide, since successive exports share keys and the parts of one
-// export do not. No keys are read if the names count on from the date of their folder, as in the first two lines above.
+// export do not.
+//
+// If the names count on from the date of their folder, as in the first two lines above, they are separate exports whatever their
+// keys. There are two exceptions, since dt=2026-12-01/ may also be one export with a partition for each hour. A topic that has
+// had such a folder as one export goes on comparing keys. And a first import raises a doubt if the exports share none.
 
 // exportBounds are the two places at which the export of a file may end, as paths below the folder that was named.
 type exportBounds struct{ byDate, byLevel string }
@@ -96,14 +102,25 @@ func (j *job) groupExports(in Found, bound func(exportBounds) (name, watched str
 // detailApart is the detail of an export that says that the keys have shown the inner bound to be right.
 const detailApart = "apart"
 
+// hasHadOuter reports whether the topic's last export ended above the inner bound of some files.
+func (c exportChooser) hasHadOuter(inner string) bool {
+	depth := len(elementsOf(c.precedent.Name))
+	return 0 < depth && depth < len(elementsOf(inner))
+}
+
 // chooseNewest decides where the exports of a listing end, and chooses the last complete one. probe may be nil.
 func (c exportChooser) chooseNewest(probe probe) (exportPlan, error) {
 	inner := c.groupExports(c.listing, func(b exportBounds) (string, string) { return b.inner(), b.inner() })
 	neighbours := lastNeighbours(inner)
 	if neighbours == nil { // the bounds agree so far, but an unfinished file within the outer one may be another part
-		return c.choose(c.groupExports(c.listing, func(b exportBounds) (string, string) { return b.inner(), b.outer() })), nil
+		return c.choose(c.groupExports(c.listing, func(b exportBounds) (string, string) {
+			if c.hasHadOuter(b.inner()) { // the topic must not forget that over an export with one part
+				return b.outer(), b.outer()
+			}
+			return b.inner(), b.outer()
+		})), nil
 	}
-	if slices.Contains(c.record.Details, detailApart) {
+	if slices.Contains(c.precedent.Details, detailApart) {
 		return c.choose(inner, detailApart), nil
 	}
 	joined := c.choose(c.groupExports(c.listing, func(b exportBounds) (string, string) { return b.outer(), b.outer() }))
@@ -116,30 +133,38 @@ func (c exportChooser) chooseNewest(probe probe) (exportPlan, error) {
 	case joined.wasRead && apart.wasRead: // either way the topic has the export
 		return apart, nil
 	}
+
 	previous, last := neighbours[len(neighbours)-2], neighbours[len(neighbours)-1]
-	if countsOn(previous, last) {
+	isFirstImport, hasHadParts := c.record.Files == "", hasJoined || c.hasHadOuter(last.name)
+	namesDecide := countsOn(previous, last) && !hasHadParts
+	if namesDecide && (!isFirstImport || probe == nil) {
 		return apart, nil
 	}
-
-	byDate := joined
-	if boundsOf(last.name).byDate == last.name {
-		byDate = apart
+	// Without keys, a date in the last name makes it an export only after an earlier one. Otherwise an empty partition would
+	// pass for the whole table.
+	likely := joined
+	if boundsOf(last.name).byDate == last.name && !hasHadParts && c.precedent.Files != "" {
+		likely = apart
 	}
 	if probe == nil {
-		guess := byDate
-		if hasJoined {
-			guess = joined
-		}
-		guess.needsKeys = true
-		return guess, nil
+		likely.needsKeys = true
+		return likely, nil
 	}
-	switch areSuccessive, isKnown, err := compareExports(probe, neighbours); {
-	case err != nil || !isKnown:
-		return byDate, err
+	areSuccessive, isKnown, err := compareExports(probe, neighbours)
+	switch {
+	case err != nil:
+		return exportPlan{}, err
 	case areSuccessive:
 		return c.choose(inner, detailApart), nil
+	case namesDecide:
+		const reason = "%s was taken for a whole export, but shares no keys with %s, which may be another part of it; " +
+			"give the parts of an export names without a date or a time"
+		apart.doubt = manifest.Doubt{Kind: manifest.DoubtInput, Reason: fmt.Sprintf(reason, last.name, previous.name)}
+		return apart, nil
+	case isKnown:
+		return joined, nil
 	}
-	return joined, nil
+	return likely, nil
 }
 
 // lastNeighbours returns the exports within the last outer bound that has several, or nil.

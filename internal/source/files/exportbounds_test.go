@@ -2,6 +2,7 @@ package files
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -149,5 +150,61 @@ func TestATopicWithOnlyAPartOfItsExportGetsTheRestButNoErasedKey(t *testing.T) {
 	w.syncs("abd")
 	if len(w.warnings) > 0 {
 		t.Errorf("warnings: %q", w.warnings)
+	}
+}
+
+// Release 8874cbe has taken each day for one export, and has left the same record as the first import here.
+func TestATopicThatHasHadWholeDaysKeepsTheirHoursTogether(t *testing.T) {
+	w := newExportsWorld(t)
+	w.export("dt=2026-12-01/a.csv", "ab")
+	w.syncs("ab")
+	w.remove("dt=2026-12-01/a.csv")
+	w.export("dt=2026-12-02/hour=10/a.csv", "ac")
+	w.syncs("ac")
+	w.export("dt=2026-12-03/hour=10/a.csv", "a")
+	w.export("dt=2026-12-03/hour=11/a.csv", "de")
+	w.syncs("ade")
+	w.resyncs("ade")
+
+	w.export("dt=2026-12-03/hour=12/a.csv", "df") // the keys show that the hours are exports now
+	w.syncs("df")
+}
+
+func TestAResyncKnowsThatTheExportsOfItsTopicAreApart(t *testing.T) {
+	w := newExportsWorld(t)
+	for week, keys := range []string{"ab", "bc", "xy"} {
+		w.export(fmt.Sprintf("2026/week-%d/a.csv", week), keys)
+		w.syncs(keys)
+	}
+	w.resyncs("xy")
+}
+
+// resyncs checks the keys that the scratch topic of a resync gets.
+func (w exportsWorld) resyncs(want string) {
+	w.Helper()
+	scratch := exportsWorld{w.T, w.inputs, newSyncedTopic(w, w.inputs, w.match.Options)}
+	scratch.env.ResyncOf = w.latest()
+	scratch.syncs(want)
+}
+
+func TestAFirstImportDoubtsDatedExportsThatShareNoKeys(t *testing.T) {
+	for keys, doubts := range map[string]int{"bc": 0, "xy": 1} {
+		w := newExportsWorld(t)
+		w.export("2026-11/day=2026-11-01/a.csv", "ab")
+		w.export("2026-11/day=2026-11-02/a.csv", keys)
+		_, err := w.cycle()
+		must(t, err)
+		if len(w.latest().Doubts) != doubts || w.backlog().HasWork {
+			t.Errorf("%s: the doubts are %v, and the backlog is %+v", keys, w.latest().Doubts, w.backlog())
+		}
+	}
+}
+
+func TestAnEmptyPartitionIsNoExport(t *testing.T) {
+	w := newExportsWorld(t)
+	for version, keys := range []string{"ab", "bc"} {
+		w.export(fmt.Sprintf("v%d/order_date=2025-03-01/a.csv", version), keys)
+		w.put(fmt.Sprintf("v%d/order_date=2025-03-02/a.csv", version), "id|")
+		w.syncs(keys)
 	}
 }

@@ -78,6 +78,9 @@ type exportChooser struct {
 	version      *manifest.Manifest // nil if there is no topic yet
 	record       manifest.ExportRecord
 	knowsSuccess bool // an export has had a _SUCCESS
+
+	// precedent shows where the exports of the source have ended so far. It is the record, or in a resync that of the real topic.
+	precedent manifest.ExportRecord
 }
 
 // planExport chooses the last complete export of a listing. m is nil if there is no topic yet. Without a probe it opens no file.
@@ -95,6 +98,12 @@ func (j *job) planExport(ctx context.Context, m *manifest.Manifest, in Found, pr
 	}
 	if !j.Newest {
 		return c.choose([]*export{{files: in.Files, unfinished: in.lastUnfinished()}}), nil
+	}
+	c.precedent = c.record
+	if of := j.Env.ResyncOf; of != nil {
+		if c.precedent, err = of.ExportRecord(ctx, j.snapshotSource()); err != nil {
+			return exportPlan{}, err
+		}
 	}
 	return c.chooseNewest(probe)
 }
