@@ -85,11 +85,12 @@ func TestARowWithTwoSpellingsHasTwoColumns(t *testing.T) {
 	}
 }
 
-func TestASnapshotWhoseHeaderChangesItsSpellingChangesNoRow(t *testing.T) {
-	s := spelledTopic{newAgingTopic(t)}
-	s.ingest("id,full_name\n1,ann\n2,bob\n", "format=csv", "key=id", "snapshot")
-	s.ingest("Full Name,ID\nann,1\nBob,2\n", "format=csv", "key=id", "snapshot")
-	s.wantTable("id=1,full_name=ann id=2,full_name=bob id=2,full_name=Bob", scan.Log())
+func TestASnapshotStoresARowWhoseNamesAreSpelledOtherwise(t *testing.T) {
+	s := spelledTopic{newAgingTopic(t, "publish=true")}
+	s.ingest(`{"k":1,"q":1,"Q":2}`+"\n"+`{"k":2,"q":3}`+"\n", "key=k", "snapshot")
+	s.wantTable("k=1,q=1,Q_2=2 k=2,q=3")
+	s.ingest(`{"k":1,"Q":2,"q":1}`+"\n"+`{"k":2,"Q":3}`+"\n", "key=k", "snapshot")
+	s.wantTable("k=1,q=1,Q_2=2 k=2,Q_2=3")
 }
 
 // The merge of two spellings depends on the values before them, so it must not depend on where compactions and segments end.

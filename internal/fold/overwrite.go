@@ -43,7 +43,8 @@ func (r Rule) Overwrite(held, want *segments.Message) []segments.Message {
 	return []segments.Message{m}
 }
 
-// IsSameRow reports whether two messages say the same of their key. Neither the order of columns nor the spelling of their names matters.
+// IsSameRow reports whether two messages say the same of their key. The order of columns does not matter.
+// The spelling of their names does: readers get the value as it is stored, and a table can have a column for each spelling.
 func IsSameRow(a, b *segments.Message) bool {
 	switch {
 	case !HasValue(a) || !HasValue(b):
@@ -52,16 +53,12 @@ func IsSameRow(a, b *segments.Message) bool {
 		return false // rows have no properties, and say nothing of them
 	case bytes.Equal(a.Value, b.Value):
 		return true
-	case len(a.Value) == 0 || a.Value[0] != '{' || letterSum(a.Value) != letterSum(b.Value):
+	case len(a.Value) != len(b.Value) || a.Value[0] != '{' || byteSum(a.Value) != byteSum(b.Value):
 		return false
 	}
-	respelled := partial.Respelled(b.Value, a.Value)
-	if len(a.Value) != len(respelled) || byteSum(a.Value) != byteSum(respelled) {
-		return false
-	}
-	x, y := jsontext.Value(a.Value).Clone(), jsontext.Value(respelled).Clone()
+	x, y := jsontext.Value(a.Value).Clone(), jsontext.Value(b.Value).Clone()
 	if keyspell.Canonicalize(&x) != nil || keyspell.Canonicalize(&y) != nil {
-		return partial.HaveSameMembers(a.Value, respelled) // they may be almost JSON
+		return partial.HaveSameMembers(a.Value, b.Value) // they may be almost JSON
 	}
 	return bytes.Equal(x, y)
 }
@@ -76,17 +73,7 @@ func hasProperties(m *segments.Message, wanted []segments.Property) bool {
 	return slices.EqualFunc(own, wanted, func(a, b segments.Property) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
 }
 
-// letterSum is the same for the same letters and digits of ASCII, in any order and case. It saves parsing most values that differ.
-func letterSum(b []byte) (sum uint64) {
-	for _, c := range b {
-		if lower := c | ' '; ('a' <= lower && lower <= 'z') || ('0' <= c && c <= '9') {
-			sum += uint64(lower) * uint64(lower)
-		}
-	}
-	return sum
-}
-
-// byteSum is the same for the same bytes in any order.
+// byteSum is the same for the same bytes in any order. It saves parsing most values that differ.
 func byteSum(b []byte) (sum uint64) {
 	for _, c := range b {
 		sum += uint64(c) * uint64(c)

@@ -54,8 +54,8 @@ func Merge(older, newer []byte) []byte {
 
 // adoptSpellings gives members the name under which other members have the same column. A pair is a name that only some
 // has and one that only others has, if no third such name is of that column. So an object with both a and A loses
-// neither. The keys of inOthers are the names of others. It reports whether it has found a pair.
-func adoptSpellings(some, others []member, inOthers map[string]bool) (found bool) {
+// neither. The keys of inOthers are the names of others.
+func adoptSpellings(some, others []member, inOthers map[string]bool) {
 	isShared := func(m *member) bool {
 		_, ok := inOthers[string(m.name)]
 		return ok
@@ -67,7 +67,7 @@ func adoptSpellings(some, others []member, inOthers map[string]bool) (found bool
 		}
 	}
 	if shared == len(some) || shared >= len(inOthers) {
-		return false
+		return
 	}
 	type pair struct{ own, other []*member }
 	pairs, inSome := make(map[string]*pair), namesOf(some)
@@ -86,10 +86,8 @@ func adoptSpellings(some, others []member, inOthers map[string]bool) (found bool
 	for _, p := range pairs {
 		if len(p.own) == 1 && len(p.other) == 1 {
 			p.own[0].name, p.own[0].quoted = p.other[0].name, p.other[0].quoted
-			found = true
 		}
 	}
-	return found
 }
 
 func namesOf(members []member) map[string]bool {
@@ -114,16 +112,6 @@ func CanMergeEarly(older, newer []byte) bool {
 		spellings[key] = m.name
 	}
 	return true
-}
-
-// Respelled returns an object whose members are spelled as in another one. If none is spelled otherwise, it is the object as it is.
-func Respelled(object, like []byte) []byte {
-	all, _ := membersOf(object)
-	others, _ := membersOf(like)
-	if !adoptSpellings(all, others, namesOf(others)) {
-		return object
-	}
-	return join(all)
 }
 
 // IsObject reports whether a value is a JSON object, which Merge merges.
