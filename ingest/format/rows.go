@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
@@ -83,7 +82,7 @@ func typeOfValues(row *declared.Type, rules *mapping.Rules) *declared.Type {
 	}
 	t := declared.Type{Kind: declared.Struct, Fields: slices.Clone(row.Fields)}
 	for _, c := range rules.Constants {
-		if !slices.ContainsFunc(t.Fields, func(f declared.Field) bool { return colname.Same(f.Name, c.Name) }) {
+		if !slices.ContainsFunc(t.Fields, func(f declared.Field) bool { return c.IsReplacedBy([]byte(f.Name)) }) {
 			t.Fields = append(t.Fields, declared.Field{Name: c.Name, Type: declared.Type{Kind: declared.Cell}})
 		}
 	}

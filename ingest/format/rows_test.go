@@ -179,6 +179,7 @@ func TestNoColumnIsLeftOutInSilence(t *testing.T) {
 		{input: "sensor,value\nboiler,5\n", s: settings{Key: "-"}, says: "--key sensor"},
 		{input: "cost$(date),v\n", s: settings{Key: "-"}, says: "--key 'cost$(date)'"},
 		{input: "\"a,b\",v\n", s: settings{Key: "-"}, says: `--key '"a,b"'`},
+		{input: "R_\n1\n", s: settings{Key: "r", Constants: folders[:1]}, want: `eu {"R_":"1","r":"eu"}`},
 		{input: "key,value,unit\na,5,m\n", s: settings{Key: "-", Constants: folders[:1]}, want: "a 5", warn: `left out: "unit", "r"`},
 		{input: ",id,,\n0,1,,x\n", want: `1 {"":"0","id":"1","column_4":"x"}`},
 	})

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
@@ -37,11 +36,15 @@ func (r *Rules) NoMarker() string {
 	return fmt.Sprintf("no row has the column %q of --delete-when, so none deletes", r.DeleteWhen[0].Path)
 }
 
-// Constant is a member that each row gets, unless it has one of this name in any spelling.
+// Constant is a member that each row gets, unless it has one that replaces it.
 type Constant struct {
 	Name string
 	JSON []byte
 }
+
+// IsReplacedBy reports whether a member of the row takes the place of the constant. As in Hive, only the case may differ.
+// The folder event_date=… and the column eventDate are both in one row, so they are two fields.
+func (c Constant) IsReplacedBy(member []byte) bool { return bytes.EqualFold(member, []byte(c.Name)) }
 
 // Parts are what a row gives to its message.
 type Parts struct {
@@ -206,7 +209,7 @@ func (m *mapper) addConstants(row *rows.Object, room *[]byte) {
 	for _, c := range m.Constants {
 		if slices.ContainsFunc(m.members, func(has jsonscan.Member) bool {
 			m.name = m.name[:0]
-			return colname.Same(jsonscan.Unquote(&m.name, json[from:][has.NameFrom:has.NameTo]), c.Name)
+			return c.IsReplacedBy(jsonscan.Unquote(&m.name, json[from:][has.NameFrom:has.NameTo]))
 		}) {
 			continue
 		}
