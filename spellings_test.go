@@ -65,6 +65,12 @@ func TestAnExportAndItsEventsShareTheirColumns(t *testing.T) {
 	}
 }
 
+func TestOptionsIgnoreSeparatorsBetweenDigits(t *testing.T) {
+	s := spelledTopic{newAgingTopic(t)}
+	s.ingest("k1_0,Q1_2,x_1_0\n1,secret,I\n2,secret,D\n", "format=csv", "key=k10", "drop=q12", "delete-when=x10=D")
+	s.wantTable("k1_0=1,x_1_0=I")
+}
+
 func TestAGivenColumnTakesAnotherSpelling(t *testing.T) {
 	s := spelledTopic{newAgingTopic(t, "publish=true", "schema=unit_price double, *")}
 	s.ingest("id,UnitPrice\n1,2.5\n", "format=csv", "key=id")

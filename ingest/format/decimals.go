@@ -70,7 +70,7 @@ func (f *decimalCommas) Next(rec *Record) error {
 	f.row = f.row[:0]
 	copied := 0
 	for _, m := range cellsOf(&f.scanner, row) {
-		isKey := func(name string) bool { return colname.Same(m.Name(row), name) }
+		isKey := func(name string) bool { return colname.Finds(m.Name(row), name) }
 		if cell := m.Value(row); mayBeNumber(cell) && !slices.ContainsFunc(f.keys, isKey) && f.see(m.Name(row), cell) {
 			f.row = appendWithPoint(append(f.row, row[copied:m.From]...), cell)
 			copied = int(m.To)

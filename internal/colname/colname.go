@@ -10,6 +10,8 @@
 //
 // All users apply the rule in the same order: the very name comes first, and another spelling counts only if that is missing. So
 // a row that has both a and A has two columns.
+//
+// A name in an option, such as key or drop, is looked up and merges nothing. It finds a column more freely; see Finds.
 package colname
 
 import (
@@ -34,6 +36,35 @@ func Same[A, B text](a A, b B) bool {
 		y, j = next(b, j)
 	}
 	return x == y
+}
+
+// Finds reports whether a name that a user has given and that of a column match, in either order. They do if they are the Same, or
+// also differ in a "-" at either end or in a separator between digits: drop=q12 must not let Q1_2 through. It does not allocate.
+func Finds[A, B text](a A, b B) bool {
+	if len(a) == 0 || len(b) == 0 || (a[0] == '_') != (b[0] == '_') {
+		return false
+	}
+	x, i := nextLetter(a, 0)
+	y, j := nextLetter(b, 0)
+	if x == end { // it has only separators
+		return string(a) == string(b)
+	}
+	for x == y && x != end {
+		x, i = nextLetter(a, i)
+		y, j = nextLetter(b, j)
+	}
+	return x == y
+}
+
+// nextLetter is next without any separator.
+func nextLetter[T text](name T, from int) (rune, int) {
+	for {
+		r, i := next(name, from)
+		if r != '_' && r != '-' {
+			return r, i
+		}
+		from = i
+	}
 }
 
 // Key returns a text that two names share exactly if they are the same column.

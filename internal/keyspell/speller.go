@@ -178,14 +178,14 @@ func (w *Speller) Doubt(key []byte, format string) string {
 func (w *Speller) find(k Key, part int) *value {
 	name, v := w.Parts[part].Name, &w.values[part]
 	switch {
-	case v.name == nil && w.Shape == object && k.Column != "" && !colname.Same(k.Column, name):
+	case v.name == nil && w.Shape == object && k.Column != "" && !colname.Finds(k.Column, name):
 		return nil
 	case v.name != nil && w.Shape != object && k.IsOfRow: // the one column holds an object
 		return nil
 	case v.name == nil, string(v.name) == name, name == "" && w.Shape != object:
 		return v
 	}
-	isAlike := func(v value) bool { return colname.Same(v.name, name) }
+	isAlike := func(v value) bool { return colname.Finds(v.name, name) }
 	if i := slices.IndexFunc(w.values, isAlike); i >= 0 && !slices.ContainsFunc(w.values[i+1:], isAlike) {
 		return &w.values[i]
 	}

@@ -64,7 +64,7 @@ func (s Schema) TypeOf(column string) Type {
 	}
 	i := slices.IndexFunc(s.Row.Fields, func(f declared.Field) bool { return f.Name == column })
 	if i < 0 {
-		i = slices.IndexFunc(s.Row.Fields, func(f declared.Field) bool { return colname.Same(f.Name, column) })
+		i = slices.IndexFunc(s.Row.Fields, func(f declared.Field) bool { return colname.Finds(f.Name, column) })
 	}
 	if i < 0 {
 		return ""

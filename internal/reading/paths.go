@@ -16,7 +16,7 @@ func pathsOf(text string) []mapping.Path {
 	return paths
 }
 
-func isSameName(a, b string) bool { return colname.Same(a, b) }
+func isSameName(a, b string) bool { return colname.Finds(a, b) }
 
 // namesOf splits a path at all its dots, since a.b also finds a column that is called "a.b".
 func namesOf(p mapping.Path) []string { return strings.Split(p.String(), ".") }

@@ -37,7 +37,7 @@ func ParseConditions(texts []string) (list []Condition, err error) {
 // TestsForNull reports whether a condition deletes rows in which a field with this name is not null.
 func (r *Rules) TestsForNull(field string) bool {
 	return slices.ContainsFunc(r.DeleteWhen, func(c Condition) bool {
-		return c.IsNotNull && colname.Same(c.Path[len(c.Path)-1], field)
+		return c.IsNotNull && colname.Finds(c.Path[len(c.Path)-1], field)
 	})
 }
 

@@ -49,5 +49,5 @@ func SetTypedColumns(f *Findings, names []string) {
 func IsTypedColumn(f *Findings, name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.ContainsFunc(f.typedColumns, func(typed string) bool { return colname.Same(typed, name) })
+	return slices.ContainsFunc(f.typedColumns, func(typed string) bool { return colname.Finds(typed, name) })
 }

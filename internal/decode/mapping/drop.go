@@ -73,7 +73,7 @@ func CheckDrop(names []string, rules Rules) error {
 func (p Path) overlaps(other Path) bool { return p.beginsWith(other) || other.beginsWith(p) }
 
 func (p Path) beginsWith(prefix Path) bool {
-	return len(p) >= len(prefix) && slices.EqualFunc(p[:len(prefix)], prefix, func(a, b string) bool { return colname.Same(a, b) })
+	return len(p) >= len(prefix) && slices.EqualFunc(p[:len(prefix)], prefix, func(a, b string) bool { return colname.Finds(a, b) })
 }
 
 // NewDropper returns a Dropper for valid names. It gets what the rows have at the path value, and a name may begin
@@ -152,13 +152,13 @@ func (d *Dropper) follow(steps []*step, name []byte) (droppedBy *step) {
 	plain, isEncoded := bytes.CutSuffix(name, []byte(jsonvalue.BinarySuffix))
 	for _, s := range steps {
 		switch {
-		case colname.Same(name, s.whole), isEncoded && colname.Same(plain, s.whole):
+		case colname.Finds(name, s.whole), isEncoded && colname.Finds(plain, s.whole):
 			droppedBy = s
 			if !d.isMatched[s.index] {
 				d.isMatched[s.index] = true
 				d.findings.Add("", d.names[s.index])
 			}
-		case s.next != nil && colname.Same(name, s.first):
+		case s.next != nil && colname.Finds(name, s.first):
 			d.inner = append(d.inner, s.next)
 		}
 	}

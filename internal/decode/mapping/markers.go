@@ -85,4 +85,4 @@ func declares(t *declared.Type, p Path) bool {
 	return slices.ContainsFunc(t.Fields, func(f declared.Field) bool { return isAlike(f.Name, p[0]) && declares(&f.Type, p[1:]) })
 }
 
-func isAlike(a, b string) bool { return a == b || colname.Same(a, b) }
+func isAlike(a, b string) bool { return a == b || colname.Finds(a, b) }

@@ -168,7 +168,7 @@ func (f *finder) member(object []byte, members []jsonscan.Member, name string, i
 		f.name = f.name[:0]
 		written := jsonscan.Unquote(&f.name, object[m.NameFrom:m.NameTo])
 		is := func(written []byte) bool {
-			return string(written) == name || isLoose && colname.Same(written, name)
+			return string(written) == name || isLoose && colname.Finds(written, name)
 		}
 		plain, hasSuffix := bytes.CutSuffix(written, []byte(jsonvalue.BinarySuffix))
 		switch {

@@ -181,7 +181,7 @@ func (s *CSV) wantsSpaces() bool {
 func (s *CSV) hasWanted(r *record) bool {
 	var room []byte
 	for _, name := range s.Wanted {
-		if !slices.ContainsFunc(r.cells, func(c cell) bool { return colname.Same(bytes.TrimSpace(c.unescaped(&room)), name) }) {
+		if !slices.ContainsFunc(r.cells, func(c cell) bool { return colname.Finds(bytes.TrimSpace(c.unescaped(&room)), name) }) {
 			return false
 		}
 	}
