@@ -3,9 +3,7 @@ package ledgerfold_test
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -14,8 +12,7 @@ import (
 
 	pq "github.com/parquet-go/parquet-go"
 
-	"github.com/ledgerfold/ledgerfold"
-	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/scan"
 )
 
@@ -29,6 +26,7 @@ func (s spelledTopic) ingest(text string, options ...string) {
 }
 
 // wantTable publishes the topic, and compares the rows of its columns, without the metadata and the nulls.
+// It also leaves out the former spellings that fold=partial keeps in _rest.
 func (s spelledTopic) wantTable(want string, options ...scan.Option) {
 	s.t.Helper()
 	ctx := s.t.Context()
@@ -42,7 +40,7 @@ func (s spelledTopic) wantTable(want string, options ...scan.Option) {
 		for i := range int(batch.NumRows()) {
 			var cells []string
 			for c, column := range batch.Columns() {
-				if name := batch.ColumnName(c); column.IsValid(i) && (name[0] != '_' || name == "_rest") {
+				if name := batch.ColumnName(c); column.IsValid(i) && (name[0] != '_' || (name == "_rest" && s.Head().Settings.Fold != manifest.FoldPartial)) {
 					cells = append(cells, name+"="+column.ValueStr(i))
 				}
 			}
@@ -99,36 +97,25 @@ func TestASnapshotStoresARowWhoseNamesAreSpelledOtherwise(t *testing.T) {
 	s.wantTable("k=1,q=1,Q_2=2 k=2,Q_2=3")
 }
 
-// The merge of two spellings depends on the values before them, so it must not depend on where compactions and segments end.
-func TestPartialValuesMergeTheirSpellingsInOrder(t *testing.T) {
-	for seed := range tier.Depth(t, 30, 300) {
-		r, s := rand.New(rand.NewPCG(uint64(seed), 0)), spelledTopic{newAgingTopic(t, "fold=partial")}
-		want := map[string]any{}
-		for n := range 8 {
-			update := pickOne(r, []string{"a"}, []string{"A"}, []string{"a"}, []string{"A"}, []string{"b"}, []string{"a", "A"})
-			row := map[string]any{}
-			for _, name := range update {
-				row[name] = pickOne[any](r, float64(n), nil)
+func TestAPartialValueLosesNoSpelling(t *testing.T) {
+	s := spelledTopic{newAgingTopic(t, "publish=true", "fold=partial")}
+	s.ingest(`{"k":1,"q":1}`+"\n"+`{"k":1,"Q":5}`+"\n", "key=k")
+	s.wantTable("k=1,Q=5,q_2=1")
+}
+
+func TestARespelledHeaderReplacesAndClearsThePartialValue(t *testing.T) {
+	for layout, rows := range map[string]int{"layout=rows": 2, "layout=columns": 3000} { // a small segment has rows in any layout
+		s := spelledTopic{newAgingTopic(t, "publish=true", "fold=partial", layout)}
+		for i, header := range []string{"Full Name", "full_name", "full_name", "Full Name"} {
+			cell := []string{"a", "", "b", ""}[i]
+			lines, want := []string{"id," + header}, []string(nil)
+			for id := range rows {
+				lines = append(lines, fmt.Sprint(id, ",", cell))
+				want = append(want, strings.TrimSuffix(fmt.Sprintf("id=%d,Full_Name=%s", id, cell), ",Full_Name="))
 			}
-			if _, isKnown := want[update[0]]; !isKnown && len(update) == 1 {
-				maps.DeleteFunc(want, func(name string, _ any) bool { return strings.EqualFold(name, update[0]) })
-			}
-			maps.Copy(want, row)
-			value, err := json.Marshal(row)
-			s.Must(err)
-			s.Must(s.writer.Append(t.Context(), ledgerfold.Message{Key: []byte("k"), Value: value}))
-			if r.IntN(4) == 0 {
-				_, err = s.writer.Compact(t.Context())
-				s.Must(err)
-			}
-			for m, err := range s.writer.Latest(t.Context()) {
-				var got map[string]any
-				s.Must(err)
-				s.Must(json.Unmarshal(m.Value, &got))
-				if !maps.Equal(got, want) {
-					t.Fatalf("seed %d, message %d: got %s, want %v", seed, n, m.Value, want)
-				}
-			}
+			s.ingest(strings.Join(lines, "\n")+"\n", "format=csv", "key=id")
+			s.wantTable(strings.Join(want, " "), scan.Columns("id", "Full_Name"))
+			s.wantTable(strings.Join(want, " "))
 		}
 	}
 }

@@ -258,6 +258,7 @@ func (b *Builder) addMembers() {
 	for _, m := range b.members {
 		name, json := b.unquote(object[m.NameFrom:m.NameTo]), m.Value(object)
 		if i = b.schema.expected(name, i+1); json[0] == 'n' {
+			b.addNull(i, name)
 			continue
 		}
 		if i < 0 && b.schema.isClosed && b.hasNoColumn(name) {
@@ -266,6 +267,16 @@ func (b *Builder) addMembers() {
 			continue
 		}
 		b.addMember(i, name, json)
+	}
+}
+
+// addNull keeps later spellings of a member out of its column. i is the column that was made for its name, or -1.
+func (b *Builder) addNull(i int, name []byte) {
+	if i < 0 {
+		i = b.schema.respelled(name)
+	}
+	if i >= 0 && b.schema.takesFirstSpelling(i) && b.targets[i].to.len == b.rows {
+		b.targets[i].to.add(&null)
 	}
 }
 

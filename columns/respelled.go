@@ -3,7 +3,6 @@ package columns
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -43,10 +42,8 @@ func (s *Schema) respelled(name []byte) int {
 }
 
 // takesFirstSpelling reports whether column i takes the first of the spellings that a row has, so that the others are in _rest.
-// Under fold=partial, release 8874cbe and earlier have kept the old cell of a header that changed its case, behind the new one.
-func (s *Schema) takesFirstSpelling(i int, name []byte) bool {
-	return s.origins[i].hint.Kind == declared.Cell && strings.EqualFold(s.origins[i].member, string(name))
-}
+// That is so if inputs have declared it: none has had both spellings, so fold=partial has kept an old cell behind the new one.
+func (s *Schema) takesFirstSpelling(i int) bool { return s.origins[i].hint.Kind != declared.Any }
 
 // claims has the name of the member of the current row that fills each column. It is empty until the row has a respelled member.
 type claims [][]byte
@@ -57,7 +54,7 @@ func (c *claims) reset() { *c = (*c)[:0] }
 // another member claims that.
 func (c *claims) columnOf(s *Schema, row *splitter, members []jsonscan.Member, f *field) int {
 	i := s.columnOf(f)
-	if i < 0 || !f.isRespelled || s.takesFirstSpelling(i, f.name) {
+	if i < 0 || !f.isRespelled || s.takesFirstSpelling(i) {
 		return i
 	}
 	if len(*c) < len(s.columns) { // the row may have added columns since
@@ -101,7 +98,7 @@ func (s *Schema) WithOwnColumns(fields []string) Schema {
 	needsOtherName := func(name string) bool { return name != columnName(name) } // so "a b" does not take that of a_b
 	for _, name := range slices.Concat(slices.DeleteFunc(slices.Clone(fields), needsOtherName), fields) {
 		shared := s.respelled([]byte(name))
-		if all.exact([]byte(name)) >= 0 || isReserved(name) || (shared >= 0 && s.takesFirstSpelling(shared, []byte(name))) {
+		if all.exact([]byte(name)) >= 0 || isReserved(name) || (shared >= 0 && s.takesFirstSpelling(shared)) {
 			continue
 		}
 		var c Column

@@ -132,7 +132,7 @@ func (s *Selector) findRoutes(name string) (routes []route) {
 		}
 		isOwn := c.column == column
 		switch {
-		case isOwn && (f.isBase64 || s.schema.origins[column].member == name || s.schema.takesFirstSpelling(column, f.name)):
+		case isOwn && (f.isBase64 || s.schema.origins[column].member == name || s.schema.takesFirstSpelling(column)):
 			routes = append(routes, route{c, byName, f.isBase64})
 		case c.IsLoose && c.Matches(name) && (!isOwn || f.isRespelled):
 			routes = append(routes, route{c, byLooseName, false})
@@ -253,11 +253,9 @@ func (s *Selector) addValue(e *segments.Excerpt, row int) error {
 	object := s.splitter.json
 	for _, m := range members {
 		name, json := s.unquote(object[m.NameFrom:m.NameTo]), m.Value(object)
-		if json[0] == 'n' {
-			continue
-		}
 		for _, r := range s.routesOf(name) {
 			switch first := &r.to.member; {
+			case json[0] == 'n' && (r.match != byName || !s.schema.takesFirstSpelling(r.to.column)):
 			case first.json == nil, first.match == bySimilarName && r.match == byName:
 				*first = routedMember{r, name, json}
 			case max(first.match, r.match) == byLooseName && !bytes.Equal(first.name, name):
@@ -269,7 +267,7 @@ func (s *Selector) addValue(e *segments.Excerpt, row int) error {
 		switch {
 		case c == nil:
 			continue
-		case c.member.json == nil:
+		case c.member.json == nil, c.member.json[0] == 'n':
 			c.to.add(&null)
 		case !s.addJSON(c, c.member.json, c.member.isBase64):
 			return c.unfit(row, c.member.json)

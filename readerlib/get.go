@@ -61,8 +61,6 @@ type search struct {
 	digest segments.Digest
 	winner segments.Null[segments.Message] // of what was found so far
 	done   bool                            // no older message can change it
-
-	unmerged []segments.Message // before the winner, in order; they wait for the older ones
 }
 
 // searches look for several keys together.
@@ -95,9 +93,6 @@ func (s *snapshot) winners(ctx context.Context, v view, keys [][]byte) ([]segmen
 		if err != nil {
 			return nil, err
 		}
-	}
-	for _, q := range all.all {
-		q.finish(all.rule)
 	}
 	winners := make([]segments.Null[segments.Message], len(keys))
 	for i, key := range keys {
@@ -155,42 +150,21 @@ func (q *searches) read(ctx context.Context, h hits) error {
 			earlier[s].append(m.Clone(), q.rule)
 		}
 		for s, e := range earlier {
-			for _, m := range s.unmerged {
-				e.append(m, q.rule)
-			}
 			if s.winner.Valid {
 				e.append(s.winner.V, q.rule)
 			}
-			s.winner, s.unmerged, s.done = e.winner, e.unmerged, e.done
+			s.winner, s.done = e.winner, e.done
 		}
 	}
 }
 
 // append adds the message after those that were found so far.
 func (s *search) append(m segments.Message, rule fold.Rule) {
-	if rule.Ends(&m) {
-		s.done, s.unmerged = true, nil
-	}
-	switch {
-	case !s.winner.Valid:
-	case s.done || rule.CanApplyEarly(&s.winner.V, &m):
+	s.done = s.done || rule.Ends(&m)
+	if s.winner.Valid {
 		m = rule.Apply(s.winner.V, m)
-	default:
-		s.unmerged = append(s.unmerged, s.winner.V)
 	}
 	s.winner = segments.Some(m)
-}
-
-// finish merges the messages that have waited, once no older one can follow.
-func (s *search) finish(rule fold.Rule) {
-	if len(s.unmerged) == 0 {
-		return
-	}
-	held := s.unmerged[0]
-	for _, m := range append(s.unmerged[1:], s.winner.V) {
-		held = rule.Apply(held, m)
-	}
-	s.winner, s.unmerged = segments.Some(held), nil
 }
 
 // hit is the rows of one key that the view may have, block by block.

@@ -99,8 +99,8 @@ func Merged(held, next []byte) []byte { return partial.Merge(held, next) }
 
 // Apply returns what a key holds after the next message. It shares memory with the arguments.
 //
-// next may also be what several messages have come to, unless one of them Ends, or CanApplyEarly forbids it. So a search can go from
-// the newest message back.
+// next may also be what several messages have come to, unless one of them Ends. So a search can go from the
+// newest message back.
 func (r Rule) Apply(held, next segments.Message) segments.Message {
 	switch r.Next(RowOf(&held), RowOf(&next)) {
 	case Keep:
@@ -109,11 +109,6 @@ func (r Rule) Apply(held, next segments.Message) segments.Message {
 		next.Value = Merged(held.Value, next.Value)
 	}
 	return next
-}
-
-// CanApplyEarly reports whether Apply may combine two messages while earlier ones of their key are still unknown.
-func (r Rule) CanApplyEarly(held, next *segments.Message) bool {
-	return r.Next(RowOf(held), RowOf(next)) != Merge || partial.CanMergeEarly(held.Value, next.Value)
 }
 
 // Resets reports whether a message replaces whatever its key holds.

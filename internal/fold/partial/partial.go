@@ -22,10 +22,10 @@ const (
 // have. A member whose newer value is unavailable counts as one that it does not have. If the newer value
 // has all members, or one of the two is no object, it is the newer value as it is.
 //
-// A member that has only changed its spelling is the same member; see adoptSpellings.
+// Names count as they are spelled: a value need not have all members, so nothing tells whether two spellings are one member.
 //
-// Members keep their bytes; blanks between them are left out. Values must be merged from the oldest one on, except as
-// CanMergeEarly allows. The result may share the memory of newer.
+// Members keep their bytes; blanks between them are left out. Merge is associative as long as all
+// values are objects. The result may share the memory of newer.
 func Merge(older, newer []byte) []byte {
 	now, ok := membersOf(newer)
 	if !ok {
@@ -39,7 +39,6 @@ func Merge(older, newer []byte) []byte {
 	for _, m := range now {
 		has[string(m.name)] = !m.isUnavailable()
 	}
-	adoptSpellings(was, now, has)
 	stay := slices.DeleteFunc(was, func(m member) bool { return has[string(m.name)] })
 	if len(stay) == 0 {
 		return newer
@@ -96,22 +95,6 @@ func namesOf(members []member) map[string]bool {
 		names[string(m.name)] = true
 	}
 	return names
-}
-
-// CanMergeEarly reports whether two values can be merged before the ones that precede them are known. They cannot if they have two
-// spellings of a name: an earlier value may show that these are two members.
-func CanMergeEarly(older, newer []byte) bool {
-	was, _ := membersOf(older)
-	now, _ := membersOf(newer)
-	spellings := make(map[string][]byte, len(now)) // by key
-	for _, m := range slices.Concat(was, now) {
-		key := colname.Key(m.name)
-		if first, ok := spellings[key]; ok && !bytes.Equal(first, m.name) {
-			return false
-		}
-		spellings[key] = m.name
-	}
-	return true
 }
 
 // IsObject reports whether a value is a JSON object, which Merge merges.
