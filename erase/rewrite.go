@@ -7,6 +7,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/ledgerfold/ledgerfold/internal/primarykey"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -56,7 +57,6 @@ func (e *eraser) deletedKeys(ctx context.Context, found []*hit) (map[segments.Di
 	if e.m.Postgres == nil {
 		return nil, nil
 	}
-	isOfDatabase := !e.m.HasDoubt(manifest.DoubtRestored)
 	isDeleted, last := make(map[segments.Digest]bool), make(map[segments.Digest]segments.Position)
 	for _, h := range found {
 		file, err := e.topic.OpenSegment(ctx, h.segment())
@@ -70,7 +70,7 @@ func (e *eraser) deletedKeys(ctx context.Context, found []*hit) (map[segments.Di
 			digest := e.topic.Hasher().Digest(m.Key)
 			if at, isKnown := last[digest]; !isKnown || m.Position.After(at) {
 				last[digest] = m.Position
-				isDeleted[digest] = m.Kind == segments.KindTombstone && isOfDatabase
+				isDeleted[digest] = m.Producer.V == primarykey.Deleter || m.Producer.V == primarykey.Updater
 			}
 		}
 	}

@@ -110,19 +110,25 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 	return nil
 }
 
-// FormerTopics returns the topics that have the rows of a topic's Postgres table from before it was renamed. It reads nothing, and
-// knows none until an erasure has used the survey.
-func (s *Survey) FormerTopics(topic string) (names []string) {
+// TopicsOfSameTable returns the other topics of a topic's Postgres table: those that it had before it was renamed, and the ones
+// that follow it now. It reads nothing, and knows none until an erasure has used the survey.
+func (s *Survey) TopicsOfSameTable(topic string) (former, present []string) {
 	i := slices.Index(s.names, topic)
-	if i < 0 || s.tables[i] == nil || wasRenamed(s.tables[i]) {
-		return nil
+	if i < 0 || s.tables[i] == nil {
+		return nil, nil
 	}
+	own := s.tables[i]
 	for j, other := range s.tables {
-		if other != nil && wasRenamed(other) && other.System == s.tables[i].System && other.Slot == s.tables[i].Slot && other.Table.OID == s.tables[i].Table.OID {
-			names = append(names, s.names[j])
+		isOfSameTable := j != i && other != nil && other.System == own.System && other.Slot == own.Slot && other.Table.OID == own.Table.OID
+		switch {
+		case !isOfSameTable:
+		case wasRenamed(other):
+			former = append(former, s.names[j])
+		case wasRenamed(own):
+			present = append(present, s.names[j])
 		}
 	}
-	return names
+	return former, present
 }
 
 func wasRenamed(cursor *manifest.Postgres) bool {

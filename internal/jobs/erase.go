@@ -34,12 +34,27 @@ type Erased struct {
 	Table *Published `json:"table,omitempty"` // the Delta table in the store, if it was purged
 
 	KeyForm string `json:"-"` // how the topic writes its keys if they have several columns, or ""
+
+	keys []typedKey // with those that it has followed
 }
 
 // Erase removes all messages of some keys from every place that has data of a topic. If the error is nil,
 // and this is no dry run, none of them has the keys. With erase.ErrHeld, the result says what is left.
-func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o EraseOptions) (r Erased, err error) {
+func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o EraseOptions) (Erased, error) {
 	ctx = file.WithReserve(ctx)
+	o.Survey = cmp.Or(o.Survey, new(erase.Survey))
+	r, err := j.eraseInTopic(ctx, t, keys, o)
+	if err == nil {
+		err = j.eraseInTopicsOfSameTable(ctx, t, o, &r)
+	}
+	if err == nil && r.State == erase.Waiting {
+		err = fmt.Errorf("erase keys of %q: %w", t.Name(), erase.ErrHeld)
+	}
+	return r, err
+}
+
+// eraseInTopic is Erase for one topic and its places. What is left is no error.
+func (j *Runner) eraseInTopic(ctx context.Context, t *manifest.Topic, keys [][]byte, o EraseOptions) (r Erased, err error) {
 	s, done, err := j.eraseSettings(ctx, t, o.Survey)
 	if err != nil {
 		return r, err
@@ -50,7 +65,7 @@ func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o 
 	if err != nil {
 		return r, err
 	}
-	r.KeyForm = speller.compositeForm()
+	r.KeyForm, r.keys = speller.compositeForm(), typed
 	if o.ChecksForm {
 		if err := speller.checkForm(ctx, typed); err != nil {
 			return r, err
@@ -99,13 +114,6 @@ func (j *Runner) Erase(ctx context.Context, t *manifest.Topic, keys [][]byte, o 
 	}
 	if otherKeys != nil {
 		hold(&r.Result, o.DryRun, *otherKeys)
-	}
-	o.Survey = s.Survey
-	if err := j.eraseInFormerTopics(ctx, t, keys, o, &r.Result); err != nil {
-		return r, err
-	}
-	if r.State == erase.Waiting {
-		return r, fmt.Errorf("erase keys of %q: %w", t.Name(), erase.ErrHeld)
 	}
 	return r, nil
 }

@@ -68,7 +68,7 @@ func (s *speller) spell(ctx context.Context, keys [][]byte, o EraseOptions) (all
 	for _, key := range keys {
 		all = append(all, s.key(key))
 	}
-	if err := s.choose(ctx, all); err != nil || !s.hasEvents {
+	if err := s.choose(ctx, all); err != nil {
 		return all, err
 	}
 	s.linked, err = s.followMoves(ctx, all)

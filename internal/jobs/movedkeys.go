@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/primarykey"
-	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -16,11 +15,13 @@ import (
 //
 //	a re-keying, or an UPDATE of a key in Postgres   they share an entry, and the delete has a producer of package primarykey
 //	the same UPDATE through Debezium                 they share a change id
+//	one that moves the row to another partition      they follow each other in one transaction
 //	that of another database                         a header names the other key, or they share an entry
 //
-// An erasure removes all messages of a key. So it follows a move only if that cannot hit another row, and names the other keys.
+// Moves link the lives of keys (see keyLog), and the lives that are linked are one row. An erasure removes all messages of a key. So it
+// follows a move only if that cannot hit another row, and names all other keys that the rows have had.
 
-// evidence says how a move is known.
+// evidence says how a move is known, from the strongest to the weakest.
 type evidence int
 
 const (
@@ -29,45 +30,20 @@ const (
 	byHint                     // it may not be a move, or the key may be spelled otherwise
 )
 
-// move links a key that is erased to another one.
+// move links a life to another key.
 type move struct {
 	evidence
-	known, other string
-	at           segments.Position // the entry of the half under the known key
+	from  life
+	other string
+	at    segments.Position // of the half under the other key; segments.None if that is unknown
 }
 
-// keyLog is what the log has of one key.
-type keyLog struct {
-	lives  []segments.Position // the entries at which a row has got the key
-	halves []segments.Message  // its deletes and inserts, without their values
+// moveGraph has the moves of the keys that were searched so far, and the logs of the keys at both their ends.
+type moveGraph struct {
+	logs  map[string]*keyLog
+	moves map[string][]move
 
-	isDeleted bool
-	deletedIn segments.Position // with fold=partial, a delete and a value in one entry are an update
-	newest    segments.ChangeID
-}
-
-func (l *keyLog) add(m *segments.Message) {
-	if m.Change != (segments.ChangeID{}) {
-		if m.Change.Compare(l.newest) <= 0 {
-			return // it was sent again
-		}
-		l.newest = m.Change
-	}
-	entry, deletes := m.Position.EntryPosition(), m.Kind == segments.KindTombstone
-	isInsert := !deletes && l.isDeleted && l.deletedIn != entry
-	if len(l.lives) == 0 || isInsert {
-		l.lives = append(l.lives, entry)
-	}
-	// Under a key that was deleted before the log begins, the first message can be an insert, too.
-	if len(l.halves) == 0 || isInsert || deletes {
-		half := m.Clone()
-		half.Value = nil
-		l.halves = append(l.halves, half)
-	}
-	if deletes && !l.isDeleted {
-		l.deletedIn = entry
-	}
-	l.isDeleted = deletes
+	hasGaps bool // the log is known to lack changes
 }
 
 // followMoves adds to each key the other keys that its row has had. It returns those that may also belong to other rows.
@@ -78,71 +54,125 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) (left []stri
 			owners[string(key)] = i
 		}
 	}
-	logs := make(map[string]*keyLog)
-	next := slices.Sorted(maps.Keys(owners))
-	if err := s.readLogs(ctx, logs, next); err != nil {
-		return nil, err
-	}
-	for len(next) > 0 {
-		moves, err := s.findMoves(ctx, logs, next)
+	g := &moveGraph{logs: make(map[string]*keyLog), moves: make(map[string][]move), hasGaps: s.hasGaps()}
+	for {
+		erased := slices.Sorted(maps.Keys(owners))
+		reached, err := s.explore(ctx, g, erased)
 		if err != nil {
 			return nil, err
 		}
-		others := make([]string, len(moves))
-		for i, m := range moves {
-			others[i] = m.other
+		isErased := func(key string) bool {
+			_, is := owners[key]
+			return is
 		}
-		if err := s.readLogs(ctx, logs, others); err != nil {
+		for _, key := range erased {
+			for _, m := range g.moves[key] {
+				if !isErased(m.other) && g.isSafe(m) {
+					owner := owners[key]
+					owners[m.other] = owner
+					keys[owner].meanings = append(keys[owner].meanings, []byte(m.other))
+				}
+			}
+		}
+		if len(owners) == len(erased) {
+			return slices.DeleteFunc(reached, isErased), nil
+		}
+	}
+}
+
+func (s *speller) hasGaps() bool {
+	hasSuspectHistory := s.historyNewest != nil && len(s.historyNewest.Doubts) > 0
+	return hasSuspectHistory || len(s.newest.Doubts) > 0 || len(s.newest.LatentGaps) > 0
+}
+
+// explore extends the graph until it has all rows of some keys, and returns the sorted keys that these rows have had.
+func (s *speller) explore(ctx context.Context, g *moveGraph, keys []string) (reached []string, _ error) {
+	if err := s.readLogs(ctx, g.logs, keys); err != nil {
+		return nil, err
+	}
+	for {
+		reached = reached[:0]
+		for l := range g.reach(g.livesOf(keys...), byHint) {
+			reached = append(reached, l.key)
+		}
+		slices.Sort(reached)
+		reached = slices.Compact(reached)
+		unsearched := slices.DeleteFunc(slices.Clone(reached), func(key string) bool { return g.moves[key] != nil })
+		if len(unsearched) == 0 {
+			return reached, nil
+		}
+		moves, err := s.findMoves(ctx, g.logs, unsearched)
+		if err != nil {
 			return nil, err
 		}
-		next = nil
+		for _, key := range unsearched {
+			g.moves[key] = []move{}
+		}
+		var others []string
 		for _, m := range moves {
-			if _, isKnown := owners[m.other]; isKnown || len(logs[m.other].lives) == 0 {
-				continue
-			}
-			if !m.isSafe(logs[m.known], logs[m.other]) {
-				left = append(left, m.other)
-				continue
-			}
-			owner := owners[m.known]
-			owners[m.other] = owner
-			keys[owner].meanings = append(keys[owner].meanings, []byte(m.other))
-			next = append(next, m.other)
+			g.moves[m.from.key] = append(g.moves[m.from.key], m)
+			others = append(others, m.other)
+		}
+		if err := s.readLogs(ctx, g.logs, others); err != nil {
+			return nil, err
 		}
 	}
-	slices.Sort(left)
-	return slices.DeleteFunc(slices.Compact(left), func(key string) bool {
-		_, isFollowed := owners[key]
-		return isFollowed
-	}), nil
 }
 
-// isSafe reports whether all messages of the other key are of the row that is erased.
-func (m move) isSafe(known, other *keyLog) bool {
-	switch m.evidence {
-	case byRekeying:
-		return !other.lives[len(other.lives)-1].After(m.at)
-	case byUpdate:
-		return len(known.lives) == 1 && len(other.lives) == 1
-	}
-	return false
-}
-
-// readLogs adds the logs of the keys that are not there yet. It uses the key indexes.
-func (s *speller) readLogs(ctx context.Context, logs map[string]*keyLog, keys []string) error {
-	var digests []segments.Digest
+func (g *moveGraph) livesOf(keys ...string) (lives []life) {
 	for _, key := range keys {
-		if logs[key] == nil {
-			logs[key] = new(keyLog)
-			digests = append(digests, s.topic.Hasher().Digest([]byte(key)))
+		for number := range g.logs[key].starts {
+			lives = append(lives, life{key, number})
 		}
 	}
-	if len(digests) == 0 {
+	return lives
+}
+
+// targets returns the lives that a move may lead to. The half of a resent move leads nowhere, since its first copy counts.
+func (g *moveGraph) targets(m move) []life {
+	log := g.logs[m.other]
+	if m.at.IsNone() || log.isUnsure {
+		return g.livesOf(m.other)
+	}
+	i, isThere := slices.BinarySearchFunc(log.messages, m.at, func(half loggedMessage, at segments.Position) int { return half.Position.Compare(at) })
+	if !isThere {
 		return nil
 	}
-	slices.SortFunc(digests, segments.Digest.Compare)
-	read := func(file *segments.File) iter.Seq2[segments.Message, error] { return file.MessagesOf(ctx, digests) }
-	return s.eachLogged(ctx, read, func(m *segments.Message) { logs[string(m.Key)].add(m) })
+	return []life{log.messages[i].life}
+}
+
+// reach returns some lives, and all that moves with at least some evidence link to them.
+func (g *moveGraph) reach(lives []life, weakest evidence) map[life]bool {
+	reached := make(map[life]bool)
+	for len(lives) > 0 {
+		l := lives[0]
+		lives = lives[1:]
+		if reached[l] {
+			continue
+		}
+		reached[l] = true
+		for _, m := range g.moves[l.key] {
+			if m.evidence <= weakest && (m.from == l || g.logs[l.key].isUnsure) {
+				lives = append(lives, g.targets(m)...)
+			}
+		}
+	}
+	return reached
+}
+
+// isSafe reports whether all messages of the other key are of the row that is erased. A gap in the log can hide that a key was deleted and
+// given to another row, and may have been acknowledged since. So an update never leads to a row that the topic still shows.
+func (g *moveGraph) isSafe(m move) bool {
+	known, other := g.logs[m.from.key], g.logs[m.other]
+	switch m.evidence {
+	case byRekeying:
+		return !other.isUnsure && !other.starts[len(other.starts)-1].After(m.at.EntryPosition())
+	case byUpdate:
+		row := g.reach([]life{m.from}, byUpdate)
+		hasOtherRows := slices.ContainsFunc(g.livesOf(m.from.key, m.other), func(l life) bool { return !row[l] })
+		return other.isDeleted && !hasOtherRows && !known.isUnsure && !other.isUnsure && !g.hasGaps
+	}
+	return false
 }
 
 // The headers in which Debezium names the other key of a move.
@@ -150,133 +180,70 @@ var otherKeyHeaders = []string{"__debezium.oldkey", "__debezium.newkey"}
 
 // findMoves returns the moves from and to some keys. If there can be any, it reads the headers of the whole log.
 func (s *speller) findMoves(ctx context.Context, logs map[string]*keyLog, keys []string) (moves []move, _ error) {
-	byID, byEntry := make(map[segments.ChangeID][]*segments.Message), make(map[segments.Position]*segments.Message)
+	cursor := s.newest.Postgres
+	hasPartitions := cursor != nil && !slices.Equal(cursor.Table.PartOIDs, []uint32{cursor.Table.OID})
+	byID, byPosition := make(map[segments.ChangeID][]*loggedMessage), make(map[segments.Position]*loggedMessage)
 	for _, key := range keys {
-		for i := range logs[key].halves {
-			half := &logs[key].halves[i]
-			if half.BatchSize == 2 {
-				byEntry[half.Position.EntryPosition()] = half
+		for i := range logs[key].messages {
+			half := &logs[key].messages[i]
+			if (half.BatchSize == 2 && s.hasEvents) || hasPartitions {
+				byPosition[half.Position] = half
 			}
-			if half.Change != (segments.ChangeID{}) {
+			if hasID(&half.Message) {
 				byID[half.Change] = append(byID[half.Change], half)
-				continue
-			}
-			for _, p := range half.Properties {
-				if slices.Contains(otherKeyHeaders, p.Key) {
-					for _, other := range s.key(p.Value).meanings {
-						moves = append(moves, move{byHint, key, string(other), half.Position.EntryPosition()})
-					}
-				}
+			} else {
+				moves = append(moves, s.movesInHeaders(half)...)
 			}
 		}
 	}
-	if len(byID)+len(byEntry) == 0 {
+	if len(byID)+len(byPosition) == 0 {
 		return moves, nil
 	}
-	link := func(how evidence, half, m *segments.Message) {
-		if m.Key != nil && m.Kind != half.Kind && string(m.Key) != string(half.Key) {
-			moves = append(moves, move{how, string(half.Key), string(m.Key), half.Position.EntryPosition()})
+	link := func(how evidence, half *loggedMessage, m *segments.Message) {
+		if half != nil && m.Key != nil && m.Kind != half.Kind && string(m.Key) != half.life.key {
+			moves = append(moves, move{how, half.life, string(m.Key), m.Position})
 		}
 	}
+	var deleted segments.Message // the last message if that was a delete, else without a key
 	read := func(file *segments.File) iter.Seq2[segments.Message, error] { return headersOf(ctx, file) }
 	err := s.eachLogged(ctx, read, func(m *segments.Message) {
 		for _, half := range byID[m.Change] {
 			link(byUpdate, half, m)
 		}
-		half := byEntry[m.Position.EntryPosition()]
-		if half == nil {
-			return
+		if how, isMove := evidenceOfNeighbours(&deleted, m, hasPartitions); isMove {
+			link(how, byPosition[deleted.Position], m)
+			link(how, byPosition[m.Position], &deleted)
 		}
-		first, second := half, m
-		if m.Position.Before(half.Position) {
-			first, second = m, half
-		}
-		switch {
-		case first.Kind != segments.KindTombstone:
-		case first.Producer.V == primarykey.Mover:
-			link(byRekeying, half, m)
-		case first.Producer.V == primarykey.Updater:
-			link(byUpdate, half, m)
-		case first.Change == (segments.ChangeID{}) && first.EventTime == second.EventTime:
-			link(byHint, half, m)
+		deleted = segments.Message{}
+		if m.Kind == segments.KindTombstone {
+			deleted = m.Clone()
 		}
 	})
 	return moves, err
 }
 
-func headersOf(ctx context.Context, file *segments.File) iter.Seq2[segments.Message, error] {
-	return func(yield func(segments.Message, error) bool) {
-		for rows, err := range file.ScanAll(ctx, segments.Headers) {
-			if err != nil {
-				yield(segments.Message{}, err)
-				return
-			}
-			for i := range rows.Len() {
-				if !yield(rows.Message(i), nil) {
-					return
-				}
+func (s *speller) movesInHeaders(half *loggedMessage) (moves []move) {
+	for _, p := range half.Properties {
+		if slices.Contains(otherKeyHeaders, p.Key) {
+			for _, other := range s.key(p.Value).meanings {
+				moves = append(moves, move{byHint, half.life, string(other), segments.None})
 			}
 		}
 	}
+	return moves
 }
 
-// readSegment yields some messages of a segment, in order.
-type readSegment func(*segments.File) iter.Seq2[segments.Message, error]
-
-// eachLogged calls do with the messages that read finds in the log, in order. The history supplies those that were trimmed, or
-// else the compacted segments.
-func (s *speller) eachLogged(ctx context.Context, read readSegment, do func(*segments.Message)) (err error) {
-	trimmed, last := segments.Range{After: segments.None, Through: s.newest.RetainedAfter}, segments.None
-	ifTrimmed := func(m *segments.Message) {
-		if trimmed.Contains(m.Position) {
-			last = m.Position
-			do(m)
-		}
-	}
+// evidenceOfNeighbours tells whether a delete and the message after it may be a move. Postgres sends an update that moves a row
+// to another partition as an ordinary delete and insert.
+func evidenceOfNeighbours(deleted, next *segments.Message, hasPartitions bool) (_ evidence, isMove bool) {
+	isPair := deleted.BatchSize == 2 && deleted.Position.EntryPosition() == next.Position.EntryPosition()
 	switch {
-	case trimmed.IsEmpty():
-	case s.history != nil:
-		err = s.ofHistory().eachLogged(ctx, read, ifTrimmed)
-	default:
-		err = s.eachMessage(ctx, s.newest.Compacted(ctx, trimmed), read, ifTrimmed)
+	case deleted.Key == nil:
+		return 0, false
+	case isPair && deleted.Producer.V == primarykey.Mover:
+		return byRekeying, true
+	case isPair && deleted.Producer.V == primarykey.Updater:
+		return byUpdate, true
 	}
-	if err != nil {
-		return err
-	}
-	return s.eachMessage(ctx, s.newest.Originals(ctx, manifest.All), read, func(m *segments.Message) {
-		if m.Position.After(last) {
-			do(m)
-		}
-	})
-}
-
-// eachMessage calls do with the messages that read finds in some segments.
-func (s *speller) eachMessage(ctx context.Context, list iter.Seq2[*manifest.Segment, error], read readSegment, do func(*segments.Message)) error {
-	search := func(segment *manifest.Segment) error {
-		file, err := s.topic.OpenSegment(ctx, segment)
-		if err != nil {
-			return err
-		}
-		for m, err := range read(file) {
-			if err != nil {
-				return err
-			}
-			do(&m)
-		}
-		return nil
-	}
-	for segment, err := range list {
-		if err != nil {
-			return err
-		}
-		if segment.Object == "" {
-			continue
-		}
-		if err := search(segment); isUnreadable(err) {
-			s.log.Warn("a segment cannot be searched for earlier keys of the rows", "topic", s.topic.Name(), "err", err)
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
+	return byHint, (isPair || hasPartitions) && !hasID(deleted) && deleted.EventTime == next.EventTime
 }

@@ -1,9 +1,11 @@
 package jobs
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/erase"
@@ -37,16 +39,14 @@ func findOtherKeys(ctx context.Context, t *manifest.Topic, keys []typedKey, link
 	case len(linked) == 0:
 		return nil, nil
 	}
-	const mostNamed = 20
 	named := []string{"KEY"}
 	if len(keys) == 1 {
 		named[0] = string(keys[0].text)
 	}
 	return &erase.Held{
-		By: byOtherKey,
-		Reason: fmt.Sprintf("updates link the rows to %d other keys, which may also have belonged to other rows; leave out those that must stay",
-			len(linked)),
-		Command: eraseBoth(t, append(named, linked[:min(len(linked), mostNamed)]...)...),
+		By:      byOtherKey,
+		Reason:  "updates link the rows to other keys, which may also have belonged to other rows; leave out those that must stay",
+		Command: eraseBoth(t, append(named, linked...)...),
 	}, nil
 }
 
@@ -81,12 +81,16 @@ func findRecordedOtherKeys(ctx context.Context, t *manifest.Topic, keys [][]byte
 	return nil, nil
 }
 
-func eraseBoth(t *manifest.Topic, keys ...string) string {
+func eraseCommand[Key string | []byte](t *manifest.Topic, keys ...Key) string {
 	words := []string{"compact erase", shell.Quote(t.Name())}
 	for _, key := range keys {
-		words = append(words, "--key", shell.Quote(key))
+		words = append(words, "--key", shell.Quote(string(key)))
 	}
-	return strings.Join(append(words, "--both-keys"), " ")
+	return strings.Join(words, " ")
+}
+
+func eraseBoth(t *manifest.Topic, keys ...string) string {
+	return eraseCommand(t, keys...) + " --both-keys"
 }
 
 // hold makes a result incomplete.
@@ -101,44 +105,53 @@ func hold(r *erase.Result, isDryRun bool, held ...erase.Held) {
 	}
 }
 
-// eraseInFormerTopics repeats an erasure in the topics that have the rows of a Postgres table from before it was renamed.
-func (j *Runner) eraseInFormerTopics(ctx context.Context, t *manifest.Topic, keys [][]byte, o EraseOptions, r *erase.Result) error {
-	o.ChecksForm = false
-	for _, name := range o.Survey.FormerTopics(t.Name()) {
-		former, err := t.Sibling(ctx, name)
+// eraseInTopicsOfSameTable repeats an erasure in the topics that have the rows of a Postgres table from before it was renamed. A topic
+// that follows the table now is only named, since its rows are current.
+func (j *Runner) eraseInTopicsOfSameTable(ctx context.Context, t *manifest.Topic, o EraseOptions, r *Erased) error {
+	former, present := o.Survey.TopicsOfSameTable(t.Name())
+	isDryRun := o.DryRun
+	o.ChecksForm, o.List = false, nil
+	for _, name := range slices.Concat(former, present) {
+		other, err := t.Sibling(ctx, name)
 		if err != nil {
 			return err
 		}
-		there, err := j.Erase(ctx, former, keys, o)
-		if err != nil && !errors.Is(err, erase.ErrHeld) {
+		isPresent := slices.Contains(present, name)
+		o.DryRun = isDryRun || isPresent
+		keys := meaningsOf(r.keys)
+		there, err := j.eraseInTopic(ctx, other, keys, o)
+		if err != nil {
 			return err
 		}
-		for i := range there.Held {
-			if there.Held[i].Place == "" {
-				there.Held[i].Place = name
-			}
+		if isPresent && there.Messages > 0 {
+			found := slices.DeleteFunc(keys, func(key []byte) bool { return containsKey(there.NotFound, key) })
+			hold(&r.Result, isDryRun, erase.Held{By: byOtherKey, Place: name, Reason: "it has the table under its new name", Command: eraseCommand(other, found...)})
 		}
-		if there.Messages > 0 {
-			r.Places = append(r.Places, erase.Held{By: "former_topic", Place: name})
+		if !isPresent {
+			r.addFormer(name, there, isDryRun)
 		}
-		if r.State == erase.NothingToDo {
-			r.State = there.State
-		}
-		r.NotFound = intersect(r.NotFound, there.NotFound)
-		hold(r, o.DryRun, there.Held...)
 	}
 	return nil
 }
 
-func intersect(keys, others [][]byte) (both [][]byte) {
-	isOther := make(map[string]bool)
-	for _, key := range others {
-		isOther[string(key)] = true
+func (r *Erased) addFormer(name string, there Erased, isDryRun bool) {
+	for i := range there.Held {
+		there.Held[i].Place = cmp.Or(there.Held[i].Place, name)
 	}
-	for _, key := range keys {
-		if isOther[string(key)] {
-			both = append(both, key)
-		}
+	if there.Messages > 0 {
+		r.Places = append(r.Places, erase.Held{By: "former_topic", Place: name})
 	}
-	return both
+	if r.State == erase.NothingToDo {
+		r.State = there.State
+	}
+	r.NotFound = slices.DeleteFunc(r.NotFound, func(text []byte) bool {
+		i := slices.IndexFunc(r.keys, func(k typedKey) bool { return bytes.Equal(k.text, text) })
+		return slices.ContainsFunc(r.keys[i].meanings, func(key []byte) bool { return !containsKey(there.NotFound, key) })
+	})
+	r.keys = append(r.keys, there.keys...) // an even earlier topic may have the keys that were followed there
+	hold(&r.Result, isDryRun, there.Held...)
+}
+
+func containsKey(keys [][]byte, key []byte) bool {
+	return slices.ContainsFunc(keys, func(other []byte) bool { return bytes.Equal(other, key) })
 }

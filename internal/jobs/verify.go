@@ -142,7 +142,14 @@ func (j *Runner) checkErased(ctx context.Context, t *manifest.Topic, m *manifest
 	}
 	defer done()
 	p, err := erase.CheckWith(ctx, t, m, s)
-	if err == nil && p != nil && len(p.Held) > 0 {
+	if err != nil || p == nil {
+		return p, err
+	}
+	otherKeys, err := findRecordedOtherKeys(ctx, t, nil)
+	if otherKeys != nil {
+		p.Held = append(p.Held, *otherKeys)
+	}
+	if err == nil && len(p.Held) > 0 {
 		err = fmt.Errorf("verify %q: %w", t.Name(), erase.ErrHeld)
 	}
 	return p, err

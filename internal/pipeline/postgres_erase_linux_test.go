@@ -44,6 +44,43 @@ func TestAnErasureFollowsARowOfPostgres(t *testing.T) {
 			d.equal("what is left", d.erases("t", jobs.EraseOptions{BothKeys: true}, "1", "2"), "")
 			d.hasHistory("public.t", "9=9")
 		},
+		"a gap hides that the new key has another row now": func(d *database) {
+			begin(d, "update t set id = 2 where id = 1")
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			d.sql("delete from t where id = 2", "insert into t values (2, 5)")
+			d.sync("")
+			d.equal("what is left", d.erases("t", jobs.EraseOptions{}, "1"), "compact erase public.t --key 1 --key 2 --both-keys")
+			d.has("public.t", "2=5 9=9")
+		},
+		"an erased row of a detached partition stays erased": func(d *database) {
+			d.sql("create table t (id int primary key, n int) partition by list (id); create table a partition of t for values in (1); " +
+				"create table b partition of t default; insert into t values (1, 1), (9, 9); create publication lake for table t")
+			d.sync("")
+			d.sql("alter table t detach partition a")
+			d.sync("")
+			d.erases("t", jobs.EraseOptions{}, "1")
+			d.sql("alter table t attach partition a for values in (1)")
+			d.sync("")
+			d.has("public.t", "9=9")
+		},
+		"the topics of a renamed table": func(d *database) {
+			begin(d, "alter table t rename to u")
+			d.sql("update u set id = 2 where id = 1")
+			d.sync("")
+			d.equal("what is left of 2", d.erases("u", jobs.EraseOptions{}, "2"), "")
+			d.has("public.t", "9=9")
+			d.equal("what is left of 9", d.erases("t", jobs.EraseOptions{}, "9"), "compact erase public.u --key 9")
+			d.has("public.u", "9=9")
+		},
+		"a move to another partition is named": func(d *database) {
+			d.sql("create table t (id int primary key, n int) partition by list (id); create table a partition of t for values in (1); " +
+				"create table b partition of t default; insert into t values (1, 1), (9, 9); create publication lake for table t")
+			d.sync("")
+			d.sql("update t set id = 2 where id = 1")
+			d.sync("")
+			d.equal("what is left of 9", d.erases("t", jobs.EraseOptions{}, "9"), "")
+			d.equal("what is left of 2", d.erases("t", jobs.EraseOptions{}, "2"), "compact erase public.t --key 2 --key 1 --both-keys")
+		},
 		"a deleted key comes back during a gap": func(d *database) {
 			begin(d, "delete from t where id = 1")
 			d.erases("t", jobs.EraseOptions{}, "1", "9")
@@ -62,7 +99,7 @@ func TestAnErasureFollowsARowOfPostgres(t *testing.T) {
 	}
 	for _, key := range []string{"1", "2", "3"} {
 		cases["from its key "+key] = func(d *database) {
-			begin(d, "update t set id = 2 where id = 1", "update t set id = 3, n = 3 where id = 2")
+			begin(d, "update t set id = 2 where id = 1", "update t set id = 3, n = 3 where id = 2", "delete from t where id = 3")
 			d.equal("what is left", d.erases("t", jobs.EraseOptions{}, key), "")
 			d.has("public.t", "9=9")
 			d.hasHistory("public.t", "9=9")

@@ -19,6 +19,10 @@ const Mover = "ledgerfold.rekey"
 // Updater is Mover for a single row whose key the database has updated.
 const Updater = "ledgerfold.update"
 
+// Deleter is the producer of a delete that Postgres has sent for a row that no longer exists. Other deletes may stand for a row that has
+// only left the table for a while.
+const Deleter = "ledgerfold.delete"
+
 // Conversion gives stored rows the key that the first event after a change has. It knows three ways to a new key column:
 //
 //   - The row has the column. That is all it takes if the key has more, fewer or other columns.

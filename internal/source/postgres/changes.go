@@ -139,7 +139,7 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 	if !hasNew {
 		r.key = l.appendKey(r.key[:0], c.Old)
 		r.checkFilled(r.key, nil)
-		return r.add(ctx, r.key, nil, nil)
+		return r.addDelete(ctx, r.key)
 	}
 	r.key = l.appendKey(r.key[:0], c.New)
 	var oldKey []byte

@@ -181,6 +181,15 @@ func (r *importer) add(ctx context.Context, key, value []byte, omission *format.
 	return r.take(ctx, append(r.messages[:0], r.messageOf(key, value)), omission)
 }
 
+// addDelete adds a delete of the stream. One under a row filter may stand for an update that hides the row.
+func (r *importer) addDelete(ctx context.Context, key []byte) error {
+	m := r.messageOf(key, nil)
+	if !r.definition.HasFilter() {
+		m.Producer = segments.Some(primarykey.Deleter)
+	}
+	return r.take(ctx, append(r.messages[:0], m), nil)
+}
+
 // addMove adds an update that gives a row the key r.key. As in a re-keying, the delete of the old key and the value share an entry,
 // by which an erasure follows the row.
 func (r *importer) addMove(ctx context.Context, oldKey []byte, omission *format.Omission) error {

@@ -1,6 +1,7 @@
 package changes_test
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -34,13 +35,15 @@ type wideTable struct {
 
 	rows    map[int]wideRow
 	written map[int]wideRow // by N
+	persons map[int]int     // by N, the N of the insert that has made the row
 	events  []sentEvent
 
 	millis, lsn int
 }
 
-func newWideTable(r *rand.Rand, truncates bool) *wideTable {
-	d := &wideTable{rand: r, keys: 3 + r.IntN(3), truncates: truncates, rows: map[int]wideRow{}, written: map[int]wideRow{}, millis: 1e12}
+func newWideTable(r *rand.Rand, truncates bool, keys int) *wideTable {
+	d := &wideTable{rand: r, keys: keys, truncates: truncates, rows: map[int]wideRow{}, written: map[int]wideRow{}, millis: 1e12}
+	d.persons = map[int]int{}
 	if r.IntN(2) == 0 {
 		d.insert(1)
 		d.insert(2)
@@ -81,7 +84,9 @@ func (d *wideTable) change() {
 
 // write stores a row under a new number.
 func (d *wideTable) write(r wideRow) wideRow {
+	before := r.N
 	r.N = len(d.written) + 1
+	d.persons[r.N] = cmp.Or(d.persons[before], r.N)
 	d.rows[r.ID], d.written[r.N] = r, r
 	return r
 }

@@ -47,7 +47,7 @@ func TestEachStoredRowIsRightOrMarked(t *testing.T) {
 func checkStream(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 61))
 	partitions, restarts, hasHeaders := 1+r.IntN(2)*(1+r.IntN(2)), r.IntN(3), r.IntN(2) == 0
-	database := newWideTable(r, partitions == 1)
+	database := newWideTable(r, partitions == 1, 3+r.IntN(3))
 	var lines []string
 	for _, e := range interleaved(r, withRestarts(r, database.events, restarts), partitions) {
 		lines = append(lines, e.line(hasHeaders))
@@ -58,6 +58,9 @@ func checkStream(t *testing.T, seed uint64) {
 		settings = append(settings, "segment_bytes=1024")
 	}
 	trims := r.IntN(5) == 0
+	if seed%4 == 0 && rule != "order=event_time" { // under that order, a resent row would come back
+		settings = append(settings, "tombstone_retention=0s")
+	}
 
 	c := newReplica(t, database, settings)
 	c.tell("%d partitions, %d restarts, %v", partitions, restarts, settings)

@@ -219,9 +219,14 @@ func (t *Table) HasPart(oid uint32) bool {
 	return oid == t.OID || slices.ContainsFunc(t.Parts, func(p Part) bool { return p.OID == oid })
 }
 
+// HasFilter reports whether the publication leaves some rows out.
+func (t *Table) HasFilter() bool {
+	return slices.ContainsFunc(t.Parts, func(p Part) bool { return p.Filter != "true" })
+}
+
 // Filter returns the condition for the published rows of From.
 func (t *Table) Filter() string {
-	if !slices.ContainsFunc(t.Parts, func(p Part) bool { return p.Filter != "true" }) {
+	if !t.HasFilter() {
 		return "true"
 	}
 	var conditions []string
