@@ -80,6 +80,23 @@ func (t *Tally) Reaches(known manifest.Source) (bool, error) {
 	}
 }
 
+// FindLast returns the line at which an edited input has the last record that a source has counted, or 0 if that cannot be told.
+func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
+	for matches := 0; ; {
+		switch err := t.Next(); {
+		case err == io.EOF && matches == 1:
+			return line, nil
+		case err != nil:
+			return 0, err
+		case t.last == known.Last:
+			return known.Lines, nil
+		case t.last.Digest == known.Last.Digest && t.last.Line != line:
+			line = t.last.Line
+			matches++
+		}
+	}
+}
+
 // HasRejects reports whether some of the lines that a source has counted were bad records.
 func HasRejects(known manifest.Source) bool {
 	sum := checksumOf(&known)

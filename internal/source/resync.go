@@ -23,6 +23,10 @@ type Gaps struct {
 	// Nil knows of no such input.
 	IsUnread func(source string) bool
 
+	// ReadThrough has, by the names of their cursors, the changed files of which the topic has read a part. The value is the line at
+	// which that part ends now, or 0 if an edit has made that unknown.
+	ReadThrough map[string]int64
+
 	// HasReadRemoved reports whether the cursors of the topic have passed all records that a log has removed by now.
 	// Nil cannot tell.
 	HasReadRemoved func(context.Context) (bool, error)

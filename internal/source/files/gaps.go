@@ -106,6 +106,9 @@ type gapFinder struct {
 // find returns the gaps for a topic with some settings.
 func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 	gaps.IsUnread = g.unread()
+	if gaps.ReadThrough, err = g.readThrough(); err != nil {
+		return gaps, err
+	}
 	if r := g.reload; r != nil && len(r.older) > 0 {
 		gaps.Lost, gaps.HasHoles = mixedLoads(r.older[0]), true
 		return gaps, nil
@@ -150,6 +153,26 @@ func (g gapFinder) unread() func(string) bool {
 		}
 	}
 	return func(name string) bool { return names[name] }
+}
+
+// readThrough returns Gaps.ReadThrough.
+func (g gapFinder) readThrough() (map[string]int64, error) {
+	ends := make(map[string]int64)
+	for i := range g.steps {
+		f := g.steps[i].file
+		k := g.known.listed[f]
+		if g.steps[i].action != addFile || k == nil || k.cursor.Last.Line == 0 {
+			continue
+		}
+		err := g.probe.tally(f, func(lines *cursor.Tally) (err error) {
+			ends[g.set.cursor(f.ID)], err = lines.FindLast(k.cursor)
+			return err
+		})
+		if err != nil && !endsComparison(err) {
+			return nil, err
+		}
+	}
+	return ends, nil
 }
 
 // lostFiles names a file that is gone, and reports whether a first import would leave rows that are older than those of the

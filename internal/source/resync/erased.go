@@ -36,6 +36,7 @@ type sieve struct {
 	hasOmitted bool // a row of an erased key
 	isUnsure   bool // such a row may have been sent after the erasure, or not be the erased one
 
+	maySkipLines bool                                 // an edited file has grown, and its new lines cannot be told from the old ones
 	hasHeldBack  bool                                 // some messages are tagged
 	hasPositions bool                                 // the records bring their positions
 	moved        map[segments.Digest]manifest.Erasure // for the new keys of erased rows
@@ -58,9 +59,8 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 	if err != nil {
 		return false, err
 	}
-	if state != read && !s.hasPositions && s.version.Postgres == nil {
-		tagHeldBack(m)
-		s.hasHeldBack = true
+	if !s.hasPositions && s.version.Postgres == nil {
+		s.tagIfHeldBack(m, at, state)
 	}
 	if state == unread || rec.Truncates != nil {
 		return false, nil
@@ -116,6 +116,22 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 		s.verdicts[at] = verdict{erasure, omits, m.Value == nil}
 	}
 	return omits, nil
+}
+
+// tagIfHeldBack tags a message that the topic has never had. An edit of a file can move old lines behind its cursor, and new ones before it.
+func (s *sieve) tagIfHeldBack(m *segments.Message, at place, state readState) {
+	isNew := state != read
+	switch end, isChanged := s.gaps.ReadThrough[at.source]; {
+	case isChanged && end == 0:
+		s.maySkipLines = s.maySkipLines || isNew
+		return
+	case isChanged:
+		isNew = at.line > end
+	}
+	if isNew {
+		tagHeldBack(m)
+		s.hasHeldBack = true
+	}
 }
 
 // isHeld reports whether a message is the one that an erased key holds. Only its event time tells one delete from another.

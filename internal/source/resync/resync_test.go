@@ -102,6 +102,26 @@ func TestHeldBackRecordsReachTheLogBeforeTheDifferences(t *testing.T) {
 	f.want(readerlib.Raw, "a,10 b,2 c,3 a,11 a,12 b,20 c,")
 }
 
+func TestOnlyTheNewLinesOfAnEditedFileAreHeldBack(t *testing.T) {
+	for edited, want := range map[string]string{
+		"z,1 x,1 y,1 a,10 a,11 a,12":      "x,1 y,1",
+		"z,1 x,1 a,10 a,11 a,12 a,3 a,4":  "a,3 a,4 x,1",
+		"z,1 a,9 a,11 a,12 a,13 a,14":     "a,13 a,14",
+		"z,1 a,11 a,12 a,13 a,14":         "a,13 a,14",
+		"z,1 a,10 a,11 a,120 a,130 a,140": "a,140",
+	} {
+		f := newFolder(t)
+		f.write("1.csv", "z,1 a,10 a,11 a,12")
+		f.add()
+		f.write("1.csv", edited)
+		f.resync(resync.Options{})
+		f.want(readerlib.Raw, "z,1 a,10 a,11 a,12 "+want)
+		if gaps := f.topic.Head().LatentGaps; (len(gaps) > 0) != (want == "a,140") {
+			t.Errorf("%s: the gaps are %v", edited, gaps)
+		}
+	}
+}
+
 func TestAResyncLeavesWhatAFirstImportWould(t *testing.T) {
 	for setting, want := range map[string]string{"fold=last": "a,12 b,20", "fold=partial": "a,12 b,20", "fold=first": "a,10 b,20"} {
 		f := stopped(t, setting)
