@@ -2,6 +2,7 @@ package ingest_test
 
 import (
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 func setsDoc(id, at int) string    { return changeLine("u", id, fmt.Sprintf(`{"doc":"v%d"}`, at), at) }
@@ -148,4 +151,26 @@ func TestALostValueOutlastsAChangeOfTheFoldAndBack(t *testing.T) {
 		w.must(ingest.Result{}, err)
 		w.wantLostValue(string(fold), fold == manifest.FoldFirst)
 	}
+}
+
+func TestAResyncKeepsAnUnmarkedLostValueThatItsSourceLacksToo(t *testing.T) {
+	w := newWorld(t)
+	w.changes(changeLine("u", 1, `{"n":1}`, 1))
+	lost := manifest.Doubt{Kind: manifest.DoubtLostValue, Reason: "as release 8874cbe stores it"}
+	_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: w.latest().Last, Doubts: []manifest.Doubt{lost}}})
+	w.must(ingest.Result{}, err)
+	source := newWorld(t)
+	source.changes(changeLine("u", 1, `{"n":1,"doc":`+notSent+`}`, 1))
+	view := func(w *world) iter.Seq2[segments.Message, error] {
+		r, err := readerlib.Open(t.Context(), w.topic, readerlib.Options{View: readerlib.Compacted})
+		w.must(ingest.Result{}, err)
+		return r.Messages(t.Context())
+	}
+	w.must(ingest.Reconcile(t.Context(), w.topic, ingest.ReconcileSettings{
+		With: w.latest(), Stored: view(w), Wanted: view(source),
+		Decide: func(ingest.Differences) (ingest.Decision, error) {
+			return ingest.Decision{Settles: []manifest.DoubtKind{manifest.DoubtLostValue}}, nil
+		},
+	}))
+	w.wantLostValue("after the resync", true)
 }

@@ -96,7 +96,7 @@ func Reconcile(ctx context.Context, t *manifest.Topic, settings ReconcileSetting
 	r := &reconciliation{
 		differenceReader: differenceReader{differences: d, types: s.types},
 		continuesLedger:  settings.ContinuesLedger, hasOtherKeys: settings.HasOtherKeys, hadRecord: settings.HadRecord,
-		addsTimedDeletes: settings.AddsTimedDeletes,
+		addsTimedDeletes: settings.AddsTimedDeletes, mayLackMarks: slices.ContainsFunc(base.Doubts, isUnmarkedLoss),
 	}
 	if err := r.read(settings.Wanted); err != nil {
 		return Result{}, err
@@ -131,10 +131,16 @@ type reconciliation struct {
 	hasOtherKeys     bool
 	addsTimedDeletes bool
 	hadRecord        func(key []byte) bool
+	mayLackMarks     bool // so a stored row without one need not be exact
 
 	counts     Differences
 	keepsMarks bool // the table has a marked row afterwards, so only a compaction can settle lost_value
 	decision   Decision
+}
+
+// isUnmarkedLoss reports whether release 8874cbe or an earlier one has found that rows lack values.
+func isUnmarkedLoss(d manifest.Doubt) bool {
+	return d.Kind == manifest.DoubtLostValue && !d.Resending.HasMarks
 }
 
 // read sorts in the wanted log.
@@ -215,7 +221,9 @@ func (r *reconciliation) outcomeOf(held *segments.Message, log *reconcile.State)
 			return reconcile.NoRow // it has expired
 		}
 	case reconcile.Unchanged:
-		want.Exactness = held.Exactness
+		if !r.mayLackMarks {
+			want.Exactness = held.Exactness
+		}
 		if r.rule.ByEvent() && fold.Rank(held).Before(fold.Rank(want)) {
 			return reconcile.Changed
 		}
