@@ -11,8 +11,8 @@
 //	truncate.go  the keys that a TRUNCATE deletes
 //	times.go     doubts about event times
 //
-// Most segments need none of this, and are stored as they were sealed. Any other is read twice: once for its keys and change ids, and
-// once to write it again. Cursors have seen the records as they came. After a conflict those are added again, so the earlier
+// Most segments need none of this, and are stored as they were sealed. Any other is read for its keys and change ids, and then
+// written again. Cursors have seen the records as they came. After a conflict those are added again, so the earlier
 // messages are always those of the version that the commit follows.
 package change
 
@@ -187,6 +187,11 @@ func (c *completion) run(ctx context.Context, edit *manifest.Append, add func(*s
 
 // index is the first pass. It finds out which earlier messages are needed.
 func (c *completion) index(ctx context.Context) error {
+	if c.hasOmissions {
+		if err := c.unsent.chooseKeys(ctx, c.rows); err != nil {
+			return err
+		}
+	}
 	number := 0
 	for row, err := range c.rows.All(ctx, segments.Headers) {
 		if err != nil {

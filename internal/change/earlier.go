@@ -3,6 +3,7 @@ package change
 import (
 	"context"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
@@ -197,6 +198,39 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool
 		isTrimmed := !k.winnerAt.EntryPosition().After(e.version.RetainedAfter)
 		if keepsFirst && isTrimmed && k.lastStored == k.winner {
 			k.winner.exactness = segments.Guessed // its later changes may be trimmed, too
+		}
+	}
+	return nil
+}
+
+// readExpiredDeletes sets the last stored message of the keys whose delete has left the compacted view, but not the log. It follows
+// readLast. since has a time for each key, before which its delete does not matter; it is emptied.
+func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segments.Millis) error {
+	if len(since) == 0 {
+		return nil
+	}
+	for segment, err := range e.version.OriginalsBackward(ctx) {
+		if err != nil {
+			return err
+		}
+		newest := segment.Info.MaxEvent
+		maps.DeleteFunc(since, func(_ *key, at segments.Millis) bool { return newest.Valid && newest.V < at })
+		if len(since) == 0 {
+			break
+		}
+		open := slices.Collect(maps.Keys(since))
+		last := make(map[*key]segments.Message)
+		for m, err := range e.messagesOf(ctx, segment, open) {
+			if err != nil {
+				return err
+			}
+			last[e.keys[string(m.Key)]] = segments.Message{Position: m.Position, Kind: m.Kind, Change: m.Change, EventTime: m.EventTime}
+		}
+		for k, m := range last {
+			delete(since, k)
+			if m.Kind == segments.KindTombstone { // a value that has expired stays away
+				k.setLastStored(new(messageOf(&m, stored)), m.Position)
+			}
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ import (
 // changes of the old key. Such sources are read ahead.
 type unsent struct {
 	earlier *earlier
-	rows    []*message                         // by their numbers; nil for those without a key
+	rows    []*message                         // by their numbers; nil for those that no incomplete row can depend on
 	deletes map[segments.ChangeID]*keyedDelete // the first one with each id
 	fills   []*fill
 
@@ -65,13 +65,47 @@ func newUnsent(e *earlier) *unsent {
 
 func (u *unsent) isEmpty() bool { return len(u.fills) == 0 }
 
+// chooseKeys makes the keys known that the incomplete rows have, or may have had. Only their rows are indexed.
+func (u *unsent) chooseKeys(ctx context.Context, rows appender.Rows) error {
+	moves := make(map[segments.ChangeID]bool)
+	for row, err := range rows.All(ctx, segments.Headers) {
+		if err != nil {
+			return err
+		}
+		if row.Omission == nil {
+			continue
+		}
+		u.earlier.key(row.Key)
+		if row.Omission.OldKey != nil {
+			u.earlier.key(row.Omission.OldKey)
+		}
+		if row.Omission.IsInsert {
+			moves[row.Change] = true
+		}
+	}
+	delete(moves, segments.ChangeID{})
+	if len(moves) == 0 {
+		return nil
+	}
+	for row, err := range rows.All(ctx, segments.Headers) {
+		if err != nil {
+			return err
+		}
+		if moves[row.Change] && row.Key != nil {
+			u.earlier.key(row.Key)
+		}
+	}
+	return nil
+}
+
 // index takes the next row of the segment. An aborted row is completed, but is not the source of another one.
 func (u *unsent) index(number int, row *appender.Row, isAborted bool) {
-	if row.Key == nil {
+	k := u.earlier.keys[string(row.Key)]
+	if row.Key == nil || k == nil {
 		u.rows = append(u.rows, nil)
 		return
 	}
-	k, m := u.earlier.key(row.Key), new(messageOf(&row.Message, number))
+	m := new(messageOf(&row.Message, number))
 	u.rows = append(u.rows, m)
 	if o := row.Omission; o != nil {
 		m.fill = &fill{message: m, Omission: o, own: k}
@@ -150,6 +184,15 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 		}
 	}
 	if err := u.earlier.readLast(ctx, needed, u.hasColumnTimes); err != nil {
+		return err
+	}
+	unknown := make(map[*key]segments.Millis)
+	for _, f := range slices.Backward(open) { // so the first change of a key counts
+		if f.from.lastStored == nil && f.hasID() {
+			unknown[f.from] = f.id.Time
+		}
+	}
+	if err := u.earlier.readExpiredDeletes(ctx, unknown); err != nil {
 		return err
 	}
 	if err := u.earlier.readOlder(ctx, choose); err != nil {
