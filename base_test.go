@@ -86,7 +86,7 @@ func TestTimeTravelWorksThroughoutTheRetention(t *testing.T) {
 }
 
 func TestARestoreAndAnErasureReachTheBase(t *testing.T) {
-	ctx, a := t.Context(), newAgingTopic(t, "retention=5d", "compression=none", "layout=rows")
+	ctx, a := t.Context(), newAgingTopic(t, "retention=5d", "compression=none", "layout=rows", inFormat2)
 	a.cycle("0:0 ann=secret-1", "0:1 bob=old", "0:2 eve=outdated")
 	a.cycle("1:0 eve=kept")
 	a.cycle("2:0 joe=1")
@@ -112,7 +112,7 @@ func TestARestoreAndAnErasureReachTheBase(t *testing.T) {
 }
 
 func TestTheBaseOfAnIdleTopicGivesUpWhatIsOlderThanTheRetention(t *testing.T) {
-	a := newAgingTopic(t, "retention=3d", "compression=none", "layout=rows")
+	a := newAgingTopic(t, "retention=3d", "compression=none", "layout=rows", inFormat2)
 	a.cycle("0:0 a=replaced")
 	a.cycle("1:0 a=new")
 	a.cycle()
@@ -162,12 +162,15 @@ func TestADamagedBaseBeginsAgain(t *testing.T) {
 	}
 }
 
+// inFormat2 is a setting that needs a feature. Without any, a topic with layout=rows has no base.
+const inFormat2 = "table_mode=copy-on-write"
+
 // A large load is followed by small cycles, which update and add some keys.
 func TestTheBaseSharesItsFilesAndATrimCostsWhatItTrims(t *testing.T) {
 	const keys, changes = 20_000, 20
 	ctx, r := t.Context(), rand.New(rand.NewPCG(1, 1))
 	for _, layout := range []string{"layout=columns", "layout=rows"} {
-		a := newAgingTopic(t, "retention=5d", layout)
+		a := newAgingTopic(t, "retention=5d", layout, inFormat2)
 		counted := count.New(a.Store)
 		topic, err := manifest.Open(ctx, counted, a.Name(), a.Env())
 		a.Must(err)
@@ -192,8 +195,13 @@ func TestTheBaseSharesItsFilesAndATrimCostsWhatItTrims(t *testing.T) {
 				ownBytes += s.Info.Bytes
 			}
 			t.Logf("%s, cycle %d: %d requests, %d bytes read, %d put; the base adds %d to %d bytes", layout, cycle, used.Requests(), used.BytesRead, used.BytesPut, ownBytes, size)
-			isFirstTrim := cycle == 2 // it reads the headers of the load, and later ones look up their keys
-			if ownBytes > size/20 || used.BytesPut > size/20 || used.Requests() > 70 || (used.BytesRead > size/2 && !isFirstTrim) {
+			// The first trim reads the headers of the load. Later ones look up their keys, which also reads those headers
+			// in a columnar segment, because its index has no pages.
+			mayRead := size / 6
+			if cycle == 2 || layout == "layout=columns" {
+				mayRead = size / 2
+			}
+			if ownBytes > size/20 || used.BytesPut > size/20 || used.Requests() > 70 || used.BytesRead > mayRead {
 				t.Errorf("%s, cycle %d: the trim has cost %+v, and the base adds %d to %d bytes", layout, cycle, used, ownBytes, size)
 			}
 		}

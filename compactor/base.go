@@ -18,10 +18,12 @@ import (
 // A trim moves the base of replays (see manifest.Base) past what it deletes, in the same commit. Package replay finds the rows of the
 // next base, and basefiles.go stores them.
 
-// needsBase reports whether trims take something from time travel. The compacted view of an event table has its whole past, unless
-// events expire.
+// needsBase reports whether trims keep a base. The compacted view of an event table has its whole past, unless events expire. A topic that
+// is kept in format 1 stays so, because its oldest readers could no longer open it.
 func needsBase(m *manifest.Manifest) bool {
-	return !m.IsEventTable() || m.Settings.ValueRetention != manifest.Forever || m.ValuesSince > 0
+	hasWholePast := m.IsEventTable() && m.Settings.ValueRetention == manifest.Forever && m.ValuesSince <= 0
+	staysInFormat1 := m.Settings.Layout != segments.LayoutColumns && len(m.Features()) == 0
+	return !hasWholePast && !staysInFormat1
 }
 
 // baseForTrim returns the change of the base for a trim through an entry, or nil if it needs none. loss is as of moveBase.

@@ -81,6 +81,14 @@ func (w *world) noteTrim(lostPast string) {
 		same("a trim loses the past only for a reason: "+lostPast, w.hasExpired || w.isRebuiltByEvent || hadEvents, true)
 		w.reach("a trim that loses the past")
 	}
+	head, lackedBase := w.Head(), w.lacksBase
+	w.lacksBase = head.Base() == nil && !w.t.Trimmed.IsNone()
+	if w.lacksBase && !lackedBase {
+		same("a trim keeps a base unless the topic is in format 1", len(head.Features()) == 0 || hadEvents, true)
+	}
+	if w.lacksBase || lackedBase {
+		w.promised = w.newest().number
+	}
 	for i, v := range w.versions[1:] {
 		before := w.versions[i]
 		lacksMessages := before.MaxRead().Before(w.t.Trimmed)

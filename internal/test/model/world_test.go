@@ -38,7 +38,8 @@ type world struct {
 
 	rebuiltIn manifest.Version // of the last rebuild, or 0
 
-	promised manifest.Version // trims have left time travel to this version, and to all later ones
+	promised  manifest.Version // trims have left time travel to this version, and to all later ones
+	lacksBase bool             // the last trim has kept none
 
 	foldDoubtRestoredIn manifest.Version // of the last restore that has brought the doubt changed_fold back, or 0
 
