@@ -126,8 +126,12 @@ func (r *dryRun) tryFiles(ctx context.Context, in Found) error {
 // tryExport is the dry run of a snapshot.
 func (r *dryRun) tryExport(ctx context.Context, in Found) error {
 	p, err := r.job().planExport(ctx, r.Latest, in, fileProbe{ctx, r.target})
-	if err != nil || p.export == nil {
+	if err != nil {
 		return err
+	}
+	r.warnOfWaiting(p)
+	if p.export == nil {
+		return nil
 	}
 	if !p.isApplied || r.ResetReading {
 		r.raise(p.doubt)

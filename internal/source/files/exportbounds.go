@@ -185,7 +185,14 @@ func lastNeighbours(inner []*export) (last []*export) {
 func countsOn(previous, last *export) bool {
 	const throughHour = len("2006010215")
 	period := joinNumbers(last.outer)
-	date := func(e *export) string { return dateOf(exportPath(shortValue().ReplaceAllString(e.name, "=0$1"))) }
+	date := func(e *export) string {
+		name := shortValue().ReplaceAllString(e.name, "=0$1")
+		ofPath, ofInner := dateOf(exportPath(name)), dateOf(exportPath(strings.TrimPrefix(name, e.outer)))
+		if strings.HasPrefix(ofInner, ofPath) { // the name repeats the date of its folder
+			return ofInner
+		}
+		return ofPath
+	}
 	x, y := date(previous), date(last)
 	n := min(len(x), len(y), throughHour)
 	isInPeriod := period != "" && strings.HasPrefix(x, period) && strings.HasPrefix(y, period)

@@ -73,6 +73,7 @@ func TestSuccessiveExportsInOneFolderAreToldApart(t *testing.T) {
 	for _, c := range []struct{ first, second, keys string }{
 		{"2026/12/c-2026-12-01.csv", "2026/12/c-2026-12-02.csv", "xy"}, // the names suffice
 		{"dt=2026-12-01/hour=9/a.csv", "dt=2026-12-01/hour=10/a.csv", "xy"},
+		{"2026-12-01/c-2026-12-01T0900.csv", "2026-12-01/c-2026-12-01T1000.csv", "xy"},
 		{"2026-12-01/c-2026-12-01T10-00.csv", "2026-12-01/c-2026-12-01T10-15.csv", "bx"},
 		{"daily/2026-12-01/a.csv", "daily/2026-12-02/a.csv", "bx"},
 		{"2026/12/run-1/a.csv", "2026/12/run-2/a.csv", "bx"},

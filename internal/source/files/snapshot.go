@@ -34,10 +34,7 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 			return err
 		}
 	}
-	if len(p.waiting) > 0 {
-		t.Result.Waits = true
-		t.Warn("an export is not complete, and waits for " + p.waitsFor + "; --allow-incomplete takes it as it is")
-	}
+	t.warnOfWaiting(p)
 	isRecorded := t.Source != "" && !in.hasStream()
 	if p.export == nil || (isRecorded && p.isApplied && !t.ResetReading) {
 		t.Result.State = ingest.AlreadyIngested
@@ -178,4 +175,12 @@ func (t *target) checkCurrent(ctx context.Context, in Found, was *export, probe 
 		return errChanged(cmp.Or(now.unfinished, was.unfinished))
 	}
 	return nil
+}
+
+// warnOfWaiting reports the exports that a plan leaves for a later import.
+func (t *target) warnOfWaiting(p exportPlan) {
+	if len(p.waiting) > 0 {
+		t.Result.Waits = true
+		t.Warn("an export is not complete, and waits for " + p.waitsFor + "; --allow-incomplete takes it as it is")
+	}
 }
