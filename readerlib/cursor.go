@@ -52,7 +52,7 @@ func (r *Reader) Resume(ctx context.Context, saved Cursor) error {
 	}
 	m := r.snap.manifest
 	if r.options.View == Raw && endOf(m.RetainedAfter).After(c.place) {
-		return fmt.Errorf("the log after %s through %s: %w", c.place, m.RetainedAfter, ErrTrimmed)
+		return fmt.Errorf("the log after %s through %s: %w", c.place.EntryPosition(), m.RetainedAfter, ErrTrimmed)
 	}
 	newest := m
 	if r.options.Version != Newest() || c.version > m.Version {

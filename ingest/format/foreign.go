@@ -20,7 +20,7 @@ import (
 // begins has the first bytes of files that are no input of a format, what they are, and what to do
 // with them.
 var begins = []struct{ magic, is, fix string }{
-	{"PAR1", "a Parquet file", "use {format parquet}"},
+	{"PAR1", "a Parquet file", "use {format parquet}, and for change events also {value debezium}"},
 	{"FEA1", "a Feather file of version 1", "write it again with version 2, and use {format arrow}"},
 	{"ORC", "an ORC file", "write it as an Arrow file, and use {format arrow}"},
 	{"Obj\x01", "an Avro file", "print it as JSON lines (avro-tools tojson)"},

@@ -134,6 +134,10 @@ func (a *advisor) detectEncoding(ctx context.Context) error {
 	if err := a.readWith(ctx, raw); err != nil || len(a.records) == 0 {
 		return err
 	}
+	if hasRows && !a.sample.IsJSON && a.anyValue(isChangeEvent) { // rows of Parquet or Arrow
+		a.options = append(a.options, option("value", format.Debezium))
+		return a.read(ctx)
+	}
 	if hasRows && a.anyValue(isEventLine) {
 		a.options = append(a.options, option("format", format.Debezium))
 		return a.read(ctx)
