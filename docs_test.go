@@ -39,7 +39,7 @@ func programs(t *testing.T, page string) (list []string) {
 
 // TestTheProgramsOfTheDocsRun builds them in a module of their own, as a user does.
 func TestTheProgramsOfTheDocsRun(t *testing.T) {
-	tier.Second(t) // too slow for the first
+	tier.Third(t)
 	root, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)

@@ -32,9 +32,10 @@ func TestTheStoreOf4eccab7OpensWholeAndGoesOnSyncing(t *testing.T) {
 }
 
 func TestProgramsOf4eccab7TakeTurnsWithTodays(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	old := releasetest.Build(t, "4eccab7", "compact", "compact-iceberg", "reader")
-	for _, turns := range [][]string{{"", old}, {old}, {old, ""}, {"", "", old}}[:tier.Depth(t, 1, 4)] {
+	for _, turns := range [][]string{{"", old}, {old}, {old, ""}, {"", "", old}} {
 		f := withSources(t, releasetest.Unpack(t, "4eccab7"))
 		f.Programs = turns
 		f.Replay()

@@ -42,6 +42,7 @@ func TestProgramsOf8874cbeTakeTurnsWithTodays(t *testing.T) {
 
 	// An archive cannot hold the servers that its cursors belong to, so the release begins these topics here.
 	t.Run("on Postgres and Pulsar", func(t *testing.T) {
+		tier.Third(t)
 		s := startLiveSources(t)
 		for round, programs := range []string{old, old, "", "", old, ""} {
 			s.change(round)

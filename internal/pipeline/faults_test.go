@@ -78,7 +78,7 @@ func TestAKilledCycleLosesAndDoublesNothing(t *testing.T) { interrupt(t, 37, kil
 func TestTwoCyclesAtOnceLoseAndDoubleNothing(t *testing.T) { interrupt(t, 41, overtaken) }
 
 func TestCyclesAreKilledAndOvertakenAtEachRequest(t *testing.T) {
-	tier.Second(t)
+	tier.Third(t)
 	interrupt(t, 1, killed)
 	interrupt(t, 1, overtaken)
 }

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,14 +27,17 @@ type database struct {
 	bigText string
 }
 
-// eachRelease runs each case on the oldest and the newest Postgres.
+// eachRelease runs each case on the oldest and the newest Postgres. The second tier has only the newest, and every third case.
 func eachRelease(t *testing.T, cases map[string]func(*database)) {
 	t.Parallel()
 	for _, release := range []string{peers.OldestPostgres, peers.NewestPostgres} {
 		t.Run(release, func(t *testing.T) {
 			server := peers.StartPostgresRelease(t, release, "max_replication_slots=100", "autovacuum=off")
-			for _, name := range slices.Sorted(maps.Keys(cases)) {
+			for i, name := range slices.Sorted(maps.Keys(cases)) {
 				t.Run(name, func(t *testing.T) {
+					if i%3 != 0 && !hasSeedFlag() {
+						tier.Third(t)
+					}
 					d := newDatabase(t, server.Create(t))
 					d.isOld = release == peers.OldestPostgres
 					d.is18 = release >= "18"
@@ -44,15 +48,10 @@ func eachRelease(t *testing.T, cases map[string]func(*database)) {
 	}
 }
 
-// someOf is for cases that combine each workload with each of some options. It leaves every other one to the third tier.
-func someOf(t *testing.T, cases map[string]func(*database)) map[string]func(*database) {
-	step := tier.Depth(t, 2, 1)
-	for i, name := range slices.Sorted(maps.Keys(cases)) {
-		if i%step != 0 {
-			delete(cases, name)
-		}
-	}
-	return cases
+// hasSeedFlag reports whether the command line asks for a number of random workloads.
+func hasSeedFlag() (has bool) {
+	flag.Visit(func(f *flag.Flag) { has = has || f.Name == "migration-seeds" })
+	return has
 }
 
 func newDatabase(t *testing.T, db *peers.Database) *database {

@@ -34,7 +34,7 @@ func TestANewPartitionLeavesNoStaleRows(t *testing.T) {
 			}
 		}
 	}
-	eachRelease(t, someOf(t, cases))
+	eachRelease(t, cases)
 }
 
 // A publication of all tables sends the changes that a table has before it is attached, when it can have any key.
@@ -85,7 +85,7 @@ func TestEarlierChangesOfAPartitionLeaveTheOthersIntact(t *testing.T) {
 		d.beginWithPartitions("table t")
 		d.repairs([]string{"create table next partition of t for values from (20) to (30); insert into t values (20, 1); delete from next"})
 	}
-	eachRelease(t, someOf(t, cases))
+	eachRelease(t, cases)
 }
 
 // A comparison of the whole table would append the updated row, which differs from its first values.

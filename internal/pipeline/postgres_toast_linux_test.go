@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // largeRows is a table t with two large columns. Each update leaves at least one of them unchanged, and gives n a new value.
@@ -62,7 +62,7 @@ func (l *largeRows) summaryOf(value []byte) (n int, summary string) {
 	return int(row["n"].(float64)), fmt.Sprintf("%.16v", row)
 }
 
-// isExact runs a cycle, and reports whether it raises no log_gap. The history must then show each update as it happened.
+// isExact runs a cycle, and reports whether it raises no doubt about the log. The history must then show each update as it happened.
 func (l *largeRows) isExact() bool {
 	l.Helper()
 	updated, ran := l.updated, strings.Join(l.ran, "\n")
@@ -73,6 +73,9 @@ func (l *largeRows) isExact() bool {
 		settle := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}
 		_, err := l.topic("public.t").Commit(l.Context(), manifest.Change{Edit: settle})
 		l.ok(err)
+		return false
+	}
+	if l.latest("public.t_history").HasDoubt(manifest.DoubtChanges) && slices.ContainsFunc(l.historyRows("public.t"), isMarked) {
 		return false
 	}
 	first := make(map[int]string) // a repair can add later versions with the same n
@@ -90,6 +93,8 @@ func (l *largeRows) isExact() bool {
 	return true
 }
 
+func isMarked(m segments.Message) bool { return m.Exactness != segments.Exact }
+
 func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 	const deleteAll, addDefault = "delete from t", "alter table t add c# int default 7"
 	changes := []string{updateLargeRow, insertLargeRows, deleteAll, "truncate t", "update t set n = #, doc = 'u#' || doc where id = @",
@@ -98,7 +103,7 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		"alter table t alter doc set not null", "alter table t alter note type text using 's#' || note", "alter table t alter id type int using 3 - id",
 		"alter table t add x text; update t set x = 'x#' || note; alter table t drop note; alter table t rename x to note"}
 	cases := make(map[string]func(*database))
-	for i := range *migrationSeeds / tier.Depth[uint64](t, 8, 2) {
+	for i := range *migrationSeeds / 2 {
 		seed := *firstMigrationSeed + i
 		cases[fmt.Sprint("seed ", seed)] = func(d *database) {
 			l := beginWithLargeRows(d, seed)

@@ -141,7 +141,7 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 			d.repairs([]string{"alter table t alter n type text"}, doubts...)
 		}
 	}
-	eachRelease(t, someOf(t, cases))
+	eachRelease(t, cases)
 }
 
 func TestRoutineMaintenanceIsNoGapInAHistory(t *testing.T) {

@@ -149,7 +149,7 @@ func right(r *http.Request) string {
 // Each command of the table of permissions runs on a service that grants only the rights in
 // the table. The command must succeed, and must use all of them.
 func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
-	tier.Second(t) // too slow for the first
+	tier.Third(t)
 	t.Parallel()
 	all := []string{"list", "get", "put", "delete"}
 	granted, used := all, map[string]bool{}

@@ -100,6 +100,7 @@ var resyncAdvice = regexp.MustCompile("`compact sync [^`]+ --resync pg_(\\w+)`")
 
 // TestPostgresWhileItsTablesChange alters keys and columns under load, and does only what the programs print.
 func TestPostgresWhileItsTablesChange(t *testing.T) {
+	tier.Third(t)
 	s, random := openShop(t), rand.New(rand.NewPCG(36, 1))
 	for _, a := range alterations {
 		s.create(alteredTable(a))

@@ -33,7 +33,7 @@ var (
 // A seed decides all random choices. Where a kill hits, and so how many rounds there are, also depends on the machine. A failure
 // therefore prints the DDL and the cycles that have led to it.
 func TestPostgresTablesSurviveKillsAndDDL(t *testing.T) {
-	tier.Second(t)
+	tier.Third(t)
 	iceberg := filepath.Join(t.TempDir(), "compact-iceberg")
 	if out, err := exec.Command("go", "build", "-C", module, "-ldflags=-s -w", "-o", iceberg, "./cmd/compact-iceberg").CombinedOutput(); err != nil {
 		t.Fatalf("build compact-iceberg: %v\n%s", err, out)
@@ -84,8 +84,7 @@ func newOrdeal(t *testing.T, release string, seed uint64, iceberg string) *ordea
 func (o *ordeal) run() {
 	snapshotCycles, repairCycles := o.spanCycles()
 
-	const stages = 5
-	killsPerStage := tier.Depth(o.T, 2, 10)
+	const stages, killsPerStage = 5, 10
 	dropsSlot := o.random.IntN(stages - 1) // the last stage shows that the new slot works
 	for stage := range stages {
 		for round := 0; round <= 2 || o.exitCodes[-1] < (stage+1)*killsPerStage; round++ {
@@ -98,7 +97,7 @@ func (o *ordeal) run() {
 		}
 		o.compareAll()
 	}
-	if o.alterations < tier.Depth(o.T, 1, len(alterationKinds)) || o.overlaps == 0 {
+	if o.alterations < len(alterationKinds) || o.overlaps == 0 {
 		o.Errorf("only %d alterations and %d overlaps", o.alterations, o.overlaps)
 	}
 	if slots := o.db.Query("select slot_name from pg_replication_slots order by 1"); !slices.Equal(slots, []string{"ledgerfold_postgres_lake", "ledgerfold_postgres_rooted"}) {

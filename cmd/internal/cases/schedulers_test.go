@@ -77,7 +77,7 @@ func byStateMachine(t *testing.T, store string) {
 }
 
 func TestTheStateMachineSyncsAllShards(t *testing.T) {
-	tier.Second(t)
+	tier.Third(t)
 	t.Parallel()
 	for end, more := range map[string]string{"SUCCEEDED": "", "FAILED SourceFailed": ", {from: nowhere}"} {
 		dir := t.TempDir()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/contract"
 	"github.com/ledgerfold/ledgerfold/objstore/open"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
@@ -55,6 +56,9 @@ func TestASyncedTopicIsReadAndQueriedUnderEachAddress(t *testing.T) {
 	server := peers.StartMinIO(t)
 	for name, env := range stores(server) {
 		t.Run(name, func(t *testing.T) {
+			if name != "endpoint" {
+				tier.Third(t)
+			}
 			term := newTerminal(t, imagePrograms(t), env...)
 			printed := term.run(syncTwice + "compact status orders -o table; compact status orders -o json")
 			for _, unwanted := range []string{"minio://", "?endpoint", server.Key, "test@secret"} {

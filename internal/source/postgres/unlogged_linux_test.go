@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestARepairThatPausesStillReportsAGap(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	server := peers.StartPostgres(t)
 	const unlogged, logged, migration = "alter table t set unlogged; ", "; alter table t set logged", "alter table t add x int default 7"
@@ -72,6 +74,7 @@ func (h *hurried) hasGap(want bool) {
 }
 
 func TestASnapshotThatPausesReportsRowsThatMayCountTwice(t *testing.T) {
+	tier.Third(t)
 	t.Parallel()
 	server := peers.StartPostgres(t)
 	const insert = "insert into t values (0)"
@@ -107,13 +110,13 @@ func TestASnapshotThatPausesReportsAnUpdateWithoutItsLargeValue(t *testing.T) {
 	t.Parallel()
 	server := peers.StartPostgres(t)
 	for name, c := range map[string]struct {
-		then  string
-		isGap bool
+		then            string
+		isGap, isMarked bool // a history is suspect after either
 	}{
-		"the snapshot has the row": {"", false},
-		"the row is deleted":       {"delete from t where n = 2", true},
-		"the row gets another key": {"update t set id = 0 where n = 2", true},
-		"the column is rewritten":  {"alter table t alter doc type text using 'b' || doc", true},
+		"the snapshot has the row": {"", false, false},
+		"the row is deleted":       {"delete from t where n = 2", false, true},
+		"the row gets another key": {"update t set id = 0 where n = 2", false, true},
+		"the column is rewritten":  {"alter table t alter doc type text using 'b' || doc", true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := startHurried(t, server.Create(t))
@@ -125,6 +128,11 @@ func TestASnapshotThatPausesReportsAnUpdateWithoutItsLargeValue(t *testing.T) {
 			h.hasGap(false)
 			h.showEachChange(false)
 			h.hasGap(c.isGap)
+			m, err := h.topic.Latest(h.Context())
+			h.must(err)
+			if marked := m.OriginalTotals().Counts.Inexact; !c.isGap && (marked > 0) != c.isMarked {
+				t.Errorf("the log has %d marked rows", marked)
+			}
 		})
 	}
 }

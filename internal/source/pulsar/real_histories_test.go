@@ -1,6 +1,7 @@
 package pulsar_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -10,21 +11,22 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 var (
-	historyCount = flag.Int("histories", 25, "number of random histories against a real broker")
+	historyCount = flag.Int("histories", 0, "number of random histories against a real broker; 0: as the tier says")
 	firstSeed    = flag.Uint64("seed", 1, "of the first history; the others have the seeds after it")
 )
 
 // A seed decides what the producers, the operator and the kills do. It does not decide the broker's ids and times.
 func TestRealHistoriesEqualTheJavaReader(t *testing.T) {
 	peers.Pulsar(t)
-	compared, doubts := 0, 0
-	for i := range uint64(*historyCount) {
+	count, compared, doubts := cmp.Or(*historyCount, tier.Depth(t, 6, 25)), 0, 0
+	for i := range uint64(count) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			h := &realHistory{random: rand.New(rand.NewPCG(seed, 37))}
@@ -34,7 +36,7 @@ func TestRealHistoriesEqualTheJavaReader(t *testing.T) {
 			doubts += h.doubts
 		})
 	}
-	t.Logf("%d histories from seed %d, with %d messages and %d doubts where Pulsar had no proof", *historyCount, *firstSeed, compared, doubts)
+	t.Logf("%d histories from seed %d, with %d messages and %d doubts where Pulsar had no proof", count, *firstSeed, compared, doubts)
 }
 
 // realHistory is a random life of a topic that never loses a message before it is imported.

@@ -6,10 +6,13 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // The tests of the driver take the Java reader for the truth, so the way to it and back must change no field.
 func TestPulsarReturnsWhatWasSent(t *testing.T) {
+	tier.Third(t)
 	namespace := Pulsar(t).Namespace(t, "public")
 	topic := namespace.Create("t", 0)
 	messages := []PulsarMessage{
