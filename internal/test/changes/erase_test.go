@@ -41,11 +41,7 @@ func checkErasure(t *testing.T, seed uint64) {
 	partitions, restarts := 1+r.IntN(3), r.IntN(2)
 	database := newWideTable(r, partitions == 1, 3+r.IntN(8))
 	c := newReplica(t, database, []string{[]string{"fold=last", "fold=partial", "fold=first", "fold=all", "order=event_time"}[r.IntN(5)]})
-	var lines []string
-	for _, e := range interleaved(r, withRestarts(r, database.events, restarts), partitions) {
-		lines = append(lines, e.line(seed%2 == 0))
-	}
-	c.add(lines)
+	c.add(linesOf(interleaved(r, withRestarts(r, database.events, restarts), partitions), seed%2 == 0))
 	before, key := c.personsByKey(), 1+r.IntN(database.keys)
 
 	c.tell("erase %d", key)

@@ -195,3 +195,10 @@ func (e sentEvent) line(hasHeaders bool) string {
 	}
 	return fmt.Sprintf(`{"key":%s,%s"value":%s}`+"\n", key, headers, e.value)
 }
+
+func linesOf(events []sentEvent, haveHeaders bool) (lines []string) {
+	for _, e := range events {
+		lines = append(lines, e.line(haveHeaders))
+	}
+	return lines
+}

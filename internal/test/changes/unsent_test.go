@@ -48,10 +48,7 @@ func checkStream(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 61))
 	partitions, restarts, hasHeaders := 1+r.IntN(2)*(1+r.IntN(2)), r.IntN(3), r.IntN(2) == 0
 	database := newWideTable(r, partitions == 1, 3+r.IntN(3))
-	var lines []string
-	for _, e := range interleaved(r, withRestarts(r, database.events, restarts), partitions) {
-		lines = append(lines, e.line(hasHeaders))
-	}
+	lines := linesOf(interleaved(r, withRestarts(r, database.events, restarts), partitions), hasHeaders)
 	rule := []string{"fold=last", "fold=partial", "fold=first", "fold=all", "order=event_time"}[r.IntN(5)]
 	settings := []string{rule, "retention=1h", []string{"layout=rows", "layout=columns"}[r.IntN(2)]}
 	if r.IntN(3) == 0 {
