@@ -159,9 +159,10 @@ func TestStructsGetBackWhatEncodingJSONHasWritten(t *testing.T) {
 		ByName   map[string][]byte `json:"by_name"`
 		Parts    []Part            `json:"parts"`
 		Value    []byte            `json:"value"`
-		Dash     int               `json:"-,"`
-		Empty    []byte            `json:"empty"`
-		Null     []byte            `json:"null"`
+		//lint:ignore SA5008 encoding/json takes this for the name "-"
+		Dash  int    `json:"-,"`
+		Empty []byte `json:"empty"`
+		Null  []byte `json:"null"`
 	}
 	b := []byte{1, 2, 255}
 	part := Part{b, []byte("abc"), `a"b`}
