@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"slices"
 	"strconv"
 
@@ -44,8 +45,25 @@ type avroReader struct {
 	moved int64 // bytes, to sort maps
 }
 
+// varint is binary.Varint, without a loop for numbers of up to eight bytes.
+func varint(data []byte) (v int64, n int) {
+	if len(data) < 8 {
+		return binary.Varint(data)
+	}
+	x := binary.LittleEndian.Uint64(data)
+	ends := ^x & 0x8080808080808080
+	if ends == 0 {
+		return binary.Varint(data)
+	}
+	x &= ends ^ (ends - 1)
+	x = x&0x007f007f007f007f | x&0x7f007f007f007f00>>1
+	x = x&0x00003fff00003fff | x&0x3fff00003fff0000>>2
+	x = x&0x000000000fffffff | x&0x0fffffff00000000>>4
+	return int64(x>>1) ^ -int64(x&1), bits.TrailingZeros64(ends)/8 + 1
+}
+
 func (r *avroReader) long() int64 {
-	v, n := binary.Varint(r.data)
+	v, n := varint(r.data)
 	if n <= 0 {
 		r.fail("a number is cut off or too long")
 		return 0
@@ -65,7 +83,9 @@ func (r *avroReader) int() int {
 
 // index reads which of so many branches or symbols follows.
 func (r *avroReader) index(count int) (i int, ok bool) {
-	if i = r.int(); i < 0 || i >= count {
+	if len(r.data) > 0 && r.data[0]&0x81 == 0 && int(r.data[0]>>1) < count { // one byte, and not negative
+		i, r.data = int(r.data[0]>>1), r.data[1:]
+	} else if i = r.int(); i < 0 || i >= count {
 		r.fail("it chooses number %d of %d branches or symbols", i, count)
 	}
 	return i, r.err == nil
