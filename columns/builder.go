@@ -275,7 +275,7 @@ func (b *Builder) addNull(i int, name []byte) {
 	if i < 0 {
 		i = b.schema.respelled(name)
 	}
-	if i >= 0 && b.schema.takesFirstSpelling(i) && b.targets[i].to.len == b.rows {
+	if i >= 0 && b.schema.isClearedByNull(i) && b.targets[i].to.len == b.rows {
 		b.targets[i].to.add(&null)
 	}
 }

@@ -45,6 +45,11 @@ func (s *Schema) respelled(name []byte) int {
 // That is so if inputs have declared it: none has had both spellings, so fold=partial has kept an old cell behind the new one.
 func (s *Schema) takesFirstSpelling(i int) bool { return s.origins[i].hint.Kind != declared.Any }
 
+// isClearedByNull reports whether a null in the first spelling leaves column i empty. One beside a member with _base64 does not.
+func (s *Schema) isClearedByNull(i int) bool {
+	return s.takesFirstSpelling(i) && !hasBytes(s.origins[i].hint)
+}
+
 // claims has the name of the member of the current row that fills each column. It is empty until the row has a respelled member.
 type claims [][]byte
 

@@ -255,7 +255,7 @@ func (s *Selector) addValue(e *segments.Excerpt, row int) error {
 		name, json := s.unquote(object[m.NameFrom:m.NameTo]), m.Value(object)
 		for _, r := range s.routesOf(name) {
 			switch first := &r.to.member; {
-			case json[0] == 'n' && (r.match != byName || !s.schema.takesFirstSpelling(r.to.column)):
+			case json[0] == 'n' && (r.match != byName || !s.schema.isClearedByNull(r.to.column)):
 			case first.json == nil, first.match == bySimilarName && r.match == byName:
 				*first = routedMember{r, name, json}
 			case max(first.match, r.match) == byLooseName && !bytes.Equal(first.name, name):
