@@ -120,6 +120,18 @@ func TestARespelledHeaderReplacesAndClearsThePartialValue(t *testing.T) {
 	}
 }
 
+func TestOnlyAMergedValueIsClearedByANullInAnotherSpelling(t *testing.T) {
+	s := spelledTopic{newAgingTopic(t, "publish=true")}
+	s.ingest("id,name\n1,ann\n", "format=csv", "key=id")
+	s.ingest(`{"id":1,"Name":null,"name":"bob"}`+"\n", "key=id")
+	s.wantTable("id=1,name=bob")
+
+	s = spelledTopic{newAgingTopic(t, "publish=true", "fold=partial", "schema=id long, Name string")}
+	s.ingest(`{"id":1,"Name":"ann"}`+"\n"+`{"id":2,"Name":"bob"}`+"\n"+`{"id":1,"name":null}`+"\n"+`{"id":2,"name":"bo"}`+"\n", "key=id")
+	s.wantTable("id=1 id=2,Name=bo")
+	s.wantTable("id=1 id=2,Name=bo", scan.Columns("id", "Name"))
+}
+
 func pickOne[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func TestChangeEventsInParquetKeepTheirTypes(t *testing.T) {

@@ -272,10 +272,13 @@ func (b *Builder) addMembers() {
 
 // addNull keeps later spellings of a member out of its column. i is the column that was made for its name, or -1.
 func (b *Builder) addNull(i int, name []byte) {
+	if !b.schema.isMerged {
+		return
+	}
 	if i < 0 {
 		i = b.schema.respelled(name)
 	}
-	if i >= 0 && b.schema.isClearedByNull(i) && b.targets[i].to.len == b.rows {
+	if i >= 0 && b.schema.takesNewest(i) && b.targets[i].to.len == b.rows {
 		b.targets[i].to.add(&null)
 	}
 }

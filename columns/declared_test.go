@@ -91,8 +91,8 @@ func TestDeclaredTypesMakeTheColumns(t *testing.T) {
 		{cell, `"2026-01-02" "2026-01-02T03:04:05"`, "x timestamp; 2026-01-02T00:00:00.000Z; 2026-01-02T03:04:05.000Z"},
 		{cell.Join(of(declared.Base64)), `"test"`, "x string; test"},
 		{money.Join(declared.Type{Kind: declared.Decimal, Precision: 38}), `1`, "x decimal(38,2); 1.00"},
-		{cell, `"1" null,"X":"2"`, `x int53; 1; |{"X":"2"}`}, // as fold=partial leaves a cleared cell
-		{cell, `null,"X":"new","x":"old"`, `x string; |{"X":"new","x":"old"}`},
+		{cell, `"1" null,"X":"2"`, "x int53; 1; 2"},
+		{cell, `null,"X":"new","x":"old"`, `x string; new|{"x":"old"}`},
 		{long, `1,"X":2,"a(b)":3,"a_b":4`, "x int53, X_2 int53, a_b int53, a_b_2 int53; 1|2|3|4"},
 	} {
 		var values []string

@@ -3,6 +3,7 @@ package columns
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -41,13 +42,24 @@ func (s *Schema) respelled(name []byte) int {
 	return -1
 }
 
-// takesFirstSpelling reports whether column i takes the first of the spellings that a row has, so that the others are in _rest.
-// That is so if inputs have declared it: none has had both spellings, so fold=partial has kept an old cell behind the new one.
-func (s *Schema) takesFirstSpelling(i int) bool { return s.origins[i].hint.Kind != declared.Any }
+// WithMerged returns s for values that fold=partial may have merged. If the inputs have changed the spelling of a name, such a
+// value has both spellings, and the newer one comes first.
+func (s *Schema) WithMerged() Schema {
+	all := s.Clone()
+	all.isMerged = true
+	return all
+}
 
-// isClearedByNull reports whether a null in the first spelling leaves column i empty. One beside a member with _base64 does not.
-func (s *Schema) isClearedByNull(i int) bool {
-	return s.takesFirstSpelling(i) && !hasBytes(s.origins[i].hint)
+// takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. An inferred column does
+// not, because nothing says that the spellings are one field.
+func (s *Schema) takesNewest(i int) bool {
+	return s.isMerged && (s.columns[i].IsGiven || s.origins[i].hint.Kind != declared.Any)
+}
+
+// takesFirstSpelling reports whether column i takes the first of the spellings that a row has, so that the others are in _rest.
+func (s *Schema) takesFirstSpelling(i int, name []byte) bool {
+	isHeaderInOtherCase := s.origins[i].hint.Kind == declared.Cell && strings.EqualFold(s.origins[i].member, string(name))
+	return isHeaderInOtherCase || s.takesNewest(i)
 }
 
 // claims has the name of the member of the current row that fills each column. It is empty until the row has a respelled member.
@@ -59,7 +71,7 @@ func (c *claims) reset() { *c = (*c)[:0] }
 // another member claims that.
 func (c *claims) columnOf(s *Schema, row *splitter, members []jsonscan.Member, f *field) int {
 	i := s.columnOf(f)
-	if i < 0 || !f.isRespelled || s.takesFirstSpelling(i) {
+	if i < 0 || !f.isRespelled || s.takesFirstSpelling(i, f.name) {
 		return i
 	}
 	if len(*c) < len(s.columns) { // the row may have added columns since
@@ -103,7 +115,7 @@ func (s *Schema) WithOwnColumns(fields []string) Schema {
 	needsOtherName := func(name string) bool { return name != columnName(name) } // so "a b" does not take that of a_b
 	for _, name := range slices.Concat(slices.DeleteFunc(slices.Clone(fields), needsOtherName), fields) {
 		shared := s.respelled([]byte(name))
-		if all.exact([]byte(name)) >= 0 || isReserved(name) || (shared >= 0 && s.takesFirstSpelling(shared)) {
+		if all.exact([]byte(name)) >= 0 || isReserved(name) || (shared >= 0 && s.takesFirstSpelling(shared, []byte(name))) {
 			continue
 		}
 		var c Column

@@ -48,6 +48,7 @@ type Schema struct {
 
 	hasOffsets bool // see WithOffsets
 	hasOp      bool // see WithOp
+	isMerged   bool // see WithMerged
 	isTyped    bool // see WithDeclared
 
 	hasOnlyDeclared bool // see OnlyDeclared
@@ -90,7 +91,7 @@ func (s *Schema) Clone() Schema { return s.only(func(Column) bool { return true 
 // only returns a copy of s with some of its columns.
 func (s *Schema) only(keeps func(Column) bool) Schema {
 	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, hasOp: s.hasOp, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared, detects: s.detects}
-	c.copiesKey = s.copiesKey
+	c.copiesKey, c.isMerged = s.copiesKey, s.isMerged
 	for i, column := range s.columns {
 		if keeps(column) {
 			c.insert(column, s.origins[i])

@@ -132,7 +132,7 @@ func (s *Selector) findRoutes(name string) (routes []route) {
 		}
 		isOwn := c.column == column
 		switch {
-		case isOwn && (f.isBase64 || s.schema.origins[column].member == name || s.schema.takesFirstSpelling(column)):
+		case isOwn && (f.isBase64 || s.schema.origins[column].member == name || s.schema.takesFirstSpelling(column, f.name)):
 			routes = append(routes, route{c, byName, f.isBase64})
 		case c.IsLoose && c.Matches(name) && (!isOwn || f.isRespelled):
 			routes = append(routes, route{c, byLooseName, false})
@@ -149,6 +149,9 @@ func (s *Selector) takesLeaves(leaves []segments.Leaves) bool {
 	members := make(map[*selected]string)
 	for _, l := range leaves {
 		for _, r := range s.routesOf([]byte(l.Member)) {
+			if r.match == byName && s.schema.takesNewest(r.to.column) {
+				return false // a null in another spelling may hide the leaf, and has none itself
+			}
 			if other, has := members[r.to]; has && other != l.Member || r.to.needsSpelling(l.Type) {
 				return false
 			}
@@ -255,7 +258,7 @@ func (s *Selector) addValue(e *segments.Excerpt, row int) error {
 		name, json := s.unquote(object[m.NameFrom:m.NameTo]), m.Value(object)
 		for _, r := range s.routesOf(name) {
 			switch first := &r.to.member; {
-			case json[0] == 'n' && (r.match != byName || !s.schema.isClearedByNull(r.to.column)):
+			case json[0] == 'n' && (r.match != byName || !s.schema.takesNewest(r.to.column)):
 			case first.json == nil, first.match == bySimilarName && r.match == byName:
 				*first = routedMember{r, name, json}
 			case max(first.match, r.match) == byLooseName && !bytes.Equal(first.name, name):

@@ -95,7 +95,7 @@ func (b *Builder) moveOf(p shred.Piece) move {
 	m := move{Piece: p, column: -1, copy: func(*vector, *shred.Array, int) bool { return false }}
 	switch {
 	case p.Name == nil, isReserved(string(p.Name)):
-	case b.schema.exact(p.Name) < 0 && b.schema.respelled(p.Name) >= 0: // even a null can hide another spelling
+	case b.schema.isMerged && b.schema.exact(p.Name) < 0 && b.schema.respelled(p.Name) >= 0: // even a null can hide another spelling
 	case p.Column == nil && !p.OpensObject():
 		m.column = 0 // a null adds nothing
 	default:

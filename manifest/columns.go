@@ -188,6 +188,9 @@ func (m *Manifest) TableColumns(ctx context.Context) (columns.Schema, error) {
 	if err == nil && m.IsEventTable() {
 		s = s.WithOp()
 	}
+	if m.Settings.Fold == FoldPartial || slices.Contains(m.Folds, FoldPartial) {
+		s = s.WithMerged()
+	}
 	return s, err
 }
 

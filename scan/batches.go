@@ -106,11 +106,7 @@ func (s *Scan) eachBatch(ctx context.Context, choices []columns.Choice, do func(
 		}
 		return selector.Batch(part.Excerpt, part.Rows)
 	}
-	projection := selector.Projection()
-	if projection != nil && s.mayHaveFormerSpellings() {
-		projection.TakesLeaves = nil // a null has no leaf
-	}
-	return s.read(ctx, s.bounds, projection, func(part readerlib.Projected) error {
+	return s.read(ctx, s.bounds, selector.Projection(), func(part readerlib.Projected) error {
 		for rows := range slices.Chunk(part.Rows, max(1, batchCells/selector.Arrow().NumFields())) {
 			part.Rows = rows
 			batch, err := build(part)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/colname"
-	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -62,11 +61,4 @@ func (s *Scan) separateSpellings(ctx context.Context, choices []columns.Choice) 
 	})
 	s.table = s.table.WithOwnColumns(distinct)
 	return err
-}
-
-// mayHaveFormerSpellings reports whether fold=partial may have kept an old cell behind a null with another spelling, which hides it.
-func (s *Scan) mayHaveFormerSpellings() bool {
-	m := s.reader.Snapshot()
-	hasMerged := m.Settings.Fold == manifest.FoldPartial || slices.Contains(m.Folds, manifest.FoldPartial)
-	return hasMerged && len(s.declared.Fields) > 0
 }

@@ -16,13 +16,11 @@ func pathsOf(text string) []mapping.Path {
 	return paths
 }
 
-func isSameName(a, b string) bool { return colname.Finds(a, b) }
-
 // namesOf splits a path at all its dots, since a.b also finds a column that is called "a.b".
 func namesOf(p mapping.Path) []string { return strings.Split(p.String(), ".") }
 
 func isAlike(a, b mapping.Path) bool {
-	return a.String() == b.String() || slices.EqualFunc(namesOf(a), namesOf(b), isSameName)
+	return a.String() == b.String() || slices.EqualFunc(namesOf(a), namesOf(b), colname.Finds[string, string])
 }
 
 // isSamePath reports whether two options name the same paths, in any order.
