@@ -25,7 +25,7 @@ import (
 //
 // If the names count on from the date of their folder, as in the first two lines above, they are separate exports whatever their
 // keys. There are two exceptions, since dt=2026-12-01/ may also be one export with a partition for each hour. A topic that has
-// had such a folder as one export goes on comparing keys. And a first import raises a doubt if the exports share none.
+// had such a folder as one export goes on comparing keys. And any other has a doubt until two such exports share some.
 
 // exportBounds are the two places at which the export of a file may end, as paths below the folder that was named.
 type exportBounds struct{ byDate, byLevel string }
@@ -135,9 +135,9 @@ func (c exportChooser) chooseNewest(probe probe) (exportPlan, error) {
 	}
 
 	previous, last := neighbours[len(neighbours)-2], neighbours[len(neighbours)-1]
-	isFirstImport, hasHadParts := c.record.Files == "", hasJoined || c.hasHadOuter(last.name)
+	hasHadParts := hasJoined || c.hasHadOuter(last.name)
 	namesDecide := countsOn(previous, last) && !hasHadParts
-	if namesDecide && (!isFirstImport || probe == nil) {
+	if namesDecide && probe == nil {
 		return apart, nil
 	}
 	// Without keys, a date in the last name makes it an export only after an earlier one. Otherwise an empty partition would

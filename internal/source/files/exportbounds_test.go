@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
@@ -71,9 +72,9 @@ func (w exportsWorld) erase(key string) {
 
 func TestSuccessiveExportsInOneFolderAreToldApart(t *testing.T) {
 	for _, c := range []struct{ first, second, keys string }{
-		{"2026/12/c-2026-12-01.csv", "2026/12/c-2026-12-02.csv", "xy"}, // the names suffice
-		{"dt=2026-12-01/hour=9/a.csv", "dt=2026-12-01/hour=10/a.csv", "xy"},
-		{"2026-12-01/c-2026-12-01T0900.csv", "2026-12-01/c-2026-12-01T1000.csv", "xy"},
+		{"2026/12/c-2026-12-01.csv", "2026/12/c-2026-12-02.csv", "bx"},
+		{"dt=2026-12-01/hour=9/a.csv", "dt=2026-12-01/hour=10/a.csv", "bx"},
+		{"2026-12-01/c-2026-12-01T0900.csv", "2026-12-01/c-2026-12-01T1000.csv", "bx"},
 		{"2026-12-01/c-2026-12-01T10-00.csv", "2026-12-01/c-2026-12-01T10-15.csv", "bx"},
 		{"daily/2026-12-01/a.csv", "daily/2026-12-02/a.csv", "bx"},
 		{"2026/12/run-1/a.csv", "2026/12/run-2/a.csv", "bx"},
@@ -88,6 +89,24 @@ func TestSuccessiveExportsInOneFolderAreToldApart(t *testing.T) {
 			w.remove(c.second)
 			w.syncs("bc")
 		})
+	}
+}
+
+func TestDatedExportsThatShareNoKeysAreInDoubt(t *testing.T) {
+	for _, names := range [][]string{
+		{"2026/12/c-2026-12-01.csv", "2026/12/c-2026-12-02.csv"},
+		{"2026-12-01/c-2026-12-01T0900.csv", "2026-12-01/c-2026-12-01T1000.csv"},
+		{"dt=2026-12-01/hour=9/a.csv", "dt=2026-12-01/hour=10/a.csv", "dt=2026-12-02/hour=9/a.csv", "dt=2026-12-02/hour=10/a.csv"},
+	} {
+		w := newExportsWorld(t)
+		for i, name := range names {
+			w.export(name, []string{"ab", "cd"}[i%2])
+			_, err := w.cycle()
+			must(w, err)
+			if m := w.latest(); i%2 == 1 && !m.HasDoubt(manifest.DoubtInput) {
+				t.Errorf("after %s, the doubts are %v", name, m.Doubts)
+			}
+		}
 	}
 }
 
