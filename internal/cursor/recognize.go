@@ -80,21 +80,19 @@ func (t *Tally) Reaches(known manifest.Source) (bool, error) {
 	}
 }
 
-// FindLast returns the line at which an edited input has the last record that a source has counted, or 0 if that cannot be told.
+// FindLast returns the line behind which an edited input is new to a source, or 0 if that cannot be told. The last counted record
+// shows it only at its old line, or at the end of the input: elsewhere, the lines may have been sorted.
 func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
-	for matches := 0; ; {
-		switch err := t.Next(); {
-		case err == io.EOF && matches == 1:
-			return line, nil
-		case err != nil:
+	for t.last != known.Last {
+		err := t.Next()
+		if err == io.EOF && t.last.Digest == known.Last.Digest {
+			return t.Line(), nil
+		}
+		if err != nil {
 			return 0, err
-		case t.last == known.Last:
-			return known.Lines, nil
-		case t.last.Digest == known.Last.Digest && t.last.Line != line:
-			line = t.last.Line
-			matches++
 		}
 	}
+	return known.Lines, nil
 }
 
 // HasRejects reports whether some of the lines that a source has counted were bad records.

@@ -105,9 +105,9 @@ func TestHeldBackRecordsReachTheLogBeforeTheDifferences(t *testing.T) {
 func TestOnlyTheNewLinesOfAnEditedFileAreHeldBack(t *testing.T) {
 	for edited, want := range map[string]string{
 		"z,1 x,1 y,1 a,10 a,11 a,12":      "x,1 y,1",
-		"z,1 x,1 a,10 a,11 a,12 a,3 a,4":  "a,3 a,4 x,1",
+		"z,1 x,1 a,10 a,11 a,12 a,3 a,4":  "x,1 a,4",
 		"z,1 a,9 a,11 a,12 a,13 a,14":     "a,13 a,14",
-		"z,1 a,11 a,12 a,13 a,14":         "a,13 a,14",
+		"a,10 a,11 a,12 z,2":              "z,2",
 		"z,1 a,10 a,11 a,120 a,130 a,140": "a,140",
 	} {
 		f := newFolder(t)
@@ -116,7 +116,7 @@ func TestOnlyTheNewLinesOfAnEditedFileAreHeldBack(t *testing.T) {
 		f.write("1.csv", edited)
 		f.resync(resync.Options{})
 		f.want(readerlib.Raw, "z,1 a,10 a,11 a,12 "+want)
-		if gaps := f.topic.Head().LatentGaps; (len(gaps) > 0) != (want == "a,140") {
+		if gaps := f.topic.Head().LatentGaps; (len(gaps) > 0) != (want == "a,140" || want == "x,1 a,4") {
 			t.Errorf("%s: the gaps are %v", edited, gaps)
 		}
 	}
