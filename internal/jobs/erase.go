@@ -35,7 +35,8 @@ type Erased struct {
 
 	KeyForm string `json:"-"` // how the topic writes its keys if they have several columns, or ""
 
-	keys []typedKey // with those that it has followed
+	keys     []typedKey
+	followed []string // those of their meanings to which moves have led
 }
 
 // Erase removes all messages of some keys from every place that has data of a topic. If the error is nil,
@@ -65,7 +66,7 @@ func (j *Runner) eraseInTopic(ctx context.Context, t *manifest.Topic, keys [][]b
 	if err != nil {
 		return r, err
 	}
-	r.KeyForm, r.keys = speller.compositeForm(), typed
+	r.KeyForm, r.keys, r.followed = speller.compositeForm(), typed, speller.followed
 	if o.ChecksForm {
 		if err := speller.checkForm(ctx, typed); err != nil {
 			return r, err
@@ -81,7 +82,7 @@ func (j *Runner) eraseInTopic(ctx context.Context, t *manifest.Topic, keys [][]b
 	}
 	var otherKeys *erase.Held
 	if !o.BothKeys && !o.Finish {
-		if otherKeys, err = findOtherKeys(ctx, t, typed, speller.linked); err != nil {
+		if otherKeys, err = findOtherKeys(ctx, t, typed, speller.followed, speller.linked); err != nil {
 			return r, err
 		}
 	}

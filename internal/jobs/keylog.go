@@ -162,6 +162,7 @@ func (s *speller) eachMessage(ctx context.Context, list iter.Seq2[*manifest.Segm
 			continue
 		}
 		if err := search(segment); isUnreadable(err) {
+			s.hasUnreadSegment = true
 			s.log.Warn("a segment cannot be searched for earlier keys of the rows", "topic", s.topic.Name(), "err", err)
 		} else if err != nil {
 			return err

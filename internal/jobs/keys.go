@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -37,7 +36,10 @@ type speller struct {
 	normalize func(key []byte) []byte
 	hasEvents bool // of a database, so its rows may have had other keys
 
-	linked []string // set by spell: keys that the rows may have had, and that it has not added
+	// Set by spell:
+	followed         []string // other keys of the rows, which it has added
+	linked           []string // keys that the rows may have had, and that it has not added
+	hasUnreadSegment bool
 
 	// The history still has keys that the topic has forgotten. These are nil if there is none.
 	history       *manifest.Topic
@@ -50,7 +52,7 @@ func (s *speller) spell(ctx context.Context, keys [][]byte, o EraseOptions) (all
 		for _, key := range keys {
 			all = append(all, typedKey{key, [][]byte{key}})
 		}
-		return all, nil
+		return all, s.followExact(ctx, all)
 	}
 	if err := s.load(ctx); err != nil {
 		return nil, err
@@ -73,6 +75,20 @@ func (s *speller) spell(ctx context.Context, keys [][]byte, o EraseOptions) (all
 	}
 	s.linked, err = s.followMoves(ctx, all)
 	return all, err
+}
+
+// followExact follows the moves of keys that are given as they are stored. It loads nothing into s, which so knows no other spelling.
+func (s *speller) followExact(ctx context.Context, keys []typedKey) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	follower := speller{topic: s.topic, log: s.log}
+	if err := follower.load(ctx); err != nil {
+		return err
+	}
+	linked, err := follower.followMoves(ctx, keys)
+	s.linked, s.followed = linked, follower.followed
+	return err
 }
 
 // load reads how the topic spells its keys.
@@ -113,7 +129,7 @@ func (s *speller) key(text []byte, others ...[]byte) typedKey {
 	k := typedKey{text: text}
 	for _, form := range append([][]byte{text}, others...) {
 		for _, c := range s.spelling.Candidates(form) {
-			if !slices.ContainsFunc(k.meanings, func(known []byte) bool { return bytes.Equal(known, c) }) {
+			if !containsKey(k.meanings, c) {
 				k.meanings = append(k.meanings, c)
 			}
 		}

@@ -43,7 +43,7 @@ type moveGraph struct {
 	logs  map[string]*keyLog
 	moves map[string][]move
 
-	hasGaps bool // the log is known to lack changes
+	hasGaps func() bool
 }
 
 // followMoves adds to each key the other keys that its row has had. It returns those that may also belong to other rows.
@@ -54,7 +54,7 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) (left []stri
 			owners[string(key)] = i
 		}
 	}
-	g := &moveGraph{logs: make(map[string]*keyLog), moves: make(map[string][]move), hasGaps: s.hasGaps()}
+	g := &moveGraph{logs: make(map[string]*keyLog), moves: make(map[string][]move), hasGaps: s.hasGaps}
 	for {
 		erased := slices.Sorted(maps.Keys(owners))
 		reached, err := s.explore(ctx, g, erased)
@@ -71,6 +71,7 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) (left []stri
 					owner := owners[key]
 					owners[m.other] = owner
 					keys[owner].meanings = append(keys[owner].meanings, []byte(m.other))
+					s.followed = append(s.followed, m.other)
 				}
 			}
 		}
@@ -80,9 +81,23 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) (left []stri
 	}
 }
 
+// hasGaps reports whether the log may lack changes, as far as it was read.
 func (s *speller) hasGaps() bool {
 	hasSuspectHistory := s.historyNewest != nil && len(s.historyNewest.Doubts) > 0
-	return hasSuspectHistory || len(s.newest.Doubts) > 0 || len(s.newest.LatentGaps) > 0
+	return s.hasUnreadSegment || hasSuspectHistory || len(s.newest.Doubts) > 0 || len(s.newest.LatentGaps) > 0
+}
+
+// findReused returns those of some keys that have had more than one row, or may have.
+func (s *speller) findReused(ctx context.Context, keys []string) ([]string, error) {
+	logs := make(map[string]*keyLog)
+	if err := s.load(ctx); err != nil {
+		return nil, err
+	}
+	err := s.readLogs(ctx, logs, keys)
+	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		log := logs[key]
+		return len(log.starts) == 0 || (len(log.starts) == 1 && !log.isUnsure && !s.hasGaps())
+	}), err
 }
 
 // explore extends the graph until it has all rows of some keys, and returns the sorted keys that these rows have had.
@@ -141,19 +156,28 @@ func (g *moveGraph) targets(m move) []life {
 	return []life{log.messages[i].life}
 }
 
-// reach returns some lives, and all that moves with at least some evidence link to them.
+// reach returns some lives, and all that moves with at least some evidence link to them. Those of an unsure key count as one.
 func (g *moveGraph) reach(lives []life, weakest evidence) map[life]bool {
-	reached := make(map[life]bool)
-	for len(lives) > 0 {
-		l := lives[0]
-		lives = lives[1:]
-		if reached[l] {
+	reached, isExpanded := make(map[life]bool), make(map[string]bool)
+	var queue []life
+	add := func(lives []life) {
+		for _, l := range lives {
+			if !reached[l] {
+				reached[l] = true
+				queue = append(queue, l)
+			}
+		}
+	}
+	for add(lives); len(queue) > 0; queue = queue[1:] {
+		l := queue[0]
+		isUnsure := g.logs[l.key].isUnsure
+		if isExpanded[l.key] {
 			continue
 		}
-		reached[l] = true
+		isExpanded[l.key] = isUnsure
 		for _, m := range g.moves[l.key] {
-			if m.evidence <= weakest && (m.from == l || g.logs[l.key].isUnsure) {
-				lives = append(lives, g.targets(m)...)
+			if m.evidence <= weakest && (m.from == l || isUnsure) {
+				add(g.targets(m))
 			}
 		}
 	}
@@ -164,15 +188,16 @@ func (g *moveGraph) reach(lives []life, weakest evidence) map[life]bool {
 // given to another row, and may have been acknowledged since. So an update never leads to a row that the topic still shows.
 func (g *moveGraph) isSafe(m move) bool {
 	known, other := g.logs[m.from.key], g.logs[m.other]
-	switch m.evidence {
-	case byRekeying:
-		return !other.isUnsure && !other.starts[len(other.starts)-1].After(m.at.EntryPosition())
-	case byUpdate:
-		row := g.reach([]life{m.from}, byUpdate)
-		hasOtherRows := slices.ContainsFunc(g.livesOf(m.from.key, m.other), func(l life) bool { return !row[l] })
-		return other.isDeleted && !hasOtherRows && !known.isUnsure && !other.isUnsure && !g.hasGaps
+	switch {
+	case m.evidence == byHint, other.isUnsure, len(other.starts) == 0:
+		return false
+	case m.evidence == byRekeying:
+		return !other.starts[len(other.starts)-1].After(m.at.EntryPosition())
+	case !other.isDeleted, known.isUnsure, g.hasGaps():
+		return false
 	}
-	return false
+	row := g.reach([]life{m.from}, byUpdate)
+	return !slices.ContainsFunc(g.livesOf(m.from.key, m.other), func(l life) bool { return !row[l] })
 }
 
 // The headers in which Debezium names the other key of a move.

@@ -21,7 +21,7 @@ import (
 const byOtherKey = "other_key"
 
 // findOtherKeys returns what an erasure of some keys would leave, or nil. linked are the keys that followMoves has not followed.
-func findOtherKeys(ctx context.Context, t *manifest.Topic, keys []typedKey, linked []string) (*erase.Held, error) {
+func findOtherKeys(ctx context.Context, t *manifest.Topic, keys []typedKey, followed, linked []string) (*erase.Held, error) {
 	m, err := t.Latest(ctx)
 	if err != nil {
 		return nil, err
@@ -39,14 +39,14 @@ func findOtherKeys(ctx context.Context, t *manifest.Topic, keys []typedKey, link
 	case len(linked) == 0:
 		return nil, nil
 	}
-	named := []string{"KEY"}
-	if len(keys) == 1 {
-		named[0] = string(keys[0].text)
+	var named []string // all keys that the erasure records as incomplete
+	for _, k := range keys {
+		named = append(named, string(k.text))
 	}
 	return &erase.Held{
 		By:      byOtherKey,
 		Reason:  "updates link the rows to other keys, which may also have belonged to other rows; leave out those that must stay",
-		Command: eraseBoth(t, append(named, linked...)...),
+		Command: eraseBoth(t, slices.Concat(named, followed, linked)...),
 	}, nil
 }
 
@@ -118,13 +118,24 @@ func (j *Runner) eraseInTopicsOfSameTable(ctx context.Context, t *manifest.Topic
 		}
 		isPresent := slices.Contains(present, name)
 		o.DryRun = isDryRun || isPresent
-		keys := meaningsOf(r.keys)
+		keys := slices.CompactFunc(slices.SortedFunc(slices.Values(meaningsOf(r.keys)), bytes.Compare), bytes.Equal)
+		if !isPresent && len(r.followed) > 0 {
+			reused, err := (&speller{topic: other, log: j.log()}).findReused(ctx, r.followed)
+			if err != nil {
+				return err
+			}
+			if len(reused) > 0 {
+				const reason = "the rows have had other keys there, which may also have belonged to other rows; leave out those that must stay"
+				hold(&r.Result, isDryRun, erase.Held{By: byOtherKey, Place: name, Reason: reason, Command: eraseBoth(other, reused...)})
+			}
+			keys = without(keys, reused)
+		}
 		there, err := j.eraseInTopic(ctx, other, keys, o)
 		if err != nil {
 			return err
 		}
 		if isPresent && there.Messages > 0 {
-			found := slices.DeleteFunc(keys, func(key []byte) bool { return containsKey(there.NotFound, key) })
+			found := without(keys, there.NotFound)
 			hold(&r.Result, isDryRun, erase.Held{By: byOtherKey, Place: name, Reason: "it has the table under its new name", Command: eraseCommand(other, found...)})
 		}
 		if !isPresent {
@@ -144,14 +155,22 @@ func (r *Erased) addFormer(name string, there Erased, isDryRun bool) {
 	if r.State == erase.NothingToDo {
 		r.State = there.State
 	}
-	r.NotFound = slices.DeleteFunc(r.NotFound, func(text []byte) bool {
-		i := slices.IndexFunc(r.keys, func(k typedKey) bool { return bytes.Equal(k.text, text) })
-		return slices.ContainsFunc(r.keys[i].meanings, func(key []byte) bool { return !containsKey(there.NotFound, key) })
-	})
+	notFoundThere := notFound(r.keys, there.NotFound)
+	r.NotFound = without(r.NotFound, without(r.NotFound, notFoundThere))
 	r.keys = append(r.keys, there.keys...) // an even earlier topic may have the keys that were followed there
+	r.followed = append(r.followed, there.followed...)
 	hold(&r.Result, isDryRun, there.Held...)
 }
 
 func containsKey(keys [][]byte, key []byte) bool {
 	return slices.ContainsFunc(keys, func(other []byte) bool { return bytes.Equal(other, key) })
+}
+
+// without returns the keys that are not among some others.
+func without[Key string | []byte](keys [][]byte, others []Key) [][]byte {
+	isOther := make(map[string]bool, len(others))
+	for _, key := range others {
+		isOther[string(key)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return isOther[string(key)] })
 }

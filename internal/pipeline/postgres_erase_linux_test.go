@@ -72,6 +72,13 @@ func TestAnErasureFollowsARowOfPostgres(t *testing.T) {
 			d.equal("what is left of 9", d.erases("t", jobs.EraseOptions{}, "9"), "compact erase public.u --key 9")
 			d.has("public.u", "9=9")
 		},
+		"a key that another row had before a rename is named": func(d *database) {
+			begin(d, "delete from t where id = 1", "insert into t values (1, 5)", "alter table t rename to u")
+			d.sql("update u set id = 2 where id = 1")
+			d.sync("")
+			d.equal("what is left", d.erases("u", jobs.EraseOptions{Exact: true}, "2"), "compact erase public.t --key 1 --both-keys")
+			d.has("public.t", "1=5 9=9")
+		},
 		"a move to another partition is named": func(d *database) {
 			d.sql("create table t (id int primary key, n int) partition by list (id); create table a partition of t for values in (1); " +
 				"create table b partition of t default; insert into t values (1, 1), (9, 9); create publication lake for table t")

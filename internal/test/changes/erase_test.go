@@ -22,6 +22,7 @@ var namedKey = regexp.MustCompile(`--key '\{"id":(\d+)\}'`)
 //   - An erasure removes or names each key of each person who has had its key.
 //   - It removes another key only if that has had nobody else, and has no row now.
 //   - It names no key that none of these persons has had, and none at all if it can remove all of them.
+//   - The command that it prints completes it.
 func TestAnErasureRemovesOrNamesEachKeyOfARow(t *testing.T) {
 	n := *streams
 	if n == 0 {
@@ -45,7 +46,7 @@ func checkErasure(t *testing.T, seed uint64) {
 	before, key := c.personsByKey(), 1+r.IntN(database.keys)
 
 	c.tell("erase %d", key)
-	result, err := new(jobs.Runner).Erase(t.Context(), c.topic, [][]byte{fmt.Appendf(nil, `{"id":%d}`, key)}, jobs.EraseOptions{})
+	result, err := new(jobs.Runner).Erase(t.Context(), c.topic, [][]byte{fmt.Appendf(nil, `{"id":%d}`, key)}, jobs.EraseOptions{Exact: seed%3 == 0})
 	if !errors.Is(err, erase.ErrHeld) {
 		c.must(err)
 	}
@@ -81,6 +82,16 @@ func checkErasure(t *testing.T, seed uint64) {
 	}
 	if isOnePerson && restarts == 0 && partitions == 1 && err != nil { // a resent snapshot row looks like another person
 		c.fail("the erasure is incomplete: %v", result.Held)
+	}
+	var named [][]byte
+	for other := range isNamed {
+		named = append(named, fmt.Appendf(nil, `{"id":%d}`, other))
+	}
+	if len(named) > 0 {
+		_, err = new(jobs.Runner).Erase(t.Context(), c.topic, named, jobs.EraseOptions{BothKeys: true})
+		c.must(err)
+		_, err = new(jobs.Runner).Erase(t.Context(), c.topic, nil, jobs.EraseOptions{Finish: true})
+		c.must(err)
 	}
 }
 
