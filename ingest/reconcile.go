@@ -131,7 +131,7 @@ type reconciliation struct {
 	hasOtherKeys     bool
 	addsTimedDeletes bool
 	hadRecord        func(key []byte) bool
-	mayLackMarks     bool // so a stored row without one need not be exact
+	mayLackMarks     bool // an earlier release has stored inexact rows without marks
 
 	counts     Differences
 	keepsMarks bool // the table has a marked row afterwards, so only a compaction can settle lost_value

@@ -55,8 +55,7 @@ func IsSecond(t testing.TB) bool {
 	return false
 }
 
-// IsThird reports whether the third tier runs. Prefer [Third] in a subtest, because the gate lists those.
-func IsThird() bool { return os.Getenv(switchVariable) == "all" }
+func isThirdTier() bool { return os.Getenv(switchVariable) == "all" }
 
 // Second puts a test into the second tier. Without the switch the test is skipped. With it, the test
 // fails if anything but [Third] skips it later.
@@ -75,7 +74,7 @@ func Second(t testing.TB) {
 // Third puts the rest of a test into the third tier. Call it in a subtest if other parts belong to an earlier tier.
 func Third(t testing.TB) {
 	t.Helper()
-	if !IsThird() {
+	if !isThirdTier() {
 		leftToThird.Store(t, true)
 		t.Skip(OnlyInThird)
 	}
@@ -85,7 +84,7 @@ func Third(t testing.TB) {
 // Depth returns full in the third tier, and quick before it. The values are usually numbers of seeds.
 func Depth[T any](t testing.TB, quick, full T) T {
 	t.Helper()
-	if IsThird() {
+	if isThirdTier() {
 		return full
 	}
 	t.Log(MoreInThird)
@@ -129,7 +128,7 @@ func FewerChecks() {
 		_ = seed.Value.Set("1")
 	}
 	for _, name := range []string{"checks", "steps"} {
-		if count := flag.Lookup("rapid." + name); count != nil && !IsThird() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
+		if count := flag.Lookup("rapid." + name); count != nil && !isThirdTier() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
 			_ = count.Value.Set("10") // it is a number
 		}
 	}
