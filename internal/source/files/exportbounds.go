@@ -25,7 +25,8 @@ import (
 //
 // If the names count on from the date of their folder, as in the first two lines above, they are separate exports whatever their
 // keys. There are two exceptions, since dt=2026-12-01/ may also be one export with a partition for each hour. A topic that has
-// had such a folder as one export goes on comparing keys. And any other has a doubt until two such exports share some.
+// had such a folder as one export goes on comparing keys. And exports that share none raise a doubt: those of one day
+// each time, and those of one month at the first import.
 
 // exportBounds are the two places at which the export of a file may end, as paths below the folder that was named.
 type exportBounds struct{ byDate, byLevel string }
@@ -137,7 +138,8 @@ func (c exportChooser) chooseNewest(probe probe) (exportPlan, error) {
 	previous, last := neighbours[len(neighbours)-2], neighbours[len(neighbours)-1]
 	hasHadParts := hasJoined || c.hasHadOuter(last.name)
 	namesDecide := countsOn(previous, last) && !hasHadParts
-	if namesDecide && probe == nil {
+	mayBeParts := c.record.Files == "" || len(joinNumbers(last.outer)) >= len("20060102")
+	if namesDecide && (!mayBeParts || probe == nil) {
 		return apart, nil
 	}
 	// Without keys, a date in the last name makes it an export only after an earlier one. Otherwise an empty partition would

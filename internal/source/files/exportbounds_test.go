@@ -72,7 +72,7 @@ func (w exportsWorld) erase(key string) {
 
 func TestSuccessiveExportsInOneFolderAreToldApart(t *testing.T) {
 	for _, c := range []struct{ first, second, keys string }{
-		{"2026/12/c-2026-12-01.csv", "2026/12/c-2026-12-02.csv", "bx"},
+		{"2026/12/c-2026-12-01.csv", "2026/12/c-2026-12-02.csv", "xy"}, // the names suffice
 		{"dt=2026-12-01/hour=9/a.csv", "dt=2026-12-01/hour=10/a.csv", "bx"},
 		{"2026-12-01/c-2026-12-01T0900.csv", "2026-12-01/c-2026-12-01T1000.csv", "bx"},
 		{"2026-12-01/c-2026-12-01T10-00.csv", "2026-12-01/c-2026-12-01T10-15.csv", "bx"},
@@ -92,9 +92,8 @@ func TestSuccessiveExportsInOneFolderAreToldApart(t *testing.T) {
 	}
 }
 
-func TestDatedExportsThatShareNoKeysAreInDoubt(t *testing.T) {
+func TestExportsOfOneDayThatShareNoKeysAreInDoubt(t *testing.T) {
 	for _, names := range [][]string{
-		{"2026/12/c-2026-12-01.csv", "2026/12/c-2026-12-02.csv"},
 		{"2026-12-01/c-2026-12-01T0900.csv", "2026-12-01/c-2026-12-01T1000.csv"},
 		{"dt=2026-12-01/hour=9/a.csv", "dt=2026-12-01/hour=10/a.csv", "dt=2026-12-02/hour=9/a.csv", "dt=2026-12-02/hour=10/a.csv"},
 	} {
