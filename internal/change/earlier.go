@@ -147,8 +147,8 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 
 // readLast sets the last stored message of some keys. That is their winner, unless the fold has let later messages lose.
 //
-// Under order=event_time a change loses only if it is sent again, which does not matter here, or if its time is that of a
-// column and has gone back. hasColumnTimes says that this is possible.
+// Under order=event_time a change loses if its time is that of a column and has gone back; hasColumnTimes says that this is possible.
+// It also loses if it is sent again. That matters only behind the null of a resent delete, which has won with the time of its row.
 func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool) error {
 	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
 		return err
@@ -164,8 +164,10 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool
 	keepsFirst := rule.Keeps() && !rule.ByEvent()
 	if keepsFirst && isFoldedAsSet {
 		open = slices.DeleteFunc(open, func(k *key) bool { return k.winner.deletes })
-	} else if isFoldedAsSet && !(rule.ByEvent() && hasColumnTimes) {
+	} else if isFoldedAsSet && !rule.ByEvent() {
 		return nil
+	} else if isFoldedAsSet && !hasColumnTimes {
+		open = slices.DeleteFunc(open, func(k *key) bool { return !k.winner.deletes || k.winner.hasID() })
 	}
 	for segment, err := range e.version.OriginalsBackward(ctx) {
 		if err != nil {
@@ -204,21 +206,17 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool
 }
 
 // readExpiredDeletes sets the last stored message of the keys whose delete has left the compacted view, but not the log. It follows
-// readLast. since has a time for each key, before which its delete does not matter; it is emptied.
+// readLast. since has a time for each key, before which its delete does not matter. It loses the keys that are found.
 func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segments.Millis) error {
 	if len(since) == 0 {
 		return nil
 	}
 	for segment, err := range e.version.OriginalsBackward(ctx) {
-		if err != nil {
+		if err != nil || len(since) == 0 {
 			return err
 		}
-		newest := segment.Info.MaxEvent
-		maps.DeleteFunc(since, func(_ *key, at segments.Millis) bool { return newest.Valid && newest.V < at })
-		if len(since) == 0 {
-			break
-		}
-		open := slices.Collect(maps.Keys(since))
+		newest := segment.Info.MaxEvent // a segment of resent events can follow newer ones
+		open := slices.DeleteFunc(slices.Collect(maps.Keys(since)), func(k *key) bool { return newest.Valid && newest.V < since[k] })
 		last := make(map[*key]segments.Message)
 		for m, err := range e.messagesOf(ctx, segment, open) {
 			if err != nil {
@@ -234,6 +232,15 @@ func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segment
 		}
 	}
 	return nil
+}
+
+// mayHaveTrimmed reports whether a trim may have removed a copy of a change. No message is published before its change.
+func (e *earlier) mayHaveTrimmed(id segments.ChangeID) bool {
+	if e.version == nil || e.version.RetainedAfter.IsNone() {
+		return false
+	}
+	oldest := e.version.OriginalTotals().MinPublish
+	return !oldest.Valid || id.Time <= oldest.V
 }
 
 // readOlder goes back through the log. open returns the keys that need older messages; it is asked again after each segment that

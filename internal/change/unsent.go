@@ -203,6 +203,9 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 		if copied := f.own.lastStored; f.trust != certain && copied != nil && f.hasID() && copied.id == f.id && !copied.deletes {
 			f.choice = choice{source: copied, trust: certain}
 		}
+		if f.trust == overlapping && f.needsOlder && f.hasID() && u.earlier.mayHaveTrimmed(f.id) {
+			f.trust = guessed // it may as well be resent
+		}
 		mayBeResent := !f.hasID() && f.previous != nil && !f.previous.deletes
 		if f.from == nil && mayBeResent {
 			f.choice = choice{source: f.previous, trust: guessed}
