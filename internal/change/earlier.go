@@ -360,10 +360,10 @@ func (e *earlier) searchDeletes(ctx context.Context, waiting map[segments.Change
 				}
 			}
 		}
-		hasOnlyNulls := newest == segments.ChangeID{} && segment.Info.Counts.Messages == 0
+		hasNoIDs := newest == segments.ChangeID{} // as with snapshot rows and nulls
 		mayBeEarlier := false
 		for id := range waiting {
-			mayBeEarlier = mayBeEarlier || hasOnlyNulls || newest.Compare(id) >= 0
+			mayBeEarlier = mayBeEarlier || hasNoIDs || newest.Compare(id) >= 0
 		}
 		if !mayBeEarlier {
 			return nil

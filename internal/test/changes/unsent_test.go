@@ -35,7 +35,7 @@ func TestEachStoredRowIsRightOrMarked(t *testing.T) {
 	if n == 0 {
 		n = tier.Depth(t, 150, 1000)
 	}
-	seeds := []uint64{20254, 20290, 20440, 21146, 21828, 22136, 26492, 29073} // rare streams that have shown faults
+	seeds := []uint64{20254, 20290, 20440, 21146, 21828, 22136, 26492, 29073, 48166} // rare streams that have shown faults
 	for i := range uint64(n) {
 		seeds = append(seeds, *firstSeed+i)
 	}
