@@ -28,8 +28,11 @@ var (
 // history has each state of each row, in order. And a cycle whose migrations have changed no value has no doubt and no repair.
 func TestRandomMigrationsLoseNothingAndRepairOnlyWhatTheyMust(t *testing.T) {
 	cases := make(map[string]func(*database))
+	seeds := []uint64{7379} // it truncates a partition, and then its table
 	for i := range *migrationSeeds {
-		seed := *firstMigrationSeed + i
+		seeds = append(seeds, *firstMigrationSeed+i)
+	}
+	for _, seed := range seeds {
 		cases[fmt.Sprint("seed ", seed)] = func(d *database) {
 			w := beginWorkload(d, seed)
 			for range 6 {

@@ -188,6 +188,9 @@ func (r *importer) mayLackTruncates() bool {
 	if r.definition.Key == nil || r.definition.KeepsDeletedRows() || r.plan.appliesTruncates {
 		return false
 	}
+	if r.lane.hasTruncate && r.definition.HidesPartTruncates() {
+		return true // that of the whole table also hides that a partition has had a new file before
+	}
 	return len(r.lane.truncated) > 0 || slices.Contains(slices.Collect(maps.Values(r.cursor.Copy.PartStates)), manifest.PartTruncated)
 }
 
