@@ -202,7 +202,7 @@ func TestDebeziumResendsEventsWithTheirChangeIDs(t *testing.T) {
 	t.Run("first connector", func(t *testing.T) {
 		first := *s
 		first.T = t
-		ended := first.connect("snapshot.mode=no_data\n")
+		ended := first.connect("")
 		s.db.Query("select pg_copy_logical_replication_slot('debezium', 'again')")
 		s.db.Query(table.insert("(select k, k n from generate_series(1, 3) k) numbers"))
 		s.db.Query("update moved set v = 10 where id = 1; update moved set id = 4 where id = 1; update moved set id = 1 where id = 2")
