@@ -17,8 +17,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // The broker creates topics for any client that lets it, as by Pulsar's default.
@@ -273,5 +275,78 @@ func TestRealBatchesByKeyRaiseNoDoubt(t *testing.T) {
 		m.source.Produce(peers.PulsarSend{Messages: written(list), Batch: 10, ByKey: true})
 		m.ingest()
 		m.equalsReader()
+	}
+}
+
+func TestRealTrimsBeforeAnEmptyPartitionIsSubscribedAreADoubt(t *testing.T) {
+	m := newMirror(t, 0)
+	isDead := false
+	_, err := m.tryWith(func(op fault.Op) fault.Fault {
+		switch {
+		case isDead:
+			return fault.Before
+		case isCommit(op):
+			isDead = true
+			return fault.After
+		}
+		return fault.None
+	})
+	if cursors := m.source.State().Cursors; err == nil || len(cursors) > 0 || !m.latest().ReadsPulsar() {
+		t.Fatalf("want a stored cursor without a subscription; the error is %v, and the subscriptions are %v", err, cursors)
+	}
+	m.send("lost=1")
+	m.source.Trim()
+	_, err = m.try()
+	m.must(err)
+	m.has("")
+	m.hasDoubts(manifest.DoubtMissedRecords)
+}
+
+// Like a trim, these entries leave the broker with a last entry and no message to read.
+func TestRealTransactionsAtTheBeginningOfAPartitionAreNoDoubt(t *testing.T) {
+	m := newMirror(t, 0)
+	m.ingest()
+	m.produceIn("x", "undone=1")
+	m.ingest()
+	m.source.Abort("x")
+	m.ingest()
+	m.produceIn("y", "a=1")
+	m.source.Roll()
+	m.ingest()
+	m.source.Commit("y")
+	m.ingest()
+	m.has("a=1")
+}
+
+// This is why a trim before the first successful import can go unnoticed: the protocol has no request that tells the two topics apart.
+func TestRealTrimmedTopicsWithANewProducerLookLikeNewOnes(t *testing.T) {
+	answers := func(m *mirror) (all []string) {
+		service, err := url.Parse(m.service)
+		m.must(err)
+		client := wire.Client{Hosts: []string{service.Host}}
+		defer client.Close()
+		m.send("b=2")
+		ledger := m.source.State().Last.Ledger
+		for i, s := range []wire.Subscription{{From: segments.None}, {From: segments.None, IsCompacted: true}, {IsAtEnd: true}, {IsDurable: true}} {
+			s.Topic, s.Name, s.QueueBytes = "persistent://"+m.source.Name, fmt.Sprint("s", i), 1<<20
+			c, err := client.Subscribe(t.Context(), s)
+			m.must(err)
+			last, acknowledged, err := c.Last(t.Context())
+			m.must(err)
+			backlog, err := c.Backlog(t.Context())
+			m.must(err)
+			all = append(all, fmt.Sprint(last.Ledger-ledger, last.Entry, acknowledged.Ledger-ledger, acknowledged.Entry, backlog))
+			c.Close()
+		}
+		for _, r := range m.source.Read() {
+			all = append(all, fmt.Sprint(asStored(r).Sequence))
+		}
+		return all
+	}
+	trimmed := newMirror(t, 0)
+	trimmed.send("lost=1")
+	trimmed.source.Trim()
+	if got, want := answers(trimmed), answers(newMirror(t, 0)); !slices.Equal(got, want) {
+		t.Errorf("the trimmed topic answers %q, and a new one %q", got, want)
 	}
 }

@@ -17,7 +17,8 @@ import (
 //
 //   - The reader gets an entry of the cursor's ledger, or of an earlier one.
 //   - That ledger still exists, although the reader gets nothing of it.
-//   - The durable subscription is where the last import has left it. A new one proves nothing; see subscription.go.
+//   - The durable subscription is at the entry where the last import has left it. A new one proves nothing; see subscription.go.
+//     Nor does one at the beginning of a ledger, because it may be new: an import can die between its commit and its subscription.
 //   - No entry was written after the cursor.
 //
 // Otherwise a subscription at a later entry shows that Pulsar has expired unread messages. One at the beginning of a later
@@ -67,7 +68,9 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 		return err
 	}
 	held, passed := p.acknowledged, before(p.cursor.Next)
-	if !p.isUnproven && !held.Before(needless(p.cursor)) && !held.After(passed) {
+	isAtCursor := !held.Before(needless(p.cursor)) && !held.After(passed)
+	mayBeNew := p.isUnproven || (p.isSubscribed() && held.Entry < 0)
+	if isAtCursor && !mayBeNew {
 		return nil
 	}
 	_, written, err := p.ask(ctx, wire.Subscription{IsAtEnd: true})
@@ -86,6 +89,9 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 	}
 	if isKept, err := p.keepsLedger(ctx, passed.Ledger, written); isKept || err != nil {
 		return err
+	}
+	if first.IsNone() && p.isSubscribed() && written.Ledger == passed.Ledger {
+		next = later(next, written.NextEntry()) // so that the next import does not report the same entries
 	}
 	reason := fmt.Sprintf("Pulsar has trimmed %s beyond entry %s, and does not tell whether unread messages have expired there or the topic "+
 		"was created again; a retention policy keeps the proof", p.name, passed)
@@ -106,8 +112,23 @@ func (p *partition) judgeGap(ctx context.Context, first segments.Position) error
 }
 
 // keepsLedger reports whether Pulsar certainly has not trimmed a ledger. written is the last entry as of an earlier request.
-// A topic that is trimmed to nothing still names the ledger of its last entry as its beginning, so that one proves nothing.
+//
+// A topic that is trimmed to nothing still names the ledger of its last entry as its beginning. So for that ledger, the proof is
+// a backlog of the durable subscription, as long as nothing was written to a later ledger.
 func (p *partition) keepsLedger(ctx context.Context, ledger int64, written segments.Position) (bool, error) {
+	if written.Ledger == ledger && p.isSubscribed() {
+		if err := p.hold(ctx); err != nil {
+			return false, err
+		}
+		backlog, err := p.holder.Backlog(ctx)
+		if backlog == 0 || err != nil {
+			return false, err
+		}
+		_, written, err = p.ask(ctx, wire.Subscription{IsAtEnd: true})
+		if written.Ledger == ledger || err != nil {
+			return err == nil, err
+		}
+	}
 	if written.Ledger <= ledger {
 		return false, nil
 	}

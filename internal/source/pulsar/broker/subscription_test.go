@@ -303,3 +303,29 @@ func TestADryRunWarnsOfQuotasThatBlockProducers(t *testing.T) {
 		w.hasWarned(want...)
 	}
 }
+
+// A new subscription begins where the missing one would be, so only its backlog tells them apart.
+func TestATrimBeforeAnEmptyPartitionIsSubscribedIsADoubt(t *testing.T) {
+	for _, later := range []string{"", "b=1"} {
+		w := newWorld(t, 0)
+		w.add()
+		w.ok(w.unsubscribe("")) // as after a kill that follows the commit
+		w.send("a=1")
+		w.trim()
+		if later != "" {
+			w.Subscribe("in", defaultSubscription(w.latest()), segments.At(13, -1)) // by an import that died before it stored the doubt
+			w.RestartProducer("in")
+			w.send(later)
+		}
+		w.add()
+		w.hasState(later)
+		w.hasDoubts(manifest.DoubtMissedRecords)
+
+		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.latest().Version}})
+		w.ok(err)
+		w.add()
+		w.send("z=1")
+		w.add()
+		w.hasDoubts() // the same loss is reported once
+	}
+}
