@@ -111,11 +111,14 @@ func (s *Survey) read(ctx context.Context, t *manifest.Topic) error {
 }
 
 // TopicsOfSameTable returns the other topics of a topic's Postgres table: those that it had before it was renamed, and the ones
-// that follow it now. It reads nothing, and knows none until an erasure has used the survey.
-func (s *Survey) TopicsOfSameTable(topic string) (former, present []string) {
-	i := slices.Index(s.names, topic)
+// that follow it now. The first use of a survey reads the latest version of each topic of the store.
+func (s *Survey) TopicsOfSameTable(ctx context.Context, t *manifest.Topic) (former, present []string, _ error) {
+	if err := s.read(ctx, t); err != nil {
+		return nil, nil, err
+	}
+	i := slices.Index(s.names, t.Name())
 	if i < 0 || s.tables[i] == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	own := s.tables[i]
 	for j, other := range s.tables {
@@ -128,7 +131,7 @@ func (s *Survey) TopicsOfSameTable(topic string) (former, present []string) {
 			present = append(present, s.names[j])
 		}
 	}
-	return former, present
+	return former, present, nil
 }
 
 func wasRenamed(cursor *manifest.Postgres) bool {

@@ -35,8 +35,7 @@ type Erased struct {
 
 	KeyForm string `json:"-"` // how the topic writes its keys if they have several columns, or ""
 
-	keys     []typedKey
-	followed []string // those of their meanings to which moves have led
+	keys []typedKey
 }
 
 // Erase removes all messages of some keys from every place that has data of a topic. If the error is nil,
@@ -61,12 +60,12 @@ func (j *Runner) eraseInTopic(ctx context.Context, t *manifest.Topic, keys [][]b
 		return r, err
 	}
 	defer done()
-	speller := speller{topic: t, log: j.log()}
+	speller := speller{topic: t, log: j.log(), survey: s.Survey}
 	typed, err := speller.spell(ctx, keys, o)
 	if err != nil {
 		return r, err
 	}
-	r.KeyForm, r.keys, r.followed = speller.compositeForm(), typed, speller.followed
+	r.KeyForm, r.keys = speller.compositeForm(), typed
 	if o.ChecksForm {
 		if err := speller.checkForm(ctx, typed); err != nil {
 			return r, err

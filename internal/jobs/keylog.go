@@ -125,7 +125,9 @@ func (s *speller) eachLogged(ctx context.Context, read readSegment, do func(*seg
 	switch {
 	case trimmed.IsEmpty():
 	case s.history != nil:
-		err = s.ofHistory().eachLogged(ctx, read, ifTrimmed)
+		history := s.ofHistory()
+		err = history.eachLogged(ctx, read, ifTrimmed)
+		s.hasUnreadSegment = s.hasUnreadSegment || history.hasUnreadSegment
 	default:
 		err = s.eachMessage(ctx, s.newest.Compacted(ctx, trimmed), read, ifTrimmed)
 	}

@@ -27,8 +27,9 @@ func meaningsOf(keys []typedKey) (all [][]byte) {
 
 // speller understands keys as the imports of one topic do.
 type speller struct {
-	topic *manifest.Topic
-	log   *slog.Logger
+	topic  *manifest.Topic
+	log    *slog.Logger
+	survey *erase.Survey // finds the earlier topics of a renamed table; it can be nil
 
 	// Set by load, unless the keys are exact:
 	newest    *manifest.Manifest
@@ -82,7 +83,7 @@ func (s *speller) followExact(ctx context.Context, keys []typedKey) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	follower := speller{topic: s.topic, log: s.log}
+	follower := speller{topic: s.topic, log: s.log, survey: s.survey}
 	if err := follower.load(ctx); err != nil {
 		return err
 	}

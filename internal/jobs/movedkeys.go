@@ -19,7 +19,8 @@ import (
 //	that of another database                         a header names the other key, or they share an entry
 //
 // Moves link the lives of keys (see keyLog), and the lives that are linked are one row. An erasure removes all messages of a key. So it
-// follows a move only if that cannot hit another row, and names all other keys that the rows have had.
+// follows a move only if that cannot hit another row, and names all other keys that the rows have had. An erasure also reaches the earlier
+// topics of a renamed table. No log links the lives there to those here, so a key that such a topic has is never followed.
 
 // evidence says how a move is known, from the strongest to the weakest.
 type evidence int
@@ -65,14 +66,24 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) (left []stri
 			_, is := owners[key]
 			return is
 		}
+		var safe []move
 		for _, key := range erased {
 			for _, m := range g.moves[key] {
 				if !isErased(m.other) && g.isSafe(m) {
-					owner := owners[key]
-					owners[m.other] = owner
-					keys[owner].meanings = append(keys[owner].meanings, []byte(m.other))
-					s.followed = append(s.followed, m.other)
+					safe = append(safe, m)
 				}
+			}
+		}
+		safe, err = s.withoutKeysOfFormerTopics(ctx, safe)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range safe {
+			if !isErased(m.other) {
+				owner := owners[m.from.key]
+				owners[m.other] = owner
+				keys[owner].meanings = append(keys[owner].meanings, []byte(m.other))
+				s.followed = append(s.followed, m.other)
 			}
 		}
 		if len(owners) == len(erased) {
@@ -87,17 +98,35 @@ func (s *speller) hasGaps() bool {
 	return s.hasUnreadSegment || hasSuspectHistory || len(s.newest.Doubts) > 0 || len(s.newest.LatentGaps) > 0
 }
 
-// findReused returns those of some keys that have had more than one row, or may have.
-func (s *speller) findReused(ctx context.Context, keys []string) ([]string, error) {
-	logs := make(map[string]*keyLog)
-	if err := s.load(ctx); err != nil {
+// withoutKeysOfFormerTopics removes the moves to keys that another topic of a renamed table has, or may have.
+func (s *speller) withoutKeysOfFormerTopics(ctx context.Context, moves []move) ([]move, error) {
+	if len(moves) == 0 || s.survey == nil || s.newest.Postgres == nil {
+		return moves, nil
+	}
+	names, _, err := s.survey.TopicsOfSameTable(ctx, s.topic)
+	if err != nil {
 		return nil, err
 	}
-	err := s.readLogs(ctx, logs, keys)
-	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-		log := logs[key]
-		return len(log.starts) == 0 || (len(log.starts) == 1 && !log.isUnsure && !s.hasGaps())
-	}), err
+	var keys []string
+	for _, m := range moves {
+		keys = append(keys, m.other)
+	}
+	for _, name := range names {
+		topic, err := s.topic.Sibling(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		former := speller{topic: topic, log: s.log}
+		if err := former.load(ctx); err != nil {
+			return nil, err
+		}
+		logs := make(map[string]*keyLog)
+		if err := former.readLogs(ctx, logs, keys); err != nil {
+			return nil, err
+		}
+		moves = slices.DeleteFunc(moves, func(m move) bool { return former.hasUnreadSegment || len(logs[m.other].starts) > 0 })
+	}
+	return moves, nil
 }
 
 // explore extends the graph until it has all rows of some keys, and returns the sorted keys that these rows have had.

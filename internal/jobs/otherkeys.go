@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -83,10 +86,22 @@ func findRecordedOtherKeys(ctx context.Context, t *manifest.Topic, keys [][]byte
 
 func eraseCommand[Key string | []byte](t *manifest.Topic, keys ...Key) string {
 	words := []string{"compact erase", shell.Quote(t.Name())}
+	isBinary := slices.ContainsFunc(keys, func(key Key) bool { return !isTypable(string(key)) })
 	for _, key := range keys {
-		words = append(words, "--key", shell.Quote(string(key)))
+		text := string(key)
+		if isBinary {
+			text = base64.StdEncoding.EncodeToString([]byte(key))
+		}
+		words = append(words, "--key", shell.Quote(text))
+	}
+	if isBinary {
+		words = append(words, "--key-base64")
 	}
 	return strings.Join(words, " ")
+}
+
+func isTypable(key string) bool {
+	return key != "" && utf8.ValidString(key) && !strings.ContainsFunc(key, unicode.IsControl)
 }
 
 func eraseBoth(t *manifest.Topic, keys ...string) string {
@@ -108,7 +123,10 @@ func hold(r *erase.Result, isDryRun bool, held ...erase.Held) {
 // eraseInTopicsOfSameTable repeats an erasure in the topics that have the rows of a Postgres table from before it was renamed. A topic
 // that follows the table now is only named, since its rows are current.
 func (j *Runner) eraseInTopicsOfSameTable(ctx context.Context, t *manifest.Topic, o EraseOptions, r *Erased) error {
-	former, present := o.Survey.TopicsOfSameTable(t.Name())
+	former, present, err := o.Survey.TopicsOfSameTable(ctx, t)
+	if err != nil {
+		return err
+	}
 	isDryRun := o.DryRun
 	o.ChecksForm, o.List = false, nil
 	for _, name := range slices.Concat(former, present) {
@@ -119,17 +137,6 @@ func (j *Runner) eraseInTopicsOfSameTable(ctx context.Context, t *manifest.Topic
 		isPresent := slices.Contains(present, name)
 		o.DryRun = isDryRun || isPresent
 		keys := slices.CompactFunc(slices.SortedFunc(slices.Values(meaningsOf(r.keys)), bytes.Compare), bytes.Equal)
-		if !isPresent && len(r.followed) > 0 {
-			reused, err := (&speller{topic: other, log: j.log()}).findReused(ctx, r.followed)
-			if err != nil {
-				return err
-			}
-			if len(reused) > 0 {
-				const reason = "the rows have had other keys there, which may also have belonged to other rows; leave out those that must stay"
-				hold(&r.Result, isDryRun, erase.Held{By: byOtherKey, Place: name, Reason: reason, Command: eraseBoth(other, reused...)})
-			}
-			keys = without(keys, reused)
-		}
 		there, err := j.eraseInTopic(ctx, other, keys, o)
 		if err != nil {
 			return err
@@ -158,7 +165,6 @@ func (r *Erased) addFormer(name string, there Erased, isDryRun bool) {
 	notFoundThere := notFound(r.keys, there.NotFound)
 	r.NotFound = without(r.NotFound, without(r.NotFound, notFoundThere))
 	r.keys = append(r.keys, there.keys...) // an even earlier topic may have the keys that were followed there
-	r.followed = append(r.followed, there.followed...)
 	hold(&r.Result, isDryRun, there.Held...)
 }
 

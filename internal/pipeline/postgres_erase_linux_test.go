@@ -67,17 +67,20 @@ func TestAnErasureFollowsARowOfPostgres(t *testing.T) {
 			begin(d, "alter table t rename to u")
 			d.sql("update u set id = 2 where id = 1")
 			d.sync("")
-			d.equal("what is left of 2", d.erases("u", jobs.EraseOptions{}, "2"), "")
+			d.equal("what is left of 2", d.erases("u", jobs.EraseOptions{}, "2"), "compact erase public.u --key 2 --key 1 --both-keys")
+			d.equal("what is left of both", d.erases("u", jobs.EraseOptions{BothKeys: true}, "2", "1"), "")
 			d.has("public.t", "9=9")
 			d.equal("what is left of 9", d.erases("t", jobs.EraseOptions{}, "9"), "compact erase public.u --key 9")
 			d.has("public.u", "9=9")
 		},
 		"a key that another row had before a rename is named": func(d *database) {
-			begin(d, "delete from t where id = 1", "insert into t values (1, 5)", "alter table t rename to u")
-			d.sql("update u set id = 2 where id = 1")
+			begin(d, "delete from t where id = 1", "alter table t rename to u")
+			d.sql("insert into u values (1, 5)", "update u set id = 2 where id = 1", "update u set id = 3 where id = 2")
 			d.sync("")
-			d.equal("what is left", d.erases("u", jobs.EraseOptions{Exact: true}, "2"), "compact erase public.t --key 1 --both-keys")
-			d.has("public.t", "1=5 9=9")
+			d.equal("what is left", d.erases("u", jobs.EraseOptions{Exact: true}, "3"), "compact erase public.u --key 3 --key 2 --key 1 --both-keys")
+			d.equal("whether it is still incomplete", d.erases("u", jobs.EraseOptions{}, "3") != "", true)
+			d.equal("what is left without 1", d.erases("u", jobs.EraseOptions{BothKeys: true}, "3", "2"), "")
+			d.equal("the changes in the earlier history", len(d.historyRows("public.t")), 3)
 		},
 		"a move to another partition is named": func(d *database) {
 			d.sql("create table t (id int primary key, n int) partition by list (id); create table a partition of t for values in (1); " +
