@@ -81,12 +81,22 @@ func (t *Tally) Reaches(known manifest.Source) (bool, error) {
 }
 
 // FindLast returns the line behind which an edited input is new to a source, or 0 if that cannot be told. The last counted record
-// shows it only at its old line, or at the end of the input: elsewhere, the lines may have been sorted.
+// shows it at its old line. Elsewhere, the lines may have been sorted, or the record may be a new one with the same values. So the
+// only other case is an input that still has its first record, and has no new lines at its end.
 func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
+	var copyAt int64 // the first line with the last counted record
 	for t.last != known.Last {
+		if copyAt == 0 && t.last.Digest == known.Last.Digest {
+			copyAt = t.last.Line
+		}
 		err := t.Next()
-		if err == io.EOF && t.last.Digest == known.Last.Digest {
-			return t.Line(), nil
+		if err == io.EOF {
+			hasSameFirst := t.first.Digest == known.First.Digest || known.First == known.Last
+			hasSameLast := copyAt != 0 && copyAt == t.last.Line
+			hasEditedLast := copyAt == 0 && t.Line() <= known.Lines
+			if hasSameFirst && (hasSameLast || hasEditedLast) {
+				return t.Line(), nil
+			}
 		}
 		if err != nil {
 			return 0, err

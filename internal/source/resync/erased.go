@@ -36,7 +36,7 @@ type sieve struct {
 	hasOmitted bool // a row of an erased key
 	isUnsure   bool // such a row may have been sent after the erasure, or not be the erased one
 
-	maySkipLines bool                                 // an edited file has grown, and its new lines cannot be told from the old ones
+	maySkipLines bool                                 // the new lines of an edited file cannot be told from the old ones
 	hasHeldBack  bool                                 // some messages are tagged
 	hasPositions bool                                 // the records bring their positions
 	moved        map[segments.Digest]manifest.Erasure // for the new keys of erased rows
@@ -123,7 +123,7 @@ func (s *sieve) tagIfHeldBack(m *segments.Message, at place, state readState) {
 	isNew := state != read
 	switch end, isChanged := s.gaps.ReadThrough[at.source]; {
 	case isChanged && end == 0:
-		s.maySkipLines = s.maySkipLines || isNew
+		s.maySkipLines = true
 		return
 	case isChanged:
 		isNew = at.line > end

@@ -250,7 +250,7 @@ func (p *plan) logGap(d ingest.Differences) string {
 	case d.Overtaken > 0:
 		return "a resync has appended held-back changes that are older than rows which the topic had"
 	case p.scratch.sieve.maySkipLines:
-		return "an edited file has grown, and a resync has recorded only the net effect of its new lines"
+		return "a file was rewritten, and a resync has recorded only the net effect of its new lines"
 	case p.skipsRecords:
 		return "the source has removed records before they were read, and a resync has gone on without them"
 	case p.wanted.Postgres == nil && p.wanted.LatentGaps[manifest.ForHistory] != "" && p.result.Added+p.result.Changed > 0:

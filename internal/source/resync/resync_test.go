@@ -103,21 +103,27 @@ func TestHeldBackRecordsReachTheLogBeforeTheDifferences(t *testing.T) {
 }
 
 func TestOnlyTheNewLinesOfAnEditedFileAreHeldBack(t *testing.T) {
-	for edited, want := range map[string]string{
-		"z,1 x,1 y,1 a,10 a,11 a,12":      "x,1 y,1",
-		"z,1 x,1 a,10 a,11 a,12 a,3 a,4":  "x,1 a,4",
-		"z,1 a,9 a,11 a,12 a,13 a,14":     "a,13 a,14",
-		"a,10 a,11 a,12 z,2":              "z,2",
-		"z,1 a,10 a,11 a,120 a,130 a,140": "a,140",
+	for _, c := range []struct {
+		edited, want string
+		hasGap       bool
+	}{
+		{"z,1 x,1 y,1 a,10 a,11 a,12", "x,1 y,1", false},
+		{"z,1 a,9 a,11 a,12 a,13 a,14", "a,13 a,14", false},
+		{"z,1 a,10 a,11 a,120", "a,120", false},
+		{"z,1 x,1 a,10 a,11 a,12 a,3 a,4", "x,1 a,4", true},
+		{"a,10 a,11 a,12 z,2", "z,2", true},
+		{"z,1 a,10 a,11 a,120 a,130 a,140", "a,140", true},
+		{"z,1 a,12 a,13 a,14", "a,14", true},
+		{"z,1 a,12 a,13 a,14 x,1 a,12", "x,1", true},
 	} {
 		f := newFolder(t)
 		f.write("1.csv", "z,1 a,10 a,11 a,12")
 		f.add()
-		f.write("1.csv", edited)
+		f.write("1.csv", c.edited)
 		f.resync(resync.Options{})
-		f.want(readerlib.Raw, "z,1 a,10 a,11 a,12 "+want)
-		if gaps := f.topic.Head().LatentGaps; (len(gaps) > 0) != (want == "a,140" || want == "x,1 a,4") {
-			t.Errorf("%s: the gaps are %v", edited, gaps)
+		f.want(readerlib.Raw, "z,1 a,10 a,11 a,12 "+c.want)
+		if gaps := f.topic.Head().LatentGaps; (len(gaps) > 0) != c.hasGap {
+			t.Errorf("%s: the gaps are %v", c.edited, gaps)
 		}
 	}
 }
