@@ -127,9 +127,14 @@ func TestOnlyAMergedValueIsClearedByANullInAnotherSpelling(t *testing.T) {
 	s.wantTable("id=1,name=bob")
 
 	s = spelledTopic{newAgingTopic(t, "publish=true", "fold=partial", "schema=id long, Name string")}
-	s.ingest(`{"id":1,"Name":"ann"}`+"\n"+`{"id":2,"Name":"bob"}`+"\n"+`{"id":1,"name":null}`+"\n"+`{"id":2,"name":"bo"}`+"\n", "key=id")
+	s.ingest("id,Name\n1,ann\n2,bob\n", "format=csv", "key=id")
+	s.ingest("id,name\n1,\n2,bo\n", "format=csv", "key=id")
 	s.wantTable("id=1 id=2,Name=bo")
 	s.wantTable("id=1 id=2,Name=bo", scan.Columns("id", "Name"))
+
+	s = spelledTopic{newAgingTopic(t, "publish=true", "fold=partial", "schema=id long, user_id long")}
+	s.ingest(`{"id":1,"userId":7,"user_id":42}`+"\n"+`{"id":2,"userId":null,"user_id":43}`+"\n", "key=id")
+	s.wantTable("id=1,user_id=42 id=2,user_id=43", scan.Columns("id", "user_id"))
 }
 
 func pickOne[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }

@@ -43,17 +43,33 @@ func (s *Schema) respelled(name []byte) int {
 }
 
 // WithMerged returns s for values that fold=partial may have merged. If the inputs have changed the spelling of a name, such a
-// value has both spellings, and the newer one comes first.
-func (s *Schema) WithMerged() Schema {
+// value has both spellings, and the newer one comes first. row is what the inputs have declared; it can be the zero Type.
+// manifest.Manifest.TableColumns calls this.
+func (s *Schema) WithMerged(row declared.Type) Schema {
 	all := s.Clone()
-	all.isMerged = true
+	all.isMerged, all.declaredGiven = true, nil
+	spellings := make(map[string]int)
+	for _, f := range row.Fields {
+		spellings[colname.Key(f.Name)]++
+	}
+	for _, c := range s.columns {
+		if c.IsGiven && spellings[colname.Key(c.Name)] == 1 {
+			all.declaredGiven = append(all.declaredGiven, c.Name)
+		}
+	}
 	return all
 }
 
-// takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. An inferred column does
-// not, because nothing says that the spellings are one field.
+// takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. It does only if the inputs
+// have declared its field. They have then had one spelling at a time, whereas one JSON message may have both.
 func (s *Schema) takesNewest(i int) bool {
-	return s.isMerged && (s.columns[i].IsGiven || s.origins[i].hint.Kind != declared.Any)
+	if !s.isMerged {
+		return false
+	}
+	if c := s.columns[i]; c.IsGiven {
+		return slices.Contains(s.declaredGiven, c.Name)
+	}
+	return s.origins[i].hint.Kind != declared.Any
 }
 
 // takesFirstSpelling reports whether column i takes the first of the spellings that a row has, so that the others are in _rest.

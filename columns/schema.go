@@ -51,6 +51,8 @@ type Schema struct {
 	isMerged   bool // see WithMerged
 	isTyped    bool // see WithDeclared
 
+	declaredGiven []string // the given columns whose field the inputs have declared; see WithMerged
+
 	hasOnlyDeclared bool // see OnlyDeclared
 	detects         bool // see WithDetection
 	copiesKey       bool // see WithKeyCopy
@@ -91,7 +93,7 @@ func (s *Schema) Clone() Schema { return s.only(func(Column) bool { return true 
 // only returns a copy of s with some of its columns.
 func (s *Schema) only(keeps func(Column) bool) Schema {
 	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, hasOp: s.hasOp, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared, detects: s.detects}
-	c.copiesKey, c.isMerged = s.copiesKey, s.isMerged
+	c.copiesKey, c.isMerged, c.declaredGiven = s.copiesKey, s.isMerged, s.declaredGiven
 	for i, column := range s.columns {
 		if keeps(column) {
 			c.insert(column, s.origins[i])

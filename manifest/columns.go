@@ -188,10 +188,12 @@ func (m *Manifest) TableColumns(ctx context.Context) (columns.Schema, error) {
 	if err == nil && m.IsEventTable() {
 		s = s.WithOp()
 	}
-	if m.Settings.Fold == FoldPartial || slices.Contains(m.Folds, FoldPartial) {
-		s = s.WithMerged()
+	mayBeMerged := m.Settings.Fold == FoldPartial || slices.Contains(m.Folds, FoldPartial) || m.Origin.HasMerged
+	if err != nil || !mayBeMerged || !s.IsTyped() {
+		return s, err
 	}
-	return s, err
+	row, err := m.DeclaredTypes(ctx)
+	return s.WithMerged(row), err
 }
 
 func (m *Manifest) valueColumns(ctx context.Context) (columns.Schema, error) {

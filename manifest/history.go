@@ -74,6 +74,7 @@ type Origin struct {
 
 	RebuiltIn  Version `json:"rebuilt_in,string,omitempty"` // of the origin when the rows were computed
 	HasOffsets bool    `json:"offsets,omitempty"`           // see Manifest.HasOffsets
+	HasMerged  bool    `json:"merged,omitempty"`            // fold=partial may have merged the values of some rows
 
 	// LogDoubt is the origin's LastLogDoubt. When its version rises, the history gets DoubtChanges.
 	LogDoubt LogDoubt `json:"log_doubt,omitzero"`

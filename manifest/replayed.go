@@ -157,6 +157,7 @@ func (m *Manifest) Replayed(then Moment, compacted []Segment) (*Manifest, error)
 	past.Settings.Schema = state.Setting
 	past.Settings.Columns = state.Mode
 	past.Settings.CopyOnWrite = false // the types of the state already follow the mode of that time
+	past.Origin.HasMerged = m.Origin.HasMerged
 	if state.HasOffsets {
 		past.Merged = m.Merged
 	}

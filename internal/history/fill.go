@@ -111,6 +111,7 @@ func (f *fill) run(ctx context.Context) (err error) {
 func resume(history, origin *manifest.Manifest) (manifest.Origin, error) {
 	c, rule := history.Origin, fold.Of(origin.Settings)
 	c.HasOffsets = origin.HasOffsets()
+	c.HasMerged = c.HasMerged || rule.Merges() || slices.Contains(origin.Folds, manifest.FoldPartial)
 	c.LogDoubt = origin.LastLogDoubt()
 	switch {
 	case rule.NeedsHistory() && history.Settings.ValueRetention != manifest.Forever:

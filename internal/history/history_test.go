@@ -4,15 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/history"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/scan"
 )
 
 // withChanges returns a topic with a history that has yet to be filled.
@@ -86,5 +90,33 @@ func TestAHistoryDoesNotTakeTheNameOfAnotherTopic(t *testing.T) {
 	origin.Must(err)
 	if err := history.Start(t.Context(), origin.Topic); !errors.Is(err, history.ErrRefused) {
 		t.Errorf("got %v, want ErrRefused", err)
+	}
+}
+
+func TestAHistoryKnowsThatItsValuesAreMerged(t *testing.T) {
+	origin := testtopic.New(t, "fold=partial")
+	origin.Must(history.Start(t.Context(), origin.Topic))
+	for _, text := range []string{"id,First Name\n1,ann\n2,bob\n", "id,first_name\n1,\n2,bo\n"} {
+		settings := ingest.Settings{Format: format.Settings{Name: format.CSV, Key: "id"}}
+		_, err := ingest.Run(t.Context(), origin.Topic, strings.NewReader(text), settings)
+		origin.Must(err)
+	}
+	_, err := compactor.Run(t.Context(), origin.Topic, compactor.Job{})
+	origin.Must(err)
+	_, err = history.Fill(t.Context(), origin.Topic, history.Options{})
+	origin.Must(err)
+	topic, _, err := origin.OpenHistory(t.Context())
+	origin.Must(err)
+	all, err := scan.Of(topic).Scan(t.Context(), scan.Columns("First_Name"))
+	origin.Must(err)
+	var got []string
+	for batch, err := range all.Batches(t.Context()) {
+		origin.Must(err)
+		for i := range int(batch.NumRows()) {
+			got = append(got, batch.Column(0).ValueStr(i))
+		}
+	}
+	if want := []string{"ann", "bob", "(null)", "bo"}; !slices.Equal(got, want) {
+		t.Errorf("the history has %q, want %q", got, want)
 	}
 }
