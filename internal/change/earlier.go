@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -147,9 +148,9 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 
 // readLast sets the last stored message of some keys. That is their winner, unless the fold has let later messages lose.
 //
-// Under order=event_time a change loses if its time is that of a column and has gone back; hasColumnTimes says that this is possible.
+// Under order=event_time a change loses if its time has gone back. mayGoBack says that this is possible.
 // It also loses if it is sent again. That matters only behind the null of a resent delete, which has won with the time of its row.
-func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool) error {
+func (e *earlier) readLast(ctx context.Context, keys []*key, mayGoBack bool) error {
 	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
 		return err
 	}
@@ -166,7 +167,7 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool
 		open = slices.DeleteFunc(open, func(k *key) bool { return k.winner.deletes })
 	} else if isFoldedAsSet && !rule.ByEvent() {
 		return nil
-	} else if isFoldedAsSet && !hasColumnTimes {
+	} else if isFoldedAsSet && !mayGoBack {
 		open = slices.DeleteFunc(open, func(k *key) bool { return !k.winner.deletes || k.winner.hasID() })
 	}
 	for segment, err := range e.version.OriginalsBackward(ctx) {
@@ -234,13 +235,15 @@ func (e *earlier) readExpiredDeletes(ctx context.Context, since map[*key]segment
 	return nil
 }
 
-// mayHaveTrimmed reports whether a trim may have removed a copy of a change. No message is published before its change.
+// mayHaveTrimmed reports whether a trim may have removed a copy of a change. No message is published before its change,
+// and a trim by age takes none that is younger than the retention, even if a lagging partition has left older ones in the log.
 func (e *earlier) mayHaveTrimmed(id segments.ChangeID) bool {
 	if e.version == nil || e.version.RetainedAfter.IsNone() {
 		return false
 	}
 	oldest := e.version.OriginalTotals().MinPublish
-	return !oldest.Valid || id.Time <= oldest.V
+	expired := segments.MillisOf(e.topic.Now().Add(-time.Duration(e.version.Settings.Retention)))
+	return !oldest.Valid || id.Time <= max(oldest.V, expired)
 }
 
 // readOlder goes back through the log. open returns the keys that need older messages; it is asked again after each segment that

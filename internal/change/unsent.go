@@ -24,7 +24,7 @@ type unsent struct {
 	deletes map[segments.ChangeID]*keyedDelete // the first one with each id
 	fills   []*fill
 
-	hasColumnTimes bool // an incomplete row has its event time from a column
+	mayGoBack bool // the event time of an incomplete row is that of a column, or no change id shows that it is from a log
 
 	reason       string // of the first marked row
 	isLogInexact bool   // see overlapping
@@ -119,7 +119,7 @@ func (u *unsent) index(number int, row *appender.Row, isAborted bool) {
 			m.fill.last = m.fill.from.lastRow
 		}
 		u.fills = append(u.fills, m.fill)
-		u.hasColumnTimes = u.hasColumnTimes || row.Timing == format.TimingOfColumn
+		u.mayGoBack = u.mayGoBack || row.Timing == format.TimingOfColumn || !m.hasID()
 	}
 	if isAborted {
 		return
@@ -183,7 +183,7 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 			needed = append(needed, f.own)
 		}
 	}
-	if err := u.earlier.readLast(ctx, needed, u.hasColumnTimes); err != nil {
+	if err := u.earlier.readLast(ctx, needed, u.mayGoBack); err != nil {
 		return err
 	}
 	unknown := make(map[*key]segments.Millis)
