@@ -9,13 +9,14 @@ import (
 
 // repair does what a cycle has advised, as a user would who reads nothing but its text. It acknowledges only erased_rows
 // and removed_file, which nothing else settles.
-func (w *world) repair(r ledgerfold.Synced) {
+func (w *world) repair(r ledgerfold.Synced, round int) {
 	var advice string
 	if r.Err != nil {
 		advice = r.Err.Error()
 	} else {
-		advice = r.Doubts[0].Remedy
-		if _, asked, ok := strings.Cut(r.Doubts[0].Reason, "; let it "); ok {
+		doubt := r.Doubts[round%len(r.Doubts)] // a marked row that the new source lacks goes only with the remedy of other_source
+		advice = doubt.Remedy
+		if _, asked, ok := strings.Cut(doubt.Reason, "; let it "); ok {
 			advice += "; " + asked
 		}
 	}

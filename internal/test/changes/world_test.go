@@ -317,7 +317,7 @@ func (w *world) check(isLazy bool) {
 		case round == maxRemedies:
 			w.fail("after %d remedies the topic is still %s: %v %v", round, r.Health, r.Doubts, r.Err)
 		}
-		w.repair(r)
+		w.repair(r, round)
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 // checkBase checks the base of replays in a new version. It stands for all that is trimmed, and its files have no erased message.
 func (t *topic) checkBase(w *world, v, parent *version) {
 	if v.baseInfo == nil {
-		if v.Kind == "trim" && !v.IsEventTable() {
+		staysInFormat1 := v.Settings.Layout != segments.LayoutColumns && len(v.Features()) == 0
+		if v.Kind == "trim" && !v.IsEventTable() && !staysInFormat1 {
 			w.fail("version %d is a trim, and has no base", v.Version)
 		}
 		return
