@@ -5,6 +5,7 @@
 //
 //	before.go    the rule that finds the row before a change, from which unsent (TOAST) columns are taken
 //	unsent.go    applies that rule to a segment, and marks the values that it cannot be sure of
+//	late.go      corrects that choice behind an event that came late, under order=event_time
 //	held.go      what the fold needs: the time of an untimed delete, and the removal of fields under fold=partial
 //	earlier.go   reads the earlier messages of keys; values.go keeps their values within the memory limit
 //	nulls.go     leaves the null after a delete out of an event table
@@ -134,7 +135,7 @@ func (d *draft) Complete(ctx context.Context, rows appender.Rows, edit *manifest
 		rows: rows, aborted: aborted, hasOmissions: d.hasOmissions,
 		earlier: newEarlier(d.run.Topic(), values, d.run.SegmentBytes()),
 	}
-	c.unsent, c.held = newUnsent(c.earlier), newHeld(c.earlier, d.rule, needs)
+	c.unsent, c.held = newUnsent(c.earlier, d.rule), newHeld(c.earlier, d.rule, needs)
 	isRewritten, err := c.run(ctx, edit, add)
 	if c.isReading && (errors.Is(err, readerlib.ErrSnapshotExpired) || errors.Is(err, objstore.ErrNotFound)) {
 		return false, fmt.Errorf("%w: look up the older rows: %v", manifest.ErrConflict, err) // their files were deleted meanwhile

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
@@ -20,11 +21,12 @@ import (
 // changes of the old key. Such sources are read ahead.
 type unsent struct {
 	earlier *earlier
+	late    *lateEvents                        // nil unless the topic orders by event time
 	rows    []*message                         // by their numbers; nil for those that no incomplete row can depend on
 	deletes map[segments.ChangeID]*keyedDelete // the first one with each id
 	fills   []*fill
 
-	mayGoBack bool // the event time of an incomplete row is that of a column, or no change id shows that it is from a log
+	hasColumnTimes bool // an incomplete row has its event time from a column
 
 	reason       string // of the first marked row
 	isLogInexact bool   // see overlapping
@@ -40,6 +42,8 @@ type fill struct {
 	*message
 	*format.Omission
 	own *key
+
+	hasColumnTime bool // its event time is that of a column, and so does not tell the order of the changes
 
 	// from is the key that the row had before the change, or nil if that is unknown. The search for the source begins at last,
 	// or if that is nil at the last message that the topic has of the key.
@@ -59,8 +63,12 @@ const (
 	filled
 )
 
-func newUnsent(e *earlier) *unsent {
-	return &unsent{earlier: e, deletes: make(map[segments.ChangeID]*keyedDelete)}
+func newUnsent(e *earlier, rule fold.Rule) *unsent {
+	u := &unsent{earlier: e, deletes: make(map[segments.ChangeID]*keyedDelete)}
+	if rule.ByEvent() {
+		u.late = new(lateEvents)
+	}
+	return u
 }
 
 func (u *unsent) isEmpty() bool { return len(u.fills) == 0 }
@@ -108,7 +116,7 @@ func (u *unsent) index(number int, row *appender.Row, isAborted bool) {
 	m := new(messageOf(&row.Message, number))
 	u.rows = append(u.rows, m)
 	if o := row.Omission; o != nil {
-		m.fill = &fill{message: m, Omission: o, own: k}
+		m.fill = &fill{message: m, Omission: o, own: k, hasColumnTime: row.Timing == format.TimingOfColumn}
 		switch {
 		case o.OldKey != nil:
 			m.fill.from = u.earlier.key(o.OldKey)
@@ -119,7 +127,10 @@ func (u *unsent) index(number int, row *appender.Row, isAborted bool) {
 			m.fill.last = m.fill.from.lastRow
 		}
 		u.fills = append(u.fills, m.fill)
-		u.mayGoBack = u.mayGoBack || row.Timing == format.TimingOfColumn || !m.hasID()
+		u.hasColumnTimes = u.hasColumnTimes || m.fill.hasColumnTime
+	}
+	if u.late != nil {
+		u.late.rows = append(u.late.rows, lateRow{m, k, isAborted})
 	}
 	if isAborted {
 		return
@@ -137,6 +148,11 @@ func (u *unsent) plan(ctx context.Context, rows appender.Rows) error {
 	}
 	if err := u.chooseSources(ctx); err != nil {
 		return err
+	}
+	if u.late != nil {
+		if err := u.late.correct(ctx, u.earlier); err != nil {
+			return err
+		}
 	}
 	for _, f := range u.fills {
 		if f.source != nil {
@@ -183,7 +199,7 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 			needed = append(needed, f.own)
 		}
 	}
-	if err := u.earlier.readLast(ctx, needed, u.mayGoBack); err != nil {
+	if err := u.earlier.readLast(ctx, needed, u.hasColumnTimes); err != nil {
 		return err
 	}
 	unknown := make(map[*key]segments.Millis)

@@ -688,21 +688,6 @@ func (t *Topic) Get(key []byte, uncommitted bool) *Row {
 	return r
 }
 
-// RowBefore is the row from which an update without a change id takes its unsent columns, or nil. It is the last message of
-// the key, even if that has lost to an earlier one.
-func (t *Topic) RowBefore(key []byte) *Row {
-	last := t.winner(t.List(View{Compacted: true, Uncommitted: true}), key)
-	for _, r := range t.List(View{Uncommitted: true}) {
-		if last != nil && bytes.Equal(r.Key, key) && r.Position.After(last.Position) {
-			last = r
-		}
-	}
-	if last == nil || last.Kind == segments.KindTombstone {
-		return nil
-	}
-	return last
-}
-
 // TimeOfDelete is the event time that a delete of a change stream gets if it has none.
 func (t *Topic) TimeOfDelete(key []byte) (at segments.Null[segments.Millis], nanos int32) {
 	if r := t.winner(t.List(View{Compacted: true, Uncommitted: true}), key); r != nil && t.Settings.EventTimeOrder {

@@ -252,7 +252,7 @@ func (w *world) drawRecords(d dice, s *dialect) (records []segments.Message, wan
 			same("a row is deleted by a null", t.Get(m.Key, true) == nil, true)
 		case t.Settings.Fold != manifest.FoldFirst && d.oneIn(2):
 			m.Value = fmt.Appendf(nil, `{"a":%d}`, w.values)
-			older := membersOf(t.RowBefore(m.Key))["c"]
+			older := membersOf(t.Get(m.Key, true))["c"]
 			if older != nil && string(older) != `"__debezium_unavailable_value"` {
 				m.Value = fmt.Appendf(nil, `{"a":%d,"c":%s}`, w.values, older)
 			}
