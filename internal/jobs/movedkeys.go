@@ -19,8 +19,7 @@ import (
 //	that of another database                         a header names the other key, or they share an entry
 //
 // Moves link the lives of keys (see keyLog), and the lives that are linked are one row. An erasure removes all messages of a key. So it
-// follows a move only if that cannot hit another row, and names all other keys that the rows have had. An erasure also reaches the earlier
-// topics of a renamed table. No log links the lives there to those here, so a key that such a topic has is never followed.
+// follows a move only if that cannot hit another row, and names all other keys that the rows have had.
 
 // evidence says how a move is known, from the strongest to the weakest.
 type evidence int
@@ -55,7 +54,7 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) (left []stri
 			owners[string(key)] = i
 		}
 	}
-	g := &moveGraph{logs: make(map[string]*keyLog), moves: make(map[string][]move), hasGaps: s.hasGaps}
+	g := s.newMoveGraph()
 	for {
 		erased := slices.Sorted(maps.Keys(owners))
 		reached, err := s.explore(ctx, g, erased)
@@ -87,46 +86,20 @@ func (s *speller) followMoves(ctx context.Context, keys []typedKey) (left []stri
 			}
 		}
 		if len(owners) == len(erased) {
-			return slices.DeleteFunc(reached, isErased), nil
+			left, err = s.withKeysOfFormerTopics(ctx, slices.DeleteFunc(reached, isErased))
+			return slices.DeleteFunc(left, isErased), err
 		}
 	}
+}
+
+func (s *speller) newMoveGraph() *moveGraph {
+	return &moveGraph{logs: make(map[string]*keyLog), moves: make(map[string][]move), hasGaps: s.hasGaps}
 }
 
 // hasGaps reports whether the log may lack changes, as far as it was read.
 func (s *speller) hasGaps() bool {
 	hasSuspectHistory := s.historyNewest != nil && len(s.historyNewest.Doubts) > 0
 	return s.hasUnreadSegment || hasSuspectHistory || len(s.newest.Doubts) > 0 || len(s.newest.LatentGaps) > 0
-}
-
-// withoutKeysOfFormerTopics removes the moves to keys that another topic of a renamed table has, or may have.
-func (s *speller) withoutKeysOfFormerTopics(ctx context.Context, moves []move) ([]move, error) {
-	if len(moves) == 0 || s.survey == nil || s.newest.Postgres == nil {
-		return moves, nil
-	}
-	names, _, err := s.survey.TopicsOfSameTable(ctx, s.topic)
-	if err != nil {
-		return nil, err
-	}
-	var keys []string
-	for _, m := range moves {
-		keys = append(keys, m.other)
-	}
-	for _, name := range names {
-		topic, err := s.topic.Sibling(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		former := speller{topic: topic, log: s.log}
-		if err := former.load(ctx); err != nil {
-			return nil, err
-		}
-		logs := make(map[string]*keyLog)
-		if err := former.readLogs(ctx, logs, keys); err != nil {
-			return nil, err
-		}
-		moves = slices.DeleteFunc(moves, func(m move) bool { return former.hasUnreadSegment || len(logs[m.other].starts) > 0 })
-	}
-	return moves, nil
 }
 
 // explore extends the graph until it has all rows of some keys, and returns the sorted keys that these rows have had.

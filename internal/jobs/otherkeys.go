@@ -46,10 +46,18 @@ func findOtherKeys(ctx context.Context, t *manifest.Topic, keys []typedKey, foll
 	for _, k := range keys {
 		named = append(named, string(k.text))
 	}
+	all := slices.Concat(named, followed, linked)
+	if slices.ContainsFunc(all, isBinary) { // with --key-base64, only the stored spellings count
+		all = nil
+		for _, key := range meaningsOf(keys) {
+			all = append(all, string(key))
+		}
+		all = append(all, linked...)
+	}
 	return &erase.Held{
 		By:      byOtherKey,
 		Reason:  "updates link the rows to other keys, which may also have belonged to other rows; leave out those that must stay",
-		Command: eraseBoth(t, slices.Concat(named, followed, linked)...),
+		Command: eraseBoth(t, all...),
 	}, nil
 }
 
@@ -86,22 +94,23 @@ func findRecordedOtherKeys(ctx context.Context, t *manifest.Topic, keys [][]byte
 
 func eraseCommand[Key string | []byte](t *manifest.Topic, keys ...Key) string {
 	words := []string{"compact erase", shell.Quote(t.Name())}
-	isBinary := slices.ContainsFunc(keys, func(key Key) bool { return !isTypable(string(key)) })
+	hasBinary := slices.ContainsFunc(keys, func(key Key) bool { return isBinary(string(key)) })
 	for _, key := range keys {
 		text := string(key)
-		if isBinary {
+		if hasBinary {
 			text = base64.StdEncoding.EncodeToString([]byte(key))
 		}
 		words = append(words, "--key", shell.Quote(text))
 	}
-	if isBinary {
+	if hasBinary {
 		words = append(words, "--key-base64")
 	}
 	return strings.Join(words, " ")
 }
 
-func isTypable(key string) bool {
-	return key != "" && utf8.ValidString(key) && !strings.ContainsFunc(key, unicode.IsControl)
+// isBinary reports whether a key cannot be typed as the value of --key.
+func isBinary(key string) bool {
+	return key == "" || !utf8.ValidString(key) || strings.ContainsFunc(key, unicode.IsControl)
 }
 
 func eraseBoth(t *manifest.Topic, keys ...string) string {

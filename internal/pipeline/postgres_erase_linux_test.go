@@ -82,6 +82,12 @@ func TestAnErasureFollowsARowOfPostgres(t *testing.T) {
 			d.equal("what is left without 1", d.erases("u", jobs.EraseOptions{BothKeys: true}, "3", "2"), "")
 			d.equal("the changes in the earlier history", len(d.historyRows("public.t")), 3)
 		},
+		"the keys that a row had before a rename are named": func(d *database) {
+			begin(d, "update t set id = 7 where id = 1", "insert into t values (1, 5)", "alter table t rename to u")
+			d.sql("update u set id = 2 where id = 7")
+			d.sync("")
+			d.equal("what is left", d.erases("u", jobs.EraseOptions{}, "2"), "compact erase public.u --key 2 --key 1 --key 7 --both-keys")
+		},
 		"a move to another partition is named": func(d *database) {
 			d.sql("create table t (id int primary key, n int) partition by list (id); create table a partition of t for values in (1); " +
 				"create table b partition of t default; insert into t values (1, 1), (9, 9); create publication lake for table t")
