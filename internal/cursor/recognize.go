@@ -82,7 +82,7 @@ func (t *Tally) Reaches(known manifest.Source) (bool, error) {
 
 // FindLast returns the line behind which an edited input is new to a source, or 0 if that cannot be told. The last counted record
 // shows it at its old line. Elsewhere, the lines may have been sorted, or the record may be a new one with the same values. So the
-// only other case is an input that still has its first record, and has no new lines at its end.
+// only other case is an input that has lost lines between its first and its last record.
 func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
 	var copyAt int64 // the first line with the last counted record
 	for t.last != known.Last {
@@ -90,13 +90,9 @@ func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
 			copyAt = t.last.Line
 		}
 		err := t.Next()
-		if err == io.EOF {
-			hasSameFirst := t.first.Digest == known.First.Digest || known.First == known.Last
-			hasSameLast := copyAt != 0 && copyAt == t.last.Line
-			hasEditedLast := copyAt == 0 && t.Line() <= known.Lines
-			if hasSameFirst && (hasSameLast || hasEditedLast) {
-				return t.Line(), nil
-			}
+		hasSameEnds := t.first.Digest == known.First.Digest && copyAt == t.last.Line
+		if err == io.EOF && hasSameEnds && t.Line() < known.Lines {
+			return t.Line(), nil
 		}
 		if err != nil {
 			return 0, err

@@ -36,7 +36,7 @@ type sieve struct {
 	hasOmitted bool // a row of an erased key
 	isUnsure   bool // such a row may have been sent after the erasure, or not be the erased one
 
-	maySkipLines bool                                 // the new lines of an edited file cannot be told from the old ones
+	rewritten    rewrittenKeys
 	hasHeldBack  bool                                 // some messages are tagged
 	hasPositions bool                                 // the records bring their positions
 	moved        map[segments.Digest]manifest.Erasure // for the new keys of erased rows
@@ -120,12 +120,14 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 
 // tagIfHeldBack tags a message that the topic has never had. An edit of a file can move old lines behind its cursor, and new ones before it.
 func (s *sieve) tagIfHeldBack(m *segments.Message, at place, state readState) {
-	isNew := state != read
-	switch end, isChanged := s.gaps.ReadThrough[at.source]; {
-	case isChanged && end == 0:
-		s.maySkipLines = true
+	end, isChanged := s.gaps.ReadThrough[at.source]
+	isUnknown := isChanged && end == 0
+	s.rewritten.add(m.Key, isUnknown)
+	if isUnknown {
 		return
-	case isChanged:
+	}
+	isNew := state != read
+	if isChanged {
 		isNew = at.line > end
 	}
 	if isNew {

@@ -249,7 +249,7 @@ func (p *plan) logGap(d ingest.Differences) string {
 		return "an interrupted resync may have appended some changes twice"
 	case d.Overtaken > 0:
 		return "a resync has appended held-back changes that are older than rows which the topic had"
-	case p.scratch.sieve.maySkipLines:
+	case p.scratch.sieve.rewritten.mayBeSkipped:
 		return "a file was rewritten, and a resync has recorded only the net effect of its new lines"
 	case p.skipsRecords:
 		return "the source has removed records before they were read, and a resync has gone on without them"
