@@ -10,8 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	pq "github.com/parquet-go/parquet-go"
 
+	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/scan"
 )
@@ -135,6 +138,71 @@ func TestOnlyAMergedValueIsClearedByANullInAnotherSpelling(t *testing.T) {
 	s = spelledTopic{newAgingTopic(t, "publish=true", "fold=partial", "schema=id long, user_id long")}
 	s.ingest(`{"id":1,"userId":7,"user_id":42}`+"\n"+`{"id":2,"userId":null,"user_id":43}`+"\n", "key=id")
 	s.wantTable("id=1,user_id=42 id=2,user_id=43", scan.Columns("id", "user_id"))
+}
+
+// A field changes its spelling between the inputs of fold=partial. It is one column, unless a message has had both spellings.
+func TestAMergedFieldHasItsNewestValueInEachOutput(t *testing.T) {
+	names := []string{"user_id", "userId"}
+	for seed := range uint64(120) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		settings := pickOne(r, nil, []string{"schema=id long, user_id long"}, []string{"schema=user_id long, *"})
+		s := spelledTopic{newAgingTopic(t, append(settings, "fold=partial", pickOne(r, "publish=true", "publish=false"))...)}
+		newest, areDistinct, log := map[string]string{}, false, ""
+		steps := 2 + r.IntN(4)
+		csvAt := r.IntN(steps)
+		for step := range steps {
+			sent := []string{pickOne(r, names...)}
+			isCSV := step == csvAt || r.IntN(3) == 0
+			if r.IntN(6) == 0 {
+				sent, areDistinct = pickOne(r, names, []string{names[1], names[0]}), true
+			}
+			header, row, object := "id", "1", `{"id":1`
+			for i, name := range sent {
+				value := pickOne(r, "", fmt.Sprint(10*step+i+1), fmt.Sprint(10*step+i+1))
+				newest[name], newest["any"] = value, value
+				header, row = header+","+name, row+","+value
+				object += fmt.Sprintf(`,%q:%s`, name, cmp.Or(value, "null"))
+			}
+			if isCSV {
+				log += header + "\n" + row + "\n"
+				s.ingest(header+"\n"+row+"\n", "format=csv", "key=id")
+			} else {
+				log += object + "}\n"
+				s.ingest(object+"}\n", "format=ndjson", "key=id")
+			}
+			if r.IntN(2) == 0 {
+				_, err := s.writer.Compact(t.Context())
+				s.Must(err)
+			}
+		}
+		want := newest["any"]
+		if areDistinct {
+			want = newest["user_id"]
+		}
+		s.wantTable(strings.TrimSuffix("id=1,user_id="+want, ",user_id="), scan.Column("id", scan.Long), scan.Column("user_id", scan.Long))
+		if got := s.cellAsJSON("user_id"); strings.Trim(got, `"`) != want || t.Failed() {
+			t.Fatalf("seed %d, %q: the JSON is %s, want %s, after\n%s", seed, settings, got, want, log)
+		}
+	}
+}
+
+// cellAsJSON returns what the reader prints for a field of the only row.
+func (s spelledTopic) cellAsJSON(field string) (cell string) {
+	ctx := s.t.Context()
+	schema, err := s.Head().TableColumns(ctx)
+	s.Must(err)
+	fields := schema.Arrow().Fields()
+	i := slices.IndexFunc(fields, func(f arrow.Field) bool { return f.Name == field })
+	if i < 0 {
+		i = slices.IndexFunc(fields, func(f arrow.Field) bool { return colname.Same(f.Name, field) })
+	}
+	w := columns.NewJSONWriter(schema, []int{i}, func(cells [][]byte) error {
+		cell = string(cells[0])
+		return nil
+	})
+	m, err := s.writer.Get(ctx, []byte("1"))
+	s.Must(cmp.Or(err, w.Write(&m), w.Flush()))
+	return cell
 }
 
 func pickOne[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }

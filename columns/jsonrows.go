@@ -25,6 +25,7 @@ type JSONWriter struct {
 
 	originals map[cell][]byte // of the rows in the builder
 	splitter  splitter
+	respelled map[int]string // the members of the last row that fill or clear the column of another spelling, by that column
 }
 
 type cell struct{ row, column int }
@@ -35,13 +36,14 @@ const jsonBatchBytes = 256 << 10
 // NewJSONWriter returns a writer for some columns of s.Arrow, given by their indexes. It calls emit for each row. A null is an
 // empty cell, and the cells are valid until emit returns.
 func NewJSONWriter(s Schema, columns []int, emit func(cells [][]byte) error) *JSONWriter {
-	return &JSONWriter{builder: NewBuilder(s), columns: columns, emit: emit, originals: make(map[cell][]byte)}
+	return &JSONWriter{builder: NewBuilder(s), columns: columns, emit: emit, originals: make(map[cell][]byte), respelled: make(map[int]string)}
 }
 
 // Write adds a row, which may wait for Flush. The memory of m stays the caller's. Errors are those of emit.
 func (w *JSONWriter) Write(m *segments.Message) error {
 	b := w.builder
 	b.Add(m)
+	w.findRespelled(b.schema.valueOf(m))
 	w.eachField(b.schema.valueOf(m), func(column int, json []byte) {
 		if c := b.schema.columns[column]; c.Type == String && !c.IsGiven && json[0] != '"' {
 			w.keep(column, json)
@@ -60,11 +62,50 @@ func (w *JSONWriter) Write(m *segments.Message) error {
 	return w.Flush()
 }
 
+// findRespelled sets w.respelled for a value.
+func (w *JSONWriter) findRespelled(value []byte) {
+	schema, s := &w.builder.schema, &w.splitter
+	clear(w.respelled)
+	if len(w.builder.rest) == 0 { // so the row has no second spelling, and each member fits its column
+		return
+	}
+	isFilled := make(map[int]bool)
+	members, _ := s.split(value)
+	for _, m := range members {
+		name, isNull := s.unquote(s.json[m.NameFrom:m.NameTo]), m.Value(s.json)[0] == 'n'
+		if own := schema.exact(name); own >= 0 {
+			isFilled[own] = isFilled[own] || !isNull || schema.takesNewest(own)
+			continue
+		}
+		i := schema.respelled(name)
+		if i < 0 || isFilled[i] {
+			continue
+		}
+		if schema.takesNewest(i) || (!isNull && schema.takesFirstSpelling(i, name)) {
+			w.respelled[i], isFilled[i] = string(name), true
+		}
+	}
+}
+
+// columnOf returns the column that a member of the last row fills, or -1.
+func (w *JSONWriter) columnOf(name []byte) int {
+	for column, member := range w.respelled {
+		if member == string(name) {
+			return column
+		}
+	}
+	column := w.builder.schema.exact(name)
+	if _, isTaken := w.respelled[column]; isTaken {
+		return -1
+	}
+	return column
+}
+
 // eachField calls do for the fields of a value that have a column, and are JSON other than null.
 func (w *JSONWriter) eachField(value []byte, do func(column int, json []byte)) {
 	s := &w.splitter
 	visit := func(f field) {
-		column := w.builder.schema.exact(f.name)
+		column := w.columnOf(f.name)
 		if column >= 0 && !f.hasNoColumn && f.typ != None && f.json != nil {
 			do(column, f.json)
 		}

@@ -47,29 +47,21 @@ func (s *Schema) respelled(name []byte) int {
 // manifest.Manifest.TableColumns calls this.
 func (s *Schema) WithMerged(row declared.Type) Schema {
 	all := s.Clone()
-	all.isMerged, all.declaredGiven = true, nil
-	spellings := make(map[string]int)
+	all.isMerged, all.declaredSpellings = true, make(map[string]int)
 	for _, f := range row.Fields {
-		spellings[colname.Key(f.Name)]++
-	}
-	for _, c := range s.columns {
-		if c.IsGiven && spellings[colname.Key(c.Name)] == 1 {
-			all.declaredGiven = append(all.declaredGiven, c.Name)
-		}
+		all.declaredSpellings[colname.Key(f.Name)]++
 	}
 	return all
 }
 
-// takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. It does only if the inputs
-// have declared its field. They have then had one spelling at a time, whereas one JSON message may have both.
+// takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. It does if the inputs have
+// declared its field once. If they have had two spellings at a time, they have declared both, and these are two fields.
 func (s *Schema) takesNewest(i int) bool {
 	if !s.isMerged {
 		return false
 	}
-	if c := s.columns[i]; c.IsGiven {
-		return slices.Contains(s.declaredGiven, c.Name)
-	}
-	return s.origins[i].hint.Kind != declared.Any
+	var room [longestSpelling]byte
+	return s.declaredSpellings[string(colname.AppendKey(room[:0], s.origins[i].member))] == 1
 }
 
 // takesFirstSpelling reports whether column i takes the first of the spellings that a row has, so that the others are in _rest.

@@ -278,6 +278,9 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 	}
 	a.segment.note(rec, sum)
 	a.types.add(rec)
+	if rec.Types == nil && a.settings.Fold == manifest.FoldPartial {
+		a.types.distinct.add(rec)
+	}
 	in.result.Duplicates += sum.duplicates
 	if sum.rows == 0 {
 		return nil

@@ -18,6 +18,8 @@ type rowTypes struct {
 	last    *rowType
 	warned  map[string]bool // names of fields
 
+	distinct distinctSpellings
+
 	scanner jsonscan.Scanner
 	room    []byte
 }
@@ -126,6 +128,9 @@ func (r *rowTypes) all() declared.Type {
 	all := r.earlier
 	for _, t := range r.recent {
 		all = all.Join(t.row).Bounded()
+	}
+	if len(r.distinct.fields) > 0 {
+		all = all.Join(declared.Type{Kind: declared.Struct, Fields: r.distinct.fields}).Bounded()
 	}
 	return all
 }

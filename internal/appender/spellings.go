@@ -1,0 +1,74 @@
+package appender
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/colname"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+)
+
+// distinctSpellings finds the fields that one JSON message has in two spellings, such as userId and user_id. They are two fields. After
+// fold=partial has merged values, that can no longer be told from a field whose spelling has changed. So the topic stores it among the
+// declared types, as it does for a header with both spellings.
+type distinctSpellings struct {
+	fields []declared.Field // without a type
+
+	scanner jsonscan.Scanner
+	room    []byte
+	keys    []byte // the colname.Key of each member of one value, one after the other
+	members []spelledMember
+}
+
+type spelledMember struct {
+	jsonscan.Member
+	keyFrom, keyTo int
+}
+
+// maxDistinctSpellings bounds the work for values whose field names are data.
+const maxDistinctSpellings = 64
+
+func (d *distinctSpellings) add(rec *Record) {
+	for i := range rec.Messages {
+		if value := rec.Messages[i].Value; len(value) > 0 && len(d.fields) < maxDistinctSpellings {
+			d.addValue(value)
+		}
+	}
+}
+
+func (d *distinctSpellings) addValue(value []byte) {
+	if _, err := d.scanner.Value(value); err != nil || !bytes.HasPrefix(jsonscan.TrimStart(value), []byte("{")) {
+		return
+	}
+	nameOf := func(m jsonscan.Member) []byte {
+		d.room = d.room[:0]
+		return jsonscan.Unquote(&d.room, value[m.NameFrom:m.NameTo])
+	}
+	d.keys, d.members = d.keys[:0], d.members[:0]
+	for _, m := range d.scanner.Members {
+		from := len(d.keys)
+		d.keys = colname.AppendKey(d.keys, nameOf(m))
+		d.members = append(d.members, spelledMember{m, from, len(d.keys)})
+	}
+	byKey := func(a, b spelledMember) int {
+		return bytes.Compare(d.keys[a.keyFrom:a.keyTo], d.keys[b.keyFrom:b.keyTo])
+	}
+	slices.SortStableFunc(d.members, byKey)
+	for i := 1; i < len(d.members); i++ {
+		if byKey(d.members[i-1], d.members[i]) != 0 {
+			continue
+		}
+		first, second := string(nameOf(d.members[i-1].Member)), string(nameOf(d.members[i].Member))
+		if first != second {
+			d.addField(first)
+			d.addField(second)
+		}
+	}
+}
+
+func (d *distinctSpellings) addField(name string) {
+	if !slices.ContainsFunc(d.fields, func(f declared.Field) bool { return f.Name == name }) {
+		d.fields = append(d.fields, declared.Field{Name: name, IsEmpty: true})
+	}
+}
