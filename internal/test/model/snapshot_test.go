@@ -43,7 +43,7 @@ func (w *world) takeSnapshot(d dice) {
 		switch held := w.t.Get(r.Key, true); {
 		case held != nil && len(held.Value) > 0 && d.oneIn(2):
 			add(r.Key, held.Value, held.Event())
-			isKept[string(r.Key)] = true
+			isKept[string(r.Key)] = held.Exactness == segments.Exact // a snapshot confirms a marked row by replacing it
 		case d.oneIn(2):
 			change(r.Key)
 		default:

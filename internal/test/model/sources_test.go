@@ -286,6 +286,7 @@ func wholeRow(line model.Line, older map[string]json.RawMessage) model.Line {
 			m.BatchSize = 2
 			deleted := m
 			deleted.Value, deleted.Position.Batch, m.Position.Batch = nil, 0, 1
+			deleted.Exactness = segments.Exact
 			line.Messages, line.Batch = []segments.Message{deleted, m}, true
 		}
 	}

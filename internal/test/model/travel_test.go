@@ -101,9 +101,10 @@ func (w *world) noteTrim(lostPast string) {
 }
 
 // mayBeTrimmed reports whether trims may have taken what a read of a version needs. isState says that it reads only the values of keys.
+// Without a base, even a version after the last trim needs rows that a later compaction can remove.
 func (w *world) mayBeTrimmed(v *version, isState bool) bool {
 	hadEvents := slices.ContainsFunc(w.versions, func(v *version) bool { return v.KeepsAll() })
-	return !w.t.Trimmed.IsNone() && (!isState || v.number < w.promised || hadEvents)
+	return !w.t.Trimmed.IsNone() && (!isState || w.lacksBase || v.number < w.promised || hadEvents)
 }
 
 func (w *world) wantReason(err error, v *version, isUncommitted, isState bool) *readerlib.UnknownStateError {
