@@ -3,7 +3,6 @@ package model_test
 import (
 	"errors"
 	"io"
-	"reflect"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
@@ -39,7 +38,7 @@ func (a *asked) available(r *readerlib.Reader, want *segments.Message, what stri
 		fail("%s, after %s: next is %s, want nothing", what, place, model.Show(&got))
 	case want != nil && !has:
 		fail("%s, after %s: nothing is available, want %s", what, place, model.Show(want))
-	case want != nil && !reflect.DeepEqual(got, *want):
+	case want != nil && !isSameMessage(got, *want):
 		fail("%s, after %s: next is\n%s\nwant\n%s", what, place, model.Show(&got), model.Show(want))
 	}
 }

@@ -163,7 +163,7 @@ func (w *world) checkGets(v *version, vw model.View, r *readerlib.Reader) {
 		switch got := many[i]; {
 		case want == nil && got.Valid:
 			fail("get %q, %s, is %s, want none", key, vw, model.Show(&got.V))
-		case want != nil && (!got.Valid || !reflect.DeepEqual(got.V, want.Message)):
+		case want != nil && (!got.Valid || !isSameMessage(got.V, want.Message)):
 			fail("get %q, %s, is %v %s, want %s", key, vw, got.Valid, model.Show(&got.V), model.Show(&want.Message))
 		}
 	}
