@@ -46,6 +46,28 @@ func TestAnUpdateInheritsNothingFromALateEvent(t *testing.T) {
 	}
 }
 
+func TestAnUpdateIsMarkedIfOnlyATimeTellsWhichRowItFollows(t *testing.T) {
+	withColumn := func(doc string, millis int64) string {
+		return strings.Replace(changeEvent("u", doc, millis, 0), `"id":1`, fmt.Sprintf(`"id":1,"at":"2026-01-01T00:00:0%dZ"`, millis/1000), 1)
+	}
+	for _, last := range []string{"new", "old"} {
+		for option, events := range map[string][]string{
+			"key=id":        {changeEvent("r", "new", 5000, 1), changeEvent("u", last, 3000, 3), changeEvent("u", unsentValue, 6000, 6)},
+			"event-time=at": {withColumn("new", 5000), withColumn(last, 3000), withColumn(unsentValue, 6000)},
+		} {
+			for cut := range len(events) {
+				s := spelledTopic{newAgingTopic(t, "order=event_time")}
+				s.ingest(strings.Join(events[:cut], ""), "format=debezium", "key=id", option)
+				s.ingest(strings.Join(events[cut:], ""), "format=debezium", "key=id", option)
+				s.wantTable("doc=new", scan.Columns("doc"))
+				if isMarked := s.Head().HasDoubt(manifest.DoubtLostValue); (isMarked && last == "new") || (!isMarked && last == "old" && cut < 2) {
+					t.Errorf("%s, cut at %d after %q: the doubts are %v", option, cut, last, s.Head().Doubts)
+				}
+			}
+		}
+	}
+}
+
 func TestALaggingMessageDoesNotHideThatAResentChangeWasTrimmed(t *testing.T) {
 	s := spelledTopic{newAgingTopic(t, "retention=1h")}
 	start := s.Now.UnixMilli()

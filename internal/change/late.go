@@ -12,7 +12,9 @@ import (
 //
 //	2 1 3        the changes of one key, as they arrive; 3 must inherit from 2
 //
-// So each incomplete row is also compared with the newest message that its key had when the row arrived.
+// So each incomplete row is also compared with the newest message that its key had when the row arrived. Where times alone say that
+// the two differ, they may be wrong: a column can go back, and a snapshot row has only the time of its snapshot. The row then takes the
+// newest message, and is marked unless its rival has the same values.
 type lateEvents struct{ rows []lateRow }
 
 type lateRow struct {
@@ -60,7 +62,7 @@ func mayFollowLateEvent(f *fill) bool {
 	if f == nil || f.from == nil || f.IsInsert {
 		return false
 	}
-	return f.hasID() || (!f.hasColumnTime && f.time != fold.Untimed)
+	return f.hasID() || f.time != fold.Untimed
 }
 
 // add returns the newest message after another one has arrived.
@@ -82,29 +84,39 @@ func (n newest) isLaterThan(m *message) bool {
 	return m.time.Before(n.since)
 }
 
-// correct makes the newest message the source of a row, if the chosen one may be older. Without ids, a resent stream cannot be told
-// from late events, so the newest message is always taken.
+// correct makes the newest message the source of a row, if the chosen one may be older.
 func (n newest) correct(f *fill) {
-	if n.message == nil || n.message == f.source {
-		return
+	switch {
+	case n.message == nil, n.message == f.source:
+	case !f.hasID() && !f.hasColumnTime:
+		n.replaceSource(f)
+	case f.source == nil, f.hasID() && f.source.id == f.id:
+	case f.hasID() && n.hasID() && f.source.hasID():
+		n.correctByIDs(f)
+	case f.hasID() && f.hasColumnTime: // the ids of the log say more than a column
+	case !n.deletes && n.isLaterThan(f.source) && !n.isLaterThan(f.message):
+		f.source, f.rival = n.message, f.source
 	}
-	if f.hasID() {
-		hasIDs := n.hasID() && f.source != nil && f.source.hasID()
-		isBetween := hasIDs && n.isAfter(f.source) && f.isAfter(n.message)
-		switch {
-		case isBetween && n.deletes:
-			f.trust = guessed
-		case isBetween:
-			f.choice = choice{source: n.message, trust: certain}
-		}
-		return
-	}
+}
+
+// replaceSource is for a log without ids. A resent stream cannot be told from late events there, so the newest message always counts.
+func (n newest) replaceSource(f *fill) {
 	switch {
 	case n.deletes:
 		f.choice = choice{}
 	case n.isLaterThan(f.message):
 		f.choice = choice{source: n.message, trust: overlapping}
 	default:
+		f.choice = choice{source: n.message, trust: certain}
+	}
+}
+
+func (n newest) correctByIDs(f *fill) {
+	isBetween := n.isAfter(f.source) && f.isAfter(n.message)
+	switch {
+	case isBetween && n.deletes:
+		f.trust = guessed
+	case isBetween:
 		f.choice = choice{source: n.message, trust: certain}
 	}
 }

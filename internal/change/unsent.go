@@ -1,6 +1,7 @@
 package change
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -51,7 +52,8 @@ type fill struct {
 	last *message
 
 	choice
-	sent  *value // only if it was read ahead
+	rival *message // another message that may be the row before the change, or nil; see lateEvents
+	sent  *value   // only if it was read ahead
 	state fillState
 }
 
@@ -157,6 +159,9 @@ func (u *unsent) plan(ctx context.Context, rows appender.Rows) error {
 	for _, f := range u.fills {
 		if f.source != nil {
 			f.source.readers++
+		}
+		if f.rival != nil {
+			f.rival.readers++
 		}
 	}
 	return u.readAhead(ctx, rows)
@@ -305,7 +310,19 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 	f.state = filled
 	value, lacking := partial.Inherit(before, sent, f.Columns, jsonvalue.BinarySuffix)
 	hasInherited := len(lacking) < len(f.Columns)
+	isDisputed := false
+	if f.rival != nil {
+		value = bytes.Clone(value) // it may share memory with the source
+		other, err := u.valueOf(f.rival)
+		if err != nil {
+			return nil, err
+		}
+		other, _ = partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
+		isDisputed = !bytes.Equal(value, other)
+	}
 	switch {
+	case hasInherited && isDisputed:
+		u.mark(f, segments.Guessed, "an update followed an event with an older time than its row, so its unsent columns may be those of either")
 	case hasInherited && f.trust == guessed && f.IsInsert:
 		u.mark(f, segments.Guessed, "an update of a primary key came before the last events of the old key, so its unsent columns may have older values")
 	case hasInherited && f.trust == guessed:
