@@ -122,7 +122,9 @@ func (s *sieve) omits(ctx context.Context, source string, rec *format.Record, in
 func (s *sieve) tagIfHeldBack(m *segments.Message, at place, state readState) {
 	end, isChanged := s.gaps.ReadThrough[at.source]
 	isUnknown := isChanged && end == 0
-	s.rewritten.add(m.Key, isUnknown)
+	if !s.isFirst {
+		s.rewritten.add(m.Key, isUnknown)
+	}
 	if isUnknown {
 		return
 	}
