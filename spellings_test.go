@@ -104,6 +104,10 @@ func TestAPartialValueLosesNoSpelling(t *testing.T) {
 	s := spelledTopic{newAgingTopic(t, "publish=true", "fold=partial")}
 	s.ingest(`{"k":1,"q":1}`+"\n"+`{"k":1,"Q":5}`+"\n", "key=k")
 	s.wantTable("k=1,Q=5,q_2=1")
+
+	s = spelledTopic{newAgingTopic(t, "publish=true", "fold=partial")}
+	s.ingest(`{"k":1,"userId":5,"user_id":6}`+"\n", "key=k")
+	s.wantTable("k=1,userId=5,user_id=6")
 }
 
 func TestARespelledHeaderReplacesAndClearsThePartialValue(t *testing.T) {
@@ -191,6 +195,11 @@ func (s spelledTopic) cellAsJSON(field string) (cell string) {
 	ctx := s.t.Context()
 	schema, err := s.Head().TableColumns(ctx)
 	s.Must(err)
+	m, err := s.writer.Get(ctx, []byte("1"))
+	s.Must(err)
+	widener := columns.Widener{Schema: schema}
+	widener.Add(&m)
+	schema = widener.Schema
 	fields := schema.Arrow().Fields()
 	i := slices.IndexFunc(fields, func(f arrow.Field) bool { return f.Name == field })
 	if i < 0 {
@@ -200,8 +209,7 @@ func (s spelledTopic) cellAsJSON(field string) (cell string) {
 		cell = string(cells[0])
 		return nil
 	})
-	m, err := s.writer.Get(ctx, []byte("1"))
-	s.Must(cmp.Or(err, w.Write(&m), w.Flush()))
+	s.Must(cmp.Or(w.Write(&m), w.Flush()))
 	return cell
 }
 

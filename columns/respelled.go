@@ -47,21 +47,23 @@ func (s *Schema) respelled(name []byte) int {
 // manifest.Manifest.TableColumns calls this.
 func (s *Schema) WithMerged(row declared.Type) Schema {
 	all := s.Clone()
-	all.isMerged, all.declaredSpellings = true, make(map[string]int)
+	all.isMerged, all.isOneField = true, make(map[string]bool)
 	for _, f := range row.Fields {
-		all.declaredSpellings[colname.Key(f.Name)]++
+		key := colname.Key(f.Name)
+		_, isSecond := all.isOneField[key]
+		all.isOneField[key] = !isSecond && !slices.Contains(row.Distinct, declared.SpellingID([]byte(key)))
 	}
 	return all
 }
 
 // takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. It does if the inputs have
-// declared its field once. If they have had two spellings at a time, they have declared both, and these are two fields.
+// declared its field, and no header or message has had two spellings of it.
 func (s *Schema) takesNewest(i int) bool {
 	if !s.isMerged {
 		return false
 	}
 	var room [longestSpelling]byte
-	return s.declaredSpellings[string(colname.AppendKey(room[:0], s.origins[i].member))] == 1
+	return s.isOneField[string(colname.AppendKey(room[:0], s.origins[i].member))]
 }
 
 // takesFirstSpelling reports whether column i takes the first of the spellings that a row has, so that the others are in _rest.

@@ -10,10 +10,10 @@ import (
 )
 
 // distinctSpellings finds the fields that one JSON message has in two spellings, such as userId and user_id. They are two fields. After
-// fold=partial has merged values, that can no longer be told from a field whose spelling has changed. So the topic stores it among the
-// declared types, as it does for a header with both spellings.
+// fold=partial has merged values, that can no longer be told from a field whose spelling has changed. So the topic stores it with the
+// declared types, which have both spellings of such a header anyway.
 type distinctSpellings struct {
-	fields []declared.Field // without a type
+	ids []uint32 // see declared.Type.Distinct
 
 	scanner jsonscan.Scanner
 	room    []byte
@@ -31,7 +31,7 @@ const maxDistinctSpellings = 64
 
 func (d *distinctSpellings) add(rec *Record) {
 	for i := range rec.Messages {
-		if value := rec.Messages[i].Value; len(value) > 0 && len(d.fields) < maxDistinctSpellings {
+		if value := rec.Messages[i].Value; len(value) > 0 && len(d.ids) < maxDistinctSpellings {
 			d.addValue(value)
 		}
 	}
@@ -59,16 +59,10 @@ func (d *distinctSpellings) addValue(value []byte) {
 		if byKey(d.members[i-1], d.members[i]) != 0 {
 			continue
 		}
-		first, second := string(nameOf(d.members[i-1].Member)), string(nameOf(d.members[i].Member))
-		if first != second {
-			d.addField(first)
-			d.addField(second)
+		m := d.members[i]
+		id, before := declared.SpellingID(d.keys[m.keyFrom:m.keyTo]), string(nameOf(d.members[i-1].Member))
+		if before != string(nameOf(m.Member)) && !slices.Contains(d.ids, id) {
+			d.ids = append(d.ids, id)
 		}
-	}
-}
-
-func (d *distinctSpellings) addField(name string) {
-	if !slices.ContainsFunc(d.fields, func(f declared.Field) bool { return f.Name == name }) {
-		d.fields = append(d.fields, declared.Field{Name: name, IsEmpty: true})
 	}
 }

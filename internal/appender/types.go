@@ -129,8 +129,8 @@ func (r *rowTypes) all() declared.Type {
 	for _, t := range r.recent {
 		all = all.Join(t.row).Bounded()
 	}
-	if len(r.distinct.fields) > 0 {
-		all = all.Join(declared.Type{Kind: declared.Struct, Fields: r.distinct.fields}).Bounded()
+	if len(r.distinct.ids) > 0 {
+		all = all.Join(declared.Type{Kind: declared.Struct, Distinct: slices.Sorted(slices.Values(r.distinct.ids))}).Bounded()
 	}
 	return all
 }

@@ -2,7 +2,10 @@
 // JSON, which does not tell a decimal from a double, or a date from a text.
 package declared
 
-import "slices"
+import (
+	"hash/crc32"
+	"slices"
+)
 
 // Type is the type of a value. Each value can also be null. A Type is not changed after it is made.
 type Type struct {
@@ -10,7 +13,13 @@ type Type struct {
 	Precision int     `json:"precision,omitempty"` // of a Decimal: all its digits; 0: each value has its own
 	Scale     int     `json:"scale,omitempty"`     // those after the point
 	Fields    []Field `json:"fields,omitempty"`    // those of a Struct; the element of a List; key and value of a Map
+
+	// Distinct is only for a row. It has the sorted SpellingID of each name that one value has had in two spellings.
+	Distinct []uint32 `json:"distinct,omitempty"`
 }
+
+// SpellingID returns a number that all spellings of a name share. key is its colname.Key. A name can be personal data, so it is not stored.
+func SpellingID(key []byte) uint32 { return crc32.ChecksumIEEE(key) }
 
 // Field is a part of a Type. Only those of a Struct have names.
 type Field struct {

@@ -9,7 +9,7 @@ import (
 
 // Equal reports whether two types are the same.
 func (t Type) Equal(u Type) bool {
-	return t.Kind == u.Kind && t.Precision == u.Precision && t.Scale == u.Scale &&
+	return t.Kind == u.Kind && t.Precision == u.Precision && t.Scale == u.Scale && slices.Equal(t.Distinct, u.Distinct) &&
 		slices.EqualFunc(t.Fields, u.Fields, func(f, g Field) bool { return f.Name == g.Name && f.IsEmpty == g.IsEmpty && f.Type.Equal(g.Type) })
 }
 
@@ -22,7 +22,8 @@ func (t Type) Join(u Type) Type {
 	isWhole := t.Kind == Int || t.Kind == Long
 	switch {
 	case t.Kind == Struct && u.Kind == Struct:
-		return Type{Kind: Struct, Fields: joinFields(t.Fields, u.Fields)}
+		distinct := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Distinct, u.Distinct))))
+		return Type{Kind: Struct, Fields: joinFields(t.Fields, u.Fields), Distinct: distinct}
 	case t.Kind == Decimal && u.Kind == Decimal && t.Precision > 0 && u.Precision > 0:
 		scale := max(t.Scale, u.Scale)
 		return Type{Kind: Decimal, Precision: max(t.Precision-t.Scale, u.Precision-u.Scale) + scale, Scale: scale}
@@ -131,6 +132,7 @@ const (
 // left out, and a part that is too large or too deep is a String, which holds its JSON.
 func (t Type) Bounded() Type {
 	t.Fields = t.Fields[:min(len(t.Fields), maxFields)]
+	t.Distinct = t.Distinct[:min(len(t.Distinct), maxFields)]
 	parts := len(t.Fields) + maxParts
 	return t.bounded(0, &parts)
 }
