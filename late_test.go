@@ -3,13 +3,16 @@ package ledgerfold_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/scan"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 const unsentValue = "__debezium_unavailable_value"
@@ -23,47 +26,84 @@ func changeEvent(op, doc string, millis, lsn int64) string {
 	return fmt.Sprintf(`{"op":%q,"after":{"id":1,"doc":%q},"source":{"connector":"postgresql",%s"ts_ms":%d}}`+"\n", op, doc, position, millis)
 }
 
-// Whole rows arrive in any order, some of them twice, and the stream is cut anywhere. Then an update follows that lacks a column.
-func TestAnUpdateInheritsNothingFromALateEvent(t *testing.T) {
-	for seed := range uint64(60) {
-		r := rand.New(rand.NewPCG(seed, 0))
-		step, count := int64(seed%2), 2+r.IntN(3)
-		var events []string
-		for _, n := range append(r.Perm(count), r.Perm(count)[:r.IntN(2)]...) {
-			events = append(events, changeEvent("u", fmt.Sprint("doc", n), 1000*int64(n+1), step*int64(n+1)))
-		}
-		events = append(events, changeEvent("u", unsentValue, 9000, step*9))
-		s := spelledTopic{newAgingTopic(t, "order=event_time")}
-		for len(events) > 0 {
-			n := 1 + r.IntN(len(events))
-			s.ingest(strings.Join(events[:n], ""), "format=debezium", "key=id")
-			events = events[n:]
-		}
-		s.wantTable(fmt.Sprint("doc=doc", count-1), scan.Columns("doc"))
-		if doubts := s.Head().Doubts; t.Failed() || len(doubts) > 0 {
-			t.Fatalf("seed %d has the doubts %v", seed, doubts)
-		}
-	}
+// disorder is a reason for which order=event_time lets a change lose.
+type disorder int
+
+const (
+	inOrder      disorder = iota
+	lateRows              // whole rows arrive in any order
+	lateSnapshot          // the snapshot row is dated after some changes that it lacks
+)
+
+// disorderedStream is the events of one row. They end with an update that lacks the column, and may change the key.
+type disorderedStream struct {
+	disorder
+	hasIDs, hasColumnTimes bool
+	events                 []string
+	want                   string // the column in the database
 }
 
-func TestAnUpdateIsMarkedIfOnlyATimeTellsWhichRowItFollows(t *testing.T) {
-	withColumn := func(doc string, millis int64) string {
-		return strings.Replace(changeEvent("u", doc, millis, 0), `"id":1`, fmt.Sprintf(`"id":1,"at":"2026-01-01T00:00:0%dZ"`, millis/1000), 1)
+func drawDisorderedStream(r *rand.Rand) disorderedStream {
+	s := disorderedStream{disorder: disorder(r.IntN(3)), hasIDs: r.IntN(3) > 0, hasColumnTimes: r.IntN(3) == 0, want: "doc0"}
+	s.hasIDs = s.hasIDs || s.disorder == lateSnapshot // see the undetected cases in docs/reference/cdc.md
+	event := func(op, doc string, second int64) string {
+		lsn := second
+		if !s.hasIDs {
+			lsn = 0
+		}
+		return strings.Replace(changeEvent(op, doc, 1000*second, lsn), `"id":1`, fmt.Sprintf(`"id":1,"at":"2026-01-01T00:00:%02dZ"`, second), 1)
 	}
-	for _, last := range []string{"new", "old"} {
-		for option, events := range map[string][]string{
-			"key=id":        {changeEvent("r", "new", 5000, 1), changeEvent("u", last, 3000, 3), changeEvent("u", unsentValue, 6000, 6)},
-			"event-time=at": {withColumn("new", 5000), withColumn(last, 3000), withColumn(unsentValue, 6000)},
-		} {
-			for cut := range len(events) {
-				s := spelledTopic{newAgingTopic(t, "order=event_time")}
-				s.ingest(strings.Join(events[:cut], ""), "format=debezium", "key=id", option)
-				s.ingest(strings.Join(events[cut:], ""), "format=debezium", "key=id", option)
-				s.wantTable("doc=new", scan.Columns("doc"))
-				if isMarked := s.Head().HasDoubt(manifest.DoubtLostValue); (isMarked && last == "new") || (!isMarked && last == "old" && cut < 2) {
-					t.Errorf("%s, cut at %d after %q: the doubts are %v", option, cut, last, s.Head().Doubts)
-				}
-			}
+	count := 1 + r.Int64N(4)
+	s.events = []string{event(pickOne(r, "c", "r"), s.want, 1)}
+	if s.disorder == lateSnapshot {
+		s.events[0] = event("r", s.want, 2+r.Int64N(count+1))
+	}
+	for n := range count {
+		doc := unsentValue
+		if s.disorder == lateRows || r.IntN(2) == 0 {
+			s.want = pickOne(r, s.want, fmt.Sprint("doc", n+1))
+			doc = s.want
+		}
+		s.events = append(s.events, event("u", doc, 2+n))
+	}
+	if s.disorder == lateRows {
+		r.Shuffle(len(s.events), func(i, j int) { s.events[i], s.events[j] = s.events[j], s.events[i] })
+	} else if r.IntN(3) == 0 { // the connector restarts
+		s.events = append(s.events, s.events[1+r.IntN(len(s.events)-1):]...)
+	}
+	s.events = append(s.events, event("u", unsentValue, 20))
+	if s.hasIDs && r.IntN(3) == 0 { // the insert of a key update may overtake the events of the old key
+		insert := strings.Replace(event("c", unsentValue, 30), `"id":1`, `"id":2`, 1)
+		deleted := strings.Replace(event("d", "", 30), `"after"`, `"after":null,"before"`, 1)
+		s.events = append(slices.Insert(s.events, 1+r.IntN(len(s.events)), insert), deleted)
+	}
+	return s
+}
+
+func TestAnUpdateBehindLosingEventsIsRightOrMarked(t *testing.T) {
+	for seed := range uint64(tier.Depth(t, 150, 2000)) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		stream := drawDisorderedStream(r)
+		options := []string{"format=debezium", "key=id"}
+		if stream.hasColumnTimes {
+			options = append(options, "event-time=at")
+		}
+		s, log := spelledTopic{newAgingTopic(t, "order=event_time")}, ""
+		for events := stream.events; len(events) > 0; {
+			n := 1 + r.IntN(len(events))
+			s.ingest(strings.Join(events[:n], ""), options...)
+			log += strings.Join(events[:n], "") + "\n"
+			events = events[n:]
+		}
+		isMoved := strings.Contains(log, `"id":2`)
+		key := map[bool]string{false: `{"id":1}`, true: `{"id":2}`}[isMoved]
+		m, err := s.writer.Get(t.Context(), []byte(key))
+		s.Must(err)
+		isRight, isMarked := strings.Contains(string(m.Value), stream.want), m.Exactness != segments.Exact
+		hasOnlyIDs := stream.hasIDs && !strings.Contains(log, `"op":"r"`)
+		isProvable := stream.disorder == inOrder || hasOnlyIDs || (!stream.hasIDs && !stream.hasColumnTimes)
+		if (!isRight && !isMarked) || (isMarked && isProvable && !isMoved) {
+			t.Fatalf("seed %d, %q: the row is %s with the mark %d, want %s, after these imports:\n%s", seed, options, m.Value, m.Exactness, stream.want, log)
 		}
 	}
 }

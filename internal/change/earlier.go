@@ -149,8 +149,9 @@ func (e *earlier) lookUp(ctx context.Context, keys []*key) error {
 // readLast sets the last stored message of some keys. That is their winner, unless the fold has let later messages lose.
 //
 // Under order=event_time a change loses if its time is that of a column and has gone back; hasColumnTimes says that this is possible.
-// It also loses if it is sent again. That matters only behind the null of a resent delete, which has won with the time of its row.
-func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool) error {
+// It can also lose to a message without an id: the null of a resent delete, which has won with the time of its row, or a snapshot row,
+// which has the time of its snapshot. hasIDs says that an incomplete row has an id, and so could tell that.
+func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes, hasIDs bool) error {
 	if err := e.lookUp(ctx, keys); err != nil || len(keys) == 0 {
 		return err
 	}
@@ -168,7 +169,7 @@ func (e *earlier) readLast(ctx context.Context, keys []*key, hasColumnTimes bool
 	} else if isFoldedAsSet && !rule.ByEvent() {
 		return nil
 	} else if isFoldedAsSet && !hasColumnTimes {
-		open = slices.DeleteFunc(open, func(k *key) bool { return !k.winner.deletes || k.winner.hasID() })
+		open = slices.DeleteFunc(open, func(k *key) bool { return k.winner.hasID() || (!k.winner.deletes && !hasIDs) })
 	}
 	for segment, err := range e.version.OriginalsBackward(ctx) {
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 //	2 1 3        the changes of one key, as they arrive; 3 must inherit from 2
 //
 // So each incomplete row is also compared with the newest message that its key had when the row arrived. Where times alone say that
-// the two differ, they may be wrong: a column can go back, and a snapshot row has only the time of its snapshot. The row then takes the
-// newest message, and is marked unless its rival has the same values.
+// the two differ, they may be wrong: a column can go back, and a snapshot row has only the time of its snapshot. The row then has a
+// source and a rival, and is marked unless they give it the same values.
 type lateEvents struct{ rows []lateRow }
 
 type lateRow struct {
@@ -93,8 +93,11 @@ func (n newest) correct(f *fill) {
 	case f.source == nil, f.hasID() && f.source.id == f.id:
 	case f.hasID() && n.hasID() && f.source.hasID():
 		n.correctByIDs(f)
-	case f.hasID() && f.hasColumnTime: // the ids of the log say more than a column
-	case !n.deletes && n.isLaterThan(f.source) && !n.isLaterThan(f.message):
+	case f.hasID() && f.source.hasID() && f.hasColumnTime: // the ids of the log say more than a column
+	case n.deletes, !n.isLaterThan(f.source), n.isLaterThan(f.message):
+	case f.source.hasID(): // usually a change that was made during the snapshot
+		f.rival = n.message
+	default:
 		f.source, f.rival = n.message, f.source
 	}
 }

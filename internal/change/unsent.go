@@ -204,7 +204,8 @@ func (u *unsent) chooseSources(ctx context.Context) error {
 			needed = append(needed, f.own)
 		}
 	}
-	if err := u.earlier.readLast(ctx, needed, u.hasColumnTimes); err != nil {
+	hasIDs := slices.ContainsFunc(open, (*fill).hasID)
+	if err := u.earlier.readLast(ctx, needed, u.hasColumnTimes, hasIDs); err != nil {
 		return err
 	}
 	unknown := make(map[*key]segments.Millis)
@@ -245,10 +246,14 @@ func (f *fill) choose() (needsOlder bool) {
 func (u *unsent) readAhead(ctx context.Context, rows appender.Rows) error {
 	isEarly := make(map[*message]bool)
 	for _, f := range u.fills {
-		for m := f.source; m != nil && m.row > f.row && !isEarly[m]; m = m.fill.source {
+		for needed := []*message{f.source, f.rival}; len(needed) > 0; needed = needed[1:] {
+			m := needed[0]
+			if m == nil || m.row <= f.row || isEarly[m] {
+				continue
+			}
 			isEarly[m] = true
-			if m.fill == nil {
-				break
+			if m.fill != nil {
+				needed = append(needed, m.fill.source, m.fill.rival)
 			}
 		}
 	}
@@ -312,7 +317,6 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 	hasInherited := len(lacking) < len(f.Columns)
 	isDisputed := false
 	if f.rival != nil {
-		value = bytes.Clone(value) // it may share memory with the source
 		other, err := u.valueOf(f.rival)
 		if err != nil {
 			return nil, err
