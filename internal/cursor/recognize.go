@@ -82,21 +82,18 @@ func (t *Tally) Reaches(known manifest.Source) (bool, error) {
 
 // FindLast returns the line behind which an edited input is new to a source, or 0 if that cannot be told. The last counted record
 // shows it at its old line. Elsewhere, the lines may have been sorted, or the record may be a new one with the same values. So the
-// only other cases are an edit of that record alone, and an input that has lost lines between its first and its last record.
+// only other cases are an input in which nothing but that record has changed, and one that has lost lines between its first and its last record.
 func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
 	var copyAt int64 // the first line with the last counted record
 	sum := checksumOf(&known)
 	for t.last != known.Last {
 		hasOnlyOtherLast := sum != nil && t.Line() == known.Lines && sumWith(t.before, &t.rec, known.Last.Digest) == sum.Sum
-		if hasOnlyOtherLast {
-			break
-		}
 		if copyAt == 0 && t.last.Digest == known.Last.Digest {
 			copyAt = t.last.Line
 		}
 		err := t.Next()
-		hasSameEnds := t.first.Digest == known.First.Digest && copyAt == t.last.Line
-		if err == io.EOF && hasSameEnds && t.Line() < known.Lines {
+		hasLostLines := t.first.Digest == known.First.Digest && copyAt == t.last.Line && t.Line() < known.Lines
+		if err == io.EOF && (hasOnlyOtherLast || hasLostLines) {
 			return t.Line(), nil
 		}
 		if err != nil {

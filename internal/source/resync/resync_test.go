@@ -115,8 +115,8 @@ func TestOnlyTheNewLinesOfAnEditedFileAreHeldBack(t *testing.T) {
 		{"z,1 a,10 a,11 a,120", "a,120", false},
 		{"z,1 x,1 a,10 a,11 a,12 a,3 a,4", "x,1 a,4", true},
 		{"a,10 a,11 a,12 z,2", "z,2", true},
-		{"z,1 a,10 a,11 a,120 a,130 a,140", "a,130 a,140", false},
-		{"z,1 a,10 a,110 a,120 a,130 a,140", "a,140", true},
+		{"z,1 a,10 a,11 a,120 a,130 a,140", "a,140", true},
+		{"z,1 a,10 a,11 a,115 a,12 a,13", "a,13", true},
 		{"z,1 a,12 a,13 a,14", "a,14", true},
 		{"z,1 a,12 a,13 a,14 x,1 a,12", "x,1", true},
 	} {
