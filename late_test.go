@@ -33,18 +33,20 @@ const (
 	inOrder      disorder = iota
 	lateRows              // whole rows arrive in any order
 	lateSnapshot          // the snapshot row is dated after some changes that it lacks
+	backfill              // the snapshot row has all changes, and the first of them follow it
 )
 
-// disorderedStream is the events of one row. They end with an update that lacks the column, and may change the key.
+// disorderedStream is the events of one row. They end with an update that lacks the column, or with a key update that does.
 type disorderedStream struct {
 	disorder
 	hasIDs, hasColumnTimes bool
+	isMoved, isOvertaken   bool // the insert of the key update comes before other events
 	events                 []string
 	want                   string // the column in the database
 }
 
 func drawDisorderedStream(r *rand.Rand) disorderedStream {
-	s := disorderedStream{disorder: disorder(r.IntN(3)), hasIDs: r.IntN(3) > 0, hasColumnTimes: r.IntN(3) == 0, want: "doc0"}
+	s := disorderedStream{disorder: disorder(r.IntN(4)), hasIDs: r.IntN(3) > 0, hasColumnTimes: r.IntN(3) == 0, want: "doc0"}
 	s.hasIDs = s.hasIDs || s.disorder == lateSnapshot // see the undetected cases in docs/reference/cdc.md
 	event := func(op, doc string, second int64) string {
 		lsn := second
@@ -66,16 +68,31 @@ func drawDisorderedStream(r *rand.Rand) disorderedStream {
 		}
 		s.events = append(s.events, event("u", doc, 2+n))
 	}
-	if s.disorder == lateRows {
+	switch {
+	case s.disorder == lateRows:
 		r.Shuffle(len(s.events), func(i, j int) { s.events[i], s.events[j] = s.events[j], s.events[i] })
-	} else if r.IntN(3) == 0 { // the connector restarts
+	case s.disorder == backfill:
+		s.events = append([]string{event("r", s.want, 10)}, s.events[1:1+r.IntN(len(s.events))]...)
+	case r.IntN(3) == 0: // the connector restarts
 		s.events = append(s.events, s.events[1+r.IntN(len(s.events)-1):]...)
 	}
-	s.events = append(s.events, event("u", unsentValue, 20))
-	if s.hasIDs && r.IntN(3) == 0 { // the insert of a key update may overtake the events of the old key
-		insert := strings.Replace(event("c", unsentValue, 30), `"id":1`, `"id":2`, 1)
-		deleted := strings.Replace(event("d", "", 30), `"after"`, `"after":null,"before"`, 1)
+	s.isMoved = s.hasIDs && r.IntN(2) == 0
+	if !s.isMoved || r.IntN(3) == 0 {
+		s.events = append(s.events, event("u", unsentValue, 20))
+	}
+	if !s.isMoved {
+		return s
+	}
+	insert := strings.Replace(event("c", unsentValue, 30), `"id":1`, `"id":2`, 1)
+	deleted := strings.Replace(event("d", "", 30), `"after"`, `"after":null,"before"`, 1)
+	s.isOvertaken = r.IntN(2) == 0
+	switch {
+	case s.isOvertaken:
 		s.events = append(slices.Insert(s.events, 1+r.IntN(len(s.events)), insert), deleted)
+	case s.disorder == inOrder:
+		s.events = append(s.events, deleted, insert)
+	default:
+		s.events = append(s.events, deleted+insert) // see the undetected cases in docs/reference/cdc.md
 	}
 	return s
 }
@@ -95,15 +112,20 @@ func TestAnUpdateBehindLosingEventsIsRightOrMarked(t *testing.T) {
 			log += strings.Join(events[:n], "") + "\n"
 			events = events[n:]
 		}
-		isMoved := strings.Contains(log, `"id":2`)
-		key := map[bool]string{false: `{"id":1}`, true: `{"id":2}`}[isMoved]
+		key := `{"id":1}`
+		if stream.isMoved {
+			key = `{"id":2}`
+		}
 		m, err := s.writer.Get(t.Context(), []byte(key))
 		s.Must(err)
 		isRight, isMarked := strings.Contains(string(m.Value), stream.want), m.Exactness != segments.Exact
 		hasOnlyIDs := stream.hasIDs && !strings.Contains(log, `"op":"r"`)
-		isProvable := stream.disorder == inOrder || hasOnlyIDs || (!stream.hasIDs && !stream.hasColumnTimes)
-		if (!isRight && !isMarked) || (isMarked && isProvable && !isMoved) {
-			t.Fatalf("seed %d, %q: the row is %s with the mark %d, want %s, after these imports:\n%s", seed, options, m.Value, m.Exactness, stream.want, log)
+		isProvable := !stream.isOvertaken && (stream.disorder == inOrder || hasOnlyIDs || (!stream.hasIDs && !stream.hasColumnTimes))
+		mayBeWrong := isMarked && (stream.isOvertaken || stream.disorder == lateSnapshot)
+		hasDoubt := s.Head().HasDoubt(manifest.DoubtLostValue)
+		if (!isRight && !mayBeWrong) || (isMarked && !hasDoubt) || (isProvable && (isMarked || hasDoubt)) {
+			t.Fatalf("seed %d, %q: the row is %s with the mark %d and the doubts %v, want %s, after these imports:\n%s",
+				seed, options, m.Value, m.Exactness, s.Head().Doubts, stream.want, log)
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 //
 //	2 1 3        the changes of one key, as they arrive; 3 must inherit from 2
 //
-// So each incomplete row is also compared with the newest message that its key had when the row arrived. Where times alone say that
-// the two differ, they may be wrong: a column can go back, and a snapshot row has only the time of its snapshot. The row then has a
-// source and a rival, and is marked unless they give it the same values.
+// So a change inherits from the newest message of its key, which is the row that the table shows. Times alone can be wrong, however: a
+// column can go back, and a snapshot row has only the time of its snapshot. Unless ids order the two, the choice of rowBefore stays as
+// a rival, and the row is marked if that would give it other values.
 type lateEvents struct{ rows []lateRow }
 
 type lateRow struct {
@@ -33,7 +33,7 @@ type newest struct {
 func (l *lateEvents) correct(ctx context.Context, e *earlier) error {
 	var keys []*key
 	for _, row := range l.rows {
-		if mayFollowLateEvent(row.fill) {
+		if hasKnownPlace(row.fill) {
 			keys = append(keys, row.fill.from)
 		}
 	}
@@ -46,23 +46,38 @@ func (l *lateEvents) correct(ctx context.Context, e *earlier) error {
 			byKey[k] = newest{k.winner, k.winner.time}
 		}
 	}
+	deletedBy := make(map[*message]newest) // the row that each delete has found; a null has that of its delete event
 	for _, row := range l.rows {
-		if f := row.fill; mayFollowLateEvent(f) {
+		if f := row.fill; hasKnownPlace(f) && !f.IsInsert {
 			byKey[f.from].correct(f)
 		}
-		if !row.isAborted {
-			byKey[row.key] = byKey[row.key].add(row.message)
+		if row.isAborted {
+			continue
+		}
+		held := byKey[row.key]
+		byKey[row.key] = held.add(row.message)
+		if row.deletes && held.message != nil && held.deletes {
+			held = deletedBy[held.message]
+		}
+		if row.deletes {
+			deletedBy[row.message] = held
+		}
+	}
+	for _, row := range l.rows {
+		f := row.fill
+		if !hasKnownPlace(f) || !f.IsInsert || f.trust != certain {
+			continue
+		}
+		if moved := deletedBy[f.last]; moved.message != nil && !moved.isLaterThan(f.message) {
+			moved.correct(f)
 		}
 	}
 	return nil
 }
 
-// mayFollowLateEvent reports whether a row is incomplete, and has an id or a time that tells its place among the changes.
-func mayFollowLateEvent(f *fill) bool {
-	if f == nil || f.from == nil || f.IsInsert {
-		return false
-	}
-	return f.hasID() || f.time != fold.Untimed
+// hasKnownPlace reports whether a row is incomplete, and has an id or a time that tells its place among the changes of a known key.
+func hasKnownPlace(f *fill) bool {
+	return f != nil && f.from != nil && (f.hasID() || f.time != fold.Untimed)
 }
 
 // add returns the newest message after another one has arrived.
@@ -86,17 +101,24 @@ func (n newest) isLaterThan(m *message) bool {
 
 // correct makes the newest message the source of a row, if the chosen one may be older.
 func (n newest) correct(f *fill) {
-	switch {
-	case n.message == nil, n.message == f.source:
-	case !f.hasID() && !f.hasColumnTime:
+	if n.message == nil || n.message == f.source {
+		return
+	}
+	if !f.hasID() && !f.hasColumnTime {
 		n.replaceSource(f)
-	case f.source == nil, f.hasID() && f.source.id == f.id:
-	case f.hasID() && n.hasID() && f.source.hasID():
-		n.correctByIDs(f)
-	case f.hasID() && f.source.hasID() && f.hasColumnTime: // the ids of the log say more than a column
-	case n.deletes, !n.isLaterThan(f.source), n.isLaterThan(f.message):
-	case f.source.hasID(): // usually a change that was made during the snapshot
-		f.rival = n.message
+		return
+	}
+	isSameChange := func(m *message) bool { return m != nil && f.hasID() && m.id == f.id }
+	isResent := n.isLaterThan(f.message) || isSameChange(n.message) || isSameChange(f.source)
+	isLate := f.source == nil || n.isLaterThan(f.source)
+	isProven := f.source == nil || (n.hasID() && f.source.hasID())
+	switch {
+	case isResent, !isLate:
+	case n.deletes && isProven:
+		f.trust = guessed // the insert between the two is missing
+	case n.deletes:
+	case isProven:
+		f.choice = choice{source: n.message, trust: certain}
 	default:
 		f.source, f.rival = n.message, f.source
 	}
@@ -110,16 +132,6 @@ func (n newest) replaceSource(f *fill) {
 	case n.isLaterThan(f.message):
 		f.choice = choice{source: n.message, trust: overlapping}
 	default:
-		f.choice = choice{source: n.message, trust: certain}
-	}
-}
-
-func (n newest) correctByIDs(f *fill) {
-	isBetween := n.isAfter(f.source) && f.isAfter(n.message)
-	switch {
-	case isBetween && n.deletes:
-		f.trust = guessed
-	case isBetween:
 		f.choice = choice{source: n.message, trust: certain}
 	}
 }

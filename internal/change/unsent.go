@@ -321,8 +321,8 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		other, _ = partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
-		isDisputed = !bytes.Equal(value, other)
+		other, otherLacking := partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
+		isDisputed = len(otherLacking) < len(f.Columns) && !bytes.Equal(value, other)
 	}
 	switch {
 	case hasInherited && isDisputed:
