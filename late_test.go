@@ -130,6 +130,25 @@ func TestAnUpdateBehindLosingEventsIsRightOrMarked(t *testing.T) {
 	}
 }
 
+func TestALosingEventBehindASnapshotMarksOnlyWhatItDisputes(t *testing.T) {
+	event := func(op, doc, more string, second int64) string {
+		return strings.Replace(changeEvent(op, doc, 1000*second, second), `"id":1`, `"id":1,`+more, 1)
+	}
+	const unsentBio = `"gone":null,"bio":"` + unsentValue + `"`
+	for losers, isDisputed := range map[string]bool{
+		event("u", "B", `"gone":"y","bio":"X"`, 5):                            true,
+		event("c", unsentValue, unsentBio, 5) + event("u", "A", unsentBio, 6): false,
+	} {
+		s := spelledTopic{newAgingTopic(t, "order=event_time")}
+		s.ingest(event("r", "A", `"gone":null,"bio":"X"`, 10)+losers+event("u", unsentValue, unsentBio, 20), "format=debezium", "key=id", "delete-when=gone!=")
+		m, err := s.writer.Get(t.Context(), []byte(`{"id":1}`))
+		s.Must(err)
+		if isMarked := m.Exactness != segments.Exact; isMarked != isDisputed {
+			t.Errorf("the row is %s with the mark %d, after\n%s", m.Value, m.Exactness, losers)
+		}
+	}
+}
+
 func TestALaggingMessageDoesNotHideThatAResentChangeWasTrimmed(t *testing.T) {
 	s := spelledTopic{newAgingTopic(t, "retention=1h")}
 	start := s.Now.UnixMilli()

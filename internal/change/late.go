@@ -12,9 +12,9 @@ import (
 //
 //	2 1 3        the changes of one key, as they arrive; 3 must inherit from 2
 //
-// So a change inherits from the newest message of its key, which is the row that the table shows. Times alone can be wrong, however: a
-// column can go back, and a snapshot row has only the time of its snapshot. Unless ids order the two, the choice of rowBefore stays as
-// a rival, and the row is marked if that would give it other values.
+// So a change inherits from the newest message of its key, by ids or else by times. Times alone can be wrong, however: a column can go
+// back, and a snapshot row has only the time of its snapshot. Unless ids order the two, the choice of rowBefore stays as a rival, and
+// the row is marked if that would give it other values.
 type lateEvents struct{ rows []lateRow }
 
 type lateRow struct {
@@ -111,7 +111,7 @@ func (n newest) correct(f *fill) {
 	isSameChange := func(m *message) bool { return m != nil && f.hasID() && m.id == f.id }
 	isResent := n.isLaterThan(f.message) || isSameChange(n.message) || isSameChange(f.source)
 	isLate := f.source == nil || n.isLaterThan(f.source)
-	isProven := f.source == nil || (n.hasID() && f.source.hasID())
+	isProven := n.hasID() && (f.source == nil || f.source.hasID())
 	switch {
 	case isResent, !isLate:
 	case n.deletes && isProven:
@@ -119,6 +119,8 @@ func (n newest) correct(f *fill) {
 	case n.deletes:
 	case isProven:
 		f.choice = choice{source: n.message, trust: certain}
+	case f.source == nil: // the delete that has lost may be a soft one, behind which the column has changed
+		f.choice = choice{source: n.message, trust: guessed}
 	default:
 		f.source, f.rival = n.message, f.source
 	}

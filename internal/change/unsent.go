@@ -1,7 +1,6 @@
 package change
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -322,7 +321,8 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 			return nil, err
 		}
 		other, otherLacking := partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
-		isDisputed = len(otherLacking) < len(f.Columns) && !bytes.Equal(value, other)
+		other, _ = partial.Inherit(before, other, otherLacking, jsonvalue.BinarySuffix) // only the columns that the rival has count
+		isDisputed = !partial.HaveSameMembers(value, other)
 	}
 	switch {
 	case hasInherited && isDisputed:
