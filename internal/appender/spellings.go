@@ -17,6 +17,7 @@ type distinctSpellings struct {
 
 	scanner jsonscan.Scanner
 	room    []byte
+	names   []byte // of the members of the last value, as they are written
 	keys    []byte // the colname.Key of each member of one value, one after the other
 	members []spelledMember
 }
@@ -39,6 +40,9 @@ func (d *distinctSpellings) add(rec *Record) {
 
 func (d *distinctSpellings) addValue(value []byte) {
 	if _, err := d.scanner.Value(value); err != nil || !bytes.HasPrefix(jsonscan.TrimStart(value), []byte("{")) {
+		return
+	}
+	if d.hasLastNames(value) {
 		return
 	}
 	nameOf := func(m jsonscan.Member) []byte {
@@ -65,4 +69,14 @@ func (d *distinctSpellings) addValue(value []byte) {
 			d.ids = append(d.ids, id)
 		}
 	}
+}
+
+// hasLastNames reports whether the value that was just scanned has the names of the one before, as most do. It notes them.
+func (d *distinctSpellings) hasLastNames(value []byte) bool {
+	d.room = d.room[:0]
+	for _, m := range d.scanner.Members {
+		d.room = append(append(d.room, value[m.NameFrom:m.NameTo]...), 0)
+	}
+	d.names, d.room = d.room, d.names
+	return bytes.Equal(d.names, d.room)
 }
