@@ -130,21 +130,24 @@ func TestAnUpdateBehindLosingEventsIsRightOrMarked(t *testing.T) {
 	}
 }
 
-func TestALosingEventBehindASnapshotMarksOnlyWhatItDisputes(t *testing.T) {
-	event := func(op, doc, more string, second int64) string {
-		return strings.Replace(changeEvent(op, doc, 1000*second, second), `"id":1`, `"id":1,`+more, 1)
+func TestASoftDeleteThatHasLostMarksTheRow(t *testing.T) {
+	event := func(op, doc, gone string, lsn, second int64) string {
+		columns := fmt.Sprintf(`"id":1,"gone":%s,"at":"2026-01-01T00:00:%02dZ"`, gone, second)
+		return strings.Replace(changeEvent(op, doc, 1000*lsn, lsn), `"id":1`, columns, 1)
 	}
-	const unsentBio = `"gone":null,"bio":"` + unsentValue + `"`
-	for losers, isDisputed := range map[string]bool{
-		event("u", "B", `"gone":"y","bio":"X"`, 5):                            true,
-		event("c", unsentValue, unsentBio, 5) + event("u", "A", unsentBio, 6): false,
-	} {
-		s := spelledTopic{newAgingTopic(t, "order=event_time")}
-		s.ingest(event("r", "A", `"gone":null,"bio":"X"`, 10)+losers+event("u", unsentValue, unsentBio, 20), "format=debezium", "key=id", "delete-when=gone!=")
-		m, err := s.writer.Get(t.Context(), []byte(`{"id":1}`))
-		s.Must(err)
-		if isMarked := m.Exactness != segments.Exact; isMarked != isDisputed {
-			t.Errorf("the row is %s with the mark %d, after\n%s", m.Value, m.Exactness, losers)
+	deleted, restored, last := event("u", "B", `"y"`, 2, 5), event("u", unsentValue, "null", 3, 6), event("u", unsentValue, "null", 4, 20)
+	for _, op := range []string{"r", "c"} {
+		first := event(op, "A", "null", 1, 10)
+		for _, imports := range [][]string{{first, deleted, last}, {first + deleted + last}, {first, deleted, restored, last}, {first + deleted + restored + last}} {
+			s := spelledTopic{newAgingTopic(t, "order=event_time")}
+			for _, events := range imports {
+				s.ingest(events, "format=debezium", "key=id", "delete-when=gone!=", "event-time=at")
+			}
+			m, err := s.writer.Get(t.Context(), []byte(`{"id":1}`))
+			s.Must(err)
+			if m.Exactness == segments.Exact {
+				t.Errorf("the row %s has no mark after the imports %q", m.Value, imports)
+			}
 		}
 	}
 }

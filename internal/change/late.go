@@ -111,7 +111,7 @@ func (n newest) correct(f *fill) {
 	isSameChange := func(m *message) bool { return m != nil && f.hasID() && m.id == f.id }
 	isResent := n.isLaterThan(f.message) || isSameChange(n.message) || isSameChange(f.source)
 	isLate := f.source == nil || n.isLaterThan(f.source)
-	isProven := n.hasID() && (f.source == nil || f.source.hasID())
+	isProven := n.hasID() && f.source != nil && f.source.hasID()
 	switch {
 	case isResent, !isLate:
 	case n.deletes && isProven:
@@ -120,7 +120,7 @@ func (n newest) correct(f *fill) {
 	case isProven:
 		f.choice = choice{source: n.message, trust: certain}
 	case f.source == nil: // the delete that has lost may be a soft one, behind which the column has changed
-		f.choice = choice{source: n.message, trust: guessed}
+		f.source, f.trust, f.isDisputed = n.message, certain, true
 	default:
 		f.source, f.rival = n.message, f.source
 	}

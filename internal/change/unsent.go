@@ -51,9 +51,10 @@ type fill struct {
 	last *message
 
 	choice
-	rival *message // another message that may be the row before the change, or nil; see lateEvents
-	sent  *value   // only if it was read ahead
-	state fillState
+	rival      *message // another message that may be the row before the change, or nil; see lateEvents
+	isDisputed bool     // a late event may have left other values than the source has
+	sent       *value   // only if it was read ahead
+	state      fillState
 }
 
 type fillState uint8
@@ -314,19 +315,17 @@ func (u *unsent) complete(f *fill, sent []byte) ([]byte, error) {
 	f.state = filled
 	value, lacking := partial.Inherit(before, sent, f.Columns, jsonvalue.BinarySuffix)
 	hasInherited := len(lacking) < len(f.Columns)
-	isDisputed := false
 	if f.rival != nil {
 		other, err := u.valueOf(f.rival)
 		if err != nil {
 			return nil, err
 		}
-		other, otherLacking := partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
-		other, _ = partial.Inherit(before, other, otherLacking, jsonvalue.BinarySuffix) // only the columns that the rival has count
-		isDisputed = !partial.HaveSameMembers(value, other)
+		other, _ = partial.Inherit(other, sent, f.Columns, jsonvalue.BinarySuffix)
+		f.isDisputed = !partial.HaveSameMembers(value, other)
 	}
 	switch {
-	case hasInherited && isDisputed:
-		u.mark(f, segments.Guessed, "an update followed an event with an older time than its row, so its unsent columns may be those of either")
+	case hasInherited && f.isDisputed:
+		u.mark(f, segments.Guessed, "an update followed an event with an older time than its row, so its unsent columns may be outdated")
 	case hasInherited && f.trust == guessed && f.IsInsert:
 		u.mark(f, segments.Guessed, "an update of a primary key came before the last events of the old key, so its unsent columns may have older values")
 	case hasInherited && f.trust == guessed:
