@@ -198,11 +198,11 @@ func (c *completion) index(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if c.hasOmissions {
-			c.unsent.index(number, row, c.isAborted(row))
-		}
 		if row.Key != nil && !c.isAborted(row) {
 			c.held.index(row)
+		}
+		if c.hasOmissions {
+			c.unsent.index(number, row, c.isAborted(row), c.held.untimed[row.Position])
 		}
 		number++
 	}

@@ -21,12 +21,13 @@ type lateRow struct {
 	*message
 	key       *key
 	isAborted bool
+	takesTime bool // it is a delete that gets the event time of its row; the null after a delete event gets none
 }
 
 // newest is the message of a key that no other one is known to follow in the database.
 type newest struct {
 	*message
-	since segments.Instant // its event time; a delete without one has that of the row that it deletes
+	since segments.Instant // its event time, or the one that it takes
 }
 
 // correct changes the sources that have come late.
@@ -55,7 +56,7 @@ func (l *lateEvents) correct(ctx context.Context, e *earlier) error {
 			continue
 		}
 		held := byKey[row.key]
-		byKey[row.key] = held.add(row.message)
+		byKey[row.key] = held.add(row)
 		if row.deletes && held.message != nil && held.deletes {
 			held = deletedBy[held.message]
 		}
@@ -81,10 +82,11 @@ func hasKnownPlace(f *fill) bool {
 }
 
 // add returns the newest message after another one has arrived.
-func (n newest) add(m *message) newest {
+func (n newest) add(row lateRow) newest {
+	m := row.message
 	switch {
 	case n.message == nil:
-	case m.deletes && m.time == fold.Untimed:
+	case row.takesTime:
 		return newest{m, n.since}
 	case n.isLaterThan(m):
 		return n

@@ -109,7 +109,8 @@ func (u *unsent) chooseKeys(ctx context.Context, rows appender.Rows) error {
 }
 
 // index takes the next row of the segment. An aborted row is completed, but is not the source of another one.
-func (u *unsent) index(number int, row *appender.Row, isAborted bool) {
+// takesTime is that of lateRow.
+func (u *unsent) index(number int, row *appender.Row, isAborted, takesTime bool) {
 	k := u.earlier.keys[string(row.Key)]
 	if row.Key == nil || k == nil {
 		u.rows = append(u.rows, nil)
@@ -132,7 +133,7 @@ func (u *unsent) index(number int, row *appender.Row, isAborted bool) {
 		u.hasColumnTimes = u.hasColumnTimes || m.fill.hasColumnTime
 	}
 	if u.late != nil {
-		u.late.rows = append(u.late.rows, lateRow{m, k, isAborted})
+		u.late.rows = append(u.late.rows, lateRow{m, k, isAborted, takesTime})
 	}
 	if isAborted {
 		return
