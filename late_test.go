@@ -152,6 +152,17 @@ func TestASoftDeleteThatHasLostMarksTheRow(t *testing.T) {
 	}
 }
 
+func TestTheNullAfterALateDeleteDoesNotHideTheRow(t *testing.T) {
+	for _, step := range []int64{0, 1} {
+		keyed := func(event string) string { return `{"key":{"id":1},"value":` + strings.TrimSpace(event) + "}\n" }
+		deleted := strings.Replace(changeEvent("d", "", 3000, 3*step), `"after"`, `"after":null,"before"`, 1)
+		events := keyed(changeEvent("c", "A", 5000, 5*step)) + keyed(deleted) + keyed("null") + keyed(changeEvent("u", unsentValue, 6000, 6*step))
+		s := spelledTopic{newAgingTopic(t, "order=event_time")}
+		s.ingest(events, "format=debezium")
+		s.wantTable("doc=A", scan.Columns("doc"))
+	}
+}
+
 func TestALaggingMessageDoesNotHideThatAResentChangeWasTrimmed(t *testing.T) {
 	s := spelledTopic{newAgingTopic(t, "retention=1h")}
 	start := s.Now.UnixMilli()

@@ -34,7 +34,7 @@ lines"
 
 
 def table() -> pa.Table:
-    """Returns a column of each type, with its extreme values and at least one null."""
+    """Returns a column of each common type, with its extreme values and at least one null."""
     columns = {"id": pa.array(range(ROWS))}
 
     def add(name: str, kind: pa.DataType, values: list) -> None:
