@@ -163,6 +163,40 @@ func TestTheNullAfterALateDeleteDoesNotHideTheRow(t *testing.T) {
 	}
 }
 
+// docs/reference/cdc.md lists these cases. If one is detected, remove it there.
+func TestTheListedCasesOfLateEventsAreStillUndetected(t *testing.T) {
+	const trim = "trim"
+	update := func(doc string, second, lsn int64) string { return changeEvent("u", doc, 1000*second, lsn) }
+	snapshot := changeEvent("r", "old", 10_000, 1)
+	deleted := strings.Replace(changeEvent("d", "", 30_000, 30), `"after"`, `"after":null,"before"`, 1)
+	inserted := strings.Replace(changeEvent("c", unsentValue, 30_000, 30), `"id":1`, `"id":2`, 1)
+	for name, imports := range map[string][]string{
+		"the update comes first":  {update("old", 1, 1), update(unsentValue, 3, 3), update("new", 2, 2)},
+		"no id":                   {snapshot, update("new", 5, 0), update(unsentValue, 20, 0)},
+		"trimmed":                 {snapshot, update("new", 5, 5), trim, update(unsentValue, 20, 20)},
+		"the clock goes back":     {update("old", 5, 1), update("new", 4, 2), update(unsentValue, 7, 3)},
+		"an older change follows": {snapshot, update("new", 3, 3), update("old", 2, 2), update(unsentValue, 20, 4)},
+		"a key update is cut":     {update("new", 2, 2) + update("old", 1, 1) + deleted, inserted},
+	} {
+		s := spelledTopic{newAgingTopic(t, "order=event_time", "retention=1h")}
+		for _, events := range imports {
+			if events != trim {
+				s.ingest(events, "format=debezium", "key=id")
+				continue
+			}
+			s.wantTable("doc=old", scan.Columns("doc"))
+			s.Now = s.Now.Add(2 * time.Hour)
+			s.ingest(`{"key":"9","value":null,"event_time":"2026-01-01T00:00:00Z"}` + "\n")
+			_, err := compactor.Trim(t.Context(), s.Topic.Topic, compactor.Job{})
+			s.Must(err)
+		}
+		s.wantTable("doc=old", scan.Columns("doc"))
+		if doubts := s.Head().Doubts; t.Failed() || len(doubts) > 0 {
+			t.Fatalf("%s: the doubts are %v", name, doubts)
+		}
+	}
+}
+
 func TestALaggingMessageDoesNotHideThatAResentChangeWasTrimmed(t *testing.T) {
 	s := spelledTopic{newAgingTopic(t, "retention=1h")}
 	start := s.Now.UnixMilli()
