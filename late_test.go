@@ -26,6 +26,11 @@ func changeEvent(op, doc string, millis, lsn int64) string {
 	return fmt.Sprintf(`{"op":%q,"after":{"id":1,"doc":%q},"source":{"connector":"postgresql",%s"ts_ms":%d}}`+"\n", op, doc, position, millis)
 }
 
+// asDelete moves the row of an event to "before", where a delete has it.
+func asDelete(event string) string {
+	return strings.Replace(event, `"after"`, `"after":null,"before"`, 1)
+}
+
 // disorder is a reason for which order=event_time lets a change lose.
 type disorder int
 
@@ -84,7 +89,7 @@ func drawDisorderedStream(r *rand.Rand) disorderedStream {
 		return s
 	}
 	insert := strings.Replace(event("c", unsentValue, 30), `"id":1`, `"id":2`, 1)
-	deleted := strings.Replace(event("d", "", 30), `"after"`, `"after":null,"before"`, 1)
+	deleted := asDelete(event("d", "", 30))
 	s.isOvertaken = r.IntN(2) == 0
 	switch {
 	case s.isOvertaken:
@@ -155,7 +160,7 @@ func TestASoftDeleteThatHasLostMarksTheRow(t *testing.T) {
 func TestTheNullAfterALateDeleteDoesNotHideTheRow(t *testing.T) {
 	for _, step := range []int64{0, 1} {
 		keyed := func(event string) string { return `{"key":{"id":1},"value":` + strings.TrimSpace(event) + "}\n" }
-		deleted := strings.Replace(changeEvent("d", "", 3000, 3*step), `"after"`, `"after":null,"before"`, 1)
+		deleted := asDelete(changeEvent("d", "", 3000, 3*step))
 		events := keyed(changeEvent("c", "A", 5000, 5*step)) + keyed(deleted) + keyed("null") + keyed(changeEvent("u", unsentValue, 6000, 6*step))
 		s := spelledTopic{newAgingTopic(t, "order=event_time")}
 		s.ingest(events, "format=debezium")
@@ -168,7 +173,7 @@ func TestTheListedCasesOfLateEventsAreStillUndetected(t *testing.T) {
 	const trim = "trim"
 	update := func(doc string, second, lsn int64) string { return changeEvent("u", doc, 1000*second, lsn) }
 	snapshot := changeEvent("r", "old", 10_000, 1)
-	deleted := strings.Replace(changeEvent("d", "", 30_000, 30), `"after"`, `"after":null,"before"`, 1)
+	deleted := asDelete(changeEvent("d", "", 30_000, 30))
 	inserted := strings.Replace(changeEvent("c", unsentValue, 30_000, 30), `"id":1`, `"id":2`, 1)
 	for name, imports := range map[string][]string{
 		"the update comes first":  {update("old", 1, 1), update(unsentValue, 3, 3), update("new", 2, 2)},

@@ -53,6 +53,21 @@ func TestRealTopicsAreNeverCreated(t *testing.T) {
 	}
 }
 
+// diesAtCommit gives the first commit an outcome, and fails all requests after it.
+func diesAtCommit(outcome fault.Fault) fault.Hook {
+	isDead := false
+	return func(op fault.Op) fault.Fault {
+		switch {
+		case isDead:
+			return fault.Before
+		case isCommit(op):
+			isDead = true
+			return outcome
+		}
+		return fault.None
+	}
+}
+
 func TestRealAcknowledgementsFollowTheCommit(t *testing.T) {
 	m := newMirror(t, 0)
 	m.send("a=1")
@@ -62,17 +77,7 @@ func TestRealAcknowledgementsFollowTheCommit(t *testing.T) {
 
 	// After a lost reply the import cannot know that it has committed.
 	for _, outcome := range []fault.Fault{fault.Before, fault.After} {
-		isDead := false
-		_, err := m.tryWith(func(op fault.Op) fault.Fault {
-			switch {
-			case isDead:
-				return fault.Before
-			case isCommit(op):
-				isDead = true
-				return outcome
-			}
-			return fault.None
-		})
+		_, err := m.tryWith(diesAtCommit(outcome))
 		if cursor := m.acknowledged(); err == nil || cursor != stored {
 			t.Fatalf("after a commit that has ended with %v the cursor is %v, want %v", err, cursor, stored)
 		}
@@ -280,17 +285,7 @@ func TestRealBatchesByKeyRaiseNoDoubt(t *testing.T) {
 
 func TestRealTrimsBeforeAnEmptyPartitionIsSubscribedAreADoubt(t *testing.T) {
 	m := newMirror(t, 0)
-	isDead := false
-	_, err := m.tryWith(func(op fault.Op) fault.Fault {
-		switch {
-		case isDead:
-			return fault.Before
-		case isCommit(op):
-			isDead = true
-			return fault.After
-		}
-		return fault.None
-	})
+	_, err := m.tryWith(diesAtCommit(fault.After))
 	if cursors := m.source.State().Cursors; err == nil || len(cursors) > 0 || !m.latest().ReadsPulsar() {
 		t.Fatalf("want a stored cursor without a subscription; the error is %v, and the subscriptions are %v", err, cursors)
 	}

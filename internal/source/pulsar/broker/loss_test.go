@@ -53,8 +53,7 @@ func TestLossIsAStopIfItIsCertainAndADoubtIfItIsPossible(t *testing.T) {
 			}
 			w.hasDoubts(manifest.DoubtMissedRecords)
 
-			_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.latest().Version}})
-			w.ok(err)
+			w.settleDoubts()
 			w.send("z=1")
 			w.add()
 			w.hasDoubts() // the same loss is reported once

@@ -194,8 +194,7 @@ func TestATrimBeforeTheFirstCommitIsADoubtIfItTakesUnreadMessages(t *testing.T) 
 			}
 			w.hasDoubts(manifest.DoubtMissedRecords)
 
-			_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.latest().Version}})
-			w.ok(err)
+			w.settleDoubts()
 			w.add()
 			w.send("d=1")
 			w.add()
@@ -321,8 +320,7 @@ func TestATrimBeforeAnEmptyPartitionIsSubscribedIsADoubt(t *testing.T) {
 		w.hasState(later)
 		w.hasDoubts(manifest.DoubtMissedRecords)
 
-		_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.latest().Version}})
-		w.ok(err)
+		w.settleDoubts()
 		w.add()
 		w.send("z=1")
 		w.add()

@@ -233,6 +233,13 @@ func (w *world) hasDoubts(want ...manifest.DoubtKind) {
 	w.equal("the doubts", kinds, want)
 }
 
+// settleDoubts removes all doubts, as a user does who acknowledges them.
+func (w *world) settleDoubts() {
+	w.Helper()
+	_, err := w.topic.Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: manifest.DoubtKinds(), Through: w.latest().Version}})
+	w.ok(err)
+}
+
 // isAcknowledged checks the cursors of all durable subscriptions.
 func (w *world) isAcknowledged(want ...string) {
 	w.Helper()
