@@ -75,7 +75,7 @@ func (e *encoder) addChangeList(changes []rowChange, rows int, codec byte) error
 		}
 	}
 	e.body.Write(zeros[:listSizeBytes])
-	if err := e.add(slices.Concat(flags, times, lsns), elements{}, codec); err != nil {
+	if err := e.add(slices.Concat(flags, times, lsns), codec); err != nil {
 		return fmt.Errorf("compress the change list: %w", err)
 	}
 	little.PutUint32(e.body.Bytes(), uint32(e.body.Len()-listSizeBytes))

@@ -75,7 +75,7 @@ func (w *Writer) withDirectory(end []byte, data *Buffer, blocks []headBlock) ([]
 	}
 	e := newEncoder(columnWindow)
 	defer encoders.Put(e)
-	if err := e.add(plain, elements{}, codecZstd); err != nil {
+	if err := e.add(plain, codecZstd); err != nil {
 		return nil, err
 	}
 	stored := e.body.Bytes()

@@ -64,7 +64,7 @@ func bestWindow(values []byte) int {
 	sizeWith := func(window int) int {
 		e.body.Reset()
 		e.window = window
-		_ = e.compress(values[:min(len(values), farWindow)], elements{}, codecZstd) // encode reports it
+		_ = e.compress(stride.Array{Bytes: values[:min(len(values), farWindow)]}, codecZstd) // encode reports it
 		return e.body.Len()
 	}
 	if near, far := sizeWith(nearWindow), sizeWith(farWindow); near < far-far/64 {
@@ -131,11 +131,11 @@ func encode(c *columns, size int64, compression Compression, window int, layout 
 		b, list := c.finish(i)
 		out.nodes = append(out.nodes, int64(b.length), int64(b.nulls()))
 		for n, buffer := range list {
-			from, of := e.body.Len(), elements{}
+			from, of := e.body.Len(), stride.Array{Bytes: buffer}
 			if layout == LayoutColumns && len(buffer) > 0 {
 				of = elementsAt(list, n, b.width())
 			}
-			if err := e.add(buffer, of, codec); err != nil {
+			if err := e.addArray(of, codec); err != nil {
 				return nil, fmt.Errorf("compress column %s: %w", b.field.Name, err)
 			}
 			out.places = append(out.places, int64(from), int64(e.body.Len()-from))
@@ -152,61 +152,23 @@ func encode(c *columns, size int64, compression Compression, window int, layout 
 	return out, nil
 }
 
-// elements says what a buffer holds, so that package stride can compress it. The zero value says nothing.
-type elements struct {
-	width   int     // of numbers, in bytes
-	offsets []int32 // of texts
-}
-
-// elementsAt returns those of buffer n of an array. width is that of the second buffer.
-func elementsAt(buffers [][]byte, n, width int) elements {
+// elementsAt describes buffer n of an array, so that package stride can compress it. width is that of the second buffer.
+func elementsAt(buffers [][]byte, n, width int) stride.Array {
 	switch n {
+	case 0: // a bitmap
+		return stride.Array{Bytes: buffers[n], Width: 1}
 	case 1:
-		return elements{width: width}
-	case 2:
-		return elements{offsets: arrow.GetData[int32](buffers[1])}
+		return stride.Array{Bytes: buffers[n], Width: width}
 	}
-	return elements{}
-}
-
-// appendStrided compresses a buffer whose elements resemble their predecessors. It returns nil for any other.
-func (e *encoder) appendStrided(dst, buffer []byte, of elements) []byte {
-	if stride.Suits(buffer, of.width) {
-		return e.stride.AppendNumbers(dst, buffer, of.width)
-	}
-	width := textWidth(of.offsets)
-	switch {
-	case stride.SuitsTexts(buffer, width):
-		return e.stride.AppendRecords(dst, buffer, width)
-	case width == 0 && stride.SuitsPrefixed(buffer, of.offsets):
-		return e.stride.AppendPrefixed(dst, buffer, of.offsets)
-	}
-	return nil
-}
-
-// textWidth returns the length that all texts but empty ones have, as times and hashes do, or 0. Longer texts may repeat themselves.
-func textWidth(offsets []int32) int {
-	const longest = 40
-	var width int32
-	for i := 1; i < len(offsets); i++ {
-		length := offsets[i] - offsets[i-1]
-		if length == width || length == 0 {
-			continue
-		}
-		if width != 0 || length > longest {
-			return 0
-		}
-		width = length
-	}
-	return int(width)
+	return stride.Array{Bytes: buffers[n], Offsets: arrow.GetData[int32](buffers[1])}
 }
 
 // array compresses the buffers of an array into memory of their own. width is that of the second one.
 func (e *encoder) array(length, nulls, width int, codec byte, buffers ...[]byte) (encodedArray, error) {
 	a := encodedArray{length: length, nulls: nulls}
-	for i, buffer := range buffers {
+	for i := range buffers {
 		e.body.Reset()
-		if err := e.add(buffer, elementsAt(buffers, i, width), codec); err != nil {
+		if err := e.addArray(elementsAt(buffers, i, width), codec); err != nil {
 			return a, err
 		}
 		size := e.body.Len()
@@ -220,11 +182,17 @@ func (e *encoder) array(length, nulls, width int, codec byte, buffers ...[]byte)
 }
 
 // add appends a buffer to the body.
-func (e *encoder) add(buffer []byte, of elements, codec byte) error {
+func (e *encoder) add(buffer []byte, codec byte) error {
+	return e.addArray(stride.Array{Bytes: buffer}, codec)
+}
+
+// addArray is add for a buffer whose elements may be known.
+func (e *encoder) addArray(a stride.Array, codec byte) error {
+	buffer := a.Bytes
 	addLength := func(n int) { e.body.Write(little.AppendUint64(e.body.AvailableBuffer(), uint64(n))) }
 	if from := e.body.Len(); codec != codecNone && len(buffer) >= minCompressed {
 		addLength(len(buffer))
-		if err := e.compress(buffer, of, codec); err != nil || float64(e.body.Len()-from-lengthBytes) <= (1-minSavings)*float64(len(buffer)) {
+		if err := e.compress(a, codec); err != nil || float64(e.body.Len()-from-lengthBytes) <= (1-minSavings)*float64(len(buffer)) {
 			return err
 		}
 		e.body.Truncate(from)
@@ -236,7 +204,8 @@ func (e *encoder) add(buffer []byte, of elements, codec byte) error {
 	return nil
 }
 
-func (e *encoder) compress(buffer []byte, of elements, codec byte) (err error) {
+func (e *encoder) compress(a stride.Array, codec byte) (err error) {
+	buffer := a.Bytes
 	if codec == codecLZ4 {
 		if e.lz4 == nil {
 			e.lz4 = new(lz4Encoder)
@@ -244,7 +213,7 @@ func (e *encoder) compress(buffer []byte, of elements, codec byte) (err error) {
 		e.body.Write(e.lz4.appendFrame(e.body.AvailableBuffer(), buffer))
 		return nil
 	}
-	if frame := e.appendStrided(e.body.AvailableBuffer(), buffer, of); frame != nil {
+	if frame := e.stride.Append(e.body.AvailableBuffer(), a); frame != nil {
 		e.body.Write(frame)
 		return nil
 	}

@@ -34,7 +34,7 @@ const nanosBytes = 4 // of a row
 func encodeNanos(values []byte, rows int, codec byte) ([]byte, error) {
 	e := newEncoder(nearWindow)
 	defer encoders.Put(e)
-	if err := e.add(padded(values, nanosBytes*rows), elements{}, codec); err != nil {
+	if err := e.add(padded(values, nanosBytes*rows), codec); err != nil {
 		return nil, fmt.Errorf("compress column %s: %w", nanosField.Name, err)
 	}
 	return slices.Clone(e.body.Bytes()), nil

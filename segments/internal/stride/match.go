@@ -3,126 +3,253 @@ package stride
 import (
 	"bytes"
 	"math/bits"
+	"slices"
 )
 
-// Each matcher divides a block into sequences, and collects its literals. The encoder has room for both, and they are empty.
-
-// matchRepeats takes a block whose elements are all equal, as those of most headers are. It reports false for any other.
-func (e *Encoder) matchRepeats(block []byte, width int) bool {
-	rest := len(block) - width
-	if rest < minMatch || !bytes.Equal(block[width:], block[:rest]) {
-		return false
+// onlyLiterals finds no matches.
+func onlyLiterals(array []byte) matcher {
+	return func(e *Encoder, from int) int {
+		to := min(len(array), from+blockBytes)
+		e.literals = append(e.literals, array[from:to]...)
+		return to
 	}
-	e.literals = append(e.literals, block[:width]...)
-	e.sequences = append(e.sequences, sequence{uint32(width), uint32(rest), uint32(width)})
-	return true
 }
 
-// matchNumbers matches the high bytes of each number. No step depends on the result of the one before, so it is several times as fast as matchRecords.
-func (e *Encoder) matchNumbers(block []byte, width int) {
-	if e.matchRepeats(block, width) {
-		return
-	}
-	literals, sequences := e.literals[:cap(e.literals)], e.sequences[:cap(e.sequences)]
-	mask := ^uint64(0) >> (64 - 8*min(width, 8))
-	i := min(width, len(block))
-	count, n := copy(literals, block[:i]), 0
-	pending := count // literals that no sequence has yet
-	for ; i+max(width, 8) <= len(block); i += width {
-		low := little.Uint64(block[i:])
-		differing := (bits.Len64((low^little.Uint64(block[i-width:]))&mask) + 7) >> 3
-		little.PutUint64(literals[count:], low)
-		if width > 8 && little.Uint64(block[i+8:]) != little.Uint64(block[i-8:]) {
-			high := little.Uint64(block[i+8:])
-			little.PutUint64(literals[count+8:], high)
-			differing = 8 + (bits.Len64(high^little.Uint64(block[i-8:]))+7)>>3
+// constant takes elements that are all equal, as those of most headers are. Decoders copy a match that overlaps itself byte by
+// byte. So each block of a large array repeats only what lies before it.
+func constant(array []byte, start, width int) matcher {
+	const small, firstBytes = 16 << 10, 1 << 10
+	return func(e *Encoder, from int) int {
+		if from > start {
+			distance := min(from-start, blockBytes/2) / width * width
+			return e.addMatchOrLiterals(array, from, min(len(array), from+distance), distance)
 		}
-		switch {
-		case width-differing < minMatch: // all its bytes were copied
+		to := len(array)
+		if to > small {
+			to = min(to, from+firstBytes)
+		}
+		e.literals = append(e.literals, array[from:from+width]...)
+		return e.addMatchOrLiterals(array, from+width, to, width)
+	}
+}
+
+// addMatchOrLiterals ends a block that has no sequences yet with bytes that equal those at a distance. It returns their end.
+func (e *Encoder) addMatchOrLiterals(array []byte, from, to, distance int) int {
+	if to-from < minMatch {
+		e.literals = append(e.literals, array[from:to]...)
+	} else {
+		e.sequences.add(len(e.literals), to-from, distance)
+	}
+	return to
+}
+
+// counterPeriod is after how many elements the lowest byte of a counter comes again.
+const counterPeriod = 256
+
+// counter takes numbers that count up by one. Each differs from the one a period earlier only in its second byte, which is the
+// same for a whole period. So each period becomes a block whose literals and sequences are all alike, and takes about 15 bytes.
+func counter(array []byte, start, width int) matcher {
+	period := counterPeriod * width
+	// A period begins at the second byte of a number whose first byte is 0.
+	first := start + (counterPeriod-int(array[start]))%counterPeriod*width + 1
+	return func(e *Encoder, from int) int {
+		to := first + period
+		if from > start {
+			to = from + period
+		}
+		// The second byte is 0 where it has carried into the third.
+		if from == start || to > len(array) || array[from] == 0 {
+			return window{width: width, first: 1, length: width - 1}.matchBlock(e, array, start, from, min(to, len(array)))
+		}
+		e.literals = e.literals[:counterPeriod]
+		lengths := e.sequences.literals[:counterPeriod]
+		for i := range lengths {
+			e.literals[i], lengths[i] = array[from], 1
+		}
+		e.sequences.setAlike(lengths, width-1, period)
+		return to
+	}
+}
+
+// highBytes matches the high bytes of each number that equal those of its predecessor, however many they are, and runs of equal numbers.
+func highBytes(array []byte, width int) matcher {
+	return func(e *Encoder, from int) int {
+		to := min(len(array), from+blockBytes/width*width)
+		block, literals := array[from:to], e.literals[:cap(e.literals)]
+		mask := lowBytes(width)
+		i := min(width, len(block))
+		count := copy(literals, block[:i])
+		pending := count // literals that no sequence has yet
+		for ; i+max(width, 8) <= len(block); i += width {
+			low := little.Uint64(block[i:])
+			differing := (bits.Len64((low^little.Uint64(block[i-width:]))&mask) + 7) >> 3
+			little.PutUint64(literals[count:], low)
+			if width > 8 && little.Uint64(block[i+8:]) != little.Uint64(block[i-8:]) {
+				high := little.Uint64(block[i+8:])
+				little.PutUint64(literals[count+8:], high)
+				differing = 8 + (bits.Len64(high^little.Uint64(block[i-8:]))+7)>>3
+			}
+			switch {
+			case width-differing < minMatch: // all its bytes were copied
+				count += width
+				pending += width
+			case pending+differing == 0:
+				e.sequences.extendLast(width)
+			default:
+				e.sequences.add(pending+differing, width-differing, width)
+				count += differing
+				pending = 0
+			}
+		}
+		count += copy(literals[count:], block[i:])
+		e.literals = literals[:count]
+		return to
+	}
+}
+
+// lowBytes returns the mask of the first n bytes of a word. n can be outside of 0 to 8.
+func lowBytes(n int) uint64 { return ^uint64(0) >> (64 - 8*uint(min(max(n, 0), 8))) }
+
+const (
+	maxWidth  = 48 // of elements with a window
+	maxWindow = 24 // also of an anchor
+)
+
+// window matches the same bytes of each element, if they equal those of its predecessor. All matches then have one length and one
+// distance, which take no bits, and the loop has no branch that depends on the data.
+type window struct{ width, first, length int }
+
+func (w window) matcher(array []byte, start int) matcher {
+	return func(e *Encoder, from int) int {
+		size := blockBytes
+		if from == start && len(array) > 16*samples*w.width {
+			size = samples * w.width // only the first match of a frame needs bits for its distance
+		}
+		return w.matchBlock(e, array, start, from, min(len(array), from+size))
+	}
+}
+
+// matchBlock is a matcher for a block with a given end. The elements begin at start.
+func (w window) matchBlock(e *Encoder, array []byte, start, from, to int) int {
+	// A step is the bytes between two windows, and then a window. The first step has a whole element before it.
+	gap := w.width - w.length
+	at := start + w.first + w.length + w.width
+	if at < from {
+		at += (from - at + w.width - 1) / w.width * w.width
+	}
+	at = min(at, to)
+	literals, lengths := e.literals[:cap(e.literals)], e.sequences.literals[:cap(e.sequences.literals)]
+	count, taken, n := copy(literals, array[from:at]), 0, 0
+	width, length := w.width, w.length
+	if width <= 8 {
+		mask := lowBytes(width) &^ lowBytes(gap)
+		for last := min(to-width, len(array)-8); at <= last; at += width {
+			step := little.Uint64(array[at : at+8])
+			little.PutUint64(literals[count:count+8], step)
 			count += width
-			pending += width
-		case pending+differing == 0:
-			sequences[n-1].match += uint32(width)
-		default:
-			sequences[n] = sequence{uint32(pending + differing), uint32(width - differing), uint32(width)}
-			n++
-			count += differing
-			pending = 0
+			lengths[n] = uint32(count - length - taken)
+			isEqual := boolToInt((step^little.Uint64(array[at-width:at-width+8]))&mask == 0)
+			count -= length & -isEqual
+			taken += (count - taken) & -isEqual
+			n += isEqual
+		}
+	} else {
+		masks := [3]uint64{lowBytes(length), lowBytes(length - 8), lowBytes(length - 16)}
+		for last := min(to-width, len(array)-maxWidth-maxWindow); at <= last; at += width {
+			step, room := (*[maxWidth]byte)(array[at:]), (*[maxWidth]byte)(literals[count:])
+			*(*[16]byte)(room[:]) = [16]byte(step[:])
+			*(*[16]byte)(room[16:]) = [16]byte(step[16:])
+			*(*[16]byte)(room[32:]) = [16]byte(step[32:])
+			count += width
+			lengths[n] = uint32(count - length - taken)
+			a, b := (*[maxWindow]byte)(array[at+gap:]), (*[maxWindow]byte)(array[at+gap-width:])
+			differs := (little.Uint64(a[:])^little.Uint64(b[:]))&masks[0] |
+				(little.Uint64(a[8:])^little.Uint64(b[8:]))&masks[1] |
+				(little.Uint64(a[16:])^little.Uint64(b[16:]))&masks[2]
+			isEqual := boolToInt(differs == 0)
+			count -= length & -isEqual
+			taken += (count - taken) & -isEqual
+			n += isEqual
 		}
 	}
-	count += copy(literals[count:], block[i:])
-	e.literals, e.sequences = literals[:count], sequences[:n]
+	count += copy(literals[count:], array[at:to])
+	e.literals = literals[:count]
+	e.sequences.setAlike(lengths[:n], length, width)
+	return to
 }
 
-// maxPrefix bounds the match of a text.
-const maxPrefix = 32
+func boolToInt(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
 
-// matchPrefixes matches the beginning of each text with that of the one before. The block begins at the offset base.
-func (e *Encoder) matchPrefixes(block []byte, offsets []int32, base int32) {
-	literals, sequences := e.literals[:cap(e.literals)], e.sequences
-	count, done := 0, 0
-	for i := 1; i+1 < len(offsets); i++ {
-		before, start, end := int(offsets[i-1]-base), int(offsets[i]-base), int(offsets[i+1]-base)
-		if start+maxPrefix > len(block) {
-			break
-		}
-		common := 0
-		for common < maxPrefix {
-			differs := little.Uint64(block[before+common:]) ^ little.Uint64(block[start+common:])
-			common += bits.TrailingZeros64(differs) >> 3
-			if differs != 0 {
-				break
+// anchor matches a part that nearly all texts have.
+type anchor struct {
+	text    []byte // of minMatch to maxWindow bytes
+	offset  int    // in a text, from which on it is expected
+	extends bool   // the bytes behind it are often those of the text before, as in sorted ids
+}
+
+// maxExtension is how many bytes behind an anchor can belong to its match.
+const maxExtension = 8
+
+func (a anchor) matcher(array []byte, offsets []int32) matcher {
+	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	var padded [maxWindow]byte
+	length := copy(padded[:], a.text)
+	words := [3]uint64{little.Uint64(padded[:]), little.Uint64(padded[8:]), little.Uint64(padded[16:])}
+	masks := [3]uint64{lowBytes(length), lowBytes(length - 8), lowBytes(length - 16)}
+	firstBytes, thirdBytes := ones*uint64(padded[0]), ones*uint64(padded[2])
+
+	return func(e *Encoder, from int) int {
+		to := min(len(array), from+blockBytes)
+		last := to - a.offset - 8 - maxWindow - maxExtension - 16 // so that all words lie within the block
+		literals := e.literals[:cap(e.literals)]
+		count, done, before := 0, from, -1
+		first, _ := slices.BinarySearch(offsets, int32(from))
+		for i := first; i+1 < len(offsets) && int(offsets[i]) <= last; i++ {
+			// Try the first of eight places at which two bytes of the anchor stand.
+			at := int(offsets[i]) + a.offset
+			near := (*[8 + maxWindow]byte)(array[at:])
+			differs := (little.Uint64(near[:]) ^ firstBytes) | (little.Uint64(near[2:]) ^ thirdBytes)
+			skipped := bits.TrailingZeros64((differs-ones)&^differs&tops) >> 3 & 7
+			differs = (little.Uint64(near[skipped:])^words[0])&masks[0] |
+				(little.Uint64(near[skipped+8:])^words[1])&masks[1] |
+				(little.Uint64(near[skipped+16:])^words[2])&masks[2]
+			at += skipped
+			if differs != 0 || at < done {
+				begin, end := max(int(offsets[i]), done), min(int(offsets[i+1]), last)
+				if begin >= end {
+					continue
+				}
+				found := bytes.Index(array[begin:end], a.text)
+				if found < 0 {
+					continue
+				}
+				at = begin + found
 			}
-		}
-		common = min(common, end-start)
-		if common < minMatch || before == start {
-			continue
-		}
-		count += copyLiterals(literals[count:], block[done:], start-done)
-		sequences = append(sequences, sequence{uint32(start - done), uint32(common), uint32(start - before)})
-		done = start + common
-	}
-	count += copy(literals[count:], block[done:])
-	e.literals, e.sequences = literals[:count], sequences
-}
-
-// copyLiterals copies n bytes, and returns n. It may write 8, which both slices have.
-func copyLiterals(to, from []byte, n int) int {
-	if n > 8 {
-		return copy(to, from[:n])
-	}
-	little.PutUint64(to, little.Uint64(from))
-	return n
-}
-
-// matchRecords matches all runs of bytes that equal those of the element before.
-func (e *Encoder) matchRecords(block []byte, width int) {
-	const lowBits = 0x7F7F7F7F7F7F7F7F
-	if e.matchRepeats(block, width) {
-		return
-	}
-	literals, sequences := e.literals[:cap(e.literals)], e.sequences
-	count, done := 0, 0
-	for i, last := width, len(block)-8; i <= last; {
-		differs := little.Uint64(block[i:]) ^ little.Uint64(block[i-width:])
-		equal := ^(differs&lowBits + lowBits | differs | lowBits) // the top bit of each byte that is equal
-		starts := equal & (equal >> 8) & (equal >> 16)
-		if starts == 0 {
-			i += 8 - (minMatch - 1)
-			continue
-		}
-		start := i + bits.TrailingZeros64(starts)>>3
-		end := start + minMatch
-		for ; end <= last; end += 8 {
-			if differs = little.Uint64(block[end:]) ^ little.Uint64(block[end-width:]); differs != 0 {
-				end += bits.TrailingZeros64(differs) >> 3
-				break
+			if before < 0 || at <= before {
+				before = at
+				continue
 			}
+			match := length
+			if a.extends {
+				common := bits.TrailingZeros64(little.Uint64(array[at+length:])^little.Uint64(array[before+length:])) >> 3
+				match += max(0, min(common, int(offsets[i+1])-at-length))
+			}
+			if at-done <= 16 {
+				*(*[16]byte)(literals[count:]) = [16]byte(array[done:])
+			} else {
+				copy(literals[count:], array[done:at])
+			}
+			count += at - done
+			e.sequences.add(at-done, match, at-before)
+			done, before = at+match, at
 		}
-		count += copyLiterals(literals[count:], block[done:], start-done)
-		sequences = append(sequences, sequence{uint32(start - done), uint32(end - start), uint32(width)})
-		done, i = end, end+1
+		count += copy(literals[count:], array[done:to])
+		e.literals = literals[:count]
+		return to
 	}
-	count += copy(literals[count:], block[done:])
-	e.literals, e.sequences = literals[:count], sequences
 }

@@ -5,11 +5,14 @@ import (
 	"slices"
 )
 
+// smallValues are looked up in tables.
+const smallValues = 128
+
 // lengthCodes turns lengths into codes and extra bits; see section 3.1.1.3.2.1.1 of RFC 8878.
 type lengthCodes struct {
-	small [128]uint8 // the code of each short length
-	large uint8      // that of a longer one is this plus its number of bits
-	extra [53]uint8  // bits of each code
+	small [smallValues]uint8 // the code of each short length
+	large uint8              // that of a longer one is this plus its number of bits
+	extra [53]uint8          // bits of each code
 }
 
 // newLengthCodes makes codes of which the first ones have no extra bits, the next ones some, and the others double the length.
@@ -39,7 +42,22 @@ func newLengthCodes(exact int, extra ...uint8) *lengthCodes {
 var (
 	literalCodes = newLengthCodes(16, 1, 1, 1, 1, 2, 2, 3, 3, 4)
 	matchCodes   = newLengthCodes(32, 1, 1, 1, 1, 2, 2, 3, 3, 4, 4, 5)
+	offsetCodes  = newOffsetCodes()
+
+	streamCodes = [...]*lengthCodes{literalCodes, offsetCodes, matchCodes}
 )
+
+// newOffsetCodes makes the codes of offsets. Each is the number of its extra bits.
+func newOffsetCodes() *lengthCodes {
+	c := &lengthCodes{large: 0xFF} // which subtracts 1
+	for code := range c.extra {
+		c.extra[code] = uint8(code)
+	}
+	for offset := 1; offset < len(c.small); offset++ {
+		c.small[offset] = uint8(bits.Len(uint(offset)) - 1)
+	}
+	return c
+}
 
 func (c *lengthCodes) of(length uint32) uint8 {
 	if length < uint32(len(c.small)) {
@@ -48,9 +66,69 @@ func (c *lengthCodes) of(length uint32) uint8 {
 	return c.large + uint8(bits.Len32(length))
 }
 
-// appendSequences adds the section of a block that has its sequences.
-func (e *Encoder) appendSequences(dst []byte) []byte {
-	n := len(e.sequences)
+// sequences are those of a block. A sequence is some literals, and then a match: bytes that equal those at a distance before them.
+type sequences struct {
+	// The three values of each sequence, as the format has them.
+	literals []uint32 // how many
+	matches  []uint32 // the length, less minMatch
+	offsets  []uint32 // repeatOffset, or 3 more than the distance
+
+	// areAlike says that all matches have one short length and repeat the distance. Only the first of them is in matches, and
+	// none in offsets.
+	areAlike bool
+
+	distance     int // of the last match, which repeatOffset stands for
+	keptDistance int // the same before this block: a block that is stored raw has no matches
+
+	streams [3]stream // of literals, offsets and matches, which is their order in the block
+}
+
+// repeatOffset repeats the distance of the match before, in a sequence that has literals.
+const repeatOffset = 1
+
+// beginFrame makes room for so many sequences in each block.
+func (s *sequences) beginFrame(most int) {
+	s.literals, s.matches, s.offsets = slices.Grow(s.literals[:0], most), slices.Grow(s.matches[:0], most), slices.Grow(s.offsets[:0], most)
+	s.keptDistance = 0
+}
+
+func (s *sequences) beginBlock() {
+	s.literals, s.matches, s.offsets = s.literals[:0], s.matches[:0], s.offsets[:0]
+	s.areAlike, s.distance = false, s.keptDistance
+}
+
+// keepBlock says that the block is stored with its sequences.
+func (s *sequences) keepBlock() { s.keptDistance = s.distance }
+
+func (s *sequences) add(literals, match, distance int) {
+	offset := distance + 3
+	if boolToInt(distance == s.distance)&boolToInt(literals > 0) != 0 { // one condition, so that it needs no branch
+		offset = repeatOffset
+	}
+	s.distance = distance
+	s.literals = append(s.literals, uint32(literals))
+	s.matches = append(s.matches, uint32(match-minMatch))
+	s.offsets = append(s.offsets, uint32(offset))
+}
+
+// extendLast makes the last match longer.
+func (s *sequences) extendLast(bytes int) { s.matches[len(s.matches)-1] += uint32(bytes) }
+
+// setAlike gives a block without sequences some that differ only in their literals, of which each has at least one. literals lies at
+// the beginning of s.literals, and match is at most maxWindow.
+func (s *sequences) setAlike(literals []uint32, match, distance int) {
+	if distance == s.distance {
+		s.literals, s.matches, s.areAlike = literals, append(s.matches, uint32(match-minMatch)), true
+		return
+	}
+	for _, n := range literals {
+		s.add(int(n), match, distance)
+	}
+}
+
+// appendTo adds the section of a block that has its sequences.
+func (s *sequences) appendTo(dst []byte) []byte {
+	n := len(s.literals)
 	switch {
 	case n == 0:
 		return append(dst, 0)
@@ -61,230 +139,166 @@ func (e *Encoder) appendSequences(dst []byte) []byte {
 	default:
 		dst = little.AppendUint16(append(dst, 0xFF), uint16(n-0x7F00))
 	}
-	var counts [3][64]int
-	e.encodeLengths(&counts)
+	if s.areAlike {
+		s.offsets = append(s.offsets, repeatOffset)
+	}
+
 	modes := len(dst)
 	dst = append(dst, 0)
-	for i := range e.tables {
+	for i, values := range [...][]uint32{s.literals, s.offsets, s.matches} {
 		var mode byte
-		dst, mode = e.tables[i].describe(dst, &counts[i], n)
+		dst, mode = s.streams[i].describe(dst, values, streamCodes[i])
 		dst[modes] |= mode << (6 - 2*i)
 	}
 
 	// The decoder reads backwards, so the last sequence is written first.
-	literals, offsets, matches := &e.tables[0], &e.tables[1], &e.tables[2]
-	last := e.coded[n-1]
-	literalState, offsetState, matchState := literals.start(last.literal()), offsets.start(last.offset()), matches.start(last.match())
+	literals, offsets, matches := &s.streams[0], &s.streams[1], &s.streams[2]
+	lastLiterals, lastOffset, lastMatch := s.literals[n-1], s.offsets[len(s.offsets)-1], s.matches[len(s.matches)-1]
+	literals.begin(lastLiterals)
+	offsets.begin(lastOffset)
+	matches.begin(lastMatch)
 	w := bitWriter{bytes: slices.Grow(dst, 12*n+32)}
-	w.bits, w.count = last.bits, uint8(last.codes>>24)
-	w.flush()
-
-	// This loop keeps the bitWriter in registers.
-	room, end, pending, count := w.bytes[:cap(w.bytes)], len(w.bytes), w.bits, uint64(w.count)
-	for i := n - 2; i >= 0; i-- {
-		c := e.coded[i]
-		var value, width uint32
-		offsetState, value, width = offsets.encode(offsetState, c.offset())
-		pending |= uint64(value) << (count & 63)
-		count += uint64(width)
-		matchState, value, width = matches.encode(matchState, c.match())
-		pending |= uint64(value) << (count & 63)
-		count += uint64(width)
-		literalState, value, width = literals.encode(literalState, c.literal())
-		pending |= uint64(value) << (count & 63)
-		count += uint64(width)
-		extra, extraWidth := c.extra()
-		if count+extraWidth > 63 {
-			little.PutUint64(room[end:], pending)
-			end, pending, count = end+int(count>>3), pending>>(count&56), count&7
-		}
-		pending |= extra << (count & 63)
-		count += extraWidth
-		little.PutUint64(room[end:], pending)
-		end, pending, count = end+int(count>>3), pending>>(count&56), count&7
+	s.addExtraBits(&w, lastLiterals, lastMatch, lastOffset)
+	if !s.areAlike {
+		s.encodeAll(&w)
+	} else if literals.log > 0 || literals.stepOf(lastLiterals).extraCount > 0 {
+		s.encodeLiteralLengths(&w)
 	}
-	w = bitWriter{room[:end], pending, uint8(count)}
-	w.add(matchState, matches.log)
-	w.add(offsetState, offsets.log)
-	w.add(literalState, literals.log)
+	w.add(matches.state, matches.log)
+	w.add(offsets.state, offsets.log)
+	w.add(literals.state, literals.log)
 	w.add(1, 1)
 	return w.finish()
 }
 
-// codedSequence has the codes of a sequence, and its extra bits.
-type codedSequence struct {
-	codes uint32 // a byte each: literal length, offset, match length, and the number of extra bits
-	bits  uint64
-}
-
-func (c codedSequence) literal() uint8              { return uint8(c.codes) }
-func (c codedSequence) offset() uint8               { return uint8(c.codes >> 8) }
-func (c codedSequence) match() uint8                { return uint8(c.codes >> 16) }
-func (c codedSequence) extra() (bits, count uint64) { return c.bits, uint64(c.codes >> 24) }
-
-// encodeLengths makes the codes of the sequences, and counts each kind of them.
-func (e *Encoder) encodeLengths(counts *[3][64]int) {
-	e.coded = slices.Grow(e.coded[:0], len(e.sequences))[:len(e.sequences)]
-	var last sequence
-	var c codedSequence
-	isRepeatable, run := false, 0 // of c
-	countRun := func() {
-		counts[0][c.literal()&63] += run
-		counts[1][c.offset()&63] += run
-		counts[2][c.match()&63] += run
-	}
-	for i, s := range e.sequences {
-		if s != last || !isRepeatable {
-			countRun()
-			// Behind literals, the offset 1 repeats the last distance. Any other is 3 more than the distance.
-			offset := s.distance + 3
-			if s.distance == last.distance && s.literals > 0 {
-				offset = 1
-			}
-			c, last, isRepeatable, run = encodeSequence(s, offset), s, offset == 1, 0
-		}
-		e.coded[i] = c
-		run++
-	}
-	countRun()
-}
-
-func encodeSequence(s sequence, offset uint32) codedSequence {
-	literal, match := literalCodes.of(s.literals), matchCodes.of(s.match-minMatch)
-	offsetCode := uint8(bits.Len32(offset) - 1)
-	var extra bitWriter
-	extra.add(s.literals, literalCodes.extra[literal])
-	extra.add(s.match-minMatch, matchCodes.extra[match])
-	extra.add(offset, offsetCode)
-	return codedSequence{uint32(literal) | uint32(offsetCode)<<8 | uint32(match)<<16 | uint32(extra.count)<<24, extra.bits}
-}
-
-// bitWriter adds bits, the lowest first. Its bytes must have room for 8 more, and it takes up to 56 bits between two flushes.
-type bitWriter struct {
-	bytes []byte
-	bits  uint64
-	count uint8
-}
-
-// add adds the lowest bits of a value.
-func (w *bitWriter) add(value uint32, count uint8) {
-	w.bits |= uint64(value&(1<<(count&31)-1)) << (w.count & 63)
-	w.count += count
-}
-
-func (w *bitWriter) flush() {
-	n := len(w.bytes)
-	little.PutUint64(w.bytes[n:n+8], w.bits)
-	w.bytes = w.bytes[:n+int(w.count>>3)]
-	w.bits >>= w.count & 56
-	w.count &= 7
-}
-
-func (w *bitWriter) finish() []byte {
+func (s *sequences) addExtraBits(w *bitWriter, literals, match, offset uint32) {
 	w.flush()
-	if w.count > 0 {
-		return append(w.bytes, byte(w.bits))
-	}
-	return w.bytes
+	w.add(literals, literalCodes.extra[literalCodes.of(literals)])
+	w.add(match, matchCodes.extra[matchCodes.of(match)])
+	w.add(offset, offsetCodes.extra[offsetCodes.of(offset)])
+	w.flush()
 }
 
-// table is a table of finite state entropy coding; see section 4.1 of RFC 8878. With a single symbol it has no bits.
-type table struct {
-	log     uint8
-	states  [tableSize]uint32 // in order of symbol; each is its place in the decoder's table plus tableSize
-	symbols [64]struct{ bits, first int32 }
-}
-
-const (
-	tableLog  = 8
-	tableSize = 1 << tableLog
-
-	modeRLE, modeTable = 1, 2
-)
-
-// describe makes the table for symbols with some counts, and adds its description.
-func (t *table) describe(dst []byte, counts *[64]int, total int) (_ []byte, mode byte) {
-	if only := slices.Index(counts[:], total); only >= 0 {
-		t.log, t.states[0] = 0, 0
-		t.symbols[only].bits, t.symbols[only].first = 0, 0
-		return append(dst, byte(only)), modeRLE
-	}
-	shares := normalize(counts, total)
-	t.build(&shares)
-	w := bitWriter{bytes: slices.Grow(dst, 2*len(shares)+16)}
-	w.add(tableLog-5, 4)
-	for symbol, left := 0, tableSize; left > 0; symbol++ {
-		share := shares[symbol]
-		width := uint8(bits.Len(uint(left + 1)))
-		switch value, short := share+1, 1<<width-1-(left+1); { // the lowest values take one bit less
-		case value < short:
-			w.add(uint32(value), width-1)
-		case value < 1<<(width-1):
-			w.add(uint32(value), width)
-		default:
-			w.add(uint32(value+short), width)
+// encodeAll writes all sequences but the last. Its loop keeps the bitWriter and the states in registers.
+func (s *sequences) encodeAll(w *bitWriter) {
+	literals, offsets, matches := &s.streams[0], &s.streams[1], &s.streams[2]
+	literalState, offsetState, matchState := literals.state, offsets.state, matches.state
+	room, end, pending, count := w.bytes[:cap(w.bytes)], len(w.bytes), w.bits, uint32(w.count)
+	lengths := s.literals[:len(s.literals)-1]
+	matchLengths, offsetValues := s.matches[:len(lengths)], s.offsets[:len(lengths)]
+	for i := len(lengths) - 1; i >= 0; i-- {
+		var l, m, o step
+		if lengths[i]|matchLengths[i]|offsetValues[i] < smallValues {
+			l, m, o = literals.steps[lengths[i]%smallValues], matches.steps[matchLengths[i]%smallValues], offsets.steps[offsetValues[i]%smallValues]
+		} else {
+			l, m, o = literals.stepOf(lengths[i]), matches.stepOf(matchLengths[i]), offsets.stepOf(offsetValues[i])
 		}
-		left -= share
-		for zeros := 3; share == 0 && zeros == 3; { // how many more symbols have no share, up to 3 at a time
-			for zeros = 0; zeros < 3 && shares[symbol+1] == 0; zeros++ {
-				symbol++
-			}
-			w.add(uint32(zeros), 2)
-			w.flush()
+		var value, width uint32
+		offsetState, value, width = offsets.advance(offsetState, o)
+		pending |= uint64(value) << (count & 63)
+		count += width
+		if matches.log > 0 {
+			matchState, value, width = matches.advance(matchState, m)
+			pending |= uint64(value) << (count & 63)
+			count += width
 		}
-		w.flush()
+		literalState, value, width = literals.advance(literalState, l)
+		pending |= uint64(value) << (count & 63)
+		count += width
+		if l.extraCount+m.extraCount+o.extraCount > 32 {
+			little.PutUint64(room[end:], pending)
+			end, pending, count = end+int(count>>3), pending>>(count&56), count&7
+		}
+		pending |= uint64(l.extra) << (count & 63)
+		count += uint32(l.extraCount)
+		pending |= uint64(m.extra) << (count & 63)
+		count += uint32(m.extraCount)
+		pending |= uint64(o.extra) << (count & 63)
+		count += uint32(o.extraCount)
+		little.PutUint64(room[end:end+8], pending)
+		end, pending, count = end+int(count>>3), pending>>(count&56), count&7
 	}
-	return w.finish(), modeTable
+	literals.state, offsets.state, matches.state = literalState, offsetState, matchState
+	*w = bitWriter{room[:end], pending, uint8(count)}
 }
 
-// normalize divides the states of a table among symbols. Each one that occurs gets at least one.
-func normalize(counts *[64]int, total int) (shares [64]int) {
-	left := tableSize
-	for symbol, count := range counts {
+// encodeLiteralLengths is encodeAll for sequences that are alike.
+func (s *sequences) encodeLiteralLengths(w *bitWriter) {
+	literals, lengths := &s.streams[0], s.literals
+	state := literals.state
+	room, end, pending, count := w.bytes[:cap(w.bytes)], len(w.bytes), w.bits, uint32(w.count)
+	for i := len(lengths) - 2; i >= 0; i-- {
+		l := literals.steps[lengths[i]%smallValues]
+		if lengths[i] >= smallValues {
+			l = literals.stepOf(lengths[i])
+		}
+		var value, width uint32
+		state, value, width = literals.advance(state, l)
+		pending |= uint64(value|l.extra<<(width&31)) << (count & 63)
+		count += width + uint32(l.extraCount)
+		if count >= 32 {
+			little.PutUint64(room[end:end+8], pending)
+			end, pending, count = end+int(count>>3), pending>>(count&56), count&7
+		}
+	}
+	literals.state = state
+	*w = bitWriter{room[:end], pending, uint8(count)}
+	w.flush()
+}
+
+// stream codes one of the three values of the sequences of a block.
+type stream struct {
+	table
+	codes *lengthCodes
+	state uint32
+	steps [smallValues]step // of the values that occur
+}
+
+// step is all that it takes to write one value.
+type step struct {
+	bits       int32 // as in table.symbols
+	first      int16
+	extraCount uint8
+	extra      uint32
+}
+
+// describe makes the table for some values, and adds its description.
+func (s *stream) describe(dst []byte, values []uint32, codes *lengthCodes) (_ []byte, mode byte) {
+	var counts [64]int
+	var small [4][smallValues]int32 // neighbours are mostly equal, and would wait for one counter
+	for i, v := range values {
+		if v < smallValues {
+			small[i&3][v]++
+		} else {
+			counts[codes.of(v)]++
+		}
+	}
+	for v := range smallValues {
+		small[0][v] += small[1][v] + small[2][v] + small[3][v]
+		counts[codes.small[v]] += int(small[0][v])
+	}
+	dst, mode = s.table.describe(dst, &counts, len(values))
+	s.codes = codes
+	for v, count := range small[0] {
 		if count > 0 {
-			shares[symbol] = max(1, count*tableSize/total)
-			left -= shares[symbol]
+			s.steps[v] = s.stepOf(uint32(v))
 		}
 	}
-	for left != 0 {
-		step := max(left, -1)
-		shares[slices.Index(shares[:], slices.Max(shares[:]))] += step
-		left -= step
-	}
-	return shares
+	return dst, mode
 }
 
-func (t *table) build(shares *[64]int) {
-	const step = tableSize>>1 + tableSize>>3 + 3
-	var spread [tableSize]uint8
-	var next [64]int
-	place, first := 0, 0
-	for symbol, share := range shares {
-		for range share {
-			spread[place] = uint8(symbol)
-			place = (place + step) % tableSize
-		}
-		most := tableLog - max(bits.Len(uint(share-1))-1, 0) // bits that a state of the symbol writes; some write one less
-		t.symbols[symbol].bits, t.symbols[symbol].first = int32(most<<16-share<<max(most, 0)), int32(first-share)
-		next[symbol] = first
-		first += share
-	}
-	for place, symbol := range spread {
-		t.states[next[symbol]] = uint32(tableSize + place)
-		next[symbol]++
-	}
-	t.log = tableLog
+func (s *stream) stepOf(value uint32) step {
+	code := s.codes.of(value)
+	symbol, extraCount := s.symbols[code], s.codes.extra[code]
+	return step{bits: symbol.bits, first: int16(symbol.first), extraCount: extraCount, extra: value & (1<<extraCount - 1)}
 }
 
-// start returns a state that decodes to a symbol.
-func (t *table) start(symbol uint8) uint32 {
-	state, _, _ := t.encode(1<<t.log&^1, symbol)
-	return state
-}
+// begin sets a state that decodes to a value.
+func (s *stream) begin(value uint32) { s.state, _, _ = s.advance(1<<s.log&^1, s.stepOf(value)) }
 
-// encode returns a state of a symbol, and the count bits that lead from there to the given state.
-func (t *table) encode(state uint32, symbol uint8) (next, bits, count uint32) {
-	s := t.symbols[symbol&63]
-	count = uint32(int32(state)+s.bits) >> 16 & 31
-	return t.states[uint8(int32(state>>count)+s.first)], state & (1<<count - 1), count
+// advance returns a state of the value of a step, and the count bits that lead from there to the given state.
+func (s *stream) advance(state uint32, to step) (next, bits, count uint32) {
+	count = uint32(int32(state)+to.bits) >> 16 & 31
+	rest := state >> count
+	return s.states[uint8(int32(rest)+int32(to.first))], state - rest<<count, count
 }

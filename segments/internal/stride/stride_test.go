@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -18,21 +19,42 @@ func decodes(t testing.TB, frame, want []byte) (frameBytes int) {
 	return len(frame)
 }
 
-// roundTrip tries each matcher. The bytes also say where the texts end.
-func roundTrip(t testing.TB, e *Encoder, array []byte, width int) {
+// roundTrip tries each matcher that takes any bytes, and those that choose finds. The bytes also say where the texts end.
+func roundTrip(t testing.TB, e *Encoder, array []byte, seed uint64) {
 	t.Helper()
-	decodes(t, e.AppendRecords(nil, array, width), array)
-	decodes(t, e.AppendNumbers(nil, array, 4<<(width%3)), array)
-	offsets := []int32{0}
-	for i, b := range array {
-		if b == 0 || i%width == 0 && width > 1 {
+	r := rand.New(rand.NewPCG(seed, 0))
+	start := min(len(array), r.IntN(2)*r.IntN(40))
+	width := 4 + r.IntN(maxWidth-3)
+	offsets := []int32{int32(start)}
+	for i := start; i < len(array); i++ {
+		if array[i] == 0 || i%width == 0 {
 			offsets = append(offsets, int32(i))
 		}
-		if b == 1 { // a null
+		if array[i] == 1 { // a null
 			offsets = append(offsets, offsets[len(offsets)-1])
 		}
 	}
-	decodes(t, e.AppendPrefixed(nil, array, append(offsets, int32(len(array)))), array)
+	offsets = append(offsets, int32(len(array)))
+
+	matchers := []matcher{
+		onlyLiterals(array),
+		highBytes(array, 4<<r.IntN(3)),
+		window{width: width, first: r.IntN(width), length: minMatch + r.IntN(min(width-1, maxWindow)-minMatch+1)}.matcher(array, start),
+	}
+	if length := minMatch + r.IntN(1+r.IntN(maxWindow-minMatch+1)); length <= len(array) {
+		text := array[r.IntN(len(array)-length+1):][:length]
+		matchers = append(matchers, anchor{text: text, offset: r.IntN(5), extends: r.IntN(2) == 0}.matcher(array, offsets))
+	}
+	for _, match := range matchers {
+		decodes(t, e.appendFrame(nil, Array{Bytes: array, Start: start}, match), array)
+	}
+	numberWidth := 1 << r.IntN(5)
+	numbers := array[:len(array)-(len(array)-start)%numberWidth]
+	for _, a := range []Array{{Bytes: numbers, Start: start, Width: numberWidth}, {Bytes: array, Start: start, Offsets: offsets}} {
+		if frame := e.Append(nil, a); frame != nil {
+			decodes(t, frame, a.Bytes)
+		}
+	}
 }
 
 // randomRuns returns bytes in which runs of any length equal those of the number before.
@@ -53,54 +75,142 @@ func randomRuns(r *rand.Rand, width int) []byte {
 func TestFramesDecodeToTheirArrays(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var e Encoder
-	for range 1500 {
-		width := 1 << r.IntN(6)
-		roundTrip(t, &e, randomRuns(r, width), width)
+	for seed := range uint64(800) {
+		roundTrip(t, &e, randomRuns(r, 1+r.IntN(40)), seed)
 	}
 }
 
-func TestAnOffsetTakesLittleMoreThanAByte(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	const count = 50_000 // more sequences than fit into two bytes, and more than one block
-	var offsets []byte
-	for i, end := 0, 0; i < count; i, end = i+1, end+10+r.IntN(4) {
-		offsets = little.AppendUint32(offsets, uint32(end))
+func numbersOf(width int, numbers ...uint64) Array {
+	a := Array{Width: width}
+	for _, n := range numbers {
+		a.Bytes = appendNumber(a.Bytes, n, width)
 	}
-	if n := decodes(t, new(Encoder).AppendNumbers(nil, offsets, 4), offsets); !Suits(offsets, 4) || n > count*5/4 {
-		t.Errorf("%d offsets take %d bytes", count, n)
+	return a
+}
+
+func TestCountersAndConstantsDecodeFromAnyStart(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	var e Encoder
+	for range 400 {
+		numbers := make([]uint64, 2+r.IntN(1<<r.IntN(17)))
+		first, step := uint64(1)<<(8*r.IntN(6))-r.Uint64N(3000), r.Uint64N(2)
+		for i := range numbers {
+			numbers[i] = first + step*uint64(i)
+		}
+		a := numbersOf(1<<r.IntN(4), numbers...)
+		a.Start = r.IntN(2) * r.IntN(9)
+		a.Bytes = append(make([]byte, a.Start), a.Bytes...)
+		if frame := e.Append(nil, a); frame != nil {
+			decodes(t, frame, a.Bytes)
+		} else if step == 0 || a.Width >= 4 {
+			t.Fatalf("%d numbers of %d bytes from %d by %d are left to a general encoder", len(numbers), a.Width, first, step)
+		}
 	}
 }
 
-func TestNumbersThatComeAgainAreLeftToAGeneralEncoder(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	var array []byte
-	for range 1000 {
-		array = little.AppendUint64(array, (1+r.Uint64N(20))*0x0123456789ABCDEF)
-	}
-	if Suits(array, 8) {
-		t.Error("20 distinct numbers suit the encoder")
-	}
-}
-
-func TestIDsTakeLittleMoreThanTheirDigits(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+// typicalArrays has more elements than the sequences that fit into two bytes, and more than one block.
+func typicalArrays() (all []typicalArray) {
 	const count = 50_000
-	var ids, addresses []byte
-	idEnds, addressEnds := []int32{0}, []int32{0}
-	for range count {
-		ids = fmt.Appendf(ids, "order-%d", r.IntN(1_000_000))
-		addresses = fmt.Appendf(addresses, "user%d@example.com", r.IntN(1_000_000))
-		idEnds, addressEnds = append(idEnds, int32(len(ids))), append(addressEnds, int32(len(addresses)))
+	r := rand.New(rand.NewPCG(1, 2))
+	numbers := func(name string, width int, most float64, next func(i int) uint64) {
+		list := make([]uint64, count)
+		for i := range list {
+			list[i] = next(i)
+		}
+		all = append(all, typicalArray{name, numbersOf(width, list...), count, most})
 	}
-	if n := decodes(t, new(Encoder).AppendPrefixed(nil, ids, idEnds), ids); !SuitsPrefixed(ids, idEnds) || n > count*7/2 {
-		t.Errorf("%d ids take %d bytes", count, n)
+	texts := func(name string, most float64, next func(i int) string) {
+		a := Array{Offsets: []int32{0}}
+		for i := range count {
+			a.Bytes = append(a.Bytes, next(i)...)
+			a.Offsets = append(a.Offsets, int32(len(a.Bytes)))
+		}
+		all = append(all, typicalArray{name, a, count, most})
 	}
-	if SuitsPrefixed(addresses, addressEnds) {
-		t.Error("texts with a long end in common suit the encoder")
+	var end uint64
+	numbers("offsets", 4, 1.25, func(int) uint64 { end += 10 + r.Uint64N(4); return end })
+	numbers("offsets of a sparse column", 4, 0.15, func(int) uint64 { end += 12 * uint64(boolToInt(r.IntN(20) == 0)); return end })
+	numbers("positions", 8, 0.1, func(i int) uint64 { return uint64(60_000 + i) })
+	numbers("a constant", 8, 0.01, func(int) uint64 { return 1_767_225_600_000 })
+	numbers("amounts", 16, 2.8, func(int) uint64 { return r.Uint64N(100_000) })
+	numbers("indexes", 1, 0.32, func(int) uint64 { return r.Uint64N(5) })
+	texts("ids", 3.2, func(int) string { return fmt.Sprint("order-", r.IntN(1_000_000)) })
+	texts("sorted ids", 1, func(i int) string { return fmt.Sprint("order-", i) })
+	texts("addresses", 3.2, func(int) string { return fmt.Sprintf("%d@example.com", r.IntN(1_000_000)) })
+	texts("cells with numbers", 2.7, func(int) string { return fmt.Sprint(float64(r.IntN(100_000)) / 100) })
+	texts("times", 1.2, func(i int) string { return time.Unix(1_767_225_600+int64(i), 0).UTC().Format(time.DateTime) })
+	texts("hashes", 8.1, func(int) string { return fmt.Sprintf("%016x", r.Uint64()) })
+	return all
+}
+
+type typicalArray struct {
+	name string
+	Array
+	count     int
+	mostBytes float64 // of an element in the frame
+}
+
+func TestTypicalColumnsTakeLittleMoreThanTheirEntropy(t *testing.T) {
+	for _, a := range typicalArrays() {
+		frame := new(Encoder).Append(nil, a.Array)
+		if frame == nil {
+			t.Errorf("%s are left to a general encoder", a.name)
+		} else if size := float64(decodes(t, frame, a.Bytes)) / float64(a.count); size > a.mostBytes {
+			t.Errorf("%s take %.2f bytes each, want at most %.2f", a.name, size, a.mostBytes)
+		}
+	}
+}
+
+func TestWhatComesAgainIsLeftToAGeneralEncoder(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	var numbers []uint64
+	sentences := Array{Offsets: []int32{0}}
+	for range 1000 {
+		numbers = append(numbers, (1+r.Uint64N(20))*0x0123456789ABCDEF)
+		for range 3 + r.IntN(5) {
+			sentences.Bytes = append(sentences.Bytes, []string{"quick ", "brown ", "foxes ", "jump ", "lazily ", "over ", "dogs "}[r.IntN(7)]...)
+		}
+		sentences.Offsets = append(sentences.Offsets, int32(len(sentences.Bytes)))
+	}
+	if new(Encoder).Append(nil, numbersOf(8, numbers...)) != nil || new(Encoder).Append(nil, sentences) != nil {
+		t.Error("20 distinct numbers, or sentences of 7 words, suit the encoder")
+	}
+}
+
+func TestALiteralThatTheSampleMissesGetsACode(t *testing.T) {
+	for _, rare := range []byte{'x', 0xE4} {
+		digits := bytes.Repeat([]byte("0123456789"), 1000)
+		digits[100] = rare
+		if n := decodes(t, new(Encoder).appendFrame(nil, Array{Bytes: digits}, onlyLiterals(digits)), digits); n > len(digits)/2 {
+			t.Errorf("%d digits and a %q take %d bytes", len(digits), rare, n)
+		}
+	}
+}
+
+// BenchmarkAgainstLibrary shows what the package gains over a general encoder.
+func BenchmarkAgainstLibrary(b *testing.B) {
+	library, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true), zstd.WithEncoderCRC(false))
+	if err != nil {
+		b.Fatal(err)
+	}
+	var e Encoder
+	for _, a := range typicalArrays() {
+		run := func(name string, encode func(dst []byte) []byte) {
+			b.Run(a.name+"/"+name, func(b *testing.B) {
+				var frame []byte
+				for b.Loop() {
+					frame = encode(frame[:0])
+				}
+				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*a.count), "ns/element")
+				b.ReportMetric(float64(len(frame))/float64(a.count), "B/element")
+			})
+		}
+		run("stride", func(dst []byte) []byte { return e.Append(dst, a.Array) })
+		run("library", func(dst []byte) []byte { return library.EncodeAll(a.Bytes, dst) })
 	}
 }
 
 func FuzzFrames(f *testing.F) {
-	f.Add(bytes.Repeat([]byte{1, 0, 0, 0, 2, 0, 0, 0}, 30), uint8(4))
-	f.Fuzz(func(t *testing.T, array []byte, width uint8) { roundTrip(t, new(Encoder), array, 1+int(width)) })
+	f.Add(bytes.Repeat([]byte{1, 0, 0, 0, 2, 0, 0, 0}, 300), uint64(4))
+	f.Fuzz(func(t *testing.T, array []byte, seed uint64) { roundTrip(t, new(Encoder), array, seed) })
 }

@@ -1,0 +1,69 @@
+// Package bytemask finds certain bytes in a large text at once. Scanners of CSV and JSON then step from one to the next without
+// looking at the bytes between them, and without a branch that depends on the length of a cell.
+package bytemask
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+)
+
+// Set is the bytes that are looked for.
+type Set struct {
+	Bytes [3]byte // of ASCII; one can be there several times
+	// HasUnprintable adds the control characters below the space, and all bytes that are not ASCII.
+	HasUnprintable bool
+}
+
+// Mask has a bit for each byte of a text, the lowest bit first. At least 8 bytes of zeros follow.
+type Mask []byte
+
+// blockBytes is how much of a text a kernel takes in one step.
+const blockBytes = 64
+
+// Find returns the mask of the bytes of a text that are in the set. It reuses the memory of m.
+func (s Set) Find(m Mask, text []byte) Mask {
+	whole := len(text) / blockBytes * blockBytes
+	size := whole/8 + blockBytes/8 + 8
+	m = slices.Grow(m[:0], size)[:size]
+	find(m, text[:whole], s)
+	clear(m[whole/8:])
+	for i := whole; i < len(text); i++ {
+		if s.has(text[i]) {
+			m[i/8] |= 1 << (i % 8)
+		}
+	}
+	return m
+}
+
+func (s Set) has(b byte) bool {
+	return b == s.Bytes[0] || b == s.Bytes[1] || b == s.Bytes[2] || (s.HasUnprintable && int8(b) < ' ')
+}
+
+// Reach is how far Distance looks.
+const Reach = 56
+
+// Distance returns how many bytes lie between a place and the first one of the set from there on, or Reach if that is at least so many.
+func (m Mask) Distance(at int) int {
+	return bits.TrailingZeros64(binary.LittleEndian.Uint64(m[at>>3:])>>(at&7) | 1<<Reach)
+}
+
+// Word returns the bits of the 64 bytes from 64*n on.
+func (m Mask) Word(n int) uint64 { return binary.LittleEndian.Uint64(m[8*n:]) }
+
+// findPortable sets the mask of a text whose length is a multiple of blockBytes.
+func findPortable(m Mask, text []byte, s Set) {
+	const ones, lows, tops = 0x0101010101010101, 0x7F7F7F7F7F7F7F7F, 0x8080808080808080
+	a, b, c := ones*uint64(s.Bytes[0]), ones*uint64(s.Bytes[1]), ones*uint64(s.Bytes[2])
+	for i := range len(text) / 8 {
+		word := binary.LittleEndian.Uint64(text[8*i:])
+		low := word & lows
+		// The top bit of a byte of low^a+lows is set unless the bytes are equal, and that of low+0x60 unless it is below the space.
+		found := ^(((low^a)+lows)&((low^b)+lows)&((low^c)+lows) | word)
+		if s.HasUnprintable {
+			found |= word | ^(low + ones*(0x80-' '))
+		}
+		const gather = 0x0102040810204080 // moves the lowest bit of each byte into the top byte
+		m[i] = byte((found & tops >> 7) * gather >> 56)
+	}
+}

@@ -1,0 +1,48 @@
+package bytemask
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestBothKernelsFindTheBytesOfASet(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	var mask Mask
+	for range 2000 {
+		text := make([]byte, r.IntN(400))
+		for i := range text {
+			text[i] = byte(r.IntN(256))
+		}
+		s := Set{Bytes: [3]byte{byte(r.IntN(128)), byte(r.IntN(128)), byte(r.IntN(128))}, HasUnprintable: r.IntN(2) == 0}
+		mask = s.Find(mask, text)
+		for i := range text {
+			want := 0
+			for want < Reach && (i+want >= len(text) || !s.has(text[i+want])) {
+				want++
+			}
+			if got := mask.Distance(i); got != want {
+				t.Fatalf("the next byte of %v from %d of %q is at a distance of %d, want %d", s, i, text, got, want)
+			}
+		}
+		whole := len(text) / blockBytes * blockBytes
+		portable := make(Mask, whole/8)
+		findPortable(portable, text[:whole], s)
+		if !bytes.Equal(portable, mask[:whole/8]) {
+			t.Fatalf("the portable kernel finds %x for %v in %q, want %x", portable, s, text, mask)
+		}
+	}
+}
+
+func BenchmarkKernels(b *testing.B) {
+	text, s := bytes.Repeat([]byte("order-1,17,paid\n"), 1<<14), Set{Bytes: [3]byte{',', '"', '\n'}}
+	mask := s.Find(nil, text)
+	for name, kernel := range map[string]func(Mask, []byte, Set){"chosen": find, "portable": findPortable} {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(text)))
+			for b.Loop() {
+				kernel(mask, text, s)
+			}
+		})
+	}
+}

@@ -1,0 +1,246 @@
+package stride
+
+import (
+	"bytes"
+	"math/bits"
+)
+
+// samples is how many neighbouring pairs of elements decide about an array.
+const samples = 64
+
+// choose returns the matcher of an array, or nil if it is left to a general encoder.
+func choose(a Array) matcher {
+	if a.Offsets != nil {
+		return chooseForTexts(a)
+	}
+	width, numbers := a.Width, a.Bytes[a.Start:]
+	switch {
+	case width == 0 || len(numbers) < 2*width:
+		return nil
+	case bytes.Equal(numbers[width:], numbers[:len(numbers)-width]):
+		return constant(a.Bytes, a.Start, width)
+	case width < 4 && hasRuns(numbers, width):
+		return nil
+	case width < 4:
+		return onlyLiterals(a.Bytes)
+	case !hasFewRepeats(numbers, width, 256, 4):
+		return nil
+	case isCounter(numbers, width):
+		return counter(a.Bytes, a.Start, width)
+	case len(numbers) < 2*samples*width, hasRuns(numbers, width):
+		return highBytes(a.Bytes, width)
+	}
+	return chooseWindow(a, width)
+}
+
+func chooseForTexts(a Array) matcher {
+	texts := a.Bytes[a.Start:]
+	if len(a.Offsets) < 2*samples || len(texts) == 0 {
+		return nil
+	}
+	if width := textWidth(a.Offsets); width >= 4 {
+		// A general encoder gains much from each repeat of a text, also from a distant one.
+		if len(texts) < 2*samples*width || hasRuns(texts, width) || width > shortText && !hasFewRepeats(texts, width, 1024, 128) {
+			return nil
+		}
+		return chooseWindow(a, width)
+	}
+	return chooseAnchor(a)
+}
+
+// shortText is the length up to which a match for a whole text costs about as much as its literals.
+const shortText = 8
+
+// textWidth returns the length that all texts but empty ones have, as times and hashes do, or 0. Longer texts may repeat themselves.
+func textWidth(offsets []int32) int {
+	var width int32
+	for i := 1; i < len(offsets); i++ {
+		length := offsets[i] - offsets[i-1]
+		if length == width || length == 0 {
+			continue
+		}
+		if width != 0 || length > maxWidth {
+			return 0
+		}
+		width = length
+	}
+	return int(width)
+}
+
+// sampled returns the nth element of a sample of count elements. It has a predecessor. The steps are uneven, so that a period
+// of the data does not decide.
+func sampled(n, count int) int {
+	at, _ := bits.Mul64(uint64(n)*0x9E3779B97F4A7C15, uint64(count-1))
+	return 1 + int(at)
+}
+
+// hasRuns reports whether many elements equal their predecessors. One match then covers several of them. Single bytes
+// have few values, so they are often equal by chance.
+func hasRuns(elements []byte, width int) bool {
+	equal := 0
+	for n := range samples {
+		at := width * sampled(n, len(elements)/width)
+		if bytes.Equal(elements[at:at+width], elements[at-width:at]) {
+			equal++
+		}
+	}
+	if width == 1 {
+		return equal > samples*5/8
+	}
+	return equal > samples/4
+}
+
+// hasFewRepeats reports whether at most one in so many of the first elements repeats one that is not its predecessor.
+func hasFewRepeats(array []byte, width, sample, oneIn int) bool {
+	var seen [2048]uint32
+	var last uint32
+	count, repeats := min(len(array)/width, sample), 0
+	for i := range count {
+		var hash uint64
+		for element := array[i*width : (i+1)*width]; len(element) > 0; element = element[min(4, len(element)):] {
+			word := array[(i+1)*width-max(4, len(element)):] // the last word can overlap the one before
+			hash = (hash ^ uint64(little.Uint32(word))) * 0x9E3779B97F4A7C15
+		}
+		slot, mark := &seen[hash>>53], uint32(hash>>21)
+		if *slot == mark && mark != last && mark != 0 {
+			repeats++
+		}
+		*slot, last = mark, mark
+	}
+	return repeats <= count/oneIn
+}
+
+// isCounter reports whether there are many numbers, and each is one more than its predecessor.
+func isCounter(numbers []byte, width int) bool {
+	if width > 8 || len(numbers) < 4*counterPeriod*width {
+		return false
+	}
+	next := little.Uint32(numbers)
+	for at := 0; at < len(numbers); at += width {
+		if little.Uint32(numbers[at:]) != next || width == 8 && little.Uint32(numbers[at+4:]) != little.Uint32(numbers[4:]) {
+			return false
+		}
+		next++
+	}
+	return true
+}
+
+// chooseWindow finds the bytes that most elements of one width share with their predecessors. They may wrap around from the end of
+// an element to the beginning of the next.
+func chooseWindow(a Array, width int) matcher {
+	elements := a.Bytes[a.Start:]
+	var equal [maxWidth]int // of the samples, for each byte of an element
+	for n := range samples {
+		at := width * sampled(n, len(elements)/width)
+		before := elements[at-width : at]
+		for i, b := range elements[at : at+width] {
+			if b == before[i] {
+				equal[i]++
+			}
+		}
+	}
+	best := window{width: width}
+	mostSaved := samples // a byte for each element; less does not pay for the sequences
+	for first := range width {
+		matching := samples
+		for length := 1; length < width && length <= maxWindow && matching*maxWindow > mostSaved; length++ {
+			matching = min(matching, equal[(first+length-1)%width])
+			if length >= minMatch && length*matching > mostSaved {
+				best.first, best.length, mostSaved = first, length, length*matching
+			}
+		}
+	}
+	if best.length == 0 {
+		return onlyLiterals(a.Bytes)
+	}
+	return best.matcher(a.Bytes, a.Start)
+}
+
+// chooseAnchor takes texts of any length that are short, or are short without a part that nearly all have, as "order-4711" and
+// "17@example.com" are.
+func chooseAnchor(a Array) matcher {
+	const longest = 64 // of the texts that are searched
+	text := func(i int) []byte { return a.Bytes[a.Offsets[i]:a.Offsets[i+1]] }
+	var sample, before [][]byte
+	size, equal := 0, 0
+	for n := 0; n < 4*samples && len(sample) < samples/2; n++ {
+		i := sampled(n, len(a.Offsets)-1)
+		if len(text(i)) == 0 {
+			continue
+		}
+		sample, before = append(sample, text(i)), append(before, text(i-1))
+		size += len(text(i))
+		if bytes.Equal(text(i), text(i-1)) {
+			equal++
+		}
+	}
+	if len(sample) < samples/2 || equal > len(sample)/4 || size > longest*len(sample) {
+		return nil
+	}
+
+	found := anchor{text: commonPart(sample, longest), offset: longest}
+	literals, extended := size, 0
+	for i, t := range sample {
+		at := bytes.Index(t, found.text)
+		if len(found.text) < minMatch || at < 0 {
+			continue
+		}
+		found.offset = min(found.offset, at)
+		literals -= len(found.text)
+		if _, rest, ok := bytes.Cut(before[i], found.text); ok {
+			extended += min(commonPrefix(rest, t[at+len(found.text):]), maxExtension)
+		}
+	}
+	found.extends = extended >= len(sample)
+	if found.extends {
+		literals -= extended
+	}
+	mostLiterals := shortText
+	if a.Start > 0 {
+		mostLiterals += 4 // a page of Parquet has the length before each text
+	}
+	switch {
+	case literals > mostLiterals*len(sample):
+		return nil
+	case literals == size:
+		return onlyLiterals(a.Bytes)
+	}
+	return found.matcher(a.Bytes, a.Offsets)
+}
+
+// commonPart returns a text of at most maxWindow bytes that nearly all texts contain. It looks at so many bytes of each.
+func commonPart(texts [][]byte, longest int) []byte {
+	part, strays := texts[0][:min(len(texts[0]), longest)], 0
+	for i, t := range texts {
+		if bytes.Contains(t, part) {
+			continue
+		}
+		shorter := longestCommon(part, t[:min(len(t), longest)])
+		if i > 1 && 2*len(shorter) < len(part) && strays < len(texts)/8 {
+			strays++
+			continue
+		}
+		part = shorter
+		if len(part) < minMatch {
+			return nil
+		}
+	}
+	return part[:min(len(part), maxWindow)]
+}
+
+// longestCommon returns the longest part of a that b has, too.
+func longestCommon(a, b []byte) (longest []byte) {
+	for from := 0; from+len(longest) < len(a); from++ {
+		for from+len(longest) < len(a) && bytes.Contains(b, a[from:from+len(longest)+1]) {
+			longest = a[from : from+len(longest)+1]
+		}
+	}
+	return longest
+}
+
+func commonPrefix(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
