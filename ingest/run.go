@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/appender/order"
 	"github.com/ledgerfold/ledgerfold/internal/change"
 	"github.com/ledgerfold/ledgerfold/internal/cursor"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -150,7 +151,7 @@ func Run(ctx context.Context, t *manifest.Topic, in io.Reader, s Settings) (Resu
 	if err := s.Validate(); err != nil {
 		return Result{}, fmt.Errorf("settings of ingest: %w", err)
 	}
-	return run(ctx, t, s, s.Format.Unit(), nil, opener(ctx, in, s), nil)
+	return run(ctx, t, s, s.Format.Unit(), nil, batchOpener(ctx, in, s), nil)
 }
 
 // openFunc opens an input for a version of a topic.
@@ -170,6 +171,17 @@ func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 		}
 		s.Format.Interrupt = orInterrupt(s.Format.Interrupt, func(int64) error { return ctx.Err() })
 		return format.Open(in, s.Format)
+	}
+}
+
+// batchOpener is opener for a run that takes column batches.
+func batchOpener(ctx context.Context, in io.Reader, s Settings) openFunc {
+	return func(m *manifest.Manifest) (*format.Reader, error) {
+		o := s.options(s.Format.Unit(), new(cursor.Stream))
+		if most := appender.BatchBytes(m.Settings, &o); most > 0 {
+			s.Format.Batching = rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most}
+		}
+		return opener(ctx, in, s)(m)
 	}
 }
 

@@ -71,7 +71,7 @@ func runAlone(ctx context.Context, t *manifest.Topic, input Input, search *curso
 		return Result{}, err
 	}
 	defer in.Close()
-	return run(ctx, t, s, s.Format.Unit(), search, opener(ctx, in, s), closing)
+	return run(ctx, t, s, s.Format.Unit(), search, batchOpener(ctx, in, s), closing)
 }
 
 // open opens an input whose settings are valid.
@@ -144,7 +144,7 @@ func addToBatch(ctx context.Context, batch *appender.Batch, next Input, sources 
 	}
 	sources[s.Source] = true
 	s.Reject, s.Format.Interrupt = nil, orInterrupt(s.Format.Interrupt, aloneIfLarge)
-	stream := s.stream(unit, search, opener(ctx, in, s))
+	stream := s.stream(unit, search, batchOpener(ctx, in, s))
 	defer stream.Close()
 	batch.EndLedger()
 	added, err := batch.Add(ctx, stream, s.options(unit, stream))

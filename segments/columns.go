@@ -59,14 +59,47 @@ var little = binary.LittleEndian
 
 // add appends one row.
 func (c *columns) add(m *Message) {
-	a, row := &c.arrays, c.rows
-	c.rows++
+	a := &c.arrays
 	a[columnLedger].add64(m.Position.Ledger)
 	a[columnEntry].add64(m.Position.Entry)
 	a[columnBatchIndex].add32(m.Position.Batch)
 	a[columnBatchSize].add32(m.BatchSize)
-	a[columnKind].data = append(a[columnKind].data, byte(m.Kind))
 	a[columnPublish].add64(int64(m.PublishTime))
+	c.addContents(m)
+}
+
+// setPlaces gives rows that have only their contents the entries from a position on, and one publish time.
+func (c *columns) setPlaces(first Position, published Millis) {
+	a := &c.arrays
+	a[columnLedger].add64(first.Ledger)
+	a[columnBatchIndex].add32(first.Batch)
+	a[columnBatchSize].add32(1)
+	a[columnPublish].add64(int64(published))
+	for _, column := range [...]int{columnLedger, columnBatchIndex, columnBatchSize, columnPublish} {
+		a[column].data = repeated(a[column].data, c.rows)
+	}
+	entries := slices.Grow(a[columnEntry].data, 8*c.rows)[:8*c.rows]
+	for i := range c.rows {
+		little.PutUint64(entries[8*i:], uint64(first.Entry)+uint64(i))
+	}
+	a[columnEntry].data = entries
+}
+
+// repeated is bytes.Repeat in the memory of b.
+func repeated(b []byte, count int) []byte {
+	size := len(b)
+	b = slices.Grow(b, size*(count-1))[:size*count]
+	for size < len(b) {
+		size += copy(b[size:], b[:size])
+	}
+	return b
+}
+
+// addContents appends a row without its position and its publish time.
+func (c *columns) addContents(m *Message) {
+	a, row := &c.arrays, c.rows
+	c.rows++
+	a[columnKind].data = append(a[columnKind].data, byte(m.Kind))
 	if m.Key != nil {
 		addText(&a[columnKey], row, m.Key)
 	}
@@ -159,9 +192,12 @@ func padded(b []byte, n int) []byte {
 	return append(b, make([]byte, n-len(b))...)
 }
 
+// isSet reports whether value i of a nullable array is not null.
+func (b *buffers) isSet(i int) bool { return i>>3 < len(b.valid) && bitutil.BitIsSet(b.valid, i) }
+
 // text returns value i of an array of bytes, or nil for null.
 func (b *buffers) text(i int) []byte {
-	if i>>3 >= len(b.valid) || !bitutil.BitIsSet(b.valid, i) {
+	if !b.isSet(i) {
 		return nil
 	}
 	from, to := little.Uint32(b.offsets[4*i:]), uint32(len(b.data))
@@ -239,11 +275,14 @@ func (b *buffers) nulls() int {
 	return b.length - b.set
 }
 
+func (b *buffers) reset() {
+	*b = buffers{field: b.field, valid: b.valid[:0], offsets: b.offsets[:0], data: b.data[:0]}
+}
+
 // reset starts a new batch in the memory of the last one.
 func (c *columns) reset() {
 	for i := range c.arrays {
-		b := &c.arrays[i]
-		*b = buffers{field: b.field, valid: b.valid[:0], offsets: b.offsets[:0], data: b.data[:0]}
+		c.arrays[i].reset()
 	}
 	c.rows, c.properties, c.nanos = 0, 0, c.nanos[:0]
 	c.changes = c.changes[:0]

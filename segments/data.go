@@ -69,7 +69,7 @@ func (w *Writer) writeData(s *Sealed, r Range) (h head, err error) {
 	add(end)
 	s.Info.Bytes = s.Data.Size()
 	s.Info.SHA256 = hex.EncodeToString(sum.Sum(nil))
-	if w.shredder != nil {
+	if w.fields != nil {
 		h.Front, err = surveyFront(s.Data)
 		h.Front.HasNanos = w.hasNanos
 		h.Directory = surveyDirectory(s.Data)
@@ -83,7 +83,7 @@ func (w *Writer) schema(r Range) (*arrow.Schema, []*batchMessage, error) {
 	if w.hasNanos {
 		schema = fileSchema(w.settings, r, nanosField)
 	}
-	if w.shredder == nil {
+	if w.fields == nil {
 		return schema, nil, nil
 	}
 	fields, err := w.settleTypes()

@@ -47,11 +47,11 @@ type directoryBlock struct {
 // withDirectory adds the directory to the end of a file whose batches are in data. A small segment gets none, because it is
 // cheaper to read it whole.
 func (w *Writer) withDirectory(end []byte, data *Buffer, blocks []headBlock) ([]byte, error) {
-	if w.shredder == nil || len(w.shredder.Fields()) == 0 || data.Size() <= w.settings.BatchBytes/16 {
+	if w.fields == nil || len(w.fields.Fields()) == 0 || data.Size() <= w.settings.BatchBytes/16 {
 		return end, nil
 	}
-	d := directory{Objects: w.shredder.Objects()}
-	for _, f := range w.shredder.Fields() {
+	d := directory{Objects: w.fields.Objects()}
+	for _, f := range w.fields.Fields() {
 		d.Members = append(d.Members, f.Path[0])
 	}
 	names, err := json.Marshal(d)

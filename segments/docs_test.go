@@ -129,7 +129,7 @@ func TestTheFormatPageHasTheNumbers(t *testing.T) {
 		fmt.Sprintf("`rows` is format version %d,", FormatVersion),
 		fmt.Sprintf("`columns` is version %d,", formatOf(LayoutColumns)),
 		fmt.Sprintf("or %d with the layout `columns`, and the last page", smallPageEntries),
-		fmt.Sprintf("from %d to 2,%03d,", maxFields(1), mostFields-2000),
+		fmt.Sprintf("from %d to 2,%03d,", shred.MaxColumns(1), shred.MostColumns-2000),
 		fmt.Sprintf("(%d MiB where none is set)", DefaultBatchBytes>>20),
 		fmt.Sprintf("counted as %d bytes a row", empty.Bytes()),
 		fmt.Sprintf("never more than %d bytes", int64(maxBatchBytes)),

@@ -24,7 +24,7 @@ const minSavings = 1.0 / 16
 const minCompressed = 32
 
 // reusedBytes is the size of the largest batch whose memory is kept for another.
-const reusedBytes = 4 << 20
+const reusedBytes = 6 << 20
 
 // encoder makes the messages of record batches.
 type encoder struct {

@@ -12,6 +12,10 @@ import (
 	"sync"
 
 	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
+
+	"github.com/ledgerfold/ledgerfold/segments/internal/highway"
 )
 
 // A page is pageEntries entries, the last one maybe less. An entry is stored
@@ -76,13 +80,45 @@ type indexPart struct {
 	inexact    []uint32
 }
 
-// add notes a row of the segment. Its key is nil if it has none.
-func (p *indexPart) add(h *Hasher, key []byte, kind Kind, row uint32) {
-	if key != nil {
-		p.entries = append(p.entries, newEntry(h.Digest(key), row))
+// keyColumn has the buffers of the keys of a block.
+type keyColumn struct {
+	valid   []byte // nil if each row has a key
+	offsets []int32
+	data    []byte
+}
+
+func keyColumnOf(keys *array.Binary) keyColumn {
+	c := keyColumn{offsets: keys.ValueOffsets(), data: keys.Data().Buffers()[2].Bytes()}
+	if keys.NullN() > 0 {
+		c.valid = keys.NullBitmapBytes()
 	}
-	if kind == KindTombstone {
-		p.tombstones = append(p.tombstones, row)
+	return c
+}
+
+// addBlock notes the rows of a block, of which the first has a number in the segment.
+func (p *indexPart) addBlock(h *Hasher, keys keyColumn, kinds []byte, first uint32) {
+	if keys.valid != nil && bitutil.CountSetBits(keys.valid, 0, len(kinds)) == 0 {
+		return // a tombstone has a key, too
+	}
+	const group = 256
+	var digests [group][16]byte
+	p.entries = slices.Grow(p.entries, len(kinds))
+	for from := 0; from < len(kinds); from += group {
+		some := digests[:min(group, len(kinds)-from)]
+		highway.Sum128(some, keys.data, keys.offsets[from:], &h.secret)
+		for i := range some {
+			if keys.valid == nil || bitutil.BitIsSet(keys.valid, from+i) {
+				p.entries = append(p.entries, newEntry(some[i], first+uint32(from+i)))
+			}
+		}
+	}
+	if bytes.IndexByte(kinds, byte(KindTombstone)) < 0 {
+		return
+	}
+	for i, kind := range kinds {
+		if Kind(kind) == KindTombstone {
+			p.tombstones = append(p.tombstones, first+uint32(i))
+		}
 	}
 }
 

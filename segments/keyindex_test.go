@@ -31,16 +31,16 @@ func TestEntriesAreSortedByDigestAndRow(t *testing.T) {
 
 func BenchmarkKeyIndex(b *testing.B) {
 	keys := make([][]byte, 200_000)
-	for i := range keys {
-		keys[i] = fmt.Appendf(nil, "order-%d", rand.N(1_000_000))
+	column := keyColumn{offsets: []int32{0}}
+	for range keys {
+		column.data = fmt.Appendf(column.data, "order-%d", rand.N(1_000_000))
+		column.offsets = append(column.offsets, int32(len(column.data)))
 	}
 	var h Hasher
 	var part indexPart
 	for b.Loop() {
 		part.entries = part.entries[:0]
-		for row, key := range keys {
-			part.add(&h, key, KindMessage, uint32(row))
-		}
+		part.addBlock(&h, column, make([]byte, len(keys)), 0)
 		if _, _, err := writeIndex([]indexPart{part}, head{}, pagesAndFilter); err != nil {
 			b.Fatal(err)
 		}

@@ -21,8 +21,9 @@ func (f *File) UseHasher(h Hasher) { f.hasher = &h }
 
 var errNoHasher = errors.New("its key index has no pages, and the file has no hasher to make them; use Topic.OpenSegment, or call File.UseHasher")
 
-// eachKey calls do for each row with a key, which is valid during the call. It decodes no other headers.
-func (f *File) eachKey(ctx context.Context, do func(h *Hasher, key []byte, kind Kind, row uint32)) error {
+// eachBlock calls do with the entries and the tombstones of each block, which are valid during the call. It decodes no other headers
+// than keys and kinds.
+func (f *File) eachBlock(ctx context.Context, do func(*indexPart)) error {
 	if f.hasher == nil {
 		return fmt.Errorf("read the keys of %s: %w", f.object, errNoHasher)
 	}
@@ -32,6 +33,7 @@ func (f *File) eachKey(ctx context.Context, do func(h *Hasher, key []byte, kind 
 	}
 	each, reads := f.together(numbers, Headers, fetchGap)
 	var memory arena
+	var part indexPart
 	for read, err := range fetchAhead(ctx, f.data, reads) {
 		if err != nil {
 			return fmt.Errorf("scan %s: %w", f.object, err)
@@ -43,11 +45,9 @@ func (f *File) eachKey(ctx context.Context, do func(h *Hasher, key []byte, kind 
 			if err != nil {
 				return corruptBlock(f.object, b, err)
 			}
-			for i, kind := range kinds {
-				if key := bytesAt(keys, i); key != nil {
-					do(f.hasher, key, Kind(kind), block.FirstRow+uint32(i))
-				}
-			}
+			part = indexPart{entries: part.entries[:0], tombstones: part.tombstones[:0]}
+			part.addBlock(f.hasher, keyColumnOf(keys), kinds, block.FirstRow)
+			do(&part)
 		}
 		each = each[1:]
 	}
@@ -86,11 +86,13 @@ func (f *File) MakePages(ctx context.Context, r DigestRange) (*Buffer, IndexInfo
 	part := indexPart{entries: make([]entry, 0, min(f.AboutEntries(r), 1<<20))}
 	first, last := newEntry(r.From, 0), newEntry(r.Through, 0)
 	var keys int64
-	err := f.eachKey(ctx, func(h *Hasher, key []byte, kind Kind, row uint32) {
-		keys++
-		part.add(h, key, kind, row)
-		if n := len(part.entries) - 1; part.entries[n].hasLowerDigest(&first) || last.hasLowerDigest(&part.entries[n]) {
-			part.entries = part.entries[:n]
+	err := f.eachBlock(ctx, func(block *indexPart) {
+		keys += int64(len(block.entries))
+		part.tombstones = append(part.tombstones, block.tombstones...)
+		for i := range block.entries {
+			if e := &block.entries[i]; !e.hasLowerDigest(&first) && !last.hasLowerDigest(e) {
+				part.entries = append(part.entries, *e)
+			}
 		}
 	})
 	if err == nil && keys != f.head.Entries {
@@ -128,11 +130,13 @@ func (f *File) lookUpInKeys(ctx context.Context, digests []Digest) ([][]uint32, 
 	if err != nil || f.head.Entries == 0 || !slices.ContainsFunc(digests, filter.MayHold) {
 		return found, err
 	}
-	return found, f.eachKey(ctx, func(h *Hasher, key []byte, _ Kind, row uint32) {
-		d := h.Digest(key)
-		n, _ := slices.BinarySearchFunc(digests, d, Digest.Compare)
-		for ; n < len(digests) && digests[n] == d; n++ {
-			found[n] = append(found[n], row)
+	return found, f.eachBlock(ctx, func(block *indexPart) {
+		for _, e := range block.entries {
+			d := e.digest()
+			n, _ := slices.BinarySearchFunc(digests, d, Digest.Compare)
+			for ; n < len(digests) && digests[n] == d; n++ {
+				found[n] = append(found[n], e.row)
+			}
 		}
 	})
 }

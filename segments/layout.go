@@ -42,11 +42,6 @@ const (
 
 var shapesField = arrow.Field{Name: shapesColumnName, Type: arrow.BinaryTypes.Binary, Nullable: true}
 
-// maxFields returns how many columns the values of a segment can have. Each takes some 60 bytes in each record batch.
-func maxFields(batchBytes int64) int { return int(min(max(batchBytes>>9, 32), mostFields)) }
-
-const mostFields = 2048
-
 // columnsSchema returns the schema of a segment with LayoutColumns, from the one that it would have with LayoutRows.
 func columnsSchema(rows *arrow.Schema, fields []*storedField) *arrow.Schema {
 	list := append(rows.Fields(), shapesField)
@@ -147,7 +142,7 @@ func newValueSchema(all []column, dictionaries map[int64]*dictionary) (*valueSch
 		want = append(want, nanosField)
 	}
 	want = append(want, shapesField)
-	if len(all) < len(want) || len(all) > len(want)+mostFields {
+	if len(all) < len(want) || len(all) > len(want)+shred.MostColumns {
 		return nil, errNotColumns
 	}
 	for i, f := range want {

@@ -437,7 +437,7 @@ func TestTombstonesAfterAWideRowAreWrittenInLittleMemory(t *testing.T) {
 func TestLongPathsLeaveTheSchemaReadable(t *testing.T) {
 	const depth = 7
 	name := strings.Repeat("n", 1015)
-	lists := strings.ReplaceAll(wideObject(mostFields-depth-1, name), "1.5", "[]")
+	lists := strings.ReplaceAll(wideObject(shred.MostColumns-depth-1, name), "1.5", "[]")
 	rows := rowsWith(strings.Repeat(`{"x":1,"`+name+`":`, depth) + `{"x":1,` + lists[1:] + strings.Repeat("}", depth))
 	readsBackInAllWays(t, store(t, WriterSettings{Layout: LayoutColumns}, rows), rows, rand.New(rand.NewPCG(1, 0)))
 }

@@ -106,8 +106,8 @@ func (r *reindexer) outline() (h head, _ error) {
 // note gives the rows of a batch to the index.
 func (r *reindexer) note(rows *Rows) Block {
 	b := Block{FirstRow: r.rows, Rows: uint32(rows.Len()), First: rows.Position(0), Last: rows.Position(rows.Len() - 1), MaxPublish: rows.PublishTime(0)}
+	r.index.addBlock(&r.hasher, keyColumnOf(rows.key), rows.kind, r.rows)
 	for i := range rows.Len() {
-		r.index.add(&r.hasher, rows.Key(i), rows.Kind(i), r.rows)
 		if rows.changes != nil && rows.changes[i].exactness != Exact {
 			r.index.inexact = append(r.index.inexact, r.rows)
 		}

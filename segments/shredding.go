@@ -13,9 +13,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
-// With LayoutColumns, a batch passes three stages:
+// With LayoutColumns, a batch passes four stages:
 //
-//	shred     one batch after the other, since they share fields and dictionaries
+//	shred     side by side
+//	fields    one batch after the other, since they share fields and dictionaries. This takes little time
 //	encode    side by side: each column is compressed in the narrowest type that holds this batch
 //	Seal      the types of the segment are known. The few columns with another type are encoded again,
 //	          and a batch gets nulls for the fields that it lacks
@@ -42,35 +43,36 @@ type encodedField struct {
 	isKey bool
 }
 
-// shred takes the values of a batch that fit into columns. The others are moved to whole.
-func (w *Writer) shred(b *batch, isOnly bool) (shredded *shred.Batch, whole buffers) {
-	defer close(b.isShredded)
+// takeFields gives the columns of a batch their fields, after those of the batches before it. If the segment has no room for them,
+// nested objects become JSON text. If that does not help, the values stay whole.
+func (w *Writer) takeFields(b *batch, isOnly bool) {
+	defer close(b.hasFields)
 	if b.before != nil {
 		<-b.before
 	}
-	values := &b.columns.arrays[columnValue]
-	shredded = w.shredder.Shred(b.columns.rows, values.text, isOnly)
-	if shredded == nil {
-		return nil, *values
+	most := shred.MaxColumns(w.settings.BatchBytes)
+	if b.values == nil || w.fields.Take(b.values, most, isOnly) {
+		return
 	}
-	whole.field = values.field
-	for _, row := range shredded.Whole {
-		addText(&whole, row, values.text(row))
+	b.unshred()
+	b.shred(shred.Options{MaxColumns: most, IsFlat: true})
+	if b.values != nil && !w.fields.Take(b.values, most, isOnly) {
+		b.unshred()
 	}
-	return shredded, whole
 }
 
 // encodeShredded is encode for LayoutColumns.
 func (w *Writer) encodeShredded(b *batch, isOnly bool) (*encodedBatch, error) {
-	shredded, whole := w.shred(b, isOnly)
-	c := b.columns
-	all := c.arrays[columnValue]
-	c.arrays[columnValue] = whole
-	defer func() { c.arrays[columnValue] = all }() // its memory is used again
+	if !b.isShredded {
+		b.shred(shred.Options{MaxColumns: shred.MaxColumns(w.settings.BatchBytes)})
+	}
+	w.takeFields(b, isOnly)
+	shredded, c := b.values, b.columns
+
 	compression, size := w.settings.Compression, b.bytes
 	if shredded != nil {
-		size -= int64(shredded.Bytes)
-		if compression == CompressionLZ4 && shredded.Bytes >= len(whole.data) {
+		size -= int64(shredded.Bytes())
+		if compression == CompressionLZ4 && shredded.Bytes() >= len(c.arrays[columnValue].data) {
 			compression = CompressionZstd // LZ4 has no entropy coder, and leaves columns twice as large
 		}
 	}
@@ -79,7 +81,7 @@ func (w *Writer) encodeShredded(b *batch, isOnly bool) (*encodedBatch, error) {
 		return nil, err
 	}
 	if shredded != nil {
-		message.valueBytes = shredded.Bytes
+		message.valueBytes = shredded.Bytes()
 		message.values, err = encodeValues(shredded, c, message.codec)
 	}
 	return message, err
@@ -91,7 +93,7 @@ func encodeValues(shredded *shred.Batch, c *columns, codec byte) (*encodedValues
 	values := &encodedValues{fields: make(map[int]*encodedField, len(shredded.Columns))}
 	var shapes buffers
 	shapes.field = &shapesField
-	addText(&shapes, 0, shredded.Shapes)
+	addText(&shapes, 0, shredded.StoredShapes())
 	var err error
 	if values.shapes, err = e.array(c.rows, c.rows-1, offsetBytes, codec, shapes.finish(c.rows, 0)...); err != nil {
 		return nil, fmt.Errorf("compress column %s: %w", shapesColumnName, err)
@@ -100,10 +102,9 @@ func encodeValues(shredded *shred.Batch, c *columns, codec byte) (*encodedValues
 		a := column.Array()
 		f, err := e.field(a, hasKeys(a, &c.arrays[columnKey]), codec)
 		if err != nil {
-			return nil, fmt.Errorf("compress the column of %q: %w", column.Field.Path, err)
+			return nil, fmt.Errorf("compress the column of %q: %w", column.Path, err)
 		}
 		values.fields[column.Field.Number] = f
-		column.Release()
 	}
 	return values, nil
 }
@@ -112,6 +113,9 @@ func encodeValues(shredded *shred.Batch, c *columns, codec byte) (*encodedValues
 func hasKeys(a *shred.Array, keys *buffers) bool {
 	if a.Type != (shred.Type{Kind: shred.Text}) || len(a.Data) > len(keys.data) {
 		return false
+	}
+	if a.Nulls == 0 && keys.set == a.Length {
+		return bytes.Equal(a.Data, keys.data) && bytes.Equal(arrow.GetBytes(a.Offsets), keys.offsets)
 	}
 	for i := range a.Length {
 		key := keys.text(i)
@@ -137,7 +141,7 @@ func (e *encoder) field(a *shred.Array, isKey bool, codec byte) (*encodedField, 
 // settleTypes returns the fields of the segment, and gives the columns of all batches their types.
 func (w *Writer) settleTypes() ([]*storedField, error) {
 	var fields []*storedField
-	for _, f := range w.shredder.Fields() {
+	for _, f := range w.fields.Fields() {
 		stored := &storedField{Field: f}
 		for _, b := range w.batches {
 			column := b.message.values.field(f.Number)
@@ -250,15 +254,11 @@ func dictionaryMessages(fields []*storedField, compression Compression) (message
 	return messages, nil
 }
 
-// A record batch counts the size of a JSON object at a third if its members are short. Their names are not stored, and columns
-// of 8,000 rows compress a tenth better than those of 2,000.
-const shreddedShare, shortMemberBytes = 3, 64
-
 // batchLimit returns the size at which the batch that begins with a message is closed.
 func (w *Writer) batchLimit(first *Message) int64 {
 	value := first.Value
-	if w.shredder != nil && len(value) > 0 && value[0] == '{' && shortMemberBytes*bytes.Count(value, []byte(`":`)) >= len(value) {
-		return min(shreddedShare*w.settings.BatchBytes, maxBatchBytes)
+	if w.fields == nil || len(value) == 0 || value[0] != '{' {
+		return w.settings.BatchBytes
 	}
-	return w.settings.BatchBytes
+	return min(shred.BatchBytes(w.settings.BatchBytes, len(value), bytes.Count(value, []byte(`":`))), maxBatchBytes)
 }

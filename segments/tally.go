@@ -17,14 +17,7 @@ func (t *tally) add(m *Message) {
 	}
 	t.minPublish = min(t.minPublish, m.PublishTime)
 	t.maxPublish = max(t.maxPublish, m.PublishTime)
-	if m.EventTime.Valid {
-		if !t.minEvent.Valid {
-			t.minEvent, t.maxEvent = m.EventTime, m.EventTime
-		}
-		t.minEvent.V = min(t.minEvent.V, m.EventTime.V)
-		t.maxEvent.V = max(t.maxEvent.V, m.EventTime.V)
-	}
-
+	t.addEvent(m.EventTime)
 	switch m.Kind {
 	case KindMessage:
 		t.counts.Messages++
@@ -44,6 +37,29 @@ func (t *tally) add(m *Message) {
 	if m.Exactness != Exact {
 		t.counts.Inexact++
 	}
+}
+
+// addBatch counts the rows of a batch, which have one publish time.
+func (t *tally) addBatch(rows *tally, published Millis) {
+	if t.counts.Rows() == 0 {
+		t.minPublish, t.maxPublish = published, published
+	}
+	t.minPublish = min(t.minPublish, published)
+	t.maxPublish = max(t.maxPublish, published)
+	t.addEvent(rows.minEvent)
+	t.addEvent(rows.maxEvent)
+	t.counts.Add(rows.counts)
+}
+
+func (t *tally) addEvent(at Null[Millis]) {
+	if !at.Valid {
+		return
+	}
+	if !t.minEvent.Valid {
+		t.minEvent, t.maxEvent = at, at
+	}
+	t.minEvent.V = min(t.minEvent.V, at.V)
+	t.maxEvent.V = max(t.maxEvent.V, at.V)
 }
 
 // fill puts the sums into info.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
@@ -43,7 +45,7 @@ type Writer struct {
 	sealed   bool
 	window   int // of Zstandard, for the next batch
 
-	shredder *shred.Shredder // nil with LayoutRows
+	fields *shred.Schema // nil with LayoutRows
 
 	filling *batch // nil between two batches
 	batches []*batch
@@ -61,20 +63,20 @@ type Writer struct {
 // batch is one record batch on its way into the file.
 type batch struct {
 	Block
-	bytes   int64
-	limit   int64 // of bytes
-	window  int
-	columns *columns // until it is encoded
+	bytes    int64
+	limit    int64 // of bytes
+	window   int
+	contents // until it is encoded
 
-	before, isShredded chan struct{} // closed when the batch before, and this one, is shredded
+	lacksPlaces bool // it was a Batch, so columns has no positions and no publish times yet
+
+	before, hasFields chan struct{} // closed when the batch before, and this one, has got its fields
 
 	encoding sync.WaitGroup // of what follows
 	message  *encodedBatch
 	index    indexPart
 	err      error
 }
-
-var freeColumns = sync.Pool{New: func() any { return newColumns() }}
 
 // NewWriter starts a segment; digests of its keys come from h.
 func NewWriter(s WriterSettings, h Hasher) *Writer {
@@ -87,7 +89,7 @@ func NewWriter(s WriterSettings, h Hasher) *Writer {
 	}
 	w := &Writer{settings: s, hasher: h, window: farWindow, first: None, last: None}
 	if s.Layout == LayoutColumns {
-		w.shredder = shred.New(maxFields(s.BatchBytes))
+		w.fields = new(shred.Schema)
 	}
 	return w
 }
@@ -105,7 +107,7 @@ func (w *Writer) Append(m *Message) error {
 	}
 	w.addToLedger(m)
 	if w.filling == nil {
-		w.filling = &batch{Block: Block{FirstRow: w.rows, First: m.Position, MaxPublish: m.PublishTime}, columns: freeColumns.Get().(*columns)}
+		w.filling = &batch{Block: Block{FirstRow: w.rows, First: m.Position, MaxPublish: m.PublishTime}, contents: newContents()}
 		w.filling.limit = w.batchLimit(m)
 	}
 	b := w.filling
@@ -171,17 +173,23 @@ func (w *Writer) noteLastRow() {
 	}
 }
 
-// encodingBytes is about how much the batches have that wait to be encoded.
-const encodingBytes = 8 << 20
+// encodingBytes is about how much the batches have that wait to be encoded. It grows with the segment, whose size follows
+// the memory of the process.
+func (w *Writer) encodingBytes() int64 { return max(8<<20, w.bytes/2) }
 
 func (w *Writer) closeBatch() {
 	w.noteLastRow()
-	b := w.filling
-	b.isShredded = make(chan struct{})
+	w.beginEncoding(w.filling)
+	w.filling = nil
+}
+
+// beginEncoding adds a batch that ends with the last row.
+func (w *Writer) beginEncoding(b *batch) {
+	b.hasFields = make(chan struct{})
 	if n := len(w.batches); n > 0 {
-		b.before = w.batches[n-1].isShredded
+		b.before = w.batches[n-1].hasFields
 	}
-	b.Last, w.batches, w.filling = w.last, append(w.batches, b), nil
+	b.Last, w.batches = w.last, append(w.batches, b)
 	// The trial takes as long as two batches, which a small segment would not earn back.
 	if w.settings.Compression == CompressionZstd && len(w.batches) == 4 && !w.sealed {
 		w.window = bestWindow(b.columns.arrays[columnValue].data)
@@ -193,7 +201,7 @@ func (w *Writer) closeBatch() {
 		return
 	}
 	b.encoding.Go(func() { w.encode(b, false) })
-	for most := min(2*cores, int(encodingBytes/b.bytes)); len(w.batches)-w.encoded > most; w.encoded++ {
+	for most := min(2*cores, int(w.encodingBytes()/b.bytes)); len(w.batches)-w.encoded > most; w.encoded++ {
 		w.batches[w.encoded].encoding.Wait()
 	}
 }
@@ -201,25 +209,22 @@ func (w *Writer) closeBatch() {
 // encode makes the message of a batch, and its part of the key index. isOnly says that the segment has no other batch.
 func (w *Writer) encode(b *batch, isOnly bool) {
 	c := b.columns
-	if w.shredder != nil {
+	if b.lacksPlaces {
+		c.setPlaces(b.First, b.MaxPublish)
+	}
+	if w.fields != nil {
 		b.message, b.err = w.encodeShredded(b, isOnly)
 	} else {
 		b.message, b.err = encode(c, b.bytes, w.settings.Compression, b.window, LayoutRows)
 	}
-	keys := &c.arrays[columnKey]
-	b.index.entries = make([]entry, 0, keys.set)
-	for i := range c.rows {
-		b.index.add(&w.hasher, keys.text(i), c.kind(i), b.FirstRow+uint32(i))
-	}
+	_, keys := c.finish(columnKey)
+	b.index.addBlock(&w.hasher, keyColumn{keys[0], arrow.GetData[int32](keys[1]), keys[2]}, c.arrays[columnKind].data, b.FirstRow)
 	for i, change := range c.changes {
 		if change.exactness != Exact {
 			b.index.inexact = append(b.index.inexact, b.FirstRow+uint32(i))
 		}
 	}
-	if b.columns = nil; b.bytes <= reusedBytes {
-		c.reset()
-		freeColumns.Put(c)
-	}
+	b.release(b.bytes)
 }
 
 // Rows is the number of rows so far.
@@ -277,7 +282,7 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 // pagesPay reports whether the key index gets pages of a size, in a segment of a size. A small index is read with one request,
 // and without pages the keys would take a second one.
 func (w *Writer) pagesPay(pages, segment int64) bool {
-	return w.shredder == nil || !w.settings.IsOriginal || pages < segment/10 || pages <= w.settings.BatchBytes/16
+	return w.fields == nil || !w.settings.IsOriginal || pages < segment/10 || pages <= w.settings.BatchBytes/16
 }
 
 // Sealed is a finished segment, ready to be put. Its two bodies are the whole

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -217,18 +218,75 @@ func (f *doubtfulPoints) search(rec *Record) {
 	}
 	row := rec.Messages[0].Value
 	for _, m := range cellsOf(&f.scanner, row) {
-		cell := m.Value(row)
-		switch {
-		case !f.known.HasComma && bytes.IndexByte(cell, ',') >= 0:
-			if mayBeNumber(cell) && commaNumber().Match(cell) && !twoMeanings().Match(cell) || commaAmount().Match(cell) {
-				f.known = f.findings.AddDecimals(mapping.Decimals{HasComma: true})
-			}
-		case len(cell) >= len(`"1.200"`) && cell[len(cell)-len(`.200"`)] == '.' && twoMeanings().Match(cell):
+		switch cell := m.Value(row); {
+		case !f.known.HasComma && hasDecimalComma(cell):
+			f.known = f.findings.AddDecimals(mapping.Decimals{HasComma: true})
+		case hasDoubtfulPoint(cell):
 			if name := string(jsonscan.Unquote(new([]byte), row[m.NameFrom:m.NameTo])); !slices.Contains(f.known.Doubtful, name) {
 				f.known = f.findings.AddDecimals(mapping.Decimals{Doubtful: []string{name}})
 			}
 		}
 	}
+}
+
+// hasDecimalComma reports whether the JSON of a cell is a number whose comma cannot stand between thousands.
+func hasDecimalComma(cell []byte) bool {
+	comma := bytes.IndexByte(cell, ',')
+	if comma < 1 || comma+1 == len(cell) || cell[comma+1]-'0' > 9 {
+		return false
+	}
+	return mayBeNumber(cell) && commaNumber().Match(cell) && !twoMeanings().Match(cell) || commaAmount().Match(cell)
+}
+
+// hasDoubtfulPoint reports whether the JSON of a cell is a number such as 1.200.
+func hasDoubtfulPoint(cell []byte) bool {
+	return len(cell) >= len(`"1.200"`) && cell[len(cell)-len(`.200"`)] == '.' && twoMeanings().Match(cell)
+}
+
+// inspector returns what searches the cells of a batch, if Next would search any of its rows. It may run on any goroutine.
+func (f *doubtfulPoints) inspector() func(*mapping.Batch) {
+	searchesAll := f.mayHave || f.known.HasComma
+	return func(b *mapping.Batch) {
+		values := b.Rows.Shredded()
+		if values == nil || !searchesAll && b.Lines[0] > 2*sampledRows { // some lines are no rows
+			return
+		}
+		b.Decimals = new(mapping.Decimals)
+		for _, c := range values.Columns {
+			if c.Kind == shred.Text {
+				searchColumn(b.Decimals, c.Path[0], c.Array())
+			}
+		}
+	}
+}
+
+func searchColumn(found *mapping.Decimals, name string, cells *shred.Array) {
+	seeksComma := !found.HasComma && bytes.IndexByte(cells.Data, ',') >= 0
+	seeksPoint := bytes.IndexByte(cells.Data, '.') >= 0
+	var cell []byte
+	for row := 0; row < cells.Length && (seeksComma || seeksPoint); row++ {
+		text := cells.Text(row)
+		mayHavePoint := len(text) > len(".200") && text[len(text)-len(".200")] == '.'
+		if !seeksComma && !mayHavePoint {
+			continue
+		}
+		cell = append(append(append(cell[:0], '"'), text...), '"') // no number needs an escape
+		if seeksComma && hasDecimalComma(cell) {
+			found.HasComma, seeksComma = true, false
+		}
+		if seeksPoint && hasDoubtfulPoint(cell) {
+			found.Doubtful, seeksPoint = append(found.Doubtful, name), false
+		}
+	}
+}
+
+// knows reports whether Next would find nothing new in the rows of a batch.
+func (f *doubtfulPoints) knows(b *mapping.Batch) bool {
+	if !f.mayHave && !f.known.HasComma && f.rows >= sampledRows {
+		return true
+	}
+	isNew := func(name string) bool { return !slices.Contains(f.known.Doubtful, name) }
+	return b.Decimals != nil && (f.known.HasComma || !b.Decimals.HasComma) && !slices.ContainsFunc(b.Decimals.Doubtful, isNew)
 }
 
 // declare makes text of the doubtful columns in the type of the rows.

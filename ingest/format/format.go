@@ -16,6 +16,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
@@ -194,6 +195,9 @@ type Settings struct {
 	// BinaryColumns are those that earlier inputs of such a topic have declared as bytes. Package ingest sets it.
 	BinaryColumns []string
 
+	// Batching lets Reader.PeekBatch return the rows of a file as column batches. Package ingest sets it.
+	Batching rows.Batching
+
 	MaxLineBytes    int64 // longest line, or batch of a Kafka log; 256 MiB when 0, at most 2 GiB
 	MaxInflateBytes int64 // of a batch that is compressed inside the format; 512 MiB when 0
 }
@@ -299,6 +303,7 @@ type Reader struct {
 	in      *source
 	close   func()
 	speller keyspell.Speller
+	batches *batches // nil if the input has none
 }
 
 // Open begins to read an input, which may be compressed. Settings must be valid. An input that is a
@@ -365,7 +370,11 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		case decimalComma:
 			r.format = newDecimalCommas(r.format, s)
 		case "":
-			r.format = &doubtfulPoints{format: r.format, findings: s.Findings, warn: s.Warn, doubt: s.doubtInput}
+			points := &doubtfulPoints{format: r.format, findings: s.Findings, warn: s.Warn, doubt: s.doubtInput}
+			r.format = points
+			if r.batches != nil {
+				r.batches.points = points
+			}
 		}
 	}
 	if len(s.Drop) > 0 {

@@ -56,7 +56,11 @@ func (s Settings) delimiter() byte {
 // openRows opens an input of rows, of which in has the bytes without their compression.
 func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	whole := sectionOf(r.in.r)
-	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size()}
+	// Rows that have come through a pipe do not wait for a batch to fill.
+	if !s.allowsBatches() || whole == nil {
+		s.Batching = rows.Batching{}
+	}
+	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: s.Batching}
 	guess := &guessed{warn: s.Warn}
 	defer guess.flush()
 	var file rows.File
@@ -75,7 +79,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		if hasMessages {
 			return newArrow(bufio.NewReader(table), s), nil
 		}
-		file, err = arrowrows.Open(newArrowReader(table, s), text.MaxBytes)
+		file, err = arrowrows.Open(newArrowReader(table, s), text.MaxBytes, s.Batching)
 	default:
 		if text.In, err = decode(in, s, guess.note); err == nil && s.Name == CSV {
 			csv := s.csv()
@@ -99,6 +103,9 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	if s.hasPaths() {
 		f := newKeyedRows(file, s, ahead, &r.speller)
 		r.onClose(f.results.Close)
+		if s.Batching.IsOn() && f.twins == nil {
+			r.batches = &batches{rows: f, guess: guess, settings: s}
+		}
 		return guess.over(f), nil
 	}
 	if s.hasEventRows(file.Types()) {
@@ -246,7 +253,7 @@ func (r *Reader) openParquet(in *bufio.Reader, whole *io.SectionReader, text row
 		}
 		file = copied
 	}
-	f, err := parquetrows.Open(file, size, text.MaxBytes)
+	f, err := parquetrows.Open(file, size, text.MaxBytes, s.Batching)
 	if err != nil {
 		return nil, err
 	}

@@ -32,6 +32,8 @@ type keyedRows struct {
 	key     keyspell.Key // what all keys have in common
 	hasKeys bool         // one was read
 
+	hasMessages bool // a row has become one
+
 	message, former [1]segments.Message
 	earlierTime     segments.Null[segments.Millis] // see mapping.Result.EarlierTime
 }
@@ -185,7 +187,7 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 		}
 		f.hasKeys = true
 	}
-	rec.Messages, rec.Types = f.message[:], f.types
+	rec.Messages, rec.Types, f.hasMessages = f.message[:], f.types, true
 	if f.twins != nil {
 		m.Value = f.twins.complete(m.Value)
 	}

@@ -114,11 +114,24 @@ func (a *Appender) result() Result {
 // reportEvery is after how many records a run reports its progress, and checks its context.
 const reportEvery = 4096
 
-// read takes the records of the input one by one, to the last.
+// read takes the records of the input, to the last.
 func (a *Appender) read(ctx context.Context) error {
 	in := a.input
+	batches, _ := in.Reader.(BatchReader)
+	if BatchBytes(a.settings, &in.Options) == 0 {
+		batches = nil
+	}
 	var rec Record
 	for {
+		if batches != nil {
+			isTaken, err := a.takeBatch(ctx, batches)
+			if err != nil {
+				return err
+			}
+			if isTaken {
+				continue
+			}
+		}
 		err := in.Next(ctx, &rec)
 		if err == io.EOF {
 			return nil
@@ -157,7 +170,7 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if in.isBatched && (rec.ID.Valid || rec.Offset.Valid) {
 		return ErrNeedsOwnCommit
 	}
-	if err := a.makeRoom(ctx, rec); err != nil {
+	if err := a.makeRoom(ctx, rec, &a.pair); err != nil {
 		return err
 	}
 	for _, guard := range in.Guards {
@@ -204,7 +217,7 @@ func (a *Appender) omit(ctx context.Context, rec *Record) error {
 }
 
 // makeRoom ends the segment before a record if it is full, or if the record needs the topic to be up to date.
-func (a *Appender) makeRoom(ctx context.Context, rec *Record) error {
+func (a *Appender) makeRoom(ctx context.Context, rec *Record, pair *pair) error {
 	isFull := a.isFull()
 	goesOn := isFull && a.mayGoOn()
 	if a.upload != nil && !goesOn && (isFull || a.upload.isOver.Load()) {
@@ -213,7 +226,7 @@ func (a *Appender) makeRoom(ctx context.Context, rec *Record) error {
 		}
 		isFull = a.isFull() // a rebase makes the segment again
 	}
-	staysInSegment := a.pair.holds(rec, isFull)
+	staysInSegment := pair.holds(rec, isFull)
 	if rec.Truncates != nil && (a.upload != nil || a.segment.hasRows()) {
 		return a.commit(ctx) // Draft.Truncate must see all that came before
 	}
@@ -345,11 +358,13 @@ func (a *Appender) doubtUnsure(rec *Record) {
 func (a *Appender) isFull() bool { return a.segment.writer.Bytes() >= a.SegmentBytes() }
 
 // SegmentBytes is the size at which a segment is full.
-func (a *Appender) SegmentBytes() int64 {
-	if a.input.MaxMemory <= 0 {
-		return a.settings.SegmentBytes
+func (a *Appender) SegmentBytes() int64 { return segmentBytes(a.settings, a.input.MaxMemory) }
+
+func segmentBytes(s manifest.Settings, maxMemory int64) int64 {
+	if maxMemory <= 0 {
+		return s.SegmentBytes
 	}
-	return min(a.settings.SegmentBytes, max(a.input.MaxMemory/8, 1<<20))
+	return min(s.SegmentBytes, max(maxMemory/8, 1<<20))
 }
 
 // Warn tells the user something about the input.

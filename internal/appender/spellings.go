@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // distinctSpellings finds the fields that one JSON message has in two spellings, such as userId and user_id. They are two fields. After
@@ -36,6 +37,30 @@ func (d *distinctSpellings) add(rec *Record) {
 			d.addValue(value)
 		}
 	}
+}
+
+// addBatch is add for the rows of a batch. It looks at their values only if the batch has a new pair of spellings.
+func (d *distinctSpellings) addBatch(rows *segments.Batch) {
+	if values := rows.Shredded(); values != nil && !d.hasNewPair(values.Members()) {
+		return
+	}
+	rows.EachValue(func(value []byte) {
+		if len(value) > 0 && len(d.ids) < maxDistinctSpellings {
+			d.addValue(value)
+		}
+	})
+}
+
+func (d *distinctSpellings) hasNewPair(names []string) bool {
+	isSeen := make(map[string]bool, len(names))
+	for _, name := range names {
+		key := colname.Key(name)
+		if isSeen[key] && !slices.Contains(d.ids, declared.SpellingID([]byte(key))) {
+			return true
+		}
+		isSeen[key] = true
+	}
+	return false
 }
 
 func (d *distinctSpellings) addValue(value []byte) {

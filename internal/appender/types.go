@@ -7,6 +7,9 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
 
@@ -44,6 +47,31 @@ func (r *rowTypes) add(rec *Record) {
 			r.fill(r.last, value)
 		}
 	}
+}
+
+// addBatch is add for the records of a batch. It looks at their values only if a field that was empty so far may have one.
+func (r *rowTypes) addBatch(b *record.ColumnBatch) {
+	rec := Record{Types: b.Types}
+	r.add(&rec)
+	if b.Types == nil || b.Types.Kind != declared.Struct || r.last.staysEmpty(b.Rows.Shredded()) {
+		return
+	}
+	rec.Messages = make([]segments.Message, 1)
+	b.Rows.EachValue(func(value []byte) {
+		rec.Messages[0].Value = value
+		r.add(&rec)
+	})
+}
+
+// staysEmpty reports whether no empty field has a value that showsType. values is nil if they are not all in columns.
+func (t *rowType) staysEmpty(values *shred.Batch) bool {
+	for name, f := range t.empty {
+		isCell := f.Type.Kind == declared.Cell
+		if values == nil || !values.HasOnly(name, isCell) || !values.HasOnly(name+jsonvalue.BinarySuffix, isCell) {
+			return false
+		}
+	}
+	return true
 }
 
 func (r *rowTypes) find(source *declared.Type) *rowType {

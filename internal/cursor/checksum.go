@@ -1,7 +1,6 @@
 package cursor
 
 import (
-	"encoding/binary"
 	"encoding/json/v2"
 	"math"
 	"slices"
@@ -10,6 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -40,11 +41,22 @@ func (s *runningSums) add(rec *appender.Record, digest uint64) uint64 {
 	return sum
 }
 
+// addBatch is add for the records of a batch, whose messages have no other headers than their digests cover.
+func (s *runningSums) addBatch(b *record.ColumnBatch) {
+	sum := s.last().Digest
+	sums := grow.Room(*s, len(b.Lines))
+	for i, line := range b.Lines {
+		sum = record.Mix(record.Mix(sum, uint64(line)), b.Digests[i])
+		sums = append(sums, manifest.Fingerprint{Line: line, Digest: sum})
+	}
+	*s = sums
+}
+
 // sumWith returns the sum through a record, from the sum before it.
 func sumWith(before uint64, rec *appender.Record, digest uint64) uint64 {
-	sum := mix(mix(before, uint64(rec.Line)), digest)
+	sum := record.Mix(record.Mix(before, uint64(rec.Line)), digest)
 	if rec.Mark.Valid || rec.Batch {
-		sum = mix(sum, rec.Mark.V)
+		sum = record.Mix(sum, rec.Mark.V)
 	}
 	for i := range rec.Messages {
 		sum = mixHeaders(sum, &rec.Messages[i])
@@ -71,38 +83,22 @@ func (s *runningSums) forget(line int64) {
 	*s = slices.Delete(*s, 0, max(0, through-2))
 }
 
-// mix returns a digest of two digests, in their order.
-func mix(a, b uint64) uint64 {
-	var both [16]byte
-	binary.LittleEndian.PutUint64(both[:], a)
-	binary.LittleEndian.PutUint64(both[8:], b)
-	return xxhash.Sum64(both[:])
-}
-
-// mixBytes adds bytes to a digest. Nil differs from empty.
-func mixBytes(sum uint64, b []byte) uint64 {
-	if b == nil {
-		return mix(sum, 0)
-	}
-	return mix(sum, xxhash.Sum64(b))
-}
-
 // mixHeaders adds what the digest of a record leaves out of a message.
 func mixHeaders(sum uint64, m *segments.Message) uint64 {
 	if m.Producer.Valid || m.Sequence.Valid {
-		sum = mix(mix(mix(sum, xxhash.Sum64String(m.Producer.V)), uint64(m.Sequence.V)), uint64(m.Epoch.V))
+		sum = record.Mix(record.Mix(record.Mix(sum, xxhash.Sum64String(m.Producer.V)), uint64(m.Sequence.V)), uint64(m.Epoch.V))
 	}
 	if m.Txn.Valid {
-		sum = mix(mix(sum, m.Txn.V.Most), m.Txn.V.Least)
+		sum = record.Mix(record.Mix(sum, m.Txn.V.Most), m.Txn.V.Least)
 	}
 	if m.OrderingKey != nil {
-		sum = mixBytes(sum, m.OrderingKey)
+		sum = record.MixBytes(sum, m.OrderingKey)
 	}
 	for _, p := range m.Properties {
-		sum = mixBytes(mix(sum, xxhash.Sum64String(p.Key)), p.Value)
+		sum = record.MixBytes(record.Mix(sum, xxhash.Sum64String(p.Key)), p.Value)
 	}
 	return sum
 }
 
 // contents returns a digest of the key and the value of a message.
-func contents(m *segments.Message) uint64 { return mixBytes(mixBytes(0, m.Key), m.Value) }
+func contents(m *segments.Message) uint64 { return record.MixBytes(record.MixBytes(0, m.Key), m.Value) }

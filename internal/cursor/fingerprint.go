@@ -2,18 +2,15 @@ package cursor
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/checkpoints"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // A source keeps fingerprints of its first and its last line, and an input that differs in one of them is
@@ -29,6 +26,8 @@ type counted struct {
 	source      manifest.Source // as the topic has it, if the commit under way succeeds
 	first, last manifest.Fingerprint
 	beforeLast  manifest.Fingerprint // takes the place of last if that record is rejected
+
+	digester record.Digester
 
 	markedLine int64
 	markedLast manifest.Fingerprint
@@ -46,7 +45,7 @@ func (c *counted) load(ctx context.Context, a *appender.Appender) (err error) {
 
 // admit notes the fingerprint of a record.
 func (c *counted) admit(rec *appender.Record) manifest.Fingerprint {
-	found := manifest.Fingerprint{Line: rec.Line, Digest: digest(rec)}
+	found := manifest.Fingerprint{Line: rec.Line, Digest: c.digester.Digest(rec)}
 	if c.first.Line == 0 {
 		c.first = found
 	}
@@ -91,57 +90,6 @@ func (c *counted) placeOf(line int64) string {
 	return c.settings.Unit.Bad(&appender.Record{Line: line}, nil).(*format.Error).Place
 }
 
-// formerOf returns the messages of a record as earlier releases read them.
-func formerOf(rec *format.Record) []segments.Message {
-	if len(rec.Former) > 0 {
-		return rec.Former
-	}
-	return rec.Messages
-}
-
-// digest returns a digest of what the input says of a record. It depends neither on the
-// clock nor on the topic.
-func digest(rec *format.Record) uint64 {
-	var h xxhash.Digest
-	h.Reset()
-	number := func(n uint64) {
-		var b [8]byte
-		binary.LittleEndian.PutUint64(b[:], n)
-		_, _ = h.Write(b[:])
-	}
-	text := func(b []byte) {
-		if b == nil {
-			number(1<<64 - 1)
-			return
-		}
-		number(uint64(len(b)))
-		_, _ = h.Write(b)
-	}
-	messages := formerOf(rec)
-	if rec.Offset.Valid { // kcat, rpk and segments differ in the rest
-		m := &messages[0]
-		number(uint64(m.PublishTime))
-		text(append([]byte{}, m.Key...))
-		text(append([]byte{}, m.Value...))
-		return h.Sum64()
-	}
-	number(uint64(rec.Kind))
-	if rec.Kind != segments.KindMessage {
-		number(rec.Txn.Most)
-		number(rec.Txn.Least)
-	}
-	for i := range messages {
-		m := &messages[i]
-		text(m.Key)
-		text(m.Value)
-		number(uint64(m.PublishTime))
-		if m.EventTime.Valid {
-			number(uint64(m.EventTime.V))
-		}
-	}
-	return h.Sum64()
-}
-
 // HasFingerprints reports whether an input has the first and the last line that a source has counted.
 func HasFingerprints(records *format.Reader, known manifest.Source) (bool, error) {
 	c := counted{source: known}
@@ -152,7 +100,7 @@ func HasFingerprints(records *format.Reader, known manifest.Source) (bool, error
 			return false, nil
 		case err != nil && !errors.Is(err, format.ErrBadRecord):
 			return false, err
-		case err == nil && c.differs(manifest.Fingerprint{Line: rec.Line, Digest: digest(&rec)}):
+		case err == nil && c.differs(manifest.Fingerprint{Line: rec.Line, Digest: c.digester.Digest(&rec)}):
 			return false, nil
 		case rec.Line >= known.Last.Line:
 			return rec.Line == known.Last.Line, nil

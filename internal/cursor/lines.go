@@ -1,7 +1,6 @@
 package cursor
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json/v2"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -122,13 +122,35 @@ func (c *lines) Admit(ctx context.Context, rec *appender.Record) error {
 		return err
 	}
 	if rec.WasBad {
-		return c.addToSum(ctx, rec, digestOfBad(rec))
+		return c.addToSum(ctx, rec, record.DigestOfBad(rec.Text))
 	}
 	return c.addToSum(ctx, rec, found.Digest)
 }
 
-// digestOfBad is what a bad record adds to the checksum.
-func digestOfBad(rec *appender.Record) uint64 { return mixBytes(0, bytes.TrimSpace(rec.Text)) }
+// takesBatches reports whether the next records need only be added to the checksum: they are new, or the source has counted them
+// and they are too many to be looked for in the topic.
+func (c *lines) takesBatches() (takes, areStored bool) {
+	if c.isChecked {
+		return c.run.Line() >= c.source.Lines, false
+	}
+	return c.known != nil && c.passed.isTooLong && !c.formerSum.Valid && c.run.Line() >= c.source.First.Line, true
+}
+
+// isBeforeLast reports whether a batch of counted lines ends before those that have to be compared with the source.
+func (c *lines) isBeforeLast(b *record.ColumnBatch) bool {
+	return b.LastLine() < min(c.source.Last.Line, c.source.Lines)
+}
+
+// admitBatch is Admit for the records of a batch.
+func (c *lines) admitBatch(b *record.ColumnBatch) {
+	c.beforeLast, c.last = c.last, manifest.Fingerprint{Line: b.LastLine(), Digest: b.LastDigest}
+	c.sums.addBatch(b)
+	c.unended = nil
+	c.ending = append(c.ending[:0], b.LastRaw[max(0, len(b.LastRaw)-endingBytes):]...)
+	if !c.isChecked {
+		c.sums.forget(b.LastLine())
+	}
+}
 
 // addToSum adds a record to the checksum. It returns an error if the record is the last
 // one that the source has counted, or lies behind it, and the input has changed.
@@ -167,7 +189,7 @@ func (c *lines) addToFormerSum(rec *appender.Record, before, digest uint64) {
 	}
 	switch {
 	case rec.WasRefused:
-		c.formerSum = segments.Some(sumWith(before, &appender.Record{Line: rec.Line}, digestOfBad(rec)))
+		c.formerSum = segments.Some(sumWith(before, &appender.Record{Line: rec.Line}, record.DigestOfBad(rec.Text)))
 	case c.formerSum.Valid:
 		c.formerSum.V = sumWith(before, rec, digest)
 	}
@@ -186,7 +208,7 @@ func (c *lines) Reject(ctx context.Context, rec *appender.Record) (bool, error) 
 	c.forget(rec)
 	if rec.Line > c.sums.last().Line {
 		c.hasBad = true
-		if err := c.addToSum(ctx, &appender.Record{Line: rec.Line, Raw: rec.Raw}, digestOfBad(rec)); err != nil {
+		if err := c.addToSum(ctx, &appender.Record{Line: rec.Line, Raw: rec.Raw}, record.DigestOfBad(rec.Text)); err != nil {
 			return false, err
 		}
 	}
@@ -229,6 +251,13 @@ func (c checking) Next(ctx context.Context, rec *appender.Record) error {
 		return errChecked
 	}
 	return c.Stream.Next(ctx, rec)
+}
+
+func (c checking) PeekBatch() (*record.ColumnBatch, bool) {
+	if b, isStored := c.Stream.PeekBatch(); isStored {
+		return b, true
+	}
+	return nil, false
 }
 
 // check reads a stream through the last line that its source has counted, and commits nothing. It returns errChecked if

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -18,6 +19,7 @@ type Tally struct {
 	before      uint64 // the sum without the current record
 	first, last manifest.Fingerprint
 	hasBad      bool
+	digester    record.Digester
 }
 
 // NewTally returns a Tally before the first record.
@@ -32,18 +34,18 @@ func (t *Tally) Next() error {
 	t.before = t.sums.last().Digest
 	switch {
 	case err == nil:
-		t.last = manifest.Fingerprint{Line: t.rec.Line, Digest: digest(&t.rec)}
+		t.last = manifest.Fingerprint{Line: t.rec.Line, Digest: t.digester.Digest(&t.rec)}
 		if t.first.Line == 0 {
 			t.first = t.last
 		}
 		if t.rec.WasBad {
-			t.sums.add(&t.rec, digestOfBad(&t.rec))
+			t.sums.add(&t.rec, record.DigestOfBad(t.rec.Text))
 		} else {
 			t.sums.add(&t.rec, t.last.Digest)
 		}
 	case t.rec.Line > t.Line():
 		t.hasBad = true
-		t.sums.add(&format.Record{Line: t.rec.Line}, digestOfBad(&t.rec))
+		t.sums.add(&format.Record{Line: t.rec.Line}, record.DigestOfBad(t.rec.Text))
 	}
 	t.sums.forget(t.Line())
 	return nil

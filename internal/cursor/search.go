@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -47,7 +48,7 @@ func (c *lines) pass(ctx context.Context, rec *appender.Record) error {
 	if p.isTooLong || p.isUnsure || rec.Truncates != nil {
 		return nil
 	}
-	former := formerOf(rec)
+	former := record.Former(rec)
 	for i := range rec.Messages {
 		if m := &rec.Messages[i]; !m.Sequence.Valid && !m.Txn.Valid && !mayDiffer && len(former) == len(rec.Messages) {
 			p.messages = append(p.messages, passed{rec.Line, contents(m), contents(&former[i])})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -107,6 +108,30 @@ func (s *Stream) Next(ctx context.Context, rec *appender.Record) error {
 		return s.settings.Unit.BadRecord(rec, errors.New("it has no id, and lines before it have one"))
 	}
 	return err
+}
+
+// PeekBatch implements appender.BatchReader.
+func (s *Stream) PeekBatch() (b *record.ColumnBatch, isStored bool) {
+	takes := s.streamCursor == streamCursor(uncounted{})
+	if s.lines != nil {
+		takes, isStored = s.lines.takesBatches()
+	}
+	if !takes || s.decoder == nil {
+		return nil, false
+	}
+	b = s.decoder.PeekBatch()
+	if b == nil || isStored && !s.lines.isBeforeLast(b) {
+		return nil, false
+	}
+	return b, isStored
+}
+
+// TakeBatch implements appender.BatchReader.
+func (s *Stream) TakeBatch(b *record.ColumnBatch) {
+	s.decoder.TakeBatch()
+	if s.lines != nil {
+		s.lines.admitBatch(b)
+	}
 }
 
 // decode reads the next record of the input.

@@ -38,19 +38,6 @@ func PlainEnd(text []byte, i int) int {
 	return i
 }
 
-// CopyPlain copies the bytes that PlainEnd passes over from the beginning of a text, and returns their number. It works in words of eight
-// bytes, so it may overwrite more of dst, and stops early within the last seven bytes of dst or of the text.
-func CopyPlain(dst, text []byte) (n int) {
-	for last := min(len(dst), len(text)) - 8; n <= last; n += 8 {
-		w := binary.LittleEndian.Uint64(text[n : n+8])
-		binary.LittleEndian.PutUint64(dst[n:n+8], w)
-		if w = others(w); w != 0 {
-			return n + bits.TrailingZeros64(w)>>3
-		}
-	}
-	return n
-}
-
 // IsPlain reports whether a text is ASCII that a string of JSON holds without escapes.
 func IsPlain(text []byte) bool {
 	if last := len(text) - 8; last >= 0 {

@@ -62,12 +62,37 @@ func (w *Speller) Spell(k Key) ([]byte, bool) {
 	return key, ok
 }
 
+// KeepsAll reports whether Spell leaves any text of one column as it is, or with onlyIntegers any integer.
+func (s *Spelling) KeepsAll(onlyIntegers bool) bool {
+	if s.Shape != bare {
+		return s.Shape == mixed
+	}
+	p := &s.Parts[0]
+	if p.Time != "" || p.Case != "" || p.Type != "" {
+		return false
+	}
+	if onlyIntegers {
+		return p.Zeros <= 0
+	}
+	return !p.IsLiteral
+}
+
+func isInteger(text []byte) bool {
+	digits := bytes.TrimPrefix(text, []byte("-"))
+	for _, b := range digits {
+		if b-'0' > 9 {
+			return false
+		}
+	}
+	return len(digits) == 1 || len(digits) > 1 && digits[0] != '0'
+}
+
 func (w *Speller) spell(k Key) ([]byte, bool) {
 	if w.Shape == "" {
 		w.Spelling = w.spellingOf(k)
 		return k.Bytes, true
 	}
-	if w.Shape == mixed || w.Shape == bare && !k.IsJSON && !w.Parts[0].IsLiteral && w.Parts[0].Time == "" && w.Parts[0].Case == "" && w.Parts[0].Type == "" {
+	if !k.IsJSON && w.KeepsAll(false) || w.KeepsAll(true) && isInteger(k.Bytes) || w.Shape == mixed {
 		return k.Bytes, true
 	}
 	if w.split(k); len(w.values) != len(w.Parts) {

@@ -1,6 +1,7 @@
 package shred
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
@@ -10,16 +11,7 @@ import (
 
 // Objects returns the sorted names of the members of outermost objects that have been shredded as objects themselves. Fields does
 // not tell them: {"a":{"b":null}} has no column.
-func (s *Shredder) Objects() []string {
-	names := slices.Clone(s.forgottenObjects)
-	for name, m := range s.root.members {
-		if m.object != nil {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
+func (s *Schema) Objects() []string { return slices.Sorted(maps.Keys(s.objects)) }
 
 // AppendJSON adds JSON with the value of a leaf. The original may have had other escapes, or more zeros after its decimals.
 // It reports false if the column is damaged.

@@ -1,18 +1,13 @@
 package shred
 
 import (
-	"bytes"
-	"hash/maphash"
+	"math/bits"
+	"slices"
+	"sync"
 )
 
-// dictionary has the distinct texts of a field in all batches so far, until they are too many. A reader of a single row needs
-// all of it, so it stays small.
-type dictionary struct {
-	slots   []uint16 // a hash table of places plus one. A map would allocate each text, also in the many columns that get no dictionary
-	offsets []int32
-	data    []byte
-	isFull  bool
-}
+// A dictionary is made in two steps, so that little of the work has to be done in order. Each batch finds its own distinct texts.
+// Then only these are looked up in the dictionary of the field.
 
 const (
 	maxDictionaryTexts = 4096
@@ -21,72 +16,142 @@ const (
 	// A dictionary takes some 300 bytes of metadata. In a segment of one batch it must have so many uses, and
 	// leastRepeats for each text.
 	leastUses, leastRepeats = 128, 4
+
+	// Of so many leaves, about 32 repeat an earlier one if a column has maxDictionaryTexts, and more if it has fewer.
+	sampleLeaves, leastSampleRepeats = 512, 12
 )
 
-// encode gives a vector the places of its texts, if the dictionary can hold them.
-func (d *dictionary) encode(v *vector, isOnly bool) {
-	most := maxDictionaryTexts
-	if isOnly {
-		uses := v.length - v.nullCount
-		most = min(most, uses/leastRepeats)
-		d.isFull = uses < leastUses
+// textSet numbers distinct texts. A map would allocate each text, also in the many columns that get no dictionary.
+type textSet struct {
+	slots   []uint16 // a hash table of numbers plus one
+	entries []textEntry
+	data    []byte // the texts, one after the other
+}
+
+type textEntry struct {
+	head   uint64 // the first 8 bytes, padded with zeros
+	length int32
+	offset int32 // in data
+}
+
+// reset empties the set, and makes room for so many texts.
+func (s *textSet) reset(most int) {
+	size := 2 << bits.Len(uint(most-1))
+	s.slots, s.entries, s.data = padded(s.slots[:0], size), s.entries[:0], s.data[:0]
+}
+
+// maxProbes bounds the time for texts that were made to have the same hash. Their column gets no dictionary.
+const maxProbes = 64
+
+// find returns the number of a text, which it adds if that is new. It returns wrong if there is no room. The text has
+// wordRoom bytes behind it, within its capacity.
+func (s *textSet) find(text []byte) int {
+	const golden = 0x9E3779B97F4A7C15
+	head := little.Uint64(text[:8])
+	if len(text) < 8 {
+		head &= 1<<(8*uint(len(text))&63) - 1
 	}
+	hash := (head + uint64(len(text))) * golden
+	for i := 8; i < len(text); i += 8 {
+		hash = (bits.RotateLeft64(hash, 29) ^ little.Uint64(text[min(i, len(text)-8):])) * golden
+	}
+	at := int((hash ^ hash>>29) * golden >> 48)
+	for last := at + maxProbes; at < last; at++ {
+		slot := &s.slots[at&(len(s.slots)-1)]
+		if *slot == 0 {
+			return s.add(slot, head, text)
+		}
+		e := &s.entries[*slot-1]
+		if e.head == head && int(e.length) == len(text) && (len(text) <= 8 || string(s.data[e.offset:][:e.length]) == string(text)) {
+			return int(*slot - 1)
+		}
+	}
+	return wrong
+}
+
+func (s *textSet) add(slot *uint16, head uint64, text []byte) int {
+	if 2*len(s.entries) == len(s.slots) || len(s.data)+len(text) > maxDictionaryBytes {
+		return wrong
+	}
+	s.entries = append(s.entries, textEntry{head, int32(len(text)), int32(len(s.data))})
+	s.data = append(s.data, text...)
+	*slot = uint16(len(s.entries))
+	return len(s.entries) - 1
+}
+
+var textSets = sync.Pool{New: func() any { return new(textSet) }}
+
+// FindDistinct prepares the dictionaries of the batch for Schema.Take.
+func (b *Batch) FindDistinct() {
+	set := textSets.Get().(*textSet)
+	defer textSets.Put(set)
+	for _, c := range b.Columns {
+		if v := c.vector; v.hasTexts() && !v.findDistinct(set) {
+			v.distinct = v.distinct[:0]
+		}
+	}
+}
+
+// findDistinct sets distinct and indexes, and reports whether the texts are few enough. A null has the index of the row before it,
+// which compresses best.
+func (v *vector) findDistinct(set *textSet) bool {
+	set.reset(min(v.length, maxDictionaryTexts))
+	indexes := slices.Grow(v.indexes[:0], v.length)[:v.length]
+	v.indexes, v.distinct = indexes, v.distinct[:0]
+	leaves, index, from := 0, 0, int32(0)
+	for i, to := range v.offsets[1:][:len(indexes)] {
+		if to > from || !v.isNull(i) {
+			index = set.find(v.data[from:to])
+			if index == len(v.distinct) {
+				v.distinct = append(v.distinct, int32(i))
+			}
+			leaves++
+			if index == wrong || leaves == sampleLeaves && leaves-len(v.distinct) < leastSampleRepeats {
+				return false
+			}
+		}
+		indexes[i], from = uint16(index), to
+	}
+	return true
+}
+
+// dictionary has the distinct texts of a field in all batches so far, until they are too many. A reader of a single row needs
+// all of it, so it stays small.
+type dictionary struct {
+	texts  textSet
+	isFull bool
+}
+
+// take gives a vector the entries of its texts, if the dictionary can hold them.
+func (d *dictionary) take(v *vector, isOnly bool) {
+	uses, most := v.length-v.nullCount, maxDictionaryTexts
+	if isOnly {
+		most = len(v.distinct)
+		d.isFull = uses < max(leastUses, leastRepeats*len(v.distinct))
+	}
+	d.isFull = d.isFull || len(v.distinct) == 0
 	if d.isFull {
 		return
 	}
-	if d.slots == nil {
-		d.slots, d.offsets = make([]uint16, 16), []int32{0}
+	if d.texts.slots == nil {
+		d.texts.reset(most)
 	}
-	v.numbers = padded(v.numbers[:0], v.length)
-	for i := range v.numbers {
-		text := v.data[v.offsets[i]:v.offsets[i+1]]
-		if len(text) == 0 && v.isNull(i) {
-			continue
+	for _, row := range v.distinct {
+		entry := d.texts.find(v.text(int(row)))
+		if entry == wrong {
+			d.isFull, d.texts.slots, v.entries = true, nil, v.entries[:0]
+			return
 		}
-		place := int(*d.slotOf(text)) - 1
-		if place < 0 {
-			place = len(d.offsets) - 1
-			if place == most || len(d.data)+len(text) > maxDictionaryBytes {
-				d.isFull, d.slots = true, nil
-				return
-			}
-			d.add(text)
-		}
-		v.numbers[i] = int64(place)
-	}
-	v.isIndexed = true
-}
-
-var dictionarySeed = maphash.MakeSeed()
-
-// slotOf returns the slot that has a text, or the empty one where it belongs.
-func (d *dictionary) slotOf(text []byte) *uint16 {
-	for at := maphash.Bytes(dictionarySeed, text); ; at++ {
-		slot := &d.slots[at&uint64(len(d.slots)-1)]
-		if *slot == 0 || bytes.Equal(d.text(*slot), text) {
-			return slot
-		}
+		v.entries = append(v.entries, uint16(entry))
 	}
 }
 
-func (d *dictionary) text(slot uint16) []byte { return d.data[d.offsets[slot-1]:d.offsets[slot]] }
-
-// add adds a new text. At most half of the slots are taken.
-func (d *dictionary) add(text []byte) {
-	d.data = append(d.data, text...)
-	d.offsets = append(d.offsets, int32(len(d.data)))
-	count := uint16(len(d.offsets) - 1)
-	first := count
-	if 2*int(count) > len(d.slots) {
-		d.slots, first = make([]uint16, 4*len(d.slots)), 1
-	}
-	for slot := first; slot <= count; slot++ {
-		*d.slotOf(d.text(slot)) = slot
-	}
-}
-
-// Dictionary returns the texts to which the indexed arrays of a field refer. No batch may be shredded meanwhile.
+// Dictionary returns the texts to which the indexed arrays of a field refer. Its schema may take no batch meanwhile.
 func (f *Field) Dictionary() *Array {
-	d := &f.dictionary
-	return &Array{Type: Type{Kind: f.Kind}, Length: len(d.offsets) - 1, Offsets: d.offsets, Data: d.data}
+	texts := &f.dictionary.texts
+	offsets := make([]int32, 0, len(texts.entries)+1)
+	for _, e := range texts.entries {
+		offsets = append(offsets, e.offset)
+	}
+	return &Array{Type: Type{Kind: f.Kind}, Length: len(offsets), Offsets: append(offsets, int32(len(texts.data))), Data: texts.data}
 }

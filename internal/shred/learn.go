@@ -16,11 +16,11 @@ type object struct {
 
 // member stands for the members with one path.
 type member struct {
-	path   []string
-	order  int
-	fields [kinds]*Field
-	object *object // nil until a value is an object with members
-	stamp  int     // of the last row that has had it
+	path    []string
+	order   int
+	columns [kinds]*Column
+	object  *object // nil until a value is an object with members
+	stamp   int     // of the last row that has had it
 }
 
 // step is the text from the end of one leaf to the beginning of the next, or to the end of the value.
@@ -46,48 +46,21 @@ const (
 
 // piece is a step with one way to write its leaf.
 type piece struct {
-	text  string
+	batchPiece
 	names []*member
 	to    *object
-	leaf  leaf
-	form  uint8 // see number.hasForm and the escapes in text.go
-	field *Field
 
 	words, masks [2]uint64 // the first 16 bytes of the text
 
-	next  *piece // that followed it last time
-	batch int    // that has used it last
-	code  uint64 // in the shapes of that batch
-}
-
-// begins reports whether a text begins with that of the piece.
-func (p *piece) begins(text []byte) bool {
-	if len(p.text) > 16 || len(text) < 16 {
-		return len(text) >= len(p.text) && string(text[:len(p.text)]) == p.text
-	}
-	return (little.Uint64(text)^p.words[0])&p.masks[0]|(little.Uint64(text[8:])^p.words[1])&p.masks[1] == 0
+	next *piece // that followed it last time
+	code uint64 // in the shapes; 0 until a shape has it
 }
 
 // maxStepBytes bounds the text of a step, and so the names of columns.
 const maxStepBytes = 1 << 10
 
-// forget drops all steps. Members are kept only if they lead to fields that a batch has used.
-func (s *Shredder) forget() {
-	s.forgottenObjects = s.Objects()
-	s.root = object{members: make(map[string]*member), steps: make(map[string]*step)}
-	s.start = piece{to: &object{steps: make(map[string]*step)}}
-	s.members, s.steps = 0, 0
-	for _, f := range s.fields {
-		in := &s.root
-		for _, name := range f.Path[:len(f.Path)-1] {
-			in = s.memberOf(in, []byte(name)).enter(in)
-		}
-		s.memberOf(in, []byte(f.Path[len(f.Path)-1])).fields[f.Kind] = f
-	}
-}
-
 // learn finds the piece with which a text begins, and adds its leaf. It returns the length of the leaf, or wrong.
-func (s *Shredder) learn(before *piece, text []byte) (*piece, int) {
+func (s *shredder) learn(before *piece, text []byte) (*piece, int) {
 	if st := before.to.steps[string(likelyStep(text))]; st != nil && st.last != nil {
 		if n := s.addLeaf(st.last, text[len(st.text):]); n != wrong {
 			return st.last, n
@@ -128,7 +101,7 @@ func likelyStep(text []byte) []byte {
 }
 
 // classify tells what the leaf of a step is. Anything that fits no other column is JSON, if it is valid.
-func (s *Shredder) classify(st *step, text []byte) (l leaf, form uint8) {
+func (s *shredder) classify(st *step, text []byte) (l leaf, form uint8) {
 	if st.to == nil {
 		return leafEnd, 0
 	}
@@ -162,24 +135,24 @@ func (st *step) pieceFor(l leaf, form uint8) *piece {
 			return p
 		}
 	}
-	p := &piece{text: st.text, names: st.names, to: st.to, leaf: l, form: form}
+	p := &piece{batchPiece: batchPiece{text: st.text, leaf: l, form: form}, names: st.names, to: st.to}
 	for i := range min(len(p.text), 16) {
 		p.words[i/8] |= uint64(p.text[i]) << (i % 8 * 8)
 		p.masks[i/8] |= 0xFF << (i % 8 * 8)
 	}
 	if l < leafNull {
 		m := st.names[len(st.names)-1]
-		if m.fields[l] == nil {
-			m.fields[l] = &Field{Path: m.path, Kind: Kind(l), Number: unnumbered, order: m.order}
+		if m.columns[l] == nil {
+			m.columns[l] = &Column{Path: m.path, Kind: Kind(l), order: m.order}
 		}
-		p.field = m.fields[l]
+		p.column = m.columns[l]
 	}
 	st.pieces = append(st.pieces, p)
 	return p
 }
 
 // stepOf returns the step with which a text begins, or nil if it does not continue a JSON object.
-func (s *Shredder) stepOf(before *piece, text []byte) *step {
+func (s *shredder) stepOf(before *piece, text []byte) *step {
 	from := before.to
 	length, _ := s.walk(before, text, nil)
 	if length == wrong || length > maxStepBytes {
@@ -188,9 +161,9 @@ func (s *Shredder) stepOf(before *piece, text []byte) *step {
 	if st := from.steps[string(text[:length])]; st != nil {
 		return st
 	}
-	const perField = 8
+	const perColumn = 8
 	s.steps++
-	if s.steps > perField*s.maxFields || s.members > 2*s.maxFields {
+	if s.steps > perColumn*s.maxColumns || s.members > 2*s.maxColumns {
 		s.isTooWide = true
 		return nil
 	}
@@ -202,7 +175,7 @@ func (s *Shredder) stepOf(before *piece, text []byte) *step {
 
 // walk passes over the text of a step, and returns its length. If st is not nil, walk gives it its members, and returns the
 // object of its leaf.
-func (s *Shredder) walk(before *piece, text []byte, st *step) (length int, in *object) {
+func (s *shredder) walk(before *piece, text []byte, st *step) (length int, in *object) {
 	in, i := before.to, skipSpace(text, 0)
 	opener := byte(',')
 	if before == &s.start {
@@ -251,15 +224,15 @@ func (s *Shredder) walk(before *piece, text []byte, st *step) (length int, in *o
 }
 
 // isOpaque reports whether a value in an object is a list, or an object whose members get no columns.
-func (s *Shredder) isOpaque(value []byte, in *object) bool {
+func (s *shredder) isOpaque(value []byte, in *object) bool {
 	return at(value, 0) == '[' || at(value, 0) == '{' && s.isOpaqueAt(value, len(in.path)+1)
 }
 
-func (s *Shredder) isOpaqueAt(object []byte, depth int) bool {
-	return depth >= s.depths[0] || at(object, skipSpace(object, 1)) == '}'
+func (s *shredder) isOpaqueAt(object []byte, depth int) bool {
+	return depth >= s.depth || at(object, skipSpace(object, 1)) == '}'
 }
 
-func (s *Shredder) memberOf(in *object, name []byte) *member {
+func (s *shredder) memberOf(in *object, name []byte) *member {
 	m := in.members[string(name)]
 	if m == nil {
 		s.members++

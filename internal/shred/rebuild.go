@@ -23,29 +23,30 @@ const (
 	firstPiece = 2 // plus the number of the piece
 )
 
-func (s *Shredder) storeShapes(rows int, sum sums) []byte {
-	var b []byte
+// StoredShapes returns the shapes of a batch that a Schema has taken, for ParseShapes.
+func (b *Batch) StoredShapes() []byte {
+	stored := make([]byte, 0, len(b.shapes)+32*len(b.pieces)+32)
 	add := func(numbers ...int) {
 		for _, n := range numbers {
-			b = binary.AppendUvarint(b, uint64(n))
+			stored = binary.AppendUvarint(stored, uint64(n))
 		}
 	}
-	add(rows, sum.bytes)
-	b = binary.AppendUvarint(b, uint64(sum.crc32c()))
-	add(len(s.pieces))
-	for _, p := range s.pieces {
+	add(b.Rows, b.Bytes())
+	stored = binary.AppendUvarint(stored, uint64(b.crc))
+	add(len(b.pieces))
+	for _, p := range b.pieces {
 		switch {
 		case p.leaf == leafEnd:
 			add(thenEnd)
-		case p.leaf == leafNull || p.field.Number == unnumbered:
+		case p.column == nil:
 			add(thenNull)
 		default:
-			add(firstColumn + p.field.Number)
+			add(firstColumn + p.column.Field.Number)
 		}
 		add(int(p.form), len(p.text))
-		b = append(b, p.text...)
+		stored = append(stored, p.text...)
 	}
-	return append(b, s.shapes...)
+	return append(stored, b.shapes...)
 }
 
 // Shapes rebuilds the values of a batch. It is safe for concurrent use.
@@ -83,7 +84,7 @@ func (r *numberReader) next(most uint64) uint64 {
 	return n
 }
 
-// maxPieces is more than a Shredder makes: it has a few for each step, and a few steps for each field.
+// maxPieces is more than Shred makes: it has a few for each step, and a few steps for each field.
 const maxPieces = 1 << 20
 
 // ParseShapes reads the shapes of a batch with so many rows. columns are by Field.Number, and each is a valid array with that

@@ -1,6 +1,8 @@
 package shred
 
 import (
+	"bytes"
+	"math"
 	"slices"
 	"sync"
 
@@ -14,13 +16,17 @@ type vector struct {
 	nulls     []byte // a bitmap, through the last null
 	nullCount int
 
-	numbers  []int64 // the digits of a number, or 0 and 1 of a boolean; see also isIndexed
+	numbers  []int64 // the digits of a number, or 0 and 1 of a boolean
 	decimals []uint8
 	offsets  []int32 // of the texts in data, and their end
 	data     []byte
 
-	isIndexed bool // numbers has the places of the texts in the dictionary of the field
-	packed    []byte
+	// If the texts are few, distinct has a row for each, and indexes the place in distinct of each row's text.
+	distinct []int32
+	indexes  []uint16
+	entries  []uint16 // by place in distinct: the entry in the dictionary of the field; empty if the column is not indexed
+
+	packed []byte
 }
 
 var vectors [kinds]sync.Pool
@@ -33,6 +39,7 @@ func newVector(kind Kind) *vector {
 	*v = vector{
 		kind: kind, nulls: v.nulls[:0], numbers: v.numbers[:0], decimals: v.decimals[:0],
 		offsets: append(v.offsets[:0], 0), data: v.data[:0], packed: v.packed[:0],
+		distinct: v.distinct[:0], indexes: v.indexes[:0], entries: v.entries[:0],
 	}
 	return v
 }
@@ -64,15 +71,22 @@ func (v *vector) addBool(b bool) {
 }
 
 func (v *vector) addText(text []byte) {
-	v.data = append(grow.Room(v.data, len(text)), text...)
-	v.endText()
-}
-
-// endText makes a leaf of the data behind the last one.
-func (v *vector) endText() {
-	v.offsets = append(v.offsets, int32(len(v.data)))
+	v.data = append(grow.Room(v.data, len(text)+wordRoom), text...)
+	v.offsets = append(grow.Room(v.offsets, 1), int32(len(v.data)))
 	v.length++
 }
+
+// wordRoom is the capacity behind the texts of a vector, so that short ones can be read and written in whole words.
+const wordRoom = 32
+
+// copyWords copies wordRoom bytes, which both slices have within their capacities.
+func copyWords(to, from []byte) {
+	t, f := (*[wordRoom]byte)(to[:wordRoom]), (*[wordRoom]byte)(from[:wordRoom])
+	*(*[16]byte)(t[:]) = [16]byte(f[:])
+	*(*[16]byte)(t[16:]) = [16]byte(f[16:])
+}
+
+func (v *vector) text(i int) []byte { return v.data[v.offsets[i]:v.offsets[i+1]] }
 
 func (v *vector) hasTexts() bool { return v.kind == Text || v.kind == JSON }
 
@@ -109,6 +123,13 @@ func (v *vector) addNulls(n int) {
 	}
 }
 
+// markNull notes that a row is null, for a caller that sets its offset and the length.
+func (v *vector) markNull(row int) {
+	v.nulls = padded(v.nulls, row/8+1)
+	v.nulls[row/8] |= 1 << (row % 8)
+	v.nullCount++
+}
+
 func (v *vector) isNull(i int) bool { return i>>3 < len(v.nulls) && v.nulls[i>>3]&(1<<(i&7)) != 0 }
 
 // padded fills s with zeros to a length.
@@ -122,17 +143,19 @@ func padded[T any](s []T, length int) []T {
 	return s
 }
 
-// Column is the leaves of a field in one batch.
+// Column is the leaves of one kind at one path, in one batch.
 type Column struct {
-	Field  *Field
-	vector *vector
+	Path  []string // the names of members, from the outermost
+	Kind  Kind
+	Field *Field // nil until a Schema has taken the batch
+
+	order  int     // in which the members were met
+	vector *vector // nil while it has no leaf
 }
 
-// Release frees the memory of the column and of its Array.
-func (c Column) Release() { c.vector.release() }
-
-// Array returns the column in the narrowest type that holds it. An indexed one lacks its Dictionary.
-func (c Column) Array() *Array {
+// Array returns the column in the narrowest type that holds it. It is valid until the next call, or until the batch is released.
+// It is indexed only after a Schema has taken the batch, and then lacks its Dictionary.
+func (c *Column) Array() *Array {
 	v := c.vector
 	a := &Array{Type: Type{Kind: v.kind}, Length: v.length, Nulls: v.nullCount}
 	if v.nullCount > 0 {
@@ -144,7 +167,9 @@ func (c Column) Array() *Array {
 		a.Valid[len(a.Valid)-1] &= 0xFF >> (-v.length & 7)
 	}
 	switch {
-	case v.hasTexts() && !v.isIndexed:
+	case len(v.entries) > 0:
+		a.Width = v.packIndexes()
+	case v.hasTexts():
 		a.Offsets, a.Data = v.offsets, v.data
 		return a
 	case v.kind == Bool:
@@ -152,16 +177,42 @@ func (c Column) Array() *Array {
 		for i, n := range v.numbers {
 			v.packed[i>>3] |= byte(n) << (i & 7)
 		}
-	case v.kind == Number && slices.Max(v.decimals) > 0:
+	case bytes.Count(v.decimals, []byte{0}) < v.length:
 		a.Width, a.Scale = decimalWidth, slices.Max(v.decimals)
-		v.packed = slices.Grow(v.packed[:0], v.length*decimalWidth)
-		for i, n := range v.numbers {
-			v.packed = appendDecimal(v.packed, widen(n).scaled(a.Scale-v.decimals[i]))
-		}
+		v.packDecimals(a.Scale)
 	default:
 		a.Width = widthOf(v.numbers)
 		v.packed = appendIntegers(v.packed[:0], v.numbers, a.Width)
 	}
 	a.Data = v.packed
 	return a
+}
+
+// packIndexes packs the entry of each row, and returns their width.
+func (v *vector) packIndexes() (width int) {
+	if slices.Max(v.entries) <= math.MaxInt8 {
+		packed := slices.Grow(v.packed[:0], v.length)[:len(v.indexes)]
+		for i, index := range v.indexes {
+			packed[i] = byte(v.entries[index])
+		}
+		v.packed = packed
+		return 1
+	}
+	packed := slices.Grow(v.packed[:0], 2*v.length)[:2*v.length]
+	for i, index := range v.indexes {
+		little.PutUint16(packed[2*i:], v.entries[index])
+	}
+	v.packed = packed
+	return 2
+}
+
+func (v *vector) packDecimals(scale uint8) {
+	packed := slices.Grow(v.packed[:0], v.length*decimalWidth)[:v.length*decimalWidth]
+	decimals := v.decimals[:len(v.numbers)]
+	for i, digits := range v.numbers {
+		n, to := widen(digits).scaled(scale-decimals[i]), (*[decimalWidth]byte)(packed[decimalWidth*i:])
+		little.PutUint64(to[:], n.lo)
+		little.PutUint64(to[8:], n.hi)
+	}
+	v.packed = packed
 }

@@ -24,7 +24,7 @@ var ErrFile = parquetrows.ErrFile
 
 // NewRows reads a file of a size in bytes. The caller closes the file, after the rows.
 func NewRows(file io.ReaderAt, size int64) (r *Rows, err error) {
-	f, err := parquetrows.Open(file, size, math.MaxInt32)
+	f, err := parquetrows.Open(file, size, math.MaxInt32, rows.Batching{})
 	if err != nil {
 		return nil, err
 	}

@@ -17,12 +17,32 @@ type Numbers struct {
 	duration time.Duration // of unit; 0 for dates
 
 	hadSmall bool // the input had a number from 1 to 9999
+	asked    int  // how often the topic was asked for its unit
 }
 
 // NewNumbers returns the Numbers of an input with a time format.
 func NewNumbers(topic *TopicUnit, format string) *Numbers {
 	return &Numbers{topic: topic, format: format, named: units[format]}
 }
+
+// Settled is what Numbers has learned so far. It can be compared with ==.
+type Settled struct{ numbers Numbers }
+
+// Settled returns what n has learned so far.
+func (n *Numbers) Settled() Settled {
+	s := Settled{*n}
+	s.numbers.topic = nil
+	return s
+}
+
+// Numbers returns a Numbers for another goroutine. It tells no topic anything, so its readings count only while Is reports true.
+func (s Settled) Numbers() *Numbers {
+	s.numbers.topic = new(TopicUnit)
+	return &s.numbers
+}
+
+// Is reports whether n has learned nothing more, and has not had to ask its topic.
+func (s Settled) Is(n *Numbers) bool { return n.Settled() == s }
 
 // Reading is the meaning of a number.
 type Reading struct {
@@ -47,6 +67,7 @@ func (n *Numbers) Read(t *Time, mayBeCut bool) (Reading, error) {
 	}
 	n.hadSmall = n.hadSmall || 1 <= t.number.whole && t.number.whole < 1e4
 	if n.unit.Name == "" || n.unit.IsTentative {
+		n.asked++
 		n.unit = n.topic.decide(t, n.format, mayBeCut)
 		n.duration = units[n.unit.Name]
 	}

@@ -18,6 +18,7 @@ type Reader struct {
 	notes      int
 	conditions ConditionCheck
 	times      timeline
+	batches    *batchDecoder // nil before the first PeekBatch
 }
 
 const shownNotes = 10

@@ -3,13 +3,13 @@ package rows
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"slices"
 	"unicode"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
@@ -40,6 +40,7 @@ func OpenCSV(t Text, s CSV) (File, error) {
 type csvFile struct {
 	buffer
 	table
+	separators separators
 }
 
 // table is what the beginning of a file has shown. Chunks share it.
@@ -74,15 +75,13 @@ func (f *csvFile) Types() *declared.Type { return f.types }
 
 func (f *csvFile) Next(done Chunk) (Chunk, error) {
 	for ; ; f.more() {
-		n := len(f.rest)
-		if f.err != io.EOF {
-			n = f.wholeRows(f.rest)
-		}
-		switch {
+		switch n := f.cut(f.cutRows); {
 		case n > 0:
 			c := Reuse[csvChunk](done)
 			c.table = &f.table
-			f.take(&c.piece, n, f.countLines(f.rest[:n]))
+			lines := f.countLines(f.rest[:n])
+			f.resize(n, lines, len(f.columns), f.nameBytes())
+			f.take(&c.piece, n, lines)
 			return c, nil
 		case f.isFull():
 			return nil, f.tooLong(f.line)
@@ -103,6 +102,9 @@ type csvChunk struct {
 	object, formerObject Builder
 	nulledObject         Builder
 	cell                 []byte
+
+	separators separators
+	spans      []shred.Span
 }
 
 func (c *csvChunk) Next(row *Row, room *[]byte) bool {
@@ -197,10 +199,14 @@ func isLineEnd(c rune) bool { return c == '\n' || c == '\r' }
 
 // isTotal reports whether a row has "Total" in its first cell, and else only numbers.
 func (t *table) isTotal(r *record) bool {
-	label := bytes.TrimSuffix(r.cells[0].text, []byte(":"))
-	is := func(word string) bool { return len(label) == len(word) && bytes.EqualFold(label, []byte(word)) }
-	return (is("total") || is("totals") || is("grand total")) && t.IsForTable && (t.HeaderLine == 0 || len(t.Wanted) == 0) &&
+	return isTotalLabel(r.cells[0].text) && t.IsForTable && (t.HeaderLine == 0 || len(t.Wanted) == 0) &&
 		!slices.ContainsFunc(r.cells[1:], func(c cell) bool { return bytes.ContainsFunc(c.text, unicode.IsLetter) })
+}
+
+func isTotalLabel(cell []byte) bool {
+	label := bytes.TrimSuffix(cell, []byte(":"))
+	is := func(word string) bool { return len(label) == len(word) && bytes.EqualFold(label, []byte(word)) }
+	return is("total") || is("totals") || is("grand total")
 }
 
 // build makes the objects of the current record.

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // OpenJSON reads objects: one a line, or else indented, in lists, or directly after each other. The first one shows
@@ -73,17 +73,13 @@ func (f *jsonLines) Types() *declared.Type { return nil }
 
 func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 	for ; ; f.more() {
-		n := 0
-		if f.err == io.EOF {
-			n = len(f.rest)
-		} else if bytes.Contains(f.rest, newline) { // which is the faster search
-			n = bytes.LastIndexByte(f.rest, '\n') + 1
-		}
-		switch {
+		switch n := f.cut(wholeLines); {
 		case n > 0:
 			c := Reuse[lineChunk](done)
 			c.maxBytes, c.textOnly, c.scanner.OnlyNumbers = f.MaxBytes, f.textOnly, true
-			f.take(&c.piece, n, bytes.Count(f.rest[:n], newline))
+			lines := bytes.Count(f.rest[:n], newline)
+			f.resizeForJSON(n, lines)
+			f.take(&c.piece, n, lines)
 			return c, nil
 		case f.isFull():
 			return nil, &Error{Place: f.line, Err: limits.TooLong(f.MaxBytes)}
@@ -91,6 +87,13 @@ func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 			return nil, f.err
 		}
 	}
+}
+
+func wholeLines(text []byte) int {
+	if !bytes.Contains(text, newline) { // which is the faster search
+		return 0
+	}
+	return bytes.LastIndexByte(text, '\n') + 1
 }
 
 type lineChunk struct {
@@ -103,6 +106,41 @@ type lineChunk struct {
 	isEnded bool
 	left    []byte // of current
 	objects int    // of current so far
+
+	spans []shred.Span
+}
+
+func (c *lineChunk) Rewind() {
+	c.piece.Rewind()
+	c.left = nil
+}
+
+// Columns shreds the lines as they are, which also checks them.
+func (c *lineChunk) Columns(b Batching) *Columns {
+	text := c.all
+	if c.textOnly || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' {
+		return nil
+	}
+	c.spans = c.spans[:0]
+	for from := 0; from < len(text); {
+		end := from + bytes.IndexByte(text[from:], '\n')
+		to := end
+		for to > from && jsonscan.IsSpace(text[to-1]) {
+			to--
+		}
+		c.spans = append(c.spans, shred.Span{From: int32(from), To: int32(to)})
+		from = end + 1
+	}
+	values := shred.Shred(text, c.spans, shred.Options{MaxColumns: b.MaxColumns(), Compacts: true})
+	if values == nil || len(values.Whole) > 0 {
+		values.Release()
+		return nil
+	}
+	columns := &Columns{Values: values, FirstLine: c.firstLine, MaxValueBytes: c.maxBytes}
+	if values.IsVerbatim() {
+		columns.text, columns.spans = text, c.spans
+	}
+	return columns
 }
 
 // lineObjects is how many objects a line can have. There are two where cat has joined files without a last line end.

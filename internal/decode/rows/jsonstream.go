@@ -26,10 +26,14 @@ func (f *jsonStream) Next(done Chunk) (Chunk, error) {
 	c := Reuse[streamChunk](done)
 	clear(c.rows)
 	c.rows, c.members, c.next = c.rows[:0], c.members[:0], 0
+	if f.Batching.IsOn() && f.err == nil {
+		f.fill()
+	}
 	for ; ; f.more() {
 		n, lines, err := f.scan(c)
 		if n > 0 {
 			f.column = f.columnOf(n)
+			f.resizeForJSON(n, len(c.rows))
 			f.take(&c.piece, n, lines)
 			return c, nil
 		}
@@ -111,6 +115,8 @@ type streamRow struct {
 	Object
 	line, place int64
 }
+
+func (c *streamChunk) Rewind() { c.next = 0 }
 
 func (c *streamChunk) Next(row *Row, _ *[]byte) bool {
 	if c.next == len(c.rows) {

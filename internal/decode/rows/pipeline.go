@@ -3,6 +3,7 @@ package rows
 import (
 	"io/fs"
 	"slices"
+	"sync/atomic"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
@@ -19,24 +20,42 @@ type Decoder[T any] interface {
 	Reset()
 }
 
+// BatchDecoder makes one result of all rows of a chunk. It is safe for concurrent use, and can be compared with ==.
+type BatchDecoder interface {
+	// DecodeBatch returns nil if the rows must be taken one by one. It may leave the chunk at any row.
+	DecodeBatch(Chunk) Batch
+}
+
+// Batch is the result of a BatchDecoder.
+type Batch interface {
+	// Release frees a batch that nobody takes.
+	Release()
+}
+
 // Pipeline returns the results of a file's rows in order. One goroutine reads chunks ahead, and others decode
 // them. The caller decides all that depends on earlier rows, so results and errors are the same on any number
 // of cores.
+//
+// Before a chunk, the caller can ask for its rows as a batch. The goroutines prepare the next chunks in the way in which the caller
+// has asked for the last one. If that turns out to be wrong, the chunk is decoded again, so only the time depends on it.
 type Pipeline[T any] struct {
 	file       File
 	newDecoder func() Decoder[T]
+	ahead      int
+	batching   atomic.Pointer[BatchDecoder] // for the next chunks; nil for rows
 
-	pool    *ahead.Pool[*batch[T]] // nil without goroutines
-	spare   chan *batch[T]         // from the caller back to the goroutine that reads
-	err     error                  // that follows the last batch
-	current *batch[T]
-	results []T // of current, not returned yet
+	pool     *ahead.Pool[*part[T]] // nil without goroutines, and during the first chunk
+	spare    chan *part[T]         // from the caller back to the goroutine that reads
+	err      error                 // that follows the last chunk
+	current  *part[T]
+	results  []T  // of current, not returned yet
+	isPeeked bool // current is untouched, and results is not set
 }
 
 const (
-	// A batch ends within its chunk at these sizes: short rows under a long header grow without a bound.
-	batchBytes = 4 << 20
-	batchRows  = 8192
+	// A part ends within its chunk at these sizes: short rows under a long header grow without a bound.
+	partBytes = 8 << 20
+	partRows  = maxBatchRows + maxBatchRows/8
 
 	// aheadBytes is the memory of chunks at which no more are read ahead.
 	aheadBytes = 16 << 20
@@ -45,21 +64,25 @@ const (
 // NewPipeline reads a file, of which so many chunks are decoded ahead. With 0 it starts no goroutine, and reads no more
 // than the next row needs. The caller closes it.
 func NewPipeline[T any](file File, chunksAhead int, newDecoder func() Decoder[T]) *Pipeline[T] {
-	p := &Pipeline[T]{file: file, newDecoder: newDecoder}
-	if chunksAhead > 0 {
-		batches := chunksAhead + 1 // with the current one
-		p.pool, p.spare = ahead.NewPool[*batch[T]](), make(chan *batch[T], batches)
-		p.pool.Feed(batches, aheadBytes, p.startNext)
-	}
-	return p
+	return &Pipeline[T]{file: file, newDecoder: newDecoder, ahead: chunksAhead}
 }
 
 // Next returns the next result, or an error of File.Next. The result and its bytes are valid until the next call.
 func (p *Pipeline[T]) Next() (*T, error) {
 	for len(p.results) == 0 {
-		if p.advance(); p.current == nil {
+		switch part := p.current; {
+		case p.isPeeked:
+			p.isPeeked = false
+		case part != nil && !part.isDone:
+			part.fill()
+		default:
+			p.batching.Store(nil)
+			p.advance()
+		}
+		if p.current == nil {
 			return nil, p.err
 		}
+		p.current.toRows()
 		p.results = p.current.results
 	}
 	result := &p.results[0]
@@ -67,37 +90,70 @@ func (p *Pipeline[T]) Next() (*T, error) {
 	return result, nil
 }
 
-// advance makes the next batch the current one. After the last, there is none.
+// PeekBatch returns the next rows as a batch, if they are a whole chunk of which the decoder makes one. Otherwise it returns nil. The
+// batch stays the pipeline's until TakeBatch. Next releases it, and returns the first of its rows. Earlier results become invalid.
+func (p *Pipeline[T]) PeekBatch(d BatchDecoder) Batch {
+	if !p.isPeeked {
+		if !p.IsAtChunk() {
+			return nil
+		}
+		p.batching.Store(&d)
+		p.advance()
+		p.isPeeked = true
+	}
+	if p.current == nil {
+		return nil
+	}
+	if p.current.triedBy != d {
+		p.current.tryBatch(d)
+	}
+	return p.current.batch
+}
+
+// IsAtChunk reports whether the next row is the first of its chunk.
+func (p *Pipeline[T]) IsAtChunk() bool {
+	return p.isPeeked || len(p.results) == 0 && (p.current == nil || p.current.isDone)
+}
+
+// TakeBatch passes over the rows of the batch that PeekBatch has just returned, which becomes the caller's.
+func (p *Pipeline[T]) TakeBatch() {
+	p.current.batch, p.current.isDone, p.isPeeked = nil, true, false
+}
+
+// advance makes the next chunk the current one. After the last, there is none.
 func (p *Pipeline[T]) advance() {
-	switch b := p.current; {
-	case b != nil && !b.isDone:
-		b.fill()
+	done := p.current
+	p.current, p.results = nil, nil
+	switch {
 	case p.pool != nil:
-		p.current, p.results = nil, nil
-		if b != nil {
-			p.release(b)
+		if done != nil {
+			p.release(done)
 		}
 		p.current, _ = p.pool.First()
-	case p.err == nil:
-		p.current, p.results = nil, nil
-		if p.current = p.read(b); p.current != nil {
-			p.current.fill()
-		}
+	case p.err != nil:
+	case p.ahead > 0 && done != nil: // the first chunk has shown how the caller takes them
+		parts := p.ahead + 1 // with the current one
+		p.pool, p.spare = ahead.NewPool[*part[T]](), make(chan *part[T], parts)
+		p.spare <- done
+		p.pool.Feed(parts, aheadBytes, p.startNext)
+		p.current, _ = p.pool.First()
+	default:
+		p.current = p.read(done)
 	}
 }
 
-// release gives up a batch of the pool. Spare batches do not count against aheadBytes, so a large one is kept only if
+// release gives up a part of the pool. Spare parts do not count against aheadBytes, so a large one is kept only if
 // it is the next to be reused.
-func (p *Pipeline[T]) release(b *batch[T]) {
+func (p *Pipeline[T]) release(b *part[T]) {
 	if len(p.spare) == 0 || b.bytes <= aheadBytes/cap(p.spare) {
-		p.spare <- b // there are never more batches than it holds
+		p.spare <- b // there are never more parts than it holds
 	}
 	p.pool.Release()
 }
 
 // startNext reads a chunk and starts to decode it. It reports false after the last one.
 func (p *Pipeline[T]) startNext() bool {
-	var done *batch[T]
+	var done *part[T]
 	select {
 	case done = <-p.spare:
 	default:
@@ -106,22 +162,27 @@ func (p *Pipeline[T]) startNext() bool {
 	if b == nil {
 		return false
 	}
-	p.pool.Start(int64(b.bytes), func() *batch[T] {
-		b.fill()
+	p.pool.Start(int64(b.bytes), func() *part[T] {
+		if d := p.batching.Load(); d != nil {
+			b.tryBatch(*d)
+		}
+		if b.batch == nil {
+			b.toRows()
+		}
 		return b
 	})
 	return true
 }
 
-// read returns a batch with the next chunk, or nil. It may reuse one that is done.
-func (p *Pipeline[T]) read(b *batch[T]) *batch[T] {
-	if b == nil || b.bytes >= aheadBytes || cap(b.room) >= 2*batchBytes {
-		b = &batch[T]{decoder: p.newDecoder()}
+// read returns a part with the next chunk, or nil. It may reuse one that is done.
+func (p *Pipeline[T]) read(b *part[T]) *part[T] {
+	if b == nil || b.bytes >= aheadBytes || cap(b.room) >= 2*partBytes {
+		b = &part[T]{decoder: p.newDecoder()}
 	}
 	if b.chunk, p.err = p.file.Next(b.chunk); p.err != nil {
 		return nil
 	}
-	b.bytes = b.chunk.Bytes()
+	b.bytes, b.triedBy, b.hasRows, b.isDone = b.chunk.Bytes(), nil, false, false
 	return b
 }
 
@@ -130,11 +191,11 @@ func (p *Pipeline[T]) Close() {
 	if p.pool != nil {
 		p.pool.Close()
 	}
-	p.current, p.results, p.err = nil, nil, fs.ErrClosed
+	p.current, p.results, p.isPeeked, p.err = nil, nil, false, fs.ErrClosed
 }
 
-// batch holds the results of a chunk, or of a part of it.
-type batch[T any] struct {
+// part holds the results of a chunk, or of a part of it.
+type part[T any] struct {
 	chunk Chunk
 	bytes int // of the chunk
 
@@ -142,18 +203,45 @@ type batch[T any] struct {
 	row     Row
 	results []T
 	room    []byte
+	hasRows bool // results is of this chunk
 	isDone  bool // the chunk has no more rows
+
+	triedBy BatchDecoder
+	batch   Batch // of the whole chunk; nil if triedBy has made none
 }
 
-func (b *batch[T]) fill() {
+func (b *part[T]) tryBatch(d BatchDecoder) {
+	b.dropBatch()
+	b.chunk.Rewind()
+	b.batch, b.triedBy, b.hasRows = d.DecodeBatch(b.chunk), d, false
+}
+
+func (b *part[T]) dropBatch() {
+	if b.batch != nil {
+		b.batch.Release()
+	}
+	b.batch = nil
+}
+
+// toRows gives the part the first results of its chunk, unless it has results.
+func (b *part[T]) toRows() {
+	if !b.hasRows {
+		b.dropBatch()
+		b.chunk.Rewind()
+		b.fill()
+		b.hasRows = true
+	}
+}
+
+func (b *part[T]) fill() {
 	b.results, b.room, b.isDone = b.results[:0], b.room[:0], false
-	for b.decoder.Reset(); len(b.results) < batchRows && len(b.room)+b.decoder.Held() < batchBytes; {
+	for b.decoder.Reset(); len(b.results) < partRows && len(b.room)+b.decoder.Held() < partBytes; {
 		if b.isDone = !b.chunk.Next(&b.row, &b.room); b.isDone {
 			return
 		}
 		n := len(b.results)
 		if n == cap(b.results) {
-			b.results = slices.Grow(b.results, min(3*n+1, batchRows-n))
+			b.results = slices.Grow(b.results, min(3*n+1, partRows-n))
 		}
 		b.results = b.results[:n+1]
 		b.decoder.Decode(&b.results[n], &b.row, &b.room)

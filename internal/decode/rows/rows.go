@@ -5,6 +5,8 @@
 //	File.Next    in order        cuts off a chunk of whole rows, and knows the line of the first
 //	Chunk.Next   any goroutine   parses a row once, without allocating
 //
+// Most chunks of a large file need no rows at all: see columns.go.
+//
 // A row is a JSON object, because that is how it is stored, with the places of its members. Formats that
 // are no JSON note these places while they write the object. So nobody parses it to find the key.
 package rows
@@ -33,6 +35,8 @@ type Chunk interface {
 
 	// Bytes is about how much memory the chunk holds.
 	Bytes() int
+	// Rewind makes the first row the next one again.
+	Rewind()
 }
 
 // Object is a JSON object, which is valid but for NaN and Infinity, and where its members are.

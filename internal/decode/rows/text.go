@@ -1,6 +1,9 @@
 package rows
 
-import "io"
+import (
+	"bytes"
+	"io"
+)
 
 // Text is an input in UTF-8.
 type Text struct {
@@ -8,6 +11,7 @@ type Text struct {
 	MaxBytes   int  // of a row
 	MayWait    bool // reading can block, as on a pipe, so rows that have come do not wait for a full chunk
 	ChunkBytes int  // less than the usual size, for a small file; may be 0
+	Batching   Batching
 }
 
 // chunkBytes is the size of a chunk of text, unless a row is longer. It fits into the cache of a core.
@@ -27,6 +31,9 @@ func newBuffer(t Text) buffer {
 		t.ChunkBytes = chunkBytes
 	}
 	own := make([]byte, 0, t.ChunkBytes)
+	if t.Batching.IsOn() {
+		t.ChunkBytes = min(t.ChunkBytes, t.Batching.firstBytes())
+	}
 	return buffer{Text: t, rest: own, own: own, line: 1}
 }
 
@@ -54,27 +61,79 @@ func (b *buffer) more() {
 	}
 }
 
+// cut returns how many bytes of rest make the next chunk, or 0 if it has no whole row. wholeRows returns how many bytes of a text
+// that goes on are whole rows.
+func (b *buffer) cut(wholeRows func(text []byte) int) int {
+	if b.Batching.IsOn() { // chunks have the size of a batch, and a last row without a line end has its own
+		if len(b.rest) < b.ChunkBytes && b.err == nil {
+			b.fill()
+		}
+		if n := wholeRows(b.rest[:min(len(b.rest), b.ChunkBytes)]); n > 0 {
+			return n
+		}
+	}
+	if b.err == io.EOF {
+		return len(b.rest)
+	}
+	return wholeRows(b.rest)
+}
+
+// fill reads until rest has the size of a chunk.
+func (b *buffer) fill() {
+	if cap(b.rest) < b.ChunkBytes {
+		b.rest = append(b.newMemory(), b.rest...)
+		b.own = b.rest[:0]
+	}
+	for b.err == nil && len(b.rest) < b.ChunkBytes {
+		var got int
+		got, b.err = b.In.Read(b.rest[len(b.rest):b.ChunkBytes])
+		b.rest = b.rest[:len(b.rest)+got]
+	}
+}
+
+// newMemory returns memory for a chunk, and for the next ones if they are a little larger.
+func (b *buffer) newMemory() []byte { return make([]byte, 0, b.ChunkBytes+b.ChunkBytes/16) }
+
+// resize makes the next chunks as large as a batch, if their rows are like those of the first n bytes of rest. As JSON, each row
+// has so many members, and extraBytes more.
+func (b *buffer) resize(n, rows, members, extraBytes int) {
+	if b.Batching.IsOn() {
+		rowBytes := n/max(rows, 1) + 1
+		b.ChunkBytes = rowBytes * b.Batching.Rows(rowBytes+extraBytes, members)
+	}
+}
+
+// resizeForJSON is resize for objects.
+func (b *buffer) resizeForJSON(n, rows int) {
+	sample := b.rest[:min(n, 16<<10)]
+	b.resize(n, rows, bytes.Count(sample, []byte(`":`))*(n/max(rows, 1))/len(sample), 0)
+}
+
 // piece is the text of a chunk.
 type piece struct {
 	text []byte
 	own  []byte // memory that can be used again after the chunk
 	line int64  // with which text begins
-	size int
+
+	all       []byte // text, before a row was read
+	firstLine int64
 }
 
-func (p *piece) Bytes() int { return p.size }
+func (p *piece) Bytes() int { return len(p.all) }
+
+func (p *piece) Rewind() { p.text, p.line = p.all, p.firstLine }
 
 // take moves n bytes with so many line ends to p, and takes the memory that p had.
 func (b *buffer) take(p *piece, n, lines int) {
 	free := p.own
-	*p = piece{text: b.rest[:n:n], line: b.line, size: n}
+	*p = piece{text: b.rest[:n:n], line: b.line, all: b.rest[:n:n], firstLine: b.line}
 	b.rest, b.line = b.rest[n:], b.line+int64(lines)
 	if len(b.rest) > b.ChunkBytes/2 || b.err != nil {
 		b.own = nil
 		return
 	}
-	if free == nil {
-		free = make([]byte, 0, b.ChunkBytes)
+	if cap(free) < b.ChunkBytes {
+		free = b.newMemory()
 	}
 	p.own, b.own, b.rest = b.own, free, append(free, b.rest...)
 }

@@ -21,6 +21,7 @@ type file struct {
 	maxBytes int
 	types    *declared.Type
 	fields   []field
+	batching rows.Batching
 
 	batch arrow.RecordBatch
 	row   int   // of batch, the next one
@@ -28,8 +29,8 @@ type file struct {
 }
 
 // Open reads a table. The JSON of a row may have maxBytes. The errors are those of rows.File.
-func Open(reader *segments.ArrowReader, maxBytes int) (rows.File, error) {
-	f := &file{reader: reader, maxBytes: maxBytes}
+func Open(reader *segments.ArrowReader, maxBytes int, batching rows.Batching) (rows.File, error) {
+	f := &file{reader: reader, maxBytes: maxBytes, batching: batching}
 	if err := f.nextBatch(); err != nil || f.batch == nil {
 		return f, err
 	}
@@ -67,8 +68,8 @@ func (f *file) Next(done rows.Chunk) (rows.Chunk, error) {
 		return nil, io.EOF
 	}
 	c := rows.Reuse[chunk](done)
-	n := min(chunkRows, int(f.batch.NumRows())-f.row)
-	*c = chunk{fields: f.fields, maxBytes: f.maxBytes, row: f.row, end: f.row + n, read: f.read, object: c.object}
+	n := f.nextRows()
+	*c = chunk{fields: f.fields, maxBytes: f.maxBytes, first: f.row, row: f.row, end: f.row + n, read: f.read, object: c.object}
 	for _, a := range f.batch.Columns() {
 		c.columns = append(c.columns, array.MakeFromData(a.Data())) // an array changes when it is first read
 	}
@@ -80,21 +81,46 @@ func (f *file) Next(done rows.Chunk) (rows.Chunk, error) {
 	return c, nil
 }
 
+// nextRows returns how many rows of the current record batch the next chunk has.
+func (f *file) nextRows() int {
+	left := int(f.batch.NumRows()) - f.row
+	if !f.batching.IsOn() {
+		return min(chunkRows, left)
+	}
+	valueBytes := 0
+	for i, a := range f.batch.Columns() {
+		valueBytes += len(f.fields[i].name) + rows.LeafBytes + cellBytes(a)
+	}
+	return f.batching.NextRows(f.read, left, valueBytes, len(f.fields))
+}
+
+// cellBytes returns the average size of the values of an array.
+func cellBytes(a arrow.Array) int {
+	if indexes, ok := a.(*array.Dictionary); ok {
+		a = indexes.Dictionary()
+	}
+	return int(a.Data().SizeInBytes()) / max(a.Len(), 1)
+}
+
 type chunk struct {
-	fields   []field
-	maxBytes int
-	columns  []arrow.Array
-	row, end int
-	read     int64
-	bytes    int
-	object   rows.Builder
+	fields          []field
+	maxBytes        int
+	columns         []arrow.Array
+	first, row, end int
+	read            int64
+	bytes           int
+	object          rows.Builder
 }
 
 func (c *chunk) Bytes() int { return c.bytes }
 
+func (c *chunk) Rewind() {
+	c.read -= int64(c.row - c.first)
+	c.row = c.first
+}
+
 func (c *chunk) Next(row *rows.Row, room *[]byte) (ok bool) {
 	if c.row == c.end {
-		c.columns = nil
 		return false
 	}
 	c.row, c.read = c.row+1, c.read+1

@@ -61,7 +61,8 @@ type field struct {
 	declared.Type
 	write            func(dst []byte, v value) []byte // which is not null
 	isBytes          bool                             // they are base64 if they are not UTF-8
-	name, binaryName []byte                           // see rows.MemberName
+	label            string
+	name, binaryName []byte // see rows.MemberName
 }
 
 func (f *field) nameOf(v value) []byte {
@@ -94,6 +95,7 @@ func fieldsOf(columns []arrow.Field) (fields []field, all declared.Type, err err
 		if err != nil {
 			return nil, all, fmt.Errorf("column %.64q: %w", c.Name, err)
 		}
+		f.label = c.Name
 		f.name, f.binaryName = rows.MemberName(c.Name), rows.MemberName(c.Name+jsonvalue.BinarySuffix)
 		fields, all.Fields = append(fields, f), append(all.Fields, declared.Field{Name: c.Name, Type: f.Type})
 	}

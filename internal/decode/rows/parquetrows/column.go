@@ -22,26 +22,34 @@ import (
 // only then does the library compare the checksum of the dictionary.
 type column struct {
 	described *format.ColumnMetaData
+	groupRows int64
 	pages     parquet.Pages
 	at, end   int64 // in the file: the next page, and the end of the last
 
 	held     []parquet.Page      // on which values lie; the last is the current one
 	reader   parquet.ValueReader // of that; nil at its end
 	newBytes int                 // of the pages that no chunk has yet
-	values   []parquet.Value     // read, and in no chunk yet
-	onPage   int                 // values that were read of the current page
-	isList   bool
-	starts   int // of rows among the values of a list
 	isAtEnd  bool
+	headers  headers
+
+	// A column in a list is read value by value, because only the levels tell where its rows end.
+	isList bool
+	values []parquet.Value // read, and in no chunk yet
+	onPage int             // values that were read of the current page
+	starts int             // of rows among the values
+
+	// Any other has a value or a null for each row, so a chunk can take a part of a page unread.
+	runs    []run // in no chunk yet
+	runRows int
 }
 
 func (c *column) name() string { return strings.Join(c.described.PathInSchema, ".") }
 
-func (c *column) open(chunk parquet.ColumnChunk, described *format.ColumnMetaData) {
+func (c *column) open(chunk parquet.ColumnChunk, described *format.ColumnMetaData, groupRows int64) {
 	at := cmp.Or(described.DictionaryPageOffset, described.DataPageOffset)
 	*c = column{
 		described: described, pages: chunk.Pages(), at: at, end: at + described.TotalCompressedSize, values: c.values[:0],
-		isAtEnd: described.NumValues == 0,
+		isAtEnd: described.NumValues == 0, isList: c.isList, headers: c.headers, groupRows: groupRows,
 	}
 }
 
@@ -64,36 +72,39 @@ func (c *column) release(pages int) {
 func (c *column) rows() int {
 	switch {
 	case !c.isList:
-		return len(c.values)
+		return c.runRows
 	case c.isAtEnd:
 		return c.starts
 	}
 	return max(0, c.starts-1)
 }
 
-// fill reads the values of n rows, or of fewer if they are large, and returns how many. It is 0 at the end.
-func (c *column) fill(n int, h *headers) (int, error) {
+// needsMore reports whether fill has to read for n rows.
+func (c *column) needsMore(n int) bool {
 	const enoughBytes = 4 << 20
-	for c.rows() < n && !c.isAtEnd && (c.rows() == 0 || len(c.values) < chunkValues && c.newBytes < enoughBytes) {
+	return c.rows() < n && !c.isAtEnd && (c.rows() == 0 || len(c.values) < chunkValues && c.newBytes < enoughBytes)
+}
+
+// fill reads the values of n rows, or of fewer if they are large, and returns how many. It is 0 at the end.
+func (c *column) fill(n int) (int, error) {
+	for c.needsMore(n) {
 		if len(c.values) > limits.ListValues {
 			return 0, fmt.Errorf("a row has more than %d values in it, which is the limit", limits.ListValues)
 		}
 		if c.reader == nil {
-			if err := c.nextPage(h); err != nil {
+			if err := c.nextPage(); err != nil {
 				return 0, err
 			}
 			continue
 		}
-		from, more := len(c.values), n-c.rows()
-		if c.isList {
-			more = min(max(more, from), chunkValues)
-		}
+		from := len(c.values)
+		more := min(max(n-c.rows(), from), chunkValues)
 		if cap(c.values)-from < more {
 			c.values = slices.Grow(c.values, max(more, from))
 		}
 		got, err := c.reader.ReadValues(c.values[from : from+more])
 		c.values, c.onPage = c.values[:from+got], c.onPage+got
-		for i := from; c.isList && i < len(c.values); i++ {
+		for i := from; i < len(c.values); i++ {
 			if c.values[i].RepetitionLevel() == 0 {
 				c.starts++
 			}
@@ -109,11 +120,11 @@ func (c *column) fill(n int, h *headers) (int, error) {
 
 const hugePage = 128 << 20 // bytes
 
-func (c *column) nextPage(h *headers) error {
-	if err := h.check(c); err != nil {
+func (c *column) nextPage() error {
+	if err := c.headers.check(c); err != nil {
 		return err
 	}
-	if len(c.values) == 0 {
+	if len(c.values) == 0 && c.runRows == 0 {
 		c.release(len(c.held))
 	}
 	p, err := c.pages.ReadPage()
@@ -127,36 +138,102 @@ func (c *column) nextPage(h *headers) error {
 		runtime.GC()
 		debug.FreeOSMemory()
 	}
-	c.held, c.reader, c.onPage = append(c.held, p), p.Values(), 0
-	c.isList = c.isList || len(p.RepetitionLevels()) > 0
+	c.held = append(c.held, p)
+	if c.isList {
+		c.reader, c.onPage = p.Values(), 0
+	} else if rows := int(p.NumValues()); rows > 0 {
+		c.runs, c.runRows = append(c.runs, run{page: p, to: rows}), c.runRows+rows
+	}
 	return nil
 }
 
 // take moves the values of n rows to a column of a chunk.
 func (c *column) take(n int, to *chunk, index int) {
-	end := n
+	for _, p := range c.held {
+		parquet.Retain(p)
+		to.pages = append(to.pages, p)
+	}
+	to.bytes, c.newBytes = to.bytes+c.newBytes, 0
 	if c.isList {
-		for end, c.starts = 0, c.starts-n; end < len(c.values); end++ {
-			if c.values[end].RepetitionLevel() == 0 {
-				if n--; n < 0 {
-					break
-				}
+		c.takeValues(n, to, index)
+	} else {
+		to.runs[index] = c.takeRuns(n, to.runs[index][:0])
+	}
+}
+
+func (c *column) takeValues(n int, to *chunk, index int) {
+	end := 0
+	for c.starts -= n; end < len(c.values); end++ {
+		if c.values[end].RepetitionLevel() == 0 {
+			if n--; n < 0 {
+				break
 			}
 		}
 	}
 	const valueBytes = 24
 	to.values[index], c.values = c.values[:end], append(to.values[index][:0], c.values[end:]...)
-	to.columns[index] = to.values[index]
-	to.bytes, c.newBytes = to.bytes+c.newBytes+end*valueBytes, 0
-	for _, p := range c.held {
-		parquet.Retain(p)
-		to.pages = append(to.pages, p)
-	}
+	to.bytes += end * valueBytes
+
 	needed := len(c.held) - 1
 	for left := int64(len(c.values) - c.onPage); left > 0; left -= c.held[needed].NumValues() {
 		needed--
 	}
 	c.release(needed)
+}
+
+// run is some rows of a page of a column that is in no list.
+type run struct {
+	page     parquet.Page
+	from, to int
+}
+
+// takeRuns adds the runs of the next n rows to a list.
+func (c *column) takeRuns(n int, list []run) []run {
+	c.runRows -= n
+	for n > 0 {
+		first := &c.runs[0]
+		taken := min(n, first.to-first.from)
+		list = append(list, run{first.page, first.from, first.from + taken})
+		first.from += taken
+		n -= taken
+		if first.from == first.to {
+			c.runs = c.runs[1:]
+		}
+	}
+	needed := len(c.held)
+	if len(c.runs) > 0 {
+		needed = slices.Index(c.held, c.runs[0].page)
+	}
+	c.release(needed)
+	return list
+}
+
+// appendValues adds the values and nulls of a run to a list.
+func (r run) appendValues(list []parquet.Value) ([]parquet.Value, error) {
+	part := r.page.Slice(int64(r.from), int64(r.to))
+	defer parquet.Release(part)
+	end := len(list) + r.to - r.from
+	list = slices.Grow(list, r.to-r.from)
+	for reader := part.Values(); len(list) < end; {
+		n, err := reader.ReadValues(list[len(list):end])
+		list = list[:len(list)+n]
+		if n == 0 {
+			return list, cmp.Or(err, io.ErrNoProgress)
+		}
+	}
+	return list, nil
+}
+
+// cellBytes returns about how many bytes a value of the column has.
+func (c *column) cellBytes() int {
+	if c.isList || len(c.runs) == 0 {
+		return int(c.described.TotalUncompressedSize / max(c.groupRows, 1))
+	}
+	page := c.runs[0].page
+	if d := page.Dictionary(); d != nil {
+		return int(d.Size()) / max(d.Len(), 1)
+	}
+	return int(page.Size() / page.NumValues())
 }
 
 // headers reads the header of a page before the library does, which takes as much memory as a header asks for.

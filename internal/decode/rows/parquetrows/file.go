@@ -1,14 +1,18 @@
-// Package parquetrows reads the rows of any Parquet file. Pages are read and decompressed in order, column
-// by column. A chunk has the values of some rows, and writes their JSON.
+// Package parquetrows reads the rows of any Parquet file. The pages of each column are read and decompressed in order.
+// A chunk has the values of some rows, and writes their JSON or puts them into the columns of a batch.
 package parquetrows
 
 import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"runtime"
 	"slices"
+	"sync"
 
 	"github.com/parquet-go/parquet-go"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
@@ -22,6 +26,7 @@ type File struct {
 	in       watched
 	file     *parquet.File
 	maxBytes int
+	batching rows.Batching
 	fields   []*node
 	former   []*node // nil, unless earlier releases have written other JSON
 	types    declared.Type
@@ -30,16 +35,18 @@ type File struct {
 	left    int64 // rows of the current group
 	read    int64 // rows of the file
 	columns []column
-	headers headers
 }
 
 // watched remembers an error of reading, to tell it from a file that is wrong.
 type watched struct {
 	io.ReaderAt
+	mu  sync.Mutex // one read at a time: the input may be a stream that reads ahead
 	err error
 }
 
 func (w *watched) ReadAt(p []byte, at int64) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	n, err := w.ReaderAt.ReadAt(p, at)
 	if err != nil && err != io.EOF {
 		w.err = err
@@ -48,8 +55,8 @@ func (w *watched) ReadAt(p []byte, at int64) (int, error) {
 }
 
 // Open reads a file of a size in bytes. The JSON of a row may have maxBytes. The errors are those of Next.
-func Open(in io.ReaderAt, size int64, maxBytes int) (_ *File, err error) {
-	f := &File{in: watched{ReaderAt: in}, maxBytes: maxBytes}
+func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *File, err error) {
+	f := &File{in: watched{ReaderAt: in}, maxBytes: maxBytes, batching: batching}
 	defer f.blame(0, &err)
 	f.file, err = parquet.OpenFile(io.NewSectionReader(&f.in, 0, size), size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
 		parquet.ReadBufferSize(64<<10), parquet.FileCompressionCodecs(codecs()...))
@@ -67,8 +74,20 @@ func Open(in io.ReaderAt, size int64, maxBytes int) (_ *File, err error) {
 	if len(f.fields) > 0 {
 		f.columns = make([]column, f.fields[len(f.fields)-1].end)
 	}
-	f.headers = headers{in: f.file, maxBytes: maxBytes}
+	for i := range f.columns {
+		f.columns[i].headers = headers{in: f.file, maxBytes: maxBytes}
+	}
+	f.markLists(f.fields)
 	return f, nil
+}
+
+func (f *File) markLists(nodes []*node) {
+	for _, n := range nodes {
+		f.markLists(n.fields)
+		if n.kind == isLeaf {
+			f.columns[n.begin].isList = n.repeated > 0
+		}
+	}
 }
 
 // blame says whose fault an error is. A panic is one, too: the library is not safe from every damaged file.
@@ -105,26 +124,80 @@ func (f *File) Next(done rows.Chunk) (_ rows.Chunk, err error) {
 		}
 	}
 	n := int(min(f.left, chunkRows, int64(max(1, chunkValues/len(f.columns)))))
-	for i := range f.columns {
-		column := &f.columns[i]
-		if n, err = column.fill(n, &f.headers); err == nil && n == 0 {
-			err = errors.New("it has fewer rows than its row group")
+	if f.batching.IsOn() {
+		if _, err := f.fill(1); err != nil {
+			return nil, err
 		}
-		if err != nil {
-			return nil, fmt.Errorf("column %q: %w", column.name(), err)
-		}
+		n = f.batching.NextRows(f.read, int(min(f.left, math.MaxInt32)), f.valueBytes(), len(f.columns))
+	}
+	if n, err = f.fill(n); err != nil {
+		return nil, err
 	}
 	for i := range f.columns {
 		f.columns[i].take(n, c, i)
 	}
-	c.left, f.left, f.read = n, f.left-int64(n), f.read+int64(n)
+	c.rows, c.left, f.left, f.read = n, n, f.left-int64(n), f.read+int64(n)
 	return c, nil
+}
+
+// fill makes each column have n rows, or fewer if they are large, and returns how many. For batches, the columns decompress their
+// pages side by side, since that is much of the work.
+func (f *File) fill(n int) (int, error) {
+	errs := make([]error, len(f.columns))
+	var filling errgroup.Group
+	filling.SetLimit(runtime.GOMAXPROCS(0))
+	for i := range f.columns {
+		column, wanted := &f.columns[i], n
+		fill := func() error {
+			defer func() {
+				if p := recover(); p != nil {
+					errs[i] = fmt.Errorf("%v", p)
+				}
+			}()
+			_, errs[i] = column.fill(wanted)
+			return nil
+		}
+		switch {
+		case !column.needsMore(n):
+		case f.batching.IsOn() && !column.isList && column.cellBytes() <= smallCellBytes:
+			filling.Go(fill)
+		default:
+			_ = fill()
+			n = min(n, max(column.rows(), 1)) // so that the others hold no more than they need
+		}
+	}
+	_ = filling.Wait() // errs has the errors, in the order of the columns
+	for i := range f.columns {
+		n = min(n, f.columns[i].rows())
+		if errs[i] == nil && n == 0 {
+			errs[i] = errors.New("it has fewer rows than its row group")
+		}
+		if errs[i] != nil {
+			return 0, fmt.Errorf("column %q: %w", f.columns[i].name(), errs[i])
+		}
+	}
+	return n, nil
+}
+
+// smallCellBytes keeps the pages of long values from being decompressed at the same time, each with a second copy.
+const smallCellBytes = 1 << 10
+
+// valueBytes returns about how many bytes the JSON of the next rows has.
+func (f *File) valueBytes() (n int) {
+	for i := range f.columns {
+		path := f.columns[i].described.PathInSchema
+		n += rows.LeafBytes + f.columns[i].cellBytes()
+		if len(path) > 0 {
+			n += len(path[len(path)-1]) + len(`"":`)
+		}
+	}
+	return n
 }
 
 func (f *File) nextGroup() error {
 	for i := range f.columns {
 		if column := &f.columns[i]; column.pages != nil {
-			if n, err := column.fill(1, &f.headers); n > 0 || err != nil {
+			if n, err := column.fill(1); n > 0 || err != nil {
 				return errors.Join(fmt.Errorf("column %q has more than the rows of its row group", column.name()), err)
 			}
 		}
@@ -139,7 +212,7 @@ func (f *File) nextGroup() error {
 		return fmt.Errorf("a row group has %d rows", f.left)
 	}
 	for i := range f.columns {
-		f.columns[i].open(group.ColumnChunks()[i], &described[i].MetaData)
+		f.columns[i].open(group.ColumnChunks()[i], &described[i].MetaData, f.left)
 	}
 	return nil
 }
@@ -156,9 +229,14 @@ type chunk struct {
 	read    int64 // rows of the file before the next one
 	left    int
 	bytes   int
+	rows    int
 	pages   []parquet.Page    // on which the values lie
-	values  [][]parquet.Value // of each column
+	runs    [][]run           // of each column that is in no list
+	values  [][]parquet.Value // of each column. Those of runs are read with the first row
 	columns [][]parquet.Value // those that are left
+
+	hasValues bool
+	cells     cells
 
 	object, formerObject rows.Builder
 	formerColumns        [][]parquet.Value
@@ -169,12 +247,43 @@ func (c *chunk) reset(f *File) {
 		parquet.Release(p)
 	}
 	c.file, c.read, c.bytes, c.pages = f, f.read, 0, slices.Delete(c.pages, 0, len(c.pages))
+	c.hasValues = false
 	if c.values == nil {
+		c.runs = make([][]run, len(f.columns))
 		c.values, c.columns = make([][]parquet.Value, len(f.columns)), make([][]parquet.Value, len(f.columns))
 	}
 }
 
 func (c *chunk) Bytes() int { return c.bytes }
+
+func (c *chunk) Rewind() {
+	c.read -= int64(c.rows - c.left)
+	c.left = c.rows
+}
+
+// begin prepares the values for the first row.
+func (c *chunk) begin() (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%v", p)
+		}
+	}()
+	for i, runs := range c.runs {
+		if c.hasValues || len(runs) == 0 {
+			continue
+		}
+		c.values[i] = c.values[i][:0]
+		for _, r := range runs {
+			c.values[i], err = r.appendValues(c.values[i])
+			if err != nil {
+				return err
+			}
+		}
+	}
+	c.hasValues = true
+	copy(c.columns, c.values)
+	return nil
+}
 
 func (c *chunk) Next(row *rows.Row, room *[]byte) bool {
 	if c.left == 0 {
@@ -182,12 +291,26 @@ func (c *chunk) Next(row *rows.Row, room *[]byte) bool {
 	}
 	c.read, c.left = c.read+1, c.left-1
 	*row = rows.Row{Line: c.read, Place: c.read}
+	if c.left == c.rows-1 {
+		row.Err = c.begin()
+	}
+	if row.Err != nil {
+		c.fail(row)
+		return true
+	}
 	if c.file.former != nil {
 		c.formerColumns = append(c.formerColumns[:0], c.columns...)
 		row.Former, _ = write(&c.formerObject, c.file.former, c.formerColumns, room)
 	}
 	if row.Object, row.Err = write(&c.object, c.file.fields, c.columns, room); row.Err != nil {
-		row.Err, c.left = wrong(c.read, row.Err), 0
+		c.fail(row)
 	}
 	return true
+}
+
+// fail makes a row with an error the last one.
+func (c *chunk) fail(row *rows.Row) {
+	row.Err = wrong(c.read, row.Err)
+	c.read += int64(c.left)
+	c.left = 0
 }

@@ -19,7 +19,8 @@ import (
 type leaf struct {
 	declared.Type
 	append  appendValue
-	isBytes bool // they are base64 if they are not UTF-8
+	isBytes bool      // they are base64 if they are not UTF-8
+	add     addValues // is faster than append for a batch; can be nil
 }
 
 type appendValue func(dst []byte, v *parquet.Value) []byte
@@ -29,7 +30,7 @@ func of(kind declared.Kind, append appendValue) leaf {
 }
 
 func ofBytes(kind declared.Kind, append func(dst, b []byte) []byte) leaf {
-	return leaf{declared.Type{Kind: kind}, func(dst []byte, v *parquet.Value) []byte { return append(dst, v.ByteArray()) }, true}
+	return leaf{declared.Type{Kind: kind}, func(dst []byte, v *parquet.Value) []byte { return append(dst, v.ByteArray()) }, true, nil}
 }
 
 func leafOf(t parquet.Type) leaf {

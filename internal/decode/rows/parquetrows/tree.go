@@ -64,6 +64,7 @@ func (t *tree) node(c *parquet.Column, defined, repeated int) (_ *node, err erro
 	n.defined, n.repeated = defined, repeated
 	if c.Leaf() {
 		n.kind, n.leaf, n.begin, n.end = isLeaf, leafOf(c.Type()), c.Index(), c.Index()+1
+		n.leaf.add = adderOf(c.Type(), n.leaf.Type)
 		if isInterval(c.Type()) && !t.isFormer {
 			n.leaf, t.differs = interval, true
 		}

@@ -1,0 +1,208 @@
+package rows
+
+import (
+	"bytes"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
+)
+
+// separators finds the delimiters and line ends outside of quotes, 64 bytes at a time. A byte lies inside if an odd number of quotes
+// stands before it. That is what the dialect says as long as each quote that opens begins a cell, or is the second of a doubled one.
+type separators struct {
+	words []uint64 // a bit for each byte of the text
+
+	hasQuotes, hasDoubledQuotes bool
+
+	quotes, candidates bytemask.Mask
+}
+
+// find reports false if the text has a quote that does not follow the rule, or if the dialect is not plain.
+func (s *separators) find(d *dialect, text []byte) bool {
+	if d.endsAtCR || d.isSpaced || d.delimiter >= 0x80 {
+		return false
+	}
+	s.quotes = bytemask.Set{Bytes: [3]byte{'"', '"', '"'}}.Find(s.quotes, text)
+	s.candidates = bytemask.Set{Bytes: [3]byte{d.delimiter, '\n', '\n'}}.Find(s.candidates, text)
+	s.words = slices.Grow(s.words[:0], len(text)/64+1)[:(len(text)+63)/64]
+
+	var anyQuotes, doubled, stray uint64
+	// These carry the last byte of a word over to the next. The text begins with a cell.
+	wasInside, wasQuote, wasCandidate := uint64(0), uint64(0), uint64(1)
+	for i := range s.words {
+		quotes, candidates := s.quotes.Word(i), s.candidates.Word(i)
+		inside := quotes ^ quotes<<1
+		inside ^= inside << 2
+		inside ^= inside << 4
+		inside ^= inside << 8
+		inside ^= inside << 16
+		inside ^= inside<<32 ^ wasInside
+		opening, afterQuote := quotes&inside, quotes<<1|wasQuote
+		anyQuotes |= quotes
+		doubled |= opening & afterQuote
+		stray |= opening &^ (afterQuote | candidates<<1 | wasCandidate)
+		s.words[i] = candidates &^ inside
+		wasInside, wasQuote, wasCandidate = uint64(int64(inside)>>63), quotes>>63, candidates>>63
+	}
+	s.hasQuotes, s.hasDoubledQuotes = anyQuotes != 0, doubled != 0
+	return stray == 0
+}
+
+// cutRows is dialect.wholeRows, which has to find each row of a text with quotes.
+func (f *csvFile) cutRows(text []byte) int {
+	if bytes.IndexByte(text, '"') < 0 || !f.separators.find(&f.dialect, text) {
+		return f.wholeRows(text)
+	}
+	for i, word := range slices.Backward(f.separators.words) {
+		for word != 0 {
+			bit := bits.Len64(word) - 1
+			if text[64*i+bit] == '\n' {
+				return 64*i + bit + 1
+			}
+			word &^= 1 << bit
+		}
+	}
+	return 0
+}
+
+// nameBytes returns how many bytes the JSON of a row has beside its cells.
+func (t *table) nameBytes() (n int) {
+	for _, c := range t.columns {
+		n += len(c.name) + len(`""`)
+	}
+	return n
+}
+
+// Columns takes a chunk in which each line is a row with a cell for each column.
+func (c *csvChunk) Columns(b Batching) *Columns {
+	text := c.all
+	isPlain := !c.differs && len(c.columns) > 0 && len(c.columns) == len(c.types.Fields)
+	if !isPlain || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' || !c.separators.find(&c.dialect, text) {
+		return nil
+	}
+	var t shred.Table
+	members := make([]*shred.Member, len(c.columns))
+	for i, f := range c.types.Fields {
+		members[i] = t.AddMember(f.Name)
+	}
+
+	// The cells of a few rows at a time are found, and then copied column by column while they are in the cache.
+	groupCells := len(members) * max(4096/len(members), 32)
+	c.spans = slices.Grow(c.spans[:0], groupCells+64)
+	rows, from, rowStart := 0, int32(0), int32(0)
+	var last []byte
+	for i, word := range c.separators.words {
+		spans := c.spans[len(c.spans) : len(c.spans)+bits.OnesCount64(word)]
+		for n := range spans {
+			to := int32(64*i + bits.TrailingZeros64(word))
+			spans[n] = shred.Span{From: from, To: to}
+			from, word = to+1, word&(word-1)
+		}
+		c.spans = c.spans[:len(c.spans)+len(spans)]
+		if len(c.spans) < groupCells && i < len(c.separators.words)-1 {
+			continue
+		}
+		group := c.spans[:len(c.spans)/len(members)*len(members)]
+		for row := range slices.Chunk(group, len(members)) {
+			next := row[len(row)-1].To + 1
+			if last = c.trimRow(row); last == nil {
+				t.Release()
+				return nil
+			}
+			rows, rowStart = rows+1, next
+		}
+		if !c.addCells(members, group) {
+			t.Release()
+			return nil
+		}
+		c.spans = slices.Delete(c.spans, 0, len(group))
+	}
+	// With as many line ends as rows, none stands in a cell or in the place of a delimiter.
+	if int(rowStart) != len(text) || rows != bytes.Count(text, newline) {
+		t.Release()
+		return nil
+	}
+	values := t.Finish(b.MaxColumns())
+	if values == nil {
+		return nil
+	}
+	return &Columns{Values: values, FirstLine: c.firstLine, LastText: last, MaxValueBytes: math.MaxInt}
+}
+
+// trimRow takes the CR off the last cell of a row, and returns the text of the row. It returns nil if the cells do not end with a
+// line, or if Next may have more to say about the row.
+func (c *csvChunk) trimRow(cells []shred.Span) []byte {
+	text, first, last := c.all, &cells[0], &cells[len(cells)-1]
+	if text[last.To] != '\n' {
+		return nil
+	}
+	if last.To > last.From && text[last.To-1] == '\r' {
+		last.To--
+	}
+	row := text[first.From:last.To]
+	if len(row) == 0 || row[len(row)-1] == '\r' {
+		return nil
+	}
+	const longestLabel = len(`"Grand Total:"`)
+	label := text[first.From:first.To]
+	isFilled := func(s shred.Span) bool {
+		return s.To > s.From && (text[s.From] > '"' || text[s.From] == '"' && s.To-s.From > int32(len(`""`)))
+	}
+	mayBeTotal := len("total") <= len(label) && len(label) <= longestLabel && (isTotalLetter(label[0]) || isTotalLetter(label[1]))
+	switch {
+	case !isFilled(*first) && !slices.ContainsFunc(cells, isFilled):
+		return nil
+	case mayBeTotal && isTotalLabel(bytes.Trim(label, `"`)):
+		return nil
+	case len(row)-len(c.header) == 0 || len(row)-len(c.header) == len(byteOrderMark):
+		if bytes.HasSuffix(row, c.header) {
+			return nil
+		}
+	}
+	if c.isFenced && bytes.Equal(row, fence) {
+		return nil
+	}
+	return row
+}
+
+func isTotalLetter(b byte) bool { return b|0x20 == 't' || b|0x20 == 'g' }
+
+// addCells adds the cells of some rows to their columns. It reports false if text follows a closing quote, or if a cell is one of NullText.
+func (c *csvChunk) addCells(members []*shred.Member, cells []shred.Span) bool {
+	text := c.all
+	for _, null := range c.NullText {
+		isNull := func(s shred.Span) bool { return string(text[s.From:s.To]) == null }
+		if null != "" && slices.ContainsFunc(cells, isNull) {
+			return false
+		}
+	}
+	for i := range cells {
+		switch cell := &cells[i]; {
+		case cell.From == cell.To:
+			*cell = shred.NoValue
+		case c.separators.hasQuotes && text[cell.From] == '"':
+			if text[cell.To-1] != '"' {
+				return false
+			}
+			cell.From++
+			cell.To--
+		}
+	}
+	for i, m := range members {
+		if len(cells) > 0 && !c.separators.hasDoubledQuotes {
+			m.AddTexts(text, cells[i:], len(members))
+			continue
+		}
+		for n := i; n < len(cells); n += len(members) {
+			if cells[n] == shred.NoValue {
+				m.AddNull()
+			} else {
+				m.AddText(cell{text: text[cells[n].From:cells[n].To], hasQuotes: true}.unescaped(&c.cell))
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,209 @@
+package parquetrows
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/encoding"
+	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
+)
+
+// Columns implements rows.ColumnChunk for a table without nested columns, whose members would get columns of their own.
+func (c *chunk) Columns(b rows.Batching) (columns *rows.Columns) {
+	isNested := func(n *node) bool {
+		return n.kind != isLeaf || n.isList || n.leaf.Kind == declared.Any && n.leaf.isBytes
+	}
+	if c.file.former != nil || slices.ContainsFunc(c.file.fields, isNested) {
+		return nil
+	}
+	defer func() {
+		if recover() != nil { // Next finds the row, and says what is wrong
+			columns = nil
+		}
+	}()
+	var t shred.Table
+	c.cells.bytesLeft = b.MostBytes
+	for i, n := range c.file.fields {
+		c.cells.member = t.AddMember(n.label)
+		for _, r := range c.runs[i] {
+			c.cells.add(r, &n.leaf)
+		}
+	}
+	values := t.Finish(b.MaxColumns())
+	if values == nil {
+		return nil
+	}
+	return &rows.Columns{Values: values, FirstLine: c.read + 1, MaxValueBytes: c.file.maxBytes}
+}
+
+// cells adds runs to a member of a batch. It panics if that is not possible.
+type cells struct {
+	member    *shred.Member
+	bytesLeft int64 // for texts. A small dictionary can stand for gigabytes
+
+	// Of the current run. Its values are some of those of the page, or some of those of the dictionary.
+	levels   []byte // 0 for each null; nil without nulls
+	values   encoding.Values
+	from, to int     // in values, without a dictionary
+	indexes  []int32 // in values; nil without a dictionary
+
+	numbers []int64
+	spans   []shred.Span
+	generic []parquet.Value
+	json    []byte
+}
+
+var errTooLarge = errors.New("the rows are too large for a batch")
+
+// addValues adds the current run of a column to its member.
+type addValues func(c *cells)
+
+func (c *cells) add(r run, l *leaf) {
+	if l.add == nil {
+		c.addOneByOne(r, l)
+		return
+	}
+	c.levels, c.from, c.to = nil, r.from, r.to
+	if r.page.NumNulls() > 0 {
+		levels := r.page.DefinitionLevels()
+		c.levels = levels[r.from:r.to]
+		c.from -= bytes.Count(levels[:r.from], []byte{0})
+		c.to = c.from + len(c.levels) - bytes.Count(c.levels, []byte{0})
+	}
+	c.values, c.indexes = r.page.Data(), nil
+	if d := r.page.Dictionary(); d != nil {
+		c.values, c.indexes = d.Page().Data(), slices.Clip(c.values.Int32())[c.from:c.to]
+	}
+	l.add(c)
+}
+
+// addOneByOne takes a type that is rare, or has no shorter way into a batch than its JSON.
+func (c *cells) addOneByOne(r run, l *leaf) {
+	var err error
+	c.generic, err = r.appendValues(c.generic[:0])
+	if err != nil {
+		panic(err)
+	}
+	for i := range c.generic {
+		switch v := &c.generic[i]; {
+		case v.IsNull():
+			c.member.AddNull()
+		case l.isBytes:
+			c.spend(len(v.ByteArray()))
+			c.member.AddBytes(v.ByteArray())
+		default:
+			c.json = l.append(c.json[:0], v)
+			c.spend(len(c.json))
+			c.member.AddJSON(c.json)
+		}
+	}
+}
+
+func (c *cells) spend(bytes int) {
+	c.bytesLeft -= int64(bytes)
+	if c.bytesLeft < 0 {
+		panic(errTooLarge)
+	}
+}
+
+// each calls add for each value of the current run, and adds the nulls between them.
+func each[T any](c *cells, values []T, add func(T)) {
+	next := 0
+	for row := range max(len(c.levels), c.to-c.from) {
+		switch {
+		case c.levels != nil && c.levels[row] == 0:
+			c.member.AddNull()
+			continue
+		case c.indexes != nil:
+			add(values[c.indexes[next]])
+		default:
+			add(values[c.from+next])
+		}
+		next++
+	}
+}
+
+func addDecimals[T int32 | int64](c *cells, values []T, scale uint8) {
+	numbers := slices.Grow(c.numbers[:0], c.to-c.from)[:c.to-c.from]
+	if c.indexes != nil {
+		for i, index := range c.indexes {
+			numbers[i] = int64(values[index])
+		}
+	} else {
+		for i, n := range slices.Clip(values)[c.from:c.to] {
+			numbers[i] = int64(n)
+		}
+	}
+	c.numbers = numbers
+	levels := c.levels
+	for len(levels) > 0 {
+		count := bytes.IndexByte(levels, 0)
+		if count < 0 {
+			break
+		}
+		c.member.AddDecimals(numbers[:count], scale)
+		c.member.AddNull()
+		numbers, levels = numbers[count:], levels[count+1:]
+	}
+	c.member.AddDecimals(numbers, scale)
+}
+
+// addTexts takes strings. If one is not UTF-8, the batch cannot be finished.
+func addTexts(c *cells) {
+	data, offsets := c.values.ByteArray()
+	spans := slices.Grow(c.spans[:0], max(len(c.levels), c.to-c.from))[:max(len(c.levels), c.to-c.from)]
+	size, next := 0, 0
+	for row := range spans {
+		if c.levels != nil && c.levels[row] == 0 {
+			spans[row] = shred.NoValue
+			continue
+		}
+		i := c.from + next
+		if c.indexes != nil {
+			i = int(c.indexes[next])
+		}
+		spans[row] = shred.Span{From: int32(offsets[i]), To: int32(offsets[i+1])}
+		size += int(offsets[i+1] - offsets[i])
+		next++
+	}
+	c.spans = spans
+	c.spend(size)
+	c.member.AddTexts(data, spans, 1)
+}
+
+// adderOf returns the addValues of the usual types, and nil for others. It adds what leafOf writes. as is what that declares.
+func adderOf(t parquet.Type, as declared.Type) addValues {
+	var logical format.LogicalTypeValue
+	if annotated := t.LogicalType(); annotated != nil {
+		logical = annotated.Value
+	}
+	integer, isInteger := logical.(*format.IntType)
+	_, isDecimal := logical.(*format.DecimalType)
+	isNumber := logical == nil || isInteger && integer.IsSigned || isDecimal && 0 <= as.Scale && as.Scale <= 18
+	timestamp, isTimestamp := logical.(*format.TimestampType)
+	_, isString := logical.(*format.StringType)
+
+	switch kind := t.Kind(); {
+	case kind == parquet.Int32 && isNumber:
+		return func(c *cells) { addDecimals(c, c.values.Int32(), uint8(as.Scale)) }
+	case kind == parquet.Int64 && isNumber:
+		return func(c *cells) { addDecimals(c, c.values.Int64(), uint8(as.Scale)) }
+	case kind == parquet.Double && logical == nil:
+		return func(c *cells) { each(c, c.values.Double(), c.member.AddDouble) }
+	case kind == parquet.Int32 && as.Kind == declared.Date:
+		return func(c *cells) { each(c, c.values.Int32(), c.member.AddDate) }
+	case kind == parquet.Int64 && isTimestamp:
+		return func(c *cells) {
+			each(c, c.values.Int64(), func(n int64) { c.member.AddTimestamp(timeAt(n, timestamp.Unit), timestamp.IsAdjustedToUTC) })
+		}
+	case kind == parquet.ByteArray && isString:
+		return addTexts
+	}
+	return nil
+}

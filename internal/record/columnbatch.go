@@ -1,0 +1,35 @@
+package record
+
+import (
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// ColumnBatch stands for many records that follow each other, and of which none needs a decision. Each has one message without a
+// position, a publish time, a producer or a transaction, and without an empty value. They agree in all that is not in the message.
+//
+// It is never the only way to these records: a reader whose batch is not taken returns them one by one.
+type ColumnBatch struct {
+	Rows  *segments.Batch
+	Lines []int64 // Record.Line of each row; they increase
+
+	// What all records have.
+	Types    *declared.Type
+	Timing   Timing
+	IsChange bool
+
+	// For a cursor of lines.
+	Digests    []uint64 // of each row, as a checksum has them
+	LastDigest uint64   // of the last row, as a fingerprint has it
+	LastRaw    []byte   // Record.Raw of the last row
+}
+
+// LastLine returns the Line of the last record.
+func (b *ColumnBatch) LastLine() int64 { return b.Lines[len(b.Lines)-1] }
+
+// Record sets rec to the record of a row, with one of its messages or a part of that.
+func (b *ColumnBatch) Record(row int, m []segments.Message, rec *Record) {
+	*rec = Record{}
+	rec.Line, rec.Messages = b.Lines[row], m
+	rec.Types, rec.Timing, rec.IsChange = b.Types, b.Timing, b.IsChange
+}

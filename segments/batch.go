@@ -1,0 +1,147 @@
+package segments
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred"
+)
+
+// Batch is the messages of one record batch before they have positions and a publish time. So any goroutine can prepare it, and
+// Writer.AppendBatch takes the same short time for any number of rows. Like Row, it is for the packages of this module.
+//
+// It is not safe for concurrent use. Its messages are no markers, and belong to no transaction and no batched entry.
+type Batch struct {
+	contents
+	tally       tally
+	bytes       int64
+	first, last Message
+}
+
+// NewBatch returns a batch without rows. Call Add for each, and then Finish.
+func NewBatch() *Batch { return &Batch{contents: newContents()} }
+
+// NewShreddedBatch returns a finished batch of messages that have only a value and a key. It takes over the values, none of
+// which is whole or missing. keys is a column of texts without nulls, or nil. first and last are two of the messages.
+func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Message) *Batch {
+	b := &Batch{contents: newContents(), first: first, last: last}
+	values.FindDistinct()
+	b.values, b.isShredded = values, true
+	c := b.columns
+	c.rows = values.Rows
+	c.arrays[columnKind].data = padded(c.arrays[columnKind].data, c.rows) // KindMessage
+	b.tally.counts.Messages = int64(c.rows)
+	b.bytes = int64(c.rows)*new(Message).Bytes() + int64(values.Bytes())
+	if keys == nil {
+		b.tally.counts.Keyless = int64(c.rows)
+		return b
+	}
+	column := &c.arrays[columnKey]
+	column.valid = repeated(append(column.valid, 0xFF), (c.rows+7)/8)
+	column.offsets = append(column.offsets, arrow.GetBytes(keys.Offsets)...)
+	column.data, column.set = append(column.data, keys.Data...), c.rows
+	b.bytes += int64(len(keys.Data))
+	return b
+}
+
+// Add adds a message, whose memory stays the caller's. Its Kind is set, and its producer and the keys of its properties are UTF-8.
+func (b *Batch) Add(m *Message) {
+	if b.Len() == 0 {
+		b.first = m.Clone()
+	}
+	b.columns.addContents(m)
+	b.tally.add(m)
+	b.bytes += m.Bytes()
+}
+
+// Finish shreds the values of a batch that has rows, for a topic with a setting of batch_bytes.
+func (b *Batch) Finish(batchBytes int64) {
+	b.Header(b.Len()-1, &b.last)
+	b.last.Value = b.columns.arrays[columnValue].text(b.Len() - 1)
+	b.last = b.last.Clone()
+	b.shred(shred.Options{MaxColumns: shred.MaxColumns(batchBytes)})
+}
+
+// Len returns the number of rows.
+func (b *Batch) Len() int { return b.columns.rows }
+
+// Bytes returns the size of the rows (Message.Bytes).
+func (b *Batch) Bytes() int64 { return b.bytes }
+
+// Ends returns the first and the last message of a finished batch. The caller must not change them.
+func (b *Batch) Ends() (first, last *Message) { return &b.first, &b.last }
+
+// Shredded returns the values of a finished batch if none is whole, and else nil.
+func (b *Batch) Shredded() *shred.Batch {
+	if b.values == nil || len(b.values.Whole) > 0 {
+		return nil
+	}
+	return b.values
+}
+
+// EachValue calls do for each value that is not null. The value is valid during the call.
+func (b *Batch) EachValue(do func(value []byte)) {
+	b.eachValue(func(_ int, value []byte) { do(value) })
+}
+
+// HasEqualHeaders reports whether Header returns the same for all rows, apart from the bytes of their keys.
+func (b *Batch) HasEqualHeaders() bool {
+	counts := b.tally.counts
+	return !b.tally.minEvent.Valid && counts.Tombstones == 0 && (counts.Keyless == 0 || counts.Keyless == counts.Messages)
+}
+
+// Header sets the kind, the key and the event time of m to those of a row. The key shares the memory of the batch.
+func (b *Batch) Header(row int, m *Message) {
+	c := b.columns
+	m.Kind, m.Key = c.kind(row), c.arrays[columnKey].text(row)
+	m.EventTime, m.EventNanos = Null[Millis]{}, 0
+	if events := &c.arrays[columnEvent]; events.isSet(row) {
+		m.EventTime = Some(Millis(little.Uint64(events.data[8*row:])))
+	}
+	if nanosBytes*row < len(c.nanos) {
+		m.EventNanos = int32(little.Uint32(c.nanos[nanosBytes*row:]))
+	}
+}
+
+// Release frees the memory of a batch that no Writer has taken.
+func (b *Batch) Release() { b.release(b.bytes) }
+
+// AppendBatch adds the rows of a finished batch as the entries from first on, which have one publish time. The writer
+// has LayoutColumns. It takes the batch over, unless it returns an error.
+func (w *Writer) AppendBatch(rows *Batch, first Position, published Millis) error {
+	head, tail := rows.first, rows.last
+	head.Position, head.BatchSize, head.PublishTime = first, 1, published
+	tail.Position, tail.BatchSize, tail.PublishTime = At(first.Ledger, first.Entry+int64(rows.Len())-1), 1, published
+	err := errors.Join(w.check(&head, rows.bytes), tail.check(All))
+	if err == nil && (w.fields == nil || int64(w.rows)+int64(rows.Len()) > math.MaxUint32) {
+		err = errors.New("the segment takes no batches")
+	}
+	if err != nil {
+		return fmt.Errorf("append rows at %s: %w", first, err)
+	}
+	if w.filling != nil {
+		w.closeBatch()
+	}
+	w.addToLedger(&head)
+	ledger := &w.ledgers[len(w.ledgers)-1]
+	ledger.Last, ledger.LastRow = tail.Position.Entry, FingerprintOf(&tail)
+
+	b := &batch{
+		Block: Block{FirstRow: w.rows, Rows: uint32(rows.Len()), First: first, MaxPublish: published},
+		bytes: rows.bytes, contents: rows.contents, lacksPlaces: true,
+	}
+	rows.contents = contents{}
+	w.tally.addBatch(&rows.tally, published)
+	w.hasNanos = w.hasNanos || len(b.columns.nanos) > 0
+	if w.rows == 0 {
+		w.first = first
+	}
+	w.last = tail.Position
+	w.rows += b.Rows
+	w.bytes += b.bytes
+	w.beginEncoding(b)
+	return nil
+}
