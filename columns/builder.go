@@ -136,9 +136,9 @@ type Builder struct {
 
 // target is a column of the schema, with the ways to add to it.
 type target struct {
-	to       *vector
-	shortcut shortcut
-	add      adder
+	to  *vector
+	add adder
+	gatherers
 }
 
 // NewBuilder returns a builder for rows of a schema.
@@ -148,11 +148,7 @@ func NewBuilder(s Schema) *Builder {
 		b.vectors = append(b.vectors, newVector(f.Type))
 	}
 	for i, c := range s.columns {
-		t := target{b.vectors[i], noShortcut, b.adderOf(i)}
-		if c.Name != keyColumn { // no member of a value gets there
-			t.shortcut = shortcutOf(c, s.origins[i].hint.Kind, &b.splitter)
-		}
-		b.targets = append(b.targets, t)
+		b.targets = append(b.targets, target{b.vectors[i], b.adderOf(i), gatherersOf(c, s.origins[i].hint.Kind)})
 	}
 	if i := s.exact(valueName); i >= 0 {
 		b.hasBytes = s.columns[i].Type == Binary && s.origins[i].hint.Kind != declared.Base64
@@ -213,7 +209,7 @@ func (b *Builder) Add(m *segments.Message) {
 		b.addScalar(m.Value)
 	}
 	b.addMembers()
-	b.endRow(m)
+	b.endRow(m, b.vectors[:len(b.targets)])
 }
 
 // beginRow adds the key of a message that has so many bytes.
@@ -223,15 +219,16 @@ func (b *Builder) beginRow(m *segments.Message, bytes int64) {
 	b.members = nil
 	b.claims.reset()
 	b.widerClaims.reset()
+	b.scanner.IsIrregular = false
 	if m.Key != nil {
 		b.field = textField(keyName, m.Key)
 		b.addField(b.schema.expected(keyName, 0))
 	}
 }
 
-// endRow fills the columns for which the value has had nothing.
-func (b *Builder) endRow(m *segments.Message) {
-	for _, v := range b.vectors[:len(b.targets)] {
+// endRow fills those of some columns for which the value has had nothing, and adds the metadata.
+func (b *Builder) endRow(m *segments.Message, columns []*vector) {
+	for _, v := range columns {
 		if v.len == b.rows {
 			v.add(&null)
 		}
@@ -285,11 +282,6 @@ func (b *Builder) addNull(i int, name []byte) {
 
 // addMember adds a member that is not null. i is the column that was made for its name, or -1.
 func (b *Builder) addMember(i int, name, json []byte) {
-	if i >= 0 {
-		if t := &b.targets[i]; t.to.len == b.rows && t.shortcut(t.to, json) {
-			return
-		}
-	}
 	b.set(&b.field, name, json)
 	b.addField(i)
 }

@@ -127,7 +127,7 @@ func (p *part) add(f *field) bool {
 	}
 	if p.read != nil {
 		v := &(*p.steps)[len(*p.steps)-1].value
-		return p.read(f, v) || readCut(p.Kind, f, v)
+		return p.read(f, v) || readCut(partType(p.Type), p.Kind, f, v)
 	}
 	defer reuse(&p.scanner.Members)
 	if bytes.HasPrefix(f.json, []byte("[")) {

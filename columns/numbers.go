@@ -165,3 +165,10 @@ func unscaled(number []byte, scale, digits int) (n decimal128.Num, ok bool) {
 	}
 	return n, true
 }
+
+func hasExactDigits(n int64) bool {
+	return -powersOfTen[exactDigits] < n && n < powersOfTen[exactDigits]
+}
+
+// isWholeNumber reports whether a JSON number is written without a point and an exponent.
+func isWholeNumber(text []byte) bool { return !bytes.ContainsAny(text, ".eE") }

@@ -9,7 +9,7 @@
 //
 // To read the code: schema.go decides what fits, declared.go adds the types that inputs declare, detect.go those that columns=detect infers,
 // respelled.go decides which names share a column, fields.go splits a message into fields, values.go, numbers.go, spelling.go and nested.go read them,
-// shortcut.go reads the usual ones faster, and builder.go and vector.go build Arrow columns.
+// shredded.go and arrays.go take whole columns of a segment instead, and builder.go and vector.go build Arrow columns.
 package columns
 
 import (

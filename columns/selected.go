@@ -2,7 +2,6 @@ package columns
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -45,7 +44,6 @@ func (s *Selector) newSelected(choice Choice) *selected {
 		c.Type = known
 	}
 	c.mayCut = choice.Type == None && c.Type != Nested
-	c.shortcut = noShortcut
 	switch {
 	case c.Form != Converted:
 		c.Type, c.to = String, newVector(arrow.BinaryTypes.String)
@@ -56,7 +54,7 @@ func (s *Selector) newSelected(choice Choice) *selected {
 	default:
 		c.to = newVector(c.Type.arrowType(hint))
 		c.add = leafAdder(c.Type, hint, c.to, &s.splitter)
-		c.shortcut = shortcutOf(Column{Type: c.Type, IsGiven: true}, hint, &s.splitter)
+		c.gatherers = gatherersOf(Column{Type: c.Type, IsGiven: true}, hint)
 		c.takesBytes = c.Type == Binary && hint != declared.Base64
 	}
 	return c
@@ -121,7 +119,10 @@ func (s *Selector) addLeaves(e *segments.Excerpt, rows []int) error {
 				left = left[1:]
 				continue
 			}
-			copied := c.copyRun(c.sources[i], left)
+			copied := 0
+			if g := c.of(c.sources[i].Type); g != nil && !c.sources[i].isBase64 {
+				copied = g(c.to, c.sources[i].Array, left)
+			}
 			left = left[max(copied, 1):]
 			if copied > 0 {
 				continue
@@ -147,59 +148,4 @@ func (s *splitter) leafJSON(from *shred.Array, row int, room *[]byte) (json []by
 		ok = err == nil && n == len(*room)
 	}
 	return *room, ok
-}
-
-// copyRun adds leaves until one is null, or is not plainly of the column's type. It returns how many it has added.
-func (c *selected) copyRun(from leafSource, rows []int) int {
-	var add copier
-	switch {
-	case c.Form != Converted || from.isBase64:
-		return 0
-	case c.Type == String && from.Kind == shred.Text:
-		add = copyText
-	case c.Type == Long && from.Kind == shred.Number && !from.IsDecimal():
-		return copyLongs(c.to, from.Array, rows)
-	case c.Type == Double && from.IsDecimal():
-		return copyDoubles(c.to, from.Array, rows)
-	case c.Type == Double && from.Kind == shred.Number:
-		add = copyDouble
-	default:
-		return 0
-	}
-	for n, row := range rows {
-		if !from.IsValid(row) || !add(c.to, from.Array, row) {
-			return n
-		}
-	}
-	return len(rows)
-}
-
-// copyLongs is copyRun for integers.
-func copyLongs(to *vector, from *shred.Array, rows []int) int {
-	numbers := slices.Grow(to.numbers, len(rows))
-	for _, row := range rows {
-		if !from.IsValid(row) {
-			break
-		}
-		numbers = append(numbers, from.Integer(row))
-	}
-	return to.extendTo(numbers)
-}
-
-// copyDoubles is copyRun for decimals of at most exactDigits digits. Both operands of the division are exact, so the quotient is the nearest double.
-func copyDoubles(to *vector, from *shred.Array, rows []int) int {
-	words, divisor := arrow.GetData[int64](from.Data), float64(powersOfTen[from.Scale])
-	numbers := slices.Grow(to.numbers, len(rows))
-	for _, row := range rows {
-		low, high := words[2*row], words[2*row+1]
-		if !from.IsValid(row) || high != low>>63 || !hasExactDigits(low) {
-			break
-		}
-		numbers = append(numbers, int64(math.Float64bits(float64(low)/divisor)))
-	}
-	return to.extendTo(numbers)
-}
-
-func hasExactDigits(n int64) bool {
-	return -powersOfTen[exactDigits] < n && n < powersOfTen[exactDigits]
 }

@@ -31,6 +31,7 @@ type Selector struct {
 	built   map[string]int // the chosen ones of its columns
 
 	splitter
+	rows  []segments.Row
 	field field
 	json  []byte
 }
@@ -189,15 +190,18 @@ func (s *Selector) Batch(e *segments.Excerpt, rows []int) (arrow.RecordBatch, er
 
 func (s *Selector) build(e *segments.Excerpt, rows []int) error {
 	hasRest, hasKey, hasEvent, hasPublish := s.builds(restColumn), s.builds(keyColumn), s.builds(eventColumn), s.builds(publishColumn)
+	if hasRest {
+		for some := range slices.Chunk(rows, segments.RunRows) {
+			s.rows = e.Headers.AppendRows(s.rows[:0], some)
+			if err := s.builder.AddRows(s.rows); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	var r segments.Row
 	for _, row := range rows {
 		e.Headers.Row(row, &r)
-		if hasRest {
-			if err := s.builder.AddRow(&r); err != nil {
-				return err
-			}
-			continue
-		}
 		// What is not chosen must not be found unfit.
 		r.Value, r.EventTime.Valid = nil, r.EventTime.Valid && hasEvent
 		if !hasKey {
@@ -307,9 +311,6 @@ func (s *Selector) addScalar(value []byte, row int) error {
 
 // addJSON adds a member that is not null, and reports whether it fits.
 func (s *Selector) addJSON(c *selected, json []byte, isBase64 bool) bool {
-	if !isBase64 && c.shortcut(c.to, json) {
-		return true
-	}
 	s.set(&s.field, nil, json)
 	s.field.isBase64 = isBase64
 	return c.addField(&s.field)

@@ -7,120 +7,175 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// A segment with layout=columns has the members of its values in typed columns. AddRow takes them from there, so nothing is
-// written as JSON and parsed again. It decides nothing: a leaf that is not plainly of its column's type goes the way of Add as JSON,
-// and so do a nested object and a whole row that has a member without a column. A property test shows that both add the same.
+// A segment with layout=columns has the members of its values in typed columns. AddRows takes them from there, in two passes over
+// a run of rows:
+//
+//  1. Each column of the table that has one plain column in the segment is gathered as a whole. If a leaf does not fit, the
+//     run ends before its row, and that row is added as JSON.
+//  2. Row by row follow the key, the metadata, and as JSON the other members: objects, lists, and those with leaves of several kinds.
+//
+// A row that has a member without a column is added as JSON, too. A property test shows that all this adds the same as Add.
 
 // shreddedRows is what a Builder knows of the batch of a segment from which its last row came.
 type shreddedRows struct {
-	shapes    *shred.Shapes
-	pieces    shred.Pieces
-	moves     []move // by the numbers of the pieces
-	shape     int    // the id of the last one that was looked at, and
-	isMovable bool   // whether each of its members has a column
-	json      []byte
+	shapes *shred.Shapes
+	pieces shred.Pieces
+	moves  []move // by the numbers of the pieces
+
+	gathered       []gathered
+	others         []*vector // of the columns that are not gathered
+	hasMoves       bool      // some piece is left for the second pass
+	allHaveColumns bool
+
+	shape     int  // the id of the last one that was looked at, and
+	isMovable bool // whether each of its members has a column
+
+	runRows int // at most; it shrinks where leaves often do not fit, since the work behind them is lost
+	indexes []int
+	json    []byte
 }
 
 // move says how the leaves of a piece get into their column.
 type move struct {
-	shred.Piece
-	column int // -1: rows with this piece are rebuilt
-	copy   copier
-
-	isBase64 bool // its name is that of the column with a suffix, which addField has to see
+	*shred.Piece
+	column     int  // noColumn: rows with this piece are rebuilt
+	isBase64   bool // its name is that of the column with a suffix, which addField has to see
+	isGathered bool // or it is always null
 }
 
-// A copier adds a leaf to a vector, or reports false if its JSON has to decide.
-type copier func(to *vector, from *shred.Array, row int) bool
+const noColumn = -1
+
+// gathered is a column of the first pass.
+type gathered struct {
+	*target
+	*move
+}
 
 // AddRow is Add for a row of a segment. Its error is a segments.CorruptError, after which the builder is of no use.
-func (b *Builder) AddRow(r *segments.Row) error {
-	if r.Shapes == nil {
-		b.Add(&r.Message)
-		return nil
-	}
-	pieces, isMovable := b.shapeOf(r)
-	if !isMovable {
-		m, err := r.Rebuilt(&b.shredded.json)
-		if err == nil {
-			b.Add(&m)
-		}
-		return err
-	}
-	b.beginRow(&r.Message, r.Bytes())
-	b.room, b.hasEscapes, b.scanner.IsIrregular = b.room[:0], true, false
-	b.scanner.MaxMembers = math.MaxInt32 // as in split
+func (b *Builder) AddRow(r *segments.Row) error { return b.AddRows([]segments.Row{*r}) }
+
+// AddRows is AddRow for many rows, and much faster for those that follow each other in a segment.
+func (b *Builder) AddRows(rows []segments.Row) error {
+	const mostRunRows = 1024
 	s := &b.shredded
-	for m := &s.moves[pieces[0]]; !m.IsEnd; m = &s.moves[pieces[0]] {
-		count, ok := 1, true
-		switch {
-		case m.OpensObject():
-			s.json, count, ok = s.pieces.AppendObject(s.json[:0], pieces, r.Index, r.Shapes.Bytes)
-			ok = ok && b.addJSON(m)
-		case m.Column != nil && m.Column.IsValid(r.Index):
-			ok = b.addLeaf(m, r.Index)
+	for len(rows) > 0 {
+		run := b.runOf(rows)
+		added, err := b.addRun(run)
+		if err != nil {
+			return err
 		}
-		if !ok {
-			return r.Corrupt()
+		rows = rows[added:]
+		if added > 0 && added == len(run) {
+			s.runRows = min(max(s.runRows, 2*added), mostRunRows)
+			continue
 		}
-		pieces = pieces[count:]
+		if len(run) > 0 {
+			s.runRows = added + 1
+		}
+		m, err := rows[0].Rebuilt(&s.json)
+		if err != nil {
+			return err
+		}
+		b.Add(&m)
+		rows = rows[1:]
 	}
-	b.endRow(&r.Message)
 	return nil
 }
 
-// shapeOf returns the pieces of a row, and whether they can be moved one by one.
-func (b *Builder) shapeOf(r *segments.Row) (pieces []uint32, isMovable bool) {
+// runOf returns the first rows, as long as they are of one batch and all their members have columns. It sets their indexes.
+func (b *Builder) runOf(rows []segments.Row) []segments.Row {
 	s := &b.shredded
-	if s.shapes != r.Shapes {
-		s.shapes, s.moves, s.shape = r.Shapes, s.moves[:0], -1
-		s.pieces = r.Shapes.Pieces()
-		for _, p := range s.pieces {
-			s.moves = append(s.moves, b.moveOf(p))
-		}
+	s.indexes = s.indexes[:0]
+	if rows[0].Shapes == nil {
+		return nil
 	}
-	id, pieces := r.Shapes.Shape(r.Index)
-	if id != s.shape {
-		s.shape, s.isMovable = id, true
-		for i := 0; s.isMovable && !s.moves[pieces[i]].IsEnd; {
-			s.isMovable = s.moves[pieces[i]].column >= 0
-			count, _ := s.pieces.Member(pieces[i:])
-			i += count
-		}
+	if s.shapes != rows[0].Shapes {
+		b.planBatch(rows[0].Shapes)
 	}
-	return pieces, s.isMovable
+	for i := range min(len(rows), max(s.runRows, 1)) {
+		r := &rows[i]
+		if r.Shapes != s.shapes || !s.allHaveColumns && !s.hasColumns(r.Index) {
+			break
+		}
+		s.indexes = append(s.indexes, r.Index)
+	}
+	return rows[:len(s.indexes)]
 }
 
-func (b *Builder) moveOf(p shred.Piece) move {
-	m := move{Piece: p, column: -1, copy: func(*vector, *shred.Array, int) bool { return false }}
+// hasColumns reports whether each member of a row has a column.
+func (s *shreddedRows) hasColumns(row int) bool {
+	id, pieces := s.shapes.Shape(row)
+	if id == s.shape {
+		return s.isMovable
+	}
+	s.shape, s.isMovable = id, true
+	for i := 0; s.isMovable && !s.moves[pieces[i]].IsEnd; {
+		s.isMovable = s.moves[pieces[i]].column != noColumn
+		count, _ := s.pieces.Member(pieces[i:])
+		i += count
+	}
+	return s.isMovable
+}
+
+// planBatch decides in which pass each column gets the leaves of a batch.
+func (b *Builder) planBatch(shapes *shred.Shapes) {
+	s := &b.shredded
+	s.shapes, s.shape, s.pieces = shapes, -1, shapes.Pieces()
+	s.moves, s.gathered, s.others = make([]move, len(s.pieces)), s.gathered[:0], s.others[:0]
+	s.allHaveColumns, s.hasMoves = true, false
+
+	sources, isMixed := make([]*move, len(b.targets)), make([]bool, len(b.targets))
+	beginsMember := shapes.MemberPieces(s.pieces)
+	for i := range s.pieces {
+		m := &s.moves[i]
+		*m = move{Piece: &s.pieces[i], column: noColumn}
+		if !beginsMember[i] {
+			continue
+		}
+		b.findColumn(m)
+		switch {
+		case m.column == noColumn:
+			s.allHaveColumns = false
+		case m.isGathered:
+		case m.OpensObject(), m.isBase64, b.targets[m.column].of(m.Column.Type) == nil:
+			isMixed[m.column] = true
+		case sources[m.column] != nil && sources[m.column].Column != m.Column:
+			isMixed[m.column] = true
+		default:
+			sources[m.column] = m
+		}
+	}
+	for column, source := range sources {
+		if source != nil && !isMixed[column] {
+			s.gathered = append(s.gathered, gathered{&b.targets[column], source})
+		} else {
+			s.others = append(s.others, b.targets[column].to)
+		}
+		s.hasMoves = s.hasMoves || isMixed[column]
+	}
+	for i := range s.moves {
+		if m := &s.moves[i]; m.column != noColumn && !m.isGathered {
+			m.isGathered = !isMixed[m.column]
+		}
+	}
+}
+
+// findColumn sets the column of a piece that begins a member.
+func (b *Builder) findColumn(m *move) {
 	switch {
-	case p.Name == nil, isReserved(string(p.Name)):
-	case b.schema.isMerged && b.schema.exact(p.Name) < 0 && b.schema.respelled(p.Name) >= 0: // even a null can hide another spelling
-	case p.Column == nil && !p.OpensObject():
-		m.column = 0 // a null adds nothing
+	case m.Name == nil, isReserved(string(m.Name)):
+	case b.schema.isMerged && b.schema.exact(m.Name) < 0 && b.schema.respelled(m.Name) >= 0: // even a null can hide another spelling
+	case m.Column == nil && !m.OpensObject():
+		m.column, m.isGathered = 0, true // a null adds nothing
 	default:
-		m.column, m.isBase64 = b.plainColumnOf(p.Name)
+		m.column, m.isBase64 = b.plainColumnOf(m.Name)
+		if m.column != noColumn && b.schema.columns[m.column].Name == keyColumn {
+			m.column = noColumn
+		}
 	}
-	if m.column < 0 || p.Column == nil {
-		return m
-	}
-	switch c, from := b.schema.columns[m.column], p.Column.Type; {
-	case c.Name == keyColumn:
-		m.column = -1
-	case m.isBase64:
-	case c.Type == String && from.Kind == shred.Text:
-		m.copy = copyText
-	case c.Type == Long && from.Kind == shred.Number && !from.IsDecimal():
-		m.copy = copyLong
-	case c.Type == Int53 && from.Kind == shred.Number && !from.IsDecimal():
-		m.copy = copyInt53
-	case c.Type == Double && from.Kind == shred.Number:
-		m.copy = copyDouble
-	}
-	return m
 }
 
-// plainColumnOf returns the column of a member, or -1 if it has none or if that depends on the other members of its row.
+// plainColumnOf returns the column of a member, or noColumn if it has none or if that depends on the other members of its row.
 func (b *Builder) plainColumnOf(name []byte) (column int, isBase64 bool) {
 	if i := b.schema.exact(name); i >= 0 {
 		return i, false
@@ -129,20 +184,71 @@ func (b *Builder) plainColumnOf(name []byte) (column int, isBase64 bool) {
 	if i := b.schema.columnOf(&f); f.isBase64 {
 		return i, true
 	}
-	return -1, false
+	return noColumn, false
 }
 
-// addLeaf does what addMembers does for one member. It reports false if the column of the segment is damaged.
-func (b *Builder) addLeaf(m *move, row int) (ok bool) {
-	t := &b.targets[m.column]
-	if t.to.len == b.rows && m.copy(t.to, m.Column, row) {
-		return true
+// addRun adds the rows of runOf, and returns how many of them it could add.
+func (b *Builder) addRun(run []segments.Row) (int, error) {
+	if len(run) == 0 {
+		return 0, nil
 	}
 	s := &b.shredded
-	if s.json, ok = m.AppendLeaf(s.json[:0], row); !ok {
+	rows := s.indexes
+	for _, g := range s.gathered {
+		added := gather(g.to, g.Column, rows, g.of(g.Column.Type), func(row int) bool { return b.addLeaf(g, row) })
+		rows = rows[:added]
+	}
+	if len(rows) < len(run) {
+		for _, g := range s.gathered {
+			g.to.truncate(b.rows + len(rows))
+		}
+	}
+
+	for i := range rows {
+		r := &run[i]
+		b.beginRow(&r.Message, r.Bytes())
+		if s.hasMoves && !b.moveMembers(r) {
+			return 0, r.Corrupt()
+		}
+		b.endRow(&r.Message, s.others)
+	}
+	return len(rows), nil
+}
+
+// addLeaf gives a leaf of the first pass to its adder. It reports false, and adds at most that leaf, if the rest of the row or
+// the spelling of the leaf could matter.
+func (b *Builder) addLeaf(g gathered, row int) bool {
+	json, ok := b.leafJSON(g.Column, row, &b.shredded.json)
+	if !ok || g.Column.IsDecimal() && isWholeNumber(json) { // it may have been written as 3.0
 		return false
 	}
-	return b.addJSON(m)
+	b.set(&b.field, g.Name, json)
+	return g.add(&b.field) && !b.field.isCut
+}
+
+// moveMembers does what addMembers does for the members of the second pass. It reports false if a column of the segment is damaged.
+func (b *Builder) moveMembers(r *segments.Row) bool {
+	b.room, b.hasEscapes = b.room[:0], true
+	b.scanner.MaxMembers = math.MaxInt32 // as in split
+	s := &b.shredded
+	_, pieces := r.Shapes.Shape(r.Index)
+	for m := &s.moves[pieces[0]]; !m.IsEnd; m = &s.moves[pieces[0]] {
+		count, ok := 1, true
+		switch {
+		case m.isGathered:
+		case m.OpensObject():
+			s.json, count, ok = s.pieces.AppendObject(s.json[:0], pieces, r.Index, r.Shapes.Bytes)
+			ok = ok && b.addJSON(m)
+		case m.Column.IsValid(r.Index):
+			s.json, ok = m.AppendLeaf(s.json[:0], r.Index)
+			ok = ok && b.addJSON(m)
+		}
+		if !ok {
+			return false
+		}
+		pieces = pieces[count:]
+	}
+	return true
 }
 
 // addJSON adds the member of a move, whose value is in b.shredded.json. It reports false if that is damaged.
@@ -158,30 +264,5 @@ func (b *Builder) addJSON(m *move) bool {
 		exact = -1
 	}
 	b.addMember(exact, m.Name, s.json)
-	return true
-}
-
-func copyText(to *vector, from *shred.Array, row int) bool {
-	to.addBytes(from.Text(row))
-	return true
-}
-
-func copyLong(to *vector, from *shred.Array, row int) bool {
-	to.addNumber(from.Integer(row))
-	return true
-}
-
-func copyInt53(to *vector, from *shred.Array, row int) bool {
-	return isInt53(from.Integer(row)) && copyLong(to, from, row)
-}
-
-// copyDouble takes the numbers that addDouble divides: both operands are exact, so the quotient is the nearest double.
-func copyDouble(to *vector, from *shred.Array, row int) bool {
-	const maxScale, limit = 11, 1e12 // so a sign, a point and a leading zero leave at most exactDigits characters
-	n, ok := from.Scaled(row)
-	if !ok || from.Scale > maxScale || n <= -limit || n >= limit {
-		return false
-	}
-	to.addFloat(float64(n) / float64(powersOfTen[from.Scale]))
 	return true
 }

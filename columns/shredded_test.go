@@ -1,7 +1,10 @@
 package columns
 
 import (
+	"context"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -25,6 +28,21 @@ func TestShreddedRowsAddTheSameAsTheirJSON(t *testing.T) {
 		}
 		w.Schema = w.Schema.WithDetection(rapid.Bool().Draw(t, "detects"))
 		next := values.Next
+		if rapid.Bool().Draw(t, "is regular") { // so that whole columns are gathered, and a few leaves do not fit
+			leaves := [][]string{{"1", "-70000", "null"}, {"1.5", "2", "0.250"}, {`"a"`, `"é\n"`, "null", `""`}, {`"2026-01-02 03:04:05"`}, {"true", "false"}}
+			odd := []string{"3.0", "9007199254740993", "0.1234567890123456789", `"2026-01-02 03:04:05.000000001"`, `"x"`, "[1]", `{"a":1}`}
+			r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "leaves"), 0))
+			next = func() []byte {
+				var row []any
+				for _, usual := range leaves {
+					if r.IntN(100) == 0 {
+						usual = odd
+					}
+					row = append(row, usual[r.IntN(len(usual))])
+				}
+				return fmt.Appendf(nil, `{"a":%s,"n":%s,"id":%s,"when":%s,"b":%s}`, row...)
+			}
+		}
 		if rapid.Bool().Draw(t, "declares bytes") {
 			w.Schema = w.Schema.WithDeclared(declared.Type{Kind: declared.Struct, Fields: []declared.Field{{Name: "x", Type: declared.Type{Kind: declared.Binary}}}})
 			withBytes := rapid.SampledFrom([]string{
@@ -38,49 +56,71 @@ func TestShreddedRowsAddTheSameAsTheirJSON(t *testing.T) {
 				return values.Next()
 			}
 		}
-		writer := segments.NewWriter(segments.WriterSettings{Layout: segments.LayoutColumns, BatchBytes: 4000}, segments.Hasher{})
 		messages, sample := make([]segments.Message, 150), rapid.SampledFrom([]int{1, 10, 150}).Draw(t, "rows that the schema has seen")
 		for i := range messages {
 			messages[i] = segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Key: fmt.Append(nil, i), Value: next()}
-			if err := writer.Append(&messages[i]); err != nil {
-				t.Fatal(err)
-			}
 			if i < sample {
 				w.Add(&messages[i])
 			}
 		}
-		sealed, err := writer.Seal(segments.Range{After: segments.None, Through: segments.At(1, 0)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		file, err := segments.Open(t.Context(), "segment", sealed.Data.Source(), sealed.Index.Source(), sealed.Info)
-		if err != nil {
-			t.Fatal(err)
-		}
 		direct, parsed := NewBuilder(w.Schema), NewBuilder(w.Schema)
-		for rows, err := range file.ScanAll(t.Context(), segments.Typed) {
-			for i := 0; err == nil && i < rows.Len(); i++ {
-				var row segments.Row
-				rows.Row(i, &row)
-				err = direct.AddRow(&row)
-				parsed.Add(&messages[int(rows.First())+i])
+		var rows []segments.Row
+		step := rapid.SampledFrom([]int{1, 1, 3}).Draw(t, "rows of which one is picked")
+		for i, row := range storedRows(t, messages, 4000) {
+			if i%step == 0 {
+				rows = append(rows, row)
+				parsed.Add(&messages[i])
 			}
-			if err != nil {
+		}
+		for some := range slices.Chunk(rows, rapid.SampledFrom([]int{1, 7, 150}).Draw(t, "rows of a call")) {
+			if err := direct.AddRows(some); err != nil {
 				t.Fatal(err)
 			}
 		}
-		got, want := direct.Batch(), parsed.Batch()
-		for i := range want.Columns() {
-			if !array.ApproxEqual(got.Column(i), want.Column(i), array.WithAbsTolerance(0), array.WithNaNsEqual(true)) {
-				t.Fatalf("column %s: got %v, want %v", want.ColumnName(i), got.Column(i), want.Column(i))
-			}
-		}
-		facts := func(b *Builder) string {
-			needed, isWider := b.Needed()
-			return fmt.Sprint(needed.Encode(), isWider, b.Unfit(), b.UnfitField(), b.Unparsed())
-		}
-		if facts(direct) != facts(parsed) {
-			t.Fatalf("got %s, want %s", facts(direct), facts(parsed))
-		}
+		checkEqualBuilders(t, direct, parsed)
 	})
+}
+
+// storedRows returns messages as they are read from a segment with layout=columns.
+func storedRows(t rapid.TB, messages []segments.Message, batchBytes int64) (all []segments.Row) {
+	writer := segments.NewWriter(segments.WriterSettings{Layout: segments.LayoutColumns, BatchBytes: batchBytes}, segments.Hasher{})
+	for i := range messages {
+		if err := writer.Append(&messages[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sealed, err := writer.Seal(segments.Range{After: segments.None, Through: segments.At(1, 0)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := segments.Open(context.Background(), "segment", sealed.Data.Source(), sealed.Index.Source(), sealed.Info)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rows, err := range file.ScanAll(context.Background(), segments.Typed) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range rows.Len() {
+			all = append(all, segments.Row{})
+			rows.Row(i, &all[len(all)-1])
+		}
+	}
+	return all
+}
+
+func checkEqualBuilders(t rapid.TB, direct, parsed *Builder) {
+	got, want := direct.Batch(), parsed.Batch()
+	for i := range want.Columns() {
+		if !array.ApproxEqual(got.Column(i), want.Column(i), array.WithAbsTolerance(0), array.WithNaNsEqual(true)) {
+			t.Fatalf("column %s of %s: got %v, want %v", want.ColumnName(i), direct.schema.Encode(), got.Column(i), want.Column(i))
+		}
+	}
+	facts := func(b *Builder) string {
+		needed, isWider := b.Needed()
+		return fmt.Sprint(needed.Encode(), isWider, b.Unfit(), b.UnfitField(), b.Unparsed())
+	}
+	if facts(direct) != facts(parsed) {
+		t.Fatalf("got %s, want %s", facts(direct), facts(parsed))
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -43,7 +44,7 @@ func leafAdder(t Type, hint declared.Kind, to *vector, s *splitter) adder {
 	var v value
 	return func(f *field) bool {
 		v.isNull = false
-		if !read(f, &v) && !readCut(hint, f, &v) {
+		if !read(f, &v) && !readCut(t, hint, f, &v) {
 			return false
 		}
 		to.add(&v)
@@ -53,9 +54,11 @@ func leafAdder(t Type, hint declared.Kind, to *vector, s *splitter) adder {
 
 // readCut reads the nearest value for a declared date or time that tables cannot have: one with nanoseconds, or an
 // infinite one. A null would be further from the truth. The field goes into _rest, too.
-func readCut(hint declared.Kind, f *field, v *value) bool {
-	isTimestamp := declared.IsTimestamp(hint)
-	if !isTimestamp && hint != declared.Date {
+func readCut(t Type, hint declared.Kind, f *field, v *value) bool {
+	column := t.arrowType(hint).ID() // a given type need not be the declared one
+	isTimestamp := declared.IsTimestamp(hint) && column == arrow.TIMESTAMP
+	isDate := hint == declared.Date && column == arrow.DATE32
+	if !isTimestamp && !isDate {
 		return false
 	}
 	at, ok := infiniteTimes[string(f.bytes)]
@@ -163,7 +166,10 @@ func readerOf(t Type, hint declared.Kind, room *[]byte) reader {
 
 func readWhole(t Type, f *field, v *value) bool {
 	if t.holds(f.typ) {
-		v.n, _ = strconv.ParseInt(string(f.json), 10, 64)
+		var isShort bool
+		if v.n, _, isShort = shortNumber(f.json); !isShort {
+			v.n, _ = strconv.ParseInt(string(f.json), 10, 64)
+		}
 		return true
 	}
 	if t != Long || !f.isNumber() {

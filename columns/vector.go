@@ -44,6 +44,9 @@ func (v *vector) addNumber(n int64) {
 	v.len++
 }
 
+// room returns v.numbers with the capacity for so many more.
+func (v *vector) room(n int) []int64 { return grow.Room(v.numbers, n) }
+
 // extendTo takes the result of appending to v.numbers, one number for each row, and returns how many rows were added.
 func (v *vector) extendTo(numbers []int64) int {
 	added := len(numbers) - len(v.numbers)
@@ -63,6 +66,46 @@ func (v *vector) addBytes(b []byte) {
 	v.starts = append(grow.Room(v.starts, 1), int32(len(v.bytes)))
 	v.bytes = append(grow.Room(v.bytes, len(b)), b...)
 	v.len++
+}
+
+// addTexts adds some texts of an array with the buffers of Arrow.
+func (v *vector) addTexts(offsets []int32, data []byte, picked []int) {
+	const wordBytes = 32 // a short text is copied with so many, which needs no call
+	v.starts = grow.Room(v.starts, len(picked))
+	starts := v.starts[len(v.starts):][:len(picked)]
+	size := len(v.bytes)
+	room, data := v.bytes[:cap(v.bytes)], data[:cap(data)]
+	for i, row := range picked {
+		from, n := int(offsets[row]), int(offsets[row+1]-offsets[row])
+		if n <= wordBytes && size+wordBytes <= len(room) && from+wordBytes <= len(data) {
+			to, text := (*[wordBytes]byte)(room[size:]), (*[wordBytes]byte)(data[from:])
+			*(*[16]byte)(to[:]) = [16]byte(text[:])
+			*(*[16]byte)(to[16:]) = [16]byte(text[16:])
+		} else {
+			room = append(grow.Room(room[:size], n+wordBytes), data[from:from+n]...)
+			room = room[:cap(room)]
+		}
+		starts[i] = int32(size)
+		size += n
+	}
+	v.starts, v.bytes = v.starts[:len(v.starts)+len(picked)], room[:size]
+	v.len += len(picked)
+}
+
+// truncate removes the values from a row on, of a vector that is not nested.
+func (v *vector) truncate(length int) {
+	if length >= v.len {
+		return
+	}
+	if len(v.starts) > 0 {
+		v.bytes, v.starts = v.bytes[:v.starts[length]], v.starts[:length]
+	}
+	v.numbers = v.numbers[:len(v.numbers)/v.len*length]
+	if length/8 < len(v.nulls) {
+		v.nulls[length/8] &= 1<<(length%8) - 1
+		v.nulls = v.nulls[:(length+7)/8]
+	}
+	v.len = length
 }
 
 var null = value{isNull: true}

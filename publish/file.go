@@ -112,27 +112,38 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 	var wider *columns.Widener
 	n := live.Iterator()
 	var room []byte
-	for m, err := range from.GatherTyped(ctx, live) {
+	for rows, err := range from.GatherRuns(ctx, live) {
 		if err != nil {
 			return nil, err
 		}
-		row := n.Next()
-		if !r.hasRow(&m.Message) {
-			missing.Add(row)
-			continue
+		shown := 0
+		for i := range rows {
+			row := n.Next()
+			if !r.hasRow(&rows[i].Message) {
+				missing.Add(row)
+				continue
+			}
+			if shown < i {
+				rows[shown] = rows[i]
+			}
+			shown++
 		}
+		rows = rows[:shown]
+
 		if wider != nil {
-			whole, err := m.Rebuilt(&room)
-			if err != nil {
-				return nil, err
-			}
-			wider.Add(&whole)
-			if sample--; sample == 0 {
-				break
+			for i := range rows {
+				whole, err := rows[i].Rebuilt(&room)
+				if err != nil {
+					return nil, err
+				}
+				wider.Add(&whole)
+				if sample--; sample == 0 {
+					return &wider.Schema, nil
+				}
 			}
 			continue
 		}
-		if err := b.AddRow(m); err != nil {
+		if err := b.AddRows(rows); err != nil {
 			return nil, err
 		}
 		if s, isWider := b.Needed(); isWider {

@@ -59,8 +59,8 @@ func (r *Reader) Rows(ctx context.Context, s columns.Schema) iter.Seq2[arrow.Rec
 			if l.builder == nil {
 				l.builder = columns.NewBuilder(s)
 			}
-			for i := 0; i < len(l.messages) && l.err == nil; i++ {
-				l.err = l.builder.AddRow(&l.messages[i])
+			if l.err == nil {
+				l.err = l.builder.AddRows(l.messages)
 			}
 			if l.err == nil {
 				l.batch = l.builder.Batch()

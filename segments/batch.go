@@ -40,7 +40,7 @@ func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Messag
 		return b
 	}
 	column := &c.arrays[columnKey]
-	column.valid = repeated(append(column.valid, 0xFF), (c.rows+7)/8)
+	column.valid = repeatInPlace(append(column.valid, 0xFF), (c.rows+7)/8)
 	column.offsets = append(column.offsets, arrow.GetBytes(keys.Offsets)...)
 	column.data, column.set = append(column.data, keys.Data...), c.rows
 	b.bytes += int64(len(keys.Data))

@@ -76,7 +76,7 @@ func (c *columns) setPlaces(first Position, published Millis) {
 	a[columnBatchSize].add32(1)
 	a[columnPublish].add64(int64(published))
 	for _, column := range [...]int{columnLedger, columnBatchIndex, columnBatchSize, columnPublish} {
-		a[column].data = repeated(a[column].data, c.rows)
+		a[column].data = repeatInPlace(a[column].data, c.rows)
 	}
 	entries := slices.Grow(a[columnEntry].data, 8*c.rows)[:8*c.rows]
 	for i := range c.rows {
@@ -85,8 +85,8 @@ func (c *columns) setPlaces(first Position, published Millis) {
 	a[columnEntry].data = entries
 }
 
-// repeated is bytes.Repeat in the memory of b.
-func repeated(b []byte, count int) []byte {
+// repeatInPlace is bytes.Repeat in the memory of b.
+func repeatInPlace(b []byte, count int) []byte {
 	size := len(b)
 	b = slices.Grow(b, size*(count-1))[:size*count]
 	for size < len(b) {

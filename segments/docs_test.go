@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // formatPage is docs/internals/format-segments.md.

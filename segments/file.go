@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -150,11 +151,11 @@ func (f *File) ScanAll(ctx context.Context, cols Columns) iter.Seq2[*Rows, error
 // 8 MiB, or one block if that is larger. While one is looked at, up to eight
 // others of together no more than 8 MiB are under way; none is when Scan ends.
 func (f *File) Scan(ctx context.Context, blocks []int, cols Columns) iter.Seq2[*Rows, error] {
-	return f.scan(ctx, blocks, cols, nil)
+	return f.scan(ctx, blocks, cols, nil, nil)
 }
 
-// scan is Scan. If wanted is not nil, other rows may lack their values.
-func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roaring.Bitmap) iter.Seq2[*Rows, error] {
+// scan is Scan. If wanted is not nil, other rows may lack their values, and are not checked. memory is that of gather.
+func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roaring.Bitmap, memory *arena) iter.Seq2[*Rows, error] {
 	return func(yield func(*Rows, error) bool) {
 		if err := f.checkBlocks(blocks); err != nil {
 			yield(nil, fmt.Errorf("scan %s: %w", f.object, err))
@@ -174,7 +175,8 @@ func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roa
 				return
 			}
 			for _, b := range each[0] {
-				rows, err := f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)), wanted)
+				memory.reset()
+				rows, err := f.decode(b, cols, bytes.at(f.head.Blocks[b].byteRange(cols)), wanted, memory)
 				if err != nil {
 					yield(nil, corruptBlock(f.object, b, err))
 					return
@@ -188,23 +190,8 @@ func (f *File) scan(ctx context.Context, blocks []int, cols Columns, wanted *roa
 	}
 }
 
-// decode makes rows of the bytes of block i, and checks them all.
-func (f *File) decode(i int, cols Columns, b []byte, wanted *roaring.Bitmap) (*Rows, error) {
-	rows, err := f.columns(i, cols, b, wanted, newBytes)
-	if err == nil {
-		err = rows.check()
-	}
-	if err != nil {
-		return nil, err
-	}
-	return rows, nil
-}
-
-func newBytes(n int64) []byte { return make([]byte, n) }
-
-// columns makes rows of the bytes of block i, which it leaves as they are. The
-// rules of rows are left to check. wanted is that of scan.
-func (f *File) columns(i int, cols Columns, b []byte, wanted *roaring.Bitmap, allocate func(int64) []byte) (*Rows, error) {
+// decode makes rows of the bytes of block i, which it leaves as they are, and checks them. wanted and memory are those of scan.
+func (f *File) decode(i int, cols Columns, b []byte, wanted *roaring.Bitmap, memory *arena) (*Rows, error) {
 	block := &f.head.Blocks[i]
 	want, decoded := block.CRC, block.Decoded
 	if cols == Headers {
@@ -217,12 +204,12 @@ func (f *File) columns(i int, cols Columns, b []byte, wanted *roaring.Bitmap, al
 	if err != nil {
 		return nil, err
 	}
-	d := decoding{cols: cols, maxBytes: decoded, allocate: allocate}
+	d := decoding{cols: cols, maxBytes: decoded, allocate: memory.take}
+	if wanted != nil {
+		d.wanted = within(wanted, block.FirstRow, block.Rows)
+	}
 	if front := f.head.Front; front.Bytes > 0 {
 		d.lacksNanos, d.values, d.maxValueBytes = !front.HasNanos, f.values.Load(), block.Values
-		if wanted != nil && cols == All {
-			d.wanted = within(wanted, block.FirstRow, block.Rows)
-		}
 	}
 	rows, err := d.rows(m, b[block.Metadata:])
 	if err != nil {
@@ -231,7 +218,10 @@ func (f *File) columns(i int, cols Columns, b []byte, wanted *roaring.Bitmap, al
 	if rows.Len() != int(block.Rows) || rows.Position(0) != block.First || rows.Position(rows.Len()-1) != block.Last {
 		return nil, fmt.Errorf("it has %d rows, want %d from %s to %s", rows.Len(), block.Rows, block.First, block.Last)
 	}
-	rows.first, rows.object = block.FirstRow, f.object
+	rows.first, rows.object, rows.picked = block.FirstRow, f.object, d.wanted
+	if err := rows.check(); err != nil {
+		return nil, err
+	}
 	return rows, nil
 }
 
@@ -255,13 +245,15 @@ func (f *File) MessagesOf(ctx context.Context, digests []Digest) iter.Seq2[Messa
 // wanted row are not fetched.
 func (f *File) Gather(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
-		for row, err := range f.gather(ctx, rows, All) {
+		for block, err := range f.gather(ctx, rows, All, nil) {
 			if err != nil {
 				yield(Message{}, err)
 				return
 			}
-			if !yield(row.Message, nil) {
-				return
+			for _, i := range block.picked {
+				if !yield(block.Message(i), nil) {
+					return
+				}
 			}
 		}
 	}
@@ -269,11 +261,51 @@ func (f *File) Gather(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[Messa
 
 // GatherTyped is Gather for a caller that can use the columns of shredded values. A Row is valid until the next one.
 func (f *File) GatherTyped(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[*Row, error] {
-	return f.gather(ctx, rows, Typed)
+	return func(yield func(*Row, error) bool) {
+		var row Row
+		for block, err := range f.gather(ctx, rows, Typed, nil) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, i := range block.picked {
+				block.Row(i, &row)
+				if !yield(&row, nil) {
+					return
+				}
+			}
+		}
+	}
 }
 
-func (f *File) gather(ctx context.Context, rows *roaring.Bitmap, cols Columns) iter.Seq2[*Row, error] {
-	return func(yield func(*Row, error) bool) {
+// RunRows is how many values of Row are best kept at a time, so that they stay in the cache of the processor.
+const RunRows = 512
+
+// GatherRuns is GatherTyped for up to RunRows rows of a block at a time. The next run takes the memory of the last,
+// also that of its keys and values.
+func (f *File) GatherRuns(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[[]Row, error] {
+	return func(yield func([]Row, error) bool) {
+		memory := arenas.Get().(*arena)
+		defer memory.release()
+		var run []Row
+		for block, err := range f.gather(ctx, rows, Typed, memory) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for some := range slices.Chunk(block.picked, RunRows) {
+				run = block.AppendRows(run[:0], some)
+				if !yield(run, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// gather yields the blocks that have some of rows. If memory is not nil, each is decoded into it.
+func (f *File) gather(ctx context.Context, rows *roaring.Bitmap, cols Columns, memory *arena) iter.Seq2[*Rows, error] {
+	return func(yield func(*Rows, error) bool) {
 		if rows.IsEmpty() {
 			return
 		}
@@ -281,19 +313,7 @@ func (f *File) gather(ctx context.Context, rows *roaring.Bitmap, cols Columns) i
 			yield(nil, fmt.Errorf("gather from %s: %w", f.object, err))
 			return
 		}
-		var row Row
-		for batch, err := range f.scan(ctx, f.holding(rows), cols, rows) {
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			for _, i := range within(rows, batch.first, uint32(batch.Len())) {
-				batch.Row(i, &row)
-				if !yield(&row, nil) {
-					return
-				}
-			}
-		}
+		f.scan(ctx, f.holding(rows), cols, rows, memory)(yield)
 	}
 }
 

@@ -245,6 +245,14 @@ type loader struct {
 	left         int64 // bytes that its buffers may still decompress to
 	allocate     func(int64) []byte
 	dictionaries map[int64]*dictionary
+
+	// The first buffers that were decompressed. Those of the keys are among them, and a column of the values can share these.
+	first []decompressed
+}
+
+type decompressed struct {
+	off, size int64
+	*memory.Buffer
 }
 
 func newLoader(m message, batch table, body []byte) *loader {
@@ -267,7 +275,7 @@ func (l *loader) column(c *column) (a arrow.Array, err error) {
 	}()
 	defer recoverAs(&err)
 	a = array.MakeFromData(l.load(c, true))
-	return a, array.ValidateFull(a)
+	return a, validateArray(a)
 }
 
 // columnError is an error about one column of a batch.
@@ -362,6 +370,11 @@ func (l *loader) next(wanted bool) *memory.Buffer {
 	if length == notCompressed {
 		return memory.NewBufferBytes(b)
 	}
+	for _, d := range l.first {
+		if d.off == off && d.size == size {
+			return d.Buffer
+		}
+	}
 	// A codec makes only so much of a byte. LZ4 needs one for each 255 bytes of a
 	// match, Zstandard a block of 4 to repeat a byte 128 Ki times.
 	ratio := int64(255)
@@ -378,7 +391,11 @@ func (l *loader) next(wanted bool) *memory.Buffer {
 	if err := decompress(l.codec, to, b); err != nil {
 		panic(fmt.Errorf("decompress a buffer: %w", err))
 	}
-	return memory.NewBufferBytes(to[:length:length])
+	buffer := memory.NewBufferBytes(to[:length:length])
+	if len(l.first) < 2*(columnKey+1) {
+		l.first = append(l.first, decompressed{off, size, buffer})
+	}
+	return buffer
 }
 
 // With so much room behind its output, the decoder of Zstandard copies whole words.

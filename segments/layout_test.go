@@ -19,6 +19,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"pgregory.net/rapid"
 
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/test/jsongen"
 )
 
@@ -409,7 +410,7 @@ func TestNarrowRowsAfterWideOnesAreReadInLittleMemory(t *testing.T) {
 	const batchBytes, wide = 4 << 20, 2000
 	rows := repeated(90_000, func(int) string { return `{"n":1}` })
 	rows[0].Value = []byte(wideObject(wide, ""))
-	rows[1].Value = bytes.Repeat([]byte("x"), shreddedShare*batchBytes) // ends the first batch
+	rows[1].Value = bytes.Repeat([]byte("x"), 3*batchBytes) // ends the first batch
 	s := store(t, WriterSettings{Layout: LayoutColumns, Compression: CompressionLZ4, BatchBytes: batchBytes}, rows)
 	var got []*Rows
 	var err error

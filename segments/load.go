@@ -62,7 +62,7 @@ func (f *File) Decode(block int, stored []byte) (*Rows, error) {
 	if err := f.takeFront(fetched{0, stored}); err != nil {
 		return nil, err
 	}
-	rows, err := f.decode(block, All, stored[min(f.head.Front.Bytes, int64(len(stored))):], nil)
+	rows, err := f.decode(block, All, stored[min(f.head.Front.Bytes, int64(len(stored))):], nil, nil)
 	if err != nil {
 		return nil, corruptBlock(f.object, block, err)
 	}

@@ -92,27 +92,22 @@ func (f *File) PickCost(rows *roaring.Bitmap) int64 {
 // the next block is decompressed into the same memory, which is in the cache of the processor.
 func (p *Picks) decode(f *File, b int, stored []byte) error {
 	block, memory := f.blocks[b], &p.memory
-	picked := within(p.rows, block.FirstRow, block.Rows)
-	isCopy := len(picked) <= int(block.Rows/4) && block.Decoded > block.Bytes*3/2
+	picked := int(p.rows.CardinalityInRange(uint64(block.FirstRow), uint64(block.FirstRow)+uint64(block.Rows)))
+	isCopy := picked <= int(block.Rows/4) && block.Decoded > block.Bytes*3/2
 	if isCopy {
 		memory = &p.scratch
 		memory.reset()
 	}
-	rows, err := f.columns(b, All, stored, p.rows, memory.take)
+	rows, err := f.decode(b, All, stored, p.rows, memory)
 	if err != nil {
 		return err
 	}
-	for _, i := range picked {
-		if err := rows.checkRow(i); err != nil {
-			return err
-		}
-	}
 	if isCopy {
-		if rows, err = rows.subset(picked); err != nil {
+		if rows, err = rows.subset(rows.picked); err != nil {
 			return err
 		}
 	}
-	p.blocks = append(p.blocks, pickedBlock{rows, len(picked)})
+	p.blocks = append(p.blocks, pickedBlock{rows, picked})
 	return nil
 }
 
@@ -146,31 +141,4 @@ func within(set *roaring.Bitmap, first, count uint32) []int {
 		list = append(list, int(rows.Next()-first))
 	}
 	return list
-}
-
-// arena is memory that is allocated in parts and freed as a whole.
-// After some use it is as large as the most that was out at a time. A nil arena
-// gives out new memory each time.
-type arena struct {
-	bytes  []byte
-	used   int64 // of bytes
-	beyond int64 // given out without being of bytes
-}
-
-// take gives out n bytes, which hold anything.
-func (a *arena) take(n int64) []byte {
-	if n > int64(len(a.bytes))-a.used {
-		a.beyond += n
-		return make([]byte, n)
-	}
-	a.used += n
-	return a.bytes[a.used-n : a.used : a.used]
-}
-
-// reset takes all back.
-func (a *arena) reset() {
-	if a.beyond > 0 {
-		a.bytes = make([]byte, (a.used+a.beyond)*9/8) // the next use may be a little larger
-	}
-	a.used, a.beyond = 0, 0
 }

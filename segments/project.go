@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -37,8 +36,6 @@ func (f *File) Project(ctx context.Context, blocks []int, p Projection) iter.Seq
 	}
 }
 
-var projectionArenas = sync.Pool{New: func() any { return new(arena) }}
-
 func (f *File) project(ctx context.Context, blocks []int, p Projection, yield func(*Excerpt, error) bool) error {
 	if err := f.checkBlocks(blocks); err != nil {
 		return fmt.Errorf("scan %s: %w", f.object, err)
@@ -58,9 +55,8 @@ func (f *File) project(ctx context.Context, blocks []int, p Projection, yield fu
 	}
 	next, stop := iter.Pull2(fetchAhead(ctx, f.data, reads))
 	defer stop()
-	room := projectionArenas.Get().(*arena)
-	defer projectionArenas.Put(room)
-	allocate := func(n int64) []byte { return room.take(n + -n&7)[:n] } // numbers must be aligned
+	room := arenas.Get().(*arena)
+	defer room.release()
 	for _, plan := range plans {
 		stored := make([]fetched, len(plan.reads))
 		for i := range stored {
@@ -69,7 +65,7 @@ func (f *File) project(ctx context.Context, blocks []int, p Projection, yield fu
 			}
 		}
 		room.reset()
-		excerpt, err := projector.decode(&plan, stored, allocate)
+		excerpt, err := projector.decode(&plan, stored, room.take)
 		if err != nil {
 			return corruptBlock(f.object, plan.block, err)
 		}
@@ -237,7 +233,7 @@ func (p *projector) decode(plan *blockPlan, reads []fetched, allocate func(int64
 // seek checks the buffers of a column, and makes it the next one of the loader. body is the offset of the batch's body in its file.
 func (l *loader) seek(c storedColumn, body int64, reads []fetched) error {
 	var total int64
-	l.nodes, l.buffers = c.nodes, nil
+	l.nodes, l.buffers, l.first = c.nodes, nil, l.first[:0]
 	for place := range slices.Chunk(c.buffers, pairBytes) {
 		_, size := pair(place, 0)
 		l.buffers = appendPair(l.buffers, total, size)

@@ -45,6 +45,7 @@ type Rows struct {
 	table      []Property
 
 	shapes *shred.Shapes // only if it was read as Typed, and some values are shredded
+	picked []int         // the rows for which it was read; nil for all
 }
 
 // valueColumn is the number of the column with the values.
@@ -315,10 +316,17 @@ func pick(from arrow.Array, picked []int) arrow.Array {
 	return array.MakeFromData(array.NewData(from.DataType(), len(picked), buffers, nil, nulls, 0))
 }
 
-// check checks the rules of all rows, and their order.
+// check checks the rules and the order of the picked rows, or of all.
 func (r *Rows) check() error {
+	count := r.Len()
+	if r.picked != nil {
+		count = len(r.picked)
+	}
 	last := None
-	for i := range r.Len() {
+	for i := range count {
+		if r.picked != nil {
+			i = r.picked[i]
+		}
 		if err := r.checkRow(i); err != nil {
 			return err
 		}

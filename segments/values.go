@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -147,6 +148,16 @@ func (r *Rows) Row(i int, to *Row) {
 	if r.shapes != nil && r.shapes.Has(i) {
 		to.Shapes = r.shapes
 	}
+}
+
+// AppendRows adds the Row of each of some rows.
+func (r *Rows) AppendRows(dst []Row, rows []int) []Row {
+	had := len(dst)
+	dst = slices.Grow(dst, len(rows))[:had+len(rows)]
+	for n, i := range rows {
+		r.Row(i, &dst[had+n])
+	}
+	return dst
 }
 
 // Bytes is about Message.Bytes of the row with its value.

@@ -72,7 +72,7 @@ func (v *verifier) data(ctx context.Context) error {
 				return corruptBlock(v.object, i, fmt.Errorf("it begins at %d, want %d", e.off, end))
 			}
 			end = e.end()
-			rows, err := v.decode(i, All, bytes.at(e), nil)
+			rows, err := v.decode(i, All, bytes.at(e), nil, nil)
 			if err != nil {
 				return corruptBlock(v.object, i, err)
 			}

@@ -132,6 +132,24 @@ func (a *Array) appendLeaf(dst []byte, row int, form uint8) ([]byte, bool) {
 
 // Scaled returns the number of row i times 10^Scale, or false if that is no int64.
 func (a *Array) Scaled(i int) (int64, bool) {
-	n := a.scaledNumber(i)
-	return int64(n.lo), n == widen(int64(n.lo))
+	if !a.IsDecimal() {
+		return a.Integer(i), true
+	}
+	b := (*[decimalWidth]byte)(a.Data[decimalWidth*i:])
+	low := int64(little.Uint64(b[:]))
+	return low, int64(little.Uint64(b[8:])) == low>>63
+}
+
+// MemberPieces reports for each of the Pieces whether it begins a member of some outermost object.
+func (s *Shapes) MemberPieces(all Pieces) []bool {
+	begins := make([]bool, len(all))
+	for codes := s.codes; len(codes) > 0; {
+		count := 1
+		if !all[codes[0]].IsEnd {
+			begins[codes[0]] = true
+			count, _ = all.Member(codes)
+		}
+		codes = codes[count:]
+	}
+	return begins
 }

@@ -9,12 +9,22 @@ import (
 )
 
 // rebuilt shreds one batch, and returns its values as they come back. Those that have stayed whole are nil.
-func rebuilt(t *testing.T, s *Shredder, values []string) [][]byte {
+func rebuilt(t *testing.T, s *Schema, maxColumns int, values []string) [][]byte {
 	t.Helper()
 	all := make([][]byte, len(values))
-	batch := s.Shred(len(values), func(row int) []byte { return []byte(values[row]) }, true)
+	var text []byte
+	var spans []Span
+	for _, v := range values {
+		spans = append(spans, Span{int32(len(text)), int32(len(text) + len(v))})
+		text = append(text, v...)
+	}
+	batch := Shred(text, spans, Options{MaxColumns: maxColumns})
 	if batch == nil {
 		return all
+	}
+	batch.FindDistinct()
+	if !s.Take(batch, maxColumns, true) {
+		t.Fatal("an empty schema has no room for the batch")
 	}
 	columns := make([]*Array, len(s.Fields()))
 	for _, c := range batch.Columns {
@@ -23,7 +33,7 @@ func rebuilt(t *testing.T, s *Shredder, values []string) [][]byte {
 			columns[c.Field.Number].Dictionary = c.Field.Dictionary()
 		}
 	}
-	shapes, err := ParseShapes(batch.Shapes, len(values), columns)
+	shapes, err := ParseShapes(batch.StoredShapes(), len(values), columns)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +77,7 @@ func TestValuesComeBackByteForByte(t *testing.T) {
 		for i := range values {
 			values[i] = randomObject(r, 2)
 		}
-		for row, got := range rebuilt(t, New(1000), values) {
+		for row, got := range rebuilt(t, new(Schema), 1000, values) {
 			if got != nil && string(got) != values[row] {
 				t.Fatalf("seed %d: got %s, want %s", seed, got, values[row])
 			}
@@ -84,8 +94,8 @@ func TestValuesComeBackByteForByte(t *testing.T) {
 func TestWhatIsNoPlainObjectStaysWhole(t *testing.T) {
 	values := slices.Repeat([]string{`{"a":1,"b":{"c":"x"}}`}, 50)
 	others := []string{`[1]`, `text`, `{"a":1`, `{"a":1,"a":2}`}
-	s := New(10)
-	for row, got := range rebuilt(t, s, append(others, values...)) {
+	s := new(Schema)
+	for row, got := range rebuilt(t, s, 10, append(others, values...)) {
 		if (got == nil) != (row < len(others)) {
 			t.Errorf("row %d comes back as %s", row, got)
 		}
@@ -104,8 +114,8 @@ func TestObjectsWhoseNamesAreDataGetOneColumn(t *testing.T) {
 	for i := range 100 {
 		values = append(values, fmt.Sprintf(`{"id":%d,"by":{"user%[1]d":1}}`, i))
 	}
-	s := New(10)
-	if got := rebuilt(t, s, values); string(got[99]) != values[99] || len(s.Fields()) != 2 {
+	s := new(Schema)
+	if got := rebuilt(t, s, 10, values); string(got[99]) != values[99] || len(s.Fields()) != 2 {
 		t.Errorf("got %s from %d columns", got[99], len(s.Fields()))
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/parquet-go/parquet-go/encoding/rle"
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/ledgerfold/ledgerfold/segments/internal/stride"
 )
 
 // leafColumn is a column of a file: one of the table, or a part of a nested one.
@@ -57,6 +59,8 @@ type encoder struct {
 	numbers            values[int64]
 	texts              values[string]
 	page, runs, packed []byte
+	offsets            []int32 // of the texts in page
+	stride             stride.Encoder
 	zstd               *zstd.Encoder
 }
 
@@ -103,11 +107,12 @@ func (v *values[T]) encode(e *encoder, l *leafColumn, p *physical[T]) (*chunk, e
 		Type: *t.PhysicalType(), Codec: format.Zstd, NumValues: int64(len(e.defined)), Encoding: []format.Encoding{format.Plain, format.RLE},
 	}}
 	if v.build(v.all, p) {
-		encoding, e.page = format.RLEDictionary, p.plain(e.page[:0], v.entries)
+		encoding, e.page = format.RLEDictionary, e.page[:0]
+		elements := addPlain(e, p, v.entries)
 		c.Encoding = append(c.Encoding, encoding)
 		c.EncodingStats = append(c.EncodingStats, format.PageEncodingStats{PageType: format.DictionaryPage, Encoding: format.Plain, Count: 1})
 		header := format.DictionaryPageHeader{NumValues: int32(len(v.entries)), Encoding: format.Plain}
-		if err := e.addPage(c, format.PageHeader{Type: format.DictionaryPage, DictionaryPageHeader: thrift.New(header)}); err != nil {
+		if err := e.addPage(c, elements, format.PageHeader{Type: format.DictionaryPage, DictionaryPageHeader: thrift.New(header)}); err != nil {
 			return nil, err
 		}
 	}
@@ -123,8 +128,9 @@ func (v *values[T]) encode(e *encoder, l *leafColumn, p *physical[T]) (*chunk, e
 			to = e.next(from, most, byte(l.MaxDefinitionLevel))
 		}
 		err := e.beginPage(l, from, to)
+		var elements stride.Array
 		if encoding == format.Plain {
-			e.page = p.plain(e.page, v.all[from.value:to.value])
+			elements = addPlain(e, p, v.all[from.value:to.value])
 		} else if err == nil {
 			err = e.addIndexes(v.indexes[from.value:to.value], len(v.entries))
 		}
@@ -134,7 +140,7 @@ func (v *values[T]) encode(e *encoder, l *leafColumn, p *physical[T]) (*chunk, e
 			NumValues: int32(count), Encoding: encoding, DefinitionLevelEncoding: format.RLE, RepetitionLevelEncoding: format.RLE,
 			Statistics: format.Statistics{NullCount: s.nulls},
 		}
-		if err = cmp.Or(err, e.addPage(c, format.PageHeader{Type: format.DataPage, DataPageHeader: thrift.New(header)})); err != nil {
+		if err = cmp.Or(err, e.addPage(c, elements, format.PageHeader{Type: format.DataPage, DataPageHeader: thrift.New(header)})); err != nil {
 			return nil, err
 		}
 		c.pages = append(c.pages, format.PageLocation{Offset: offset, CompressedPageSize: int32(c.TotalCompressedSize - offset), FirstRowIndex: int64(from.row)})
@@ -190,9 +196,25 @@ func (e *encoder) addIndexes(indexes []int32, entries int) (err error) {
 	return err
 }
 
-// addPage compresses the page, and adds it to a chunk.
-func (e *encoder) addPage(c *chunk, h format.PageHeader) error {
-	e.packed = e.zstd.EncodeAll(e.page, slices.Grow(e.packed[:0], e.zstd.MaxEncodedSize(len(e.page))))
+// addPlain ends the page with values in the encoding PLAIN, and returns where they lie.
+func addPlain[T cmp.Ordered](e *encoder, p *physical[T], values []T) stride.Array {
+	a := stride.Array{Start: len(e.page), Width: p.width}
+	e.page = p.plain(e.page, values)
+	if p.offsets != nil && len(e.page) <= math.MaxInt32 {
+		e.offsets = p.offsets(append(e.offsets[:0], int32(a.Start)), values)
+		a.Offsets = e.offsets
+	}
+	return a
+}
+
+// addPage compresses the page, and adds it to a chunk. elements is what addPlain has returned, if the page has plain values.
+func (e *encoder) addPage(c *chunk, elements stride.Array, h format.PageHeader) error {
+	elements.Bytes = e.page
+	room := slices.Grow(e.packed[:0], e.zstd.MaxEncodedSize(len(e.page)))
+	e.packed = e.stride.Append(room, elements)
+	if e.packed == nil {
+		e.packed = e.zstd.EncodeAll(e.page, room)
+	}
 	if max(len(e.page), len(e.packed)) > math.MaxInt32 {
 		return fmt.Errorf("a page has %d bytes, which is more than Parquet allows", len(e.page))
 	}

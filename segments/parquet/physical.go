@@ -20,6 +20,10 @@ type physical[T cmp.Ordered] struct {
 	value func(T) parquet.Value
 	hash  func(T) uint64 // nil: old readers know no dictionaries of the type
 	isNaN func(T) bool   // nil: none is
+
+	// Where the plain values lie, for package stride: each has a width in bytes, or offsets appends where each ends.
+	width   int
+	offsets func(dst []int32, values []T) []int32
 }
 
 // ordered turns the bits of a float into an integer of the same order, and back. -0 is below 0.
@@ -127,10 +131,11 @@ func fitTexts(values []string, bytes int) int {
 func plainNumbers(size int, flipped int64) func([]byte, []int64) []byte {
 	return func(dst []byte, values []int64) []byte {
 		dst = slices.Grow(dst, size*len(values)+8)
-		for _, n := range values {
-			dst = binary.LittleEndian.AppendUint64(dst, uint64(ordered(n, flipped)))[:len(dst)+size]
+		room := dst[len(dst):cap(dst)]
+		for i, n := range values {
+			binary.LittleEndian.PutUint64(room[i*size:], uint64(n^n>>63&flipped))
 		}
-		return dst
+		return dst[:len(dst)+size*len(values)]
 	}
 }
 
@@ -150,8 +155,20 @@ func plainTexts(dst []byte, values []string) []byte {
 		size += len(v)
 	}
 	dst = slices.Grow(dst, size)
+	room := dst[len(dst):][:size]
 	for _, v := range values {
-		dst = append(binary.LittleEndian.AppendUint32(dst, uint32(len(v))), v...)
+		binary.LittleEndian.PutUint32(room, uint32(len(v)))
+		room = room[4+copy(room[4:], v):]
+	}
+	return dst[:len(dst)+size]
+}
+
+func textOffsets(dst []int32, values []string) []int32 {
+	end := dst[len(dst)-1]
+	dst = slices.Grow(dst, len(values))
+	for _, v := range values {
+		end += 4 + int32(len(v))
+		dst = append(dst, end)
 	}
 	return dst
 }
@@ -165,8 +182,8 @@ func plainDecimals(dst []byte, values []string) []byte {
 
 var numberTypes = map[parquet.Kind]*physical[int64]{
 	parquet.Boolean: {plain: plainBooleans, fit: fitNumbers, value: func(n int64) parquet.Value { return parquet.BooleanValue(n != 0) }},
-	parquet.Int32:   {plain: plainNumbers(4, 0), fit: fitNumbers, hash: hashNumber, value: func(n int64) parquet.Value { return parquet.Int32Value(int32(n)) }},
-	parquet.Int64:   {plain: plainNumbers(8, 0), fit: fitNumbers, hash: hashNumber, value: parquet.Int64Value},
+	parquet.Int32:   {plain: plainNumbers(4, 0), width: 4, fit: fitNumbers, hash: hashNumber, value: func(n int64) parquet.Value { return parquet.Int32Value(int32(n)) }},
+	parquet.Int64:   {plain: plainNumbers(8, 0), width: 8, fit: fitNumbers, hash: hashNumber, value: parquet.Int64Value},
 	parquet.Float: {
 		plain: plainNumbers(4, math.MaxInt32), fit: fitNumbers, hash: hashNumber,
 		value: func(n int64) parquet.Value { return parquet.FloatValue(floatOf(n)) },
@@ -181,7 +198,7 @@ var numberTypes = map[parquet.Kind]*physical[int64]{
 
 var textTypes = map[parquet.Kind]*physical[string]{
 	parquet.ByteArray: {
-		plain: plainTexts, fit: fitTexts, hash: func(v string) uint64 { return maphash.String(textSeed, v) },
+		plain: plainTexts, offsets: textOffsets, fit: fitTexts, hash: func(v string) uint64 { return maphash.String(textSeed, v) },
 		value: func(v string) parquet.Value { return parquet.ByteArrayValue([]byte(v[:min(len(v), BoundBytes)])) },
 	},
 	parquet.FixedLenByteArray: {

@@ -3,7 +3,7 @@ package columns
 import (
 	"bytes"
 	"fmt"
-	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -16,12 +16,13 @@ var spellings = []string{
 	"2026-01-02 03:04:05+01", "2026-01-02T03:04:05+01", "2026-01-02T03:04:05.5-23:59", "2026-01-02 03:04:05.", "1969-12-31T23:59:59.123456789Z",
 }
 
-func FuzzShortcutsAddWhatAddersAdd(f *testing.F) {
+func FuzzGatherersAddWhatAddersAdd(f *testing.F) {
 	for _, text := range append(spellings, jsonValues...) {
-		f.Add(text)
+		f.Add(text, "7", false)
+		f.Add(text, "", true)
 	}
 	var schemas []Schema
-	for _, typ := range []Type{Int53, Long, Double, String, Date, Timestamp, Decimal(5, 2), Decimal(18, 0), Decimal(38, 9), Decimal(38, 30)} {
+	for _, typ := range []Type{Int53, Long, Double, String, Boolean, Date, Timestamp, Decimal(5, 2), Decimal(18, 0), Decimal(38, 9), Decimal(38, 30)} {
 		for _, hint := range []declared.Kind{declared.Any, declared.Cell, declared.Decimal, declared.Timestamp} {
 			for _, isGiven := range []bool{false, true} {
 				var s Schema
@@ -30,18 +31,30 @@ func FuzzShortcutsAddWhatAddersAdd(f *testing.F) {
 			}
 		}
 	}
-	f.Fuzz(func(t *testing.T, text string) {
+	for i, text := range spellings {
+		f.Add(text, fmt.Sprint(i, ".50"), text[0] == '2')
+	}
+	f.Fuzz(func(t *testing.T, first, second string, isQuoted bool) {
+		// The second value decides about the scale of a column of numbers, and the repeats make a dictionary.
+		form := map[bool]string{false: `{"x":%s}`, true: `{"x":"%s"}`}[isQuoted]
+		values := []string{first, second, first}
+		if len(first)%8 == 2 {
+			values = slices.Repeat(values, 50)
+		}
+		messages := make([]segments.Message, len(values))
+		for i, value := range values {
+			messages[i] = segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Value: fmt.Appendf(nil, form, value)}
+		}
+		rows := storedRows(t, messages, 0)
 		for _, s := range schemas {
 			fast, slow := NewBuilder(s), NewBuilder(s)
-			slow.targets[0].shortcut = noShortcut
-			for _, form := range []string{`{"x":%s}`, `{"x":"%s"}`} {
-				m := &segments.Message{Value: fmt.Appendf(nil, form, text)}
-				fast.Add(m)
-				slow.Add(m)
+			if err := fast.AddRows(rows); err != nil {
+				t.Fatal(err)
 			}
-			if !reflect.DeepEqual(fast.vectors[:2], slow.vectors[:2]) {
-				t.Fatalf("%s in %s: got %v, want %v", text, s.Encode(), fast.Batch(), slow.Batch())
+			for i := range messages {
+				slow.Add(&messages[i])
 			}
+			checkEqualBuilders(t, fast, slow)
 		}
 	})
 }

@@ -1,0 +1,104 @@
+package segments
+
+import (
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+)
+
+// validateArray is array.ValidateFull for an array of a loader, whose dictionary has been checked when it was read. The library
+// looks at each text on its own, and at the whole dictionary for each batch. So it only gets what is not plainly right.
+func validateArray(a arrow.Array) error {
+	isRight := false
+	switch data := a.Data(); a.(type) {
+	case *array.Binary:
+		_, isRight = textsOf(data)
+	case *array.String:
+		isRight = hasUTF8Texts(data)
+	case *array.Dictionary:
+		isRight = hasIndexesWithin(data)
+	}
+	if isRight {
+		return nil
+	}
+	return array.ValidateFull(a)
+}
+
+// hasBuffer reports whether an array has a buffer of at least a size in bytes.
+func hasBuffer(data arrow.ArrayData, i, size int) bool {
+	return data.Buffers()[i] != nil && data.Buffers()[i].Len() >= size
+}
+
+func hasValidity(data arrow.ArrayData) bool {
+	if data.Buffers()[0] == nil {
+		return data.NullN() == 0
+	}
+	return hasBuffer(data, 0, (data.Len()+7)/8)
+}
+
+// textsOf returns the offsets of an array of texts, and whether they ascend within its bytes.
+func textsOf(data arrow.ArrayData) (offsets []int32, isRight bool) {
+	if !hasValidity(data) || !hasBuffer(data, 1, offsetBytes*(data.Len()+1)) {
+		return nil, false
+	}
+	offsets = arrow.GetData[int32](data.Buffers()[1].Bytes())[:data.Len()+1]
+	if &offsets[0] == &arrow.GetData[int32](zeros[:])[0] {
+		return offsets, hasBuffer(data, 2, 0)
+	}
+	var last, signs int32
+	for _, offset := range offsets {
+		signs |= offset | (offset - last)
+		last = offset
+	}
+	return offsets, signs >= 0 && hasBuffer(data, 2, int(last))
+}
+
+func hasUTF8Texts(data arrow.ArrayData) bool {
+	offsets, isRight := textsOf(data)
+	if !isRight {
+		return false
+	}
+	texts := data.Buffers()[2].Bytes()[:offsets[len(offsets)-1]]
+	if isASCII(texts) {
+		return true
+	}
+	for _, offset := range offsets {
+		if int(offset) < len(texts) && !utf8.RuneStart(texts[offset]) {
+			return false
+		}
+	}
+	return utf8.Valid(texts)
+}
+
+func isASCII(text []byte) bool {
+	var all uint64
+	for ; len(text) >= 32; text = text[32:] {
+		all |= little.Uint64(text) | little.Uint64(text[8:]) | little.Uint64(text[16:]) | little.Uint64(text[24:])
+	}
+	for _, c := range text {
+		all |= uint64(c)
+	}
+	return all&0x8080808080808080 == 0
+}
+
+func hasIndexesWithin(data arrow.ArrayData) bool {
+	if data.Len() == 0 || !hasValidity(data) {
+		return false
+	}
+	switch data.DataType().(*arrow.DictionaryType).IndexType.ID() {
+	case arrow.INT8:
+		return hasBuffer(data, 1, data.Len()) && areBelow(data.Buffers()[1].Bytes()[:data.Len()], min(data.Dictionary().Len(), 1<<7))
+	case arrow.INT16:
+		return hasBuffer(data, 1, 2*data.Len()) && areBelow(arrow.GetData[uint16](data.Buffers()[1].Bytes())[:data.Len()], min(data.Dictionary().Len(), 1<<15))
+	}
+	return false
+}
+
+func areBelow[T uint8 | uint16](indexes []T, end int) bool {
+	signs := 0
+	for _, i := range indexes {
+		signs |= end - 1 - int(i)
+	}
+	return signs >= 0
+}
