@@ -2,6 +2,7 @@ package shred
 
 import (
 	"math/bits"
+	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
 )
@@ -13,7 +14,7 @@ import (
 func (s *shredder) followPlain(pieces []*piece, at, end int) (count, next int) {
 	const null = 'n' | 'u'<<8 | 'l'<<16 | 'l'<<24
 	text := s.text
-	if end+wordRoom+1 > cap(text) {
+	if end+wordRoom+1 > cap(text) || !s.special.isWorthIt(text) {
 		return 0, at
 	}
 	text = text[:cap(text)]
@@ -119,8 +120,30 @@ func leadingDigits(word uint64) (n uint64, count int) {
 	const ones = 0x0101010101010101
 	word ^= ones * '0'
 	shift := bits.TrailingZeros64((word|(word+ones*(0x80-10)))&(ones*0x80)) &^ 7
-	word = word << (64 - shift) // which leaves 0 if there is no digit
+	return valueOfDigits(word << (64 - shift)), shift >> 3 // which leaves 0 if there is no digit
+}
+
+// valueOfDigits returns the number whose eight digits are the bytes of a word, the first in the lowest.
+func valueOfDigits(word uint64) uint64 {
 	word = word * (10<<8 + 1) >> 8 & 0x00FF00FF00FF00FF
 	word = word * (100<<16 + 1) >> 16 & 0x0000FFFF0000FFFF
-	return word * (10000<<32 + 1) >> 32, shift >> 3
+	return word * (10000<<32 + 1) >> 32
+}
+
+// specialBytes marks the bytes of a text that end the part of a string that can be copied as it is.
+type specialBytes struct {
+	bytemask.Mask
+	uses int
+}
+
+var masks = sync.Pool{New: func() any { return new(specialBytes) }}
+
+// isWorthIt makes the mask after a few uses, and reports whether there is one. A text whose rows are all alike needs none.
+func (s *specialBytes) isWorthIt(text []byte) bool {
+	const leastUses = 32
+	s.uses++
+	if s.uses == leastUses {
+		s.Mask = bytemask.Set{Bytes: [3]byte{'"', '\\', '\\'}, HasUnprintable: true}.Find(s.Mask, text)
+	}
+	return s.uses >= leastUses
 }

@@ -175,18 +175,21 @@ func (s *Shapes) Append(dst []byte, row, limit int) ([]byte, error) {
 type Checksum struct {
 	bytes   int
 	crc     uint32
-	pending []byte // values that follow each other in memory, and are not in crc yet: one call for all is three times as fast
+	pending []byte // short values that are not in crc yet: one call for all is several times as fast
 }
 
-// Add adds the next value, which must not change afterwards.
+// Add adds the next value.
 func (c *Checksum) Add(value []byte) {
+	const maxPending = 8 << 10
 	c.bytes += len(value)
-	const maxPending = 16 << 10 // so they are still in the processor's cache
-	if behind := c.pending[len(c.pending):cap(c.pending)]; len(c.pending) < maxPending && len(value) > 0 && len(behind) >= len(value) && &behind[0] == &value[0] {
-		c.pending = c.pending[:len(c.pending)+len(value)]
+	if len(c.pending)+len(value) > maxPending {
+		c.crc, c.pending = c.crc32c(), c.pending[:0]
+	}
+	if len(value) > maxPending/4 {
+		c.crc, c.pending = crc32.Update(c.crc32c(), castagnoli, value), c.pending[:0]
 		return
 	}
-	c.crc, c.pending = c.crc32c(), value
+	c.pending = append(c.pending, value...)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

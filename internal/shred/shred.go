@@ -15,6 +15,7 @@
 // numbers and dictionaries, which takes little time.
 //
 //	shred.go      Shred, which follows the pieces that it predicts; plain.go is its inner loop
+//	alike.go      takes many rows with the same shape at once
 //	learn.go      finds a piece that was not predicted
 //	table.go      makes a batch of an input that has columns already
 //	batch.go      the result of both; print.go writes its values
@@ -28,18 +29,17 @@ package shred
 import (
 	"encoding/binary"
 	"slices"
-	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
-	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
+	"github.com/ledgerfold/ledgerfold/internal/shred/template"
 )
 
 // Span is where a value lies in a text.
-type Span struct{ From, To int32 }
+type Span = template.Span
 
 // NoValue is the span of a row without a value.
-var NoValue = Span{From: -1}
+var NoValue = template.NoValue
 
 // Options say how values are shredded.
 type Options struct {
@@ -59,16 +59,16 @@ const maxDepth = 8
 // Columns cost time and memory for each row, also where they are null. If there would be too many, as for objects whose
 // names are data, nested objects stay JSON text. If that does not help, values stay whole.
 func Shred(text []byte, values []Span, o Options) *Batch {
-	special := masks.Get().(*bytemask.Mask)
+	special := masks.Get().(*specialBytes)
 	defer masks.Put(special)
-	*special = specialBytes.Find(*special, text)
+	special.uses = 0
 
 	depths := []int{maxDepth, 1}
 	if o.IsFlat {
 		depths = depths[1:]
 	}
 	for _, depth := range depths {
-		s := newShredder(text, *special, depth, o.MaxColumns)
+		s := newShredder(text, special, depth, o.MaxColumns)
 		s.addAll(values)
 		if !s.isTooWide {
 			return s.finish(values, o.Compacts)
@@ -78,15 +78,10 @@ func Shred(text []byte, values []Span, o Options) *Batch {
 	return nil
 }
 
-// specialBytes end the part of a string that can be copied as it is.
-var specialBytes = bytemask.Set{Bytes: [3]byte{'"', '\\', '\\'}, HasUnprintable: true}
-
-var masks = sync.Pool{New: func() any { return new(bytemask.Mask) }}
-
 // shredder makes one batch.
 type shredder struct {
 	text       []byte
-	special    bytemask.Mask // of the text
+	special    *specialBytes // of the text
 	depth      int           // of the objects whose members get columns
 	maxColumns int
 
@@ -100,6 +95,8 @@ type shredder struct {
 	pieces    int // of all rows together
 	isTooWide bool
 
+	alike alikeRows
+
 	hasSpacedLeaf bool // a leaf of the kind JSON has white space
 
 	// Of one row.
@@ -111,7 +108,7 @@ type shredder struct {
 	room    []byte
 }
 
-func newShredder(text []byte, special bytemask.Mask, depth, maxColumns int) *shredder {
+func newShredder(text []byte, special *specialBytes, depth, maxColumns int) *shredder {
 	return &shredder{
 		text: text, special: special, depth: depth, maxColumns: maxColumns, batch: new(Batch),
 		root:  object{members: make(map[string]*member), steps: make(map[string]*step)},
@@ -130,21 +127,31 @@ func (s *shredder) addAll(values []Span) {
 	b := s.batch
 	b.Rows, b.shapes = len(values), make([]byte, 0, len(values)+64)
 	for s.row = 0; s.row < len(values) && !s.isTooWide; s.row++ {
+		if added := s.addAlike(values); added > 0 {
+			s.row += added - 1
+			s.countPieces(added)
+			continue
+		}
 		v := values[s.row]
 		if v == NoValue {
 			b.shapes = append(b.shapes, noShape)
 			continue
 		}
 		if !s.add(int(v.From), int(v.To)) {
-			s.undo()
+			s.truncate(s.row)
 			b.shapes = append(b.shapes, noShape)
 			b.Whole = append(b.Whole, s.row)
 			continue
 		}
-		s.pieces += len(s.lastShape)
-		s.isTooWide = len(b.Columns)*s.row > freeCells+cellsPerPiece*s.pieces
+		s.countPieces(1)
 	}
 	s.isTooWide = s.isTooWide || !new(Schema).hasRoom(b, s.maxColumns)
+}
+
+// countPieces notes that so many rows through the current one have had the last shape.
+func (s *shredder) countPieces(rows int) {
+	s.pieces += rows * len(s.lastShape)
+	s.isTooWide = len(s.batch.Columns)*s.row > freeCells+cellsPerPiece*s.pieces
 }
 
 // add adds the leaves of the value between two places to their columns, and its shape to the batch. It reports whether the value fits.
@@ -311,11 +318,11 @@ func (s *shredder) vectorOf(c *Column) *vector {
 	return c.vector
 }
 
-// undo removes the leaves of the current row.
-func (s *shredder) undo() {
+// truncate removes the leaves from a row on.
+func (s *shredder) truncate(row int) {
 	for _, c := range s.batch.Columns {
-		if c.vector.length > s.row {
-			c.vector.resize(s.row)
+		if c.vector.length > row {
+			c.vector.resize(row)
 		}
 	}
 }
@@ -333,6 +340,7 @@ func (s *shredder) noteShape() {
 		b.shapes = binary.AppendUvarint(b.shapes, p.code)
 	}
 	s.shape, s.lastShape = s.lastShape, s.shape
+	s.alike.hasTemplate = false
 }
 
 // finish completes the batch of the rows that were shredded.

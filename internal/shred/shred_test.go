@@ -15,7 +15,7 @@ func rebuilt(t *testing.T, s *Schema, maxColumns int, values []string) [][]byte 
 	var text []byte
 	var spans []Span
 	for _, v := range values {
-		spans = append(spans, Span{int32(len(text)), int32(len(text) + len(v))})
+		spans = append(spans, Span{From: int32(len(text)), To: int32(len(text) + len(v))})
 		text = append(text, v...)
 	}
 	batch := Shred(text, spans, Options{MaxColumns: maxColumns})

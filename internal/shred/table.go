@@ -129,28 +129,8 @@ func (m *Member) AddTexts(text []byte, spans []Span, stride int) {
 	if !m.continues(Text) {
 		m.use(Text, 0)
 	}
-	v, count := m.vector, (len(spans)+stride-1)/stride
-	offsets := grow.Room(v.offsets, count)[:len(v.offsets)+count]
-	data, size := v.data[:cap(v.data)], len(v.data)
-	text = text[:cap(text)]
-	for i := range offsets[len(v.offsets):] {
-		span := spans[i*stride]
-		from, n := int(span.From), int(span.To-span.From)
-		switch {
-		case span == NoValue:
-			v.markNull(v.length + i)
-		case n <= wordRoom && from+wordRoom <= len(text) && size+2*wordRoom <= len(data):
-			copyWords(data[size:], text[from:])
-			size += n
-		default:
-			data = append(grow.Room(data[:size], n+2*wordRoom), text[from:from+n]...)
-			data, size = data[:cap(data)], size+n
-		}
-		offsets[len(v.offsets)+i] = int32(size)
-	}
-	v.offsets, v.data = offsets, data[:size]
-	v.length += count
-	m.rows += count
+	m.vector.addTexts(text, spans, stride)
+	m.rows = m.vector.length
 }
 
 // AddBytes adds bytes as a string. If they are not UTF-8, they become base64, under a name that says so.

@@ -76,6 +76,32 @@ func (v *vector) addText(text []byte) {
 	v.length++
 }
 
+// addTexts adds a text for every stride'th span of a text, from the first on. NoValue stands for null.
+func (v *vector) addTexts(text []byte, spans []Span, stride int) {
+	count := (len(spans) + stride - 1) / stride
+	v.offsets = grow.Room(v.offsets, count)[:len(v.offsets)+count]
+	offsets := v.offsets[len(v.offsets)-count:]
+	data, size := v.data[:cap(v.data)], len(v.data)
+	text = text[:cap(text)]
+	for i := range offsets {
+		span := spans[i*stride]
+		from, n := int(span.From), int(span.To-span.From)
+		switch {
+		case from < 0:
+			v.markNull(v.length + i)
+		case n <= wordRoom && from <= len(text)-wordRoom && size >= 0 && size <= len(data)-2*wordRoom:
+			copyWords(data[size:size+wordRoom], text[from:from+wordRoom])
+			size += n
+		default:
+			data = append(grow.Room(data[:size], n+2*wordRoom), text[from:from+n]...)
+			data, size = data[:cap(data)], size+n
+		}
+		offsets[i] = int32(size)
+	}
+	v.data = data[:size]
+	v.length += count
+}
+
 // wordRoom is the capacity behind the texts of a vector, so that short ones can be read and written in whole words.
 const wordRoom = 32
 
@@ -92,6 +118,12 @@ func (v *vector) hasTexts() bool { return v.kind == Text || v.kind == JSON }
 
 // resize adds nulls, or removes leaves from the end.
 func (v *vector) resize(length int) {
+	for i := length; i < v.length; i++ {
+		if v.isNull(i) {
+			v.nulls[i>>3] &^= 1 << (i & 7)
+			v.nullCount--
+		}
+	}
 	switch {
 	case length >= v.length:
 		v.addNulls(length - v.length)

@@ -8,16 +8,19 @@ import (
 // samples is how many neighbouring pairs of elements decide about an array.
 const samples = 64
 
-// choose returns the matcher of an array, or nil if it is left to a general encoder.
-func choose(a Array) matcher {
+// choose returns the matcher of an array, or nil if it is left to a general encoder. It may move a.Start behind the first element.
+func choose(a *Array) matcher {
 	if a.Offsets != nil {
-		return chooseForTexts(a)
+		return chooseForTexts(*a)
 	}
 	width, numbers := a.Width, a.Bytes[a.Start:]
 	switch {
 	case width == 0 || len(numbers) < 2*width:
 		return nil
 	case bytes.Equal(numbers[width:], numbers[:len(numbers)-width]):
+		return constant(a.Bytes, a.Start, width)
+	case len(numbers) > samples*width && bytes.Equal(numbers[2*width:], numbers[width:len(numbers)-width]): // the offsets of a single text
+		a.Start += width
 		return constant(a.Bytes, a.Start, width)
 	case width < 4 && hasRuns(numbers, width):
 		return nil
@@ -30,7 +33,7 @@ func choose(a Array) matcher {
 	case len(numbers) < 2*samples*width, hasRuns(numbers, width):
 		return highBytes(a.Bytes, width)
 	}
-	return chooseWindow(a, width)
+	return chooseWindow(*a, width)
 }
 
 func chooseForTexts(a Array) matcher {

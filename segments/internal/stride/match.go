@@ -62,11 +62,11 @@ func counter(array []byte, start, width int) matcher {
 			return window{width: width, first: 1, length: width - 1}.matchBlock(e, array, start, from, min(to, len(array)))
 		}
 		e.literals = e.literals[:counterPeriod]
-		lengths := e.sequences.literals[:counterPeriod]
-		for i := range lengths {
-			e.literals[i], lengths[i] = array[from], 1
+		e.literals[0] = array[from]
+		for filled := 1; filled < counterPeriod; filled *= 2 {
+			copy(e.literals[filled:], e.literals[:filled])
 		}
-		e.sequences.setAlike(lengths, width-1, period)
+		e.sequences.setRuns(append(e.sequences.runs, run{usual: counterPeriod}), 1, width-1, period)
 		return to
 	}
 }
@@ -116,7 +116,7 @@ const (
 )
 
 // window matches the same bytes of each element, if they equal those of its predecessor. All matches then have one length and one
-// distance, which take no bits, and the loop has no branch that depends on the data.
+// distance, which take no bits.
 type window struct{ width, first, length int }
 
 func (w window) matcher(array []byte, start int) matcher {
@@ -138,44 +138,70 @@ func (w window) matchBlock(e *Encoder, array []byte, start, from, to int) int {
 		at += (from - at + w.width - 1) / w.width * w.width
 	}
 	at = min(at, to)
-	literals, lengths := e.literals[:cap(e.literals)], e.sequences.literals[:cap(e.sequences.literals)]
-	count, taken, n := copy(literals, array[from:at]), 0, 0
-	width, length := w.width, w.length
-	if width <= 8 {
-		mask := lowBytes(width) &^ lowBytes(gap)
-		for last := min(to-width, len(array)-8); at <= last; at += width {
-			step := little.Uint64(array[at : at+8])
-			little.PutUint64(literals[count:count+8], step)
-			count += width
-			lengths[n] = uint32(count - length - taken)
-			isEqual := boolToInt((step^little.Uint64(array[at-width:at-width+8]))&mask == 0)
-			count -= length & -isEqual
-			taken += (count - taken) & -isEqual
-			n += isEqual
+	literals, runs := e.literals[:cap(e.literals)], e.sequences.runs
+	count := copy(literals, array[from:at])
+	last := min(to-w.width, len(array)-maxWidth-maxWindow)
+	if w.width <= 8 {
+		last = min(to-w.width, len(array)-8)
+	}
+	for pending, usual := count, 0; ; { // literals that no sequence has yet, and the sequences of the open run
+		steps := w.copyGaps(literals[count:], array, at, last)
+		at, count = at+steps*w.width, count+steps*gap
+		switch {
+		case steps > 0 && pending > 0:
+			runs = append(runs, run{uint32(usual), uint32(pending + gap)})
+			pending, usual = 0, steps-1
+		case steps > 0:
+			usual = steps
 		}
-	} else {
-		masks := [3]uint64{lowBytes(length), lowBytes(length - 8), lowBytes(length - 16)}
-		for last := min(to-width, len(array)-maxWidth-maxWindow); at <= last; at += width {
-			step, room := (*[maxWidth]byte)(array[at:]), (*[maxWidth]byte)(literals[count:])
-			*(*[16]byte)(room[:]) = [16]byte(step[:])
-			*(*[16]byte)(room[16:]) = [16]byte(step[16:])
-			*(*[16]byte)(room[32:]) = [16]byte(step[32:])
-			count += width
-			lengths[n] = uint32(count - length - taken)
-			a, b := (*[maxWindow]byte)(array[at+gap:]), (*[maxWindow]byte)(array[at+gap-width:])
-			differs := (little.Uint64(a[:])^little.Uint64(b[:]))&masks[0] |
-				(little.Uint64(a[8:])^little.Uint64(b[8:]))&masks[1] |
-				(little.Uint64(a[16:])^little.Uint64(b[16:]))&masks[2]
-			isEqual := boolToInt(differs == 0)
-			count -= length & -isEqual
-			taken += (count - taken) & -isEqual
-			n += isEqual
+		if at > last {
+			e.sequences.setRuns(append(runs, run{usual: uint32(usual)}), gap, w.length, w.width)
+			break
 		}
+		count += copy(literals[count:], array[at:at+w.width])
+		at, pending = at+w.width, pending+w.width
 	}
 	count += copy(literals[count:], array[at:to])
 	e.literals = literals[:count]
-	e.sequences.setAlike(lengths[:n], length, width)
 	return to
+}
+
+// copyGaps copies the bytes before the windows of the steps from a place on, while these equal the windows before. It returns how many
+// steps these are. The last one that it may take begins at last.
+func (w window) copyGaps(literals, array []byte, at, last int) (steps int) {
+	if at > last {
+		return 0
+	}
+	width, gap := w.width, w.width-w.length
+	if width <= 8 {
+		mask, before := lowBytes(width)&^lowBytes(gap), little.Uint64(array[at-width:])
+		for count := 0; at <= last; at, count = at+width, count+gap {
+			step := little.Uint64(array[at : at+8])
+			if (step^before)&mask != 0 {
+				break
+			}
+			little.PutUint64(literals[count:count+8], step)
+			before = step
+			steps++
+		}
+		return steps
+	}
+	masks := [3]uint64{lowBytes(w.length), lowBytes(w.length - 8), lowBytes(w.length - 16)}
+	window := (*[maxWindow]byte)(array[at+gap-width:])
+	a, b, c := little.Uint64(window[:]), little.Uint64(window[8:]), little.Uint64(window[16:])
+	for count := 0; at <= last; at, count = at+width, count+gap {
+		window = (*[maxWindow]byte)(array[at+gap:])
+		if (little.Uint64(window[:])^a)&masks[0]|(little.Uint64(window[8:])^b)&masks[1]|(little.Uint64(window[16:])^c)&masks[2] != 0 {
+			break
+		}
+		if gap <= 16 {
+			*(*[16]byte)(literals[count:]) = [16]byte(array[at:])
+		} else {
+			copy(literals[count:], array[at:at+gap])
+		}
+		steps++
+	}
+	return steps
 }
 
 func boolToInt(b bool) int {
@@ -249,6 +275,7 @@ func (a anchor) matcher(array []byte, offsets []int32) matcher {
 			done, before = at+match, at
 		}
 		count += copy(literals[count:], array[done:to])
+		e.sequences.hasOneMatch = !a.extends
 		e.literals = literals[:count]
 		return to
 	}

@@ -73,9 +73,14 @@ type sequences struct {
 	matches  []uint32 // the length, less minMatch
 	offsets  []uint32 // repeatOffset, or 3 more than the distance
 
-	// areAlike says that all matches have one short length and repeat the distance. Only the first of them is in matches, and
-	// none in offsets.
-	areAlike bool
+	// If runs is not empty, it stands for the sequences. All matches then have one short length and repeat the distance, and
+	// most sequences have the usual number of literals.
+	runs  []run
+	usual uint32
+	jumps *jumps
+
+	// hasOneMatch says that all matches have the same length.
+	hasOneMatch bool
 
 	distance     int // of the last match, which repeatOffset stands for
 	keptDistance int // the same before this block: a block that is stored raw has no matches
@@ -94,7 +99,7 @@ func (s *sequences) beginFrame(most int) {
 
 func (s *sequences) beginBlock() {
 	s.literals, s.matches, s.offsets = s.literals[:0], s.matches[:0], s.offsets[:0]
-	s.areAlike, s.distance = false, s.keptDistance
+	s.runs, s.hasOneMatch, s.distance = s.runs[:0], false, s.keptDistance
 }
 
 // keepBlock says that the block is stored with its sequences.
@@ -114,33 +119,18 @@ func (s *sequences) add(literals, match, distance int) {
 // extendLast makes the last match longer.
 func (s *sequences) extendLast(bytes int) { s.matches[len(s.matches)-1] += uint32(bytes) }
 
-// setAlike gives a block without sequences some that differ only in their literals, of which each has at least one. literals lies at
-// the beginning of s.literals, and match is at most maxWindow.
-func (s *sequences) setAlike(literals []uint32, match, distance int) {
-	if distance == s.distance {
-		s.literals, s.matches, s.areAlike = literals, append(s.matches, uint32(match-minMatch)), true
-		return
-	}
-	for _, n := range literals {
-		s.add(int(n), match, distance)
-	}
-}
-
 // appendTo adds the section of a block that has its sequences.
 func (s *sequences) appendTo(dst []byte) []byte {
-	n := len(s.literals)
-	switch {
-	case n == 0:
-		return append(dst, 0)
-	case n < 0x80:
-		dst = append(dst, byte(n))
-	case n < 0x7F00:
-		dst = append(dst, byte(n>>8|0x80), byte(n))
-	default:
-		dst = little.AppendUint16(append(dst, 0xFF), uint16(n-0x7F00))
+	if len(s.runs) > 0 {
+		return s.appendRuns(dst)
 	}
-	if s.areAlike {
-		s.offsets = append(s.offsets, repeatOffset)
+	n := len(s.literals)
+	dst = appendCount(dst, n)
+	if n == 0 {
+		return dst
+	}
+	if s.hasOneMatch {
+		s.matches = s.matches[:1]
 	}
 
 	modes := len(dst)
@@ -159,16 +149,23 @@ func (s *sequences) appendTo(dst []byte) []byte {
 	matches.begin(lastMatch)
 	w := bitWriter{bytes: slices.Grow(dst, 12*n+32)}
 	s.addExtraBits(&w, lastLiterals, lastMatch, lastOffset)
-	if !s.areAlike {
-		s.encodeAll(&w)
-	} else if literals.log > 0 || literals.stepOf(lastLiterals).extraCount > 0 {
-		s.encodeLiteralLengths(&w)
-	}
+	s.encodeAll(&w)
 	w.add(matches.state, matches.log)
 	w.add(offsets.state, offsets.log)
 	w.add(literals.state, literals.log)
 	w.add(1, 1)
 	return w.finish()
+}
+
+// appendCount adds the number of sequences.
+func appendCount(dst []byte, n int) []byte {
+	switch {
+	case n < 0x80:
+		return append(dst, byte(n))
+	case n < 0x7F00:
+		return append(dst, byte(n>>8|0x80), byte(n))
+	}
+	return little.AppendUint16(append(dst, 0xFF), uint16(n-0x7F00))
 }
 
 func (s *sequences) addExtraBits(w *bitWriter, literals, match, offset uint32) {
@@ -220,30 +217,6 @@ func (s *sequences) encodeAll(w *bitWriter) {
 	}
 	literals.state, offsets.state, matches.state = literalState, offsetState, matchState
 	*w = bitWriter{room[:end], pending, uint8(count)}
-}
-
-// encodeLiteralLengths is encodeAll for sequences that are alike.
-func (s *sequences) encodeLiteralLengths(w *bitWriter) {
-	literals, lengths := &s.streams[0], s.literals
-	state := literals.state
-	room, end, pending, count := w.bytes[:cap(w.bytes)], len(w.bytes), w.bits, uint32(w.count)
-	for i := len(lengths) - 2; i >= 0; i-- {
-		l := literals.steps[lengths[i]%smallValues]
-		if lengths[i] >= smallValues {
-			l = literals.stepOf(lengths[i])
-		}
-		var value, width uint32
-		state, value, width = literals.advance(state, l)
-		pending |= uint64(value|l.extra<<(width&31)) << (count & 63)
-		count += width + uint32(l.extraCount)
-		if count >= 32 {
-			little.PutUint64(room[end:end+8], pending)
-			end, pending, count = end+int(count>>3), pending>>(count&56), count&7
-		}
-	}
-	literals.state = state
-	*w = bitWriter{room[:end], pending, uint8(count)}
-	w.flush()
 }
 
 // stream codes one of the three values of the sequences of a block.

@@ -9,7 +9,7 @@
 //	choose.go     samples an array, and chooses its matcher
 //	match.go      the matchers, which divide an array into literals and matches
 //	literals.go   the entropy coding of literals
-//	sequences.go  the entropy coding of matches; fse.go has its tables
+//	sequences.go  the entropy coding of matches; runs.go is for those that are alike, and fse.go has the tables
 package stride
 
 import (
@@ -51,7 +51,7 @@ type matcher func(e *Encoder, from int) (to int)
 // Append adds a frame with an array. It returns nil if a general encoder would make a much smaller one. The frame depends only
 // on the array.
 func (e *Encoder) Append(dst []byte, a Array) []byte {
-	match := choose(a)
+	match := choose(&a)
 	if match == nil {
 		return nil
 	}
