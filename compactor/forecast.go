@@ -33,7 +33,7 @@ func (p *Plan) Forecast(ctx context.Context, t *manifest.Topic, m *manifest.Mani
 		return forecast, err
 	}
 	w := &worker{run: r, m: v, plan: p, policy: policy.withDefaults(v), budget: unlimited}
-	defer w.pages.close()
+	defer w.pages.Close()
 	f, err := w.fold(ctx)
 	if err == nil {
 		forecast.After = f.footprint(v, p, policy)

@@ -4,22 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"sync"
+	"math"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+	"github.com/ledgerfold/ledgerfold/internal/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
-
-// pageStore holds the pages that a step has made for originals whose key indexes have none. A join reads all of them at once,
-// a range of digests at a time. The first pages stay in memory, and the others go to a temporary file.
-type pageStore struct {
-	mu     sync.Mutex
-	inUse  int64 // bytes of memory
-	file   *spill.File
-	length int64 // of the file
-}
 
 // errNoDisk says that a step has more pages than fit into its memory, and cannot write them. A run then takes smaller steps.
 var errNoDisk = errors.New("keep key indexes")
@@ -47,8 +37,8 @@ func indexBytes(s *manifest.Segment) int64 { return s.Info.Index.Bytes + madePag
 // range if the pages can be kept. Otherwise those of each range fit into memory, and the keys are read for each.
 func inParts(ctx context.Context, sources []*source, r segments.DigestRange, policy Policy, do func(segments.DigestRange) error) error {
 	one := func(part segments.DigestRange) error {
-		var pages pageStore
-		defer pages.close()
+		var pages keypages.Store
+		defer pages.Close()
 		made := make(map[string]*segments.File) // a moved segment shares its file with an original
 		defer func() {
 			for _, s := range sources {
@@ -60,7 +50,7 @@ func inParts(ctx context.Context, sources []*source, r segments.DigestRange, pol
 			if s.paged != nil {
 				continue
 			}
-			if err := pages.complete(ctx, s, part, policy); err != nil {
+			if err := s.complete(ctx, &pages, part, policy); err != nil {
 				return err
 			}
 			made[s.segment.Object] = s.paged
@@ -86,57 +76,28 @@ func inParts(ctx context.Context, sources []*source, r segments.DigestRange, pol
 	return nil
 }
 
-// complete gives an open source the pages of a range of digests, if its index lacks them.
-func (p *pageStore) complete(ctx context.Context, s *source, r segments.DigestRange, policy Policy) error {
+// complete gives an open source the pages of a range of digests, if its index lacks them. A join reads those of all sources at once,
+// so it puts what it has to make into a store.
+func (s *source) complete(ctx context.Context, store *keypages.Store, r segments.DigestRange, policy Policy) (err error) {
 	if !s.segment.Info.Index.HasNoPages {
 		return nil
+	}
+	if pages, ok := keypages.From(ctx).Find(&s.segment.Info); ok {
+		s.paged, err = s.file.WithIndex(ctx, pages.Source, pages.Info)
+		return err
 	}
 	index, made, err := s.file.MakePages(ctx, r)
 	if err != nil {
 		return s.failed(err)
 	}
-	kept, err := p.keep(index, policy)
+	memory, _ := policy.pageLimits()
+	if policy.lacksDisk {
+		memory = math.MaxInt64
+	}
+	kept, err := store.Keep(index, memory)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoDisk, err)
 	}
 	s.paged, err = s.file.WithIndex(ctx, kept, made)
 	return err
-}
-
-func (p *pageStore) keep(index *segments.Buffer, policy Policy) (_ segments.Source, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if memory, _ := policy.pageLimits(); p.inUse == 0 || p.inUse+index.Size() <= memory || policy.lacksDisk {
-		p.inUse += index.Size()
-		return index.Source(), nil
-	}
-	if p.file == nil {
-		if p.file, err = spill.NewFile(); err != nil {
-			return nil, err
-		}
-	}
-	part := filePart{p.file, p.length}
-	n, err := io.Copy(struct{ io.Writer }{p.file}, io.NewSectionReader(index, 0, index.Size())) // File.Write explains its errors
-	p.length += n
-	return part, err
-}
-
-func (p *pageStore) close() {
-	if p.file != nil {
-		_ = p.file.Close() // nothing in it is needed any more
-	}
-	p.inUse, p.file, p.length = 0, nil, 0
-}
-
-// filePart is an index in a temporary file.
-type filePart struct {
-	file   *spill.File
-	offset int64
-}
-
-func (f filePart) ReadAt(_ context.Context, p []byte, off int64) error {
-	if _, err := f.file.ReadAt(p, f.offset+off); err != nil {
-		return fmt.Errorf("read a temporary file: %v", err)
-	}
-	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/keypages"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -305,7 +306,7 @@ type worker struct {
 	checkpoint *checkpoint // nil: none is kept
 	resumed    bool        // the plan is that of a job that was killed
 	moved      Moved
-	pages      pageStore
+	pages      keypages.Store
 }
 
 // canResume reports whether the plan is worth a checkpoint. A run with a deadline has small
@@ -324,7 +325,7 @@ func (w *worker) finish(ctx, work context.Context) error {
 
 // do does the tasks of the plan that are not done yet, and returns what is to be committed.
 func (w *worker) do(ctx context.Context) (*manifest.Compact, error) {
-	defer w.pages.close()
+	defer w.pages.Close()
 	f, err := w.fold(ctx)
 	if err != nil {
 		return nil, err

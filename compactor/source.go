@@ -152,7 +152,7 @@ func (w *worker) openAll(ctx context.Context, sources []*source, withPages bool)
 		}
 		err := s.openOriginal(ctx, w.m.Manifest, w.plan.Range(), w.plan.ValuesSince)
 		if err == nil && withPages {
-			err = w.pages.complete(ctx, s, segments.AllDigests(), w.policy)
+			err = s.complete(ctx, &w.pages, segments.AllDigests(), w.policy)
 		}
 		if err == nil {
 			w.events.emit(Event{Kind: Scanned}, "scanned %s: %d rows", s.segment.Object, s.in)

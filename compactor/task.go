@@ -394,7 +394,7 @@ func Do(ctx context.Context, t *manifest.Topic, plan manifest.JobID, index int, 
 }
 
 func (w *worker) doTask(ctx context.Context, index int) error {
-	defer w.pages.close()
+	defer w.pages.Close()
 	resolves := w.plan.of(TaskResolve)
 	if index < resolves {
 		return w.doResolveTask(ctx, index)

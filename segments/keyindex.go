@@ -200,8 +200,7 @@ const (
 	onlyPages // for an index that is not stored
 )
 
-// writeIndex makes the key index of a segment from its parts, which are in order of row, and the outline of its head. The head
-// goes first, and has the checksums of the pages, so these are made twice rather than kept.
+// writeIndex makes the key index of a segment from its parts, which are in order of row, and the outline of its head.
 func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo, error) {
 	var sorted []entry
 	if style != onlyFilter {
@@ -219,9 +218,9 @@ func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo
 		h.Rows += int64(h.Blocks[i].Rows)
 	}
 	var end int64
-	var page []byte
+	pages := storePage(nil, sorted)
 	for entries := range slices.Chunk(sorted, perPage) {
-		page = storePage(page, entries)
+		page := pages[end:][:len(entries)*entryBytes]
 		h.Fences = append(h.Fences, fence{
 			Digest: entries[0].digest(),
 			Offset: end,
@@ -268,9 +267,8 @@ func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo
 	}
 	index := new(Buffer)
 	index.Write(text)
-	for entries := range slices.Chunk(sorted, perPage) {
-		page = storePage(page, entries)
-		index.Write(page)
+	if len(pages) > 0 {
+		index.adopt(slices.Clip(pages))
 	}
 	index.Write(tombstones.Bytes())
 	index.Write(filter)

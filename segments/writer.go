@@ -271,6 +271,7 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	w.batches = nil
 	style := pagesAndFilter
 	if !w.pagesPay(int64(entryBytes*countEntries(parts)), sealed.Info.Bytes) {
+		sealed.keys, sealed.outline = parts, outline
 		style, outline.Secret = onlyFilter, w.hasher.secret[:]
 	}
 	if sealed.Index, sealed.Info.Index, err = writeIndex(parts, outline, style); err != nil {
@@ -296,4 +297,13 @@ type Sealed struct {
 
 	// HasEventNanos says that an event time is finer than a millisecond.
 	HasEventNanos bool
+
+	// If the index has no pages.
+	keys    []indexPart
+	outline head
+}
+
+// MakePages is File.MakePages for all digests, and hashes no key again. It is for a segment whose index has no pages.
+func (s *Sealed) MakePages() (*Buffer, IndexInfo, error) {
+	return writeIndex(s.keys, s.outline, onlyPages)
 }

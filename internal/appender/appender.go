@@ -237,7 +237,8 @@ func (a *Appender) makeRoom(ctx context.Context, rec *Record, pair *pair) error 
 		return err // a duplicate needs no room, and the commit can count it
 	}
 	if goesOn {
-		return a.putPart(ctx)
+		a.putPart(ctx)
+		return nil
 	}
 	return a.beginCommit(ctx)
 }

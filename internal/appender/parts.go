@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/internal/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -18,9 +19,10 @@ import (
 //
 // The cursor is marked once for each commit, so to the source the parts are one large segment.
 
-// part is a sealed segment of a commit.
+// part is a segment of a commit that takes no more rows.
 type part struct {
-	*segments.Sealed
+	seal     func() (*segments.Sealed, error) // does its work once, on the goroutine that first needs it
+	first    segments.Position                // the entry of its first row
 	covers   segments.Range
 	rowBytes int64
 	stored   *objects // nil unless it was put before its upload began
@@ -52,40 +54,38 @@ func (a *Appender) mayGoOn() bool {
 	}
 	var held int64
 	for _, p := range s.parts {
-		held += p.Info.Bytes + p.Info.Index.Bytes
+		sealed, err := p.seal()
+		if err != nil {
+			return false // the commit reports it
+		}
+		held += sealed.Info.Bytes + sealed.Info.Index.Bytes
 	}
 	return held <= a.SegmentBytes()/2 && s.draft.MayGrow()
 }
 
-// sealPart makes a part of the rows in the writer, whose last entry is through, and begins the next one.
-func (a *Appender) sealPart(s *segment, through segments.Position) error {
+// endPart makes a part of the rows in the writer, whose last entry is through, and begins the next one.
+func (a *Appender) endPart(s *segment, through segments.Position) {
 	covers, rowBytes := segments.Range{After: s.after, Through: through}, s.writer.Bytes()
 	if n := len(s.parts); n > 0 {
 		covers.After = s.parts[n-1].covers.Through
 		if s.writer.Rows() == 0 {
 			s.parts[n-1].covers.Through = through
-			return nil
+			return
 		}
 	}
-	sealed, err := s.writer.Seal(covers)
-	if err != nil {
-		return err
-	}
-	s.parts = append(s.parts, part{Sealed: sealed, covers: covers, rowBytes: rowBytes})
+	w := s.writer
+	seal := sync.OnceValues(func() (*segments.Sealed, error) { return w.Seal(covers) })
+	s.parts = append(s.parts, part{seal: seal, first: w.First().EntryPosition(), covers: covers, rowBytes: rowBytes})
 	s.writer = a.newWriter()
-	return nil
 }
 
 // putPart makes a part of the full segment, and begins to put it.
-func (a *Appender) putPart(ctx context.Context) error {
-	if err := a.sealPart(&a.segment, a.tail.last); err != nil {
-		return err
-	}
+func (a *Appender) putPart(ctx context.Context) {
+	a.endPart(&a.segment, a.tail.last)
 	p := &a.segment.parts[len(a.segment.parts)-1]
 	name := manifest.ObjectName(string(a.topic.NewCommitID()), 0) // other writers would wait for a plain commit id
 	p.stored = a.beginPuts(ctx, *p, name)
 	a.earlyPuts = append(a.earlyPuts, p.stored)
-	return nil
 }
 
 // beginPuts begins to put the objects of a part. A put that failed may have created the object, or found that of
@@ -94,11 +94,17 @@ func (a *Appender) beginPuts(ctx context.Context, p part, name string) *objects 
 	o := new(objects)
 	o.data, o.index = manifest.SegmentKeys(a.job, name, p.covers.After)
 	o.putting.Go(func() {
+		sealed, err := p.seal()
+		if err != nil {
+			o.err = err
+			return
+		}
 		var data sync.WaitGroup
+		data.Go(func() { keypages.From(ctx).Add(sealed) })
 		var ownsData bool
 		var dataErr error
-		data.Go(func() { ownsData, dataErr = a.topic.PutOwn(ctx, o.data, p.Data) })
-		ownsIndex, indexErr := a.topic.PutOwn(ctx, o.index, p.Index)
+		data.Go(func() { ownsData, dataErr = a.topic.PutOwn(ctx, o.data, sealed.Data) })
+		ownsIndex, indexErr := a.topic.PutOwn(ctx, o.index, sealed.Index)
 		data.Wait()
 		if ownsIndex {
 			o.own = append(o.own, o.index)
@@ -124,9 +130,13 @@ func (a *Appender) discardParts(ctx context.Context) {
 }
 
 // ledgersOf returns the ledgers of the rows of some parts.
-func ledgersOf(parts []part) (all []segments.Ledger) {
+func ledgersOf(parts []part) (all []segments.Ledger, _ error) {
 	for _, p := range parts {
-		next := p.Ledgers
+		sealed, err := p.seal()
+		if err != nil {
+			return nil, err
+		}
+		next := sealed.Ledgers
 		if n := len(all); n > 0 && all[n-1].Ledger == next[0].Ledger {
 			l := &all[n-1]
 			l.Last, l.LastRow, l.LastAt = next[0].Last, next[0].LastRow, next[0].LastAt
@@ -135,5 +145,13 @@ func ledgersOf(parts []part) (all []segments.Ledger) {
 		}
 		all = append(all, next...)
 	}
-	return all
+	return all, nil
+}
+
+func (p *part) open(ctx context.Context) (*segments.File, error) {
+	sealed, err := p.seal()
+	if err != nil {
+		return nil, err
+	}
+	return segments.Open(ctx, "the segment in memory", sealed.Data.Source(), sealed.Index.Source(), sealed.Info)
 }

@@ -41,7 +41,7 @@ func (p *pieces) put(ctx context.Context, through segments.Position) error {
 	}
 	p.writer, p.after = p.run.newWriter(), through
 	p.updateLedgers(sealed.Ledgers)
-	return p.run.putSegment(ctx, p.upload, part{Sealed: sealed, covers: covers, rowBytes: rowBytes})
+	return p.run.putSegment(ctx, p.upload, part{seal: func() (*segments.Sealed, error) { return sealed, nil }, covers: covers, rowBytes: rowBytes})
 }
 
 // updateLedgers gives the ledgers of the upload the fingerprints of the rows that are stored. Those of an input with

@@ -21,9 +21,7 @@ func (a *Appender) awaitCommit(ctx context.Context) error {
 	if err := a.persist(ctx, u); err != nil || a.tail == expected || !since.hasRows() {
 		return err
 	}
-	if err := a.sealPart(&since, expected.last); err != nil {
-		return err
-	}
+	a.endPart(&since, expected.last)
 	return a.addAgain(ctx, since)
 }
 
@@ -118,9 +116,7 @@ func (a *Appender) addAgain(ctx context.Context, lost segment) error {
 		rec := from.record(messages)
 		rec.Mark = lost.marks[from.line]
 		if len(lost.parts) > 1 && a.isFull() && a.tail.opensEntry(rec) {
-			if err := a.sealPart(&a.segment, a.tail.last); err != nil {
-				return err
-			}
+			a.endPart(&a.segment, a.tail.last)
 		}
 		if err := a.Add(ctx, rec); err != nil {
 			if err = a.reject(ctx, rec, err); err != nil {

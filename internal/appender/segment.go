@@ -112,7 +112,7 @@ func (a *Appender) newWriter() *segments.Writer {
 // first returns the entry of the first row.
 func (s *segment) first() segments.Position {
 	if len(s.parts) > 0 {
-		return segments.At(s.parts[0].Ledgers[0].Ledger, s.parts[0].Ledgers[0].First)
+		return s.parts[0].first
 	}
 	return s.writer.First().EntryPosition()
 }
@@ -162,7 +162,7 @@ func (s *segment) noteTimes(rec *Record, now segments.Millis) {
 func messagesOf(ctx context.Context, parts []part, cols segments.Columns) iter.Seq2[segments.Message, error] {
 	return func(yield func(segments.Message, error) bool) {
 		for _, p := range parts {
-			file, err := segments.Open(ctx, "the segment in memory", p.Data.Source(), p.Index.Source(), p.Info)
+			file, err := p.open(ctx)
 			if err != nil {
 				yield(segments.Message{}, err)
 				return

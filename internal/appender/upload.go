@@ -90,10 +90,10 @@ func (a *Appender) send(ctx context.Context, u *upload) {
 
 // put seals the segment, lets the stage complete it, and puts the result.
 func (a *Appender) put(ctx context.Context, u *upload) (err error) {
-	if err := a.sealPart(&u.segment, u.covers.Through); err != nil {
+	a.endPart(&u.segment, u.covers.Through)
+	if u.edit.Ledgers, err = ledgersOf(u.segment.parts); err != nil {
 		return err
 	}
-	u.edit.Ledgers = ledgersOf(u.segment.parts)
 	var noticing sync.WaitGroup
 	defer noticing.Wait()
 	if u.change.Base != nil {
@@ -118,6 +118,10 @@ func (a *Appender) put(ctx context.Context, u *upload) (err error) {
 
 // putSegment puts the objects of a part, unless that has begun, and adds it to the edit.
 func (a *Appender) putSegment(ctx context.Context, u *upload, p part) error {
+	sealed, err := p.seal()
+	if err != nil {
+		return err
+	}
 	o := p.stored
 	if o == nil {
 		o = a.beginPuts(ctx, p, string(u.change.Commit)) // new for each try, also if a job id comes twice
@@ -125,8 +129,8 @@ func (a *Appender) putSegment(ctx context.Context, u *upload, p part) error {
 	o.putting.Wait()
 	o.isTaken = true
 	u.own = append(u.own, o.own...)
-	u.edit.Segments = append(u.edit.Segments, manifest.Segment{Range: p.covers, Object: o.data, Index: o.index, Info: p.Info, RowBytes: p.rowBytes})
-	u.edit.HasEventNanos = u.edit.HasEventNanos || p.HasEventNanos
+	u.edit.Segments = append(u.edit.Segments, manifest.Segment{Range: p.covers, Object: o.data, Index: o.index, Info: sealed.Info, RowBytes: p.rowBytes})
+	u.edit.HasEventNanos = u.edit.HasEventNanos || sealed.HasEventNanos
 	return o.err
 }
 

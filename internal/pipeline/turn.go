@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -94,6 +95,9 @@ func (t *task) takeTurn(ctx context.Context, ingestTime time.Duration) turnOutco
 		current.endPreload = sync.OnceFunc(current.preload(ctx))
 	}
 	defer current.endPreload()
+	pages := keypages.NewHandover(t.memory)
+	defer pages.Clear()
+	ctx = keypages.With(ctx, pages)
 	earlierFailures := len(t.errs)
 	for p := phaseBegin; p != phaseEnd; {
 		p = current.run(ctx, p)

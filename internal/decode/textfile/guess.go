@@ -2,6 +2,7 @@ package textfile
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"io"
 	"unicode/utf8"
@@ -30,6 +31,9 @@ func (g *guesser) Read(p []byte) (int, error) {
 	if g.decided != nil {
 		return g.decided.Read(p)
 	}
+	if g.in.Buffered() == 0 && len(p) >= g.in.Size() {
+		return g.readLarge(p)
+	}
 	if _, err := g.in.Peek(1); err != nil || len(p) == 0 {
 		return 0, err
 	}
@@ -55,6 +59,29 @@ func (g *guesser) Read(p []byte) (int, error) {
 	}
 	return g.decided.Read(p)
 }
+
+// readLarge reads past the buffer, which saves a copy. It puts back what follows the ASCII.
+func (g *guesser) readLarge(p []byte) (int, error) {
+	n, err := g.in.Read(p)
+	ascii := asciiEnd(p[:n])
+	if ascii == n {
+		return n, err
+	}
+	rest := io.Reader(g.in)
+	if err != nil {
+		rest = failedReader{err}
+	}
+	g.in = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(bytes.Clone(p[ascii:n])), rest), g.in.Size())
+	_, _ = g.in.Peek(1) // so that the next call decides
+	if ascii > 0 {
+		return ascii, nil
+	}
+	return g.Read(p)
+}
+
+type failedReader struct{ err error }
+
+func (r failedReader) Read([]byte) (int, error) { return 0, r.err }
 
 // ErrMayBeUTF8 says that a text fits two encodings. A guess could change when the file grows: "ÓŁ" in Windows-1250
 // is valid UTF-8.
