@@ -178,8 +178,8 @@ func (b *buffers) begin(i, offset int) {
 func addText[T string | []byte](b *buffers, i int, text T) {
 	b.mark(i)
 	b.begin(i, len(b.data))
-	if len(text) > cap(b.data)-len(b.data) && len(b.data) < DefaultBatchBytes { // append would copy five times the batch
-		b.data = slices.Grow(b.data, max(len(text), min(7*len(b.data), DefaultBatchBytes-len(b.data))))
+	if len(text) > cap(b.data)-len(b.data) && len(b.data) < 3*DefaultBatchBytes { // append would copy five times the batch
+		b.data = slices.Grow(b.data, max(len(text), min(7*len(b.data), max(DefaultBatchBytes-len(b.data), len(b.data)))))
 	}
 	b.data = append(b.data, text...)
 }

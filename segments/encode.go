@@ -31,6 +31,7 @@ type encoder struct {
 	body   bytes.Buffer
 	lz4    *lz4Encoder
 	stride stride.Encoder
+	frame  []byte                // which needs more room while it is made than the body has
 	zstd   map[int]*zstd.Encoder // by window
 
 	window int // of Zstandard, for this batch
@@ -213,8 +214,11 @@ func (e *encoder) compress(a stride.Array, codec byte) (err error) {
 		e.body.Write(e.lz4.appendFrame(e.body.AvailableBuffer(), buffer))
 		return nil
 	}
-	if frame := e.stride.Append(e.body.AvailableBuffer(), a); frame != nil {
+	if frame := e.stride.Append(e.frame[:0], a); frame != nil {
 		e.body.Write(frame)
+		if cap(frame) <= reusedBytes {
+			e.frame = frame
+		}
 		return nil
 	}
 	z := e.zstd[e.window]

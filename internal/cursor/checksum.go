@@ -10,7 +10,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -44,12 +43,12 @@ func (s *runningSums) add(rec *appender.Record, digest uint64) uint64 {
 // addBatch is add for the records of a batch, whose messages have no other headers than their digests cover.
 func (s *runningSums) addBatch(b *record.ColumnBatch) {
 	sum := s.last().Digest
-	sums := grow.Room(*s, len(b.Lines))
 	for i, line := range b.Lines {
 		sum = record.Mix(record.Mix(sum, uint64(line)), b.Digests[i])
-		sums = append(sums, manifest.Fingerprint{Line: line, Digest: sum})
+		if i >= len(b.Lines)-2 { // no commit ends before these
+			*s = append(*s, manifest.Fingerprint{Line: line, Digest: sum})
+		}
 	}
-	*s = sums
 }
 
 // sumWith returns the sum through a record, from the sum before it.

@@ -151,7 +151,7 @@ func (t *task) look(ctx context.Context) {
 	}
 	t.rank = t.mark.turn
 	t.wasEmpty = m == nil || m.Last.IsNone()
-	t.memory = memoryFor(t.result.Backlog, t.backlog.RecordBytes, m)
+	t.memory = memoryFor(t.result.Backlog, &t.backlog, m)
 	if t.history != nil {
 		t.memory = max(t.memory, t.history.memory)
 	}
@@ -284,11 +284,14 @@ func (t *task) settledDigest(m *manifest.Manifest) uint64 {
 	return digest(m.Commit, t.source.publishes, t.source.to, t.Catalog)
 }
 
-// memoryFor guesses how much memory a turn can make use of, rather too much. recordBytes is 0 if the source does not tell it, and m is nil
-// for a new topic.
-func memoryFor(b Backlog, recordBytes int64, m *manifest.Manifest) int64 {
+// memoryFor guesses how much memory a turn can make use of, rather too much. m is nil for a new topic.
+func memoryFor(b Backlog, of *source.Backlog, m *manifest.Manifest) int64 {
 	const copies = 8 // of each byte: unpacked, and in the buffers of segments and tables
-	bytes, record := b.Bytes, cmp.Or(recordBytes, 16<<10)
+	bytes, record := b.Bytes, cmp.Or(of.RecordBytes, 16<<10)
+	if of.IsCompressed {
+		const usualRatio = 8
+		bytes *= usualRatio
+	}
 	if m != nil {
 		originals := m.OriginalTotals()
 		if bytes += m.CompactedTotals().Bytes + originals.Bytes; originals.Counts.Rows() > 0 {

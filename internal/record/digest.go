@@ -43,9 +43,21 @@ func (d *Digester) Digest(rec *Record) uint64 {
 
 // DigestOfRow is Digest for a record with one message that has no publish time.
 func (d *Digester) DigestOfRow(key, value []byte, event segments.Null[segments.Millis]) uint64 {
-	d.addNumber(uint64(segments.KindMessage))
-	d.addMessage(key, value, Untimed, event)
-	return d.sum()
+	size := 4*8 + len(key) + len(value)
+	if size > cap(d.parts) || key == nil || value == nil || event.Valid {
+		d.addNumber(uint64(segments.KindMessage))
+		d.addMessage(key, value, Untimed, event)
+		return d.sum()
+	}
+	// The same parts, without a test for room before each.
+	parts, little, untimed := d.parts[:size], binary.LittleEndian, Untimed
+	little.PutUint64(parts, uint64(segments.KindMessage))
+	little.PutUint64(parts[8:], uint64(len(key)))
+	rest := parts[16+copy(parts[16:], key):]
+	little.PutUint64(rest, uint64(len(value)))
+	copy(rest[8:], value)
+	little.PutUint64(parts[size-8:], uint64(untimed))
+	return xxhash.Sum64(parts)
 }
 
 func (d *Digester) addMessage(key, value []byte, published segments.Millis, event segments.Null[segments.Millis]) {

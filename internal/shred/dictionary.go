@@ -34,9 +34,11 @@ type textEntry struct {
 	offset int32 // in data
 }
 
+const slotsPerText = 4
+
 // reset empties the set, and makes room for so many texts.
 func (s *textSet) reset(most int) {
-	size := 2 << bits.Len(uint(most-1))
+	size := slotsPerText << bits.Len(uint(most-1))
 	s.slots, s.entries, s.data = padded(s.slots[:0], size), s.entries[:0], s.data[:0]
 }
 
@@ -46,16 +48,12 @@ const maxProbes = 64
 // find returns the number of a text, which it adds if that is new. It returns wrong if there is no room. The text has
 // wordRoom bytes behind it, within its capacity.
 func (s *textSet) find(text []byte) int {
-	const golden = 0x9E3779B97F4A7C15
-	head := little.Uint64(text[:8])
-	if len(text) < 8 {
-		head &= 1<<(8*uint(len(text))&63) - 1
-	}
-	hash := (head + uint64(len(text))) * golden
+	head := headOf(text)
+	hash := head + uint64(len(text))
 	for i := 8; i < len(text); i += 8 {
-		hash = (bits.RotateLeft64(hash, 29) ^ little.Uint64(text[min(i, len(text)-8):])) * golden
+		hash = bits.RotateLeft64(hash*golden, 29) ^ little.Uint64(text[min(i, len(text)-8):])
 	}
-	at := int((hash ^ hash>>29) * golden >> 48)
+	at := slotOf(hash)
 	for last := at + maxProbes; at < last; at++ {
 		slot := &s.slots[at&(len(s.slots)-1)]
 		if *slot == 0 {
@@ -69,8 +67,41 @@ func (s *textSet) find(text []byte) int {
 	return wrong
 }
 
+const golden = 0x9E3779B97F4A7C15
+
+func headOf(text []byte) uint64 { return little.Uint64(text[:8]) & headMasks[min(len(text), 8)] }
+
+var headMasks = [9]uint64{0, 1<<8 - 1, 1<<16 - 1, 1<<24 - 1, 1<<32 - 1, 1<<40 - 1, 1<<48 - 1, 1<<56 - 1, 1<<64 - 1}
+
+func slotOf(hash uint64) int {
+	high, low := bits.Mul64(hash, golden)
+	return int((high ^ low) * golden >> 48)
+}
+
+// findShort sets the indexes of texts from a row on, as long as these are short, are not empty, and lie in their first slot. It returns
+// the row at which that ends.
+func (s *textSet) findShort(v *vector, row int) int {
+	slots, entries, data := s.slots, s.entries, v.data[:cap(v.data)]
+	offsets, indexes := v.offsets[1:], v.indexes
+	from := int(v.offsets[row])
+	for ; row < len(indexes) && row < len(offsets); row++ {
+		n := int(offsets[row]) - from
+		if uint(n-1) >= 8 {
+			break
+		}
+		head := little.Uint64(data[from:from+8]) & headMasks[n]
+		entry := int(slots[slotOf(head+uint64(n))&(len(slots)-1)]) - 1
+		if uint(entry) >= uint(len(entries)) || entries[entry].head != head || int(entries[entry].length) != n {
+			break
+		}
+		indexes[row] = uint16(entry)
+		from += n
+	}
+	return row
+}
+
 func (s *textSet) add(slot *uint16, head uint64, text []byte) int {
-	if 2*len(s.entries) == len(s.slots) || len(s.data)+len(text) > maxDictionaryBytes {
+	if slotsPerText*len(s.entries) == len(s.slots) || len(s.data)+len(text) > maxDictionaryBytes {
 		return wrong
 	}
 	s.entries = append(s.entries, textEntry{head, int32(len(text)), int32(len(s.data))})
@@ -98,19 +129,34 @@ func (v *vector) findDistinct(set *textSet) bool {
 	set.reset(min(v.length, maxDictionaryTexts))
 	indexes := slices.Grow(v.indexes[:0], v.length)[:v.length]
 	v.indexes, v.distinct = indexes, v.distinct[:0]
-	leaves, index, from := 0, 0, int32(0)
-	for i, to := range v.offsets[1:][:len(indexes)] {
-		if to > from || !v.isNull(i) {
-			index = set.find(v.data[from:to])
-			if index == len(v.distinct) {
-				v.distinct = append(v.distinct, int32(i))
+	for row, leaves, isSampled := 0, 0, false; row < len(indexes); row++ {
+		text := v.text(row)
+		if len(text) == 0 && v.isNull(row) {
+			indexes[row] = 0
+			if row > 0 {
+				indexes[row] = indexes[row-1]
 			}
-			leaves++
-			if index == wrong || leaves == sampleLeaves && leaves-len(v.distinct) < leastSampleRepeats {
+			continue
+		}
+		index := set.find(text)
+		if index == wrong {
+			return false
+		}
+		if index == len(v.distinct) {
+			v.distinct = append(v.distinct, int32(row))
+		}
+		indexes[row] = uint16(index)
+		leaves++
+		if len(text) <= 8 {
+			end := set.findShort(v, row+1)
+			leaves, row = leaves+end-row-1, end-1
+		}
+		if !isSampled && leaves >= sampleLeaves {
+			if leaves-len(v.distinct) < leastSampleRepeats {
 				return false
 			}
+			isSampled = true
 		}
-		indexes[i], from = uint16(index), to
 	}
 	return true
 }

@@ -2,10 +2,8 @@ package shred
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"math/bits"
 	"slices"
-	"strconv"
 	"sync"
 )
 
@@ -14,51 +12,57 @@ import (
 // Two checksums are defined by that JSON: the one in the shapes, and the one by which a source recognizes its input. So even a
 // batch of a Table is printed once. A few rows at a time go through a small buffer, and nothing parses them.
 func (b *Batch) Print(do func(row int, value []byte)) {
-	const flushBytes = 8 << 10
 	p := printers.Get().(*printer)
 	defer p.release()
 	p.prepare(b)
 
-	var size int
-	var crc uint32
-	flush := func() {
-		from := 0
-		for _, v := range p.values {
-			do(v.row, p.text[from:v.end:v.end])
-			from = v.end
-		}
-		size, crc = size+len(p.text), crc32.Update(crc, castagnoli, p.text)
-		p.text, p.values = p.text[:0], p.values[:0]
-	}
+	var ends [groupRows]int
 	shapes := b.shapes
-	for row := range b.Rows {
+	for row := 0; row < b.Rows; {
 		switch shapes[0] {
 		case noShape:
 			shapes = shapes[1:]
+			row++
 			continue
 		case sameShape:
 			shapes = shapes[1:]
 		default:
 			shapes = p.setShape(shapes)
 		}
-		p.text = appendValue(p.text, p.shape, row)
-		p.values = append(p.values, printedValue{row, len(p.text)})
-		if len(p.text) >= flushBytes {
-			flush()
+		rows := 1
+		for rows < groupRows && rows <= len(shapes) && shapes[rows-1] == sameShape {
+			rows++
 		}
+		slotBytes := groupBytes
+		if rows >= leastRunRows {
+			slotBytes = p.slotBytes()
+		}
+		rows = max(min(rows, groupBytes/slotBytes), 1)
+		if rows > 1 {
+			p.printGroup(row, slotBytes, ends[:rows])
+		} else {
+			p.text = p.text[:0]
+			for _, piece := range p.shape {
+				p.text = piece.appendLeaf(append(p.text, piece.text...), row)
+			}
+			ends[0] = len(p.text)
+		}
+		for i, end := range ends[:rows] {
+			value := p.text[i*slotBytes : end : end]
+			p.sum.Add(value)
+			do(row+i, value)
+		}
+		row, shapes = row+rows, shapes[rows-1:]
 	}
-	flush()
-	b.bytes, b.crc, b.hasChecksum = size, crc, true
+	b.setChecksum(p.sum)
 }
 
 type printer struct {
 	pieces []printedPiece
 	shape  []*printedPiece
 	text   []byte
-	values []printedValue // in text
+	sum    Checksum
 }
-
-type printedValue struct{ row, end int }
 
 // printedPiece is a batchPiece with all that its printing needs at hand.
 type printedPiece struct {
@@ -66,6 +70,7 @@ type printedPiece struct {
 	leaf     leaf
 	form     uint8
 	hasNulls bool
+	longest  int // bytes of a leaf at most; 0 until that is needed
 	*vector
 }
 
@@ -91,7 +96,7 @@ func (p *printer) prepare(b *Batch) {
 
 func (p *printer) release() {
 	clear(p.pieces)
-	p.pieces = p.pieces[:0]
+	p.pieces, p.sum = p.pieces[:0], Checksum{pending: p.sum.pending[:0]}
 	if cap(p.text) <= maxReusedBytes {
 		printers.Put(p)
 	}
@@ -109,41 +114,6 @@ func (p *printer) setShape(shapes []byte) []byte {
 			return shapes
 		}
 	}
-}
-
-// appendValue adds the value of a row with a shape. Short pieces and leaves are written in whole words.
-func appendValue(dst []byte, shape []*printedPiece, row int) []byte {
-	const roomBytes = 2*wordRoom + 8
-	for _, p := range shape {
-		if len(p.text) > wordRoom || cap(dst)-len(dst) < roomBytes {
-			dst = slices.Grow(append(dst, p.text...), roomBytes)
-		} else {
-			copyWords(dst[len(dst):], p.text)
-			dst = dst[:len(dst)+len(p.text)]
-		}
-		room := (*[wordRoom + 8]byte)(dst[len(dst) : len(dst)+wordRoom+8])
-		switch {
-		case p.leaf == leafNull, p.hasNulls && p.isNull(row):
-			dst = append(dst, "null"...)
-		case p.leaf == leafText:
-			text := p.data[p.offsets[row]:p.offsets[row+1]]
-			if len(text) > wordRoom || p.form != 0 {
-				dst = appendText(dst, text, p.form)
-				break
-			}
-			room[0] = '"'
-			copyWords(room[1:], text)
-			room[len(text)+1] = '"'
-			dst = dst[:len(dst)+len(text)+2]
-		case p.leaf == leafNumber:
-			dst = dst[:len(dst)+putNumber(room, number{p.numbers[row], p.decimals[row]}, p.form)]
-		case p.leaf == leafBool:
-			dst = strconv.AppendBool(dst, p.numbers[row] != 0)
-		case p.leaf == leafJSON:
-			dst = append(dst, p.vector.text(row)...)
-		}
-	}
-	return dst
 }
 
 // putNumber writes a number as appendNumber does, and returns its length.

@@ -18,7 +18,7 @@
 //	alike.go      takes many rows with the same shape at once
 //	learn.go      finds a piece that was not predicted
 //	table.go      makes a batch of an input that has columns already
-//	batch.go      the result of both; print.go writes its values
+//	batch.go      the result of both; print.go and printrun.go write its values
 //	vector.go     collects the leaves of a column
 //	schema.go     the columns of a segment; dictionary.go makes dictionaries
 //	array.go      columns in the memory layout of Arrow, and their types
@@ -309,7 +309,7 @@ func wordLength(text []byte, word string) int {
 // vectorOf returns the vector of a column, whose next leaf is that of the current row.
 func (s *shredder) vectorOf(c *Column) *vector {
 	if c.vector == nil {
-		c.vector = newVector(c.Kind)
+		c.vector = newVector(c.Kind, len(s.batch.Columns))
 		s.batch.Columns = append(s.batch.Columns, c)
 	}
 	if c.vector.length != s.row {

@@ -24,9 +24,9 @@ type Table struct {
 
 // Member collects the leaves of one member of a Table.
 type Member struct {
-	table *Table
-	name  string
-	rows  int // so far
+	name   string
+	number int // in the table
+	rows   int // so far
 
 	columns [kinds + 1]*Column // by kind, and the one for bytes that are not UTF-8
 	pieces  []*batchPiece
@@ -52,7 +52,7 @@ type run struct {
 
 // AddMember adds the next member. Its name is UTF-8.
 func (t *Table) AddMember(name string) *Member {
-	m := &Member{table: t, name: name}
+	m := &Member{name: name, number: len(t.members)}
 	t.members = append(t.members, m)
 	return m
 }
@@ -64,7 +64,7 @@ func (m *Member) use(kind Kind, form uint8) *vector {
 		name, columnKind = name+jsonvalue.BinarySuffix, Text
 	}
 	if m.columns[kind] == nil {
-		m.columns[kind] = &Column{Path: []string{name}, Kind: columnKind, vector: newVector(columnKind)}
+		m.columns[kind] = &Column{Path: []string{name}, Kind: columnKind, vector: newVector(columnKind, m.number)}
 	}
 	m.setPiece(name, m.columns[kind], form)
 	m.vector = m.columns[kind].vector
@@ -77,7 +77,7 @@ func (m *Member) setPiece(name string, column *Column, form uint8) {
 	i := slices.IndexFunc(m.pieces, func(p *batchPiece) bool { return p.column == column && p.form == form })
 	if i < 0 {
 		text := []byte(",")
-		if m == m.table.members[0] {
+		if m.number == 0 {
 			text[0] = '{'
 		}
 		p := &batchPiece{text: string(append(jsonvalue.AppendText(text, name), ':')), leaf: leafNull, form: form, column: column}

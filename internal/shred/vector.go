@@ -27,17 +27,21 @@ type vector struct {
 	entries  []uint16 // by place in distinct: the entry in the dictionary of the field; empty if the column is not indexed
 
 	packed []byte
+	pool   *sync.Pool
 }
 
-var vectors [kinds]sync.Pool
+// vectors has a pool for each of the first columns of a batch, so that a short column does not get the memory of a long one.
+var vectors [kinds][32]sync.Pool
 
-func newVector(kind Kind) *vector {
-	v, _ := vectors[kind].Get().(*vector)
+// newVector returns a vector for a column that has a number in its batch.
+func newVector(kind Kind, column int) *vector {
+	pool := &vectors[kind][column%len(vectors[kind])]
+	v, _ := pool.Get().(*vector)
 	if v == nil {
 		v = new(vector)
 	}
 	*v = vector{
-		kind: kind, nulls: v.nulls[:0], numbers: v.numbers[:0], decimals: v.decimals[:0],
+		pool: pool, kind: kind, nulls: v.nulls[:0], numbers: v.numbers[:0], decimals: v.decimals[:0],
 		offsets: append(v.offsets[:0], 0), data: v.data[:0], packed: v.packed[:0],
 		distinct: v.distinct[:0], indexes: v.indexes[:0], entries: v.entries[:0],
 	}
@@ -49,7 +53,7 @@ const maxReusedBytes = 4 << 20
 
 func (v *vector) release() {
 	if cap(v.data) <= maxReusedBytes {
-		vectors[v.kind].Put(v)
+		v.pool.Put(v)
 	}
 }
 

@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -28,8 +29,11 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 	if i := slices.IndexFunc(in.Files, func(f *File) bool { return f.stream != nil }); i >= 0 {
 		return l, source.Usagef("%s is a pipe or a device, which cannot be read again and again", in.Files[i].Name)
 	}
+	l.IsCompressed = slices.ContainsFunc(in.Files, looksCompressed)
 	if j.Snapshot {
-		return j.exportBacklog(ctx, m, in)
+		export, err := j.exportBacklog(ctx, m, in)
+		export.IsCompressed = l.IsCompressed
+		return export, err
 	}
 	l.Backlog = lag.None
 	l.State = in.digest(len(in.Files)) + " " + strings.Join(reading.WayOf(j.Format).Digests(), " ")
@@ -39,6 +43,11 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 	l.Backlog, l.HasWork, err = j.filesBeyond(ctx, m, in)
 	l.HasWork = l.HasWork || j.ResetReading || !countsLines(j.Format)
 	return l, err
+}
+
+// looksCompressed goes by the name of a file, which is enough for an estimate.
+func looksCompressed(f *File) bool {
+	return slices.Contains([]string{".gz", ".gzip", ".zst", ".zstd", ".parquet", ".pq", ".arrow", ".feather"}, strings.ToLower(path.Ext(f.Name)))
 }
 
 // exportBacklog is Backlog for snapshots, which have their record in the topic.
