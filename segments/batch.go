@@ -13,7 +13,7 @@ import (
 // Batch is the messages of one record batch before they have positions and a publish time. So any goroutine can prepare it, and
 // Writer.AppendBatch takes the same short time for any number of rows. Like Row, it is for the packages of this module.
 //
-// It is not safe for concurrent use. Its messages are no markers, and belong to no transaction and no batched entry.
+// It is not safe for concurrent use. Its messages are no markers, and belong to no batched entry. If one belongs to a transaction, all do.
 type Batch struct {
 	contents
 	tally       tally
@@ -24,8 +24,9 @@ type Batch struct {
 // NewBatch returns a batch without rows. Call Add for each, and then Finish.
 func NewBatch() *Batch { return &Batch{contents: newContents()} }
 
-// NewShreddedBatch returns a finished batch of messages that have only a value and a key. It takes over the values, none of
-// which is whole or missing. keys is a column of texts without nulls, or nil. first and last are two of the messages.
+// NewShreddedBatch returns a finished batch of messages that differ only in their values and their keys. It takes over the
+// values, none of which is whole or missing. keys is a column of texts without nulls, or nil. first and last are two of the messages.
+// Of their other fields only the transaction and the milliseconds of the event time count.
 func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Message) *Batch {
 	b := &Batch{contents: newContents(), first: first, last: last}
 	values.FindDistinct()
@@ -34,15 +35,24 @@ func NewShreddedBatch(values *shred.Batch, keys *shred.Array, first, last Messag
 	c.rows = values.Rows
 	c.arrays[columnKind].data = padded(c.arrays[columnKind].data, c.rows) // KindMessage
 	b.tally.counts.Messages = int64(c.rows)
+	if txn := first.Txn; txn.Valid {
+		c.arrays[columnTxnMost].fill(int64(txn.V.Most), c.rows)
+		c.arrays[columnTxnLeast].fill(int64(txn.V.Least), c.rows)
+		b.tally.counts.InTxn = int64(c.rows)
+	}
+	if first.EventTime.Valid {
+		c.arrays[columnEvent].fill(int64(first.EventTime.V), c.rows)
+		b.tally.addEvent(first.EventTime)
+	}
 	b.bytes = int64(c.rows)*new(Message).Bytes() + int64(values.Bytes())
 	if keys == nil {
 		b.tally.counts.Keyless = int64(c.rows)
 		return b
 	}
 	column := &c.arrays[columnKey]
-	column.valid = repeatInPlace(append(column.valid, 0xFF), (c.rows+7)/8)
+	column.markAll(c.rows)
 	column.offsets = append(column.offsets, arrow.GetBytes(keys.Offsets)...)
-	column.data, column.set = append(column.data, keys.Data...), c.rows
+	column.data = append(column.data, keys.Data...)
 	b.bytes += int64(len(keys.Data))
 	return b
 }
@@ -90,7 +100,8 @@ func (b *Batch) EachValue(do func(value []byte)) {
 // HasEqualHeaders reports whether Header returns the same for all rows, apart from the bytes of their keys.
 func (b *Batch) HasEqualHeaders() bool {
 	counts := b.tally.counts
-	return !b.tally.minEvent.Valid && counts.Tombstones == 0 && (counts.Keyless == 0 || counts.Keyless == counts.Messages)
+	hasOneTime := b.tally.minEvent == b.tally.maxEvent && b.columns.arrays[columnEvent].set%b.Len() == 0 && len(b.columns.nanos) == 0
+	return hasOneTime && counts.Tombstones == 0 && (counts.Keyless == 0 || counts.Keyless == counts.Messages)
 }
 
 // Header sets the kind, the key and the event time of m to those of a row. The key shares the memory of the batch.

@@ -158,6 +158,18 @@ func (b *buffers) mark(i int) {
 	b.set++
 }
 
+// markAll notes that none of so many values is null.
+func (b *buffers) markAll(count int) {
+	b.valid, b.set = repeatInPlace(append(b.valid, 0xFF), (count+7)/8), count
+}
+
+// fill gives an empty array of 64 bits so many equal values.
+func (b *buffers) fill(n int64, count int) {
+	b.markAll(count)
+	b.add64(n)
+	b.data = repeatInPlace(b.data, count)
+}
+
 // at makes value i, of so many bytes, the next one.
 func (b *buffers) at(i, width int) *buffers {
 	b.mark(i)

@@ -118,13 +118,13 @@ const reportEvery = 4096
 func (a *Appender) read(ctx context.Context) error {
 	in := a.input
 	batches, _ := in.Reader.(BatchReader)
-	if BatchBytes(a.settings, &in.Options) == 0 {
+	if a.BatchBytes() == 0 {
 		batches = nil
 	}
 	var rec Record
 	for {
 		if batches != nil {
-			isTaken, err := a.takeBatch(ctx, batches)
+			isTaken, err := a.nextBatch(ctx, batches)
 			if err != nil {
 				return err
 			}

@@ -34,30 +34,61 @@ func BatchBytes(s manifest.Settings, o *Options) int64 {
 	return min(segmentBytes(s, o.MaxMemory)/8, 6*s.BatchBytes)
 }
 
-// takeBatch adds the next records as a batch if that is possible, and reports whether it was.
-func (a *Appender) takeBatch(ctx context.Context, from BatchReader) (bool, error) {
+// BatchBytes is the function of that name for the current input.
+func (a *Appender) BatchBytes() int64 { return BatchBytes(a.settings, &a.input.Options) }
+
+// nextBatch adds the next records as a batch if that is possible, and reports whether it was.
+func (a *Appender) nextBatch(ctx context.Context, from BatchReader) (bool, error) {
 	b, isStored := from.PeekBatch()
 	if b == nil {
 		return false, nil
 	}
-	var rec Record
 	if !isStored {
-		first, _ := b.Rows.Ends()
-		b.Record(0, []segments.Message{*first}, &rec)
-		pair := pair{slices.Clone(a.pair.key), a.pair.isOpen}
-		if err := a.makeRoom(ctx, &rec, &pair); err != nil {
+		if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
 			return false, err
 		}
 		// After a conflict, another run may have added some of these records.
-		b, isStored = from.PeekBatch()
-	}
-	if b == nil || !isStored && a.isFull() {
-		return false, nil
+		if b, isStored = from.PeekBatch(); b == nil {
+			return false, nil
+		}
 	}
 
-	in := a.input
 	from.TakeBatch(b)
-	in.result.Records += int64(len(b.Lines))
+	a.input.result.Records += int64(len(b.Lines))
+	if err := a.passBatch(b, isStored); err != nil {
+		return false, err
+	}
+	return true, ctx.Err()
+}
+
+// TakeBatch is Take for the records of a batch that are new, and that need no Cursor.Admit. If it reports true, it has taken over
+// b.Rows. Otherwise the caller must pass the records one by one. The batch may have at most BatchBytes.
+func (a *Appender) TakeBatch(ctx context.Context, b *record.ColumnBatch) (bool, error) {
+	if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
+		return false, err
+	}
+	return true, a.passBatch(b, false)
+}
+
+// makeRoomForBatch is makeRoom for the first record of a batch. It reports false if that needs a decision.
+func (a *Appender) makeRoomForBatch(ctx context.Context, b *record.ColumnBatch) (bool, error) {
+	var rec Record
+	first, _ := b.Rows.Ends()
+	b.Record(0, []segments.Message{*first}, &rec)
+	pair := pair{slices.Clone(a.pair.key), a.pair.isOpen}
+	if err := a.makeRoom(ctx, &rec, &pair); err != nil {
+		return false, err
+	}
+	if err := a.tail.learn(ctx, a.base, &rec); err != nil {
+		return false, err
+	}
+	return !a.isFull() && a.tail.refuses(&rec) == nil, nil
+}
+
+// passBatch adds the records of a batch, or counts them as duplicates.
+func (a *Appender) passBatch(b *record.ColumnBatch, isStored bool) error {
+	in := a.input
+	var rec Record
 	_, last := b.Rows.Ends()
 	b.Record(len(b.Lines)-1, []segments.Message{*last}, &rec)
 	a.pair.holds(&rec, false)
@@ -65,16 +96,17 @@ func (a *Appender) takeBatch(ctx context.Context, from BatchReader) (bool, error
 		in.result.Duplicates += int64(len(b.Lines))
 		b.Rows.Release()
 	} else if err := a.addBatch(b); err != nil {
-		return false, in.Unit.Bad(&rec, err)
+		return in.Unit.Bad(&rec, err)
 	}
 	in.line = max(in.line, b.LastLine())
 	a.reportProgress()
-	return true, ctx.Err()
+	return nil
 }
 
 // addBatch is Add for the records of a batch.
 func (a *Appender) addBatch(b *record.ColumnBatch) error {
-	first, err := a.tail.assignAll(len(b.Lines))
+	m, _ := b.Rows.Ends()
+	first, err := a.tail.assignAll(len(b.Lines), m.Txn)
 	if err != nil {
 		return err
 	}
@@ -99,8 +131,11 @@ func (a *Appender) addBatch(b *record.ColumnBatch) error {
 }
 
 // assignAll finds places for so many records without offsets, and returns the first. The others are the entries that follow it.
-func (t *tail) assignAll(records int) (segments.Position, error) {
+func (t *tail) assignAll(records int, txn segments.Null[segments.TxnID]) (segments.Position, error) {
 	first, err := t.assign(segments.Null[int64]{})
+	if err == nil && txn.Valid {
+		err = t.txns.Add(txn.V, first, t.before)
+	}
 	last := segments.At(first.Ledger, first.Entry+int64(records)-1)
 	switch {
 	case err != nil:
@@ -116,7 +151,7 @@ func (t *tail) assignAll(records int) (segments.Position, error) {
 // noteBatch is note for the records of a batch.
 func (s *segment) noteBatch(b *record.ColumnBatch) {
 	s.messages += int64(len(b.Lines))
-	o := origin{rows: 1, timing: b.Timing, isChange: b.IsChange}
+	o := origin{rows: 1, event: b.Event, timing: b.Timing, isChange: b.IsChange}
 	if b.LastLine()-b.Lines[0] == int64(len(b.Lines)-1) {
 		o.line, o.repeats = b.Lines[0], uint32(len(b.Lines)-1)
 		s.origins = append(s.origins, o)

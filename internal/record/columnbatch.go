@@ -6,7 +6,7 @@ import (
 )
 
 // ColumnBatch stands for many records that follow each other, and of which none needs a decision. Each has one message without a
-// position, a publish time, a producer or a transaction, and without an empty value. They agree in all that is not in the message.
+// position, a publish time, or a producer, and without an empty value. They agree in their transaction, and in all that is not in the message.
 //
 // It is never the only way to these records: a reader whose batch is not taken returns them one by one.
 type ColumnBatch struct {
@@ -17,6 +17,7 @@ type ColumnBatch struct {
 	Types    *declared.Type
 	Timing   Timing
 	IsChange bool
+	Event    EventKind
 
 	// For a cursor of lines.
 	Digests    []uint64 // of each row, as a checksum has them
@@ -31,5 +32,5 @@ func (b *ColumnBatch) LastLine() int64 { return b.Lines[len(b.Lines)-1] }
 func (b *ColumnBatch) Record(row int, m []segments.Message, rec *Record) {
 	*rec = Record{}
 	rec.Line, rec.Messages = b.Lines[row], m
-	rec.Types, rec.Timing, rec.IsChange = b.Types, b.Timing, b.IsChange
+	rec.Types, rec.Timing, rec.IsChange, rec.Event = b.Types, b.Timing, b.IsChange, b.Event
 }

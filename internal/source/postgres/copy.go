@@ -82,16 +82,18 @@ func (r *importer) copy(ctx context.Context) error {
 // copyParts adds all rows that are left.
 func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts
-	return r.scan(ctx, left, r.layout, func(at place, row []pgoutput.Value) error {
-		if err := r.nextStep(ctx, true); err != nil {
+	for i, part := range left.parts {
+		c := r.newPartCopy(part.OID, ids[i:])
+		err := r.scanPart(ctx, left, i, c.fields, func(id uint64, values [][]byte) error { return c.add(ctx, id, values) })
+		if err == nil {
+			err = c.flush(ctx)
+		}
+		c.making.Close()
+		if err != nil {
 			return err
 		}
-		if err := r.addCopied(ctx, left.parts[at.part].OID, at.row, row, rowAbsent); err != nil {
-			return err
-		}
-		r.cursor.Copy.Parts, r.cursor.Copy.Row = ids[at.part:], at.row
-		return nil
-	})
+	}
+	return nil
 }
 
 // addCopied adds a row of the snapshot. An erased key stays erased, unless a change has brought it back into the topic.
@@ -148,17 +150,8 @@ func (r *importer) mayBeStoredOtherwise(part uint32) bool {
 // scan calls use for each row of a region, with the columns of a layout.
 func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(place, []pgoutput.Value) error) error {
 	row := make([]pgoutput.Value, len(l.fields))
-	for i, part := range rows.parts {
-		last := place{part: i}
-		if i == 0 {
-			last.row = rows.after
-		}
-		err := r.scans.scan(ctx, part, last.row, l.fields, func(id uint64, values [][]byte) error {
-			at := place{i, id}
-			if !at.isAfter(last) {
-				return fmt.Errorf("%w: the rows of %s do not come in the order of their ids", failure.ErrProtocol, r.definition.Name)
-			}
-			last = at
+	for i := range rows.parts {
+		err := r.scanPart(ctx, rows, i, l.fields, func(id uint64, values [][]byte) error {
 			for column := range row {
 				row[column].Text = values[column]
 			}
@@ -166,13 +159,28 @@ func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(pl
 			if err := r.decode(ctx, l.fields, row); err != nil {
 				return err
 			}
-			return use(at, row)
+			return use(place{i, id}, row)
 		})
 		if err != nil {
-			return pauseAfterDDL(err)
+			return err
 		}
 	}
 	return nil
+}
+
+// scanPart is scans.scan for part i of a region. It checks the order of the rows.
+func (r *importer) scanPart(ctx context.Context, rows region, i int, fields []field, use func(id uint64, values [][]byte) error) error {
+	var last uint64
+	if i == 0 {
+		last = rows.after
+	}
+	return pauseAfterDDL(r.scans.scan(ctx, rows.parts[i], last, fields, func(id uint64, values [][]byte) error {
+		if id <= last {
+			return fmt.Errorf("%w: the rows of %s do not come in the order of their ids", failure.ErrProtocol, r.definition.Name)
+		}
+		last = id
+		return use(id, values)
+	}))
 }
 
 // pauseAfterDDL leaves a table that has lost a column or its name since the snapshot to the next cycle.

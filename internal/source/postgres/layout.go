@@ -34,7 +34,8 @@ type field struct {
 	typ    pgtype.Type
 	at     int // index in the row
 
-	typeOID uint32 // only of a change
+	typeOID  uint32 // only of a change
+	isBinary bool   // a scan fetches it in the binary form of its type
 }
 
 func newField(name string, typ pgtype.Type, at int) field {

@@ -3,11 +3,13 @@ package postgres
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -18,6 +20,9 @@ import (
 type scans interface {
 	// scan calls use for the rows of a part after an id, in the order of their ids. The values are valid during the call.
 	scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(id uint64, values [][]byte) error) error
+
+	// sendsBinary reports whether the fields of a scan may have isBinary.
+	sendsBinary() bool
 
 	hasRows(ctx context.Context, part catalog.Part) (bool, error)
 
@@ -59,8 +64,24 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 	if err != nil {
 		return err
 	}
-	return s.conn.Rows(ctx, query, func(values [][]byte) error { return use(parseRowID(values[len(fields)]), values) })
+	if !slices.ContainsFunc(fields, func(f field) bool { return f.isBinary }) {
+		return s.conn.Rows(ctx, query, func(values [][]byte) error { return use(parseRowID(values[len(fields)]), values) })
+	}
+	var isBinary []bool
+	for _, f := range fields {
+		isBinary = append(isBinary, f.isBinary)
+	}
+	return s.conn.BinaryRows(ctx, query, append(isBinary, true), func(values [][]byte) error {
+		const pageBytes, itemBytes = 4, 2
+		id := values[len(fields)]
+		if len(id) != pageBytes+itemBytes {
+			return fmt.Errorf("%w: the id of a row has %d bytes", failure.ErrProtocol, len(id))
+		}
+		return use(uint64(binary.BigEndian.Uint32(id))<<16|uint64(binary.BigEndian.Uint16(id[pageBytes:])), values)
+	})
 }
+
+func (s *sqlScans) sendsBinary() bool { return s.feed.decoder == nil }
 
 func (s *sqlScans) hasRows(ctx context.Context, part catalog.Part) (hasRows bool, _ error) {
 	query, err := s.beginScan(ctx, part, 0, "")

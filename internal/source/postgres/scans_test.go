@@ -48,6 +48,8 @@ func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []fi
 	return nil
 }
 
+func (h *heap) sendsBinary() bool { return false }
+
 func (h *heap) hasRows(context.Context, catalog.Part) (bool, error) { return len(h.state()) > 0, nil }
 
 func (h *heap) fill(_ context.Context, row []pgoutput.Value, key, fields []field) (bool, error) {

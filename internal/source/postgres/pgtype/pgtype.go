@@ -1,5 +1,5 @@
-// Package pgtype turns the text of a value of Postgres into JSON, and tells its declared type. Snapshots and changes both arrive
-// as text, so they get identical values. The text must be that of a session with Settings.
+// Package pgtype turns the text of a value of Postgres into JSON, and tells its declared type. Changes arrive as text,
+// and a value of a snapshot is defined by its text too, so both get identical values. The text must be that of a session with Settings.
 package pgtype
 
 import (
@@ -62,6 +62,7 @@ type Type struct {
 	element   *Type // of an array, whatever its dimensions are
 	delimiter byte
 	isMoney   bool
+	binary    binaryForm
 
 	labels map[string]pgoutput.Xid // see Definition
 	isEnum bool
@@ -90,10 +91,10 @@ func (d Definitions) Of(oid uint32, modifier int32, dimensions int) Type {
 	case !isKnown:
 		kind = declared.String
 	case kind == declared.Decimal && modifier >= 4:
-		return Type{Declared: decimal(modifier - 4), IsBuiltIn: true}
+		return Type{Declared: decimal(modifier - 4), IsBuiltIn: true, binary: binaryForms[oid]}
 	}
 	const firstUserOID = 10000
-	return Type{Declared: declared.Type{Kind: kind}, IsBuiltIn: oid < firstUserOID, labels: definition.Labels, isEnum: definition.IsEnum}
+	return Type{Declared: declared.Type{Kind: kind}, IsBuiltIn: oid < firstUserOID, binary: binaryForms[oid], labels: definition.Labels, isEnum: definition.IsEnum}
 }
 
 // Base returns a type without its domains.

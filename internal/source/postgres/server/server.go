@@ -157,6 +157,28 @@ func (c *Conn) Rows(ctx context.Context, sql string, use func(values [][]byte) e
 	})
 }
 
+// BinaryRows is Rows for a database in UTF-8, and gets some columns in their binary form.
+func (c *Conn) BinaryRows(ctx context.Context, sql string, isBinary []bool, use func(values [][]byte) error) error {
+	formats := make([]int16, len(isBinary))
+	for i, is := range isBinary {
+		if is {
+			formats[i] = 1
+		}
+	}
+	return c.inTurn(ctx, func() error {
+		rows := c.conn.ExecParams(ctx, sql, nil, nil, nil, formats)
+		for rows.NextRow() {
+			if err := use(rows.Values()); err != nil {
+				_ = c.conn.Conn().Close()
+				_, _ = rows.Close()
+				return err
+			}
+		}
+		_, err := rows.Close()
+		return explain(ctx, err)
+	})
+}
+
 // Origin says which column of which table a column of a result is.
 type Origin struct {
 	Table  uint32
