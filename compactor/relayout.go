@@ -168,8 +168,8 @@ func (w *worker) moveAgain(ctx context.Context, moved manifest.Segment, original
 		return moved, err
 	}
 	live.Flip(0, uint64(moved.Info.Counts.Rows()))
-	moved.LiveIndex, err = w.objects.putLiveIndex(ctx, original, file, live)
-	return moved, err
+	moved.LiveIndex = w.objects.newLiveIndex(original)
+	return moved, w.objects.putLiveIndex(ctx, moved.LiveIndex, original, file, live)
 }
 
 // rewriteSegment writes the live rows of a segment to segments of up to a size.

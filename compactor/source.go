@@ -269,8 +269,12 @@ func (s *source) openOriginal(ctx context.Context, m *manifest.Manifest, r segme
 		return err
 	}
 	s.out, s.keyless, s.expired = roaring.New(), roaring.New(), roaring.New()
-	if needsHeaders(s.segment, m.Settings, r, since) {
-		err = s.scan(ctx, m, r, since)
+	aborted, err := m.AbortedOf(ctx, s.segment)
+	if err != nil {
+		return s.failed(err)
+	}
+	if len(aborted) > 0 || needsHeadersWithoutAborts(s.segment, m.Settings, r, since) {
+		err = s.scan(ctx, m, aborted, r, since)
 	} else if s.in = s.segment.Info.Counts.Rows(); s.tombstones == nil {
 		s.tombstones, err = s.file.Tombstones(ctx)
 	}
@@ -284,17 +288,18 @@ func (s *source) openOriginal(ctx context.Context, m *manifest.Manifest, r segme
 // Most originals lie in the range as a whole, and have only young messages with keys and
 // tombstones, which the key index knows.
 func needsHeaders(s *manifest.Segment, settings manifest.Settings, r segments.Range, since segments.Millis) bool {
+	return s.Info.Counts.InTxn > 0 || needsHeadersWithoutAborts(s, settings, r, since)
+}
+
+// needsHeadersWithoutAborts is needsHeaders for an original that has no row of an aborted transaction.
+func needsHeadersWithoutAborts(s *manifest.Segment, settings manifest.Settings, r segments.Range, since segments.Millis) bool {
 	c := s.Info.Counts
 	return fold.Of(settings).ByEvent() || s.Range.Clip(r) != s.Range || s.Info.MinPublish < since ||
-		c.Commits+c.Aborts+c.InTxn+c.Keyless > 0
+		c.Commits+c.Aborts+c.Keyless > 0
 }
 
 // scan reads the header columns of an original, and sorts its rows into the sets.
-func (s *source) scan(ctx context.Context, m *manifest.Manifest, r segments.Range, since segments.Millis) error {
-	aborted, err := m.AbortedOf(ctx, s.segment)
-	if err != nil {
-		return err
-	}
+func (s *source) scan(ctx context.Context, m *manifest.Manifest, aborted txnfilter.IDs, r segments.Range, since segments.Millis) error {
 	s.tombstones = roaring.New()
 	rule := fold.Of(m.Settings)
 	if rule.ByEvent() {

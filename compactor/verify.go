@@ -511,7 +511,8 @@ func repairLiveIndex(ctx context.Context, t *manifest.Topic, m *manifest.Manifes
 	}
 	live.Flip(0, uint64(s.Info.Counts.Rows()))
 	o := objects{topic: t, job: t.NewJobID(m)}
-	index, err := o.putLiveIndex(ctx, s, file, live)
+	index := o.newLiveIndex(s)
+	err = o.putLiveIndex(ctx, index, s, file, live)
 	if err != nil {
 		return nil, err
 	}

@@ -115,6 +115,7 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 	}
 	moving := f.moving(r, w.m.Settings)
 	var puts []func(context.Context) error
+	indexing := make(chan struct{}, w.policy.Parallel) // the live indexes of all moved segments would not fit into memory
 	for i, s := range f.sources {
 		inside := s.segment.Range.Clip(r)
 		if s.older || inside.IsEmpty() {
@@ -129,7 +130,7 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 		if err := flush(); err != nil {
 			return nil, err
 		}
-		moved, put, err := w.move(ctx, s, f.left[i])
+		moved, put, err := w.move(s, f.left[i], indexing)
 		if err != nil {
 			return nil, err
 		}
@@ -151,8 +152,9 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 
 // move makes a compacted segment of an original as it is. Its deletion vector has all rows that
 // are not shown, also markers and aborted messages, so a reader needs to know nothing of
-// transactions. put stores it, and sees that the file is there, which the run has not read.
-func (w *worker) move(ctx context.Context, from *source, left *roaring.Bitmap) (s manifest.Segment, put func(context.Context) error, err error) {
+// transactions. put stores it, and sees that the file is there, which the run has not read. It also
+// completes s.LiveIndex, for which it takes a place in indexing.
+func (w *worker) move(from *source, left *roaring.Bitmap, indexing chan struct{}) (s manifest.Segment, put func(context.Context) error, err error) {
 	s = *from.segment
 	s.Moved, s.CompactedAt = true, w.now
 	s.LiveTombstones = int64(left.AndCardinality(from.tombstones))
@@ -166,12 +168,18 @@ func (w *worker) move(ctx context.Context, from *source, left *roaring.Bitmap) (
 			return s, nil, fmt.Errorf("write the deletion vector of %s: %w", s.Object, err)
 		}
 	}
-	if s.Info.Index.HasNoPages { // at once, since those of all moved segments would not fit into memory
-		if s.LiveIndex, err = w.objects.putLiveIndex(ctx, from.segment, from.indexed(), left); err != nil {
-			return s, nil, err
-		}
+	if s.Info.Index.HasNoPages {
+		s.LiveIndex = w.objects.newLiveIndex(from.segment)
 	}
 	return s, func(ctx context.Context) error {
+		if s.LiveIndex != nil {
+			indexing <- struct{}{}
+			err := w.objects.putLiveIndex(ctx, s.LiveIndex, from.segment, from.indexed(), left)
+			<-indexing
+			if err != nil {
+				return err
+			}
+		}
 		if err := from.file.Probe(ctx); err != nil {
 			return err
 		}
@@ -492,14 +500,20 @@ func (o *objects) deletions(s *manifest.Segment, rows *roaring.Bitmap, policy Po
 	return manifest.NewDeletions(rows, policy.InlineBytes, func() string { return manifest.DeletionsKey(o.job, o.name(), s.Range.After) })
 }
 
-// putLiveIndex stores a live index of some rows of s, which is open as file.
-func (o *objects) putLiveIndex(ctx context.Context, s *manifest.Segment, file *segments.File, rows *roaring.Bitmap) (*manifest.LiveIndex, error) {
+// newLiveIndex names a live index of s.
+func (o *objects) newLiveIndex(s *manifest.Segment) *manifest.LiveIndex {
+	_, key := manifest.SegmentKeys(o.job, o.name(), s.Range.After)
+	return &manifest.LiveIndex{Object: key}
+}
+
+// putLiveIndex makes and stores a live index of some rows of s, which is open as file.
+func (o *objects) putLiveIndex(ctx context.Context, index *manifest.LiveIndex, s *manifest.Segment, file *segments.File, rows *roaring.Bitmap) error {
 	body, info, err := file.LiveIndex(ctx, rows)
 	if err != nil {
-		return nil, fmt.Errorf("index the live rows of %s: %w", s.Object, err)
+		return fmt.Errorf("index the live rows of %s: %w", s.Object, err)
 	}
-	_, key := manifest.SegmentKeys(o.job, o.name(), s.Range.After)
-	return &manifest.LiveIndex{Object: key, Info: info}, o.put(ctx, key, body)
+	index.Info = info
+	return o.put(ctx, index.Object, body)
 }
 
 // put stores an object. It is pending only if this call has created it: an object that

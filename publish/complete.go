@@ -118,7 +118,7 @@ func (r *run) take(ctx context.Context, d *draft) {
 func (r *run) draftBytes() int64 { return r.options.Memory / 2 }
 
 // groupBytes is the memory of the rows that a draft has not compressed yet.
-func (r *run) groupBytes() int64 { return min(max(r.options.Memory/8, batchBytes), 32<<20) }
+func (r *run) groupBytes() int64 { return min(max(r.options.Memory/16, batchBytes), 32<<20) }
 
 // reserve waits until there are memory and a core to make a file of a segment. One that needs more
 // than there is runs alone.

@@ -15,6 +15,8 @@ import (
 	flatbuffers "github.com/google/flatbuffers/go"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/ledgerfold/ledgerfold/segments/internal/stride"
 )
 
 // An Arrow file or stream is a sequence of messages:
@@ -402,7 +404,8 @@ func (l *loader) next(wanted bool) *memory.Buffer {
 const zstdSlack = 32
 
 var (
-	lz4Readers = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
+	runDecoders = sync.Pool{New: func() any { return new(stride.Decoder) }}
+	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
 
 	// The decoder has a channel. If it were made at its first use, it could belong to a bubble of testing/synctest, and end
 	// the tests of a program at its next use. Only wrong options are an error.
@@ -424,6 +427,11 @@ func decompress(codec byte, to, from []byte) error {
 		}
 		return nil
 	case codecZstd:
+		runs := runDecoders.Get().(*stride.Decoder)
+		defer runDecoders.Put(runs)
+		if runs.Decode(to, from) {
+			return nil
+		}
 		got, err := zstdDecoder.DecodeAll(from, to[:0])
 		if err == nil && len(got) != len(to) {
 			err = fmt.Errorf("it decompresses to %d bytes, not %d", len(got), len(to))

@@ -78,6 +78,7 @@ type indexPart struct {
 	entries    []entry // in order of row
 	tombstones []uint32
 	inexact    []uint32
+	isSorted   bool // it is the only part, and its entries are in order of digest instead
 }
 
 // keyColumn has the buffers of the keys of a block.
@@ -203,7 +204,9 @@ const (
 // writeIndex makes the key index of a segment from its parts, which are in order of row, and the outline of its head.
 func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo, error) {
 	var sorted []entry
-	if style != onlyFilter {
+	if len(parts) == 1 && parts[0].isSorted {
+		sorted = parts[0].entries
+	} else if style != onlyFilter {
 		memory := sorters.Get().(*sorter)
 		defer sorters.Put(memory)
 		sorted = memory.sort(parts)

@@ -148,7 +148,7 @@ func (f *File) LiveIndex(ctx context.Context, live *roaring.Bitmap) (*Buffer, In
 	if err != nil {
 		return nil, IndexInfo{}, err
 	}
-	part := indexPart{entries: make([]entry, 0, live.GetCardinality()), tombstones: tombstones.ToArray()}
+	part := indexPart{entries: make([]entry, 0, live.GetCardinality()), tombstones: tombstones.ToArray(), isSorted: true}
 	isLive := live.ToDense()
 	for page, err := range f.ScanPages(ctx, AllDigests()) {
 		if err != nil {

@@ -100,22 +100,29 @@ func normalize(counts *[64]int, total int) (shares [64]int) {
 	return shares
 }
 
-func (t *table) build(shares *[64]int) {
+// spread returns the symbol of each place in the decoder's table.
+func spread(shares *[64]int) (symbols [tableSize]uint8) {
 	const step = tableSize>>1 + tableSize>>3 + 3
-	var spread [tableSize]uint8
-	var next [64]int
-	place, first := 0, 0
+	place := uint8(0)
 	for symbol, share := range shares {
 		for range share {
-			spread[place] = uint8(symbol)
-			place = (place + step) % tableSize
+			symbols[place] = uint8(symbol)
+			place += step
 		}
+	}
+	return symbols
+}
+
+func (t *table) build(shares *[64]int) {
+	var next [64]int
+	first := 0
+	for symbol, share := range shares {
 		most := tableLog - max(bits.Len(uint(share-1))-1, 0) // bits that a state of the symbol writes; some write one less
 		t.symbols[symbol].bits, t.symbols[symbol].first = int32(most<<16-share<<max(most, 0)), int32(first-share)
 		next[symbol] = first
 		first += share
 	}
-	for place, symbol := range spread {
+	for place, symbol := range spread(shares) {
 		t.states[next[symbol]] = uint32(tableSize + place)
 		next[symbol]++
 	}

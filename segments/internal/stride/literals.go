@@ -22,6 +22,7 @@ type huffman struct {
 
 const (
 	literalsRaw, literalsRLE, literalsHuffman = 0, 1, 2
+	longSizes                                 = 3 << 2
 
 	maxCodeBits = 7
 	maxAlphabet = 48 // more literals would leave too few short codes for the common ones
@@ -32,7 +33,7 @@ const (
 
 // appendLiterals adds the section of a block that has its literals.
 func (h *huffman) appendLiterals(dst, literals []byte) []byte {
-	const longSizes, leastCoded = 3 << 2, 64
+	const leastCoded = 64
 	n := len(literals)
 	if n > 1 && bytes.Equal(literals[1:], literals[:n-1]) {
 		return append(appendNumber(dst, uint64(literalsRLE|longSizes|n<<4), 3), literals[0])

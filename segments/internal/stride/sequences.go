@@ -13,6 +13,8 @@ type lengthCodes struct {
 	small [smallValues]uint8 // the code of each short length
 	large uint8              // that of a longer one is this plus its number of bits
 	extra [53]uint8          // bits of each code
+	bases [53]uint32         // the lowest length of each code
+	count int                // of the codes
 }
 
 // newLengthCodes makes codes of which the first ones have no extra bits, the next ones some, and the others double the length.
@@ -28,6 +30,7 @@ func newLengthCodes(exact int, extra ...uint8) *lengthCodes {
 			c.extra[code] = uint8(bits.Len(uint(length)) - 1)
 			c.large = uint8(code - bits.Len(uint(length)))
 		}
+		c.bases[code], c.count = uint32(length), code+1
 		for i := length; i < min(length+1<<c.extra[code], len(c.small)); i++ {
 			c.small[i] = uint8(code)
 		}
@@ -50,8 +53,9 @@ var (
 // newOffsetCodes makes the codes of offsets. Each is the number of its extra bits.
 func newOffsetCodes() *lengthCodes {
 	c := &lengthCodes{large: 0xFF} // which subtracts 1
-	for code := range c.extra {
-		c.extra[code] = uint8(code)
+	c.count = windowLog + 1
+	for code := range c.count {
+		c.extra[code], c.bases[code] = uint8(code), 1<<code
 	}
 	for offset := 1; offset < len(c.small); offset++ {
 		c.small[offset] = uint8(bits.Len(uint(offset)) - 1)

@@ -10,6 +10,7 @@
 //	match.go      the matchers, which divide an array into literals and matches
 //	literals.go   the entropy coding of literals
 //	sequences.go  the entropy coding of matches; runs.go is for those that are alike, and fse.go has the tables
+//	decode.go     a faster way back for frames of runs
 package stride
 
 import (
@@ -59,9 +60,7 @@ func (e *Encoder) Append(dst []byte, a Array) []byte {
 }
 
 func (e *Encoder) appendFrame(dst []byte, a Array, match matcher) []byte {
-	const magic, sizeInFourBytes = 0xFD2FB528, 2 << 6
-	dst = append(little.AppendUint32(dst, magic), sizeInFourBytes, (windowLog-10)<<3)
-	dst = little.AppendUint32(dst, uint32(len(a.Bytes)))
+	dst = appendHeader(dst, len(a.Bytes))
 	most := min(len(a.Bytes), blockBytes)
 	e.literals = slices.Grow(e.literals[:0], most+slack)
 	e.sequences.beginFrame(most/minMatch + 1)
@@ -80,6 +79,13 @@ func (e *Encoder) appendFrame(dst []byte, a Array, match matcher) []byte {
 		}
 	}
 	return dst
+}
+
+// appendHeader begins a frame whose content has a size.
+func appendHeader(dst []byte, size int) []byte {
+	const magic, sizeInFourBytes = 0xFD2FB528, 2 << 6
+	dst = append(little.AppendUint32(dst, magic), sizeInFourBytes, (windowLog-10)<<3)
+	return little.AppendUint32(dst, uint32(size))
 }
 
 // appendBlock adds the block that a matcher has just divided.

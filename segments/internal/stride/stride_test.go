@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,7 +17,54 @@ func decodes(t testing.TB, frame, want []byte) (frameBytes int) {
 	if err != nil || !bytes.Equal(got, want) {
 		t.Fatalf("%d bytes came back as %d others: %v", len(want), len(got), err)
 	}
+	if got, ok := decodeRuns(frame, len(want)); ok && !bytes.Equal(got, want) {
+		t.Fatalf("a Decoder has made other bytes of a frame with %d", len(want))
+	}
 	return len(frame)
+}
+
+func decodeRuns(frame []byte, size int) (_ []byte, ok bool) {
+	got := make([]byte, size, size+size%3*24)
+	return got, new(Decoder).Decode(got, frame)
+}
+
+func TestTheDecoderTakesTheColumnsThatAreRuns(t *testing.T) {
+	for _, a := range typicalArrays() {
+		_, ok := decodeRuns(new(Encoder).Append(nil, a.Array), len(a.Bytes))
+		if !ok && slices.Contains([]string{"offsets", "positions", "a constant", "amounts", "times", "hashes"}, a.name) {
+			t.Errorf("%s are left to the library", a.name)
+		}
+	}
+}
+
+// The fuzzer makes the array, and then damages its frame.
+func FuzzTheDecoderTakesOnlyWhatTheLibraryReadsAlike(f *testing.F) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 300 {
+		f.Add(r.Uint64(), r.Uint32(), []byte{byte(r.IntN(2) << r.IntN(8))})
+	}
+	f.Fuzz(func(t *testing.T, seed uint64, place uint32, damage []byte) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		width := 4 + r.IntN(1+r.IntN(maxWidth-3))
+		w := window{width: width, first: r.IntN(width), length: minMatch + r.IntN(min(width-1, maxWindow)-minMatch+1)}
+		array := make([]byte, width*(1100+r.IntN(4000)))
+		runBytes := width << r.IntN(10)
+		for i := width; i < len(array); i++ {
+			array[i] = array[i-width]
+			if isMatched := (i+width-w.first)%width < w.length; !isMatched || r.IntN(runBytes) == 0 {
+				array[i] = byte(r.IntN(16))
+			}
+		}
+		frame := new(Encoder).appendFrame(nil, Array{Bytes: array}, w.matcher(array, 0))
+		decodes(t, frame, array)
+		for i, b := range damage {
+			frame[len(frame)-1-(int(place>>8>>(place%24))+i)%len(frame)] ^= b
+		}
+		got, ok := decodeRuns(frame, len(array))
+		if want, err := zstd.DecodeTo(nil, frame); ok && (err != nil || !bytes.Equal(got, want)) {
+			t.Fatalf("the library reads the frame otherwise: %v", err)
+		}
+	})
 }
 
 // roundTrip tries each matcher that takes any bytes, and those that choose finds. The bytes also say where the texts end.
@@ -204,6 +252,11 @@ func BenchmarkAgainstLibrary(b *testing.B) {
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*a.count), "ns/element")
 				b.ReportMetric(float64(len(frame))/float64(a.count), "B/element")
 			})
+		}
+		frame, out, runs := e.Append(nil, a.Array), make([]byte, len(a.Bytes), len(a.Bytes)+32), new(Decoder)
+		if runs.Decode(out, frame) {
+			run("decode/stride", func([]byte) []byte { runs.Decode(out, frame); return frame })
+			run("decode/library", func([]byte) []byte { out, _ = zstd.DecodeTo(out[:0], frame); return frame })
 		}
 		run("stride", func(dst []byte) []byte { return e.Append(dst, a.Array) })
 		run("library", func(dst []byte) []byte { return library.EncodeAll(a.Bytes, dst) })
