@@ -83,13 +83,17 @@ func (s *stream) measure(ctx context.Context, r *report, kind string, encode fun
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return err
 	}
+	sync := []string{"sync", file}
+	if folder := os.Getenv("LEDGERFOLD_BENCH_PROFILES"); folder != "" {
+		sync = append(sync, "--cpuprofile", filepath.Join(folder, strings.Fields(kind)[0]+".pprof"))
+	}
 	type program struct {
 		name string
 		run  func() (usage, error)
 	}
 	programs := []program{
 		{"franz-go, only reading", func() (usage, error) { return s.consume(ctx, topic) }},
-		{"compact sync", func() (usage, error) { return s.load(ctx, keys, s.compact, []string{"sync", file}) }},
+		{"compact sync", func() (usage, error) { return s.load(ctx, keys, s.compact, sync) }},
 	}
 	if before := os.Getenv("LEDGERFOLD_BENCH_BEFORE"); before != "" {
 		programs = append(programs, program{"before", func() (usage, error) {

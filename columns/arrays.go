@@ -77,7 +77,7 @@ func gatherersOf(c Column, hint declared.Kind) (g gatherers) {
 func gather(to *vector, from *shred.Array, rows []int, g gatherer, add func(row int) bool) int {
 	for done := 0; done < len(rows); {
 		if !from.IsValid(rows[done]) {
-			to.add(&null)
+			to.addNull()
 			done++
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -116,7 +117,8 @@ type Builder struct {
 	example string // see UnfitField
 
 	unparsed int64
-	hasBytes bool // the column of values that are no objects is binary
+	textKeys *vector // the column of the keys, if it has strings
+	hasBytes bool    // the column of values that are no objects is binary
 
 	strangers map[string]bool // see hasNoColumn
 
@@ -149,6 +151,9 @@ func NewBuilder(s Schema) *Builder {
 	}
 	for i, c := range s.columns {
 		b.targets = append(b.targets, target{b.vectors[i], b.adderOf(i), gatherersOf(c, s.origins[i].hint.Kind)})
+	}
+	if i := s.exact(keyName); i >= 0 && s.columns[i].Type == String {
+		b.textKeys = b.vectors[i]
 	}
 	if i := s.exact(valueName); i >= 0 {
 		b.hasBytes = s.columns[i].Type == Binary && s.origins[i].hint.Kind != declared.Base64
@@ -220,7 +225,11 @@ func (b *Builder) beginRow(m *segments.Message, bytes int64) {
 	b.claims.reset()
 	b.widerClaims.reset()
 	b.scanner.IsIrregular = false
-	if m.Key != nil {
+	switch {
+	case m.Key == nil:
+	case b.textKeys != nil && utf8.Valid(m.Key):
+		b.textKeys.addBytes(m.Key)
+	default:
 		b.field = textField(keyName, m.Key)
 		b.addField(b.schema.expected(keyName, 0))
 	}
@@ -230,7 +239,7 @@ func (b *Builder) beginRow(m *segments.Message, bytes int64) {
 func (b *Builder) endRow(m *segments.Message, columns []*vector) {
 	for _, v := range columns {
 		if v.len == b.rows {
-			v.add(&null)
+			v.addNull()
 		}
 	}
 	b.addOwn(m)
@@ -276,7 +285,7 @@ func (b *Builder) addNull(i int, name []byte) {
 		i = b.schema.respelled(name)
 	}
 	if i >= 0 && b.schema.takesNewest(i) && b.targets[i].to.len == b.rows {
-		b.targets[i].to.add(&null)
+		b.targets[i].to.addNull()
 	}
 }
 
@@ -347,13 +356,13 @@ func (b *Builder) addOwn(m *segments.Message) {
 	if m.EventTime.Valid {
 		b.addTime(own[1], eventColumn, m.Event().V)
 	} else {
-		own[1].add(&null)
+		own[1].addNull()
 	}
 	b.addTime(own[2], publishColumn, segments.Instant{Millis: m.PublishTime})
 	own[3].addNumber(m.Position.Ledger)
 	own[4].addNumber(m.Position.Entry)
 	if m.Position.Batch < 0 {
-		own[5].add(&null)
+		own[5].addNull()
 	} else {
 		own[5].addNumber(int64(m.Position.Batch))
 	}
@@ -368,7 +377,7 @@ func (b *Builder) addOwn(m *segments.Message) {
 		addOp(m, own[len(own)-1])
 	}
 	if len(b.rest) == 0 {
-		own[0].add(&null)
+		own[0].addNull()
 		return
 	}
 	b.unfit++
@@ -384,6 +393,6 @@ func (b *Builder) addTime(to *vector, name string, t segments.Instant) {
 		to.addNumber(int64(t.Millis)*1000 + micros)
 		return
 	}
-	to.add(&null)
+	to.addNull()
 	b.addRest(new(textField([]byte(name), []byte(t.String()))))
 }

@@ -38,6 +38,9 @@ func addOffsets(m *segments.Message, partitions, offsets *vector) {
 func lastNumber(m *segments.Message, property string, bits int) (int64, bool) {
 	for _, p := range slices.Backward(m.Properties) {
 		if string(p.Key) == property {
+			if n, fraction, ok := shortNumber(p.Value); ok && fraction == 0 && n>>31 == 0 {
+				return n, true
+			}
 			n, err := strconv.ParseInt(string(p.Value), 10, bits)
 			return n, err == nil
 		}

@@ -72,7 +72,7 @@ func (c *selected) addAsJSON(f *field) bool {
 // addField reports whether a field fits. If not, the column is of no further use.
 func (c *selected) addField(f *field) bool {
 	if f.typ == None {
-		c.to.add(&null)
+		c.to.addNull()
 		return true
 	}
 	if f.isBase64 && c.Type != Binary && c.Type != Nested {
@@ -115,7 +115,7 @@ func (s *Selector) addLeaves(e *segments.Excerpt, rows []int) error {
 			row := left[0]
 			i := slices.IndexFunc(c.sources, func(from leafSource) bool { return from.IsValid(row) })
 			if i < 0 {
-				c.to.add(&null)
+				c.to.addNull()
 				left = left[1:]
 				continue
 			}

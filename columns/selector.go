@@ -275,7 +275,7 @@ func (s *Selector) addValue(e *segments.Excerpt, row int) error {
 		case c == nil:
 			continue
 		case c.member.json == nil, c.member.json[0] == 'n':
-			c.to.add(&null)
+			c.to.addNull()
 		case !s.addJSON(c, c.member.json, c.member.isBase64):
 			return c.unfit(row, c.member.json)
 		}

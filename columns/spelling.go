@@ -164,12 +164,12 @@ func isoTime(text []byte) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	century, year, month, day := twoDigits(text, 99), twoDigits(text[2:], 99), twoDigits(text[5:], 12), twoDigits(text[8:], 31)
-	date := time.Date(century*100+year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
-	if min(century, year, month-1, day-1) < 0 || day > 28 && date.Day() != day {
+	if min(century, year, month-1, day-1) < 0 || day > 28 && time.Date(century*100+year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Day() != day {
 		return time.Time{}, false
 	}
+	date := daysSince1970(century*100+year, month, day) * secondsPerDay
 	if len(text) == len(time.DateOnly) {
-		return date, true
+		return time.Unix(date, 0), true
 	}
 	if len(text) < len(time.DateTime) || text[10] != 'T' && text[10] != ' ' || text[13] != ':' || text[16] != ':' {
 		return time.Time{}, false
@@ -183,7 +183,17 @@ func isoTime(text []byte) (time.Time, bool) {
 		}
 	}
 	east, ok := isoZone(rest, text[10] == ' ')
-	return time.Unix(date.Unix()+int64(hour*3600+(minute-east)*60+second), int64(nanos)), ok && min(hour, minute, second) >= 0
+	return time.Unix(date+int64(hour*3600+(minute-east)*60+second), int64(nanos)), ok && min(hour, minute, second) >= 0
+}
+
+// daysSince1970 counts in years that begin in March, and so end with their leap days.
+func daysSince1970(year, month, day int) int64 {
+	const daysOf400Years, daysBefore1970 = 146097, 719468
+	years, months := uint(year+400), uint(month-3)
+	if month < 3 {
+		years, months = years-1, uint(month+9)
+	}
+	return int64(365*years+years/4-years/100+years/400+(153*months+2)/5) + int64(day-1) - daysOf400Years - daysBefore1970
 }
 
 // isoZone returns the minutes by which a zone is east of UTC. SQL may give only its hours.

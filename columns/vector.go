@@ -108,15 +108,35 @@ func (v *vector) truncate(length int) {
 	v.len = length
 }
 
+// addNull is add(&null), and quicker for a vector that is not nested.
+func (v *vector) addNull() {
+	switch v.id {
+	case arrow.STRING, arrow.BINARY:
+		v.starts = append(grow.Room(v.starts, 1), int32(len(v.bytes)))
+	case arrow.INT32, arrow.INT64, arrow.TIMESTAMP, arrow.FLOAT64:
+		v.numbers = append(grow.Room(v.numbers, 1), 0)
+	default:
+		v.add(&null)
+		return
+	}
+	v.markNull()
+	v.len++
+}
+
+// markNull notes that the next value is null.
+func (v *vector) markNull() {
+	for len(v.nulls) <= v.len>>3 {
+		v.nulls = append(v.nulls, 0)
+	}
+	v.nulls[v.len>>3] |= 1 << (v.len & 7)
+}
+
 var null = value{isNull: true}
 
 // add adds a value of any type. What a nested one has inside is added to the parts afterwards.
 func (v *vector) add(x *value) {
 	if x.isNull {
-		for len(v.nulls) <= v.len/8 {
-			v.nulls = append(v.nulls, 0)
-		}
-		v.nulls[v.len/8] |= 1 << (v.len % 8)
+		v.markNull()
 		x = &null
 	}
 	switch v.id {

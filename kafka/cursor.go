@@ -8,13 +8,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
-	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -30,17 +29,19 @@ const (
 type cursor struct {
 	*partition
 	known manifest.Partition
-	goal  int64 // the merge ends when all partitions have reached theirs
-	end   End   // a later end, through which records may have to go before those of other partitions
+	name  []byte // its number in digits
+	goal  int64  // the merge ends when all partitions have reached theirs
+	end   End    // a later end, through which records may have to go before those of other partitions
 
-	queue []*queued
+	queue []queued
 	read  int64           // offset behind the queue
 	time  segments.Millis // of the last record that was read
 
 	// The memory of the queue is used again when it is empty.
-	slots    []*queued
-	records  arena.Of[queued]
+	slots    []queued
+	records  arena.Of[format.Record]
 	messages arena.Messages
+	headers  arena.Of[segments.Property]
 
 	fetching   chan fetched // brings the batches at read, if they were asked for already
 	unread     *unread      // what is left of the last reply, or nil
@@ -56,15 +57,6 @@ type fetched struct {
 	err   error
 }
 
-// queued is a record that waits for its turn.
-type queued struct {
-	format.Record
-	offset int64
-	time   segments.Millis
-	err    error // why it is a bad record
-	isOpen bool  // it stands for the first record of an open transaction, which cannot be read yet
-}
-
 // next is the offset of the first record that the merge has not passed.
 func (c *cursor) next() int64 {
 	if len(c.queue) > 0 {
@@ -75,11 +67,16 @@ func (c *cursor) next() int64 {
 
 // compare orders cursors by their first records. Debezium sends many events in a millisecond, and says their order.
 func (c *cursor) compare(other *cursor) int {
-	a, b := c.queue[0], other.queue[0]
+	a, b := &c.queue[0], &other.queue[0]
 	if a.time != b.time {
 		return cmp.Compare(a.time, b.time)
 	}
-	return cmp.Or(slices.Compare(a.Order[:], b.Order[:]), cmp.Compare(c.number, other.number))
+	if a.record != b.record {
+		if order := slices.Compare(a.record.Order[:], b.record.Order[:]); order != 0 {
+			return order
+		}
+	}
+	return cmp.Compare(c.number, other.number)
 }
 
 // fill reads records if the queue is empty. It stays so at the end of the partition.
@@ -100,13 +97,14 @@ func (m *merger) fill(ctx context.Context, c *cursor) error {
 	if len(c.queue) > 0 {
 		return nil
 	}
-	if c.slots, c.records, c.messages = nil, (arena.Of[queued]{}), (arena.Messages{}); c.read >= c.end.Log {
+	c.slots, c.records, c.messages, c.headers = nil, arena.Of[format.Record]{}, arena.Messages{}, arena.Of[segments.Property]{}
+	if c.read >= c.end.Log {
 		return nil
 	}
 	c.maxBytes = 1 // one batch
 	reply, _, err := c.fetch(ctx, c.read, c.end.Log, uncommitted)
 	if err == nil && len(reply.RecordBatches) >= batchHeaderBytes {
-		c.queue = []*queued{{offset: c.read, time: m.timeOf(c, firstTime(reply.RecordBatches)), isOpen: true}}
+		c.queue = []queued{{record: new(format.Record), offset: c.read, time: m.timeOf(c, firstTime(reply.RecordBatches)), isOpen: true}}
 	}
 	return err
 }
@@ -168,49 +166,35 @@ func (m *merger) decode(c *cursor, u *unread) error {
 	})
 	c.records.Reset()
 	c.messages.Reset()
+	c.headers.Reset()
+	clear(c.slots) // large values are in no arena
 	c.slots = c.slots[:0]
-	place := []segments.Property{{Key: PartitionProperty, Value: strconv.AppendInt(nil, int64(c.number), 10)}, {Key: OffsetProperty}}
 	for size := int64(0); ; {
 		if size >= m.share {
 			c.pieceBytes = min(c.pieceBytes, int64(len(piece))) / 2
 			break
 		}
-		q := &c.records.Make(1)[0]
-		if q.err = m.reader.Next(&q.Record); q.err == io.EOF {
+		err := m.reader.Next(&m.decoded)
+		if err == io.EOF {
 			pass(end)
 			if size < m.share/2 {
 				c.pieceBytes = min(m.share, 2*max(c.pieceBytes, int64(len(piece))))
 			}
 			break
 		}
-		if bad, ok := errors.AsType[*format.Error](q.err); ok && bad.IsRecord {
+		if bad, ok := errors.AsType[*format.Error](err); ok && bad.IsRecord {
 			bad.Place = fmt.Sprintf("partition %d, %s", c.number, bad.Place)
-		} else if q.err != nil {
-			return fmt.Errorf("partition %d, %w", c.number, q.err)
+		} else if err != nil {
+			return fmt.Errorf("partition %d, %w", c.number, err)
 		}
-		q.offset, q.time = c.read-1, time
-		place[1].Value = strconv.AppendInt(place[1].Value[:0], q.offset, 10)
-		size += q.own(&c.messages, place)
-		c.slots = append(c.slots, q)
+		c.slots = append(grow.Room(c.slots, 1), queued{offset: c.read - 1, time: time, err: err})
 		c.queue = c.slots
+		size += m.keep(c, &c.slots[len(c.slots)-1])
 	}
 	if !gap.Valid {
 		return nil
 	}
 	return m.checkGap(c, gap.V)
-}
-
-// own gives the record memory of its own, and returns how many bytes. Its place becomes properties. Producers and
-// transactions go: their sequences count in one partition, and only committed records are read.
-func (q *queued) own(memory *arena.Messages, place []segments.Property) int64 {
-	size := int64(unsafe.Sizeof(*q))
-	q.Offset, q.Former, q.Messages = segments.Null[int64]{}, nil, memory.Clone(q.Messages, place...)
-	for i := range q.Messages {
-		m := &q.Messages[i]
-		m.Txn, m.Producer, m.Sequence, m.Epoch = segments.Null[segments.TxnID]{}, segments.Null[string]{}, segments.Null[int64]{}, segments.Null[int32]{}
-		size += m.Bytes() + int64(unsafe.Sizeof(*m))
-	}
-	return size
 }
 
 // aborted has the first offsets of the aborted transactions of each producer, in order.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -45,11 +46,17 @@ type merger struct {
 	fetchCtx context.Context // ends with the pass
 	fetches  sync.WaitGroup
 
-	cursors []*cursor // by partition
-	waiting []*cursor // those with records, in order
-	behind  int       // how many have not reached their goals
-	taken   *queued   // by the last Next; it is still the first of waiting
-	stopped *queued   // at which the pass has stopped, if it is not its turn yet
+	cursors []*cursor      // by partition
+	waiting []*cursor      // those with records, in order
+	behind  int            // how many have not reached their goals
+	taken   *format.Record // by the last Next; it is still the first of waiting
+	stopped *queued        // at which the pass has stopped, if it is not its turn yet
+
+	// The memory of single records; see queued.go.
+	decoded, bare format.Record
+	message       [1]segments.Message
+	placed        []segments.Property
+	digits        []byte
 }
 
 const (
@@ -88,6 +95,7 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 	var active int64
 	for p := range int32(len(goals)) {
 		c := &cursor{partition: m.partition(p), known: cmp.Or(had[p], manifest.Partition{ReadAt: readAt}), end: m.ends[p]}
+		c.name = strconv.AppendInt(nil, int64(p), 10)
 		c.goal, c.read = min(goals[p].Stable, c.end.Stable), max(c.known.Next, starts[p].Offset)
 		if m.cursors = append(m.cursors, c); c.read < c.end.Stable {
 			active++
@@ -140,13 +148,8 @@ func (m *merger) enter(ctx context.Context, c *cursor) error {
 
 func (m *merger) Next(ctx context.Context) (*format.Record, error) {
 	if m.taken != nil {
-		c := m.waiting[0]
-		if c.next() < c.goal {
-			m.behind--
-		}
 		m.taken = nil
-		c.queue, m.waiting = c.queue[1:], slices.Delete(m.waiting, 0, 1)
-		if err := m.enter(ctx, c); err != nil {
+		if err := m.advance(ctx); err != nil {
 			return nil, err
 		}
 		if m.Stop != nil && m.Stop() {
@@ -157,13 +160,31 @@ func (m *merger) Next(ctx context.Context) (*format.Record, error) {
 		return nil, io.EOF
 	}
 	c := m.waiting[0]
-	q := c.queue[0]
-	if q.isOpen || q.Truncates != nil && len(m.cursors) > 1 && q.offset >= m.settled[c.number].Log && m.now.Sub(q.time.Time()) < settleFor {
+	q := &c.queue[0]
+	if q.isOpen || q.record.Truncates != nil && len(m.cursors) > 1 && q.offset >= m.settled[c.number].Log && m.now.Sub(q.time.Time()) < settleFor {
 		m.stopped = q
 		return nil, io.EOF
 	}
-	m.taken = q
-	return &q.Record, q.err
+	m.taken = m.recordOf(c)
+	return m.taken, q.err
+}
+
+// advance passes the first record of the first cursor.
+func (m *merger) advance(ctx context.Context) error {
+	c := m.waiting[0]
+	if c.next() < c.goal {
+		m.behind--
+	}
+	c.queue = c.queue[1:]
+	staysFirst := len(c.queue) > 0 && (len(m.waiting) == 1 || c.compare(m.waiting[1]) < 0)
+	if !staysFirst {
+		m.waiting = slices.Delete(m.waiting, 0, 1)
+		return m.enter(ctx, c)
+	}
+	if c.next() < c.goal {
+		m.behind++
+	}
+	return nil
 }
 
 func (m *merger) Source(stored manifest.Merged) (_ manifest.Merged, isNews bool) {

@@ -118,7 +118,7 @@ func (c *columns) addContents(m *Message) {
 		c.changes = append(c.changes, rowChange{m.Change, m.Exactness})
 	}
 	if m.Producer.Valid {
-		addText(&a[columnProducer], row, m.Producer.V)
+		addText(&a[columnProducer], row, []byte(m.Producer.V))
 	}
 	if m.Sequence.Valid {
 		a[columnSequence].at(row, 8).add64(m.Sequence.V)
@@ -137,8 +137,11 @@ func (c *columns) addContents(m *Message) {
 	}
 	a[columnProperties].mark(row)
 	a[columnProperties].begin(row, c.properties)
-	for _, p := range m.Properties {
-		addText(&a[arrayPropertyKey], c.properties, p.Key)
+	for i := range m.Properties {
+		p := &m.Properties[i]
+		keys := &a[arrayPropertyKey] // which are never null
+		keys.begin(c.properties, len(keys.data))
+		keys.data = append(grow.Room(keys.data, len(p.Key)), p.Key...)
 		if p.Value != nil {
 			addText(&a[arrayPropertyValue], c.properties, p.Value)
 		}
@@ -179,6 +182,11 @@ func (b *buffers) at(i, width int) *buffers {
 
 // begin notes where value i begins, and the nulls before it.
 func (b *buffers) begin(i, offset int) {
+	if n := len(b.offsets); n == 4*i && n+4 <= cap(b.offsets) {
+		b.offsets = b.offsets[:n+4]
+		little.PutUint32(b.offsets[n:], uint32(offset))
+		return
+	}
 	if offset == 0 {
 		b.offsets = padded(b.offsets, 4*i)
 	}
@@ -187,7 +195,7 @@ func (b *buffers) begin(i, offset int) {
 	}
 }
 
-func addText[T string | []byte](b *buffers, i int, text T) {
+func addText(b *buffers, i int, text []byte) {
 	b.mark(i)
 	b.begin(i, len(b.data))
 	if len(text) > cap(b.data)-len(b.data) && len(b.data) < 3*DefaultBatchBytes { // append would copy five times the batch

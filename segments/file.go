@@ -218,7 +218,7 @@ func (f *File) decode(i int, cols Columns, b []byte, wanted *roaring.Bitmap, mem
 	if rows.Len() != int(block.Rows) || rows.Position(0) != block.First || rows.Position(rows.Len()-1) != block.Last {
 		return nil, fmt.Errorf("it has %d rows, want %d from %s to %s", rows.Len(), block.Rows, block.First, block.Last)
 	}
-	rows.first, rows.object, rows.picked = block.FirstRow, f.object, d.wanted
+	rows.first, rows.object = block.FirstRow, f.object
 	if err := rows.check(); err != nil {
 		return nil, err
 	}

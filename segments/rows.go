@@ -40,9 +40,11 @@ type Rows struct {
 
 	// Only where the payload was read. Row i has the properties in table from
 	// offset i to i+1.
-	value      *array.Binary
-	properties *array.List
-	table      []Property
+	value          *array.Binary
+	properties     *array.List
+	table          []Property // nil if few rows were picked: each then gets its own
+	propertyKeys   *array.String
+	propertyValues *array.Binary
 
 	shapes *shred.Shapes // only if it was read as Typed, and some values are shredded
 	picked []int         // the rows for which it was read; nil for all
@@ -53,9 +55,14 @@ const valueColumn = 14
 
 // newRows makes rows of batch, whose columns are checked and those of Schema(cols).
 func newRows(batch arrow.RecordBatch, cols Columns) (*Rows, error) {
+	return newPickedRows(batch, cols, nil)
+}
+
+// newPickedRows is newRows for a caller that mostly needs some rows, unless picked is nil.
+func newPickedRows(batch arrow.RecordBatch, cols Columns, picked []int) (*Rows, error) {
 	column := batch.Column
 	r := &Rows{
-		cols: cols, batch: batch,
+		cols: cols, batch: batch, picked: picked,
 		ledger:      column(0).(*array.Int64).Values(),
 		entry:       column(1).(*array.Int64).Values(),
 		batchIndex:  column(2).(*array.Int32).Values(),
@@ -76,15 +83,22 @@ func newRows(batch arrow.RecordBatch, cols Columns) (*Rows, error) {
 	}
 	r.value, r.properties = column(valueColumn).(*array.Binary), column(15).(*array.List)
 	properties := r.properties.ListValues().(*array.Struct)
-	keys, values := properties.Field(0).(*array.String), properties.Field(1).(*array.Binary)
-	if properties.NullN() > 0 || keys.NullN() > 0 {
+	r.propertyKeys, r.propertyValues = properties.Field(0).(*array.String), properties.Field(1).(*array.Binary)
+	if properties.NullN() > 0 || r.propertyKeys.NullN() > 0 {
 		return nil, errors.New("a property or its key is null")
 	}
-	r.table = make([]Property, properties.Len())
-	for i := range r.table {
-		r.table[i] = Property{Key: keys.Value(i), Value: bytesAt(values, i)}
+	if picked == nil || len(picked) > r.Len()/2 {
+		r.table = r.makeProperties(0, properties.Len())
 	}
 	return r, nil
+}
+
+func (r *Rows) makeProperties(from, to int) []Property {
+	list := make([]Property, to-from)
+	for i := range list {
+		list[i] = Property{Key: r.propertyKeys.Value(from + i), Value: bytesAt(r.propertyValues, from+i)}
+	}
+	return list
 }
 
 // bytesAt is value i of a; nil if it is null. Appending to it does no harm.
@@ -172,7 +186,11 @@ func (r *Rows) fill(i int, m *Message) {
 	m.Value = r.valueOf(i)
 	if r.properties.IsValid(i) {
 		from, to := r.properties.ValueOffsets(i)
-		m.Properties = r.table[from:to:to]
+		if r.table == nil {
+			m.Properties = r.makeProperties(int(from), int(to))
+		} else {
+			m.Properties = r.table[from:to:to]
+		}
 	}
 }
 
@@ -279,6 +297,7 @@ func pick(from arrow.Array, picked []int) arrow.Array {
 		}
 		buffers[0] = memory.NewBufferBytes(valid)
 	}
+	var children []arrow.ArrayData
 	switch t := from.DataType().(type) {
 	case arrow.BinaryDataType:
 		ends := arrow.Int32Traits.CastFromBytes(data.Buffers()[1].Bytes())[data.Offset():]
@@ -302,18 +321,23 @@ func pick(from arrow.Array, picked []int) arrow.Array {
 			copied = append(copied, values[i*width:(i+1)*width]...)
 		}
 		buffers = append(buffers, memory.NewBufferBytes(copied))
-	default: // properties, which are rare
-		rows := make([]arrow.Array, len(picked))
-		for n, i := range picked {
-			rows[n] = array.NewSlice(from, int64(i), int64(i+1))
+	case *arrow.ListType: // properties
+		list := from.(*array.List)
+		offsets, items := make([]int32, 1, len(picked)+1), make([]int, 0, 2*len(picked))
+		for _, i := range picked {
+			for item, end := list.ValueOffsets(i); item < end && list.IsValid(i); item++ {
+				items = append(items, int(item))
+			}
+			offsets = append(offsets, int32(len(items)))
 		}
-		joined, err := array.Concatenate(rows, memory.NewGoAllocator())
-		if err != nil {
-			panic(err) // all are of one type
+		buffers = append(buffers, memory.NewBufferBytes(arrow.Int32Traits.CastToBytes(offsets)))
+		children = append(children, pick(list.ListValues(), items).Data())
+	case *arrow.StructType:
+		for i := range t.NumFields() {
+			children = append(children, pick(from.(*array.Struct).Field(i), picked).Data())
 		}
-		return joined
 	}
-	return array.MakeFromData(array.NewData(from.DataType(), len(picked), buffers, nil, nulls, 0))
+	return array.MakeFromData(array.NewData(from.DataType(), len(picked), buffers, children, nulls, 0))
 }
 
 // check checks the rules and the order of the picked rows, or of all.
@@ -414,7 +438,7 @@ func (d decoding) rows(m message, body []byte) (rows *Rows, err error) {
 		}
 		shapes = nil
 	}
-	if rows, err = newRows(array.NewRecordBatch(Schema(d.cols), arrays, length), d.cols); err != nil {
+	if rows, err = newPickedRows(array.NewRecordBatch(Schema(d.cols), arrays, length), d.cols, d.wanted); err != nil {
 		return nil, err
 	}
 	rows.nanos, rows.shapes = nanos, shapes

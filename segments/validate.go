@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -10,19 +11,30 @@ import (
 // validateArray is array.ValidateFull for an array of a loader, whose dictionary has been checked when it was read. The library
 // looks at each text on its own, and at the whole dictionary for each batch. So it only gets what is not plainly right.
 func validateArray(a arrow.Array) error {
-	isRight := false
-	switch data := a.Data(); a.(type) {
-	case *array.Binary:
-		_, isRight = textsOf(data)
-	case *array.String:
-		isRight = hasUTF8Texts(data)
-	case *array.Dictionary:
-		isRight = hasIndexesWithin(data)
-	}
-	if isRight {
+	if isPlainlyRight(a.Data()) {
 		return nil
 	}
 	return array.ValidateFull(a)
+}
+
+func isPlainlyRight(data arrow.ArrayData) bool {
+	switch data.DataType().ID() {
+	case arrow.BINARY:
+		_, isRight := textsOf(data)
+		return isRight
+	case arrow.STRING:
+		return hasUTF8Texts(data)
+	case arrow.DICTIONARY:
+		return hasIndexesWithin(data)
+	case arrow.LIST:
+		offsets, ascend := offsetsOf(data)
+		items := data.Children()[0]
+		return ascend && int(offsets[len(offsets)-1]) <= items.Len() && isPlainlyRight(items)
+	case arrow.STRUCT:
+		isWrong := func(field arrow.ArrayData) bool { return field.Len() != data.Len() || !isPlainlyRight(field) }
+		return hasValidity(data) && !slices.ContainsFunc(data.Children(), isWrong)
+	}
+	return false
 }
 
 // hasBuffer reports whether an array has a buffer of at least a size in bytes.
@@ -39,19 +51,24 @@ func hasValidity(data arrow.ArrayData) bool {
 
 // textsOf returns the offsets of an array of texts, and whether they ascend within its bytes.
 func textsOf(data arrow.ArrayData) (offsets []int32, isRight bool) {
+	offsets, ascend := offsetsOf(data)
+	return offsets, ascend && hasBuffer(data, 2, int(offsets[len(offsets)-1]))
+}
+
+func offsetsOf(data arrow.ArrayData) (offsets []int32, ascend bool) {
 	if !hasValidity(data) || !hasBuffer(data, 1, offsetBytes*(data.Len()+1)) {
 		return nil, false
 	}
 	offsets = arrow.GetData[int32](data.Buffers()[1].Bytes())[:data.Len()+1]
 	if &offsets[0] == &arrow.GetData[int32](zeros[:])[0] {
-		return offsets, hasBuffer(data, 2, 0)
+		return offsets, true
 	}
 	var last, signs int32
 	for _, offset := range offsets {
 		signs |= offset | (offset - last)
 		last = offset
 	}
-	return offsets, signs >= 0 && hasBuffer(data, 2, int(last))
+	return offsets, signs >= 0
 }
 
 func hasUTF8Texts(data arrow.ArrayData) bool {

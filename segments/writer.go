@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
-	"slices"
+	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -58,6 +58,8 @@ type Writer struct {
 	bytes       int64
 
 	hasNanos bool // an event time is finer than a millisecond
+
+	validKeys [8]string // of the properties of the last rows, by their places
 }
 
 // batch is one record batch on its way into the file.
@@ -146,8 +148,15 @@ func (w *Writer) check(m *Message, size int64) error {
 	if m.Producer.V != "" && !utf8.ValidString(m.Producer.V) {
 		return fmt.Errorf("producer %q is not UTF-8", m.Producer.V)
 	}
-	if i := slices.IndexFunc(m.Properties, func(p Property) bool { return !utf8.ValidString(p.Key) }); i >= 0 {
-		return fmt.Errorf("property key %q is not UTF-8", m.Properties[i].Key)
+	for i := range m.Properties {
+		key, known := m.Properties[i].Key, &w.validKeys[i%len(w.validKeys)]
+		if key == *known {
+			continue
+		}
+		if !utf8.ValidString(key) {
+			return fmt.Errorf("property key %q is not UTF-8", key)
+		}
+		*known = strings.Clone(key)
 	}
 	return nil
 }

@@ -12,10 +12,11 @@ import (
 type Fetched struct {
 	From int64 // records below this offset are passed over
 
-	log   kafkaLog
-	piece bytes.Reader
-	keep  func(*Record) bool
-	drop  func() // forgets what was read ahead; may be nil
+	log    kafkaLog
+	piece  bytes.Reader
+	keep   func(*Record) bool
+	drop   func() // forgets what was read ahead; may be nil
+	isBare bool
 }
 
 // Read has nothing: the pieces come by Set.
@@ -36,6 +37,10 @@ func (f *Fetched) Set(batches []byte, keep func(*Record) bool) {
 	f.log.in.Reset(&f.piece)
 	f.log.least, f.log.line, f.log.gapEnd, f.log.left, f.keep = 0, 0, 0, 0, keep
 }
+
+// IsBare reports whether the Reader decodes and maps nothing. Its records then differ only in their places in the log, their single
+// messages and Record.Unsure, unless they are markers or bad. It is for the packages of this module.
+func (f *Fetched) IsBare() bool { return f.isBare }
 
 // keeps reports whether the Reader returns a record, or the error of reading it.
 func (f *Fetched) keeps(rec *Record, err error) bool {

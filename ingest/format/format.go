@@ -386,6 +386,9 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 	if s.IsFullLoad {
 		r.format = &fullLoad{format: r.format}
 	}
+	if fetched, ok := r.format.(fetchedFormat); ok {
+		fetched.isBare = true
+	}
 	if s.NeedsKeys && s.Key == "" {
 		r.format = needingKeys{r.format}
 	}

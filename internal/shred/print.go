@@ -118,11 +118,16 @@ func (p *printer) setShape(shapes []byte) []byte {
 
 // putNumber writes a number as appendNumber does, and returns its length.
 func putNumber(room *[wordRoom + 8]byte, n number, form uint8) int {
+	const zeros = 0x3030303030303030
+	if n.decimals == 0 && 1e8 <= n.digits && n.digits < 1e16 { // ids and counts of time
+		length := putNumber(room, number{digits: n.digits / 1e8}, 0)
+		little.PutUint64(room[length&15:], eightDigits(uint64(n.digits%1e8))|zeros)
+		return length + 8
+	}
 	if uint64(n.digits) >= 1e8 || n.decimals >= 8 {
 		printed, _ := appendNumber(room[:0], widen(n.digits), n.decimals, form)
 		return len(printed)
 	}
-	const zeros = 0x3030303030303030
 	digits, decimals := eightDigits(uint64(n.digits)), uint(n.decimals)
 	// Zeros in front are left out, but for the one before the point.
 	skipped := uint(bits.TrailingZeros64(digits|1<<((56-8*decimals)&63))) >> 3

@@ -89,9 +89,13 @@ func (p *printedPiece) putTexts(slots []byte, ends []int, first int) {
 	from := int(p.offsets[first])
 	for i, at := range ends {
 		n := int(offsets[i]) - from
-		if n > wordRoom || n == 0 && hasNulls {
+		switch {
+		case n == 0 && hasNulls:
 			ends[i] = len(p.appendLeaf(slots[:at], first+i))
-		} else {
+		case n > wordRoom:
+			slots[at], slots[at+n+1] = '"', '"'
+			ends[i] = at + copy(slots[at+1:], data[from:from+n]) + len(`""`)
+		default:
 			room := (*[wordRoom + 2]byte)(slots[at : at+wordRoom+2])
 			room[0] = '"'
 			copyWords(room[1:], data[from:from+wordRoom])

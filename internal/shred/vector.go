@@ -75,6 +75,12 @@ func (v *vector) addBool(b bool) {
 }
 
 func (v *vector) addText(text []byte) {
+	if size := len(v.data); len(text) <= wordRoom && cap(text) >= wordRoom && size+2*wordRoom <= cap(v.data) && len(v.offsets) < cap(v.offsets) {
+		copyWords(v.data[size:], text)
+		v.data, v.offsets = v.data[:size+len(text)], append(v.offsets, int32(size+len(text)))
+		v.length++
+		return
+	}
 	v.data = append(grow.Room(v.data, len(text)+wordRoom), text...)
 	v.offsets = append(grow.Room(v.offsets, 1), int32(len(v.data)))
 	v.length++

@@ -2,6 +2,7 @@ package parquet
 
 import (
 	"cmp"
+	"encoding/binary"
 	"math"
 	"math/big"
 	"slices"
@@ -81,14 +82,7 @@ func summarize[T cmp.Ordered](values []T, count int, p *physical[T]) summary {
 	if len(values) == 0 {
 		return s
 	}
-	lower, upper := values[0], values[0]
-	for _, v := range values {
-		if v >= upper {
-			upper = v
-		} else if v < lower {
-			lower = v
-		}
-	}
+	lower, upper := p.bounds(values)
 	if p.isNaN != nil && (p.isNaN(lower) || p.isNaN(upper)) { // NaN is beyond the infinities
 		for _, v := range values {
 			if p.isNaN(v) {
@@ -99,6 +93,39 @@ func summarize[T cmp.Ordered](values []T, count int, p *physical[T]) summary {
 	s.lower, s.upper = p.value(lower), p.value(upper)
 	s.isCut = s.lower.Kind() == parquet.ByteArray && max(len(s.lower.ByteArray()), len(s.upper.ByteArray())) == BoundBytes
 	return s
+}
+
+func numberBounds(values []int64) (lower, upper int64) {
+	lower, upper = values[0], values[0]
+	for _, v := range values {
+		lower, upper = min(lower, v), max(upper, v)
+	}
+	return lower, upper
+}
+
+// textBounds compares the first eight bytes as numbers, which settles it for most texts.
+func textBounds(values []string) (lower, upper string) {
+	lower, upper = values[0], values[0]
+	lowest, highest := headOf(lower), headOf(upper)
+	for _, v := range values {
+		head := headOf(v)
+		if head >= highest && v > upper {
+			upper, highest = v, head
+		} else if head <= lowest && v < lower {
+			lower, lowest = v, head
+		}
+	}
+	return lower, upper
+}
+
+func headOf(text string) (head uint64) {
+	if len(text) >= 8 {
+		return binary.BigEndian.Uint64([]byte(text[:8]))
+	}
+	for i := range len(text) {
+		head |= uint64(text[i]) << (56 - 8*i)
+	}
+	return head
 }
 
 func (s *summary) add(more summary, t parquet.Type) {

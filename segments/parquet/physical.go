@@ -15,11 +15,12 @@ import (
 
 // physical is a type of Parquet. Its values are held as integers or strings that have the order of the type.
 type physical[T cmp.Ordered] struct {
-	plain func(dst []byte, values []T) []byte // appends them in the encoding PLAIN
-	fit   func(values []T, bytes int) int     // how many of the first ones have at most so many bytes
-	value func(T) parquet.Value
-	hash  func(T) uint64 // nil: old readers know no dictionaries of the type
-	isNaN func(T) bool   // nil: none is
+	plain  func(dst []byte, values []T) []byte // appends them in the encoding PLAIN
+	fit    func(values []T, bytes int) int     // how many of the first ones have at most so many bytes
+	bounds func(values []T) (lower, upper T)
+	value  func(T) parquet.Value
+	hash   func(T) uint64 // nil: old readers know no dictionaries of the type
+	isNaN  func(T) bool   // nil: none is
 
 	// Where the plain values lie, for package stride: each has a width in bytes, or offsets appends where each ends.
 	width   int
@@ -130,6 +131,9 @@ func fitTexts(values []string, bytes int) int {
 // plainNumbers returns the encoding of numbers of 4 or 8 bytes. flipped is the argument of ordered, or 0 for integers.
 func plainNumbers(size int, flipped int64) func([]byte, []int64) []byte {
 	return func(dst []byte, values []int64) []byte {
+		if size == 8 && flipped == 0 {
+			return append(dst, arrow.GetBytes(values)...)
+		}
 		dst = slices.Grow(dst, size*len(values)+8)
 		room := dst[len(dst):cap(dst)]
 		for i, n := range values {
@@ -181,16 +185,16 @@ func plainDecimals(dst []byte, values []string) []byte {
 }
 
 var numberTypes = map[parquet.Kind]*physical[int64]{
-	parquet.Boolean: {plain: plainBooleans, fit: fitNumbers, value: func(n int64) parquet.Value { return parquet.BooleanValue(n != 0) }},
-	parquet.Int32:   {plain: plainNumbers(4, 0), width: 4, fit: fitNumbers, hash: hashNumber, value: func(n int64) parquet.Value { return parquet.Int32Value(int32(n)) }},
-	parquet.Int64:   {plain: plainNumbers(8, 0), width: 8, fit: fitNumbers, hash: hashNumber, value: parquet.Int64Value},
+	parquet.Boolean: {plain: plainBooleans, fit: fitNumbers, bounds: numberBounds, value: func(n int64) parquet.Value { return parquet.BooleanValue(n != 0) }},
+	parquet.Int32:   {plain: plainNumbers(4, 0), width: 4, fit: fitNumbers, bounds: numberBounds, hash: hashNumber, value: func(n int64) parquet.Value { return parquet.Int32Value(int32(n)) }},
+	parquet.Int64:   {plain: plainNumbers(8, 0), width: 8, fit: fitNumbers, bounds: numberBounds, hash: hashNumber, value: parquet.Int64Value},
 	parquet.Float: {
-		plain: plainNumbers(4, math.MaxInt32), fit: fitNumbers, hash: hashNumber,
+		plain: plainNumbers(4, math.MaxInt32), fit: fitNumbers, bounds: numberBounds, hash: hashNumber,
 		value: func(n int64) parquet.Value { return parquet.FloatValue(floatOf(n)) },
 		isNaN: func(n int64) bool { return math.IsNaN(float64(floatOf(n))) },
 	},
 	parquet.Double: {
-		plain: plainNumbers(8, math.MaxInt64), fit: fitNumbers, hash: hashNumber,
+		plain: plainNumbers(8, math.MaxInt64), fit: fitNumbers, bounds: numberBounds, hash: hashNumber,
 		value: func(n int64) parquet.Value { return parquet.DoubleValue(doubleOf(n)) },
 		isNaN: func(n int64) bool { return math.IsNaN(doubleOf(n)) },
 	},
@@ -198,11 +202,11 @@ var numberTypes = map[parquet.Kind]*physical[int64]{
 
 var textTypes = map[parquet.Kind]*physical[string]{
 	parquet.ByteArray: {
-		plain: plainTexts, offsets: textOffsets, fit: fitTexts, hash: func(v string) uint64 { return maphash.String(textSeed, v) },
+		plain: plainTexts, offsets: textOffsets, fit: fitTexts, bounds: textBounds, hash: func(v string) uint64 { return maphash.String(textSeed, v) },
 		value: func(v string) parquet.Value { return parquet.ByteArrayValue([]byte(v[:min(len(v), BoundBytes)])) },
 	},
 	parquet.FixedLenByteArray: {
-		plain: plainDecimals, fit: fitTexts,
+		plain: plainDecimals, fit: fitTexts, bounds: textBounds,
 		value: func(v string) parquet.Value { return parquet.FixedLenByteArrayValue(plainDecimals(nil, []string{v})) },
 	},
 }

@@ -270,12 +270,19 @@ func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, m
 	}
 
 	var t shred.Table
+	columns := make([]pgtype.Column, len(fields))
 	for i := range fields {
-		column := pgtype.Column{Type: &fields[i].typ, IsBinary: fields[i].isBinary, Member: t.AddMember(fields[i].name)}
-		for cell := i; cell < len(c.cells); cell += len(fields) {
-			if column.Add(c.value(cell)) != nil {
-				t.Release()
-				return nil
+		columns[i] = pgtype.Column{Type: &fields[i].typ, IsBinary: fields[i].isBinary, Member: t.AddMember(fields[i].name)}
+	}
+	const groupRows = 128 // which stay in the cache from their first column to their last
+	for from := 0; from < len(c.cells); from += groupRows * len(fields) {
+		end := min(from+groupRows*len(fields), len(c.cells))
+		for i := range columns {
+			for cell := from + i; cell < end; cell += len(fields) {
+				if columns[i].Add(c.value(cell)) != nil {
+					t.Release()
+					return nil
+				}
 			}
 		}
 	}

@@ -41,6 +41,11 @@ func chooseForTexts(a Array) matcher {
 	if len(a.Offsets) < 2*samples || len(texts) == 0 {
 		return nil
 	}
+	for _, end := range a.Offsets[1:][:longestCycle] { // as the names of properties
+		if period := int(end) - a.Start; period > 0 && period <= 256 && 2*period < len(texts) && bytes.Equal(texts[period:], texts[:len(texts)-period]) {
+			return constant(a.Bytes, a.Start, period)
+		}
+	}
 	if width := textWidth(a.Offsets); width >= 4 {
 		// A general encoder gains much from each repeat of a text, also from a distant one.
 		if len(texts) < 2*samples*width || hasRuns(texts, width) || width > shortText && !hasFewRepeats(texts, width, 1024, 128) {
@@ -50,6 +55,9 @@ func chooseForTexts(a Array) matcher {
 	}
 	return chooseAnchor(a)
 }
+
+// longestCycle is after how many texts these may repeat for constant.
+const longestCycle = 8
 
 // shortText is the length up to which a match for a whole text costs about as much as its literals.
 const shortText = 8

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -94,14 +95,26 @@ func integerOf(value []byte) int64 {
 }
 
 func appendUUID(dst, value []byte) []byte {
-	var text [36]byte
-	hex.Encode(text[:], value[:4])
-	hex.Encode(text[9:], value[4:6])
-	hex.Encode(text[14:], value[6:8])
-	hex.Encode(text[19:], value[8:10])
-	hex.Encode(text[24:], value[10:])
+	dst = slices.Grow(dst, 36)
+	text, little := (*[36]byte)(dst[len(dst):len(dst)+36]), binary.LittleEndian
+	second, third := hexDigits(value[4:]), hexDigits(value[8:])
+	little.PutUint64(text[:], hexDigits(value))
+	little.PutUint32(text[9:], uint32(second))
+	little.PutUint32(text[14:], uint32(second>>32))
+	little.PutUint32(text[19:], uint32(third))
+	little.PutUint32(text[24:], uint32(third>>32))
+	little.PutUint64(text[28:], hexDigits(value[12:]))
 	text[8], text[13], text[18], text[23] = '-', '-', '-', '-'
-	return append(dst, text[:]...)
+	return dst[:len(dst)+len(text)]
+}
+
+// hexDigits returns the digits of the first four bytes, the first digit in the lowest byte.
+func hexDigits(b []byte) uint64 {
+	const ones = 0x0101010101010101
+	spread := uint64(b[0]) | uint64(b[1])<<16 | uint64(b[2])<<32 | uint64(b[3])<<48
+	nibbles := (spread>>4 | spread<<8) & (ones * 0x0F)
+	letters := (nibbles + ones*6) >> 4 & ones
+	return nibbles + ones*'0' + letters*('a'-'0'-10)
 }
 
 // Dates count days and timestamps microseconds from the year 2000. The lowest and the highest number are infinite.
