@@ -53,10 +53,20 @@ var ErrBinary = errors.New("a value does not have the binary form of its type")
 var big = binary.BigEndian
 
 func (t *Type) isWellFormed(value []byte) bool {
-	if t.binary.form == numericForm {
-		return len(value) >= numericHeadBytes && len(value) == numericHeadBytes+2*int(big.Uint16(value))
+	if t.binary.form != numericForm {
+		return t.binary.size == 0 || len(value) == t.binary.size
 	}
-	return t.binary.size == 0 || len(value) == t.binary.size
+	if len(value) < numericHeadBytes || len(value) != numericHeadBytes+2*int(big.Uint16(value)) {
+		return false
+	}
+	for at := numericHeadBytes; at < len(value); at += 2 {
+		if big.Uint16(value[at:]) >= 10000 {
+			return false
+		}
+	}
+	hasLeadingZero := len(value) > numericHeadBytes && big.Uint16(value[numericHeadBytes:]) == 0
+	isZeroWithWeight := len(value) == numericHeadBytes && int16(big.Uint16(value[2:])) > 0
+	return !hasLeadingZero && !isZeroWithWeight
 }
 
 // AppendText adds a text of a value in binary form, of which AppendJSON makes the same as of the text that Postgres writes.

@@ -1,0 +1,189 @@
+package ingest_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// A topic with layout=rows takes no batches, and makes its table of JSON. So it is the oracle for one with layout=columns, whose
+// batch_bytes and segment_bytes decide how the input is split.
+
+// batchCase is a file that grows, and how it is read.
+type batchCase struct {
+	versions [][]byte // each is ingested in turn, as the same source
+	format   format.Settings
+	topic    []string
+	rejects  bool
+}
+
+func pickOf[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// newBatchCase draws the options for a file whose columns include id, n and at.
+func newBatchCase(r *rand.Rand, name string) batchCase {
+	c := batchCase{format: format.Settings{Name: name, Key: pickOf(r, "id", "id", "id", "n", "id,n", "")}, rejects: r.IntN(4) > 0}
+	if r.IntN(5) == 0 {
+		c.format.EventTime = pickOf(r, "at", "n")
+	}
+	if r.IntN(6) == 0 && c.format.Key != "" {
+		c.format.DeleteWhen = []string{"n=3"}
+	}
+	if name == format.CSV && r.IntN(4) == 0 {
+		c.format.NullText = []string{`\N`}
+	}
+	c.topic = []string{pickOf(r, "fold=last", "fold=last", "fold=partial", "fold=all", "order=event_time", "columns=detect")}
+	return c
+}
+
+// outcome returns all that a user can see of a case, as lines.
+func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
+	w := &world{t: t, store: new(mem.Store), now: now, pause: impatient}
+	var err error
+	secret := [segments.SecretBytes]byte{1} // a source has the digest of a key whose line may grow
+	w.topic, err = manifest.Create(t.Context(), w.store, manifest.NewTopic{Name: "t", Set: append(settings, c.topic...), Secret: secret}, w.env())
+	if err != nil {
+		t.Fatal(err)
+	}
+	note := func(about string, what ...any) { seen = append(seen, about+": "+fmt.Sprint(what...)) }
+	s := w.settings()
+	s.Source, s.Format, s.MaxRejects = "file", c.format, 1<<20
+	s.Format.Warn = func(text string) { note("warning", text) }
+	if c.rejects {
+		s.Reject = func(_ context.Context, rejected []segments.Message) error {
+			for _, m := range rejected {
+				note("rejected", string(m.Value))
+			}
+			return nil
+		}
+	}
+	for _, input := range c.versions {
+		result, err := ingest.Run(t.Context(), w.topic, bytes.NewReader(input), s)
+		if err != nil { // how much was committed by then depends on where segments end
+			return []string{"error: " + err.Error()}
+		}
+		note("result", result.State, result.First, result.Last, result.Messages, result.Duplicates, result.Rejected, result.Lines)
+	}
+	slices.Sort(seen)
+
+	for _, m := range w.rows() {
+		note("message", fmt.Sprintf("%v %v %q %v %q %v %d", m.Position, m.Kind, m.Key, m.Key == nil, m.Value, m.EventTime, m.EventNanos))
+	}
+	note("source", w.source("file"))
+	for _, kind := range []manifest.DoubtKind{manifest.DoubtInput, manifest.DoubtRejects, manifest.DoubtUntimed, manifest.DoubtDeleteColumn} {
+		note("doubt", kind, w.latest().HasDoubt(kind))
+	}
+	reader, err := readerlib.Open(t.Context(), w.topic, readerlib.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	schema, err := reader.Columns(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	note("schema", schema.Encode())
+	table := columns.TextFile{Row: func(texts [][]byte) error {
+		var line strings.Builder
+		for _, text := range texts {
+			fmt.Fprintf(&line, "%v:%q ", text == nil, text)
+		}
+		note("row", line.String())
+		return nil
+	}}
+	for batch, err := range reader.Rows(t.Context(), schema) {
+		if err != nil || table.Write(batch) != nil {
+			t.Fatal(err)
+		}
+	}
+	return seen
+}
+
+func (c *batchCase) check(t *testing.T, r *rand.Rand) {
+	t.Helper()
+	split := []string{fmt.Sprint("batch_bytes=", 1024<<r.IntN(8)), fmt.Sprint("segment_bytes=", 32<<10<<r.IntN(8))}
+	got, want := c.outcome(t, append(split, "layout=columns")...), c.outcome(t, "layout=rows")
+	for i := range max(len(got), len(want)) {
+		if i == min(len(got), len(want)) || got[i] != want[i] {
+			t.Fatalf("with %v, %v and %+v, batches give\n%.700q\nand rows give\n%.700q", split, c.topic, c.format, got[i:min(i+1, len(got))], want[i:min(i+1, len(want))])
+		}
+	}
+}
+
+// fuzzBatches checks the files that draw makes of a seed. The fuzzer also puts its own bytes into them.
+func fuzzBatches(f *testing.F, name string, draw func(r *rand.Rand, damage []byte) [][]byte, damages ...string) {
+	for seed := range uint64(tier.Depth(f, 60, 600)) {
+		f.Add(seed, []byte(damages[int(seed)%len(damages)]))
+	}
+	f.Fuzz(func(t *testing.T, seed uint64, damage []byte) {
+		r := rand.New(rand.NewPCG(seed, 62))
+		c := newBatchCase(r, name)
+		c.versions = draw(r, damage)
+		c.check(t, r)
+	})
+}
+
+func FuzzBatchesOfJSONLines(f *testing.F) {
+	fuzzBatches(f, format.NDJSON, drawJSONLines, "", "", "", "\n", "\r", " ", `"`, `\`, "\xff", "é", "}", ",", "0", ".", "e1", "\x00", "\n\n", "-")
+}
+
+func FuzzBatchesOfCSV(f *testing.F) {
+	fuzzBatches(f, format.CSV, drawCSV, "", "", "", "\n", "\r", `"`, `""`, ",", "\xe9", "é", "\ntotal,,,,,\n", "\x00", " ", `\N`)
+}
+
+func FuzzBatchesOfParquet(f *testing.F) {
+	fuzzBatches(f, format.Parquet, drawParquet, "", "", "é", "\xff\"")
+}
+
+func FuzzBatchesOfArrow(f *testing.F) {
+	fuzzBatches(f, format.Arrow, drawArrow, "", "", "é", "\xff\"")
+}
+
+func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
+	const count = 5000
+	var lines, cells strings.Builder
+	cells.WriteString("id,n\n")
+	for i := range count {
+		if i == count/2 {
+			lines.WriteString("{oops\n")
+			cells.WriteString("too,many,cells\n")
+		}
+		fmt.Fprintf(&lines, `{"id":"k%d","n":%[1]d}`+"\n", i)
+		fmt.Fprintf(&cells, "k%d,%[1]d\n", i)
+	}
+	plain := drawTable(rand.New(rand.NewPCG(1, 1)), nil, count, 0)
+	for name, input := range map[string][]byte{
+		format.NDJSON: []byte(lines.String()), format.CSV: []byte(cells.String()),
+		format.Parquet: parquetOf(rand.New(rand.NewPCG(1, 1)), plain), format.Arrow: arrowOf(plain, count),
+	} {
+		r, err := format.Open(bytes.NewReader(input), format.Settings{Name: name, Key: "id", Batching: rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		inBatches := 0
+		for range 2 * count {
+			if b := r.PeekBatch(); b != nil {
+				inBatches += len(b.Lines)
+				r.TakeBatch()
+			} else {
+				_ = r.Next(new(format.Record)) // the odd row and the end are errors
+			}
+		}
+		r.Close()
+		if inBatches < count*8/10 {
+			t.Errorf("%s: only %d of %d rows came in batches", name, inBatches, count)
+		}
+	}
+}
