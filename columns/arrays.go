@@ -181,7 +181,7 @@ func gatherDoubles(to *vector, from *shred.Array, rows []int) int {
 }
 
 func doubleOfLongNumber(from *shred.Array, row int) (bits int64, ok bool) {
-	text, ok := from.AppendNumber(new([48]byte)[:0], row)
+	text, ok := shred.AppendNumber(new([48]byte)[:0], from, row)
 	if !ok {
 		return 0, false
 	}

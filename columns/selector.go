@@ -191,8 +191,12 @@ func (s *Selector) Batch(e *segments.Excerpt, rows []int) (arrow.RecordBatch, er
 func (s *Selector) build(e *segments.Excerpt, rows []int) error {
 	hasRest, hasKey, hasEvent, hasPublish := s.builds(restColumn), s.builds(keyColumn), s.builds(eventColumn), s.builds(publishColumn)
 	if hasRest {
-		for some := range slices.Chunk(rows, segments.RunRows) {
-			s.rows = e.Headers.AppendRows(s.rows[:0], some)
+		const runRows = 512
+		for some := range slices.Chunk(rows, runRows) {
+			s.rows = slices.Grow(s.rows[:0], len(some))[:len(some)]
+			for i, row := range some {
+				e.Headers.Row(row, &s.rows[i])
+			}
 			if err := s.builder.AddRows(s.rows); err != nil {
 				return err
 			}

@@ -125,7 +125,7 @@ func (b *Builder) planBatch(shapes *shred.Shapes) {
 	s.allHaveColumns, s.hasMoves = true, false
 
 	sources, isMixed := make([]*move, len(b.targets)), make([]bool, len(b.targets))
-	beginsMember := shapes.MemberPieces(s.pieces)
+	beginsMember := shred.MemberPieces(shapes, s.pieces)
 	for i := range s.pieces {
 		m := &s.moves[i]
 		*m = move{Piece: &s.pieces[i], column: noColumn}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -49,6 +51,10 @@ func newBatchCase(r *rand.Rand, name string) batchCase {
 	return c
 }
 
+// bySegments matches what depends on where segments end, also without batches: how much was committed before an error, and which of
+// several rows that replace newer ones is named.
+var bySegments = regexp.MustCompile(` \(.* added before, with .*\)|position \S+ has replaced`)
+
 // outcome returns all that a user can see of a case, as lines.
 func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	w := &world{t: t, store: new(mem.Store), now: now, pause: impatient}
@@ -61,7 +67,7 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	note := func(about string, what ...any) { seen = append(seen, about+": "+fmt.Sprint(what...)) }
 	s := w.settings()
 	s.Source, s.Format, s.MaxRejects = "file", c.format, 1<<20
-	s.Format.Warn = func(text string) { note("warning", text) }
+	s.Format.Warn = func(text string) { note("warning", bySegments.ReplaceAllString(text, "")) }
 	if c.rejects {
 		s.Reject = func(_ context.Context, rejected []segments.Message) error {
 			for _, m := range rejected {
@@ -72,8 +78,8 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	}
 	for _, input := range c.versions {
 		result, err := ingest.Run(t.Context(), w.topic, bytes.NewReader(input), s)
-		if err != nil { // how much was committed by then depends on where segments end
-			return []string{"error: " + err.Error()}
+		if err != nil {
+			return []string{"error: " + bySegments.ReplaceAllString(err.Error(), "")}
 		}
 		note("result", result.State, result.First, result.Last, result.Messages, result.Duplicates, result.Rejected, result.Lines)
 	}
@@ -168,13 +174,13 @@ func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 		format.NDJSON: []byte(lines.String()), format.CSV: []byte(cells.String()),
 		format.Parquet: parquetOf(rand.New(rand.NewPCG(1, 1)), plain), format.Arrow: arrowOf(plain, count),
 	} {
-		r, err := format.Open(bytes.NewReader(input), format.Settings{Name: name, Key: "id", Batching: rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20}})
+		r, err := format.Open(bytes.NewReader(input), format.Settings{Name: name, Key: "id", Batching: opaque.Wrap(rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20})})
 		if err != nil {
 			t.Fatal(err)
 		}
 		inBatches := 0
 		for range 2 * count {
-			if b := r.PeekBatch(); b != nil {
+			if b := opaque.Unwrap(r.PeekBatch()); b != nil {
 				inBatches += len(b.Lines)
 				r.TakeBatch()
 			} else {

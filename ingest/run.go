@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
@@ -179,7 +180,7 @@ func batchOpener(ctx context.Context, in io.Reader, s Settings) openFunc {
 	return func(m *manifest.Manifest) (*format.Reader, error) {
 		o := s.options(s.Format.Unit(), new(cursor.Stream))
 		if most := appender.BatchBytes(m.Settings, &o); most > 0 {
-			s.Format.Batching = rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most}
+			s.Format.Batching = opaque.Wrap(rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most})
 		}
 		return opener(ctx, in, s)(m)
 	}

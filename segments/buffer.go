@@ -53,18 +53,6 @@ func (b *Buffer) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// WriteTo implements io.WriterTo. It writes all bytes each time.
-func (b *Buffer) WriteTo(w io.Writer) (written int64, err error) {
-	for _, chunk := range b.chunks {
-		n, err := w.Write(chunk)
-		written += int64(n)
-		if err != nil {
-			return written, err
-		}
-	}
-	return written, nil
-}
-
 // Source returns the buffer as a Source.
 func (b *Buffer) Source() Source { return bufferSource{b} }
 

@@ -278,10 +278,10 @@ func (f *File) GatherTyped(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[
 	}
 }
 
-// RunRows is how many values of Row are best kept at a time, so that they stay in the cache of the processor.
-const RunRows = 512
+// runRows is how many values of Row are best kept at a time, so that they stay in the cache of the processor.
+const runRows = 512
 
-// GatherRuns is GatherTyped for up to RunRows rows of a block at a time. The next run takes the memory of the last,
+// GatherRuns is GatherTyped for a few hundred rows of a block at a time. The next run takes the memory of the last,
 // also that of its keys and values.
 func (f *File) GatherRuns(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[[]Row, error] {
 	return func(yield func([]Row, error) bool) {
@@ -293,8 +293,8 @@ func (f *File) GatherRuns(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[[
 				yield(nil, err)
 				return
 			}
-			for some := range slices.Chunk(block.picked, RunRows) {
-				run = block.AppendRows(run[:0], some)
+			for some := range slices.Chunk(block.picked, runRows) {
+				run = block.appendRows(run[:0], some)
 				if !yield(run, nil) {
 					return
 				}

@@ -150,8 +150,8 @@ func (r *Rows) Row(i int, to *Row) {
 	}
 }
 
-// AppendRows adds the Row of each of some rows.
-func (r *Rows) AppendRows(dst []Row, rows []int) []Row {
+// appendRows adds the Row of each of some rows.
+func (r *Rows) appendRows(dst []Row, rows []int) []Row {
 	had := len(dst)
 	dst = slices.Grow(dst, len(rows))[:had+len(rows)]
 	for n, i := range rows {

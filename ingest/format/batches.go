@@ -3,6 +3,7 @@ package format
 import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 )
 
 // batches passes the rows of a file by its layers, a chunk at a time. That is possible if no layer changes messages, and for the
@@ -27,13 +28,15 @@ func (s *Settings) allowsBatches() bool {
 
 // PeekBatch returns the next records as one batch, or nil if the next one has to be read by Next. The batch stays the reader's
 // until TakeBatch. Otherwise Next returns its first record. Like Settings.Batching, it is for the packages of this module.
-func (r *Reader) PeekBatch() *record.ColumnBatch {
+func (r *Reader) PeekBatch() opaque.Value[*record.ColumnBatch] { return opaque.Wrap(r.peekBatch()) }
+
+func (r *Reader) peekBatch() *record.ColumnBatch {
 	b := r.batches
 	if b == nil || !b.rows.hasMessages || r.in.interrupted() != nil {
 		return nil
 	}
 	if b.made == nil {
-		b.made = &mapping.BatchSettings{Batching: b.settings.Batching, Spelling: r.speller.Spelling, Key: b.rows.key}
+		b.made = &mapping.BatchSettings{Batching: opaque.Unwrap(b.settings.Batching), Spelling: r.speller.Spelling, Key: b.rows.key}
 		if b.points != nil && b.rows.types != nil {
 			b.made.Inspect = b.points.inspector()
 		}

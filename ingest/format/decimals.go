@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -247,7 +248,7 @@ func hasDoubtfulPoint(cell []byte) bool {
 func (f *doubtfulPoints) inspector() func(*mapping.Batch) {
 	searchesAll := f.mayHave || f.known.HasComma
 	return func(b *mapping.Batch) {
-		values := b.Rows.Shredded()
+		values := opaque.Unwrap(b.Rows.Shredded())
 		if values == nil || !searchesAll && b.Lines[0] > 2*sampledRows { // some lines are no rows
 			return
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -196,7 +197,7 @@ type Settings struct {
 	BinaryColumns []string
 
 	// Batching lets Reader.PeekBatch return the rows of a file as column batches. Package ingest sets it.
-	Batching rows.Batching
+	Batching opaque.Value[rows.Batching]
 
 	MaxLineBytes    int64 // longest line, or batch of a Kafka log; 256 MiB when 0, at most 2 GiB
 	MaxInflateBytes int64 // of a batch that is compressed inside the format; 512 MiB when 0

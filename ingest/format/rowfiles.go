@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/arrowrows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/parquetrows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/textfile"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 )
 
@@ -58,9 +59,9 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	whole := sectionOf(r.in.r)
 	// Rows that have come through a pipe do not wait for a batch to fill.
 	if !s.allowsBatches() || whole == nil {
-		s.Batching = rows.Batching{}
+		s.Batching = opaque.Wrap(rows.Batching{})
 	}
-	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: s.Batching}
+	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: opaque.Unwrap(s.Batching)}
 	guess := &guessed{warn: s.Warn}
 	defer guess.flush()
 	var file rows.File
@@ -79,7 +80,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		if hasMessages {
 			return newArrow(bufio.NewReader(table), s), nil
 		}
-		file, err = arrowrows.Open(newArrowReader(table, s), text.MaxBytes, s.Batching)
+		file, err = arrowrows.Open(newArrowReader(table, s), text.MaxBytes, text.Batching)
 	default:
 		if text.In, err = decode(in, s, guess.note); err == nil && s.Name == CSV {
 			csv := s.csv()
@@ -103,7 +104,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	if s.hasPaths() {
 		f := newKeyedRows(file, s, ahead, &r.speller)
 		r.onClose(f.results.Close)
-		if s.Batching.IsOn() && f.twins == nil {
+		if opaque.Unwrap(s.Batching).IsOn() && f.twins == nil {
 			r.batches = &batches{rows: f, guess: guess, settings: s}
 		}
 		return guess.over(f), nil
@@ -253,7 +254,7 @@ func (r *Reader) openParquet(in *bufio.Reader, whole *io.SectionReader, text row
 		}
 		file = copied
 	}
-	f, err := parquetrows.Open(file, size, text.MaxBytes, s.Batching)
+	f, err := parquetrows.Open(file, size, text.MaxBytes, text.Batching)
 	if err != nil {
 		return nil, err
 	}

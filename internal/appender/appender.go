@@ -118,7 +118,7 @@ const reportEvery = 4096
 func (a *Appender) read(ctx context.Context) error {
 	in := a.input
 	batches, _ := in.Reader.(BatchReader)
-	if a.BatchBytes() == 0 {
+	if BatchBytesOf(a) == 0 {
 		batches = nil
 	}
 	var rec Record

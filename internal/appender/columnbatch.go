@@ -34,8 +34,8 @@ func BatchBytes(s manifest.Settings, o *Options) int64 {
 	return min(segmentBytes(s, o.MaxMemory)/8, 6*s.BatchBytes)
 }
 
-// BatchBytes is the function of that name for the current input.
-func (a *Appender) BatchBytes() int64 { return BatchBytes(a.settings, &a.input.Options) }
+// BatchBytesOf is BatchBytes for the current input of a run.
+func BatchBytesOf(a *Appender) int64 { return BatchBytes(a.settings, &a.input.Options) }
 
 // nextBatch adds the next records as a batch if that is possible, and reports whether it was.
 func (a *Appender) nextBatch(ctx context.Context, from BatchReader) (bool, error) {
@@ -61,9 +61,9 @@ func (a *Appender) nextBatch(ctx context.Context, from BatchReader) (bool, error
 	return true, ctx.Err()
 }
 
-// TakeBatch is Take for the records of a batch that are new, and that need no Cursor.Admit. If it reports true, it has taken over
-// b.Rows. Otherwise the caller must pass the records one by one. The batch may have at most BatchBytes.
-func (a *Appender) TakeBatch(ctx context.Context, b *record.ColumnBatch) (bool, error) {
+// TakeBatch is Appender.Take for the records of a batch that are new, and that need no Cursor.Admit. If it reports true, it has taken over
+// b.Rows. Otherwise the caller must pass the records one by one. The batch may have at most BatchBytesOf.
+func TakeBatch(ctx context.Context, a *Appender, b *record.ColumnBatch) (bool, error) {
 	if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
 		return false, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -41,7 +42,7 @@ func (d *distinctSpellings) add(rec *Record) {
 
 // addBatch is add for the rows of a batch. It looks at their values only if the batch has a new pair of spellings.
 func (d *distinctSpellings) addBatch(rows *segments.Batch) {
-	if values := rows.Shredded(); values != nil && !d.hasNewPair(values.Members()) {
+	if values := opaque.Unwrap(rows.Shredded()); values != nil && !d.hasNewPair(values.Members()) {
 		return
 	}
 	rows.EachValue(func(value []byte) {

@@ -9,6 +9,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -53,7 +54,7 @@ func (r *rowTypes) add(rec *Record) {
 func (r *rowTypes) addBatch(b *record.ColumnBatch) {
 	rec := Record{Types: b.Types}
 	r.add(&rec)
-	if b.Types == nil || b.Types.Kind != declared.Struct || r.last.staysEmpty(b.Rows.Shredded()) {
+	if b.Types == nil || b.Types.Kind != declared.Struct || r.last.staysEmpty(opaque.Unwrap(b.Rows.Shredded())) {
 		return
 	}
 	rec.Messages = make([]segments.Message, 1)

@@ -17,6 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -119,7 +120,7 @@ func (s *Stream) PeekBatch() (b *record.ColumnBatch, isStored bool) {
 	if !takes || s.decoder == nil {
 		return nil, false
 	}
-	b = s.decoder.PeekBatch()
+	b = opaque.Unwrap(s.decoder.PeekBatch())
 	if b == nil || isStored && !s.lines.isBeforeLast(b) {
 		return nil, false
 	}

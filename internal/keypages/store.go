@@ -36,7 +36,7 @@ func (s *Store) Keep(index *segments.Buffer, memoryBytes int64) (_ segments.Sour
 		}
 	}
 	part := filePart{s.file, s.length}
-	n, err := index.WriteTo(struct{ io.Writer }{s.file}) // File.Write explains its errors
+	n, err := io.CopyBuffer(struct{ io.Writer }{s.file}, io.NewSectionReader(index, 0, index.Size()), make([]byte, 256<<10)) // File.Write explains its errors
 	s.length += n
 	return part, err
 }

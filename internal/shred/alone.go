@@ -22,7 +22,7 @@ func (a *Array) AppendJSON(dst []byte, row int) ([]byte, bool) {
 	return a.appendLeaf(dst, row, 0)
 }
 
-// AppendNumber is AppendJSON for a column of numbers.
-func (a *Array) AppendNumber(dst []byte, row int) ([]byte, bool) {
+// AppendNumber is Array.AppendJSON for a column of numbers.
+func AppendNumber(dst []byte, a *Array, row int) ([]byte, bool) {
 	return appendNumber(dst, a.scaledNumber(row), a.Scale, 0)
 }

@@ -141,7 +141,7 @@ func (a *Array) Scaled(i int) (int64, bool) {
 }
 
 // MemberPieces reports for each of the Pieces whether it begins a member of some outermost object.
-func (s *Shapes) MemberPieces(all Pieces) []bool {
+func MemberPieces(s *Shapes, all Pieces) []bool {
 	begins := make([]bool, len(all))
 	for codes := s.codes; len(codes) > 0; {
 		count := 1

@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -133,7 +134,7 @@ func (d *batchDecoder) fromColumns(chunk rows.ColumnChunk) *Batch {
 			last = segments.Message{Key: key, Value: value}.Clone()
 		}
 	})
-	b.Rows, b.LastDigest = segments.NewShreddedBatch(values, keys, first, last), b.Digests[values.Rows-1]
+	b.Rows, b.LastDigest = segments.NewShreddedBatch(opaque.Wrap(values), keys, first, last), b.Digests[values.Rows-1]
 	if longest > columns.MaxValueBytes || b.Rows.Bytes() > d.MostBytes {
 		b.Release()
 		return nil

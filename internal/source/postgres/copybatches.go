@@ -6,6 +6,7 @@ import (
 	"runtime"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	input "github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/shred"
@@ -14,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -48,7 +50,7 @@ func (r *importer) newPartCopy(part uint32, ids []string) *partCopy {
 	c.row = make([]pgoutput.Value, len(c.fields))
 	needsDecisions := len(r.layout.key) == 0 || r.start.ErasedIn != 0 || r.audit.suspect[part] || r.feed.decoder != nil
 	if !needsDecisions {
-		c.mostBytes = r.run.BatchBytes()
+		c.mostBytes = appender.BatchBytesOf(r.run)
 	}
 	return c
 }
@@ -132,9 +134,9 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 	for i := range b.Lines {
 		b.Lines[i] = c.line + 1 + int64(i)
 	}
-	valueBytes := chunk.batch.Shredded().Bytes()
+	valueBytes := opaque.Unwrap(chunk.batch.Shredded()).Bytes()
 	c.state.isOpen = true
-	isTaken, err := c.run.TakeBatch(ctx, &b)
+	isTaken, err := appender.TakeBatch(ctx, c.run, &b)
 	if err != nil {
 		return err
 	}
@@ -290,5 +292,5 @@ func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, m
 	if shredded == nil {
 		return nil
 	}
-	return segments.NewShreddedBatch(shredded, keys, ends[0], ends[1])
+	return segments.NewShreddedBatch(opaque.Wrap(shredded), keys, ends[0], ends[1])
 }
