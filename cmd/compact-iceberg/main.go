@@ -22,7 +22,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
-func main() { os.Exit(icebergProgram().Main()) }
+func main() {
+	compact.PaceCollector()
+	os.Exit(icebergProgram().Main())
+}
 
 func icebergProgram() *program.Program {
 	return &program.Program{

@@ -10,5 +10,6 @@ import (
 
 func main() {
 	ballast.Drop()
+	compact.PaceCollector()
 	os.Exit(compact.Program().Main())
 }

@@ -163,6 +163,9 @@ type apiWalk struct {
 func (w apiWalk) follow(owner string, typ types.Type) {
 	switch typ := types.Unalias(typ).(type) {
 	case *types.Named:
+		if pkg := typ.Obj().Pkg(); pkg != nil && pkg.Path() == top+"/internal/util/opaque" {
+			return // only packages of this module can get at what it holds
+		}
 		for argument := range typ.TypeArgs().Types() {
 			w.follow(owner, argument)
 		}

@@ -1,0 +1,31 @@
+package compact
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	runtimemetrics "runtime/metrics"
+)
+
+// PaceCollector makes Go collect garbage sooner when the heap is large, unless GOGC is set. By default the heap grows to twice what
+// is live. Most of a large heap is columns without pointers, so a collection costs little, and half as much room is enough.
+//
+// It is for the main function of a program.
+func PaceCollector() {
+	if os.Getenv("GOGC") == "" {
+		paceAfterCollection(100)
+	}
+}
+
+func paceAfterCollection(percent int) {
+	const leastRoomBytes = 48 << 20
+	runtime.AddCleanup(new(*byte), func(percent int) {
+		live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		runtimemetrics.Read(live)
+		wanted := int(min(max(100*leastRoomBytes/max(live[0].Value.Uint64(), 1), 50), 100))
+		if wanted != percent {
+			debug.SetGCPercent(wanted)
+		}
+		paceAfterCollection(wanted)
+	}, percent)
+}
