@@ -19,6 +19,7 @@ const (
 
 	// Of so many leaves, about 32 repeat an earlier one if a column has maxDictionaryTexts, and more if it has fewer.
 	sampleLeaves, leastSampleRepeats = 512, 12
+	leastRepeatShare                 = 12 // one in so many of twice as many leaves
 )
 
 // textSet numbers distinct texts. A map would allocate each text, also in the many columns that get no dictionary.
@@ -165,6 +166,7 @@ func (v *vector) findDistinct(set *textSet) bool {
 // all of it, so it stays small.
 type dictionary struct {
 	texts  textSet
+	uses   int
 	isFull bool
 }
 
@@ -189,6 +191,12 @@ func (d *dictionary) take(v *vector, isOnly bool) {
 			return
 		}
 		v.entries = append(v.entries, uint16(entry))
+	}
+	// Batches of wide rows are too short for the sample of findDistinct. The later a dictionary is given up, the more of them
+	// are encoded again.
+	d.uses += uses
+	if d.uses >= 2*sampleLeaves && d.uses-len(d.texts.entries) < d.uses/leastRepeatShare {
+		d.isFull, d.texts.slots, v.entries = true, nil, v.entries[:0]
 	}
 }
 

@@ -53,8 +53,41 @@ func chooseForTexts(a Array) matcher {
 		}
 		return chooseWindow(a, width)
 	}
+	if len(texts) > longestAnchored*len(a.Offsets) && looksRandom(texts) {
+		return onlyLiterals(a.Bytes)
+	}
 	return chooseAnchor(a)
 }
+
+// looksRandom reports whether hardly any six bytes come twice in the first texts, as in hashes and encrypted data.
+func looksRandom(texts []byte) bool {
+	const sampleBytes, mostRepeats = 4 << 10, 16
+	var seen [4096]uint32
+	repeats := 0
+	for at := 0; at < min(len(texts)-8, sampleBytes) && repeats <= mostRepeats; at++ {
+		hash := little.Uint64(texts[at:]) << 16 * 0x9E3779B97F4A7C15
+		slot, mark := &seen[hash>>52], uint32(hash>>20)
+		repeats += boolToInt(*slot == mark)
+		*slot = mark
+	}
+	return repeats <= mostRepeats && hasNoDistantRepeats(texts)
+}
+
+// hasNoDistantRepeats looks for a few parts of the last texts in all before them. Whole values can come again after many others.
+func hasNoDistantRepeats(texts []byte) bool {
+	const parts, partBytes, reach = 4, 16, 256 << 10
+	texts = texts[:min(len(texts), reach)]
+	for n := 1; n <= parts; n++ {
+		at := len(texts) - n*len(texts)/(4*parts)
+		if bytes.Contains(texts[:at], texts[at:][:partBytes]) {
+			return false
+		}
+	}
+	return true
+}
+
+// longestAnchored is the length of the texts in which an anchor is searched.
+const longestAnchored = 64
 
 // longestCycle is after how many texts these may repeat for constant.
 const longestCycle = 8
@@ -170,7 +203,7 @@ func chooseWindow(a Array, width int) matcher {
 // chooseAnchor takes texts of any length that are short, or are short without a part that nearly all have, as "order-4711" and
 // "17@example.com" are.
 func chooseAnchor(a Array) matcher {
-	const longest = 64 // of the texts that are searched
+	const longest = longestAnchored
 	text := func(i int) []byte { return a.Bytes[a.Offsets[i]:a.Offsets[i+1]] }
 	var sample, before [][]byte
 	size, equal := 0, 0

@@ -78,6 +78,11 @@ func (h *huffman) appendCoded(dst, literals []byte) []byte {
 	}
 	count(&counts, literals)
 	if !isSmallAlphabet(&counts) {
+		// Making a code takes as long as coding some thousand literals, and its description has a few bits for each of the 256.
+		const descriptionBytes = 64
+		if entropy(&counts)/8*float64(len(literals))+descriptionBytes > float64(len(literals))*15/16 {
+			return nil
+		}
 		return h.appendByLibrary(dst, literals)
 	}
 	return h.appendByPairs(dst, literals, &counts)
@@ -94,12 +99,24 @@ func entropy(counts *[256]int) float64 {
 	total, sum := 0, 0.0
 	for _, n := range counts {
 		total += n
-		if n > 1 {
-			sum += float64(float64(n) * math.Log2(float64(n))) // rounded, so that all processors get the same sum
+		if n < len(smallWeights) {
+			sum += smallWeights[n]
+		} else {
+			sum += weightOf(n)
 		}
 	}
 	return math.Log2(float64(total)) - sum/float64(total)
 }
+
+// weightOf is rounded, so that all processors get the same sum.
+func weightOf(count int) float64 { return float64(float64(count) * math.Log2(float64(max(count, 1)))) }
+
+var smallWeights = func() (weights [64]float64) {
+	for n := range weights {
+		weights[n] = weightOf(n)
+	}
+	return weights
+}()
 
 func isSmallAlphabet(counts *[256]int) bool {
 	size := 0
@@ -109,7 +126,8 @@ func isSmallAlphabet(counts *[256]int) bool {
 		}
 		size += min(n, 1)
 	}
-	return 2 <= size && size <= maxAlphabet
+	const base64Size, base64Bits = 65, 5.9 // its literals are equally common
+	return 2 <= size && size <= maxAlphabet || maxAlphabet < size && size <= base64Size && entropy(counts) > base64Bits
 }
 
 func (h *huffman) appendByLibrary(dst, literals []byte) []byte {

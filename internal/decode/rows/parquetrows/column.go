@@ -2,6 +2,7 @@ package parquetrows
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -142,7 +143,7 @@ func (c *column) nextPage() error {
 	if c.isList {
 		c.reader, c.onPage = p.Values(), 0
 	} else if rows := int(p.NumValues()); rows > 0 {
-		c.runs, c.runRows = append(c.runs, run{page: p, to: rows}), c.runRows+rows
+		c.runs, c.runRows = append(c.runs, run{page: p, to: rows, hasNulls: p.NumNulls() > 0}), c.runRows+rows
 	}
 	return nil
 }
@@ -185,6 +186,9 @@ func (c *column) takeValues(n int, to *chunk, index int) {
 type run struct {
 	page     parquet.Page
 	from, to int
+
+	hasNulls    bool // the page has
+	nullsBefore int  // in the page
 }
 
 // takeRuns adds the runs of the next n rows to a list.
@@ -193,7 +197,10 @@ func (c *column) takeRuns(n int, list []run) []run {
 	for n > 0 {
 		first := &c.runs[0]
 		taken := min(n, first.to-first.from)
-		list = append(list, run{first.page, first.from, first.from + taken})
+		list = append(list, run{first.page, first.from, first.from + taken, first.hasNulls, first.nullsBefore})
+		if first.hasNulls {
+			first.nullsBefore += bytes.Count(first.page.DefinitionLevels()[first.from:][:taken], []byte{0})
+		}
 		first.from += taken
 		n -= taken
 		if first.from == first.to {

@@ -70,10 +70,9 @@ func (c *cells) add(r run, l *leaf) {
 		return
 	}
 	c.levels, c.from, c.to = nil, r.from, r.to
-	if r.page.NumNulls() > 0 {
-		levels := r.page.DefinitionLevels()
-		c.levels = levels[r.from:r.to]
-		c.from -= bytes.Count(levels[:r.from], []byte{0})
+	if r.hasNulls {
+		c.levels = r.page.DefinitionLevels()[r.from:r.to]
+		c.from -= r.nullsBefore
 		c.to = c.from + len(c.levels) - bytes.Count(c.levels, []byte{0})
 	}
 	c.values, c.indexes = r.page.Data(), nil
