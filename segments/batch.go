@@ -31,7 +31,6 @@ func NewBatch() *Batch { return &Batch{contents: newContents()} }
 func NewShreddedBatch(shredded opaque.Value[*shred.Batch], keys *shred.Array, first, last Message) *Batch {
 	values := opaque.Unwrap(shredded)
 	b := &Batch{contents: newContents(), first: first, last: last}
-	values.FindDistinct()
 	b.values, b.isShredded = values, true
 	c := b.columns
 	c.rows = values.Rows

@@ -54,7 +54,6 @@ func (c *contents) shred(o shred.Options) {
 	if c.values == nil {
 		return
 	}
-	c.values.FindDistinct()
 	text := all.data
 	all.reset()
 	for _, row := range c.values.Whole { // each moves towards the beginning of the same memory

@@ -13,10 +13,11 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
-// With LayoutColumns, a batch passes four stages:
+// With LayoutColumns, a batch passes five stages:
 //
 //	shred     side by side
-//	fields    one batch after the other, since they share fields and dictionaries. This takes little time
+//	fields    one batch after the other, since they share fields. This takes little time
+//	index     side by side, but one batch after the other at each dictionary
 //	encode    side by side: each column is compressed in the narrowest type that holds this batch
 //	Seal      the types of the segment are known. The few columns with another type are encoded again,
 //	          and a batch gets nulls for the fields that it lacks
@@ -45,18 +46,18 @@ type encodedField struct {
 
 // takeFields gives the columns of a batch their fields, after those of the batches before it. If the segment has no room for them,
 // nested objects become JSON text. If that does not help, the values stay whole.
-func (w *Writer) takeFields(b *batch, isOnly bool) {
+func (w *Writer) takeFields(b *batch) {
 	defer close(b.hasFields)
 	if b.before != nil {
 		<-b.before
 	}
 	most := shred.MaxColumns(w.settings.BatchBytes)
-	if b.values == nil || w.fields.Take(b.values, most, isOnly) {
+	if b.values == nil || w.fields.Take(b.values, most) {
 		return
 	}
 	b.unshred()
 	b.shred(shred.Options{MaxColumns: most, IsFlat: true})
-	if b.values != nil && !w.fields.Take(b.values, most, isOnly) {
+	if b.values != nil && !w.fields.Take(b.values, most) {
 		b.unshred()
 	}
 }
@@ -66,11 +67,12 @@ func (w *Writer) encodeShredded(b *batch, isOnly bool) (*encodedBatch, error) {
 	if !b.isShredded {
 		b.shred(shred.Options{MaxColumns: shred.MaxColumns(w.settings.BatchBytes)})
 	}
-	w.takeFields(b, isOnly)
+	w.takeFields(b)
 	shredded, c := b.values, b.columns
 
 	compression, size := w.settings.Compression, b.bytes
 	if shredded != nil {
+		shredded.Index(isOnly)
 		size -= int64(shredded.Bytes())
 		if compression == CompressionLZ4 && shredded.Bytes() >= len(c.arrays[columnValue].data) {
 			compression = CompressionZstd // LZ4 has no entropy coder, and leaves columns twice as large

@@ -1,13 +1,12 @@
 package shred
 
 import (
-	"math/bits"
+	"math"
 	"slices"
-	"sync"
-)
+	"sync/atomic"
 
-// A dictionary is made in two steps, so that little of the work has to be done in order. Each batch finds its own distinct texts.
-// Then only these are looked up in the dictionary of the field.
+	"github.com/apache/arrow-go/v18/arrow"
+)
 
 const (
 	maxDictionaryTexts = 4096
@@ -22,115 +21,59 @@ const (
 	leastRepeatShare                 = 12 // one in so many of twice as many leaves
 )
 
-// textSet numbers distinct texts. A map would allocate each text, also in the many columns that get no dictionary.
-type textSet struct {
-	slots   []uint16 // a hash table of numbers plus one
-	entries []textEntry
-	data    []byte // the texts, one after the other
+// dictionary has the distinct texts of a field in all batches so far, until they are too many. A reader of a single row needs
+// all of it, so it stays small.
+//
+// Batches take turns at each dictionary, in their order. So its entries depend only on the rows, and two batches can work at the same
+// time on different fields.
+type dictionary struct {
+	texts    textSet
+	uses     int
+	isFull   atomic.Bool
+	lastTurn chan struct{} // closed when all batches so far have had their turn; nil before the first
 }
 
-type textEntry struct {
-	head   uint64 // the first 8 bytes, padded with zeros
-	length int32
-	offset int32 // in data
-}
+// turn is the place of a batch in the queue of a dictionary. The zero value has none.
+type turn struct{ begin, end chan struct{} }
 
-const slotsPerText = 4
-
-// reset empties the set, and makes room for so many texts.
-func (s *textSet) reset(most int) {
-	size := slotsPerText << bits.Len(uint(most-1))
-	s.slots, s.entries, s.data = padded(s.slots[:0], size), s.entries[:0], s.data[:0]
-}
-
-// maxProbes bounds the time for texts that were made to have the same hash. Their column gets no dictionary.
-const maxProbes = 64
-
-// find returns the number of a text, which it adds if that is new. It returns wrong if there is no room. The text has
-// wordRoom bytes behind it, within its capacity.
-func (s *textSet) find(text []byte) int {
-	head := headOf(text)
-	hash := head + uint64(len(text))
-	for i := 8; i < len(text); i += 8 {
-		hash = bits.RotateLeft64(hash*golden, 29) ^ little.Uint64(text[min(i, len(text)-8):])
+// nextTurn returns the turn of the next batch.
+func (d *dictionary) nextTurn() turn {
+	if d.isFull.Load() {
+		return turn{}
 	}
-	at := slotOf(hash)
-	for last := at + maxProbes; at < last; at++ {
-		slot := &s.slots[at&(len(s.slots)-1)]
-		if *slot == 0 {
-			return s.add(slot, head, text)
-		}
-		e := &s.entries[*slot-1]
-		if e.head == head && int(e.length) == len(text) && (len(text) <= 8 || string(s.data[e.offset:][:e.length]) == string(text)) {
-			return int(*slot - 1)
-		}
-	}
-	return wrong
+	t := turn{d.lastTurn, make(chan struct{})}
+	d.lastTurn = t.end
+	return t
 }
 
-const golden = 0x9E3779B97F4A7C15
-
-func headOf(text []byte) uint64 { return little.Uint64(text[:8]) & headMasks[min(len(text), 8)] }
-
-var headMasks = [9]uint64{0, 1<<8 - 1, 1<<16 - 1, 1<<24 - 1, 1<<32 - 1, 1<<40 - 1, 1<<48 - 1, 1<<56 - 1, 1<<64 - 1}
-
-func slotOf(hash uint64) int {
-	high, low := bits.Mul64(hash, golden)
-	return int((high ^ low) * golden >> 48)
-}
-
-// findShort sets the indexes of texts from a row on, as long as these are short, are not empty, and lie in their first slot. It returns
-// the row at which that ends.
-func (s *textSet) findShort(v *vector, row int) int {
-	slots, entries, data := s.slots, s.entries, v.data[:cap(v.data)]
-	offsets, indexes := v.offsets[1:], v.indexes
-	from := int(v.offsets[row])
-	for ; row < len(indexes) && row < len(offsets); row++ {
-		n := int(offsets[row]) - from
-		if uint(n-1) >= 8 {
-			break
-		}
-		head := little.Uint64(data[from:from+8]) & headMasks[n]
-		entry := int(slots[slotOf(head+uint64(n))&(len(slots)-1)]) - 1
-		if uint(entry) >= uint(len(entries)) || entries[entry].head != head || int(entries[entry].length) != n {
-			break
-		}
-		indexes[row] = uint16(entry)
-		from += n
-	}
-	return row
-}
-
-func (s *textSet) add(slot *uint16, head uint64, text []byte) int {
-	if slotsPerText*len(s.entries) == len(s.slots) || len(s.data)+len(text) > maxDictionaryBytes {
-		return wrong
-	}
-	s.entries = append(s.entries, textEntry{head, int32(len(text)), int32(len(s.data))})
-	s.data = append(s.data, text...)
-	*slot = uint16(len(s.entries))
-	return len(s.entries) - 1
-}
-
-var textSets = sync.Pool{New: func() any { return new(textSet) }}
-
-// FindDistinct prepares the dictionaries of the batch for Schema.Take.
-func (b *Batch) FindDistinct() {
-	set := textSets.Get().(*textSet)
-	defer textSets.Put(set)
+// Index looks up the texts of the batch in the dictionaries of their fields. It must be called once after Schema.Take, since later
+// batches wait for it. isOnly says that the segment has no other batch.
+func (b *Batch) Index(isOnly bool) {
 	for _, c := range b.Columns {
-		if v := c.vector; v.hasTexts() && !v.findDistinct(set) {
-			v.distinct = v.distinct[:0]
+		if c.turn.end == nil {
+			continue
 		}
+		if c.turn.begin != nil {
+			<-c.turn.begin
+		}
+		if d := &c.Field.dictionary; !d.isFull.Load() && !d.index(c.vector, isOnly) {
+			d.isFull.Store(true)
+			d.texts.slots = nil
+		}
+		close(c.turn.end)
 	}
 }
 
-// findDistinct sets distinct and indexes, and reports whether the texts are few enough. A null has the index of the row before it,
+// index gives a vector the entries of its texts, and reports whether these are few enough. A null has the entry of the row before it,
 // which compresses best.
-func (v *vector) findDistinct(set *textSet) bool {
-	set.reset(min(v.length, maxDictionaryTexts))
+func (d *dictionary) index(v *vector, isOnly bool) bool {
+	leaves, set := v.length-v.nullCount, &d.texts
+	if isOnly && leaves < leastUses {
+		return false
+	}
 	indexes := slices.Grow(v.indexes[:0], v.length)[:v.length]
-	v.indexes, v.distinct = indexes, v.distinct[:0]
-	for row, leaves, isSampled := 0, 0, false; row < len(indexes); row++ {
+	v.indexes = indexes
+	for row, uses, isSampled := 0, d.uses, d.uses >= sampleLeaves; row < len(indexes); row++ {
 		text := v.text(row)
 		if len(text) == 0 && v.isNull(row) {
 			indexes[row] = 0
@@ -143,61 +86,39 @@ func (v *vector) findDistinct(set *textSet) bool {
 		if index == wrong {
 			return false
 		}
-		if index == len(v.distinct) {
-			v.distinct = append(v.distinct, int32(row))
-		}
 		indexes[row] = uint16(index)
-		leaves++
+		uses++
 		if len(text) <= 8 {
 			end := set.findShort(v, row+1)
-			leaves, row = leaves+end-row-1, end-1
+			uses, row = uses+end-row-1, end-1
 		}
-		if !isSampled && leaves >= sampleLeaves {
-			if leaves-len(v.distinct) < leastSampleRepeats {
+		if !isSampled && uses >= sampleLeaves {
+			if uses-len(set.entries) < leastSampleRepeats {
 				return false
 			}
 			isSampled = true
 		}
 	}
+	// The later a dictionary is given up, the more batches are encoded again.
+	d.uses += leaves
+	if d.uses >= 2*sampleLeaves && d.uses-len(set.entries) < d.uses/leastRepeatShare || isOnly && leaves < leastRepeats*len(set.entries) {
+		return false
+	}
+	v.entries = len(set.entries)
 	return true
 }
 
-// dictionary has the distinct texts of a field in all batches so far, until they are too many. A reader of a single row needs
-// all of it, so it stays small.
-type dictionary struct {
-	texts  textSet
-	uses   int
-	isFull bool
-}
-
-// take gives a vector the entries of its texts, if the dictionary can hold them.
-func (d *dictionary) take(v *vector, isOnly bool) {
-	uses, most := v.length-v.nullCount, maxDictionaryTexts
-	if isOnly {
-		most = len(v.distinct)
-		d.isFull = uses < max(leastUses, leastRepeats*len(v.distinct))
+// packIndexes returns the entry of each row, in the narrowest width that holds the dictionary.
+func (v *vector) packIndexes() (packed []byte, width int) {
+	if v.entries > math.MaxInt8+1 {
+		return arrow.GetBytes(v.indexes), 2
 	}
-	d.isFull = d.isFull || len(v.distinct) == 0
-	if d.isFull {
-		return
+	packed = slices.Grow(v.packed[:0], v.length)[:len(v.indexes)]
+	for i, index := range v.indexes {
+		packed[i] = byte(index)
 	}
-	if d.texts.slots == nil {
-		d.texts.reset(most)
-	}
-	for _, row := range v.distinct {
-		entry := d.texts.find(v.text(int(row)))
-		if entry == wrong {
-			d.isFull, d.texts.slots, v.entries = true, nil, v.entries[:0]
-			return
-		}
-		v.entries = append(v.entries, uint16(entry))
-	}
-	// Batches of wide rows are too short for the sample of findDistinct. The later a dictionary is given up, the more of them
-	// are encoded again.
-	d.uses += uses
-	if d.uses >= 2*sampleLeaves && d.uses-len(d.texts.entries) < d.uses/leastRepeatShare {
-		d.isFull, d.texts.slots, v.entries = true, nil, v.entries[:0]
-	}
+	v.packed = packed
+	return packed, 1
 }
 
 // Dictionary returns the texts to which the indexed arrays of a field refer. Its schema may take no batch meanwhile.

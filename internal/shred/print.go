@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred/weave"
 )
 
 // Print calls do with the JSON of each value that was shredded, in order. The JSON is valid during the call.
@@ -33,28 +35,31 @@ func (b *Batch) Print(do func(row int, value []byte)) {
 		for rows < groupRows && rows <= len(shapes) && shapes[rows-1] == sameShape {
 			rows++
 		}
-		slotBytes := groupBytes
 		if rows >= leastRunRows {
-			slotBytes = p.slotBytes()
-		}
-		rows = max(min(rows, groupBytes/slotBytes), 1)
-		if rows > 1 {
-			p.printGroup(row, slotBytes, ends[:rows])
+			p.printGroup(row, ends[:rows])
 		} else {
-			p.text = p.text[:0]
-			for _, piece := range p.shape {
-				p.text = piece.appendLeaf(append(p.text, piece.text...), row)
-			}
-			ends[0] = len(p.text)
+			p.printRows(row, ends[:rows])
 		}
+		p.sum.Add(p.text)
+		from := 0
 		for i, end := range ends[:rows] {
-			value := p.text[i*slotBytes : end : end]
-			p.sum.Add(value)
-			do(row+i, value)
+			do(row+i, p.text[from:end:end])
+			from = end
 		}
 		row, shapes = row+rows, shapes[rows-1:]
 	}
 	b.setChecksum(p.sum)
+}
+
+// printRows is printGroup for few rows.
+func (p *printer) printRows(first int, ends []int) {
+	p.text = p.text[:0]
+	for i := range ends {
+		for _, piece := range p.shape {
+			p.text = piece.appendLeaf(append(p.text, piece.text...), first+i)
+		}
+		ends[i] = len(p.text)
+	}
 }
 
 type printer struct {
@@ -62,6 +67,11 @@ type printer struct {
 	shape  []*printedPiece
 	text   []byte
 	sum    Checksum
+
+	// The memory of printGroup.
+	columns []weave.Column
+	leaves  []byte
+	offsets []int32
 }
 
 // printedPiece is a batchPiece with all that its printing needs at hand.
@@ -70,7 +80,6 @@ type printedPiece struct {
 	leaf     leaf
 	form     uint8
 	hasNulls bool
-	longest  int // bytes of a leaf at most; 0 until that is needed
 	*vector
 }
 
@@ -96,6 +105,7 @@ func (p *printer) prepare(b *Batch) {
 
 func (p *printer) release() {
 	clear(p.pieces)
+	clear(p.columns[:cap(p.columns)])
 	p.pieces, p.sum = p.pieces[:0], Checksum{pending: p.sum.pending[:0]}
 	if cap(p.text) <= maxReusedBytes {
 		printers.Put(p)

@@ -5,105 +5,82 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred/weave"
 )
 
-// Rows with one shape are printed a few at a time and column by column, each into a slot that holds the longest. The loop for a column
-// then has its text in registers, and its branches go the same way for each row.
-//
-//	slot 0   {"id":"a","n":  ....
-//	slot 1   {"id":"bcd","n": ...
-//	                          ^ ends[1]
+// Rows with one shape are printed a few at a time. The leaves of each column become texts, in a loop whose branches go the same way
+// for each row, and package weave joins these. Most strings are used as they lie in their vector.
 
-const (
-	leastRunRows = 8
-	groupRows    = 64
-	groupBytes   = 256 << 10 // of all slots
-)
+const leastRunRows, groupRows = 8, 128
 
-// slotBytes returns how large the slots for the current shape must be.
-func (p *printer) slotBytes() int {
-	size := 3 * wordRoom // for what is written in whole words
-	for _, piece := range p.shape {
-		if piece.longest == 0 {
-			piece.longest = piece.longestLeaf()
-		}
-		size += len(piece.text) + piece.longest
-	}
-	return size
-}
-
-func (p *printedPiece) longestLeaf() int {
-	const longestNumber, longestEscape = len("-0.1234567890123456789"), len(`\u0000`)
-	if p.leaf != leafText && p.leaf != leafJSON {
-		return longestNumber
-	}
-	var longest, from int32
-	for _, to := range p.offsets {
-		longest, from = max(longest, to-from), to
-	}
-	if p.form != 0 {
-		return longestEscape*int(longest) + len("null")
-	}
-	return int(longest) + len("null")
-}
+var noTexts = weave.Column{Offsets: make([]int32, groupRows+1), Data: make([]byte, 0, weave.Room)}
 
 // printGroup prints at most groupRows rows of the current shape, from a row on. It sets where each of them ends in p.text.
-func (p *printer) printGroup(first, slotBytes int, ends []int) {
-	p.text = slices.Grow(p.text[:0], len(ends)*slotBytes)
-	slots := p.text[:cap(p.text)]
-	for i := range ends {
-		ends[i] = i * slotBytes
-	}
-	for _, piece := range p.shape {
-		putPiece(slots, ends, piece.text)
-		switch {
+func (p *printer) printGroup(first int, ends []int) {
+	count := len(ends) + 1
+	p.columns, p.leaves = p.columns[:0], p.leaves[:0]
+	p.offsets = slices.Grow(p.offsets[:0], len(p.shape)*count)
+	for i, piece := range p.shape {
+		c := noTexts
+		switch isPlain := piece.leaf == leafText && piece.form == 0; {
 		case piece.leaf == leafEnd:
-		case piece.leaf == leafText && piece.form == 0:
-			piece.putTexts(slots, ends, first)
-		case piece.leaf == leafNumber:
-			piece.putNumbers(slots, ends, first)
+		case (isPlain || piece.leaf == leafJSON) && !piece.mayHaveNull(first, first+len(ends)):
+			c = weave.Column{Offsets: piece.offsets[first:], Data: piece.data, IsQuoted: isPlain}
 		default:
-			for i, at := range ends {
-				ends[i] = len(piece.appendLeaf(slots[:at], first+i))
-			}
+			c.Offsets = p.offsets[i*count : (i+1)*count]
+			p.leaves = slices.Grow(piece.appendLeaves(p.leaves, c.Offsets, first), weave.Room)
+			c.Data = p.leaves
 		}
+		c.Prefix = piece.text
+		p.columns = append(p.columns, c)
 	}
+	p.text = weave.Join(p.text, ends, p.columns)
 }
 
-func putPiece(slots []byte, ends []int, text []byte) {
-	if len(text) > 16 {
-		for i, at := range ends {
-			ends[i] += copy(slots[at:], text)
-		}
-		return
-	}
-	words := [16]byte(text[:16])
-	for i, at := range ends {
-		*(*[16]byte)(slots[at : at+16]) = words
-		ends[i] = at + len(text)
-	}
+// mayHaveNull reports whether there is a null in a range of rows, or next to it.
+func (v *vector) mayHaveNull(from, to int) bool {
+	near := v.nulls[min(from/8, len(v.nulls)):min((to+7)/8, len(v.nulls))]
+	return slices.ContainsFunc(near, func(b byte) bool { return b != 0 })
 }
 
-func (p *printedPiece) putTexts(slots []byte, ends []int, first int) {
-	offsets, data, hasNulls := p.offsets[first+1:][:len(ends)], p.data[:cap(p.data)], p.hasNulls
-	from := int(p.offsets[first])
-	for i, at := range ends {
+// appendLeaves adds the leaves of the rows from first on. It sets offsets to where they begin, and to the end of the last.
+func (p *printedPiece) appendLeaves(dst []byte, offsets []int32, first int) []byte {
+	offsets[0] = int32(len(dst))
+	ends := offsets[1:]
+	switch {
+	case p.leaf == leafNumber:
+		return p.appendNumbers(dst, ends, first)
+	case p.leaf == leafText && p.form == 0:
+		return p.appendPlainTexts(dst, ends, first)
+	}
+	for i := range ends {
+		dst = p.appendLeaf(dst, first+i)
+		ends[i] = int32(len(dst))
+	}
+	return dst
+}
+
+func (p *printedPiece) appendPlainTexts(dst []byte, ends []int32, first int) []byte {
+	offsets, data := p.offsets[first+1:][:len(ends)], p.data[:cap(p.data)]
+	at, from := len(dst), int(p.offsets[first])
+	dst = slices.Grow(dst, int(offsets[len(ends)-1])-from+len(ends)*len("null")+2*wordRoom)
+	all := dst[:cap(dst)]
+	for i := range ends {
 		n := int(offsets[i]) - from
-		switch {
-		case n == 0 && hasNulls:
-			ends[i] = len(p.appendLeaf(slots[:at], first+i))
-		case n > wordRoom:
-			slots[at], slots[at+n+1] = '"', '"'
-			ends[i] = at + copy(slots[at+1:], data[from:from+n]) + len(`""`)
-		default:
-			room := (*[wordRoom + 2]byte)(slots[at : at+wordRoom+2])
+		if n == 0 || n > wordRoom {
+			at = len(p.appendLeaf(all[:at], first+i))
+		} else {
+			room := (*[wordRoom + 2]byte)(all[at : at+wordRoom+2])
 			room[0] = '"'
 			copyWords(room[1:], data[from:from+wordRoom])
 			room[n+1] = '"'
-			ends[i] = at + n + len(`""`)
+			at += n + len(`""`)
 		}
+		ends[i] = int32(at)
 		from += n
 	}
+	return all[:at]
 }
 
 // shortIntegers has the digits of each number, and in the highest byte how many they are.
@@ -117,24 +94,29 @@ var shortIntegers = sync.OnceValue(func() *[10000]uint64 {
 	return table
 })
 
-func (p *printedPiece) putNumbers(slots []byte, ends []int, first int) {
-	numbers, decimals, hasNulls, short := p.numbers[first:][:len(ends)], p.decimals[first:][:len(ends)], p.hasNulls, shortIntegers()
-	for i, at := range ends {
-		n := numbers[i]
+func (p *printedPiece) appendNumbers(dst []byte, ends []int32, first int) []byte {
+	const longest, roomBytes = len("-0.1234567890123456789"), wordRoom + 8
+	numbers, decimals, short := p.numbers[first:][:len(ends)], p.decimals[first:][:len(ends)], shortIntegers()
+	hasNulls, at := p.mayHaveNull(first, first+len(ends)), len(dst)
+	dst = slices.Grow(dst, len(ends)*longest+roomBytes)
+	all := dst[:cap(dst)]
+	for i, n := range numbers {
 		sign := n >> 63
 		size := uint64(n ^ sign - sign)
-		room := (*[wordRoom + 8]byte)(slots[at : at+wordRoom+8])
+		room := (*[roomBytes]byte)(all[at : at+roomBytes])
 		switch {
-		case n == 0 && hasNulls && p.isNull(first+i):
-			ends[i] = at + copy(room[:], "null")
+		case hasNulls && p.isNull(first+i):
+			at += copy(room[:], "null")
 		case size < uint64(len(short)) && decimals[i] == 0:
 			room[0] = '-'
 			little.PutUint64(room[sign&1:], short[size])
-			ends[i] = at + int(sign&1) + int(short[size]>>56)
+			at += int(sign&1) + int(short[size]>>56)
 		default:
-			ends[i] = at + putNumber(room, number{n, decimals[i]}, p.form)
+			at += putNumber(room, number{n, decimals[i]}, p.form)
 		}
+		ends[i] = int32(at)
 	}
+	return all[:at]
 }
 
 // appendLeaf adds the leaf of a row.

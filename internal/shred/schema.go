@@ -25,11 +25,9 @@ type Schema struct {
 // Fields returns the fields, by Number.
 func (s *Schema) Fields() []*Field { return s.fields }
 
-// Take gives the columns of the segment's next batch their fields, and the entries of their dictionaries. It reports false, and
-// changes nothing, if the segment would have more than maxFields. isOnly says that the segment has no other batch.
-//
-// Only a batch on which FindDistinct was called gets dictionaries.
-func (s *Schema) Take(b *Batch, maxFields int, isOnly bool) bool {
+// Take gives the columns of the segment's next batch their fields. The caller then calls Batch.Index. It reports false, and
+// changes nothing, if the segment would have more than maxFields.
+func (s *Schema) Take(b *Batch, maxFields int) bool {
 	if !s.hasRoom(b, maxFields) {
 		return false
 	}
@@ -49,7 +47,7 @@ func (s *Schema) Take(b *Batch, maxFields int, isOnly bool) bool {
 			s.pathBytes += c.pathBytes()
 		}
 		if c.vector.hasTexts() {
-			c.Field.dictionary.take(c.vector, isOnly)
+			c.turn = c.Field.dictionary.nextTurn()
 		}
 	}
 	return true

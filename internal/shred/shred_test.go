@@ -22,10 +22,10 @@ func rebuilt(t *testing.T, s *Schema, maxColumns int, values []string) [][]byte 
 	if batch == nil {
 		return all
 	}
-	batch.FindDistinct()
-	if !s.Take(batch, maxColumns, true) {
+	if !s.Take(batch, maxColumns) {
 		t.Fatal("an empty schema has no room for the batch")
 	}
+	batch.Index(true)
 	columns := make([]*Array, len(s.Fields()))
 	for _, c := range batch.Columns {
 		columns[c.Field.Number] = c.Array()

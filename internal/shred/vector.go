@@ -2,7 +2,6 @@ package shred
 
 import (
 	"bytes"
-	"math"
 	"slices"
 	"sync"
 
@@ -21,10 +20,8 @@ type vector struct {
 	offsets  []int32 // of the texts in data, and their end
 	data     []byte
 
-	// If the texts are few, distinct has a row for each, and indexes the place in distinct of each row's text.
-	distinct []int32
-	indexes  []uint16
-	entries  []uint16 // by place in distinct: the entry in the dictionary of the field; empty if the column is not indexed
+	indexes []uint16 // of each row's text in the dictionary of the field
+	entries int      // that the dictionary had after this batch; 0 if the column is not indexed
 
 	packed []byte
 	pool   *sync.Pool
@@ -42,8 +39,7 @@ func newVector(kind Kind, column int) *vector {
 	}
 	*v = vector{
 		pool: pool, kind: kind, nulls: v.nulls[:0], numbers: v.numbers[:0], decimals: v.decimals[:0],
-		offsets: append(v.offsets[:0], 0), data: v.data[:0], packed: v.packed[:0],
-		distinct: v.distinct[:0], indexes: v.indexes[:0], entries: v.entries[:0],
+		offsets: append(v.offsets[:0], 0), data: v.data[:0], packed: v.packed[:0], indexes: v.indexes[:0],
 	}
 	return v
 }
@@ -193,10 +189,11 @@ type Column struct {
 
 	order  int     // in which the members were met
 	vector *vector // nil while it has no leaf
+	turn   turn    // at the dictionary of the field
 }
 
 // Array returns the column in the narrowest type that holds it. It is valid until the next call, or until the batch is released.
-// It is indexed only after a Schema has taken the batch, and then lacks its Dictionary.
+// It is indexed only after Batch.Index, and then lacks its Dictionary.
 func (c *Column) Array() *Array {
 	v := c.vector
 	a := &Array{Type: Type{Kind: v.kind}, Length: v.length, Nulls: v.nullCount}
@@ -209,8 +206,9 @@ func (c *Column) Array() *Array {
 		a.Valid[len(a.Valid)-1] &= 0xFF >> (-v.length & 7)
 	}
 	switch {
-	case len(v.entries) > 0:
-		a.Width = v.packIndexes()
+	case v.entries > 0:
+		a.Data, a.Width = v.packIndexes()
+		return a
 	case v.hasTexts():
 		a.Offsets, a.Data = v.offsets, v.data
 		return a
@@ -228,24 +226,6 @@ func (c *Column) Array() *Array {
 	}
 	a.Data = v.packed
 	return a
-}
-
-// packIndexes packs the entry of each row, and returns their width.
-func (v *vector) packIndexes() (width int) {
-	if slices.Max(v.entries) <= math.MaxInt8 {
-		packed := slices.Grow(v.packed[:0], v.length)[:len(v.indexes)]
-		for i, index := range v.indexes {
-			packed[i] = byte(v.entries[index])
-		}
-		v.packed = packed
-		return 1
-	}
-	packed := slices.Grow(v.packed[:0], 2*v.length)[:2*v.length]
-	for i, index := range v.indexes {
-		little.PutUint16(packed[2*i:], v.entries[index])
-	}
-	v.packed = packed
-	return 2
 }
 
 func (v *vector) packDecimals(scale uint8) {
