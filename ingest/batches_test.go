@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/columns"
@@ -17,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -158,7 +160,7 @@ func FuzzBatchesOfArrow(f *testing.F) {
 }
 
 func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
-	const count = 5000
+	const count = 20_000
 	var lines, cells strings.Builder
 	cells.WriteString("id,n\n")
 	for i := range count {
@@ -169,11 +171,16 @@ func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 		fmt.Fprintf(&lines, `{"id":"k%d","n":%[1]d}`+"\n", i)
 		fmt.Fprintf(&cells, "k%d,%[1]d\n", i)
 	}
+	comma := strings.Replace(cells.String(), "k700,700\n", `k700,"1,5"`+"\n", 1) // from which on all rows are searched
 	plain := drawTable(rand.New(rand.NewPCG(1, 1)), nil, count, 0)
-	for name, input := range map[string][]byte{
-		format.NDJSON: []byte(lines.String()), format.CSV: []byte(cells.String()),
-		format.Parquet: parquetOf(rand.New(rand.NewPCG(1, 1)), plain), format.Arrow: arrowOf(plain, count),
+	for _, file := range []struct {
+		name  string
+		input []byte
+	}{
+		{format.NDJSON, []byte(lines.String())}, {format.CSV, []byte(cells.String())}, {format.CSV, []byte(comma)},
+		{format.Parquet, parquetOf(rand.New(rand.NewPCG(1, 1)), plain)}, {format.Arrow, arrowOf(plain, count)},
 	} {
+		name, input := file.name, file.input
 		r, err := format.Open(bytes.NewReader(input), format.Settings{Name: name, Key: "id", Batching: opaque.Wrap(rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20})})
 		if err != nil {
 			t.Fatal(err)
@@ -190,6 +197,34 @@ func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 		r.Close()
 		if inBatches < count*8/10 {
 			t.Errorf("%s: only %d of %d rows came in batches", name, inBatches, count)
+		}
+	}
+}
+
+func TestARunPassesOverLinesThatAnotherHasAddedInTheMiddleOfABatch(t *testing.T) {
+	const count = 6000
+	var lines []string
+	for i := range count {
+		lines = append(lines, fmt.Sprintf(`{"id":"k%d","n":%[1]d}`, i))
+	}
+	for _, added := range []int{1000, 3001, count - 3} {
+		w := newWorld(t, "layout=columns", "batch_bytes=16KiB")
+		s := w.settings()
+		s.Source, s.Format = "file", format.Settings{Name: format.NDJSON, Key: "id"}
+		var other sync.Once
+		overtaken := w.through(fault.New(w.store, func(op fault.Op) fault.Fault {
+			if op.Verb == fault.Put {
+				other.Do(func() {
+					if _, err := ingest.Run(t.Context(), w.topic, strings.NewReader(text(lines[:added])), s); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			return fault.None
+		}))
+		r, err := ingest.Run(t.Context(), overtaken, strings.NewReader(text(lines)), s)
+		if err != nil || r.Duplicates != int64(added) || !slices.Equal(w.values(), lines) {
+			t.Errorf("behind %d lines of another run: %d messages and %d duplicates, %v", added, r.Messages, r.Duplicates, err)
 		}
 	}
 }

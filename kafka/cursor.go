@@ -166,7 +166,7 @@ func (m *merger) decode(c *cursor, u *unread) error {
 	})
 	c.records.Reset()
 	c.messages.Reset()
-	c.headers.Reset()
+	c.headers.Clear()
 	clear(c.slots) // large values are in no arena
 	c.slots = c.slots[:0]
 	for size := int64(0); ; {

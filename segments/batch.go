@@ -105,11 +105,18 @@ func (b *Batch) HasEqualHeaders() bool {
 	return hasOneTime && counts.Tombstones == 0 && (counts.Keyless == 0 || counts.Keyless == counts.Messages)
 }
 
-// Header sets the kind, the key and the event time of m to those of a row. The key shares the memory of the batch.
+// someValue stands for the value of a row, which is not empty.
+var someValue = []byte("{}")
+
+// Header sets the kind, the key and the event time of m to those of a row. The key shares the memory of the batch. The value only
+// tells whether the row is a tombstone.
 func (b *Batch) Header(row int, m *Message) {
 	c := b.columns
 	m.Kind, m.Key = c.kind(row), c.arrays[columnKey].text(row)
-	m.EventTime, m.EventNanos = Null[Millis]{}, 0
+	m.Value, m.EventTime, m.EventNanos = someValue, Null[Millis]{}, 0
+	if m.Kind == KindTombstone {
+		m.Value = nil
+	}
 	if events := &c.arrays[columnEvent]; events.isSet(row) {
 		m.EventTime = Some(Millis(little.Uint64(events.data[8*row:])))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
 )
 
 // validateArray is array.ValidateFull for an array of a loader, whose dictionary has been checked when it was read. The library
@@ -42,11 +43,12 @@ func hasBuffer(data arrow.ArrayData, i, size int) bool {
 	return data.Buffers()[i] != nil && data.Buffers()[i].Len() >= size
 }
 
+// hasValidity reports whether the bitmap of an array agrees with its count of nulls.
 func hasValidity(data arrow.ArrayData) bool {
 	if data.Buffers()[0] == nil {
 		return data.NullN() == 0
 	}
-	return hasBuffer(data, 0, (data.Len()+7)/8)
+	return hasBuffer(data, 0, (data.Len()+7)/8) && bitutil.CountSetBits(data.Buffers()[0].Bytes(), 0, data.Len()) == data.Len()-data.NullN()
 }
 
 // textsOf returns the offsets of an array of texts, and whether they ascend within its bytes.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -187,6 +188,8 @@ type doubtfulPoints struct {
 	known    mapping.Decimals // as findings has last returned it
 	declared int              // how many of the doubtful columns types has as text
 	types    *declared.Type   // nil until a column is declared
+
+	searchesAll atomic.Bool // mayHave or known.HasComma, for the inspector
 }
 
 // sampledRows is how many rows are searched of a file whose delimiter is a comma. Such files seldom have decimal commas.
@@ -203,6 +206,9 @@ func (f *doubtfulPoints) Next(rec *Record) error {
 	}
 	if f.mayHave || f.known.HasComma || f.rows <= sampledRows {
 		f.search(rec)
+	}
+	if (f.mayHave || f.known.HasComma) && !f.searchesAll.Load() {
+		f.searchesAll.Store(true)
 	}
 	if f.known.HasComma && f.declared < len(f.known.Doubtful) {
 		f.declare(rec.Types)
@@ -246,10 +252,9 @@ func hasDoubtfulPoint(cell []byte) bool {
 
 // inspector returns what searches the cells of a batch, if Next would search any of its rows. It may run on any goroutine.
 func (f *doubtfulPoints) inspector() func(*mapping.Batch) {
-	searchesAll := f.mayHave || f.known.HasComma
 	return func(b *mapping.Batch) {
 		values := opaque.Unwrap(b.Rows.Shredded())
-		if values == nil || !searchesAll && b.Lines[0] > 2*sampledRows { // some lines are no rows
+		if values == nil || !f.searchesAll.Load() && b.Lines[0] > 2*sampledRows { // some lines are no rows
 			return
 		}
 		b.Decimals = new(mapping.Decimals)

@@ -55,7 +55,7 @@ func (a *Appender) nextBatch(ctx context.Context, from BatchReader) (bool, error
 
 	from.TakeBatch(b)
 	a.input.result.Records += int64(len(b.Lines))
-	if err := a.passBatch(b, isStored); err != nil {
+	if err := a.passBatch(ctx, b, isStored); err != nil {
 		return false, err
 	}
 	return true, ctx.Err()
@@ -67,7 +67,7 @@ func TakeBatch(ctx context.Context, a *Appender, b *record.ColumnBatch) (bool, e
 	if hasRoom, err := a.makeRoomForBatch(ctx, b); !hasRoom || err != nil {
 		return false, err
 	}
-	return true, a.passBatch(b, false)
+	return true, a.passBatch(ctx, b, false)
 }
 
 // makeRoomForBatch is makeRoom for the first record of a batch. It reports false if that needs a decision.
@@ -86,7 +86,7 @@ func (a *Appender) makeRoomForBatch(ctx context.Context, b *record.ColumnBatch) 
 }
 
 // passBatch adds the records of a batch, or counts them as duplicates.
-func (a *Appender) passBatch(b *record.ColumnBatch, isStored bool) error {
+func (a *Appender) passBatch(ctx context.Context, b *record.ColumnBatch, isStored bool) error {
 	in := a.input
 	var rec Record
 	_, last := b.Rows.Ends()
@@ -95,7 +95,7 @@ func (a *Appender) passBatch(b *record.ColumnBatch, isStored bool) error {
 	if isStored {
 		in.result.Duplicates += int64(len(b.Lines))
 		b.Rows.Release()
-	} else if err := a.addBatch(b); err != nil {
+	} else if err := a.addBatch(ctx, b); err != nil {
 		return in.Unit.Bad(&rec, err)
 	}
 	in.line = max(in.line, b.LastLine())
@@ -104,7 +104,7 @@ func (a *Appender) passBatch(b *record.ColumnBatch, isStored bool) error {
 }
 
 // addBatch is Add for the records of a batch.
-func (a *Appender) addBatch(b *record.ColumnBatch) error {
+func (a *Appender) addBatch(ctx context.Context, b *record.ColumnBatch) error {
 	m, _ := b.Rows.Ends()
 	first, err := a.tail.assignAll(len(b.Lines), m.Txn)
 	if err != nil {
@@ -115,8 +115,8 @@ func (a *Appender) addBatch(b *record.ColumnBatch) error {
 		a.types.distinct.addBatch(b.Rows)
 	}
 
-	rows := len(b.Lines)
-	if b.Rows.HasEqualHeaders() {
+	rows, isFiltered := len(b.Lines), b.IsChange && a.settings.Fold == manifest.FoldAll
+	if b.Rows.HasEqualHeaders() && !isFiltered {
 		rows = 1
 	}
 	var rec Record
@@ -124,6 +124,11 @@ func (a *Appender) addBatch(b *record.ColumnBatch) error {
 	for row := range rows {
 		rec.Line = b.Lines[row]
 		b.Rows.Header(row, &rec.Messages[0])
+		if isFiltered { // it removes no row of a batch, but later records depend on which keys these have deleted
+			if err := a.segment.draft.Filter(ctx, &rec); err != nil {
+				return err
+			}
+		}
 		a.segment.draft.Note(&rec, segments.At(first.Ledger, first.Entry+int64(row)))
 	}
 	a.segment.noteBatch(b)

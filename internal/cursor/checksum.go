@@ -10,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -42,18 +43,21 @@ func (s *runningSums) add(rec *appender.Record, digest uint64) uint64 {
 
 // addBatch is add for the records of a batch, whose messages have no other headers than their digests cover.
 func (s *runningSums) addBatch(b *record.ColumnBatch) {
-	sum := s.last().Digest
+	sum, sums := s.last().Digest, grow.Room(*s, len(b.Lines))
 	for i, line := range b.Lines {
-		sum = record.Mix(record.Mix(sum, uint64(line)), b.Digests[i])
-		if i >= len(b.Lines)-2 { // no commit ends before these
-			*s = append(*s, manifest.Fingerprint{Line: line, Digest: sum})
-		}
+		sum = mixLine(sum, line, b.Digests[i])
+		sums = append(sums, manifest.Fingerprint{Line: line, Digest: sum}) // another run can commit through any of them
 	}
+	*s = sums
+}
+
+func mixLine(before uint64, line int64, digest uint64) uint64 {
+	return record.Mix(record.Mix(before, uint64(line)), digest)
 }
 
 // sumWith returns the sum through a record, from the sum before it.
 func sumWith(before uint64, rec *appender.Record, digest uint64) uint64 {
-	sum := record.Mix(record.Mix(before, uint64(rec.Line)), digest)
+	sum := mixLine(before, rec.Line, digest)
 	if rec.Mark.Valid || rec.Batch {
 		sum = record.Mix(sum, rec.Mark.V)
 	}

@@ -253,14 +253,6 @@ func (m *Member) AddJSON(json []byte) {
 	m.rows++
 }
 
-// Bytes returns the size of the texts so far.
-func (t *Table) Bytes() (n int) {
-	for _, m := range t.members {
-		n += m.Bytes()
-	}
-	return n
-}
-
 // Bytes returns the size of the member's texts so far.
 func (m *Member) Bytes() (n int) {
 	for _, c := range m.columns {

@@ -48,6 +48,14 @@ func (a *Of[T]) Reset() {
 	a.blocks, a.used, a.free = slices.Delete(a.blocks, a.used, len(a.blocks)), 0, nil
 }
 
+// Clear is Reset for elements that point to large values. These are in no block, and would stay in memory.
+func (a *Of[T]) Clear() {
+	a.Reset()
+	for _, block := range a.blocks {
+		clear(block)
+	}
+}
+
 // Messages is an arena of messages with all that they point to.
 type Messages struct {
 	Bytes      Of[byte]
@@ -74,12 +82,6 @@ func (a *Messages) Clone(messages []segments.Message, more ...segments.Property)
 // Reset takes all copies back.
 func (a *Messages) Reset() {
 	a.Bytes.Reset()
-	a.messages.Reset()
-	a.properties.Reset()
-	for _, block := range a.messages.blocks {
-		clear(block) // large values are in no block, and would stay in memory
-	}
-	for _, block := range a.properties.blocks {
-		clear(block)
-	}
+	a.messages.Clear()
+	a.properties.Clear()
 }

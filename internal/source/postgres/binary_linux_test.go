@@ -75,3 +75,23 @@ func TestACopyGivesRowsTheValuesOfTheirChanges(t *testing.T) {
 		})
 	}
 }
+
+func TestACopyOfATableWithoutAKeyTakesEmptyRows(t *testing.T) {
+	t.Parallel()
+	h := &hurried{T: t, db: peers.StartPostgres(t).Create(t), env: source.Env{Store: new(mem.Store)}}
+	var err error
+	h.topic, err = manifest.Create(context.Background(), h.env.Store, manifest.NewTopic{Name: "t"}, h.env.Topics)
+	h.must(err)
+	const rows = 3 * leastBatchRows
+	h.db.Query(fmt.Sprintf(`create table t (a text, b int); alter table t replica identity full; create publication lake for all tables;
+		insert into t select case when g %% 2 = 0 then '' end from generate_series(1, %d) g`, rows))
+	h.cycle("")
+	count := 0
+	for _, err := range source.Read(t.Context(), h.topic, readerlib.Options{}) {
+		h.must(err)
+		count++
+	}
+	if count != rows {
+		t.Errorf("the topic has %d rows, want %d", count, rows)
+	}
+}

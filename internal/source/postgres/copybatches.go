@@ -62,7 +62,7 @@ func (c *partCopy) add(ctx context.Context, id uint64, values [][]byte) error {
 	for _, v := range values[:len(c.fields)] {
 		size += len(v)
 	}
-	if c.taken <= leastBatchRows || int64(size) > c.mostBytes/16 {
+	if c.mostBytes == 0 || c.taken <= leastBatchRows || int64(size) > c.mostBytes/16 {
 		if err := c.flush(ctx); err != nil {
 			return err
 		}
