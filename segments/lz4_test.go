@@ -108,3 +108,35 @@ func TestLZ4FramesOfRowsAreNoLargerThanThoseOfTheLibrary(t *testing.T) {
 		t.Errorf("the frame has %d bytes, and that of the library %d", got, library.Len())
 	}
 }
+
+// BenchmarkLZ4AgainstLibrary shows what the encoder gains over that of the library.
+func BenchmarkLZ4AgainstLibrary(b *testing.B) {
+	random := rand.New(rand.NewPCG(1, 0))
+	var rows []byte
+	for i := 0; len(rows) < DefaultBatchBytes; i++ {
+		rows = fmt.Appendf(rows, `{"id":"order-%d","seq":%d,"customer":"customer-%d","amount":%d.%02d,"trace":"%016x"}`,
+			random.IntN(1e6), i, random.IntN(50_000), random.IntN(1000), random.IntN(100), random.Uint64())
+	}
+	own, library := new(lz4Encoder), lz4.NewWriter(nil)
+	if err := library.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false)); err != nil {
+		b.Fatal(err)
+	}
+	var frame bytes.Buffer
+	run := func(name string, encode func()) {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(rows)))
+			for b.Loop() {
+				frame.Reset()
+				encode()
+			}
+			b.ReportMetric(float64(frame.Len())/float64(len(rows)), "stored/B")
+		})
+	}
+	run("own", func() { frame.Write(own.appendFrame(frame.AvailableBuffer(), rows)) })
+	run("library", func() {
+		library.Reset(&frame)
+		if _, err := library.Write(rows); err != nil || library.Close() != nil {
+			b.Fatal(err)
+		}
+	})
+}
