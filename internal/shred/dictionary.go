@@ -73,6 +73,7 @@ func (d *dictionary) index(v *vector, isOnly bool) bool {
 	}
 	indexes := slices.Grow(v.indexes[:0], v.length)[:v.length]
 	v.indexes = indexes
+	set.warm(leaves)
 	for row, uses, isSampled := 0, d.uses, d.uses >= sampleLeaves; row < len(indexes); row++ {
 		text := v.text(row)
 		if len(text) == 0 && v.isNull(row) {

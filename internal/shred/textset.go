@@ -8,6 +8,8 @@ type textSet struct {
 	slots   []uint16 // a hash table of numbers plus one
 	entries []textEntry
 	data    []byte // the texts, one after the other
+
+	warmed uint64 // keeps the compiler from leaving out the reads of warm
 }
 
 type textEntry struct {
@@ -66,6 +68,23 @@ func slotOf(hash uint64) int {
 	return int((high ^ low) * golden >> 48)
 }
 
+// warm brings the set into the cache of this core, if so many lookups would touch most of it. The batch before has used it on another
+// one, and reading it in order is several times as fast as at random.
+func (s *textSet) warm(lookups int) {
+	const slotsPerLine, entriesPerLine = 32, 4
+	if lookups < len(s.entries) {
+		return
+	}
+	var sum uint64
+	for i := 0; i < len(s.slots); i += slotsPerLine {
+		sum += uint64(s.slots[i])
+	}
+	for i := 0; i < len(s.entries); i += entriesPerLine {
+		sum += s.entries[i].head
+	}
+	s.warmed = sum
+}
+
 // findShort sets the indexes of texts from a row on, as long as these are short, are not empty, and lie in their first slot. It returns
 // the row at which that ends.
 func (s *textSet) findShort(v *vector, row int) int {
@@ -100,7 +119,7 @@ func (s *textSet) add(slot *uint16, head uint64, text []byte) int {
 
 // grow makes the hash table larger.
 func (s *textSet) grow() {
-	s.slots = make([]uint16, min(max(4*len(s.slots), leastSlots), slotsPerText*maxDictionaryTexts))
+	s.slots = make([]uint16, min(max(2*len(s.slots), leastSlots), slotsPerText*maxDictionaryTexts))
 	for i := range s.entries {
 		e := &s.entries[i]
 		at := slotOf(hashOf(e.head, s.text(e)))

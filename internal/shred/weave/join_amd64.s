@@ -33,6 +33,8 @@ afterPrefix:
 	MOVL    4(R10)(BX*4), R9
 	SUBQ    R8, R9
 	ADDQ    Column_Data(SI), R8
+	PREFETCHT0 128(R8)              // the processor follows only a few streams by itself
+	PREFETCHT0 128(R10)(BX*4)
 	VMOVDQU (R8), Y0
 	VMOVDQU Y0, (DI)
 	CMPQ    R9, $32
