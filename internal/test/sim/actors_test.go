@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -57,6 +58,12 @@ func (a *actor) do(job string) {
 			n = min(len(c.lines), c.acked[t.id]+1+a.dice.IntN(3)) // a little more than is in
 		}
 		a.ingest(c, n)
+	case "import":
+		a.importFile()
+	case "deliver":
+		a.w.deliver()
+	case "cycle":
+		a.cycle()
 	case "run":
 		a.compact()
 	case "rebuild":
@@ -241,9 +248,15 @@ func (a *actor) ingest(c *client, n int) {
 		a.newID = func() string { return string(e.commit()) }
 		return string(job)
 	}
-	_, err = ingest.Run(a.ctx, t, strings.NewReader(c.input(n)),
-		ingest.Settings{Source: c.source(), Writer: "sim", Observer: e})
+	settings := ingest.Settings{Source: c.source(), Writer: "sim", Observer: e}
+	if c.file != nil {
+		settings.Format = a.w.profile.files.format(c.file.format)
+	}
+	result, err := ingest.Run(a.ctx, t, strings.NewReader(c.input(n)), settings)
 	a.newID = nil
+	if e.batches > 0 {
+		a.countBatches(c.file.format, e, result, err)
+	}
 	if a.dead {
 		return
 	}
@@ -263,6 +276,9 @@ type ingestObserver struct {
 	topic *topic
 	first manifest.CommitID // of the tries to commit a segment
 	last  manifest.CommitID // whose outcome is not known yet
+
+	batches     int // of columns
+	isOvertaken bool
 }
 
 func (e *ingestObserver) commit() manifest.CommitID {
@@ -272,8 +288,13 @@ func (e *ingestObserver) commit() manifest.CommitID {
 }
 
 // Progressed implements ingest.Observer; so do the others.
-func (e *ingestObserver) Progressed(ingest.Progress) {}
-func (e *ingestObserver) Skipped(ingest.Skipped)     {}
+func (e *ingestObserver) Progressed(ingest.Progress) {
+	if testtopic.IsAfterBatch() {
+		e.batches++
+	}
+}
+
+func (e *ingestObserver) Skipped(ingest.Skipped) {}
 
 func (e *ingestObserver) SegmentCommitted(ingest.SegmentCommitted) {
 	if !e.actor.dead {
@@ -285,6 +306,7 @@ func (e *ingestObserver) SegmentCommitted(ingest.SegmentCommitted) {
 func (e *ingestObserver) Overtaken(o ingest.Overtaken) {
 	if !e.actor.dead {
 		e.actor.w.count("ingest: overtaken")
+		e.isOvertaken = true
 		e.topic.refused(e.actor.w, e.actor.name, e.last)
 		e.last = e.first.Again(o.Try + 1)
 	}

@@ -13,7 +13,8 @@ type client struct {
 	kind   clientKind
 	number int
 	lines  []line
-	runs   int // that were begun
+	runs   int   // that were begun
+	file   *file // nil: the input has message lines
 
 	acked map[manifest.TopicID]int // so many lines were reported as in
 }
@@ -34,7 +35,7 @@ type line struct {
 }
 
 // operation is one message. Its ordering key is its id, so that each row in the store
-// is known.
+// is known. For the rows of files, see idOf.
 type operation struct {
 	client *client
 	number int
@@ -138,6 +139,9 @@ func (c *client) fields(o *operation, txn string) string {
 
 // input is the first n lines.
 func (c *client) input(n int) string {
+	if c.file != nil {
+		return c.file.encode(n)
+	}
 	var b strings.Builder
 	for _, l := range c.lines[:n] {
 		b.WriteString(l.text)

@@ -79,6 +79,9 @@ func (w *world) settle() error {
 			return fmt.Errorf("client %s cannot ingest", c.name)
 		}
 	}
+	if err := w.importFolder(t); err != nil {
+		return err
+	}
 	if w.profile.hasSnapshots {
 		w.start("snapshot", (*actor).snapshot)
 		w.finish()
@@ -162,7 +165,7 @@ func (w *world) judge(t *topic) error {
 // clientsHave checks that all acknowledged messages are there. That each is there
 // once and in order was checked when it was added.
 func (w *world) clientsHave(t *topic) error {
-	for _, c := range w.clients {
+	for _, c := range slices.Concat(w.clients, w.folder) {
 		for i, l := range c.lines {
 			for _, o := range l.ops {
 				if _, ok := t.places[o.id()]; !ok && i < c.acked[t.id] {

@@ -47,6 +47,7 @@ type profile struct {
 	lines        int           // of a client, at most
 	txns         bool
 	hasSnapshots bool
+	files        *fileShape // nil in a world without files
 
 	hasTags    bool // listings have ETags, as in a bucket; a folder has none
 	padsToSize bool // versions are padded, so that most have the same size

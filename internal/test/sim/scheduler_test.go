@@ -57,6 +57,10 @@ type world struct {
 	ops     map[string]*operation
 	truth   truth
 
+	rowIDs    map[string]string // of the operations of files; see idOf
+	folder    []*client         // the files that cycles import, in the order of their names
+	delivered int               // so many of them are there
+
 	exports   []*export // the last one is current
 	snapshots map[manifest.JobID]*snapshotRun
 
@@ -108,6 +112,8 @@ type actor struct {
 	dead    bool            // it was killed: its next requests are never made
 	ended   bool
 	notice  string // that it has not put yet, see rules
+
+	hasBatches bool // it is in a cycle that has taken column batches
 
 	mu      sync.Mutex
 	waiting []*call

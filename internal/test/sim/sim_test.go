@@ -9,6 +9,8 @@
 //	profile_test.go    what a seed makes
 //	actors_test.go     what actors do
 //	clients_test.go    what is ingested
+//	files_test.go      clients with files that are read as column batches
+//	cycles_test.go     a folder of such files, and the cycles that import it
 //	readers_test.go    what is read
 //	history_test.go    earlier versions that are loaded
 //	snapshots_test.go  exports, and the snapshots that import them
@@ -27,7 +29,7 @@
 // A failure prints its seed, and what happened last. The same seed makes the same
 // world, to the byte, so this shows all of it:
 //
-//	go test ./internal/test/sim -run TestSimulation -seeds 1 -seed 4711 -trace world.txt
+//	go test ./internal/test/sim -run 'TestSimulation$' -seeds 1 -seed 4711 -trace world.txt
 package sim
 
 import (
@@ -57,14 +59,22 @@ var (
 
 // simulate runs the world of a seed.
 func simulate(t *testing.T, seed uint64, r rules, trace *strings.Builder) *world {
+	return simulateWith(t, newProfile, seed, r, trace)
+}
+
+// simulateWith is simulate for one kind of worlds.
+func simulateWith(t *testing.T, profileOf func(seed uint64) profile, seed uint64, r rules, trace *strings.Builder) *world {
 	w := &world{
-		seed: seed, dice: newDice(seed, 0), profile: newProfile(seed), rules: r, now: began,
+		seed: seed, dice: newDice(seed, 0), profile: profileOf(seed), rules: r, now: began,
 		counts: map[string]int{}, trace: trace, truth: truth{topics: map[manifest.TopicID]*topic{}},
 		snapshots: map[manifest.JobID]*snapshotRun{},
 	}
 	d := newDice(seed, 1<<62)
 	w.clients = newClients(d, &w.profile)
 	w.ops = operations(w.clients)
+	if w.profile.files != nil {
+		w.addFiles(d)
+	}
 	if w.profile.hasSnapshots {
 		w.publishExport(d)
 	}
@@ -80,6 +90,27 @@ func tail(trace string) string {
 
 // TestSimulation runs many worlds, and looks for one that breaks.
 func TestSimulation(t *testing.T) {
+	simulateMany(t, newProfile, cmp.Or(*seeds, tier.Depth(t, 40, 200)))
+}
+
+// TestSimulationWithFiles runs worlds in which most rows come as column batches.
+func TestSimulationWithFiles(t *testing.T) {
+	const quick = 30
+	worlds := cmp.Or(*seeds, tier.Depth(t, quick, 150))
+	counts := simulateMany(t, newProfileWithFiles, worlds)
+	if t.Failed() || worlds < quick {
+		return // too few to come to everything
+	}
+	for _, what := range batchCorners {
+		if counts[what] == 0 {
+			t.Errorf("no world has come to %q", what)
+		}
+	}
+}
+
+// simulateMany runs worlds until one breaks, and returns the sums of their counts.
+func simulateMany(t *testing.T, profileOf func(seed uint64) profile, worlds int) map[string]int {
+	test := t.Name()
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // worlds are small, and make much garbage
 	start := time.Now()
 	var all struct {
@@ -88,7 +119,6 @@ func TestSimulation(t *testing.T) {
 		counts             map[string]int
 	}
 	all.counts = map[string]int{}
-	worlds := cmp.Or(*seeds, tier.Depth(t, 40, 200))
 	turn := func() (uint64, bool) {
 		all.Lock()
 		defer all.Unlock()
@@ -104,7 +134,7 @@ func TestSimulation(t *testing.T) {
 					if *traceFile != "" {
 						trace = new(strings.Builder)
 					}
-					w := simulate(t, seed, rules{}, trace)
+					w := simulateWith(t, profileOf, seed, rules{}, trace)
 					if *traceFile != "" {
 						if err := os.WriteFile(*traceFile, []byte(trace.String()), 0o600); err != nil {
 							t.Fatal(err)
@@ -112,8 +142,8 @@ func TestSimulation(t *testing.T) {
 					}
 					if w.broken != "" {
 						again := new(strings.Builder)
-						simulate(t, seed, rules{}, again)
-						t.Errorf("%s\nseed %d: %s\nto see it again: go test ./internal/test/sim -run TestSimulation -seeds 1 -seed %d", tail(again.String()), seed, w.broken, seed)
+						simulateWith(t, profileOf, seed, rules{}, again)
+						t.Errorf("%s\nseed %d: %s\nto see it again: go test ./internal/test/sim -run '^%s$' -seeds 1 -seed %d", tail(again.String()), seed, w.broken, test, seed)
 						return
 					}
 					all.Lock()
@@ -133,16 +163,22 @@ func TestSimulation(t *testing.T) {
 		fmt.Fprintf(&lines, "\n%9d  %s", all.counts[what], what)
 	}
 	t.Log(lines.String())
+	return all.counts
 }
 
 // TestTheSameSeedMakesTheSameTrace: only then can a failure be repeated. A trace has
 // each request with its answer, and a checksum of each object.
 func TestTheSameSeedMakesTheSameTrace(t *testing.T) {
+	t.Run("without files", func(t *testing.T) { wantSameTraces(t, newProfile) })
+	t.Run("with files", func(t *testing.T) { wantSameTraces(t, newProfileWithFiles) })
+}
+
+func wantSameTraces(t *testing.T, profileOf func(seed uint64) profile) {
 	worlds, lines := tier.Depth(t, 4, 20), 0
 	for seed := *firstSeed; seed < *firstSeed+uint64(worlds); seed++ {
 		first, second := new(strings.Builder), new(strings.Builder)
-		simulate(t, seed, rules{}, first)
-		simulate(t, seed, rules{}, second)
+		simulateWith(t, profileOf, seed, rules{}, first)
+		simulateWith(t, profileOf, seed, rules{}, second)
 		a, b := strings.Split(first.String(), "\n"), strings.Split(second.String(), "\n")
 		lines += len(a)
 		for i := range min(len(a), len(b)) {

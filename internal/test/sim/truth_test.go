@@ -332,7 +332,7 @@ func (t *topic) append(w *world, s manifest.Segment) {
 			t.rows = append(t.rows, m)
 			continue
 		}
-		id := string(m.OrderingKey)
+		id := w.idOf(&m)
 		o := w.ops[id]
 		if o == nil {
 			w.fail("%s at %s has no client", id, m.Position)
