@@ -45,6 +45,7 @@ func (w *world) takeDense(d dice) {
 		in.lines = append(in.lines, model.Line{Messages: []segments.Message{m}})
 	}
 	w.takeIngest(new(step), in)
+	w.wantNoOrphans() // it must see the new original, which the run may replace
 	w.takeSet(fmt.Sprint("segment_bytes=", was.SegmentBytes))
 	w.takeSet(fmt.Sprint("batch_bytes=", was.BatchBytes))
 	if slices.ContainsFunc(w.segments(), func(s *manifest.Segment) bool { return s.Info.Index.HasNoPages }) {

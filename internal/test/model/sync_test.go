@@ -99,12 +99,14 @@ func (w *world) synced(lines []model.Line) {
 }
 
 // joined accepts that the retention of tombstones begins later after their segments were joined, by less than half of it.
+// With fold=all tombstones have no retention, and segments of any ages are joined.
 func (w *world) joined(m *manifest.Manifest) {
 	for _, s := range testtopic.Tier(m.Compacted).All() {
 		for i := range w.t.Rows {
 			r := &w.t.Rows[i]
 			if later := s.CompactedAt.Sub(r.Compacted); r.Live && r.Kind == segments.KindTombstone && s.Range.Contains(r.Position) && later != 0 {
-				same("a tombstone stays a little longer", 0 < later && later < time.Duration(m.Settings.TombstoneRetention/2), true)
+				isInBound := later < time.Duration(m.Settings.TombstoneRetention/2) || m.Settings.Fold == manifest.FoldAll
+				same("a tombstone stays a little longer", 0 < later && isInBound, true)
 				r.Compacted = s.CompactedAt
 				w.newest().Rows[i].Compacted = s.CompactedAt // the version has a copy of the rows
 				w.reach("tombstones of several runs in one segment")

@@ -145,7 +145,7 @@ func (t *table) file(path string) (rows []row) {
 		cells := row{}
 		for _, v := range one[0] {
 			if !v.IsNull() {
-				cells[names[v.Column()][0]] = v.String()
+				cells[names[v.Column()][0]] = textOf(r.Schema(), names[v.Column()], v)
 			}
 		}
 		if text, ok := cellsOf([]byte(cells["_rest"]))[unfitKey]; ok {
@@ -156,6 +156,16 @@ func (t *table) file(path string) (rows []row) {
 		rows = append(rows, cells)
 	}
 	return rows
+}
+
+// textOf returns a cell as the values of histories spell it. Their times are whole milliseconds, and a table has microseconds.
+func textOf(schema *parquet.Schema, column []string, v parquet.Value) string {
+	leaf, _ := schema.Lookup(column...)
+	isOfValue := column[0][0] != '_'
+	if isOfValue && strings.HasPrefix(leaf.Node.Type().String(), "TIMESTAMP") && v.Int64()%1000 == 0 {
+		return segments.Millis(v.Int64() / 1000).String()
+	}
+	return v.String()
 }
 
 // differs says how rows differ from messages in keys, positions or values, or returns "".
