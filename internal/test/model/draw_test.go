@@ -77,7 +77,8 @@ type nature struct {
 	producers, epochs, sources, withIDs, bad int
 	publish, events, fillers, extras         int
 
-	source *dialect // of imports
+	source *dialect   // of imports
+	bulk   *bulkShape // of large files; nil in a history without them
 }
 
 // keys are those that messages have. An empty one is a key, and one is no text.

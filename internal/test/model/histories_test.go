@@ -96,7 +96,8 @@ func shrink(h *history, wound func(*world)) (*history, outcome) {
 		if time.Since(start) > *shrinking {
 			return false
 		}
-		if h.steps[0].kind == "import" && (len(steps) == 0 || steps[0].seed != h.steps[0].seed) {
+		beginsWithImport := h.steps[0].kind == "import" || h.nature.bulk != nil
+		if beginsWithImport && (len(steps) == 0 || steps[0].seed != h.steps[0].seed) {
 			return false // the first import decides how keys are spelled, so the history would fail for another reason
 		}
 		c := &history{h.seed, settings, h.nature, steps}

@@ -408,9 +408,10 @@ func (w *world) takeErase(key []byte) {
 	}
 	w.catchUp()
 	w.mayBePublished()
+	waitsForKilledJob := slices.ContainsFunc(r.Held, func(h erase.Held) bool { return w.killedJobs[h.Job] })
 	if err == nil {
 		w.erasedInTables(key)
-	} else if w.reach("an erasure that waits"); len(w.held()) == 0 && w.tables[lake] == nil {
+	} else if w.reach("an erasure that waits"); len(w.held()) == 0 && w.tables[lake] == nil && !waitsForKilledJob {
 		fail("erase came to %+v, %v", r, err)
 	}
 	w.verify(err != nil && !w.isPublishing) // of a publish, verify sees only what it has written
@@ -432,6 +433,9 @@ func (w *world) verify(isHeld bool) {
 			isRight = slices.Contains(w.held(), h.Version) && slices.Contains(w.heldAtErasure, h.Version)
 		case "version": // its hold has ended, and no collection has deleted it yet
 			isRight = slices.Contains(w.heldAtErasure, h.Version) && !w.gone[h.Version]
+		case "job":
+			isRight = w.killedJobs[h.Job]
+			w.reach("an erasure that waits for a killed job")
 		case string(manifest.PlaceDelta):
 			isRight = w.tables[lake] != nil && w.reached["an erasure that waits"] > 0
 		}

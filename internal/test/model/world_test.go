@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -35,6 +36,10 @@ type world struct {
 	drops      bool                    // the topic remembers the drop of a mapped source
 	continued  map[int64]bool          // ledgers that several imports of offsets have added to
 	hasExpired bool                    // a run has dropped a message because of its age
+
+	bulkFiles  int                     // that were drawn
+	bucket     mem.Store               // has those that cycles read
+	killedJobs map[manifest.JobID]bool // imports that have left objects
 
 	rebuiltIn manifest.Version // of the last rebuild, or 0
 
@@ -98,7 +103,7 @@ func newWorld(settings []string, n nature) *world {
 		product: p, nature: n, fold: (*model.Topic).Compact,
 		t:    model.New(p.Head().Settings),
 		tags: map[string]manifest.Version{}, pins: map[manifest.Version]string{}, gone: map[manifest.Version]bool{},
-		named: map[string]bool{}, reached: map[string]int{},
+		named: map[string]bool{}, reached: map[string]int{}, killedJobs: map[manifest.JobID]bool{},
 		counted: map[string][]model.Line{}, imported: segments.None, continued: map[int64]bool{}, tables: map[string]*table{},
 	}
 	w.plant(w.Store, "notes.txt", "tables/notes.txt", "tables/orders-2024/part-0.parquet", string(w.ID())+"/notes.txt")
@@ -198,6 +203,10 @@ func (w *world) takeNow(s *step) {
 		w.takeSync(d)
 	case "import":
 		w.takeImport(d)
+	case "bulk import":
+		w.takeBulkImport(d)
+	case "bulk sync":
+		w.takeBulkSync(d)
 	case "restore":
 		w.takeRestore(d)
 	case "publish":
