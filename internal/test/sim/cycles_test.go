@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -74,11 +73,11 @@ func (a *actor) cycle() {
 		return
 	}
 	bucket := &folderBucket{actor: a, files: map[string][]byte{}}
-	overlaps := false
+	hasBatches, overlaps := false, false
 	progress := func(int64) {
-		if testtopic.IsAfterBatch() {
-			a.hasBatches = true
-			overlaps = overlaps || slices.ContainsFunc(a.w.actors, func(other *actor) bool { return other != a && other.hasBatches })
+		if !hasBatches && testtopic.IsAfterBatch() {
+			hasBatches = true
+			overlaps = a.w.batchingCycles.Add(1) > 1
 		}
 	}
 	env := source.Env{
@@ -94,11 +93,13 @@ func (a *actor) cycle() {
 	err = drivers.Ingest(a.ctx, topicName, source.Options{From: "s3://folder/", Format: a.w.profile.files.format("")}, env)
 	a.newID = nil
 	for what, is := range map[string]bool{"in a cycle": true, "in a killed cycle": a.dead, "in overlapping cycles": overlaps} {
-		if is && a.hasBatches {
+		if is && hasBatches {
 			a.w.count("batches: " + what)
 		}
 	}
-	a.hasBatches = false
+	if hasBatches {
+		a.w.batchingCycles.Add(-1)
+	}
 	if err == nil && !a.dead {
 		for _, c := range bucket.listed {
 			c.acknowledged(a.w, a.truth(t), len(c.lines))

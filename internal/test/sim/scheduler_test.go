@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -60,6 +61,8 @@ type world struct {
 	rowIDs    map[string]string // of the operations of files; see idOf
 	folder    []*client         // the files that cycles import, in the order of their names
 	delivered int               // so many of them are there
+
+	batchingCycles atomic.Int64 // that are running, and have taken column batches
 
 	exports   []*export // the last one is current
 	snapshots map[manifest.JobID]*snapshotRun
@@ -112,8 +115,6 @@ type actor struct {
 	dead    bool            // it was killed: its next requests are never made
 	ended   bool
 	notice  string // that it has not put yet, see rules
-
-	hasBatches bool // it is in a cycle that has taken column batches
 
 	mu      sync.Mutex
 	waiting []*call
