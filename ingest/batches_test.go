@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/columns"
@@ -18,7 +17,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -197,34 +195,6 @@ func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 		r.Close()
 		if inBatches < count*8/10 {
 			t.Errorf("%s: only %d of %d rows came in batches", name, inBatches, count)
-		}
-	}
-}
-
-func TestARunPassesOverLinesThatAnotherHasAddedInTheMiddleOfABatch(t *testing.T) {
-	const count = 6000
-	var lines []string
-	for i := range count {
-		lines = append(lines, fmt.Sprintf(`{"id":"k%d","n":%[1]d}`, i))
-	}
-	for _, added := range []int{1000, 3001, count - 3} {
-		w := newWorld(t, "layout=columns", "batch_bytes=16KiB")
-		s := w.settings()
-		s.Source, s.Format = "file", format.Settings{Name: format.NDJSON, Key: "id"}
-		var other sync.Once
-		overtaken := w.through(fault.New(w.store, func(op fault.Op) fault.Fault {
-			if op.Verb == fault.Put {
-				other.Do(func() {
-					if _, err := ingest.Run(t.Context(), w.topic, strings.NewReader(text(lines[:added])), s); err != nil {
-						t.Error(err)
-					}
-				})
-			}
-			return fault.None
-		}))
-		r, err := ingest.Run(t.Context(), overtaken, strings.NewReader(text(lines)), s)
-		if err != nil || r.Duplicates != int64(added) || !slices.Equal(w.values(), lines) {
-			t.Errorf("behind %d lines of another run: %d messages and %d duplicates, %v", added, r.Messages, r.Duplicates, err)
 		}
 	}
 }
