@@ -4,8 +4,6 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
-
-	"github.com/apache/arrow-go/v18/arrow"
 )
 
 const (
@@ -109,17 +107,22 @@ func (d *dictionary) index(v *vector, isOnly bool) bool {
 	return true
 }
 
-// packIndexes returns the entry of each row, in the narrowest width that holds the dictionary.
-func (v *vector) packIndexes() (packed []byte, width int) {
+// packIndexes packs the entry of each row in the narrowest width that holds the dictionary, and returns that.
+func (v *vector) packIndexes() (width int) {
 	if v.entries > math.MaxInt8+1 {
-		return arrow.GetBytes(v.indexes), 2
+		packed := slices.Grow(v.packed[:0], 2*v.length)[:2*v.length]
+		for i, index := range v.indexes {
+			little.PutUint16(packed[2*i:], index)
+		}
+		v.packed = packed
+		return 2
 	}
-	packed = slices.Grow(v.packed[:0], v.length)[:len(v.indexes)]
+	packed := slices.Grow(v.packed[:0], v.length)[:len(v.indexes)]
 	for i, index := range v.indexes {
 		packed[i] = byte(index)
 	}
 	v.packed = packed
-	return packed, 1
+	return 1
 }
 
 // Dictionary returns the texts to which the indexed arrays of a field refer. Its schema may take no batch meanwhile.

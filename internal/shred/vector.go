@@ -207,8 +207,7 @@ func (c *Column) Array() *Array {
 	}
 	switch {
 	case v.entries > 0:
-		a.Data, a.Width = v.packIndexes()
-		return a
+		a.Width = v.packIndexes()
 	case v.hasTexts():
 		a.Offsets, a.Data = v.offsets, v.data
 		return a
