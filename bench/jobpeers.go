@@ -3,6 +3,7 @@ package main
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -77,11 +78,24 @@ type keeper struct {
 
 func ingestOf(file string) []string { return []string{"ingest", "t", file, "--create", "--key", "id"} }
 
+// ledgerfold puts each file into a folder, and runs a cycle.
 func (b *jobBench) ledgerfold(name string, setting ...string) keeper {
+	inbox, config := filepath.Join(b.dir, "inbox"), filepath.Join(b.dir, "sync.yaml")
+	added := 0
 	return keeper{name, func(folder, file string, isFirst bool) (usage, error) {
-		steps := [][]string{ingestOf(file), {"run", "t"}, {"publish", "t"}}
+		steps := [][]string{{"sync", config}}
+		if isFirst {
+			text := fmt.Appendf(nil, "sources: [{from: %q, topic: t, key: id}]", inbox)
+			if err := cmp.Or(os.RemoveAll(inbox), os.Mkdir(inbox, 0o755), os.WriteFile(config, text, 0o644)); err != nil {
+				return usage{}, err
+			}
+		}
 		if isFirst && len(setting) > 0 {
 			steps = append([][]string{{"create", "t", "--set", setting[0]}}, steps...)
+		}
+		added++
+		if err := os.Link(file, filepath.Join(inbox, fmt.Sprintf("%06d%s", added, filepath.Ext(file)))); err != nil {
+			return usage{}, err
 		}
 		return b.commands(folder, nil, steps...)
 	}, "from delta_scan('%s/tables/t')", []string{"delta"}}
