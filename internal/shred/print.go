@@ -35,6 +35,9 @@ func (b *Batch) Print(do func(row int, value []byte)) {
 		for rows < groupRows && rows <= len(shapes) && shapes[rows-1] == sameShape {
 			rows++
 		}
+		for rows > 1 && p.mostBytes(row, rows) > groupBytes {
+			rows /= 2
+		}
 		if rows >= leastRunRows {
 			p.printGroup(row, ends[:rows])
 		} else {

@@ -12,9 +12,32 @@ import (
 // Rows with one shape are printed a few at a time. The leaves of each column become texts, in a loop whose branches go the same way
 // for each row, and package weave joins these. Most strings are used as they lie in their vector.
 
-const leastRunRows, groupRows = 8, 128
+const (
+	leastRunRows = 8
+	groupRows    = 128
+	groupBytes   = 1 << 20 // at most, unless one row has more
+)
 
 var noTexts = weave.Column{Offsets: make([]int32, groupRows+1), Data: make([]byte, 0, weave.Room)}
+
+// mostBytes returns a bound of the size of some rows of the current shape, from a row on.
+func (p *printer) mostBytes(first, rows int) (size int) {
+	const longestEscape = len(`\u0000`)
+	for _, piece := range p.shape {
+		size += rows * (len(piece.text) + longestNumber)
+		if piece.leaf != leafText && piece.leaf != leafJSON {
+			continue
+		}
+		texts := int(piece.offsets[first+rows] - piece.offsets[first])
+		if piece.form != 0 {
+			texts *= longestEscape
+		}
+		size += texts
+	}
+	return size
+}
+
+const longestNumber = len("-0.1234567890123456789")
 
 // printGroup prints at most groupRows rows of the current shape, from a row on. It sets where each of them ends in p.text.
 func (p *printer) printGroup(first int, ends []int) {
@@ -95,10 +118,10 @@ var shortIntegers = sync.OnceValue(func() *[10000]uint64 {
 })
 
 func (p *printedPiece) appendNumbers(dst []byte, ends []int32, first int) []byte {
-	const longest, roomBytes = len("-0.1234567890123456789"), wordRoom + 8
+	const roomBytes = wordRoom + 8
 	numbers, decimals, short := p.numbers[first:][:len(ends)], p.decimals[first:][:len(ends)], shortIntegers()
 	hasNulls, at := p.mayHaveNull(first, first+len(ends)), len(dst)
-	dst = slices.Grow(dst, len(ends)*longest+roomBytes)
+	dst = slices.Grow(dst, len(ends)*longestNumber+roomBytes)
 	all := dst[:cap(dst)]
 	for i, n := range numbers {
 		sign := n >> 63

@@ -54,7 +54,7 @@ type Pipeline[T any] struct {
 
 const (
 	// A part ends within its chunk at these sizes: short rows under a long header grow without a bound.
-	partBytes = 8 << 20
+	partBytes = 4 << 20
 	partRows  = maxBatchRows + maxBatchRows/8
 
 	// aheadBytes is the memory of chunks at which no more are read ahead.
@@ -235,7 +235,9 @@ func (b *part[T]) toRows() {
 
 func (b *part[T]) fill() {
 	b.results, b.room, b.isDone = b.results[:0], b.room[:0], false
-	for b.decoder.Reset(); len(b.results) < partRows && len(b.room)+b.decoder.Held() < partBytes; {
+	outgrown := 0 // bytes of earlier memory of room, which results still refer to
+	for b.decoder.Reset(); len(b.results) < partRows && outgrown+len(b.room)+b.decoder.Held() < partBytes; {
+		had := cap(b.room)
 		if b.isDone = !b.chunk.Next(&b.row, &b.room); b.isDone {
 			return
 		}
@@ -245,5 +247,8 @@ func (b *part[T]) fill() {
 		}
 		b.results = b.results[:n+1]
 		b.decoder.Decode(&b.results[n], &b.row, &b.room)
+		if cap(b.room) != had {
+			outgrown += had
+		}
 	}
 }
