@@ -26,8 +26,6 @@ type place struct {
 	row  uint64 // see manifest.PostgresCopy.Row
 }
 
-func (p place) isAfter(q place) bool { return p.part > q.part || p.part == q.part && p.row > q.row }
-
 // region is the rows of some parts.
 type region struct {
 	parts []catalog.Part
