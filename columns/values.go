@@ -166,10 +166,11 @@ func readerOf(t Type, hint declared.Kind, room *[]byte) reader {
 
 func readWhole(t Type, f *field, v *value) bool {
 	if t.holds(f.typ) {
-		var isShort bool
-		if v.n, _, isShort = shortNumber(f.json); !isShort {
-			v.n, _ = strconv.ParseInt(string(f.json), 10, 64)
+		n, _, isShort := shortNumber(f.json)
+		if !isShort {
+			n, _ = strconv.ParseInt(string(f.json), 10, 64)
 		}
+		v.n = n
 		return true
 	}
 	if t != Long || !f.isNumber() {
