@@ -98,6 +98,9 @@ func (f *File) awaitTick(ctx context.Context) error {
 	if changed.Nanosecond()%int(10*time.Millisecond) == 0 {
 		tick = coarseTick
 	}
+	if f.found.Sub(changed) > tick && hasOurClock(f.Name) {
+		return nil
+	}
 	wait := tick - time.Since(f.found)
 	if wait <= 0 || f.found.Sub(changed) > time.Hour { // the hour allows for the clock of a file server
 		return nil
