@@ -83,7 +83,9 @@ func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Bo
 	if err != nil {
 		return "", err
 	}
-	n, err := io.Copy(f, &bodyReader{ctx, io.NewSectionReader(body, 0, body.Size())})
+	const mostWriteBytes = 256 << 10 // larger writes let the kernel use larger pages for its cache
+	buffer := make([]byte, min(body.Size()+1, mostWriteBytes))
+	n, err := io.CopyBuffer(struct{ io.Writer }{f}, &bodyReader{ctx, io.NewSectionReader(body, 0, body.Size())}, buffer)
 	if err == nil && n != body.Size() {
 		err = fmt.Errorf("body ends after %d of %d bytes: %w", n, body.Size(), io.ErrUnexpectedEOF)
 	}
