@@ -191,9 +191,10 @@ func (m Message) Clone() Message {
 	m.Key = bytes.Clone(m.Key)
 	m.OrderingKey = bytes.Clone(m.OrderingKey)
 	m.Value = bytes.Clone(m.Value)
+	m.Producer.V = strings.Clone(m.Producer.V) // the strings of a stored row lie in its block, too
 	m.Properties = slices.Clone(m.Properties)
-	for i := range m.Properties {
-		m.Properties[i].Value = bytes.Clone(m.Properties[i].Value)
+	for i, p := range m.Properties {
+		m.Properties[i] = Property{Key: strings.Clone(p.Key), Value: bytes.Clone(p.Value)}
 	}
 	return m
 }
