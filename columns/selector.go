@@ -31,7 +31,6 @@ type Selector struct {
 	built   map[string]int // the chosen ones of its columns
 
 	splitter
-	rows  []segments.Row
 	field field
 	json  []byte
 }
@@ -191,17 +190,7 @@ func (s *Selector) Batch(e *segments.Excerpt, rows []int) (arrow.RecordBatch, er
 func (s *Selector) build(e *segments.Excerpt, rows []int) error {
 	hasRest, hasKey, hasEvent, hasPublish := s.builds(restColumn), s.builds(keyColumn), s.builds(eventColumn), s.builds(publishColumn)
 	if hasRest {
-		const runRows = 512
-		for some := range slices.Chunk(rows, runRows) {
-			s.rows = slices.Grow(s.rows[:0], len(some))[:len(some)]
-			for i, row := range some {
-				e.Headers.Row(row, &s.rows[i])
-			}
-			if err := s.builder.AddRows(s.rows); err != nil {
-				return err
-			}
-		}
-		return nil
+		return s.builder.AddBlock(e.Headers, rows)
 	}
 	var r segments.Row
 	for _, row := range rows {

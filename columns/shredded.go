@@ -13,6 +13,7 @@ import (
 //  1. Each column of the table that has one plain column in the segment is gathered as a whole. If a leaf does not fit, the
 //     run ends before its row, and that row is added as JSON.
 //  2. Row by row follow the key, the metadata, and as JSON the other members: objects, lists, and those with leaves of several kinds.
+//     Without such members, plain keys and metadata are gathered, too: see headers.go.
 //
 // A row that has a member without a column is added as JSON, too. A property test shows that all this adds the same as Add.
 
@@ -32,6 +33,7 @@ type shreddedRows struct {
 
 	runRows int // at most; it shrinks where leaves often do not fit, since the work behind them is lost
 	indexes []int
+	row     segments.Row
 	json    []byte
 }
 
@@ -52,15 +54,39 @@ type gathered struct {
 }
 
 // AddRow is Add for a row of a segment. Its error is a segments.CorruptError, after which the builder is of no use.
-func (b *Builder) AddRow(r *segments.Row) error { return b.AddRows([]segments.Row{*r}) }
+func (b *Builder) AddRow(r *segments.Row) error {
+	m, err := r.Rebuilt(&b.shredded.json)
+	if err == nil {
+		b.Add(&m)
+	}
+	return err
+}
 
-// AddRows is AddRow for many rows, and much faster for those that follow each other in a segment.
+// AddRows is AddRow for many rows that are as Rows.Row has set them. It is much faster for those that follow each other in a segment.
 func (b *Builder) AddRows(rows []segments.Row) error {
+	s := &b.shredded
+	for len(rows) > 0 {
+		s.indexes = s.indexes[:0]
+		for i := 0; i < len(rows) && rows[i].Shapes != nil && rows[i].Shapes == rows[0].Shapes; i++ {
+			s.indexes = append(s.indexes, rows[i].Index)
+		}
+		if len(s.indexes) == 0 {
+			b.Add(&rows[0].Message)
+		} else if err := b.AddBlock(rows[0].Block(), s.indexes); err != nil {
+			return err
+		}
+		rows = rows[max(len(s.indexes), 1):]
+	}
+	return nil
+}
+
+// AddBlock is AddRows for some rows of a block, whose numbers ascend.
+func (b *Builder) AddBlock(block *segments.Rows, rows []int) error {
 	const mostRunRows = 1024
 	s := &b.shredded
 	for len(rows) > 0 {
-		run := b.runOf(rows)
-		added, err := b.addRun(run)
+		run := b.runOf(block.Shapes(), rows)
+		added, err := b.addRun(block, run)
 		if err != nil {
 			return err
 		}
@@ -72,34 +98,31 @@ func (b *Builder) AddRows(rows []segments.Row) error {
 		if len(run) > 0 {
 			s.runRows = added + 1
 		}
-		m, err := rows[0].Rebuilt(&s.json)
-		if err != nil {
+		block.Row(rows[0], &s.row)
+		if err := b.AddRow(&s.row); err != nil {
 			return err
 		}
-		b.Add(&m)
 		rows = rows[1:]
 	}
 	return nil
 }
 
-// runOf returns the first rows, as long as they are of one batch and all their members have columns. It sets their indexes.
-func (b *Builder) runOf(rows []segments.Row) []segments.Row {
+// runOf returns the first rows, as long as they are shredded and all their members have columns. shapes can be nil.
+func (b *Builder) runOf(shapes *shred.Shapes, rows []int) []int {
 	s := &b.shredded
-	s.indexes = s.indexes[:0]
-	if rows[0].Shapes == nil {
+	if shapes == nil {
 		return nil
 	}
-	if s.shapes != rows[0].Shapes {
-		b.planBatch(rows[0].Shapes)
+	if s.shapes != shapes {
+		b.planBatch(shapes)
 	}
-	for i := range min(len(rows), max(s.runRows, 1)) {
-		r := &rows[i]
-		if r.Shapes != s.shapes || !s.allHaveColumns && !s.hasColumns(r.Index) {
-			break
+	rows = rows[:min(len(rows), max(s.runRows, 1))]
+	for i, row := range rows {
+		if !shapes.Has(row) || !s.allHaveColumns && !s.hasColumns(row) {
+			return rows[:i]
 		}
-		s.indexes = append(s.indexes, r.Index)
 	}
-	return rows[:len(s.indexes)]
+	return rows
 }
 
 // hasColumns reports whether each member of a row has a column.
@@ -188,12 +211,12 @@ func (b *Builder) plainColumnOf(name []byte) (column int, isBase64 bool) {
 }
 
 // addRun adds the rows of runOf, and returns how many of them it could add.
-func (b *Builder) addRun(run []segments.Row) (int, error) {
+func (b *Builder) addRun(block *segments.Rows, run []int) (int, error) {
 	if len(run) == 0 {
 		return 0, nil
 	}
 	s := &b.shredded
-	rows := s.indexes
+	rows := run
 	for _, g := range s.gathered {
 		added := gather(g.to, g.Column, rows, g.of(g.Column.Type), func(row int) bool { return b.addLeaf(g, row) })
 		rows = rows[:added]
@@ -204,8 +227,12 @@ func (b *Builder) addRun(run []segments.Row) (int, error) {
 		}
 	}
 
-	for i := range rows {
-		r := &run[i]
+	if !s.hasMoves && b.addPlainHeaders(block, rows) {
+		return len(rows), nil
+	}
+	r := &s.row
+	for _, i := range rows {
+		block.Row(i, r)
 		b.beginRow(&r.Message, r.Bytes())
 		if s.hasMoves && !b.moveMembers(r) {
 			return 0, r.Corrupt()

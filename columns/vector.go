@@ -123,6 +123,31 @@ func (v *vector) addNull() {
 	v.len++
 }
 
+// fillWithNulls adds nulls until the vector has a length.
+func (v *vector) fillWithNulls(length int) {
+	count := length - v.len
+	if count <= 0 {
+		return
+	}
+	switch v.id {
+	case arrow.STRING, arrow.BINARY:
+		v.starts = grow.Room(v.starts, count)
+		for range count {
+			v.starts = append(v.starts, int32(len(v.bytes)))
+		}
+	case arrow.INT32, arrow.INT64, arrow.TIMESTAMP, arrow.FLOAT64:
+		v.numbers = append(v.room(count), make([]int64, count)...)
+	default:
+		for range count {
+			v.add(&null)
+		}
+		return
+	}
+	v.nulls = append(v.nulls, make([]byte, (length+7)/8-len(v.nulls))...)
+	bitutil.SetBitsTo(v.nulls, int64(v.len), int64(count), true)
+	v.len = length
+}
+
 // markNull notes that the next value is null.
 func (v *vector) markNull() {
 	for len(v.nulls) <= v.len>>3 {

@@ -212,7 +212,10 @@ const inflation = 4
 // bytes. They take about the same time: they run at the same time and are used in order,
 // so a larger one would delay those after it.
 func (s *source) reads(left *roaring.Bitmap, bytes int64) []read {
-	takes := func(b segments.Block) int64 { return max(b.Bytes, b.Decoded/inflation) }
+	takes := func(b segments.Block) int64 {
+		picked := left.CardinalityInRange(uint64(b.FirstRow), uint64(b.FirstRow)+uint64(b.Rows))
+		return max(b.Bytes, b.PickedBytes(int(picked))/inflation)
+	}
 	var wanted []segments.Block
 	var all int64
 	for _, b := range s.file.Blocks() {
@@ -255,16 +258,18 @@ func (s *source) within(r segments.Range, rows *roaring.Bitmap) *roaring.Bitmap 
 	return inside
 }
 
-// picked is a row that was read.
+// picked is a row that was read, or a batch of rows.
 type picked struct {
-	segments.Message
-	from *source
-	row  uint32
+	segments.Message // the first one of a batch
+	from             *source
+	row              uint32
+
+	batch *segments.Batch
 }
 
 // messages yields the rows of reads in order. A message is valid until the next one. As
-// many large reads as parallel says run ahead, beside the one that is used.
-func messages(ctx context.Context, list []read, parallel int) iter.Seq2[picked, error] {
+// many large reads as parallel says run ahead, beside the one that is used. They make batches if copies allows that.
+func messages(ctx context.Context, list []read, parallel int, copies segments.Copies) iter.Seq2[picked, error] {
 	type result struct {
 		from  *source
 		picks *segments.Picks
@@ -281,6 +286,10 @@ func messages(ctx context.Context, list []read, parallel int) iter.Seq2[picked, 
 			default:
 			}
 		}
+		into.Copies = copies
+		if len(r.from.deleteTimes) > 0 { // which changes rows
+			into.Copies = segments.Copies{}
+		}
 		err := into.Read(ctx, r.from.file, r.rows)
 		if err != nil {
 			err = r.from.failed(err)
@@ -293,8 +302,14 @@ func messages(ctx context.Context, list []read, parallel int) iter.Seq2[picked, 
 				yield(picked{}, r.err)
 				return
 			}
+			for _, batch := range r.picks.Batches() {
+				first, _ := batch.Ends()
+				if !yield(picked{Message: *first, from: r.from, batch: batch}, nil) {
+					return
+				}
+			}
 			for row, m := range r.picks.All() {
-				if !yield(picked{m, r.from, row}, nil) {
+				if !yield(picked{Message: m, from: r.from, row: row}, nil) {
 					return
 				}
 			}
@@ -345,11 +360,20 @@ func (w *worker) writeRows(ctx context.Context, reads []read, s shape) ([]manife
 	o := &output{worker: w, shape: s}
 	o.puts, ctx = errgroup.WithContext(ctx)
 	o.puts.SetLimit(1) // a segment is put while the next one is filled
-	err := o.fill(ctx, messages(ctx, reads, w.policy.Parallel))
+	err := o.fill(ctx, messages(ctx, reads, w.policy.Parallel, o.copies()))
 	if putErr := o.puts.Wait(); putErr != nil {
 		return nil, 0, putErr // it is the cause of err
 	}
 	return o.list, o.rows, err
+}
+
+// copies says whether rows can be copied by columns. A batch goes into a segment whole, so it must be a small part of one.
+func (o *output) copies() segments.Copies {
+	s := o.m.Settings
+	if s.Layout != segments.LayoutColumns || o.merges != nil {
+		return segments.Copies{}
+	}
+	return segments.Copies{BatchBytes: s.BatchBytes, MostBytes: min(o.bytes/8, 6*s.BatchBytes)}
 }
 
 func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error {
@@ -365,6 +389,14 @@ func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error 
 			o.seal(ctx, w, segments.Range{After: rest.After, Through: last})
 			rest.After = last
 			w = o.newWriter()
+		}
+		if m.batch != nil {
+			_, end := m.batch.Ends()
+			last = end.Position.EntryPosition()
+			if err := w.AppendCopy(m.batch); err != nil {
+				return fmt.Errorf("write %s: %w", o.covers, err)
+			}
+			continue
 		}
 		if o.merges != nil {
 			if m.Value, err = o.merges.valueOf(ctx, &m); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	input "github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -31,6 +32,8 @@ type batchCase struct {
 	format   format.Settings
 	topic    []string
 	rejects  bool
+
+	hasMemberSum bool // the topic may use column checksums, so the checksum of its source can differ from that of the oracle
 }
 
 func pickOf[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -48,19 +51,20 @@ func newBatchCase(r *rand.Rand, name string) batchCase {
 		c.format.NullText = []string{`\N`}
 	}
 	c.topic = []string{pickOf(r, "fold=last", "fold=last", "fold=partial", "fold=all", "order=event_time", "columns=detect")}
+	c.hasMemberSum = r.IntN(3) > 0
 	return c
 }
 
 // bySegments matches what depends on where segments end, also without batches: how much was committed before an error, and which of
 // several rows that replace newer ones is named.
-var bySegments = regexp.MustCompile(` \(.* added before, with .*\)|position \S+ has replaced`)
+var bySegments = regexp.MustCompile(` \([^(]* added before, with .*\)|position \S+ has replaced`)
 
 // outcome returns all that a user can see of a case, as lines.
 func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	w := &world{t: t, store: new(mem.Store), now: now, pause: impatient}
 	var err error
 	secret := [segments.SecretBytes]byte{1} // a source has the digest of a key whose line may grow
-	w.topic, err = manifest.Create(t.Context(), w.store, manifest.NewTopic{Name: "t", Set: append(settings, c.topic...), Secret: secret}, w.env())
+	w.topic, err = manifest.Create(t.Context(), w.store, manifest.NewTopic{Name: "t", Set: append(settings, c.topic...), Secret: secret, WithoutColumnChecksums: !c.hasMemberSum}, w.env())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +80,8 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 			return nil
 		}
 	}
-	for _, input := range c.versions {
+	// The last version is read twice. Then its rows are compared one by one with the checksum that the batches have made.
+	for _, input := range append(slices.Clone(c.versions), c.versions[len(c.versions)-1]) {
 		result, err := ingest.Run(t.Context(), w.topic, bytes.NewReader(input), s)
 		if err != nil {
 			return []string{"error: " + bySegments.ReplaceAllString(err.Error(), "")}
@@ -88,7 +93,11 @@ func (c *batchCase) outcome(t *testing.T, settings ...string) (seen []string) {
 	for _, m := range w.rows() {
 		note("message", fmt.Sprintf("%v %v %q %v %q %v %d", m.Position, m.Kind, m.Key, m.Key == nil, m.Value, m.EventTime, m.EventNanos))
 	}
-	note("source", w.source("file"))
+	source := w.source("file")
+	if c.hasMemberSum {
+		source.Origin = ""
+	}
+	note("source", source)
 	for _, kind := range []manifest.DoubtKind{manifest.DoubtInput, manifest.DoubtRejects, manifest.DoubtUntimed, manifest.DoubtDeleteColumn} {
 		note("doubt", kind, w.latest().HasDoubt(kind))
 	}
@@ -178,14 +187,14 @@ func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 		{format.NDJSON, []byte(lines.String())}, {format.CSV, []byte(cells.String())}, {format.CSV, []byte(comma)},
 		{format.Parquet, parquetOf(rand.New(rand.NewPCG(1, 1)), plain)}, {format.Arrow, arrowOf(plain, count)},
 	} {
-		name, input := file.name, file.input
-		r, err := format.Open(bytes.NewReader(input), format.Settings{Name: name, Key: "id", Batching: opaque.Wrap(rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20})})
+		name := file.name
+		r, err := format.Open(bytes.NewReader(file.input), format.Settings{Name: name, Key: "id", Batching: opaque.Wrap(rows.Batching{Setting: 4 << 10, MostBytes: 1 << 20})})
 		if err != nil {
 			t.Fatal(err)
 		}
 		inBatches := 0
 		for range 2 * count {
-			if b := opaque.Unwrap(r.PeekBatch()); b != nil {
+			if b := opaque.Unwrap(r.PeekBatch(opaque.Wrap(input.SumOfTexts))); b != nil {
 				inBatches += len(b.Lines)
 				r.TakeBatch()
 			} else {

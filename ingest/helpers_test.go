@@ -52,17 +52,14 @@ type world struct {
 
 func newWorld(t tester, change ...string) *world {
 	t.Helper()
-	settings := manifest.DefaultSettings()
-	for _, c := range change {
-		var err error
-		if settings, err = settings.With(c); err != nil {
-			t.Fatal(err)
-		}
-	}
+	return worldOf(t, manifest.NewTopic{Set: change})
+}
+
+func worldOf(t tester, n manifest.NewTopic) *world {
+	t.Helper()
 	w := &world{t: t, store: new(mem.Store), now: now, pause: impatient}
-	topic, err := manifest.Create(context.Background(), w.store, manifest.NewTopic{
-		Name: "t", Settings: settings,
-	}, w.env())
+	n.Name, n.Settings = "t", manifest.DefaultSettings()
+	topic, err := manifest.Create(context.Background(), w.store, n, w.env())
 	if err != nil {
 		t.Fatal(err)
 	}

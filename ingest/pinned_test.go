@@ -107,9 +107,13 @@ func pinnedScenarios() map[string][]pinnedStep {
 // cursors must keep their bytes: topics have them. After an intended change, run the test with -pin.
 func TestEachKindOfInputBehavesAsPinned(t *testing.T) {
 	var got bytes.Buffer
+	const ofMembers = "with column checksums: "
 	scenarios := pinnedScenarios()
+	for _, name := range []string{"half rows", "rejects"} {
+		scenarios[ofMembers+name] = scenarios[name]
+	}
 	for _, name := range slices.Sorted(maps.Keys(scenarios)) {
-		w := newWorld(t, smallest)
+		w := worldOf(t, manifest.NewTopic{Set: []string{smallest}, WithoutColumnChecksums: !strings.HasPrefix(name, ofMembers)})
 		fmt.Fprintf(&got, "== %s\n", name)
 		for _, step := range scenarios[name] {
 			counted := count.New(w.store)

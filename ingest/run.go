@@ -180,7 +180,7 @@ func batchOpener(ctx context.Context, in io.Reader, s Settings) openFunc {
 	return func(m *manifest.Manifest) (*format.Reader, error) {
 		o := s.options(s.Format.Unit(), new(cursor.Stream))
 		if most := appender.BatchBytes(m.Settings, &o); most > 0 {
-			s.Format.Batching = opaque.Wrap(rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most})
+			s.Format.Batching = opaque.Wrap(rows.Batching{Setting: m.Settings.BatchBytes, MostBytes: most, SkipsJSON: m.ColumnChecksums != ""})
 		}
 		return opener(ctx, in, s)(m)
 	}

@@ -17,7 +17,8 @@ type Append struct {
 	Segments []Segment         // they cover all from After on; none if only Sources are new
 	Ledgers  []segments.Ledger // of the rows, in order
 
-	HasEventNanos bool // some rows have event times that are finer than a millisecond
+	HasEventNanos      bool // some rows have event times that are finer than a millisecond
+	HasColumnChecksums bool // some blocks or some sources have checksums that are not of JSON; see ColumnChecksums
 
 	// Producers are those that have changed. Producers whose last row was added before
 	// ProducerCutoff are forgotten.
@@ -196,6 +197,9 @@ func (e Append) addSegments(ctx context.Context, m *Manifest) error {
 	}
 	m.Last, m.LastDelete = last, e.LastDelete
 	m.EventNanos = m.EventNanos || e.HasEventNanos
+	if e.HasColumnChecksums {
+		m.ColumnChecksums = ColumnChecksumsUsed
+	}
 	if err := changeList(ctx, m, &m.lists.Originals, "originals", change[Segment]{e.Segments[0].key(), endKey, e.Segments}); err != nil {
 		return err
 	}

@@ -61,6 +61,7 @@ var features = []feature{
 	timeUnit,
 	rebuilt,
 	columnSegments,
+	columnChecksums,
 	historyFeature,
 	historyNameFeature,
 	detectedColumns,

@@ -15,6 +15,29 @@ var columnSegments = feature{name: "column_segments", need: byReaders, isUsed: f
 	return m.lists.Originals.sum().InColumns+m.lists.Compacted.sum().InColumns > 0
 }}
 
+// ColumnChecksums says whether the rows of CSV, Parquet, Arrow and Postgres are imported without being printed as JSON. Their blocks
+// then have only the checksums of their stored bytes, and their sources a checksum of their members.
+// Topics that earlier releases have created have the zero value, and stay usable by these.
+type ColumnChecksums string
+
+// The values of ColumnChecksums other than zero.
+const (
+	ColumnChecksumsAllowed ColumnChecksums = "allowed"
+	ColumnChecksumsUsed    ColumnChecksums = "used"
+)
+
+// columnChecksums returns those of the new topic, which has some settings.
+func (n *NewTopic) columnChecksums(s Settings) ColumnChecksums {
+	if s.Layout != segments.LayoutColumns || n.WithoutColumnChecksums {
+		return ""
+	}
+	return ColumnChecksumsAllowed
+}
+
+var columnChecksums = feature{name: "column_checksums", need: byReaders, isUsed: func(m *Manifest) bool {
+	return m.ColumnChecksums == ColumnChecksumsUsed && columnSegments.isUsed(m)
+}}
+
 var layoutSetting = setting{
 	name: "layout",
 	get: func(s *Settings) string {

@@ -86,6 +86,9 @@ type Manifest struct {
 	// EventNanos says that an append had event times that are finer than a millisecond.
 	EventNanos bool `json:"event_nanos,omitempty"`
 
+	// ColumnChecksums is set in topics that were created with layout=columns.
+	ColumnChecksums ColumnChecksums `json:"column_checksums,omitempty"`
+
 	// Folds lists the folds other than FoldLast that compactions may have used.
 	Folds []Fold `json:"folds,omitempty"`
 

@@ -70,6 +70,9 @@ type NewTopic struct {
 	// Secret is the key of the topic's digests. Zero is a random one. It is set for a temporary
 	// copy of a topic, and by tests that need the same bytes each time.
 	Secret [segments.SecretBytes]byte
+
+	// WithoutColumnChecksums leaves Manifest.ColumnChecksums zero. It is set for a temporary copy of a topic that has none.
+	WithoutColumnChecksums bool
 }
 
 // OpenOrCreate opens the topic with the name of n. If there is none, it creates one.
@@ -129,7 +132,7 @@ func createTopic(ctx context.Context, s objstore.Store, n NewTopic, origin Topic
 	commit := t.NewCommitID()
 	first, err := encode(&Manifest{
 		Topic: t.id, Name: n.Name, Commit: commit, Kind: "create", Time: t.Now().UTC(),
-		Recent: []CommitID{commit}, Settings: settings, Origin: newOrigin(origin),
+		Recent: []CommitID{commit}, Settings: settings, Origin: newOrigin(origin), ColumnChecksums: n.columnChecksums(settings),
 		Last: segments.None, MaxRead: segments.None, Horizon: segments.None,
 		RetainedAfter: segments.None, FirstRetained: segments.None, RolledUp: segments.None,
 	})

@@ -9,8 +9,8 @@ import (
 )
 
 // hasRow reports whether a live message of a compacted segment is a row of the table.
-func (r *run) hasRow(m *segments.Message) bool {
-	return r.m.IsEventTable() || m.Key != nil && m.Kind != segments.KindTombstone
+func (r *run) hasRow(block *segments.Rows, i int) bool {
+	return r.m.IsEventTable() || block.Keys().IsValid(i) && block.Kind(i) != segments.KindTombstone
 }
 
 // rowsOf returns how many rows of the table a compacted segment has at most, and whether it has exactly so many. The

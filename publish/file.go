@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -99,8 +100,8 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	return nil
 }
 
-// batchBytes is about how much build reads before the next batch.
-const batchBytes = 1 << 20
+// batchBytes is about how much build reads before the next batch. It looks at the builder after each runRows.
+const batchBytes, runRows = 1 << 20, 512
 
 // build writes the rows of a segment that are not missing. Those that the table does not have are added to missing. If the
 // schema of b can't hold a row, there are no more batches, and build returns one that holds it and a sample
@@ -110,47 +111,42 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 	live.AddRange(0, uint64(from.Info().Counts.Rows()))
 	live.AndNot(missing)
 	var wider *columns.Widener
-	n := live.Iterator()
 	var room []byte
-	for rows, err := range from.GatherRuns(ctx, live) {
+	for block, err := range from.GatherBlocks(ctx, live) {
 		if err != nil {
 			return nil, err
 		}
-		shown := 0
-		for i := range rows {
-			row := n.Next()
-			if !r.hasRow(&rows[i].Message) {
-				missing.Add(row)
-				continue
+		shown := slices.DeleteFunc(block.Picked(), func(i int) bool {
+			isMissing := !r.hasRow(block, i)
+			if isMissing {
+				missing.Add(block.First() + uint32(i))
 			}
-			if shown < i {
-				rows[shown] = rows[i]
+			return isMissing
+		})
+		for len(shown) > 0 && wider == nil {
+			rows := shown[:min(len(shown), runRows)]
+			shown = shown[len(rows):]
+			if err := b.AddBlock(block, rows); err != nil {
+				return nil, err
 			}
-			shown++
-		}
-		rows = rows[:shown]
-
-		if wider != nil {
-			for i := range rows {
-				whole, err := rows[i].Rebuilt(&room)
-				if err != nil {
+			if s, isWider := b.Needed(); isWider {
+				wider = &columns.Widener{Schema: s}
+			} else if b.Bytes() >= batchBytes {
+				if err := cmp.Or(ctx.Err(), to.Write(b.Batch())); err != nil {
 					return nil, err
 				}
-				wider.Add(&whole)
-				if sample--; sample == 0 {
-					return &wider.Schema, nil
-				}
 			}
-			continue
 		}
-		if err := b.AddRows(rows); err != nil {
-			return nil, err
-		}
-		if s, isWider := b.Needed(); isWider {
-			wider = &columns.Widener{Schema: s}
-		} else if b.Bytes() >= batchBytes {
-			if err := cmp.Or(ctx.Err(), to.Write(b.Batch())); err != nil {
+		for _, i := range shown {
+			var row segments.Row
+			block.Row(i, &row)
+			whole, err := row.Rebuilt(&room)
+			if err != nil {
 				return nil, err
+			}
+			wider.Add(&whole)
+			if sample--; sample == 0 {
+				return &wider.Schema, nil
 			}
 		}
 	}

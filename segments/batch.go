@@ -15,6 +15,7 @@ import (
 // Writer.AppendBatch takes the same short time for any number of rows. Like Row, it is for the packages of this module.
 //
 // It is not safe for concurrent use. Its messages are no markers, and belong to no batched entry. If one belongs to a transaction, all do.
+// A batch of Picks.Batches is the exception: it has any rows of one ledger, with their positions.
 type Batch struct {
 	contents
 	tally       tally
@@ -131,32 +132,44 @@ func (b *Batch) Release() { b.release(b.bytes) }
 // AppendBatch adds the rows of a finished batch as the entries from first on, which have one publish time. The writer
 // has LayoutColumns. It takes the batch over, unless it returns an error.
 func (w *Writer) AppendBatch(rows *Batch, first Position, published Millis) error {
-	head, tail := rows.first, rows.last
+	head, tail := &rows.first, &rows.last
 	head.Position, head.BatchSize, head.PublishTime = first, 1, published
 	tail.Position, tail.BatchSize, tail.PublishTime = At(first.Ledger, first.Entry+int64(rows.Len())-1), 1, published
-	err := errors.Join(w.check(&head, rows.bytes), tail.check(All))
-	if err == nil && (w.fields == nil || int64(w.rows)+int64(rows.Len()) > math.MaxUint32) {
-		err = errors.New("the segment takes no batches")
-	}
-	if err != nil {
+	rows.tally.minPublish, rows.tally.maxPublish = published, published
+	if err := w.appendBatch(rows, true); err != nil {
 		return fmt.Errorf("append rows at %s: %w", first, err)
+	}
+	return nil
+}
+
+// appendBatch adds a batch whose ends have their positions, in one ledger. lacksPlaces says that its columns do not.
+func (w *Writer) appendBatch(rows *Batch, lacksPlaces bool) error {
+	head, tail := &rows.first, &rows.last
+	if err := errors.Join(w.check(head, rows.bytes), tail.check(All)); err != nil {
+		return err
+	}
+	if w.fields == nil || int64(w.rows)+int64(rows.Len()) > math.MaxUint32 {
+		return errors.New("the segment takes no batches")
 	}
 	if w.filling != nil {
 		w.closeBatch()
 	}
-	w.addToLedger(&head)
+	w.addToLedger(head)
+	w.last = head.Position
+	w.addToLedger(tail)
 	ledger := &w.ledgers[len(w.ledgers)-1]
-	ledger.Last, ledger.LastRow = tail.Position.Entry, FingerprintOf(&tail)
+	ledger.LastRow, ledger.MaxPublish = FingerprintOf(tail), max(ledger.MaxPublish, rows.tally.maxPublish)
 
 	b := &batch{
-		Block: Block{FirstRow: w.rows, Rows: uint32(rows.Len()), First: first, MaxPublish: published},
-		bytes: rows.bytes, contents: rows.contents, lacksPlaces: true,
+		Block: Block{FirstRow: w.rows, Rows: uint32(rows.Len()), First: head.Position, MaxPublish: rows.tally.maxPublish},
+		bytes: rows.bytes, contents: rows.contents, lacksPlaces: lacksPlaces,
 	}
 	rows.contents = contents{}
-	w.tally.addBatch(&rows.tally, published)
+	w.tally.addBatch(&rows.tally)
 	w.hasNanos = w.hasNanos || len(b.columns.nanos) > 0
+	w.lacksValueChecksums = w.lacksValueChecksums || b.values != nil && !b.values.HasChecksum()
 	if w.rows == 0 {
-		w.first = first
+		w.first = head.Position
 	}
 	w.last = tail.Position
 	w.rows += b.Rows

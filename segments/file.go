@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -278,28 +277,13 @@ func (f *File) GatherTyped(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[
 	}
 }
 
-// runRows is how many values of Row are best kept at a time, so that they stay in the cache of the processor.
-const runRows = 512
-
-// GatherRuns is GatherTyped for a few hundred rows of a block at a time. The next run takes the memory of the last,
-// also that of its keys and values.
-func (f *File) GatherRuns(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[[]Row, error] {
-	return func(yield func([]Row, error) bool) {
+// GatherBlocks yields the blocks that have some of rows, as Typed. Rows.Picked tells which rows these are. The next block takes the
+// memory of the last. Like Row, it is for the packages of this module.
+func (f *File) GatherBlocks(ctx context.Context, rows *roaring.Bitmap) iter.Seq2[*Rows, error] {
+	return func(yield func(*Rows, error) bool) {
 		memory := arenas.Get().(*arena)
 		defer memory.release()
-		var run []Row
-		for block, err := range f.gather(ctx, rows, Typed, memory) {
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			for some := range slices.Chunk(block.picked, runRows) {
-				run = block.appendRows(run[:0], some)
-				if !yield(run, nil) {
-					return
-				}
-			}
-		}
+		f.gather(ctx, rows, Typed, memory)(yield)
 	}
 }
 

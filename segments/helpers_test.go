@@ -65,7 +65,12 @@ func store(tb rapid.TB, s WriterSettings, rows []Message) *stored {
 			tb.Fatal(err)
 		}
 	}
-	sealed, err := w.Seal(Range{After: None, Through: rows[len(rows)-1].Position.EntryPosition()})
+	return seal(tb, w, rows[len(rows)-1].Position)
+}
+
+func seal(tb rapid.TB, w *Writer, last Position) *stored {
+	tb.Helper()
+	sealed, err := w.Seal(Range{After: None, Through: last.EntryPosition()})
 	if err != nil {
 		tb.Fatal(err)
 	}

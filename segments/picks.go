@@ -15,6 +15,10 @@ import (
 //
 // The zero value is ready for use. It is not safe for concurrent use.
 type Picks struct {
+	// Copies lets Read make batches of the rows. The caller must then look at Batches before All.
+	Copies Copies
+
+	batches []*Batch
 	memory  arena
 	scratch arena // of one block
 	rows    *roaring.Bitmap
@@ -41,14 +45,15 @@ const pickGap = 256 << 10
 // rows should lie near each other.
 func (p *Picks) Read(ctx context.Context, f *File, rows *roaring.Bitmap) error {
 	p.memory.reset()
-	p.rows, p.blocks = rows, p.blocks[:0]
+	p.rows, p.blocks, p.batches = rows, p.blocks[:0], nil
 	if rows.IsEmpty() {
 		return nil
 	}
 	if err := f.checkRows(rows); err != nil {
 		return fmt.Errorf("pick from %s: %w", f.object, err)
 	}
-	together, ranges := f.together(f.holding(rows), All, pickGap)
+	holding := f.holding(rows)
+	together, ranges := f.together(holding, All, pickGap)
 	if f.lacksFront(All) {
 		together, ranges = f.withFront(together, ranges)
 	}
@@ -65,15 +70,47 @@ func (p *Picks) Read(ctx context.Context, f *File, rows *roaring.Bitmap) error {
 	if err := f.takeFront(stored[0]); err != nil {
 		return err
 	}
-	for i, blocks := range together {
-		for _, b := range blocks {
-			if err := p.decode(f, b, stored[i].at(f.head.Blocks[b].byteRange(All))); err != nil {
-				return corruptBlock(f.object, b, err)
+	blocks := func(yield func(int, []byte) bool) {
+		for i, numbers := range together {
+			for _, b := range numbers {
+				if !yield(b, stored[i].at(f.head.Blocks[b].byteRange(All))) {
+					return
+				}
 			}
+		}
+	}
+	if rowsEach := p.Copies.batchRows(f, holding, int(rows.GetCardinality())); rowsEach > 0 && p.copy(f, blocks, rowsEach) {
+		return nil
+	}
+	for b, bytes := range blocks {
+		if err := p.decode(f, b, bytes); err != nil {
+			return corruptBlock(f.object, b, err)
 		}
 	}
 	return nil
 }
+
+// copy makes batches of the picked rows of some stored blocks, and reports whether that was possible. It leaves errors to decode.
+func (p *Picks) copy(f *File, blocks iter.Seq2[int, []byte], rowsEach int) bool {
+	c := copier{Copies: p.Copies, rowsEach: rowsEach}
+	for b, stored := range blocks {
+		p.scratch.reset()
+		rows, err := f.decode(b, Typed, stored, p.rows, &p.scratch)
+		if err != nil || c.add(rows) != nil {
+			c.release()
+			return false
+		}
+	}
+	if c.finish() != nil {
+		c.release()
+		return false
+	}
+	p.batches = c.batches
+	return true
+}
+
+// Batches returns the rows if Read has copied them, in order. They become the caller's, and All yields nothing.
+func (p *Picks) Batches() []*Batch { return p.batches }
 
 // PickCost is how long it takes to Read rows of f, told as the bytes that one request
 // gets in that time. Requests of a Read go side by side, so it is those of the largest,
@@ -93,7 +130,7 @@ func (f *File) PickCost(rows *roaring.Bitmap) int64 {
 func (p *Picks) decode(f *File, b int, stored []byte) error {
 	block, memory := f.blocks[b], &p.memory
 	picked := int(p.rows.CardinalityInRange(uint64(block.FirstRow), uint64(block.FirstRow)+uint64(block.Rows)))
-	isCopy := picked <= int(block.Rows/4) && block.Decoded > block.Bytes*3/2
+	isCopy := block.copiesPicks(picked)
 	if isCopy {
 		memory = &p.scratch
 		memory.reset()
@@ -109,6 +146,19 @@ func (p *Picks) decode(f *File, b int, stored []byte) error {
 	}
 	p.blocks = append(p.blocks, pickedBlock{rows, picked})
 	return nil
+}
+
+// copiesPicks reports whether Picks keeps only a copy of so many rows of the block.
+func (b Block) copiesPicks(picked int) bool {
+	return picked <= int(b.Rows/4) && b.Decoded > b.Bytes*3/2
+}
+
+// PickedBytes returns about how much memory Picks takes for so many rows of the block, beside its stored bytes.
+func (b Block) PickedBytes(picked int) int64 {
+	if b.copiesPicks(picked) {
+		return b.Decoded * int64(picked) / int64(b.Rows)
+	}
+	return b.Decoded
 }
 
 // All yields the rows in order, with their numbers. They are valid until the next Read.

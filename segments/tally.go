@@ -39,13 +39,13 @@ func (t *tally) add(m *Message) {
 	}
 }
 
-// addBatch counts the rows of a batch, which have one publish time.
-func (t *tally) addBatch(rows *tally, published Millis) {
+// addBatch counts the rows of a batch.
+func (t *tally) addBatch(rows *tally) {
 	if t.counts.Rows() == 0 {
-		t.minPublish, t.maxPublish = published, published
+		t.minPublish, t.maxPublish = rows.minPublish, rows.maxPublish
 	}
-	t.minPublish = min(t.minPublish, published)
-	t.maxPublish = max(t.maxPublish, published)
+	t.minPublish = min(t.minPublish, rows.minPublish)
+	t.maxPublish = max(t.maxPublish, rows.maxPublish)
 	t.addEvent(rows.minEvent)
 	t.addEvent(rows.maxEvent)
 	t.counts.Add(rows.counts)

@@ -7,6 +7,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
+
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // validateArray is array.ValidateFull for an array of a loader, whose dictionary has been checked when it was read. The library
@@ -79,7 +81,7 @@ func hasUTF8Texts(data arrow.ArrayData) bool {
 		return false
 	}
 	texts := data.Buffers()[2].Bytes()[:offsets[len(offsets)-1]]
-	if isASCII(texts) {
+	if jsonscan.IsASCII(texts) {
 		return true
 	}
 	for _, offset := range offsets {
@@ -88,17 +90,6 @@ func hasUTF8Texts(data arrow.ArrayData) bool {
 		}
 	}
 	return utf8.Valid(texts)
-}
-
-func isASCII(text []byte) bool {
-	var all uint64
-	for ; len(text) >= 32; text = text[32:] {
-		all |= little.Uint64(text) | little.Uint64(text[8:]) | little.Uint64(text[16:]) | little.Uint64(text[24:])
-	}
-	for _, c := range text {
-		all |= uint64(c)
-	}
-	return all&0x8080808080808080 == 0
 }
 
 func hasIndexesWithin(data arrow.ArrayData) bool {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -150,15 +149,17 @@ func (r *Rows) Row(i int, to *Row) {
 	}
 }
 
-// appendRows adds the Row of each of some rows.
-func (r *Rows) appendRows(dst []Row, rows []int) []Row {
-	had := len(dst)
-	dst = slices.Grow(dst, len(rows))[:had+len(rows)]
-	for n, i := range rows {
-		r.Row(i, &dst[had+n])
-	}
-	return dst
-}
+// Block returns the rows of which r is number Index.
+func (r *Row) Block() *Rows { return r.from }
+
+// Shapes returns those of the values that lie in columns. It is nil unless the rows were read as Typed, and have such values.
+func (r *Rows) Shapes() *shred.Shapes { return r.shapes }
+
+// Picked returns the numbers of the rows for which a block of File.GatherBlocks was read. The caller may change them.
+func (r *Rows) Picked() []int { return r.picked }
+
+// Keys returns the column of the keys.
+func (r *Rows) Keys() *array.Binary { return r.key }
 
 // Bytes is about Message.Bytes of the row with its value.
 func (r *Row) Bytes() int64 {

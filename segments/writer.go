@@ -57,7 +57,8 @@ type Writer struct {
 	rows        uint32
 	bytes       int64
 
-	hasNanos bool // an event time is finer than a millisecond
+	hasNanos            bool // an event time is finer than a millisecond
+	lacksValueChecksums bool // see Sealed
 
 	validKeys [8]string // of the properties of the last rows, by their places
 }
@@ -265,7 +266,7 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 	if !r.Contains(w.first) || !r.Contains(w.last) {
 		return nil, fmt.Errorf("seal segment %s: its rows from %s to %s leave the range", r, w.first, w.last)
 	}
-	sealed := &Sealed{Data: new(Buffer), HasEventNanos: w.hasNanos}
+	sealed := &Sealed{Data: new(Buffer), HasEventNanos: w.hasNanos, LacksValueChecksums: w.lacksValueChecksums}
 	w.tally.fill(&sealed.Info)
 	sealed.Info.Layout = w.settings.Layout
 	sealed.Ledgers = w.ledgers
@@ -306,6 +307,10 @@ type Sealed struct {
 
 	// HasEventNanos says that an event time is finer than a millisecond.
 	HasEventNanos bool
+
+	// LacksValueChecksums says that some blocks never were JSON, and have only the checksums of their stored bytes. Only a Batch makes
+	// such a block.
+	LacksValueChecksums bool
 
 	// If the index has no pages.
 	keys    []indexPart

@@ -9,10 +9,11 @@ import (
 // batches passes the rows of a file by its layers, a chunk at a time. That is possible if no layer changes messages, and for the
 // chunks in which the others would find nothing new.
 type batches struct {
-	rows     *keyedRows
-	guess    *guessed
-	points   *doubtfulPoints // nil without that layer
-	settings *Settings
+	rows      *keyedRows
+	guess     *guessed
+	points    *doubtfulPoints // nil without that layer
+	settings  *Settings
+	skipsJSON bool
 
 	made   *mapping.BatchSettings // nil until the first key has its spelling
 	peeked *mapping.Batch
@@ -26,17 +27,24 @@ func (s *Settings) allowsBatches() bool {
 	return s.hasPaths() && !changesValues && !changesTimes && !lacksKeys
 }
 
+// SkipsJSON reports whether the rows of the input can become batches without being printed. Like PeekBatch, it is
+// for the packages of this module.
+func (r *Reader) SkipsJSON() bool { return r.batches != nil && r.batches.skipsJSON }
+
 // PeekBatch returns the next records as one batch, or nil if the next one has to be read by Next. The batch stays the reader's
 // until TakeBatch. Otherwise Next returns its first record. Like Settings.Batching, it is for the packages of this module.
-func (r *Reader) PeekBatch() opaque.Value[*record.ColumnBatch] { return opaque.Wrap(r.peekBatch()) }
+// The kind of its digests is the same in each call.
+func (r *Reader) PeekBatch(kind opaque.Value[record.SumKind]) opaque.Value[*record.ColumnBatch] {
+	return opaque.Wrap(r.peekBatch(opaque.Unwrap(kind)))
+}
 
-func (r *Reader) peekBatch() *record.ColumnBatch {
+func (r *Reader) peekBatch(kind record.SumKind) *record.ColumnBatch {
 	b := r.batches
 	if b == nil || !b.rows.hasMessages || r.in.interrupted() != nil {
 		return nil
 	}
 	if b.made == nil {
-		b.made = &mapping.BatchSettings{Batching: opaque.Unwrap(b.settings.Batching), Spelling: r.speller.Spelling, Key: b.rows.key}
+		b.made = &mapping.BatchSettings{Batching: opaque.Unwrap(b.settings.Batching), Spelling: r.speller.Spelling, Key: b.rows.key, Sum: kind}
 		if b.points != nil && b.rows.types != nil {
 			b.made.Inspect = b.points.inspector()
 		}

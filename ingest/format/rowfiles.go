@@ -104,8 +104,10 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	if s.hasPaths() {
 		f := newKeyedRows(file, s, ahead, &r.speller)
 		r.onClose(f.results.Close)
-		if opaque.Unwrap(s.Batching).IsOn() && f.twins == nil {
-			r.batches = &batches{rows: f, guess: guess, settings: s}
+		if b := text.Batching; b.IsOn() && f.twins == nil {
+			isTyped := s.Name == CSV || s.Name == Parquet || s.Name == Arrow
+			skipsJSON := b.SkipsJSON && isTyped && f.rules.TakesRowsAsTheyAre()
+			r.batches = &batches{rows: f, guess: guess, settings: s, skipsJSON: skipsJSON}
 		}
 		return guess.over(f), nil
 	}

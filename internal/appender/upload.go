@@ -131,6 +131,7 @@ func (a *Appender) putSegment(ctx context.Context, u *upload, p part) error {
 	u.own = append(u.own, o.own...)
 	u.edit.Segments = append(u.edit.Segments, manifest.Segment{Range: p.covers, Object: o.data, Index: o.index, Info: sealed.Info, RowBytes: p.rowBytes})
 	u.edit.HasEventNanos = u.edit.HasEventNanos || sealed.HasEventNanos
+	u.edit.HasColumnChecksums = u.edit.HasColumnChecksums || sealed.LacksValueChecksums
 	return o.err
 }
 

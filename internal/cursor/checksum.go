@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -21,43 +22,67 @@ type checksum struct {
 	Sum     uint64   `json:"sum,string"`
 	Unended *unended `json:"unended,omitempty"` // the last line, if it may grow
 	HasBad  bool     `json:"has_bad,omitzero"`  // some lines are bad records
+
+	kind record.SumKind
+	// Before is the sum without the last line. With record.SumOfTexts it is left out, since the fingerprint of that line tells as much.
+	Before uint64 `json:"before,string,omitzero"`
 }
+
+// membersMark stands before a checksum of the kind record.SumOfMembers. So releases up to 8874cbe find no checksum there, and look
+// for the lines in the topic.
+const membersMark = "members "
 
 // checksumOf returns the checksum of a source, or nil.
 func checksumOf(s *manifest.Source) (c *checksum) {
-	if json.Unmarshal([]byte(s.Origin), &c) != nil {
+	text, isOfMembers := strings.CutPrefix(s.Origin, membersMark)
+	if json.Unmarshal([]byte(text), &c) != nil || c == nil {
 		return nil
 	}
+	if isOfMembers {
+		c.kind = record.SumOfMembers
+	}
 	return c
+}
+
+// text returns the checksum as a source stores it.
+func (c checksum) text() string {
+	text, _ := json.Marshal(c) // which has only numbers
+	if c.kind == record.SumOfMembers {
+		return membersMark + string(text)
+	}
+	return string(text)
 }
 
 // runningSums has the checksum through each record since the last commit, and through the two before.
 type runningSums []manifest.Fingerprint
 
-// add adds a record, whose fingerprint has a digest, and returns the sum through it.
-func (s *runningSums) add(rec *appender.Record, digest uint64) uint64 {
-	sum := sumWith(s.last().Digest, rec, digest)
+// add adds a record with a digest, and returns the sum through it.
+func (s *runningSums) add(kind record.SumKind, rec *appender.Record, digest uint64) uint64 {
+	sum := sumWith(kind, s.last().Digest, rec, digest)
 	*s = append(*s, manifest.Fingerprint{Line: rec.Line, Digest: sum})
 	return sum
 }
 
 // addBatch is add for the records of a batch, whose messages have no other headers than their digests cover.
-func (s *runningSums) addBatch(b *record.ColumnBatch) {
+func (s *runningSums) addBatch(kind record.SumKind, b *record.ColumnBatch) {
 	sum, sums := s.last().Digest, grow.Room(*s, len(b.Lines))
 	for i, line := range b.Lines {
-		sum = mixLine(sum, line, b.Digests[i])
+		sum = mixLine(kind, sum, line, b.Digests[i])
 		sums = append(sums, manifest.Fingerprint{Line: line, Digest: sum}) // another run can commit through any of them
 	}
 	*s = sums
 }
 
-func mixLine(before uint64, line int64, digest uint64) uint64 {
+func mixLine(kind record.SumKind, before uint64, line int64, digest uint64) uint64 {
+	if kind == record.SumOfMembers { // no row waits for the one before
+		return before + record.Mix(uint64(line), digest)
+	}
 	return record.Mix(record.Mix(before, uint64(line)), digest)
 }
 
 // sumWith returns the sum through a record, from the sum before it.
-func sumWith(before uint64, rec *appender.Record, digest uint64) uint64 {
-	sum := mixLine(before, rec.Line, digest)
+func sumWith(kind record.SumKind, before uint64, rec *appender.Record, digest uint64) uint64 {
+	sum := mixLine(kind, before, rec.Line, digest)
 	if rec.Mark.Valid || rec.Batch {
 		sum = record.Mix(sum, rec.Mark.V)
 	}

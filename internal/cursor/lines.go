@@ -3,7 +3,6 @@ package cursor
 import (
 	"cmp"
 	"context"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +29,7 @@ type lines struct {
 	known     *checksum       // of the source
 	confirmed manifest.Source // the source without the commit under way
 	sums      runningSums
+	kind      record.SumKind        // of sums; it is settled with their first line
 	formerSum segments.Null[uint64] // as release 4eccab7 has made it, once that differs; see Record.WasRefused
 	hasBad    bool                  // some lines are bad records
 	isChecked bool                  // the input has the lines of the source
@@ -64,6 +64,8 @@ func (c *lines) Load(ctx context.Context, a *appender.Appender) error {
 	source, read := &c.source, c.sums.last().Line
 	c.known, c.confirmed = checksumOf(source), *source
 	switch {
+	case read > 0 && c.known != nil && c.known.kind != c.kind:
+		return fmt.Errorf("%w: another run has begun source %q with another kind of checksum", manifest.ErrConflict, source.Name)
 	case c.corrects != "" && c.corrects == source.Origin:
 		source.Lines--
 	case source.Lines > read:
@@ -92,9 +94,23 @@ func (c *lines) compare(found manifest.Fingerprint) error {
 	return c.errOtherInput(c.placeOf(found.Line), adviceForLines)
 }
 
+// firstKind returns the kind of checksum with which an input is read. decoder can be nil.
+func (c *lines) firstKind(decoder *format.Reader) record.SumKind {
+	switch {
+	case c.known != nil:
+		return c.known.kind
+	case decoder != nil && decoder.SkipsJSON():
+		return record.SumOfMembers
+	}
+	return record.SumOfTexts
+}
+
 // next ends the input before an incomplete last line, and checks an input that ends before the source does.
 func (c *lines) next(ctx context.Context, from *Stream, rec *appender.Record) error {
 	err := from.decode(rec)
+	if len(c.sums) == 0 {
+		c.kind = c.firstKind(from.decoder)
+	}
 	if err != io.EOF && !c.waits(rec, err) {
 		return err
 	}
@@ -121,10 +137,7 @@ func (c *lines) Admit(ctx context.Context, rec *appender.Record) error {
 	if err := c.compare(found); err != nil {
 		return err
 	}
-	if rec.WasBad {
-		return c.addToSum(ctx, rec, record.DigestOfBad(rec.Text))
-	}
-	return c.addToSum(ctx, rec, found.Digest)
+	return c.addToSum(ctx, rec, c.digester.InSum(c.kind, rec, found.Digest))
 }
 
 // takesBatches reports whether the next records need only be added to the checksum: they are new, or the source has counted them
@@ -144,7 +157,7 @@ func (c *lines) isBeforeLast(b *record.ColumnBatch) bool {
 // admitBatch is Admit for the records of a batch.
 func (c *lines) admitBatch(b *record.ColumnBatch) {
 	c.beforeLast, c.last = c.last, manifest.Fingerprint{Line: b.LastLine(), Digest: b.LastDigest}
-	c.sums.addBatch(b)
+	c.sums.addBatch(c.kind, b)
 	c.unended = nil
 	c.ending = append(c.ending[:0], b.LastRaw[max(0, len(b.LastRaw)-endingBytes):]...)
 	if !c.isChecked {
@@ -156,7 +169,7 @@ func (c *lines) admitBatch(b *record.ColumnBatch) {
 // one that the source has counted, or lies behind it, and the input has changed.
 func (c *lines) addToSum(ctx context.Context, rec *appender.Record, digest uint64) error {
 	counted, before := c.source.Lines, c.sums.last().Digest
-	sum := c.sums.add(rec, digest)
+	sum := c.sums.add(c.kind, rec, digest)
 	c.unended = c.unendedOf(rec, before)
 	c.ending = append(c.ending[:0], rec.Raw[max(0, len(rec.Raw)-endingBytes):]...)
 	if c.isChecked {
@@ -189,9 +202,9 @@ func (c *lines) addToFormerSum(rec *appender.Record, before, digest uint64) {
 	}
 	switch {
 	case rec.WasRefused:
-		c.formerSum = segments.Some(sumWith(before, &appender.Record{Line: rec.Line}, record.DigestOfBad(rec.Text)))
+		c.formerSum = segments.Some(sumWith(c.kind, before, &appender.Record{Line: rec.Line}, record.DigestOfBad(rec.Text)))
 	case c.formerSum.Valid:
-		c.formerSum.V = sumWith(before, rec, digest)
+		c.formerSum.V = sumWith(c.kind, before, rec, digest)
 	}
 }
 
@@ -228,8 +241,13 @@ func (c *lines) Save(to *manifest.Append, hasRows bool) appender.Urgency {
 		return appender.Unchanged
 	}
 	source := c.marked()
-	sum, _ := json.Marshal(checksum{c.sums.through(c.markedLine).Digest, c.markedUnended, c.hasBad})
-	source.Origin = string(sum)
+	last := c.sums.through(c.markedLine)
+	sum := checksum{Sum: last.Digest, Unended: c.markedUnended, HasBad: c.hasBad, kind: c.kind}
+	if c.kind == record.SumOfMembers {
+		sum.Before = c.sums.through(last.Line - 1).Digest
+		to.HasColumnChecksums = true
+	}
+	source.Origin = sum.text()
 	to.Sources = append(to.Sources, source)
 	c.source = source
 	return appender.Optional

@@ -1,7 +1,6 @@
 package cursor
 
 import (
-	"encoding/json/v2"
 	"errors"
 	"io"
 
@@ -13,13 +12,13 @@ import (
 // Tally follows the records of an input as the cursor of lines does, but needs no topic and adds nothing. It tells whether
 // an input has the lines that were counted under another name, and what its own cursor would be.
 type Tally struct {
-	records     *format.Reader
-	rec         format.Record
-	sums        runningSums
-	before      uint64 // the sum without the current record
-	first, last manifest.Fingerprint
-	hasBad      bool
-	digester    record.Digester
+	records      *format.Reader
+	rec          format.Record
+	line         int64
+	sums, before [2]uint64 // by their kinds: through the current record, and without it
+	first, last  manifest.Fingerprint
+	hasBad       bool
+	digester     record.Digester
 }
 
 // NewTally returns a Tally before the first record.
@@ -31,28 +30,30 @@ func (t *Tally) Next() error {
 	if err != nil && !errors.Is(err, format.ErrBadRecord) {
 		return err
 	}
-	t.before = t.sums.last().Digest
+	t.before = t.sums
 	switch {
 	case err == nil:
 		t.last = manifest.Fingerprint{Line: t.rec.Line, Digest: t.digester.Digest(&t.rec)}
 		if t.first.Line == 0 {
 			t.first = t.last
 		}
-		if t.rec.WasBad {
-			t.sums.add(&t.rec, record.DigestOfBad(t.rec.Text))
-		} else {
-			t.sums.add(&t.rec, t.last.Digest)
-		}
+		t.add(&t.rec)
 	case t.rec.Line > t.Line():
 		t.hasBad = true
-		t.sums.add(&format.Record{Line: t.rec.Line}, record.DigestOfBad(t.rec.Text))
+		t.add(&format.Record{Line: t.rec.Line, Text: t.rec.Text, WasBad: true})
 	}
-	t.sums.forget(t.Line())
 	return nil
 }
 
+func (t *Tally) add(rec *format.Record) {
+	t.line = rec.Line
+	for _, kind := range [...]record.SumKind{record.SumOfTexts, record.SumOfMembers} {
+		t.sums[kind] = sumWith(kind, t.sums[kind], rec, t.digester.InSum(kind, rec, t.last.Digest))
+	}
+}
+
 // Line returns the line of the last record.
-func (t *Tally) Line() int64 { return t.sums.last().Line }
+func (t *Tally) Line() int64 { return t.line }
 
 // First returns the fingerprint of the first good record, and reads up to it.
 func (t *Tally) First() (manifest.Fingerprint, error) {
@@ -78,7 +79,7 @@ func (t *Tally) Reaches(known manifest.Source) (bool, error) {
 	case sum == nil:
 		return t.first == known.First && t.last == known.Last, nil
 	default:
-		return sum.Sum == t.sums.last().Digest || sum.Unended.grewTo(&t.rec, t.before), nil
+		return sum.Sum == t.sums[sum.kind] || sum.Unended.grewTo(&t.rec, t.before[sum.kind]), nil
 	}
 }
 
@@ -89,7 +90,7 @@ func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
 	var copyAt int64 // the first line with the last counted record
 	sum := checksumOf(&known)
 	for t.last != known.Last {
-		hasOnlyOtherLast := sum != nil && t.Line() == known.Lines && sumWith(t.before, &t.rec, known.Last.Digest) == sum.Sum
+		hasOnlyOtherLast := sum != nil && t.Line() == known.Lines && t.hasLinesBeforeLast(sum, known.Last)
 		if copyAt == 0 && t.last.Digest == known.Last.Digest {
 			copyAt = t.last.Line
 		}
@@ -103,6 +104,14 @@ func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
 		}
 	}
 	return known.Lines, nil
+}
+
+// hasLinesBeforeLast reports whether the records before the current one are those before the last one of a checksum.
+func (t *Tally) hasLinesBeforeLast(sum *checksum, last manifest.Fingerprint) bool {
+	if sum.kind == record.SumOfMembers {
+		return t.before[sum.kind] == sum.Before
+	}
+	return sumWith(sum.kind, t.before[sum.kind], &t.rec, last.Digest) == sum.Sum
 }
 
 // HasRejects reports whether some of the lines that a source has counted were bad records.
@@ -120,6 +129,6 @@ func (t *Tally) Finish(name string) (manifest.Source, error) {
 	if err != io.EOF {
 		return manifest.Source{}, err
 	}
-	sum, err := json.Marshal(checksum{Sum: t.sums.last().Digest, HasBad: t.hasBad})
-	return manifest.Source{Name: name, Lines: t.Line(), First: t.first, Last: t.last, Origin: string(sum)}, err
+	sum := checksum{Sum: t.sums[record.SumOfTexts], HasBad: t.hasBad}
+	return manifest.Source{Name: name, Lines: t.Line(), First: t.first, Last: t.last, Origin: sum.text()}, nil
 }

@@ -114,13 +114,18 @@ func (s *Stream) Next(ctx context.Context, rec *appender.Record) error {
 // PeekBatch implements appender.BatchReader.
 func (s *Stream) PeekBatch() (b *record.ColumnBatch, isStored bool) {
 	takes := s.streamCursor == streamCursor(uncounted{})
+	var kind record.SumKind
 	if s.lines != nil {
+		kind = s.lines.kind
 		takes, isStored = s.lines.takesBatches()
 	}
 	if !takes || s.decoder == nil {
 		return nil, false
 	}
-	b = opaque.Unwrap(s.decoder.PeekBatch())
+	if s.lines == nil && s.decoder.SkipsJSON() {
+		kind = record.SumOfMembers // nothing needs the digests, and these cost least
+	}
+	b = opaque.Unwrap(s.decoder.PeekBatch(opaque.Wrap(kind)))
 	if b == nil || isStored && !s.lines.isBeforeLast(b) {
 		return nil, false
 	}

@@ -20,7 +20,7 @@ type ColumnBatch struct {
 	Event    EventKind
 
 	// For a cursor of lines.
-	Digests    []uint64 // of each row, as a checksum has them
+	Digests    []uint64 // of each row, as a checksum of the SumKind that was asked for has them
 	LastDigest uint64   // of the last row, as a fingerprint has it
 	LastRaw    []byte   // Record.Raw of the last row
 }

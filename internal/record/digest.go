@@ -6,7 +6,9 @@ import (
 	"math/bits"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/zeebo/xxh3"
 
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -17,6 +19,8 @@ import (
 type Digester struct {
 	parts []byte // of the current record, since the last that went into long
 	long  *xxhash.Digest
+
+	members shred.MemberDigester
 }
 
 // Digest returns a digest of what the input says of a record. It depends neither on the clock nor on the topic.
@@ -58,6 +62,49 @@ func (d *Digester) DigestOfRow(key, value []byte, event segments.Null[segments.M
 	copy(rest[8:], value)
 	little.PutUint64(parts[size-8:], uint64(untimed))
 	return xxhash.Sum64(parts)
+}
+
+// SumKind says of which digests the checksum of a source is made. A source keeps its kind.
+type SumKind uint8
+
+const (
+	// SumOfTexts takes the digests that fingerprints have, which need the JSON of each row.
+	SumOfTexts SumKind = iota
+
+	// SumOfMembers takes the member digests of package shred, which typed columns give without JSON. Their seed is KeySeed. A record that
+	// is more than a key and a JSON object has the digest of its fingerprint.
+	SumOfMembers
+)
+
+// InSum returns the digest that a record has in a checksum. fingerprint is its Digest.
+func (d *Digester) InSum(kind SumKind, rec *Record, fingerprint uint64) uint64 {
+	if rec.WasBad {
+		return DigestOfBad(rec.Text)
+	}
+	m := Former(rec)
+	if len(m) != 1 || rec.Kind != segments.KindMessage || m[0].PublishTime != Untimed {
+		return fingerprint
+	}
+	return d.RowInSum(kind, m[0].Key, m[0].Value, m[0].EventTime, fingerprint)
+}
+
+// RowInSum is InSum for the records of DigestOfRow.
+func (d *Digester) RowInSum(kind SumKind, key, value []byte, event segments.Null[segments.Millis], fingerprint uint64) uint64 {
+	if kind == SumOfTexts || event.Valid {
+		return fingerprint
+	}
+	if digest, ok := d.members.Digest(KeySeed(key), value); ok {
+		return digest
+	}
+	return fingerprint
+}
+
+// KeySeed returns the seed of the member digest of a message. Nil differs from empty.
+func KeySeed(key []byte) uint64 {
+	if key == nil {
+		return 0
+	}
+	return xxh3.Hash(key)
 }
 
 func (d *Digester) addMessage(key, value []byte, published segments.Millis, event segments.Null[segments.Millis]) {

@@ -143,6 +143,10 @@ func (a *Array) To(t Type) *Array {
 // widthOf returns the bytes of the narrowest integer type that holds some numbers.
 func widthOf(numbers []int64) int {
 	var all uint64
+	for ; len(numbers) >= 4; numbers = numbers[4:] { // the highest bit of n ^ n<<1 is the last one that differs from the sign
+		a, b, c, d := numbers[0], numbers[1], numbers[2], numbers[3]
+		all |= uint64((a^a<<1)|(b^b<<1)|(c^c<<1)|(d^d<<1)) >> 1
+	}
 	for _, n := range numbers {
 		all |= uint64(n ^ n>>63)
 	}
@@ -153,15 +157,22 @@ func widthOf(numbers []int64) int {
 	return width
 }
 
+// appendIntegers adds numbers that fit into a width.
 func appendIntegers(dst []byte, numbers []int64, width int) []byte {
-	at := len(dst)
-	dst = slices.Grow(dst, len(numbers)*width+8) // each is written with 8 bytes, of which the next one overwrites some
-	room := dst[:cap(dst)]
-	for _, n := range numbers {
-		little.PutUint64(room[at:], uint64(n))
-		at += width
+	dst = slices.Grow(dst, len(numbers)*width+8)
+	size, room := len(dst)+len(numbers)*width, dst[len(dst):cap(dst)]
+	for ; width <= 2 && len(numbers) >= 4; numbers, room = numbers[4:], room[4*width:] {
+		a, b, c, d := uint64(numbers[0]), uint64(numbers[1]), uint64(numbers[2]), uint64(numbers[3])
+		if width == 1 {
+			little.PutUint32(room, uint32(a&0xFF|b&0xFF<<8|c&0xFF<<16|d<<24))
+		} else {
+			little.PutUint64(room, a&0xFFFF|b&0xFFFF<<16|c&0xFFFF<<32|d<<48)
+		}
 	}
-	return room[:at]
+	for i, n := range numbers { // each is written with 8 bytes, of which the next one overwrites some
+		little.PutUint64(room[i*width:], uint64(n))
+	}
+	return dst[:size]
 }
 
 func appendDecimal(dst []byte, n int128) []byte {

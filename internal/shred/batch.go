@@ -18,9 +18,11 @@ type Batch struct {
 	members []string // see Members
 	objects []string // see Schema.Objects
 
-	// Of the values that were shredded. A batch that was not made of just these bytes gets them when it is first printed.
+	isTable bool
+
+	// Of the values that were shredded. A batch that was not made of just these bytes has their checksum only if it was printed.
 	hasChecksum bool
-	bytes       int
+	bytes       int // 0 until it is known
 	crc         uint32
 }
 
@@ -87,15 +89,22 @@ func (b *Batch) setChecksum(sum Checksum) {
 	b.bytes, b.crc, b.hasChecksum = sum.bytes, sum.crc32c(), true
 }
 
-// IsVerbatim reports whether Shred has taken the values as they were, and Print would only repeat them. It is valid until Print is called.
-func (b *Batch) IsVerbatim() bool { return b.hasChecksum }
+// HasChecksum reports whether the batch was printed, or Shred has taken the values as they were.
+func (b *Batch) HasChecksum() bool { return b.hasChecksum }
 
 // Bytes returns the size of the values that were shredded.
 func (b *Batch) Bytes() int {
+	if b.bytes == 0 {
+		b.bytes = b.measure()
+	}
+	return b.bytes
+}
+
+// AddChecksum sees that the stored shapes have the checksum of the values. Releases up to 8874cbe need it.
+func (b *Batch) AddChecksum() {
 	if !b.hasChecksum {
 		b.Print(func(int, []byte) {})
 	}
-	return b.bytes
 }
 
 // Members returns the names of the members of the outermost objects. It may also have some of the rows that stayed whole.
@@ -152,6 +161,9 @@ func BatchBytes(setting int64, valueBytes, members int) int64 {
 	}
 	return setting
 }
+
+// HeaderBytes is about the size of a message with a short key, without its value.
+const HeaderBytes = 112
 
 // MaxColumns returns how many columns the values of a segment can have, for the batch_bytes of its topic. Each takes some 60 bytes
 // in each record batch.

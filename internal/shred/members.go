@@ -16,14 +16,15 @@ type Piece struct {
 	IsEnd  bool
 	Column *Array // nil if there is no leaf, or if it is null
 
-	form          uint8
-	text          []byte
-	value         int // where the value of Name begins in text
-	closes, opens int
+	form       uint8
+	text       []byte
+	value      int // where the value of Name begins in text
+	closes     int
+	innerNames [][]byte // behind Name: one for each object that the text opens
 }
 
 // OpensObject reports whether the value of Name is an object, in which the leaf lies.
-func (p *Piece) OpensObject() bool { return p.opens > 0 }
+func (p *Piece) OpensObject() bool { return len(p.innerNames) > 0 }
 
 // Pieces are those of a batch, by their numbers.
 type Pieces []Piece
@@ -56,7 +57,7 @@ func (p *Piece) parse() {
 		if first == nil {
 			first, p.value = text[from:from+n], i
 		} else {
-			p.opens++
+			p.innerNames = append(p.innerNames, jsonscan.Unquote(new([]byte), text[from:from+n]))
 		}
 	}
 	if first != nil && i == len(text) {
@@ -72,13 +73,13 @@ func (s *Shapes) Shape(row int) (id int, pieces []uint32) {
 
 // Member returns how many pieces belong to the member with which a shape begins, and how many objects the last of them leaves open.
 func (all Pieces) Member(shape []uint32) (count, depth int) {
-	depth = all[shape[0]].opens
+	depth = len(all[shape[0]].innerNames)
 	for count = 1; depth > 0; count++ {
 		p := &all[shape[count]]
 		if p.IsEnd || p.closes >= depth {
 			break
 		}
-		depth += p.opens - p.closes
+		depth += len(p.innerNames) - p.closes
 	}
 	return count, depth
 }

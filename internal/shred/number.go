@@ -75,6 +75,15 @@ func (n number) form() uint8 {
 	return 0
 }
 
+// asWritten returns n without the zeros at its end that a form leaves out.
+func (n number) asWritten(form uint8) number {
+	for n.decimals > form && n.digits%10 == 0 {
+		n.digits /= 10
+		n.decimals--
+	}
+	return n
+}
+
 // int128 is a value of a decimal column, in two's complement.
 type int128 struct{ lo, hi uint64 }
 

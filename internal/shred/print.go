@@ -2,6 +2,7 @@ package shred
 
 import (
 	"encoding/binary"
+	"iter"
 	"math/bits"
 	"slices"
 	"sync"
@@ -9,49 +10,81 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/shred/weave"
 )
 
-// Print calls do with the JSON of each value that was shredded, in order. The JSON is valid during the call.
-//
-// Two checksums are defined by that JSON: the one in the shapes, and the one by which a source recognizes its input. So even a
-// batch of a Table is printed once. A few rows at a time go through a small buffer, and nothing parses them.
+// Print calls do with the JSON of each value that was shredded, in order. The JSON is valid during the call. It gives the batch the
+// checksum of its values.
 func (b *Batch) Print(do func(row int, value []byte)) {
-	p := printers.Get().(*printer)
+	p := newPrinter(b)
 	defer p.release()
-	p.prepare(b)
-
 	var ends [groupRows]int
-	shapes := b.shapes
-	for row := 0; row < b.Rows; {
-		switch shapes[0] {
-		case noShape:
-			shapes = shapes[1:]
-			row++
-			continue
-		case sameShape:
-			shapes = shapes[1:]
-		default:
-			shapes = p.setShape(shapes)
+	for row, left := range p.runs(b) {
+		for left > 0 {
+			rows := min(left, groupRows)
+			for rows > 1 && p.mostBytes(row, rows) > groupBytes {
+				rows /= 2
+			}
+			if rows >= leastRunRows {
+				p.printGroup(row, ends[:rows])
+			} else {
+				p.printRows(row, ends[:rows])
+			}
+			p.sum.Add(p.text)
+			from := 0
+			for i, end := range ends[:rows] {
+				do(row+i, p.text[from:end:end])
+				from = end
+			}
+			row, left = row+rows, left-rows
 		}
-		rows := 1
-		for rows < groupRows && rows <= len(shapes) && shapes[rows-1] == sameShape {
-			rows++
-		}
-		for rows > 1 && p.mostBytes(row, rows) > groupBytes {
-			rows /= 2
-		}
-		if rows >= leastRunRows {
-			p.printGroup(row, ends[:rows])
-		} else {
-			p.printRows(row, ends[:rows])
-		}
-		p.sum.Add(p.text)
-		from := 0
-		for i, end := range ends[:rows] {
-			do(row+i, p.text[from:end:end])
-			from = end
-		}
-		row, shapes = row+rows, shapes[rows-1:]
 	}
 	b.setChecksum(p.sum)
+}
+
+// Value returns the JSON of a row whose value was shredded.
+func (b *Batch) Value(row int) []byte {
+	p := newPrinter(b)
+	defer p.release()
+	for first, rows := range p.runs(b) {
+		if row < first+rows {
+			break
+		}
+	}
+	p.printRows(row, make([]int, 1))
+	return slices.Clone(p.text)
+}
+
+// runs yields the first row and the length of each run of rows with one shape. That is in p.shape meanwhile.
+func (p *printer) runs(b *Batch) iter.Seq2[int, int] {
+	return func(yield func(first, rows int) bool) {
+		shapes := b.shapes
+		for row := 0; row < b.Rows; {
+			switch shapes[0] {
+			case noShape:
+				shapes = shapes[1:]
+				row++
+				continue
+			case sameShape:
+				shapes = shapes[1:]
+			default:
+				shapes = p.setShape(shapes)
+			}
+			same := countSameShapes(shapes)
+			if !yield(row, 1+same) {
+				return
+			}
+			row, shapes = row+1+same, shapes[same:]
+		}
+	}
+}
+
+// countSameShapes returns how often some shapes begin with sameShape.
+func countSameShapes(shapes []byte) (n int) {
+	for n+8 <= len(shapes) && little.Uint64(shapes[n:]) == sameShape*0x0101010101010101 {
+		n += 8
+	}
+	for n < len(shapes) && shapes[n] == sameShape {
+		n++
+	}
+	return n
 }
 
 // printRows is printGroup for few rows.
@@ -79,6 +112,7 @@ type printer struct {
 
 // printedPiece is a batchPiece with all that its printing needs at hand.
 type printedPiece struct {
+	number   int
 	text     []byte // with wordRoom bytes of capacity
 	leaf     leaf
 	form     uint8
@@ -88,14 +122,15 @@ type printedPiece struct {
 
 var printers = sync.Pool{New: func() any { return new(printer) }}
 
-func (p *printer) prepare(b *Batch) {
+func newPrinter(b *Batch) *printer {
+	p := printers.Get().(*printer)
 	var texts []byte
 	for _, piece := range b.pieces {
 		texts = append(texts, piece.text...)
 	}
 	texts = slices.Grow(texts, wordRoom)
-	for _, piece := range b.pieces {
-		printed := printedPiece{text: texts[:len(piece.text)], leaf: piece.leaf, form: piece.form}
+	for i, piece := range b.pieces {
+		printed := printedPiece{number: i, text: texts[:len(piece.text)], leaf: piece.leaf, form: piece.form}
 		texts = texts[len(piece.text):]
 		if piece.column != nil {
 			printed.vector, printed.hasNulls = piece.column.vector, piece.column.vector.nullCount > 0
@@ -104,6 +139,7 @@ func (p *printer) prepare(b *Batch) {
 		}
 		p.pieces = append(p.pieces, printed)
 	}
+	return p
 }
 
 func (p *printer) release() {

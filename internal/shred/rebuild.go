@@ -10,13 +10,15 @@ import (
 
 // The stored shapes of a batch are these numbers, each an unsigned varint:
 //
-//	rows, bytes of the shredded values, their CRC-32C, pieces
+//	rows, bytes of the shredded values, their CRC-32C or noCRC, pieces
 //	for each piece:  what follows its text (below), form, length of the text; then the text
 //	for each row:    noShape, sameShape, or the codes of its pieces through one that ends the value
 const (
 	thenEnd     = 0
 	thenNull    = 1
 	firstColumn = 2 // plus Field.Number
+
+	noCRC = 1 << 32 // the values never were JSON
 
 	noShape    = 0 // the row has no value, or a whole one
 	sameShape  = 1 // that of the last row that has one
@@ -32,7 +34,11 @@ func (b *Batch) StoredShapes() []byte {
 		}
 	}
 	add(b.Rows, b.Bytes())
-	stored = binary.AppendUvarint(stored, uint64(b.crc))
+	crc := uint64(noCRC)
+	if b.hasChecksum {
+		crc = uint64(b.crc)
+	}
+	stored = binary.AppendUvarint(stored, crc)
 	add(len(b.pieces))
 	for _, p := range b.pieces {
 		switch {
@@ -54,6 +60,7 @@ type Shapes struct {
 	Bytes int // of all shredded values
 
 	crc    uint32
+	hasCRC bool
 	pieces []storedPiece
 	codes  []uint32 // numbers of pieces
 	starts []int32  // of each row's shape in codes; -1 without one
@@ -94,14 +101,24 @@ func ParseShapes(stored []byte, rows int, columns []*Array) (*Shapes, error) {
 	if n := r.next(math.MaxInt32); n != uint64(rows) || rows > len(stored) {
 		return nil, fmt.Errorf("the shapes are those of %d rows, not of these %d", n, rows)
 	}
-	s := &Shapes{Bytes: int(r.next(math.MaxInt32)), crc: uint32(r.next(math.MaxUint32)), starts: make([]int32, rows)}
+	s := &Shapes{Bytes: int(r.next(math.MaxInt32)), starts: make([]int32, rows)}
+	crc := r.next(noCRC)
+	s.crc, s.hasCRC = uint32(crc), crc != noCRC
 	s.pieces = make([]storedPiece, r.next(uint64(min(len(r.rest)/3, maxPieces))))
 	for i := range s.pieces {
 		s.pieces[i] = r.nextPiece(columns)
 	}
 	last := int32(-1)
 	most := firstPiece + uint64(len(s.pieces)) - 1
-	for row := range s.starts {
+	for row := 0; row < rows; row++ {
+		if same := min(countSameShapes(r.rest), rows-row); same > 1 && last >= 0 {
+			for i := range same {
+				s.starts[row+i] = last
+			}
+			r.rest = r.rest[same:]
+			row += same - 1
+			continue
+		}
 		code := r.next(most)
 		switch {
 		case code == noShape:
@@ -198,8 +215,11 @@ func (c *Checksum) crc32c() uint32 { return crc32.Update(c.crc, castagnoli, c.pe
 
 // Check returns an error unless all values that the shapes have are those that were shredded.
 func (s *Shapes) Check(c Checksum) error {
-	if crc := c.crc32c(); c.bytes != s.Bytes || crc != s.crc {
-		return fmt.Errorf("the rebuilt values have %d bytes and CRC-32C %08x, want %d and %08x", c.bytes, crc, s.Bytes, s.crc)
+	if c.bytes != s.Bytes {
+		return fmt.Errorf("the rebuilt values have %d bytes, want %d", c.bytes, s.Bytes)
+	}
+	if crc := c.crc32c(); s.hasCRC && crc != s.crc {
+		return fmt.Errorf("the rebuilt values have CRC-32C %08x, want %08x", crc, s.crc)
 	}
 	return nil
 }

@@ -18,7 +18,9 @@
 //	alike.go      takes many rows with the same shape at once
 //	learn.go      finds a piece that was not predicted
 //	table.go      makes a batch of an input that has columns already
-//	batch.go      the result of both; print.go and printrun.go write its values
+//	gather.go     makes a batch of some rows of stored ones
+//	batch.go      the result of all three; print.go and printrun.go write its values
+//	measure.go    the size of these values without writing them; digest.go their digests
 //	vector.go     collects the leaves of a column
 //	schema.go     the columns of a segment; dictionary.go makes dictionaries
 //	array.go      columns in the memory layout of Arrow, and their types

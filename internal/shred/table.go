@@ -288,7 +288,7 @@ func (t *Table) Finish(maxColumns int) *Batch {
 		return nil
 	}
 	b := &t.batch
-	b.Rows = t.members[0].rows
+	b.Rows, b.isTable = t.members[0].rows, true
 	t.collectColumns()
 	t.makeShapes()
 	b.finishColumns()

@@ -2,6 +2,7 @@ package shred
 
 import (
 	"bytes"
+	"math/bits"
 	"slices"
 	"sync"
 
@@ -170,6 +171,16 @@ func (v *vector) markNull(row int) {
 
 func (v *vector) isNull(i int) bool { return i>>3 < len(v.nulls) && v.nulls[i>>3]&(1<<(i&7)) != 0 }
 
+// nextNull returns the first row of a range that is null, or the end of the range.
+func (v *vector) nextNull(from, to int) int {
+	for ; from < min(to, 8*len(v.nulls)); from = from&^7 + 8 {
+		if later := v.nulls[from>>3] >> (from & 7); later != 0 {
+			return min(from+bits.TrailingZeros8(later), to)
+		}
+	}
+	return to
+}
+
 // padded fills s with zeros to a length.
 func padded[T any](s []T, length int) []T {
 	had := len(s)
@@ -216,7 +227,7 @@ func (c *Column) Array() *Array {
 		for i, n := range v.numbers {
 			v.packed[i>>3] |= byte(n) << (i & 7)
 		}
-	case bytes.Count(v.decimals, []byte{0}) < v.length:
+	case !isZero(v.decimals):
 		a.Width, a.Scale = decimalWidth, slices.Max(v.decimals)
 		v.packDecimals(a.Scale)
 	default:
@@ -226,6 +237,8 @@ func (c *Column) Array() *Array {
 	a.Data = v.packed
 	return a
 }
+
+func isZero(decimals []uint8) bool { return bytes.Count(decimals, []byte{0}) == len(decimals) }
 
 func (v *vector) packDecimals(scale uint8) {
 	packed := slices.Grow(v.packed[:0], v.length*decimalWidth)[:v.length*decimalWidth]

@@ -27,6 +27,7 @@ type BatchSettings struct {
 	rows.Batching
 	Spelling keyspell.Spelling // of the keys, which is settled
 	Key      keyspell.Key      // what all keys have in common
+	Sum      record.SumKind    // of ColumnBatch.Digests
 
 	// Inspect, if it is not nil, is called for each batch on the goroutine that has made it.
 	Inspect func(*Batch)
@@ -79,7 +80,7 @@ func (r *Reader) TakeBatch(b *Batch) {
 
 func (d *batchDecoder) DecodeBatch(chunk rows.Chunk) rows.Batch {
 	var b *Batch
-	if c, ok := chunk.(rows.ColumnChunk); ok && d.rules.takesRowsAsTheyAre() {
+	if c, ok := chunk.(rows.ColumnChunk); ok && d.rules.TakesRowsAsTheyAre() {
 		b = d.fromColumns(c)
 	}
 	if b == nil {
@@ -94,7 +95,8 @@ func (d *batchDecoder) DecodeBatch(chunk rows.Chunk) rows.Batch {
 	return b
 }
 
-func (r *Rules) takesRowsAsTheyAre() bool {
+// TakesRowsAsTheyAre reports whether each row is the value of its message, which has at most a key beside it.
+func (r *Rules) TakesRowsAsTheyAre() bool {
 	return len(r.Key) <= 1 && len(r.Value) == 0 && r.EventTime == nil && len(r.DeleteWhen) == 0 && len(r.Constants) == 0
 }
 
@@ -116,30 +118,48 @@ func (d *batchDecoder) fromColumns(chunk rows.ColumnChunk) *Batch {
 	b := &Batch{ColumnBatch: record.ColumnBatch{
 		Lines: make([]int64, values.Rows), Digests: make([]uint64, values.Rows), LastRaw: bytes.Clone(columns.LastText),
 	}}
-	var digester record.Digester
-	var first, last segments.Message
-	longest := 0
-	columns.EachValue(func(row int, value []byte) {
-		var key []byte
-		if keys != nil {
-			key = keys.Data[keys.Offsets[row]:keys.Offsets[row+1]]
-		}
+	for row := range b.Lines {
 		b.Lines[row] = columns.FirstLine + int64(row)
-		b.Digests[row] = digester.DigestOfRow(key, value, segments.Null[segments.Millis]{})
-		longest = max(longest, len(value))
-		if row == 0 {
-			first = segments.Message{Key: key, Value: value}.Clone()
-		}
-		if row == values.Rows-1 {
-			last = segments.Message{Key: key, Value: value}.Clone()
-		}
-	})
-	b.Rows, b.LastDigest = segments.NewShreddedBatch(opaque.Wrap(values), keys, first, last), b.Digests[values.Rows-1]
+	}
+	longest := d.digest(columns, keys, b.Digests)
+	first := segments.Message{Key: keyAt(keys, 0), Value: values.Value(0)}
+	last := segments.Message{Key: keyAt(keys, values.Rows-1), Value: values.Value(values.Rows - 1)}
+	b.LastDigest = new(record.Digester).DigestOfRow(last.Key, last.Value, last.EventTime)
+	b.Rows = segments.NewShreddedBatch(opaque.Wrap(values), keys, first.Clone(), last.Clone())
 	if longest > columns.MaxValueBytes || b.Rows.Bytes() > d.MostBytes {
 		b.Release()
 		return nil
 	}
 	return b
+}
+
+// keyAt returns the key of a row, or nil if keys is nil.
+func keyAt(keys *shred.Array, row int) []byte {
+	if keys == nil {
+		return nil
+	}
+	return keys.Data[keys.Offsets[row]:keys.Offsets[row+1]]
+}
+
+// digest sets the digest of each row, and returns a bound of the size of a value. It prints typed rows only if the checksum of their
+// source or that of their block needs it.
+func (d *batchDecoder) digest(columns *rows.Columns, keys *shred.Array, digests []uint64) (longest int) {
+	values := columns.Values
+	if d.Sum == record.SumOfMembers && d.SkipsJSON && values.IsTable() && values.Bytes() <= columns.MaxValueBytes {
+		for row := range digests {
+			digests[row] = record.KeySeed(keyAt(keys, row))
+		}
+		values.MemberDigests(digests)
+		return values.Bytes()
+	}
+	var digester record.Digester
+	var noTime segments.Null[segments.Millis]
+	columns.EachValue(func(row int, value []byte) {
+		key := keyAt(keys, row)
+		digests[row] = digester.RowInSum(d.Sum, key, value, noTime, digester.DigestOfRow(key, value, noTime))
+		longest = max(longest, len(value))
+	})
+	return longest
 }
 
 // keysOf returns the key of each row as a text, if one column has them all, and if their spelling is that of the topic. Otherwise
@@ -216,7 +236,7 @@ func (d *batchDecoder) fromRows(chunk rows.Chunk) *Batch {
 			former = &r.Former
 		}
 		b.LastDigest = digester.DigestOfRow(former.Key, former.Value, former.EventTime)
-		digest := b.LastDigest
+		digest := digester.RowInSum(d.Sum, former.Key, former.Value, former.EventTime, b.LastDigest)
 		if r.WasBad {
 			digest = record.DigestOfBad(r.Text)
 		}

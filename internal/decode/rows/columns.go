@@ -7,6 +7,9 @@ import "github.com/ledgerfold/ledgerfold/internal/shred"
 type Batching struct {
 	Setting   int64 // batch_bytes of the topic
 	MostBytes int64 // that the messages of a batch can have (segments.Message.Bytes)
+
+	// SkipsJSON says that the topic can store typed rows without the checksum of their JSON.
+	SkipsJSON bool
 }
 
 // IsOn reports whether chunks may become batches.
@@ -20,9 +23,8 @@ const maxBatchRows = 16 << 10
 
 // Rows returns how many rows make a batch, if their values have about so many bytes and members.
 func (b Batching) Rows(valueBytes, members int) int {
-	const headerBytes = 112 // of a message with a short key
 	size := min(shred.BatchBytes(b.Setting, valueBytes, members), b.MostBytes/2)
-	return int(min(max(size/int64(headerBytes+valueBytes), 1), maxBatchRows))
+	return int(min(max(size/int64(shred.HeaderBytes+valueBytes), 1), maxBatchRows))
 }
 
 // The first row of a file decides much, such as the spelling of keys. So the first chunk is always read row by row, and is small.

@@ -137,7 +137,7 @@ func (c *lineChunk) Columns(b Batching) *Columns {
 		return nil
 	}
 	columns := &Columns{Values: values, FirstLine: c.firstLine, MaxValueBytes: c.maxBytes}
-	if values.IsVerbatim() {
+	if values.HasChecksum() {
 		columns.text, columns.spans = text, c.spans
 	}
 	return columns

@@ -75,8 +75,7 @@ func (c *partCopy) add(ctx context.Context, id uint64, values [][]byte) error {
 
 	c.filling.add(id, values[:len(c.fields)], size)
 	if c.filling.most == 0 {
-		batching := rows.Batching{Setting: c.run.Settings().BatchBytes, MostBytes: c.mostBytes}
-		c.filling.most = batching.Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
+		c.filling.most = c.batching().Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
 	}
 	if len(c.filling.ids) < c.filling.most && int64(len(c.filling.data)) < c.mostBytes/3 {
 		return nil
@@ -88,6 +87,10 @@ func (c *partCopy) add(ctx context.Context, id uint64, values [][]byte) error {
 		}
 	}
 	return nil
+}
+
+func (c *partCopy) batching() rows.Batching {
+	return rows.Batching{Setting: c.run.Settings().BatchBytes, MostBytes: c.mostBytes, SkipsJSON: c.run.Version().ColumnChecksums != ""}
 }
 
 // flush adds all rows that were taken.
@@ -106,9 +109,9 @@ func (c *partCopy) flush(ctx context.Context) error {
 
 func (c *partCopy) startBatch() {
 	chunk, each := c.filling, c.messageOf(nil, nil)
-	maxColumns := shred.MaxColumns(c.run.Settings().BatchBytes)
+	batching := c.batching()
 	c.making.Start(0, func() *rowChunk {
-		chunk.batch = chunk.makeBatch(c.layout, c.fields, each, maxColumns)
+		chunk.batch = chunk.makeBatch(c.layout, c.fields, each, batching)
 		return chunk
 	})
 	c.filling = new(rowChunk)
@@ -244,7 +247,7 @@ func (c *rowChunk) appendRow(values [][]byte, row, columns int) [][]byte {
 
 // makeBatch returns the messages of the rows, whose other headers are those of each. It returns nil if addOne has to say what is wrong
 // with a row, or if the values do not fit into columns.
-func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, maxColumns int) *segments.Batch {
+func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, batching rows.Batching) *segments.Batch {
 	keyFields := make([]field, len(l.key))
 	for i, f := range l.key {
 		keyFields[i] = fields[f.at]
@@ -288,9 +291,12 @@ func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, m
 			}
 		}
 	}
-	shredded := t.Finish(maxColumns)
+	shredded := t.Finish(batching.MaxColumns())
 	if shredded == nil {
 		return nil
+	}
+	if !batching.SkipsJSON {
+		shredded.AddChecksum()
 	}
 	return segments.NewShreddedBatch(opaque.Wrap(shredded), keys, ends[0], ends[1])
 }

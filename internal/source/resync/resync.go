@@ -290,7 +290,8 @@ func (r *run) openScratch(ctx context.Context, sieve *sieve, o source.Options, m
 	if r.DryRun || base.ErasedIn > 0 { // the rejects of erased keys must not come back
 		s.env.RejectsOf.Topic = nil
 	}
-	s.topic, err = manifest.Create(ctx, s.store, manifest.NewTopic{Name: base.Name, Settings: base.Settings, Secret: r.topic.Hasher().Secret()}, s.env.Topics)
+	like := manifest.NewTopic{Name: base.Name, Settings: base.Settings, Secret: r.topic.Hasher().Secret(), WithoutColumnChecksums: base.ColumnChecksums == ""}
+	s.topic, err = manifest.Create(ctx, s.store, like, s.env.Topics)
 	if err == nil {
 		_, err = s.topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: segments.None, Reading: memory}})
 	}

@@ -203,7 +203,6 @@ func chooseWindow(a Array, width int) matcher {
 // chooseAnchor takes texts of any length that are short, or are short without a part that nearly all have, as "order-4711" and
 // "17@example.com" are.
 func chooseAnchor(a Array) matcher {
-	const longest = longestAnchored
 	text := func(i int) []byte { return a.Bytes[a.Offsets[i]:a.Offsets[i+1]] }
 	var sample, before [][]byte
 	size, equal := 0, 0
@@ -218,11 +217,11 @@ func chooseAnchor(a Array) matcher {
 			equal++
 		}
 	}
-	if len(sample) < samples/2 || equal > len(sample)/4 || size > longest*len(sample) {
+	if len(sample) < samples/2 || equal > len(sample)/4 || size > longestAnchored*len(sample) {
 		return nil
 	}
 
-	found := anchor{text: commonPart(sample, longest), offset: longest}
+	found := anchor{text: commonPart(sample, longestAnchored), offset: longestAnchored}
 	literals, extended := size, 0
 	for i, t := range sample {
 		at := bytes.Index(t, found.text)

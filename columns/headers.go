@@ -1,0 +1,62 @@
+package columns
+
+import (
+	"math"
+
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// addPlainHeaders is beginRow and endRow for some rows whose members were gathered, one column at a time. It adds nothing and
+// reports false if a key or a time might go to _rest, or if the schema has columns that need whole messages.
+func (b *Builder) addPlainHeaders(block *segments.Rows, rows []int) bool {
+	if len(rows) == 0 || b.textKeys == nil || b.schema.hasOffsets || b.schema.hasOp || !hasPlainHeaders(block, rows) {
+		return false
+	}
+	keys, before := block.Keys(), len(b.textKeys.bytes)
+	b.textKeys.addTexts(keys.ValueOffsets(), keys.Data().Buffers()[2].Bytes(), rows)
+	if !jsonscan.IsASCII(b.textKeys.bytes[before:]) {
+		b.textKeys.truncate(b.rows)
+		return false
+	}
+	each := new(segments.Message).Bytes() + int64(block.Shapes().Bytes/block.Len())
+	b.bytes += max(int64(len(rows))*each+int64(len(b.textKeys.bytes)-before), int64(len(rows))*b.nullRowBytes)
+	b.rows += len(rows)
+
+	own := b.vectors[len(b.targets):]
+	published, ledgers, entries := own[2].room(len(rows)), own[3].room(len(rows)), own[4].room(len(rows))
+	for n, i := range rows {
+		at := block.Position(i)
+		published, ledgers, entries = append(published, 1000*int64(block.PublishTime(i))), append(ledgers, at.Ledger), append(entries, at.Entry)
+		if event := block.EventTime(i); event.Valid {
+			own[1].fillWithNulls(b.rows - len(rows) + n)
+			own[1].addNumber(1000*int64(event.V) + int64(block.EventNanos(i)/1000))
+		}
+		if at.Batch >= 0 {
+			own[5].fillWithNulls(b.rows - len(rows) + n)
+			own[5].addNumber(int64(at.Batch))
+		}
+	}
+	own[2].extendTo(published)
+	own[3].extendTo(ledgers)
+	own[4].extendTo(entries)
+	for _, v := range b.shredded.others {
+		v.fillWithNulls(b.rows)
+	}
+	for _, v := range own {
+		v.fillWithNulls(b.rows)
+	}
+	return true
+}
+
+// hasPlainHeaders reports whether some rows have keys, and times that can be counted in microseconds.
+func hasPlainHeaders(block *segments.Rows, rows []int) bool {
+	fits := func(t segments.Millis) bool { return math.MinInt64/1000 <= t && t < math.MaxInt64/1000 }
+	keys := block.Keys()
+	for _, i := range rows {
+		if keys.IsNull(i) || !fits(block.PublishTime(i)) || !fits(block.EventTime(i).V) {
+			return false
+		}
+	}
+	return true
+}

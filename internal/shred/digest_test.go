@@ -1,0 +1,132 @@
+package shred
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zeebo/xxh3"
+)
+
+var cellKinds = []func(r *rand.Rand, m *Member){
+	func(_ *rand.Rand, m *Member) { m.AddNull() },
+	func(r *rand.Rand, m *Member) { m.AddBool(r.IntN(2) == 0) },
+	func(r *rand.Rand, m *Member) { m.AddDecimal(int64(r.Uint64())>>r.IntN(64), 0) },
+	func(r *rand.Rand, m *Member) { m.AddDecimal(int64(r.Uint64())>>r.IntN(64), uint8(r.IntN(19))) },
+	func(r *rand.Rand, m *Member) { m.AddDecimals([]int64{100 * r.Int64N(200)}, 2) },
+	func(r *rand.Rand, m *Member) { m.AddDouble(float64(r.IntN(2000)-1000) / math.Pow10(r.IntN(9))) },
+	func(r *rand.Rand, m *Member) { m.AddDouble(math.Float64frombits(r.Uint64())) },
+	func(r *rand.Rand, m *Member) { m.AddText([]byte(strings.Repeat("ab", r.IntN(30)))) },
+	func(r *rand.Rand, m *Member) { m.AddText([]byte([]string{"", "null", "1", "é\n", `"\`}[r.IntN(5)])) },
+	func(r *rand.Rand, m *Member) { m.AddBytes([]byte{byte(r.IntN(256))}) },
+	func(r *rand.Rand, m *Member) { m.AddTimestamp(time.Unix(r.Int64N(1<<39), r.Int64N(3)*1000), true) },
+	func(r *rand.Rand, m *Member) {
+		m.AddJSON([]byte([]string{`1e3`, `-0`, `1.50`, `0.0`, `[1,{"a":2}]`, `{"b":null}`, `"\u00e9"`, `123456789012345678901`}[r.IntN(8)]))
+	},
+}
+
+func randomTable(r *rand.Rand) *Batch {
+	var t Table
+	rows := 1 + r.IntN(1<<r.IntN(12))
+	for i := range 1 + r.IntN(5) {
+		m, usual, oddEach := t.AddMember(fmt.Sprint(`m"`[:1+r.IntN(2)], i)), r.IntN(len(cellKinds)), 2<<r.IntN(12)
+		for range rows {
+			kind := usual
+			if r.IntN(oddEach) == 0 {
+				kind = r.IntN(2) * r.IntN(len(cellKinds))
+			}
+			cellKinds[kind](r, m)
+		}
+	}
+	return t.Finish(100)
+}
+
+func TestTheColumnsOfATableGiveTheSizeAndTheDigestsOfItsJSON(t *testing.T) {
+	for seed := range uint64(600) {
+		r := rand.New(rand.NewPCG(seed, 2))
+		b := randomTable(r)
+		digests := make([]uint64, b.Rows)
+		for row := range digests {
+			digests[row] = uint64(row)
+		}
+		b.MemberDigests(digests)
+		size, some := b.Bytes(), r.IntN(b.Rows)
+		value := b.Value(some)
+		if b.HasChecksum() {
+			t.Fatalf("seed %d: the batch was printed", seed)
+		}
+		var d MemberDigester
+		b.Print(func(row int, json []byte) {
+			size -= len(json)
+			if want, ok := d.Digest(uint64(row), json); !ok || digests[row] != want {
+				t.Fatalf("seed %d: the columns of %s have the digest %x, and the text %x", seed, json, digests[row], want)
+			}
+			if row == some && !slices.Equal(json, value) {
+				t.Fatalf("seed %d: row %d is %s alone, and else %s", seed, row, value, json)
+			}
+		})
+		if size != 0 {
+			t.Fatalf("seed %d: the size is %d bytes too large", seed, size)
+		}
+	}
+}
+
+// Sources store checksums of these digests.
+func TestMemberDigestsStayAsTheyAreAndTellValuesApart(t *testing.T) {
+	var d MemberDigester
+	const pinned = 0x9edf1fa1d66026d9
+	if got, _ := d.Digest(7, []byte(`{"id":"k1","n":-12.50,"ok":true,"none":null,"list":[1]}`)); got != pinned {
+		t.Errorf("the digest is %#x, want %#x", got, uint64(pinned))
+	}
+	seen := make(map[uint64]string)
+	note := func(seed uint64, value string) {
+		digest, _ := d.Digest(seed, []byte(value))
+		if other, isTaken := seen[digest]; isTaken {
+			t.Errorf("%s has the digest of %s", value, other)
+		}
+		seen[digest] = value
+	}
+	for a := range 200 {
+		key := fmt.Sprint("k", a)
+		note(xxh3.HashString(key), fmt.Sprintf(`{"id":%q}`, key)) // the seed and the leaf are the same
+		for b := range 200 {
+			note(0, fmt.Sprintf(`{"x":%d,"y":%d}`, a-100, b-100))
+		}
+	}
+	leaves := []string{`0`, `1`, `-1`, `10`, `1.0`, `0.1`, `0.10`, `"1"`, `""`, `null`, `"null"`, `true`, `[]`}
+	for _, names := range [][2]string{{"a", "b"}, {"b", "a"}, {"a", "c"}} {
+		for _, first := range leaves {
+			for _, second := range leaves {
+				note(0, fmt.Sprintf("{%q:%s,%q:%s}", names[0], first, names[1], second))
+			}
+		}
+	}
+}
+
+func TestIntegersHaveTheLengthsOfTheirTexts(t *testing.T) {
+	around := []int64{math.MaxInt64 - 1}
+	for _, power := range powersOfTen {
+		around = append(around, int64(power))
+	}
+	for shift := range 63 {
+		around = append(around, 1<<shift)
+	}
+	for _, middle := range around {
+		for _, n := range []int64{middle - 1, middle, middle + 1, 1 - middle, -middle, -1 - middle} {
+			if got, want := integerBytes(n), len(strconv.FormatInt(n, 10)); got != want {
+				t.Errorf("%d has %d bytes, want %d", n, got, want)
+			}
+			numbers := []int64{0, n, 0, -1, n}
+			packed := Array{Type: Type{Width: widthOf(numbers[:4])}}
+			packed.Data = appendIntegers(nil, numbers, packed.Width)
+			if packed.Width != widthOf(numbers[4:]) || packed.Integer(1) != n || packed.Integer(3) != -1 || packed.Integer(4) != n {
+				t.Errorf("%d is packed as %x", n, packed.Data)
+			}
+		}
+	}
+}
