@@ -37,17 +37,21 @@ type cursor struct {
 	read  int64           // offset behind the queue
 	time  segments.Millis // of the last record that was read
 
-	// The memory of the queue is used again when it is empty.
-	slots    []queued
-	records  arena.Of[format.Record]
-	messages arena.Messages
-	headers  arena.Of[segments.Property]
+	*queueMemory // nil before the first record and behind the last
 
 	fetching   chan fetched // brings the batches at read, if they were asked for already
 	unread     *unread      // what is left of the last reply, or nil
 	region     region       // of the spill file
 	batchBytes int64        // of the largest batch in the last reply
 	pieceBytes int64        // how many bytes of batches are likely to fill the queue
+}
+
+// queueMemory is the memory of a queue. It is used again when that is empty.
+type queueMemory struct {
+	slots    []queued
+	records  arena.Of[format.Record]
+	messages arena.Messages
+	headers  arena.Of[segments.Property]
 }
 
 // fetched is the result of partition.fetch.
@@ -97,7 +101,7 @@ func (m *merger) fill(ctx context.Context, c *cursor) error {
 	if len(c.queue) > 0 {
 		return nil
 	}
-	c.slots, c.records, c.messages, c.headers = nil, arena.Of[format.Record]{}, arena.Messages{}, arena.Of[segments.Property]{}
+	c.queueMemory = nil
 	if c.read >= c.end.Log {
 		return nil
 	}
@@ -164,6 +168,7 @@ func (m *merger) decode(c *cursor, u *unread) error {
 		time = m.timeOf(c, rec.Messages[0].PublishTime)
 		return true
 	})
+	c.queueMemory = m.runs.exchange(c.queueMemory)
 	c.records.Reset()
 	c.messages.Reset()
 	c.headers.Clear()

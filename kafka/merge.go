@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -38,9 +39,11 @@ func (c *Client) Merge(ctx context.Context, t *manifest.Topic, s ingest.Settings
 	pass := func() error {
 		fetchCtx, cancel := context.WithCancel(ctx)
 		m = &merger{Client: c, MergeSettings: bounds, ingest: s, now: t.Now(), settled: settled, fetchCtx: fetchCtx}
+		m.runs.making = ahead.NewPool[*segments.Batch]()
 		s.Keys = func(ctx context.Context) iter.Seq2[[]byte, error] { return m.truncated(ctx, t) }
 		result, err := ingest.Merge(ctx, t, m, s)
 		cancel()
+		m.runs.making.Close()
 		m.fetches.Wait()
 		m.spill.close()
 		sum = add(sum, result)

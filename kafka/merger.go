@@ -46,17 +46,17 @@ type merger struct {
 	fetchCtx context.Context // ends with the pass
 	fetches  sync.WaitGroup
 
-	cursors []*cursor      // by partition
-	waiting []*cursor      // those with records, in order
-	behind  int            // how many have not reached their goals
-	taken   *format.Record // by the last Next; it is still the first of waiting
-	stopped *queued        // at which the pass has stopped, if it is not its turn yet
+	cursors    []*cursor // by partition
+	waiting    []*cursor // those with records, in order
+	behind     int       // how many have not reached their goals
+	isAtRecord bool      // the last step has ended at the first record of waiting
+	runs       runs
+	taken      *format.Record // by the last Next; it is still the first of runs, or else of waiting
+	stopped    *queued        // at which the pass has stopped, if it is not its turn yet
 
 	// The memory of single records; see queued.go.
 	decoded, bare format.Record
-	message       [1]segments.Message
-	placed        []segments.Property
-	digits        []byte
+	maker         messageMaker
 }
 
 const (
@@ -103,6 +103,9 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 	}
 	buffer := cmp.Or(m.BufferBytes, min(m.ingest.MaxMemory/8, defaultBufferBytes), defaultBufferBytes)
 	m.share = max(1, min(fetchBytes, buffer/max(active, 1)*2/3))
+	if pieces.IsBare() { // runs can keep a cursor's last queue in memory beside its next one
+		m.share = max(1, m.share/2)
+	}
 	m.replyBytes = max(1, min(fetchBytes, buffer/max(active, 1)/3))
 	for _, c := range m.cursors {
 		c.maxBytes = int32(min(m.replyBytes, firstFetchBytes))
@@ -147,26 +150,40 @@ func (m *merger) enter(ctx context.Context, c *cursor) error {
 }
 
 func (m *merger) Next(ctx context.Context) (*format.Record, error) {
-	if m.taken != nil {
-		m.taken = nil
-		if err := m.advance(ctx); err != nil {
+	m.taken = nil
+	next, isAhead := m.runs.next()
+	if !isAhead {
+		if err := m.takeStep(ctx); err != nil {
 			return nil, err
 		}
+		next = placed{&m.waiting[0].queue[0], m.waiting[0]}
+	}
+	m.taken = m.recordOf(next)
+	return m.taken, next.err
+}
+
+// step makes the next record of the merge the first one of m.waiting, or returns io.EOF.
+func (m *merger) step(ctx context.Context) error {
+	if m.isAtRecord {
+		m.isAtRecord = false
+		if err := m.advance(ctx); err != nil {
+			return err
+		}
 		if m.Stop != nil && m.Stop() {
-			return nil, io.EOF
+			return io.EOF
 		}
 	}
 	if m.behind == 0 {
-		return nil, io.EOF
+		return io.EOF
 	}
 	c := m.waiting[0]
 	q := &c.queue[0]
 	if q.isOpen || q.record.Truncates != nil && len(m.cursors) > 1 && q.offset >= m.settled[c.number].Log && m.now.Sub(q.time.Time()) < settleFor {
 		m.stopped = q
-		return nil, io.EOF
+		return io.EOF
 	}
-	m.taken = m.recordOf(c)
-	return m.taken, q.err
+	m.isAtRecord = true
+	return nil
 }
 
 // advance passes the first record of the first cursor.
@@ -190,9 +207,14 @@ func (m *merger) advance(ctx context.Context) error {
 func (m *merger) Source(stored manifest.Merged) (_ manifest.Merged, isNews bool) {
 	s := m.source
 	s.Partitions = make([]manifest.Partition, len(m.cursors))
+	inRuns, oldest := m.runs.firstOffsets()
 	for i, c := range m.cursors {
 		p := c.known
-		if p.Next = c.next(); c.end.Epoch >= 0 {
+		p.Next = c.next()
+		if offset, ok := inRuns[c]; ok {
+			p.Next = offset
+		}
+		if c.end.Epoch >= 0 {
 			p.Epoch = segments.Some(c.end.Epoch)
 		}
 		if p.Next >= c.goal {
@@ -200,8 +222,12 @@ func (m *merger) Source(stored manifest.Merged) (_ manifest.Merged, isNews bool)
 		}
 		s.Partitions[i] = p
 	}
-	if s.Lag = m.lagOf(s); len(m.waiting) > 0 && m.waiting[0].queue[0].time > 0 {
-		s.Lag.Oldest = segments.Some(m.waiting[0].queue[0].time)
+	if oldest == nil && len(m.waiting) > 0 {
+		oldest = &m.waiting[0].queue[0]
+	}
+	s.Lag = m.lagOf(s)
+	if oldest != nil && oldest.time > 0 {
+		s.Lag.Oldest = segments.Some(oldest.time)
 	}
 	isSame := slices.EqualFunc(s.Partitions, stored.Partitions, func(now, was manifest.Partition) bool {
 		return now.Next == was.Next && now.Epoch == was.Epoch && (now.ReadAt == was.ReadAt || !m.log.IsDue(was.ReadAt.Time()))

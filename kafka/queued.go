@@ -41,8 +41,8 @@ func (m *merger) keep(c *cursor, q *queued) int64 {
 
 	q.record = &c.records.Make(1)[0]
 	*q.record = *from
-	m.placed = m.appendPlace(m.placed[:0], c, q.offset)
-	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, c.messages.Clone(from.Messages, m.placed...)
+	place := m.maker.withPlace(nil, placed{q, c})
+	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, c.messages.Clone(from.Messages, place...)
 	for i := range q.record.Messages {
 		message := &q.record.Messages[i]
 		message.Txn, message.Producer = segments.Null[segments.TxnID]{}, segments.Null[string]{}
@@ -52,23 +52,36 @@ func (m *merger) keep(c *cursor, q *queued) int64 {
 	return size + int64(unsafe.Sizeof(*from))
 }
 
-// appendPlace adds the properties of an offset, which are valid until the next call.
-func (m *merger) appendPlace(dst []segments.Property, c *cursor, offset int64) []segments.Property {
-	m.digits = strconv.AppendInt(m.digits[:0], offset, 10)
-	return append(dst, segments.Property{Key: PartitionProperty, Value: c.name}, segments.Property{Key: OffsetProperty, Value: m.digits})
+// messageMaker has the memory of one message. The results of its methods are valid until the next call.
+type messageMaker struct {
+	message    [1]segments.Message
+	properties []segments.Property
+	digits     []byte
 }
 
-// recordOf returns the first record of a cursor. It is valid until the next call, or until a cursor is filled.
-func (m *merger) recordOf(c *cursor) *format.Record {
-	q := &c.queue[0]
-	if q.record != &m.bare {
-		return q.record
-	}
-	m.placed = m.appendPlace(append(m.placed[:0], q.headers...), c, q.offset)
+// withPlace returns some headers, and behind them the properties of a record's place.
+func (m *messageMaker) withPlace(headers []segments.Property, p placed) []segments.Property {
+	m.digits = strconv.AppendInt(m.digits[:0], p.offset, 10)
+	m.properties = append(m.properties[:0], headers...)
+	m.properties = append(m.properties, segments.Property{Key: PartitionProperty, Value: p.from.name}, segments.Property{Key: OffsetProperty, Value: m.digits})
+	return m.properties
+}
+
+// messageOf returns the message of a bare record.
+func (m *messageMaker) messageOf(p placed) *segments.Message {
 	message := &m.message[0]
 	*message = segments.Message{}
-	message.Position, message.BatchSize, message.PublishTime = segments.None, 1, q.published
-	message.Key, message.Value, message.Properties = q.key, q.value, m.placed
-	m.bare.Messages = m.message[:]
+	message.Position, message.BatchSize, message.PublishTime = segments.None, 1, p.published
+	message.Key, message.Value, message.Properties = p.key, p.value, m.withPlace(p.headers, p)
+	return message
+}
+
+// recordOf returns a record as the appender takes it. It is valid until the next call, or until a cursor is filled.
+func (m *merger) recordOf(p placed) *format.Record {
+	if p.record != &m.bare {
+		return p.record
+	}
+	m.maker.messageOf(p)
+	m.bare.Messages = m.maker.message[:]
 	return &m.bare
 }

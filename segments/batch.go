@@ -11,7 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 )
 
-// Batch is the messages of one record batch before they have positions and a publish time. So any goroutine can prepare it, and
+// Batch is the messages of one record batch before they have positions. So any goroutine can prepare it, and
 // Writer.AppendBatch takes the same short time for any number of rows. Like Row, it is for the packages of this module.
 //
 // It is not safe for concurrent use. Its messages are no markers, and belong to no batched entry. If one belongs to a transaction, all do.
@@ -67,6 +67,13 @@ func (b *Batch) Add(m *Message) {
 	b.columns.addContents(m)
 	b.tally.add(m)
 	b.bytes += m.Bytes()
+}
+
+// AddPublished is Add for a message that keeps its publish time. A batch has only such messages, or none.
+func (b *Batch) AddPublished(m *Message) {
+	b.Add(m)
+	b.columns.arrays[columnPublish].add64(int64(m.PublishTime))
+	b.last.PublishTime = m.PublishTime
 }
 
 // Finish shreds the values of a batch that has rows, for a topic with a setting of batch_bytes.
@@ -129,13 +136,16 @@ func (b *Batch) Header(row int, m *Message) {
 // Release frees the memory of a batch that no Writer has taken.
 func (b *Batch) Release() { b.release(b.bytes) }
 
-// AppendBatch adds the rows of a finished batch as the entries from first on, which have one publish time. The writer
+// AppendBatch adds the rows of a finished batch as the entries from first on, with one publish time unless they have their own. The writer
 // has LayoutColumns. It takes the batch over, unless it returns an error.
 func (w *Writer) AppendBatch(rows *Batch, first Position, published Millis) error {
 	head, tail := &rows.first, &rows.last
-	head.Position, head.BatchSize, head.PublishTime = first, 1, published
-	tail.Position, tail.BatchSize, tail.PublishTime = At(first.Ledger, first.Entry+int64(rows.Len())-1), 1, published
-	rows.tally.minPublish, rows.tally.maxPublish = published, published
+	head.Position, head.BatchSize = first, 1
+	tail.Position, tail.BatchSize = At(first.Ledger, first.Entry+int64(rows.Len())-1), 1
+	if !rows.columns.hasPublishTimes() {
+		head.PublishTime, tail.PublishTime = published, published
+		rows.tally.minPublish, rows.tally.maxPublish = published, published
+	}
 	if err := w.appendBatch(rows, true); err != nil {
 		return fmt.Errorf("append rows at %s: %w", first, err)
 	}

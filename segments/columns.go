@@ -68,14 +68,17 @@ func (c *columns) add(m *Message) {
 	c.addContents(m)
 }
 
-// setPlaces gives rows that have only their contents the entries from a position on, and one publish time.
+// setPlaces gives rows that have only their contents the entries from a position on, and one publish time unless they have their own.
 func (c *columns) setPlaces(first Position, published Millis) {
 	a := &c.arrays
 	a[columnLedger].add64(first.Ledger)
 	a[columnBatchIndex].add32(first.Batch)
 	a[columnBatchSize].add32(1)
-	a[columnPublish].add64(int64(published))
-	for _, column := range [...]int{columnLedger, columnBatchIndex, columnBatchSize, columnPublish} {
+	if !c.hasPublishTimes() {
+		a[columnPublish].add64(int64(published))
+		a[columnPublish].data = repeatInPlace(a[columnPublish].data, c.rows)
+	}
+	for _, column := range [...]int{columnLedger, columnBatchIndex, columnBatchSize} {
 		a[column].data = repeatInPlace(a[column].data, c.rows)
 	}
 	entries := slices.Grow(a[columnEntry].data, 8*c.rows)[:8*c.rows]
@@ -84,6 +87,8 @@ func (c *columns) setPlaces(first Position, published Millis) {
 	}
 	a[columnEntry].data = entries
 }
+
+func (c *columns) hasPublishTimes() bool { return len(c.arrays[columnPublish].data) > 0 }
 
 // repeatInPlace is bytes.Repeat in the memory of b.
 func repeatInPlace(b []byte, count int) []byte {

@@ -258,9 +258,8 @@ func dictionaryMessages(fields []*storedField, compression Compression) (message
 
 // batchLimit returns the size at which the batch that begins with a message is closed.
 func (w *Writer) batchLimit(first *Message) int64 {
-	value := first.Value
-	if w.fields == nil || len(value) == 0 || value[0] != '{' {
+	if w.fields == nil {
 		return w.settings.BatchBytes
 	}
-	return min(shred.BatchBytes(w.settings.BatchBytes, len(value), bytes.Count(value, []byte(`":`))), maxBatchBytes)
+	return min(shred.BatchBytesOf(w.settings.BatchBytes, first.Value), maxBatchBytes)
 }

@@ -71,7 +71,7 @@ type batch struct {
 	window   int
 	contents // until it is encoded
 
-	lacksPlaces bool // it was a Batch, so columns has no positions and no publish times yet
+	lacksPlaces bool // it was a Batch, so columns has no positions yet
 
 	before, hasFields chan struct{} // closed when the batch before, and this one, has got its fields
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -25,6 +27,12 @@ type doubting interface {
 	TakeDoubts() []manifest.Doubt
 }
 
+// batching is a Partitions that can pass records as column batches, without their lines. See appender.BatchReader.
+type batching interface {
+	PeekBatch(rows.Batching) *record.ColumnBatch
+	TakeBatch()
+}
+
 // ErrSourceMoved says that another import has added records of the same merged source. It is a manifest.ErrConflict.
 var ErrSourceMoved = fmt.Errorf("%w: another import reads the same source", manifest.ErrConflict)
 
@@ -37,12 +45,13 @@ type Merged struct {
 	Source string                                                      // name of the source; see Manifest.LogName
 	Decode func(io.Reader, *manifest.Manifest) (*format.Reader, error) // opens the decoder of the fetched pieces
 
-	decoder *format.Reader
-	records int64
-	stored  manifest.Merged
-	marked  manifest.Merged
-	isNews  bool             // marked is worth a commit without rows
-	doubts  []manifest.Doubt // through the mark
+	decoder  *format.Reader
+	batching rows.Batching
+	records  int64
+	stored   manifest.Merged
+	marked   manifest.Merged
+	isNews   bool             // marked is worth a commit without rows
+	doubts   []manifest.Doubt // through the mark
 }
 
 // Load opens the partitions the first time.
@@ -65,6 +74,7 @@ func (c *Merged) Load(ctx context.Context, a *appender.Appender) error {
 		return err
 	}
 	c.stored = known
+	c.batching = rows.Batching{Setting: a.Settings().BatchBytes, MostBytes: appender.BatchBytesOf(a)}
 	return c.In.Open(ctx, known, pieces, c.decoder)
 }
 
@@ -77,6 +87,26 @@ func (c *Merged) Next(ctx context.Context, rec *appender.Record) error {
 		rec.Line = c.records
 	}
 	return err
+}
+
+// PeekBatch implements appender.BatchReader.
+func (c *Merged) PeekBatch() (b *record.ColumnBatch, isStored bool) {
+	if in, ok := c.In.(batching); ok {
+		b = in.PeekBatch(c.batching)
+	}
+	if b != nil && b.Lines == nil {
+		b.Lines = make([]int64, b.Rows.Len())
+		for i := range b.Lines {
+			b.Lines[i] = c.records + 1 + int64(i)
+		}
+	}
+	return b, false
+}
+
+// TakeBatch implements appender.BatchReader.
+func (c *Merged) TakeBatch(b *record.ColumnBatch) {
+	c.records = b.LastLine()
+	c.In.(batching).TakeBatch()
 }
 
 // Mark implements appender.Cursor.

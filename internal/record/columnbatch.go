@@ -6,7 +6,7 @@ import (
 )
 
 // ColumnBatch stands for many records that follow each other, and of which none needs a decision. Each has one message without a
-// position, a publish time, or a producer, and without an empty value. They agree in their transaction, and in all that is not in the message.
+// position or a producer, and without an empty value. They agree in their transaction, and in all that is not in the message.
 //
 // It is never the only way to these records: a reader whose batch is not taken returns them one by one.
 type ColumnBatch struct {

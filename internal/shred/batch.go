@@ -162,6 +162,14 @@ func BatchBytes(setting int64, valueBytes, members int) int64 {
 	return setting
 }
 
+// BatchBytesOf is BatchBytes for values like one, which can be anything.
+func BatchBytesOf(setting int64, value []byte) int64 {
+	if at(value, 0) != '{' {
+		return setting
+	}
+	return BatchBytes(setting, len(value), bytes.Count(value, []byte(`":`)))
+}
+
 // HeaderBytes is about the size of a message with a short key, without its value.
 const HeaderBytes = 112
 

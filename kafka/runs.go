@@ -1,0 +1,208 @@
+package kafka
+
+import (
+	"context"
+	"runtime"
+
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// The merge can run ahead of the appender. It then collects bare records in runs, of which other goroutines make column batches. The
+// records of a run that is too short for a batch, or whose batch is not taken, go to the appender one by one.
+//
+//	appender <- | run | run | run | next step <- queues of the cursors
+
+// runs is the part of a merger that is ahead of the appender.
+type runs struct {
+	list   []*run
+	making *ahead.Pool[*segments.Batch] // has a job for each run that is full
+
+	// The outcome of the step behind the last run, which Next returns after that.
+	hasStep bool
+	stepErr error
+
+	isTaken bool           // Next has returned the first record of the first run
+	free    []*queueMemory // that no run refers to any more
+}
+
+// run is some bare records in the order of the merge.
+type run struct {
+	records []placed
+	isFull  bool // so it has a job, until that is awaited
+	batch   *record.ColumnBatch
+
+	retired []*queueMemory // that this run is the last to refer to
+}
+
+// placed is a record with its partition.
+type placed struct {
+	*queued
+	from *cursor
+}
+
+// placeBytes is about what the properties of a record's place add to Message.Bytes.
+const placeBytes = 72
+
+// PeekBatch returns the next records as a batch, or nil. Its Lines are not set. b is the same in each call.
+func (m *merger) PeekBatch(b rows.Batching) *record.ColumnBatch {
+	if !m.pieces.IsBare() {
+		return nil
+	}
+	r := &m.runs
+	r.passTaken()
+	for (!r.hasStep || r.stepErr == nil && m.isPlain(b)) && len(r.list) <= min(runtime.GOMAXPROCS(0), maxRunsAhead) {
+		m.collect(b)
+	}
+	if len(r.list) == 0 {
+		return nil
+	}
+	first := r.list[0]
+	if first.isFull {
+		first.batch, first.isFull = &record.ColumnBatch{Rows: r.awaitBatch(), Timing: m.bare.Timing}, false
+	}
+	return first.batch
+}
+
+// maxRunsAhead bounds the memory of runs on a machine with many cores.
+const maxRunsAhead = 4
+
+// TakeBatch passes over the batch that PeekBatch has just returned, whose Rows become the caller's.
+func (m *merger) TakeBatch() { m.runs.dropFirst() }
+
+// isPlain reports whether the record of the last step can be in a batch. An empty value deletes in some topics.
+func (m *merger) isPlain(b rows.Batching) bool {
+	q := &m.waiting[0].queue[0]
+	isEmpty := len(q.value) == 0 && (q.value != nil || q.key == nil)
+	return q.record == &m.bare && q.published != record.Untimed && !isEmpty && q.bytes() <= b.MostBytes/4
+}
+
+// bytes returns about the size of the message of a bare record (Message.Bytes).
+func (q *queued) bytes() int64 {
+	m := segments.Message{Key: q.key, Value: q.value, Properties: q.headers}
+	return m.Bytes() + placeBytes
+}
+
+// collect adds a run, unless the next record is not plain.
+func (m *merger) collect(b rows.Batching) {
+	r := &m.runs
+	if !r.hasStep {
+		r.hasStep, r.stepErr = true, m.step(m.fetchCtx)
+	}
+	if r.stepErr != nil || !m.isPlain(b) {
+		return
+	}
+	next, most := new(run), min(shred.BatchBytesOf(b.Setting, m.waiting[0].queue[0].value), b.MostBytes/2)
+	r.list = append(r.list, next)
+	var size int64
+	for size < most && r.stepErr == nil && m.isPlain(b) {
+		c := m.waiting[0]
+		next.records = append(next.records, placed{&c.queue[0], c})
+		size += c.queue[0].bytes()
+		r.stepErr = m.step(m.fetchCtx)
+	}
+	// The rows of a short run are better joined with their neighbours in a block.
+	if next.isFull = size >= most/2; next.isFull {
+		records := next.records
+		r.making.Start(0, func() *segments.Batch { return batchOf(records, b.Setting) })
+	}
+}
+
+// batchOf returns the messages of some records, for a topic with a setting of batch_bytes.
+func batchOf(records []placed, setting int64) *segments.Batch {
+	b := segments.NewBatch()
+	var maker messageMaker
+	for _, p := range records {
+		message := maker.messageOf(p)
+		if message.Value == nil {
+			message.Kind = segments.KindTombstone
+		}
+		b.AddPublished(message)
+	}
+	b.Finish(setting)
+	return b
+}
+
+func (r *runs) awaitBatch() *segments.Batch {
+	defer r.making.Release()
+	b, _ := r.making.First()
+	return b
+}
+
+// next returns the first record of the runs, or false if there is none. It stays the first until the next call.
+func (r *runs) next() (placed, bool) {
+	r.passTaken()
+	if len(r.list) == 0 {
+		return placed{}, false
+	}
+	first := r.list[0]
+	if first.isFull {
+		r.awaitBatch().Release()
+	} else if first.batch != nil {
+		first.batch.Rows.Release()
+	}
+	first.batch, first.isFull, r.isTaken = nil, false, true
+	return first.records[0], true
+}
+
+func (r *runs) passTaken() {
+	if !r.isTaken {
+		return
+	}
+	first := r.list[0]
+	first.records, r.isTaken = first.records[1:], false
+	if len(first.records) == 0 {
+		r.dropFirst()
+	}
+}
+
+func (r *runs) dropFirst() {
+	r.free = append(r.free, r.list[0].retired...)
+	r.list[0] = nil
+	r.list = r.list[1:]
+}
+
+// exchange returns memory in which a cursor can queue records, in place of some that runs may refer to. used can be nil.
+func (r *runs) exchange(used *queueMemory) *queueMemory {
+	if used != nil && len(r.list) == 0 {
+		return used
+	}
+	if used != nil {
+		last := r.list[len(r.list)-1]
+		last.retired = append(last.retired, used)
+	}
+	if len(r.free) == 0 {
+		return new(queueMemory)
+	}
+	unused := r.free[len(r.free)-1]
+	r.free = r.free[:len(r.free)-1]
+	return unused
+}
+
+// firstOffsets returns the offset of the first record that each partition has in the runs, and the first of all these records, or nil.
+func (r *runs) firstOffsets() (offsets map[*cursor]int64, first *queued) {
+	offsets = make(map[*cursor]int64)
+	for _, run := range r.list {
+		for _, p := range run.records {
+			if first == nil {
+				first = p.queued
+			}
+			if _, isKnown := offsets[p.from]; !isKnown {
+				offsets[p.from] = p.offset
+			}
+		}
+	}
+	return offsets, first
+}
+
+// takeStep returns the outcome of the merge's next step, which it may have made already.
+func (m *merger) takeStep(ctx context.Context) error {
+	if r := &m.runs; r.hasStep {
+		r.hasStep = false
+		return r.stepErr
+	}
+	return m.step(ctx)
+}
