@@ -49,7 +49,8 @@ func TestOnlyTypedRowsInANewTopicNameColumnChecksums(t *testing.T) {
 			t.Fatal(err)
 		}
 		m, err := topic.Latest(t.Context())
-		if err != nil || slices.Contains(m.Features(), "column_checksums") != c.isNamed {
+		if err != nil || slices.Contains(m.Features(), "column_checksums") != c.isNamed ||
+			slices.Contains(m.Features(), "member_sums") != (c.isNamed && c.source != "") {
 			t.Errorf("%+v: the features are %v, %v", c, m.Features(), err)
 		}
 	}

@@ -18,7 +18,7 @@ type Append struct {
 	Ledgers  []segments.Ledger // of the rows, in order
 
 	HasEventNanos      bool // some rows have event times that are finer than a millisecond
-	HasColumnChecksums bool // some blocks or some sources have checksums that are not of JSON; see ColumnChecksums
+	HasColumnChecksums bool // some blocks lack the checksum of their JSON; see ColumnChecksums
 
 	// Producers are those that have changed. Producers whose last row was added before
 	// ProducerCutoff are forgotten.

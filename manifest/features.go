@@ -62,6 +62,7 @@ var features = []feature{
 	rebuilt,
 	columnSegments,
 	columnChecksums,
+	memberSums,
 	historyFeature,
 	historyNameFeature,
 	detectedColumns,

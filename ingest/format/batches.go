@@ -9,11 +9,10 @@ import (
 // batches passes the rows of a file by its layers, a chunk at a time. That is possible if no layer changes messages, and for the
 // chunks in which the others would find nothing new.
 type batches struct {
-	rows      *keyedRows
-	guess     *guessed
-	points    *doubtfulPoints // nil without that layer
-	settings  *Settings
-	skipsJSON bool
+	rows     *keyedRows
+	guess    *guessed
+	points   *doubtfulPoints // nil without that layer
+	settings *Settings
 
 	made   *mapping.BatchSettings // nil until the first key has its spelling
 	peeked *mapping.Batch
@@ -27,9 +26,9 @@ func (s *Settings) allowsBatches() bool {
 	return s.hasPaths() && !changesValues && !changesTimes && !lacksKeys
 }
 
-// SkipsJSON reports whether the rows of the input can become batches without being printed. Like PeekBatch, it is
-// for the packages of this module.
-func (r *Reader) SkipsJSON() bool { return r.batches != nil && r.batches.skipsJSON }
+// HasTypedRows reports whether the input has columns, and each of its rows becomes a value as it is. Batches of such rows need no JSON.
+// Like PeekBatch, it is for the packages of this module.
+func (r *Reader) HasTypedRows() bool { return r.hasTypedRows }
 
 // PeekBatch returns the next records as one batch, or nil if the next one has to be read by Next. The batch stays the reader's
 // until TakeBatch. Otherwise Next returns its first record. Like Settings.Batching, it is for the packages of this module.

@@ -104,11 +104,11 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	if s.hasPaths() {
 		f := newKeyedRows(file, s, ahead, &r.speller)
 		r.onClose(f.results.Close)
-		if b := text.Batching; b.IsOn() && f.twins == nil {
-			isTyped := s.Name == CSV || s.Name == Parquet || s.Name == Arrow
-			skipsJSON := b.SkipsJSON && isTyped && f.rules.TakesRowsAsTheyAre()
-			r.batches = &batches{rows: f, guess: guess, settings: s, skipsJSON: skipsJSON}
+		if text.Batching.IsOn() && f.twins == nil {
+			r.batches = &batches{rows: f, guess: guess, settings: s}
 		}
+		hasColumns := s.Name == CSV || s.Name == Parquet || s.Name == Arrow
+		r.hasTypedRows = hasColumns && s.allowsBatches() && f.twins == nil && f.rules.TakesRowsAsTheyAre()
 		return guess.over(f), nil
 	}
 	if s.hasEventRows(file.Types()) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
@@ -28,13 +29,18 @@ type checksum struct {
 	Before uint64 `json:"before,string,omitzero"`
 }
 
-// membersMark stands before a checksum of the kind record.SumOfMembers. So releases up to 8874cbe find no checksum there, and look
-// for the lines in the topic.
-const membersMark = "members "
+// firstKind returns the kind of checksum with which a source of a topic begins. It does not depend on whether the rows come as batches,
+// since a resync must make the same checksum of the same file. records can be nil.
+func firstKind(m *manifest.Manifest, records *format.Reader) record.SumKind {
+	if m.ColumnChecksums != "" && m.Settings.Layout == segments.LayoutColumns && records != nil && records.HasTypedRows() {
+		return record.SumOfMembers
+	}
+	return record.SumOfTexts
+}
 
 // checksumOf returns the checksum of a source, or nil.
 func checksumOf(s *manifest.Source) (c *checksum) {
-	text, isOfMembers := strings.CutPrefix(s.Origin, membersMark)
+	text, isOfMembers := strings.CutPrefix(s.Origin, manifest.MemberSumMark)
 	if json.Unmarshal([]byte(text), &c) != nil || c == nil {
 		return nil
 	}
@@ -44,11 +50,19 @@ func checksumOf(s *manifest.Source) (c *checksum) {
 	return c
 }
 
+// newChecksum returns the checksum of some lines, which have had the sum before without the last.
+func newChecksum(kind record.SumKind, sum, before uint64) checksum {
+	if kind == record.SumOfTexts {
+		before = 0
+	}
+	return checksum{Sum: sum, Before: before, kind: kind}
+}
+
 // text returns the checksum as a source stores it.
 func (c checksum) text() string {
 	text, _ := json.Marshal(c) // which has only numbers
 	if c.kind == record.SumOfMembers {
-		return membersMark + string(text)
+		return manifest.MemberSumMark + string(text)
 	}
 	return string(text)
 }

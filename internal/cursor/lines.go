@@ -63,8 +63,11 @@ func (c *lines) Load(ctx context.Context, a *appender.Appender) error {
 	}
 	source, read := &c.source, c.sums.last().Line
 	c.known, c.confirmed = checksumOf(source), *source
+	if read == 0 && c.known != nil {
+		c.kind = c.known.kind
+	}
 	switch {
-	case read > 0 && c.known != nil && c.known.kind != c.kind:
+	case c.known != nil && c.known.kind != c.kind:
 		return fmt.Errorf("%w: another run has begun source %q with another kind of checksum", manifest.ErrConflict, source.Name)
 	case c.corrects != "" && c.corrects == source.Origin:
 		source.Lines--
@@ -94,22 +97,11 @@ func (c *lines) compare(found manifest.Fingerprint) error {
 	return c.errOtherInput(c.placeOf(found.Line), adviceForLines)
 }
 
-// firstKind returns the kind of checksum with which an input is read. decoder can be nil.
-func (c *lines) firstKind(decoder *format.Reader) record.SumKind {
-	switch {
-	case c.known != nil:
-		return c.known.kind
-	case decoder != nil && decoder.SkipsJSON():
-		return record.SumOfMembers
-	}
-	return record.SumOfTexts
-}
-
 // next ends the input before an incomplete last line, and checks an input that ends before the source does.
 func (c *lines) next(ctx context.Context, from *Stream, rec *appender.Record) error {
 	err := from.decode(rec)
-	if len(c.sums) == 0 {
-		c.kind = c.firstKind(from.decoder)
+	if len(c.sums) == 0 && c.known == nil {
+		c.kind = firstKind(c.run.Version(), from.decoder)
 	}
 	if err != io.EOF && !c.waits(rec, err) {
 		return err
@@ -242,11 +234,8 @@ func (c *lines) Save(to *manifest.Append, hasRows bool) appender.Urgency {
 	}
 	source := c.marked()
 	last := c.sums.through(c.markedLine)
-	sum := checksum{Sum: last.Digest, Unended: c.markedUnended, HasBad: c.hasBad, kind: c.kind}
-	if c.kind == record.SumOfMembers {
-		sum.Before = c.sums.through(last.Line - 1).Digest
-		to.HasColumnChecksums = true
-	}
+	sum := newChecksum(c.kind, last.Digest, c.sums.through(last.Line-1).Digest)
+	sum.Unended, sum.HasBad = c.markedUnended, c.hasBad
 	source.Origin = sum.text()
 	to.Sources = append(to.Sources, source)
 	c.source = source

@@ -30,7 +30,6 @@ func (t *Tally) Next() error {
 	if err != nil && !errors.Is(err, format.ErrBadRecord) {
 		return err
 	}
-	t.before = t.sums
 	switch {
 	case err == nil:
 		t.last = manifest.Fingerprint{Line: t.rec.Line, Digest: t.digester.Digest(&t.rec)}
@@ -46,7 +45,7 @@ func (t *Tally) Next() error {
 }
 
 func (t *Tally) add(rec *format.Record) {
-	t.line = rec.Line
+	t.line, t.before = rec.Line, t.sums
 	for _, kind := range [...]record.SumKind{record.SumOfTexts, record.SumOfMembers} {
 		t.sums[kind] = sumWith(kind, t.sums[kind], rec, t.digester.InSum(kind, rec, t.last.Digest))
 	}
@@ -120,8 +119,8 @@ func HasRejects(known manifest.Source) bool {
 	return sum != nil && sum.HasBad
 }
 
-// Finish reads the rest of the input, and returns the cursor that has counted all of it.
-func (t *Tally) Finish(name string) (manifest.Source, error) {
+// Finish reads the rest of the input, and returns the cursor that has counted all of it in a topic.
+func (t *Tally) Finish(m *manifest.Manifest, name string) (manifest.Source, error) {
 	err := t.Next()
 	for err == nil {
 		err = t.Next()
@@ -129,6 +128,8 @@ func (t *Tally) Finish(name string) (manifest.Source, error) {
 	if err != io.EOF {
 		return manifest.Source{}, err
 	}
-	sum := checksum{Sum: t.sums[record.SumOfTexts], HasBad: t.hasBad}
+	kind := firstKind(m, t.records)
+	sum := newChecksum(kind, t.sums[kind], t.before[kind])
+	sum.HasBad = t.hasBad
 	return manifest.Source{Name: name, Lines: t.Line(), First: t.first, Last: t.last, Origin: sum.text()}, nil
 }

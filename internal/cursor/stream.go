@@ -122,8 +122,8 @@ func (s *Stream) PeekBatch() (b *record.ColumnBatch, isStored bool) {
 	if !takes || s.decoder == nil {
 		return nil, false
 	}
-	if s.lines == nil && s.decoder.SkipsJSON() {
-		kind = record.SumOfMembers // nothing needs the digests, and these cost least
+	if s.lines == nil {
+		kind = firstKind(s.run.Version(), s.decoder) // nothing needs the digests, and these cost least
 	}
 	b = opaque.Unwrap(s.decoder.PeekBatch(opaque.Wrap(kind)))
 	if b == nil || isStored && !s.lines.isBeforeLast(b) {

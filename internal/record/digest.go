@@ -64,7 +64,7 @@ func (d *Digester) DigestOfRow(key, value []byte, event segments.Null[segments.M
 	return xxhash.Sum64(parts)
 }
 
-// SumKind says of which digests the checksum of a source is made. A source keeps its kind.
+// SumKind says of which digests the checksum of a source is made. An import continues with the kind that its source has.
 type SumKind uint8
 
 const (

@@ -130,3 +130,24 @@ func TestIntegersHaveTheLengthsOfTheirTexts(t *testing.T) {
 		}
 	}
 }
+
+func TestThePrinterKnowsHowLargeItsRowsCanBe(t *testing.T) {
+	var table Table
+	m := table.AddMember("controls")
+	for range groupRows {
+		m.AddText(make([]byte, 100))
+	}
+	batches := []*Batch{table.Finish(1)}
+	for seed := range uint64(100) {
+		batches = append(batches, randomTable(rand.New(rand.NewPCG(seed, 3))))
+	}
+	for i, b := range batches {
+		bound, p := 0, newPrinter(b)
+		for first, rows := range p.runs(b) {
+			bound += p.mostBytes(first, rows)
+		}
+		if bound < b.Bytes() {
+			t.Errorf("batch %d has %d bytes, and the printer expects at most %d", i, b.Bytes(), bound)
+		}
+	}
+}
