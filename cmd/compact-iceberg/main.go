@@ -23,7 +23,7 @@ import (
 )
 
 func main() {
-	compact.PaceCollector()
+	compact.PaceCollector(func(int64) {})
 	os.Exit(icebergProgram().Main())
 }
 

@@ -10,6 +10,6 @@ import (
 
 func main() {
 	ballast.Drop()
-	compact.PaceCollector()
+	compact.PaceCollector(ballast.Limit)
 	os.Exit(compact.Program().Main())
 }

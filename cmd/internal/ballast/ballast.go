@@ -12,3 +12,13 @@ var ballast = make([]byte, size)
 
 // Drop lets the next collection free the ballast, so that it counts against no memory limit.
 func Drop() { ballast = nil }
+
+var useSmallPages = func() {}
+
+// Limit tells the package how many bytes the process may use. A huge page is resident as a whole, which Go does not count. So under
+// a tight limit only the first few stay huge.
+func Limit(bytes int64) {
+	if bytes < 16*size {
+		useSmallPages()
+	}
+}
