@@ -46,7 +46,7 @@ type cursor struct {
 	pieceBytes int64        // how many bytes of batches are likely to fill the queue
 }
 
-// queueMemory is the memory of a queue. It is used again when that is empty.
+// queueMemory is the memory of a queue. It is used again when that is empty, and no run refers to it.
 type queueMemory struct {
 	slots    []queued
 	records  arena.Of[format.Record]

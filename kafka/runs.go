@@ -26,6 +26,7 @@ type runs struct {
 	stepErr error
 
 	isTaken bool           // Next has returned the first record of the first run
+	retired int            // memories, in all runs
 	free    []*queueMemory // that no run refers to any more
 }
 
@@ -54,7 +55,7 @@ func (m *merger) PeekBatch(b rows.Batching) *record.ColumnBatch {
 	}
 	r := &m.runs
 	r.passTaken()
-	for (!r.hasStep || r.stepErr == nil && m.isPlain(b)) && len(r.list) <= min(runtime.GOMAXPROCS(0), maxRunsAhead) {
+	for (!r.hasStep || r.stepErr == nil && m.isPlain(b)) && len(r.list) <= min(runtime.GOMAXPROCS(0), maxRunsAhead) && m.mayRetire() {
 		m.collect(b)
 	}
 	if len(r.list) == 0 {
@@ -69,6 +70,9 @@ func (m *merger) PeekBatch(b rows.Batching) *record.ColumnBatch {
 
 // maxRunsAhead bounds the memory of runs on a machine with many cores.
 const maxRunsAhead = 4
+
+// mayRetire reports whether the runs may keep more queues in memory. They have room for about one for each partition.
+func (m *merger) mayRetire() bool { return m.runs.retired <= len(m.cursors) }
 
 // TakeBatch passes over the batch that PeekBatch has just returned, whose Rows become the caller's.
 func (m *merger) TakeBatch() { m.runs.dropFirst() }
@@ -98,7 +102,7 @@ func (m *merger) collect(b rows.Batching) {
 	next, most := new(run), min(shred.BatchBytesOf(b.Setting, m.waiting[0].queue[0].value), b.MostBytes/2)
 	r.list = append(r.list, next)
 	var size int64
-	for size < most && r.stepErr == nil && m.isPlain(b) {
+	for size < most && r.stepErr == nil && m.isPlain(b) && m.mayRetire() {
 		c := m.waiting[0]
 		next.records = append(next.records, placed{&c.queue[0], c})
 		size += c.queue[0].bytes()
@@ -161,6 +165,7 @@ func (r *runs) passTaken() {
 
 func (r *runs) dropFirst() {
 	r.free = append(r.free, r.list[0].retired...)
+	r.retired -= len(r.list[0].retired)
 	r.list[0] = nil
 	r.list = r.list[1:]
 }
@@ -173,6 +178,7 @@ func (r *runs) exchange(used *queueMemory) *queueMemory {
 	if used != nil {
 		last := r.list[len(r.list)-1]
 		last.retired = append(last.retired, used)
+		r.retired++
 	}
 	if len(r.free) == 0 {
 		return new(queueMemory)

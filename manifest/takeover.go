@@ -37,12 +37,14 @@ func (e *Takeover) apply(ctx context.Context, m *Manifest) error {
 	if e == nil {
 		return nil
 	}
+	if e.From.ColumnChecksums == ColumnChecksumsUsed { // by its sources
+		m.ColumnChecksums = ColumnChecksumsUsed
+	}
 	taken, err := e.sources(ctx, m)
 	if err != nil {
 		return err
 	}
 	var gone []string
-	keepsMemberSums := false
 	for s, err := range m.AllSources(ctx) {
 		if err != nil {
 			return err
@@ -51,11 +53,8 @@ func (e *Takeover) apply(ctx context.Context, m *Manifest) error {
 		isReplaced := slices.ContainsFunc(e.Replaces, func(prefix string) bool { return strings.HasPrefix(s.Name, prefix) })
 		if !isTaken && (isReplaced || s.Name == readingRecord.Name() || e.From.mergedAt(s.Name) >= 0) {
 			gone = append(gone, s.Name)
-		} else if !isTaken && s.hasMemberSum() {
-			keepsMemberSums = true
 		}
 	}
-	m.MemberSums = keepsMemberSums // putSources adds those that are taken
 	if err := m.putSources(ctx, slices.Collect(maps.Values(taken)), gone, nil); err != nil {
 		return err
 	}

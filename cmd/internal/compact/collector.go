@@ -12,9 +12,7 @@ import (
 //
 // It is for the main function of a program. After each collection it tells noteLimit the memory limit of the runtime, in bytes.
 func PaceCollector(noteLimit func(int64)) {
-	if os.Getenv("GOGC") == "" {
-		paceAfterCollection(100, noteLimit)
-	}
+	paceAfterCollection(100, noteLimit)
 }
 
 func paceAfterCollection(percent int, noteLimit func(int64)) {
@@ -23,7 +21,7 @@ func paceAfterCollection(percent int, noteLimit func(int64)) {
 		live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		runtimemetrics.Read(live)
 		wanted := int(min(max(100*leastRoomBytes/max(live[0].Value.Uint64(), 1), 50), 100))
-		if wanted != percent {
+		if wanted != percent && os.Getenv("GOGC") == "" {
 			debug.SetGCPercent(wanted)
 		}
 		noteLimit(debug.SetMemoryLimit(-1)) // which only reads it
