@@ -141,7 +141,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Unfolded = false
 	m.Last, m.MaxRead, m.Horizon = segments.None, segments.None, segments.None
 	m.RetainedAfter, m.FirstRetained, m.RolledUp = segments.None, segments.None, segments.None
-	m.EventNanos, m.MemberSums = false, false
+	m.EventNanos = false
 	m.lists, m.Quarantined, m.Doubts = lists{}, nil, nil
 	m.Schema, m.Settings.Schema, m.Merged, m.LastLog = "", "", nil, ""
 	m.LastDelete = DeleteEvent{}

@@ -89,9 +89,6 @@ type Manifest struct {
 	// ColumnChecksums is zero in topics that were created with layout=rows, or by releases up to 8874cbe.
 	ColumnChecksums ColumnChecksums `json:"column_checksums,omitempty"`
 
-	// MemberSums says that a source has got an Origin with MemberSumMark. Only a resync that leaves no such source clears it.
-	MemberSums bool `json:"member_sums,omitempty"`
-
 	// Folds lists the folds other than FoldLast that compactions may have used.
 	Folds []Fold `json:"folds,omitempty"`
 

@@ -106,8 +106,8 @@ const MemberSumMark = "members "
 
 func (s Source) hasMemberSum() bool { return strings.HasPrefix(s.Origin, MemberSumMark) }
 
-// memberSums is named while a source may have such a checksum. An import that ignored it could take a changed file for the counted one.
-var memberSums = feature{name: "member_sums", need: byWriters, isUsed: func(m *Manifest) bool { return m.MemberSums }}
+// memberSums is named once a source has had such a checksum. An import that ignored it could take a changed file for the counted one.
+var memberSums = feature{name: "member_sums", need: byWriters}
 
 // An alias reserves its name, and stands for another source. Its Origin has aliasMark and what it stands for.
 const aliasMark = "alias:"

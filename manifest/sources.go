@@ -109,7 +109,9 @@ func (m *Manifest) changeSources(ctx context.Context, sources []Source, forget [
 
 // putSources is changeSources without conditions.
 func (m *Manifest) putSources(ctx context.Context, sources []Source, gone []string, unsorted []change[Source]) error {
-	m.MemberSums = m.MemberSums || slices.ContainsFunc(sources, Source.hasMemberSum)
+	if slices.ContainsFunc(sources, Source.hasMemberSum) {
+		m.require(memberSums)
+	}
 	if !m.HasManySources() && m.lists.Sources.sum().Items > m.nodes.maxUnsorted() {
 		if err := m.sortSources(ctx); err != nil {
 			return err

@@ -37,9 +37,6 @@ func (e *Takeover) apply(ctx context.Context, m *Manifest) error {
 	if e == nil {
 		return nil
 	}
-	if e.From.ColumnChecksums == ColumnChecksumsUsed { // by its sources
-		m.ColumnChecksums = ColumnChecksumsUsed
-	}
 	taken, err := e.sources(ctx, m)
 	if err != nil {
 		return err

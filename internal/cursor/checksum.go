@@ -29,10 +29,10 @@ type checksum struct {
 	Before uint64 `json:"before,string,omitzero"`
 }
 
-// firstKind returns the kind of checksum with which a source of a topic begins. It does not depend on whether the rows come as batches,
-// since a resync must make the same checksum of the same file. records can be nil.
+// firstKind returns the kind of checksum with which a source of a topic begins. It depends on no setting, nor on whether the rows come
+// as batches, since a resync must make the same checksum of the same file. records can be nil.
 func firstKind(m *manifest.Manifest, records *format.Reader) record.SumKind {
-	if m.ColumnChecksums != "" && m.Settings.Layout == segments.LayoutColumns && records != nil && records.HasTypedRows() {
+	if m.ColumnChecksums != "" && records != nil && records.HasTypedRows() {
 		return record.SumOfMembers
 	}
 	return record.SumOfTexts

@@ -366,29 +366,6 @@ func TestErasedKeysStayErasedInAResync(t *testing.T) {
 	}
 }
 
-// A file whose checksum changes counts as rewritten, and the topic then no longer knows which of its lines came after an erasure.
-func TestAResyncGivesAnUnchangedFileTheSameKindOfChecksum(t *testing.T) {
-	w := newWorld(t, "")
-	w.reads("from: s3://in/t/, key: id")
-	w.put("t/1.csv", "I,a,secret I,b,1")
-	w.sync("t:synced")
-	w.erase("a")
-	w.put("t/1.csv", "I,a,secret I,b,1 I,a,2")
-	w.sync("t:synced")
-	for range 3 {
-		w.resync("")
-		w.has("t", "a=2 b=1")
-		w.doubts()
-		w.equal("member sums", slices.Contains(w.latest("t").Features(), "member_sums"), true)
-	}
-
-	w.reads("from: s3://in/t/, key: id, set: {layout: rows}")
-	w.sync("t:synced")
-	w.equal("member sums with layout=rows", slices.Contains(w.latest("t").Features(), "member_sums"), true)
-	w.resync("")
-	w.equal("member sums after its resync", slices.Contains(w.latest("t").Features(), "member_sums"), false)
-}
-
 func TestAResyncTakesAnErasedKeyFromANewFullLoad(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id")

@@ -291,6 +291,9 @@ func (r *run) openScratch(ctx context.Context, sieve *sieve, o source.Options, m
 		s.env.RejectsOf.Topic = nil
 	}
 	like := manifest.NewTopic{Name: base.Name, Settings: base.Settings, Secret: r.topic.Hasher().Secret(), WithoutColumnChecksums: base.ColumnChecksums == ""}
+	if !like.WithoutColumnChecksums {
+		like.Settings.Layout = segments.LayoutColumns // so that its sources get the same kind of checksum
+	}
 	s.topic, err = manifest.Create(ctx, s.store, like, s.env.Topics)
 	if err == nil {
 		_, err = s.topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: segments.None, Reading: memory}})

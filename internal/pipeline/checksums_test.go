@@ -1,0 +1,71 @@
+package pipeline
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// checksumHistory grows and edits two files, erases keys, changes the layout, and resyncs. It returns what a user sees after each step.
+func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen []string, features []string) {
+	r, w := rand.New(rand.NewPCG(seed, 62)), newWorld(t, "")
+	_, err := manifest.Create(w.Context(), w.store, topic, manifest.Env{Now: w.now})
+	w.ok(err)
+	w.reads("from: s3://in/t/, key: id")
+	var files [][]string
+	for step := range 14 {
+		var env Env
+		key := string(rune('a' + r.IntN(3)))
+		kind := r.IntN(10)
+		switch row := fmt.Sprintf("I,%s,%d", key, step); {
+		case step == 0 || kind == 0:
+			files = append(files, []string{row})
+			w.put(fmt.Sprintf("t/%02d.csv", len(files)), row)
+		case kind <= 4:
+			last := &files[len(files)-1]
+			if kind == 4 {
+				(*last)[r.IntN(len(*last))] = row
+			}
+			*last = append(*last, row)
+			w.put(fmt.Sprintf("t/%02d.csv", len(files)), strings.Join(*last, " "))
+		case kind == 5:
+			w.erase(key)
+		case kind == 6:
+			w.reads("from: s3://in/t/, key: id, set: {layout: " + []string{"rows", "columns"}[r.IntN(2)] + "}")
+		default:
+			env.Resync = "t"
+		}
+		report, err := w.try(w.Context(), env)
+		line := fmt.Sprint("step ", step, " of kind ", kind, ": ", err != nil, " ", report.Results[0].State)
+		for _, d := range w.latest("t").Doubts {
+			line += fmt.Sprint(" ", d.Kind)
+		}
+		reader, err := readerlib.Open(w.Context(), w.topic("t"), readerlib.Options{View: readerlib.Latest})
+		w.ok(err)
+		for m, err := range reader.Messages(w.Context()) {
+			w.ok(err)
+			line += " " + string(m.Value)
+		}
+		seen = append(seen, line)
+	}
+	return seen, w.latest("t").Features()
+}
+
+// A topic without column checksums is the oracle, since its sources have only one kind of checksum.
+func TestTheKindOfChecksumChangesNothingThatUsersSee(t *testing.T) {
+	for seed := range uint64(40) {
+		got, features := checksumHistory(t, seed, manifest.NewTopic{Name: "t"})
+		want, oldFeatures := checksumHistory(t, seed, manifest.NewTopic{Name: "t", WithoutColumnChecksums: true})
+		if !slices.Equal(got, want) {
+			t.Fatalf("seed %d:\n%s\nwant\n%s", seed, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		}
+		if !slices.Contains(features, "member_sums") || slices.Contains(oldFeatures, "member_sums") {
+			t.Fatalf("seed %d: the features are %v, and %v without column checksums", seed, features, oldFeatures)
+		}
+	}
+}
