@@ -16,12 +16,18 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 	r, w := rand.New(rand.NewPCG(seed, 62)), newWorld(t, "")
 	_, err := manifest.Create(w.Context(), w.store, topic, manifest.Env{Now: w.now})
 	w.ok(err)
-	w.reads("from: s3://in/t/, key: id")
+	drawLayout := func() {
+		w.reads("from: s3://in/t/, key: id, set: {layout: " + []string{"rows", "columns"}[r.IntN(2)] + "}")
+	}
+	drawLayout()
 	var files [][]string
 	for step := range 14 {
 		var env Env
 		key := string(rune('a' + r.IntN(3)))
-		kind := r.IntN(10)
+		kind := []int{0, 1, 1, 1, 1, 4, 5, 5, 5, 6, 7}[r.IntN(11)]
+		if step >= 12 { // only the second resync shows what the first one has lost
+			kind = 7
+		}
 		switch row := fmt.Sprintf("I,%s,%d", key, step); {
 		case step == 0 || kind == 0:
 			files = append(files, []string{row})
@@ -36,7 +42,7 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 		case kind == 5:
 			w.erase(key)
 		case kind == 6:
-			w.reads("from: s3://in/t/, key: id, set: {layout: " + []string{"rows", "columns"}[r.IntN(2)] + "}")
+			drawLayout()
 		default:
 			env.Resync = "t"
 		}
