@@ -88,7 +88,7 @@ func (b *Batch) MemberDigests(seeds []uint64) {
 
 // addToDigests takes the step for one member in the rows from first on.
 func (p *printer) addToDigests(digests []uint64, piece *printedPiece, first int, name uint64) {
-	hasNulls := piece.vector != nil && piece.mayHaveNull(first, first+len(digests))
+	hasNulls := piece.vector != nil && piece.hasNull(first, first+len(digests))
 	switch {
 	case piece.leaf == leafNumber && isZero(piece.decimals[first:][:len(digests)]):
 		piece.addIntegersToDigests(digests, first, name)

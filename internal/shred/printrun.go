@@ -48,7 +48,7 @@ func (p *printer) printGroup(first int, ends []int) {
 		c := noTexts
 		switch isPlain := piece.leaf == leafText && piece.form == 0; {
 		case piece.leaf == leafEnd:
-		case (isPlain || piece.leaf == leafJSON) && !piece.mayHaveNull(first, first+len(ends)):
+		case (isPlain || piece.leaf == leafJSON) && !piece.hasNull(first, first+len(ends)):
 			c = weave.Column{Offsets: piece.offsets[first:], Data: piece.data, IsQuoted: isPlain}
 		default:
 			c.Offsets = p.offsets[i*count : (i+1)*count]
@@ -59,12 +59,6 @@ func (p *printer) printGroup(first int, ends []int) {
 		p.columns = append(p.columns, c)
 	}
 	p.text = weave.Join(p.text, ends, p.columns)
-}
-
-// mayHaveNull reports whether there is a null in a range of rows, or next to it.
-func (v *vector) mayHaveNull(from, to int) bool {
-	near := v.nulls[min(from/8, len(v.nulls)):min((to+7)/8, len(v.nulls))]
-	return slices.ContainsFunc(near, func(b byte) bool { return b != 0 })
 }
 
 // appendLeaves adds the leaves of the rows from first on. It sets offsets to where they begin, and to the end of the last.
@@ -120,7 +114,7 @@ var shortIntegers = sync.OnceValue(func() *[10000]uint64 {
 func (p *printedPiece) appendNumbers(dst []byte, ends []int32, first int) []byte {
 	const roomBytes = wordRoom + 8
 	numbers, decimals, short := p.numbers[first:][:len(ends)], p.decimals[first:][:len(ends)], shortIntegers()
-	hasNulls, at := p.mayHaveNull(first, first+len(ends)), len(dst)
+	hasNulls, at := p.hasNull(first, first+len(ends)), len(dst)
 	dst = slices.Grow(dst, len(ends)*longestNumber+roomBytes)
 	all := dst[:cap(dst)]
 	for i, n := range numbers {

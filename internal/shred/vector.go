@@ -171,6 +171,9 @@ func (v *vector) markNull(row int) {
 
 func (v *vector) isNull(i int) bool { return i>>3 < len(v.nulls) && v.nulls[i>>3]&(1<<(i&7)) != 0 }
 
+// hasNull reports whether a row of a range is null.
+func (v *vector) hasNull(from, to int) bool { return v.nextNull(from, to) < to }
+
 // nextNull returns the first row of a range that is null, or the end of the range.
 func (v *vector) nextNull(from, to int) int {
 	for ; from < min(to, 8*len(v.nulls)); from = from&^7 + 8 {
