@@ -109,7 +109,8 @@ func (m *merger) collect(b rows.Batching) {
 		r.stepErr = m.step(m.fetchCtx)
 	}
 	// The rows of a short run are better joined with their neighbours in a block.
-	if next.isFull = size >= most/2; next.isFull {
+	next.isFull = size >= most/2
+	if next.isFull {
 		records := next.records
 		r.making.Start(0, func() *segments.Batch { return batchOf(records, b.Setting) })
 	}

@@ -146,14 +146,14 @@ func (w *Writer) AppendBatch(rows *Batch, first Position, published Millis) erro
 		head.PublishTime, tail.PublishTime = published, published
 		rows.tally.minPublish, rows.tally.maxPublish = published, published
 	}
-	if err := w.appendBatch(rows, true); err != nil {
+	if err := w.appendBatch(rows); err != nil {
 		return fmt.Errorf("append rows at %s: %w", first, err)
 	}
 	return nil
 }
 
-// appendBatch adds a batch whose ends have their positions, in one ledger. lacksPlaces says that its columns do not.
-func (w *Writer) appendBatch(rows *Batch, lacksPlaces bool) error {
+// appendBatch adds a batch whose ends have their positions, in one ledger. Its columns may lack them.
+func (w *Writer) appendBatch(rows *Batch) error {
 	head, tail := &rows.first, &rows.last
 	if err := errors.Join(w.check(head, rows.bytes), tail.check(All)); err != nil {
 		return err
@@ -172,7 +172,7 @@ func (w *Writer) appendBatch(rows *Batch, lacksPlaces bool) error {
 
 	b := &batch{
 		Block: Block{FirstRow: w.rows, Rows: uint32(rows.Len()), First: head.Position, MaxPublish: rows.tally.maxPublish},
-		bytes: rows.bytes, contents: rows.contents, lacksPlaces: lacksPlaces,
+		bytes: rows.bytes, contents: rows.contents,
 	}
 	rows.contents = contents{}
 	w.tally.addBatch(&rows.tally)

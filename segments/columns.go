@@ -88,6 +88,7 @@ func (c *columns) setPlaces(first Position, published Millis) {
 	a[columnEntry].data = entries
 }
 
+func (c *columns) hasPositions() bool    { return len(c.arrays[columnLedger].data) > 0 }
 func (c *columns) hasPublishTimes() bool { return len(c.arrays[columnPublish].data) > 0 }
 
 // repeatInPlace is bytes.Repeat in the memory of b.

@@ -79,11 +79,13 @@ func (c *copier) add(block *Rows) error {
 func (c *copier) addRows(block *Rows, rows []int) (err error) {
 	b := c.filling
 	if b.Len() == 0 {
-		if b.first, err = c.whole(block, rows[0]); err != nil {
+		b.first, err = c.whole(block, rows[0])
+		if err != nil {
 			return err
 		}
 	}
-	if b.last, err = c.whole(block, rows[len(rows)-1]); err != nil {
+	b.last, err = c.whole(block, rows[len(rows)-1])
+	if err != nil {
 		return err
 	}
 	if !c.values.Add(block.shapes, rows) {
@@ -140,7 +142,7 @@ func (c *copier) release() {
 
 // AppendCopy adds a batch of Picks.Batches, whose rows keep their positions. It takes the batch over, unless it returns an error.
 func (w *Writer) AppendCopy(rows *Batch) error {
-	if err := w.appendBatch(rows, false); err != nil {
+	if err := w.appendBatch(rows); err != nil {
 		return fmt.Errorf("append rows at %s: %w", rows.first.Position, err)
 	}
 	return nil

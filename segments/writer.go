@@ -71,8 +71,6 @@ type batch struct {
 	window   int
 	contents // until it is encoded
 
-	lacksPlaces bool // it was a Batch, so columns has no positions yet
-
 	before, hasFields chan struct{} // closed when the batch before, and this one, has got its fields
 
 	encoding sync.WaitGroup // of what follows
@@ -219,7 +217,7 @@ func (w *Writer) beginEncoding(b *batch) {
 // encode makes the message of a batch, and its part of the key index. isOnly says that the segment has no other batch.
 func (w *Writer) encode(b *batch, isOnly bool) {
 	c := b.columns
-	if b.lacksPlaces {
+	if !c.hasPositions() {
 		c.setPlaces(b.First, b.MaxPublish)
 	}
 	if w.fields != nil {
