@@ -3,7 +3,6 @@ package columns
 import (
 	"bytes"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -109,14 +108,8 @@ func gatherTexts(to *vector, from *shred.Array, rows []int) int {
 	rows = beforeNull(from, rows)
 	if from.Dictionary == nil {
 		to.addTexts(from.Offsets, from.Data, rows)
-		return len(rows)
-	}
-	var entries [64]int
-	for some := range slices.Chunk(rows, len(entries)) {
-		for i, row := range some {
-			entries[i] = int(from.Integer(row))
-		}
-		to.addTexts(from.Dictionary.Offsets, from.Dictionary.Data, entries[:len(some)])
+	} else {
+		to.addEntries(from, rows)
 	}
 	return len(rows)
 }

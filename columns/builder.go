@@ -193,6 +193,19 @@ func (b *Builder) Batch() arrow.RecordBatch {
 	return batch
 }
 
+// LendBatch is Batch without a copy, for parquet.TableWriter. The batch is valid until the next row is added. A column of strings
+// stays a dictionary array if all its rows come from one dictionary of a segment.
+func (b *Builder) LendBatch() arrow.RecordBatch {
+	fields, arrays := b.fields.Fields(), make([]arrow.Array, len(b.vectors))
+	for i, v := range b.vectors {
+		arrays[i] = array.MakeFromData(v.lend())
+		fields[i].Type = arrays[i].DataType()
+	}
+	batch := array.NewRecordBatch(arrow.NewSchema(fields, nil), arrays, int64(b.rows))
+	b.rows, b.bytes = 0, 0
+	return batch
+}
+
 // RowBytes is about how many bytes of memory a message takes as a row of s. Nulls take some, too.
 func (s *Schema) RowBytes(m *segments.Message) int64 { return max(m.Bytes(), s.nullRowBytes()) }
 

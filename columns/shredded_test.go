@@ -7,7 +7,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"pgregory.net/rapid"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
@@ -109,10 +111,59 @@ func storedRows(t rapid.TB, messages []segments.Message, batchBytes int64) (all 
 	return all
 }
 
+func withoutDictionary(a arrow.Array) arrow.Array {
+	indexed, ok := a.(*array.Dictionary)
+	if !ok {
+		return a
+	}
+	b := array.NewStringBuilder(memory.DefaultAllocator)
+	for row := range a.Len() {
+		if a.IsNull(row) {
+			b.AppendNull()
+		} else {
+			b.Append(indexed.Dictionary().(*array.String).Value(indexed.GetValueIndex(row)))
+		}
+	}
+	return b.NewArray()
+}
+
+func TestAColumnKeepsItsDictionaryUntilAnotherTextComes(t *testing.T) {
+	var w Widener
+	messages := make([]segments.Message, 300)
+	for i := range messages {
+		value := []string{`{"state":null}`, `{"state":"new"}`, `{"state":""}`, `{"state":"paid"}`}[i%4]
+		messages[i] = segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Key: fmt.Append(nil, i), Value: []byte(value)}
+		w.Add(&messages[i])
+	}
+	other := segments.Message{Key: []byte("k"), Value: []byte(`{"state":"lost"}`)}
+	direct, parsed := NewBuilder(w.Schema), NewBuilder(w.Schema)
+	add := func() {
+		if err := direct.AddRows(storedRows(t, messages, 1<<20)); err != nil { // each call has another dictionary
+			t.Fatal(err)
+		}
+		for i := range messages {
+			parsed.Add(&messages[i])
+		}
+	}
+	addOther := func() {
+		direct.Add(&other)
+		parsed.Add(&other)
+	}
+	for n, steps := range [][]func(){{add}, {add}, {add, add}, {add, addOther}, {addOther, add}, {add}} {
+		for _, step := range steps {
+			step()
+		}
+		if hasDictionary := direct.vectors[1].dictionary != nil; hasDictionary != (len(steps) == 1) {
+			t.Errorf("batch %d has a dictionary: %v", n, hasDictionary)
+		}
+		checkEqualBuilders(t, direct, parsed)
+	}
+}
+
 func checkEqualBuilders(t rapid.TB, direct, parsed *Builder) {
-	got, want := direct.Batch(), parsed.Batch()
+	got, want := direct.LendBatch(), parsed.Batch()
 	for i := range want.Columns() {
-		if !array.ApproxEqual(got.Column(i), want.Column(i), array.WithAbsTolerance(0), array.WithNaNsEqual(true)) {
+		if !array.ApproxEqual(withoutDictionary(got.Column(i)), want.Column(i), array.WithAbsTolerance(0), array.WithNaNsEqual(true)) {
 			t.Fatalf("column %s of %s: got %v, want %v", want.ColumnName(i), direct.schema.Encode(), got.Column(i), want.Column(i))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
 
@@ -24,6 +25,10 @@ type vector struct {
 	starts  []int32 // of each text in bytes, or of each list in its first part
 	bytes   []byte
 	parts   []*vector
+
+	// While all texts are entries of one dictionary of a segment, starts has their indexes and bytes is empty.
+	dictionary *shred.Array
+	lent       arrow.ArrayData // the last dictionary that was lent, so that a writer recognizes it
 }
 
 func newVector(t arrow.DataType) *vector {
@@ -63,6 +68,7 @@ func (v *vector) addDecimal(low, high int64) {
 }
 
 func (v *vector) addBytes(b []byte) {
+	v.expand()
 	v.starts = append(grow.Room(v.starts, 1), int32(len(v.bytes)))
 	v.bytes = append(grow.Room(v.bytes, len(b)), b...)
 	v.len++
@@ -71,6 +77,7 @@ func (v *vector) addBytes(b []byte) {
 // addTexts adds some texts of an array with the buffers of Arrow.
 func (v *vector) addTexts(offsets []int32, data []byte, picked []int) {
 	const wordBytes = 32 // a short text is copied with so many, which needs no call
+	v.expand()
 	v.starts = grow.Room(v.starts, len(picked))
 	starts := v.starts[len(v.starts):][:len(picked)]
 	size := len(v.bytes)
@@ -92,14 +99,61 @@ func (v *vector) addTexts(offsets []int32, data []byte, picked []int) {
 	v.len += len(picked)
 }
 
+// addEntries is addTexts for some rows of an array with a dictionary.
+func (v *vector) addEntries(from *shred.Array, rows []int) {
+	if v.dictionary == nil && len(v.bytes) == 0 && v.countNulls() == v.len {
+		v.dictionary = from.Dictionary
+	}
+	if v.dictionary != nil && &v.dictionary.Offsets[0] == &from.Dictionary.Offsets[0] {
+		v.starts = grow.Room(v.starts, len(rows))
+		for _, row := range rows {
+			v.starts = append(v.starts, int32(from.Integer(row)))
+		}
+		v.len += len(rows)
+		return
+	}
+	var entries [64]int
+	for some := range slices.Chunk(rows, len(entries)) {
+		for i, row := range some {
+			entries[i] = int(from.Integer(row))
+		}
+		v.addTexts(from.Dictionary.Offsets, from.Dictionary.Data, entries[:len(some)])
+	}
+}
+
+// expand replaces the indexes of a vector with their texts.
+func (v *vector) expand() {
+	if v.dictionary != nil {
+		v.expandEntries()
+	}
+}
+
+func (v *vector) expandEntries() {
+	for row, entry := range v.starts {
+		v.starts[row] = int32(len(v.bytes))
+		if !v.isNull(row) {
+			text := v.dictionary.Text(int(entry))
+			v.bytes = append(grow.Room(v.bytes, len(text)), text...)
+		}
+	}
+	v.dictionary = nil
+}
+
+func (v *vector) isNull(row int) bool {
+	return row>>3 < len(v.nulls) && v.nulls[row>>3]&(1<<(row&7)) != 0
+}
+
+func (v *vector) countNulls() int { return bitutil.CountSetBits(v.nulls, 0, 8*len(v.nulls)) }
+
 // truncate removes the values from a row on, of a vector that is not nested.
 func (v *vector) truncate(length int) {
 	if length >= v.len {
 		return
 	}
-	if len(v.starts) > 0 {
-		v.bytes, v.starts = v.bytes[:v.starts[length]], v.starts[:length]
+	if len(v.bytes) > 0 {
+		v.bytes = v.bytes[:v.starts[length]]
 	}
+	v.starts = v.starts[:min(len(v.starts), length)]
 	v.numbers = v.numbers[:len(v.numbers)/v.len*length]
 	if length/8 < len(v.nulls) {
 		v.nulls[length/8] &= 1<<(length%8) - 1
@@ -186,16 +240,37 @@ func (v *vector) add(x *value) {
 }
 
 // take returns the values, and empties the vector.
-func (v *vector) take() arrow.ArrayData {
+func (v *vector) take() arrow.ArrayData { return v.empty(false) }
+
+// lend is take without a copy: the result is valid until the next value is added. Strings can stay indexes into a dictionary.
+func (v *vector) lend() arrow.ArrayData {
+	if v.dictionary == nil {
+		return v.empty(true)
+	}
+	texts := v.dictionary
+	if v.lent == nil || &arrow.GetData[int32](v.lent.Buffers()[1].Bytes())[0] != &texts.Offsets[0] {
+		buffers := []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes(texts.Offsets)), memory.NewBufferBytes(texts.Data)}
+		v.lent = array.NewData(v.typ, texts.Length, buffers, nil, 0, 0)
+	}
+	valid, nulls := v.takeValidity()
+	t := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int32, ValueType: v.typ}
+	data := array.NewData(t, v.len, []*memory.Buffer{valid, takeBuffer(&v.starts, true)}, nil, nulls, 0)
+	data.SetDictionary(v.lent)
+	v.len, v.dictionary = 0, nil
+	return data
+}
+
+func (v *vector) empty(isLent bool) arrow.ArrayData {
+	v.expand()
 	valid, nulls := v.takeValidity()
 	buffers := []*memory.Buffer{valid}
 	switch v.id {
 	case arrow.STRING, arrow.BINARY:
 		v.starts = append(v.starts, int32(len(v.bytes)))
-		buffers = append(buffers, takeBuffer(&v.starts), takeBuffer(&v.bytes))
+		buffers = append(buffers, takeBuffer(&v.starts, isLent), takeBuffer(&v.bytes, isLent))
 	case arrow.LIST, arrow.MAP:
 		v.starts = append(v.starts, int32(v.parts[0].len))
-		buffers = append(buffers, takeBuffer(&v.starts))
+		buffers = append(buffers, takeBuffer(&v.starts, isLent))
 	case arrow.BOOL:
 		bits := make([]byte, (v.len+7)/8)
 		for i, n := range v.numbers {
@@ -208,11 +283,11 @@ func (v *vector) take() arrow.ArrayData {
 		buffers = append(buffers, narrowed(v.numbers, func(n int64) float32 { return float32(math.Float64frombits(uint64(n))) }))
 	case arrow.STRUCT:
 	default:
-		buffers = append(buffers, takeBuffer(&v.numbers))
+		buffers = append(buffers, takeBuffer(&v.numbers, isLent))
 	}
 	var parts []arrow.ArrayData
 	for _, p := range v.parts {
-		parts = append(parts, p.take())
+		parts = append(parts, p.empty(isLent))
 	}
 	if t, ok := v.typ.(*arrow.MapType); ok {
 		parts = []arrow.ArrayData{array.NewData(t.Elem(), parts[0].Len(), []*memory.Buffer{nil}, parts, 0, 0)}
@@ -236,12 +311,13 @@ func (v *vector) takeValidity() (valid *memory.Buffer, nulls int) {
 }
 
 // takeBuffer empties values. It keeps their memory, unless that is much, or far more than they have needed.
-func takeBuffer[T byte | int32 | int64](values *[]T) *memory.Buffer {
+func takeBuffer[T byte | int32 | int64](values *[]T, isLent bool) *memory.Buffer {
 	all := *values
-	if *values = nil; len(all) <= 2*batchBytes {
-		if cap(all) <= 4*len(all) {
-			*values = all[:0]
-		}
+	*values = nil
+	if len(all) <= 2*batchBytes && cap(all) <= 4*len(all) {
+		*values = all[:0]
+	}
+	if len(all) <= 2*batchBytes && !isLent {
 		all = slices.Clone(all)
 	}
 	return memory.NewBufferBytes(arrow.GetBytes(all))

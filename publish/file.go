@@ -101,7 +101,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 }
 
 // batchBytes is about how much build reads before the next batch. It looks at the builder after each runRows.
-const batchBytes, runRows = 1 << 20, 512
+const batchBytes, runRows = 1 << 20, 1024
 
 // build writes the rows of a segment that are not missing. Those that the table does not have are added to missing. If the
 // schema of b can't hold a row, there are no more batches, and build returns one that holds it and a sample
@@ -132,7 +132,7 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 			if s, isWider := b.Needed(); isWider {
 				wider = &columns.Widener{Schema: s}
 			} else if b.Bytes() >= batchBytes {
-				if err := cmp.Or(ctx.Err(), to.Write(b.Batch())); err != nil {
+				if err := cmp.Or(ctx.Err(), to.Write(b.LendBatch())); err != nil {
 					return nil, err
 				}
 			}
@@ -153,7 +153,7 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 	if wider != nil {
 		return &wider.Schema, nil
 	}
-	return nil, to.Write(b.Batch())
+	return nil, to.Write(b.LendBatch())
 }
 
 // fits reports whether the old file of a draft can stay as it is.

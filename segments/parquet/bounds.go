@@ -1,10 +1,10 @@
 package parquet
 
 import (
-	"cmp"
 	"encoding/binary"
 	"math"
 	"math/big"
+	"math/bits"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -30,7 +30,7 @@ type Summary struct {
 
 // Summary describes a column of the schema that is not nested. It is complete after Close.
 func (t *TableWriter) Summary(f arrow.Field) Summary {
-	i := slices.IndexFunc(t.leaves, func(l *leafColumn) bool { return len(l.Path) == 1 && l.Path[0] == f.Name })
+	i := slices.IndexFunc(t.leaves, func(l *leafWriter) bool { return len(l.Path) == 1 && l.Path[0] == f.Name })
 	if i < 0 {
 		return Summary{}
 	}
@@ -76,56 +76,100 @@ type summary struct {
 	isCut        bool          // a bound of a page is
 }
 
-// summarize describes a page that has values, and so many with its nulls.
-func summarize[T cmp.Ordered](values []T, count int, p *physical[T]) summary {
-	s := summary{nulls: int64(count - len(values))}
-	if len(values) == 0 {
+// summarize describes the values of a page, without its nulls.
+func summarize(v *values, p *physical) (s summary) {
+	if v.len() == 0 {
 		return s
 	}
-	lower, upper := p.bounds(values)
-	if p.isNaN != nil && (p.isNaN(lower) || p.isNaN(upper)) { // NaN is beyond the infinities
-		for _, v := range values {
-			if p.isNaN(v) {
+	if v.isText() {
+		lower, upper := textBounds(v)
+		return summary{lower: p.text(lower), upper: p.text(upper), isCut: max(len(lower), len(upper)) >= BoundBytes}
+	}
+	lower, upper := numberBounds(v.numbers, p)
+	if p.isNaN(lower) || p.isNaN(upper) { // NaN is beyond the infinities
+		for _, n := range v.numbers {
+			if p.isNaN(n) {
 				s.nans++
 			}
 		}
 	}
-	s.lower, s.upper = p.value(lower), p.value(upper)
-	s.isCut = s.lower.Kind() == parquet.ByteArray && max(len(s.lower.ByteArray()), len(s.upper.ByteArray())) == BoundBytes
+	s.lower, s.upper = p.number(lower), p.number(upper)
 	return s
 }
 
-func numberBounds(values []int64) (lower, upper int64) {
-	lower, upper = values[0], values[0]
-	for _, v := range values {
-		lower, upper = min(lower, v), max(upper, v)
+// summarizeEntries is summarize for some entries of a dictionary. It compares each entry once.
+func (e *encoder) summarizeEntries(entries *values, indexes []int32, p *physical) summary {
+	e.isUsed = append(e.isUsed[:0], make([]bool, entries.len())...)
+	for _, i := range indexes {
+		e.isUsed[i] = true
 	}
-	return lower, upper
+	e.used = e.used[:0]
+	for i, isUsed := range e.isUsed {
+		if isUsed {
+			e.used = append(e.used, int32(i))
+		}
+	}
+	e.bounds.reset()
+	e.bounds.addPicked(entries, e.used)
+	s := summarize(&e.bounds, p)
+	if s.nans > 0 { // which are counted by rows
+		e.bounds.reset()
+		e.bounds.addPicked(entries, indexes)
+		s = summarize(&e.bounds, p)
+	}
+	return s
 }
 
-// textBounds compares the first eight bytes as numbers, which settles it for most texts.
-func textBounds(values []string) (lower, upper string) {
-	lower, upper = values[0], values[0]
+func numberBounds(numbers []int64, p *physical) (lower, upper int64) {
+	lower, upper = math.MaxInt64, math.MinInt64
+	for _, n := range numbers {
+		n = p.ordered(n)
+		lower, upper = min(lower, n), max(upper, n)
+	}
+	return p.ordered(lower), p.ordered(upper)
+}
+
+// textBounds compares the first 16 bytes as numbers, which settles it for most texts.
+func textBounds(v *values) (lower, upper []byte) {
+	lower, upper = v.text(0), v.text(0)
 	lowest, highest := headOf(lower), headOf(upper)
-	for _, v := range values {
-		head := headOf(v)
-		if head >= highest && v > upper {
-			upper, highest = v, head
-		} else if head <= lowest && v < lower {
-			lower, lowest = v, head
+	from := v.offsets[0]
+	for _, end := range v.offsets[1:] {
+		text := v.data[from:end]
+		from = end
+		head := headOf(text)
+		if !head.isBelow(highest) && string(text) > string(upper) {
+			upper, highest = text, head
+		} else if !lowest.isBelow(head) && string(text) < string(lower) {
+			lower, lowest = text, head
 		}
 	}
 	return lower, upper
 }
 
-func headOf(text string) (head uint64) {
-	if len(text) >= 8 {
-		return binary.BigEndian.Uint64([]byte(text[:8]))
+// head is the first 16 bytes of a text, padded with zeros.
+type head struct{ high, low uint64 }
+
+// headMasks has the bits that a text of each length has of a head.
+var headMasks = func() (masks [17]head) {
+	for n := range masks {
+		masks[n] = head{^(math.MaxUint64 >> (8 * n)), ^(math.MaxUint64 >> (8 * max(n-8, 0)))}
 	}
-	for i := range len(text) {
-		head |= uint64(text[i]) << (56 - 8*i)
+	return masks
+}()
+
+func headOf(text []byte) head {
+	mask := &headMasks[min(len(text), 16)]
+	if cap(text) < 16 {
+		text = append(make([]byte, 0, 16), text...)
 	}
-	return head
+	return head{binary.BigEndian.Uint64(text[:8]) & mask.high, binary.BigEndian.Uint64(text[8:16]) & mask.low}
+}
+
+func (h head) isBelow(other head) bool {
+	_, borrow := bits.Sub64(h.low, other.low, 0)
+	_, borrow = bits.Sub64(h.high, other.high, borrow)
+	return borrow != 0
 }
 
 func (s *summary) add(more summary, t parquet.Type) {
@@ -166,12 +210,12 @@ func (s *summary) stored() (lower, upper parquet.Value) {
 
 // setBounds gives a chunk its statistics. Every reader loads the footer, so it can't have long values.
 // Engines disagree on the order of NaN, and would skip rows that match.
-func (c *chunk) setBounds(pages parquet.ColumnIndexer) {
+func (c *chunk) setBounds() {
 	s := &c.summary
 	if c.Statistics.NullCount = s.nulls; s.nans > 0 || s.isCut || s.lower.IsNull() {
 		return
 	}
 	lower, upper := s.stored()
 	c.Statistics.MinValue, c.Statistics.MaxValue = lower.AppendBytes([]byte{}), upper.AppendBytes([]byte{})
-	c.bounds = new(pages.ColumnIndex())
+	c.bounds = new(c.indexer.ColumnIndex())
 }

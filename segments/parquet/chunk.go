@@ -5,9 +5,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"math"
 	"math/bits"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -19,20 +21,29 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments/internal/stride"
 )
 
-// leafColumn is a column of a file: one of the table, or a part of a nested one.
-type leafColumn struct {
-	parquet.LeafColumn
-	summary summary // of all row groups
-}
-
-// chunk is what a row group has of a leaf. It has only what every reader knows: pages of version 1, whose values
-// are all plain or all in a dictionary. Its offsets count from its beginning until moveTo.
+// chunk is what a row group has of a leaf. It has only what every reader knows: pages of version 1, whose values are plain or in a
+// dictionary. Its offsets count from its beginning until moveTo.
 type chunk struct {
 	format.ColumnMetaData
 	parts   [][]byte // headers and bodies of the pages
 	pages   []format.PageLocation
 	bounds  *format.ColumnIndex // of the pages; can be nil
 	summary summary
+
+	// Until it is finished.
+	column       parquet.LeafColumn
+	physical     *physical
+	indexer      parquet.ColumnIndexer
+	rows         int64
+	indexedPages int
+}
+
+func newChunk(column parquet.LeafColumn) *chunk {
+	t := column.Node.Type()
+	return &chunk{
+		ColumnMetaData: format.ColumnMetaData{Type: *t.PhysicalType(), Codec: format.Zstd, Encoding: []format.Encoding{format.Plain, format.RLE}},
+		column:         column, physical: physicals[t.Kind()], indexer: t.NewColumnIndexer(pageBoundBytes),
+	}
 }
 
 // moveTo gives a chunk its place in the file.
@@ -47,26 +58,28 @@ func (c *chunk) moveTo(offset int64, path []string) {
 	c.DataPageOffset = c.pages[0].Offset
 }
 
-// A page ends with the row in which it reaches one of these.
+// A page ends with the row in which it reaches one of these, at the latest.
 const (
 	pageBytes  = 256 << 10
 	pageValues = 20_000
 )
 
-// encoder has the memory for making a chunk.
+// encoder has the memory for making pages.
 type encoder struct {
-	levels
-	numbers            values[int64]
-	texts              values[string]
+	// Of one leaf of a batch.
+	levels         levels
+	loaded, picked values
+	indexes        []int32
+
+	seen   []uint64 // a bitmap
+	isUsed []bool   // for each entry of a dictionary
+	used   []int32
+	bounds values
+
 	page, runs, packed []byte
 	offsets            []int32 // of the texts in page
 	stride             stride.Encoder
 	zstd               *zstd.Encoder
-}
-
-type values[T cmp.Ordered] struct {
-	all []T
-	dictionary[T]
 }
 
 var encoders = sync.Pool{New: func() any {
@@ -78,90 +91,77 @@ var encoders = sync.Pool{New: func() any {
 	return &encoder{zstd: z}
 }}
 
-func (l *leafColumn) encode(sources []source) (*chunk, error) {
-	e := encoders.Get().(*encoder)
-	defer e.release()
-	e.defined, e.repeated = e.defined[:0], e.repeated[:0]
-	kind := l.Node.Type().Kind()
-	if p := numberTypes[kind]; p != nil {
-		e.numbers.all = gather(e.numbers.all[:0], &e.levels, sources, loadNumbers)
-		return e.numbers.encode(e, l, p)
-	}
-	e.texts.all = gather(e.texts.all[:0], &e.levels, sources, loadTexts)
-	defer func() { // they would keep the batches in memory
-		clear(e.texts.all)
-		clear(e.texts.entries)
-	}()
-	return e.texts.encode(e, l, textTypes[kind])
-}
-
 func (e *encoder) release() {
-	if cap(e.page) <= 4*maxDictionary { // else it has had a long value
+	if max(cap(e.page), cap(e.picked.data)) <= 4*maxDictionaryBytes { // else it has had long values
 		encoders.Put(e)
 	}
 }
 
-func (v *values[T]) encode(e *encoder, l *leafColumn, p *physical[T]) (*chunk, error) {
-	t, encoding := l.Node.Type(), format.Plain
-	c := &chunk{ColumnMetaData: format.ColumnMetaData{
-		Type: *t.PhysicalType(), Codec: format.Zstd, NumValues: int64(len(e.defined)), Encoding: []format.Encoding{format.Plain, format.RLE},
-	}}
-	if v.build(v.all, p) {
-		encoding, e.page = format.RLEDictionary, e.page[:0]
-		elements := addPlain(e, p, v.entries)
-		c.Encoding = append(c.Encoding, encoding)
-		c.EncodingStats = append(c.EncodingStats, format.PageEncodingStats{PageType: format.DictionaryPage, Encoding: format.Plain, Count: 1})
-		header := format.DictionaryPageHeader{NumValues: int32(len(v.entries)), Encoding: format.Plain}
-		if err := e.addPage(c, elements, format.PageHeader{Type: format.DictionaryPage, DictionaryPageHeader: thrift.New(header)}); err != nil {
-			return nil, err
+// addPlainPages adds pages with some whole rows.
+func (e *encoder) addPlainPages(c *chunk, l *levels, v *values) error {
+	fitting := func(first int) int {
+		rest := v.slice(first, v.len())
+		return sort.Search(min(rest.len(), pageValues), func(n int) bool { return rest.plainBytes(n+1) > pageBytes })
+	}
+	for from, to := range c.cuts(l, v.len(), fitting) {
+		if err := e.beginPage(c, l, from, to); err != nil {
+			return err
+		}
+		some := v.slice(from.value, to.value)
+		if err := e.addDataPage(c, format.Plain, from, to, e.addPlain(c.physical, some), summarize(some, c.physical)); err != nil {
+			return err
 		}
 	}
-	index := t.NewColumnIndexer(pageBoundBytes)
-	for from := (cut{}); from.level < len(e.defined); {
-		most := min(pageValues, len(v.all)-from.value)
-		if encoding == format.Plain {
-			most = p.fit(v.all[from.value:][:most], pageBytes)
-		}
-		most = max(most, 1)
-		to := cut{from.row + most, from.level + most, from.value + most}
-		if l.MaxRepetitionLevel > 0 || len(v.all) < len(e.defined) {
-			to = e.next(from, most, byte(l.MaxDefinitionLevel))
-		}
-		err := e.beginPage(l, from, to)
-		var elements stride.Array
-		if encoding == format.Plain {
-			elements = addPlain(e, p, v.all[from.value:to.value])
-		} else if err == nil {
-			err = e.addIndexes(v.indexes[from.value:to.value], len(v.entries))
-		}
-		offset, count := c.TotalCompressedSize, to.level-from.level
-		s := summarize(v.all[from.value:to.value], count, p)
-		header := format.DataPageHeader{
-			NumValues: int32(count), Encoding: encoding, DefinitionLevelEncoding: format.RLE, RepetitionLevelEncoding: format.RLE,
-			Statistics: format.Statistics{NullCount: s.nulls},
-		}
-		if err = cmp.Or(err, e.addPage(c, elements, format.PageHeader{Type: format.DataPage, DataPageHeader: thrift.New(header)})); err != nil {
-			return nil, err
-		}
-		c.pages = append(c.pages, format.PageLocation{Offset: offset, CompressedPageSize: int32(c.TotalCompressedSize - offset), FirstRowIndex: int64(from.row)})
-		lower, upper := s.stored()
-		index.IndexPage(int64(count), s.nulls, lower, upper)
-		c.summary.add(s, t)
-		from = to
-	}
-	c.EncodingStats = append(c.EncodingStats, format.PageEncodingStats{PageType: format.DataPage, Encoding: encoding, Count: int32(len(c.pages))})
-	c.setBounds(index)
-	return c, nil
+	return nil
 }
 
-// cut is a place between two rows of a chunk, by what is before it.
+// addIndexPages is addPlainPages for the entries of a dictionary.
+func (e *encoder) addIndexPages(c *chunk, l *levels, indexes []int32, entries *values) error {
+	for from, to := range c.cuts(l, len(indexes), func(int) int { return pageValues }) {
+		some := indexes[from.value:to.value]
+		if err := cmp.Or(e.beginPage(c, l, from, to), e.addIndexes(some, entries.len())); err != nil {
+			return err
+		}
+		if err := e.addDataPage(c, format.RLEDictionary, from, to, stride.Array{}, e.summarizeEntries(entries, some, c.physical)); err != nil {
+			return err
+		}
+		c.indexedPages++
+	}
+	return nil
+}
+
+// cut is a place between two rows, by what is before it.
 type cut struct{ row, level, value int }
+
+// cuts divides rows with so many values into pages of about equal size. fitting returns how many values fit into a page that begins with one.
+func (c *chunk) cuts(l *levels, values int, fitting func(first int) int) iter.Seq2[cut, cut] {
+	return func(yield func(from, to cut) bool) {
+		for from := (cut{}); from.level < len(l.defined); {
+			left, most := max(values-from.value, 1), max(fitting(from.value), 1)
+			pages := (left + most - 1) / most
+			most = (left + pages - 1) / pages
+			var to cut
+			switch isFlat := c.column.MaxRepetitionLevel == 0; {
+			case isFlat && pages == 1:
+				to = cut{len(l.defined), len(l.defined), values}
+			case isFlat && values == len(l.defined):
+				to = cut{from.row + most, from.level + most, from.value + most}
+			default:
+				to = l.next(from, most, byte(c.column.MaxDefinitionLevel))
+			}
+			if !yield(from, to) {
+				return
+			}
+			from = to
+		}
+	}
+}
 
 // next returns the end of a page that should have at most so many values. These have the level present.
 func (l *levels) next(at cut, values int, present byte) cut {
 	for end := at.value + values; at.level < len(l.defined); at.level++ {
 		isValue := l.defined[at.level] == present
-		if l.repeated[at.level] == 0 {
+		if len(l.repeated) == 0 || l.repeated[at.level] == 0 {
 			if at.value > end || at.value == end && isValue {
 				break
 			}
@@ -175,14 +175,17 @@ func (l *levels) next(at cut, values int, present byte) cut {
 }
 
 // beginPage makes the page one that has only its levels.
-func (e *encoder) beginPage(l *leafColumn, from, to cut) error {
+func (e *encoder) beginPage(c *chunk, l *levels, from, to cut) error {
 	e.page = e.page[:0]
-	return cmp.Or(e.addLevels(e.repeated[from.level:to.level], l.MaxRepetitionLevel), e.addLevels(e.defined[from.level:to.level], l.MaxDefinitionLevel))
+	return cmp.Or(
+		e.addLevels(l.repeated, from, to, c.column.MaxRepetitionLevel),
+		e.addLevels(l.defined, from, to, c.column.MaxDefinitionLevel),
+	)
 }
 
-func (e *encoder) addLevels(levels []byte, highest int) (err error) {
+func (e *encoder) addLevels(levels []byte, from, to cut, highest int) (err error) {
 	if highest > 0 {
-		e.packed = append(e.packed[:0], levels...) // the library reads words, which must be aligned
+		e.packed = append(e.packed[:0], levels[from.level:to.level]...) // the library reads words, which must be aligned
 		e.runs, err = (&rle.Encoding{BitWidth: bits.Len(uint(highest))}).EncodeLevels(e.runs, e.packed)
 		e.page = append(binary.LittleEndian.AppendUint32(e.page, uint32(len(e.runs))), e.runs...)
 	}
@@ -197,18 +200,70 @@ func (e *encoder) addIndexes(indexes []int32, entries int) (err error) {
 }
 
 // addPlain ends the page with values in the encoding PLAIN, and returns where they lie.
-func addPlain[T cmp.Ordered](e *encoder, p *physical[T], values []T) stride.Array {
+func (e *encoder) addPlain(p *physical, v *values) stride.Array {
 	a := stride.Array{Start: len(e.page), Width: p.width}
-	e.page = p.plain(e.page, values)
-	if p.offsets != nil && len(e.page) <= math.MaxInt32 {
-		e.offsets = p.offsets(append(e.offsets[:0], int32(a.Start)), values)
+	e.page = p.plain(e.page, v)
+	if p == physicals[parquet.ByteArray] && v.isText() && len(e.page) <= math.MaxInt32 {
+		e.offsets = plainOffsets(e.offsets[:0], a.Start, v)
 		a.Offsets = e.offsets
 	}
 	return a
 }
 
-// addPage compresses the page, and adds it to a chunk. elements is what addPlain has returned, if the page has plain values.
-func (e *encoder) addPage(c *chunk, elements stride.Array, h format.PageHeader) error {
+// addDataPage adds the page with the rows between two cuts to a chunk. s is the summary of its values.
+func (e *encoder) addDataPage(c *chunk, encoding format.Encoding, from, to cut, elements stride.Array, s summary) error {
+	offset, count := c.TotalCompressedSize, int64(to.level-from.level)
+	s.nulls = count - int64(to.value-from.value)
+	header := format.DataPageHeader{
+		NumValues: int32(count), Encoding: encoding, DefinitionLevelEncoding: format.RLE, RepetitionLevelEncoding: format.RLE,
+		Statistics: format.Statistics{NullCount: s.nulls},
+	}
+	page, err := e.compress(c, elements, format.PageHeader{Type: format.DataPage, DataPageHeader: thrift.New(header)})
+	if err != nil {
+		return err
+	}
+	c.parts = append(c.parts, page...)
+	c.pages = append(c.pages, format.PageLocation{Offset: offset, CompressedPageSize: int32(c.TotalCompressedSize - offset), FirstRowIndex: c.rows})
+	c.rows += int64(to.row - from.row)
+	c.NumValues += count
+	lower, upper := s.stored()
+	c.indexer.IndexPage(count, s.nulls, lower, upper)
+	c.summary.add(s, c.column.Node.Type())
+	return nil
+}
+
+// finish puts the page of the dictionary before the others if these need it, and completes the metadata.
+func (e *encoder) finish(c *chunk, entries *values) error {
+	count := func(t format.PageType, encoding format.Encoding, pages int) {
+		if pages > 0 {
+			c.EncodingStats = append(c.EncodingStats, format.PageEncodingStats{PageType: t, Encoding: encoding, Count: int32(pages)})
+		}
+	}
+	if c.indexedPages > 0 {
+		before := c.TotalCompressedSize
+		e.page = e.page[:0]
+		header := format.DictionaryPageHeader{NumValues: int32(entries.len()), Encoding: format.Plain}
+		page, err := e.compress(c, e.addPlain(c.physical, entries), format.PageHeader{Type: format.DictionaryPage, DictionaryPageHeader: thrift.New(header)})
+		if err != nil {
+			return err
+		}
+		c.parts = append(page, c.parts...)
+		for i := range c.pages {
+			c.pages[i].Offset += c.TotalCompressedSize - before
+		}
+		c.Encoding = append(c.Encoding, format.RLEDictionary)
+		count(format.DictionaryPage, format.Plain, 1)
+	}
+	count(format.DataPage, format.RLEDictionary, c.indexedPages)
+	count(format.DataPage, format.Plain, len(c.pages)-c.indexedPages)
+	c.setBounds()
+	c.indexer = nil
+	return nil
+}
+
+// compress returns the header and the body of the page, and counts them in a chunk. elements is what addPlain has returned, if the
+// page has plain values.
+func (e *encoder) compress(c *chunk, elements stride.Array, h format.PageHeader) (parts [][]byte, _ error) {
 	elements.Bytes = e.page
 	room := slices.Grow(e.packed[:0], e.zstd.MaxEncodedSize(len(e.page)))
 	e.packed = e.stride.Append(room, elements)
@@ -216,12 +271,11 @@ func (e *encoder) addPage(c *chunk, elements stride.Array, h format.PageHeader) 
 		e.packed = e.zstd.EncodeAll(e.page, room)
 	}
 	if max(len(e.page), len(e.packed)) > math.MaxInt32 {
-		return fmt.Errorf("a page has %d bytes, which is more than Parquet allows", len(e.page))
+		return nil, fmt.Errorf("a page has %d bytes, which is more than Parquet allows", len(e.page))
 	}
 	h.UncompressedPageSize, h.CompressedPageSize, h.CRC = int32(len(e.page)), int32(len(e.packed)), int32(crc32.ChecksumIEEE(e.packed))
 	header, err := thrift.Marshal(new(thrift.CompactProtocol), &h)
-	c.parts = append(c.parts, header, slices.Clone(e.packed))
 	c.TotalUncompressedSize += int64(len(header) + len(e.page))
 	c.TotalCompressedSize += int64(len(header) + len(e.packed))
-	return err
+	return [][]byte{header, slices.Clone(e.packed)}, err
 }

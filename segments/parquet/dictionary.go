@@ -1,73 +1,176 @@
 package parquet
 
 import (
-	"cmp"
+	"hash/maphash"
+	"math"
 	"math/bits"
 	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/zeebo/xxh3"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
 
-// maxDictionary is the most bytes of a dictionary. Readers keep it in memory.
-const maxDictionary = 1 << 20
+// Readers keep a dictionary in memory, and it pays only if its entries come back about three times in a row group.
+const maxDictionaryBytes, maxEntries = 1 << 20, groupRows * 2 / 5
 
-// dictionary has each value of a column chunk once, in the order in which they come.
-type dictionary[T cmp.Ordered] struct {
-	entries []T
-	indexes []int32  // of the entry of each value
-	slots   []int32  // a hash table of indexes plus one
-	hashes  []uint64 // of the entries
+// dictionary has each value of a column chunk once, in the order in which they come. The zero value is empty.
+type dictionary struct {
+	entries values
+	slots   []int32 // a hash table of the numbers of the entries, plus one
+
+	// The last dictionary of Arrow, and for each of its texts the entry plus one, or 0 if it has not come yet.
+	source   arrow.ArrayData
+	ofSource []int32
 }
 
-// build makes the dictionary of values, and reports whether it pays: if a value comes back about three times.
-// Short runs of one value do not count, because Zstandard makes less of them than of their indexes.
-func (d *dictionary[T]) build(values []T, p *physical[T]) bool {
-	if p.hash == nil || len(values) == 0 {
-		return false
+// The seeds keep an input from making a dictionary slow. They do not change the file.
+var (
+	textSeed   = maphash.MakeSeed()
+	numberSeed = maphash.String(textSeed, "numbers")
+)
+
+func hashNumber(n uint64) uint64 {
+	const golden = 0x9e3779b97f4a7c15
+	product := n * golden
+	return (product ^ product>>32) * golden
+}
+
+// slotOf returns the slot at which the search for value i begins.
+func (d *dictionary) slotOf(v *values, i int) int {
+	var hash uint64
+	if v.isText() {
+		hash = maphash.Bytes(textSeed, v.text(i))
+	} else {
+		hash = hashNumber(uint64(v.numbers[i]) ^ numberSeed)
 	}
-	most := min(len(values)*2/5, maxDictionary/8)
-	shift := bits.LeadingZeros64(uint64(2*most + 1))
-	slots := append(d.slots[:0], make([]int32, 1<<(64-shift))...)
-	entries, indexes := slices.Grow(d.entries[:0], most), slices.Grow(d.indexes[:0], len(values))[:len(values)]
-	hashes := slices.Grow(d.hashes[:0], most)
-	d.slots, d.entries, d.indexes, d.hashes = slots, entries[:most], indexes, hashes
-	sample, runs := max(len(values)/16, 2048), 0
-	for i, v := range values {
-		if i == sample && len(entries) > i-i/20 {
-			return false // values that pay would have come back more often by now
+	return int(hash>>32) & (len(d.slots) - 1)
+}
+
+func isSame(a *values, i int, b *values, j int) bool {
+	if a.isText() {
+		return string(a.text(i)) == string(b.text(j))
+	}
+	return a.numbers[i] == b.numbers[j]
+}
+
+// find returns the entry of value i, which it adds if that is new. It returns -1 if there is no room.
+func (d *dictionary) find(v *values, i int) int32 {
+	if 3*d.entries.len() >= len(d.slots) {
+		d.grow()
+	}
+	at := d.slotOf(v, i)
+	for ; d.slots[at] != 0; at = (at + 1) & (len(d.slots) - 1) {
+		if entry := d.slots[at] - 1; isSame(v, i, &d.entries, int(entry)) {
+			return entry
 		}
-		hash := p.hash(v)
-		if i > 0 && hash == hashes[indexes[i-1]] {
-			indexes[i] = indexes[i-1]
+	}
+	count, value := d.entries.len(), v.slice(i, i+1)
+	if count == maxEntries || d.entries.plainBytes(count)+value.plainBytes(1) > maxDictionaryBytes {
+		return -1
+	}
+	d.entries.addAll(value)
+	d.slots[at] = int32(count + 1)
+	return int32(count)
+}
+
+// grow makes the hash table larger.
+func (d *dictionary) grow() {
+	d.slots = make([]int32, max(2*len(d.slots), 64))
+	for i := range d.entries.len() {
+		at := d.slotOf(&d.entries, i)
+		for d.slots[at] != 0 {
+			at = (at + 1) & (len(d.slots) - 1)
+		}
+		d.slots[at] = int32(i + 1)
+	}
+}
+
+// index appends the entry of each value. It reports false if the dictionary is full.
+func (d *dictionary) index(dst []int32, v *values) (_ []int32, ok bool) {
+	dst = grow.Room(dst, v.len())
+	added := dst[len(dst):][:v.len()]
+	for i := 0; i < len(added); i++ {
+		added[i] = d.find(v, i)
+		if added[i] < 0 {
+			return dst, false
+		}
+		if !v.isText() {
+			i += d.findAtOnce(added[i+1:], v.numbers[i+1:])
+		}
+	}
+	return dst[:len(dst)+len(added)], true
+}
+
+// findAtOnce sets the entries of numbers while these lie in their first slots, and returns how many it has set.
+func (d *dictionary) findAtOnce(found []int32, numbers []int64) int {
+	slots, entries, seed := d.slots, d.entries.numbers, numberSeed
+	for i, n := range numbers {
+		if len(entries) == 1 && n == entries[0] { // as ledgers and publish times mostly are
+			found[i] = 0
 			continue
 		}
-		at := int(hash >> shift)
-		for slots[at] != 0 && hashes[slots[at]-1] != hash {
-			at = (at + 1) & (len(slots) - 1)
+		entry := slots[int(hashNumber(uint64(n)^seed)>>32)&(len(slots)-1)] - 1
+		if uint(entry) >= uint(len(entries)) || entries[entry] != n {
+			return i
 		}
-		if slots[at] == 0 {
-			if len(entries) == most {
-				return false
-			}
-			entries = append(entries, v)
-			hashes = append(hashes, hash)
-			slots[at] = int32(len(entries))
-		}
-		indexes[i] = slots[at] - 1
-		runs++
+		found[i] = entry
 	}
-	d.entries = entries
-	pays := len(entries) <= max(runs/2, len(values)/64) && p.fit(entries, maxDictionary) == len(entries)
-	return pays && d.holds(values)
+	return len(numbers)
 }
 
-// holds reports whether each index leads to its value. It does unless two values have the same hash of 64 bits.
-//
-// Values are compared only here, because the texts of entries lie far apart in memory. A search would wait for each
-// of them, also in a column that gets no dictionary in the end.
-func (d *dictionary[T]) holds(values []T) bool {
-	for i, v := range values {
-		if d.entries[d.indexes[i]] != v {
-			return false
+// indexAgain is index for some texts of an array that has a dictionary already. It looks each of these up once.
+func (d *dictionary) indexAgain(dst []int32, a *array.Dictionary, texts *values, picked []int32) (_ []int32, ok bool) {
+	if source := a.Data().Dictionary(); source != d.source {
+		d.source, d.ofSource = source, make([]int32, texts.len())
+	}
+	dst = grow.Room(dst, len(picked))
+	added := dst[len(dst):][:len(picked)]
+	for i, text := range picked {
+		if d.ofSource[text] == 0 {
+			d.ofSource[text] = d.find(texts, int(text)) + 1
+		}
+		added[i] = d.ofSource[text] - 1
+		if added[i] < 0 {
+			return dst, false
 		}
 	}
-	return true
+	return dst[:len(dst)+len(added)], true
+}
+
+// A sample of so many values or bytes decides whether a chunk gets a dictionary.
+const sampleValues, sampleBytes = 4096, 2 * maxDictionaryBytes
+
+// needsDictionary reports whether a dictionary pays for a chunk that begins with some values, and will have about so many times as many.
+// Short runs of one value do not count, because Zstandard makes less of them than of their indexes.
+func (e *encoder) needsDictionary(v *values, growth float64) bool {
+	const bitsPerValue = 64
+	count := min(v.len(), sampleValues)
+	width := bits.Len(uint(count*bitsPerValue - 1))
+	e.seen = slices.Grow(e.seen[:0], 1<<width/64)[:1<<width/64]
+	clear(e.seen)
+	var last uint64
+	runs, distinct := 0, 0
+	for i := range count {
+		var hash uint64
+		if v.isText() {
+			hash = xxh3.Hash(v.text(i))
+		} else {
+			hash = hashNumber(uint64(v.numbers[i]) + 1)
+		}
+		if hash == last {
+			continue
+		}
+		bit := hash >> (64 - width)
+		distinct += int(^e.seen[bit/64] >> (bit % 64) & 1)
+		e.seen[bit/64] |= 1 << (bit % 64)
+		last = hash
+		runs++
+	}
+	// The sample must have as many repeats as if it were drawn at random from the most entries that would pay.
+	allRuns := growth * float64(runs) * float64(v.len()) / float64(count)
+	most := min(allRuns*2/5, maxEntries/2, maxDictionaryBytes*float64(count)/float64(v.plainBytes(count)))
+	return distinct <= count/64 || float64(distinct) <= -most*math.Expm1(-float64(runs)/most)
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
 
 // Parquet stores each leaf of a nested column by itself. Each value has two levels: how many of the optional
@@ -12,17 +14,28 @@ import (
 
 // levels are those of the values and nulls of a leaf.
 type levels struct {
-	defined, repeated []byte
-	present           []int32 // the places of the values in their array
+	defined  []byte
+	repeated []byte  // empty if the leaf is in no list
+	present  []int32 // the places of the values in their array
 }
 
 func (l *levels) add(repeated, defined byte) {
 	l.repeated, l.defined = append(l.repeated, repeated), append(l.defined, defined)
 }
 
+// addAll appends other levels, without their places.
+func (l *levels) addAll(from *levels) {
+	l.repeated = append(grow.Room(l.repeated, len(from.repeated)), from.repeated...)
+	l.defined = append(grow.Room(l.defined, len(from.defined)), from.defined...)
+}
+
+func (l *levels) reset() {
+	l.defined, l.repeated, l.present = l.defined[:0], l.repeated[:0], l.present[:0]
+}
+
 // addRows adds n rows of a column that is not nested.
 func (l *levels) addRows(n int, defined byte) {
-	l.repeated, l.defined = append(l.repeated, make([]byte, n)...), append(l.defined, make([]byte, n)...)
+	l.defined = slices.Grow(l.defined, n)[:len(l.defined)+n]
 	added := l.defined[len(l.defined)-n:]
 	for i := copy(added, []byte{defined}); i < n; i *= 2 {
 		copy(added[i:], added[:i])
@@ -96,32 +109,33 @@ func overElements(list array.ListLike, defined, lists byte, all []source) []sour
 	return all
 }
 
-// gather appends the values of a leaf that are not null, and adds all levels. load appends a whole array.
-func gather[T any](values []T, to *levels, sources []source, load func([]T, arrow.Array) []T) []T {
-	var most int
-	for _, s := range sources {
-		most += s.values.Len()
-	}
-	values = slices.Grow(values, most)
-	for _, s := range sources {
-		switch rows, first := s.column.Len(), len(values); {
-		case s.column.NullN() == rows:
-			to.addRows(rows, 0)
-		case s.column.NullN() == 0 && s.column == s.values:
-			to.addRows(rows, 1)
-			values = load(values, s.values)
-		default:
-			to.present = to.present[:0]
-			for row := range rows {
-				s.shred(to, row, 0)
-			}
-			values = load(values, s.values)
-			for i, at := range to.present {
-				values[first+i] = values[first+int(at)]
-			}
-			clear(values[first+len(to.present):])
-			values = values[:first+len(to.present)]
+// levelsTo replaces some levels with those of the leaf. It reports whether each row has one value. Otherwise it sets to.present.
+func (s *source) levelsTo(to *levels, isRepeated bool) (isDense bool) {
+	to.reset()
+	rows, isFlat := s.column.Len(), s.column == s.values
+	switch {
+	case s.column.NullN() == rows && !isRepeated:
+		to.addRows(rows, 0)
+	case isFlat && s.column.NullN() == 0:
+		to.addRows(rows, 1)
+		return true
+	case isFlat:
+		to.addRows(rows, 0)
+		valid, first := s.column.NullBitmapBytes(), s.column.Data().Offset()
+		present, count := slices.Grow(to.present, rows)[:rows], 0
+		for row := range to.defined {
+			defined := valid[(first+row)>>3] >> ((first + row) & 7) & 1
+			to.defined[row], present[count] = defined, int32(row)
+			count += int(defined)
+		}
+		to.present = present[:count]
+	default:
+		for row := range rows {
+			s.shred(to, row, 0)
+		}
+		if !isRepeated {
+			to.repeated = to.repeated[:0]
 		}
 	}
-	return values
+	return false
 }

@@ -68,12 +68,15 @@ func nodeOf(t arrow.DataType) parquet.Node {
 	panic(fmt.Sprintf("no Parquet type for %v", t))
 }
 
+// longestShortDecimal is the highest precision of the decimals that are stored as integers.
+const longestShortDecimal = 18
+
 // decimalType returns the type that the values of decimals have in the file. Iceberg wants the shortest.
 func decimalType(t *arrow.Decimal128Type) parquet.Type {
 	switch {
 	case t.Precision <= 9:
 		return parquet.Int32Type
-	case t.Precision <= 18:
+	case t.Precision <= longestShortDecimal:
 		return parquet.Int64Type
 	}
 	return parquet.FixedLenByteArrayType(decimalBytes(t))

@@ -1,10 +1,10 @@
 package parquet
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -12,12 +12,13 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
-	"golang.org/x/sync/errgroup"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
 
 // TableWriter writes record batches whose columns are as those of package columns.
 //
-// It keeps the batches of a row group, and then encodes their columns side by side. The bytes are the same on any
+// It encodes the columns of a batch side by side, and keeps the compressed pages of a row group. The bytes are the same on any
 // number of cores. parquet-go gives the schema, the metadata and the encodings, but not the pages: its writer takes
 // values one by one, and must be told before the first one whether a column gets a dictionary and bounds.
 type TableWriter struct {
@@ -26,11 +27,10 @@ type TableWriter struct {
 	err    error // the first one
 
 	footer format.FileMetaData
-	leaves []*leafColumn
+	leaves []*leafWriter
 	chunks []*chunk // that were written, without their pages
 
-	batches     []arrow.RecordBatch // of the open row group
-	rows, bytes int64
+	rows, bytes int64 // of the batches of the open row group
 	groupBytes  int64
 }
 
@@ -46,7 +46,8 @@ func NewTableWriter(w io.Writer, schema *arrow.Schema) *TableWriter {
 	for _, path := range s.Columns() {
 		column, _ := s.Lookup(path...)
 		column.Path = path // Lookup gives only its end
-		t.leaves = append(t.leaves, &leafColumn{LeafColumn: column})
+		t.leaves = append(t.leaves, newLeafWriter(column))
+		t.leaves[len(t.leaves)-1].isKeyCopy = len(t.leaves) > 1
 	}
 	empty := parquet.NewGenericWriter[any](io.Discard, s, parquet.PageBufferSize(1))
 	if t.err = empty.Close(); t.err == nil {
@@ -59,17 +60,13 @@ func NewTableWriter(w io.Writer, schema *arrow.Schema) *TableWriter {
 // LimitRowGroups closes a row group when its batches have so many bytes in memory, if that is less than 32 MiB.
 func (t *TableWriter) LimitRowGroups(bytes int64) { t.groupBytes = min(bytes, groupBytes) }
 
-// Write adds the rows of a batch. It retains the batch until its row group is written.
+// Write adds the rows of a batch, whose buffers stay the caller's. A column of strings that is not nested can also come as a
+// dictionary array with indexes of 32 bits, whose dictionary has no nulls and never changes.
 func (t *TableWriter) Write(batch arrow.RecordBatch) error {
-	if batch.NumRows() > 0 {
-		batch.Retain()
-		t.batches = append(t.batches, batch)
-		for _, column := range batch.Columns() {
-			const arrayBytes = 512 // besides its buffers
-			t.bytes += int64(column.Data().SizeInBytes()) + arrayBytes
-		}
+	if t.err == nil && batch.NumRows() > 0 {
+		t.add(batch)
 	}
-	if t.rows += batch.NumRows(); t.rows >= groupRows || t.bytes >= t.groupBytes {
+	if t.rows >= groupRows || t.bytes >= t.groupBytes {
 		t.flush()
 	}
 	if t.err != nil {
@@ -78,22 +75,61 @@ func (t *TableWriter) Write(batch arrow.RecordBatch) error {
 	return nil
 }
 
+func (t *TableWriter) add(batch arrow.RecordBatch) {
+	sources := sourcesOf(batch)
+	for i, l := range t.leaves {
+		if l.isKeyCopy && !hasSameTexts(sources[0], sources[i]) {
+			t.flush() // the rows so far have no pages of their own
+			l.isKeyCopy = false
+		}
+	}
+	t.rows += batch.NumRows()
+	for _, column := range batch.Columns() {
+		if a, ok := column.(*array.Dictionary); ok {
+			column = a.Indices()
+		}
+		t.bytes += int64(column.Data().SizeInBytes())
+	}
+	growth := max(min(groupRows/float64(t.rows), float64(t.groupBytes)/float64(t.bytes)), 1)
+	t.eachLeaf(func(i int) error { return t.leaves[i].add(sources[i], growth) })
+}
+
+// maxEncoders is how many columns are encoded at a time. Each needs buffers of a few megabytes.
+const maxEncoders = 4
+
+// eachLeaf calls do for the leaves that have pages of their own, and keeps the first error.
+func (t *TableWriter) eachLeaf(do func(i int) error) {
+	errs := make([]error, len(t.leaves))
+	ahead.Share(len(t.leaves), maxEncoders, func(i int) {
+		if !t.leaves[i].isKeyCopy {
+			errs[i] = do(i)
+		}
+	})
+	t.err = cmp.Or(t.err, cmp.Or(errs...))
+}
+
 // flush writes the open row group.
 func (t *TableWriter) flush() {
 	if t.offset == 0 {
 		t.write([]byte(magic))
 	}
-	if t.err != nil || len(t.batches) == 0 {
+	if t.err != nil || t.rows == 0 {
 		return
 	}
-	var chunks []*chunk
-	if chunks, t.err = t.encode(); t.err != nil {
+	chunks := make([]*chunk, len(t.leaves))
+	t.eachLeaf(func(i int) (err error) {
+		chunks[i], err = t.leaves[i].closeChunk()
+		return err
+	})
+	if t.err != nil {
 		return
+	}
+	for i, l := range t.leaves {
+		if l.isKeyCopy {
+			chunks[i] = new(*chunks[0])
+		}
 	}
 	group := format.RowGroup{NumRows: t.rows, FileOffset: t.offset, Ordinal: int16(len(t.footer.RowGroups))}
-	for _, batch := range t.batches {
-		batch.Release()
-	}
 	for i, c := range chunks {
 		t.leaves[i].summary.add(c.summary, t.leaves[i].Node.Type())
 		c.moveTo(t.offset, t.leaves[i].Path)
@@ -107,41 +143,7 @@ func (t *TableWriter) flush() {
 	}
 	t.footer.RowGroups, t.chunks = append(t.footer.RowGroups, group), append(t.chunks, chunks...)
 	t.footer.NumRows += group.NumRows
-	t.batches, t.rows, t.bytes = nil, 0, 0
-}
-
-// maxEncoders is how many columns are encoded at a time. Each needs buffers of a few megabytes.
-const maxEncoders = 4
-
-// encode returns a chunk for each leaf of the open row group.
-func (t *TableWriter) encode() ([]*chunk, error) {
-	sources := make([][]source, len(t.leaves))
-	for _, batch := range t.batches {
-		for i, s := range sourcesOf(batch) {
-			sources[i] = append(sources[i], s)
-		}
-	}
-	chunks := make([]*chunk, len(t.leaves))
-	var g errgroup.Group
-	g.SetLimit(min(runtime.GOMAXPROCS(0), maxEncoders))
-	for i, l := range t.leaves {
-		// The first column is the key, which mostly is a field of the value, too.
-		if i == 0 || !slices.EqualFunc(sources[0], sources[i], hasSameTexts) {
-			g.Go(func() (err error) {
-				chunks[i], err = l.encode(sources[i])
-				return err
-			})
-		}
-	}
-	if err := g.Wait(); err != nil {
-		return nil, err
-	}
-	for i := range chunks {
-		if chunks[i] == nil {
-			chunks[i] = new(*chunks[0])
-		}
-	}
-	return chunks, nil
+	t.rows, t.bytes = 0, 0
 }
 
 // hasSameTexts reports whether two columns are equal ones of strings, without nulls.
