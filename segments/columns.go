@@ -267,21 +267,34 @@ func (b *buffers) finish(length, items int) [][]byte {
 		if b.set == 0 {
 			unit = 64
 		}
-		b.valid = padded(b.valid, (b.length+8*unit-1)/(8*unit)*unit)
-		valid = b.valid
+		valid = withZeros(&b.valid, (b.length+8*unit-1)/(8*unit)*unit)
 	}
 	switch t := b.field.Type.(type) {
 	case arrow.FixedWidthDataType:
-		b.data = padded(b.data, b.length*t.Bytes())
-		return [][]byte{valid, b.data}
+		return [][]byte{valid, withZeros(&b.data, b.length*t.Bytes())}
 	case arrow.BinaryDataType:
-		b.begin(b.length, len(b.data))
-		return [][]byte{valid, b.offsets, b.data}
+		return [][]byte{valid, b.endOffsets(len(b.data)), b.data}
 	case *arrow.ListType:
-		b.begin(b.length, items)
-		return [][]byte{valid, b.offsets}
+		return [][]byte{valid, b.endOffsets(items)}
 	}
 	return [][]byte{valid}
+}
+
+// endOffsets returns the offsets of all values, of which the last one ends at an offset.
+func (b *buffers) endOffsets(end int) []byte {
+	if end > 0 {
+		b.begin(b.length, end)
+	}
+	return withZeros(&b.offsets, offsetBytes*(b.length+1))
+}
+
+// withZeros returns a buffer padded to a length. Most columns have no value at all, and share their zeros, which nobody may change.
+func withZeros(b *[]byte, length int) []byte {
+	if len(*b) == 0 && 0 < length && length <= len(zeros) {
+		return zeros[:length:length]
+	}
+	*b = padded(*b, length)
+	return *b
 }
 
 const offsetBytes = 4

@@ -25,15 +25,18 @@ const (
 )
 
 // newFilter is the filter of entries, which are sorted.
-func newFilter(entries []entry) Filter {
-	keys := 0
-	for i, e := range entries {
-		if i == 0 || e.hi != entries[i-1].hi || e.lo != entries[i-1].lo {
-			keys++
-		}
+func newFilter(entries IndexPage) Filter {
+	keys := 1
+	lastHi, lastLo := entries.Digest(0)
+	for rest := entries; len(rest) >= entryBytes; rest = rest[entryBytes:] {
+		hi, lo := rest.Digest(0)
+		keys += int(min((hi^lastHi)|(lo^lastLo), 1))
+		lastHi, lastLo = hi, lo
 	}
 	f := emptyFilter(keys)
-	f.add(entries)
+	for ; len(entries) >= entryBytes; entries = entries[entryBytes:] {
+		f.add(entries.Digest(0))
+	}
 	return f
 }
 
@@ -54,7 +57,9 @@ func newFilterOfParts(parts []indexPart) Filter {
 	}
 	f := emptyFilter(keys)
 	for _, p := range parts {
-		f.add(p.entries)
+		for i := range p.entries {
+			f.add(p.entries[i].hi, p.entries[i].lo)
+		}
 	}
 	return f
 }
@@ -63,14 +68,17 @@ func emptyFilter(keys int) Filter {
 	return make(Filter, (keys+filterBlockKeys-1)/filterBlockKeys*filterBlockBytes)
 }
 
-func (f Filter) add(entries []entry) {
-	for _, e := range entries {
-		block := f.block(e.hi)
-		for word := range filterWords {
-			at := block[8*word : 8*word+8]
-			binary.LittleEndian.PutUint64(at, binary.LittleEndian.Uint64(at)|filterBit(e.lo, word))
-		}
-	}
+// add is a loop over filterBit, unrolled.
+func (f Filter) add(hi, lo uint64) {
+	b := f.block(hi)
+	little.PutUint64(b[0:], little.Uint64(b[0:])|1<<(lo&63))
+	little.PutUint64(b[8:], little.Uint64(b[8:])|1<<(lo>>6&63))
+	little.PutUint64(b[16:], little.Uint64(b[16:])|1<<(lo>>12&63))
+	little.PutUint64(b[24:], little.Uint64(b[24:])|1<<(lo>>18&63))
+	little.PutUint64(b[32:], little.Uint64(b[32:])|1<<(lo>>24&63))
+	little.PutUint64(b[40:], little.Uint64(b[40:])|1<<(lo>>30&63))
+	little.PutUint64(b[48:], little.Uint64(b[48:])|1<<(lo>>36&63))
+	little.PutUint64(b[56:], little.Uint64(b[56:])|1<<(lo>>42&63))
 }
 
 // MayHold reports whether the key index may have entries of d.

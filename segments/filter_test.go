@@ -33,7 +33,7 @@ func TestAFilterLetsAllItsDigestsThrough(t *testing.T) {
 			entries = append(entries, entry{hi: edge.Draw(t, "hi"), lo: edge.Draw(t, "lo")})
 		}
 		slices.SortFunc(entries, compareEntries)
-		f := newFilter(entries)
+		f := newFilter(page(entries...))
 		for _, e := range entries {
 			if !f.MayHold(e.digest()) {
 				t.Fatalf("a filter of %d entries does not know %s", len(entries), e.digest())
@@ -46,7 +46,7 @@ func TestAFilterLetsAllItsDigestsThrough(t *testing.T) {
 // count.
 func TestAFilterHoldsBackMostOtherDigests(t *testing.T) {
 	const keys, asked = 50_000, 200_000
-	f := newFilter(randomEntries(2*keys, 1))
+	f := newFilter(page(randomEntries(2*keys, 1)...))
 	if len(f) > 2*keys+filterBlockBytes {
 		t.Errorf("a filter of %d digests has %d bytes", keys, len(f))
 	}
@@ -69,7 +69,7 @@ func TestAFilterHoldsBackMostOtherDigests(t *testing.T) {
 func FuzzFilter(f *testing.F) {
 	f.Add([]byte{}, make([]byte, 16))
 	f.Add(make([]byte, filterBlockBytes-1), make([]byte, 16))
-	f.Add([]byte(newFilter(randomEntries(99, 3))), slices.Repeat([]byte{0xFF}, 16))
+	f.Add([]byte(newFilter(page(randomEntries(99, 3)...))), slices.Repeat([]byte{0xFF}, 16))
 	f.Fuzz(func(t *testing.T, filter, digest []byte) {
 		if len(digest) < len(Digest{}) {
 			return

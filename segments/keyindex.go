@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
-	"sync"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -68,17 +67,18 @@ func compareEntries(a, b entry) int {
 	return cmp.Compare(a.row, b.row)
 }
 
+// hasLowerDigest has no branch that depends on whether a key has several rows.
 func (e *entry) hasLowerDigest(than *entry) bool {
-	return e.hi < than.hi || e.hi == than.hi && e.lo < than.lo
+	_, borrow := bits.Sub64(e.lo, than.lo, 0)
+	_, borrow = bits.Sub64(e.hi, than.hi, borrow)
+	return borrow != 0
 }
 
-// indexPart is what a key index has of some neighbouring rows, such as those of a
-// record batch. The parts of a segment can be filled at the same time.
+// indexPart is what a key index has of the rows of one record batch. The parts of a segment can be filled at the same time.
 type indexPart struct {
-	entries    []entry // in order of row
+	entries    []entry // in order of group, then row; see keysort.go
 	tombstones []uint32
 	inexact    []uint32
-	isSorted   bool // it is the only part, and its entries are in order of digest instead
 }
 
 // keyColumn has the buffers of the keys of a block.
@@ -96,23 +96,17 @@ func keyColumnOf(keys *array.Binary) keyColumn {
 	return c
 }
 
-// addBlock notes the rows of a block, of which the first has a number in the segment.
-func (p *indexPart) addBlock(h *Hasher, keys keyColumn, kinds []byte, first uint32) {
+// fill makes p the part of a block, whose first row has a number in the segment. It uses the memory that p has.
+func (p *indexPart) fill(h *Hasher, keys keyColumn, kinds []byte, first uint32) {
+	p.entries, p.tombstones = p.entries[:0], p.tombstones[:0]
 	if keys.valid != nil && bitutil.CountSetBits(keys.valid, 0, len(kinds)) == 0 {
 		return // a tombstone has a key, too
 	}
-	const group = 256
-	var digests [group][16]byte
-	p.entries = slices.Grow(p.entries, len(kinds))
-	for from := 0; from < len(kinds); from += group {
-		some := digests[:min(group, len(kinds)-from)]
-		highway.Sum128(some, keys.data, keys.offsets[from:], &h.secret)
-		for i := range some {
-			if keys.valid == nil || bitutil.BitIsSet(keys.valid, from+i) {
-				p.entries = append(p.entries, newEntry(some[i], first+uint32(from+i)))
-			}
-		}
-	}
+	memory := sorters.Get().(*sorter)
+	defer sorters.Put(memory)
+	memory.digests = slices.Grow(memory.digests[:0], len(kinds))[:len(kinds)]
+	highway.Sum128(memory.digests, keys.data, keys.offsets, &h.secret)
+	p.entries = groupEntries(p.entries, memory.digests, keys.valid, first)
 	if bytes.IndexByte(kinds, byte(KindTombstone)) < 0 {
 		return
 	}
@@ -130,68 +124,6 @@ func countEntries(parts []indexPart) (n int) {
 	return n
 }
 
-// sorter is the memory in which the entries of a segment are sorted.
-type sorter struct {
-	entries []entry
-	ends    []uint32 // of the buckets
-}
-
-var sorters = sync.Pool{New: func() any { return new(sorter) }}
-
-// sort returns the entries of parts in order, until its next call. Digests are spread evenly,
-// so a counting sort by their first bits leaves one or two keys in each bucket.
-func (s *sorter) sort(parts []indexPart) []entry {
-	n := countEntries(parts)
-	width := bits.Len(uint(n / 2))
-	buckets, shift := 1<<width, 64-width
-	s.entries, s.ends = slices.Grow(s.entries[:0], n), slices.Grow(s.ends[:0], buckets+1)
-	sorted, ends := s.entries[:n], s.ends[:buckets+1]
-	clear(ends)
-	for _, p := range parts {
-		for i := range p.entries {
-			ends[p.entries[i].hi>>shift+1]++
-		}
-	}
-	for b := range buckets {
-		ends[b+1] += ends[b]
-	}
-	for _, p := range parts {
-		for _, e := range p.entries {
-			b := e.hi >> shift
-			sorted[ends[b]] = e
-			ends[b]++
-		}
-	}
-	// The rows of a key have kept their order, so only digests can be out of place.
-	for i := 1; i < n; i++ {
-		if a, b := &sorted[i-1], &sorted[i]; !b.hasLowerDigest(a) {
-			continue
-		}
-		bucket, begin := sorted[i].hi>>shift, uint32(0)
-		if bucket > 0 {
-			begin = ends[bucket-1]
-		}
-		sortBucket(sorted[begin:ends[bucket]])
-		i = int(ends[bucket])
-	}
-	return sorted
-}
-
-// sortBucket sorts entries that are in order of row. Most buckets have so few that an insertion sort without calls
-// is several times as fast as the library.
-func sortBucket(entries []entry) {
-	const few = 12
-	if len(entries) > few {
-		slices.SortFunc(entries, compareEntries)
-		return
-	}
-	for i := 1; i < len(entries); i++ {
-		for j := i; j > 0 && entries[j].hasLowerDigest(&entries[j-1]); j-- {
-			entries[j], entries[j-1] = entries[j-1], entries[j]
-		}
-	}
-}
-
 // indexStyle says what a key index has beside its head and the tombstones.
 type indexStyle int
 
@@ -203,31 +135,29 @@ const (
 
 // writeIndex makes the key index of a segment from its parts, which are in order of row, and the outline of its head.
 func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo, error) {
-	var sorted []entry
-	if len(parts) == 1 && parts[0].isSorted {
-		sorted = parts[0].entries
-	} else if style != onlyFilter {
-		memory := sorters.Get().(*sorter)
-		defer sorters.Put(memory)
-		sorted = memory.sort(parts)
+	var pages IndexPage
+	if style != onlyFilter {
+		pages = sortEntries(parts)
 	}
+	return writeSortedIndex(pages, countEntries(parts), parts, h, style)
+}
+
+// writeSortedIndex is writeIndex for so many entries that are sorted already. It takes their memory over.
+func writeSortedIndex(pages IndexPage, entries int, parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo, error) {
 	layout := LayoutRows
 	if h.Front.Bytes > 0 {
 		layout = LayoutColumns
 	}
-	h.Format, h.Entries, h.Fences = formatOf(layout), int64(countEntries(parts)), []fence{}
-	perPage := int(layout.PageBytes() / entryBytes)
+	h.Format, h.Entries, h.Fences = formatOf(layout), int64(entries), []fence{}
 	for i := range h.Blocks {
 		h.Rows += int64(h.Blocks[i].Rows)
 	}
 	var end int64
-	pages := storePage(nil, sorted)
-	for entries := range slices.Chunk(sorted, perPage) {
-		page := pages[end:][:len(entries)*entryBytes]
+	for page := range slices.Chunk(pages, int(layout.PageBytes())) {
 		h.Fences = append(h.Fences, fence{
-			Digest: entries[0].digest(),
+			Digest: page.Entry(0).Digest,
 			Offset: end,
-			Count:  int64(len(entries)),
+			Count:  int64(page.Len()),
 			CRC:    crc32c(page),
 		})
 		end += int64(len(page))
@@ -250,7 +180,7 @@ func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo
 	switch {
 	case h.Entries == 0:
 	case style == pagesAndFilter:
-		filter = newFilter(sorted)
+		filter = newFilter(pages)
 	case style == onlyFilter:
 		filter = newFilterOfParts(parts)
 	}
@@ -285,16 +215,4 @@ func writeIndex(parts []indexPart, h head, style indexStyle) (*Buffer, IndexInfo
 		FilterBytes: int64(len(filter)),
 		HasNoPages:  style == onlyFilter,
 	}, nil
-}
-
-// storePage returns entries as they are stored, in the memory of page if that is large enough.
-func storePage(page []byte, entries []entry) []byte {
-	page = slices.Grow(page[:0], len(entries)*entryBytes)[:len(entries)*entryBytes]
-	for i, e := range entries {
-		b := (*[entryBytes]byte)(page[i*entryBytes:])
-		binary.BigEndian.PutUint64(b[:], e.hi)
-		binary.BigEndian.PutUint64(b[8:], e.lo)
-		binary.LittleEndian.PutUint32(b[16:], e.row)
-	}
-	return page
 }

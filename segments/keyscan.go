@@ -21,7 +21,7 @@ func (f *File) UseHasher(h Hasher) { f.hasher = &h }
 
 var errNoHasher = errors.New("its key index has no pages, and the file has no hasher to make them; use Topic.OpenSegment, or call File.UseHasher")
 
-// eachBlock calls do with the entries and the tombstones of each block, which are valid during the call. It decodes no other headers
+// eachBlock calls do with the entries and the tombstones of each block, which it may change during the call. It decodes no other headers
 // than keys and kinds.
 func (f *File) eachBlock(ctx context.Context, do func(*indexPart)) error {
 	if f.hasher == nil {
@@ -45,8 +45,7 @@ func (f *File) eachBlock(ctx context.Context, do func(*indexPart)) error {
 			if err != nil {
 				return corruptBlock(f.object, b, err)
 			}
-			part = indexPart{entries: part.entries[:0], tombstones: part.tombstones[:0]}
-			part.addBlock(f.hasher, keyColumnOf(keys), kinds, block.FirstRow)
+			part.fill(f.hasher, keyColumnOf(keys), kinds, block.FirstRow)
 			do(&part)
 		}
 		each = each[1:]
@@ -83,17 +82,13 @@ func (b *headBlock) keys(stored []byte, allocate func(int64) []byte) (kinds []ui
 
 // MakePages makes a key index with the pages of a range of digests, for a file whose own has none. It is for WithIndex. It reads the headers of all rows.
 func (f *File) MakePages(ctx context.Context, r DigestRange) (*Buffer, IndexInfo, error) {
-	part := indexPart{entries: make([]entry, 0, min(f.AboutEntries(r), 1<<20))}
+	var parts []indexPart
 	first, last := newEntry(r.From, 0), newEntry(r.Through, 0)
 	var keys int64
 	err := f.eachBlock(ctx, func(block *indexPart) {
 		keys += int64(len(block.entries))
-		part.tombstones = append(part.tombstones, block.tombstones...)
-		for i := range block.entries {
-			if e := &block.entries[i]; !e.hasLowerDigest(&first) && !last.hasLowerDigest(e) {
-				part.entries = append(part.entries, *e)
-			}
-		}
+		inRange := slices.DeleteFunc(block.entries, func(e entry) bool { return e.hasLowerDigest(&first) || last.hasLowerDigest(&e) })
+		parts = append(parts, indexPart{entries: slices.Clone(inRange), tombstones: slices.Clone(block.tombstones)})
 	})
 	if err == nil && keys != f.head.Entries {
 		err = f.corrupt(fmt.Errorf("%d of its rows have keys, want %d", keys, f.head.Entries))
@@ -101,7 +96,7 @@ func (f *File) MakePages(ctx context.Context, r DigestRange) (*Buffer, IndexInfo
 	if err != nil {
 		return nil, IndexInfo{}, err
 	}
-	return writeIndex([]indexPart{part}, f.head.outline(), onlyPages)
+	return writeIndex(parts, f.head.outline(), onlyPages)
 }
 
 // WithIndex opens the same segment with an index of MakePages or LiveIndex.
@@ -148,18 +143,22 @@ func (f *File) LiveIndex(ctx context.Context, live *roaring.Bitmap) (*Buffer, In
 	if err != nil {
 		return nil, IndexInfo{}, err
 	}
-	part := indexPart{entries: make([]entry, 0, live.GetCardinality()), tombstones: tombstones.ToArray(), isSorted: true}
-	isLive := live.ToDense()
+	isLive := make([]uint64, (f.head.Rows+63)/64)
+	copy(isLive, live.ToDense())
+	pages, size := make(IndexPage, (live.GetCardinality()+1)*entryBytes), 0
 	for page, err := range f.ScanPages(ctx, AllDigests()) {
 		if err != nil {
 			return nil, IndexInfo{}, err
 		}
-		for i := range page.Len() {
-			if row := page.Row(i); int(row/64) < len(isLive) && isLive[row/64]>>(row%64)&1 != 0 {
-				hi, lo := page.Digest(i)
-				part.entries = append(part.entries, entry{hi, lo, row})
-			}
+		// Each entry is copied, and the next one overwrites it unless it is live. A branch would often be mispredicted.
+		for ; len(page) >= entryBytes && size < len(pages); page = page[entryBytes:] {
+			*(*[entryBytes]byte)(pages[size:]) = [entryBytes]byte(page)
+			row := page.Row(0)
+			size += entryBytes * int(isLive[row/64]>>(row%64)&1)
 		}
 	}
-	return writeIndex([]indexPart{part}, f.head.outline(), pagesAndFilter)
+	if size == len(pages) {
+		return nil, IndexInfo{}, f.corrupt(errors.New("its key index has a row twice"))
+	}
+	return writeSortedIndex(pages[:size], size/entryBytes, []indexPart{{tombstones: tombstones.ToArray()}}, f.head.outline(), pagesAndFilter)
 }

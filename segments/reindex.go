@@ -25,7 +25,7 @@ func Reindex(ctx context.Context, object string, data Source, info Info, h Hashe
 		style, secrets = onlyFilter, [][]byte{h.secret[:], nil} // release 8874cbe has left the secret out
 	}
 	for _, outline.Secret = range secrets {
-		index, made, err := writeIndex([]indexPart{r.index}, outline, style)
+		index, made, err := writeIndex(r.parts, outline, style)
 		if err != nil {
 			return nil, fmt.Errorf("reindex %s: %w", object, err)
 		}
@@ -43,7 +43,7 @@ type reindexer struct {
 	info   Info
 	data   *Buffer
 	hasher Hasher
-	index  indexPart
+	parts  []indexPart
 	rows   uint32 // so far
 }
 
@@ -106,13 +106,15 @@ func (r *reindexer) outline() (h head, _ error) {
 // note gives the rows of a batch to the index.
 func (r *reindexer) note(rows *Rows) Block {
 	b := Block{FirstRow: r.rows, Rows: uint32(rows.Len()), First: rows.Position(0), Last: rows.Position(rows.Len() - 1), MaxPublish: rows.PublishTime(0)}
-	r.index.addBlock(&r.hasher, keyColumnOf(rows.key), rows.kind, r.rows)
+	var part indexPart
+	part.fill(&r.hasher, keyColumnOf(rows.key), rows.kind, r.rows)
 	for i := range rows.Len() {
 		if rows.changes != nil && rows.changes[i].exactness != Exact {
-			r.index.inexact = append(r.index.inexact, r.rows)
+			part.inexact = append(part.inexact, r.rows)
 		}
 		b.MaxPublish = max(b.MaxPublish, rows.PublishTime(i))
 		r.rows++
 	}
+	r.parts = append(r.parts, part)
 	return b
 }

@@ -226,7 +226,7 @@ func (w *Writer) encode(b *batch, isOnly bool) {
 		b.message, b.err = encode(c, b.bytes, w.settings.Compression, b.window, LayoutRows)
 	}
 	_, keys := c.finish(columnKey)
-	b.index.addBlock(&w.hasher, keyColumn{keys[0], arrow.GetData[int32](keys[1]), keys[2]}, c.arrays[columnKind].data, b.FirstRow)
+	b.index.fill(&w.hasher, keyColumn{keys[0], arrow.GetData[int32](keys[1]), keys[2]}, c.arrays[columnKind].data, b.FirstRow)
 	for i, change := range c.changes {
 		if change.exactness != Exact {
 			b.index.inexact = append(b.index.inexact, b.FirstRow+uint32(i))
