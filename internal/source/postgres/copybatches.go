@@ -213,13 +213,22 @@ type rowChunk struct {
 // add adds a row whose values have a size together.
 func (c *rowChunk) add(id uint64, values [][]byte, size int) {
 	c.ids = append(c.ids, id)
-	c.data, c.cells = grow.Room(c.data, size+1), grow.Room(c.cells, len(values)) // an empty value must not be nil
-	for _, v := range values {
-		cell := shred.NoValue
-		if v != nil {
-			cell = shred.Span{From: int32(len(c.data)), To: int32(len(c.data) + len(v))}
+	const wordBytes = 16 // a short value is copied with so many, which needs no call
+	at, first := len(c.data), len(c.cells)
+	c.data = grow.Room(c.data, size+wordBytes)[:at+size]
+	c.cells = grow.Room(c.cells, len(values))[:first+len(values)]
+	data, cells := c.data[:cap(c.data)], c.cells[first:]
+	for i, v := range values {
+		cells[i] = shred.Span{From: int32(at), To: int32(at + len(v))}
+		switch {
+		case v == nil:
+			cells[i] = shred.NoValue
+		case len(v) <= wordBytes && cap(v) >= wordBytes:
+			*(*[wordBytes]byte)(data[at:]) = [wordBytes]byte(v[:wordBytes])
+		default:
+			copy(data[at:], v)
 		}
-		c.data, c.cells = append(c.data, v...), append(c.cells, cell)
+		at += len(v)
 	}
 }
 
@@ -248,24 +257,12 @@ func (c *rowChunk) appendRow(values [][]byte, row, columns int) [][]byte {
 // makeBatch returns the messages of the rows, whose other headers are those of each. It returns nil if addOne has to say what is wrong
 // with a row, or if the values do not fit into columns.
 func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, batching rows.Batching) *segments.Batch {
-	keyFields := make([]field, len(l.key))
-	for i, f := range l.key {
-		keyFields[i] = fields[f.at]
+	keys := c.keys(l, fields)
+	if keys == nil {
+		return nil
 	}
-	keys := &shred.Array{Offsets: make([]int32, 1, len(c.ids)+1), Data: make([]byte, 0, 16*len(c.ids))}
 	row, values := make([]pgoutput.Value, len(fields)), make([][]byte, len(fields))
 	var room []byte
-	for i := range c.ids {
-		for _, f := range keyFields {
-			values[f.at] = c.value(i*len(fields) + f.at)
-		}
-		if setTexts(row, keyFields, values, &room) != nil {
-			return nil
-		}
-		keys.Data = l.appendKey(keys.Data, row)
-		keys.Offsets = append(keys.Offsets, int32(len(keys.Data)))
-	}
-
 	ends := [2]segments.Message{each, each}
 	for n, i := range [2]int{0, len(c.ids) - 1} {
 		if setTexts(row, fields, c.appendRow(values[:0], i, len(fields)), &room) != nil {
@@ -283,11 +280,9 @@ func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, b
 	for from := 0; from < len(c.cells); from += groupRows * len(fields) {
 		end := min(from+groupRows*len(fields), len(c.cells))
 		for i := range columns {
-			for cell := from + i; cell < end; cell += len(fields) {
-				if columns[i].Add(c.value(cell)) != nil {
-					t.Release()
-					return nil
-				}
+			if columns[i].AddAll(c.data, c.cells[from+i:end], len(fields)) != nil {
+				t.Release()
+				return nil
 			}
 		}
 	}
@@ -299,4 +294,32 @@ func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, b
 		shredded.AddChecksum()
 	}
 	return segments.NewShreddedBatch(opaque.Wrap(shredded), keys, ends[0], ends[1])
+}
+
+// keys returns the keys of the rows, or nil if a value is malformed.
+func (c *rowChunk) keys(l *layout, fields []field) *shred.Array {
+	keyFields := make([]field, len(l.key))
+	for i, f := range l.key {
+		keyFields[i] = fields[f.at]
+	}
+	keys := &shred.Array{Offsets: make([]int32, 1, len(c.ids)+1), Data: make([]byte, 0, 8*len(c.ids))}
+	row, values := make([]pgoutput.Value, len(fields)), make([][]byte, len(fields))
+	isInteger := len(keyFields) == 1 && keyFields[0].isBinary && keyFields[0].typ.IsInteger()
+	var room []byte
+	for i := range c.ids {
+		for _, f := range keyFields {
+			values[f.at] = c.value(i*len(fields) + f.at)
+		}
+		var err error
+		if f := &keyFields[0]; isInteger && values[f.at] != nil { // its text is its JSON
+			keys.Data, err = f.typ.AppendText(keys.Data, values[f.at])
+		} else if err = setTexts(row, keyFields, values, &room); err == nil {
+			keys.Data = l.appendKey(keys.Data, row)
+		}
+		if err != nil {
+			return nil
+		}
+		keys.Offsets = append(keys.Offsets, int32(len(keys.Data)))
+	}
+	return keys
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // A copy fetches the common types in their binary form, which saves the server more than half of its work. The text of a value stays its
-// definition: AppendText makes it of the binary form, and Column.Add adds what AppendJSON would make of that text.
+// definition: AppendText makes it of the binary form, and Column.AddAll adds what AppendJSON would make of that text.
 
 // form is the binary form of a type; see the send functions in the source of Postgres.
 type form uint8
@@ -46,6 +46,9 @@ type binaryForm struct {
 
 // HasBinaryForm reports whether AppendText knows the type.
 func (t *Type) HasBinaryForm() bool { return t.binary.form != noForm }
+
+// IsInteger reports whether the type is smallint, integer or bigint.
+func (t *Type) IsInteger() bool { return t.binary.form == integerForm }
 
 // ErrBinary says that bytes are no value of their type.
 var ErrBinary = errors.New("a value does not have the binary form of its type")
@@ -235,25 +238,58 @@ type Column struct {
 	Member   *shred.Member
 
 	text, json []byte
+	numbers    []int64
 }
 
-// Add adds a value, or null if that is nil. Its error is ErrBinary.
-func (c *Column) Add(value []byte) error {
+// AddAll adds a value for every stride'th span of some bytes, from the first on. shred.NoValue stands for null. Its error is ErrBinary.
+func (c *Column) AddAll(data []byte, spans []shred.Span, stride int) error {
+	if !c.IsBinary && c.Type.Declared.Kind == declared.String {
+		c.Member.AddTexts(data, spans, stride)
+		return nil
+	}
+	for i := 0; i < len(spans); i += stride {
+		if c.IsBinary && c.Type.IsInteger() {
+			i += stride * c.addIntegers(data, spans[i:], stride)
+		}
+		if i >= len(spans) {
+			break
+		}
+		var value []byte
+		if spans[i] != shred.NoValue {
+			value = data[spans[i].From:spans[i].To]
+		}
+		if err := c.add(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addIntegers adds values until one is null or malformed, and returns how many.
+func (c *Column) addIntegers(data []byte, spans []shred.Span, stride int) int {
+	numbers, size := c.numbers[:0], int32(c.Type.binary.size)
+	for i := 0; i < len(spans) && spans[i].To-spans[i].From == size; i += stride {
+		numbers = append(numbers, integerOf(data[spans[i].From:spans[i].To]))
+	}
+	c.numbers = numbers
+	c.Member.AddDecimals(numbers, 0)
+	return len(numbers)
+}
+
+// add adds a value, or null if that is nil.
+func (c *Column) add(value []byte) error {
 	switch {
 	case value == nil:
 		c.Member.AddNull()
 		return nil
-	case !c.IsBinary && c.Type.Declared.Kind == declared.String:
-		c.Member.AddText(value)
-		return nil
 	case c.IsBinary && c.Type.isWellFormed(value) && c.addUsual(value):
 		return nil
 	case c.IsBinary:
-		var err error
-		if c.text, err = c.Type.AppendText(c.text[:0], value); err != nil {
+		text, err := c.Type.AppendText(c.text[:0], value)
+		if err != nil {
 			return err
 		}
-		value = c.text
+		c.text, value = text, text
 	}
 	c.json = c.Type.AppendJSON(c.json[:0], value)
 	c.Member.AddJSON(c.json)

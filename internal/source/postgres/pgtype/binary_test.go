@@ -26,7 +26,7 @@ func FuzzAColumnGetsTheJSONOfTheTexts(f *testing.F) {
 					continue
 				}
 				text, err := typ.AppendText([]byte{}, value)
-				if addErr := column.Add(value); addErr != err {
+				if addErr := column.AddAll(value, []shred.Span{{To: int32(len(value))}}, 1); addErr != err {
 					t.Fatalf("%x of the type %d: got %v, want %v", value, oid, addErr, err)
 				}
 				if err == nil {

@@ -9,16 +9,19 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -78,6 +81,10 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 			reached = address
 		}
 		return conn, err
+	}
+	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
+		const readBytes = 128 << 10 // the library reads 8 KiB at a time
+		return pgproto3.NewFrontend(bufio.NewReaderSize(r, readBytes), w)
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
