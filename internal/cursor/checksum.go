@@ -12,7 +12,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -67,24 +66,37 @@ func (c checksum) text() string {
 	return string(text)
 }
 
-// runningSums has the checksum through each record since the last commit, and through the two before.
-type runningSums []manifest.Fingerprint
+// runningSums has the checksum through each record since the last commit, and through the two before. Another run can commit through
+// any of them.
+type runningSums []sumRun
+
+// sumRun has the sums through some lines, which increase. There is at least one.
+type sumRun struct {
+	lines []int64
+	sums  []uint64
+}
 
 // add adds a record with a digest, and returns the sum through it.
 func (s *runningSums) add(kind record.SumKind, rec *appender.Record, digest uint64) uint64 {
+	const runLines = 1024
 	sum := sumWith(kind, s.last().Digest, rec, digest)
-	*s = append(*s, manifest.Fingerprint{Line: rec.Line, Digest: sum})
+	if n := len(*s); n == 0 || len((*s)[n-1].lines) == cap((*s)[n-1].lines) {
+		*s = append(*s, sumRun{make([]int64, 0, runLines), make([]uint64, 0, runLines)})
+	}
+	run := &(*s)[len(*s)-1]
+	run.lines, run.sums = append(run.lines, rec.Line), append(run.sums, sum)
 	return sum
 }
 
-// addBatch is add for the records of a batch, whose messages have no other headers than their digests cover.
+// addBatch is add for the records of a batch, whose messages have no other headers than their digests cover. It keeps b.Lines, and
+// takes b.Digests over.
 func (s *runningSums) addBatch(kind record.SumKind, b *record.ColumnBatch) {
-	sum, sums := s.last().Digest, grow.Room(*s, len(b.Lines))
+	sum, sums := s.last().Digest, b.Digests
 	for i, line := range b.Lines {
-		sum = mixLine(kind, sum, line, b.Digests[i])
-		sums = append(sums, manifest.Fingerprint{Line: line, Digest: sum}) // another run can commit through any of them
+		sum = mixLine(kind, sum, line, sums[i])
+		sums[i] = sum
 	}
-	*s = sums
+	*s, b.Digests = append(*s, sumRun{slices.Clip(b.Lines), sums}), nil
 }
 
 func mixLine(kind record.SumKind, before uint64, line int64, digest uint64) uint64 {
@@ -108,21 +120,28 @@ func sumWith(kind record.SumKind, before uint64, rec *appender.Record, digest ui
 
 // through returns the last record up to a line, with the sum through it.
 func (s runningSums) through(line int64) manifest.Fingerprint {
-	for _, sum := range slices.Backward(s) {
-		if sum.Line <= line {
-			return sum
+	for _, run := range slices.Backward(s) {
+		if run.lines[0] > line {
+			continue
 		}
+		i := len(run.lines) - 1
+		if run.lines[i] > line {
+			i = sort.Search(i, func(i int) bool { return run.lines[i] > line }) - 1
+		}
+		return manifest.Fingerprint{Line: run.lines[i], Digest: run.sums[i]}
 	}
 	return manifest.Fingerprint{}
 }
 
 func (s runningSums) last() manifest.Fingerprint { return s.through(math.MaxInt64) }
 
-// forget drops the sums that no commit needs after one through a line. A commit is made through the last record, or
+// forget drops the runs that no commit needs after one through a line. A commit is made through the last record, or
 // the one before.
 func (s *runningSums) forget(line int64) {
-	through := sort.Search(len(*s), func(i int) bool { return (*s)[i].Line > line })
-	*s = slices.Delete(*s, 0, max(0, through-2))
+	if len(*s) > 2 {
+		begun := sort.Search(len(*s), func(i int) bool { return (*s)[i].lines[0] > line })
+		*s = slices.Delete(*s, 0, max(0, begun-2))
+	}
 }
 
 // mixHeaders adds what the digest of a record leaves out of a message.

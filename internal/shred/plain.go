@@ -143,7 +143,10 @@ func (s *specialBytes) isWorthIt(text []byte) bool {
 	const leastUses = 32
 	s.uses++
 	if s.uses == leastUses {
-		s.Mask = bytemask.Set{Bytes: [3]byte{'"', '\\', '\\'}, HasUnprintable: true}.Find(s.Mask, text)
+		s.Mask = specials.Find(s.Mask, text)
 	}
 	return s.uses >= leastUses
 }
+
+// specials are the bytes that end a string, or that it cannot have without a closer look.
+var specials = bytemask.Set{Bytes: [3]byte{'"', '\\', '\\'}, HasUnprintable: true}

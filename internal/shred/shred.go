@@ -73,7 +73,7 @@ func Shred(text []byte, values []Span, o Options) *Batch {
 		s := newShredder(text, special, depth, o.MaxColumns)
 		s.addAll(values)
 		if !s.isTooWide {
-			return s.finish(values, o.Compacts)
+			return s.finish(o.Compacts)
 		}
 		s.batch.Release()
 	}
@@ -96,6 +96,7 @@ type shredder struct {
 	lastShape []*piece
 	pieces    int // of all rows together
 	isTooWide bool
+	sum       Checksum // of the values that were shredded
 
 	alike alikeRows
 
@@ -130,6 +131,9 @@ func (s *shredder) addAll(values []Span) {
 	b.Rows, b.shapes = len(values), make([]byte, 0, len(values)+64)
 	for s.row = 0; s.row < len(values) && !s.isTooWide; s.row++ {
 		if added := s.addAlike(values); added > 0 {
+			for _, v := range values[s.row:][:added] {
+				s.sum.Add(s.text[v.From:v.To])
+			}
 			s.row += added - 1
 			s.countPieces(added)
 			continue
@@ -145,6 +149,7 @@ func (s *shredder) addAll(values []Span) {
 			b.Whole = append(b.Whole, s.row)
 			continue
 		}
+		s.sum.Add(s.text[v.From:v.To])
 		s.countPieces(1)
 	}
 	s.isTooWide = s.isTooWide || !new(Schema).hasRoom(b, s.maxColumns)
@@ -346,7 +351,7 @@ func (s *shredder) noteShape() {
 }
 
 // finish completes the batch of the rows that were shredded.
-func (s *shredder) finish(values []Span, compacts bool) *Batch {
+func (s *shredder) finish(compacts bool) *Batch {
 	b := s.batch
 	if s.pieces == 0 || len(b.Columns)*b.Rows > freeCells+cellsPerPiece*s.pieces+maxTrailingCells {
 		b.Release()
@@ -365,15 +370,6 @@ func (s *shredder) finish(values []Span, compacts bool) *Batch {
 		return b
 	}
 
-	var sum Checksum
-	whole := b.Whole
-	for row, v := range values {
-		if len(whole) > 0 && whole[0] == row {
-			whole = whole[1:]
-		} else if v != NoValue {
-			sum.Add(s.text[v.From:v.To])
-		}
-	}
-	b.setChecksum(sum)
+	b.setChecksum(s.sum)
 	return b
 }

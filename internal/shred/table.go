@@ -8,7 +8,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -331,7 +330,7 @@ func (t *Table) isShreddable() bool {
 // setTextForm gives a piece the form of the strings in its column, and reports whether these are UTF-8.
 func (p *batchPiece) setTextForm() bool {
 	v := p.column.vector
-	if jsonscan.IsPlain(v.data) {
+	if !specials.IsIn(v.data) {
 		return true
 	}
 	if bytes.IndexByte(v.data, '"') >= 0 || bytes.IndexByte(v.data, '\\') >= 0 || slices.Min(v.data) < ' ' {

@@ -86,7 +86,7 @@ func (b *buffer) fill() {
 	}
 	for b.err == nil && len(b.rest) < b.ChunkBytes {
 		var got int
-		got, b.err = b.In.Read(b.rest[len(b.rest):b.ChunkBytes])
+		got, b.err = b.In.Read(b.rest[len(b.rest):min(len(b.rest)+chunkBytes, b.ChunkBytes)]) // In checks the encoding while this is in the cache
 		b.rest = b.rest[:len(b.rest)+got]
 	}
 }

@@ -36,6 +36,21 @@ func (s Set) Find(m Mask, text []byte) Mask {
 	return m
 }
 
+// IsIn reports whether a text has a byte of the set.
+func (s Set) IsIn(text []byte) bool {
+	const partBytes = 4 << 10
+	var mask, none [partBytes / 8]byte
+	for len(text) >= blockBytes {
+		size := min(len(text)/blockBytes*blockBytes, partBytes)
+		find(mask[:], text[:size], s)
+		if mask != none {
+			return true
+		}
+		text = text[size:]
+	}
+	return slices.ContainsFunc(text, s.has)
+}
+
 func (s Set) has(b byte) bool {
 	return b == s.Bytes[0] || b == s.Bytes[1] || b == s.Bytes[2] || (s.HasUnprintable && int8(b) < ' ')
 }

@@ -46,3 +46,20 @@ func BenchmarkKernels(b *testing.B) {
 		})
 	}
 }
+
+func TestIsInFindsAByteAtAnyPlace(t *testing.T) {
+	set := Set{Bytes: [3]byte{'"', '"', '"'}, HasUnprintable: true}
+	for _, size := range []int{0, 1, 63, 64, 65, 4096, 4097, 9000} {
+		text := bytes.Repeat([]byte("a"), size)
+		if set.IsIn(text) {
+			t.Errorf("%d letters have a byte of the set", size)
+		}
+		for i := range text {
+			text[i] = "\"\n\x80"[i%3]
+			if !set.IsIn(text) {
+				t.Fatalf("%q at %d of %d was missed", text[i], i, size)
+			}
+			text[i] = 'a'
+		}
+	}
+}
