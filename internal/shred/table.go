@@ -132,6 +132,23 @@ func (m *Member) AddTexts(text []byte, spans []Span, stride int) {
 	m.rows = m.vector.length
 }
 
+// AddTextsOfWidth adds strings that follow each other in a text, and all have a length above 0.
+func (m *Member) AddTextsOfWidth(texts []byte, width int) {
+	if len(texts) == 0 {
+		return
+	}
+	if !m.continues(Text) {
+		m.use(Text, 0)
+	}
+	v, end := m.vector, len(m.vector.data)
+	v.data, v.offsets = append(grow.Room(v.data, len(texts)+wordRoom), texts...), grow.Room(v.offsets, len(texts)/width)
+	for end += width; end <= len(v.data); end += width {
+		v.offsets = append(v.offsets, int32(end))
+	}
+	v.length = len(v.offsets) - 1
+	m.rows = v.length
+}
+
 // AddBytes adds bytes as a string. If they are not UTF-8, they become base64, under a name that says so.
 func (m *Member) AddBytes(b []byte) {
 	if utf8.Valid(b) {

@@ -39,7 +39,10 @@ func (m *Member) AddTimestamp(t time.Time, hasZone bool) {
 	}
 	sinceFirst := uint64(seconds - first)
 	ofDay := uint32(sinceFirst % secondsPerDay)
-	var text [wordRoom]byte
+	if !m.continues(Text) {
+		m.use(Text, 0)
+	}
+	text := m.vector.textRoom()
 	*(*[len(time.DateOnly)]byte)(text[:]) = [len(time.DateOnly)]byte(m.calendar.dateOf(int64(sinceFirst/secondsPerDay) + first/secondsPerDay))
 	text[10] = 'T'
 	// The digits of hh0mm0ss, with colons added to the zeros.
@@ -57,5 +60,6 @@ func (m *Member) AddTimestamp(t time.Time, hasZone bool) {
 		text[n] = 'Z'
 		n++
 	}
-	m.AddText(text[:n])
+	m.vector.endText(n)
+	m.rows++
 }

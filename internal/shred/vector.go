@@ -83,6 +83,20 @@ func (v *vector) addText(text []byte) {
 	v.length++
 }
 
+// textRoom returns the memory in which the caller writes the next text, if that is short. endText adds it.
+func (v *vector) textRoom() *[wordRoom]byte {
+	if cap(v.data)-len(v.data) < 2*wordRoom || len(v.offsets) == cap(v.offsets) {
+		v.data, v.offsets = grow.Room(v.data, 2*wordRoom), grow.Room(v.offsets, 1)
+	}
+	return (*[wordRoom]byte)(v.data[len(v.data):][:wordRoom])
+}
+
+func (v *vector) endText(length int) {
+	v.data = v.data[:len(v.data)+length]
+	v.offsets = append(v.offsets, int32(len(v.data)))
+	v.length++
+}
+
 // addTexts adds a text for every stride'th span of a text, from the first on. NoValue stands for null.
 func (v *vector) addTexts(text []byte, spans []Span, stride int) {
 	count := (len(spans) + stride - 1) / stride

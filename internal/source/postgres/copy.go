@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -81,8 +80,8 @@ func (r *importer) copy(ctx context.Context) error {
 func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts
 	for i, part := range left.parts {
-		c := r.newPartCopy(part.OID, ids[i:])
-		err := r.scanPart(ctx, left, i, c.fields, func(id uint64, values [][]byte) error { return c.add(ctx, id, values) })
+		c := r.newPartCopy(part.OID, ids[i:], left.lastBefore(i))
+		err := pauseAfterDDL(r.scans.scan(ctx, part, c.last, c.fields, func(rows server.Rows) error { return c.add(ctx, rows) }))
 		if err == nil {
 			err = c.flush(ctx)
 		}
@@ -148,37 +147,43 @@ func (r *importer) mayBeStoredOtherwise(part uint32) bool {
 // scan calls use for each row of a region, with the columns of a layout.
 func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(place, []pgoutput.Value) error) error {
 	row := make([]pgoutput.Value, len(l.fields))
+	var chunk rowChunk
+	var values [][]byte
 	for i := range rows.parts {
-		err := r.scanPart(ctx, rows, i, l.fields, func(id uint64, values [][]byte) error {
-			for column := range row {
-				row[column].Text = values[column]
+		last := rows.lastBefore(i)
+		err := r.scans.scan(ctx, rows.parts[i], last, l.fields, func(data server.Rows) error {
+			chunk.data = data
+			if err := chunk.parse(l.fields, &last); err != nil {
+				return fmt.Errorf("%s: %w", r.definition.Name, err)
 			}
-			r.badText = nil
-			if err := r.decode(ctx, l.fields, row); err != nil {
-				return err
+			for n, id := range chunk.ids {
+				values = chunk.appendRow(values[:0], n)
+				for column := range row {
+					row[column].Text = values[column]
+				}
+				r.badText = nil
+				if err := r.decode(ctx, l.fields, row); err != nil {
+					return err
+				}
+				if err := use(place{i, id}, row); err != nil {
+					return err
+				}
 			}
-			return use(place{i, id}, row)
+			return nil
 		})
 		if err != nil {
-			return err
+			return pauseAfterDDL(err)
 		}
 	}
 	return nil
 }
 
-// scanPart is scans.scan for part i of a region. It checks the order of the rows.
-func (r *importer) scanPart(ctx context.Context, rows region, i int, fields []field, use func(id uint64, values [][]byte) error) error {
-	var last uint64
+// lastBefore returns the id after which the rows of part i begin.
+func (r region) lastBefore(i int) uint64 {
 	if i == 0 {
-		last = rows.after
+		return r.after
 	}
-	return pauseAfterDDL(r.scans.scan(ctx, rows.parts[i], last, fields, func(id uint64, values [][]byte) error {
-		if id <= last {
-			return fmt.Errorf("%w: the rows of %s do not come in the order of their ids", failure.ErrProtocol, r.definition.Name)
-		}
-		last = id
-		return use(id, values)
-	}))
+	return 0
 }
 
 // pauseAfterDDL leaves a table that has lost a column or its name since the snapshot to the next cycle.

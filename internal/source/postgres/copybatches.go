@@ -9,14 +9,12 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	input "github.com/ledgerfold/ledgerfold/internal/record"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
-	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgtype"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
-	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // partCopy adds the rows of one part. If none of them needs a decision, it collects them in chunks, of which other goroutines make
@@ -27,22 +25,25 @@ type partCopy struct {
 	ids    []string // of this part and those behind it
 	fields []field  // of the layout, with the forms in which they are fetched
 
-	mostBytes  int64 // of a batch; 0 if there are none
-	taken      int   // rows so far
-	valueBytes int64 // of the first rows
-	filling    *rowChunk
-	making     *ahead.Pool[*rowChunk]
-	spare      []*rowChunk
+	mostBytes  int64  // of a batch; 0 if there are none
+	alone      int    // rows that addAlone has had
+	valueBytes int64  // of the first rows
+	last       uint64 // id of the last row that was added
+	filling    *batchChunk
+	making     *ahead.Pool[*batchChunk]
+	spare      []*batchChunk
 
-	row  []pgoutput.Value
-	room []byte
+	parsed rowChunk
+	values [][]byte
+	row    []pgoutput.Value
+	room   []byte
 }
 
 // leastBatchRows is how many rows are worth a batch. So many also show how large the rows are.
 const leastBatchRows = 1024
 
-func (r *importer) newPartCopy(part uint32, ids []string) *partCopy {
-	c := &partCopy{importer: r, part: part, ids: ids, making: ahead.NewPool[*rowChunk](), filling: new(rowChunk)}
+func (r *importer) newPartCopy(part uint32, ids []string, after uint64) *partCopy {
+	c := &partCopy{importer: r, part: part, ids: ids, last: after, making: ahead.NewPool[*batchChunk](), filling: new(batchChunk)}
 	for _, f := range r.layout.fields {
 		f.isBinary = f.typ.HasBinaryForm() && r.scans.sendsBinary()
 		c.fields = append(c.fields, f)
@@ -55,38 +56,70 @@ func (r *importer) newPartCopy(part uint32, ids []string) *partCopy {
 	return c
 }
 
-// add takes the next row of the scan.
-func (c *partCopy) add(ctx context.Context, id uint64, values [][]byte) error {
-	c.taken++
-	size := 0
-	for _, v := range values[:len(c.fields)] {
-		size += len(v)
-	}
-	if c.mostBytes == 0 || c.taken <= leastBatchRows || int64(size) > c.mostBytes/16 {
-		if err := c.flush(ctx); err != nil {
-			return err
+// add takes the next rows of the scan.
+func (c *partCopy) add(ctx context.Context, rows server.Rows) error {
+	for len(rows) > 0 {
+		chunk := c.filling
+		if chunk.rows == 0 {
+			chunk.most = c.batching().Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
 		}
-		err := c.addOne(ctx, id, values)
-		if c.taken <= leastBatchRows {
-			c.valueBytes += int64(len(c.value))
+		size, count := c.fitting(rows)
+		if count == 0 {
+			var row server.Rows
+			row, rows = rows.Cut(1)
+			if err := c.addAlone(ctx, row); err != nil {
+				return err
+			}
+			continue
 		}
-		return err
-	}
 
-	c.filling.add(id, values[:len(c.fields)], size)
-	if c.filling.most == 0 {
-		c.filling.most = c.batching().Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
-	}
-	if len(c.filling.ids) < c.filling.most && int64(len(c.filling.data)) < c.mostBytes/3 {
-		return nil
-	}
-	c.startBatch()
-	for pending, _ := c.making.Pending(); pending > min(runtime.GOMAXPROCS(0), 8); pending-- {
-		if err := c.takeFirst(ctx); err != nil {
-			return err
+		chunk.data, rows = append(grow.Room(chunk.data, size), rows[:size]...), rows[size:]
+		chunk.rows += count
+		if bytesLeft, rowsLeft := c.roomLeft(); bytesLeft > 0 && rowsLeft > 0 {
+			continue
+		}
+		c.startBatch()
+		for pending, _ := c.making.Pending(); pending > min(runtime.GOMAXPROCS(0), 8); pending-- {
+			if err := c.takeFirst(ctx); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// fitting returns the size and the number of the first rows that belong into the chunk that fills.
+func (c *partCopy) fitting(rows server.Rows) (size, count int) {
+	if c.mostBytes == 0 || c.alone < leastBatchRows {
+		return 0, 0
+	}
+	bytesLeft, rowsLeft := c.roomLeft()
+	for longest := int(c.mostBytes / 16); size < min(len(rows), bytesLeft) && count < rowsLeft; count++ {
+		next := rows[size:].FirstBytes()
+		if next > longest {
+			break
+		}
+		size += next
+	}
+	return size, count
+}
+
+// roomLeft returns what the chunk that fills can take. It is full when one of both is used up.
+func (c *partCopy) roomLeft() (bytes, rows int) {
+	return int(c.mostBytes/3) - len(c.filling.data), c.filling.most - c.filling.rows
+}
+
+// addAlone adds a row without a batch, behind all that were taken.
+func (c *partCopy) addAlone(ctx context.Context, row server.Rows) error {
+	if err := c.flush(ctx); err != nil {
+		return err
+	}
+	err := c.addEach(ctx, row)
+	c.alone++
+	if c.alone <= leastBatchRows {
+		c.valueBytes += int64(len(c.value))
+	}
+	return err
 }
 
 func (c *partCopy) batching() rows.Batching {
@@ -95,7 +128,7 @@ func (c *partCopy) batching() rows.Batching {
 
 // flush adds all rows that were taken.
 func (c *partCopy) flush(ctx context.Context) error {
-	if len(c.filling.ids) >= leastBatchRows {
+	if c.filling.rows >= leastBatchRows {
 		c.startBatch()
 	}
 	for pending, _ := c.making.Pending(); pending > 0; pending-- {
@@ -104,17 +137,17 @@ func (c *partCopy) flush(ctx context.Context) error {
 		}
 	}
 	defer c.filling.reset()
-	return c.addEach(ctx, c.filling)
+	return c.addEach(ctx, c.filling.data)
 }
 
 func (c *partCopy) startBatch() {
 	chunk, each := c.filling, c.messageOf(nil, nil)
 	batching := c.batching()
-	c.making.Start(0, func() *rowChunk {
-		chunk.batch = chunk.makeBatch(c.layout, c.fields, each, batching)
+	c.making.Start(0, func() *batchChunk {
+		chunk.makeBatch(c.layout, c.fields, each, batching)
 		return chunk
 	})
-	c.filling = new(rowChunk)
+	c.filling = new(batchChunk)
 	if last := len(c.spare) - 1; last >= 0 {
 		c.filling, c.spare = c.spare[last], c.spare[:last]
 	}
@@ -129,11 +162,11 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 	if c.to.Env.Stop != nil && c.to.Env.Stop() {
 		return errPaused
 	}
-	if chunk.batch == nil || chunk.batch.Bytes() > c.mostBytes {
-		return c.addEach(ctx, chunk)
+	if chunk.batch == nil || chunk.firstID <= c.last || chunk.batch.Bytes() > c.mostBytes {
+		return c.addEach(ctx, chunk.data)
 	}
 
-	b := input.ColumnBatch{Rows: chunk.batch, Lines: make([]int64, len(chunk.ids)), Event: format.OtherEvent}
+	b := input.ColumnBatch{Rows: chunk.batch, Lines: make([]int64, chunk.rows), Event: format.OtherEvent}
 	for i := range b.Lines {
 		b.Lines[i] = c.line + 1 + int64(i)
 	}
@@ -144,20 +177,25 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 		return err
 	}
 	if !isTaken {
-		return c.addEach(ctx, chunk)
+		return c.addEach(ctx, chunk.data)
 	}
 	chunk.batch = nil
 	c.line = b.LastLine()
 	c.bytes += int64(valueBytes)
-	c.cursor.Copy.Parts, c.cursor.Copy.Row = c.ids, chunk.ids[len(chunk.ids)-1]
+	c.last = chunk.lastID
+	c.cursor.Copy.Parts, c.cursor.Copy.Row = c.ids, chunk.lastID
 	return ctx.Err()
 }
 
-func (c *partCopy) addEach(ctx context.Context, chunk *rowChunk) error {
-	var values [][]byte
-	for row, id := range chunk.ids {
-		values = chunk.appendRow(values[:0], row, len(c.fields))
-		if err := c.addOne(ctx, id, values); err != nil {
+// addEach adds rows one by one.
+func (c *partCopy) addEach(ctx context.Context, rows server.Rows) error {
+	c.parsed.data = rows
+	if err := c.parsed.parse(c.fields, &c.last); err != nil {
+		return fmt.Errorf("%s: %w", c.definition.Name, err)
+	}
+	for row, id := range c.parsed.ids {
+		c.values = c.parsed.appendRow(c.values[:0], row)
+		if err := c.addOne(ctx, id, c.values); err != nil {
 			return err
 		}
 	}
@@ -198,128 +236,4 @@ func setTexts(row []pgoutput.Value, fields []field, values [][]byte, room *[]byt
 		row[f.at].Text = (*room)[from:]
 	}
 	return nil
-}
-
-// rowChunk is a copy of some rows as the server has sent them.
-type rowChunk struct {
-	ids   []uint64
-	data  []byte
-	cells []shred.Span // in data, row by row
-	most  int          // rows; 0 while there are none
-
-	batch *segments.Batch // nil if the rows make none
-}
-
-// add adds a row whose values have a size together.
-func (c *rowChunk) add(id uint64, values [][]byte, size int) {
-	c.ids = append(c.ids, id)
-	const wordBytes = 16 // a short value is copied with so many, which needs no call
-	at, first := len(c.data), len(c.cells)
-	c.data = grow.Room(c.data, size+wordBytes)[:at+size]
-	c.cells = grow.Room(c.cells, len(values))[:first+len(values)]
-	data, cells := c.data[:cap(c.data)], c.cells[first:]
-	for i, v := range values {
-		cells[i] = shred.Span{From: int32(at), To: int32(at + len(v))}
-		switch {
-		case v == nil:
-			cells[i] = shred.NoValue
-		case len(v) <= wordBytes && cap(v) >= wordBytes:
-			*(*[wordBytes]byte)(data[at:]) = [wordBytes]byte(v[:wordBytes])
-		default:
-			copy(data[at:], v)
-		}
-		at += len(v)
-	}
-}
-
-func (c *rowChunk) reset() {
-	if c.batch != nil {
-		c.batch.Release()
-	}
-	*c = rowChunk{ids: c.ids[:0], data: c.data[:0], cells: c.cells[:0]}
-}
-
-func (c *rowChunk) value(cell int) []byte {
-	if span := c.cells[cell]; span.From >= 0 {
-		return c.data[span.From:span.To]
-	}
-	return nil
-}
-
-// appendRow adds the values of a row, each of which has so many.
-func (c *rowChunk) appendRow(values [][]byte, row, columns int) [][]byte {
-	for i := range columns {
-		values = append(values, c.value(row*columns+i))
-	}
-	return values
-}
-
-// makeBatch returns the messages of the rows, whose other headers are those of each. It returns nil if addOne has to say what is wrong
-// with a row, or if the values do not fit into columns.
-func (c *rowChunk) makeBatch(l *layout, fields []field, each segments.Message, batching rows.Batching) *segments.Batch {
-	keys := c.keys(l, fields)
-	if keys == nil {
-		return nil
-	}
-	row, values := make([]pgoutput.Value, len(fields)), make([][]byte, len(fields))
-	var room []byte
-	ends := [2]segments.Message{each, each}
-	for n, i := range [2]int{0, len(c.ids) - 1} {
-		if setTexts(row, fields, c.appendRow(values[:0], i, len(fields)), &room) != nil {
-			return nil
-		}
-		ends[n].Key, ends[n].Value = keys.Text(i), l.appendValue(nil, row)
-	}
-
-	var t shred.Table
-	columns := make([]pgtype.Column, len(fields))
-	for i := range fields {
-		columns[i] = pgtype.Column{Type: &fields[i].typ, IsBinary: fields[i].isBinary, Member: t.AddMember(fields[i].name)}
-	}
-	const groupRows = 128 // which stay in the cache from their first column to their last
-	for from := 0; from < len(c.cells); from += groupRows * len(fields) {
-		end := min(from+groupRows*len(fields), len(c.cells))
-		for i := range columns {
-			if columns[i].AddAll(c.data, c.cells[from+i:end], len(fields)) != nil {
-				t.Release()
-				return nil
-			}
-		}
-	}
-	shredded := t.Finish(batching.MaxColumns())
-	if shredded == nil {
-		return nil
-	}
-	if !batching.SkipsJSON {
-		shredded.AddChecksum()
-	}
-	return segments.NewShreddedBatch(opaque.Wrap(shredded), keys, ends[0], ends[1])
-}
-
-// keys returns the keys of the rows, or nil if a value is malformed.
-func (c *rowChunk) keys(l *layout, fields []field) *shred.Array {
-	keyFields := make([]field, len(l.key))
-	for i, f := range l.key {
-		keyFields[i] = fields[f.at]
-	}
-	keys := &shred.Array{Offsets: make([]int32, 1, len(c.ids)+1), Data: make([]byte, 0, 8*len(c.ids))}
-	row, values := make([]pgoutput.Value, len(fields)), make([][]byte, len(fields))
-	isInteger := len(keyFields) == 1 && keyFields[0].isBinary && keyFields[0].typ.IsInteger()
-	var room []byte
-	for i := range c.ids {
-		for _, f := range keyFields {
-			values[f.at] = c.value(i*len(fields) + f.at)
-		}
-		var err error
-		if f := &keyFields[0]; isInteger && values[f.at] != nil { // its text is its JSON
-			keys.Data, err = f.typ.AppendText(keys.Data, values[f.at])
-		} else if err = setTexts(row, keyFields, values, &room); err == nil {
-			keys.Data = l.appendKey(keys.Data, row)
-		}
-		if err != nil {
-			return nil
-		}
-		keys.Offsets = append(keys.Offsets, int32(len(keys.Data)))
-	}
-	return keys
 }

@@ -3,13 +3,11 @@ package postgres
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -18,8 +16,9 @@ import (
 // scans reads one table in the snapshot of a cycle. Copies and repairs know the database only through it. Values are text in the
 // encoding of the database, and nil for null. If DDL has overtaken the snapshot, the error is errPaused, or one that pauseAfterDDL knows.
 type scans interface {
-	// scan calls use for the rows of a part after an id, in the order of their ids. The values are valid during the call.
-	scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(id uint64, values [][]byte) error) error
+	// scan calls use with the rows of a part after an id, in the order of their ids. They are valid during the call. Each has the
+	// fields and then its id; see rowChunk.
+	scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(server.Rows) error) error
 
 	// sendsBinary reports whether the fields of a scan may have isBinary.
 	sendsBinary() bool
@@ -59,26 +58,19 @@ func (s *sqlScans) release() {
 	}
 }
 
-func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(uint64, [][]byte) error) error {
+func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(server.Rows) error) error {
 	query, err := s.beginScan(ctx, part, after, selectList(fields))
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(fields, func(f field) bool { return f.isBinary }) {
-		return s.conn.Rows(ctx, query, func(values [][]byte) error { return use(parseRowID(values[len(fields)]), values) })
+	if !hasBinary(fields) {
+		return s.conn.Scan(ctx, query, nil, use)
 	}
 	var isBinary []bool
 	for _, f := range fields {
 		isBinary = append(isBinary, f.isBinary)
 	}
-	return s.conn.BinaryRows(ctx, query, append(isBinary, true), func(values [][]byte) error {
-		const pageBytes, itemBytes = 4, 2
-		id := values[len(fields)]
-		if len(id) != pageBytes+itemBytes {
-			return fmt.Errorf("%w: the id of a row has %d bytes", failure.ErrProtocol, len(id))
-		}
-		return use(uint64(binary.BigEndian.Uint32(id))<<16|uint64(binary.BigEndian.Uint16(id[pageBytes:])), values)
-	})
+	return s.conn.Scan(ctx, query, append(isBinary, true), use)
 }
 
 func (s *sqlScans) sendsBinary() bool { return s.feed.decoder == nil }
@@ -88,7 +80,7 @@ func (s *sqlScans) hasRows(ctx context.Context, part catalog.Part) (hasRows bool
 	if err != nil {
 		return false, err
 	}
-	err = s.conn.Rows(ctx, query+" limit 1", func([][]byte) error {
+	err = s.conn.Scan(ctx, query+" limit 1", nil, func(server.Rows) error {
 		hasRows = true
 		return nil
 	})
@@ -114,10 +106,14 @@ func (s *sqlScans) fill(ctx context.Context, row []pgoutput.Value, key, fields [
 		conditions = append(conditions, column+" = "+server.Literal(string(row[f.at].Text)))
 	}
 	query := fmt.Sprintf("select %s from %s where %s", selectList(fields), s.table.From, strings.Join(conditions, " and "))
-	err := s.conn.Rows(ctx, query, func(values [][]byte) error {
+	err := s.conn.Scan(ctx, query, nil, func(rows server.Rows) error {
+		cells, err := rows.AppendCells(nil, len(fields))
+		if err != nil {
+			return err
+		}
 		isFound = true
 		for i, f := range fields {
-			row[f.at] = pgoutput.Value{Text: bytes.Clone(values[i])}
+			row[f.at] = pgoutput.Value{Text: bytes.Clone(rows.Value(cells[len(cells)-len(fields)+i]))}
 		}
 		return nil
 	})
@@ -208,16 +204,4 @@ func selectList(fields []field) string {
 		names[i] = server.Quote(name)
 	}
 	return strings.Join(names, ", ")
-}
-
-// parseRowID reads a ctid, as in (12,3).
-func parseRowID(text []byte) uint64 {
-	number := func(digits []byte) (n uint64) {
-		for _, digit := range digits {
-			n = 10*n + uint64(digit-'0')
-		}
-		return n
-	}
-	page, item, _ := bytes.Cut(bytes.Trim(text, "()"), []byte(","))
-	return number(page)<<16 | number(item)
 }

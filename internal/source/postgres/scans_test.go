@@ -9,7 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgproto3"
+
 	"github.com/ledgerfold/ledgerfold/internal/source"
+
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -28,7 +31,7 @@ type heap struct {
 
 var heapColumns = []string{"id", "a", "b"}
 
-func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []field, use func(uint64, [][]byte) error) error {
+func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []field, use func(server.Rows) error) error {
 	for i := int(after); i < len(h.rows); i++ {
 		if h.rows[i] == nil {
 			continue
@@ -41,7 +44,11 @@ func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []fi
 		for _, f := range fields {
 			values = append(values, []byte(h.rows[i][slices.Index(heapColumns, f.name)]))
 		}
-		if err := use(uint64(i+1), values); err != nil {
+		row, err := (&pgproto3.DataRow{Values: append(values, fmt.Appendf(nil, "(0,%d)", i+1))}).Encode(nil)
+		if err != nil {
+			return err
+		}
+		if err := use(row); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package pgtype
 
 import (
-	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
-	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // A copy fetches the common types in their binary form, which saves the server more than half of its work. The text of a value stays its
@@ -107,9 +105,12 @@ func integerOf(value []byte) int64 {
 	return int64(big.Uint64(value))
 }
 
+// uuidBytes is the length of the text of a UUID.
+const uuidBytes = 36
+
 func appendUUID(dst, value []byte) []byte {
-	dst = slices.Grow(dst, 36)
-	text, little := (*[36]byte)(dst[len(dst):len(dst)+36]), binary.LittleEndian
+	dst = slices.Grow(dst, uuidBytes)
+	text, little := (*[uuidBytes]byte)(dst[len(dst):][:uuidBytes]), binary.LittleEndian
 	second, third := hexDigits(value[4:]), hexDigits(value[8:])
 	little.PutUint64(text[:], hexDigits(value))
 	little.PutUint32(text[9:], uint32(second))
@@ -124,7 +125,9 @@ func appendUUID(dst, value []byte) []byte {
 // hexDigits returns the digits of the first four bytes, the first digit in the lowest byte.
 func hexDigits(b []byte) uint64 {
 	const ones = 0x0101010101010101
-	spread := uint64(b[0]) | uint64(b[1])<<16 | uint64(b[2])<<32 | uint64(b[3])<<48
+	spread := uint64(binary.LittleEndian.Uint32(b))
+	spread = (spread | spread<<16) & 0x0000FFFF0000FFFF
+	spread = (spread | spread<<8) & 0x00FF00FF00FF00FF
 	nibbles := (spread>>4 | spread<<8) & (ones * 0x0F)
 	letters := (nibbles + ones*6) >> 4 & ones
 	return nibbles + ones*'0' + letters*('a'-'0'-10)
@@ -229,110 +232,4 @@ func shortNumeric(value []byte) (digits int64, scale uint8, ok bool) {
 		return -int64(n), uint8(shown), n > 0
 	}
 	return int64(n), uint8(shown), true
-}
-
-// Column adds the values of one type to a member of a batch.
-type Column struct {
-	Type     *Type
-	IsBinary bool // the values have the binary form, and else their text
-	Member   *shred.Member
-
-	text, json []byte
-	numbers    []int64
-}
-
-// AddAll adds a value for every stride'th span of some bytes, from the first on. shred.NoValue stands for null. Its error is ErrBinary.
-func (c *Column) AddAll(data []byte, spans []shred.Span, stride int) error {
-	if !c.IsBinary && c.Type.Declared.Kind == declared.String {
-		c.Member.AddTexts(data, spans, stride)
-		return nil
-	}
-	for i := 0; i < len(spans); i += stride {
-		if c.IsBinary && c.Type.IsInteger() {
-			i += stride * c.addIntegers(data, spans[i:], stride)
-		}
-		if i >= len(spans) {
-			break
-		}
-		var value []byte
-		if spans[i] != shred.NoValue {
-			value = data[spans[i].From:spans[i].To]
-		}
-		if err := c.add(value); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// addIntegers adds values until one is null or malformed, and returns how many.
-func (c *Column) addIntegers(data []byte, spans []shred.Span, stride int) int {
-	numbers, size := c.numbers[:0], int32(c.Type.binary.size)
-	for i := 0; i < len(spans) && spans[i].To-spans[i].From == size; i += stride {
-		numbers = append(numbers, integerOf(data[spans[i].From:spans[i].To]))
-	}
-	c.numbers = numbers
-	c.Member.AddDecimals(numbers, 0)
-	return len(numbers)
-}
-
-// add adds a value, or null if that is nil.
-func (c *Column) add(value []byte) error {
-	switch {
-	case value == nil:
-		c.Member.AddNull()
-		return nil
-	case c.IsBinary && c.Type.isWellFormed(value) && c.addUsual(value):
-		return nil
-	case c.IsBinary:
-		text, err := c.Type.AppendText(c.text[:0], value)
-		if err != nil {
-			return err
-		}
-		c.text, value = text, text
-	}
-	c.json = c.Type.AppendJSON(c.json[:0], value)
-	c.Member.AddJSON(c.json)
-	return nil
-}
-
-// addUsual adds a value in binary form without its text, or reports false.
-func (c *Column) addUsual(value []byte) bool {
-	switch m := c.Member; c.Type.binary.form {
-	case boolForm:
-		m.AddBool(value[0] != 0)
-	case integerForm:
-		m.AddDecimal(integerOf(value), 0)
-	case floatForm:
-		if len(value) != 8 {
-			return false
-		}
-		m.AddDouble(math.Float64frombits(big.Uint64(value)))
-	case numericForm:
-		digits, scale, ok := shortNumeric(value)
-		if !ok {
-			return false
-		}
-		m.AddDecimal(digits, scale)
-	case dateForm:
-		day := integerOf(value)
-		if day < firstDay || day > lastDay {
-			return false
-		}
-		m.AddDate(int32(day + epochSeconds/secondsPerDay))
-	case timestampForm:
-		const microsPerDay = secondsPerDay * 1e6
-		micros := integerOf(value)
-		if micros < firstDay*microsPerDay || micros >= (lastDay+1)*microsPerDay {
-			return false
-		}
-		m.AddTimestamp(timestampOf(micros), c.Type.Declared.Kind == declared.Timestamp)
-	case byteaForm:
-		c.text = base64.StdEncoding.AppendEncode(c.text[:0], value)
-		m.AddText(c.text)
-	case uuidForm:
-		c.text = appendUUID(c.text[:0], value)
-		m.AddText(c.text)
-	}
-	return true
 }

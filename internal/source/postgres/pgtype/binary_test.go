@@ -33,6 +33,14 @@ func FuzzAColumnGetsTheJSONOfTheTexts(f *testing.F) {
 					want = append(want, `{"v":`+string(typ.AppendJSON(nil, text))+`}`)
 				}
 			}
+			if len(want) == 3 { // again in one call, with a null
+				data, middle := slices.Concat(first, second), int32(len(first))
+				spans := []shred.Span{{To: middle}, {From: middle, To: int32(len(data))}, shred.NoValue, {To: middle}}
+				if err := column.AddAll(data, spans, 1); err != nil {
+					t.Fatal(err)
+				}
+				want = append(want, want[0], want[1], `{"v":null}`, want[2])
+			}
 			if batch := table.Finish(10); batch != nil {
 				batch.Print(func(_ int, value []byte) { got = append(got, string(value)) })
 			}

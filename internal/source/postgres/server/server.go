@@ -3,13 +3,13 @@
 //
 //	address.go    connection strings; keywords.go has the keywords of libpq that pgconn lacks
 //	session.go    the settings of a session, and the timeouts that protect the server from a cycle that has vanished
+//	rows.go       large results, whose rows are decoded apart from their connection
 //	encoding.go   text from a database that is not in UTF-8
 //	slot.go       slots and snapshots; stream.go reads and advances a slot
 //	claim.go      how overlapping cycles keep each other from advancing a slot too far
 package server
 
 import (
-	"bufio"
 	"context"
 	"encoding/json/v2"
 	"errors"
@@ -31,9 +31,10 @@ import (
 type Conn struct {
 	Version int // the major one
 
-	conn  *pgconn.PgConn
-	minor int
-	same  Address // leads to this server, even if the connection string has several
+	conn     *pgconn.PgConn
+	messages *messageReader
+	minor    int
+	same     Address // leads to this server, even if the connection string has several
 
 	turn         chan struct{} // has an element while a statement runs
 	endHeartbeat func()
@@ -82,15 +83,16 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 		}
 		return conn, err
 	}
+	var messages *messageReader
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		const readBytes = 128 << 10 // the library reads 8 KiB at a time
-		return pgproto3.NewFrontend(bufio.NewReaderSize(r, readBytes), w)
+		messages = newMessageReader(r)
+		return pgproto3.NewFrontend(messages, w)
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		return nil, explainConnect(ctx, a, err)
 	}
-	c := &Conn{conn: conn, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
+	c := &Conn{conn: conn, messages: messages, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
 	patience := patienceFor(ctx)
 	if err := c.prepare(ctx, patience); err != nil {
 		c.Close()
@@ -141,49 +143,6 @@ func (c *Conn) run(ctx context.Context, sql string) (results []*pgconn.Result, _
 func (c *Conn) Exec(ctx context.Context, sql string) error {
 	_, err := c.run(ctx, sql)
 	return err
-}
-
-// Rows calls use for each row of a query. A null is nil, and the values are valid until use returns. Text is in the encoding of the
-// database; see Decoder. An error of use closes the connection, since the rest of the result may be large. c must be in a transaction.
-func (c *Conn) Rows(ctx context.Context, sql string, use func(values [][]byte) error) error {
-	if !c.isUTF8() { // the server converts the whole text of the statements before it runs the first
-		sql = "set local client_encoding = SQL_ASCII; " + sql + "; set local client_encoding = UTF8"
-	}
-	return c.inTurn(ctx, func() error {
-		results := c.conn.Exec(ctx, sql)
-		for results.NextResult() {
-			for rows := results.ResultReader(); rows.NextRow(); {
-				if err := use(rows.Values()); err != nil {
-					_ = c.conn.Conn().Close()
-					_ = results.Close()
-					return err
-				}
-			}
-		}
-		return explain(ctx, results.Close())
-	})
-}
-
-// BinaryRows is Rows for a database in UTF-8, and gets some columns in their binary form.
-func (c *Conn) BinaryRows(ctx context.Context, sql string, isBinary []bool, use func(values [][]byte) error) error {
-	formats := make([]int16, len(isBinary))
-	for i, is := range isBinary {
-		if is {
-			formats[i] = 1
-		}
-	}
-	return c.inTurn(ctx, func() error {
-		rows := c.conn.ExecParams(ctx, sql, nil, nil, nil, formats)
-		for rows.NextRow() {
-			if err := use(rows.Values()); err != nil {
-				_ = c.conn.Conn().Close()
-				_, _ = rows.Close()
-				return err
-			}
-		}
-		_, err := rows.Close()
-		return explain(ctx, err)
-	})
 }
 
 // Origin says which column of which table a column of a result is.

@@ -1,0 +1,71 @@
+package postgres
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+)
+
+// rowChunk is some rows of a scan.
+type rowChunk struct {
+	data server.Rows
+
+	// After parse.
+	cells []shred.Span // row by row; the last one of each is its id
+	ids   []uint64
+}
+
+// hasBinary reports whether a scan of some fields gets values in binary form. It then also gets the ids of the rows so.
+func hasBinary(fields []field) bool {
+	return slices.ContainsFunc(fields, func(f field) bool { return f.isBinary })
+}
+
+// parse finds the values and the ids of the rows of a scan of some fields. The ids must increase from the last one on, which it updates.
+func (c *rowChunk) parse(fields []field, last *uint64) (err error) {
+	const pageBytes, itemBytes = 4, 2
+	columns, isBinary := len(fields)+1, hasBinary(fields)
+	c.cells, err = c.data.AppendCells(c.cells[:0], columns)
+	c.ids = c.ids[:0]
+	for cell := columns - 1; cell < len(c.cells); cell += columns {
+		var id uint64
+		switch value := c.data.Value(c.cells[cell]); {
+		case !isBinary:
+			id = parseRowID(value)
+		case len(value) == pageBytes+itemBytes:
+			id = uint64(binary.BigEndian.Uint32(value))<<16 | uint64(binary.BigEndian.Uint16(value[pageBytes:]))
+		default:
+			return fmt.Errorf("%w: the id of a row has %d bytes", failure.ErrProtocol, len(value))
+		}
+		if id <= *last {
+			return fmt.Errorf("%w: the rows do not come in the order of their ids", failure.ErrProtocol)
+		}
+		c.ids, *last = append(c.ids, id), id
+	}
+	return err
+}
+
+// appendRow adds the values of a row, without its id.
+func (c *rowChunk) appendRow(values [][]byte, row int) [][]byte {
+	columns := len(c.cells) / len(c.ids)
+	for _, cell := range c.cells[row*columns:][:columns-1] {
+		values = append(values, c.data.Value(cell))
+	}
+	return values
+}
+
+// parseRowID reads a ctid, as in (12,3).
+func parseRowID(text []byte) uint64 {
+	number := func(digits []byte) (n uint64) {
+		for _, digit := range digits {
+			n = 10*n + uint64(digit-'0')
+		}
+		return n
+	}
+	page, item, _ := bytes.Cut(bytes.Trim(text, "()"), []byte(","))
+	return number(page)<<16 | number(item)
+}
