@@ -115,7 +115,8 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 	}
 	moving := f.moving(r, w.m.Settings)
 	var puts []func(context.Context) error
-	indexing := make(chan struct{}, w.policy.Parallel) // the live indexes of all moved segments would not fit into memory
+	// The live indexes of all moved segments would not fit into memory. Some are made while as many are put.
+	indexing := make(chan struct{}, 2*w.policy.Parallel)
 	for i, s := range f.sources {
 		inside := s.segment.Range.Clip(r)
 		if s.older || inside.IsEmpty() {

@@ -33,6 +33,13 @@ func (b *Buffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// Share appends p without a copy. Nobody may change it afterwards. It is for the packages of this module.
+func (b *Buffer) Share(p []byte) {
+	if len(p) > 0 {
+		b.adopt(slices.Clip(p))
+	}
+}
+
 // adopt appends a chunk that is not empty, whose memory becomes the buffer's.
 func (b *Buffer) adopt(chunk []byte) {
 	b.chunks, b.starts, b.size = append(b.chunks, chunk), append(b.starts, b.size), b.size+int64(len(chunk))

@@ -196,8 +196,9 @@ func (b *buffers) begin(i, offset int) {
 	if offset == 0 {
 		b.offsets = padded(b.offsets, 4*i)
 	}
-	for len(b.offsets) <= 4*i {
-		b.offsets = little.AppendUint32(grow.Room(b.offsets, 4), uint32(offset))
+	if had := len(b.offsets); had <= 4*i {
+		b.offsets = little.AppendUint32(grow.Room(b.offsets, 4*i+4-had), uint32(offset))[:4*i+4]
+		repeatInPlace(b.offsets[had:had+4], i+1-had/4)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
 
 // With LayoutColumns, a batch passes five stages:
@@ -89,24 +90,33 @@ func (w *Writer) encodeShredded(b *batch, isOnly bool) (*encodedBatch, error) {
 	return message, err
 }
 
+// sharedBytes is the size of the values that are worth another core.
+const sharedBytes = 512 << 10
+
 func encodeValues(shredded *shred.Batch, c *columns, codec byte) (*encodedValues, error) {
-	e := newEncoder(columnWindow)
-	defer encoders.Put(e)
 	values := &encodedValues{fields: make(map[int]*encodedField, len(shredded.Columns))}
 	var shapes buffers
 	shapes.field = &shapesField
 	addText(&shapes, 0, shredded.StoredShapes())
 	var err error
-	if values.shapes, err = e.array(c.rows, c.rows-1, offsetBytes, codec, shapes.finish(c.rows, 0)...); err != nil {
+	e := newEncoder(columnWindow)
+	values.shapes, err = e.array(c.rows, c.rows-1, offsetBytes, codec, shapes.finish(c.rows, 0)...)
+	encoders.Put(e)
+	if err != nil {
 		return nil, fmt.Errorf("compress column %s: %w", shapesColumnName, err)
 	}
-	for _, column := range shredded.Columns {
-		a := column.Array()
-		f, err := e.field(a, hasKeys(a, &c.arrays[columnKey]), codec)
-		if err != nil {
-			return nil, fmt.Errorf("compress the column of %q: %w", column.Path, err)
+	fields, errs := make([]*encodedField, len(shredded.Columns)), make([]error, len(shredded.Columns))
+	ahead.Share(len(fields), 1+shredded.Bytes()/sharedBytes, func(i int) {
+		e := newEncoder(columnWindow)
+		defer encoders.Put(e)
+		a := shredded.Columns[i].Array()
+		fields[i], errs[i] = e.field(a, hasKeys(a, &c.arrays[columnKey]), codec)
+	})
+	for i, column := range shredded.Columns {
+		if errs[i] != nil {
+			return nil, fmt.Errorf("compress the column of %q: %w", column.Path, errs[i])
 		}
-		values.fields[column.Field.Number] = f
+		values.fields[column.Field.Number] = fields[i]
 	}
 	return values, nil
 }

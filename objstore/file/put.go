@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -72,6 +73,11 @@ func temporaryName(key string) string {
 	return name[:min(len(name), 200)] + "~"
 }
 
+// writeBytes is the size of a write. Large ones let the kernel use larger pages for its cache.
+const writeBytes = 256 << 10
+
+var writeBuffers = sync.Pool{New: func() any { return new([writeBytes]byte) }}
+
 // writeTemporary writes body to a new file and syncs it. The caller removes the
 // file, also after an error.
 func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Body) (path string, err error) {
@@ -83,8 +89,14 @@ func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Bo
 	if err != nil {
 		return "", err
 	}
-	const mostWriteBytes = 256 << 10 // larger writes let the kernel use larger pages for its cache
-	buffer := make([]byte, min(body.Size()+1, mostWriteBytes))
+	var buffer []byte
+	if body.Size() < writeBytes/8 {
+		buffer = make([]byte, body.Size()+1)
+	} else {
+		large := writeBuffers.Get().(*[writeBytes]byte)
+		defer writeBuffers.Put(large)
+		buffer = large[:]
+	}
 	n, err := io.CopyBuffer(struct{ io.Writer }{f}, &bodyReader{ctx, io.NewSectionReader(body, 0, body.Size())}, buffer)
 	if err == nil && n != body.Size() {
 		err = fmt.Errorf("body ends after %d of %d bytes: %w", n, body.Size(), io.ErrUnexpectedEOF)

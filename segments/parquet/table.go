@@ -14,6 +14,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // TableWriter writes record batches whose columns are as those of package columns.
@@ -187,9 +188,15 @@ func (t *TableWriter) writeThrift(v any) (offset int64, length int32) {
 	return offset, int32(len(b))
 }
 
+// write adds bytes that never change afterwards.
 func (t *TableWriter) write(b []byte) {
-	if t.err == nil {
-		_, t.err = t.w.Write(b)
-		t.offset += int64(len(b))
+	if t.err != nil {
+		return
 	}
+	t.offset += int64(len(b))
+	if buffer, ok := t.w.(*segments.Buffer); ok {
+		buffer.Share(b)
+		return
+	}
+	_, t.err = t.w.Write(b)
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/bits"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
 )
 
 // OpenJSON reads objects: one a line, or else indented, in lists, or directly after each other. The first one shows
@@ -107,7 +109,8 @@ type lineChunk struct {
 	left    []byte // of current
 	objects int    // of current so far
 
-	spans []shred.Span
+	spans    []shred.Span
+	lineEnds bytemask.Mask
 }
 
 func (c *lineChunk) Rewind() {
@@ -121,16 +124,7 @@ func (c *lineChunk) Columns(b Batching) *Columns {
 	if c.textOnly || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' {
 		return nil
 	}
-	c.spans = c.spans[:0]
-	for from := 0; from < len(text); {
-		end := from + bytes.IndexByte(text[from:], '\n')
-		to := end
-		for to > from && jsonscan.IsSpace(text[to-1]) {
-			to--
-		}
-		c.spans = append(c.spans, shred.Span{From: int32(from), To: int32(to)})
-		from = end + 1
-	}
+	c.findLines()
 	values := shred.Shred(text, c.spans, shred.Options{MaxColumns: b.MaxColumns(), Compacts: true})
 	if values == nil || len(values.Whole) > 0 {
 		values.Release()
@@ -141,6 +135,28 @@ func (c *lineChunk) Columns(b Batching) *Columns {
 		columns.text, columns.spans = text, c.spans
 	}
 	return columns
+}
+
+// findLines sets the spans of the lines, without white space at their ends.
+func (c *lineChunk) findLines() {
+	const partBytes = 16 << 10 // which stay in the cache
+	c.spans = c.spans[:0]
+	text, from := c.all, 0
+	for at := 0; at < len(text); at += partBytes {
+		part := text[at:min(at+partBytes, len(text))]
+		c.lineEnds = bytemask.Set{Bytes: [3]byte{'\n', '\n', '\n'}}.Find(c.lineEnds, part)
+		for n := range (len(part) + 63) / 64 {
+			for word := c.lineEnds.Word(n); word != 0; word &= word - 1 {
+				end := at + 64*n + bits.TrailingZeros64(word)
+				to := end
+				for to > from && jsonscan.IsSpace(text[to-1]) {
+					to--
+				}
+				c.spans = append(c.spans, shred.Span{From: int32(from), To: int32(to)})
+				from = end + 1
+			}
+		}
+	}
 }
 
 // lineObjects is how many objects a line can have. There are two where cat has joined files without a last line end.

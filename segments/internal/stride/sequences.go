@@ -95,11 +95,7 @@ type sequences struct {
 // repeatOffset repeats the distance of the match before, in a sequence that has literals.
 const repeatOffset = 1
 
-// beginFrame makes room for so many sequences in each block.
-func (s *sequences) beginFrame(most int) {
-	s.literals, s.matches, s.offsets = slices.Grow(s.literals[:0], most), slices.Grow(s.matches[:0], most), slices.Grow(s.offsets[:0], most)
-	s.keptDistance = 0
-}
+func (s *sequences) beginFrame() { s.keptDistance = 0 }
 
 func (s *sequences) beginBlock() {
 	s.literals, s.matches, s.offsets = s.literals[:0], s.matches[:0], s.offsets[:0]

@@ -46,7 +46,7 @@ const (
 )
 
 // A matcher finds the literals and the sequences of the block that begins at a byte of its array, and returns where the block
-// ends. The encoder has room for those of blockBytes, and has none yet.
+// ends. The encoder has room for the literals of blockBytes, and has none yet.
 type matcher func(e *Encoder, from int) (to int)
 
 // Append adds a frame with an array. It returns nil if a general encoder would make a much smaller one. The frame depends only
@@ -63,7 +63,7 @@ func (e *Encoder) appendFrame(dst []byte, a Array, match matcher) []byte {
 	dst = appendHeader(dst, len(a.Bytes))
 	most := min(len(a.Bytes), blockBytes)
 	e.literals = slices.Grow(e.literals[:0], most+slack)
-	e.sequences.beginFrame(most/minMatch + 1)
+	e.sequences.beginFrame()
 	head := onlyLiterals(a.Bytes[:a.Start])
 	for from, to := 0, 0; from == 0 || from < len(a.Bytes); from = to {
 		e.literals = e.literals[:0]
