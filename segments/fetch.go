@@ -53,6 +53,19 @@ func fetch(ctx context.Context, source Source, e byteRange) (fetched, error) {
 	return s, s.fill(ctx, source)
 }
 
+// fetchInto is fetch for a caller that has memory, and does not change the bytes. Those of a Buffer may stay where they are.
+func fetchInto(ctx context.Context, source Source, e byteRange, allocate func(int64) []byte) (fetched, error) {
+	if buffer, ok := source.(bufferSource); ok {
+		for chunk := range buffer.chunksAt(e.off, e.bytes) {
+			if int64(len(chunk)) == e.bytes {
+				return fetched{e.off, chunk}, nil
+			}
+		}
+	}
+	s := fetched{off: e.off, bytes: allocate(e.bytes)}
+	return s, s.fill(ctx, source)
+}
+
 // fill reads the bytes of s.
 func (s fetched) fill(ctx context.Context, source Source) error {
 	if err := source.ReadAt(ctx, s.bytes, s.off); err != nil {

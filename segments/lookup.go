@@ -160,8 +160,8 @@ func (f *File) readPages(ctx context.Context, numbers []int, most int64, allocat
 		var last IndexPage
 		for len(numbers) > 0 {
 			n, whole := f.nextPages(numbers, most)
-			read := fetched{whole.off, allocate(whole.bytes)}
-			if err := read.fill(ctx, f.index); err != nil {
+			read, err := fetchInto(ctx, f.index, whole, allocate)
+			if err != nil {
 				yield(nil, fmt.Errorf("read key index of %s: %w", f.object, err))
 				return
 			}

@@ -35,6 +35,9 @@ type Member struct {
 	piece  *batchPiece
 	vector *vector
 
+	checked     int // bytes of the strings; see checkTexts
+	hasSpecials bool
+
 	calendar calendar
 	scale    uint8 // that has held all doubles so far
 	room     []byte
@@ -129,7 +132,15 @@ func (m *Member) AddTexts(text []byte, spans []Span, stride int) {
 		m.use(Text, 0)
 	}
 	m.vector.addTexts(text, spans, stride)
+	m.checkTexts()
 	m.rows = m.vector.length
+}
+
+// checkTexts looks for special bytes in the strings that were added since its last call, which are still in the cache.
+func (m *Member) checkTexts() {
+	texts := m.columns[Text].vector.data
+	m.hasSpecials = m.hasSpecials || specials.IsIn(texts[m.checked:])
+	m.checked = len(texts)
 }
 
 // AddTextsOfWidth adds strings that follow each other in a text, and all have a length above 0.
@@ -146,6 +157,7 @@ func (m *Member) AddTextsOfWidth(texts []byte, width int) {
 		v.offsets = append(v.offsets, int32(end))
 	}
 	v.length = len(v.offsets) - 1
+	m.checkTexts()
 	m.rows = v.length
 }
 
@@ -333,7 +345,11 @@ func (t *Table) isShreddable() bool {
 			if len(p.text) > maxStepBytes {
 				return false
 			}
-			if p.column != nil && p.column == m.columns[Text] && !p.setTextForm() {
+			if p.column == nil || p.column != m.columns[Text] {
+				continue
+			}
+			m.checkTexts()
+			if m.hasSpecials && !p.setTextForm() {
 				return false
 			}
 		}
@@ -344,12 +360,9 @@ func (t *Table) isShreddable() bool {
 	return names > 0 && len(b.members) == names
 }
 
-// setTextForm gives a piece the form of the strings in its column, and reports whether these are UTF-8.
+// setTextForm gives a piece the form of the strings in its column, which have special bytes. It reports whether these are UTF-8.
 func (p *batchPiece) setTextForm() bool {
 	v := p.column.vector
-	if !specials.IsIn(v.data) {
-		return true
-	}
 	if bytes.IndexByte(v.data, '"') >= 0 || bytes.IndexByte(v.data, '\\') >= 0 || slices.Min(v.data) < ' ' {
 		p.form = escapesRequired
 	}

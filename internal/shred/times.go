@@ -60,6 +60,9 @@ func (m *Member) AddTimestamp(t time.Time, hasZone bool) {
 		text[n] = 'Z'
 		n++
 	}
+	if m.checked == len(m.vector.data) {
+		m.checked += n
+	}
 	m.vector.endText(n)
 	m.rows++
 }

@@ -74,12 +74,15 @@ var fence = []byte("```")
 func (f *csvFile) Types() *declared.Type { return f.types }
 
 func (f *csvFile) Next(done Chunk) (Chunk, error) {
+	if f.sets == nil { // the header has been read
+		f.sets, f.marked = f.masked(), 0
+	}
 	for ; ; f.more() {
 		switch n := f.cut(f.cutRows); {
 		case n > 0:
 			c := Reuse[csvChunk](done)
 			c.table = &f.table
-			lines := f.countLines(f.rest[:n])
+			lines := f.linesOf(n)
 			f.resize(n, lines, len(f.columns), f.nameBytes())
 			f.take(&c.piece, n, lines)
 			return c, nil

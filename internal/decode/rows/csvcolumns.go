@@ -16,24 +16,27 @@ type separators struct {
 	words []uint64 // a bit for each byte of the text
 
 	hasQuotes, hasDoubledQuotes bool
-
-	quotes, candidates bytemask.Mask
 }
 
-// find reports false if the text has a quote that does not follow the rule, or if the dialect is not plain.
-func (s *separators) find(d *dialect, text []byte) bool {
-	if d.endsAtCR || d.isSpaced || d.delimiter >= 0x80 {
-		return false
+// masked returns what the masks of a buffer have for a dialect.
+func (d *dialect) masked() []bytemask.Set {
+	if !d.isPlain() {
+		return nil
 	}
-	s.quotes = bytemask.Set{Bytes: [3]byte{'"', '"', '"'}}.Find(s.quotes, text)
-	s.candidates = bytemask.Set{Bytes: [3]byte{d.delimiter, '\n', '\n'}}.Find(s.candidates, text)
-	s.words = slices.Grow(s.words[:0], len(text)/64+1)[:(len(text)+63)/64]
+	return []bytemask.Set{bytemask.Of('\n'), bytemask.Of('"'), bytemask.Of(d.delimiter)}
+}
+
+func (d *dialect) isPlain() bool { return !d.endsAtCR && !d.isSpaced && d.delimiter < 0x80 }
+
+// find takes the masks of a text with a size. It reports false if the text has a quote that does not follow the rule.
+func (s *separators) find(m *masks, size int) bool {
+	s.words = slices.Grow(s.words[:0], size/64+1)[:(size+63)/64]
 
 	var anyQuotes, doubled, stray uint64
 	// These carry the last byte of a word over to the next. The text begins with a cell.
 	wasInside, wasQuote, wasCandidate := uint64(0), uint64(0), uint64(1)
 	for i := range s.words {
-		quotes, candidates := s.quotes.Word(i), s.candidates.Word(i)
+		quotes, candidates := m[1].Word(i), m[0].Word(i)|m[2].Word(i)
 		inside := quotes ^ quotes<<1
 		inside ^= inside << 2
 		inside ^= inside << 4
@@ -51,9 +54,10 @@ func (s *separators) find(d *dialect, text []byte) bool {
 	return stray == 0
 }
 
-// cutRows is dialect.wholeRows, which has to find each row of a text with quotes.
+// cutRows is dialect.wholeRows for the first bytes of rest, by their masks.
 func (f *csvFile) cutRows(text []byte) int {
-	if bytes.IndexByte(text, '"') < 0 || !f.separators.find(&f.dialect, text) {
+	f.mark(len(text))
+	if !f.isPlain() || !f.separators.find(&f.masks, len(text)) {
 		return f.wholeRows(text)
 	}
 	for i, word := range slices.Backward(f.separators.words) {
@@ -68,6 +72,15 @@ func (f *csvFile) cutRows(text []byte) int {
 	return 0
 }
 
+// linesOf is countLines for the first n bytes of rest.
+func (f *csvFile) linesOf(n int) int {
+	if !f.isPlain() {
+		return f.countLines(f.rest[:n])
+	}
+	f.mark(n)
+	return f.masks[0].Count()
+}
+
 // nameBytes returns how many bytes the JSON of a row has beside its cells.
 func (t *table) nameBytes() (n int) {
 	for _, c := range t.columns {
@@ -79,8 +92,8 @@ func (t *table) nameBytes() (n int) {
 // Columns takes a chunk in which each line is a row with a cell for each column.
 func (c *csvChunk) Columns(b Batching) *Columns {
 	text := c.all
-	isPlain := !c.differs && len(c.columns) > 0 && len(c.columns) == len(c.types.Fields)
-	if !isPlain || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' || !c.separators.find(&c.dialect, text) {
+	isPlain := c.isPlain() && !c.differs && len(c.columns) > 0 && len(c.columns) == len(c.types.Fields)
+	if !isPlain || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' || !c.separators.find(&c.masks, len(text)) {
 		return nil
 	}
 	var t shred.Table
@@ -121,7 +134,7 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 		c.spans = slices.Delete(c.spans, 0, len(group))
 	}
 	// With as many line ends as rows, none stands in a cell or in the place of a delimiter.
-	if int(rowStart) != len(text) || rows != bytes.Count(text, newline) {
+	if int(rowStart) != len(text) || rows != c.masks[0].Count() {
 		t.Release()
 		return nil
 	}

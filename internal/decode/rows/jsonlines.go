@@ -23,6 +23,7 @@ func OpenJSON(t Text, textOnly bool) File {
 		case !isSure && b.err == nil && len(b.rest) < 16*chunkBytes:
 			b.more()
 		case isLines:
+			b.sets = []bytemask.Set{bytemask.Of('\n')}
 			return &jsonLines{buffer: b, textOnly: textOnly}
 		default:
 			return &jsonStream{buffer: b, scanner: newScanner()}
@@ -79,7 +80,8 @@ func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 		case n > 0:
 			c := Reuse[lineChunk](done)
 			c.maxBytes, c.textOnly, c.scanner.OnlyNumbers = f.MaxBytes, f.textOnly, true
-			lines := bytes.Count(f.rest[:n], newline)
+			f.mark(n)
+			lines := f.masks[0].Count()
 			f.resizeForJSON(n, lines)
 			f.take(&c.piece, n, lines)
 			return c, nil
@@ -109,8 +111,7 @@ type lineChunk struct {
 	left    []byte // of current
 	objects int    // of current so far
 
-	spans    []shred.Span
-	lineEnds bytemask.Mask
+	spans []shred.Span
 }
 
 func (c *lineChunk) Rewind() {
@@ -137,24 +138,24 @@ func (c *lineChunk) Columns(b Batching) *Columns {
 	return columns
 }
 
-// findLines sets the spans of the lines, without white space at their ends.
+// findLines sets the spans of the lines, of which there is one. They lack their CR if the first line has one.
 func (c *lineChunk) findLines() {
-	const partBytes = 16 << 10 // which stay in the cache
 	c.spans = c.spans[:0]
-	text, from := c.all, 0
-	for at := 0; at < len(text); at += partBytes {
-		part := text[at:min(at+partBytes, len(text))]
-		c.lineEnds = bytemask.Set{Bytes: [3]byte{'\n', '\n', '\n'}}.Find(c.lineEnds, part)
-		for n := range (len(part) + 63) / 64 {
-			for word := c.lineEnds.Word(n); word != 0; word &= word - 1 {
-				end := at + 64*n + bits.TrailingZeros64(word)
-				to := end
-				for to > from && jsonscan.IsSpace(text[to-1]) {
-					to--
-				}
-				c.spans = append(c.spans, shred.Span{From: int32(from), To: int32(to)})
-				from = end + 1
-			}
+	from := 0
+	for n := range (len(c.all) + 63) / 64 {
+		for word := c.masks[0].Word(n); word != 0; word &= word - 1 {
+			end := 64*n + bits.TrailingZeros64(word)
+			c.spans = append(c.spans, shred.Span{From: int32(from), To: int32(end)})
+			from = end + 1
+		}
+	}
+	if first := c.spans[0]; first.To == 0 || !jsonscan.IsSpace(c.all[first.To-1]) {
+		return // Shred takes off what a few other lines may have, and reads them anyway
+	}
+	for i := range c.spans {
+		span := &c.spans[i]
+		for span.To > span.From && jsonscan.IsSpace(c.all[span.To-1]) {
+			span.To--
 		}
 	}
 }

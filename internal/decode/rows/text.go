@@ -3,6 +3,8 @@ package rows
 import (
 	"bytes"
 	"io"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
 )
 
 // Text is an input in UTF-8.
@@ -24,6 +26,22 @@ type buffer struct {
 	own  []byte // the memory of rest, if it has the usual size and no chunk has a part of it
 	line int64  // with which rest begins
 	err  error  // that follows rest
+
+	// A chunk is larger than the cache of a core. So the bytes at which it is divided are looked for while it is read.
+	sets   []bytemask.Set
+	masks  masks
+	marked int // bytes of rest that the masks have
+}
+
+// masks has a mask for each set of a buffer. The first is that of the line feeds.
+type masks [3]bytemask.Mask
+
+// mark makes the masks those of the first n bytes of rest.
+func (b *buffer) mark(n int) {
+	for i, set := range b.sets {
+		b.masks[i] = set.FindFrom(b.masks[i], b.rest[:n], min(b.marked, n))
+	}
+	b.marked = n
 }
 
 func newBuffer(t Text) buffer {
@@ -86,8 +104,9 @@ func (b *buffer) fill() {
 	}
 	for b.err == nil && len(b.rest) < b.ChunkBytes {
 		var got int
-		got, b.err = b.In.Read(b.rest[len(b.rest):min(len(b.rest)+chunkBytes, b.ChunkBytes)]) // In checks the encoding while this is in the cache
+		got, b.err = b.In.Read(b.rest[len(b.rest):min(len(b.rest)+chunkBytes, b.ChunkBytes)])
 		b.rest = b.rest[:len(b.rest)+got]
+		b.mark(len(b.rest))
 	}
 }
 
@@ -117,6 +136,7 @@ type piece struct {
 
 	all       []byte // text, before a row was read
 	firstLine int64
+	masks     masks // of all
 }
 
 func (p *piece) Bytes() int { return len(p.all) }
@@ -125,8 +145,10 @@ func (p *piece) Rewind() { p.text, p.line = p.all, p.firstLine }
 
 // take moves n bytes with so many line ends to p, and takes the memory that p had.
 func (b *buffer) take(p *piece, n, lines int) {
-	free := p.own
-	*p = piece{text: b.rest[:n:n], line: b.line, all: b.rest[:n:n], firstLine: b.line}
+	b.mark(n)
+	free, freeMasks := p.own, p.masks
+	*p = piece{text: b.rest[:n:n], line: b.line, all: b.rest[:n:n], firstLine: b.line, masks: b.masks}
+	b.masks, b.marked = freeMasks, 0
 	b.rest, b.line = b.rest[n:], b.line+int64(lines)
 	if len(b.rest) > b.ChunkBytes/2 || b.err != nil {
 		b.own = nil

@@ -15,6 +15,9 @@ type Set struct {
 	HasUnprintable bool
 }
 
+// Of returns the set of one byte.
+func Of(b byte) Set { return Set{Bytes: [3]byte{b, b, b}} }
+
 // Mask has a bit for each byte of a text, the lowest bit first. At least 8 bytes of zeros follow.
 type Mask []byte
 
@@ -22,11 +25,14 @@ type Mask []byte
 const blockBytes = 64
 
 // Find returns the mask of the bytes of a text that are in the set. It reuses the memory of m.
-func (s Set) Find(m Mask, text []byte) Mask {
-	whole := len(text) / blockBytes * blockBytes
+func (s Set) Find(m Mask, text []byte) Mask { return s.FindFrom(m, text, 0) }
+
+// FindFrom is Find for a mask that is right for the first bytes of the text already, of which there are so many.
+func (s Set) FindFrom(m Mask, text []byte, known int) Mask {
+	known, whole := known/blockBytes*blockBytes, len(text)/blockBytes*blockBytes
 	size := whole/8 + blockBytes/8 + 8
-	m = slices.Grow(m[:0], size)[:size]
-	find(m, text[:whole], s)
+	m = slices.Grow(m[:known/8], size-known/8)[:size]
+	find(m[known/8:], text[known:whole], s)
 	clear(m[whole/8:])
 	for i := whole; i < len(text); i++ {
 		if s.has(text[i]) {
@@ -65,6 +71,14 @@ func (m Mask) Distance(at int) int {
 
 // Word returns the bits of the 64 bytes from 64*n on.
 func (m Mask) Word(n int) uint64 { return binary.LittleEndian.Uint64(m[8*n:]) }
+
+// Count returns how many bytes were found.
+func (m Mask) Count() (n int) {
+	for i := range len(m) / 8 {
+		n += bits.OnesCount64(m.Word(i))
+	}
+	return n
+}
 
 // findPortable sets the mask of a text whose length is a multiple of blockBytes.
 func findPortable(m Mask, text []byte, s Set) {

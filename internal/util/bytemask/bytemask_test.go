@@ -63,3 +63,19 @@ func TestIsInFindsAByteAtAnyPlace(t *testing.T) {
 		}
 	}
 }
+
+func TestAMaskFollowsATextThatGrowsAndShrinks(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	text := make([]byte, 1000)
+	for i := range text {
+		text[i] = "ab"[r.IntN(2)]
+	}
+	var mask Mask
+	for size, known := 0, 0; size != 777; known = size {
+		size = r.IntN(len(text))
+		mask = Of('a').FindFrom(mask, text[:size], min(known, size))
+		if !bytes.Equal(mask, Of('a').Find(nil, text[:size])) || mask.Count() != bytes.Count(text[:size], []byte("a")) {
+			t.Fatalf("the mask of %d bytes is wrong after that of %d", size, known)
+		}
+	}
+}
