@@ -71,6 +71,7 @@ type encoder struct {
 	loaded, picked values
 	indexes        []int32
 
+	found  []int32  // the entries of the values of some pages
 	seen   []uint64 // a bitmap
 	isUsed []bool   // for each entry of a dictionary
 	used   []int32

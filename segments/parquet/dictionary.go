@@ -145,7 +145,7 @@ const sampleValues, sampleBytes = 4096, 2 * maxDictionaryBytes
 
 // needsDictionary reports whether a dictionary pays for a chunk that begins with some values, and will have about so many times as many.
 // Short runs of one value do not count, because Zstandard makes less of them than of their indexes.
-func (e *encoder) needsDictionary(v *values, growth float64) bool {
+func (e *encoder) needsDictionary(v *values, p *physical, growth float64) bool {
 	const bitsPerValue = 64
 	count := min(v.len(), sampleValues)
 	width := bits.Len(uint(count*bitsPerValue - 1))
@@ -168,6 +168,12 @@ func (e *encoder) needsDictionary(v *values, growth float64) bool {
 		e.seen[bit/64] |= 1 << (bit % 64)
 		last = hash
 		runs++
+	}
+	const manyEntries, shortRange = 1024, 1 << 17
+	if p.width > 0 && distinct > manyEntries {
+		if lower, upper := numberBounds(v.numbers[:count], p); uint64(upper-lower) < shortRange {
+			return false // such integers are hardly longer than their indexes
+		}
 	}
 	// The sample must have as many repeats as if it were drawn at random from the most entries that would pay.
 	allRuns := growth * float64(runs) * float64(v.len()) / float64(count)

@@ -66,56 +66,65 @@ func (l *leafWriter) add(s source, growth float64) error {
 		return nil
 	}
 
-	var v *values
 	if a, hasDictionary := s.values.(*array.Dictionary); hasDictionary {
-		texts, picked := valuesOf(a.Dictionary(), &e.loaded), e.indexesOf(a, isDense)
-		if l.state == sampling && l.values.len() == 0 {
-			l.state = indexed
-		}
-		if l.state == indexed {
-			var fits bool
-			l.indexes, fits = l.dictionary.indexAgain(l.indexes, a, texts, picked)
-			if err := l.afterIndexing(e, levels, fits); fits || err != nil {
-				return err
-			}
-		}
-		v = e.pick(texts, picked)
-	} else if v = valuesOf(s.values, &e.loaded); !isDense {
+		return l.addEntries(e, a, e.indexesOf(a, isDense), growth)
+	}
+	v := valuesOf(s.values, &e.loaded)
+	if !isDense {
 		v = e.pick(v, levels.present)
 	}
-	return l.addValues(e, levels, v, growth)
+	return l.addValues(e, v, growth)
 }
 
-func (l *leafWriter) addValues(e *encoder, levels *levels, v *values, growth float64) error {
-	if l.state == sampling && l.values.len() == 0 && isSample(v) {
-		l.decide(e, v, growth)
+// addEntries is addValues for some entries of a dictionary array.
+func (l *leafWriter) addEntries(e *encoder, a *array.Dictionary, picked []int32, growth float64) error {
+	texts := valuesOf(a.Dictionary(), &e.loaded)
+	if l.state == sampling {
+		l.state = indexed
 	}
-	if l.state == sampling && v.plainBytes(v.len()) > 2*sampleBytes { // a copy of long values would take much memory
-		l.state = plain
-	}
-	if l.state == indexed {
-		var fits bool
-		l.indexes, fits = l.dictionary.index(l.indexes, v)
-		if err := l.afterIndexing(e, levels, fits); fits || err != nil {
-			return err
-		}
-	}
-	if l.state == plain && isPage(v) {
+	if l.state == indexed && l.values.len() > 0 {
 		if err := l.writePending(e); err != nil {
 			return err
 		}
-		return e.addPlainPages(l.chunk, levels, v)
+	}
+	fits := false
+	if l.state == indexed {
+		l.indexes, fits = l.dictionary.indexAgain(l.indexes, a, texts, picked)
+	}
+	if !fits {
+		return l.addValues(e, e.pick(texts, picked), growth)
+	}
+	l.levels.addAll(&e.levels)
+	if len(l.indexes) < pageValues/2 {
+		return nil
+	}
+	return l.writePending(e)
+}
+
+// addValues adds the rows that have the levels of the encoder.
+func (l *leafWriter) addValues(e *encoder, v *values, growth float64) error {
+	if l.state == sampling && isSample(v) {
+		l.decide(e, v, growth)
+	}
+	needsNoCopy := l.state != sampling && isPage(v)
+	if len(l.indexes) > 0 || (needsNoCopy && l.values.len() > 0) {
+		if err := l.writePending(e); err != nil {
+			return err
+		}
+	}
+	l.levels.addAll(&e.levels)
+	if needsNoCopy {
+		return l.writePages(e, v)
 	}
 
-	l.levels.addAll(levels)
 	l.values.addAll(v)
 	if l.state == sampling && isSample(&l.values) {
-		l.endSampling(e, growth)
+		l.decide(e, &l.values, growth)
 	}
-	if l.state == plain && isPage(&l.values) {
-		return l.writePending(e)
+	if l.state == sampling || !isPage(&l.values) {
+		return nil
 	}
-	return nil
+	return l.writePending(e)
 }
 
 func isSample(v *values) bool { return v.len() >= sampleValues || v.plainBytes(v.len()) >= sampleBytes }
@@ -123,53 +132,39 @@ func isSample(v *values) bool { return v.len() >= sampleValues || v.plainBytes(v
 // isPage reports whether values are enough for a page.
 func isPage(v *values) bool { return v.len() >= pageValues/2 || v.plainBytes(v.len()) >= pageBytes/2 }
 
+// decide ends the state sampling.
 func (l *leafWriter) decide(e *encoder, sample *values, growth float64) {
 	l.state = plain
-	if sample.len() > 0 && e.needsDictionary(sample, growth) {
+	if sample.len() > 0 && e.needsDictionary(sample, l.physical, growth) {
 		l.state = indexed
 	}
 }
 
-// endSampling decides by the pending values, and replaces them with their indexes if they get a dictionary.
-func (l *leafWriter) endSampling(e *encoder, growth float64) {
-	l.decide(e, &l.values, growth)
-	if l.state == plain {
-		return
-	}
-	var fits bool
-	l.indexes, fits = l.dictionary.index(l.indexes, &l.values)
-	if !fits {
-		l.state = plain
-		return
-	}
-	l.values.reset()
-}
-
-// afterIndexing adds the levels of values whose indexes were added. If these did not fit, it ends the state indexed instead.
-func (l *leafWriter) afterIndexing(e *encoder, levels *levels, fits bool) error {
-	if !fits {
-		err := l.writePending(e)
-		l.state = plain
-		return err
-	}
-	l.levels.addAll(levels)
-	if len(l.indexes) < pageValues/2 {
-		return nil
-	}
-	return l.writePending(e)
-}
-
 // writePending makes pages of all that is in none yet.
-func (l *leafWriter) writePending(e *encoder) (err error) {
-	if l.state == indexed && l.dictionary.entries.len() > 0 {
-		err = e.addIndexPages(l.chunk, &l.levels, l.indexes, &l.dictionary.entries)
-	} else {
-		err = e.addPlainPages(l.chunk, &l.levels, &l.values)
+func (l *leafWriter) writePending(e *encoder) error {
+	defer l.values.reset()
+	if len(l.indexes) == 0 {
+		return l.writePages(e, &l.values)
 	}
+	err := e.addIndexPages(l.chunk, &l.levels, l.indexes, &l.dictionary.entries)
 	l.levels.reset()
-	l.values.reset()
 	l.indexes = l.indexes[:0]
 	return err
+}
+
+// writePages makes pages of the pending levels, which have some values. These are looked up only here, so that a dictionary is used
+// many times while it is in the cache.
+func (l *leafWriter) writePages(e *encoder, v *values) error {
+	defer l.levels.reset()
+	if l.state == indexed {
+		var fits bool
+		e.found, fits = l.dictionary.index(e.found[:0], v)
+		if fits {
+			return e.addIndexPages(l.chunk, &l.levels, e.found, &l.dictionary.entries)
+		}
+		l.state = plain
+	}
+	return e.addPlainPages(l.chunk, &l.levels, v)
 }
 
 // closeChunk returns the open chunk, which has rows, and begins the next one.
@@ -178,7 +173,7 @@ func (l *leafWriter) closeChunk() (*chunk, error) {
 	defer e.release()
 	defer l.beginChunk()
 	if l.state == sampling {
-		l.endSampling(e, 1)
+		l.decide(e, &l.values, 1)
 	}
 	if err := l.writePending(e); err != nil {
 		return nil, err
