@@ -71,7 +71,7 @@ func (d *Decoder) decodeBlock(block []byte) bool {
 	offsets, matches := &d.tables[1], &d.tables[2]
 	areRuns := offsets.log == 0 && offsets.states[0].extraCount == 0 && matches.log == 0 && matches.states[0].extraCount == 0
 	const bytesPerOtherSequence = 64
-	if !areRuns && count > 1+len(d.out)/bytesPerOtherSequence {
+	if !areRuns && count > 1+min(len(d.out), blockBytes)/bytesPerOtherSequence {
 		return false // the library is faster
 	}
 	if !d.decodeLiterals(literals) || !d.bits.reset(rest) {
