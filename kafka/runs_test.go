@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -114,5 +115,37 @@ func TestBatchesOfMergedRecordsEqualTheirRows(t *testing.T) {
 	}
 	if counter.batches < 500 {
 		t.Errorf("the imports took only %d batches", counter.batches)
+	}
+}
+
+func TestRunsKeepFewQueuesInMemory(t *testing.T) {
+	const partitions = 3
+	c := newCluster(t)
+	from, topic := c.create(partitions, forever), testtopic.New(t)
+	producer := c.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(4<<10))
+	var records []*kgo.Record
+	for i := range 6000 {
+		key := fmt.Append(nil, i)
+		records = append(records, &kgo.Record{Topic: from.Topic, Partition: int32(i % partitions), Timestamp: time.UnixMilli(int64(1000 + i)), Key: key, Value: key})
+	}
+	c.must(producer.ProduceSync(c.Context(), records...).FirstErr())
+	client, err := Connect(c.Context(), from, nil)
+	c.must(err)
+	defer client.Close()
+
+	// A batch would hold all records, and a queue about a hundred.
+	m := &merger{Client: client, MergeSettings: MergeSettings{BufferBytes: 128 << 10}, now: topic.Now, fetchCtx: c.Context()}
+	m.runs.making = ahead.NewPool[*segments.Batch]()
+	most := 0
+	m.Stop = func() bool {
+		most = max(most, m.runs.retired)
+		return false
+	}
+	result, err := ingest.Merge(c.Context(), topic.Topic, m, ingest.Settings{})
+	m.runs.making.Close()
+	m.fetches.Wait()
+	m.spill.close()
+	if err != nil || result.Messages != int64(len(records)) || most == 0 || most > partitions+1 {
+		t.Errorf("%d messages were added, while runs kept up to %d queues: %v", result.Messages, most, err)
 	}
 }
