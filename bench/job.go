@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
@@ -30,6 +31,7 @@ var changeShapes = []changeShape{
 	{name: "CSV", format: "csv"},
 	{name: "Parquet", format: "parquet"},
 	{name: "49 columns", fewer: 4, key: "hash(i) / 2 ** 62", more: numberColumns(40)},
+	{name: "900 columns", format: "csv", fewer: 80, key: "hash(i) / 2 ** 62", more: numberColumns(891)},
 	{name: "nested", fewer: 2, more: `, {'city': 'Town ' || hash(i) % 900, 'at': {'x': i % 360 / 7, 'y': i % 90 / 3}} as place,
 		[{'item': 'item-' || hash(i, n) % 9999, 'count': n} for n in range(1 + i % 4)] as items`},
 	{name: "escaped", fewer: 2, more: `, repeat('"Größe" ' || hash(i) % 999 || chr(10) || 'C:\写真' || chr(9), 4) as note`},
@@ -165,12 +167,16 @@ func runJob(ctx context.Context, dir string, rows int) (report, error) {
 			return r, err
 		}
 	}
-	file, n, err := b.writeFlights()
-	if err != nil {
-		return r, err
+	for _, format := range []string{"csv", "parquet"} {
+		file, n, err := b.writeFlights(format)
+		if err == nil {
+			err = load("flights."+format, file, n, true)
+		}
+		if err != nil {
+			return r, err
+		}
 	}
-	err = load("flights", file, n, true)
-	return r, err
+	return r, nil
 }
 
 // runJobUpdates follows a load with files that each change one key in a hundred.
@@ -203,7 +209,7 @@ func runJobUpdates(ctx context.Context, dir string, rows int) (report, error) {
 	return r, nil
 }
 
-// runJobScale ingests on one core and on two, and ten times the rows. The ratio is the gain of the second core.
+// runJobScale loads a file on one core and on two, and a tenth of its rows. The ratio is the gain of the second core.
 // Two processes that share nothing show how much the machine lets one gain.
 func runJobScale(ctx context.Context, dir string, rows int) (report, error) {
 	r := report{columns: []string{"rows", "processes", "cores each", "wall", "CPU", "peak memory", "speed"}}
@@ -211,19 +217,19 @@ func runJobScale(ctx context.Context, dir string, rows int) (report, error) {
 	if err != nil {
 		return r, err
 	}
-	small, smallErr := b.write(changeShapes[0], 0, rows, rows/4)
-	large, largeErr := b.write(changeShapes[0], rows, 11*rows, 10*rows/4)
-	if err := cmp.Or(smallErr, largeErr, warm(large)); err != nil {
+	large, largeErr := b.write(changeShapes[0], 0, rows, rows/4)
+	small, smallErr := b.write(changeShapes[0], rows, rows+rows/10, rows/40)
+	if err := cmp.Or(smallErr, largeErr); err != nil {
 		return r, err
 	}
 	cases := []struct {
 		file                   string
 		rows, processes, cores int
-	}{{small, rows, 1, 1}, {small, rows, 1, 2}, {small, rows, 2, 1}, {large, 10 * rows, 1, 2}}
+	}{{large, rows, 1, 1}, {large, rows, 1, 2}, {large, rows, 2, 1}, {small, rows / 10, 1, 2}}
 	used := make([][]usage, len(cases))
 	for range rounds {
 		for i, c := range cases {
-			u, err := b.ingestAtOnce(c.file, c.processes, c.cores)
+			u, err := b.loadAtOnce(c.file, c.processes, c.cores)
 			if err != nil {
 				return r, err
 			}
@@ -233,23 +239,35 @@ func runJobScale(ctx context.Context, dir string, rows int) (report, error) {
 	alone := medianUsage(used[0]).wall
 	for i, c := range cases {
 		u := medianUsage(used[i])
-		r.add(c.rows, c.processes, c.cores, u.wall, u.cpu, u.peak, ratio(alone*seconds(c.processes*c.rows/rows), u.wall))
+		r.add(c.rows, c.processes, c.cores, u.wall, u.cpu, u.peak, ratio(alone*seconds(c.processes*c.rows)/seconds(rows), u.wall))
 	}
 	r.ratio = float64(ratio(alone, medianUsage(used[1]).wall))
 	return r, nil
 }
 
-// ingestAtOnce lets some processes each add a file to a store of its own.
-func (b *jobBench) ingestAtOnce(file string, processes, cores int) ([]usage, error) {
+// loadAtOnce lets some processes each load a file into a store of its own.
+func (b *jobBench) loadAtOnce(file string, processes, cores int) ([]usage, error) {
 	stores := filepath.Join(b.dir, "stores")
-	if err := cmp.Or(os.RemoveAll(stores), warm(file)); err != nil {
+	inbox, config := filepath.Join(stores, "inbox"), filepath.Join(stores, "sync.yaml")
+	err := cmp.Or(
+		os.RemoveAll(stores), os.MkdirAll(inbox, 0o755), os.Link(file, filepath.Join(inbox, filepath.Base(file))), warm(file),
+		os.WriteFile(config, fmt.Appendf(nil, "sources: [{from: %q, topic: t, key: id}]", inbox), 0o644),
+	)
+	if err != nil {
 		return nil, err
 	}
 	used := make([]usage, processes)
 	var g errgroup.Group
 	for i := range used {
+		words := []string{b.compact, "sync", config, "--store", filepath.Join(stores, fmt.Sprint(i)), "--quiet"}
+		// With GOMAXPROCS alone, system calls would still use other cores.
+		if _, err := exec.LookPath("taskset"); err == nil {
+			words = append([]string{"taskset", "--cpu-list", fmt.Sprintf("%d-%d", i*cores, (i+1)*cores-1)}, words...)
+		}
+		cmd := exec.CommandContext(b.ctx, words[0], words[1:]...)
+		cmd.Env = append(os.Environ(), fmt.Sprint("GOMAXPROCS=", cores))
 		g.Go(func() (err error) {
-			used[i], err = b.commands(filepath.Join(stores, fmt.Sprint(i)), []string{fmt.Sprint("GOMAXPROCS=", cores)}, ingestOf(file))
+			used[i], err = finish(cmd)
 			return err
 		})
 	}

@@ -38,7 +38,7 @@ type benchmark struct {
 var benchmarks = []benchmark{
 	{"job", "from a file to a table against DuckDB and Polars, for each format and shape and for real rows; four rows to a key", 4_000_000, runJob, true},
 	{"job-updates", "80 updates of one key in a hundred against DuckLake", 4_000_000, runJobUpdates, true},
-	{"job-scale", "ingest on one core and on two, and of ten times the rows", 1_000_000, runJobScale, true},
+	{"job-scale", "a load on one core and on two, and of a tenth of the rows", 4_000_000, runJobScale, true},
 	{"incremental", "a run over new rows for one key in a hundred against the first run", 200_000, runIncremental, false},
 	{"publish", "update a table after a run over new rows for one key in a hundred", 1_000_000, runPublish, false},
 	{"memory", "peak memory of compact run --max-memory 256MiB for N/100, N/10 and N keys, 16-byte values", 1_000_000, runMemory, true},
