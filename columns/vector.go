@@ -240,12 +240,12 @@ func (v *vector) add(x *value) {
 }
 
 // take returns the values, and empties the vector.
-func (v *vector) take() arrow.ArrayData { return v.empty(false) }
+func (v *vector) take() arrow.ArrayData { return v.takeAs(copied) }
 
 // lend is take without a copy: the result is valid until the next value is added. Strings can stay indexes into a dictionary.
 func (v *vector) lend() arrow.ArrayData {
 	if v.dictionary == nil {
-		return v.empty(true)
+		return v.takeAs(lent)
 	}
 	texts := v.dictionary
 	if v.lent == nil || &arrow.GetData[int32](v.lent.Buffers()[1].Bytes())[0] != &texts.Offsets[0] {
@@ -254,23 +254,31 @@ func (v *vector) lend() arrow.ArrayData {
 	}
 	valid, nulls := v.takeValidity()
 	t := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int32, ValueType: v.typ}
-	data := array.NewData(t, v.len, []*memory.Buffer{valid, takeBuffer(&v.starts, true)}, nil, nulls, 0)
+	data := array.NewData(t, v.len, []*memory.Buffer{valid, takeBuffer(&v.starts, lent)}, nil, nulls, 0)
 	data.SetDictionary(v.lent)
 	v.len, v.dictionary = 0, nil
 	return data
 }
 
-func (v *vector) empty(isLent bool) arrow.ArrayData {
+// handover says whether the arrays of a batch get memory of their own.
+type handover int
+
+const (
+	copied handover = iota
+	lent
+)
+
+func (v *vector) takeAs(how handover) arrow.ArrayData {
 	v.expand()
 	valid, nulls := v.takeValidity()
 	buffers := []*memory.Buffer{valid}
 	switch v.id {
 	case arrow.STRING, arrow.BINARY:
 		v.starts = append(v.starts, int32(len(v.bytes)))
-		buffers = append(buffers, takeBuffer(&v.starts, isLent), takeBuffer(&v.bytes, isLent))
+		buffers = append(buffers, takeBuffer(&v.starts, how), takeBuffer(&v.bytes, how))
 	case arrow.LIST, arrow.MAP:
 		v.starts = append(v.starts, int32(v.parts[0].len))
-		buffers = append(buffers, takeBuffer(&v.starts, isLent))
+		buffers = append(buffers, takeBuffer(&v.starts, how))
 	case arrow.BOOL:
 		bits := make([]byte, (v.len+7)/8)
 		for i, n := range v.numbers {
@@ -283,11 +291,11 @@ func (v *vector) empty(isLent bool) arrow.ArrayData {
 		buffers = append(buffers, narrowed(v.numbers, func(n int64) float32 { return float32(math.Float64frombits(uint64(n))) }))
 	case arrow.STRUCT:
 	default:
-		buffers = append(buffers, takeBuffer(&v.numbers, isLent))
+		buffers = append(buffers, takeBuffer(&v.numbers, how))
 	}
 	var parts []arrow.ArrayData
 	for _, p := range v.parts {
-		parts = append(parts, p.empty(isLent))
+		parts = append(parts, p.takeAs(how))
 	}
 	if t, ok := v.typ.(*arrow.MapType); ok {
 		parts = []arrow.ArrayData{array.NewData(t.Elem(), parts[0].Len(), []*memory.Buffer{nil}, parts, 0, 0)}
@@ -311,13 +319,13 @@ func (v *vector) takeValidity() (valid *memory.Buffer, nulls int) {
 }
 
 // takeBuffer empties values. It keeps their memory, unless that is much, or far more than they have needed.
-func takeBuffer[T byte | int32 | int64](values *[]T, isLent bool) *memory.Buffer {
+func takeBuffer[T byte | int32 | int64](values *[]T, how handover) *memory.Buffer {
 	all := *values
 	*values = nil
 	if len(all) <= 2*batchBytes && cap(all) <= 4*len(all) {
 		*values = all[:0]
 	}
-	if len(all) <= 2*batchBytes && !isLent {
+	if len(all) <= 2*batchBytes && how == copied {
 		all = slices.Clone(all)
 	}
 	return memory.NewBufferBytes(arrow.GetBytes(all))

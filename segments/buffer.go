@@ -33,8 +33,8 @@ func (b *Buffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Share appends p without a copy. Nobody may change it afterwards. It is for the packages of this module.
-func (b *Buffer) Share(p []byte) {
+// WriteWithoutCopy appends p, which nobody may change afterwards.
+func (b *Buffer) WriteWithoutCopy(p []byte) {
 	if len(p) > 0 {
 		b.adopt(slices.Clip(p))
 	}

@@ -19,7 +19,7 @@ type ColumnBatch struct {
 	IsChange bool
 	Event    EventKind
 
-	// For a cursor of lines.
+	// For a cursor of lines. When it takes the batch, it keeps Lines and overwrites Digests, so each batch needs new memory for both.
 	Digests    []uint64 // of each row, as a checksum of the SumKind that was asked for has them
 	LastDigest uint64   // of the last row, as a fingerprint has it
 	LastRaw    []byte   // Record.Raw of the last row

@@ -61,7 +61,7 @@ func (m *Member) AddTimestamp(t time.Time, hasZone bool) {
 		n++
 	}
 	if m.checked == len(m.vector.data) {
-		m.checked += n
+		m.checked += n // a time has no special bytes
 	}
 	m.vector.endText(n)
 	m.rows++

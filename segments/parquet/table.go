@@ -47,8 +47,9 @@ func NewTableWriter(w io.Writer, schema *arrow.Schema) *TableWriter {
 	for _, path := range s.Columns() {
 		column, _ := s.Lookup(path...)
 		column.Path = path // Lookup gives only its end
-		t.leaves = append(t.leaves, newLeafWriter(column))
-		t.leaves[len(t.leaves)-1].isKeyCopy = len(t.leaves) > 1
+		leaf := newLeafWriter(column)
+		leaf.isKeyCopy = len(t.leaves) > 0
+		t.leaves = append(t.leaves, leaf)
 	}
 	empty := parquet.NewGenericWriter[any](io.Discard, s, parquet.PageBufferSize(1))
 	if t.err = empty.Close(); t.err == nil {
@@ -86,13 +87,19 @@ func (t *TableWriter) add(batch arrow.RecordBatch) {
 	}
 	t.rows += batch.NumRows()
 	for _, column := range batch.Columns() {
-		if a, ok := column.(*array.Dictionary); ok {
-			column = a.Indices()
-		}
-		t.bytes += int64(column.Data().SizeInBytes())
+		t.bytes += sizeOf(column)
 	}
 	growth := max(min(groupRows/float64(t.rows), float64(t.groupBytes)/float64(t.bytes)), 1)
 	t.eachLeaf(func(i int) error { return t.leaves[i].add(sources[i], growth) })
+}
+
+// sizeOf returns about how many bytes a column has without a dictionary.
+func sizeOf(column arrow.Array) int64 {
+	if a, ok := column.(*array.Dictionary); ok {
+		texts := a.Dictionary()
+		return int64(a.Len()) * sizeOf(texts) / int64(max(texts.Len(), 1))
+	}
+	return int64(column.Data().SizeInBytes())
 }
 
 // maxEncoders is how many columns are encoded at a time. Each needs buffers of a few megabytes.
@@ -195,7 +202,7 @@ func (t *TableWriter) write(b []byte) {
 	}
 	t.offset += int64(len(b))
 	if buffer, ok := t.w.(*segments.Buffer); ok {
-		buffer.Share(b)
+		buffer.WriteWithoutCopy(b)
 		return
 	}
 	_, t.err = t.w.Write(b)

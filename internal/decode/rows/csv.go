@@ -34,7 +34,9 @@ type CSV struct {
 // are those of File.Next.
 func OpenCSV(t Text, s CSV) (File, error) {
 	f := &csvFile{buffer: newBuffer(t), table: table{CSV: s, maxBytes: t.MaxBytes}}
-	return f, f.begin()
+	err := f.begin()
+	f.sets, f.marked = f.masked(), 0
+	return f, err
 }
 
 type csvFile struct {
@@ -74,9 +76,6 @@ var fence = []byte("```")
 func (f *csvFile) Types() *declared.Type { return f.types }
 
 func (f *csvFile) Next(done Chunk) (Chunk, error) {
-	if f.sets == nil { // the header has been read
-		f.sets, f.marked = f.masked(), 0
-	}
 	for ; ; f.more() {
 		switch n := f.cut(f.cutRows); {
 		case n > 0:

@@ -23,7 +23,7 @@ func (d *dialect) masked() []bytemask.Set {
 	if !d.isPlain() {
 		return nil
 	}
-	return []bytemask.Set{bytemask.Of('\n'), bytemask.Of('"'), bytemask.Of(d.delimiter)}
+	return []bytemask.Set{lineFeeds: bytemask.Of('\n'), quoteMarks: bytemask.Of('"'), delimiters: bytemask.Of(d.delimiter)}
 }
 
 func (d *dialect) isPlain() bool { return !d.endsAtCR && !d.isSpaced && d.delimiter < 0x80 }
@@ -36,7 +36,7 @@ func (s *separators) find(m *masks, size int) bool {
 	// These carry the last byte of a word over to the next. The text begins with a cell.
 	wasInside, wasQuote, wasCandidate := uint64(0), uint64(0), uint64(1)
 	for i := range s.words {
-		quotes, candidates := m[1].Word(i), m[0].Word(i)|m[2].Word(i)
+		quotes, candidates := m[quoteMarks].Word(i), m[lineFeeds].Word(i)|m[delimiters].Word(i)
 		inside := quotes ^ quotes<<1
 		inside ^= inside << 2
 		inside ^= inside << 4
@@ -78,7 +78,7 @@ func (f *csvFile) linesOf(n int) int {
 		return f.countLines(f.rest[:n])
 	}
 	f.mark(n)
-	return f.masks[0].Count()
+	return f.masks[lineFeeds].Count()
 }
 
 // nameBytes returns how many bytes the JSON of a row has beside its cells.
@@ -92,8 +92,8 @@ func (t *table) nameBytes() (n int) {
 // Columns takes a chunk in which each line is a row with a cell for each column.
 func (c *csvChunk) Columns(b Batching) *Columns {
 	text := c.all
-	isPlain := c.isPlain() && !c.differs && len(c.columns) > 0 && len(c.columns) == len(c.types.Fields)
-	if !isPlain || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' || !c.separators.find(&c.masks, len(text)) {
+	hasColumns := c.isPlain() && !c.differs && len(c.columns) > 0 && len(c.columns) == len(c.types.Fields)
+	if !hasColumns || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' || !c.separators.find(&c.masks, len(text)) {
 		return nil
 	}
 	var t shred.Table
@@ -134,7 +134,7 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 		c.spans = slices.Delete(c.spans, 0, len(group))
 	}
 	// With as many line ends as rows, none stands in a cell or in the place of a delimiter.
-	if int(rowStart) != len(text) || rows != c.masks[0].Count() {
+	if int(rowStart) != len(text) || rows != c.masks[lineFeeds].Count() {
 		t.Release()
 		return nil
 	}

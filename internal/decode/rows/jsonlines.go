@@ -23,7 +23,7 @@ func OpenJSON(t Text, textOnly bool) File {
 		case !isSure && b.err == nil && len(b.rest) < 16*chunkBytes:
 			b.more()
 		case isLines:
-			b.sets = []bytemask.Set{bytemask.Of('\n')}
+			b.sets = []bytemask.Set{lineFeeds: bytemask.Of('\n')}
 			return &jsonLines{buffer: b, textOnly: textOnly}
 		default:
 			return &jsonStream{buffer: b, scanner: newScanner()}
@@ -81,7 +81,7 @@ func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 			c := Reuse[lineChunk](done)
 			c.maxBytes, c.textOnly, c.scanner.OnlyNumbers = f.MaxBytes, f.textOnly, true
 			f.mark(n)
-			lines := f.masks[0].Count()
+			lines := f.masks[lineFeeds].Count()
 			f.resizeForJSON(n, lines)
 			f.take(&c.piece, n, lines)
 			return c, nil
@@ -138,12 +138,12 @@ func (c *lineChunk) Columns(b Batching) *Columns {
 	return columns
 }
 
-// findLines sets the spans of the lines, of which there is one. They lack their CR if the first line has one.
+// findLines sets the spans of the lines, of which there is at least one. If the first ends in white space such as CR, all are trimmed.
 func (c *lineChunk) findLines() {
 	c.spans = c.spans[:0]
 	from := 0
 	for n := range (len(c.all) + 63) / 64 {
-		for word := c.masks[0].Word(n); word != 0; word &= word - 1 {
+		for word := c.masks[lineFeeds].Word(n); word != 0; word &= word - 1 {
 			end := 64*n + bits.TrailingZeros64(word)
 			c.spans = append(c.spans, shred.Span{From: int32(from), To: int32(end)})
 			from = end + 1

@@ -55,7 +55,9 @@ func FuzzChunks(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			table.(*csvFile).buffer = newBuffer(in(text)) // finding the header reads more than these chunks have
+			file := table.(*csvFile)
+			file.buffer = newBuffer(in(text)) // finding the header reads more than these chunks have
+			file.sets = file.masked()
 			return [2][]string{all(t, table), all(t, OpenJSON(in(text), false))}
 		}
 		if whole, cut := read(len(text)+1), read(1+int(size/3)); !reflect.DeepEqual(whole, cut) {

@@ -33,8 +33,15 @@ type buffer struct {
 	marked int // bytes of rest that the masks have
 }
 
-// masks has a mask for each set of a buffer. The first is that of the line feeds.
-type masks [3]bytemask.Mask
+// masks has a mask for each set of a buffer.
+type masks [delimiters + 1]bytemask.Mask
+
+// The places of the sets and their masks. JSON lines have only the first.
+const (
+	lineFeeds = iota
+	quoteMarks
+	delimiters
+)
 
 // mark makes the masks those of the first n bytes of rest.
 func (b *buffer) mark(n int) {

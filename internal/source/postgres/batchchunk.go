@@ -12,8 +12,8 @@ import (
 
 // batchChunk is a copy of some rows of a scan that may become a batch.
 type batchChunk struct {
-	data       server.Rows
-	rows, most int
+	data server.Rows
+	rows int
 
 	batch           *segments.Batch // nil if the rows make none
 	firstID, lastID uint64          // of the rows of the batch, which are in order

@@ -26,6 +26,7 @@ type partCopy struct {
 	fields []field  // of the layout, with the forms in which they are fetched
 
 	mostBytes  int64  // of a batch; 0 if there are none
+	mostRows   int    // of a batch; 0 until the first rows have shown their size
 	alone      int    // rows that addAlone has had
 	valueBytes int64  // of the first rows
 	last       uint64 // id of the last row that was added
@@ -60,9 +61,6 @@ func (r *importer) newPartCopy(part uint32, ids []string, after uint64) *partCop
 func (c *partCopy) add(ctx context.Context, rows server.Rows) error {
 	for len(rows) > 0 {
 		chunk := c.filling
-		if chunk.rows == 0 {
-			chunk.most = c.batching().Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
-		}
 		size, count := c.fitting(rows)
 		if count == 0 {
 			var row server.Rows
@@ -90,9 +88,6 @@ func (c *partCopy) add(ctx context.Context, rows server.Rows) error {
 
 // fitting returns the size and the number of the first rows that belong into the chunk that fills.
 func (c *partCopy) fitting(rows server.Rows) (size, count int) {
-	if c.mostBytes == 0 || c.alone < leastBatchRows {
-		return 0, 0
-	}
 	bytesLeft, rowsLeft := c.roomLeft()
 	for longest := int(c.mostBytes / 16); size < min(len(rows), bytesLeft) && count < rowsLeft; count++ {
 		next := rows[size:].FirstBytes()
@@ -106,7 +101,7 @@ func (c *partCopy) fitting(rows server.Rows) (size, count int) {
 
 // roomLeft returns what the chunk that fills can take. It is full when one of both is used up.
 func (c *partCopy) roomLeft() (bytes, rows int) {
-	return int(c.mostBytes/3) - len(c.filling.data), c.filling.most - c.filling.rows
+	return int(c.mostBytes/3) - len(c.filling.data), c.mostRows - c.filling.rows
 }
 
 // addAlone adds a row without a batch, behind all that were taken.
@@ -118,6 +113,9 @@ func (c *partCopy) addAlone(ctx context.Context, row server.Rows) error {
 	c.alone++
 	if c.alone <= leastBatchRows {
 		c.valueBytes += int64(len(c.value))
+	}
+	if c.alone == leastBatchRows {
+		c.mostRows = c.batching().Rows(int(c.valueBytes/leastBatchRows), len(c.fields))
 	}
 	return err
 }

@@ -9,7 +9,8 @@ import (
 // Share calls do for each number below n, on at most so many cores at a time, and returns when all calls have ended.
 //
 // The caller works through the numbers itself, and idle cores take some over. On a busy machine the work thus stays on the core
-// that has its data in the cache, and the caller does not wait for a goroutine that has not been scheduled.
+// that has its data in the cache, and the caller does not wait for a goroutine that has not been scheduled. A panic of do
+// on another core ends the program.
 func Share(n, cores int, do func(i int)) {
 	var next atomic.Int64
 	var calls sync.WaitGroup

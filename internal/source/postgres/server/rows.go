@@ -78,7 +78,7 @@ func (r Rows) Value(cell shred.Span) []byte {
 	if cell == shred.NoValue {
 		return nil
 	}
-	return r[cell.From:cell.To]
+	return r[cell.From:cell.To:cell.To]
 }
 
 // Scan calls use with the next rows of a query, which are valid until it returns. Text is in the encoding of the database; see Decoder.
@@ -97,7 +97,9 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use func(R
 	return c.inTurn(ctx, func() error {
 		var err, useErr error
 		c.messages.takeRows = func(rows Rows) error {
-			useErr = use(rows)
+			if useErr == nil {
+				useErr = use(rows)
+			}
 			if useErr != nil {
 				_ = c.conn.Conn().Close()
 			}
@@ -117,7 +119,7 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use func(R
 }
 
 // messageReader lies between a connection and pgconn, which would decode each row on the reading goroutine. During a Scan it takes the
-// rows out. So it passes on one message at a time.
+// rows out. It passes on one message at a time, so that pgconn never has the beginning of a row in its buffer.
 type messageReader struct {
 	in       *bufio.Reader
 	left     int // bytes of the current message
