@@ -36,19 +36,16 @@ func (c *batchChunk) makeBatch(l *layout, fields []field, each segments.Message,
 		m.warm(rest[:min(len(rest), groupRows*len(c.data)/c.rows)])
 		m.group.data, rest = rest.Cut(groupRows)
 		isFirst := c.lastID == 0
-		ok := m.group.parse(fields, &c.lastID) == nil && m.addKeys() && m.addValues()
-		if ok && isFirst {
-			c.firstID = m.group.ids[0]
-			first.Value = m.valueOf(0)
-		}
-		if ok && len(rest) == 0 {
-			last.Value = m.valueOf(len(m.group.ids) - 1)
-		}
-		if !ok {
+		if m.group.parse(fields, &c.lastID) != nil || !m.addKeys() || !m.addValues() {
 			m.table.Release()
 			return
 		}
+		if isFirst {
+			c.firstID = m.group.ids[0]
+			first.Value = m.valueOf(0)
+		}
 	}
+	last.Value = m.valueOf(len(m.group.ids) - 1)
 	shredded := m.table.Finish(batching.MaxColumns())
 	if shredded == nil {
 		return

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -148,28 +147,20 @@ func (r *importer) mayBeStoredOtherwise(part uint32) bool {
 func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(place, []pgoutput.Value) error) error {
 	row := make([]pgoutput.Value, len(l.fields))
 	var chunk rowChunk
-	var values [][]byte
 	for i := range rows.parts {
+		useRow := func(id uint64, values [][]byte) error {
+			for column := range row {
+				row[column].Text = values[column]
+			}
+			r.badText = nil
+			if err := r.decode(ctx, l.fields, row); err != nil {
+				return err
+			}
+			return use(place{i, id}, row)
+		}
 		last := rows.lastBefore(i)
 		err := r.scans.scan(ctx, rows.parts[i], last, l.fields, func(data server.Rows) error {
-			chunk.data = data
-			if err := chunk.parse(l.fields, &last); err != nil {
-				return fmt.Errorf("%s: %w", r.definition.Name, err)
-			}
-			for n, id := range chunk.ids {
-				values = chunk.appendRow(values[:0], n)
-				for column := range row {
-					row[column].Text = values[column]
-				}
-				r.badText = nil
-				if err := r.decode(ctx, l.fields, row); err != nil {
-					return err
-				}
-				if err := use(place{i, id}, row); err != nil {
-					return err
-				}
-			}
-			return nil
+			return chunk.each(r.definition.Name, data, l.fields, &last, useRow)
 		})
 		if err != nil {
 			return pauseAfterDDL(err)

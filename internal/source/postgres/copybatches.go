@@ -35,7 +35,6 @@ type partCopy struct {
 	spare      []*batchChunk
 
 	parsed rowChunk
-	values [][]byte
 	row    []pgoutput.Value
 	room   []byte
 }
@@ -187,17 +186,7 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 
 // addEach adds rows one by one.
 func (c *partCopy) addEach(ctx context.Context, rows server.Rows) error {
-	c.parsed.data = rows
-	if err := c.parsed.parse(c.fields, &c.last); err != nil {
-		return fmt.Errorf("%s: %w", c.definition.Name, err)
-	}
-	for row, id := range c.parsed.ids {
-		c.values = c.parsed.appendRow(c.values[:0], row)
-		if err := c.addOne(ctx, id, c.values); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.parsed.each(c.definition.Name, rows, c.fields, &c.last, func(id uint64, values [][]byte) error { return c.addOne(ctx, id, values) })
 }
 
 func (c *partCopy) addOne(ctx context.Context, id uint64, values [][]byte) error {

@@ -18,6 +18,8 @@ type rowChunk struct {
 	// After parse.
 	cells []shred.Span // row by row; the last one of each is its id
 	ids   []uint64
+
+	values [][]byte // of one row
 }
 
 // hasBinary reports whether a scan of some fields gets values in binary form. It then also gets the ids of the rows so.
@@ -47,6 +49,21 @@ func (c *rowChunk) parse(fields []field, last *uint64) (err error) {
 		c.ids, *last = append(c.ids, id), id
 	}
 	return err
+}
+
+// each calls use for each of some rows of a table, whose values are valid during the call. fields and last are those of parse.
+func (c *rowChunk) each(table string, rows server.Rows, fields []field, last *uint64, use func(id uint64, values [][]byte) error) error {
+	c.data = rows
+	if err := c.parse(fields, last); err != nil {
+		return fmt.Errorf("%s: %w", table, err)
+	}
+	for row, id := range c.ids {
+		c.values = c.appendRow(c.values[:0], row)
+		if err := use(id, c.values); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // appendRow adds the values of a row, without its id.
