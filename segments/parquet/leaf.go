@@ -17,8 +17,7 @@ import (
 //	plain      pages have the values; also after the dictionary has become full, as with the writers of Spark and Arrow
 type leafWriter struct {
 	parquet.LeafColumn
-	physical *physical
-	summary  summary // of the closed chunks
+	summary summary // of the closed chunks
 
 	// isKeyCopy says that the leaf has had the texts of the first one so far. That is the key, which mostly is a field of the value, too.
 	isKeyCopy bool
@@ -43,14 +42,14 @@ const (
 )
 
 func newLeafWriter(column parquet.LeafColumn) *leafWriter {
-	l := &leafWriter{LeafColumn: column, physical: physicals[column.Node.Type().Kind()]}
+	l := &leafWriter{LeafColumn: column}
 	l.beginChunk()
 	return l
 }
 
 func (l *leafWriter) beginChunk() {
 	l.state, l.chunk, l.dictionary = sampling, newChunk(l.LeafColumn), dictionary{}
-	if l.physical.lacksDictionary {
+	if l.chunk.physical.lacksDictionary {
 		l.state = plain
 	}
 }
@@ -135,7 +134,7 @@ func isPage(v *values) bool { return v.len() >= pageValues/2 || v.plainBytes(v.l
 // decide ends the state sampling.
 func (l *leafWriter) decide(e *encoder, sample *values, growth float64) {
 	l.state = plain
-	if sample.len() > 0 && e.needsDictionary(sample, l.physical, growth) {
+	if sample.len() > 0 && e.needsDictionary(sample, l.chunk.physical, growth) {
 		l.state = indexed
 	}
 }
