@@ -159,14 +159,17 @@ func isCounter(numbers []byte, width int) bool {
 	if width > 8 || len(numbers) < 4*counterPeriod*width {
 		return false
 	}
-	next := little.Uint32(numbers)
-	for at := 0; at < len(numbers); at += width {
-		if little.Uint32(numbers[at:]) != next || width == 8 && little.Uint32(numbers[at+4:]) != little.Uint32(numbers[4:]) {
+	// A word has one number or two.
+	next, step := little.Uint64(numbers), uint64(1)
+	if width == 4 {
+		next, step = uint64(uint32(next))*(1<<32+1)+1<<32, 2<<32+2
+	}
+	for ; len(numbers) >= 8; numbers, next = numbers[8:], next+step {
+		if little.Uint64(numbers) != next {
 			return false
 		}
-		next++
 	}
-	return true
+	return len(numbers) == 0 || little.Uint32(numbers) == uint32(next)
 }
 
 // chooseWindow finds the bytes that most elements of one width share with their predecessors. They may wrap around from the end of

@@ -31,12 +31,19 @@ func (d *Decoder) Decode(dst, frame []byte) bool {
 	for isOwn && len(frame) >= 3 {
 		header := readNumber(frame[:3])
 		isLast, kind, size := header&1 != 0, header>>1&3, int(header>>3)
-		if size > min(len(frame)-3, blockBytes) {
+		stored := size
+		if kind == blockRLE {
+			stored = 1
+		}
+		if stored > len(frame)-3 || size > blockBytes {
 			return false
 		}
-		block, from := frame[3:3+size], d.at
-		frame = frame[3+size:]
+		block, from := frame[3:3+stored], d.at
+		frame = frame[3+stored:]
 		switch {
+		case kind == blockRLE && size <= len(dst)-d.at:
+			fill(dst[d.at:][:size], block[0])
+			d.at += size
 		case kind == blockRaw && size <= len(dst)-d.at:
 			d.at += copy(dst[d.at:], block)
 		case kind != blockCompressed || !d.decodeBlock(block) || d.at-from > blockBytes:
@@ -47,6 +54,13 @@ func (d *Decoder) Decode(dst, frame []byte) bool {
 		}
 	}
 	return false
+}
+
+// fill sets all bytes of dst to one.
+func fill(dst []byte, b byte) {
+	for filled := copy(dst, []byte{b}); filled < len(dst); filled *= 2 {
+		copy(dst[filled:], dst[:filled])
+	}
 }
 
 func readNumber(b []byte) (n uint64) {
@@ -118,9 +132,7 @@ func (d *Decoder) decodeLiterals(l codedLiterals) bool {
 		copy(d.literals, l.bytes)
 		return true
 	case literalsRLE:
-		for filled := copy(d.literals, l.bytes); filled < l.count; filled *= 2 {
-			copy(d.literals[filled:], d.literals[:filled])
-		}
+		fill(d.literals, l.bytes[0])
 		return true
 	}
 	code, streams, err := huff0.ReadTable(l.bytes, d.huffman)
@@ -229,9 +241,11 @@ func (d *Decoder) addRun(count, literals, match int) bool {
 		for n := 0; at < end; at, n = at+step, n+literals {
 			little.PutUint64(out[at:at+8], little.Uint64(from[n:n+8])&mask|matched)
 		}
-	case hasRoom && step <= 8 && d.distance >= 8:
-		for n, distance := 0, d.distance; at < end; at, n = at+step, n+literals {
-			little.PutUint64(out[at:at+8], little.Uint64(from[n:n+8])&mask|little.Uint64(out[at-distance:at-distance+8])&^mask)
+	case d.distance <= at && literals == 1 && end-at <= d.distance: // a period of a counter
+		period := out[at:end]
+		copy(period, out[at-d.distance:])
+		for n, b := range from[:count] {
+			period[n*step] = b
 		}
 	case hasRoom && step == d.distance && literals <= 16 && match <= maxWindow:
 		matched := [maxWindow]byte(out[at-match:])

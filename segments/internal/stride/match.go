@@ -62,10 +62,7 @@ func counter(array []byte, start, width int) matcher {
 			return window{width: width, first: 1, length: width - 1}.matchBlock(e, array, start, from, min(to, len(array)))
 		}
 		e.literals = e.literals[:counterPeriod]
-		e.literals[0] = array[from]
-		for filled := 1; filled < counterPeriod; filled *= 2 {
-			copy(e.literals[filled:], e.literals[:filled])
-		}
+		fill(e.literals, array[from])
 		e.sequences.setRuns(append(e.sequences.runs, run{usual: counterPeriod}), 1, width-1, period)
 		return to
 	}

@@ -238,6 +238,13 @@ type step struct {
 // describe makes the table for some values, and adds its description.
 func (s *stream) describe(dst []byte, values []uint32, codes *lengthCodes) (_ []byte, mode byte) {
 	var counts [64]int
+	s.codes = codes
+	if len(values) == 1 { // as in the blocks of a constant
+		counts[codes.of(values[0])] = 1
+		dst, mode = s.table.describe(dst, &counts, 1)
+		s.steps[values[0]%smallValues] = s.stepOf(values[0])
+		return dst, mode
+	}
 	var small [4][smallValues]int32 // neighbours are mostly equal, and would wait for one counter
 	for i, v := range values {
 		if v < smallValues {
@@ -251,7 +258,6 @@ func (s *stream) describe(dst []byte, values []uint32, codes *lengthCodes) (_ []
 		counts[codes.small[v]] += int(small[0][v])
 	}
 	dst, mode = s.table.describe(dst, &counts, len(values))
-	s.codes = codes
 	for v, count := range small[0] {
 		if count > 0 {
 			s.steps[v] = s.stepOf(uint32(v))

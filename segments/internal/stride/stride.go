@@ -14,6 +14,7 @@
 package stride
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 )
@@ -42,7 +43,7 @@ const (
 	minMatch   = 3
 	slack      = 64 // bytes behind the literals, which are copied in whole words
 
-	blockRaw, blockCompressed = 0, 2
+	blockRaw, blockRLE, blockCompressed = 0, 1, 2
 )
 
 // A matcher finds the literals and the sequences of the block that begins at a byte of its array, and returns where the block
@@ -52,6 +53,9 @@ type matcher func(e *Encoder, from int) (to int)
 // Append adds a frame with an array. It returns nil if a general encoder would make a much smaller one. The frame depends only
 // on the array.
 func (e *Encoder) Append(dst []byte, a Array) []byte {
+	if len(a.Bytes) > 1 && bytes.Equal(a.Bytes[1:], a.Bytes[:len(a.Bytes)-1]) {
+		return appendEqualBytes(dst, a.Bytes[0], len(a.Bytes))
+	}
 	match := choose(&a)
 	if match == nil {
 		return nil
@@ -81,6 +85,21 @@ func (e *Encoder) appendFrame(dst []byte, a Array, match matcher) []byte {
 	return dst
 }
 
+// appendEqualBytes adds a frame that has one byte many times, as the columns without a value do.
+func appendEqualBytes(dst []byte, b byte, count int) []byte {
+	dst = appendHeader(dst, count)
+	for ; count > 0; count -= blockBytes {
+		dst = append(appendBlockHeader(dst, blockRLE, min(count, blockBytes), count <= blockBytes), b)
+	}
+	return dst
+}
+
+const blockHeaderBytes = 3
+
+func appendBlockHeader(dst []byte, kind, size int, isLast bool) []byte {
+	return appendNumber(dst, uint64(boolToInt(isLast)|kind<<1|size<<3), blockHeaderBytes)
+}
+
 // appendHeader begins a frame whose content has a size.
 func appendHeader(dst []byte, size int) []byte {
 	const magic, sizeInFourBytes = 0xFD2FB528, 2 << 6
@@ -90,8 +109,7 @@ func appendHeader(dst []byte, size int) []byte {
 
 // appendBlock adds the block that a matcher has just divided.
 func (e *Encoder) appendBlock(dst, block []byte, isLast bool) []byte {
-	const headerBytes = 3
-	start, kind := len(dst)+headerBytes, blockCompressed
+	start, kind := len(dst)+blockHeaderBytes, blockCompressed
 	dst = e.huffman.appendLiterals(append(dst, 0, 0, 0), e.literals)
 	dst = e.sequences.appendTo(dst)
 	if len(dst)-start >= len(block) {
@@ -99,10 +117,6 @@ func (e *Encoder) appendBlock(dst, block []byte, isLast bool) []byte {
 	} else {
 		e.sequences.keepBlock()
 	}
-	header := kind<<1 | (len(dst)-start)<<3
-	if isLast {
-		header |= 1
-	}
-	dst[start-3], dst[start-2], dst[start-1] = byte(header), byte(header>>8), byte(header>>16)
+	appendBlockHeader(dst[:start-blockHeaderBytes], kind, len(dst)-start, isLast)
 	return dst
 }
