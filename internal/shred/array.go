@@ -2,8 +2,8 @@ package shred
 
 import (
 	"encoding/binary"
-	"math/bits"
-	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred/integers"
 )
 
 // Kind is what the leaves of a column are.
@@ -127,7 +127,7 @@ func (a *Array) To(t Type) *Array {
 		for i := range numbers {
 			numbers[i] = a.Integer(i)
 		}
-		to.Data = appendIntegers(nil, numbers, t.Width)
+		to.Data = integers.Append(nil, numbers, t.Width)
 	default:
 		to.Offsets = make([]int32, 1, a.Length+1)
 		for i := range a.Length {
@@ -138,41 +138,6 @@ func (a *Array) To(t Type) *Array {
 		}
 	}
 	return to
-}
-
-// widthOf returns the bytes of the narrowest integer type that holds some numbers.
-func widthOf(numbers []int64) int {
-	var all uint64
-	for ; len(numbers) >= 4; numbers = numbers[4:] { // the highest bit of n ^ n<<1 is the last one that differs from the sign
-		a, b, c, d := numbers[0], numbers[1], numbers[2], numbers[3]
-		all |= uint64((a^a<<1)|(b^b<<1)|(c^c<<1)|(d^d<<1)) >> 1
-	}
-	for _, n := range numbers {
-		all |= uint64(n ^ n>>63)
-	}
-	width := 1
-	for 8*width <= bits.Len64(all) {
-		width *= 2
-	}
-	return width
-}
-
-// appendIntegers adds numbers that fit into a width.
-func appendIntegers(dst []byte, numbers []int64, width int) []byte {
-	dst = slices.Grow(dst, len(numbers)*width+8)
-	size, room := len(dst)+len(numbers)*width, dst[len(dst):cap(dst)]
-	for ; width <= 2 && len(numbers) >= 4; numbers, room = numbers[4:], room[4*width:] {
-		a, b, c, d := uint64(numbers[0]), uint64(numbers[1]), uint64(numbers[2]), uint64(numbers[3])
-		if width == 1 {
-			little.PutUint32(room, uint32(a&0xFF|b&0xFF<<8|c&0xFF<<16|d<<24))
-		} else {
-			little.PutUint64(room, a&0xFFFF|b&0xFFFF<<16|c&0xFFFF<<32|d<<48)
-		}
-	}
-	for i, n := range numbers { // each is written with 8 bytes, of which the next one overwrites some
-		little.PutUint64(room[i*width:], uint64(n))
-	}
-	return dst[:size]
 }
 
 func appendDecimal(dst []byte, n int128) []byte {

@@ -118,7 +118,7 @@ func (b *Batch) HasOnly(member string, orEmptyText bool) bool {
 		case c.Path[0] != member:
 			return false
 		case c.Kind == Text:
-			return !orEmptyText || len(v.data) > 0
+			return !orEmptyText || v.textBytes(0, v.length) > 0
 		case c.Kind == JSON:
 			leaves := v.length - v.nullCount
 			return len(v.data) != leaves*len("[]") || bytes.Count(v.data, []byte("[]")) != leaves

@@ -26,6 +26,7 @@ const (
 // time on different fields.
 type dictionary struct {
 	texts    textSet
+	codes    translation
 	uses     int
 	isFull   atomic.Bool
 	lastTurn chan struct{} // closed when all batches so far have had their turn; nil before the first
@@ -56,7 +57,7 @@ func (b *Batch) Index(isOnly bool) {
 		}
 		if d := &c.Field.dictionary; !d.isFull.Load() && !d.index(c.vector, isOnly) {
 			d.isFull.Store(true)
-			d.texts.slots = nil
+			d.texts.slots, d.codes = nil, translation{}
 		}
 		close(c.turn.end)
 	}
@@ -69,9 +70,23 @@ func (d *dictionary) index(v *vector, isOnly bool) bool {
 	if isOnly && leaves < leastUses {
 		return false
 	}
-	indexes := slices.Grow(v.indexes[:0], v.length)[:v.length]
-	v.indexes = indexes
-	set.warm(leaves)
+	v.indexes = slices.Grow(v.indexes[:0], v.length)[:v.length]
+	if v.book != nil && !d.codes.translate(v, set) || v.book == nil && !d.findEach(v) {
+		return false
+	}
+	// The later a dictionary is given up, the more batches are encoded again.
+	d.uses += leaves
+	if d.uses >= 2*sampleLeaves && d.uses-len(set.entries) < d.uses/leastRepeatShare || isOnly && leaves < leastRepeats*len(set.entries) {
+		return false
+	}
+	v.entries = len(set.entries)
+	return true
+}
+
+// findEach sets the indexes of a vector without codes. It gives up early if hardly any text comes twice.
+func (d *dictionary) findEach(v *vector) bool {
+	set, indexes := &d.texts, v.indexes
+	set.warm(v.length - v.nullCount)
 	for row, uses, isSampled := 0, d.uses, d.uses >= sampleLeaves; row < len(indexes); row++ {
 		text := v.text(row)
 		if len(text) == 0 && v.isNull(row) {
@@ -98,12 +113,6 @@ func (d *dictionary) index(v *vector, isOnly bool) bool {
 			isSampled = true
 		}
 	}
-	// The later a dictionary is given up, the more batches are encoded again.
-	d.uses += leaves
-	if d.uses >= 2*sampleLeaves && d.uses-len(set.entries) < d.uses/leastRepeatShare || isOnly && leaves < leastRepeats*len(set.entries) {
-		return false
-	}
-	v.entries = len(set.entries)
 	return true
 }
 

@@ -1,44 +1,73 @@
 package shred
 
 import (
+	"math/bits"
+
 	"github.com/zeebo/xxh3"
 
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
 )
 
 // The member digest of a JSON object can be computed from its text, and from the columns of a Table without that text. Sources store
-// checksums that are made of it, so it must not change. It begins as scramble(seed), and takes one step for each member:
+// checksums that are made of it, so it must not change. No member waits for another, so a column takes one multiplication for each row:
 //
-//	digest = scramble(digest + leaf) + XXH3(name with its quotes) + tag * golden
+//	digest = scramble(scramble(seed) + the sum of term * factor over all members)
+//	factor = scramble(XXH3(name with its quotes) + the place of the member, from 0) | 1
 //
-//	value                            leaf                             tag
-//	a number that parseNumber reads  its digits                       the count of its decimals
-//	a string                         XXH3 of what is between quotes   stringTag
-//	any other                        XXH3 of its text                 otherTag
-const stringTag, otherTag = 32, 33
+//	value                            term
+//	a number that parseNumber reads  its digits + (1 + the count of its decimals) * golden
+//	a string                         textDigest of what is between the quotes
+//	any other                        XXH3 of its text
+//
+// A factor is odd, so a change of one term always changes the digest. It guards against accidents, and not against forgery.
 
-var nullLeaf = xxh3.HashString("null")
+var nullTerm = xxh3.HashString("null")
 
-func nextDigest(digest, leaf, name, tag uint64) uint64 {
-	return scramble(digest+leaf) + name + tag*golden
-}
+func numberTerm(n number) uint64 { return uint64(n.digits) + (1+uint64(n.decimals))*golden }
 
-// scramble is the last step of SplitMix64. It is reversible, so no later member can hide a difference, and each bit changes all others.
+func factorOf(name []byte, place int) uint64 { return scramble(xxh3.Hash(name)+uint64(place)) | 1 }
+
+// scramble is the last step of SplitMix64. It is reversible, and each bit changes all others.
 func scramble(n uint64) uint64 {
 	n = (n ^ n>>30) * 0xBF58476D1CE4E5B9
 	n = (n ^ n>>27) * 0x94D049BB133111EB
 	return n ^ n>>31
 }
 
-// leafOf returns the leaf and the tag of a JSON value.
-func leafOf(json []byte) (leaf, tag uint64) {
+// textDigest returns the term of a string. A short one is padded with zeros, which JSON cannot have, and needs no call.
+func textDigest(text []byte) uint64 {
+	if len(text) > shortTextBytes {
+		return xxh3.Hash(text)
+	}
+	var padded [shortTextBytes]byte
+	return shortDigest(&padded, copy(padded[:], text))
+}
+
+const shortTextBytes = 16
+
+// shortDigest is textDigest for the first bytes of two words. Each constant has a byte that UTF-8 lacks, so neither factor is 0.
+func shortDigest(words *[shortTextBytes]byte, length int) uint64 {
+	masks := &shortMasks[length]
+	high, low := bits.Mul64(little.Uint64(words[:])&masks[0]^0xFF51AFD7ED558CCD, little.Uint64(words[8:])&masks[1]^0xFEB9C4CE1A85EC53)
+	return high ^ low
+}
+
+var shortMasks = func() (masks [shortTextBytes + 1][2]uint64) {
+	for length := range masks {
+		masks[length] = [2]uint64{headMasks[min(length, 8)], headMasks[max(length-8, 0)]}
+	}
+	return masks
+}()
+
+// termOf returns the term of a JSON value.
+func termOf(json []byte) uint64 {
 	if json[0] == '"' {
-		return xxh3.Hash(json[1 : len(json)-1]), stringTag
+		return textDigest(json[1 : len(json)-1])
 	}
 	if n, length := parseNumber(json); length == len(json) {
-		return uint64(n.digits), uint64(n.decimals)
+		return numberTerm(n)
 	}
-	return xxh3.Hash(json), otherTag
+	return xxh3.Hash(json)
 }
 
 // MemberDigester computes member digests of texts. The zero value is ready to use. It is not safe for concurrent use.
@@ -52,12 +81,11 @@ func (d *MemberDigester) Digest(seed uint64, value []byte) (digest uint64, ok bo
 	if length, err := d.scanner.Value(value); err != nil || length < len(value) {
 		return 0, false
 	}
-	digest = scramble(seed)
-	for _, m := range d.scanner.Members {
-		leaf, tag := leafOf(m.Value(value))
-		digest = nextDigest(digest, leaf, xxh3.Hash(value[m.NameFrom:m.NameTo]), tag)
+	sum := scramble(seed)
+	for place, m := range d.scanner.Members {
+		sum += termOf(m.Value(value)) * factorOf(value[m.NameFrom:m.NameTo], place)
 	}
-	return digest, true
+	return scramble(sum), true
 }
 
 // IsTable reports whether a Table has made the batch.
@@ -67,70 +95,79 @@ func (b *Batch) IsTable() bool { return b.isTable }
 func (b *Batch) MemberDigests(seeds []uint64) {
 	p := newPrinter(b)
 	defer p.release()
-	for row, seed := range seeds {
-		seeds[row] = scramble(seed)
-	}
-	names := make([]uint64, len(p.pieces))
-	for i, piece := range p.pieces {
-		if piece.leaf != leafEnd {
-			names[i] = xxh3.Hash(piece.text[len("{") : len(piece.text)-len(":")])
-		}
-	}
+	scrambleAll(seeds)
+	factors := make([]uint64, len(p.pieces)) // 0 until a row has the piece
 	for first, rows := range p.runs(b) {
-		const rowsAtOnce = 1024 // whose digests stay in the cache from their first member to their last
-		for from := first; from < first+rows; from += rowsAtOnce {
-			for _, piece := range p.shape[:len(p.shape)-1] {
-				p.addToDigests(seeds[from:min(from+rowsAtOnce, first+rows)], piece, from, names[piece.number])
+		for place, piece := range p.shape[:len(p.shape)-1] {
+			if factors[piece.number] == 0 {
+				factors[piece.number] = factorOf(piece.text[len("{"):len(piece.text)-len(":")], place)
 			}
+			p.addTerms(seeds[first:][:rows], piece, first, factors[piece.number])
 		}
+	}
+	scrambleAll(seeds)
+}
+
+func scrambleAll(numbers []uint64) {
+	for i, n := range numbers {
+		numbers[i] = scramble(n)
 	}
 }
 
-// addToDigests takes the step for one member in the rows from first on.
-func (p *printer) addToDigests(digests []uint64, piece *printedPiece, first int, name uint64) {
-	hasNulls := piece.vector != nil && piece.hasNull(first, first+len(digests))
+// addTerms adds one member to the sums of the rows from first on.
+func (p *printer) addTerms(sums []uint64, piece *printedPiece, first int, factor uint64) {
+	var blank uint64 // the term of what a null has in the vector
 	switch {
-	case piece.leaf == leafNumber && isZero(piece.decimals[first:][:len(digests)]):
-		piece.addIntegersToDigests(digests, first, name)
 	case piece.leaf == leafNumber:
-		numbers, decimals := piece.numbers[first:][:len(digests)], piece.decimals[first:][:len(digests)]
-		for i, digits := range numbers {
-			n := number{digits, decimals[i]}.asWritten(piece.form)
-			leaf, tag := uint64(n.digits), uint64(n.decimals)
-			if hasNulls && piece.isNull(first+i) {
-				leaf, tag = nullLeaf, otherTag
-			}
-			digests[i] = nextDigest(digests[i], leaf, name, tag)
+		piece.addNumberTerms(sums, first, factor)
+		blank = numberTerm(number{})
+	case piece.leaf == leafText && piece.book != nil:
+		terms := piece.book.terms
+		for i, code := range piece.codes[first:][:len(sums)] {
+			sums[i] += terms[code] * factor
 		}
+		blank = textDigest(nil)
 	case piece.leaf == leafText && piece.form == 0:
-		from := piece.offsets[first]
-		for i, to := range piece.offsets[first+1:][:len(digests)] {
-			leaf, tag := xxh3.Hash(piece.data[from:to]), uint64(stringTag)
-			if hasNulls && piece.isNull(first+i) {
-				leaf, tag = nullLeaf, otherTag
-			}
-			digests[i], from = nextDigest(digests[i], leaf, name, tag), to
-		}
+		addTextTerms(sums, piece.offsets[first:], piece.data, factor)
+		blank = textDigest(nil)
 	default:
-		for i := range digests {
+		for i := range sums {
 			p.text = piece.appendLeaf(p.text[:0], first+i)
-			leaf, tag := leafOf(p.text)
-			digests[i] = nextDigest(digests[i], leaf, name, tag)
+			sums[i] += termOf(p.text) * factor
 		}
+		return
 	}
-}
-
-// addIntegersToDigests is addToDigests for integers, from one null to the next.
-func (v *vector) addIntegersToDigests(digests []uint64, first int, name uint64) {
-	for len(digests) > 0 {
-		numbers := v.numbers[first:v.nextNull(first, first+len(digests))]
-		for i, digest := range digests[:len(numbers)] {
-			digests[i] = nextDigest(digest, uint64(numbers[i]), name, 0)
-		}
-		if len(numbers) == len(digests) {
+	for end, row := first+len(sums), first; ; row++ {
+		row = piece.nextNull(row, end)
+		if row == end {
 			return
 		}
-		digests[len(numbers)] = nextDigest(digests[len(numbers)], nullLeaf, name, otherTag)
-		digests, first = digests[len(numbers)+1:], first+len(numbers)+1
+		sums[row-first] += (nullTerm - blank) * factor
+	}
+}
+
+func (p *printedPiece) addNumberTerms(sums []uint64, first int, factor uint64) {
+	numbers, decimals := p.numbers[first:][:len(sums)], p.decimals[first:][:len(sums)]
+	if isZero(decimals) {
+		for i, digits := range numbers {
+			sums[i] += numberTerm(number{digits: digits}) * factor
+		}
+		return
+	}
+	for i, digits := range numbers {
+		sums[i] += numberTerm(number{digits, decimals[i]}.asWritten(p.form)) * factor
+	}
+}
+
+// addTextTerms takes texts that need no escapes, and have wordRoom bytes behind them.
+func addTextTerms(sums []uint64, offsets []int32, data []byte, factor uint64) {
+	from := int(offsets[0])
+	for i, to := range offsets[1:][:len(sums)] {
+		if length := uint(int(to) - from); length <= shortTextBytes {
+			sums[i] += shortDigest((*[shortTextBytes]byte)(data[from:from+shortTextBytes]), int(length)) * factor
+		} else {
+			sums[i] += xxh3.Hash(data[from:to]) * factor
+		}
+		from = int(to)
 	}
 }

@@ -1,9 +1,10 @@
 package shred
 
 import (
-	"math"
+	"bytes"
 	"math/bits"
-	"sync"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred/integers"
 )
 
 // measure returns the size of the values that were shredded, as Print would write them.
@@ -28,10 +29,9 @@ func (p *printer) leafBytes(piece *printedPiece, first, rows int) (size int) {
 	case piece.leaf == leafNumber:
 		return piece.numberBytes(first, rows) + piece.countNulls(first, first+rows)*(len("null")-len("0"))
 	case piece.leaf == leafJSON:
-		return int(piece.offsets[first+rows]-piece.offsets[first]) + piece.countNulls(first, first+rows)*len("null")
+		return piece.textBytes(first, rows) + piece.countNulls(first, first+rows)*len("null")
 	case piece.leaf == leafText && piece.form == 0:
-		texts := int(piece.offsets[first+rows] - piece.offsets[first])
-		return texts + rows*len(`""`) + piece.countNulls(first, first+rows)*(len("null")-len(`""`))
+		return piece.textBytes(first, rows) + rows*len(`""`) + piece.countNulls(first, first+rows)*(len("null")-len(`""`))
 	case piece.leaf == leafBool:
 		size = rows*len("false") - piece.countNulls(first, first+rows)
 		for _, isTrue := range piece.numbers[first : first+rows] {
@@ -49,42 +49,14 @@ func (p *printer) leafBytes(piece *printedPiece, first, rows int) (size int) {
 // numberBytes returns the size of the numbers of some rows. A null counts as 0.
 func (p *printedPiece) numberBytes(first, rows int) (size int) {
 	numbers, decimals := p.numbers[first:][:rows], p.decimals[first:][:rows]
-	if isZero(decimals) {
-		short := shortIntegerBytes()
-		for _, n := range numbers {
-			if i := uint64(n + int64(len(short)/2)); i < uint64(len(short)) {
-				size += int(short[i])
-			} else {
-				size += integerBytes(n)
-			}
-		}
-		return size
+	if common := decimals[0]; common <= p.form && bytes.Equal(decimals[1:], decimals[:rows-1]) { // so none is left out
+		return integers.TextBytes(numbers, 1+int(common)) + rows*min(int(common), 1)
 	}
 	for i, digits := range numbers {
 		n := number{digits, decimals[i]}.asWritten(p.form)
-		sign := int(uint64(n.digits) >> 63)
-		size += max(integerBytes(n.digits), sign+1+int(n.decimals)) + min(int(n.decimals), 1)
+		size += integers.Length(n.digits, 1+int(n.decimals)) + min(int(n.decimals), 1)
 	}
 	return size
-}
-
-// shortIntegerBytes has integerBytes of the numbers around 0, which is in its middle.
-var shortIntegerBytes = sync.OnceValue(func() *[1 << 14]uint8 {
-	table := new([1 << 14]uint8)
-	for i := range table {
-		table[i] = uint8(integerBytes(int64(i - len(table)/2)))
-	}
-	return table
-})
-
-// integerBytes returns the length of an integer with its sign.
-func integerBytes(n int64) int {
-	sign := n >> 63
-	size := uint64(n^sign-sign) | 1
-	// The exponent of a double tells the bits sooner than bits.Len64 does on processors of AMD. 1233/4096 is the logarithm of 2.
-	lower := int(math.Float64bits(float64(int64(size)))>>52-1022) * 1233 >> 12
-	_, isLower := bits.Sub64(size, powersOfTen[min(lower, maxDecimals)], 0)
-	return min(lower, maxDecimals) + 1 - int(isLower) - int(sign)
 }
 
 // countNulls returns how many rows of a range are null.

@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/bits"
 	"strconv"
+
+	"github.com/ledgerfold/ledgerfold/internal/shred/integers"
 )
 
 // number is digits / 10^decimals, as it was written.
@@ -15,13 +17,7 @@ type number struct {
 // maxDecimals leaves room for 19 more digits in a decimal of Arrow, so any two numbers can share a column.
 const maxDecimals = 18
 
-var powersOfTen = func() (p [maxDecimals + 1]uint64) {
-	p[0] = 1
-	for i := 1; i < len(p); i++ {
-		p[i] = 10 * p[i-1]
-	}
-	return p
-}()
+var powersOfTen = integers.PowersOfTen
 
 // parseNumber reads the number with which a text begins, and returns its length. That is wrong for a number with an exponent,
 // a negative zero, and digits that do not fit into an int64.

@@ -13,6 +13,9 @@ import (
 // Print calls do with the JSON of each value that was shredded, in order. The JSON is valid during the call. It gives the batch the
 // checksum of its values.
 func (b *Batch) Print(do func(row int, value []byte)) {
+	for _, c := range b.Columns {
+		c.vector.spellOut()
+	}
 	p := newPrinter(b)
 	defer p.release()
 	var ends [groupRows]int

@@ -28,7 +28,7 @@ func (p *printer) mostBytes(first, rows int) (size int) {
 		if piece.leaf != leafText && piece.leaf != leafJSON {
 			continue
 		}
-		texts := int(piece.offsets[first+rows] - piece.offsets[first])
+		texts := piece.textBytes(first, rows)
 		if piece.form != 0 {
 			texts *= longestEscape
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/shred/integers"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/segments/jsonvalue"
 )
@@ -70,6 +71,7 @@ func (m *Member) use(kind Kind, form uint8) *vector {
 	}
 	m.setPiece(name, m.columns[kind], form)
 	m.vector = m.columns[kind].vector
+	m.vector.spellOut()
 	m.vector.resize(m.rows)
 	return m.vector
 }
@@ -100,7 +102,7 @@ func (m *Member) setPiece(name string, column *Column, form uint8) {
 
 // continues reports whether the next leaf can go to m.vector, as one of a kind with the current piece.
 func (m *Member) continues(kind Kind) bool {
-	if m.piece == nil || m.piece.column != m.columns[kind] || m.piece.column == nil {
+	if m.piece == nil || m.piece.column != m.columns[kind] || m.piece.column == nil || m.vector.book != nil {
 		return false
 	}
 	if m.vector.length != m.rows {
@@ -207,22 +209,21 @@ func (m *Member) AddDecimals(numbers []int64, scale uint8) {
 	if len(numbers) == 0 {
 		return
 	}
+	if integers.Bits(numbers) == 63 && slices.Contains(numbers, math.MinInt64) {
+		for _, n := range numbers {
+			m.AddDecimal(n, scale)
+		}
+		return
+	}
 	if !m.continues(Number) || m.piece.form != scale {
 		m.use(Number, scale)
 	}
 	v := m.vector
-	all, decimals := grow.Room(v.numbers, len(numbers))[:v.length+len(numbers)], grow.Room(v.decimals, len(numbers))[:v.length+len(numbers)]
-	added, addedDecimals := all[v.length:][:len(numbers)], decimals[v.length:][:len(numbers)]
-	for i, n := range numbers {
-		if n == math.MinInt64 {
-			for _, n := range numbers {
-				m.AddDecimal(n, scale)
-			}
-			return
-		}
-		added[i], addedDecimals[i] = n, scale
+	v.numbers, v.decimals = append(grow.Room(v.numbers, len(numbers)), numbers...), padded(v.decimals, v.length+len(numbers))
+	for i := v.length; scale > 0 && i < len(v.decimals); i++ {
+		v.decimals[i] = scale
 	}
-	v.numbers, v.decimals, v.length = all, decimals, len(all)
+	v.length = len(v.numbers)
 	m.rows += len(numbers)
 }
 
@@ -285,7 +286,7 @@ func (m *Member) AddJSON(json []byte) {
 func (m *Member) Bytes() (n int) {
 	for _, c := range m.columns {
 		if c != nil {
-			n += len(c.vector.data)
+			n += len(c.vector.data) + c.vector.codedBytes
 		}
 	}
 	return n

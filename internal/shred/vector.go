@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/internal/shred/integers"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
 
@@ -20,6 +21,11 @@ type vector struct {
 	decimals []uint8
 	offsets  []int32 // of the texts in data, and their end
 	data     []byte
+
+	// A vector with a codebook has codes in place of offsets and data.
+	book       *Codebook
+	codes      []uint16
+	codedBytes int // of their texts
 
 	indexes []uint16 // of each row's text in the dictionary of the field
 	entries int      // that the dictionary had after this batch; 0 if the column is not indexed
@@ -40,7 +46,7 @@ func newVector(kind Kind, column int) *vector {
 	}
 	*v = vector{
 		pool: pool, kind: kind, nulls: v.nulls[:0], numbers: v.numbers[:0], decimals: v.decimals[:0],
-		offsets: append(v.offsets[:0], 0), data: v.data[:0], packed: v.packed[:0], indexes: v.indexes[:0],
+		offsets: append(v.offsets[:0], 0), data: v.data[:0], packed: v.packed[:0], indexes: v.indexes[:0], codes: v.codes[:0],
 	}
 	return v
 }
@@ -49,6 +55,7 @@ func newVector(kind Kind, column int) *vector {
 const maxReusedBytes = 4 << 20
 
 func (v *vector) release() {
+	v.book = nil
 	if cap(v.data) <= maxReusedBytes {
 		v.pool.Put(v)
 	}
@@ -133,11 +140,16 @@ func copyWords(to, from []byte) {
 	*(*[16]byte)(t[16:]) = [16]byte(f[16:])
 }
 
-func (v *vector) text(i int) []byte { return v.data[v.offsets[i]:v.offsets[i+1]] }
+func (v *vector) text(i int) []byte {
+	if v.book != nil {
+		v, i = v.book.texts, int(v.codes[i])
+	}
+	return v.data[v.offsets[i]:v.offsets[i+1]]
+}
 
 func (v *vector) hasTexts() bool { return v.kind == Text || v.kind == JSON }
 
-// resize adds nulls, or removes leaves from the end.
+// resize adds nulls, or removes leaves from the end of a vector without codes.
 func (v *vector) resize(length int) {
 	for i := length; i < v.length; i++ {
 		if v.isNull(i) {
@@ -165,6 +177,10 @@ func (v *vector) addNulls(n int) {
 	v.nulls = padded(v.nulls, (v.length+n+7)/8)
 	for i, end := v.length, v.length+n; i < end; i = i&^7 + 8 {
 		v.nulls[i>>3] |= byte(1<<min(end-i, 8)-1) << (i & 7)
+	}
+	if v.book != nil {
+		v.addNullCodes(n)
+		return
 	}
 	if !v.hasTexts() {
 		v.numbers, v.decimals = padded(v.numbers, v.length+n), padded(v.decimals, v.length+n)
@@ -237,6 +253,7 @@ func (c *Column) Array() *Array {
 	case v.entries > 0:
 		a.Width = v.packIndexes()
 	case v.hasTexts():
+		v.spellOut()
 		a.Offsets, a.Data = v.offsets, v.data
 		return a
 	case v.kind == Bool:
@@ -248,8 +265,8 @@ func (c *Column) Array() *Array {
 		a.Width, a.Scale = decimalWidth, slices.Max(v.decimals)
 		v.packDecimals(a.Scale)
 	default:
-		a.Width = widthOf(v.numbers)
-		v.packed = appendIntegers(v.packed[:0], v.numbers, a.Width)
+		a.Width = integers.Width(v.numbers)
+		v.packed = integers.Append(v.packed[:0], v.numbers, a.Width)
 	}
 	a.Data = v.packed
 	return a

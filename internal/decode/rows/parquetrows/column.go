@@ -42,6 +42,7 @@ type column struct {
 	// Any other has a value or a null for each row, so a chunk can take a part of a page unread.
 	runs    []run // in no chunk yet
 	runRows int
+	book    *codebook // of the last page that has a dictionary
 }
 
 func (c *column) name() string { return strings.Join(c.described.PathInSchema, ".") }
@@ -143,9 +144,21 @@ func (c *column) nextPage() error {
 	if c.isList {
 		c.reader, c.onPage = p.Values(), 0
 	} else if rows := int(p.NumValues()); rows > 0 {
-		c.runs, c.runRows = append(c.runs, run{page: p, to: rows, hasNulls: p.NumNulls() > 0}), c.runRows+rows
+		c.runs, c.runRows = append(c.runs, run{page: p, book: c.bookOf(p), to: rows, hasNulls: p.NumNulls() > 0}), c.runRows+rows
 	}
 	return nil
+}
+
+// bookOf returns the codebook of a page, or nil if that has no dictionary.
+func (c *column) bookOf(p parquet.Page) *codebook {
+	d := p.Dictionary()
+	if d == nil {
+		return nil
+	}
+	if c.book == nil || c.book.dictionary != d {
+		c.book = &codebook{dictionary: d}
+	}
+	return c.book
 }
 
 // take moves the values of n rows to a column of a chunk.
@@ -185,6 +198,7 @@ func (c *column) takeValues(n int, to *chunk, index int) {
 // run is some rows of a page of a column that is in no list.
 type run struct {
 	page     parquet.Page
+	book     *codebook // nil without a dictionary
 	from, to int
 
 	hasNulls    bool // the page has
@@ -197,7 +211,7 @@ func (c *column) takeRuns(n int, list []run) []run {
 	for n > 0 {
 		first := &c.runs[0]
 		taken := min(n, first.to-first.from)
-		list = append(list, run{first.page, first.from, first.from + taken, first.hasNulls, first.nullsBefore})
+		list = append(list, run{first.page, first.book, first.from, first.from + taken, first.hasNulls, first.nullsBefore})
 		if first.hasNulls {
 			first.nullsBefore += bytes.Count(first.page.DefinitionLevels()[first.from:][:taken], []byte{0})
 		}

@@ -3,7 +3,9 @@ package parquetrows
 import (
 	"bytes"
 	"errors"
+	"math"
 	"slices"
+	"sync"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/encoding"
@@ -76,10 +78,53 @@ func (c *cells) add(r run, l *leaf) {
 		c.to = c.from + len(c.levels) - bytes.Count(c.levels, []byte{0})
 	}
 	c.values, c.indexes = r.page.Data(), nil
-	if d := r.page.Dictionary(); d != nil {
-		c.values, c.indexes = d.Page().Data(), slices.Clip(c.values.Int32())[c.from:c.to]
+	if r.book == nil {
+		l.add(c)
+		return
 	}
-	l.add(c)
+	c.values, c.indexes = r.book.dictionary.Page().Data(), slices.Clip(c.values.Int32())[c.from:c.to]
+	if book := r.book.of(l); book != nil {
+		betweenNulls(c, c.indexes, func(codes []int32) { c.spend(c.member.AddCodes(book, codes)) })
+	} else {
+		l.add(c)
+	}
+}
+
+// codebook is the dictionary of a column in a row group. The chunks that have its pages share it.
+type codebook struct {
+	dictionary parquet.Dictionary
+
+	making sync.Once
+	texts  *shred.Codebook
+}
+
+// of returns the values of the dictionary as strings, or nil if these are not what the column's type becomes.
+func (b *codebook) of(l *leaf) *shred.Codebook {
+	if !slices.Contains([]declared.Kind{declared.String, declared.Date, declared.Timestamp, declared.LocalTimestamp}, l.Kind) {
+		return nil
+	}
+	b.making.Do(func() {
+		b.texts = shred.NewCodebook(b.dictionary.Len(), func(m *shred.Member) {
+			l.add(&cells{member: m, bytesLeft: math.MaxInt32, values: b.dictionary.Page().Data(), to: b.dictionary.Len()})
+		})
+	})
+	return b.texts
+}
+
+// betweenNulls passes what the current run has for its values to add, from one null to the next, and adds these nulls.
+func betweenNulls[T any](c *cells, values []T, add func([]T)) {
+	for levels := c.levels; ; {
+		count := bytes.IndexByte(levels, 0)
+		if count < 0 {
+			break
+		}
+		if count > 0 {
+			add(values[:count])
+		}
+		c.member.AddNull()
+		values, levels = values[count:], levels[count+1:]
+	}
+	add(values)
 }
 
 // addOneByOne takes a type that is rare, or has no shorter way into a batch than its JSON.
@@ -140,17 +185,7 @@ func addDecimals[T int32 | int64](c *cells, values []T, scale uint8) {
 		}
 	}
 	c.numbers = numbers
-	levels := c.levels
-	for len(levels) > 0 {
-		count := bytes.IndexByte(levels, 0)
-		if count < 0 {
-			break
-		}
-		c.member.AddDecimals(numbers[:count], scale)
-		c.member.AddNull()
-		numbers, levels = numbers[count:], levels[count+1:]
-	}
-	c.member.AddDecimals(numbers, scale)
+	betweenNulls(c, numbers, func(some []int64) { c.member.AddDecimals(some, scale) })
 }
 
 // addTexts takes strings. If one is not UTF-8, the batch cannot be finished.
