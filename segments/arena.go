@@ -7,6 +7,7 @@ import "sync"
 // gives out new memory each time.
 type arena struct {
 	bytes  []byte
+	wanted int64 // the size of bytes, which are allocated only if the arena is used again
 	used   int64 // of bytes
 	beyond int64 // given out without being of bytes
 }
@@ -17,6 +18,9 @@ var arenas = sync.Pool{New: func() any { return new(arena) }}
 func (a *arena) take(n int64) []byte {
 	if a == nil {
 		return make([]byte, n)
+	}
+	if a.bytes == nil && a.wanted > 0 {
+		a.bytes = make([]byte, a.wanted)
 	}
 	aligned := n + -n&7
 	if aligned > int64(len(a.bytes))-a.used {
@@ -34,14 +38,14 @@ func (a *arena) reset() {
 		return
 	}
 	if a.beyond > 0 {
-		a.bytes = make([]byte, (a.used+a.beyond)*9/8) // the next use may be a little larger
+		a.bytes, a.wanted = nil, (a.used+a.beyond)*9/8 // the next use may be a little larger
 	}
 	a.used, a.beyond = 0, 0
 }
 
 // release gives an arena back to arenas, unless it has had a large block.
 func (a *arena) release() {
-	if a.used+a.beyond <= reusedBytes && len(a.bytes) <= 2*reusedBytes {
+	if a.used+a.beyond <= reusedBytes && a.wanted <= 2*reusedBytes {
 		arenas.Put(a)
 	}
 }

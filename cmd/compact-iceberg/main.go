@@ -14,6 +14,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/compact-iceberg/iceberg"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
+	_ "github.com/ledgerfold/ledgerfold/cmd/internal/heap" // tunes the garbage collector
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
@@ -23,7 +24,6 @@ import (
 )
 
 func main() {
-	compact.PaceCollector(func(int64) {})
 	os.Exit(icebergProgram().Main())
 }
 

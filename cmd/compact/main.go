@@ -4,12 +4,10 @@ package main
 import (
 	"os"
 
-	"github.com/ledgerfold/ledgerfold/cmd/internal/ballast"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
+	_ "github.com/ledgerfold/ledgerfold/cmd/internal/heap" // tunes the garbage collector
 )
 
 func main() {
-	ballast.Drop()
-	compact.PaceCollector(ballast.Limit)
 	os.Exit(compact.Program().Main())
 }
