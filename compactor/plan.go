@@ -255,6 +255,9 @@ func newPlan(m *version, to, goal Reach, expired []string, now time.Time, policy
 // segment than it needs.
 const maxTasks = 1024
 
+// leastSharedIndexBytes is the size of the key indexes that are worth another processor.
+const leastSharedIndexBytes = 2 << 20
+
 // resolveTasks divides the digests into even ranges, which are even work: digests are
 // random. There are as many as it takes to hold the new keys of one in memory while
 // those of older segments are compared; without older segments no keys are held, and a
@@ -268,7 +271,7 @@ func resolveTasks(dirty, older []*manifest.Segment, policy Policy) []Task {
 		}
 		n = max(ceil(index*slotShare, policy.RangeBytes), 1)
 		if len(older) == 0 {
-			n = min(n, 2*int64(policy.Parallel))
+			n = min(max(n, index/leastSharedIndexBytes), 2*int64(policy.Parallel))
 		}
 	}
 	var tasks []Task

@@ -29,10 +29,8 @@ func (w *Writer) writeData(s *Sealed, r Range) (h head, err error) {
 	if err != nil {
 		return h, fmt.Errorf("write the schema: %w", err)
 	}
-	sum := sha256.New()
 	add := func(parts ...[]byte) {
 		for _, b := range parts {
-			sum.Write(b)
 			s.Data.adopt(b)
 		}
 	}
@@ -68,13 +66,21 @@ func (w *Writer) writeData(s *Sealed, r Range) (h head, err error) {
 	}
 	add(end)
 	s.Info.Bytes = s.Data.Size()
-	s.Info.SHA256 = hex.EncodeToString(sum.Sum(nil))
 	if w.fields != nil {
 		h.Front, err = surveyFront(s.Data)
 		h.Front.HasNanos = w.hasNanos
 		h.Directory = surveyDirectory(s.Data)
 	}
 	return h, err
+}
+
+// sha256Of returns the digest of a file as Info has it.
+func sha256Of(data *Buffer) string {
+	sum := sha256.New()
+	for chunk := range data.chunksAt(0, data.Size()) {
+		sum.Write(chunk)
+	}
+	return hex.EncodeToString(sum.Sum(nil))
 }
 
 // schema returns the schema and the dictionaries of the segment, whose batches are encoded.

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 )
 
 // DefaultBatchBytes is the BatchBytes of settings that name none.
@@ -282,7 +283,12 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 		sealed.keys, sealed.outline = parts, outline
 		style, outline.Secret = onlyFilter, w.hasher.secret[:]
 	}
-	if sealed.Index, sealed.Info.Index, err = writeIndex(parts, outline, style); err != nil {
+	steps := []func(){
+		func() { sealed.Index, sealed.Info.Index, err = writeIndex(parts, outline, style) },
+		func() { sealed.Info.SHA256 = sha256Of(sealed.Data) },
+	}
+	ahead.Share(len(steps), 1+int(sealed.Info.Bytes/sharedBytes), func(i int) { steps[i]() })
+	if err != nil {
 		return nil, fmt.Errorf("seal segment %s: %w", r, err)
 	}
 	return sealed, nil

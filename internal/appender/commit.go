@@ -20,6 +20,9 @@ func (a *Appender) commit(ctx context.Context) error {
 
 // commitLast is commit at the end of the input.
 func (a *Appender) commitLast(ctx context.Context) error {
+	if a.mayGoOn() { // so the last rows are stored during the commit before them
+		a.putPart(ctx)
+	}
 	if err := a.awaitCommit(ctx); err != nil {
 		return err
 	}
