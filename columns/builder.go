@@ -193,8 +193,8 @@ func (b *Builder) Batch() arrow.RecordBatch {
 	return batch
 }
 
-// LendBatch is Batch without a copy, for parquet.TableWriter. The batch is valid until the next row is added. A column of strings
-// stays a dictionary array if all its rows come from one dictionary of a segment.
+// LendBatch is Batch without a copy, for parquet.TableWriter. The batch is valid until the next one is taken, so
+// another goroutine can write it meanwhile. A column of strings stays a dictionary array if all its rows come from one dictionary of a segment.
 func (b *Builder) LendBatch() arrow.RecordBatch {
 	fields, arrays := b.fields.Fields(), make([]arrow.Array, len(b.vectors))
 	for i, v := range b.vectors {

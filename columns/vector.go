@@ -26,9 +26,18 @@ type vector struct {
 	bytes   []byte
 	parts   []*vector
 
+	spare spareBuffers
+
 	// While all texts are entries of one dictionary of a segment, starts has their indexes and bytes is empty.
 	dictionary *shred.Array
 	lent       arrow.ArrayData // the last dictionary that was lent, so that a writer recognizes it
+}
+
+// spareBuffers is the memory of the last batch that a vector has lent. It fills that again after the next one.
+type spareBuffers struct {
+	numbers []int64
+	starts  []int32
+	bytes   []byte
 }
 
 func newVector(t arrow.DataType) *vector {
@@ -242,7 +251,7 @@ func (v *vector) add(x *value) {
 // take returns the values, and empties the vector.
 func (v *vector) take() arrow.ArrayData { return v.takeAs(copied) }
 
-// lend is take without a copy: the result is valid until the next value is added. Strings can stay indexes into a dictionary.
+// lend is take without a copy: the result is valid until the next call has returned. Strings can stay indexes into a dictionary.
 func (v *vector) lend() arrow.ArrayData {
 	if v.dictionary == nil {
 		return v.takeAs(lent)
@@ -254,7 +263,7 @@ func (v *vector) lend() arrow.ArrayData {
 	}
 	valid, nulls := v.takeValidity()
 	t := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int32, ValueType: v.typ}
-	data := array.NewData(t, v.len, []*memory.Buffer{valid, takeBuffer(&v.starts, lent)}, nil, nulls, 0)
+	data := array.NewData(t, v.len, []*memory.Buffer{valid, takeBuffer(&v.starts, &v.spare.starts, lent)}, nil, nulls, 0)
 	data.SetDictionary(v.lent)
 	v.len, v.dictionary = 0, nil
 	return data
@@ -275,10 +284,10 @@ func (v *vector) takeAs(how handover) arrow.ArrayData {
 	switch v.id {
 	case arrow.STRING, arrow.BINARY:
 		v.starts = append(v.starts, int32(len(v.bytes)))
-		buffers = append(buffers, takeBuffer(&v.starts, how), takeBuffer(&v.bytes, how))
+		buffers = append(buffers, takeBuffer(&v.starts, &v.spare.starts, how), takeBuffer(&v.bytes, &v.spare.bytes, how))
 	case arrow.LIST, arrow.MAP:
 		v.starts = append(v.starts, int32(v.parts[0].len))
-		buffers = append(buffers, takeBuffer(&v.starts, how))
+		buffers = append(buffers, takeBuffer(&v.starts, &v.spare.starts, how))
 	case arrow.BOOL:
 		bits := make([]byte, (v.len+7)/8)
 		for i, n := range v.numbers {
@@ -291,7 +300,7 @@ func (v *vector) takeAs(how handover) arrow.ArrayData {
 		buffers = append(buffers, narrowed(v.numbers, func(n int64) float32 { return float32(math.Float64frombits(uint64(n))) }))
 	case arrow.STRUCT:
 	default:
-		buffers = append(buffers, takeBuffer(&v.numbers, how))
+		buffers = append(buffers, takeBuffer(&v.numbers, &v.spare.numbers, how))
 	}
 	var parts []arrow.ArrayData
 	for _, p := range v.parts {
@@ -319,11 +328,14 @@ func (v *vector) takeValidity() (valid *memory.Buffer, nulls int) {
 }
 
 // takeBuffer empties values. It keeps their memory, unless that is much, or far more than they have needed.
-func takeBuffer[T byte | int32 | int64](values *[]T, how handover) *memory.Buffer {
+func takeBuffer[T byte | int32 | int64](values, spare *[]T, how handover) *memory.Buffer {
 	all := *values
 	*values = nil
 	if len(all) <= 2*batchBytes && cap(all) <= 4*len(all) {
 		*values = all[:0]
+	}
+	if how == lent {
+		*values, *spare = *spare, *values
 	}
 	if len(all) <= 2*batchBytes && how == copied {
 		all = slices.Clone(all)

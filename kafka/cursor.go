@@ -4,16 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
-	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -33,25 +28,20 @@ type cursor struct {
 	goal  int64  // the merge ends when all partitions have reached theirs
 	end   End    // a later end, through which records may have to go before those of other partitions
 
-	queue []queued
-	read  int64           // offset behind the queue
-	time  segments.Millis // of the last record that was read
+	queue  []queued
+	memory *queueMemory // of the queue; nil before the first record and behind the last
+	behind int64        // offset behind the queue
 
-	*queueMemory // nil before the first record and behind the last
+	// While a load is under way, only its goroutine may use the fields below this one, and the partition.
+	loading chan *load
 
-	fetching   chan fetched // brings the batches at read, if they were asked for already
-	unread     *unread      // what is left of the last reply, or nil
-	region     region       // of the spill file
-	batchBytes int64        // of the largest batch in the last reply
-	pieceBytes int64        // how many bytes of batches are likely to fill the queue
-}
-
-// queueMemory is the memory of a queue. It is used again when that is empty, and no run refers to it.
-type queueMemory struct {
-	slots    []queued
-	records  arena.Of[format.Record]
-	messages arena.Messages
-	headers  arena.Of[segments.Property]
+	read       int64           // offset behind the last load
+	time       segments.Millis // of the last record that was read
+	fetching   chan fetched    // brings the batches behind unread, or else at read, if they were asked for already
+	unread     *unread         // what is left of the last reply, or nil
+	region     region          // of the spill file
+	batchBytes int64           // of the largest batch in the last reply
+	pieceBytes int64           // how many bytes of batches are likely to fill the queue
 }
 
 // fetched is the result of partition.fetch.
@@ -66,7 +56,7 @@ func (c *cursor) next() int64 {
 	if len(c.queue) > 0 {
 		return c.queue[0].offset
 	}
-	return c.read
+	return c.behind
 }
 
 // compare orders cursors by their first records. Debezium sends many events in a millisecond, and says their order.
@@ -85,23 +75,30 @@ func (c *cursor) compare(other *cursor) int {
 
 // fill reads records if the queue is empty. It stays so at the end of the partition.
 func (m *merger) fill(ctx context.Context, c *cursor) error {
-	for len(c.queue) == 0 && c.read < c.end.Stable {
-		u, err := m.takeUnread(c)
-		if err != nil {
-			return err
+	for len(c.queue) == 0 && c.behind < c.end.Stable {
+		l := m.takeLoad(c)
+		if l.err != nil {
+			return l.err
 		}
-		if err := m.decode(c, u); err != nil {
-			return err
+		if l.gap.Valid {
+			if err := m.checkGap(c, l.gap.V); err != nil {
+				return err
+			}
 		}
-		m.keepUnread(c, u)
+		c.queue, c.memory, c.behind = l.memory.slots, l.memory, c.read
+		if l.hasBare {
+			m.bare.Timing = l.timing
+		}
+		m.keepUnread(c, l.unread)
 		if c.batchBytes <= m.replyBytes { // else the next reply may be more than a cursor can hold
 			m.prefetch(c)
+			m.loadAhead(c)
 		}
 	}
 	if len(c.queue) > 0 {
 		return nil
 	}
-	c.queueMemory = nil
+	c.memory = nil
 	if c.read >= c.end.Log {
 		return nil
 	}
@@ -115,10 +112,17 @@ func (m *merger) fill(ctx context.Context, c *cursor) error {
 
 // prefetch asks for the records behind the queue, unless there are none or the cursor has them already.
 func (m *merger) prefetch(c *cursor) {
-	if c.fetching != nil || c.unread != nil || c.read >= c.end.Stable {
+	if c.fetching == nil && c.unread == nil {
+		m.beginFetch(c, c.read)
+	}
+}
+
+// beginFetch asks for the records from an offset on, if there are any.
+func (m *merger) beginFetch(c *cursor, at int64) {
+	if at >= c.end.Stable {
 		return
 	}
-	result, at := make(chan fetched, 1), c.read
+	result := make(chan fetched, 1)
 	c.fetching = result
 	m.fetches.Go(func() {
 		reply, next, err := c.fetch(m.fetchCtx, at, c.end.Stable, committed)
@@ -142,64 +146,6 @@ func (m *merger) timeOf(c *cursor, t segments.Millis) segments.Millis {
 		c.time = t
 	}
 	return c.time
-}
-
-// decode queues the records of the next piece of a reply, as far as there is room.
-func (m *merger) decode(c *cursor, u *unread) error {
-	piece, end := u.piece(c.pieceBytes)
-	var gap segments.Null[int64] // the first offset that Kafka has cleaned
-	pass := func(offset int64) {
-		if offset > c.read && !gap.Valid {
-			gap = segments.Some(c.read)
-		}
-		c.read = offset
-	}
-	var time segments.Millis
-	m.pieces.From = c.read
-	m.pieces.Set(piece, func(rec *format.Record) bool {
-		if rec.Offset.V < c.read || rec.Offset.V >= end || len(rec.Messages) == 0 && !rec.Kind.IsMarker() {
-			return false
-		}
-		pass(rec.Offset.V)
-		c.read++
-		if u.aborted.has(rec) || rec.Kind.IsMarker() {
-			return false
-		}
-		time = m.timeOf(c, rec.Messages[0].PublishTime)
-		return true
-	})
-	c.queueMemory = m.runs.exchange(c.queueMemory)
-	c.records.Reset()
-	c.messages.Reset()
-	c.headers.Clear()
-	clear(c.slots) // large values are in no arena
-	c.slots = c.slots[:0]
-	for size := int64(0); ; {
-		if size >= m.share {
-			c.pieceBytes = min(c.pieceBytes, int64(len(piece))) / 2
-			break
-		}
-		err := m.reader.Next(&m.decoded)
-		if err == io.EOF {
-			pass(end)
-			if size < m.share/2 {
-				c.pieceBytes = min(m.share, 2*max(c.pieceBytes, int64(len(piece))))
-			}
-			break
-		}
-		if bad, ok := errors.AsType[*format.Error](err); ok && bad.IsRecord {
-			bad.Place = fmt.Sprintf("partition %d, %s", c.number, bad.Place)
-		} else if err != nil {
-			return fmt.Errorf("partition %d, %w", c.number, err)
-		}
-		c.slots = append(grow.Room(c.slots, 1), queued{offset: c.read - 1, time: time, err: err})
-		c.queue = c.slots
-		size += m.keep(c, &c.slots[len(c.slots)-1])
-	}
-	if !gap.Valid {
-		return nil
-	}
-	return m.checkGap(c, gap.V)
 }
 
 // aborted has the first offsets of the aborted transactions of each producer, in order.

@@ -40,8 +40,10 @@ type merger struct {
 	share      int64            // bytes of decoded records that a cursor may hold
 	replyBytes int64            // bytes of batches that a cursor may hold in memory
 	spill      spillFile
-	pieces     *format.Fetched
-	reader     *format.Reader
+
+	decoder        decoder
+	twins          chan *decoder // that are idle; nil unless records are bare
+	mostPieceBytes int64
 
 	fetchCtx context.Context // ends with the pass
 	fetches  sync.WaitGroup
@@ -55,8 +57,8 @@ type merger struct {
 	stopped    *queued        // at which the pass has stopped, if it is not its turn yet
 
 	// The memory of single records; see queued.go.
-	decoded, bare format.Record
-	maker         messageMaker
+	bare  format.Record
+	maker messageMaker
 }
 
 const (
@@ -73,7 +75,7 @@ const (
 )
 
 func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format.Fetched, reader *format.Reader) error {
-	m.source, m.pieces, m.reader = known, pieces, reader
+	m.source, m.decoder, m.twins = known, decoder{pieces: pieces, reader: reader}, newTwins(pieces)
 	if known.Topic != "" && known.Topic != m.Address.Topic {
 		return &format.Error{Place: "topic " + m.Address.Topic, Err: option.Errorf("source %q is the topic %s of Kafka; to add this one too, use a new {source}", known.Name, known.Topic)}
 	}
@@ -97,14 +99,17 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 		c := &cursor{partition: m.partition(p), known: cmp.Or(had[p], manifest.Partition{ReadAt: readAt}), end: m.ends[p]}
 		c.name = strconv.AppendInt(nil, int64(p), 10)
 		c.goal, c.read = min(goals[p].Stable, c.end.Stable), max(c.known.Next, starts[p].Offset)
+		c.behind = c.read
 		if m.cursors = append(m.cursors, c); c.read < c.end.Stable {
 			active++
 		}
 	}
 	buffer := cmp.Or(m.BufferBytes, min(m.ingest.MaxMemory/8, defaultBufferBytes), defaultBufferBytes)
 	m.share = max(1, min(fetchBytes, buffer/max(active, 1)*2/3))
-	if pieces.IsBare() { // runs can keep a cursor's last queue in memory beside its next one
-		m.share = max(1, m.share/2)
+	m.mostPieceBytes = m.share
+	if pieces.IsBare() { // beside a cursor's queue there are its next load, and earlier queues that runs refer to
+		m.share, m.mostPieceBytes = max(1, m.share/3), barePieceBytes
+		m.runs.mostRetired = m.share * active
 	}
 	m.replyBytes = max(1, min(fetchBytes, buffer/max(active, 1)/3))
 	for _, c := range m.cursors {

@@ -23,26 +23,27 @@ type queued struct {
 	published  segments.Millis
 }
 
-// keep gives a queued record the contents of m.decoded, in the memory of its cursor, and returns how many bytes that takes.
+// keep gives a queued record the contents of d.decoded, in the memory of its load, and returns how many bytes that takes.
 //
 // The place of a record becomes properties. Producers and transactions go: their sequences count in one partition, and only committed
 // records are read.
-func (m *merger) keep(c *cursor, q *queued) int64 {
-	from, size := &m.decoded, int64(unsafe.Sizeof(*q))
-	if m.pieces.IsBare() && q.err == nil && from.Unsure == "" {
+func (m *merger) keep(d *decoder, l *load, q placed) int64 {
+	from, memory, size := &d.decoded, l.memory, int64(unsafe.Sizeof(*q.queued))
+	if d.pieces.IsBare() && q.err == nil && from.Unsure == "" {
 		message := &from.Messages[0]
-		q.record, q.published, m.bare.Timing = &m.bare, message.PublishTime, from.Timing
-		q.key, q.value, q.headers = c.messages.Bytes.Clone(message.Key), c.messages.Bytes.Clone(message.Value), c.headers.Clone(message.Properties)
+		q.record, q.published = &m.bare, message.PublishTime
+		l.timing, l.hasBare = from.Timing, true
+		q.key, q.value, q.headers = memory.messages.Bytes.Clone(message.Key), memory.messages.Bytes.Clone(message.Value), memory.headers.Clone(message.Properties)
 		for i := range q.headers {
-			q.headers[i].Value = c.messages.Bytes.Clone(q.headers[i].Value)
+			q.headers[i].Value = memory.messages.Bytes.Clone(q.headers[i].Value)
 		}
 		return size + message.Bytes()
 	}
 
-	q.record = &c.records.Make(1)[0]
+	q.record = &memory.records.Make(1)[0]
 	*q.record = *from
-	place := m.maker.withPlace(nil, placed{q, c})
-	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, c.messages.Clone(from.Messages, place...)
+	place := d.maker.withPlace(nil, q)
+	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, memory.messages.Clone(from.Messages, place...)
 	for i := range q.record.Messages {
 		message := &q.record.Messages[i]
 		message.Txn, message.Producer = segments.Null[segments.TxnID]{}, segments.Null[string]{}

@@ -26,8 +26,9 @@ type runs struct {
 	stepErr error
 
 	isTaken bool           // Next has returned the first record of the first run
-	retired int            // memories, in all runs
 	free    []*queueMemory // that no run refers to any more
+
+	retired, mostRetired int64 // bytes of the memories in all runs
 }
 
 // run is some bare records in the order of the merge.
@@ -50,7 +51,7 @@ const placeBytes = 72
 
 // PeekBatch returns the next records as a batch, or nil. Its Lines are not set. b is the same in each call.
 func (m *merger) PeekBatch(b rows.Batching) *record.ColumnBatch {
-	if !m.pieces.IsBare() {
+	if !m.decoder.pieces.IsBare() {
 		return nil
 	}
 	r := &m.runs
@@ -72,7 +73,7 @@ func (m *merger) PeekBatch(b rows.Batching) *record.ColumnBatch {
 const maxRunsAhead = 4
 
 // mayRetire reports whether the runs may keep more queues in memory. They have room for about one for each partition.
-func (m *merger) mayRetire() bool { return m.runs.retired <= len(m.cursors) }
+func (m *merger) mayRetire() bool { return m.runs.retired <= m.runs.mostRetired }
 
 // TakeBatch passes over the batch that PeekBatch has just returned, whose Rows become the caller's.
 func (m *merger) TakeBatch() { m.runs.dropFirst() }
@@ -166,21 +167,28 @@ func (r *runs) passTaken() {
 
 func (r *runs) dropFirst() {
 	r.free = append(r.free, r.list[0].retired...)
-	r.retired -= len(r.list[0].retired)
+	for _, memory := range r.list[0].retired {
+		r.retired -= memory.heldBytes()
+	}
 	r.list[0] = nil
 	r.list = r.list[1:]
 }
 
-// exchange returns memory in which a cursor can queue records, in place of some that runs may refer to. used can be nil.
-func (r *runs) exchange(used *queueMemory) *queueMemory {
-	if used != nil && len(r.list) == 0 {
-		return used
-	}
-	if used != nil {
+// retire takes the memory of a queue that the merge has passed, which runs may refer to. It can be nil.
+func (r *runs) retire(used *queueMemory) {
+	switch {
+	case used == nil:
+	case len(r.list) == 0:
+		r.free = append(r.free, used)
+	default:
 		last := r.list[len(r.list)-1]
 		last.retired = append(last.retired, used)
-		r.retired++
+		r.retired += used.heldBytes()
 	}
+}
+
+// freeMemory returns memory in which a cursor can queue records.
+func (r *runs) freeMemory() *queueMemory {
 	if len(r.free) == 0 {
 		return new(queueMemory)
 	}

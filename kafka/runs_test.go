@@ -136,7 +136,7 @@ func TestRunsKeepFewQueuesInMemory(t *testing.T) {
 	// A batch would hold all records, and a queue about a hundred.
 	m := &merger{Client: client, MergeSettings: MergeSettings{BufferBytes: 128 << 10}, now: topic.Now, fetchCtx: c.Context()}
 	m.runs.making = ahead.NewPool[*segments.Batch]()
-	most := 0
+	var most int64
 	m.Stop = func() bool {
 		most = max(most, m.runs.retired)
 		return false
@@ -145,7 +145,7 @@ func TestRunsKeepFewQueuesInMemory(t *testing.T) {
 	m.runs.making.Close()
 	m.fetches.Wait()
 	m.spill.close()
-	if err != nil || result.Messages != int64(len(records)) || most == 0 || most > partitions+1 {
-		t.Errorf("%d messages were added, while runs kept up to %d queues: %v", result.Messages, most, err)
+	if err != nil || result.Messages != int64(len(records)) || most == 0 || most > m.BufferBytes/3 {
+		t.Errorf("%d messages were added, while runs kept up to %d bytes of queues: %v", result.Messages, most, err)
 	}
 }

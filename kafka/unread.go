@@ -15,19 +15,22 @@ type unread struct {
 	spilled int     // how many bytes the cursor's region of the spill file has instead
 }
 
-// takeUnread returns the batches at the offset of a cursor: what is left of its last reply, or else a new reply.
+// takeUnread returns the batches at the offset of a cursor: what is left of its last reply, or else the reply that it has asked for.
 func (m *merger) takeUnread(c *cursor) (*unread, error) {
 	u := c.unread
 	c.unread = nil
 	if u == nil {
-		m.prefetch(c)
 		got := <-c.fetching
 		c.fetching = nil
 		if got.err != nil {
 			return nil, got.err
 		}
-		m.sizeNextFetch(c, largestBatch(got.reply.RecordBatches))
-		return &unread{end: min(got.next, c.end.Stable), aborted: abortedIn(got.reply), batches: got.reply.RecordBatches}, nil
+		u = &unread{end: min(got.next, c.end.Stable), aborted: abortedIn(got.reply), batches: got.reply.RecordBatches}
+		m.sizeNextFetch(c, u.batches)
+		if c.maxBytes > 1 && int64(len(u.batches))+int64(c.maxBytes) <= m.replyBytes {
+			m.beginFetch(c, u.end)
+		}
+		return u, nil
 	}
 	if u.spilled > 0 {
 		u.batches = make([]byte, u.spilled)
@@ -40,12 +43,14 @@ func (m *merger) takeUnread(c *cursor) (*unread, error) {
 
 // sizeNextFetch chooses how many bytes a cursor asks for. A broker cuts the last batch off where the reply is full,
 // and that part is fetched again. So a reply has room for many batches, or it asks for one byte, which gets exactly
-// one batch.
-func (m *merger) sizeNextFetch(c *cursor, batchBytes int64) {
+// one batch. Replies grow slowly, since the merge cannot go on before it has one of each partition. If possible they take
+// only half of the memory, so that the next one can come while the last one is decoded.
+func (m *merger) sizeNextFetch(c *cursor, last []byte) {
 	const manyBatches = 16
-	c.batchBytes = batchBytes
-	c.maxBytes = int32(m.replyBytes)
-	if batchBytes > m.replyBytes/manyBatches {
+	c.batchBytes = largestBatch(last)
+	least := manyBatches * c.batchBytes
+	c.maxBytes = int32(max(least, 1, min(max(4*int64(len(last)), firstFetchBytes), m.replyBytes/2)))
+	if least > m.replyBytes {
 		c.maxBytes = 1
 	}
 }

@@ -48,6 +48,7 @@ func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err
 		for i, p := range pairs {
 			// A few rows mostly show all columns. If they did not, a look at all rows saves further tries.
 			d := &draft{pair: p, path: r.pathOf(p.segment, first+i), schema: schema, columns: columns, sample: 1000}
+			d.hasSpareCore = len(pairs) < runtime.GOMAXPROCS(0)
 			if p.hasWidened {
 				d.sample = math.MaxInt
 			}

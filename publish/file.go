@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
@@ -39,6 +40,8 @@ type draft struct {
 	columns *arrow.Schema // see run.columns
 	sample  int           // how many rows are looked at after one that needs a wider schema
 
+	hasSpareCore bool // there are fewer drafts than cores
+
 	// The result is an error, a wider schema, a new file, or none of them if the old file fits.
 	err   error
 	wider *columns.Schema
@@ -68,7 +71,9 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 	body := new(segments.Buffer)
 	file, b := parquet.NewTableWriter(body, d.columns), columns.NewBuilder(d.schema)
 	file.LimitRowGroups(r.groupBytes())
-	if d.wider, err = r.build(ctx, from, missing, b, d.sample, checked{file, d.columns, r.snapshot.Required}); err != nil || d.wider != nil {
+	to := &batchWriter{file: checked{file, d.columns, r.snapshot.Required}, isBehind: d.hasSpareCore}
+	d.wider, err = r.build(ctx, from, missing, b, d.sample, to)
+	if err = cmp.Or(to.wait(), err); err != nil || d.wider != nil {
 		return err
 	}
 	missing.RunOptimize()
@@ -106,7 +111,7 @@ const batchBytes, runRows = 1 << 20, 1024
 // build writes the rows of a segment that are not missing. Those that the table does not have are added to missing. If the
 // schema of b can't hold a row, there are no more batches, and build returns one that holds it and a sample
 // of the next rows.
-func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, to columns.File) (*columns.Schema, error) {
+func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, to *batchWriter) (*columns.Schema, error) {
 	live := roaring.New()
 	live.AddRange(0, uint64(from.Info().Counts.Rows()))
 	live.AndNot(missing)
@@ -132,7 +137,7 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 			if s, isWider := b.Needed(); isWider {
 				wider = &columns.Widener{Schema: s}
 			} else if b.Bytes() >= batchBytes {
-				if err := cmp.Or(ctx.Err(), to.Write(b.LendBatch())); err != nil {
+				if err := cmp.Or(ctx.Err(), to.write(b)); err != nil {
 					return nil, err
 				}
 			}
@@ -153,7 +158,35 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 	if wider != nil {
 		return &wider.Schema, nil
 	}
-	return nil, to.Write(b.LendBatch())
+	return nil, to.write(b)
+}
+
+// batchWriter writes the batches of a builder to a file.
+type batchWriter struct {
+	file     columns.File
+	isBehind bool // another goroutine writes each batch, while the builder fills the next
+
+	writing sync.WaitGroup
+	err     error
+}
+
+// write takes the rows that a builder has. Its error can be that of the batch before.
+func (w *batchWriter) write(b *columns.Builder) error {
+	if err := w.wait(); err != nil {
+		return err
+	}
+	batch := b.LendBatch()
+	if !w.isBehind {
+		return w.file.Write(batch)
+	}
+	w.writing.Go(func() { w.err = w.file.Write(batch) })
+	return nil
+}
+
+// wait returns when all batches are written.
+func (w *batchWriter) wait() error {
+	w.writing.Wait()
+	return w.err
 }
 
 // fits reports whether the old file of a draft can stay as it is.

@@ -12,11 +12,14 @@ import (
 type Fetched struct {
 	From int64 // records below this offset are passed over
 
-	log    kafkaLog
-	piece  bytes.Reader
-	keep   func(*Record) bool
-	drop   func() // forgets what was read ahead; may be nil
-	isBare bool
+	log   kafkaLog
+	piece bytes.Reader
+	keep  func(*Record) bool
+	drop  func() // forgets what was read ahead; may be nil
+
+	// Those of the Reader, if IsBare.
+	bare *Settings
+	in   *source
 }
 
 // Read has nothing: the pieces come by Set.
@@ -40,7 +43,16 @@ func (f *Fetched) Set(batches []byte, keep func(*Record) bool) {
 
 // IsBare reports whether the Reader decodes and maps nothing. Its records then differ only in their places in the log, their single
 // messages and Record.Unsure, unless they are markers or bad. It is for the packages of this module.
-func (f *Fetched) IsBare() bool { return f.isBare }
+func (f *Fetched) IsBare() bool { return f.bare != nil }
+
+// Twin returns another input like one that IsBare, and its Reader, which needs no Close. Each can be used on another goroutine. It is
+// for the packages of this module.
+func (f *Fetched) Twin() (*Fetched, *Reader) {
+	twin := &Fetched{bare: f.bare, in: f.in}
+	r := &Reader{format: twin.open(f.bare), in: f.in}
+	r.addLastLayers(f.bare)
+	return twin, r
+}
 
 // keeps reports whether the Reader returns a record, or the error of reading it.
 func (f *Fetched) keeps(rec *Record, err error) bool {

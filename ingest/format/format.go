@@ -389,8 +389,13 @@ func (r *Reader) addLayers(in io.Reader, s *Settings) {
 		r.format = &fullLoad{format: r.format}
 	}
 	if fetched, ok := r.format.(fetchedFormat); ok {
-		fetched.isBare = true
+		fetched.bare, fetched.in = s, r.in
 	}
+	r.addLastLayers(s)
+}
+
+// addLastLayers adds the layers that keep nothing from one record to the next.
+func (r *Reader) addLastLayers(s *Settings) {
 	if s.NeedsKeys && s.Key == "" {
 		r.format = needingKeys{r.format}
 	}

@@ -1,0 +1,156 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"unsafe"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// A load is the next queue of a cursor. Bare records depend on no others, so another goroutine makes their load while the merge passes
+// the queue before it. Any others take turns at the one decoder of the import, which has its own goroutines.
+type load struct {
+	memory *queueMemory // whose slots are the queue
+	unread *unread
+	gap    segments.Null[int64] // the first offset that Kafka has cleaned
+	timing format.Timing        // of the bare records, if hasBare
+	err    error
+
+	hasBare bool
+}
+
+// queueMemory is the memory of a queue. It is used again when that is empty, and no run refers to it.
+type queueMemory struct {
+	slots    []queued
+	records  arena.Of[format.Record]
+	messages arena.Messages
+	headers  arena.Of[segments.Property]
+	bytes    int64 // about, of all
+}
+
+func (q *queueMemory) reset() {
+	q.records.Reset()
+	q.messages.Reset()
+	q.headers.Clear()
+	clear(q.slots) // large values are in no arena
+	q.slots, q.bytes = q.slots[:0], 0
+}
+
+// heldBytes is about how much memory it holds, with the slots that an earlier queue has needed.
+func (q *queueMemory) heldBytes() int64 {
+	return q.bytes + int64(cap(q.slots)-len(q.slots))*int64(unsafe.Sizeof(queued{}))
+}
+
+// decoder makes records of pieces of replies. It is for one goroutine at a time.
+type decoder struct {
+	pieces *format.Fetched
+	reader *format.Reader
+
+	decoded format.Record
+	maker   messageMaker
+}
+
+// barePieceBytes bounds the batches of one load of bare records, so that its memory is used again soon.
+const barePieceBytes = 128 << 10
+
+// newTwins returns a decoder for each core, or nil if records are not bare.
+func newTwins(pieces *format.Fetched) chan *decoder {
+	if !pieces.IsBare() {
+		return nil
+	}
+	twins := make(chan *decoder, runtime.GOMAXPROCS(0))
+	for range cap(twins) {
+		d := new(decoder)
+		d.pieces, d.reader = pieces.Twin()
+		twins <- d
+	}
+	return twins
+}
+
+// loadAhead begins the next load of a cursor if that is possible. Its batches are in memory, or were asked for.
+func (m *merger) loadAhead(c *cursor) {
+	if m.twins == nil || c.read >= c.end.Stable || c.memory.bytes > 2*m.share {
+		return
+	}
+	l, result := &load{memory: m.runs.freeMemory()}, make(chan *load, 1)
+	c.loading = result
+	m.fetches.Go(func() {
+		defer func() { result <- l }()
+		l.unread, l.err = m.takeUnread(c)
+		if l.err != nil {
+			return
+		}
+		d := <-m.twins
+		l.err = m.decode(d, c, l)
+		m.twins <- d
+	})
+}
+
+// takeLoad returns the next load of a cursor, whose queue is empty.
+func (m *merger) takeLoad(c *cursor) *load {
+	m.runs.retire(c.memory)
+	c.memory = nil
+	if loading := c.loading; loading != nil {
+		c.loading = nil
+		return <-loading
+	}
+	l := &load{memory: m.runs.freeMemory()}
+	m.prefetch(c)
+	l.unread, l.err = m.takeUnread(c)
+	if l.err == nil {
+		l.err = m.decode(&m.decoder, c, l)
+	}
+	return l
+}
+
+// decode gives a load the records of the next piece of its reply, as far as there is room.
+func (m *merger) decode(d *decoder, c *cursor, l *load) error {
+	piece, end := l.unread.piece(min(c.pieceBytes, m.mostPieceBytes))
+	pass := func(offset int64) {
+		if offset > c.read && !l.gap.Valid {
+			l.gap = segments.Some(c.read)
+		}
+		c.read = offset
+	}
+	var time segments.Millis
+	d.pieces.From = c.read
+	d.pieces.Set(piece, func(rec *format.Record) bool {
+		if rec.Offset.V < c.read || rec.Offset.V >= end || len(rec.Messages) == 0 && !rec.Kind.IsMarker() {
+			return false
+		}
+		pass(rec.Offset.V)
+		c.read++
+		if l.unread.aborted.has(rec) || rec.Kind.IsMarker() {
+			return false
+		}
+		time = m.timeOf(c, rec.Messages[0].PublishTime)
+		return true
+	})
+	memory := l.memory
+	memory.reset()
+	for memory.bytes < m.share {
+		err := d.reader.Next(&d.decoded)
+		if err == io.EOF {
+			pass(end)
+			if memory.bytes < m.share/2 {
+				c.pieceBytes = min(m.share, 2*max(c.pieceBytes, int64(len(piece))))
+			}
+			return nil
+		}
+		if bad, ok := errors.AsType[*format.Error](err); ok && bad.IsRecord {
+			bad.Place = fmt.Sprintf("partition %d, %s", c.number, bad.Place)
+		} else if err != nil {
+			return fmt.Errorf("partition %d, %w", c.number, err)
+		}
+		memory.slots = append(grow.Room(memory.slots, 1), queued{offset: c.read - 1, time: time, err: err})
+		memory.bytes += m.keep(d, l, placed{&memory.slots[len(memory.slots)-1], c})
+	}
+	c.pieceBytes = min(c.pieceBytes, int64(len(piece))) / 2
+	return nil
+}
