@@ -60,7 +60,7 @@ func gatherersOf(c Column, hint declared.Kind) (g gatherers) {
 	case c.Type == Date:
 		fromText = dateOfText
 	case c.Type == Timestamp:
-		fromText = timestampOfText
+		fromText = new(clock).timestampOfText
 	case isDecimal && !isInferred(c, hint):
 		g.integers = gatherDecimals(digits, scale)
 		g.decimals = g.integers
@@ -107,7 +107,7 @@ func beforeNull(from *shred.Array, rows []int) []int {
 func gatherTexts(to *vector, from *shred.Array, rows []int) int {
 	rows = beforeNull(from, rows)
 	if from.Dictionary == nil {
-		to.addTexts(from.Offsets, from.Data, rows)
+		to.addRows(from.Offsets, from.Data, rows)
 	} else {
 		to.addEntries(from, rows)
 	}
@@ -145,7 +145,7 @@ func gatherIntegers(lowest, highest int64) gatherer {
 	}
 }
 
-func appendPicked[T int8 | int16 | int32](dst []int64, from []T, rows []int) []int64 {
+func appendPicked[T int8 | int16 | int32 | ~int64](dst []int64, from []T, rows []int) []int64 {
 	room := dst[len(dst):][:len(rows)]
 	for i, row := range rows {
 		room[i] = int64(from[row])
@@ -269,4 +269,49 @@ func dateOfText(text []byte) (days int64, ok bool) {
 func timestampOfText(text []byte) (micros int64, ok bool) {
 	at, ok := isoTime(text)
 	return at.UnixMicro(), ok && len(text) > len(time.DateOnly) && at.Nanosecond()%1000 == 0
+}
+
+// clock remembers the minute of the last time in UTC. Neighbouring rows mostly share it, so only their seconds have to be read.
+type clock struct {
+	minute [len("2006-01-02T15:04")]byte
+	micros int64
+	isSet  bool
+}
+
+// timestampOfText gives what the function of that name does.
+func (c *clock) timestampOfText(text []byte) (micros int64, ok bool) {
+	const minuteBytes = len(c.minute)
+	if len(text) < len(time.DateTime) {
+		return timestampOfText(text)
+	}
+	minute, rest := [minuteBytes]byte(text), text[minuteBytes:]
+	within, isPlain := microsInMinute(rest)
+	if isPlain && c.isSet && minute == c.minute {
+		return c.micros + within, true
+	}
+	micros, ok = timestampOfText(text)
+	if isPlain && ok {
+		*c = clock{minute, micros - within, true}
+	}
+	return micros, ok
+}
+
+// microsInMinute reads a colon, seconds with up to six decimals, and perhaps the zone Z. The text has at least three bytes.
+func microsInMinute(text []byte) (micros int64, ok bool) {
+	second, rest := twoDigits(text[1:], 59), text[len(":00"):]
+	if n := len(rest); n > 0 && rest[n-1] == 'Z' {
+		rest = rest[:n-1]
+	}
+	ok = text[0] == ':' && second >= 0
+	if len(rest) == 0 {
+		return int64(second) * 1e6, ok
+	}
+	decimals := rest[1:]
+	if rest[0] != '.' || len(decimals) == 0 || len(decimals) > 6 {
+		return 0, false
+	}
+	for _, digit := range decimals {
+		micros, ok = 10*micros+int64(digit-'0'), ok && digit-'0' < 10
+	}
+	return int64(second)*1e6 + micros*powersOfTen[6-len(decimals)], ok
 }

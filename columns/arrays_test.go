@@ -98,3 +98,20 @@ func TestABatchStaysAsItIsWhileTheNextOneIsBuilt(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func FuzzAClockReadsTimesAsIfItKnewNone(f *testing.F) {
+	for _, rest := range []string{":05", ":59Z", ":60", ":05.", ":05.Z", ":05.1", ":05.123456Z", ":05.1234567", ":05.1x", ":05ZZ", ":05+01:00", ":x5", "-05", "", ":0"} {
+		f.Add("2026-03-01T10:20:07.25Z", "2026-03-01T10:20"+rest)
+		f.Add("2026-03-01 10:20"+rest, "2026-03-01 10:20:07")
+		f.Add("2026-02-30T10:20:07", "2026-02-30T10:20"+rest)
+	}
+	f.Fuzz(func(t *testing.T, first, second string) {
+		var c clock
+		for _, text := range []string{first, second, first} {
+			want, isRead := timestampOfText([]byte(text))
+			if got, ok := c.timestampOfText([]byte(text)); ok != isRead || ok && got != want {
+				t.Fatalf("after %q, %q is %d, %v; want %d, %v", first, text, got, ok, want, isRead)
+			}
+		}
+	})
+}

@@ -14,7 +14,7 @@ func (b *Builder) addPlainHeaders(block *segments.Rows, rows []int) bool {
 		return false
 	}
 	keys, before := block.Keys(), len(b.textKeys.bytes)
-	b.textKeys.addTexts(keys.ValueOffsets(), keys.Data().Buffers()[2].Bytes(), rows)
+	b.textKeys.addRows(keys.ValueOffsets(), keys.Data().Buffers()[2].Bytes(), rows)
 	if !jsonscan.IsASCII(b.textKeys.bytes[before:]) {
 		b.textKeys.truncate(b.rows)
 		return false
@@ -24,22 +24,26 @@ func (b *Builder) addPlainHeaders(block *segments.Rows, rows []int) bool {
 	b.rows += len(rows)
 
 	own := b.vectors[len(b.targets):]
-	published, ledgers, entries := own[2].room(len(rows)), own[3].room(len(rows)), own[4].room(len(rows))
+	ledgers, entries, batchIndexes, published, hasEventTimes := block.Places()
+	micros := appendPicked(own[2].room(len(rows)), published, rows)
+	for i := len(micros) - len(rows); i < len(micros); i++ {
+		micros[i] *= 1000
+	}
+	own[2].extendTo(micros)
+	own[3].extendTo(appendPicked(own[3].room(len(rows)), ledgers, rows))
+	own[4].extendTo(appendPicked(own[4].room(len(rows)), entries, rows))
 	for n, i := range rows {
-		at := block.Position(i)
-		published, ledgers, entries = append(published, 1000*int64(block.PublishTime(i))), append(ledgers, at.Ledger), append(entries, at.Entry)
-		if event := block.EventTime(i); event.Valid {
-			own[1].fillWithNulls(b.rows - len(rows) + n)
-			own[1].addNumber(1000*int64(event.V) + int64(block.EventNanos(i)/1000))
-		}
-		if at.Batch >= 0 {
+		if batchIndexes[i] >= 0 {
 			own[5].fillWithNulls(b.rows - len(rows) + n)
-			own[5].addNumber(int64(at.Batch))
+			own[5].addNumber(int64(batchIndexes[i]))
 		}
 	}
-	own[2].extendTo(published)
-	own[3].extendTo(ledgers)
-	own[4].extendTo(entries)
+	for n := 0; hasEventTimes && n < len(rows); n++ {
+		if event := block.EventTime(rows[n]); event.Valid {
+			own[1].fillWithNulls(b.rows - len(rows) + n)
+			own[1].addNumber(1000*int64(event.V) + int64(block.EventNanos(rows[n])/1000))
+		}
+	}
 	for _, v := range b.shredded.others {
 		v.fillWithNulls(b.rows)
 	}
@@ -53,8 +57,10 @@ func (b *Builder) addPlainHeaders(block *segments.Rows, rows []int) bool {
 func hasPlainHeaders(block *segments.Rows, rows []int) bool {
 	fits := func(t segments.Millis) bool { return math.MinInt64/1000 <= t && t < math.MaxInt64/1000 }
 	keys := block.Keys()
+	_, _, _, published, hasEventTimes := block.Places()
+	lacksKeys := keys.NullN() > 0
 	for _, i := range rows {
-		if keys.IsNull(i) || !fits(block.PublishTime(i)) || !fits(block.EventTime(i).V) {
+		if !fits(segments.Millis(published[i])) || lacksKeys && keys.IsNull(i) || hasEventTimes && !fits(block.EventTime(i).V) {
 			return false
 		}
 	}

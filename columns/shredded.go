@@ -117,6 +117,9 @@ func (b *Builder) runOf(shapes *shred.Shapes, rows []int) []int {
 		b.planBatch(shapes)
 	}
 	rows = rows[:min(len(rows), max(s.runRows, 1))]
+	if shapes.HasAll() && s.allHaveColumns {
+		return rows
+	}
 	for i, row := range rows {
 		if !shapes.Has(row) || !s.allHaveColumns && !s.hasColumns(row) {
 			return rows[:i]

@@ -108,6 +108,24 @@ func (v *vector) addTexts(offsets []int32, data []byte, picked []int) {
 	v.len += len(picked)
 }
 
+// addRows is addTexts for rows that ascend.
+func (v *vector) addRows(offsets []int32, data []byte, rows []int) {
+	if len(rows) == 0 || rows[len(rows)-1]-rows[0] >= len(rows) {
+		v.addTexts(offsets, data, rows)
+		return
+	}
+	v.expand()
+	offsets = offsets[rows[0]:][:len(rows)+1]
+	v.starts = grow.Room(v.starts, len(rows))[:len(v.starts)+len(rows)]
+	starts, shift := v.starts[len(v.starts)-len(rows):], int32(len(v.bytes))-offsets[0]
+	for i := range starts {
+		starts[i] = offsets[i] + shift
+	}
+	texts := data[offsets[0]:offsets[len(rows)]]
+	v.bytes = append(grow.Room(v.bytes, len(texts)), texts...)
+	v.len += len(rows)
+}
+
 // addEntries is addTexts for some rows of an array with a dictionary.
 func (v *vector) addEntries(from *shred.Array, rows []int) {
 	if v.dictionary == nil && len(v.bytes) == 0 && v.countNulls() == v.len {

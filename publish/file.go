@@ -121,13 +121,7 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 		if err != nil {
 			return nil, err
 		}
-		shown := slices.DeleteFunc(block.Picked(), func(i int) bool {
-			isMissing := !r.hasRow(block, i)
-			if isMissing {
-				missing.Add(block.First() + uint32(i))
-			}
-			return isMissing
-		})
+		shown := r.shownRows(block, from.Info().Counts, missing)
 		for len(shown) > 0 && wider == nil {
 			rows := shown[:min(len(shown), runRows)]
 			shown = shown[len(rows):]
@@ -159,6 +153,20 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 		return &wider.Schema, nil
 	}
 	return nil, to.write(b)
+}
+
+// shownRows returns the picked rows of a block that the table has, and adds the others to missing. counts are those of its segment.
+func (r *run) shownRows(block *segments.Rows, counts segments.Counts, missing *roaring.Bitmap) []int {
+	if counts.Tombstones == 0 && block.Keys().NullN() == 0 {
+		return block.Picked()
+	}
+	return slices.DeleteFunc(block.Picked(), func(i int) bool {
+		isMissing := !r.hasRow(block, i)
+		if isMissing {
+			missing.Add(block.First() + uint32(i))
+		}
+		return isMissing
+	})
 }
 
 // batchWriter writes the batches of a builder to a file.

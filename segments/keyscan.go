@@ -145,10 +145,15 @@ func (f *File) LiveIndex(ctx context.Context, live *roaring.Bitmap) (*Buffer, In
 	}
 	isLive := make([]uint64, (f.head.Rows+63)/64)
 	copy(isLive, live.ToDense())
+	areAllLive := int64(live.GetCardinality()) == f.head.Rows
 	pages, size := make(IndexPage, (live.GetCardinality()+1)*entryBytes), 0
 	for page, err := range f.ScanPages(ctx, AllDigests()) {
 		if err != nil {
 			return nil, IndexInfo{}, err
+		}
+		if areAllLive {
+			size += copy(pages[size:], page)
+			continue
 		}
 		// Each entry is copied, and the next one overwrites it unless it is live. A branch would often be mispredicted.
 		for ; len(page) >= entryBytes && size < len(pages); page = page[entryBytes:] {

@@ -185,6 +185,12 @@ func (p *Picks) All() iter.Seq2[uint32, Message] {
 // within returns which of count rows from first on are in a set, counted from first. The result is not nil.
 func within(set *roaring.Bitmap, first, count uint32) []int {
 	list := make([]int, 0, set.CardinalityInRange(uint64(first), uint64(first)+uint64(count)))
+	if cap(list) == int(count) {
+		for row := range int(count) {
+			list = append(list, row)
+		}
+		return list
+	}
 	rows := set.Iterator()
 	rows.AdvanceIfNeeded(first)
 	for range cap(list) {

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -202,6 +203,12 @@ func (r *Rows) valueOf(i int) []byte {
 	return bytesAt(r.value, i)
 }
 
+// Places returns the columns of the positions and the publish times, which the caller must not change, and whether a row has an event time.
+// Like Keys, it is for the packages of this module.
+func (r *Rows) Places() (ledgers, entries []int64, batchIndexes []int32, published []arrow.Timestamp, hasEventTimes bool) {
+	return r.ledger, r.entry, r.batchIndex, r.publish, r.event.NullN() < r.Len()
+}
+
 // RecordBatch is the rows as a record batch of Schema. It shares the memory of r
 // and needs no Release.
 func (r *Rows) RecordBatch() arrow.RecordBatch { return r.batch.NewSlice(0, int64(r.Len())) }
@@ -346,6 +353,9 @@ func (r *Rows) check() error {
 	if r.picked != nil {
 		count = len(r.picked)
 	}
+	if count > r.Len()/16 && r.arePlain() {
+		return nil
+	}
 	last := None
 	for i := range count {
 		if r.picked != nil {
@@ -361,6 +371,32 @@ func (r *Rows) check() error {
 		last = position
 	}
 	return nil
+}
+
+// arePlain reports whether all rows are messages with values, each with an entry of its own in one ledger. That is true of most blocks.
+// It implies the rules, and can be told column by column.
+func (r *Rows) arePlain() bool {
+	n, withoutTxn := r.Len(), r.txnMost.NullN()
+	hasValues := r.cols == Headers || r.value.NullN() == 0 || r.shapes != nil && r.shapes.HasAll()
+	if n == 0 || !hasValues || r.nanos != nil || withoutTxn != r.txnLeast.NullN() || withoutTxn%n != 0 || r.ledger[0] < 0 {
+		return false
+	}
+	if !areAll(r.kind, uint8(KindMessage)) || !areAll(r.batchIndex, -1) || !areAll(r.batchSize, 1) || !areAll(r.ledger, r.ledger[0]) {
+		return false
+	}
+	last := int64(-1)
+	for _, entry := range r.entry {
+		if entry <= last {
+			return false
+		}
+		last = entry
+	}
+	return true
+}
+
+// areAll reports whether some numbers, of which there is one, all have a value.
+func areAll[T uint8 | int32 | int64](numbers []T, value T) bool {
+	return numbers[0] == value && bytes.Equal(arrow.GetBytes(numbers[1:]), arrow.GetBytes(numbers[:len(numbers)-1]))
 }
 
 // checkRow checks the rules of row i.

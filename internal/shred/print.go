@@ -5,6 +5,7 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred/weave"
@@ -166,6 +167,19 @@ func (p *printer) setShape(shapes []byte) []byte {
 			return shapes
 		}
 	}
+}
+
+// AppendInteger is strconv.AppendInt for base 10, and faster.
+func AppendInteger(dst []byte, n int64) []byte {
+	if n < 0 {
+		return strconv.AppendInt(dst, n, 10)
+	}
+	return appendPrinted(dst, number{digits: n}, 0)
+}
+
+func appendPrinted(dst []byte, n number, form uint8) []byte {
+	dst = slices.Grow(dst, wordRoom+8)
+	return dst[:len(dst)+putNumber((*[wordRoom + 8]byte)(dst[len(dst):len(dst)+wordRoom+8]), n, form)]
 }
 
 // putNumber writes a number as appendNumber does, and returns its length.

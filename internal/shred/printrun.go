@@ -144,9 +144,7 @@ func (p *printedPiece) appendLeaf(dst []byte, row int) []byte {
 	case p.leaf == leafText:
 		return appendText(dst, p.vector.text(row), p.form)
 	case p.leaf == leafNumber:
-		dst = slices.Grow(dst, wordRoom+8)
-		room := (*[wordRoom + 8]byte)(dst[len(dst) : len(dst)+wordRoom+8])
-		return dst[:len(dst)+putNumber(room, number{p.numbers[row], p.decimals[row]}, p.form)]
+		return appendPrinted(dst, number{p.numbers[row], p.decimals[row]}, p.form)
 	case p.leaf == leafBool:
 		return strconv.AppendBool(dst, p.numbers[row] != 0)
 	case p.leaf == leafJSON:

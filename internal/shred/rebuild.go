@@ -64,6 +64,8 @@ type Shapes struct {
 	pieces []storedPiece
 	codes  []uint32 // numbers of pieces
 	starts []int32  // of each row's shape in codes; -1 without one
+
+	lacksSome bool // a row has none
 }
 
 type storedPiece struct {
@@ -122,7 +124,7 @@ func ParseShapes(stored []byte, rows int, columns []*Array) (*Shapes, error) {
 		code := r.next(most)
 		switch {
 		case code == noShape:
-			s.starts[row] = -1
+			s.starts[row], s.lacksSome = -1, true
 			continue
 		case code == sameShape && last < 0:
 			return nil, errShapes
@@ -166,6 +168,9 @@ func (r *numberReader) nextPiece(columns []*Array) (p storedPiece) {
 
 // Has reports whether the value of a row was shredded.
 func (s *Shapes) Has(row int) bool { return s.starts[row] >= 0 }
+
+// HasAll reports whether it Has each row.
+func (s *Shapes) HasAll() bool { return !s.lacksSome }
 
 // Append adds the value of a row that it Has. It fails rather than let dst grow far beyond limit bytes.
 func (s *Shapes) Append(dst []byte, row, limit int) ([]byte, error) {

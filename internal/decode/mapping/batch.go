@@ -3,7 +3,6 @@ package mapping
 import (
 	"bytes"
 	"cmp"
-	"strconv"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
@@ -194,7 +193,7 @@ func integerTexts(integers *shred.Array) *shred.Array {
 	texts := &shred.Array{Type: shred.Type{Kind: shred.Text}, Length: integers.Length}
 	texts.Offsets, texts.Data = make([]int32, 1, integers.Length+1), make([]byte, 0, 8*integers.Length)
 	for row := range integers.Length {
-		texts.Data = strconv.AppendInt(texts.Data, integers.Integer(row), 10)
+		texts.Data = shred.AppendInteger(texts.Data, integers.Integer(row))
 		texts.Offsets = append(texts.Offsets, int32(len(texts.Data)))
 	}
 	return texts

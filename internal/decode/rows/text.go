@@ -103,6 +103,9 @@ func (b *buffer) cut(wholeRows func(text []byte) int) int {
 	return wholeRows(b.rest)
 }
 
+// stepBytes is how much of a chunk is read at a time. It stays in the cache until it is marked, and several cores can read it from a file.
+const stepBytes = 2 * chunkBytes
+
 // fill reads until rest has the size of a chunk.
 func (b *buffer) fill() {
 	if cap(b.rest) < b.ChunkBytes {
@@ -110,8 +113,11 @@ func (b *buffer) fill() {
 		b.own = b.rest[:0]
 	}
 	for b.err == nil && len(b.rest) < b.ChunkBytes {
+		// Even steps leave no short one at the end, which the input would copy through its buffer.
+		left := b.ChunkBytes - len(b.rest)
+		steps := (left + stepBytes - 1) / stepBytes
 		var got int
-		got, b.err = b.In.Read(b.rest[len(b.rest):min(len(b.rest)+chunkBytes, b.ChunkBytes)])
+		got, b.err = b.In.Read(b.rest[len(b.rest):][:(left+steps-1)/steps])
 		b.rest = b.rest[:len(b.rest)+got]
 		b.mark(len(b.rest))
 	}

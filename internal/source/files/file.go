@@ -149,7 +149,7 @@ func (f *File) OpenAt(ctx context.Context) (Seekable, error) {
 		if err != nil {
 			return Seekable{}, errors.Join(err, local.Close())
 		}
-		from, closer, size = local, local, info.Size()
+		from, closer, size = sharedFile{local}, local, info.Size()
 	}
 	return Seekable{io.NewSectionReader(untilEnd{ctx, from}, 0, size), closer}, nil
 }

@@ -80,7 +80,7 @@ func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts
 	for i, part := range left.parts {
 		c := r.newPartCopy(part.OID, ids[i:], left.lastBefore(i))
-		err := pauseAfterDDL(r.scans.scan(ctx, part, c.last, c.fields, func(rows server.Rows) error { return c.add(ctx, rows) }))
+		err := pauseAfterDDL(r.scans.scan(ctx, part, c.last, c.fields, func(rows server.Rows, count int) error { return c.add(ctx, rows, count) }))
 		if err == nil {
 			err = c.flush(ctx)
 		}
@@ -159,7 +159,7 @@ func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(pl
 			return use(place{i, id}, row)
 		}
 		last := rows.lastBefore(i)
-		err := r.scans.scan(ctx, rows.parts[i], last, l.fields, func(data server.Rows) error {
+		err := r.scans.scan(ctx, rows.parts[i], last, l.fields, func(data server.Rows, _ int) error {
 			return chunk.each(r.definition.Name, data, l.fields, &last, useRow)
 		})
 		if err != nil {

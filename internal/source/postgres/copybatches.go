@@ -56,11 +56,12 @@ func (r *importer) newPartCopy(part uint32, ids []string, after uint64) *partCop
 	return c
 }
 
-// add takes the next rows of the scan.
-func (c *partCopy) add(ctx context.Context, rows server.Rows) error {
+// add takes the next rows of the scan, which are so many.
+func (c *partCopy) add(ctx context.Context, rows server.Rows, left int) error {
 	for len(rows) > 0 {
 		chunk := c.filling
-		size, count := c.fitting(rows)
+		size, count := c.fitting(rows, left)
+		left -= max(count, 1)
 		if count == 0 {
 			var row server.Rows
 			row, rows = rows.Cut(1)
@@ -85,10 +86,14 @@ func (c *partCopy) add(ctx context.Context, rows server.Rows) error {
 	return nil
 }
 
-// fitting returns the size and the number of the first rows that belong into the chunk that fills.
-func (c *partCopy) fitting(rows server.Rows) (size, count int) {
+// fitting returns the size and the number of the first of so many rows that belong into the chunk that fills.
+func (c *partCopy) fitting(rows server.Rows, all int) (size, count int) {
 	bytesLeft, rowsLeft := c.roomLeft()
-	for longest := int(c.mostBytes / 16); size < min(len(rows), bytesLeft) && count < rowsLeft; count++ {
+	longest := int(c.mostBytes / 16)
+	if len(rows) <= min(bytesLeft, longest) && all <= rowsLeft {
+		return len(rows), all
+	}
+	for ; size < min(len(rows), bytesLeft) && count < rowsLeft; count++ {
 		next := rows[size:].FirstBytes()
 		if next > longest {
 			break

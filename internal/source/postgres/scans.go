@@ -18,7 +18,7 @@ import (
 type scans interface {
 	// scan calls use with the rows of a part after an id, in the order of their ids. They are valid during the call. Each has the
 	// fields and then its id; see rowChunk.
-	scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(server.Rows) error) error
+	scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use server.UseRows) error
 
 	// sendsBinary reports whether the fields of a scan may have isBinary.
 	sendsBinary() bool
@@ -58,7 +58,7 @@ func (s *sqlScans) release() {
 	}
 }
 
-func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use func(server.Rows) error) error {
+func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use server.UseRows) error {
 	query, err := s.beginScan(ctx, part, after, selectList(fields))
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (s *sqlScans) hasRows(ctx context.Context, part catalog.Part) (hasRows bool
 	if err != nil {
 		return false, err
 	}
-	err = s.conn.Scan(ctx, query+" limit 1", nil, func(server.Rows) error {
+	err = s.conn.Scan(ctx, query+" limit 1", nil, func(server.Rows, int) error {
 		hasRows = true
 		return nil
 	})
@@ -106,7 +106,7 @@ func (s *sqlScans) fill(ctx context.Context, row []pgoutput.Value, key, fields [
 		conditions = append(conditions, column+" = "+server.Literal(string(row[f.at].Text)))
 	}
 	query := fmt.Sprintf("select %s from %s where %s", selectList(fields), s.table.From, strings.Join(conditions, " and "))
-	err := s.conn.Scan(ctx, query, nil, func(rows server.Rows) error {
+	err := s.conn.Scan(ctx, query, nil, func(rows server.Rows, _ int) error {
 		cells, err := rows.AppendCells(nil, len(fields))
 		if err != nil {
 			return err

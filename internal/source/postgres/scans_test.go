@@ -31,7 +31,7 @@ type heap struct {
 
 var heapColumns = []string{"id", "a", "b"}
 
-func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []field, use func(server.Rows) error) error {
+func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []field, use server.UseRows) error {
 	for i := int(after); i < len(h.rows); i++ {
 		if h.rows[i] == nil {
 			continue
@@ -48,7 +48,7 @@ func (h *heap) scan(_ context.Context, _ catalog.Part, after uint64, fields []fi
 		if err != nil {
 			return err
 		}
-		if err := use(row); err != nil {
+		if err := use(row, 1); err != nil {
 			return err
 		}
 	}

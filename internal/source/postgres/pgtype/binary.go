@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // A copy fetches the common types in their binary form, which saves the server more than half of its work. The text of a value stays its
@@ -79,7 +80,7 @@ func (t *Type) AppendText(dst, value []byte) ([]byte, error) {
 	case boolForm:
 		return append(dst, "ft"[min(value[0], 1)]), nil
 	case integerForm:
-		return strconv.AppendInt(dst, integerOf(value), 10), nil
+		return shred.AppendInteger(dst, integerOf(value)), nil
 	case floatForm:
 		if len(value) == 4 {
 			return strconv.AppendFloat(dst, float64(math.Float32frombits(big.Uint32(value))), 'e', -1, 32), nil

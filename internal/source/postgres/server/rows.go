@@ -16,6 +16,9 @@ import (
 // connection only finds their ends, so that others can decode them.
 type Rows []byte
 
+// UseRows takes so many rows, which are valid until it returns.
+type UseRows func(rows Rows, count int) error
+
 // A message has a byte for its type, and then its length with these four bytes. A DataRow goes on with the number of its values. Each
 // of those has a length, which is -1 for null.
 const (
@@ -81,10 +84,10 @@ func (r Rows) Value(cell shred.Span) []byte {
 	return r[cell.From:cell.To:cell.To]
 }
 
-// Scan calls use with the next rows of a query, which are valid until it returns. Text is in the encoding of the database; see Decoder.
+// Scan calls use with the next rows of a query. Text is in the encoding of the database; see Decoder.
 // If that is UTF-8, isBinary can ask for the binary form of some columns; otherwise it is nil. An error of use closes the connection,
 // since the rest of the result may be large. c must be in a transaction.
-func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use func(Rows) error) error {
+func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use UseRows) error {
 	if !c.isUTF8() { // the server converts the whole text of the statements before it runs the first
 		sql = "set local client_encoding = SQL_ASCII; " + sql + "; set local client_encoding = UTF8"
 	}
@@ -96,9 +99,9 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use func(R
 	}
 	return c.inTurn(ctx, func() error {
 		var err, useErr error
-		c.messages.takeRows = func(rows Rows) error {
+		c.messages.takeRows = func(rows Rows, count int) error {
 			if useErr == nil {
-				useErr = use(rows)
+				useErr = use(rows, count)
 			}
 			if useErr != nil {
 				_ = c.conn.Conn().Close()
@@ -123,7 +126,7 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use func(R
 type messageReader struct {
 	in       *bufio.Reader
 	left     int // bytes of the current message
-	takeRows func(Rows) error
+	takeRows UseRows
 }
 
 func newMessageReader(in io.Reader) *messageReader {
@@ -156,19 +159,20 @@ func (r *messageReader) passRows(size int) error {
 		if _, err := io.ReadFull(r.in, row); err != nil {
 			return err
 		}
-		return r.takeRows(row)
+		return r.takeRows(row, 1)
 	}
 	if _, err := r.in.Peek(size); err != nil {
 		return err
 	}
 	all, _ := r.in.Peek(r.in.Buffered())
+	count := 1
 	for rest := all[size:]; len(rest) >= headerBytes && rest[0] == dataRow; rest = all[size:] {
 		next := messageBytes(rest)
 		if next < headerBytes || next > len(rest) {
 			break
 		}
-		size += next
+		size, count = size+next, count+1
 	}
 	_, _ = r.in.Discard(size) // which leaves the bytes in the buffer
-	return r.takeRows(all[:size])
+	return r.takeRows(all[:size], count)
 }

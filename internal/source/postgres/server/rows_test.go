@@ -43,8 +43,11 @@ func TestRowsAreTakenOutOfAStreamHoweverItArrives(t *testing.T) {
 	for name, wrap := range map[string]func(io.Reader) io.Reader{"whole": iotest.DataErrReader, "in halves": iotest.HalfReader, "byte by byte": iotest.OneByteReader} {
 		var got [][]byte
 		messages := newMessageReader(wrap(bytes.NewReader(stream)))
-		messages.takeRows = func(rows Rows) error {
+		messages.takeRows = func(rows Rows, count int) error {
 			cells, err := rows.AppendCells(nil, 3)
+			if len(cells) != 3*count {
+				t.Errorf("%d rows have %d cells", count, len(cells))
+			}
 			for _, cell := range cells {
 				got = append(got, bytes.Clone(rows.Value(cell)))
 			}

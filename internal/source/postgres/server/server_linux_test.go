@@ -76,7 +76,7 @@ func TestAFrozenSessionLosesItsLocksAndALivingOneKeepsThem(t *testing.T) {
 	living := begin("living")
 	living.startHeartbeat(patience)
 	idle := begin("idle")
-	err := begin("reading").Scan(t.Context(), "select repeat('x', 10000) from generate_series(1, 100000)", nil, func(Rows) error {
+	err := begin("reading").Scan(t.Context(), "select repeat('x', 10000) from generate_series(1, 100000)", nil, func(Rows, int) error {
 		db.Query("set lock_timeout = '60s'; drop table idle, reading") // so this process reads nothing until both locks are free
 		return context.Canceled
 	})
