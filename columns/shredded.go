@@ -117,7 +117,7 @@ func (b *Builder) runOf(shapes *shred.Shapes, rows []int) []int {
 		b.planBatch(shapes)
 	}
 	rows = rows[:min(len(rows), max(s.runRows, 1))]
-	if shapes.HasAll() && s.allHaveColumns {
+	if shred.HasAllRows(shapes) && s.allHaveColumns {
 		return rows
 	}
 	for i, row := range rows {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
@@ -74,8 +75,7 @@ func sortEntries(parts []indexPart) IndexPage {
 
 // beginOf returns how many entries belong to lower groups.
 func (p *indexPart) beginOf(group int) int {
-	n, _ := slices.BinarySearchFunc(p.entries, group, func(e entry, group int) int { return groupOf(e.hi) - group })
-	return n
+	return sort.Search(len(p.entries), func(i int) bool { return groupOf(p.entries[i].hi) >= group })
 }
 
 // sort returns the entries of one group in order, until its next call. The lists are in order of row.

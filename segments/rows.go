@@ -377,7 +377,7 @@ func (r *Rows) check() error {
 // It implies the rules, and can be told column by column.
 func (r *Rows) arePlain() bool {
 	n, withoutTxn := r.Len(), r.txnMost.NullN()
-	hasValues := r.cols == Headers || r.value.NullN() == 0 || r.shapes != nil && r.shapes.HasAll()
+	hasValues := r.cols == Headers || r.value.NullN() == 0 || r.shapes != nil && shred.HasAllRows(r.shapes)
 	if n == 0 || !hasValues || r.nanos != nil || withoutTxn != r.txnLeast.NullN() || withoutTxn%n != 0 || r.ledger[0] < 0 {
 		return false
 	}

@@ -169,8 +169,8 @@ func (r *numberReader) nextPiece(columns []*Array) (p storedPiece) {
 // Has reports whether the value of a row was shredded.
 func (s *Shapes) Has(row int) bool { return s.starts[row] >= 0 }
 
-// HasAll reports whether it Has each row.
-func (s *Shapes) HasAll() bool { return !s.lacksSome }
+// HasAllRows is Shapes.Has for all rows.
+func HasAllRows(s *Shapes) bool { return !s.lacksSome }
 
 // Append adds the value of a row that it Has. It fails rather than let dst grow far beyond limit bytes.
 func (s *Shapes) Append(dst []byte, row, limit int) ([]byte, error) {

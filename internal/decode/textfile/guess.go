@@ -102,9 +102,16 @@ func (g *guesser) readUsual(p []byte) (int, error) {
 }
 
 func asciiEnd(text []byte) (n int) {
-	le := binary.LittleEndian
-	for b := text; len(b) >= 32 && (le.Uint64(b)|le.Uint64(b[8:])|le.Uint64(b[16:])|le.Uint64(b[24:]))&0x8080808080808080 == 0; b = b[32:] {
-		n += 32
+	union := func(b *[32]byte) uint64 {
+		le := binary.LittleEndian
+		return le.Uint64(b[:]) | le.Uint64(b[8:]) | le.Uint64(b[16:]) | le.Uint64(b[24:])
+	}
+	for ; n+128 <= len(text); n += 128 {
+		b := (*[128]byte)(text[n:])
+		all := union((*[32]byte)(b[:])) | union((*[32]byte)(b[32:])) | union((*[32]byte)(b[64:])) | union((*[32]byte)(b[96:]))
+		if all&0x8080808080808080 != 0 {
+			break
+		}
 	}
 	for n < len(text) && text[n] < utf8.RuneSelf {
 		n++

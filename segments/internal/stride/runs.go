@@ -15,7 +15,7 @@ func (s *sequences) setRuns(runs []run, usual, match, distance int) {
 		runs = runs[:len(runs)-1]
 	}
 	if distance == s.distance {
-		s.runs, s.usual, s.matches = runs, uint32(usual), append(s.matches, uint32(match-minMatch))
+		s.runs, s.usual, s.match = runs, uint32(usual), uint32(match-minMatch)
 		return
 	}
 	s.runs = runs[:0]
@@ -47,7 +47,7 @@ func (s *sequences) appendRuns(dst []byte) []byte {
 	literals.codes = literalCodes
 	dst, mode := literals.table.describe(append(dst, 0), &counts, usuals+others)
 	dst[modes] = mode<<6 | modeRLE<<4 | modeRLE<<2
-	dst = append(dst, offsetCodes.of(repeatOffset), matchCodes.of(s.matches[0]))
+	dst = append(dst, offsetCodes.of(repeatOffset), matchCodes.of(s.match))
 
 	// The decoder reads backwards, so the last sequence is written first.
 	last, lastRun := s.usual, &s.runs[len(s.runs)-1]
@@ -71,7 +71,7 @@ func (s *sequences) encodeRuns(w *bitWriter, usuals, others int) {
 	usual := literals.stepOf(s.usual)
 	one := func(to step) {
 		var value, width uint32
-		literals.state, value, width = literals.advance(literals.state, to)
+		literals.state, value, width = literals.advance(literals.state, &to)
 		w.flush()
 		w.add(value|to.extra<<width, uint8(width)+to.extraCount)
 	}
@@ -114,7 +114,7 @@ func (s *sequences) makeJumps(usual step) {
 	}
 	first := &s.jumps[0]
 	for state := range first {
-		next, value, width := s.streams[0].advance(tableSize+uint32(state), usual)
+		next, value, width := s.streams[0].advance(tableSize+uint32(state), &usual)
 		first[state] = jump{uint16(value), uint8(width), uint8(next)}
 	}
 	for n := 1; n < longestJump; n++ {

@@ -70,21 +70,22 @@ func (c *lengthCodes) of(length uint32) uint8 {
 	return c.large + uint8(bits.Len32(length))
 }
 
-// sequences are those of a block. A sequence is some literals, and then a match: bytes that equal those at a distance before them.
+// sequence is some literals, and then a match: bytes that equal those at a distance before them. It has the values that the format has.
+type sequence struct {
+	literals uint32 // how many
+	offset   uint32 // repeatOffset, or 3 more than the distance
+	match    uint32 // the length, less minMatch
+}
+
+// sequences are those of a block.
 type sequences struct {
-	// The three values of each sequence, as the format has them.
-	literals []uint32 // how many
-	matches  []uint32 // the length, less minMatch
-	offsets  []uint32 // repeatOffset, or 3 more than the distance
+	list []sequence
 
 	// If runs is not empty, it stands for the sequences. All matches then have one short length and repeat the distance, and
 	// most sequences have the usual number of literals.
-	runs  []run
-	usual uint32
-	jumps *jumps
-
-	// hasOneMatch says that all matches have the same length.
-	hasOneMatch bool
+	runs         []run
+	usual, match uint32
+	jumps        *jumps
 
 	distance     int // of the last match, which repeatOffset stands for
 	keptDistance int // the same before this block: a block that is stored raw has no matches
@@ -98,58 +99,63 @@ const repeatOffset = 1
 func (s *sequences) beginFrame() { s.keptDistance = 0 }
 
 func (s *sequences) beginBlock() {
-	s.literals, s.matches, s.offsets = s.literals[:0], s.matches[:0], s.offsets[:0]
-	s.runs, s.hasOneMatch, s.distance = s.runs[:0], false, s.keptDistance
+	s.list, s.runs, s.distance = s.list[:0], s.runs[:0], s.keptDistance
 }
 
 // keepBlock says that the block is stored with its sequences.
 func (s *sequences) keepBlock() { s.keptDistance = s.distance }
 
 func (s *sequences) add(literals, match, distance int) {
+	s.list, s.distance = append(s.list, newSequence(literals, match, distance, s.distance)), distance
+}
+
+// newSequence returns the sequence behind a match with a distance.
+func newSequence(literals, match, distance, distanceBefore int) sequence {
 	offset := distance + 3
-	if boolToInt(distance == s.distance)&boolToInt(literals > 0) != 0 { // one condition, so that it needs no branch
+	if boolToInt(distance == distanceBefore)&boolToInt(literals > 0) != 0 { // one condition, so that it needs no branch
 		offset = repeatOffset
 	}
-	s.distance = distance
-	s.literals = append(s.literals, uint32(literals))
-	s.matches = append(s.matches, uint32(match-minMatch))
-	s.offsets = append(s.offsets, uint32(offset))
+	return sequence{uint32(literals), uint32(offset), uint32(match - minMatch)}
 }
 
 // extendLast makes the last match longer.
-func (s *sequences) extendLast(bytes int) { s.matches[len(s.matches)-1] += uint32(bytes) }
+func (s *sequences) extendLast(bytes int) { s.list[len(s.list)-1].match += uint32(bytes) }
 
 // appendTo adds the section of a block that has its sequences.
 func (s *sequences) appendTo(dst []byte) []byte {
 	if len(s.runs) > 0 {
 		return s.appendRuns(dst)
 	}
-	n := len(s.literals)
+	n := len(s.list)
 	dst = appendCount(dst, n)
 	if n == 0 {
 		return dst
 	}
-	if s.hasOneMatch {
-		s.matches = s.matches[:1]
-	}
 
 	modes := len(dst)
 	dst = append(dst, 0)
-	for i, values := range [...][]uint32{s.literals, s.offsets, s.matches} {
+	s.count()
+	for i := range s.streams {
 		var mode byte
-		dst, mode = s.streams[i].describe(dst, values, streamCodes[i])
+		dst, mode = s.streams[i].describe(dst, n)
 		dst[modes] |= mode << (6 - 2*i)
 	}
 
 	// The decoder reads backwards, so the last sequence is written first.
 	literals, offsets, matches := &s.streams[0], &s.streams[1], &s.streams[2]
-	lastLiterals, lastOffset, lastMatch := s.literals[n-1], s.offsets[len(s.offsets)-1], s.matches[len(s.matches)-1]
-	literals.begin(lastLiterals)
-	offsets.begin(lastOffset)
-	matches.begin(lastMatch)
+	last := s.list[n-1]
+	literals.begin(last.literals)
+	offsets.begin(last.offset)
+	matches.begin(last.match)
 	w := bitWriter{bytes: slices.Grow(dst, 12*n+32)}
-	s.addExtraBits(&w, lastLiterals, lastMatch, lastOffset)
-	s.encodeAll(&w)
+	s.addExtraBits(&w, last)
+	for rest := s.list[:n-1]; len(rest) > 0; {
+		rest = s.encodeShort(&w, rest)
+		if len(rest) > 0 {
+			s.encode(&w, rest[len(rest)-1])
+			rest = rest[:len(rest)-1]
+		}
+	}
 	w.add(matches.state, matches.log)
 	w.add(offsets.state, offsets.log)
 	w.add(literals.state, literals.log)
@@ -168,55 +174,77 @@ func appendCount(dst []byte, n int) []byte {
 	return little.AppendUint16(append(dst, 0xFF), uint16(n-0x7F00))
 }
 
-func (s *sequences) addExtraBits(w *bitWriter, literals, match, offset uint32) {
+func (s *sequences) addExtraBits(w *bitWriter, q sequence) {
 	w.flush()
-	w.add(literals, literalCodes.extra[literalCodes.of(literals)])
-	w.add(match, matchCodes.extra[matchCodes.of(match)])
-	w.add(offset, offsetCodes.extra[offsetCodes.of(offset)])
+	w.add(q.literals, literalCodes.extra[literalCodes.of(q.literals)])
+	w.add(q.match, matchCodes.extra[matchCodes.of(q.match)])
+	w.add(q.offset, offsetCodes.extra[offsetCodes.of(q.offset)])
 	w.flush()
 }
 
-// encodeAll writes all sequences but the last. Its loop keeps the bitWriter and the states in registers.
-func (s *sequences) encodeAll(w *bitWriter) {
+// encode writes any sequence.
+func (s *sequences) encode(w *bitWriter, q sequence) {
+	s.streams[1].write(w, q.offset)
+	s.streams[2].write(w, q.match)
+	s.streams[0].write(w, q.literals)
+	s.addExtraBits(w, q)
+}
+
+// encodeShort is encode for the last sequences of a list, as long as all their values are small. It returns the others. Its loop keeps
+// the bitWriter and the states in registers.
+func (s *sequences) encodeShort(w *bitWriter, list []sequence) []sequence {
 	literals, offsets, matches := &s.streams[0], &s.streams[1], &s.streams[2]
-	literalState, offsetState, matchState := literals.state, offsets.state, matches.state
-	room, end, pending, count := w.bytes[:cap(w.bytes)], len(w.bytes), w.bits, uint32(w.count)
-	lengths := s.literals[:len(s.literals)-1]
-	matchLengths, offsetValues := s.matches[:len(lengths)], s.offsets[:len(lengths)]
-	for i := len(lengths) - 1; i >= 0; i-- {
-		var l, m, o step
-		if lengths[i]|matchLengths[i]|offsetValues[i] < smallValues {
-			l, m, o = literals.steps[lengths[i]%smallValues], matches.steps[matchLengths[i]%smallValues], offsets.steps[offsetValues[i]%smallValues]
-		} else {
-			l, m, o = literals.stepOf(lengths[i]), matches.stepOf(matchLengths[i]), offsets.stepOf(offsetValues[i])
+	literalState, offsetState := literals.state, offsets.state
+	hasOneMatch := matches.log == 0 && matchCodes.extra[matchCodes.of(list[0].match)] == 0
+	room, pending, count := w.bytes[len(w.bytes):cap(w.bytes)], w.bits, uint32(w.count)
+	for ; len(list) > 0; list = list[:len(list)-1] {
+		q := &list[len(list)-1]
+		if q.literals|q.offset|q.match >= smallValues {
+			break
 		}
+		l, o := &literals.steps[q.literals%smallValues], &offsets.steps[q.offset%smallValues]
+		extra, extraCount := uint64(l.extra), uint32(l.extraCount)
 		var value, width uint32
 		offsetState, value, width = offsets.advance(offsetState, o)
 		pending |= uint64(value) << (count & 63)
 		count += width
-		if matches.log > 0 {
-			matchState, value, width = matches.advance(matchState, m)
+		if !hasOneMatch {
+			m := &matches.steps[q.match%smallValues]
+			matches.state, value, width = matches.advance(matches.state, m)
 			pending |= uint64(value) << (count & 63)
 			count += width
+			extra |= uint64(m.extra) << (extraCount & 63)
+			extraCount += uint32(m.extraCount)
 		}
 		literalState, value, width = literals.advance(literalState, l)
-		pending |= uint64(value) << (count & 63)
-		count += width
-		if l.extraCount+m.extraCount+o.extraCount > 32 {
-			little.PutUint64(room[end:], pending)
-			end, pending, count = end+int(count>>3), pending>>(count&56), count&7
-		}
-		pending |= uint64(l.extra) << (count & 63)
-		count += uint32(l.extraCount)
-		pending |= uint64(m.extra) << (count & 63)
-		count += uint32(m.extraCount)
-		pending |= uint64(o.extra) << (count & 63)
-		count += uint32(o.extraCount)
-		little.PutUint64(room[end:end+8], pending)
-		end, pending, count = end+int(count>>3), pending>>(count&56), count&7
+		extra |= uint64(o.extra) << (extraCount & 63)
+		pending |= (uint64(value) | extra<<(width&63)) << (count & 63)
+		count += width + extraCount + uint32(o.extraCount)
+		little.PutUint64(room, pending)
+		room, pending, count = room[count>>3&7:], pending>>(count&56), count&7
 	}
-	literals.state, offsets.state, matches.state = literalState, offsetState, matchState
-	*w = bitWriter{room[:end], pending, uint8(count)}
+	literals.state, offsets.state = literalState, offsetState
+	*w = bitWriter{w.bytes[:cap(w.bytes)-len(room)], pending, uint8(count)}
+	return list
+}
+
+// count gives each stream the counts of its values.
+func (s *sequences) count() {
+	literals, offsets, matches := &s.streams[0], &s.streams[1], &s.streams[2]
+	for i := range s.streams {
+		s.streams[i].codes, s.streams[i].counts = streamCodes[i], [64]int{}
+	}
+	for i := range s.list {
+		if q := &s.list[i]; q.literals|q.offset|q.match < smallValues {
+			literals.smallCounts[q.literals%smallValues]++
+			offsets.smallCounts[q.offset%smallValues]++
+			matches.smallCounts[q.match%smallValues]++
+		} else {
+			literals.counts[literalCodes.of(q.literals)]++
+			offsets.counts[offsetCodes.of(q.offset)]++
+			matches.counts[matchCodes.of(q.match)]++
+		}
+	}
 }
 
 // stream codes one of the three values of the sequences of a block.
@@ -224,7 +252,11 @@ type stream struct {
 	table
 	codes *lengthCodes
 	state uint32
-	steps [smallValues]step // of the values that occur
+	steps [smallValues]step // of the values that smallCounts has had
+
+	// From count until describe: by value for the sequences whose values are all small, and by code for the others.
+	smallCounts [smallValues]int32
+	counts      [64]int
 }
 
 // step is all that it takes to write one value.
@@ -235,35 +267,27 @@ type step struct {
 	extra      uint32
 }
 
-// describe makes the table for some values, and adds its description.
-func (s *stream) describe(dst []byte, values []uint32, codes *lengthCodes) (_ []byte, mode byte) {
-	var counts [64]int
-	s.codes = codes
-	if len(values) == 1 { // as in the blocks of a constant
-		counts[codes.of(values[0])] = 1
-		dst, mode = s.table.describe(dst, &counts, 1)
-		s.steps[values[0]%smallValues] = s.stepOf(values[0])
-		return dst, mode
-	}
-	var small [4][smallValues]int32 // neighbours are mostly equal, and would wait for one counter
-	for i, v := range values {
-		if v < smallValues {
-			small[i&3][v]++
-		} else {
-			counts[codes.of(v)]++
-		}
-	}
-	for v := range smallValues {
-		small[0][v] += small[1][v] + small[2][v] + small[3][v]
-		counts[codes.small[v]] += int(small[0][v])
-	}
-	dst, mode = s.table.describe(dst, &counts, len(values))
-	for v, count := range small[0] {
+// describe makes the table for so many values that were counted, and adds its description.
+func (s *stream) describe(dst []byte, total int) (_ []byte, mode byte) {
+	values := make([]uint8, 0, smallValues)
+	for v, count := range s.smallCounts[:] {
 		if count > 0 {
-			s.steps[v] = s.stepOf(uint32(v))
+			s.counts[s.codes.small[v]] += int(count)
+			s.smallCounts[v], values = 0, append(values, uint8(v))
 		}
+	}
+	dst, mode = s.table.describe(dst, &s.counts, total)
+	for _, v := range values {
+		s.steps[v] = s.stepOf(uint32(v))
 	}
 	return dst, mode
+}
+
+// write adds the bits that lead to the state of a value.
+func (s *stream) write(w *bitWriter, value uint32) {
+	var bits, count uint32
+	s.state, bits, count = s.advance(s.state, new(s.stepOf(value)))
+	w.add(bits, uint8(count))
 }
 
 func (s *stream) stepOf(value uint32) step {
@@ -273,10 +297,10 @@ func (s *stream) stepOf(value uint32) step {
 }
 
 // begin sets a state that decodes to a value.
-func (s *stream) begin(value uint32) { s.state, _, _ = s.advance(1<<s.log&^1, s.stepOf(value)) }
+func (s *stream) begin(value uint32) { s.state, _, _ = s.advance(1<<s.log&^1, new(s.stepOf(value))) }
 
 // advance returns a state of the value of a step, and the count bits that lead from there to the given state.
-func (s *stream) advance(state uint32, to step) (next, bits, count uint32) {
+func (s *stream) advance(state uint32, to *step) (next, bits, count uint32) {
 	count = uint32(int32(state)+to.bits) >> 16 & 31
 	rest := state >> count
 	return s.states[uint8(int32(rest)+int32(to.first))], state - rest<<count, count

@@ -35,6 +35,7 @@ type Encoder struct {
 	literals  []byte // of the current block
 	sequences sequences
 	huffman   huffman
+	places    []place // of an anchor
 }
 
 const (
