@@ -50,13 +50,13 @@ func TestOnlyTypedRowsInANewTopicNameColumnChecksums(t *testing.T) {
 		}
 		m, err := topic.Latest(t.Context())
 		if err != nil || slices.Contains(m.Features(), "column_checksums") != c.isNamed ||
-			slices.Contains(m.Features(), "member_sums") != (c.isNamed && c.source != "") {
+			slices.Contains(m.Features(), "source_sums") != (m.ColumnChecksums != "" && c.source != "") {
 			t.Errorf("%+v: the features are %v, %v", c, m.Features(), err)
 		}
 	}
 }
 
-// JSON lines begin a checksum of texts, as all input did in earlier releases, and CSV one of members.
+// JSON lines begin a checksum of values, and CSV one of members.
 func TestASourceKeepsItsKindOfChecksumInAnyFormat(t *testing.T) {
 	for _, names := range [][]string{{format.NDJSON, format.CSV}, {format.CSV, format.NDJSON}} {
 		topic, err := manifest.Create(t.Context(), new(mem.Store), manifest.NewTopic{Name: "t", Set: []string{"batch_bytes=4KiB"}}, manifest.Env{})
@@ -83,10 +83,20 @@ func TestASourceKeepsItsKindOfChecksumInAnyFormat(t *testing.T) {
 	}
 }
 
-func TestAFileIsRecognizedByEitherKindOfChecksum(t *testing.T) {
-	file, s := numberedRows(format.CSV, 2000), format.Settings{Name: format.CSV, Key: "id"}
-	tally := func(from, to string) *cursor.Tally {
-		records, err := format.Open(bytes.NewReader(bytes.Replace(file, []byte(from), []byte(to), 1)), s)
+func TestAFileIsRecognizedByAnyKindOfChecksum(t *testing.T) {
+	for _, name := range []string{format.CSV, format.NDJSON} {
+		checkRecognition(t, name)
+	}
+}
+
+func checkRecognition(t *testing.T, name string) {
+	file, s := numberedRows(name, 2000), format.Settings{Name: name, Key: "id"}
+	tally := func(changedKeys ...string) *cursor.Tally {
+		changed := file
+		for _, key := range changedKeys {
+			changed = bytes.Replace(changed, []byte(key), []byte("other"), 1)
+		}
+		records, err := format.Open(bytes.NewReader(changed), s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,13 +109,13 @@ func TestAFileIsRecognizedByEitherKindOfChecksum(t *testing.T) {
 			t.Fatal(err)
 		}
 		known := w.source("file")
-		isSame, _ := tally("", "").Reaches(known)
-		isChangedSame, _ := tally("k700,700", "k700,7").Reaches(known)
+		isSame, _ := tally().Reaches(known)
+		isChangedSame, _ := tally("k700").Reaches(known)
 		if !isSame || isChangedSame {
 			t.Errorf("by %s, the file is recognized: %v, and with a changed row: %v", known.Origin, isSame, isChangedSame)
 		}
-		onlyLast, _ := tally("k1999,1999", "k1999,1").FindLast(known)
-		twoLast, _ := tally("1998\nk1999,1999", "1\nk1999,1").FindLast(known)
+		onlyLast, _ := tally("k1999").FindLast(known)
+		twoLast, _ := tally("k1998", "k1999").FindLast(known)
 		if onlyLast != known.Lines || twoLast != 0 {
 			t.Errorf("by %s, the file is new behind line %d if its last row has changed, and behind %d if two have", known.Origin, onlyLast, twoLast)
 		}

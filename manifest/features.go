@@ -62,7 +62,7 @@ var features = []feature{
 	rebuilt,
 	columnSegments,
 	columnChecksums,
-	memberSums,
+	sourceSums,
 	historyFeature,
 	historyNameFeature,
 	detectedColumns,

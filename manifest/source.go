@@ -101,13 +101,18 @@ func (s Source) Begin() int64 {
 	return begin
 }
 
-// MemberSumMark begins the Origin of a source whose checksum is made of the members of its rows, and not of their JSON.
-const MemberSumMark = "members "
+// These begin the Origin of a source whose checksum is not made of the digests that fingerprints have.
+const (
+	MemberSumMark = "members " // of the members of its rows, without their JSON
+	ValueSumMark  = "values "  // of another hash of their JSON
+)
 
-func (s Source) hasMemberSum() bool { return strings.HasPrefix(s.Origin, MemberSumMark) }
+func (s Source) hasNewerSum() bool {
+	return strings.HasPrefix(s.Origin, MemberSumMark) || strings.HasPrefix(s.Origin, ValueSumMark)
+}
 
-// memberSums is named once a source has had such a checksum. An import that ignored it could take a changed file for the counted one.
-var memberSums = feature{name: "member_sums", need: byWriters}
+// sourceSums is named once a source has had such a checksum. An import that ignored it could take a changed file for the counted one.
+var sourceSums = feature{name: "source_sums", need: byWriters}
 
 // An alias reserves its name, and stands for another source. Its Origin has aliasMark and what it stands for.
 const aliasMark = "alias:"

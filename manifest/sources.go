@@ -109,8 +109,8 @@ func (m *Manifest) changeSources(ctx context.Context, sources []Source, forget [
 
 // putSources is changeSources without conditions.
 func (m *Manifest) putSources(ctx context.Context, sources []Source, gone []string, unsorted []change[Source]) error {
-	if slices.ContainsFunc(sources, Source.hasMemberSum) {
-		m.require(memberSums)
+	if slices.ContainsFunc(sources, Source.hasNewerSum) {
+		m.require(sourceSums)
 	}
 	if !m.HasManySources() && m.lists.Sources.sum().Items > m.nodes.maxUnsorted() {
 		if err := m.sortSources(ctx); err != nil {

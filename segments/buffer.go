@@ -45,6 +45,9 @@ func (b *Buffer) adopt(chunk []byte) {
 	b.chunks, b.starts, b.size = append(b.chunks, chunk), append(b.starts, b.size), b.size+int64(len(chunk))
 }
 
+// Chunks returns the bytes in the pieces in which they lie, which the caller must not change. A folder store writes them without a copy.
+func (b *Buffer) Chunks() [][]byte { return b.chunks }
+
 // ReadAt implements io.ReaderAt.
 func (b *Buffer) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 {

@@ -26,9 +26,9 @@ func (s *Settings) allowsBatches() bool {
 	return s.hasPaths() && !changesValues && !changesTimes && !lacksKeys
 }
 
-// HasTypedRows reports whether the input has columns, and each of its rows becomes a value as it is. Batches of such rows need no JSON.
-// Like PeekBatch, it is for the packages of this module.
-func (r *Reader) HasTypedRows() bool { return r.hasTypedRows }
+// CheapestSum returns the kind of checksum that costs least for the batches of the input. Like PeekBatch, it is for the packages of
+// this module.
+func (r *Reader) CheapestSum() opaque.Value[record.SumKind] { return opaque.Wrap(r.cheapestSum) }
 
 // PeekBatch returns the next records as one batch, or nil if the next one has to be read by Next. The batch stays the reader's
 // until TakeBatch. Otherwise Next returns its first record. Like Settings.Batching, it is for the packages of this module.

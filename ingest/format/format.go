@@ -301,11 +301,11 @@ func (s Settings) withDefaults() Settings {
 // call. After the last one it returns io.EOF.
 type Reader struct {
 	format
-	in           *source
-	close        func()
-	speller      keyspell.Speller
-	batches      *batches // nil if the input has none
-	hasTypedRows bool
+	in          *source
+	close       func()
+	speller     keyspell.Speller
+	batches     *batches // nil if the input has none
+	cheapestSum record.SumKind
 }
 
 // Open begins to read an input, which may be compressed. Settings must be valid. An input that is a

@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/arrowrows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/parquetrows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/textfile"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 )
@@ -107,8 +108,13 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		if text.Batching.IsOn() && f.twins == nil {
 			r.batches = &batches{rows: f, guess: guess, settings: s}
 		}
-		hasColumns := s.Name == CSV || s.Name == Parquet || s.Name == Arrow
-		r.hasTypedRows = hasColumns && s.allowsBatches() && f.twins == nil && f.rules.TakesRowsAsTheyAre()
+		switch {
+		case !s.allowsBatches() || f.twins != nil || !f.rules.TakesRowsAsTheyAre():
+		case s.Name == CSV || s.Name == Parquet || s.Name == Arrow:
+			r.cheapestSum = record.SumOfMembers
+		default:
+			r.cheapestSum = record.SumOfValues
+		}
 		return guess.over(f), nil
 	}
 	if s.hasEventRows(file.Types()) {

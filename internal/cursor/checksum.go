@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -31,22 +32,25 @@ type checksum struct {
 // firstKind returns the kind of checksum with which a source of a topic begins. It depends on no setting, nor on whether the rows come
 // as batches, since a resync must make the same checksum of the same file. records can be nil.
 func firstKind(m *manifest.Manifest, records *format.Reader) record.SumKind {
-	if m.ColumnChecksums != "" && records != nil && records.HasTypedRows() {
-		return record.SumOfMembers
+	if m.ColumnChecksums != "" && records != nil {
+		return opaque.Unwrap(records.CheapestSum())
 	}
 	return record.SumOfTexts
 }
 
+// sumMarks has what stands before the JSON of each kind.
+var sumMarks = [record.SumKinds]string{record.SumOfMembers: manifest.MemberSumMark, record.SumOfValues: manifest.ValueSumMark}
+
 // checksumOf returns the checksum of a source, or nil.
 func checksumOf(s *manifest.Source) (c *checksum) {
-	text, isOfMembers := strings.CutPrefix(s.Origin, manifest.MemberSumMark)
-	if json.Unmarshal([]byte(text), &c) != nil || c == nil {
-		return nil
+	for kind, mark := range sumMarks {
+		text, isMarked := strings.CutPrefix(s.Origin, mark)
+		if isMarked && json.Unmarshal([]byte(text), &c) == nil && c != nil {
+			c.kind = record.SumKind(kind)
+			return c
+		}
 	}
-	if isOfMembers {
-		c.kind = record.SumOfMembers
-	}
-	return c
+	return nil
 }
 
 // newChecksum returns the checksum of some lines, which have had the sum before without the last.
@@ -60,10 +64,7 @@ func newChecksum(kind record.SumKind, sum, before uint64) checksum {
 // text returns the checksum as a source stores it.
 func (c checksum) text() string {
 	text, _ := json.Marshal(c) // which has only numbers
-	if c.kind == record.SumOfMembers {
-		return manifest.MemberSumMark + string(text)
-	}
-	return string(text)
+	return sumMarks[c.kind] + string(text)
 }
 
 // runningSums has the checksum through each record since the last commit, and through the two before. Another run can commit through
@@ -100,7 +101,7 @@ func (s *runningSums) addBatch(kind record.SumKind, b *record.ColumnBatch) {
 }
 
 func mixLine(kind record.SumKind, before uint64, line int64, digest uint64) uint64 {
-	if kind == record.SumOfMembers { // no row waits for the one before
+	if kind != record.SumOfTexts { // no row waits for the one before
 		return before + record.Mix(uint64(line), digest)
 	}
 	return record.Mix(record.Mix(before, uint64(line)), digest)

@@ -15,7 +15,7 @@ type Tally struct {
 	records      *format.Reader
 	rec          format.Record
 	line         int64
-	sums, before [2]uint64 // by their kinds: through the current record, and without it
+	sums, before [record.SumKinds]uint64 // by their kinds: through the current record, and without it
 	first, last  manifest.Fingerprint
 	hasBad       bool
 	digester     record.Digester
@@ -46,7 +46,7 @@ func (t *Tally) Next() error {
 
 func (t *Tally) add(rec *format.Record) {
 	t.line, t.before = rec.Line, t.sums
-	for _, kind := range [...]record.SumKind{record.SumOfTexts, record.SumOfMembers} {
+	for kind := range record.SumKinds {
 		t.sums[kind] = sumWith(kind, t.sums[kind], rec, t.digester.InSum(kind, rec, t.last.Digest))
 	}
 }
@@ -107,7 +107,7 @@ func (t *Tally) FindLast(known manifest.Source) (line int64, _ error) {
 
 // hasLinesBeforeLast reports whether the records before the current one are those before the last one of a checksum.
 func (t *Tally) hasLinesBeforeLast(sum *checksum, last manifest.Fingerprint) bool {
-	if sum.kind == record.SumOfMembers {
+	if sum.kind != record.SumOfTexts {
 		return t.before[sum.kind] == sum.Before
 	}
 	return sumWith(sum.kind, t.before[sum.kind], &t.rec, last.Digest) == sum.Sum

@@ -11,7 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
-// checksumHistory grows and edits two files, erases keys, changes the layout, and resyncs. It returns what a user sees after each step.
+// checksumHistory grows and edits files of CSV or JSON lines, erases keys, changes the layout, and resyncs. It returns what a user sees after each step.
 func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen []string, features []string) {
 	r, w := rand.New(rand.NewPCG(seed, 62)), newWorld(t, "")
 	_, err := manifest.Create(w.Context(), w.store, topic, manifest.Env{Now: w.now})
@@ -21,6 +21,19 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 	}
 	drawLayout()
 	var files [][]string
+	putLast := func() {
+		rows := files[len(files)-1]
+		if seed%2 == 0 {
+			w.put(fmt.Sprintf("t/%02d.csv", len(files)), strings.Join(rows, " "))
+			return
+		}
+		var lines []byte
+		for _, row := range rows {
+			cells := strings.Split(row, ",")
+			lines = fmt.Appendf(lines, "{\"id\":%q,\"n\":%s}\n", cells[1], cells[2])
+		}
+		w.putText(fmt.Sprintf("t/%02d.ndjson", len(files)), string(lines))
+	}
 	for step := range 14 {
 		var env Env
 		key := string(rune('a' + r.IntN(3)))
@@ -31,14 +44,14 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 		switch row := fmt.Sprintf("I,%s,%d", key, step); {
 		case step == 0 || kind == 0:
 			files = append(files, []string{row})
-			w.put(fmt.Sprintf("t/%02d.csv", len(files)), row)
+			putLast()
 		case kind <= 4:
 			last := &files[len(files)-1]
 			if kind == 4 {
 				(*last)[r.IntN(len(*last))] = row
 			}
 			*last = append(*last, row)
-			w.put(fmt.Sprintf("t/%02d.csv", len(files)), strings.Join(*last, " "))
+			putLast()
 		case kind == 5:
 			w.erase(key)
 		case kind == 6:
@@ -64,13 +77,13 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 
 // A topic without column checksums is the oracle, since its sources have only one kind of checksum.
 func TestTheKindOfChecksumChangesNothingThatUsersSee(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(60) {
 		got, features := checksumHistory(t, seed, manifest.NewTopic{Name: "t"})
 		want, oldFeatures := checksumHistory(t, seed, manifest.NewTopic{Name: "t", WithoutColumnChecksums: true})
 		if !slices.Equal(got, want) {
 			t.Fatalf("seed %d:\n%s\nwant\n%s", seed, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
-		if !slices.Contains(features, "member_sums") || slices.Contains(oldFeatures, "member_sums") {
+		if !slices.Contains(features, "source_sums") || slices.Contains(oldFeatures, "source_sums") {
 			t.Fatalf("seed %d: the features are %v, and %v without column checksums", seed, features, oldFeatures)
 		}
 	}

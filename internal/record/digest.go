@@ -74,7 +74,19 @@ const (
 	// SumOfMembers takes the member digests of package shred, which typed columns give without JSON. Their seed is KeySeed. A record that
 	// is more than a key and a JSON object has the digest of its fingerprint.
 	SumOfMembers
+
+	// SumOfValues takes DigestOfValue, which needs no copy of a row. A record that is more than a key and a value has the digest of its
+	// fingerprint.
+	SumOfValues
+
+	SumKinds // counts them
 )
+
+// DigestOfValue returns the digest that a message has with SumOfValues, from its key and the HashOfValue of its value.
+func DigestOfValue(key []byte, hash uint64) uint64 { return 3*KeySeed(key) + hash }
+
+// HashOfValue is for DigestOfValue.
+func HashOfValue(value []byte) uint64 { return xxh3.Hash(value) }
 
 // InSum returns the digest that a record has in a checksum. fingerprint is its Digest.
 func (d *Digester) InSum(kind SumKind, rec *Record, fingerprint uint64) uint64 {
@@ -90,8 +102,11 @@ func (d *Digester) InSum(kind SumKind, rec *Record, fingerprint uint64) uint64 {
 
 // RowInSum is InSum for the records of DigestOfRow.
 func (d *Digester) RowInSum(kind SumKind, key, value []byte, event segments.Null[segments.Millis], fingerprint uint64) uint64 {
-	if kind == SumOfTexts || event.Valid {
+	if kind == SumOfTexts || event.Valid || value == nil {
 		return fingerprint
+	}
+	if kind == SumOfValues {
+		return DigestOfValue(key, HashOfValue(value))
 	}
 	if digest, ok := d.members.Digest(KeySeed(key), value); ok {
 		return digest

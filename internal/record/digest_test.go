@@ -29,3 +29,11 @@ func TestDigestsAreTheXXH64OfTheirParts(t *testing.T) {
 		}
 	}
 }
+
+// Sources store checksums of these digests.
+func TestTheDigestOfAValueStaysAsItIs(t *testing.T) {
+	const pinned = 0x7fb54ea49174d894
+	if got := DigestOfValue([]byte("k1"), HashOfValue([]byte(`{"id":"k1"}`))); got != pinned {
+		t.Errorf("the digest is %#x, want %#x", got, uint64(pinned))
+	}
+}

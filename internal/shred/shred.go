@@ -50,6 +50,10 @@ type Options struct {
 	IsFlat bool
 	// Compacts removes the white space between the tokens of the values that are shredded.
 	Compacts bool
+
+	// Shredded, if it is not nil, is called for values that were shredded from a row on, while their text is in the cache. A later
+	// call can have the same rows again.
+	Shredded func(first int, values []Span)
 }
 
 // maxDepth is the depth from which on an object stays JSON text.
@@ -71,6 +75,7 @@ func Shred(text []byte, values []Span, o Options) *Batch {
 	}
 	for _, depth := range depths {
 		s := newShredder(text, special, depth, o.MaxColumns)
+		s.shredded = o.Shredded
 		s.addAll(values)
 		if !s.isTooWide {
 			return s.finish(o.Compacts)
@@ -97,6 +102,7 @@ type shredder struct {
 	pieces    int // of all rows together
 	isTooWide bool
 	sum       Checksum // of the values that were shredded
+	shredded  func(first int, values []Span)
 
 	alike alikeRows
 
@@ -131,9 +137,7 @@ func (s *shredder) addAll(values []Span) {
 	b.Rows, b.shapes = len(values), make([]byte, 0, len(values)+64)
 	for s.row = 0; s.row < len(values) && !s.isTooWide; s.row++ {
 		if added := s.addAlike(values); added > 0 {
-			for _, v := range values[s.row:][:added] {
-				s.sum.Add(s.text[v.From:v.To])
-			}
+			s.noteValues(values[s.row:][:added])
 			s.row += added - 1
 			s.countPieces(added)
 			continue
@@ -149,10 +153,20 @@ func (s *shredder) addAll(values []Span) {
 			b.Whole = append(b.Whole, s.row)
 			continue
 		}
-		s.sum.Add(s.text[v.From:v.To])
+		s.noteValues(values[s.row:][:1])
 		s.countPieces(1)
 	}
 	s.isTooWide = s.isTooWide || !new(Schema).hasRoom(b, s.maxColumns)
+}
+
+// noteValues takes values that were shredded, from the current row on.
+func (s *shredder) noteValues(values []Span) {
+	for _, v := range values {
+		s.sum.Add(s.text[v.From:v.To])
+	}
+	if s.shredded != nil {
+		s.shredded(s.row, values)
+	}
 }
 
 // countPieces notes that so many rows through the current one have had the last shape.

@@ -89,6 +89,18 @@ func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Bo
 	if err != nil {
 		return "", err
 	}
+	n, err := writeBody(ctx, f, body)
+	if err == nil && n != body.Size() {
+		err = fmt.Errorf("body ends after %d of %d bytes: %w", n, body.Size(), io.ErrUnexpectedEOF)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	return f.Name(), errors.Join(err, f.Close())
+}
+
+// copyBody writes a body through a buffer, and returns how many bytes it has had.
+func copyBody(ctx context.Context, f *os.File, body objstore.Body) (int64, error) {
 	var buffer []byte
 	if body.Size() < writeBytes/8 {
 		buffer = make([]byte, body.Size()+1)
@@ -97,14 +109,7 @@ func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Bo
 		defer writeBuffers.Put(large)
 		buffer = large[:]
 	}
-	n, err := io.CopyBuffer(struct{ io.Writer }{f}, &bodyReader{ctx, io.NewSectionReader(body, 0, body.Size())}, buffer)
-	if err == nil && n != body.Size() {
-		err = fmt.Errorf("body ends after %d of %d bytes: %w", n, body.Size(), io.ErrUnexpectedEOF)
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	return f.Name(), errors.Join(err, f.Close())
+	return io.CopyBuffer(struct{ io.Writer }{f}, &bodyReader{ctx, io.NewSectionReader(body, 0, body.Size())}, buffer)
 }
 
 // bodyReader fails when its context ends.

@@ -100,7 +100,11 @@ func (r *Rules) TakesRowsAsTheyAre() bool {
 }
 
 func (d *batchDecoder) fromColumns(chunk rows.ColumnChunk) *Batch {
-	columns := chunk.Columns(d.Batching)
+	batching := d.Batching
+	if d.Sum == record.SumOfValues {
+		batching.Hash = record.HashOfValue
+	}
+	columns := chunk.Columns(batching)
 	if columns == nil {
 		return nil
 	}
@@ -115,12 +119,13 @@ func (d *batchDecoder) fromColumns(chunk rows.ColumnChunk) *Batch {
 	}
 
 	b := &Batch{ColumnBatch: record.ColumnBatch{
-		Lines: make([]int64, values.Rows), Digests: make([]uint64, values.Rows), LastRaw: bytes.Clone(columns.LastText),
+		Lines: make([]int64, values.Rows), LastRaw: bytes.Clone(columns.LastText),
 	}}
 	for row := range b.Lines {
 		b.Lines[row] = columns.FirstLine + int64(row)
 	}
-	longest := d.digest(columns, keys, b.Digests)
+	var longest int
+	b.Digests, longest = d.digest(columns, keys)
 	first := segments.Message{Key: keyAt(keys, 0), Value: values.Value(0)}
 	last := segments.Message{Key: keyAt(keys, values.Rows-1), Value: values.Value(values.Rows - 1)}
 	b.LastDigest = new(record.Digester).DigestOfRow(last.Key, last.Value, last.EventTime)
@@ -140,16 +145,23 @@ func keyAt(keys *shred.Array, row int) []byte {
 	return keys.Data[keys.Offsets[row]:keys.Offsets[row+1]]
 }
 
-// digest sets the digest of each row, and returns a bound of the size of a value. It prints typed rows only if the checksum of their
+// digest returns the digest of each row, and a bound of the size of a value. It prints typed rows only if the checksum of their
 // source or that of their block needs it.
-func (d *batchDecoder) digest(columns *rows.Columns, keys *shred.Array, digests []uint64) (longest int) {
+func (d *batchDecoder) digest(columns *rows.Columns, keys *shred.Array) (digests []uint64, longest int) {
 	values := columns.Values
+	if columns.Hashes != nil && values.Bytes() <= columns.MaxValueBytes {
+		for row, hash := range columns.Hashes {
+			columns.Hashes[row] = record.DigestOfValue(keyAt(keys, row), hash)
+		}
+		return columns.Hashes, values.Bytes()
+	}
+	digests = make([]uint64, values.Rows)
 	if d.Sum == record.SumOfMembers && d.SkipsJSON && values.IsTable() && values.Bytes() <= columns.MaxValueBytes {
 		for row := range digests {
 			digests[row] = record.KeySeed(keyAt(keys, row))
 		}
 		values.MemberDigests(digests)
-		return values.Bytes()
+		return digests, values.Bytes()
 	}
 	var digester record.Digester
 	var noTime segments.Null[segments.Millis]
@@ -158,7 +170,7 @@ func (d *batchDecoder) digest(columns *rows.Columns, keys *shred.Array, digests 
 		digests[row] = digester.RowInSum(d.Sum, key, value, noTime, digester.DigestOfRow(key, value, noTime))
 		longest = max(longest, len(value))
 	})
-	return longest
+	return digests, longest
 }
 
 // keysOf returns the key of each row as a text, if one column has them all, and if their spelling is that of the topic. Otherwise

@@ -10,6 +10,9 @@ type Batching struct {
 
 	// SkipsJSON says that the topic can store typed rows without the checksum of their JSON.
 	SkipsJSON bool
+
+	// Hash asks for Columns.Hashes. It can be nil.
+	Hash func(value []byte) uint64
 }
 
 // IsOn reports whether chunks may become batches.
@@ -60,6 +63,9 @@ type Columns struct {
 	FirstLine     int64
 	LastText      []byte // Row.Text of the last row of CSV; it lies in the chunk
 	MaxValueBytes int    // a row with a longer value is an error, which only Next can describe
+
+	// Hashes has Batching.Hash of each value, if the chunk has them as they are, and is nil otherwise. It becomes the caller's.
+	Hashes []uint64
 
 	// The values lie here, if the chunk has them as they are.
 	text  []byte

@@ -126,14 +126,24 @@ func (c *lineChunk) Columns(b Batching) *Columns {
 		return nil
 	}
 	c.findLines()
-	values := shred.Shred(text, c.spans, shred.Options{MaxColumns: b.MaxColumns(), Compacts: true})
+	options := shred.Options{MaxColumns: b.MaxColumns(), Compacts: true}
+	var hashes []uint64
+	if b.Hash != nil {
+		hashes = make([]uint64, len(c.spans))
+		options.Shredded = func(first int, values []shred.Span) {
+			for i, v := range values {
+				hashes[first+i] = b.Hash(text[v.From:v.To])
+			}
+		}
+	}
+	values := shred.Shred(text, c.spans, options)
 	if values == nil || len(values.Whole) > 0 {
 		values.Release()
 		return nil
 	}
 	columns := &Columns{Values: values, FirstLine: c.firstLine, MaxValueBytes: c.maxBytes}
 	if values.HasChecksum() {
-		columns.text, columns.spans = text, c.spans
+		columns.text, columns.spans, columns.Hashes = text, c.spans, hashes
 	}
 	return columns
 }

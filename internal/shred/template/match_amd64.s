@@ -33,6 +33,7 @@ step:
 	ADDQ      $48, R8
 	CMPQ      BX, DX
 	JA        done
+	PREFETCHT0 2048(SI)(BX*1)
 	VMOVDQU   (SI)(BX*1), Y0
 	VPCMPEQB  (R8), Y0, Y0
 	VPMOVMSKB Y0, AX

@@ -225,19 +225,19 @@ func chooseAnchor(a Array) matcher {
 	}
 
 	found := anchor{text: commonPart(sample, longestAnchored), offset: longestAnchored}
-	literals, extended := size, 0
+	literals, extended, latest := size, 0, 0
 	for i, t := range sample {
 		at := bytes.Index(t, found.text)
 		if len(found.text) < minMatch || at < 0 {
 			continue
 		}
-		found.offset = min(found.offset, at)
+		found.offset, latest = min(found.offset, at), max(latest, at)
 		literals -= len(found.text)
 		if _, rest, ok := bytes.Cut(before[i], found.text); ok {
 			extended += min(commonPrefix(rest, t[at+len(found.text):]), maxExtension)
 		}
 	}
-	found.extends = extended >= len(sample)
+	found.isFixed, found.extends = latest == found.offset, extended >= len(sample)
 	if found.extends {
 		literals -= extended
 	}

@@ -212,6 +212,7 @@ func boolToInt(b bool) int {
 type anchor struct {
 	text    []byte // of minMatch to maxWindow bytes
 	offset  int    // in a text, from which on it is expected
+	isFixed bool   // it is expected only there, as a prefix is
 	extends bool   // the bytes behind it are often those of the text before, as in sorted ids
 }
 
@@ -258,9 +259,12 @@ func (f *anchorFinder) find(places []place, offsets []int32, last int) []place {
 		// Try the first of eight places at which two bytes of the anchor stand.
 		begin := int(offsets[i])
 		near := (*[8 + maxWindow]byte)(shifted[begin : begin+8+maxWindow])
-		differs := (little.Uint64(near[:]) ^ firstBytes) | (little.Uint64(near[2:]) ^ thirdBytes)
-		skipped := bits.TrailingZeros64((differs-ones)&^differs&tops|1<<63) >> 3
-		differs = (little.Uint64(near[skipped:])^f.words[0])&f.masks[0] |
+		skipped := 0
+		if !f.isFixed {
+			others := (little.Uint64(near[:]) ^ firstBytes) | (little.Uint64(near[2:]) ^ thirdBytes)
+			skipped = bits.TrailingZeros64((others-ones)&^others&tops|1<<63) >> 3
+		}
+		differs := (little.Uint64(near[skipped:])^f.words[0])&f.masks[0] |
 			(little.Uint64(near[skipped+8:])^f.words[1])&f.masks[1] |
 			(little.Uint64(near[skipped+16:])^f.words[2])&f.masks[2]
 		at := begin + f.offset + skipped

@@ -91,7 +91,7 @@ func roundTrip(t testing.TB, e *Encoder, array []byte, seed uint64) {
 	}
 	if length := minMatch + r.IntN(1+r.IntN(maxWindow-minMatch+1)); length <= len(array) {
 		text := array[r.IntN(len(array)-length+1):][:length]
-		matchers = append(matchers, anchor{text: text, offset: r.IntN(5), extends: r.IntN(2) == 0}.matcher(array, offsets))
+		matchers = append(matchers, anchor{text: text, offset: r.IntN(5), isFixed: r.IntN(2) == 0, extends: r.IntN(2) == 0}.matcher(array, offsets))
 	}
 	for _, match := range matchers {
 		decodes(t, e.appendFrame(nil, Array{Bytes: array, Start: start}, match), array)
