@@ -83,6 +83,7 @@ func (f *csvFile) Next(done Chunk) (Chunk, error) {
 			c.table = &f.table
 			lines := f.linesOf(n)
 			f.resize(n, lines, len(f.columns), f.nameBytes())
+			f.separators.moveTo(&c.separators, n)
 			f.take(&c.piece, n, lines)
 			return c, nil
 		case f.isFull():

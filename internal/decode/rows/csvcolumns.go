@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"math/bits"
+	"runtime"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
@@ -14,6 +15,7 @@ import (
 // stands before it. That is what the dialect says as long as each quote that opens begins a cell, or is the second of a doubled one.
 type separators struct {
 	words []uint64 // a bit for each byte of the text
+	size  int      // of the text; 0 if it does not follow the rule
 
 	hasQuotes, hasDoubledQuotes bool
 }
@@ -51,7 +53,22 @@ func (s *separators) find(m *masks, size int) bool {
 		wasInside, wasQuote, wasCandidate = uint64(int64(inside)>>63), quotes>>63, candidates>>63
 	}
 	s.hasQuotes, s.hasDoubledQuotes = anyQuotes != 0, doubled != 0
+	s.size = size
+	if stray != 0 {
+		s.size = 0
+	}
 	return stray == 0
+}
+
+// moveTo gives a chunk the separators of the first n bytes of the text, if they are known, and takes the memory that it has had.
+func (s *separators) moveTo(to *separators, n int) {
+	*s, *to = separators{words: to.words}, *s
+	if to.size < n {
+		to.size = 0
+		return
+	}
+	to.words, to.size = to.words[:(n+63)/64], n
+	to.words[len(to.words)-1] &= math.MaxUint64 >> (-n & 63)
 }
 
 // cutRows is dialect.wholeRows for the first bytes of rest, by their masks.
@@ -93,7 +110,10 @@ func (t *table) nameBytes() (n int) {
 func (c *csvChunk) Columns(b Batching) *Columns {
 	text := c.all
 	hasColumns := c.isPlain() && !c.differs && len(c.columns) > 0 && len(c.columns) == len(c.types.Fields)
-	if !hasColumns || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' || !c.separators.find(&c.masks, len(text)) {
+	if !hasColumns || int64(len(text)) > b.MostBytes || len(text) > c.maxBytes || text[len(text)-1] != '\n' {
+		return nil
+	}
+	if c.separators.size == 0 && !c.separators.find(&c.masks, len(text)) {
 		return nil
 	}
 	var t shred.Table
@@ -107,7 +127,9 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 	c.spans = slices.Grow(c.spans[:0], groupCells+64)
 	rows, from, rowStart := 0, int32(0), int32(0)
 	var last []byte
+	var touched byte
 	for i, word := range c.separators.words {
+		touched += text[64*i] // which is then on its way into the cache while the cells are found
 		spans := c.spans[len(c.spans) : len(c.spans)+bits.OnesCount64(word)]
 		for n := range spans {
 			to := int32(64*i + bits.TrailingZeros64(word))
@@ -133,6 +155,7 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 		}
 		c.spans = slices.Delete(c.spans, 0, len(group))
 	}
+	runtime.KeepAlive(touched)
 	// With as many line ends as rows, none stands in a cell or in the place of a delimiter.
 	if int(rowStart) != len(text) || rows != c.masks[lineFeeds].Count() {
 		t.Release()
