@@ -17,6 +17,10 @@ import (
 // It is not safe for concurrent use. Its messages are no markers, and belong to no batched entry. If one belongs to a transaction, all do.
 // A batch of Picks.Batches is the exception: it has any rows of one ledger, with their positions.
 type Batch struct {
+	// IsOfSnapshot says that the rows are a copy of a table. Few of them will be superseded soon, so a compaction will keep their segment
+	// as it is, and needs the pages of its key index for good.
+	IsOfSnapshot bool
+
 	contents
 	tally       tally
 	bytes       int64
@@ -182,6 +186,9 @@ func (w *Writer) appendBatch(rows *Batch) error {
 		w.first = head.Position
 	}
 	w.last = tail.Position
+	if rows.IsOfSnapshot {
+		w.snapshotRows += b.Rows
+	}
 	w.rows += b.Rows
 	w.bytes += b.bytes
 	w.beginEncoding(b)

@@ -310,6 +310,32 @@ func TestAnIndexWithoutPagesAnswersFromFilterAndKeys(t *testing.T) {
 	}
 }
 
+func TestAnOriginalKeepsItsPagesIfMostRowsAreOfASnapshot(t *testing.T) {
+	const batches, batchRows = 3, 5000
+	rows := orders(batches * batchRows)
+	for ofSnapshot := range batches + 1 {
+		w := NewWriter(WriterSettings{Layout: LayoutColumns, Compression: CompressionLZ4, IsOriginal: true}, testHasher())
+		for n := range batches {
+			b := NewBatch()
+			for _, m := range rows[n*batchRows:][:batchRows] {
+				b.Add(&Message{Kind: KindMessage, Key: m.Key, Value: []byte(`{"n":1}`)})
+			}
+			b.Finish(DefaultBatchBytes)
+			b.IsOfSnapshot = n < ofSnapshot
+			if err := w.AppendBatch(b, At(0, int64(n*batchRows)), 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		sealed, err := w.Seal(Range{After: None, Through: At(0, batches*batchRows)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if sealed.Info.Index.HasNoPages != (ofSnapshot < 2) {
+			t.Errorf("with %d of %d batches from a snapshot, the index is %+v", ofSnapshot, batches, sealed.Info.Index)
+		}
+	}
+}
+
 func TestLookupNeedsNoCallButOpen(t *testing.T) {
 	rows, ctx := orders(30_000), t.Context()
 	for _, layout := range []Layout{LayoutRows, LayoutColumns} {

@@ -30,7 +30,7 @@ type WriterSettings struct {
 	Layout      Layout      // with LayoutColumns, typed columns get Zstandard in place of LZ4
 
 	// IsOriginal says that the segment will be compacted. With LayoutColumns, its key index gets pages only if
-	// they take less than a tenth of the segment's size, or at most a 16th of BatchBytes.
+	// they take less than a tenth of the segment's size, or at most a 16th of BatchBytes, or if most of its rows are of a snapshot.
 	IsOriginal bool
 }
 
@@ -57,6 +57,8 @@ type Writer struct {
 	first, last Position
 	rows        uint32
 	bytes       int64
+
+	snapshotRows uint32 // see Batch.IsOfSnapshot
 
 	hasNanos            bool // an event time is finer than a millisecond
 	lacksValueChecksums bool // see Sealed
@@ -297,7 +299,8 @@ func (w *Writer) Seal(r Range) (*Sealed, error) {
 // pagesPay reports whether the key index gets pages of a size, in a segment of a size. A small index is read with one request,
 // and without pages the keys would take a second one.
 func (w *Writer) pagesPay(pages, segment int64) bool {
-	return w.fields == nil || !w.settings.IsOriginal || pages < segment/10 || pages <= w.settings.BatchBytes/16
+	isKept := !w.settings.IsOriginal || w.snapshotRows > w.rows/2
+	return w.fields == nil || isKept || pages < segment/10 || pages <= w.settings.BatchBytes/16
 }
 
 // Sealed is a finished segment, ready to be put. Its two bodies are the whole

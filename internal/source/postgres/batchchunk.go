@@ -55,6 +55,7 @@ func (c *batchChunk) makeBatch(l *layout, fields []field, each segments.Message,
 	}
 	first.Key, last.Key = m.keys.Text(0), m.keys.Text(c.rows-1)
 	c.batch = segments.NewShreddedBatch(opaque.Wrap(shredded), &m.keys, first, last)
+	c.batch.IsOfSnapshot = true
 }
 
 // batchMaker collects the columns of a batch from one group of rows after the other.
