@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
@@ -138,7 +139,9 @@ var nonNumbers = map[string]float64{
 var timeLayouts = []string{
 	"2006-01-02 15:04", "2006-01-02T15:04", "2006-01-02 15:04:05Z0700", "2006-01-02T15:04:05Z0700", "2006-01-02 15:04:05 Z0700",
 	"2006-01-02 15:04:05 Z07:00", "2006-01-02 15:04:05 UTC", "2006/1/2", "2006/1/2 15:04", "2006/1/2 15:04:05",
-	"2.1.2006", "2.1.2006 15:04", "2.1.2006 15:04:05", "2006-01-02Z",
+	"2.1.2006", "2.1.2006 15:04", "2.1.2006 15:04:05", "2006-01-02Z", "2006-01-02T15:04:05Z07",
+	"2006-01-02T15:04Z07:00", "2006-01-02T15:04Z0700", "2006-01-02T15:04Z07",
+	"2006-01-02 15:04Z07:00", "2006-01-02 15:04Z0700", "2006-01-02 15:04Z07",
 }
 
 // timeOf returns the time that a field spells.
@@ -149,7 +152,7 @@ func timeOf(f *field) (time.Time, bool) {
 	if at, ok := isoTime(f.bytes); ok {
 		return at, true
 	}
-	text := string(f.bytes)
+	text := strings.ToUpper(string(f.bytes)) // RFC 3339 allows t and z
 	at, err := segments.ParseTime(text)
 	for i := 0; err != nil && i < len(timeLayouts); i++ {
 		at, err = time.Parse(timeLayouts[i], text)

@@ -224,7 +224,13 @@ func daysOf(t Type, f *field) (days int64, ok bool) {
 		return n, err == nil && t == DateDays
 	}
 	day, ok := timeOf(f)
-	return day.Unix() / secondsPerDay, ok && day.Unix()%secondsPerDay == 0 && len(f.bytes) <= len(time.DateTime)
+	isPlain := len(f.bytes) <= len(time.DateTime) && !hasOffset(f.bytes)
+	return day.Unix() / secondsPerDay, ok && isPlain && day.Unix()%secondsPerDay == 0
+}
+
+// hasOffset reports whether the text of a time has an offset from UTC.
+func hasOffset(text []byte) bool {
+	return len(text) > len(time.DateOnly) && bytes.ContainsAny(text[len(time.DateOnly):], "+-")
 }
 
 // microDigits are the digits between the units of timestamps and a microsecond.
