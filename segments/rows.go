@@ -394,7 +394,7 @@ func (r *Rows) arePlain() bool {
 	return true
 }
 
-// areAll reports whether some numbers, of which there is one, all have a value.
+// areAll reports whether some numbers, of which there is at least one, all have a value.
 func areAll[T uint8 | int32 | int64](numbers []T, value T) bool {
 	return numbers[0] == value && bytes.Equal(arrow.GetBytes(numbers[1:]), arrow.GetBytes(numbers[:len(numbers)-1]))
 }

@@ -28,7 +28,7 @@ func choose(a *Array) matcher {
 		return onlyLiterals(a.Bytes)
 	case !hasFewRepeats(numbers, width, 256, 4):
 		return nil
-	case isCounter(numbers, width):
+	case looksLikeCounter(numbers, width):
 		return counter(a.Bytes, a.Start, width)
 	case len(numbers) < 2*samples*width, hasRuns(numbers, width):
 		return highBytes(a.Bytes, width)
@@ -154,22 +154,19 @@ func hasFewRepeats(array []byte, width, sample, oneIn int) bool {
 	return repeats <= count/oneIn
 }
 
-// isCounter reports whether there are many numbers, and each is one more than its predecessor.
-func isCounter(numbers []byte, width int) bool {
-	if width > 8 || len(numbers) < 4*counterPeriod*width {
+// looksLikeCounter reports whether there are many numbers, and a sample of them counts up by one in its low bytes.
+func looksLikeCounter(numbers []byte, width int) bool {
+	if width != 4 && width != 8 || len(numbers) < 4*counterPeriod*width {
 		return false
 	}
-	// A word has one number or two.
-	next, step := little.Uint64(numbers), uint64(1)
-	if width == 4 {
-		next, step = uint64(uint32(next))*(1<<32+1)+1<<32, 2<<32+2
-	}
-	for ; len(numbers) >= 8; numbers, next = numbers[8:], next+step {
-		if little.Uint64(numbers) != next {
+	first := little.Uint32(numbers)
+	for n := range samples {
+		i := sampled(n, len(numbers)/width)
+		if little.Uint32(numbers[i*width:]) != first+uint32(i) {
 			return false
 		}
 	}
-	return len(numbers) == 0 || little.Uint32(numbers) == uint32(next)
+	return true
 }
 
 // chooseWindow finds the bytes that most elements of one width share with their predecessors. They may wrap around from the end of

@@ -46,8 +46,8 @@ func (e *Encoder) addMatchOrLiterals(array []byte, from, to, distance int) int {
 // counterPeriod is after how many elements the lowest byte of a counter comes again.
 const counterPeriod = 256
 
-// counter takes numbers that count up by one. Each differs from the one a period earlier only in its second byte, which is the
-// same for a whole period. So each period becomes a block whose literals and sequences are all alike, and takes about 15 bytes.
+// counter suits numbers of 4 or 8 bytes that count up by one. Each differs from the one a period earlier only in its second byte, which
+// is the same for a whole period. So such a period becomes a block whose literals and sequences are all alike, and takes about 15 bytes.
 func counter(array []byte, start, width int) matcher {
 	period := counterPeriod * width
 	// A period begins at the second byte of a number whose first byte is 0.
@@ -57,8 +57,7 @@ func counter(array []byte, start, width int) matcher {
 		if from > start {
 			to = from + period
 		}
-		// The second byte is 0 where it has carried into the third.
-		if from == start || to > len(array) || array[from] == 0 {
+		if from == start || to > len(array) || !repeatsPeriod(array[from:to], array[from-period:from], width) {
 			return window{width: width, first: 1, length: width - 1}.matchBlock(e, array, start, from, min(to, len(array)))
 		}
 		e.literals = e.literals[:counterPeriod]
@@ -66,6 +65,20 @@ func counter(array []byte, start, width int) matcher {
 		e.sequences.setRuns(append(e.sequences.runs, run{usual: counterPeriod}), 1, width-1, period)
 		return to
 	}
+}
+
+// repeatsPeriod reports whether the elements of a period all begin with one byte, and otherwise equal those of the period before.
+func repeatsPeriod(period, before []byte, width int) bool {
+	firstBytes := uint64(1)
+	if width == 4 {
+		firstBytes = 1<<32 | 1
+	}
+	others, first := ^(firstBytes * 0xFF), firstBytes*uint64(period[0])
+	var differs uint64
+	for ; len(period) >= 8 && len(before) >= 8; period, before = period[8:], before[8:] {
+		differs |= little.Uint64(period) ^ (little.Uint64(before)&others | first)
+	}
+	return differs == 0
 }
 
 // highBytes matches the high bytes of each number that equal those of its predecessor, however many they are, and runs of equal numbers.

@@ -93,6 +93,9 @@ func roundTrip(t testing.TB, e *Encoder, array []byte, seed uint64) {
 		text := array[r.IntN(len(array)-length+1):][:length]
 		matchers = append(matchers, anchor{text: text, offset: r.IntN(5), isFixed: r.IntN(2) == 0, extends: r.IntN(2) == 0}.matcher(array, offsets))
 	}
+	if start < len(array) {
+		matchers = append(matchers, counter(array, start, 4), counter(array, start, 8))
+	}
 	for _, match := range matchers {
 		decodes(t, e.appendFrame(nil, Array{Bytes: array, Start: start}, match), array)
 	}
@@ -152,6 +155,33 @@ func TestCountersAndConstantsDecodeFromAnyStart(t *testing.T) {
 			decodes(t, frame, a.Bytes)
 		} else if step == 0 || a.Width >= 4 {
 			t.Fatalf("%d numbers of %d bytes from %d by %d are left to a general encoder", len(numbers), a.Width, first, step)
+		}
+	}
+}
+
+// A sample chooses the matcher, so no matcher may rely on what the sample has shown.
+func TestNumbersThatAreNearlyCountersOrConstantsDecode(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	var e Encoder
+	for range 600 {
+		numbers := make([]uint64, 1100+r.IntN(1<<r.IntN(15)))
+		first, step := uint64(r.IntN(2))<<(8*r.IntN(8))-r.Uint64N(uint64(len(numbers))), min(1, r.Uint64N(4))
+		from, every, change := r.IntN(len(numbers)), 1+r.IntN(1<<r.IntN(15)), uint64(1)<<(8*r.IntN(8))
+		if r.IntN(2) == 0 {
+			from, every, change = int(-uint32(first))+1, 2, 1 // as if the wrap of a number had carried into the next
+		}
+		for i := range numbers {
+			numbers[i] = first + step*uint64(i)
+			if i >= from && (i-from)%every == 0 {
+				numbers[i] += change
+			}
+		}
+		for _, width := range []int{4, 8} {
+			a := numbersOf(width, numbers...)
+			decodes(t, e.appendFrame(nil, a, counter(a.Bytes, 0, width)), a.Bytes)
+			if frame := e.Append(nil, a); frame != nil {
+				decodes(t, frame, a.Bytes)
+			}
 		}
 	}
 }
