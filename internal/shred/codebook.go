@@ -38,8 +38,9 @@ func NewCodebook(leaves int, add func(*Member)) *Codebook {
 
 func (b *Codebook) nullCode() uint16 { return uint16(len(b.terms) - 1) }
 
-// AddCodes adds a string of a codebook for each code, and returns their size. It panics if the codebook lacks one.
-func (m *Member) AddCodes(book *Codebook, codes []int32) (size int) {
+// AddCodes adds a string of a codebook for each code, and returns their size. It panics if the codebook lacks one. Once the size
+// exceeds most bytes, it may leave out the rest.
+func (m *Member) AddCodes(book *Codebook, codes []int32, most int64) (size int) {
 	if m.piece == nil {
 		m.use(Text, 0).setBook(book)
 	}
@@ -47,8 +48,11 @@ func (m *Member) AddCodes(book *Codebook, codes []int32) (size int) {
 	begins := book.texts.offsets[:len(ends)]
 	if m.piece.column == nil || v.book != book { // the member has other leaves, too
 		for _, code := range codes {
-			m.AddText(book.texts.data[begins[code]:ends[code]])
 			size += int(ends[code] - begins[code])
+			if int64(size) > most {
+				break
+			}
+			m.AddText(book.texts.data[begins[code]:ends[code]])
 		}
 		return size
 	}

@@ -33,8 +33,8 @@ var cellKinds = []func(r *rand.Rand, m *Member){
 	func(r *rand.Rand, m *Member) { m.AddDouble(math.Float64frombits(r.Uint64())) },
 	func(r *rand.Rand, m *Member) { m.AddText([]byte(strings.Repeat("ab", r.IntN(30)))) },
 	func(r *rand.Rand, m *Member) { m.AddText([]byte([]string{"", "null", "1", "é\n", `"\`}[r.IntN(5)])) },
-	func(r *rand.Rand, m *Member) { m.AddCodes(testBooks[0], []int32{r.Int32N(40)}) },
-	func(r *rand.Rand, m *Member) { m.AddCodes(testBooks[r.IntN(2)], []int32{r.Int32N(40)}) },
+	func(r *rand.Rand, m *Member) { m.AddCodes(testBooks[0], []int32{r.Int32N(40)}, math.MaxInt64) },
+	func(r *rand.Rand, m *Member) { m.AddCodes(testBooks[r.IntN(2)], []int32{r.Int32N(40)}, math.MaxInt64) },
 	func(r *rand.Rand, m *Member) { m.AddBytes([]byte{byte(r.IntN(256))}) },
 	func(r *rand.Rand, m *Member) { m.AddTimestamp(time.Unix(r.Int64N(1<<39), r.Int64N(3)*1000), true) },
 	func(r *rand.Rand, m *Member) {

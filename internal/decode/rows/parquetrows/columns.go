@@ -84,7 +84,7 @@ func (c *cells) add(r run, l *leaf) {
 	}
 	c.values, c.indexes = r.book.dictionary.Page().Data(), slices.Clip(c.values.Int32())[c.from:c.to]
 	if book := r.book.of(l); book != nil {
-		betweenNulls(c, c.indexes, func(codes []int32) { c.spend(c.member.AddCodes(book, codes)) })
+		betweenNulls(c, c.indexes, func(codes []int32) { c.spend(c.member.AddCodes(book, codes, c.bytesLeft)) })
 	} else {
 		l.add(c)
 	}
