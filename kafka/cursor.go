@@ -28,11 +28,12 @@ type cursor struct {
 	goal  int64  // the merge ends when all partitions have reached theirs
 	end   End    // a later end, through which records may have to go before those of other partitions
 
-	queue  []queued
-	memory *queueMemory // of the queue; nil before the first record and behind the last
-	behind int64        // offset behind the queue
+	queue    []queued
+	memory   *queueMemory // of the queue; nil before the first record and behind the last
+	queueEnd int64        // offset behind the queue
 
-	// While a load is under way, only its goroutine may use the fields below this one, and the partition.
+	// While a load is under way, only its goroutine may use the fields below this one. It and the fetch that it begins also own
+	// the partition, except for its number.
 	loading chan *load
 
 	read       int64           // offset behind the last load
@@ -56,7 +57,7 @@ func (c *cursor) next() int64 {
 	if len(c.queue) > 0 {
 		return c.queue[0].offset
 	}
-	return c.behind
+	return c.queueEnd
 }
 
 // compare orders cursors by their first records. Debezium sends many events in a millisecond, and says their order.
@@ -75,7 +76,7 @@ func (c *cursor) compare(other *cursor) int {
 
 // fill reads records if the queue is empty. It stays so at the end of the partition.
 func (m *merger) fill(ctx context.Context, c *cursor) error {
-	for len(c.queue) == 0 && c.behind < c.end.Stable {
+	for len(c.queue) == 0 && c.queueEnd < c.end.Stable {
 		l := m.takeLoad(c)
 		if l.err != nil {
 			return l.err
@@ -85,7 +86,7 @@ func (m *merger) fill(ctx context.Context, c *cursor) error {
 				return err
 			}
 		}
-		c.queue, c.memory, c.behind = l.memory.slots, l.memory, c.read
+		c.queue, c.memory, c.queueEnd = l.memory.slots, l.memory, c.read
 		if l.hasBare {
 			m.bare.Timing = l.timing
 		}

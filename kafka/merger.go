@@ -99,7 +99,7 @@ func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format
 		c := &cursor{partition: m.partition(p), known: cmp.Or(had[p], manifest.Partition{ReadAt: readAt}), end: m.ends[p]}
 		c.name = strconv.AppendInt(nil, int64(p), 10)
 		c.goal, c.read = min(goals[p].Stable, c.end.Stable), max(c.known.Next, starts[p].Offset)
-		c.behind = c.read
+		c.queueEnd = c.read
 		if m.cursors = append(m.cursors, c); c.read < c.end.Stable {
 			active++
 		}

@@ -72,7 +72,7 @@ func (m *merger) PeekBatch(b rows.Batching) *record.ColumnBatch {
 // maxRunsAhead bounds the memory of runs on a machine with many cores.
 const maxRunsAhead = 4
 
-// mayRetire reports whether the runs may keep more queues in memory. They have room for about one for each partition.
+// mayRetire reports whether the runs may keep more queues in memory. The limit is in bytes.
 func (m *merger) mayRetire() bool { return m.runs.retired <= m.runs.mostRetired }
 
 // TakeBatch passes over the batch that PeekBatch has just returned, whose Rows become the caller's.

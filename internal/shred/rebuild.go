@@ -169,7 +169,7 @@ func (r *numberReader) nextPiece(columns []*Array) (p storedPiece) {
 // Has reports whether the value of a row was shredded.
 func (s *Shapes) Has(row int) bool { return s.starts[row] >= 0 }
 
-// HasAllRows is Shapes.Has for all rows.
+// HasAllRows is Shapes.Has for all rows. It is no method, since the public API exposes Shapes.
 func HasAllRows(s *Shapes) bool { return !s.lacksSome }
 
 // Append adds the value of a row that it Has. It fails rather than let dst grow far beyond limit bytes.
