@@ -56,6 +56,32 @@ func TestOnlyTypedRowsInANewTopicNameColumnChecksums(t *testing.T) {
 	}
 }
 
+// An earlier release begins a source with a checksum of texts, also in a topic with column checksums.
+func TestAResyncKeepsTheKindOfChecksumOfASource(t *testing.T) {
+	for _, name := range []string{format.NDJSON, format.CSV} {
+		load := func(topic manifest.NewTopic, resyncOf *manifest.Manifest) (*manifest.Manifest, string) {
+			w := worldOf(t, topic)
+			s := ingest.Settings{Source: "file", Format: format.Settings{Name: name, Key: "id"}, ResyncOf: resyncOf}
+			if _, err := ingest.Run(t.Context(), w.topic, bytes.NewReader(numberedRows(name, 5000)), s); err != nil {
+				t.Fatal(err)
+			}
+			m, err := w.topic.Latest(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			source, _, err := m.Source(t.Context(), "file")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return m, source.Origin
+		}
+		real, want := load(manifest.NewTopic{WithoutColumnChecksums: true}, nil)
+		if _, got := load(manifest.NewTopic{}, real); got != want || want == "" {
+			t.Errorf("%s: the resync has the checksum %q, want %q", name, got, want)
+		}
+	}
+}
+
 // JSON lines begin a checksum of values, and CSV one of members.
 func TestASourceKeepsItsKindOfChecksumInAnyFormat(t *testing.T) {
 	for _, names := range [][]string{{format.NDJSON, format.CSV}, {format.CSV, format.NDJSON}} {

@@ -63,6 +63,9 @@ type Settings struct {
 	// its place, without a key and a value. source is Source, or for a file of a snapshot NUL and its index.
 	Omit func(ctx context.Context, source string, rec *format.Record, message int) (bool, error)
 
+	// ResyncOf is for the jobs of this module. It is the version of the topic that a temporary topic stands for. Other programs leave it nil.
+	ResyncOf *manifest.Manifest
+
 	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
 	Guards []appender.Guard
 
@@ -254,7 +257,7 @@ func withAdvice(err, advice error) error {
 func (s Settings) stream(unit format.Unit, search *cursor.Search, open openFunc) *cursor.Stream {
 	return cursor.NewStream(cursor.Settings{
 		Format: s.Format, Unit: unit, Source: s.Source, Origin: s.Origin, Log: cursor.Log(s.Log), Grows: s.Grows, Search: search,
-		IsBeingWritten: s.IsBeingWritten,
+		IsBeingWritten: s.IsBeingWritten, ResyncOf: s.ResyncOf,
 	}, open)
 }
 

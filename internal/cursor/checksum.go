@@ -1,6 +1,7 @@
 package cursor
 
 import (
+	"context"
 	"encoding/json/v2"
 	"math"
 	"slices"
@@ -29,13 +30,28 @@ type checksum struct {
 	Before uint64 `json:"before,string,omitzero"`
 }
 
-// firstKind returns the kind of checksum with which a source of a topic begins. It depends on no setting, nor on whether the rows come
-// as batches, since a resync must make the same checksum of the same file. records can be nil.
-func firstKind(m *manifest.Manifest, records *format.Reader) record.SumKind {
+// defaultKind returns the kind of checksum with which a new source of a topic begins. It depends on no setting, nor on whether the rows
+// come as batches. records can be nil.
+func defaultKind(m *manifest.Manifest, records *format.Reader) record.SumKind {
 	if m.ColumnChecksums != "" && records != nil {
 		return opaque.Unwrap(records.CheapestSum())
 	}
 	return record.SumOfTexts
+}
+
+// firstKind returns the kind of checksum with which a source begins. A resync must make the same checksum of the same file, so it
+// takes the kind that the source has in resyncOf, which can be nil.
+func firstKind(ctx context.Context, m, resyncOf *manifest.Manifest, name string, records *format.Reader) (record.SumKind, error) {
+	if resyncOf != nil {
+		source, _, err := resyncOf.Source(ctx, name)
+		if err != nil {
+			return 0, err
+		}
+		if known := checksumOf(&source); known != nil {
+			return known.kind, nil
+		}
+	}
+	return defaultKind(m, records), nil
 }
 
 // sumMarks has what stands before the JSON of each kind.

@@ -33,7 +33,7 @@ func TestAnInputIsRecognizedByAllItsCountedLines(t *testing.T) {
 		{"reordered in the middle", "a,1\nb,2\nc,3\nd,4\n", "a,1\nc,3\nb,2\nd,4\n", false},
 		{"shorter", "a,1\nb,2\n", "a,1\n", false},
 	} {
-		known, err := tallyOf(t, header+c.counted).Finish(new(manifest.Manifest), "s")
+		known, err := tallyOf(t, header+c.counted).Finish(t.Context(), new(manifest.Manifest), nil, "s")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -101,7 +101,11 @@ func (c *lines) compare(found manifest.Fingerprint) error {
 func (c *lines) next(ctx context.Context, from *Stream, rec *appender.Record) error {
 	err := from.decode(rec)
 	if len(c.sums) == 0 && c.known == nil {
-		c.kind = firstKind(c.run.Version(), from.decoder)
+		kind, err := firstKind(ctx, c.run.Version(), c.settings.ResyncOf, c.name, from.decoder)
+		if err != nil {
+			return err
+		}
+		c.kind = kind
 	}
 	if err != io.EOF && !c.waits(rec, err) {
 		return err

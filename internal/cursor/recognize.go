@@ -1,6 +1,7 @@
 package cursor
 
 import (
+	"context"
 	"errors"
 	"io"
 
@@ -119,8 +120,8 @@ func HasRejects(known manifest.Source) bool {
 	return sum != nil && sum.HasBad
 }
 
-// Finish reads the rest of the input, and returns the cursor that has counted all of it in a topic.
-func (t *Tally) Finish(m *manifest.Manifest, name string) (manifest.Source, error) {
+// Finish reads the rest of the input, and returns the cursor that has counted all of it in a topic. resyncOf is that of Settings.
+func (t *Tally) Finish(ctx context.Context, m, resyncOf *manifest.Manifest, name string) (manifest.Source, error) {
 	err := t.Next()
 	for err == nil {
 		err = t.Next()
@@ -128,7 +129,10 @@ func (t *Tally) Finish(m *manifest.Manifest, name string) (manifest.Source, erro
 	if err != io.EOF {
 		return manifest.Source{}, err
 	}
-	kind := firstKind(m, t.records)
+	kind, err := firstKind(ctx, m, resyncOf, name, t.records)
+	if err != nil {
+		return manifest.Source{}, err
+	}
 	sum := newChecksum(kind, t.sums[kind], t.before[kind])
 	sum.HasBad = t.hasBad
 	return manifest.Source{Name: name, Lines: t.Line(), First: t.first, Last: t.last, Origin: sum.text()}, nil

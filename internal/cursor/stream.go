@@ -34,6 +34,9 @@ type Settings struct {
 	// IsBeingWritten is that of ingest.Settings. It may be nil.
 	IsBeingWritten func() bool
 
+	// ResyncOf is that of ingest.Settings. It may be nil.
+	ResyncOf *manifest.Manifest
+
 	// Search lets the inputs of a set share one pass over the topic's rows. It may be nil.
 	Search *Search
 }
@@ -123,7 +126,7 @@ func (s *Stream) PeekBatch() (b *record.ColumnBatch, isStored bool) {
 		return nil, false
 	}
 	if s.lines == nil {
-		kind = firstKind(s.run.Version(), s.decoder) // nothing needs the digests, and these cost least
+		kind = defaultKind(s.run.Version(), s.decoder) // nothing needs the digests, and these cost least
 	}
 	b = opaque.Unwrap(s.decoder.PeekBatch(opaque.Wrap(kind)))
 	if b == nil || isStored && !s.lines.isBeforeLast(b) {

@@ -54,7 +54,7 @@ func (e *execution) commitReload(ctx context.Context, r *reload) error {
 	rewound := []manifest.Source{{Name: set.width(), Lines: int64(e.width)}}
 	for _, s := range r.parts {
 		err := fileProbe{ctx, e.target}.tally(s.file, func(lines *cursor.Tally) error {
-			counted, err := lines.Finish(e.Latest, set.cursor(s.id))
+			counted, err := lines.Finish(ctx, e.Latest, e.Env.ResyncOf, set.cursor(s.id))
 			rewound = append(rewound, counted)
 			return err
 		})

@@ -121,7 +121,7 @@ func afterImport(t *testing.T, in Found) *testSources {
 	var names []*File
 	for _, f := range in.Files {
 		err := new(testProbe).tally(f, func(lines *cursor.Tally) error {
-			counted, err := lines.Finish(new(manifest.Manifest), testSet.cursor(f.ID))
+			counted, err := lines.Finish(t.Context(), new(manifest.Manifest), nil, testSet.cursor(f.ID))
 			stored.put(counted, record{id: f.ID}.state(testSet, f))
 			return err
 		})
