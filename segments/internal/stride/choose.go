@@ -15,7 +15,7 @@ func choose(a *Array) matcher {
 	}
 	width, numbers := a.Width, a.Bytes[a.Start:]
 	switch {
-	case width == 0 || len(numbers) < 2*width:
+	case width == 0 || width > 8 && width != 16 || len(numbers) < 2*width:
 		return nil
 	case bytes.Equal(numbers[width:], numbers[:len(numbers)-width]):
 		return constant(a.Bytes, a.Start, width)

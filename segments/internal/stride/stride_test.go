@@ -99,7 +99,7 @@ func roundTrip(t testing.TB, e *Encoder, array []byte, seed uint64) {
 	for _, match := range matchers {
 		decodes(t, e.appendFrame(nil, Array{Bytes: array, Start: start}, match), array)
 	}
-	numberWidth := 1 << r.IntN(5)
+	numberWidth := []int{1, 2, 4, 8, 16, 12, 32}[r.IntN(7)]
 	numbers := array[:len(array)-(len(array)-start)%numberWidth]
 	for _, a := range []Array{{Bytes: numbers, Start: start, Width: numberWidth}, {Bytes: array, Start: start, Offsets: offsets}} {
 		if frame := e.Append(nil, a); frame != nil {
