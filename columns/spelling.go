@@ -144,6 +144,9 @@ var timeLayouts = []string{
 	"2006-01-02 15:04Z07:00", "2006-01-02 15:04Z0700", "2006-01-02 15:04Z07",
 }
 
+// timeRange matches a text such as "2026-03-04 14:00-15:00", whose end is more likely a second time than a zone.
+var timeRange = lazy.Regexp(`^\S+ +\d+:\d+-`)
+
 // timeOf returns the time that a field spells.
 func timeOf(f *field) (time.Time, bool) {
 	if !f.isText() || len(f.bytes) > longestSpelling {
@@ -157,7 +160,7 @@ func timeOf(f *field) (time.Time, bool) {
 	for i := 0; err != nil && i < len(timeLayouts); i++ {
 		at, err = time.Parse(timeLayouts[i], text)
 	}
-	return at, err == nil
+	return at, err == nil && !timeRange().MatchString(text)
 }
 
 // isoTime reads the usual ones of the forms that segments.ParseTime knows, many times as fast: a date, which

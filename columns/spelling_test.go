@@ -11,12 +11,15 @@ func cellOf(text string) *field {
 	return &f
 }
 
-func TestEverySpellingOfAnISOTimeIsATimestamp(t *testing.T) {
+func TestISOTimesWithAndWithoutSecondsAndZonesAreTimestamps(t *testing.T) {
 	clocks := map[string]time.Duration{"10:15": 0, "10:15:07": 7 * time.Second, "10:15:07.25": 7250 * time.Millisecond}
 	zones := map[string]time.Duration{"": 0, "Z": 0, "+01": time.Hour, "-0130": -90 * time.Minute, "+05:45": 345 * time.Minute}
 	for _, separator := range []string{"T", " "} {
 		for clock, seconds := range clocks {
 			for zone, east := range zones {
+				if isRange := separator == " " && seconds == 0 && east < 0; isRange {
+					continue // see TestTextsThatATimestampWouldChangeDoNotFitOne
+				}
 				want := time.Date(2026, time.March, 4, 10, 15, 0, 0, time.UTC).Add(seconds - east).UnixMicro()
 				upper := "2026-03-04" + separator + clock + zone
 				for _, text := range []string{upper, strings.ToLower(upper)} {
@@ -26,6 +29,17 @@ func TestEverySpellingOfAnISOTimeIsATimestamp(t *testing.T) {
 					}
 				}
 			}
+		}
+	}
+}
+
+func TestTextsThatATimestampWouldChangeDoNotFitOne(t *testing.T) {
+	for _, text := range []string{
+		"2026-03-04 14:00-15:00", "2026-03-04 9:00-10:30", "2026-03-04  22:00-24:00", "2026-03-04 10:15-11", "2026-03-04 10:15-0130",
+		"4.3.2026 10:15:07.1234560001",
+	} {
+		if _, ok := microsOf(Timestamp, cellOf(text)); ok || cellType(cellOf(text)) != String {
+			t.Errorf("%s is taken for a timestamp", text)
 		}
 	}
 }

@@ -252,6 +252,6 @@ func microsOf(t Type, f *field) (n int64, ok bool) {
 
 // hasMoreThanNanos reports whether a time has digits that package time leaves out.
 func hasMoreThanNanos(text []byte) bool {
-	fraction := text[bytes.IndexAny(text, ".,")+1:]
+	fraction := text[bytes.LastIndexAny(text, ".,")+1:]
 	return len(fraction) < len(text) && len(fraction)-len(bytes.TrimLeft(fraction, "0123456789")) > 9
 }
