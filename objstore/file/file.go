@@ -29,7 +29,8 @@ import (
 
 // Store is an objstore.Store in a folder.
 type Store struct {
-	dir string // absolute
+	dir     string // absolute
+	durable durableFolders
 }
 
 var _ objstore.Uploader = (*Store)(nil)

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -47,7 +46,7 @@ func (s *Store) put(ctx context.Context, key string, body objstore.Body) error {
 	}
 	// The names are synced also if the object exists, because the caller will rely
 	// on it, and the process that linked it may have been killed before it synced.
-	if syncErr := s.syncNames(filepath.Dir(s.path(key))); syncErr != nil {
+	if syncErr := s.syncNames(s.path(key)); syncErr != nil {
 		return syncErr
 	}
 	return err
@@ -82,7 +81,7 @@ var writeBuffers = sync.Pool{New: func() any { return new([writeBytes]byte) }}
 // file, also after an error.
 func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Body) (path string, err error) {
 	dir := filepath.Join(s.dir, tmp)
-	if err := makeDir(dir); err != nil {
+	if err := makeDir(dir, syncDir); err != nil {
 		return "", err
 	}
 	f, err := os.CreateTemp(dir, temporaryName(key)) // 0600
@@ -136,7 +135,7 @@ func (s *Store) link(ctx context.Context, file, path string) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err = makeDir(dir); err == nil {
+		if err = makeDir(dir, leaveToSyncNames); err == nil {
 			err = os.Link(file, path)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -150,51 +149,4 @@ func (s *Store) link(ctx context.Context, file, path string) error {
 		return objstore.ErrExists
 	}
 	return err
-}
-
-// syncNames syncs dir and the folders above it, since any of them may be new. A
-// folder that is missing was emptied by a Delete and needs no sync.
-func (s *Store) syncNames(dir string) error {
-	for ; ; dir = filepath.Dir(dir) {
-		if err := syncDir(dir); err != nil && !missing(err) {
-			return err
-		}
-		if dir == s.dir {
-			return nil
-		}
-	}
-}
-
-// makeDir makes dir and the folders above it that are missing, and syncs their
-// names.
-func makeDir(dir string) error {
-	err := os.Mkdir(dir, 0o700)
-	if errors.Is(err, fs.ErrNotExist) {
-		if err := makeDir(filepath.Dir(dir)); err != nil {
-			return err
-		}
-		err = os.Mkdir(dir, 0o700)
-	}
-	if errors.Is(err, fs.ErrExist) {
-		return nil // if it is a file, its next use fails
-	}
-	if err != nil {
-		return err
-	}
-	if err := syncDir(filepath.Dir(dir)); err != nil && !missing(err) {
-		return err
-	}
-	return nil
-}
-
-// syncDir returns when the names in dir are on disk. Windows has no call for that.
-func syncDir(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

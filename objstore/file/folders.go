@@ -1,0 +1,104 @@
+package file
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+)
+
+// syncNames syncs the folder of an object, and those above it whose entries may be new. A
+// folder that is missing was emptied by a Delete and needs no sync.
+func (s *Store) syncNames(path string) error {
+	object, statErr := os.Lstat(path) // before the syncs, so that they cover the folders of this very file
+	var synced []string
+	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
+		if err := syncDir(dir); err != nil && !missing(err) {
+			return err
+		}
+		if dir == s.dir || s.durable.has(dir) {
+			break
+		}
+		synced = append(synced, dir)
+	}
+	if statErr == nil {
+		s.durable.add(synced, witness{path, object})
+	}
+	return nil
+}
+
+// durableFolders knows folders whose names are on disk, with those of all folders above them. Each sync flushes the cache of the disk, and
+// most puts would otherwise make five or six.
+//
+// A Delete of any process can remove an empty folder, and a Put that is killed can leave a new one with that name. So a folder counts only
+// while it still contains its witness.
+type durableFolders struct {
+	mu        sync.Mutex
+	witnesses map[string]witness
+}
+
+// witness is an object that existed before its folders were synced.
+type witness struct {
+	path string
+	info fs.FileInfo
+}
+
+func (d *durableFolders) has(dir string) bool {
+	d.mu.Lock()
+	w, isKnown := d.witnesses[dir]
+	d.mu.Unlock()
+	if !isKnown {
+		return false
+	}
+	now, err := os.Lstat(w.path)
+	return err == nil && os.SameFile(now, w.info) && now.ModTime().Equal(w.info.ModTime())
+}
+
+func (d *durableFolders) add(dirs []string, w witness) {
+	const mostFolders = 4096
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.witnesses == nil || len(d.witnesses) >= mostFolders {
+		d.witnesses = make(map[string]witness)
+	}
+	for _, dir := range dirs {
+		d.witnesses[dir] = w
+	}
+}
+
+// makeDir makes dir and the folders above it that are missing. It calls sync with the parent of each new one.
+func makeDir(dir string, sync func(dir string) error) error {
+	err := os.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err := makeDir(filepath.Dir(dir), sync); err != nil {
+			return err
+		}
+		err = os.Mkdir(dir, 0o700)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return nil // if it is a file, its next use fails
+	}
+	if err != nil {
+		return err
+	}
+	if err := sync(filepath.Dir(dir)); err != nil && !missing(err) {
+		return err
+	}
+	return nil
+}
+
+func leaveToSyncNames(string) error { return nil }
+
+// syncDir returns when the names in dir are on disk. Windows has no call for that. Tests replace it.
+var syncDir = func(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}

@@ -1,0 +1,87 @@
+package file
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// disk notes which names a sync has covered since they were made.
+type disk struct {
+	durable map[string]bool
+	syncs   int
+}
+
+func watchSyncs(t *testing.T) *disk {
+	d, real := &disk{durable: make(map[string]bool)}, syncDir
+	t.Cleanup(func() { syncDir = real })
+	syncDir = func(dir string) error {
+		d.syncs++
+		entries, err := os.ReadDir(dir)
+		for _, e := range entries {
+			d.durable[filepath.Join(dir, e.Name())] = true
+		}
+		return err
+	}
+	return d
+}
+
+func (d *disk) forgetRemoved() {
+	for path := range d.durable {
+		if _, err := os.Lstat(path); err != nil {
+			delete(d.durable, path)
+		}
+	}
+}
+
+func TestAPutLeavesEveryNameOfItsPathOnDisk(t *testing.T) {
+	disk, root := watchSyncs(t), filepath.Join(t.TempDir(), "new", "store")
+	stores := [2]*Store{{dir: root}, {dir: root}}
+	r := rand.New(rand.NewPCG(1, 2))
+	for step := range 3000 {
+		key := fmt.Sprintf("%d/%d/%d", r.IntN(2), r.IntN(2), r.IntN(2))
+		store := stores[r.IntN(len(stores))]
+		switch action := r.IntN(10); {
+		case action < 3 || step == 0:
+			if err := store.Put(t.Context(), key, strings.NewReader("x")); err != nil && !errors.Is(err, objstore.ErrExists) {
+				t.Fatal(err)
+			}
+			for path := store.path(key); path != filepath.Dir(filepath.Dir(root)); path = filepath.Dir(path) {
+				if !disk.durable[path] {
+					t.Fatalf("step %d: after a put of %s, %s is not on disk", step, key, path)
+				}
+			}
+		case action < 4: // a put that is killed before its link
+			if err := os.MkdirAll(filepath.Dir(store.path(key)), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		default:
+			if err := store.Delete(t.Context(), key); err != nil {
+				t.Fatal(err)
+			}
+			disk.forgetRemoved()
+		}
+	}
+}
+
+func TestAPutSyncsOnlyTheFoldersThatHaveChanged(t *testing.T) {
+	disk, store := watchSyncs(t), &Store{dir: t.TempDir()}
+	for _, put := range []struct {
+		key   string
+		syncs int
+	}{{"topic/d/job/1", 5}, {"topic/d/job/2", 1}, {"topic/d/next/1", 2}, {"topic/m/1", 2}, {"topic/m/2", 1}} {
+		disk.syncs = 0
+		if err := store.Put(t.Context(), put.key, strings.NewReader("x")); err != nil {
+			t.Fatal(err)
+		}
+		if disk.syncs != put.syncs {
+			t.Errorf("a put of %s syncs %d folders, want %d", put.key, disk.syncs, put.syncs)
+		}
+	}
+}
