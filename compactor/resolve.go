@@ -300,6 +300,9 @@ type folded struct {
 	report  manifest.Report
 
 	rewritten map[string]bool // objects of older segments whose rows were written again
+
+	// puts store the objects of moved segments. They wait for the deletion vectors, so that a small run needs one round of requests less.
+	puts []func(context.Context) error
 }
 
 // of finds the source of a compacted segment, and what this run deletes of it. The source is

@@ -330,6 +330,9 @@ func (w *worker) writeTask(ctx context.Context, f *folded, i int, ranges []segme
 	if err != nil || w.checkpoint == nil {
 		return one, err
 	}
+	if err := w.flushPuts(ctx, f); err != nil {
+		return nil, err
+	}
 	put := w.objects.keep() // from now on another process may commit them
 	one, mine, err := agree(ctx, w.checkpoint, taskResult(index), one)
 	if err == nil && !mine {

@@ -97,7 +97,7 @@ func (f *folded) moving(r segments.Range, settings manifest.Settings) []bool {
 	return moving
 }
 
-// write makes compacted segments of the originals in r. They cover r without a gap.
+// write makes compacted segments of the originals in r. They cover r without a gap. What the moved ones need is left in f.puts.
 func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*written, error) {
 	all := new(written)
 	shape := shape{since: w.now, bytes: w.m.Settings.SegmentBytes}
@@ -114,7 +114,6 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 		return err
 	}
 	moving := f.moving(r, w.m.Settings)
-	var puts []func(context.Context) error
 	// The live indexes of all moved segments would not fit into memory. Some are made while as many are put.
 	indexing := make(chan struct{}, 2*w.policy.Parallel)
 	for i, s := range f.sources {
@@ -136,19 +135,22 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 			return nil, err
 		}
 		all.join(&written{[]manifest.Segment{moved}, moved.LiveRows(), Moved{1, moved.LiveRows(), moved.Info.Bytes}})
-		puts = append(puts, put)
+		f.puts = append(f.puts, put)
 		shape.covers = segments.Range{After: inside.Through, Through: inside.Through}
 	}
 	shape.covers.Through = r.Through
-	if err := flush(); err != nil {
-		return nil, err
-	}
+	return all, flush()
+}
+
+// flushPuts runs f.puts, many at a time.
+func (w *worker) flushPuts(ctx context.Context, f *folded) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(w.policy.smallRequests())
-	for _, put := range puts {
+	for _, put := range f.puts {
 		g.Go(func() error { return put(ctx) })
 	}
-	return all, g.Wait()
+	f.puts = nil
+	return g.Wait()
 }
 
 // move makes a compacted segment of an original as it is. Its deletion vector has all rows that
@@ -465,11 +467,15 @@ func (o *output) seal(ctx context.Context, w *segments.Writer, r segments.Range)
 
 // writeDeletions writes new deletion vectors of older segments: the rows that were deleted
 // before, and those that this run deletes. The segments themselves stay as they are. A few
-// new keys delete rows in nearly every older segment, so many vectors are put at a time.
+// new keys delete rows in nearly every older segment, so many vectors are put at a time, along with f.puts.
 func (w *worker) writeDeletions(ctx context.Context, f *folded) ([]manifest.DeletionUpdate, error) {
 	var updates []manifest.DeletionUpdate
 	puts, ctx := errgroup.WithContext(ctx)
 	puts.SetLimit(w.policy.smallRequests())
+	for _, put := range f.puts {
+		puts.Go(func() error { return put(ctx) })
+	}
+	f.puts = nil
 	for i, s := range f.sources {
 		if !s.older || f.died[i].IsEmpty() || f.rewritten[s.segment.Object] {
 			continue
