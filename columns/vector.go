@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // vector collects the values of a column, or of a part of one. Unlike the builders of Arrow, it keeps its
@@ -85,26 +86,11 @@ func (v *vector) addBytes(b []byte) {
 
 // addTexts adds some texts of an array with the buffers of Arrow.
 func (v *vector) addTexts(offsets []int32, data []byte, picked []int) {
-	const wordBytes = 32 // a short text is copied with so many, which needs no call
 	v.expand()
-	v.starts = grow.Room(v.starts, len(picked))
-	starts := v.starts[len(v.starts):][:len(picked)]
-	size := len(v.bytes)
-	room, data := v.bytes[:cap(v.bytes)], data[:cap(data)]
-	for i, row := range picked {
-		from, n := int(offsets[row]), int(offsets[row+1]-offsets[row])
-		if n <= wordBytes && size+wordBytes <= len(room) && from+wordBytes <= len(data) {
-			to, text := (*[wordBytes]byte)(room[size:]), (*[wordBytes]byte)(data[from:])
-			*(*[16]byte)(to[:]) = [16]byte(text[:])
-			*(*[16]byte)(to[16:]) = [16]byte(text[16:])
-		} else {
-			room = append(grow.Room(room[:size], n+wordBytes), data[from:from+n]...)
-			room = room[:cap(room)]
-		}
-		starts[i] = int32(size)
-		size += n
-	}
-	v.starts, v.bytes = v.starts[:len(v.starts)+len(picked)], room[:size]
+	// Each text begins where the one before ends. The last end stays behind the length.
+	v.starts = append(grow.Room(v.starts, len(picked)+1), int32(len(v.bytes)))
+	v.bytes = textcopy.AppendRows(v.bytes, v.starts[len(v.starts):][:len(picked)], data, offsets, picked)
+	v.starts = v.starts[:len(v.starts)-1+len(picked)]
 	v.len += len(picked)
 }
 

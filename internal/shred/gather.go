@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // Gatherer makes a batch of some rows of stored batches. It copies their leaves column by column, and prints no value. The zero value
@@ -152,6 +153,12 @@ func (g *Gatherer) Release() { g.batch.Release() }
 
 // addPicked adds some rows of an array of its kind. It reports false if the digits of a number do not fit.
 func (v *vector) addPicked(from *Array, rows []int) bool {
+	if v.hasTexts() && from.Nulls == 0 && !from.IsIndexed() {
+		v.offsets = grow.Room(v.offsets, len(rows))[:len(v.offsets)+len(rows)]
+		v.data = textcopy.AppendRows(v.data, v.offsets[len(v.offsets)-len(rows):], from.Data, from.Offsets, rows)
+		v.length += len(rows)
+		return true
+	}
 	if v.hasTexts() {
 		for _, row := range rows {
 			if from.IsValid(row) {

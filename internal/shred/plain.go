@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // followPlain is follow for as many pieces as have a string without escapes, a short number or null, which most do, and for the end.
@@ -56,7 +57,7 @@ func (s *shredder) followPlain(pieces []*piece, at, end int) (count, next int) {
 				return count, at
 			}
 			if n <= wordRoom {
-				copyWords(v.data[size:], leaf[1:])
+				textcopy.CopyShort(v.data[size:], leaf[1:])
 			} else {
 				copy(v.data[size:size+n], text[from+1:])
 			}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred/weave"
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // Rows with one shape are printed a few at a time. The leaves of each column become texts, in a loop whose branches go the same way
@@ -90,7 +91,7 @@ func (p *printedPiece) appendPlainTexts(dst []byte, ends []int32, first int) []b
 		} else {
 			room := (*[wordRoom + 2]byte)(all[at : at+wordRoom+2])
 			room[0] = '"'
-			copyWords(room[1:], data[from:from+wordRoom])
+			textcopy.CopyShort(room[1:], data[from:from+wordRoom])
 			room[n+1] = '"'
 			at += n + len(`""`)
 		}

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // The stored shapes of a batch are these numbers, each an unsigned varint:
@@ -200,9 +203,30 @@ type Checksum struct {
 	pending []byte // short values that are not in crc yet: one call for all is several times as fast
 }
 
+// maxPending is how many bytes wait for the CRC, about.
+const maxPending = 8 << 10
+
+// addSpans is Add for some values of a text.
+func (c *Checksum) addSpans(text []byte, values []Span) {
+	var ends [32]int32
+	for some := range slices.Chunk(values, len(ends)) {
+		if int(some[len(some)-1].To-some[0].From) > 2*maxPending {
+			for _, v := range some {
+				c.Add(text[v.From:v.To])
+			}
+			continue
+		}
+		if len(c.pending) > maxPending/2 {
+			c.crc, c.pending = c.crc32c(), c.pending[:0]
+		}
+		had := len(c.pending)
+		c.pending, _ = textcopy.AppendSpans(c.pending, ends[:len(some)], text, some, 1)
+		c.bytes += len(c.pending) - had
+	}
+}
+
 // Add adds the next value.
 func (c *Checksum) Add(value []byte) {
-	const maxPending = 8 << 10
 	c.bytes += len(value)
 	if len(c.pending)+len(value) > maxPending {
 		c.crc, c.pending = c.crc32c(), c.pending[:0]

@@ -161,9 +161,7 @@ func (s *shredder) addAll(values []Span) {
 
 // noteValues takes values that were shredded, from the current row on.
 func (s *shredder) noteValues(values []Span) {
-	for _, v := range values {
-		s.sum.Add(s.text[v.From:v.To])
-	}
+	s.sum.addSpans(s.text, values)
 	if s.shredded != nil {
 		s.shredded(s.row, values)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/shred/integers"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // vector collects the leaves of a field in one batch. A null costs nothing until the next leaf comes, or the batch ends.
@@ -80,7 +81,7 @@ func (v *vector) addBool(b bool) {
 
 func (v *vector) addText(text []byte) {
 	if size := len(v.data); len(text) <= wordRoom && cap(text) >= wordRoom && size+2*wordRoom <= cap(v.data) && len(v.offsets) < cap(v.offsets) {
-		copyWords(v.data[size:], text)
+		textcopy.CopyShort(v.data[size:], text)
 		v.data, v.offsets = v.data[:size+len(text)], append(v.offsets, int32(size+len(text)))
 		v.length++
 		return
@@ -108,37 +109,18 @@ func (v *vector) endText(length int) {
 func (v *vector) addTexts(text []byte, spans []Span, stride int) {
 	count := (len(spans) + stride - 1) / stride
 	v.offsets = grow.Room(v.offsets, count)[:len(v.offsets)+count]
-	offsets := v.offsets[len(v.offsets)-count:]
-	data, size := v.data[:cap(v.data)], len(v.data)
-	text = text[:cap(text)]
-	for i := range offsets {
-		span := spans[i*stride]
-		from, n := int(span.From), int(span.To-span.From)
-		switch {
-		case from < 0:
+	var hasNull bool
+	v.data, hasNull = textcopy.AppendSpans(v.data, v.offsets[len(v.offsets)-count:], text, spans, stride)
+	for i := 0; hasNull && i < count; i++ {
+		if spans[i*stride].From < 0 {
 			v.markNull(v.length + i)
-		case n <= wordRoom && from <= len(text)-wordRoom && size >= 0 && size <= len(data)-2*wordRoom:
-			copyWords(data[size:size+wordRoom], text[from:from+wordRoom])
-			size += n
-		default:
-			data = append(grow.Room(data[:size], n+2*wordRoom), text[from:from+n]...)
-			data, size = data[:cap(data)], size+n
 		}
-		offsets[i] = int32(size)
 	}
-	v.data = data[:size]
 	v.length += count
 }
 
 // wordRoom is the capacity behind the texts of a vector, so that short ones can be read and written in whole words.
-const wordRoom = 32
-
-// copyWords copies wordRoom bytes, which both slices have within their capacities.
-func copyWords(to, from []byte) {
-	t, f := (*[wordRoom]byte)(to[:wordRoom]), (*[wordRoom]byte)(from[:wordRoom])
-	*(*[16]byte)(t[:]) = [16]byte(f[:])
-	*(*[16]byte)(t[16:]) = [16]byte(f[16:])
-}
+const wordRoom = textcopy.Slack
 
 func (v *vector) text(i int) []byte {
 	if v.book != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 	"github.com/ledgerfold/ledgerfold/segments/internal/stride"
 )
 
@@ -203,9 +204,14 @@ func (e *encoder) addIndexes(indexes []int32, entries int) (err error) {
 // addPlain ends the page with values in the encoding PLAIN, and returns where they lie.
 func (e *encoder) addPlain(p *physical, v *values) stride.Array {
 	a := stride.Array{Start: len(e.page), Width: p.width}
-	e.page = p.plain(e.page, v)
-	if p == physicals[parquet.ByteArray] && v.isText() && len(e.page) <= math.MaxInt32 {
-		e.offsets = plainOffsets(e.offsets[:0], a.Start, v)
+	if p.plain != nil {
+		e.page = p.plain(e.page, v)
+		return a
+	}
+	count := v.len()
+	e.offsets = append(slices.Grow(e.offsets[:0], count+1), int32(a.Start))[:count+1]
+	e.page = textcopy.AppendWithLengths(slices.Grow(e.page, v.plainBytes(count)+textcopy.Slack), e.offsets[1:], v.data, v.offsets)
+	if count > 0 && len(e.page) <= math.MaxInt32 {
 		a.Offsets = e.offsets
 	}
 	return a

@@ -11,7 +11,7 @@ import (
 
 // physical is a type of Parquet.
 type physical struct {
-	plain func(dst []byte, v *values) []byte // appends them in the encoding PLAIN
+	plain func(dst []byte, v *values) []byte // appends them in the encoding PLAIN; nil for texts
 	width int                                // of a plain integer in bytes, for package stride; 0 for other types
 
 	// One of these makes a bound.
@@ -37,7 +37,6 @@ var physicals = map[parquet.Kind]*physical{
 		number: func(n int64) parquet.Value { return parquet.DoubleValue(math.Float64frombits(uint64(n))) },
 	},
 	parquet.ByteArray: {
-		plain: plainTexts,
 		text: func(text []byte) parquet.Value {
 			return parquet.ByteArrayValue(append([]byte{}, text[:min(len(text), BoundBytes)]...))
 		},
@@ -76,41 +75,6 @@ func plainBooleans(dst []byte, v *values) []byte {
 			bits |= byte(n) << (i & 7)
 		}
 		dst = append(dst, bits)
-	}
-	return dst
-}
-
-func plainTexts(dst []byte, v *values) []byte {
-	if v.len() == 0 {
-		return dst
-	}
-	at := len(dst)
-	dst = slices.Grow(dst, v.plainBytes(v.len())+wordBytes)
-	room, data, from := dst[:cap(dst)], v.data[:cap(v.data)], int(v.offsets[0])
-	for _, end := range v.offsets[1:] {
-		n := int(end) - from
-		to := (*[lengthBytes + wordBytes]byte)(room[at:])
-		binary.LittleEndian.PutUint32(to[:], uint32(n))
-		if n <= wordBytes && from+wordBytes <= len(data) {
-			text := (*[wordBytes]byte)(data[from:])
-			*(*[16]byte)(to[lengthBytes:]) = [16]byte(text[:])
-			*(*[16]byte)(to[lengthBytes+16:]) = [16]byte(text[16:])
-		} else {
-			copy(room[at+lengthBytes:], data[from:end])
-		}
-		at, from = at+lengthBytes+n, int(end)
-	}
-	return room[:at]
-}
-
-// plainOffsets appends where plainTexts, which has begun at start, has put each text with its length, and their end.
-func plainOffsets(dst []int32, start int, v *values) []int32 {
-	had := len(dst)
-	dst = append(dst, v.offsets...)
-	shift := int32(start) - v.offsets[0]
-	for i := range dst[had:] {
-		dst[had+i] += shift
-		shift += lengthBytes
 	}
 	return dst
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // values are some values of a leaf: numbers or texts. The zero value has none.
@@ -27,13 +28,10 @@ func (v *values) text(i int) []byte { return v.data[v.offsets[i]:v.offsets[i+1]]
 // plainBytes returns at least the size of the first n values in the encoding PLAIN.
 func (v *values) plainBytes(n int) int {
 	if v.isText() {
-		return lengthBytes*n + int(v.offsets[n]-v.offsets[0])
+		return textcopy.LengthBytes*n + int(v.offsets[n]-v.offsets[0])
 	}
 	return 8 * n
 }
-
-// lengthBytes precede each text in the encoding PLAIN.
-const lengthBytes = 4
 
 // slice returns some of the values, in the same memory.
 func (v *values) slice(from, to int) *values {
@@ -57,7 +55,7 @@ func (v *values) addAll(from *values) {
 		ends[i] = end + shift
 	}
 	texts := from.data[from.offsets[0]:from.offsets[from.len()]]
-	v.data = append(grow.Room(v.data, len(texts)+wordBytes), texts...)
+	v.data = append(grow.Room(v.data, len(texts)+textcopy.Slack), texts...)
 }
 
 // addPicked appends copies of some other values.
@@ -72,7 +70,7 @@ func (v *values) addPicked(from *values, picked []int32) {
 	ends := v.moreOffsets(len(picked))
 	for n, i := range picked {
 		text := from.text(int(i))
-		v.data = append(grow.Room(v.data, len(text)+wordBytes), text...)
+		v.data = append(grow.Room(v.data, len(text)+textcopy.Slack), text...)
 		ends[n] = int32(len(v.data))
 	}
 }
@@ -86,9 +84,6 @@ func (v *values) moreOffsets(n int) []int32 {
 	v.offsets = grow.Room(v.offsets, n)[:had+n]
 	return v.offsets[had:]
 }
-
-// wordBytes is how many bytes are read or copied for a short text, which then needs no call.
-const wordBytes = 32
 
 // signBit is flipped in the first byte of a long decimal, so that its bytes have its order.
 const signBit = 0x80

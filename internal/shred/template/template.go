@@ -6,13 +6,15 @@ import (
 	"bytes"
 	"slices"
 	"unicode/utf8"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // Span is where a value lies in a text.
-type Span struct{ From, To int32 }
+type Span = textcopy.Span
 
 // NoValue is the span of a row without a value, and of a null.
-var NoValue = Span{From: -1}
+var NoValue = textcopy.Null
 
 // Leaf says what follows a text of a template.
 type Leaf uint32
