@@ -1,9 +1,7 @@
 package stride
 
 import (
-	"bytes"
 	"math/bits"
-	"slices"
 )
 
 // onlyLiterals finds no matches.
@@ -179,10 +177,17 @@ func (w window) matchBlock(e *Encoder, array []byte, start, from, to int) int {
 // copyGaps copies the bytes before the windows of the steps from a place on, while these equal the windows before. It returns how many
 // steps these are. The last one that it may take begins at last.
 func (w window) copyGaps(literals, array []byte, at, last int) (steps int) {
-	if at > last {
-		return 0
-	}
 	width, gap := w.width, w.width-w.length
+	if lastVector := min(last, len(array)-maxWidth-vectorBytes); hasVectors && at <= lastVector {
+		steps = copyGapsInVectors(literals, array, at, lastVector, width, gap)
+		literals, at = literals[steps*gap:], at+steps*width
+		if at <= lastVector {
+			return steps
+		}
+	}
+	if at > last {
+		return steps
+	}
 	if width <= 8 {
 		mask, before := lowBytes(width)&^lowBytes(gap), little.Uint64(array[at-width:])
 		for count := 0; at <= last; at, count = at+width, count+gap {
@@ -219,101 +224,4 @@ func boolToInt(b bool) int {
 		return 1
 	}
 	return 0
-}
-
-// anchor matches a part that nearly all texts have.
-type anchor struct {
-	text    []byte // of minMatch to maxWindow bytes
-	offset  int    // in a text, from which on it is expected
-	isFixed bool   // it is expected only there, as a prefix is
-	extends bool   // the bytes behind it are often those of the text before, as in sorted ids
-}
-
-// maxExtension is how many bytes behind an anchor can belong to its match.
-const maxExtension = 8
-
-func (a anchor) matcher(array []byte, offsets []int32) matcher {
-	f := anchorFinder{anchor: a, array: array}
-	var padded [maxWindow]byte
-	copy(padded[:], a.text)
-	for i := range f.words {
-		f.words[i], f.masks[i] = little.Uint64(padded[8*i:]), lowBytes(len(a.text)-8*i)
-	}
-	return func(e *Encoder, from int) int {
-		to := min(len(array), from+blockBytes)
-		last := to - a.offset - 8 - maxWindow - maxExtension - 16 // so that all words lie within the block
-		first, _ := slices.BinarySearch(offsets, int32(from))
-		end, _ := slices.BinarySearch(offsets[:len(offsets)-1], int32(last+1))
-		texts := offsets[min(first, end) : end+1]
-		e.places = f.find(e.places[:0], texts, last)
-		done := f.matchPlaces(e, from, e.places)
-		e.literals = append(e.literals, array[done:to]...)
-		return to
-	}
-}
-
-// anchorFinder has the text of an anchor as words.
-type anchorFinder struct {
-	anchor
-	array        []byte
-	words, masks [maxWindow / 8]uint64
-}
-
-// place is where a text has the anchor, and where that text ends.
-type place struct{ at, end int32 }
-
-// find adds the places of the anchor in the texts between some offsets. All that begin by last can be read in words.
-func (f *anchorFinder) find(places []place, offsets []int32, last int) []place {
-	const ones, tops = 0x0101010101010101, 0x8080808080808080
-	firstBytes, thirdBytes := ones*uint64(f.text[0]), ones*uint64(f.text[2])
-	places = slices.Grow(places, len(offsets))[:len(offsets)]
-	count, shifted := 0, f.array[min(f.offset, len(f.array)):]
-	for i, end := range offsets[1:] {
-		// Try the first of eight places at which two bytes of the anchor stand.
-		begin := int(offsets[i])
-		near := (*[8 + maxWindow]byte)(shifted[begin : begin+8+maxWindow])
-		skipped := 0
-		if !f.isFixed {
-			others := (little.Uint64(near[:]) ^ firstBytes) | (little.Uint64(near[2:]) ^ thirdBytes)
-			skipped = bits.TrailingZeros64((others-ones)&^others&tops|1<<63) >> 3
-		}
-		differs := (little.Uint64(near[skipped:])^f.words[0])&f.masks[0] |
-			(little.Uint64(near[skipped+8:])^f.words[1])&f.masks[1] |
-			(little.Uint64(near[skipped+16:])^f.words[2])&f.masks[2]
-		at := begin + f.offset + skipped
-		if differs != 0 || at+len(f.text) > int(end) {
-			at = begin + bytes.Index(f.array[begin:min(int(end), last)], f.text)
-		}
-		places[count] = place{int32(at), end}
-		count += boolToInt(at >= begin)
-	}
-	return places[:count]
-}
-
-// matchPlaces adds the sequences of a block that match each place with the one before, and returns where they end.
-func (f *anchorFinder) matchPlaces(e *Encoder, done int, places []place) int {
-	if len(places) < 2 {
-		return done
-	}
-	array, length, before := f.array, len(f.text), int(places[0].at)
-	places = places[1:]
-	list := slices.Grow(e.sequences.list, len(places))[:len(places)]
-	literals, count, distance := e.literals[:cap(e.literals)], 0, e.sequences.distance
-	for i, p := range places {
-		at, match := int(p.at), length
-		if f.extends {
-			common := bits.TrailingZeros64(little.Uint64(array[at+length:])^little.Uint64(array[before+length:])) >> 3
-			match += min(common, int(p.end)-at-length)
-		}
-		if at-done <= 16 {
-			*(*[16]byte)(literals[count : count+16]) = [16]byte(array[done : done+16])
-		} else {
-			copy(literals[count:], array[done:at])
-		}
-		list[i] = newSequence(at-done, match, at-before, distance)
-		count += at - done
-		done, before, distance = at+match, at, at-before
-	}
-	e.literals, e.sequences.list, e.sequences.distance = literals[:count], list, distance
-	return done
 }

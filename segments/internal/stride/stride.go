@@ -7,7 +7,7 @@
 // reads its frames.
 //
 //	choose.go     samples an array, and chooses its matcher
-//	match.go      the matchers, which divide an array into literals and matches
+//	match.go      the matchers, which divide an array into literals and matches; anchor.go has that for texts of any length
 //	literals.go   the entropy coding of literals
 //	sequences.go  the entropy coding of matches; runs.go is for those that are alike, and fse.go has the tables
 //	decode.go     a faster way back for frames of runs
@@ -35,7 +35,6 @@ type Encoder struct {
 	literals  []byte // of the current block
 	sequences sequences
 	huffman   huffman
-	places    []place // of an anchor
 }
 
 const (

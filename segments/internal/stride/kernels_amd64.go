@@ -1,0 +1,17 @@
+//go:build !purego
+
+package stride
+
+import "golang.org/x/sys/cpu"
+
+var hasVectors = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2
+
+// matchAnchors is anchorScan.matchExpected. The literals and the list of sequences have room.
+//
+//go:noescape
+func matchAnchors(s *anchorScan, offsets []int32, literals *[]byte, q *sequences) (texts int)
+
+// copyGapsInVectors is window.copyGaps. at is not behind last, which leaves maxWidth and a vector to the end of the array.
+//
+//go:noescape
+func copyGapsInVectors(literals, array []byte, at, last, width, gap int) (steps int)

@@ -1,0 +1,9 @@
+//go:build !amd64 || purego
+
+package stride
+
+var hasVectors = false
+
+func matchAnchors(*anchorScan, []int32, *[]byte, *sequences) (texts int) { return 0 }
+
+func copyGapsInVectors(_, _ []byte, _, _, _, _ int) (steps int) { return 0 }
