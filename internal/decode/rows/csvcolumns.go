@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 	"math/bits"
-	"runtime"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
@@ -124,22 +123,11 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 
 	// The cells of a few rows at a time are found, and then copied column by column while they are in the cache.
 	groupCells := len(members) * max(4096/len(members), 32)
-	c.spans = slices.Grow(c.spans[:0], groupCells+64)
-	rows, from, rowStart := 0, int32(0), int32(0)
+	c.spans = c.spans[:0]
+	rows, rowStart := 0, int32(0)
 	var last []byte
-	var touched byte
-	for i, word := range c.separators.words {
-		touched += text[64*i] // which is then on its way into the cache while the cells are found
-		spans := c.spans[len(c.spans) : len(c.spans)+bits.OnesCount64(word)]
-		for n := range spans {
-			to := int32(64*i + bits.TrailingZeros64(word))
-			spans[n] = shred.Span{From: from, To: to}
-			from, word = to+1, word&(word-1)
-		}
-		c.spans = c.spans[:len(c.spans)+len(spans)]
-		if len(c.spans) < groupCells && i < len(c.separators.words)-1 {
-			continue
-		}
+	for cells := (bytemask.Splitter{Text: text, Words: c.separators.words}); len(cells.Words) > 0; {
+		c.spans = cells.Append(c.spans, groupCells)
 		group := c.spans[:len(c.spans)/len(members)*len(members)]
 		for row := range slices.Chunk(group, len(members)) {
 			next := row[len(row)-1].To + 1
@@ -155,7 +143,6 @@ func (c *csvChunk) Columns(b Batching) *Columns {
 		}
 		c.spans = slices.Delete(c.spans, 0, len(group))
 	}
-	runtime.KeepAlive(touched)
 	// With as many line ends as rows, none stands in a cell or in the place of a delimiter.
 	if int(rowStart) != len(text) || rows != c.masks[lineFeeds].Count() {
 		t.Release()

@@ -3,7 +3,6 @@ package textfile
 import (
 	"bufio"
 	"bytes"
-	"encoding/binary"
 	"io"
 	"unicode/utf8"
 
@@ -11,6 +10,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/transform"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
@@ -38,7 +38,7 @@ func (g *guesser) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	text, _ := g.in.Peek(min(len(p), g.in.Buffered()))
-	if n := asciiEnd(text); n > 0 {
+	if n := bytemask.ASCIIPrefix(text); n > 0 {
 		return g.in.Read(p[:n])
 	}
 	if g.usual != nil {
@@ -63,7 +63,7 @@ func (g *guesser) Read(p []byte) (int, error) {
 // readLarge reads past the buffer, which saves a copy. It puts back what follows the ASCII.
 func (g *guesser) readLarge(p []byte) (int, error) {
 	n, err := g.in.Read(p)
-	ascii := asciiEnd(p[:n])
+	ascii := bytemask.ASCIIPrefix(p[:n])
 	if ascii == n {
 		return n, err
 	}
@@ -99,24 +99,6 @@ func (g *guesser) readUsual(p []byte) (int, error) {
 	}
 	g.decided = transform.NewReader(g.in, g.usual)
 	return g.decided.Read(p)
-}
-
-func asciiEnd(text []byte) (n int) {
-	union := func(b *[32]byte) uint64 {
-		le := binary.LittleEndian
-		return le.Uint64(b[:]) | le.Uint64(b[8:]) | le.Uint64(b[16:]) | le.Uint64(b[24:])
-	}
-	for ; n+128 <= len(text); n += 128 {
-		b := (*[128]byte)(text[n:])
-		all := union((*[32]byte)(b[:])) | union((*[32]byte)(b[32:])) | union((*[32]byte)(b[64:])) | union((*[32]byte)(b[96:]))
-		if all&0x8080808080808080 != 0 {
-			break
-		}
-	}
-	for n < len(text) && text[n] < utf8.RuneSelf {
-		n++
-	}
-	return n
 }
 
 // isWestern reports whether a text looks like Windows-1252, where single accents stand among ASCII letters. In

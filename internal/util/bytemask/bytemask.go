@@ -6,6 +6,10 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+	"unicode/utf8"
+	"unsafe"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // Set is the bytes that are looked for.
@@ -74,10 +78,60 @@ func (m Mask) Word(n int) uint64 { return binary.LittleEndian.Uint64(m[8*n:]) }
 
 // Count returns how many bytes were found.
 func (m Mask) Count() (n int) {
-	for i := range len(m) / 8 {
-		n += bits.OnesCount64(m.Word(i))
+	for ; len(m) >= 32; m = m[32:] {
+		words := Mask(m[:32:32])
+		n += bits.OnesCount64(words.Word(0)) + bits.OnesCount64(words.Word(1)) + bits.OnesCount64(words.Word(2)) + bits.OnesCount64(words.Word(3))
+	}
+	for _, b := range m {
+		n += bits.OnesCount8(b)
 	}
 	return n
+}
+
+// ASCIIPrefix returns how many bytes at the beginning of a text are ASCII.
+func ASCIIPrefix(text []byte) (n int) {
+	if hasVectors {
+		n = asciiBlocksAVX2(text)
+	}
+	for n+8 <= len(text) && binary.LittleEndian.Uint64(text[n:])&0x8080808080808080 == 0 {
+		n += 8
+	}
+	for n < len(text) && text[n] < utf8.RuneSelf {
+		n++
+	}
+	return n
+}
+
+// Splitter divides a text at the bytes that have a bit in Words. These bytes belong to no span.
+type Splitter struct {
+	Text  []byte   // which is only fetched into the cache
+	Words []uint64 // those that are left
+
+	at   int32 // the place of the first bit of Words
+	from int32 // of the next span
+}
+
+// Append adds the next spans to a list, until that has at least so many or no word is left. It can add up to 63 more.
+func (s *Splitter) Append(spans []textcopy.Span, enough int) []textcopy.Span {
+	if len(spans) >= enough || len(s.Words) == 0 {
+		return spans
+	}
+	// The kernel writes eight ends at a time, each with the beginning of the next span.
+	spans = slices.Grow(spans, enough-len(spans)+blockBytes+1)
+	room, count, words := spans[:cap(spans)], len(spans), 0
+	room[count].From = s.from
+	if hasVectors {
+		count, words = splitBMI(&room[0], count, enough, s.Words, s.at, unsafe.SliceData(s.Text))
+	}
+	for ; count < enough && words < len(s.Words); words++ {
+		for word := s.Words[words]; word != 0; word &= word - 1 {
+			end := s.at + int32(blockBytes*words+bits.TrailingZeros64(word))
+			room[count].To, room[count+1].From = end, end+1
+			count++
+		}
+	}
+	s.Words, s.at, s.from = s.Words[words:], s.at+int32(blockBytes*words), room[count].From
+	return room[:count]
 }
 
 // findPortable sets the mask of a text whose length is a multiple of blockBytes.

@@ -2,8 +2,12 @@ package bytemask
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 func TestBothKernelsFindTheBytesOfASet(t *testing.T) {
@@ -78,4 +82,61 @@ func TestAMaskFollowsATextThatGrowsAndShrinks(t *testing.T) {
 			t.Fatalf("the mask of %d bytes is wrong after that of %d", size, known)
 		}
 	}
+}
+
+// withAndWithoutVectors runs a test with the kernels of the processor, and with the portable code.
+func withAndWithoutVectors(t *testing.T, test func(*testing.T)) {
+	defer func(was bool) { hasVectors = was }(hasVectors)
+	t.Run("chosen", test)
+	hasVectors = false
+	t.Run("portable", test)
+}
+
+func TestASCIIPrefixEndsAtTheFirstOtherByte(t *testing.T) {
+	withAndWithoutVectors(t, func(t *testing.T) {
+		for size := range 400 {
+			text := bytes.Repeat([]byte{0x7F}, size+1)
+			for want := size; want >= 0; want-- {
+				text[want] = 0x80
+				if got := ASCIIPrefix(text[:size]); got != want {
+					t.Fatalf("%d of %d bytes are ASCII, want %d", got, size, want)
+				}
+				text[want] = 0
+			}
+		}
+	})
+}
+
+func TestASplitterReturnsWhatLiesBetweenTheBits(t *testing.T) {
+	withAndWithoutVectors(t, func(t *testing.T) {
+		r := rand.New(rand.NewPCG(1, 2))
+		for range 2000 {
+			words, density := make([]uint64, r.IntN(20)), r.IntN(10)
+			var want, got []textcopy.Span
+			from := int32(0)
+			for at := range int32(64 * len(words)) {
+				if r.IntN(1<<density) == 0 {
+					words[at/64] |= 1 << (at % 64)
+					want, from = append(want, textcopy.Span{From: from, To: at}), at+1
+				}
+			}
+			for s := (Splitter{Words: words}); len(s.Words) > 0; {
+				enough := len(got) + 1 + r.IntN(100)
+				got = s.Append(slices.Clip(got), enough)
+				if len(got) > enough+63 || len(got) < enough && len(s.Words) > 0 {
+					t.Fatalf("got %d spans with %d words left, want %d", len(got), len(s.Words), enough)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Fatalf("%x has the spans %v, want %v", words, got, want)
+			}
+			var mask Mask
+			for _, word := range words {
+				mask = binary.LittleEndian.AppendUint64(mask, word)
+			}
+			if mask.Count() != len(want) {
+				t.Fatalf("%x has %d bits, want %d", words, mask.Count(), len(want))
+			}
+		}
+	})
 }

@@ -2,10 +2,16 @@
 
 package bytemask
 
-import "golang.org/x/sys/cpu"
+import (
+	"golang.org/x/sys/cpu"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
+)
+
+var hasVectors = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasPOPCNT
 
 func find(m Mask, text []byte, s Set) {
-	if !cpu.X86.HasAVX2 || len(text) == 0 {
+	if !hasVectors || len(text) == 0 {
 		findPortable(m, text, s)
 		return
 	}
@@ -21,3 +27,13 @@ func find(m Mask, text []byte, s Set) {
 //
 //go:noescape
 func findAVX2(mask, text *byte, size int, set *[4]byte)
+
+// asciiBlocksAVX2 is ASCIIPrefix, rounded down to a multiple of 128.
+//
+//go:noescape
+func asciiBlocksAVX2(text []byte) (n int)
+
+// splitBMI is the loop of Splitter.Append, for at least one word. It returns the new count of the spans, and how many words it has used.
+//
+//go:noescape
+func splitBMI(spans *textcopy.Span, count, enough int, words []uint64, at int32, text *byte) (newCount, used int)

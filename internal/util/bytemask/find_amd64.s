@@ -35,3 +35,86 @@ block:
 	JNZ  block
 	VZEROUPPER
 	RET
+
+// func asciiBlocksAVX2(text []byte) (n int)
+TEXT ·asciiBlocksAVX2(SB), NOSPLIT, $0-32
+	MOVQ text_base+0(FP), SI
+	MOVQ text_len+8(FP), DX
+	ANDQ $-128, DX
+	XORQ CX, CX
+	JMP  test
+
+block:
+	VMOVDQU   (SI)(CX*1), Y0
+	VPOR      32(SI)(CX*1), Y0, Y0
+	VPOR      64(SI)(CX*1), Y0, Y0
+	VPOR      96(SI)(CX*1), Y0, Y0
+	VPMOVMSKB Y0, AX
+	TESTL     AX, AX
+	JNZ       done
+	ADDQ      $128, CX
+
+test:
+	CMPQ CX, DX
+	JB   block
+
+done:
+	MOVQ CX, n+24(FP)
+	VZEROUPPER
+	RET
+
+// END writes the place of the lowest bit of AX as the end of a span and, with one more, as the beginning of the next. It clears that bit.
+#define END(n) \
+	TZCNTQ AX, BX        \
+	BLSRQ  AX, AX        \
+	IMULQ  R12, BX       \
+	ADDQ   R11, BX       \
+	MOVQ   BX, (8*n+4)(R13)
+
+// func splitBMI(spans *textcopy.Span, count, enough int, words []uint64, at int32, text *byte) (newCount, used int)
+//
+// R12 has a 1 in both halves. R11 has the place of a word's first bit in its lower half, and one more in the upper.
+TEXT ·splitBMI(SB), NOSPLIT, $0-80
+	MOVQ  spans+0(FP), DI
+	MOVQ  count+8(FP), CX
+	MOVQ  words_base+24(FP), R8
+	MOVL  at+48(FP), R11
+	MOVQ  text+56(FP), SI
+	ADDQ  R11, SI
+	MOVQ  $0x100000001, R12
+	IMULQ R12, R11
+	LEAQ  -1(R11)(R12*1), R11
+	MOVQ  $0x4000000040, R10
+	XORQ  DX, DX
+
+word:
+	MOVQ       (R8)(DX*8), AX
+	PREFETCHT1 4096(SI)
+	LEAQ       (DI)(CX*8), R13
+	POPCNTQ    AX, R9
+	ADDQ       R9, CX
+
+eight:
+	END(0)
+	END(1)
+	END(2)
+	END(3)
+	END(4)
+	END(5)
+	END(6)
+	END(7)
+	ADDQ  $64, R13
+	TESTQ AX, AX
+	JNZ   eight
+	ADDQ  $64, SI
+	ADDQ  R10, R11
+	INCQ  DX
+	CMPQ  CX, enough+16(FP)
+	JAE   done
+	CMPQ  DX, words_len+32(FP)
+	JB    word
+
+done:
+	MOVQ CX, newCount+64(FP)
+	MOVQ DX, used+72(FP)
+	RET
