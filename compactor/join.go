@@ -340,7 +340,7 @@ type table struct {
 // seenBit is the word of seen that a digest has its bit in, and the bit.
 func seenBit(lo uint64) (word, bit uint64) { return lo >> 54, 1 << (lo >> 48 & 63) }
 
-func newTable() *table { return &table{index: make([]uint32, 4*partitionEntries)} }
+func newTable() *table { return &table{index: grow.Table[uint32](4 * partitionEntries)} }
 
 // find is the slot of a digest, or nil.
 func (t *table) find(hi, lo uint64) *slot {
@@ -365,7 +365,7 @@ func (t *table) findOrAdd(hi, lo uint64) *slot {
 		return s
 	}
 	if 2*len(t.slots) >= len(t.index) {
-		t.index = make([]uint32, 2*len(t.index))
+		t.index = grow.Table[uint32](2 * len(t.index))
 		for i := range t.slots {
 			t.insert(i)
 		}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 	"github.com/ledgerfold/ledgerfold/txnfilter"
@@ -413,7 +414,7 @@ type rowSet struct {
 
 func (s *rowSet) add(row uint32) {
 	if s.bits == nil {
-		s.bits = make([]uint64, (s.rows+63)/64)
+		s.bits = grow.Table[uint64](int((s.rows + 63) / 64))
 	}
 	s.bits[row/64] |= 1 << (row % 64)
 }

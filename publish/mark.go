@@ -10,6 +10,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -58,16 +59,18 @@ func (r *run) deleted(ctx context.Context, s *manifest.Segment, f *File) (*roari
 	if now.AndNot(missing); now.IsEmpty() {
 		return roaring64.New(), nil
 	}
-	rows, words := now.ToArray(), make([]uint64, max(missing.DenseSize(), now.DenseSize()))
-	missing.WriteDenseTo(words)
+	isMissing := grow.Table[uint64](int(max(missing.DenseSize(), now.DenseSize())))
+	missing.WriteDenseTo(isMissing)
+	isDeleted := grow.Table[uint64](len(isMissing))
 	var word, before uint32 // so many rows are missing before this word
-	for i, row := range rows {
+	for _, row := range now.ToArray() {
 		for ; word < row/64; word++ {
-			before += uint32(bits.OnesCount64(words[word]))
+			before += uint32(bits.OnesCount64(isMissing[word]))
 		}
-		rows[i] -= before + uint32(bits.OnesCount64(words[word]&(1<<(row%64)-1)))
+		row -= before + uint32(bits.OnesCount64(isMissing[word]&(1<<(row%64)-1)))
+		isDeleted[row/64] |= 1 << (row % 64)
 	}
-	return roaring64.Roaring32AsRoaring64(roaring.BitmapOf(rows...)), nil
+	return roaring64.Roaring32AsRoaring64(roaring.FromDense(isDeleted, false)), nil
 }
 
 // missing returns the rows of a segment that are not in its file.

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
 
 // Filter tells of most digests that are not in a key index that they are not,
@@ -44,7 +46,7 @@ func newFilter(entries IndexPage) Filter {
 // misses at most one key in 16.
 func newFilterOfParts(parts []indexPart) Filter {
 	width := bits.Len(uint(countEntries(parts))) + 3
-	seen := make([]uint64, max(1, 1<<width/64))
+	seen := grow.Table[uint64](max(1, 1<<width/64))
 	for _, p := range parts {
 		for i := range p.entries {
 			bit := p.entries[i].hi >> (64 - width)
@@ -65,7 +67,7 @@ func newFilterOfParts(parts []indexPart) Filter {
 }
 
 func emptyFilter(keys int) Filter {
-	return make(Filter, (keys+filterBlockKeys-1)/filterBlockKeys*filterBlockBytes)
+	return grow.Table[byte]((keys + filterBlockKeys - 1) / filterBlockKeys * filterBlockBytes)
 }
 
 // add is a loop over filterBit, unrolled.

@@ -1,6 +1,10 @@
 package shred
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/grow"
+)
 
 // textSet numbers distinct texts. A map would allocate each text, also in the many columns that get no dictionary. The zero value
 // is empty.
@@ -119,7 +123,7 @@ func (s *textSet) add(slot *uint16, head uint64, text []byte) int {
 
 // grow makes the hash table larger.
 func (s *textSet) grow() {
-	s.slots = make([]uint16, min(max(2*len(s.slots), leastSlots), slotsPerText*maxDictionaryTexts))
+	s.slots = grow.Table[uint16](min(max(2*len(s.slots), leastSlots), slotsPerText*maxDictionaryTexts))
 	for i := range s.entries {
 		e := &s.entries[i]
 		at := slotOf(hashOf(e.head, s.text(e)))

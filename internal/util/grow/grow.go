@@ -11,3 +11,11 @@ func Room[T any](s []T, n int) []T {
 	}
 	return slices.Grow(s, max(n, len(s)))
 }
+
+// Table is make for a slice whose elements are read before they are written, as those of a hash table are. A page of new memory that is
+// read first faults twice, and the second time interrupts all other cores. So this writes each page at once.
+func Table[T any](length int) []T {
+	s := make([]T, length)
+	clear(s)
+	return s
+}
