@@ -47,6 +47,7 @@ func (w *Writer) writeData(s *Sealed, r Range) (h head, err error) {
 	for _, m := range dictionaries {
 		addMessage(m, &file.dictionaries)
 	}
+	var directoryBlocks []byte
 	for i, b := range w.batches {
 		m, err := b.message.message(w.hasNanos)
 		if err != nil {
@@ -56,11 +57,16 @@ func (w *Writer) writeData(s *Sealed, r Range) (h head, err error) {
 		if err != nil {
 			return h, fmt.Errorf("survey batch %d: %w", i, err)
 		}
+		if w.fields != nil { // while the block is in the cache
+			if directoryBlocks, err = appendDirectoryBlock(directoryBlocks, s.Data, block.Offset); err != nil {
+				return h, fmt.Errorf("describe batch %d: %w", i, err)
+			}
+		}
 		block.describe(b.Block)
 		block.Values = int64(b.message.valueBytes)
 		h.Blocks = append(h.Blocks, block)
 	}
-	end, err := w.withDirectory(file.end, s.Data, h.Blocks)
+	end, err := w.withDirectory(file.end, s.Data, directoryBlocks)
 	if err != nil {
 		return h, fmt.Errorf("write the column directory: %w", err)
 	}

@@ -44,9 +44,23 @@ type directoryBlock struct {
 	checksums []byte // one for each buffer
 }
 
+// appendDirectoryBlock adds what the directory has of the record batch at an offset.
+func appendDirectoryBlock(dst []byte, data *Buffer, offset int64) ([]byte, error) {
+	m, body, err := messageAt(data, offset)
+	if err != nil {
+		return nil, err
+	}
+	dst = append(dst, m.header.Bytes...)
+	for place := range slices.Chunk(m.header.vector(2, pairBytes), pairBytes) {
+		off, size := pair(place, 0)
+		dst = little.AppendUint32(dst, crcOf(0, data, body+off, size))
+	}
+	return dst, nil
+}
+
 // withDirectory adds the directory to the end of a file whose batches are in data. A small segment gets none, because it is
 // cheaper to read it whole.
-func (w *Writer) withDirectory(end []byte, data *Buffer, blocks []headBlock) ([]byte, error) {
+func (w *Writer) withDirectory(end []byte, data *Buffer, blocks []byte) ([]byte, error) {
 	if w.fields == nil || len(w.fields.Fields()) == 0 || data.Size() <= w.settings.BatchBytes/16 {
 		return end, nil
 	}
@@ -58,18 +72,7 @@ func (w *Writer) withDirectory(end []byte, data *Buffer, blocks []headBlock) ([]
 	if err != nil {
 		return nil, err
 	}
-	plain := append(little.AppendUint32(nil, uint32(len(names))), names...)
-	for _, b := range blocks {
-		m, body, err := messageAt(data, b.Offset)
-		if err != nil {
-			return nil, err
-		}
-		plain = append(plain, m.header.Bytes...)
-		for place := range slices.Chunk(m.header.vector(2, pairBytes), pairBytes) {
-			off, size := pair(place, 0)
-			plain = little.AppendUint32(plain, crcOf(0, data, body+off, size))
-		}
-	}
+	plain := slices.Concat(little.AppendUint32(nil, uint32(len(names))), names, blocks)
 	if len(plain) > maxFrontBytes {
 		return end, nil
 	}

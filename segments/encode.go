@@ -31,13 +31,15 @@ type encoder struct {
 	body   bytes.Buffer
 	lz4    *lz4Encoder
 	stride stride.Encoder
-	frame  []byte                // which needs more room while it is made than the body has
-	zstd   map[int]*zstd.Encoder // by window
+	frame  []byte // which needs more room while it is made than the body has
 
 	window int // of Zstandard, for this batch
 }
 
-var encoders = sync.Pool{New: func() any { return &encoder{zstd: make(map[int]*zstd.Encoder)} }}
+var encoders = sync.Pool{New: func() any { return new(encoder) }}
+
+// zstdEncoders are those of the library, by window. Each has a large table, and is held only for one buffer, so few are made.
+var zstdEncoders = map[int]*sync.Pool{nearWindow: {}, farWindow: {}}
 
 // newEncoder returns an encoder with an empty body. The caller puts it back into encoders.
 func newEncoder(window int) *encoder {
@@ -221,15 +223,15 @@ func (e *encoder) compress(a stride.Array, codec byte) (err error) {
 		}
 		return nil
 	}
-	z := e.zstd[e.window]
+	z, _ := zstdEncoders[e.window].Get().(*zstd.Encoder)
 	if z == nil {
 		z, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithWindowSize(e.window),
 			zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true))
 		if err != nil {
 			return err
 		}
-		e.zstd[e.window] = z
 	}
+	defer zstdEncoders[e.window].Put(z)
 	z.ResetContentSize(&e.body, int64(len(buffer)))
 	_, err = z.Write(buffer)
 	return cmp.Or(err, z.Close())
