@@ -1,11 +1,9 @@
 package server
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -99,80 +97,24 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use UseRow
 	}
 	return c.inTurn(ctx, func() error {
 		var err, useErr error
-		c.messages.takeRows = func(rows Rows, count int) error {
+		query := func() {
+			if isBinary == nil {
+				err = c.conn.Exec(ctx, sql).Close()
+			} else {
+				_, err = c.conn.ExecParams(ctx, sql, nil, nil, nil, formats).Close()
+			}
+		}
+		c.messages.divertRows(query, func(rows Rows, count int) {
 			if useErr == nil {
 				useErr = use(rows, count)
 			}
 			if useErr != nil {
 				_ = c.conn.Conn().Close()
 			}
-			return useErr
-		}
-		if isBinary == nil {
-			err = c.conn.Exec(ctx, sql).Close()
-		} else {
-			_, err = c.conn.ExecParams(ctx, sql, nil, nil, nil, formats).Close()
-		}
-		c.messages.takeRows = nil
+		})
 		if useErr != nil {
 			return useErr
 		}
 		return explain(ctx, err)
 	})
-}
-
-// messageReader lies between a connection and pgconn, which would decode each row on the reading goroutine. During a Scan it takes the
-// rows out. It passes on one message at a time, so that pgconn never has the beginning of a row in its buffer.
-type messageReader struct {
-	in       *bufio.Reader
-	left     int // bytes of the current message
-	takeRows UseRows
-}
-
-func newMessageReader(in io.Reader) *messageReader {
-	const readBytes = 128 << 10
-	return &messageReader{in: bufio.NewReaderSize(in, readBytes)}
-}
-
-func (r *messageReader) Read(p []byte) (int, error) {
-	for r.left == 0 {
-		header, err := r.in.Peek(headerBytes)
-		if err != nil {
-			return 0, err
-		}
-		size := messageBytes(header)
-		if header[0] != dataRow || size < headerBytes || r.takeRows == nil {
-			r.left = max(size, headerBytes) // pgconn reports a wrong length
-		} else if err := r.passRows(size); err != nil {
-			return 0, err
-		}
-	}
-	n, err := r.in.Read(p[:min(len(p), r.left)])
-	r.left -= n
-	return n, err
-}
-
-// passRows gives takeRows the next row, which has a size, and the whole rows behind it that have come already.
-func (r *messageReader) passRows(size int) error {
-	if size > r.in.Size() {
-		row := make(Rows, size)
-		if _, err := io.ReadFull(r.in, row); err != nil {
-			return err
-		}
-		return r.takeRows(row, 1)
-	}
-	if _, err := r.in.Peek(size); err != nil {
-		return err
-	}
-	all, _ := r.in.Peek(r.in.Buffered())
-	count := 1
-	for rest := all[size:]; len(rest) >= headerBytes && rest[0] == dataRow; rest = all[size:] {
-		next := messageBytes(rest)
-		if next < headerBytes || next > len(rest) {
-			break
-		}
-		size, count = size+next, count+1
-	}
-	_, _ = r.in.Discard(size) // which leaves the bytes in the buffer
-	return r.takeRows(all[:size], count)
 }

@@ -43,17 +43,17 @@ func TestRowsAreTakenOutOfAStreamHoweverItArrives(t *testing.T) {
 	for name, wrap := range map[string]func(io.Reader) io.Reader{"whole": iotest.DataErrReader, "in halves": iotest.HalfReader, "byte by byte": iotest.OneByteReader} {
 		var got [][]byte
 		messages := newMessageReader(wrap(bytes.NewReader(stream)))
-		messages.takeRows = func(rows Rows, count int) error {
+		var passed []byte
+		var err error
+		messages.divertRows(func() { passed, err = io.ReadAll(messages) }, func(rows Rows, count int) {
 			cells, err := rows.AppendCells(nil, 3)
-			if len(cells) != 3*count {
-				t.Errorf("%d rows have %d cells", count, len(cells))
+			if err != nil || len(cells) != 3*count {
+				t.Errorf("%d rows have %d cells: %v", count, len(cells), err)
 			}
 			for _, cell := range cells {
 				got = append(got, bytes.Clone(rows.Value(cell)))
 			}
-			return err
-		}
-		passed, err := io.ReadAll(messages)
+		})
 		isSame := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
 		if err != nil || !bytes.Equal(passed, others) || !slices.EqualFunc(got, want, isSame) {
 			t.Errorf("%s: got %d values and %d other bytes, want %d and %d: %v", name, len(got), len(passed), len(want), len(others), err)
