@@ -15,3 +15,8 @@ func matchAnchors(s *anchorScan, offsets []int32, literals *[]byte, q *sequences
 //
 //go:noescape
 func copyGapsInVectors(literals, array []byte, at, last, width, gap int) (steps int)
+
+// addCodesInVectors is huffman.addPairs for a multiple of vectorBytes. The writer has room for as many bytes, and eight more.
+//
+//go:noescape
+func addCodesInVectors(w *bitWriter, literals []byte, shuffles *[128]byte) (isKnown bool)

@@ -72,3 +72,22 @@ func TestAnyWindowFitsAnyElements(t *testing.T) {
 		sameFrames(t, array, func() matcher { return w.matcher(array.Bytes, array.Start) })
 	}
 }
+
+func TestAnyAlphabetGetsTheSameCodes(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for round := range 1500 {
+		alphabet, skew := r.Perm(128)[:2+r.IntN(64)], r.IntN(4)
+		literals := make([]byte, r.IntN(2*blockBytes>>(round%12)))
+		for i := range literals {
+			common := len(alphabet)
+			for range skew {
+				common = 1 + r.IntN(common)
+			}
+			literals[i] = byte(alphabet[r.IntN(common)])
+		}
+		if len(literals) > 0 && r.IntN(2) == 0 { // which a sample misses
+			literals[r.IntN(len(literals))] = byte(r.IntN(256))
+		}
+		sameFrames(t, Array{Bytes: literals}, func() matcher { return onlyLiterals(literals) })
+	}
+}

@@ -12,11 +12,13 @@ import (
 // huffman codes the literals of a block.
 //
 // Most are digits or other ASCII from a small alphabet. Their codes get at most 7 bits, so eight of them fit into a word, and a
-// table has the code of each pair. That is about three times as fast as the library, which takes all other literals.
+// kernel looks up 32 at a time. Without vectors, a table has the code of each pair. Even that is about three times as fast as the
+// library, which takes all other literals.
 type huffman struct {
 	alphabet []byte
 	codes    [128]uint32      // see knownCode
 	pairs    *[1 << 15]uint32 // the same for two literals, by their little-endian number; 0 outside of the alphabet
+	shuffles [128]byte        // for the kernel, in place of pairs; see makeShuffles
 	library  huff0.Scratch
 }
 
@@ -207,6 +209,28 @@ func (h *huffman) makeCode(dst []byte, counts *[256]int) []byte {
 		}
 	}
 
+	if hasVectors {
+		h.makeShuffles()
+	} else {
+		h.makePairs()
+	}
+	return dst
+}
+
+// makeShuffles puts each code into one byte, below a bit that marks its length. A shuffle looks up 16 literals. The kernel combines
+// all shuffles up to that of a literal by exclusive or, so each has only how it differs from the one before.
+func (h *huffman) makeShuffles() {
+	const shuffleBytes = 16
+	h.shuffles = [len(h.shuffles)]byte{}
+	for _, b := range h.alphabet {
+		h.shuffles[b] = byte(h.codes[b]) | 1<<(h.codes[b]>>24)
+	}
+	for b := len(h.shuffles) - 1; b >= shuffleBytes; b-- {
+		h.shuffles[b] ^= h.shuffles[b-shuffleBytes]
+	}
+}
+
+func (h *huffman) makePairs() {
 	if h.pairs == nil {
 		h.pairs = new([1 << 15]uint32)
 	}
@@ -217,12 +241,14 @@ func (h *huffman) makeCode(dst []byte, counts *[256]int) []byte {
 			h.pairs[int(first)|int(second)<<8] = y + uint32(uint8(x))<<(y>>24) + x>>24<<24
 		}
 	}
-	return dst
 }
 
 func (h *huffman) forgetCode() {
+	clear(h.codes[:])
+	if hasVectors {
+		return
+	}
 	for _, second := range h.alphabet {
-		h.codes[second] = 0
 		for _, first := range h.alphabet {
 			h.pairs[int(first)|int(second)<<8] = 0
 		}
@@ -231,12 +257,35 @@ func (h *huffman) forgetCode() {
 
 // appendStream adds the codes of some literals, for which dst has room. It returns nil if one has no code.
 func (h *huffman) appendStream(dst, literals []byte) []byte {
+	w := bitWriter{bytes: dst}
+	var isKnown bool
+	if hasVectors {
+		rest := len(literals) % vectorBytes
+		literals, isKnown = literals[:rest], addCodesInVectors(&w, literals[rest:], &h.shuffles)
+	} else {
+		rest := len(literals) % 8
+		literals, isKnown = literals[:rest], h.addPairs(&w, literals[rest:])
+	}
+	for _, b := range slices.Backward(literals) {
+		code := h.codes[b&127]
+		isKnown = isKnown && b < 128 && code&knownCode != 0
+		w.add(code, uint8(code>>24))
+		w.flush()
+	}
+	if !isKnown {
+		return nil
+	}
+	w.add(1, 1)
+	return w.finish()
+}
+
+// addPairs adds the codes of a multiple of eight literals to a writer that has no bits, the last one first. It reports whether each has a code.
+func (h *huffman) addPairs(w *bitWriter, literals []byte) bool {
 	const pairMask, tops = 1<<15 - 1, 0x8080808080808080
-	room, end, pairs := dst[:cap(dst)], len(dst), h.pairs
+	room, end, pairs := w.bytes[:cap(w.bytes)], len(w.bytes), h.pairs
 	known, all := uint32(knownCode), uint64(0)
 	var pending, count uint64
-	rest := len(literals)
-	for ; rest >= 8; rest -= 8 {
+	for rest := len(literals); rest >= 8; rest -= 8 {
 		word := little.Uint64(literals[rest-8 : rest])
 		a, b, c, d := pairs[word>>48&pairMask], pairs[word>>32&pairMask], pairs[word>>16&pairMask], pairs[word&pairMask]
 		known &= a & b & c & d
@@ -248,16 +297,6 @@ func (h *huffman) appendStream(dst, literals []byte) []byte {
 		little.PutUint64(room[end:end+8], pending)
 		end, pending, count = end+int(count>>3), pending>>(count&56), count&7
 	}
-	w := bitWriter{room[:end], pending, uint8(count)}
-	for _, b := range slices.Backward(literals[:rest]) {
-		code := h.codes[b&127]
-		known &= code
-		all |= uint64(b)
-		w.add(code, uint8(code>>24))
-	}
-	if known == 0 || all&tops != 0 {
-		return nil
-	}
-	w.add(1, 1)
-	return w.finish()
+	*w = bitWriter{room[:end], pending, uint8(count)}
+	return known != 0 && all&tops == 0
 }

@@ -70,6 +70,7 @@ func (r Rows) AppendCells(cells []shred.Span, columns int) ([]shred.Span, error)
 		if at != end {
 			return nil, errRow
 		}
+		at = end // which the processor knows early, so it can begin the next row
 	}
 	return cells, nil
 }
