@@ -370,9 +370,13 @@ func (t *table) findOrAdd(hi, lo uint64) *slot {
 			t.insert(i)
 		}
 	}
-	t.slots = append(grow.Room(t.slots, 1), slot{hi: hi, lo: lo, n: len(t.slots)})
-	t.insert(len(t.slots) - 1)
-	return &t.slots[len(t.slots)-1]
+	n := len(t.slots)
+	t.slots = grow.Room(t.slots, 1)[:n+1]
+	s := &t.slots[n]
+	*s = slot{} // a literal with fields would be built beside it, and copied
+	s.hi, s.lo, s.n = hi, lo, n
+	t.insert(n)
+	return s
 }
 
 // insert adds slot i to the index.

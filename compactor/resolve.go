@@ -22,6 +22,9 @@ type verdict struct {
 	links []link   // with fold=partial, in no order
 	dirty losses
 	older losses
+
+	// winners are not in rows yet. Their bits lie far apart, and a short loop waits for many of them at a time.
+	winners []candidate
 }
 
 // losses counts the rows that have lost, by the winner of their key.
@@ -116,6 +119,7 @@ func resolve(ctx context.Context, sources []*source, r segments.DigestRange, set
 			return nil, err
 		}
 	}
+	all.addWinners()
 	return all, nil
 }
 
@@ -195,7 +199,10 @@ func (w *winners) finish(s *slot) {
 // count adds the winner of a key, and how many rows have lost against it.
 func (v *verdict) count(in *source, best candidate, dirty, older int64) {
 	if !in.older {
-		v.rows[best.place].add(best.row)
+		v.winners = append(v.winners, best)
+	}
+	if len(v.winners) == partitionEntries {
+		v.addWinners()
 	}
 	switch {
 	case dirty+older == 0:
@@ -206,6 +213,13 @@ func (v *verdict) count(in *source, best candidate, dirty, older int64) {
 		v.dirty.Superseded += dirty
 		v.older.Superseded += older
 	}
+}
+
+func (v *verdict) addWinners() {
+	for _, c := range v.winners {
+		v.rows[c.place].add(c.row)
+	}
+	v.winners = v.winners[:0]
 }
 
 // after reports whether c has the greater position: sources are in order, and so are the
