@@ -29,8 +29,7 @@ import (
 
 // Store is an objstore.Store in a folder.
 type Store struct {
-	dir     string // absolute
-	durable durableFolders
+	dir string // absolute
 }
 
 var _ objstore.Uploader = (*Store)(nil)

@@ -13,18 +13,18 @@ import (
 // folder that is missing was emptied by a Delete and needs no sync.
 func (s *Store) syncNames(path string) error {
 	object, statErr := os.Lstat(path) // before the syncs, so that they cover the folders of this very file
-	var synced []string
+	var synced []folder
 	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
 		if err := syncDir(dir); err != nil && !missing(err) {
 			return err
 		}
-		if dir == s.dir || s.durable.has(dir) {
+		if dir == s.dir || durable.has(folder{s.dir, dir}) {
 			break
 		}
-		synced = append(synced, dir)
+		synced = append(synced, folder{s.dir, dir})
 	}
 	if statErr == nil {
-		s.durable.add(synced, witness{path, object})
+		durable.add(synced, witness{path, object})
 	}
 	return nil
 }
@@ -36,8 +36,13 @@ func (s *Store) syncNames(path string) error {
 // while it still contains its witness.
 type durableFolders struct {
 	mu        sync.Mutex
-	witnesses map[string]witness
+	witnesses map[folder]witness
 }
+
+var durable durableFolders
+
+// folder is one of the store with a root.
+type folder struct{ root, path string }
 
 // witness is an object that existed before its folders were synced.
 type witness struct {
@@ -45,7 +50,7 @@ type witness struct {
 	info fs.FileInfo
 }
 
-func (d *durableFolders) has(dir string) bool {
+func (d *durableFolders) has(dir folder) bool {
 	d.mu.Lock()
 	w, isKnown := d.witnesses[dir]
 	d.mu.Unlock()
@@ -56,12 +61,12 @@ func (d *durableFolders) has(dir string) bool {
 	return err == nil && os.SameFile(now, w.info) && now.ModTime().Equal(w.info.ModTime())
 }
 
-func (d *durableFolders) add(dirs []string, w witness) {
+func (d *durableFolders) add(dirs []folder, w witness) {
 	const mostFolders = 4096
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.witnesses == nil || len(d.witnesses) >= mostFolders {
-		d.witnesses = make(map[string]witness)
+		d.witnesses = make(map[folder]witness)
 	}
 	for _, dir := range dirs {
 		d.witnesses[dir] = w
