@@ -11,7 +11,7 @@ import (
 
 const (
 	// Go collects at 4 MiB and then at each doubling, which is a quarter of the CPU time of a command that has little to do.
-	firstCollectionBytes, usualFirstBytes = 48 << 20, 4 << 20
+	firstCollectionBytes, usualFirstBytes = 80 << 20, 4 << 20
 
 	// By default the heap grows to twice what is live. Most of a large heap is columns without pointers, so a collection costs little, and
 	// half as much room is enough.
