@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/keypages"
+	"github.com/ledgerfold/ledgerfold/internal/preview"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -347,6 +348,7 @@ func (w *worker) do(ctx context.Context) (*manifest.Compact, error) {
 		}
 		all.join(one)
 	}
+	preview.Offer(ctx, all.Segments)
 	return w.edit(ctx, f, all)
 }
 

@@ -3,7 +3,6 @@ package publish
 import (
 	"cmp"
 	"context"
-	"math"
 	"runtime"
 	"slices"
 
@@ -43,15 +42,11 @@ func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err
 	if err := r.awaitUploads(); err != nil {
 		return 0, err
 	}
-	schema, fitted, columns, first := r.schema, r.schema.Encode(), r.columns(), r.drafts
+	fitted, first := r.schema.Encode(), r.drafts
 	drafts := func(yield func(*draft) bool) {
 		for i, p := range pairs {
-			// A few rows mostly show all columns. If they did not, a look at all rows saves further tries.
-			d := &draft{pair: p, path: r.pathOf(p.segment, first+i), schema: schema, columns: columns, sample: 1000}
+			d := r.newDraft(p, first+i)
 			d.hasSpareCore = len(pairs) < runtime.GOMAXPROCS(0)
-			if p.hasWidened {
-				d.sample = math.MaxInt
-			}
 			if !yield(d) {
 				return
 			}
@@ -63,7 +58,7 @@ func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err
 		Size:     func(d *draft) int64 { return d.segment.Info.Bytes },
 		Do: func(ctx context.Context, d *draft) *draft {
 			fits, err := r.fits(ctx, d)
-			if d.err = err; err == nil && !fits {
+			if d.err = err; err == nil && !fits && !r.adoptEarlyDraft(d) {
 				d.err = r.encode(ctx, d)
 			}
 			return d

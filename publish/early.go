@@ -3,9 +3,14 @@ package publish
 import (
 	"context"
 	"iter"
+	"reflect"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+
+	"github.com/ledgerfold/ledgerfold/internal/preview"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -34,12 +39,16 @@ func (o *Overlap) later(work func()) {
 type earlyRead struct {
 	snapshot *Snapshot
 	after    manifest.Tick // the version of the snapshot existed by then, and the run was announced
+
+	id     string   // for the run
+	drafts []*draft // of segments that the compaction was about to commit
 }
 
 // readEarly calls Overlap.Meanwhile. The result is nil if a request has failed: the run then makes it again.
 func readEarly(ctx context.Context, a *announcement, o Options) (*earlyRead, error) {
 	var early *earlyRead
 	var reading sync.WaitGroup
+	unique := a.topic.NewCommitID()
 	reading.Go(func() {
 		var announced manifest.Tick
 		var announcing sync.WaitGroup
@@ -49,13 +58,52 @@ func readEarly(ctx context.Context, a *announcement, o Options) (*earlyRead, err
 		})
 		snapshot, existed, err := latestWithTick(ctx, a.topic, o)
 		announcing.Wait()
-		if err == nil && a.hasBegun {
-			early = &earlyRead{snapshot, max(existed, announced)}
+		if err != nil || !a.hasBegun {
+			return
 		}
+		early = &earlyRead{snapshot: snapshot, after: max(existed, announced), id: runID(unique, snapshot.Version+1)}
+		early.draft(ctx, a.topic, o, preview.Await(ctx))
 	})
 	err := o.Overlap.Meanwhile()
+	preview.Offer(ctx, nil) // in case the compaction has offered nothing
 	reading.Wait()
 	return early, err
+}
+
+// draft makes the files of segments that are not committed yet, with the columns of Options.Changed. It stores nothing.
+func (e *earlyRead) draft(ctx context.Context, t *manifest.Topic, o Options, segments []manifest.Segment) {
+	if len(segments) == 0 {
+		return
+	}
+	schema, err := o.Changed.TableColumns(ctx)
+	if err != nil || e.snapshot.Schema != schema.Encode() {
+		return // the columns are probably going to change
+	}
+	r := &run{topic: t, options: o, id: e.id, m: o.Changed, snapshot: e.snapshot, schema: schema}
+	r.memory = semaphore.NewWeighted(r.draftBytes())
+	for i := range segments {
+		d := r.newDraft(&pair{segment: &segments[i]}, i)
+		d.hasSpareCore = runtime.GOMAXPROCS(0) > 1
+		if r.encode(ctx, d) != nil || d.made == nil {
+			return
+		}
+		e.drafts = append(e.drafts, d)
+	}
+}
+
+// adoptEarlyDraft gives a draft the result of an early one, if that was made of the same rows and for the same columns.
+func (r *run) adoptEarlyDraft(d *draft) bool {
+	if r.early == nil || r.m.Version != r.options.Changed.Version+1 || r.m.Settings != r.options.Changed.Settings {
+		return false // more than the compaction has happened
+	}
+	for _, early := range r.early.drafts {
+		hasSameRows := early.segment.Object == d.segment.Object && reflect.DeepEqual(early.segment.Deletions, d.segment.Deletions)
+		if hasSameRows && early.schema.Encode() == d.schema.Encode() {
+			d.path, d.draftResult = early.path, early.draftResult
+			return true
+		}
+	}
+	return false
 }
 
 // latestWithTick reads the table, and returns a tick by which its version existed. A log of Delta Lake reads only commits that it has listed.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"sync"
@@ -42,7 +43,11 @@ type draft struct {
 
 	hasSpareCore bool // there are fewer drafts than cores
 
-	// The result is an error, a wider schema, a new file, or none of them if the old file fits.
+	draftResult
+}
+
+// draftResult is an error, a wider schema, a new file, or none of them if the old file fits.
+type draftResult struct {
 	err   error
 	wider *columns.Schema
 	made  *File
@@ -51,6 +56,16 @@ type draft struct {
 	field string // see Result.UnfitField
 
 	unparsed int64 // see Result.Unparsed
+}
+
+// newDraft returns the draft of the nth file of a run.
+func (r *run) newDraft(p *pair, n int) *draft {
+	// A few rows mostly show all columns. If they did not, a look at all rows saves further tries.
+	d := &draft{pair: p, path: r.pathOf(p.segment, n), schema: r.schema, columns: r.columns(), sample: 1000}
+	if p.hasWidened {
+		d.sample = math.MaxInt
+	}
+	return d
 }
 
 // encode makes a file of the rows of a segment that the table shows now, unless they need a wider schema.

@@ -272,7 +272,11 @@ func (r *run) run(ctx context.Context) error {
 	if r.snapshot, err = r.readTable(ctx); err != nil {
 		return err
 	}
-	r.id = runID(r.topic.NewCommitID(), r.snapshot.Version+1)
+	if r.early != nil {
+		r.id, r.drafts = r.early.id, len(r.early.drafts)
+	} else {
+		r.id = runID(r.topic.NewCommitID(), r.snapshot.Version+1)
+	}
 	if r.isWithoutOwner() {
 		if err := r.checkFolder(ctx); err != nil {
 			return err

@@ -46,7 +46,11 @@ func TestEnginesReadWhatReadersRead(t *testing.T) { tabletest.Compare(t, deltaTa
 func TestTheTableIsACompactedVersion(t *testing.T) {
 	tabletest.TheTableIsACompactedVersion(t, deltaTables)
 }
-func TestOldFilesAreCollected(t *testing.T) { tabletest.OldFilesAreCollected(t, deltaTables) }
+func TestAPreviewNeverChangesTheTable(t *testing.T) {
+	tabletest.APreviewNeverChangesTheTable(t, deltaTables)
+}
+func TestAPreviewIsReadOnlyOnce(t *testing.T) { tabletest.APreviewIsReadOnlyOnce(t, deltaTables) }
+func TestOldFilesAreCollected(t *testing.T)   { tabletest.OldFilesAreCollected(t, deltaTables) }
 func TestATableOfAnotherTopicIsKept(t *testing.T) {
 	tabletest.ATableOfAnotherTopicIsKept(t, deltaTables)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ledgerfold/ledgerfold/internal/preview"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
@@ -61,6 +62,7 @@ func (j *Runner) updateAtOnce(ctx context.Context, t *manifest.Topic, o PublishO
 		r.Result, compactErr = j.compact(ctx, t, o.RunOptions) // a broken table must not stop the compaction
 		return r, cmp.Or(compactErr, err)
 	}
+	ctx = preview.With(ctx)
 	options.Changed = m
 	options.Overlap.Meanwhile = func() (err error) {
 		r.Result, err = j.compact(ctx, t, o.RunOptions)

@@ -42,12 +42,17 @@ func newWorld(t testtopic.TB, f Format, settings ...string) *world {
 // add appends messages, as "a=1", and compacts them.
 func (w *world) add(messages ...string) {
 	w.Helper()
+	w.append(messages...)
+	w.compact()
+}
+
+func (w *world) append(messages ...string) {
+	w.Helper()
 	for i, m := range messages {
 		messages[i] = fmt.Sprintf("0:%d %s", w.next, m)
 		w.next++
 	}
 	w.Add(messages...)
-	w.compact()
 }
 
 func (w *world) compact() {
@@ -130,8 +135,7 @@ func (w *world) check(what string) {
 // values make columns of all types, and widen them.
 var values = rapid.SampledFrom([]string{"=1", "=2.5", "=text", `={"a":1}`, `={"a":1,"b":true}`, `={"a":1.5}`, `={"b":"x"}`, ""})
 
-func draw(t *rapid.T, w *world) {
-	var messages []string
+func drawMessages(t *rapid.T) (messages []string) {
 	for range rapid.IntRange(1, 12).Draw(t, "messages") {
 		key := rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "f", "g", ""}).Draw(t, "key")
 		value := values.Draw(t, "value")
@@ -140,6 +144,11 @@ func draw(t *rapid.T, w *world) {
 		}
 		messages = append(messages, key+value)
 	}
+	return messages
+}
+
+func draw(t *rapid.T, w *world) {
+	messages := drawMessages(t)
 	w.Now = w.Now.Add(time.Duration(rapid.IntRange(1, 90).Draw(t, "minutes")) * time.Minute)
 	w.add(messages...)
 }
