@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
-	"github.com/ledgerfold/ledgerfold/internal/util/textcopy"
 )
 
 // Gatherer makes a batch of some rows of stored batches. It copies their leaves column by column, and prints no value. The zero value
@@ -153,20 +152,12 @@ func (g *Gatherer) Release() { g.batch.Release() }
 
 // addPicked adds some rows of an array of its kind. It reports false if the digits of a number do not fit.
 func (v *vector) addPicked(from *Array, rows []int) bool {
-	if v.hasTexts() && from.Nulls == 0 && !from.IsIndexed() {
-		v.offsets = grow.Room(v.offsets, len(rows))[:len(v.offsets)+len(rows)]
-		v.data = textcopy.AppendRows(v.data, v.offsets[len(v.offsets)-len(rows):], from.Data, from.Offsets, rows)
-		v.length += len(rows)
+	switch {
+	case v.hasTexts():
+		v.addPickedTexts(from, rows)
 		return true
-	}
-	if v.hasTexts() {
-		for _, row := range rows {
-			if from.IsValid(row) {
-				v.addText(from.Text(row))
-			} else {
-				v.resize(v.length + 1)
-			}
-		}
+	case v.kind == Number && !from.IsDecimal() && from.Width < 8:
+		v.addPickedIntegers(from, rows)
 		return true
 	}
 	v.numbers, v.decimals = grow.Room(v.numbers, len(rows)), grow.Room(v.decimals, len(rows))
@@ -186,4 +177,42 @@ func (v *vector) addPicked(from *Array, rows []int) bool {
 		}
 	}
 	return true
+}
+
+func (v *vector) addPickedTexts(from *Array, rows []int) {
+	texts := from
+	if from.Dictionary != nil {
+		texts = from.Dictionary
+	}
+	var spans [128]Span
+	for some := range slices.Chunk(rows, len(spans)) {
+		for i, row := range some {
+			if !from.IsValid(row) {
+				spans[i] = NoValue
+				continue
+			}
+			if texts != from {
+				row = int(from.Integer(row))
+			}
+			spans[i] = Span{From: texts.Offsets[row], To: texts.Offsets[row+1]}
+		}
+		v.addTexts(texts.Data, spans[:len(some)], 1)
+	}
+}
+
+// addPickedIntegers takes integers that are too narrow for math.MinInt64.
+func (v *vector) addPickedIntegers(from *Array, rows []int) {
+	first := v.length
+	v.length += len(rows)
+	v.numbers, v.decimals = grow.Room(v.numbers, len(rows))[:v.length], padded(v.decimals, v.length)
+	numbers := v.numbers[first:]
+	for i, row := range rows {
+		numbers[i] = from.Integer(row)
+	}
+	for i := 0; from.Valid != nil && i < len(rows); i++ {
+		if !from.IsValid(rows[i]) {
+			numbers[i] = 0
+			v.markNull(first + i)
+		}
+	}
 }

@@ -9,9 +9,10 @@
 
 // NEXT repeats a step for the next eight numbers, if there are any.
 #define NEXT(step) \
-	ADDQ $64, SI \
-	SUBQ $8, CX  \
-	JNZ  step
+	PREFETCHT1 4096(SI) \
+	ADDQ       $64, SI  \
+	SUBQ       $8, CX   \
+	JNZ        step
 
 // func unionAVX2(numbers *int64, count int) uint64
 TEXT ·unionAVX2(SB), NOSPLIT, $0-24

@@ -77,7 +77,9 @@ func (d *Decoder) decodeBlock(block []byte) bool {
 	}
 	count, rest := cutCount(rest)
 	if count == 0 {
-		return len(rest) == 0 && d.decodeLiterals(literals) && d.addLiterals(len(d.literals))
+		from := d.at
+		d.at += literals.count
+		return len(rest) == 0 && d.at <= len(d.out) && d.decodeLiterals(d.out[from:d.at], literals)
 	}
 	if rest, ok = d.readTables(rest); !ok {
 		return false
@@ -88,7 +90,9 @@ func (d *Decoder) decodeBlock(block []byte) bool {
 	if !areRuns && count > 1+min(len(d.out), blockBytes)/bytesPerOtherSequence {
 		return false // the library is faster
 	}
-	if !d.decodeLiterals(literals) || !d.bits.reset(rest) {
+	d.room = slices.Grow(d.room[:0], literals.count+slack)
+	d.literals = d.room[:literals.count]
+	if !d.decodeLiterals(d.literals, literals) || !d.bits.reset(rest) {
 		return false
 	}
 	if areRuns {
@@ -124,15 +128,14 @@ func cutLiterals(block []byte) (l codedLiterals, rest []byte, ok bool) {
 	return l, block[from+size:], true
 }
 
-func (d *Decoder) decodeLiterals(l codedLiterals) bool {
-	d.room = slices.Grow(d.room[:0], l.count+slack)
-	d.literals = d.room[:l.count]
+// decodeLiterals fills dst, which has the length of the literals.
+func (d *Decoder) decodeLiterals(dst []byte, l codedLiterals) bool {
 	switch l.kind {
 	case literalsRaw:
-		copy(d.literals, l.bytes)
+		copy(dst, l.bytes)
 		return true
 	case literalsRLE:
-		fill(d.literals, l.bytes[0])
+		fill(dst, l.bytes[0])
 		return true
 	}
 	code, streams, err := huff0.ReadTable(l.bytes, d.huffman)
@@ -140,7 +143,7 @@ func (d *Decoder) decodeLiterals(l codedLiterals) bool {
 		return false
 	}
 	d.huffman, code.MaxDecodedSize = code, l.count
-	decoded, err := code.Decoder().Decompress4X(d.literals[:0:l.count], streams)
+	decoded, err := code.Decoder().Decompress4X(dst[:0:l.count], streams)
 	return err == nil && len(decoded) == l.count
 }
 
