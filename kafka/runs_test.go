@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -19,7 +20,7 @@ import (
 )
 
 // putMany writes records of which most can be in a batch.
-func (c *cluster) putMany(to Address, partitions, count int, r *rand.Rand) {
+func (c *cluster) putMany(to Address, partitions, count int, r *rand.Rand, odd []byte) {
 	c.Helper()
 	client := c.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(32<<10))
 	records, oddEach := make([]*kgo.Record, count), 30<<r.IntN(6)
@@ -34,7 +35,7 @@ func (c *cluster) putMany(to Address, partitions, count int, r *rand.Rand) {
 		case 1:
 			record.Headers = []kgo.RecordHeader{{Key: "trace", Value: fmt.Append(nil, i)}, {Key: "none"}}
 		case 2:
-			record.Value = []byte("no JSON")
+			record.Value = odd
 		}
 		switch r.IntN(oddEach) {
 		case 0:
@@ -72,49 +73,62 @@ func contentsOf(t *testtopic.Topic) (lines []string) {
 	return append(lines, fmt.Sprintf("%+v", t.Head().Merged[0].Partitions))
 }
 
-// A topic with layout=rows takes no batches, so it is the oracle. The imports of the other one stop, are killed, and are overtaken by
-// another writer.
 func TestBatchesOfMergedRecordsEqualTheirRows(t *testing.T) {
 	c := newCluster(t)
 	var counter batchCounter
 	for seed := range uint64(12) {
-		r := rand.New(rand.NewPCG(seed, 62))
-		partitions := 1 + r.IntN(4)
-		from := c.create(int32(partitions), forever)
-		c.putMany(from, partitions, 3000, r)
-		rule := []string{"fold=last", "fold=partial", "fold=all", "empty_is_tombstone=true"}[seed%4]
-		oracle, topic := testtopic.New(t, rule, "layout=rows"), testtopic.New(t, rule, "batch_bytes=1KiB", "segment_bytes=64KiB")
-		c.must(c.merge(from, oracle.Topic, ingest.Settings{}, MergeSettings{}))
-
-		for range 4 {
-			var commits atomic.Int64
-			mishapAt, isKill := 1+r.Int64N(3), r.IntN(2) == 0
-			faulty := topic.Through(fault.New(topic.Store, func(op fault.Op) fault.Fault {
-				isMishap := op.Verb == fault.Put && strings.Contains(op.Key, "/m/") && commits.Add(1) == mishapAt
-				if isMishap && !isKill {
-					_, err := ingest.Run(t.Context(), topic.Topic, strings.NewReader(`{"key":"rival","value":"1"}`), ingest.Settings{})
-					if err != nil {
-						t.Error(err)
-					}
-				}
-				if isKill && commits.Load() >= mishapAt {
-					return fault.Before
-				}
-				return fault.None
-			}))
-			bounds := stopAfter(r.IntN(1200))
-			bounds.BufferBytes <<= r.IntN(5)
-			if err := c.merge(from, faulty, ingest.Settings{Observer: &counter}, bounds); err != nil && !isKill {
-				t.Fatalf("seed %d: %v", seed, err)
-			}
-		}
-		c.must(c.merge(from, topic.Topic, ingest.Settings{Observer: &counter}, MergeSettings{}))
-		if got, want := contentsOf(topic), contentsOf(oracle); !slices.Equal(got, want) {
-			t.Fatalf("seed %d:\n%.2000s", seed, difference(got, want))
-		}
+		c.compareBatchesWithRows(seed, []byte("no JSON"), &counter)
 	}
 	if counter.batches < 500 {
 		t.Errorf("the imports took only %d batches", counter.batches)
+	}
+}
+
+func FuzzBatchesOfKafka(f *testing.F) {
+	f.Add(uint64(12), []byte(`{"n":1.50,"text":"\u00e9"}`))
+	f.Add(uint64(13), []byte(`{"text":null, "more":{"a":[1]}}`))
+	f.Fuzz(func(t *testing.T, seed uint64, odd []byte) {
+		newCluster(t, kfake.ClusterID("never a real one")).compareBatchesWithRows(seed, odd[:min(len(odd), 1000)], new(batchCounter))
+	})
+}
+
+// compareBatchesWithRows imports records, of which some have an odd value. A topic with layout=rows takes no batches, so it is the oracle.
+// The imports of the other one stop, are killed, and are overtaken by another writer.
+func (c *cluster) compareBatchesWithRows(seed uint64, odd []byte, counter *batchCounter) {
+	t := c.T
+	r := rand.New(rand.NewPCG(seed, 62))
+	partitions := 1 + r.IntN(4)
+	from := c.create(int32(partitions), forever)
+	c.putMany(from, partitions, 3000, r, odd)
+	rule := []string{"fold=last", "fold=partial", "fold=all", "empty_is_tombstone=true"}[seed%4]
+	oracle, topic := testtopic.New(t, rule, "layout=rows"), testtopic.New(t, rule, "batch_bytes=1KiB", "segment_bytes=64KiB")
+	c.must(c.merge(from, oracle.Topic, ingest.Settings{}, MergeSettings{}))
+
+	for range 4 {
+		var commits atomic.Int64
+		mishapAt, isKill := 1+r.Int64N(3), r.IntN(2) == 0
+		faulty := topic.Through(fault.New(topic.Store, func(op fault.Op) fault.Fault {
+			isMishap := op.Verb == fault.Put && strings.Contains(op.Key, "/m/") && commits.Add(1) == mishapAt
+			if isMishap && !isKill {
+				_, err := ingest.Run(t.Context(), topic.Topic, strings.NewReader(`{"key":"rival","value":"1"}`), ingest.Settings{})
+				if err != nil {
+					t.Error(err)
+				}
+			}
+			if isKill && commits.Load() >= mishapAt {
+				return fault.Before
+			}
+			return fault.None
+		}))
+		bounds := stopAfter(r.IntN(1200))
+		bounds.BufferBytes <<= r.IntN(5)
+		if err := c.merge(from, faulty, ingest.Settings{Observer: counter}, bounds); err != nil && !isKill {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+	c.must(c.merge(from, topic.Topic, ingest.Settings{Observer: counter}, MergeSettings{}))
+	if got, want := contentsOf(topic), contentsOf(oracle); !slices.Equal(got, want) {
+		t.Fatalf("seed %d:\n%.2000s", seed, difference(got, want))
 	}
 }
 
