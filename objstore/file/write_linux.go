@@ -10,6 +10,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
+// Tests replace writev, because a file system seldom takes only a part.
+var writev = unix.Writev
+
 // writeBody is copyBody, but gives the kernel the pieces of a body that lies in memory, as a segment does.
 func writeBody(ctx context.Context, f *os.File, body objstore.Body) (written int64, _ error) {
 	inMemory, ok := body.(interface{ Chunks() [][]byte })
@@ -27,7 +30,7 @@ func writeBody(ctx context.Context, f *os.File, body objstore.Body) (written int
 		for size := len(pieces[0]); size < enoughBytes && len(pieces) < min(len(chunks), mostPieces); size += len(pieces[len(pieces)-1]) {
 			pieces = append(pieces, chunks[len(pieces)])
 		}
-		n, err := unix.Writev(int(f.Fd()), pieces)
+		n, err := writev(int(f.Fd()), pieces)
 		switch {
 		case err == unix.EINTR:
 			continue

@@ -95,3 +95,26 @@ func TestACopyOfATableWithoutAKeyTakesEmptyRows(t *testing.T) {
 		t.Errorf("the topic has %d rows, want %d", count, rows)
 	}
 }
+
+// A compaction keeps such a segment as it is. Without pages, it would have to store a second index.
+func TestTheSegmentsOfACopyHaveTheirPages(t *testing.T) {
+	t.Parallel()
+	h := &hurried{T: t, db: peers.StartPostgres(t).Create(t), env: source.Env{Store: new(mem.Store)}}
+	var err error
+	h.topic, err = manifest.Create(t.Context(), h.env.Store, manifest.NewTopic{Name: "t", Set: []string{"batch_bytes=64KiB"}}, h.env.Topics)
+	h.must(err)
+	h.db.Query("create table t (id int primary key); create publication lake for all tables; insert into t select generate_series(1, 20000)")
+	h.cycle("")
+	m, err := h.topic.Latest(t.Context())
+	h.must(err)
+	var rowsWithPages int64
+	for s, err := range m.Originals(t.Context(), manifest.All) {
+		h.must(err)
+		if !s.Info.Index.HasNoPages {
+			rowsWithPages += s.Info.Counts.Rows()
+		}
+	}
+	if rowsWithPages < 20000 {
+		t.Errorf("only %d rows are in segments with pages", rowsWithPages)
+	}
+}
