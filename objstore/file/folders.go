@@ -18,7 +18,7 @@ func (s *Store) syncNames(path string) error {
 		if err := syncDir(dir); err != nil && !missing(err) {
 			return err
 		}
-		if dir == s.dir || durable.has(folder{s.dir, dir}) {
+		if dir == s.dir || durable.has(folder{s.dir, dir}, path) {
 			break
 		}
 		synced = append(synced, folder{s.dir, dir})
@@ -50,11 +50,12 @@ type witness struct {
 	info fs.FileInfo
 }
 
-func (d *durableFolders) has(dir folder) bool {
+// has is asked by the put of a path. If that is the witness, it may be a new file with the old one's inode and time.
+func (d *durableFolders) has(dir folder, path string) bool {
 	d.mu.Lock()
 	w, isKnown := d.witnesses[dir]
 	d.mu.Unlock()
-	if !isKnown {
+	if !isKnown || w.path == path {
 		return false
 	}
 	now, err := os.Lstat(w.path)
@@ -73,11 +74,19 @@ func (d *durableFolders) add(dirs []folder, w witness) {
 	}
 }
 
-// makeDir makes dir and the folders above it that are missing. It calls sync with the parent of each new one.
-func makeDir(dir string, sync func(dir string) error) error {
+// forget is for a folder that this process has just made.
+func (s *Store) forget(dir string) error {
+	durable.mu.Lock()
+	defer durable.mu.Unlock()
+	delete(durable.witnesses, folder{s.dir, dir})
+	return nil
+}
+
+// makeDir makes dir and the folders above it that are missing, and calls made with each.
+func makeDir(dir string, made func(dir string) error) error {
 	err := os.Mkdir(dir, 0o700)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := makeDir(filepath.Dir(dir), sync); err != nil {
+		if err := makeDir(filepath.Dir(dir), made); err != nil {
 			return err
 		}
 		err = os.Mkdir(dir, 0o700)
@@ -88,13 +97,15 @@ func makeDir(dir string, sync func(dir string) error) error {
 	if err != nil {
 		return err
 	}
-	if err := sync(filepath.Dir(dir)); err != nil && !missing(err) {
+	return made(dir)
+}
+
+func syncParent(dir string) error {
+	if err := syncDir(filepath.Dir(dir)); !missing(err) {
 		return err
 	}
 	return nil
 }
-
-func leaveToSyncNames(string) error { return nil }
 
 // syncDir returns when the names in dir are on disk. Windows has no call for that. Tests replace it.
 var syncDir = func(dir string) error {

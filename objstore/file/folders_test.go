@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -20,12 +21,18 @@ type disk struct {
 
 func watchSyncs(t *testing.T) *disk {
 	d, real := &disk{durable: make(map[string]bool)}, syncDir
+	times := make(map[string]time.Time) // a file that is put again gets the same one, as from a coarse clock
 	t.Cleanup(func() { syncDir = real })
 	syncDir = func(dir string) error {
 		d.syncs++
 		entries, err := os.ReadDir(dir)
 		for _, e := range entries {
-			d.durable[filepath.Join(dir, e.Name())] = true
+			path := filepath.Join(dir, e.Name())
+			d.durable[path] = true
+			if info, err := e.Info(); err == nil && times[path].IsZero() {
+				times[path] = info.ModTime()
+			}
+			_ = os.Chtimes(path, time.Time{}, times[path])
 		}
 		return err
 	}

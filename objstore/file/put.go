@@ -81,7 +81,7 @@ var writeBuffers = sync.Pool{New: func() any { return new([writeBytes]byte) }}
 // file, also after an error.
 func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Body) (path string, err error) {
 	dir := filepath.Join(s.dir, tmp)
-	if err := makeDir(dir, syncDir); err != nil {
+	if err := makeDir(dir, syncParent); err != nil {
 		return "", err
 	}
 	f, err := os.CreateTemp(dir, temporaryName(key)) // 0600
@@ -135,7 +135,7 @@ func (s *Store) link(ctx context.Context, file, path string) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err = makeDir(dir, leaveToSyncNames); err == nil {
+		if err = makeDir(dir, s.forget); err == nil {
 			err = os.Link(file, path)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
