@@ -49,6 +49,8 @@ func readEarly(ctx context.Context, a *announcement, o Options) (*earlyRead, err
 	var early *earlyRead
 	var reading sync.WaitGroup
 	unique := a.topic.NewCommitID()
+	drafting, stopDrafts := context.WithCancel(ctx)
+	defer stopDrafts()
 	reading.Go(func() {
 		var announced manifest.Tick
 		var announcing sync.WaitGroup
@@ -62,17 +64,27 @@ func readEarly(ctx context.Context, a *announcement, o Options) (*earlyRead, err
 			return
 		}
 		early = &earlyRead{snapshot: snapshot, after: max(existed, announced), id: runID(unique, snapshot.Version+1)}
-		early.draft(ctx, a.topic, o, preview.Await(ctx))
+		early.draft(drafting, a.topic, o, preview.Await(ctx))
 	})
 	err := o.Overlap.Meanwhile()
+	if err != nil {
+		stopDrafts()
+	}
 	preview.Offer(ctx, nil) // in case the compaction has offered nothing
 	reading.Wait()
 	return early, err
 }
 
+// mostEarlyBytes bounds the rows whose files wait in memory for a commit. A compaction can have more than its caller has expected.
+const mostEarlyBytes = 16 << 20
+
 // draft makes the files of segments that are not committed yet, with the columns of Options.Changed. It stores nothing.
 func (e *earlyRead) draft(ctx context.Context, t *manifest.Topic, o Options, segments []manifest.Segment) {
-	if len(segments) == 0 {
+	var size int64
+	for _, s := range segments {
+		size += s.RowBytes
+	}
+	if size == 0 || size > mostEarlyBytes {
 		return
 	}
 	schema, err := o.Changed.TableColumns(ctx)

@@ -49,6 +49,9 @@ func TestTheTableIsACompactedVersion(t *testing.T) {
 func TestAPreviewNeverChangesTheTable(t *testing.T) {
 	tabletest.APreviewNeverChangesTheTable(t, deltaTables)
 }
+func TestAPreviewIsDroppedIfTheColumnsChange(t *testing.T) {
+	tabletest.APreviewIsDroppedIfTheColumnsChange(t, deltaTables)
+}
 func TestAPreviewIsReadOnlyOnce(t *testing.T) { tabletest.APreviewIsReadOnlyOnce(t, deltaTables) }
 func TestOldFilesAreCollected(t *testing.T)   { tabletest.OldFilesAreCollected(t, deltaTables) }
 func TestATableOfAnotherTopicIsKept(t *testing.T) {

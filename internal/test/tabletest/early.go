@@ -1,12 +1,14 @@
 package tabletest
 
 import (
+	"bytes"
 	"context"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/parquet-go/parquet-go"
 	"pgregory.net/rapid"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
@@ -91,5 +93,32 @@ func APreviewIsReadOnlyOnce(t *testing.T, format Format) {
 	}
 	if with, without := readsWith(true), readsWith(false); with != without {
 		t.Errorf("a publish reads segments %d times with a preview, and %d times without", with, without)
+	}
+}
+
+// APreviewIsDroppedIfTheColumnsChange has two new segments, of which the second changes the type of a column.
+func APreviewIsDroppedIfTheColumnsChange(t *testing.T, format Format) {
+	w, padding := newWorld(t, format), strings.Repeat("p", 900)
+	w.add(`a={"x":1,"p":"` + padding + `"}`)
+	w.mustPublish()
+	w.append(`b={"x":2,"p":"` + padding + `"}`)
+	w.append(`c={"x":"three","p":"` + padding + `"}`)
+	w.publishDuring(w.Topic.Topic, func(ctx context.Context) error {
+		_, err := compactor.Run(ctx, w.Topic.Topic, compactor.Job{})
+		return err
+	})
+	snapshot, err := format.Log(w.table, Address).Latest(t.Context())
+	w.Must(err)
+	if len(snapshot.Files) != 3 {
+		t.Fatalf("the table has %d files, want one for each row", len(snapshot.Files))
+	}
+	for _, f := range snapshot.Files {
+		body, err := w.table.Get(t.Context(), f.Path, f.Size)
+		w.Must(err)
+		file, err := parquet.OpenFile(bytes.NewReader(body), f.Size)
+		w.Must(err)
+		if kind := file.Root().Column("x").Type().Kind(); kind != parquet.ByteArray {
+			t.Errorf("%s has x as %v, want a string", f.Path, kind)
+		}
 	}
 }
