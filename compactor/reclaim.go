@@ -253,9 +253,6 @@ func (w *worker) reclaim(ctx context.Context, f *folded) ([]manifest.Rewrite, er
 	var reclaims []manifest.Rewrite
 	for _, g := range w.policy.reclaimable(tier, w.m.Settings) {
 		old, sizes := w.m.compacted[g.from:g.to], tier[g.from:g.to]
-		if err := w.flushPuts(ctx, f); err != nil { // which the step needs, so they get the time first
-			return nil, err
-		}
 		if !w.hasTimeFor(sizes) {
 			continue
 		}

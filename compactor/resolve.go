@@ -317,6 +317,8 @@ type folded struct {
 
 	// puts store the objects of moved segments. They wait for the deletion vectors, so that a small run needs one round of requests less.
 	puts []func(context.Context) error
+	// The live indexes of all moved segments would not fit into memory. Some are made while as many are put.
+	indexing chan struct{}
 }
 
 // of finds the source of a compacted segment, and what this run deletes of it. The source is

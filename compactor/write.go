@@ -114,8 +114,9 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 		return err
 	}
 	moving := f.moving(r, w.m.Settings)
-	// The live indexes of all moved segments would not fit into memory. Some are made while as many are put.
-	indexing := make(chan struct{}, 2*w.policy.Parallel)
+	if f.indexing == nil {
+		f.indexing = make(chan struct{}, 2*w.policy.Parallel)
+	}
 	for i, s := range f.sources {
 		inside := s.segment.Range.Clip(r)
 		if s.older || inside.IsEmpty() {
@@ -130,7 +131,7 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 		if err := flush(); err != nil {
 			return nil, err
 		}
-		moved, put, err := w.move(s, f.left[i], indexing)
+		moved, put, err := w.move(s, f.left[i], f.indexing)
 		if err != nil {
 			return nil, err
 		}

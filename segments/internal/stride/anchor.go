@@ -26,6 +26,7 @@ func (a anchor) matcher(array []byte, offsets []int32) matcher {
 	return func(e *Encoder, from int) int {
 		to := min(len(array), from+blockBytes)
 		s.done, s.before = from, -1
+		// The last vector begins at one of the places. A match with its extension is no longer than a vector. The rest is a margin.
 		s.last = to - a.offset - anchorPlaces - vectorBytes - 16
 		first, _ := slices.BinarySearch(offsets, int32(from))
 		end, _ := slices.BinarySearch(offsets[:len(offsets)-1], int32(s.last+1))
@@ -48,7 +49,7 @@ type anchorScan struct {
 	anchor
 	array  []byte
 	padded [vectorBytes]byte // the anchor
-	length int               // of the anchor
+	length int               // of the anchor, for the kernel
 
 	last   int // a text that begins by here can be read in vectors, which all lie within the block
 	done   int // the end of the last match

@@ -73,7 +73,7 @@ func (h *huffman) appendCoded(dst, literals []byte) []byte {
 		if !isSmallAlphabet(&counts) {
 			return h.appendByLibrary(dst, literals)
 		}
-		if coded := h.appendByPairs(dst, literals, &counts); coded != nil {
+		if coded := h.appendSmallAlphabet(dst, literals, &counts); coded != nil {
 			return coded
 		}
 		clear(counts[:]) // the sample has missed a literal
@@ -87,7 +87,7 @@ func (h *huffman) appendCoded(dst, literals []byte) []byte {
 		}
 		return h.appendByLibrary(dst, literals)
 	}
-	return h.appendByPairs(dst, literals, &counts)
+	return h.appendSmallAlphabet(dst, literals, &counts)
 }
 
 func count(counts *[256]int, literals []byte) {
@@ -141,8 +141,8 @@ func (h *huffman) appendByLibrary(dst, literals []byte) []byte {
 	return append(dst, coded...)
 }
 
-// appendByPairs is appendCoded for a small alphabet. It returns nil if a literal has no count.
-func (h *huffman) appendByPairs(dst, literals []byte, counts *[256]int) []byte {
+// appendSmallAlphabet is appendCoded for a small alphabet. It returns nil if a literal has no count.
+func (h *huffman) appendSmallAlphabet(dst, literals []byte, counts *[256]int) []byte {
 	const jumpBytes = 6 // the sizes of the first three streams
 	dst = h.makeCode(dst, counts)
 	defer h.forgetCode()
