@@ -58,7 +58,8 @@ func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err
 		Size:     func(d *draft) int64 { return d.segment.Info.Bytes },
 		Do: func(ctx context.Context, d *draft) *draft {
 			fits, err := r.fits(ctx, d)
-			if d.err = err; err == nil && !fits && !r.adoptEarlyDraft(d) {
+			d.err = err
+			if err == nil && !fits && !r.adoptEarlyDraft(d) {
 				d.err = r.encode(ctx, d)
 			}
 			return d

@@ -63,7 +63,8 @@ func (s source) appendTo(dst []byte, ends []int32) (_ []byte, hasNull bool) {
 			_ = bounds[(len(ends)-i-1)*s.stride+1]
 			count, foundNull := copyVectors(dst, ends[i:], s.text, &bounds[0], s.stride, s.gap)
 			hasNull = hasNull || foundNull
-			if i += count; count > 0 {
+			i += count
+			if count > 0 {
 				dst = dst[:ends[i-1]]
 			}
 			if i == len(ends) {

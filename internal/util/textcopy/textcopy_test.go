@@ -63,7 +63,8 @@ func TestTextsAreCopiedAsAppendWould(t *testing.T) {
 			}
 			checkGuard()
 			if !bytes.Equal(dst, want) || !slices.Equal(ends, wantEnds) || hasNull != wantsNull {
-				t.Fatalf("round %d, vectors %v: got %x with ends %v and null %v\nwant %x with ends %v", round, hasVectors, dst, ends, hasNull, want, wantEnds)
+				t.Fatalf("round %d, vectors %v: got %x with ends %v and null %v\nwant %x with ends %v",
+					round, hasVectors, dst, ends, hasNull, want, wantEnds)
 			}
 			if len(dst) > had && cap(dst)-len(dst) < Slack {
 				t.Fatalf("round %d, vectors %v: only %d bytes of slack", round, hasVectors, cap(dst)-len(dst))
