@@ -116,7 +116,7 @@ func matchPortable(steps []step, text []byte, rows, leaves []Span) (count int, i
 				if n >= len(rest) || rest[0] != '"' || rest[n] != '"' {
 					return count, all < utf8.RuneSelf
 				}
-				leaf, n = Span{at + 1, at + int32(n)}, n+1
+				leaf, n = Span{From: at + 1, To: at + int32(n)}, n+1
 			default:
 				for n = 0; n < len(rest) && rest[n] != ',' && rest[n] != '}' && rest[n] > ' '; {
 					n++
@@ -124,7 +124,7 @@ func matchPortable(steps []step, text []byte, rows, leaves []Span) (count int, i
 				if n >= stepBytes {
 					return count, all < utf8.RuneSelf
 				}
-				leaf = Span{at, at + int32(n)}
+				leaf = Span{From: at, To: at + int32(n)}
 			}
 			leaves[0], leaves = leaf, leaves[1:]
 			at, rest = at+int32(n), rest[n:]

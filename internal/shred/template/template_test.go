@@ -23,7 +23,7 @@ func row(a, long, c string) string {
 
 func join(lines []string) (text []byte, rows []Span) {
 	for _, line := range lines {
-		rows = append(rows, Span{int32(len(text)), int32(len(text) + len(line))})
+		rows = append(rows, Span{From: int32(len(text)), To: int32(len(text) + len(line))})
 		text = append(text, line...)
 	}
 	return slices.Grow(text, Slack), rows
