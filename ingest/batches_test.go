@@ -10,6 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -204,6 +209,35 @@ func TestAnOddRowKeepsOnlyItsNeighboursFromBatches(t *testing.T) {
 		r.Close()
 		if inBatches < count*8/10 {
 			t.Errorf("%s: only %d of %d rows came in batches", name, inBatches, count)
+		}
+	}
+}
+
+// Among the codes of a batch, the one after the last word of a dictionary stands for null.
+func TestAnIndexBeyondAParquetDictionaryIsAnError(t *testing.T) {
+	for _, typ := range []arrow.DataType{arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64, arrow.PrimitiveTypes.Float64, arrow.PrimitiveTypes.Date32} {
+		cells := strings.Repeat(`{"c":"1"},{"c":"2"},{"c":"3"},{"c":"1"},`, 100)
+		if typ.ID() != arrow.STRING {
+			cells = strings.NewReplacer(`:"`, ":", `"}`, "}").Replace(cells)
+		}
+		cells = strings.ReplaceAll(cells, "{", `{"id":"k",`)
+		schema := arrow.NewSchema([]arrow.Field{{Name: "id", Type: arrow.BinaryTypes.String}, {Name: "c", Type: typ, Nullable: true}}, nil)
+		table, err := array.TableFromJSON(memory.DefaultAllocator, schema, []string{"[" + strings.TrimSuffix(cells, ",") + "]"})
+		var file bytes.Buffer
+		if err != nil || pqarrow.WriteTable(table, &file, 1000, nil, pqarrow.DefaultWriterProps()) != nil {
+			t.Fatal("cannot write the file", err)
+		}
+		const indexes0120, indexes0123 = 0b00_10_01_00, 0b11_10_01_00
+		at := bytes.Index(file.Bytes(), bytes.Repeat([]byte{indexes0120}, 50))
+		if at < 0 {
+			t.Fatalf("the file of %s has no bit-packed indexes", typ)
+		}
+		file.Bytes()[at+30] = indexes0123
+		c := batchCase{versions: [][]byte{file.Bytes()}, format: format.Settings{Name: format.Parquet, Key: "id"}}
+		for _, layout := range []string{"layout=columns", "layout=rows"} {
+			if got := c.outcome(t, layout); !strings.Contains(got[0], "dictionary index 3 is out of bounds") {
+				t.Errorf("%s with %s gives %.200q, want an error", typ, layout, got)
+			}
 		}
 	}
 }
