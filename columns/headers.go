@@ -3,7 +3,7 @@ package columns
 import (
 	"math"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -15,7 +15,7 @@ func (b *Builder) addPlainHeaders(block *segments.Rows, rows []int) bool {
 	}
 	keys, before := block.Keys(), len(b.textKeys.bytes)
 	b.textKeys.addRows(keys.ValueOffsets(), keys.Data().Buffers()[2].Bytes(), rows)
-	if !jsonscan.IsASCII(b.textKeys.bytes[before:]) {
+	if !bytemask.IsASCII(b.textKeys.bytes[before:]) {
 		b.textKeys.truncate(b.rows)
 		return false
 	}

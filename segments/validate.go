@@ -8,7 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
 )
 
 // validateArray is array.ValidateFull for an array of a loader, whose dictionary has been checked when it was read. The library
@@ -81,7 +81,7 @@ func hasUTF8Texts(data arrow.ArrayData) bool {
 		return false
 	}
 	texts := data.Buffers()[2].Bytes()[:offsets[len(offsets)-1]]
-	if jsonscan.IsASCII(texts) {
+	if bytemask.IsASCII(texts) {
 		return true
 	}
 	for _, offset := range offsets {

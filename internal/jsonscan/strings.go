@@ -46,18 +46,6 @@ func IsPlain(text []byte) bool {
 	return PlainEnd(text, 0) == len(text)
 }
 
-// IsASCII reports whether all bytes of a text are below 128.
-func IsASCII(text []byte) bool {
-	var all uint64
-	for little := binary.LittleEndian; len(text) >= 32; text = text[32:] {
-		all |= little.Uint64(text) | little.Uint64(text[8:]) | little.Uint64(text[16:]) | little.Uint64(text[24:])
-	}
-	for _, c := range text {
-		all |= uint64(c)
-	}
-	return all&0x8080808080808080 == 0
-}
-
 // stringEnd returns the end of a string whose first quote is before i.
 func stringEnd(text []byte, i int) int {
 	for i != wrong {

@@ -102,6 +102,9 @@ func ASCIIPrefix(text []byte) (n int) {
 	return n
 }
 
+// IsASCII reports whether all bytes of a text are below 128.
+func IsASCII(text []byte) bool { return ASCIIPrefix(text) == len(text) }
+
 // Splitter divides a text at the bytes that have a bit in Words. These bytes belong to no span.
 type Splitter struct {
 	Text  []byte   // which is only fetched into the cache

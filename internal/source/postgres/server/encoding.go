@@ -9,7 +9,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/util/bytemask"
 )
 
 // A database that is not in UTF-8 can have bytes that stand for no character. If the server converted the text, the first such byte
@@ -43,7 +43,7 @@ func (c *Conn) Decoder() *Decoder {
 
 // Decode returns a text in UTF-8, which may be the argument itself. Errors are ErrEncoding and those of the connection.
 func (d *Decoder) Decode(ctx context.Context, text []byte) ([]byte, error) {
-	if d == nil || jsonscan.IsASCII(text) {
+	if d == nil || bytemask.IsASCII(text) {
 		return text, nil
 	}
 	if d.encoding == "SQL_ASCII" { // it has no rules, and Postgres takes its bytes to be those of the client
@@ -112,7 +112,7 @@ func (d *Decoder) convert(ctx context.Context, stored []byte) (string, error) {
 
 // encode returns a text in the encoding of the database.
 func (c *Conn) encode(ctx context.Context, text string) (string, error) {
-	if c.isUTF8() || jsonscan.IsASCII([]byte(text)) {
+	if c.isUTF8() || bytemask.IsASCII([]byte(text)) {
 		return text, nil
 	}
 	row, err := c.command(ctx, "select encode(convert_to("+Literal(text)+", getdatabaseencoding()), 'hex')", 1)
