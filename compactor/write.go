@@ -143,14 +143,20 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 	return all, flush()
 }
 
-// flushPuts runs f.puts, many at a time.
-func (w *worker) flushPuts(ctx context.Context, f *folded) error {
+// startPuts starts f.puts, many at a time, in a group to which the caller can add more.
+func (w *worker) startPuts(ctx context.Context, f *folded) (*errgroup.Group, context.Context) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(w.policy.smallRequests())
 	for _, put := range f.puts {
 		g.Go(func() error { return put(ctx) })
 	}
 	f.puts = nil
+	return g, ctx
+}
+
+// flushPuts runs f.puts.
+func (w *worker) flushPuts(ctx context.Context, f *folded) error {
+	g, _ := w.startPuts(ctx, f)
 	return g.Wait()
 }
 
@@ -471,12 +477,7 @@ func (o *output) seal(ctx context.Context, w *segments.Writer, r segments.Range)
 // new keys delete rows in nearly every older segment, so many vectors are put at a time, along with f.puts.
 func (w *worker) writeDeletions(ctx context.Context, f *folded) ([]manifest.DeletionUpdate, error) {
 	var updates []manifest.DeletionUpdate
-	puts, ctx := errgroup.WithContext(ctx)
-	puts.SetLimit(w.policy.smallRequests())
-	for _, put := range f.puts {
-		puts.Go(func() error { return put(ctx) })
-	}
-	f.puts = nil
+	puts, ctx := w.startPuts(ctx, f)
 	for i, s := range f.sources {
 		if !s.older || f.died[i].IsEmpty() || f.rewritten[s.segment.Object] {
 			continue

@@ -42,10 +42,10 @@ func (r *run) writeUntilWider(ctx context.Context, pairs []*pair) (done int, err
 	if err := r.awaitUploads(); err != nil {
 		return 0, err
 	}
-	fitted, first := r.schema.Encode(), r.drafts
+	fitted, inFile, first := r.schema.Encode(), r.columns(), r.drafts
 	drafts := func(yield func(*draft) bool) {
 		for i, p := range pairs {
-			d := r.newDraft(p, first+i)
+			d := r.newDraft(p, first+i, inFile)
 			d.hasSpareCore = len(pairs) < runtime.GOMAXPROCS(0)
 			if !yield(d) {
 				return

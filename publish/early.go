@@ -93,8 +93,9 @@ func (e *earlyRead) draft(ctx context.Context, t *manifest.Topic, o Options, seg
 	}
 	r := &run{topic: t, options: o, id: e.id, m: o.Changed, snapshot: e.snapshot, schema: schema}
 	r.memory = semaphore.NewWeighted(r.draftBytes())
+	inFile := r.columns()
 	for i := range segments {
-		d := r.newDraft(&pair{segment: &segments[i]}, i)
+		d := r.newDraft(&pair{segment: &segments[i]}, i, inFile)
 		d.hasSpareCore = runtime.GOMAXPROCS(0) > 1
 		if r.encode(ctx, d) != nil || d.made == nil {
 			return

@@ -58,10 +58,10 @@ type draftResult struct {
 	unparsed int64 // see Result.Unparsed
 }
 
-// newDraft returns the draft of the nth file of a run.
-func (r *run) newDraft(p *pair, n int) *draft {
+// newDraft returns the draft of the nth file of a run. inFile is r.columns(), which drafts share.
+func (r *run) newDraft(p *pair, n int, inFile *arrow.Schema) *draft {
 	// A few rows mostly show all columns. If they did not, a look at all rows saves further tries.
-	d := &draft{pair: p, path: r.pathOf(p.segment, n), schema: r.schema, columns: r.columns(), sample: 1000}
+	d := &draft{pair: p, path: r.pathOf(p.segment, n), schema: r.schema, columns: inFile, sample: 1000}
 	if p.hasWidened {
 		d.sample = math.MaxInt
 	}

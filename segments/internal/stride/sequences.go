@@ -106,16 +106,12 @@ func (s *sequences) beginBlock() {
 func (s *sequences) keepBlock() { s.keptDistance = s.distance }
 
 func (s *sequences) add(literals, match, distance int) {
-	s.list, s.distance = append(s.list, newSequence(literals, match, distance, s.distance)), distance
-}
-
-// newSequence returns the sequence behind a match with a distance.
-func newSequence(literals, match, distance, distanceBefore int) sequence {
 	offset := distance + 3
-	if boolToInt(distance == distanceBefore)&boolToInt(literals > 0) != 0 { // one condition, so that it needs no branch
+	if boolToInt(distance == s.distance)&boolToInt(literals > 0) != 0 { // one condition, so that it needs no branch
 		offset = repeatOffset
 	}
-	return sequence{uint32(literals), uint32(offset), uint32(match - minMatch)}
+	s.list = append(s.list, sequence{uint32(literals), uint32(offset), uint32(match - minMatch)})
+	s.distance = distance
 }
 
 // extendLast makes the last match longer.
