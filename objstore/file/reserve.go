@@ -42,7 +42,7 @@ func (s *Store) release(err error) bool {
 }
 
 // extendReserve makes the reserve larger for a Put of size bytes, if the disk allows.
-// Its bytes are random, because some file systems store no zeros.
+// Where its bytes have to be written, they are random, because some file systems store no zeros.
 func (s *Store) extendReserve(size int64) {
 	info, err := os.Stat(s.reserve())
 	if err == nil && info.Size() >= maxReserve {
@@ -55,6 +55,8 @@ func (s *Store) extendReserve(size int64) {
 	defer f.Close()
 	if info, err = f.Stat(); err == nil {
 		more := min(size+reserveStep, maxReserve-info.Size())
-		_, _ = io.CopyN(io.NewOffsetWriter(f, info.Size()), rand.NewChaCha8([32]byte{}), more)
+		if !allocate(f, info.Size(), more) {
+			_, _ = io.CopyN(io.NewOffsetWriter(f, info.Size()), rand.NewChaCha8([32]byte{}), more)
+		}
 	}
 }

@@ -46,3 +46,11 @@ func writeBody(ctx context.Context, f *os.File, body objstore.Body) (written int
 	}
 	return written, nil
 }
+
+// allocate gives a file blocks for a range without writing it, and reports whether it has them. ZFS accepts the call, and reserves nothing.
+func allocate(f *os.File, offset, size int64) bool {
+	const blockBytes = 512
+	var stat unix.Stat_t
+	fd := int(f.Fd())
+	return unix.Fallocate(fd, 0, offset, size) == nil && unix.Fstat(fd, &stat) == nil && stat.Blocks*blockBytes >= offset+size
+}
