@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -477,7 +478,7 @@ func (o *output) seal(ctx context.Context, w *segments.Writer, r segments.Range)
 // new keys delete rows in nearly every older segment, so many vectors are put at a time, along with f.puts.
 func (w *worker) writeDeletions(ctx context.Context, f *folded) ([]manifest.DeletionUpdate, error) {
 	var updates []manifest.DeletionUpdate
-	puts, ctx := w.startPuts(ctx, f)
+	puts, ctx := w.startPuts(staged.With(ctx), f) // this process commits them
 	for i, s := range f.sources {
 		if !s.older || f.died[i].IsEmpty() || f.rewritten[s.segment.Object] {
 			continue

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 )
 
 // A log that has lost its last commits is a valid older log, and engines show old rows without an error. So
@@ -50,6 +52,7 @@ func (t *Table) witnesses(ctx context.Context) (all []witness, err error) {
 // leaveWitness records a version that was just committed. The commit counts whether or not this succeeds, and
 // a witness that stays behind is collected later.
 func (t *Table) leaveWitness(ctx context.Context, w witness) {
+	ctx = staged.With(ctx)
 	err := t.Objects.Put(ctx, w.key(), strings.NewReader("\n"))
 	if err == nil && w.version > 0 {
 		_ = t.Objects.Delete(ctx, witness{w.version - 1, w.table}.key())

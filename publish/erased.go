@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -66,7 +67,7 @@ func (a *announcement) noteWrite(err error) {
 // end withdraws the announcement, unless erased rows can still turn up. A collection deletes one that stays.
 func (a *announcement) end(ctx context.Context) {
 	if a.made != nil && !a.needsPurge && !a.isInDoubt.Load() {
-		_ = a.topic.EndPublishing(context.WithoutCancel(ctx), *a.made)
+		_ = a.topic.EndPublishing(staged.With(context.WithoutCancel(ctx)), *a.made)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -81,6 +82,7 @@ func listMarks(ctx context.Context, store objstore.Store, folder string) (map[st
 
 // save makes the mark the only one in the folder of its topic.
 func (m *marks) save(ctx context.Context, store objstore.Store, folder string) error {
+	ctx = staged.With(ctx)
 	key := folder + m.String()
 	if !slices.Contains(m.keys, key) {
 		if err := store.Put(ctx, key, strings.NewReader("\n")); err != nil && !errors.Is(err, objstore.ErrExists) {

@@ -24,6 +24,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -126,11 +127,15 @@ func (s *Store) delete(ctx context.Context, key string) error {
 	if err := os.Remove(path); err != nil && !missing(err) {
 		return err
 	}
-	dir := filepath.Dir(path)
-	for dir != s.dir && os.Remove(dir) == nil { // fails if dir is not empty
-		dir = filepath.Dir(dir)
+	removed := path
+	for filepath.Dir(removed) != s.dir && os.Remove(filepath.Dir(removed)) == nil { // fails if the folder is not empty
+		removed = filepath.Dir(removed)
 	}
-	if err := syncDir(dir); !missing(err) {
+	if staged.Is(ctx) {
+		s.unsynced().add(removed)
+		return nil
+	}
+	if err := syncDir(filepath.Dir(removed)); !missing(err) {
 		return err
 	}
 	return nil

@@ -18,7 +18,7 @@ func (s *Store) syncNames(path string) error {
 		if err := syncDir(dir); err != nil && !missing(err) {
 			return err
 		}
-		if dir == s.dir || durable.has(folder{s.dir, dir}, path) {
+		if dir == s.dir || durable.has(folder{s.dir, dir}) {
 			break
 		}
 		synced = append(synced, folder{s.dir, dir})
@@ -50,12 +50,11 @@ type witness struct {
 	info fs.FileInfo
 }
 
-// has is asked by the put of a path. If that is the witness, it may be a new file with the old one's inode and time.
-func (d *durableFolders) has(dir folder, path string) bool {
+func (d *durableFolders) has(dir folder) bool {
 	d.mu.Lock()
 	w, isKnown := d.witnesses[dir]
 	d.mu.Unlock()
-	if !isKnown || w.path == path {
+	if !isKnown {
 		return false
 	}
 	now, err := os.Lstat(w.path)
@@ -71,6 +70,17 @@ func (d *durableFolders) add(dirs []folder, w witness) {
 	}
 	for _, dir := range dirs {
 		d.witnesses[dir] = w
+	}
+}
+
+// dismiss is called by the put of a path. If that is a witness, it may be a new file with the old one's inode and time.
+func (d *durableFolders) dismiss(root, path string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for dir := filepath.Dir(path); dir != root; dir = filepath.Dir(dir) {
+		if d.witnesses[folder{root, dir}].path == path {
+			delete(d.witnesses, folder{root, dir})
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -38,11 +39,19 @@ func (s *Store) put(ctx context.Context, key string, body objstore.Body) error {
 	if file != "" {
 		defer os.Remove(file)
 	}
+	if err == nil && !staged.Is(ctx) {
+		err = s.unsynced().flush(s.syncNames)
+	}
 	if err == nil {
 		err = s.link(ctx, file, s.path(key))
+		durable.dismiss(s.dir, s.path(key))
 	}
 	if err != nil && !errors.Is(err, objstore.ErrExists) {
 		return putOutcome(err)
+	}
+	if staged.Is(ctx) {
+		s.unsynced().add(s.path(key))
+		return err
 	}
 	// The names are synced also if the object exists, because the caller will rely
 	// on it, and the process that linked it may have been killed before it synced.

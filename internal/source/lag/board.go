@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -121,6 +122,7 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 
 // write stores a report, and deletes those that it replaces or that are forgotten.
 func (b *Board) write(ctx context.Context, r report) error {
+	ctx = staged.With(ctx)
 	own := object{b.writer, max(0, r.At.UnixMilli())}
 	var old []object
 	for _, o := range b.listed {
