@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/shred/integers"
 	"github.com/ledgerfold/ledgerfold/internal/shred/template"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 )
@@ -116,7 +117,7 @@ func (v *vector) addNumbers(text []byte, spans []Span, stride int, form uint8) i
 	v.numbers, v.decimals = grow.Room(v.numbers, count), grow.Room(v.decimals, count)
 	numbers, decimals := v.numbers[had:had+count], v.decimals[had:had+count]
 	text = text[:cap(text)]
-	for i := range numbers {
+	for i := integers.ParseShort(numbers, decimals, integers.Texts{Text: text, Spans: spans, Stride: stride}, form); i < count; i++ {
 		span := spans[i*stride]
 		if span.From < 0 {
 			v.markNull(had + i)

@@ -1,4 +1,4 @@
-// Package integers measures and packs columns of integers. It takes eight at a time, with vector instructions where the processor
+// Package integers parses, measures and packs columns of integers. It takes several at a time, with vector instructions where the processor
 // has them.
 package integers
 

@@ -57,7 +57,19 @@ func textBytesVectorized(numbers []int64, leastDigits int) (size int, rest []int
 	}
 }
 
-// In all kernels, count is a positive multiple of groupSize.
+func parseVectorized(digits []int64, decimals []uint8, texts *Texts, least uint8) int {
+	if !cpu.X86.HasAVX2 {
+		return 0
+	}
+	return parseAVX2(&digits[0], &decimals[0], len(digits), texts, least)
+}
+
+// parseAVX2 takes a positive multiple of four texts.
+//
+//go:noescape
+func parseAVX2(digits *int64, decimals *uint8, count int, texts *Texts, least uint8) int
+
+// In the other kernels, count is a positive multiple of groupSize.
 
 //go:noescape
 func unionAVX2(numbers *int64, count int) uint64
