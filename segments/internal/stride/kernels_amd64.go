@@ -2,7 +2,11 @@
 
 package stride
 
-import "golang.org/x/sys/cpu"
+import (
+	"unsafe"
+
+	"golang.org/x/sys/cpu"
+)
 
 var hasVectors = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2
 
@@ -20,3 +24,10 @@ func copyGapsInVectors(literals, array []byte, at, last, width, gap int) (steps 
 //
 //go:noescape
 func addCodesInVectors(w *bitWriter, literals []byte, shuffles *[128]byte) (isKnown bool)
+
+// encodeWithOneMatch is sequences.encodeShort for a list that is not empty, and whose match lengths take no bits. The writer has room.
+//
+//go:noescape
+func encodeWithOneMatch(s *sequences, w *bitWriter, list []sequence) (left int)
+
+var _ [12]byte = [unsafe.Sizeof(step{})]byte{} // as the kernel expects

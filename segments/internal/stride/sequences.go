@@ -192,6 +192,9 @@ func (s *sequences) encodeShort(w *bitWriter, list []sequence) []sequence {
 	literals, offsets, matches := &s.streams[0], &s.streams[1], &s.streams[2]
 	literalState, offsetState := literals.state, offsets.state
 	hasOneMatch := matches.log == 0 && matchCodes.extra[matchCodes.of(list[0].match)] == 0
+	if hasOneMatch && hasVectors {
+		return list[:encodeWithOneMatch(s, w, list)]
+	}
 	room, pending, count := w.bytes[len(w.bytes):cap(w.bytes)], w.bits, uint32(w.count)
 	for ; len(list) > 0; list = list[:len(list)-1] {
 		q := &list[len(list)-1]
