@@ -167,8 +167,9 @@ func TestOnlyDeletionsUseTheReserveOfAFullDisk(t *testing.T) {
 		t.Errorf("Put for a deletion = %v, and leaves %d bytes; want more than 0", err, size())
 	}
 	body.free = -1
-	if err := s.Put(deleting, "c", body); !errors.Is(err, objstore.ErrFull) || size() != 0 {
-		t.Errorf("Put that needs too much = %v, and leaves %d bytes; want ErrFull and 0", err, size())
+	had := size()
+	if err := s.Put(deleting, "c", body); !errors.Is(err, objstore.ErrFull) || size() < had {
+		t.Errorf("Put that needs too much = %v, and leaves %d bytes; want ErrFull and all %d", err, size(), had)
 	}
 	put(t, s, "c", strings.Repeat("x", 8<<20))
 	if size() != 4<<20 {

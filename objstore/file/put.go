@@ -22,8 +22,13 @@ const tmp = "tmp~"
 // Put returns when the object and its name are on disk.
 func (s *Store) Put(ctx context.Context, key string, body objstore.Body) error {
 	err := s.put(ctx, key, body)
+	var released int64
 	for mayUseReserve(ctx) && s.release(err) {
+		released += reserveStep
 		err = s.put(ctx, key, body)
+	}
+	if errors.Is(err, objstore.ErrFull) && released > 0 { // the reserve has not helped this put, but may help a smaller one
+		s.extendReserve(released - reserveStep)
 	}
 	if err == nil && !mayUseReserve(ctx) {
 		s.extendReserve(body.Size())

@@ -2,4 +2,8 @@
 
 package file
 
+import "os"
+
 var writeBody = copyBody
+
+func allocate(*os.File, int64, int64) bool { return false }
