@@ -32,14 +32,17 @@ var changeShapes = []changeShape{
 	{name: "Parquet", format: "parquet"},
 	{name: "49 columns", fewer: 4, key: "hash(i) / 2 ** 62", more: numberColumns(40)},
 	{name: "900 columns", format: "csv", fewer: 80, key: "hash(i) / 2 ** 62", more: numberColumns(891)},
-	{name: "nested", fewer: 2, more: `, {'city': 'Town ' || hash(i) % 900, 'at': {'x': i % 360 / 7, 'y': i % 90 / 3}} as place,
-		[{'item': 'item-' || hash(i, n) % 9999, 'count': n} for n in range(1 + i % 4)] as items`},
+	{name: "nested", fewer: 2, more: nestedColumns},
+	{name: "nested Parquet", format: "parquet", fewer: 2, more: nestedColumns},
 	{name: "escaped", fewer: 2, more: `, repeat('"Größe" ' || hash(i) % 999 || chr(10) || 'C:\写真' || chr(9), 4) as note`},
 	{name: "sparse", fewer: 4, more: sparseColumns(40)},
 	{name: "binary", format: "parquet", fewer: 4, more: `, unhex(sha256(i::text) || sha256('x' || i) || sha256('y' || i)) as signature`},
 	{name: "values of 8 kB", fewer: 40, more: `, array_to_string(['word' || hash(i, n) % 5000 for n in range(900)], ' ') as body`},
 	{name: "skewed keys", key: "(hash(i) / 2 ** 64) ** 12"},
 }
+
+const nestedColumns = `, {'city': 'Town ' || hash(i) % 900, 'at': {'x': i % 360 / 7, 'y': i % 90 / 3}} as place,
+	[{'item': 'item-' || hash(i, n) % 9999, 'count': n} for n in range(1 + i % 4)] as items`
 
 func numberColumns(n int) (text string) {
 	for c := range n {

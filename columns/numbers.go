@@ -88,6 +88,9 @@ func parseFloat(text []byte, size int) (float64, spelling) {
 	if err != nil || math.IsInf(f, 0) {
 		return 0, rounded
 	}
+	if bytes.Equal(strconv.AppendFloat(new(digitRoom)[:0], f, 'g', -1, size), text) { // as most programs print most numbers
+		return f, shortest
+	}
 	digits, exponent := decimal(text, new(digitRoom))
 	printsAs := func(precision int) bool {
 		printed, e := decimal(strconv.AppendFloat(new(digitRoom)[:0], f, 'e', precision, size), new(digitRoom))

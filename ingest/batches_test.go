@@ -241,3 +241,27 @@ func TestAnIndexBeyondAParquetDictionaryIsAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestStructsAndListsGoIntoColumnsWithoutTheJSONOfTheirRows(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	tags := arrow.Field{Name: "tags", Type: arrow.ListOf(arrow.PrimitiveTypes.Int32), Nullable: true}
+	inner := arrow.StructOf(arrow.Field{Name: "x", Type: arrow.PrimitiveTypes.Int32, Nullable: true})
+	place := arrow.Field{Name: "place", Type: arrow.StructOf(tags, arrow.Field{Name: "at", Type: inner, Nullable: true}), Nullable: true}
+	for range 10 {
+		table := drawRows(r, nil, 500, []arrow.Field{{Name: "id", Type: arrow.BinaryTypes.String}, place, tags})
+		for name, file := range map[string][]byte{format.Parquet: parquetOf(r, table), format.Arrow: arrowOf(table, 500)} {
+			topic, err := manifest.Create(t.Context(), new(mem.Store), manifest.NewTopic{Name: "t"}, manifest.Env{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = ingest.Run(t.Context(), topic, bytes.NewReader(file), ingest.Settings{Source: "file", Format: format.Settings{Name: name, Key: "id"}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			// Only a block whose rows were never printed needs the feature.
+			if m, err := topic.Latest(t.Context()); err != nil || m.ColumnChecksums != manifest.ColumnChecksumsUsed {
+				t.Fatalf("%s: the rows were printed (error: %v)", name, err)
+			}
+		}
+	}
+}

@@ -118,20 +118,36 @@ func drawCSV(r *rand.Rand, damage []byte) [][]byte {
 
 // drawTable returns rows with the columns id, n and at, and so many others. One in many of their texts is odd.
 func drawTable(r *rand.Rand, odd []byte, rows, others int) arrow.RecordBatch {
-	unit := func() arrow.TimeUnit { return pickOf(r, arrow.Millisecond, arrow.Microsecond, arrow.Nanosecond) }
 	fields := []arrow.Field{
 		{Name: "id", Type: pickOf[arrow.DataType](r, arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int64)},
 		{Name: "n", Type: arrow.PrimitiveTypes.Uint8},
 		{Name: "at", Type: &arrow.TimestampType{Unit: arrow.Millisecond, TimeZone: "UTC"}},
 	}
 	for i := range others {
-		p := arrow.PrimitiveTypes
-		typ := pickOf(r, p.Int8, p.Int16, p.Int32, p.Int64, p.Uint32, p.Uint64, p.Float32, p.Float64, p.Float64, p.Date32, arrow.DataType(arrow.FixedWidthTypes.Boolean),
-			arrow.DataType(arrow.BinaryTypes.String), arrow.DataType(arrow.BinaryTypes.Binary), arrow.DataType(&arrow.TimestampType{Unit: unit(), TimeZone: pickOf(r, "", "UTC")}),
-			arrow.DataType(&arrow.Decimal128Type{Precision: pickOf[int32](r, 9, 18, 30), Scale: r.Int32N(9)}), arrow.DataType(arrow.ListOf(p.Int32)),
-			arrow.DataType(arrow.StructOf(arrow.Field{Name: "x", Type: p.Float64, Nullable: true}, arrow.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true})))
-		fields = append(fields, arrow.Field{Name: fmt.Sprint(pickOf(r, "c", "c", "é \""), i), Type: typ, Nullable: true})
+		fields = append(fields, arrow.Field{Name: fmt.Sprint(pickOf(r, "c", "c", "é \""), i), Type: drawType(r, 0), Nullable: true})
 	}
+	return drawRows(r, odd, rows, fields)
+}
+
+// drawType nests lists and structs in each other.
+func drawType(r *rand.Rand, depth int) arrow.DataType {
+	if r.IntN(4+depth) == 0 {
+		var members []arrow.Field
+		for i := range 1 + r.IntN(3) {
+			members = append(members, arrow.Field{Name: fmt.Sprint(pickOf(r, "m", "id", `{"`), i), Type: drawType(r, depth+1), Nullable: r.IntN(3) > 0})
+		}
+		return pickOf[arrow.DataType](r, arrow.StructOf(members...), arrow.StructOf(members...), arrow.ListOf(members[0].Type),
+			arrow.ListOf(arrow.MapOf(arrow.BinaryTypes.String, members[0].Type)))
+	}
+	unit := func() arrow.TimeUnit { return pickOf(r, arrow.Millisecond, arrow.Microsecond, arrow.Nanosecond) }
+	p := arrow.PrimitiveTypes
+	return pickOf(r, p.Int8, p.Int16, p.Int32, p.Int64, p.Uint32, p.Uint64, p.Float32, p.Float64, p.Float64, p.Date32, arrow.DataType(arrow.FixedWidthTypes.Boolean),
+		arrow.DataType(arrow.BinaryTypes.String), arrow.DataType(arrow.BinaryTypes.Binary), arrow.DataType(&arrow.TimestampType{Unit: unit(), TimeZone: pickOf(r, "", "UTC")}),
+		arrow.DataType(&arrow.Decimal128Type{Precision: pickOf[int32](r, 9, 18, 30), Scale: r.Int32N(9)}), arrow.DataType(arrow.ListOf(p.Int32)),
+		arrow.DataType(arrow.StructOf(arrow.Field{Name: "x", Type: p.Float64, Nullable: true}, arrow.Field{Name: "y", Type: arrow.BinaryTypes.String, Nullable: true})))
+}
+
+func drawRows(r *rand.Rand, odd []byte, rows int, fields []arrow.Field) arrow.RecordBatch {
 	b := array.NewRecordBuilder(memory.DefaultAllocator, arrow.NewSchema(fields, nil))
 	for i, column := range b.Fields() {
 		d := valueDrawer{r: r, odd: odd, oddEach: 4 << r.IntN(12), nullEach: 1 << r.IntN(14), bits: 1 + r.IntN(62)}
@@ -152,11 +168,15 @@ type valueDrawer struct {
 }
 
 func (d *valueDrawer) add(to array.Builder) {
-	r := d.r
-	if r.IntN(d.nullEach) == 0 {
+	if d.r.IntN(d.nullEach) == 0 {
 		to.AppendNull()
-		return
+	} else {
+		d.addValue(to)
 	}
+}
+
+func (d *valueDrawer) addValue(to array.Builder) {
+	r := d.r
 	n, text := r.Int64N(1<<d.bits)-r.Int64N(2)*r.Int64N(1<<d.bits), fmt.Sprint("k", r.Int64N(1<<d.bits))
 	f := float64(n) / pickOf(r, 1.0, 8, 100, 100, 100, 1e7, 3)
 	if r.IntN(d.oddEach) == 0 {
@@ -199,10 +219,20 @@ func (d *valueDrawer) add(to array.Builder) {
 		for range r.IntN(4) {
 			d.add(b.ValueBuilder())
 		}
+	case *array.MapBuilder:
+		b.Append(true)
+		for range r.IntN(3) {
+			d.addValue(b.KeyBuilder())
+			d.add(b.ItemBuilder())
+		}
 	case *array.StructBuilder:
 		b.Append(true)
-		for i := range b.NumField() {
-			d.add(b.FieldBuilder(i))
+		for i, f := range b.Type().(*arrow.StructType).Fields() {
+			if f.Nullable {
+				d.add(b.FieldBuilder(i))
+			} else {
+				d.addValue(b.FieldBuilder(i))
+			}
 		}
 	}
 }

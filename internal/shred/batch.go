@@ -32,6 +32,8 @@ type batchPiece struct {
 	leaf   leaf
 	form   uint8   // see number.hasForm and the escapes in text.go
 	column *Column // nil without a leaf, or if that is always null
+
+	nesting nesting // only of a Table
 }
 
 // addPiece returns the code of a new piece.

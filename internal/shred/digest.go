@@ -98,14 +98,38 @@ func (b *Batch) MemberDigests(seeds []uint64) {
 	scrambleAll(seeds)
 	factors := make([]uint64, len(p.pieces)) // 0 until a row has the piece
 	for first, rows := range p.runs(b) {
-		for place, piece := range p.shape[:len(p.shape)-1] {
+		for place, rest := 0, p.shape; len(rest) > 1; place++ {
+			piece, count := rest[0], 1
 			if factors[piece.number] == 0 {
-				factors[piece.number] = factorOf(piece.text[len("{"):len(piece.text)-len(":")], place)
+				head := piece.text[piece.nesting.closes:][:piece.nesting.headBytes]
+				factors[piece.number] = factorOf(head[len("{"):len(head)-len(":")], place)
 			}
-			p.addTerms(seeds[first:][:rows], piece, first, factors[piece.number])
+			for depth := piece.nesting.opens; rest[count].nesting.closes < depth; count++ {
+				depth += rest[count].nesting.opens - rest[count].nesting.closes
+			}
+			if sums := seeds[first:][:rows]; piece.nesting.opens == 0 {
+				p.addTerms(sums, piece, first, factors[piece.number])
+			} else {
+				p.addObjectTerms(sums, rest[:count+1], first, factors[piece.number])
+			}
+			rest = rest[count:]
 		}
 	}
 	scrambleAll(seeds)
+}
+
+// addObjectTerms is addTerms for a member that is an object, whose term is defined on its text. The last of the pieces closes it.
+func (p *printer) addObjectTerms(sums []uint64, pieces []*printedPiece, first int, factor uint64) {
+	opener, closer := pieces[0], pieces[len(pieces)-1]
+	for i := range sums {
+		p.text = append(p.text[:0], opener.text[opener.nesting.closes+opener.nesting.headBytes:]...)
+		p.text = opener.appendLeaf(p.text, first+i)
+		for _, piece := range pieces[1 : len(pieces)-1] {
+			p.text = piece.appendLeaf(append(p.text, piece.text...), first+i)
+		}
+		p.text = append(p.text, closer.text[:closer.nesting.closes]...)
+		sums[i] += xxh3.Hash(p.text) * factor
+	}
 }
 
 func scrambleAll(numbers []uint64) {

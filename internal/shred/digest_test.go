@@ -45,17 +45,49 @@ var cellKinds = []func(r *rand.Rand, m *Member){
 func randomTable(r *rand.Rand) *Batch {
 	var t Table
 	rows := 1 + r.IntN(1<<r.IntN(12))
-	for i := range 1 + r.IntN(5) {
-		m, usual, oddEach := t.AddMember(fmt.Sprint(`m"`[:1+r.IntN(2)], i)), r.IntN(len(cellKinds)), 2<<r.IntN(12)
-		for range rows {
+	addRandomMembers(r, &t, make([]bool, rows), 0)
+	return t.Finish(1000)
+}
+
+func addRandomMembers(r *rand.Rand, t *Table, isHidden []bool, depth int) {
+	for i := range 1 + r.IntN(5-depth) {
+		name, usual, oddEach := fmt.Sprint(`m"}`[:1+r.IntN(3)], i), r.IntN(len(cellKinds)), 2<<r.IntN(12)
+		if depth < 3 && r.IntN(5) == 0 {
+			var nulls []int
+			isNull := slices.Clone(isHidden)
+			for row := range isNull {
+				isNull[row] = isNull[row] || r.IntN(oddEach) == 0
+				if isNull[row] {
+					nulls = append(nulls, row)
+				}
+			}
+			t.BeginObject(name, nulls)
+			addRandomMembers(r, t, isNull, depth+1)
+			t.EndObject()
+			continue
+		}
+		m := t.AddMember(name)
+		for row := range isHidden {
 			kind := usual
-			if r.IntN(oddEach) == 0 {
+			if isHidden[row] {
+				kind = 0
+			} else if r.IntN(oddEach) == 0 {
 				kind = r.IntN(2) * r.IntN(len(cellKinds))
 			}
 			cellKinds[kind](r, m)
 		}
 	}
-	return t.Finish(100)
+}
+
+func TestATableWithALeafInANullObjectMakesNoBatch(t *testing.T) {
+	var table Table
+	table.BeginObject("o", []int{1})
+	m := table.AddMember("a")
+	m.AddDecimals([]int64{1, 2}, 0)
+	table.EndObject()
+	if b := table.Finish(100); b != nil {
+		t.Errorf("the second row is %s", b.Value(1))
+	}
 }
 
 func TestTheColumnsOfATableGiveTheSizeAndTheDigestsOfItsJSON(t *testing.T) {

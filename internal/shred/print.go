@@ -121,6 +121,7 @@ type printedPiece struct {
 	leaf     leaf
 	form     uint8
 	hasNulls bool
+	nesting  nesting
 	*vector
 }
 
@@ -134,7 +135,7 @@ func newPrinter(b *Batch) *printer {
 	}
 	texts = slices.Grow(texts, wordRoom)
 	for i, piece := range b.pieces {
-		printed := printedPiece{number: i, text: texts[:len(piece.text)], leaf: piece.leaf, form: piece.form}
+		printed := printedPiece{number: i, text: texts[:len(piece.text)], leaf: piece.leaf, form: piece.form, nesting: piece.nesting}
 		texts = texts[len(piece.text):]
 		if piece.column != nil {
 			printed.vector, printed.hasNulls = piece.column.vector, piece.column.vector.nullCount > 0

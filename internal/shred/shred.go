@@ -17,7 +17,7 @@
 //	shred.go      Shred, which follows the pieces that it predicts; plain.go is its inner loop
 //	alike.go      takes many rows with the same shape at once
 //	learn.go      finds a piece that was not predicted
-//	table.go      makes a batch of an input that has columns already; codebook.go is for one that has dictionaries
+//	table.go      makes a batch of an input that has columns already; tableshapes.go has its objects, and codebook.go its dictionaries
 //	gather.go     makes a batch of some rows of stored ones
 //	batch.go      the result of all three; print.go and printrun.go write its values
 //	measure.go    the size of these values without writing them; digest.go their digests

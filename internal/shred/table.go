@@ -3,7 +3,6 @@ package shred
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/binary"
 	"math"
 	"slices"
 	"unicode/utf8"
@@ -19,7 +18,8 @@ import (
 // The batch has the same values as if the rows had been written as JSON and shredded. The zero value is ready to use.
 type Table struct {
 	batch   Batch
-	members []*Member
+	members []*Member // each object is followed by its own
+	open    *Member   // the object that gets the next member; nil for the outermost
 }
 
 // Member collects the leaves of one member of a Table.
@@ -27,6 +27,12 @@ type Member struct {
 	name   string
 	number int // in the table
 	rows   int // so far
+	parent *Member
+
+	// Of an object. Its runs have a nil piece where it is not null.
+	isObject bool
+	nulls    []int
+	last     int // the number of its last member, or of the last one in that
 
 	columns [kinds + 1]*Column // by kind, and the one for bytes that are not UTF-8
 	pieces  []*batchPiece
@@ -55,7 +61,7 @@ type run struct {
 
 // AddMember adds the next member. Its name is UTF-8.
 func (t *Table) AddMember(name string) *Member {
-	m := &Member{name: name, number: len(t.members)}
+	m := &Member{name: name, number: len(t.members), parent: t.open}
 	t.members = append(t.members, m)
 	return m
 }
@@ -67,7 +73,7 @@ func (m *Member) use(kind Kind, form uint8) *vector {
 		name, columnKind = name+jsonvalue.BinarySuffix, Text
 	}
 	if m.columns[kind] == nil {
-		m.columns[kind] = &Column{Path: []string{name}, Kind: columnKind, vector: newVector(columnKind, m.number)}
+		m.columns[kind] = &Column{Path: m.pathTo(name), Kind: columnKind, vector: newVector(columnKind, m.number)}
 	}
 	m.setPiece(name, m.columns[kind], form)
 	m.vector = m.columns[kind].vector
@@ -76,12 +82,12 @@ func (m *Member) use(kind Kind, form uint8) *vector {
 	return m.vector
 }
 
-// setPiece begins a run with the next row. column is nil for a null.
-func (m *Member) setPiece(name string, column *Column, form uint8) {
+// pieceOf returns the piece for a column, which is nil for a null.
+func (m *Member) pieceOf(name string, column *Column, form uint8) *batchPiece {
 	i := slices.IndexFunc(m.pieces, func(p *batchPiece) bool { return p.column == column && p.form == form })
 	if i < 0 {
 		text := []byte(",")
-		if m.number == 0 {
+		if m.number == 0 || m.parent != nil && m.parent.number == m.number-1 {
 			text[0] = '{'
 		}
 		p := &batchPiece{text: string(append(jsonvalue.AppendText(text, name), ':')), leaf: leafNull, form: form, column: column}
@@ -90,14 +96,20 @@ func (m *Member) setPiece(name string, column *Column, form uint8) {
 		}
 		i, m.pieces = len(m.pieces), append(m.pieces, p)
 	}
-	switch p := m.pieces[i]; {
+	return m.pieces[i]
+}
+
+// setPiece begins a run with the next row. Its arguments are those of pieceOf.
+func (m *Member) setPiece(name string, column *Column, form uint8) {
+	p := m.pieceOf(name, column, form)
+	switch {
 	case p == m.piece:
 	case len(m.runs) == 0: // the nulls before the first leaf have its piece
 		m.runs = append(m.runs, run{0, p})
 	default:
 		m.runs = append(m.runs, run{m.rows, p})
 	}
-	m.piece = m.pieces[i]
+	m.piece = p
 }
 
 // continues reports whether the next leaf can go to m.vector, as one of a kind with the current piece.
@@ -317,11 +329,11 @@ func (t *Table) Finish(maxColumns int) *Batch {
 		return nil
 	}
 	b := &t.batch
-	b.Rows, b.isTable = t.members[0].rows, true
+	b.isTable = true
 	t.collectColumns()
-	t.makeShapes()
+	hasShapes := t.makeShapes()
 	b.finishColumns()
-	if !new(Schema).hasRoom(b, maxColumns) {
+	if !hasShapes || !new(Schema).hasRoom(b, maxColumns) {
 		b.Release()
 		return nil
 	}
@@ -331,21 +343,24 @@ func (t *Table) Finish(maxColumns int) *Batch {
 // isShreddable checks the members, and completes their pieces.
 func (t *Table) isShreddable() bool {
 	b := &t.batch
+	if !t.listMembers() {
+		return false
+	}
+	b.Rows = t.members[len(t.members)-1].rows
 	for _, m := range t.members {
-		if m.rows == 0 || m.rows != t.members[0].rows {
+		if m.isObject {
+			if m.last <= m.number || len(m.pathTo(m.name)) >= maxDepth {
+				return false
+			}
+			continue
+		}
+		if m.rows == 0 || m.rows != b.Rows || m.hidesLeaf() {
 			return false
 		}
 		if m.piece == nil {
 			m.setPiece(m.name, nil, 0)
 		}
-		b.members = append(b.members, m.name)
-		if c := m.columns[encodedBytes]; c != nil {
-			b.members = append(b.members, c.Path[0])
-		}
 		for _, p := range m.pieces {
-			if len(p.text) > maxStepBytes {
-				return false
-			}
 			if p.column == nil || p.column != m.columns[Text] {
 				continue
 			}
@@ -355,10 +370,26 @@ func (t *Table) isShreddable() bool {
 			}
 		}
 	}
-	slices.Sort(b.members)
-	names := len(b.members)
-	b.members = slices.Compact(b.members)
-	return names > 0 && len(b.members) == names
+	return true
+}
+
+// listMembers sets the members of the batch. It reports whether there is one, and no object has a name twice.
+func (t *Table) listMembers() bool {
+	names := make(map[*Member][]string) // by object
+	for _, m := range t.members {
+		names[m.parent] = append(names[m.parent], m.name)
+		if m.columns[encodedBytes] != nil {
+			names[m.parent] = append(names[m.parent], m.name+jsonvalue.BinarySuffix)
+		}
+	}
+	for _, list := range names {
+		slices.Sort(list)
+		if len(slices.Compact(list)) < len(list) {
+			return false
+		}
+	}
+	t.batch.members = names[nil]
+	return len(t.members) > 0
 }
 
 // setTextForm gives a piece the form of the strings in its column, which have special bytes. It reports whether these are UTF-8.
@@ -369,32 +400,4 @@ func (p *batchPiece) setTextForm() bool {
 	}
 	splitsRune := func(offset int32) bool { return int(offset) < len(v.data) && !utf8.RuneStart(v.data[offset]) }
 	return utf8.Valid(v.data) && !slices.ContainsFunc(v.offsets, splitsRune)
-}
-
-// makeShapes writes a shape for each row in which a member begins a run.
-func (t *Table) makeShapes() {
-	b := &t.batch
-	codes := make(map[*batchPiece]uint64)
-	for _, m := range t.members {
-		for _, p := range m.pieces {
-			codes[p] = b.addPiece(p)
-		}
-	}
-	end := b.addPiece(&batchPiece{text: "}", leaf: leafEnd})
-	current := make([]uint64, len(t.members))
-	for row := 0; row < b.Rows; {
-		next := b.Rows
-		for i, m := range t.members {
-			for len(m.runs) > 0 && m.runs[0].row <= row {
-				current[i], m.runs = codes[m.runs[0].piece], m.runs[1:]
-			}
-			if len(m.runs) > 0 {
-				next = min(next, m.runs[0].row)
-			}
-			b.shapes = binary.AppendUvarint(b.shapes, current[i])
-		}
-		b.shapes = binary.AppendUvarint(b.shapes, end)
-		b.shapes = append(b.shapes, bytes.Repeat([]byte{sameShape}, next-row-1)...)
-		row = next
-	}
 }

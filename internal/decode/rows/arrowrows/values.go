@@ -62,7 +62,8 @@ type field struct {
 	write            func(dst []byte, v value) []byte // which is not null
 	isBytes          bool                             // they are base64 if they are not UTF-8
 	label            string
-	name, binaryName []byte // see rows.MemberName
+	name, binaryName []byte  // see rows.MemberName
+	members          []field // of a struct
 }
 
 func (f *field) nameOf(v value) []byte {
@@ -223,7 +224,7 @@ func ofDecimal(t arrow.DecimalType) field {
 
 func ofStruct(t *arrow.StructType) (field, error) {
 	fields, all, err := fieldsOf(t.Fields())
-	return field{Type: all, write: func(dst []byte, v value) []byte {
+	return field{Type: all, members: fields, write: func(dst []byte, v value) []byte {
 		dst = append(dst, '{')
 		for i := range fields {
 			if i > 0 {

@@ -40,6 +40,7 @@ type column struct {
 	starts int             // of rows among the values
 
 	// Any other has a value or a null for each row, so a chunk can take a part of a page unread.
+	defined byte  // the definition level of a value
 	runs    []run // in no chunk yet
 	runRows int
 	book    *codebook // of the last page that has a dictionary
@@ -51,7 +52,7 @@ func (c *column) open(chunk parquet.ColumnChunk, described *format.ColumnMetaDat
 	at := cmp.Or(described.DictionaryPageOffset, described.DataPageOffset)
 	*c = column{
 		described: described, pages: chunk.Pages(), at: at, end: at + described.TotalCompressedSize, values: c.values[:0],
-		isAtEnd: described.NumValues == 0, isList: c.isList, headers: c.headers, groupRows: groupRows,
+		isAtEnd: described.NumValues == 0, isList: c.isList, defined: c.defined, headers: c.headers, groupRows: groupRows,
 	}
 }
 
@@ -213,7 +214,7 @@ func (c *column) takeRuns(n int, list []run) []run {
 		taken := min(n, first.to-first.from)
 		list = append(list, run{first.page, first.book, first.from, first.from + taken, first.hasNulls, first.nullsBefore})
 		if first.hasNulls {
-			first.nullsBefore += bytes.Count(first.page.DefinitionLevels()[first.from:][:taken], []byte{0})
+			first.nullsBefore += taken - bytes.Count(first.page.DefinitionLevels()[first.from:][:taken], []byte{c.defined})
 		}
 		first.from += taken
 		n -= taken

@@ -16,12 +16,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
-// Columns implements rows.ColumnChunk for a table without nested columns, whose members would get columns of their own.
+// Columns implements rows.ColumnChunk.
 func (c *chunk) Columns(b rows.Batching) (columns *rows.Columns) {
-	isNested := func(n *node) bool {
-		return n.kind != isLeaf || n.isList || n.leaf.Kind == declared.Any && n.leaf.isBytes
-	}
-	if c.file.former != nil || slices.ContainsFunc(c.file.fields, isNested) {
+	if c.file.former != nil || !fitsColumns(c.file.fields, 0, false) {
 		return nil
 	}
 	defer func() {
@@ -31,12 +28,7 @@ func (c *chunk) Columns(b rows.Batching) (columns *rows.Columns) {
 	}()
 	var t shred.Table
 	c.cells.bytesLeft = b.MostBytes
-	for i, n := range c.file.fields {
-		c.cells.member = t.AddMember(n.label)
-		for _, r := range c.runs[i] {
-			c.cells.add(r, &n.leaf)
-		}
-	}
+	c.addMembers(&t, c.file.fields, 0)
 	values := t.Finish(b.MaxColumns())
 	if values == nil {
 		return nil
@@ -55,10 +47,11 @@ type cells struct {
 	from, to int     // in values, without a dictionary
 	indexes  []int32 // in values; nil without a dictionary
 
-	numbers []int64
-	spans   []shred.Span
-	generic []parquet.Value
-	json    []byte
+	ownLevels []byte
+	numbers   []int64
+	spans     []shred.Span
+	generic   []parquet.Value
+	json      []byte
 }
 
 var errTooLarge = errors.New("the rows are too large for a batch")
@@ -66,14 +59,15 @@ var errTooLarge = errors.New("the rows are too large for a batch")
 // addValues adds the current run of a column to its member.
 type addValues func(c *cells)
 
-func (c *cells) add(r run, l *leaf) {
+func (c *cells) add(r run, n *node) {
+	l := &n.leaf
 	if l.add == nil {
 		c.addOneByOne(r, l)
 		return
 	}
 	c.levels, c.from, c.to = nil, r.from, r.to
 	if r.hasNulls {
-		c.levels = r.page.DefinitionLevels()[r.from:r.to]
+		c.setLevels(r.page.DefinitionLevels()[r.from:r.to], n.defined)
 		c.from -= r.nullsBefore
 		c.to = c.from + len(c.levels) - bytes.Count(c.levels, []byte{0})
 	}
@@ -87,6 +81,21 @@ func (c *cells) add(r run, l *leaf) {
 		betweenNulls(c, c.indexes, func(codes []int32) { c.spend(c.member.AddCodes(book, codes, c.bytesLeft)) })
 	} else {
 		l.add(c)
+	}
+}
+
+// setLevels takes the definition levels of a run whose values have one of them. In an object, a null can have a level above 0.
+func (c *cells) setLevels(levels []byte, defined int) {
+	c.levels = levels
+	if defined == 1 {
+		return
+	}
+	c.ownLevels = append(c.ownLevels[:0], levels...)
+	c.levels = c.ownLevels
+	for i, level := range levels {
+		if int(level) != defined {
+			c.levels[i] = 0
+		}
 	}
 }
 

@@ -86,6 +86,7 @@ func (f *File) markLists(nodes []*node) {
 		f.markLists(n.fields)
 		if n.kind == isLeaf {
 			f.columns[n.begin].isList = n.repeated > 0
+			f.columns[n.begin].defined = byte(n.defined)
 		}
 	}
 }

@@ -76,8 +76,11 @@ func (w *writer) nameOf(n *node) []byte {
 }
 
 // skips reports whether a node is null or empty. Then it takes what stands for that off the columns.
-func (w *writer) skips(n *node) bool {
-	if !n.isOptional || w.columns[n.begin][0].DefinitionLevel() >= n.defined {
+func (w *writer) skips(n *node) bool { return n.isOptional && w.skipsBelow(n, n.defined) }
+
+// skipsBelow is skips for a node that is missing below a definition level.
+func (w *writer) skipsBelow(n *node, defined int) bool {
+	if w.columns[n.begin][0].DefinitionLevel() >= defined {
 		return false
 	}
 	for i := n.begin; i < n.end; i++ {
