@@ -141,6 +141,7 @@ type target struct {
 	to  *vector
 	add adder
 	gatherers
+	structure *part // of a struct that can be gathered; see structs.go
 }
 
 // NewBuilder returns a builder for rows of a schema.
@@ -150,7 +151,16 @@ func NewBuilder(s Schema) *Builder {
 		b.vectors = append(b.vectors, newVector(f.Type))
 	}
 	for i, c := range s.columns {
-		b.targets = append(b.targets, target{b.vectors[i], b.adderOf(i), gatherersOf(c, s.origins[i].hint.Kind)})
+		hint := s.origins[i].hint.Kind
+		var nested *part
+		if c.Type == Nested {
+			nested = newPart(b.schema.structure(i), b.vectors[i], new([]step), &b.splitter)
+		}
+		t := target{to: b.vectors[i], add: b.adderOf(i, nested), gatherers: gatherersOf(c, hint)}
+		if nested != nil && nested.Kind == declared.Struct && nested.read == nil && !isInferred(c, hint) {
+			t.structure = nested
+		}
+		b.targets = append(b.targets, t)
 	}
 	if i := s.exact(keyName); i >= 0 && s.columns[i].Type == String {
 		b.textKeys = b.vectors[i]

@@ -2,6 +2,7 @@ package columns
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -61,21 +62,23 @@ func reuse[T any](buffer *[]T) {
 	}
 }
 
-// nestedAdder returns the adder of a nested column. Vectors can't take anything back, so a value is
-// read as a list of steps, which are done only if it fits. A struct fits also if some of its members do not.
-func nestedAdder(t declared.Type, to *vector, s *splitter) adder {
-	var steps []step
-	top := newPart(t, to, &steps, s)
-	return func(f *field) bool {
-		defer reuse(&steps)
-		if !top.add(f) {
-			return false
-		}
-		for i := range steps {
-			steps[i].to.add(&steps[i].value)
-		}
-		return true
+// adder returns the adder of a nested column.
+func (p *part) adder() adder {
+	return func(f *field) bool { return p.addWhole(f, math.MaxInt) }
+}
+
+// addWhole adds a value to the vector of a part, and reports whether it fits. Vectors can't take anything back, so the value is
+// read as a list of at most so many steps, which are done only if it fits. A struct fits also if some of its members do not.
+func (p *part) addWhole(f *field, mostSteps int) bool {
+	defer reuse(p.steps)
+	if !p.add(f) || len(*p.steps) > mostSteps {
+		return false
 	}
+	for i := range *p.steps {
+		step := &(*p.steps)[i]
+		step.to.add(&step.value)
+	}
+	return true
 }
 
 type step struct {
@@ -89,6 +92,8 @@ type part struct {
 	to    *vector
 	steps *[]step
 	read  reader // nil: it has parts
+	gatherers
+	count int // of its parts, and all parts of those
 
 	parts  []*part
 	byName map[string]int // of a struct
@@ -104,6 +109,7 @@ func newPart(t declared.Type, to *vector, steps *[]step, row *splitter) *part {
 	p.scanner.MaxMembers = maxValues
 	if to.parts == nil {
 		p.read = spelledReader(partType(t), t.Kind, &row.room)
+		p.gatherers = gatherersOf(Column{Type: partType(t), IsGiven: true}, t.Kind)
 		return p
 	}
 	p.byName, p.filled = make(map[string]int), make([]bool, len(t.Fields))
@@ -112,6 +118,7 @@ func newPart(t declared.Type, to *vector, steps *[]step, row *splitter) *part {
 			f.Type = keyOf(t)
 		}
 		p.parts, p.byName[f.Name] = append(p.parts, newPart(f.Type, to.parts[i], steps, row)), i
+		p.count += 1 + p.parts[i].count
 	}
 	return p
 }

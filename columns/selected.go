@@ -50,7 +50,7 @@ func (s *Selector) newSelected(choice Choice) *selected {
 		c.add = c.addAsJSON
 	case c.Type == Nested:
 		c.to = newVector(nestedType(s.schema.structure(c.column)))
-		c.add = nestedAdder(s.schema.structure(c.column), c.to, &s.splitter)
+		c.add = newPart(s.schema.structure(c.column), c.to, new([]step), &s.splitter).adder()
 	default:
 		c.to = newVector(c.Type.arrowType(hint))
 		c.add = leafAdder(c.Type, hint, c.to, &s.splitter)

@@ -10,9 +10,9 @@ import (
 // A segment with layout=columns has the members of its values in typed columns. AddRows takes them from there, in two passes over
 // a run of rows:
 //
-//  1. Each column of the table that has one plain column in the segment is gathered as a whole. If a leaf does not fit, the
-//     run ends before its row, and that row is added as JSON.
-//  2. Row by row follow the key, the metadata, and as JSON the other members: objects, lists, and those with leaves of several kinds.
+//  1. Each column of the table that has one plain column in the segment is gathered as a whole, and so is a declared
+//     struct: see structs.go. If a leaf does not fit, the run ends before its row, and that row is added as JSON.
+//  2. Row by row follow the key, the metadata, and as JSON the other members: other objects, lists, and those with leaves of several kinds.
 //     Without such members, plain keys and metadata are gathered, too: see headers.go.
 //
 // A row that has a member without a column is added as JSON, too. A property test shows that all this adds the same as Add.
@@ -24,9 +24,13 @@ type shreddedRows struct {
 	moves  []move // by the numbers of the pieces
 
 	gathered       []gathered
+	structs        []int     // the columns that gatherStructs gets
 	others         []*vector // of the columns that are not gathered
 	hasMoves       bool      // some piece is left for the second pass
 	allHaveColumns bool
+
+	misfits *shred.Shapes // a batch with an object that does not plainly fit its struct. Its other objects wait for the second pass
+	open    []*part
 
 	shape     int  // the id of the last one that was looked at, and
 	isMovable bool // whether each of its members has a column
@@ -113,7 +117,7 @@ func (b *Builder) runOf(shapes *shred.Shapes, rows []int) []int {
 	if shapes == nil {
 		return nil
 	}
-	if s.shapes != shapes {
+	if s.shapes != shapes || s.misfits == shapes && len(s.structs) > 0 {
 		b.planBatch(shapes)
 	}
 	rows = rows[:min(len(rows), max(s.runRows, 1))]
@@ -148,7 +152,7 @@ func (b *Builder) planBatch(shapes *shred.Shapes) {
 	s := &b.shredded
 	s.shapes, s.shape, s.pieces = shapes, -1, shapes.Pieces()
 	s.moves, s.gathered, s.others = make([]move, len(s.pieces)), s.gathered[:0], s.others[:0]
-	s.allHaveColumns, s.hasMoves = true, false
+	s.allHaveColumns, s.hasMoves, s.structs = true, false, s.structs[:0]
 
 	sources, isMixed := make([]*move, len(b.targets)), make([]bool, len(b.targets))
 	beginsMember := shred.MemberPieces(shapes, s.pieces)
@@ -163,6 +167,8 @@ func (b *Builder) planBatch(shapes *shred.Shapes) {
 		case m.column == noColumn:
 			s.allHaveColumns = false
 		case m.isGathered:
+		case m.OpensObject() && !m.isBase64 && b.targets[m.column].structure != nil && s.misfits != shapes:
+			sources[m.column] = m
 		case m.OpensObject(), m.isBase64, b.targets[m.column].of(m.Column.Type) == nil:
 			isMixed[m.column] = true
 		case sources[m.column] != nil && sources[m.column].Column != m.Column:
@@ -172,10 +178,13 @@ func (b *Builder) planBatch(shapes *shred.Shapes) {
 		}
 	}
 	for column, source := range sources {
-		if source != nil && !isMixed[column] {
-			s.gathered = append(s.gathered, gathered{&b.targets[column], source})
-		} else {
+		switch {
+		case source == nil || isMixed[column]:
 			s.others = append(s.others, b.targets[column].to)
+		case source.OpensObject():
+			s.structs = append(s.structs, column)
+		default:
+			s.gathered = append(s.gathered, gathered{&b.targets[column], source})
 		}
 		s.hasMoves = s.hasMoves || isMixed[column]
 	}
@@ -224,9 +233,14 @@ func (b *Builder) addRun(block *segments.Rows, run []int) (int, error) {
 		added := gather(g.to, g.Column, rows, g.of(g.Column.Type), func(row int) bool { return b.addLeaf(g, row) })
 		rows = rows[:added]
 	}
+	for _, column := range s.structs {
+		if added := b.gatherStructs(column, rows); added < len(rows) {
+			rows, s.misfits = rows[:added], s.shapes
+		}
+	}
 	if len(rows) < len(run) {
-		for _, g := range s.gathered {
-			g.to.truncate(b.rows + len(rows))
+		for _, t := range b.targets {
+			t.to.truncate(b.rows + len(rows))
 		}
 	}
 
@@ -259,13 +273,13 @@ func (b *Builder) addLeaf(g gathered, row int) bool {
 // moveMembers does what addMembers does for the members of the second pass. It reports false if a column of the segment is damaged.
 func (b *Builder) moveMembers(r *segments.Row) bool {
 	b.room, b.hasEscapes = b.room[:0], true
-	b.scanner.MaxMembers = math.MaxInt32 // as in split
 	s := &b.shredded
 	_, pieces := r.Shapes.Shape(r.Index)
 	for m := &s.moves[pieces[0]]; !m.IsEnd; m = &s.moves[pieces[0]] {
 		count, ok := 1, true
 		switch {
 		case m.isGathered:
+			count, _ = s.pieces.Member(pieces)
 		case m.OpensObject():
 			s.json, count, ok = s.pieces.AppendObject(s.json[:0], pieces, r.Index, r.Shapes.Bytes)
 			ok = ok && b.addJSON(m)
@@ -284,10 +298,8 @@ func (b *Builder) moveMembers(r *segments.Row) bool {
 // addJSON adds the member of a move, whose value is in b.shredded.json. It reports false if that is damaged.
 func (b *Builder) addJSON(m *move) bool {
 	s := &b.shredded
-	if m.OpensObject() || m.Column.Kind == shred.JSON {
-		if n, err := b.scanner.Scanner.Value(s.json); err != nil || n < len(s.json) {
-			return false
-		}
+	if (m.OpensObject() || m.Column.Kind == shred.JSON) && !b.isOneValue(s.json) {
+		return false
 	}
 	exact := m.column
 	if m.isBase64 {
@@ -295,4 +307,11 @@ func (b *Builder) addJSON(m *move) bool {
 	}
 	b.addMember(exact, m.Name, s.json)
 	return true
+}
+
+// isOneValue reports whether a text from a segment is valid JSON.
+func (b *Builder) isOneValue(json []byte) bool {
+	b.scanner.MaxMembers = math.MaxInt32 // as in split
+	n, err := b.scanner.Scanner.Value(json)
+	return err == nil && n == len(json)
 }

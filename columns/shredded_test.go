@@ -3,8 +3,10 @@ package columns
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -58,29 +60,101 @@ func TestShreddedRowsAddTheSameAsTheirJSON(t *testing.T) {
 				return values.Next()
 			}
 		}
-		messages, sample := make([]segments.Message, 150), rapid.SampledFrom([]int{1, 10, 150}).Draw(t, "rows that the schema has seen")
-		for i := range messages {
-			messages[i] = segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Key: fmt.Append(nil, i), Value: next()}
-			if i < sample {
-				w.Add(&messages[i])
-			}
-		}
-		direct, parsed := NewBuilder(w.Schema), NewBuilder(w.Schema)
-		var rows []segments.Row
-		step := rapid.SampledFrom([]int{1, 1, 3}).Draw(t, "rows of which one is picked")
-		for i, row := range storedRows(t, messages, 4000) {
-			if i%step == 0 {
-				rows = append(rows, row)
-				parsed.Add(&messages[i])
-			}
-		}
-		for some := range slices.Chunk(rows, rapid.SampledFrom([]int{1, 7, 150}).Draw(t, "rows of a call")) {
-			if err := direct.AddRows(some); err != nil {
-				t.Fatal(err)
-			}
-		}
-		checkEqualBuilders(t, direct, parsed)
+		checkShreddedRows(t, &w, next)
 	})
+}
+
+// partLeaves has leaves that fit the parts of a struct.
+var partLeaves = map[declared.Kind][]string{
+	declared.Long: {"1", "-70000", "9007199254740993"}, declared.Int: {"7", "-3"}, declared.Boolean: {"true", "false"},
+	declared.Double: {"1.5", "2", "51.285714285714285"}, declared.Float: {"0.1", "3"}, declared.Decimal: {"1.50", "-20.25"},
+	declared.String: {`"a"`, `"é\n"`, `""`}, declared.Any: {`"a"`, "1"}, declared.Binary: {`"a"`}, declared.Time: {`"03:04:05"`},
+	declared.Date: {`"2026-01-02"`}, declared.Timestamp: {`"2026-01-02T03:04:05Z"`}, declared.LocalTimestamp: {`"2026-01-02T03:04:05"`},
+}
+
+// drawPart returns a type, and a function that draws its values. One in oddEach does not fit, and one in nullEach is null or missing.
+func drawPart(r *rand.Rand, depth, oddEach, nullEach int) (declared.Type, func() string) {
+	odd := []string{
+		"3.0", "1e400", "3000000000", "0.1234567890123456789", `"2026-01-02 03:04:05.000000001"`, `"12"`, `""`, "[1]", "{}", `{"z":1}`,
+		`{"m0_base64":"/w=="}`, `{"M0":1}`, `{"m0":{"m0":{"m0":1}}}`, `{"m1":null,"m0":null}`,
+	}
+	kind := slices.Sorted(maps.Keys(partLeaves))[r.IntN(len(partLeaves))]
+	t := declared.Type{Kind: kind}
+	if kind == declared.Decimal {
+		t.Precision, t.Scale = 10, 2
+	}
+	usual := func() string { return partLeaves[kind][r.IntN(len(partLeaves[kind]))] }
+	switch {
+	case depth == 0 || r.IntN(2+2*depth) == 0:
+		t = declared.Type{Kind: declared.Struct}
+		var draws []func() string
+		for i := range 1 + r.IntN(4) {
+			member, draw := drawPart(r, depth+1, oddEach, nullEach)
+			t.Fields, draws = append(t.Fields, declared.Field{Name: fmt.Sprint("m", i), Type: member}), append(draws, draw)
+		}
+		usual = func() string {
+			var members []string
+			for i, draw := range draws {
+				if r.IntN(nullEach) > 0 {
+					members = append(members, fmt.Sprintf(`"m%d":%s`, i, draw()))
+				}
+			}
+			return "{" + strings.Join(members, ",") + "}"
+		}
+	case r.IntN(6) == 0:
+		element, draw := drawPart(r, depth+1, oddEach, nullEach)
+		t = declared.Type{Kind: declared.List, Fields: []declared.Field{{Type: element}}}
+		usual = func() string { return "[" + strings.Join([]string{draw(), draw()}[:r.IntN(3)], ",") + "]" }
+	}
+	return t, func() string {
+		switch {
+		case r.IntN(oddEach) == 0:
+			return odd[r.IntN(len(odd))]
+		case r.IntN(nullEach) == 0:
+			return "null"
+		}
+		return usual()
+	}
+}
+
+func TestGatheredStructsAreThoseOfTheirJSON(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		for range 4 {
+			r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
+			row, draw := drawPart(r, 0, 8<<r.IntN(12), 2<<r.IntN(10))
+			other, drawOther := drawPart(r, 0, 1<<20, 50)
+			w := Widener{Schema: new(Schema).WithDeclared(declared.Type{Kind: declared.Struct, Fields: []declared.Field{{Name: "s", Type: row}, {Name: "o", Type: other}}})}
+			checkShreddedRows(t, &w, func() []byte {
+				return fmt.Appendf(nil, `{"n":%s,"o":%s,"s":%s}`, []string{"1.5", "2"}[min(r.IntN(100), 1)], drawOther(), draw())
+			})
+		}
+	})
+}
+
+// checkShreddedRows adds some values from a segment, and as JSON. Both must give the same.
+func checkShreddedRows(t *rapid.T, w *Widener, next func() []byte) {
+	messages, sample := make([]segments.Message, 150), rapid.SampledFrom([]int{1, 10, 150}).Draw(t, "rows that the schema has seen")
+	for i := range messages {
+		messages[i] = segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Key: fmt.Append(nil, i), Value: next()}
+		if i < sample {
+			w.Add(&messages[i])
+		}
+	}
+	direct, parsed := NewBuilder(w.Schema), NewBuilder(w.Schema)
+	var rows []segments.Row
+	step := rapid.SampledFrom([]int{1, 1, 3}).Draw(t, "rows of which one is picked")
+	for i, row := range storedRows(t, messages, 4000) {
+		if i%step == 0 {
+			rows = append(rows, row)
+			parsed.Add(&messages[i])
+		}
+	}
+	for some := range slices.Chunk(rows, rapid.SampledFrom([]int{1, 7, 150}).Draw(t, "rows of a call")) {
+		if err := direct.AddRows(some); err != nil {
+			t.Fatal(err)
+		}
+	}
+	checkEqualBuilders(t, direct, parsed)
 }
 
 // storedRows returns messages as they are read from a segment with layout=columns.

@@ -18,11 +18,11 @@ import (
 type adder func(f *field) bool
 
 // adderOf returns the adder of column i. An inferred column refuses a value that would have widened it.
-func (b *Builder) adderOf(i int) adder {
+func (b *Builder) adderOf(i int, nested *part) adder {
 	c, hint := b.schema.columns[i], b.schema.origins[i].hint.Kind
 	var add adder
-	if c.Type == Nested {
-		add = nestedAdder(b.schema.structure(i), b.vectors[i], &b.splitter)
+	if nested != nil {
+		add = nested.adder()
 	} else {
 		add = leafAdder(c.Type, hint, b.vectors[i], &b.splitter)
 	}

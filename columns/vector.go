@@ -158,10 +158,17 @@ func (v *vector) isNull(row int) bool {
 
 func (v *vector) countNulls() int { return bitutil.CountSetBits(v.nulls, 0, 8*len(v.nulls)) }
 
-// truncate removes the values from a row on, of a vector that is not nested.
+// truncate removes the values from a row on.
 func (v *vector) truncate(length int) {
 	if length >= v.len {
 		return
+	}
+	for _, p := range v.parts {
+		if v.id == arrow.STRUCT {
+			p.truncate(length)
+		} else {
+			p.truncate(int(v.starts[length]))
+		}
 	}
 	if len(v.bytes) > 0 {
 		v.bytes = v.bytes[:v.starts[length]]

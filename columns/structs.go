@@ -1,0 +1,108 @@
+package columns
+
+import (
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
+)
+
+// A segment has a column for each leaf of an object. So a struct of the table can be gathered leaf by leaf, for neighbouring rows with
+// the same shape. As with other gatherers, whatever does not plainly fit is left to the adder: here that is the whole row.
+
+// gatherStructs adds the objects that some rows have for a column, or nulls. It returns how many rows it has added. The vector can have more.
+func (b *Builder) gatherStructs(column int, rows []int) (done int) {
+	shapes := b.shredded.shapes
+	for done < len(rows) {
+		id, shape := shapes.Shape(rows[done])
+		end := done + 1
+		for ; end < len(rows); end++ {
+			if next, _ := shapes.Shape(rows[end]); next != id {
+				break
+			}
+		}
+		if !b.gatherMember(column, shape, rows[done:end]) {
+			break
+		}
+		done = end
+	}
+	return done
+}
+
+// gatherMember is gatherStructs for rows with one shape. It reports whether it has added them all.
+func (b *Builder) gatherMember(column int, shape []uint32, rows []int) bool {
+	s, top := &b.shredded, b.targets[column].structure
+	before := top.to.len
+	for !s.moves[shape[0]].IsEnd {
+		count, _ := s.pieces.Member(shape)
+		if m := &s.moves[shape[0]]; m.column == column && m.OpensObject() {
+			if top.to.len > before || !b.gatherObject(top, shape[:count], rows) {
+				return false
+			}
+		}
+		shape = shape[count:]
+	}
+	top.to.fillWithNulls(before + len(rows))
+	return true
+}
+
+// gatherObject adds the member that some pieces have in some rows.
+func (b *Builder) gatherObject(top *part, pieces []uint32, rows []int) bool {
+	s, before := &b.shredded, top.to.len
+	open := append(s.open[:0], top) // the structs around the current leaf
+	top.to.len += len(rows)
+	closeTo := func(depth int) {
+		for ; len(open) > depth; open = open[:len(open)-1] {
+			for _, p := range open[len(open)-1].parts {
+				p.to.fillWithNulls(top.to.len)
+			}
+		}
+	}
+	// member returns nil unless the innermost struct has a field with just that name, which has no value yet.
+	member := func(name []byte) *part {
+		in := open[len(open)-1]
+		if i, ok := in.byName[string(name)]; ok && in.parts[i].to.len == before {
+			return in.parts[i]
+		}
+		return nil
+	}
+	for i, number := range pieces {
+		piece, p := &s.pieces[number], top
+		if i > 0 {
+			closeTo(len(open) - piece.Closes())
+			p = member(piece.Name)
+		}
+		for _, name := range piece.InnerNames() {
+			if p == nil || p.Kind != declared.Struct || p.read != nil {
+				return false
+			}
+			if p != top {
+				p.to.len += len(rows)
+				open = append(open, p)
+			}
+			p = member(name)
+		}
+		if p == nil || piece.Name == nil || !b.gatherLeaves(p, piece, rows, maxValues/(2*len(pieces)+top.count)) {
+			return false
+		}
+	}
+	closeTo(0)
+	s.open = open
+	return true
+}
+
+// gatherLeaves adds the leaves of a piece to a part. Each may take mostSteps, so that a whole value stays within maxValues.
+func (b *Builder) gatherLeaves(p *part, piece *shred.Piece, rows []int, mostSteps int) bool {
+	if piece.Column == nil {
+		p.to.fillWithNulls(p.to.len + len(rows))
+		return true
+	}
+	add := func(row int) bool {
+		json, ok := piece.AppendLeaf(b.shredded.json[:0], row)
+		b.shredded.json, b.room, b.hasEscapes = json, b.room[:0], true
+		if !ok || piece.Column.Kind == shred.JSON && !b.isOneValue(json) {
+			return false
+		}
+		b.set(&b.field, nil, json)
+		return p.addWhole(&b.field, mostSteps) && !b.field.isCut
+	}
+	return gather(p.to, piece.Column, rows, p.of(piece.Column.Type), add) == len(rows)
+}
