@@ -257,6 +257,9 @@ func (m *Member) AddDouble(f float64) {
 			m.addNumber(number{digits, scale}, 0)
 			return
 		}
+		if scale == m.scale && math.Abs(f) < limit/1e6 && math.RoundToEven(f*1e6)/1e6 != f { // no scale up to maxScale holds it
+			break
+		}
 	}
 	m.room = jsonvalue.AppendFloat(m.room[:0], f, 64)
 	m.AddJSON(m.room)
