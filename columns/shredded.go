@@ -24,7 +24,7 @@ type shreddedRows struct {
 	moves  []move // by the numbers of the pieces
 
 	gathered       []gathered
-	structs        []int     // the columns that gatherStructs gets
+	structs        []*vector // of the columns that gatherStructs gets
 	others         []*vector // of the columns that are not gathered
 	hasMoves       bool      // some piece is left for the second pass
 	allHaveColumns bool
@@ -182,7 +182,7 @@ func (b *Builder) planBatch(shapes *shred.Shapes) {
 		case source == nil || isMixed[column]:
 			s.others = append(s.others, b.targets[column].to)
 		case source.OpensObject():
-			s.structs = append(s.structs, column)
+			s.structs = append(s.structs, b.targets[column].to)
 		default:
 			s.gathered = append(s.gathered, gathered{&b.targets[column], source})
 		}
@@ -233,8 +233,8 @@ func (b *Builder) addRun(block *segments.Rows, run []int) (int, error) {
 		added := gather(g.to, g.Column, rows, g.of(g.Column.Type), func(row int) bool { return b.addLeaf(g, row) })
 		rows = rows[:added]
 	}
-	for _, column := range s.structs {
-		if added := b.gatherStructs(column, rows); added < len(rows) {
+	if len(s.structs) > 0 {
+		if added := b.gatherStructs(rows); added < len(rows) {
 			rows, s.misfits = rows[:added], s.shapes
 		}
 	}

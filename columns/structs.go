@@ -8,8 +8,9 @@ import (
 // A segment has a column for each leaf of an object. So a struct of the table can be gathered leaf by leaf, for neighbouring rows with
 // the same shape. As with other gatherers, whatever does not plainly fit is left to the adder: here that is the whole row.
 
-// gatherStructs adds the objects that some rows have for a column, or nulls. It returns how many rows it has added. The vector can have more.
-func (b *Builder) gatherStructs(column int, rows []int) (done int) {
+// gatherStructs adds the objects that some rows have for the columns in b.shredded.structs, or nulls. It returns how many rows it has
+// added. The vectors can have more.
+func (b *Builder) gatherStructs(rows []int) (done int) {
 	shapes := b.shredded.shapes
 	for done < len(rows) {
 		id, shape := shapes.Shape(rows[done])
@@ -19,7 +20,7 @@ func (b *Builder) gatherStructs(column int, rows []int) (done int) {
 				break
 			}
 		}
-		if !b.gatherMember(column, shape, rows[done:end]) {
+		if !b.gatherShape(shape, rows[done:end], b.rows+done) {
 			break
 		}
 		done = end
@@ -27,20 +28,21 @@ func (b *Builder) gatherStructs(column int, rows []int) (done int) {
 	return done
 }
 
-// gatherMember is gatherStructs for rows with one shape. It reports whether it has added them all.
-func (b *Builder) gatherMember(column int, shape []uint32, rows []int) bool {
-	s, top := &b.shredded, b.targets[column].structure
-	before := top.to.len
+// gatherShape is gatherStructs for rows with one shape, before which the vectors have a length. It reports whether it has added them all.
+func (b *Builder) gatherShape(shape []uint32, rows []int, before int) bool {
+	s := &b.shredded
 	for !s.moves[shape[0]].IsEnd {
 		count, _ := s.pieces.Member(shape)
-		if m := &s.moves[shape[0]]; m.column == column && m.OpensObject() {
-			if top.to.len > before || !b.gatherObject(top, shape[:count], rows) {
+		if m := &s.moves[shape[0]]; m.isGathered && m.OpensObject() {
+			if top := b.targets[m.column].structure; top.to.len > before || !b.gatherObject(top, shape[:count], rows) {
 				return false
 			}
 		}
 		shape = shape[count:]
 	}
-	top.to.fillWithNulls(before + len(rows))
+	for _, to := range s.structs {
+		to.fillWithNulls(before + len(rows))
+	}
 	return true
 }
 
@@ -66,11 +68,12 @@ func (b *Builder) gatherObject(top *part, pieces []uint32, rows []int) bool {
 	}
 	for i, number := range pieces {
 		piece, p := &s.pieces[number], top
+		closes, innerNames := shred.Nesting(piece)
 		if i > 0 {
-			closeTo(len(open) - piece.Closes())
+			closeTo(len(open) - closes)
 			p = member(piece.Name)
 		}
-		for _, name := range piece.InnerNames() {
+		for _, name := range innerNames {
 			if p == nil || p.Kind != declared.Struct || p.read != nil {
 				return false
 			}

@@ -26,11 +26,8 @@ type Piece struct {
 // OpensObject reports whether the value of Name is an object, in which the leaf lies.
 func (p *Piece) OpensObject() bool { return len(p.innerNames) > 0 }
 
-// Closes returns how many objects end before Name.
-func (p *Piece) Closes() int { return p.closes }
-
-// InnerNames returns the names that follow Name, one for each object that the piece opens.
-func (p *Piece) InnerNames() [][]byte { return p.innerNames }
+// Nesting returns how many objects end before the name of a piece, and the names behind it, one for each object that it opens.
+func Nesting(p *Piece) (closes int, innerNames [][]byte) { return p.closes, p.innerNames }
 
 // Pieces are those of a batch, by their numbers.
 type Pieces []Piece
