@@ -79,6 +79,29 @@ func addRandomMembers(r *rand.Rand, t *Table, isHidden []bool, depth int) {
 	}
 }
 
+func TestATableOfMostlyNullObjectsMakesNoBatch(t *testing.T) {
+	const rows = 2000
+	for present, want := range map[int]bool{rows / 2: true, rows / 10: false} {
+		var table Table
+		var nulls []int
+		for row := present; row < rows; row++ {
+			nulls = append(nulls, row)
+		}
+		table.BeginObject("o", nulls)
+		for i := range 100 {
+			m := table.AddMember(fmt.Sprint(i))
+			m.AddDecimals(make([]int64, present), 0)
+			for range nulls {
+				m.AddNull()
+			}
+		}
+		table.EndObject()
+		if got := table.Finish(1000) != nil; got != want {
+			t.Errorf("with %d of %d objects, a batch is made: %v, want %v", present, rows, got, want)
+		}
+	}
+}
+
 func TestATableWithALeafInANullObjectMakesNoBatch(t *testing.T) {
 	var table Table
 	table.BeginObject("o", []int{1})
@@ -91,9 +114,14 @@ func TestATableWithALeafInANullObjectMakesNoBatch(t *testing.T) {
 }
 
 func TestTheColumnsOfATableGiveTheSizeAndTheDigestsOfItsJSON(t *testing.T) {
+	sparse := 0
 	for seed := range uint64(600) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		b := randomTable(r)
+		if b == nil { // see TestATableOfMostlyNullObjectsMakesNoBatch
+			sparse++
+			continue
+		}
 		digests := make([]uint64, b.Rows)
 		for row := range digests {
 			digests[row] = uint64(row)
@@ -117,6 +145,9 @@ func TestTheColumnsOfATableGiveTheSizeAndTheDigestsOfItsJSON(t *testing.T) {
 		if size != 0 {
 			t.Fatalf("seed %d: the size is %d bytes too large", seed, size)
 		}
+	}
+	if sparse > 12 {
+		t.Errorf("%d tables have made no batch", sparse)
 	}
 }
 

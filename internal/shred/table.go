@@ -327,7 +327,7 @@ func (t *Table) collectColumns() {
 // Finish returns the batch of members that have equally many rows, and ends the table. It returns nil if Shred would not make
 // columns of such values, or if a string is not UTF-8.
 func (t *Table) Finish(maxColumns int) *Batch {
-	if !t.isShreddable() {
+	if !t.isShreddable() || t.isTooSparse() {
 		t.Release()
 		return nil
 	}

@@ -50,6 +50,29 @@ func (m *Member) hidesLeaf() bool {
 	return false
 }
 
+// isTooSparse reports whether the columns would have more cells than Shred allows. An object that is null has one piece, but a cell in
+// each of its columns.
+func (t *Table) isTooSparse() bool {
+	rows := t.batch.Rows
+	cells, pieces := 0, rows // one ends each row
+	for _, m := range t.members {
+		if m.isObject {
+			pieces += len(m.nulls)
+		} else {
+			pieces += rows
+		}
+		if m.parent != nil {
+			pieces -= len(m.parent.nulls)
+		}
+		for _, c := range m.columns {
+			if c != nil {
+				cells += rows
+			}
+		}
+	}
+	return cells > freeCells+cellsPerPiece*pieces
+}
+
 // tableShaper writes the shapes of a table. The piece of a member also gets the text that closes and opens objects before it.
 type tableShaper struct {
 	batch *Batch
