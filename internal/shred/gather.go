@@ -51,7 +51,7 @@ func (g *Gatherer) Add(s *Shapes, rows []int) bool {
 		}
 		g.pieces += pieces
 	}
-	if len(b.Columns)*(b.Rows+len(rows)) > freeCells+cellsPerPiece*g.pieces || len(b.pieces) > maxPieces {
+	if len(b.Columns)*(b.Rows+len(rows)) > maxCells(g.pieces) || len(b.pieces) > maxPieces {
 		return false
 	}
 	for column, source := range from.sources {

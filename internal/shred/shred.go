@@ -125,9 +125,12 @@ func newShredder(text []byte, special *specialBytes, depth, maxColumns int) *shr
 	}
 }
 
-// A batch can have freeCells cells, and cellsPerPiece for each piece of its rows. Sparser columns would take twice the time of
+// maxCells returns how many cells a batch can have whose rows have so many pieces. Sparser columns would take twice the time of
 // whole values, and save little that compression does not.
-const freeCells, cellsPerPiece = 16 << 10, 3
+func maxCells(pieces int) int {
+	const freeCells, cellsPerPiece = 16 << 10, 3
+	return freeCells + cellsPerPiece*pieces
+}
 
 // The rows behind the last shredded one, such as tombstones, can add maxTrailingCells. Beyond that, the batch stays whole.
 const maxTrailingCells = 1 << 20
@@ -170,7 +173,7 @@ func (s *shredder) noteValues(values []Span) {
 // countPieces notes that so many rows through the current one have had the last shape.
 func (s *shredder) countPieces(rows int) {
 	s.pieces += rows * len(s.lastShape)
-	s.isTooWide = len(s.batch.Columns)*s.row > freeCells+cellsPerPiece*s.pieces
+	s.isTooWide = len(s.batch.Columns)*s.row > maxCells(s.pieces)
 }
 
 // add adds the leaves of the value between two places to their columns, and its shape to the batch. It reports whether the value fits.
@@ -365,7 +368,7 @@ func (s *shredder) noteShape() {
 // finish completes the batch of the rows that were shredded.
 func (s *shredder) finish(compacts bool) *Batch {
 	b := s.batch
-	if s.pieces == 0 || len(b.Columns)*b.Rows > freeCells+cellsPerPiece*s.pieces+maxTrailingCells {
+	if s.pieces == 0 || len(b.Columns)*b.Rows > maxCells(s.pieces)+maxTrailingCells {
 		b.Release()
 		return nil
 	}

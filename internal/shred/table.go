@@ -31,6 +31,7 @@ type Member struct {
 
 	// Of an object. Its runs have a nil piece where it is not null.
 	isObject bool
+	isListed bool // in the objects of the batch
 	nulls    []int
 	last     int // the number of its last member, or of the last one in that
 

@@ -70,7 +70,7 @@ func (t *Table) isTooSparse() bool {
 			}
 		}
 	}
-	return cells > freeCells+cellsPerPiece*pieces
+	return cells > maxCells(pieces)
 }
 
 // tableShaper writes the shapes of a table. The piece of a member also gets the text that closes and opens objects before it.
@@ -145,7 +145,8 @@ func (s *tableShaper) open(o *Member) {
 	}
 	s.nesting.opens++
 	s.prefix = append(s.prefix, text...)
-	if o.parent == nil && !slices.Contains(s.batch.objects, o.name) {
+	if o.parent == nil && !o.isListed {
+		o.isListed = true
 		s.batch.objects = append(s.batch.objects, o.name)
 	}
 }
