@@ -28,6 +28,7 @@ func (c *chunk) Columns(b rows.Batching) (columns *rows.Columns) {
 	}()
 	var t shred.Table
 	c.cells.bytesLeft = b.MostBytes
+	c.cells.unwritten = slices.Clone(c.values)
 	c.addMembers(&t, c.file.fields, 0)
 	values := t.Finish(b.MaxColumns())
 	if values == nil {
@@ -40,6 +41,8 @@ func (c *chunk) Columns(b rows.Batching) (columns *rows.Columns) {
 type cells struct {
 	member    *shred.Member
 	bytesLeft int64 // for texts. A small dictionary can stand for gigabytes
+
+	unwritten [][]parquet.Value // by column: the values of lists that have not been added yet
 
 	// Of the current run. Its values are some of those of the page, or some of those of the dictionary.
 	levels   []byte // 0 for each null; nil without nulls

@@ -77,13 +77,14 @@ func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *
 	for i := range f.columns {
 		f.columns[i].headers = headers{in: f.file, maxBytes: maxBytes}
 	}
-	f.markLists(f.fields)
+	f.setLevels(f.fields)
 	return f, nil
 }
 
-func (f *File) markLists(nodes []*node) {
+// setLevels tells each column whether it is repeated, and at which definition level it has a value.
+func (f *File) setLevels(nodes []*node) {
 	for _, n := range nodes {
-		f.markLists(n.fields)
+		f.setLevels(n.fields)
 		if n.kind == isLeaf {
 			f.columns[n.begin].isList = n.repeated > 0
 			f.columns[n.begin].defined = byte(n.defined)

@@ -46,7 +46,7 @@ func (c *chunk) addMembers(t *shred.Table, members []*node, defined int) {
 
 // addLists adds the JSON of each list, which is how segments store it. defined is that of addMembers.
 func (c *chunk) addLists(n *node, defined int) {
-	w := writer{columns: slices.Clone(c.values), end: n.maxBytes}
+	w := writer{columns: c.cells.unwritten, end: n.maxBytes}
 	for range c.rows {
 		if w.skipsBelow(n, defined) {
 			c.cells.member.AddNull()
