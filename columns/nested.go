@@ -67,7 +67,7 @@ func (p *part) adder() adder {
 	return func(f *field) bool { return p.addWhole(f, math.MaxInt) }
 }
 
-// addWhole adds a value to the vector of a part, and reports whether it fits. Vectors can't take anything back, so the value is
+// addWhole adds a value to the vector of a part, and reports whether it fits. A value that does not fit must leave nothing behind, so it is
 // read as a list of at most so many steps, which are done only if it fits. A struct fits also if some of its members do not.
 func (p *part) addWhole(f *field, mostSteps int) bool {
 	defer reuse(p.steps)

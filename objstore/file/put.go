@@ -19,7 +19,7 @@ import (
 // tmp is the folder of temporary files.
 const tmp = "tmp~"
 
-// Put returns when the object and its name are on disk.
+// Put returns when the object and its name are on disk. The name of a staged object is synced by the next put that is not staged.
 func (s *Store) Put(ctx context.Context, key string, body objstore.Body) error {
 	err := s.put(ctx, key, body)
 	var released int64
@@ -28,10 +28,10 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body) error {
 		err = s.put(ctx, key, body)
 	}
 	if errors.Is(err, objstore.ErrFull) && released > 0 { // the reserve has not helped this put, but may help a smaller one
-		s.extendReserve(released - reserveStep)
+		s.extendReserve(released)
 	}
 	if err == nil && !mayUseReserve(ctx) {
-		s.extendReserve(body.Size())
+		s.extendReserve(body.Size() + reserveStep)
 	}
 	return objstore.Failed("put", key, err)
 }

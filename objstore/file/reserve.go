@@ -41,7 +41,7 @@ func (s *Store) release(err error) bool {
 	return err == nil && info.Size() > 0 && os.Truncate(s.reserve(), max(0, info.Size()-reserveStep)) == nil
 }
 
-// extendReserve makes the reserve larger for a Put of size bytes, if the disk allows.
+// extendReserve makes the reserve larger by size bytes, up to maxReserve, if the disk allows.
 // Where its bytes have to be written, they are random, because some file systems store no zeros.
 func (s *Store) extendReserve(size int64) {
 	info, err := os.Stat(s.reserve())
@@ -54,7 +54,7 @@ func (s *Store) extendReserve(size int64) {
 	}
 	defer f.Close()
 	if info, err = f.Stat(); err == nil {
-		more := min(size+reserveStep, maxReserve-info.Size())
+		more := min(size, maxReserve-info.Size())
 		if !allocate(f, info.Size(), more) {
 			_, _ = io.CopyN(io.NewOffsetWriter(f, info.Size()), rand.NewChaCha8([32]byte{}), more)
 		}
