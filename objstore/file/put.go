@@ -23,8 +23,12 @@ const tmp = "tmp~"
 func (s *Store) Put(ctx context.Context, key string, body objstore.Body) error {
 	err := s.put(ctx, key, body)
 	var released int64
-	for mayUseReserve(ctx) && s.release(err) {
-		released += reserveStep
+	for mayUseReserve(ctx) {
+		freed := s.release(err)
+		if freed == 0 {
+			break
+		}
+		released += freed
 		err = s.put(ctx, key, body)
 	}
 	if errors.Is(err, objstore.ErrFull) && released > 0 { // the reserve has not helped this put, but may help a smaller one

@@ -32,13 +32,20 @@ func mayUseReserve(ctx context.Context) bool { return ctx.Value(reserveKey{}) !=
 
 func (s *Store) reserve() string { return filepath.Join(s.dir, tmp, "~reserve") }
 
-// release makes the reserve smaller if that can help after err.
-func (s *Store) release(err error) bool {
+// release makes the reserve smaller if that can help after err, and returns how many bytes it has freed.
+func (s *Store) release(err error) int64 {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
-		return false
+		return 0
 	}
 	info, err := os.Stat(s.reserve())
-	return err == nil && info.Size() > 0 && os.Truncate(s.reserve(), max(0, info.Size()-reserveStep)) == nil
+	if err != nil {
+		return 0
+	}
+	freed := min(info.Size(), reserveStep)
+	if err := os.Truncate(s.reserve(), info.Size()-freed); err != nil {
+		return 0
+	}
+	return freed
 }
 
 // extendReserve makes the reserve larger by size bytes, up to maxReserve, if the disk allows.
