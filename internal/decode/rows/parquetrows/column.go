@@ -1,7 +1,6 @@
 package parquetrows
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"fmt"
@@ -12,8 +11,6 @@ import (
 	"strings"
 
 	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/compress"
-	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/ledgerfold/ledgerfold/internal/limits"
@@ -130,11 +127,11 @@ func (c *column) nextPage() error {
 	if len(c.values) == 0 && c.runRows == 0 {
 		c.release(len(c.held))
 	}
-	p, err := c.pages.ReadPage()
+	p, err := c.readPage()
 	if c.isAtEnd = err == io.EOF; c.isAtEnd {
 		return nil
 	}
-	if err != nil {
+	if err != nil || p == nil {
 		return err
 	}
 	if c.newBytes > hugePage { // the library has a second copy in a sync.Pool, which keeps it through one collection
@@ -256,60 +253,4 @@ func (c *column) cellBytes() int {
 		return int(d.Size()) / max(d.Len(), 1)
 	}
 	return int(page.Size() / page.NumValues())
-}
-
-// headers reads the header of a page before the library does, which takes as much memory as a header asks for.
-type headers struct {
-	in       io.ReaderAt
-	maxBytes int // of a row
-	buffer   *bufio.Reader
-}
-
-// check returns an error if the next page of a column, or the dictionary before it, is too large.
-func (h *headers) check(c *column) error {
-	if h.buffer == nil {
-		h.buffer = bufio.NewReaderSize(nil, 512)
-	}
-	for c.at < c.end {
-		in := io.NewSectionReader(h.in, c.at, c.end-c.at)
-		h.buffer.Reset(in)
-		var page format.PageHeader
-		if err := thrift.NewDecoder(new(thrift.CompactProtocol).NewReader(h.buffer)).Decode(&page); err != nil {
-			return fmt.Errorf("the header of a page: %v", err)
-		}
-		read, _ := in.Seek(0, io.SeekCurrent)
-		if c.at += read - int64(h.buffer.Buffered()) + int64(page.CompressedPageSize); c.at > c.end || page.CompressedPageSize < 0 {
-			return fmt.Errorf("a page of %d bytes does not fit into the column", page.CompressedPageSize)
-		}
-		size := int64(max(page.UncompressedPageSize, page.CompressedPageSize))
-		values := int64(max(page.DataPageHeader.V.NumValues, page.DataPageHeaderV2.V.NumValues, page.DictionaryPageHeader.V.NumValues))
-		const indexBytes, slack = 4, 1 << 20
-		if most := limits.PageBytes(h.maxBytes); max(size, values*indexBytes) > most {
-			return fmt.Errorf("a page is %w", limits.TooLong(most))
-		}
-		if size/max(values, 1) > int64(h.maxBytes)+slack {
-			return fmt.Errorf("a value is %w", limits.TooLong(h.maxBytes))
-		}
-		if c.newBytes += int(size); page.Type != format.DictionaryPage {
-			break
-		}
-	}
-	return nil
-}
-
-// codec reads no bytes as no bytes. That is how Spark writes a page of version 2 that has only nulls.
-type codec struct{ compress.Codec }
-
-func (c codec) Decode(dst, src []byte) ([]byte, error) {
-	if len(src) == 0 {
-		return dst[:0], nil
-	}
-	return c.Codec.Decode(dst, src)
-}
-
-func codecs() (list []compress.Codec) {
-	for _, c := range []format.CompressionCodec{format.Snappy, format.Gzip, format.Brotli, format.Zstd, format.Lz4, format.Lz4Raw} {
-		list = append(list, codec{parquet.LookupCompressionCodec(c)})
-	}
-	return list
 }

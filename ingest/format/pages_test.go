@@ -1,0 +1,69 @@
+package format_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"testing"
+
+	pq "github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+	"github.com/parquet-go/parquet-go/encoding"
+	"github.com/parquet-go/parquet-go/encoding/delta"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+)
+
+// wideDeltas subtracts 32-bit integers without overflow, as DuckDB does.
+type wideDeltas struct{ delta.BinaryPackedEncoding }
+
+func (e *wideDeltas) EncodeInt32(dst []byte, src []int32) ([]byte, error) {
+	wide := make([]int64, len(src))
+	for i, n := range src {
+		wide[i] = int64(n)
+	}
+	return e.EncodeInt64(dst, wide)
+}
+
+func TestDeltasOf32BitIntegersCanHave33Bits(t *testing.T) {
+	type numbers struct {
+		ID       int32   `json:"id" parquet:"id"`
+		List     []int32 `json:"list" parquet:"list,list"`
+		Optional *int32  `json:"optional" parquet:"optional,optional"`
+		Unsigned uint32  `json:"unsigned" parquet:"unsigned"`
+	}
+	d := rand.New(rand.NewPCG(1, 4))
+	table := make([]numbers, 1000)
+	for i := range table {
+		table[i] = numbers{ID: int32(d.Uint32()), List: []int32{}, Unsigned: d.Uint32()}
+		for range d.IntN(3) {
+			table[i].List = append(table[i].List, int32(d.Uint32()))
+			table[i].Optional = new(int32(d.Uint32()))
+		}
+	}
+	for _, deltas := range []encoding.Encoding{&pq.DeltaBinaryPacked, &wideDeltas{}} {
+		for _, codec := range []compress.Codec{&pq.Uncompressed, &pq.Snappy, &pq.Gzip, &pq.Zstd, &pq.Lz4Raw} {
+			for version := 1; version <= 2; version++ {
+				file := parquetOf(table, pq.DefaultEncodingFor(pq.Int32, deltas), pq.Compression(codec), pq.DataPageVersion(version), pq.PageBufferSize(1500))
+				o := read(t, file, settings{Name: format.Parquet, Key: "id"})
+				if len(o.messages) != len(table) {
+					t.Fatalf("%T, %s, version %d: %d rows, %q", deltas, codec, version, len(o.messages), o.said)
+				}
+				for i, r := range table {
+					if want := fmt.Sprintf("%d %s", r.ID, must(json.Marshal(r))); o.messages[i] != want {
+						t.Fatalf("%T, %s, version %d: got %s, want %s", deltas, codec, version, o.messages[i], want)
+					}
+				}
+			}
+		}
+	}
+}
+
+// pyarrow has written the file, with data_page_version="2.0", data_page_size=1 and write_batch_size=1.
+func TestAPageOfAListCanBeEmpty(t *testing.T) {
+	o := read(t, string(must(os.ReadFile("testdata/empty-page.parquet"))), settings{Name: format.Parquet, Key: "id"})
+	if got, want := fmt.Sprint(o.messages), `[0 {"id":0,"v":[1,2,3]} 1 {"id":1,"v":[4]}]`; got != want {
+		t.Fatalf("got %s, want %s; %q", got, want, o.said)
+	}
+}
