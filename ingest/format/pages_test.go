@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"testing"
 
 	pq "github.com/parquet-go/parquet-go"
@@ -57,6 +58,39 @@ func TestDeltasOf32BitIntegersCanHave33Bits(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// countedFile counts the bytes that are read.
+type countedFile struct {
+	*strings.Reader
+	bytes int
+}
+
+func (f *countedFile) ReadAt(p []byte, at int64) (int, error) {
+	n, err := f.Reader.ReadAt(p, at)
+	f.bytes += n
+	return n, err
+}
+
+func TestAPageOfDeltasIsReadOnce(t *testing.T) {
+	d := rand.New(rand.NewPCG(1, 5))
+	table := make([]struct {
+		ID int32 `parquet:"id,delta"`
+	}, 200_000)
+	for i := range table {
+		table[i].ID = d.Int32()
+	}
+	file := &countedFile{Reader: strings.NewReader(parquetOf(table, pq.PageBufferSize(1<<20)))}
+	r := must(format.Open(file, settings{Name: format.Parquet, Key: "id"}))
+	defer r.Close()
+	for range table {
+		if err := r.Next(new(format.Record)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if size := int(file.Size()); file.bytes < size*9/10 || file.bytes > size*12/10 {
+		t.Errorf("%d bytes were read of a file of %d", file.bytes, size)
 	}
 }
 

@@ -22,7 +22,8 @@ type column struct {
 	described *format.ColumnMetaData
 	groupRows int64
 	pages     parquet.Pages
-	at, end   int64 // in the file: the next page, and the end of the last
+	input     holdingReader // of pages
+	at, end   int64         // in the file: the next page, and the end of the last
 
 	held     []parquet.Page      // on which values lie; the last is the current one
 	reader   parquet.ValueReader // of that; nil at its end
@@ -48,9 +49,10 @@ func (c *column) name() string { return strings.Join(c.described.PathInSchema, "
 func (c *column) open(chunk parquet.ColumnChunk, described *format.ColumnMetaData, groupRows int64) {
 	at := cmp.Or(described.DictionaryPageOffset, described.DataPageOffset)
 	*c = column{
-		described: described, pages: chunk.Pages(), at: at, end: at + described.TotalCompressedSize, values: c.values[:0],
+		described: described, input: holdingReader{in: c.headers.in}, at: at, end: at + described.TotalCompressedSize, values: c.values[:0],
 		isAtEnd: described.NumValues == 0, isList: c.isList, defined: c.defined, headers: c.headers, groupRows: groupRows,
 	}
+	c.pages = chunk.(*parquet.FileColumnChunk).PagesFrom(&c.input)
 }
 
 func (c *column) close() {

@@ -22,15 +22,49 @@ func (c *column) readPage() (parquet.Page, error) {
 	if header.Type == format.DataPageV2 && header.DataPageHeaderV2.V.NumValues == 0 {
 		return nil, c.skipPage()
 	}
+	if c.described.Type != format.Int32 || encodingOf(header) != format.DeltaBinaryPacked {
+		return c.pages.ReadPage()
+	}
+	if err := c.input.hold(c.headers.nextAt, c.at); err != nil {
+		return nil, err
+	}
+	defer c.input.release()
 	p, err := c.pages.ReadPage()
-	if err != nil || c.described.Type != format.Int32 || encodingOf(header) != format.DeltaBinaryPacked {
-		return p, err
+	if err != nil {
+		return nil, err
 	}
 	if err := c.correctDeltas(p); err != nil {
 		parquet.Release(p)
 		return nil, err
 	}
 	return p, nil
+}
+
+// holdingReader can hold a range of a file in memory. A bucket would have to send a page again that is read twice.
+type holdingReader struct {
+	in   io.ReaderAt
+	at   int64
+	held []byte
+}
+
+func (r *holdingReader) hold(from, to int64) error {
+	r.at, r.held = from, make([]byte, to-from)
+	_, err := r.in.ReadAt(r.held, from)
+	return err
+}
+
+func (r *holdingReader) release() { r.held = nil }
+
+func (r *holdingReader) ReadAt(p []byte, at int64) (int, error) {
+	copied := 0
+	if r.at <= at && at < r.at+int64(len(r.held)) {
+		copied = copy(p, r.held[at-r.at:])
+	}
+	if copied == len(p) {
+		return copied, nil
+	}
+	read, err := r.in.ReadAt(p[copied:], at+int64(copied))
+	return copied + read, err
 }
 
 func encodingOf(header *format.PageHeader) format.Encoding {
@@ -74,13 +108,10 @@ func (c *column) correctDeltas(p parquet.Page) error {
 	return nil
 }
 
-// encodedValues reads the page whose header was checked last, and returns what follows its levels. The library has found the page sound.
+// encodedValues returns what follows the levels of the page that is held. The library has found the page sound.
 func (c *column) encodedValues() ([]byte, error) {
 	header := &c.headers.next
-	page := make([]byte, header.CompressedPageSize)
-	if _, err := c.headers.in.ReadAt(page, c.at-int64(len(page))); err != nil {
-		return nil, err
-	}
+	page := c.input.held[len(c.input.held)-int(header.CompressedPageSize):]
 	compression := parquet.LookupCompressionCodec(c.described.Codec)
 	if v2 := &header.DataPageHeaderV2.V; header.Type == format.DataPageV2 {
 		page = page[v2.RepetitionLevelsByteLength+v2.DefinitionLevelsByteLength:]
@@ -107,6 +138,7 @@ type headers struct {
 	maxBytes int // of a row
 	buffer   *bufio.Reader
 	next     format.PageHeader // that check has read last; zero at the end of a column
+	nextAt   int64             // where it begins in the file
 }
 
 // check returns an error if the next page of a column, or the dictionary before it, is too large.
@@ -116,6 +148,7 @@ func (h *headers) check(c *column) error {
 	}
 	h.next = format.PageHeader{}
 	for c.at < c.end {
+		h.nextAt = c.at
 		in := io.NewSectionReader(h.in, c.at, c.end-c.at)
 		h.buffer.Reset(in)
 		var page format.PageHeader
