@@ -3,6 +3,7 @@ package format_test
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -91,6 +92,36 @@ func TestAPageOfDeltasIsReadOnce(t *testing.T) {
 	}
 	if size := int(file.Size()); file.bytes < size*9/10 || file.bytes > size*12/10 {
 		t.Errorf("%d bytes were read of a file of %d", file.bytes, size)
+	}
+}
+
+// cutFile has lost the bytes from one place on, but still has its footer.
+type cutFile struct {
+	*strings.Reader
+	from, footer int64
+}
+
+func (f cutFile) ReadAt(p []byte, at int64) (int, error) {
+	if at >= f.footer || at+int64(len(p)) <= f.from {
+		return f.Reader.ReadAt(p, at)
+	}
+	n, _ := f.Reader.ReadAt(p[:max(f.from-at, 0)], at)
+	return n, io.EOF
+}
+
+func TestAPageThatIsCutOffIsNotTheEndOfItsColumn(t *testing.T) {
+	d := rand.New(rand.NewPCG(1, 6))
+	table := make([]struct {
+		ID int32 `parquet:"id,delta"`
+	}, 1000)
+	for i := range table {
+		table[i].ID = d.Int32()
+	}
+	file := cutFile{Reader: strings.NewReader(parquetOf(table)), from: 1000, footer: 3000}
+	r := must(format.Open(file, settings{Name: format.Parquet, Key: "id"}))
+	defer r.Close()
+	if err := r.Next(new(format.Record)); err == nil || !strings.Contains(err.Error(), "unexpected EOF") {
+		t.Errorf("got %v", err)
 	}
 }
 

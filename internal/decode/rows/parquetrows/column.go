@@ -130,6 +130,9 @@ func (c *column) nextPage() error {
 		c.release(len(c.held))
 	}
 	p, err := c.readPage()
+	if err == io.EOF && c.headers.hasNext { // the last list would pass for whole
+		return io.ErrUnexpectedEOF
+	}
 	if c.isAtEnd = err == io.EOF; c.isAtEnd {
 		return nil
 	}

@@ -137,7 +137,8 @@ type headers struct {
 	in       io.ReaderAt
 	maxBytes int // of a row
 	buffer   *bufio.Reader
-	next     format.PageHeader // that check has read last; zero at the end of a column
+	hasNext  bool              // check has found a page of data
+	next     format.PageHeader // of that page
 	nextAt   int64             // where it begins in the file
 }
 
@@ -146,7 +147,7 @@ func (h *headers) check(c *column) error {
 	if h.buffer == nil {
 		h.buffer = bufio.NewReaderSize(nil, 512)
 	}
-	h.next = format.PageHeader{}
+	h.next, h.hasNext = format.PageHeader{}, false
 	for c.at < c.end {
 		h.nextAt = c.at
 		in := io.NewSectionReader(h.in, c.at, c.end-c.at)
@@ -169,7 +170,7 @@ func (h *headers) check(c *column) error {
 			return fmt.Errorf("a value is %w", limits.TooLong(h.maxBytes))
 		}
 		if c.newBytes += int(size); page.Type != format.DictionaryPage {
-			h.next = page
+			h.next, h.hasNext = page, true
 			break
 		}
 	}
