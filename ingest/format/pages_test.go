@@ -74,14 +74,21 @@ func (f *countedFile) ReadAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-func TestAPageOfDeltasIsReadOnce(t *testing.T) {
-	d := rand.New(rand.NewPCG(1, 5))
-	table := make([]struct {
-		ID int32 `parquet:"id,delta"`
-	}, 200_000)
+type deltaRow struct {
+	ID int32 `parquet:"id,delta"`
+}
+
+func randomDeltaRows(seed uint64, n int) []deltaRow {
+	d := rand.New(rand.NewPCG(1, seed))
+	table := make([]deltaRow, n)
 	for i := range table {
 		table[i].ID = d.Int32()
 	}
+	return table
+}
+
+func TestAPageOfDeltasIsReadOnce(t *testing.T) {
+	table := randomDeltaRows(5, 200_000)
 	file := &countedFile{Reader: strings.NewReader(parquetOf(table, pq.PageBufferSize(1<<20)))}
 	r := must(format.Open(file, settings{Name: format.Parquet, Key: "id"}))
 	defer r.Close()
@@ -110,13 +117,7 @@ func (f cutFile) ReadAt(p []byte, at int64) (int, error) {
 }
 
 func TestAPageThatIsCutOffIsNotTheEndOfItsColumn(t *testing.T) {
-	d := rand.New(rand.NewPCG(1, 6))
-	table := make([]struct {
-		ID int32 `parquet:"id,delta"`
-	}, 1000)
-	for i := range table {
-		table[i].ID = d.Int32()
-	}
+	table := randomDeltaRows(6, 1000)
 	file := cutFile{Reader: strings.NewReader(parquetOf(table)), from: 1000, footer: 3000}
 	r := must(format.Open(file, settings{Name: format.Parquet, Key: "id"}))
 	defer r.Close()
