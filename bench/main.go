@@ -42,6 +42,7 @@ var benchmarks = []benchmark{
 	{"incremental", "a run over new rows for one key in a hundred against the first run", 200_000, runIncremental, false},
 	{"publish", "update a table after a run over new rows for one key in a hundred", 1_000_000, runPublish, false},
 	{"memory", "peak memory of compact run --max-memory 256MiB for N/100, N/10 and N keys, 16-byte values", 1_000_000, runMemory, true},
+	{"first", "CPU time of a first compaction of N/10 and N keys in 64 MiB, and of one in eight tasks against one", 10_000_000, runFirst, true},
 	{"sync", "requests and peak memory of compact sync from Kafka: 12 and 200 partitions, 200 topics", 2_000_000, runSync, true},
 	{"sync-days", "objects and bytes with retention=7d and a sync of 240 changes an hour, for N simulated days", 60, runSyncDays, true},
 	{"snapshot", "peak memory and time of compact ingest --snapshot --max-memory 256MiB for N keys", 1_000_000, runSnapshot, true},

@@ -20,11 +20,11 @@ type scaleOptions struct {
 
 // sharedRun is how long a number of machines took for each step of a run.
 type sharedRun struct {
-	Machines                     int
-	Plan, Resolve, Write, Commit time.Duration
+	Machines                           int
+	Plan, Hash, Resolve, Write, Commit time.Duration
 }
 
-func (r sharedRun) total() seconds { return seconds(r.Plan + r.Resolve + r.Write + r.Commit) }
+func (r sharedRun) total() seconds { return seconds(r.Plan + r.Hash + r.Resolve + r.Write + r.Commit) }
 
 // runScale shares a plan between machines. The ratio is the efficiency of eight: the time of
 // one machine, divided by eight times theirs.
@@ -33,7 +33,7 @@ func (r sharedRun) total() seconds { return seconds(r.Plan + r.Resolve + r.Write
 // of its own, and processors take no time. So this measures how evenly the tasks share the transfers, and
 // what each of them does that others do too. Only tests can simulate time, so it starts one.
 func runScale(ctx context.Context, dir string, rows int) (report, error) {
-	r := report{columns: []string{"machines", "plan", "resolve", "write", "commit", "total", "efficiency"}}
+	r := report{columns: []string{"machines", "plan", "hash", "resolve", "write", "commit", "total", "efficiency"}}
 	options := scaleOptions{rows, filepath.Join(dir, "result")}
 	text, err := json.Marshal(options)
 	if err != nil {
@@ -54,7 +54,7 @@ func runScale(ctx context.Context, dir string, rows int) (report, error) {
 	}
 	for _, shared := range runs {
 		efficiency := ratio(runs[0].total(), shared.total()) / factor(shared.Machines)
-		r.add(shared.Machines, seconds(shared.Plan), seconds(shared.Resolve), seconds(shared.Write), seconds(shared.Commit), shared.total(), efficiency)
+		r.add(shared.Machines, seconds(shared.Plan), seconds(shared.Hash), seconds(shared.Resolve), seconds(shared.Write), seconds(shared.Commit), shared.total(), efficiency)
 		r.ratio = float64(efficiency)
 	}
 	return r, nil

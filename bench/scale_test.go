@@ -100,29 +100,22 @@ func runOn(ctx context.Context, t *topic, machines int) (shared sharedRun, err e
 	}
 	shared.Plan = lap()
 
-	tasks := func(kind compactor.TaskKind) error {
+	for i, took := range []*time.Duration{&shared.Hash, &shared.Resolve, &shared.Write} {
 		var g errgroup.Group
-		for i, task := range p.Tasks {
-			if task.Kind == kind {
-				g.Go(func() error {
-					other, err := machine()
-					if err == nil {
-						_, err = compactor.Do(ctx, other.Topic, plan, i, job)
-					}
-					return err
-				})
-			}
+		for _, index := range p.Rounds()[i] {
+			g.Go(func() error {
+				other, err := machine()
+				if err == nil {
+					_, err = compactor.Do(ctx, other.Topic, plan, index, job)
+				}
+				return err
+			})
 		}
-		return g.Wait()
+		if err := g.Wait(); err != nil {
+			return shared, err
+		}
+		*took = lap()
 	}
-	if err := tasks(compactor.TaskResolve); err != nil {
-		return shared, err
-	}
-	shared.Resolve = lap()
-	if err := tasks(compactor.TaskWrite); err != nil {
-		return shared, err
-	}
-	shared.Write = lap()
 	_, err = compactor.Finish(ctx, first.Topic, plan, job)
 	shared.Commit = lap()
 	return shared, err

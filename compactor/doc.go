@@ -36,6 +36,8 @@
 //	rollup.go      small originals that are folded are written together, with all their rows
 //	task.go        results in the store, for a plan that several processes share, or that is
 //	               resumed after its run was killed
+//	shuffle.go     the same work in three rounds, for originals that do not fit into the memory
+//	               together, or that several processes share
 //	quarantine.go  a segment that can't be read holds the horizon
 //
 // A rebuild takes the same steps, and commits them at once: see rebuild.go, selection.go and expiries.go.

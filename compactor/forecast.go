@@ -32,53 +32,102 @@ func (p *Plan) Forecast(ctx context.Context, t *manifest.Topic, m *manifest.Mani
 	if err != nil || !resolve {
 		return forecast, err
 	}
-	w := &worker{run: r, m: v, plan: p, policy: policy.withDefaults(v), budget: unlimited}
+	w := &worker{run: r, m: v, plan: p, policy: policy.forPlan(v, p), budget: unlimited}
 	defer w.pages.Close()
-	f, err := w.fold(ctx)
+	tier := tierEstimate{m: v, policy: policy, Footprint: Footprint{Amplification: 1}}
+	if p.isShuffled() {
+		err = w.newShuffle().estimate(ctx, &tier)
+	} else {
+		err = w.estimate(ctx, &tier)
+	}
 	if err == nil {
-		forecast.After = f.footprint(v, p, policy)
+		forecast.After = tier.finish()
 	}
 	return forecast, err
 }
 
-// footprint is that of the compacted tier after f, if all rows of a segment are equally large.
-func (f *folded) footprint(m *version, p *Plan, policy Policy) Footprint {
-	after := Footprint{Amplification: 1}
-	var pending int64 // bytes before compression of the rows that are written together
-	flush := func() {
-		after.Segments, pending = after.Segments+ceil(pending, m.Settings.SegmentBytes), 0
+func (w *worker) estimate(ctx context.Context, tier *tierEstimate) error {
+	f, err := w.fold(ctx)
+	if err != nil {
+		return err
 	}
-	add := func(s *manifest.Segment, size segmentSize, stays bool) {
-		if size.rows == 0 {
-			return
-		}
-		live := int64(float64(s.Info.Bytes) / float64(size.rows) * float64(size.live))
-		if after.LiveBytes += live; stays {
-			flush()
-			after.Segments, after.Bytes = after.Segments+1, after.Bytes+s.Info.Bytes
-		} else {
-			after.Bytes, pending = after.Bytes+live, pending+size.size
-		}
+	tier.addOlder(f)
+	tier.addOriginals(f, w.plan.Range())
+	return nil
+}
+
+func (sh *shuffle) estimate(ctx context.Context, tier *tierEstimate) error {
+	v, err := sh.resolveAll(ctx)
+	if err != nil {
+		return err
 	}
-	sizes := sizesOf(m.compacted, f)
-	groups := policy.reclaimable(sizes, m.Settings)
-	for i, s := range m.compacted {
-		add(s, sizes[i], len(groups) == 0 || i < groups[0].from)
+	d := sh.divide(v)
+	f, err := sh.settleOlder(ctx, v, d)
+	if err != nil {
+		return err
+	}
+	tier.addOlder(f)
+	isSpared := set(d.Spared)
+	for _, st := range sh.stretchesOf(sh.plan.Range()) {
+		if f, err = sh.foldStretch(ctx, st, isSpared); err != nil {
+			return err
+		}
+		tier.addOriginals(f, st.covers)
+	}
+	return nil
+}
+
+// tierEstimate adds up the footprint of the compacted tier after a fold, as if all rows of a segment were equally large.
+type tierEstimate struct {
+	Footprint
+	m       *version
+	policy  Policy
+	pending int64 // bytes before compression of the rows that are written together
+}
+
+func (t *tierEstimate) flush() {
+	t.Segments, t.pending = t.Segments+ceil(t.pending, t.m.Settings.SegmentBytes), 0
+}
+
+func (t *tierEstimate) add(s *manifest.Segment, size segmentSize, stays bool) {
+	if size.rows == 0 {
+		return
+	}
+	live := int64(float64(s.Info.Bytes) / float64(size.rows) * float64(size.live))
+	if t.LiveBytes += live; stays {
+		t.flush()
+		t.Segments, t.Bytes = t.Segments+1, t.Bytes+s.Info.Bytes
+	} else {
+		t.Bytes, t.pending = t.Bytes+live, t.pending+size.size
+	}
+}
+
+func (t *tierEstimate) addOlder(f *folded) {
+	sizes := sizesOf(t.m.compacted, f)
+	groups := t.policy.reclaimable(sizes, t.m.Settings)
+	for i, s := range t.m.compacted {
+		t.add(s, sizes[i], len(groups) == 0 || i < groups[0].from)
 		if len(groups) > 0 && i+1 == groups[0].to {
-			flush()
+			t.flush()
 			groups = groups[1:]
 		}
 	}
-	moving := f.moving(p.Range(), m.Settings)
+}
+
+func (t *tierEstimate) addOriginals(f *folded, r segments.Range) {
+	moving := f.moving(r, t.m.Settings)
 	for i, s := range f.sources {
 		if !s.older {
-			add(s.segment, sizeOf(s.segment, int64(f.left[i].GetCardinality())), moving[i])
+			t.add(s.segment, sizeOf(s.segment, int64(f.left[i].GetCardinality())), moving[i])
 		}
 	}
-	if flush(); after.LiveBytes > 0 {
-		after.Amplification = float64(after.Bytes) / float64(after.LiveBytes)
+}
+
+func (t *tierEstimate) finish() Footprint {
+	if t.flush(); t.LiveBytes > 0 {
+		t.Amplification = float64(t.Bytes) / float64(t.LiveBytes)
 	}
-	return after
+	return t.Footprint
 }
 
 // PlannedCost returns Plan.Cost for the compaction that has made the version after from the one before it.

@@ -113,6 +113,8 @@ func (c candidate) compare(d candidate) int {
 // link leads from a row to the one before it, whose members it gets.
 type link struct{ row, older candidate }
 
+const linkBytes = 16 // as it is stored
+
 func appendLinks(b []byte, links []link) []byte {
 	for _, l := range links {
 		for _, c := range []candidate{l.row, l.older} {
@@ -127,10 +129,10 @@ func linksOf(b []byte) []link {
 	var links []link
 	next := func() candidate {
 		c := candidate{int32(binary.LittleEndian.Uint32(b)), binary.LittleEndian.Uint32(b[4:])}
-		b = b[8:]
+		b = b[linkBytes/2:]
 		return c
 	}
-	for len(b) >= 16 {
+	for len(b) >= linkBytes {
 		links = append(links, link{next(), next()})
 	}
 	return links
@@ -153,9 +155,15 @@ func (f *folded) before(c candidate) (at int, found bool) {
 	return slices.BinarySearchFunc(f.links, c, func(l link, c candidate) int { return l.row.compare(c) })
 }
 
-// merger gives the rows that are written the members that only older rows of their keys have.
+// valueMerger gives the rows that are written the members that only older rows of their keys have.
+type valueMerger interface {
+	// valueOf is the value of a row with the members that it gets. Rows must come in order.
+	valueOf(ctx context.Context, p *picked) ([]byte, error)
+}
+
+// merger is the valueMerger for a fold that has all its sources open.
 //
-// These may lie in any block before, so it reads them for many rows at once, in order of position.
+// The older rows may lie in any block before, so it reads them for many rows at once, in order of position.
 // It holds about as many bytes of them as the resolve tasks held, which are done.
 type merger struct {
 	*worker
@@ -165,7 +173,7 @@ type merger struct {
 	values map[candidate][]byte // by row that is written: what those before it have come to
 }
 
-// valueOf is the value of a row with the members that it gets. Rows must come in order.
+// valueOf implements valueMerger.
 func (m *merger) valueOf(ctx context.Context, p *picked) ([]byte, error) {
 	c := candidate{p.from.place, p.row}
 	at, found := m.fold.before(c)

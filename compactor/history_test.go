@@ -225,6 +225,7 @@ func (h *history) draw() {
 	h.policy = Policy{
 		RangeBytes: pick[int64](h, 0, 100, 3000), ReadBytes: pick[int64](h, 0, 1, 5000),
 		FoldBytes: pick[int64](h, 0, 0, 1, 200_000), TaskBytes: pick[int64](h, 0, 500, 3000), InlineBytes: pick(h, 0, 1, 20), Parallel: h.number(1, 3),
+		Memory: pick[int64](h, 0, 0, 4, 20_000, 400_000), // little makes a shuffle
 	}
 	smallIndex = pick[int64](h, 0, 1000, 8<<10) // so that some key indexes are read as streams
 	spareBytes = pick[int64](h, 0, 8<<20)
@@ -261,12 +262,9 @@ func (h *history) tasks() {
 		before := h.orphans()
 		plan, err := p.Save(ctx, h.Topic.Topic, m)
 		h.Must(err)
-		for _, kind := range []TaskKind{TaskResolve, TaskWrite} {
-			var order []int
-			for i := range p.Tasks {
-				if p.Tasks[i].Kind == kind {
-					order = append(order, i)
-				}
+		for _, order := range p.Rounds() {
+			if order[0] >= len(p.Tasks) {
+				order = order[:h.number(0, len(order))] // hash tasks are optional
 			}
 			if len(order) > 1 {
 				order = append(rapid.Permutation(order).Draw(h.t, "order"), order[0])

@@ -69,31 +69,40 @@ const (
 // The memory grows with the new entries of r if there are older segments, and else with
 // nothing: not with the number of keys or of older segments, nor with the rows of a key.
 func join(ctx context.Context, sources []*source, r segments.DigestRange, how reading, j joiner) error {
-	var older, dirty []*stream
+	var dirty []*stream
 	for place, s := range sources {
-		if s.older {
-			older = append(older, &stream{source: s, place: int32(place)})
-		} else {
+		if !s.older {
 			dirty = append(dirty, &stream{source: s, place: int32(place), all: s.out.IsEmpty()})
 		}
 	}
-	parts, err := build(ctx, dirty, r, how.bytes, len(older) > 0, j)
+	parts, err := build(ctx, dirty, r, how.bytes, len(dirty) < len(sources), j)
 	if err != nil || len(parts) == 0 {
 		return err
 	}
-	news := newTables(parts)
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(how.older)
-	for _, s := range older {
-		g.Go(func() error { return s.probe(gctx, r, news, len(older), j) })
-	}
-	if err := g.Wait(); err != nil {
+	if err := probeOlder(ctx, sources, r, parts, how, j); err != nil {
 		return err
 	}
 	for _, p := range parts {
 		p.finish(j)
 	}
 	return nil
+}
+
+// probeOlder looks for the keys of some tables in the older ones among sources.
+func probeOlder(ctx context.Context, sources []*source, r segments.DigestRange, parts []partition, how reading, j joiner) error {
+	var older []*stream
+	for place, s := range sources {
+		if s.older {
+			older = append(older, &stream{source: s, place: int32(place)})
+		}
+	}
+	news := newTables(parts)
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(how.older)
+	for _, s := range older {
+		g.Go(func() error { return s.probe(ctx, r, news, len(older), j) })
+	}
+	return g.Wait()
 }
 
 // partition is the table for the digests after the partition before whose first words
@@ -308,7 +317,7 @@ func (s *stream) build(through uint64, t *table, j joiner) {
 	}
 }
 
-func (s *stream) indexFailed(err error) error {
+func (s *source) indexFailed(err error) error {
 	return fmt.Errorf("read the key index of %s: %w", s.segment.Object, err)
 }
 

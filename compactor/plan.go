@@ -1,9 +1,11 @@
 package compactor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
@@ -31,12 +33,13 @@ type Policy struct {
 	// The rest follows from Memory where it is 0.
 	RangeBytes  int64 // that a resolve task holds of key indexes: reads of the new ones, and their keys while older ones are compared
 	ReadBytes   int64 // that are read at a time of a segment that is written again; they take up to four times that in memory
-	FoldBytes   int64 // that a step holds of all its originals; what would take more is folded in several steps
+	FoldBytes   int64 // that a step holds of its originals at a time; if it is set, what would take more is folded in several steps
 	TaskBytes   int64 // that a write task writes at least; the results of tasks are kept for the case that the run is killed
 	InlineBytes int   // deletion vectors up to this size lie in the manifest, and larger ones are objects
 	Parallel    int   // ranges of keys, and then of rows, that are read at the same time
 
 	lacksDisk bool // see errNoDisk
+	shuffles  bool // see shuffle
 }
 
 // Validate returns an error if a value is out of range.
@@ -65,6 +68,37 @@ const pageMemory = 80 << 10
 // A deletion vector in an object costs a PUT, and a GET for each run, table and reader. One in the manifest costs its
 // bytes for all that list the segments. So the segments share inlineTotal bytes, and each gets at most inlineMost.
 const inlineTotal, inlineMost = 128 << 10, 9 << 10 // the bitmap of 65,536 rows fits
+
+// takesSteps reports whether originals that do not fit into the memory together are left to later steps, instead of being shuffled.
+func (p Policy) takesSteps() bool { return p.FoldBytes != 0 || p.lacksDisk }
+
+// forStep returns how far a step gets on its way to an entry, and the policy for it.
+func (p Policy) forStep(m *version, to Reach) (Reach, Policy) {
+	direct := p.withDefaults(m)
+	fits := reach(m, to, memory(m, direct))
+	if p.takesSteps() {
+		return fits, direct
+	}
+	dirty := overlapping(m.originals, segments.Range{After: m.Horizon, Through: to.Through})
+	if fits.Through.Before(to.Through) || p.Tasks > 1 && len(dirty) > 1 { // else each task would open all originals
+		return to, p.forShuffle(m)
+	}
+	return to, direct
+}
+
+// forPlan returns the policy for a plan that another process has made.
+func (p Policy) forPlan(m *version, plan *Plan) Policy {
+	if plan.isShuffled() {
+		return p.forShuffle(m)
+	}
+	return p.withDefaults(m)
+}
+
+// forShuffle is withDefaults for a shuffle, which holds no page of each original.
+func (p Policy) forShuffle(m *version) Policy {
+	p.InlineBytes, p.shuffles = p.withDefaults(m).InlineBytes, true
+	return p.withDefaults(new(version))
+}
 
 // withDefaults replaces zeros by what suits a run over a version. What is read at the
 // same time gets a quarter of the memory, and so does what a step holds of its originals. The
@@ -141,22 +175,32 @@ type Plan struct {
 	TaskBytes int64 `json:"task_bytes"`
 
 	Tasks []Task `json:"tasks"`
-	Cost  Cost   `json:"cost"`
+
+	// HashTasks is the number of further tasks, which are numbered after Tasks. If they are done first, no two tasks hash the same
+	// keys. They are optional: a resolve task does what they have left undone.
+	HashTasks int `json:"hash_tasks,omitempty"`
+
+	// Unless Batches is empty, the Inputs are hashed in batches of so many, and each resolve task folds its keys in so many Parts.
+	Batches []int `json:"batches,omitempty"`
+	Parts   int   `json:"parts,omitempty"`
+
+	Cost Cost `json:"cost"`
 }
 
 // TaskKind is what a task does.
 type TaskKind string
 
 // The kinds of tasks. A plan has all resolve tasks first. Write tasks need what they
-// have found.
+// have found. Hash tasks are not in Plan.Tasks: see Plan.HashTasks.
 const (
+	TaskHash    TaskKind = "hash"
 	TaskResolve TaskKind = "resolve"
 	TaskWrite   TaskKind = "write"
 )
 
 // Task is a part of a plan that one process does. A resolve task finds the newest
 // message of each key in a range of key digests. A write task writes what is left of a
-// range of positions, which is known when all resolve tasks are done (see work.ranges).
+// range of positions, which is known when all resolve tasks are done (see division).
 type Task struct {
 	Kind    TaskKind             `json:"kind"`
 	Digests segments.DigestRange `json:"digests,omitzero"`
@@ -169,6 +213,21 @@ func (p *Plan) IsEmpty() bool {
 
 // Range is what the plan folds.
 func (p *Plan) Range() segments.Range { return segments.Range{After: p.From, Through: p.To} }
+
+// Rounds returns the numbers of all tasks, for Do. The tasks of a round can run at the same time, once the round before has ended.
+func (p *Plan) Rounds() [][]int {
+	resolves, listed := p.of(TaskResolve), len(p.Tasks)
+	rounds := [][]int{numbers(listed, listed+p.HashTasks), numbers(0, resolves), numbers(resolves, listed)}
+	return slices.DeleteFunc(rounds, func(round []int) bool { return len(round) == 0 })
+}
+
+// writeRanges returns how many write tasks get a range if they have so many bytes to write.
+func (p *Plan) writeRanges(bytes float64) int {
+	if p.TaskBytes > 0 {
+		return min(p.of(TaskWrite), int(bytes/float64(p.TaskBytes)))
+	}
+	return p.of(TaskWrite)
+}
 
 // of counts the tasks of a kind.
 func (p *Plan) of(kind TaskKind) int {
@@ -203,8 +262,8 @@ func NewPlan(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, job J
 	if err != nil {
 		return nil, fmt.Errorf("plan %q: %w", t.Name(), err)
 	}
-	policy := job.Policy.withDefaults(v)
-	return newPlan(v, preferPoint(v, reach(v, goal, memory(v, policy))), goal, expired, now, policy), nil
+	to, policy := job.Policy.forStep(v, reach(v, goal))
+	return newPlan(v, preferPoint(v, to), goal, expired, now, policy), nil
 }
 
 // newPlan plans the step that moves the horizon of m so far, on the way to a goal. expired are the
@@ -246,6 +305,10 @@ func newPlan(m *version, to, goal Reach, expired []string, now time.Time, policy
 		if policy.Tasks == 0 {
 			p.TaskBytes = policy.TaskBytes
 		}
+		if policy.shuffles {
+			p.sizeShuffle(dirty, m.Settings, policy)
+		}
+		p.HashTasks = cmp.Or(policy.Tasks, min(len(p.Batches), maxTasks))
 	}
 	p.Cost = costOf(m, p, dirty, now, policy)
 	return p
@@ -264,6 +327,9 @@ const leastSharedIndexBytes = 2 << 20
 // few ranges keep all processors busy.
 func resolveTasks(dirty, older []*manifest.Segment, policy Policy) []Task {
 	n := int64(policy.Tasks)
+	if n == 0 && policy.shuffles {
+		n = ceil(neededParts(dirty, policy), locatedParts)
+	}
 	if n == 0 {
 		var index int64
 		for _, s := range dirty {
@@ -324,9 +390,12 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 	for _, g := range policy.reclaimable(m.sizes(), m.Settings) {
 		written = append(written, live(m.compacted[g.from:g.to])...)
 	}
-	folded := m.rollable(p.To, policy)
-	for _, g := range policy.rollUps(originalSizes(folded, m.Manifest, now), m.Settings) {
-		written = append(written, folded[g.from:g.to]...)
+	folded, windows := m.rollable(p.To, policy)
+	sizes := originalSizes(folded, m.Manifest, now)
+	for _, window := range windows {
+		for _, g := range policy.rollUps(sizes[window.from:window.to], m.Settings) {
+			written = append(written, folded[window.from:][g.from:g.to]...)
+		}
 	}
 	for _, s := range written {
 		c.Gets += 2 * (1 + s.Info.Bytes/m.Settings.BatchBytes)
@@ -335,15 +404,24 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		c.WriteBytes += s.Info.Bytes + indexBytes(s) + s.Info.Index.FilterBytes
 	}
 	var keys int64
-	tasks := int64(p.of(TaskResolve))
+	tasks := int64(p.of(TaskResolve) * max(1, p.Parts))
 	for _, s := range dirty {
 		keys += s.Info.Counts.Rows()
-		c.Gets += 3 + tasks + s.Info.Index.Bytes>>20
+		c.Gets += 3 + s.Info.Index.Bytes>>20
+		if p.isShuffled() { // it is opened again for its stretch, and for its donors
+			c.Gets += 5 + 2*(1+s.RowBytes/m.Settings.BatchBytes)
+			c.ReadBytes += 2 * (s.Info.Index.Bytes + s.Info.Bytes)
+		} else {
+			c.Gets += tasks
+		}
 		c.ReadBytes += s.Info.Index.Bytes
 		if s.Info.Index.HasNoPages {
 			c.Gets += 1 + s.RowBytes/m.Settings.BatchBytes
 			c.ReadBytes += s.Info.Bytes
 		}
+	}
+	if p.isShuffled() && policy.Tasks > 0 {
+		c.add(exchangeCost(p, keys, fold.Of(m.Settings)))
 	}
 	for _, s := range live(m.compacted) {
 		rows, index := s.Info.Counts.Rows(), s.WithLiveIndex().Info.Index
@@ -358,6 +436,16 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		c.WriteBytes += vector
 	}
 	return c
+}
+
+// exchangeCost is what the tasks of a shuffle with so many keys pay for their runs and winners in the store.
+func exchangeCost(p *Plan, keys int64, rule fold.Rule) Cost {
+	batches, parts := int64(len(p.Batches)), int64(p.of(TaskResolve)*p.Parts)
+	runs, winners := keys*int64(runEntryBytes(rule)), keys*linkBytes
+	return Cost{
+		Gets: 3*batches*parts + 4*parts*(batches+int64(p.of(TaskWrite))) + batches*smallReads, Puts: batches + parts,
+		ReadBytes: 3*runs + 2*winners, WriteBytes: runs + winners,
+	}
 }
 
 func set(names []string) map[string]bool {

@@ -114,7 +114,7 @@ func quarantined(m *version) Reach {
 	return Reach{through, StopQuarantine}
 }
 
-// memory: a fold holds something of each original from beginning to end.
+// memory: a fold without a shuffle holds something of each original from beginning to end.
 func memory(m *version, policy Policy) Reach {
 	held := affordable(m, policy.FoldBytes, func(s *manifest.Segment) int64 { return memoryOf(s, m.Settings) })
 	_, pages := policy.pageLimits()
@@ -147,24 +147,32 @@ func affordable(m *version, budget int64, costOf func(*manifest.Segment) int64) 
 	return m.Last
 }
 
-// memoryOf is what a fold holds of an original: the head of its key index, which takes twice as
-// much when it is decoded, and two sets with a bit for each row; in order of event time also 12
-// bytes for each row, and 64 with a fold that needs all rows of a key. A small key index is held as a whole, and once more while its entries
-// are compared. Of a larger one there is a stream, with a page.
-func memoryOf(s *manifest.Segment, settings manifest.Settings) int64 {
-	const sets, stream = 512, 32 << 10
-	rows, index := s.Info.Counts.Rows(), s.Info.Index
-	held := sets + 2*index.HeadBytes + rows/4
+// openMemory is what an open original takes: the head of its key index, which takes twice as much when it is decoded, and two sets with a
+// bit for each row; in order of event time also 12 bytes for each row. A small key index is held as a whole, and once more while its
+// entries are compared.
+func openMemory(s *manifest.Segment, rule fold.Rule) int64 {
+	const sets = 512
+	index := s.Info.Index
+	held := sets + 2*index.HeadBytes + rowsOf(s)/4
 	if isSmall(s) {
 		held += 2 * (index.Bytes - index.HeadBytes)
-	} else {
+	}
+	if rule.ByEvent() {
+		held += rankBytes * rowsOf(s)
+	}
+	return held
+}
+
+// memoryOf is what a join holds of an original: beside openMemory, a stream with a page unless its key index is small, and 64 bytes for
+// each row with a fold that needs all rows of a key.
+func memoryOf(s *manifest.Segment, settings manifest.Settings) int64 {
+	const stream = 32 << 10
+	held := openMemory(s, fold.Of(settings))
+	if !isSmall(s) {
 		held += stream + min(indexBytes(s), pageMemory) + madePageBytes(s)/128 // the head of the pages that are made
 	}
-	if fold.Of(settings).ByEvent() {
-		held += 12 * rows
-	}
 	if fold.Of(settings).NeedsHistory() {
-		held += 64 * rows
+		held += 64 * rowsOf(s)
 	}
 	return held
 }

@@ -23,6 +23,9 @@ type verdict struct {
 	dirty losses
 	older losses
 
+	// In a shuffle, rows has only the older segments. won counts the winners of each original.
+	won []int64
+
 	// winners are not in rows yet. Their bits lie far apart, and a short loop waits for many of them at a time.
 	winners []candidate
 }
@@ -45,6 +48,9 @@ func newVerdict(sources []*source) *verdict {
 func (v *verdict) add(w *verdict) {
 	for i, rows := range w.rows {
 		v.rows[i].or(rows)
+	}
+	for i, rows := range w.won {
+		v.won[i] += rows
 	}
 	v.links = append(v.links, w.links...)
 	v.dirty.Superseded += w.dirty.Superseded
@@ -204,15 +210,20 @@ func (v *verdict) count(in *source, best candidate, dirty, older int64) {
 	if len(v.winners) == partitionEntries {
 		v.addWinners()
 	}
-	switch {
-	case dirty+older == 0:
-	case in.tombstones.Contains(best.row):
+	if dirty+older > 0 {
+		v.countLosses(in.tombstones.Contains(best.row), dirty, older)
+	}
+}
+
+// countLosses adds how many rows have lost against the winner of a key.
+func (v *verdict) countLosses(winnerDeletes bool, dirty, older int64) {
+	if winnerDeletes {
 		v.dirty.Deleted += dirty
 		v.older.Deleted += older
-	default:
-		v.dirty.Superseded += dirty
-		v.older.Superseded += older
+		return
 	}
+	v.dirty.Superseded += dirty
+	v.older.Superseded += older
 }
 
 func (v *verdict) addWinners() {
@@ -311,6 +322,7 @@ type folded struct {
 	died    []*roaring.Bitmap // by source: of an older segment the rows that this run deletes, of an original nil
 	older   map[string]int    // places of older segments, by object
 	links   []link            // with fold=partial, in order of row
+	merger  valueMerger       // in a shuffle, in place of links; nil: no row gets members of others
 	report  manifest.Report
 
 	rewritten map[string]bool // objects of older segments whose rows were written again
@@ -332,7 +344,7 @@ func (f *folded) of(object string) (*source, *roaring.Bitmap) {
 
 // settle decides what becomes of every row: first keys are folded, then messages
 // expire. So a message still replaces older ones in the run that drops it.
-func settle(sources []*source, v *verdict, p *Plan, settings manifest.Settings) (*folded, error) {
+func settle(sources []*source, v *verdict, p *Plan, settings manifest.Settings) *folded {
 	f := &folded{
 		sources: sources,
 		left:    make([]*roaring.Bitmap, len(sources)),
@@ -372,7 +384,7 @@ func settle(sources []*source, v *verdict, p *Plan, settings manifest.Settings) 
 		f.left[i] = chosen
 	}
 	f.link(v.links)
-	return f, checkAccount(f.report.Rows)
+	return f
 }
 
 // checkAccount returns an error if a row is missing in an account, or in it twice. To

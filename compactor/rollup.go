@@ -24,7 +24,7 @@ import (
 //
 // An original that can't be read stays as it is. It is folded, so it holds nothing.
 func (w *worker) rollUp(ctx context.Context, f *folded) ([]manifest.Rewrite, segments.Position, error) {
-	list := w.m.rollable(w.plan.To, w.policy)
+	list, windows := w.m.rollable(w.plan.To, w.policy)
 	r := &rolling{worker: w, files: make(map[string]*segments.File), through: w.m.RolledUp, left: w.plan.To}
 	for _, s := range f.sources {
 		if !s.older {
@@ -33,24 +33,29 @@ func (w *worker) rollUp(ctx context.Context, f *folded) ([]manifest.Rewrite, seg
 	}
 	sizes := originalSizes(list, w.m.Manifest, w.now)
 	r.settle(settled(list, sizes, w.m.Settings.SegmentBytes))
-	err := r.join(ctx, list, sizes, false)
+	for _, g := range windows {
+		if err := r.join(ctx, list[g.from:g.to], sizes[g.from:g.to], false); err != nil {
+			return nil, segments.None, err
+		}
+	}
 	if r.left.Before(r.through) {
 		r.through = r.left
 	}
-	return r.done, r.through, err
+	return r.done, r.through, nil
 }
 
-// rollable lists the originals that can be rolled up when the horizon is at to, or the first of
-// them if there are too many for the memory.
-func (m *version) rollable(to segments.Position, policy Policy) []*manifest.Segment {
-	var held int64
+// rollable lists the originals that can be rolled up when the horizon is at to, and divides them into windows that fit into the memory.
+// Only a shuffle has more than one: other steps leave the rest to the next.
+func (m *version) rollable(to segments.Position, policy Policy) (list []*manifest.Segment, windows []group) {
+	held := func(s *manifest.Segment) int64 { return memoryOf(s, m.Settings) }
+	var all int64
 	for i, s := range m.recent {
-		held += memoryOf(s, m.Settings)
-		if s.Range.Through.After(to) || held > policy.FoldBytes {
-			return m.recent[:i]
+		if all += held(s); s.Range.Through.After(to) || all > policy.FoldBytes && !policy.shuffles {
+			break
 		}
+		list = m.recent[:i+1]
 	}
-	return m.recent
+	return list, cut(list, policy.FoldBytes, held)
 }
 
 // originalSizes are the sizes of originals. A trim deletes an original when all of its rows are

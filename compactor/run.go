@@ -70,8 +70,8 @@ type Result struct {
 // work on a topic at the same time. A run that loses against another one deletes what
 // it has written and plans again; after MaxTries its error is manifest.ErrConflict.
 //
-// Most runs commit once. A run whose time or memory is not enough for that commits in
-// steps, each with a horizon of its own. After an error, the steps before it stay, and
+// Most runs commit once. Keys that do not fit into the memory go to a temporary file. A run
+// that lacks the time, or the room for that file, commits in steps, each with a horizon of its own. After an error, the steps before it stay, and
 // the topic is as they left it; but after manifest.ErrUnknown the last step may have
 // been committed, too. The next run finds out by itself.
 //
@@ -249,9 +249,10 @@ func (r *run) compact(ctx, work context.Context, latest *manifest.Manifest) (don
 		}
 		r.goal = &goal
 	}
-	began, policy := r.timeLeft(), r.job.Policy.withDefaults(m)
+	began := r.timeLeft()
 	budget := int64(min(r.pace*began.Seconds()/2, unlimited))
-	to := preferPoint(m, reach(m, *r.goal, quarantined(m), memory(m, policy), timeLimit(m, budget)))
+	to, policy := r.job.Policy.forStep(m, reach(m, *r.goal, quarantined(m), timeLimit(m, budget)))
+	to = preferPoint(m, to)
 	expired, err := findExpired(work, r.topic, m, to.Through, r.now)
 	if err != nil {
 		return false, err
@@ -267,7 +268,7 @@ func (r *run) compact(ctx, work context.Context, latest *manifest.Manifest) (don
 			return false, err
 		}
 	}
-	r.events.emit(Event{Kind: Planned, Commit: r.commit, Steps: len(w.plan.Inputs) + len(w.plan.Tasks) + 1},
+	r.events.emit(Event{Kind: Planned, Commit: r.commit, Steps: w.plan.events()},
 		"planned from version %d: fold %s (%s), %d originals, %d tasks",
 		m.Version, w.plan.Range(), w.plan.Stop, len(w.plan.Inputs), len(w.plan.Tasks))
 	if err := w.finish(ctx, work); err != nil {
@@ -277,6 +278,14 @@ func (r *run) compact(ctx, work context.Context, latest *manifest.Manifest) (don
 		r.pace = float64(w.cost) / took.Seconds()
 	}
 	return !w.resumed && to.Stop != StopMemory && to.Stop != StopDeadline, nil
+}
+
+// events returns Event.Steps for a plan.
+func (p *Plan) events() int {
+	if p.isShuffled() {
+		return 2*len(p.Inputs) + p.of(TaskResolve)*p.Parts + p.of(TaskWrite) + 1
+	}
+	return len(p.Inputs) + len(p.Tasks) + 1
 }
 
 // found updates the result with what is true in m.
@@ -305,6 +314,7 @@ type worker struct {
 	budget, cost int64 // bytes of work that the step may take, and that it takes
 
 	checkpoint *checkpoint // nil: none is kept
+	isShared   bool        // the plan's tasks are done one at a time, by any processes
 	resumed    bool        // the plan is that of a job that was killed
 	moved      Moved
 	pages      keypages.Store
@@ -327,29 +337,47 @@ func (w *worker) finish(ctx, work context.Context) error {
 // do does the tasks of the plan that are not done yet, and returns what is to be committed.
 func (w *worker) do(ctx context.Context) (*manifest.Compact, error) {
 	defer w.pages.Close()
+	if w.plan.isShuffled() {
+		return w.newShuffle().do(ctx)
+	}
 	f, err := w.fold(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if w.checkpoint == nil && w.canResume() {
-		if w.checkpoint, err = newCheckpoint(ctx, w.topic, w.job.ID, w.m, w.plan); err != nil {
-			return nil, err
-		}
+	if err := w.beginCheckpoint(ctx); err != nil {
+		return nil, err
 	}
-	ranges, err := w.ranges(ctx, f)
+	d, err := w.agreeOn(ctx, f.divide(w.plan, w.m.Settings))
 	if err != nil {
 		return nil, err
 	}
+	all, err := w.writeAll(ctx, d.Ranges, w.writerOf(f))
+	if err != nil {
+		return nil, err
+	}
+	return w.edit(ctx, f, all)
+}
+
+// beginCheckpoint saves the plan if that is worth it.
+func (w *worker) beginCheckpoint(ctx context.Context) (err error) {
+	if w.checkpoint == nil && w.canResume() {
+		w.checkpoint, err = newCheckpoint(ctx, w.topic, w.job.ID, w.m, w.plan)
+	}
+	return err
+}
+
+// writeAll does the write tasks that are not done yet, and joins the results of all.
+func (w *worker) writeAll(ctx context.Context, ranges []segments.Range, write rangeWriter) (*written, error) {
 	all := new(written)
 	for i := range ranges {
-		one, err := w.writeTask(ctx, f, i, ranges)
+		one, err := w.writeTask(ctx, i, ranges, write)
 		if err != nil {
 			return nil, err
 		}
 		all.join(one)
 	}
 	preview.Offer(ctx, all.Segments)
-	return w.edit(ctx, f, all)
+	return all, nil
 }
 
 // fold finds which rows are left of all segments that the plan is about.
@@ -367,6 +395,16 @@ func (w *worker) foldSources(ctx context.Context, sources []*source) (*folded, e
 	if err != nil {
 		return nil, err
 	}
+	f, err := w.settleSources(ctx, sources, v)
+	if err != nil {
+		return nil, err
+	}
+	f.spare(w.plan.Range(), w.m)
+	return f, checkAccount(f.report.Rows)
+}
+
+// settleSources finds which rows are left of some sources, after the verdict on them.
+func (w *worker) settleSources(ctx context.Context, sources []*source, v *verdict) (*folded, error) {
 	var changed []*source
 	expire := set(slices.Concat(w.plan.Expire, w.plan.ExpireValues))
 	for i, s := range sources {
@@ -383,11 +421,7 @@ func (w *worker) foldSources(ctx context.Context, sources []*source) (*folded, e
 	if err := w.spareRenewed(ctx, sources, v); err != nil {
 		return nil, err
 	}
-	f, err := settle(sources, v, w.plan, w.m.Settings)
-	if err == nil {
-		f.spare(w.plan.Range(), w.m)
-	}
-	return f, err
+	return settle(sources, v, w.plan, w.m.Settings), nil
 }
 
 // edit puts the results of the write tasks together, reclaims, rolls up, and writes the deletion
@@ -478,7 +512,13 @@ func hasLost(err error) bool {
 
 // addReport adds the account of the next step to sum.
 func addReport(sum *manifest.Report, next manifest.Report) {
-	a, b := &sum.Rows, next.Rows
+	addAccount(&sum.Rows, next.Rows)
+	sum.Older.Superseded += next.Older.Superseded
+	sum.Older.Deleted += next.Older.Deleted
+	sum.Older.Expired += next.Older.Expired
+}
+
+func addAccount(a *manifest.RowAccount, b manifest.RowAccount) {
 	a.In += b.In
 	a.Kept += b.Kept
 	a.Superseded += b.Superseded
@@ -487,9 +527,6 @@ func addReport(sum *manifest.Report, next manifest.Report) {
 	a.Markers += b.Markers
 	a.Expired += b.Expired
 	a.KeylessDropped += b.KeylessDropped
-	sum.Older.Superseded += next.Older.Superseded
-	sum.Older.Deleted += next.Older.Deleted
-	sum.Older.Expired += next.Older.Expired
 }
 
 // Event is something that a run has done.

@@ -47,6 +47,8 @@ type source struct {
 	mustCopy bool   // an original is not moved, because the fold is a step of a rebuild
 	merges   bool   // a row of an original that is left gets members of older ones
 
+	liveIndex *manifest.LiveIndex // of an original that is moved, if a shuffle has put it
+
 	deleteTimes map[uint32]segments.Instant // that a rebuild gives to the copies of some rows; see selection
 
 	in, markers, aborted int64 // rows of an original in the plan's range, and some among them
@@ -65,15 +67,17 @@ func (s *source) rest() *roaring.Bitmap {
 
 // sources lists the segments that the plan is about, in order of position.
 func (w *worker) sources() []*source {
-	var sources []*source
-	for _, s := range live(w.m.compacted) {
-		sources = append(sources, &source{topic: w.topic, segment: s.WithLiveIndex(), older: true})
-	}
+	sources := w.olderSources()
 	for _, s := range overlapping(w.m.originals, w.plan.Range()) {
-		sources = append(sources, &source{topic: w.topic, segment: s})
+		sources = append(sources, &source{topic: w.topic, segment: s, place: int32(len(sources))})
 	}
-	for i, s := range sources {
-		s.place = int32(i)
+	return sources
+}
+
+// olderSources lists the first of the sources: the compacted segments that show a row.
+func (w *worker) olderSources() (sources []*source) {
+	for _, s := range live(w.m.compacted) {
+		sources = append(sources, &source{topic: w.topic, segment: s.WithLiveIndex(), older: true, place: int32(len(sources))})
 	}
 	return sources
 }

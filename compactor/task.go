@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
@@ -72,7 +73,11 @@ func basisOf(m *version, p *Plan) (string, error) {
 	for _, s := range overlapping(m.originals, p.Range()) {
 		list = append(list, segment{Object: s.Object})
 	}
-	return digestOf([]any{m.Topic, m.Horizon, p.To, list, m.Quarantined, m.Settings.AsStored()})
+	basis := []any{m.Topic, m.Horizon, p.To, list, m.Quarantined, m.Settings.AsStored()}
+	if p.isShuffled() {
+		basis = append(basis, "shuffle") // so the plan is void for a release that would misread its results
+	}
+	return digestOf(basis)
 }
 
 func digestOf(v any) (string, error) {
@@ -124,8 +129,8 @@ func openCheckpoint(ctx context.Context, t *manifest.Topic, job manifest.JobID) 
 // name is the name of a result in the store.
 func (c *checkpoint) name(result string) string { return c.saved.ID + "-" + result }
 
-// The results are those of the tasks, and the ranges that the write tasks are about.
-const rangesResult = "ranges"
+// The results are those of the tasks, and the division of the writing.
+const divisionResult = "ranges"
 
 func taskResult(index int) string { return strconv.Itoa(index) }
 
@@ -136,9 +141,13 @@ func (c *checkpoint) has(index int) bool { return c != nil && c.done[c.name(task
 func (c *checkpoint) load(ctx context.Context, result string, v any) error {
 	found, err := c.topic.LoadCheckpoint(ctx, c.job, c.name(result), v)
 	if err == nil && !found {
-		err = fmt.Errorf("%w: job %s has ended", manifest.ErrConflict, c.job)
+		err = errEnded(c.job)
 	}
 	return err
+}
+
+func errEnded(job manifest.JobID) error {
+	return fmt.Errorf("%w: job %s has ended", manifest.ErrConflict, job)
 }
 
 // agree saves a result, and returns the one that counts: if another process was faster, it is
@@ -160,6 +169,9 @@ func (c *checkpoint) check(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(16)
 	for name := range c.done {
+		if strings.HasSuffix(name, exchangeSuffix) {
+			continue // a run makes its own
+		}
 		g.Go(func() error {
 			_, err := c.topic.LoadCheckpoint(ctx, c.job, name, new(struct{}))
 			return err
@@ -178,10 +190,10 @@ func (w *worker) resume(ctx context.Context) error {
 	}
 	for _, job := range jobs {
 		c, err := openCheckpoint(ctx, w.topic, job)
-		// What killed the other run may have been a plan that goes too far for the memory.
-		if err == nil && c != nil && c.saved.isValid(w.m) && !c.saved.Plan.To.After(w.plan.To) {
+		if err == nil && c != nil && c.saved.isValid(w.m) && w.canAfford(c.saved.Plan) {
 			if err = c.check(ctx); err == nil {
 				w.takeOver(c)
+				w.resizeShuffle()
 				return nil
 			}
 		}
@@ -192,10 +204,31 @@ func (w *worker) resume(ctx context.Context) error {
 	return nil
 }
 
+// canAfford reports whether w can do a saved plan in place of its own. What killed the other run may have been a plan that goes too far
+// for the memory.
+func (w *worker) canAfford(p *Plan) bool {
+	switch {
+	case p.To.After(w.plan.To):
+		return false
+	case p.isShuffled():
+		return !w.job.Policy.takesSteps()
+	}
+	return !p.To.After(memory(w.m, w.job.Policy.withDefaults(w.m)).Through)
+}
+
+// resizeShuffle fits the batches and the parts of a plan that was taken over into the memory. No result of a write task depends on them.
+func (w *worker) resizeShuffle() {
+	if p := *w.plan; p.isShuffled() {
+		p.sizeShuffle(overlapping(w.m.originals, p.Range()), w.m.Settings, w.policy)
+		w.plan = &p
+	}
+}
+
 // takeOver makes w the work on the plan of a checkpoint.
 func (w *worker) takeOver(c *checkpoint) {
 	w.objects.begin(c.job, string(w.job.ID))
 	w.plan, w.checkpoint, w.resumed = c.saved.Plan, c, true
+	w.policy = w.job.Policy.forPlan(w.m, w.plan)
 }
 
 // savedVerdict is the result of a resolve task.
@@ -204,10 +237,11 @@ type savedVerdict struct {
 	Links []byte   `json:"links,omitempty"` // see appendLinks
 	Dirty losses   `json:"dirty"`
 	Older losses   `json:"older"`
+	Won   []int64  `json:"won,omitempty"`
 }
 
 func (c *checkpoint) saveVerdict(ctx context.Context, index int, v *verdict) error {
-	saved := savedVerdict{Links: appendLinks(nil, v.links), Dirty: v.dirty, Older: v.older}
+	saved := savedVerdict{Links: appendLinks(nil, v.links), Dirty: v.dirty, Older: v.older, Won: v.won}
 	for i := range v.rows {
 		body, err := v.rows[i].bitmap().ToBytes()
 		if err != nil {
@@ -226,6 +260,7 @@ func (c *checkpoint) loadVerdict(ctx context.Context, index int, sources []*sour
 	}
 	v := newVerdict(sources)
 	v.links, v.dirty, v.older = linksOf(saved.Links), saved.Dirty, saved.Older
+	v.won = saved.Won
 	if len(saved.Rows) != len(sources) {
 		return nil, fmt.Errorf("%w: task %d is about %d segments, want %d", manifest.ErrInvariant, index, len(saved.Rows), len(sources))
 	}
@@ -242,23 +277,19 @@ func (c *checkpoint) loadVerdict(ctx context.Context, index int, sources []*sour
 	return v, nil
 }
 
-// ranges are the positions that each write task writes. Only the resolve tasks know
-// what is left to write, so the first process that gets here divides it, and saves the
-// ranges for all others.
-func (w *worker) ranges(ctx context.Context, f *folded) ([]segments.Range, error) {
-	ranges := f.divide(w.plan, w.m.Settings)
-	if w.checkpoint == nil {
-		return ranges, nil
-	}
-	saved, _, err := agree(ctx, w.checkpoint, rangesResult, &savedRanges{ranges})
-	if err != nil {
-		return nil, err
-	}
-	return saved.Ranges, nil
+// division says how the write tasks divide their work. Only the resolve tasks know what is left to write.
+type division struct {
+	Ranges []segments.Range `json:"ranges"`           // of positions, by task
+	Spared []string         `json:"spared,omitempty"` // objects, in a shuffle; see spare.go
 }
 
-type savedRanges struct {
-	Ranges []segments.Range `json:"ranges"`
+// agreeOn returns the division that counts: the first process that gets here saves its own for all others.
+func (w *worker) agreeOn(ctx context.Context, own *division) (*division, error) {
+	if w.checkpoint == nil {
+		return own, nil
+	}
+	d, _, err := agree(ctx, w.checkpoint, divisionResult, own)
+	return d, err
 }
 
 // divide cuts what p folds into even ranges for its write tasks, or fewer if there is
@@ -268,7 +299,7 @@ type savedRanges struct {
 //
 //	originals   | 9 of 10 deleted | 9 of 10 | 7 of 10 | 5 of 10 | moved | moved |
 //	ranges      (                    1                |            2            ]
-func (f *folded) divide(p *Plan, settings manifest.Settings) []segments.Range {
+func (f *folded) divide(p *Plan, settings manifest.Settings) *division {
 	type end struct {
 		at   segments.Position
 		read float64 // bytes up to here
@@ -295,10 +326,7 @@ func (f *folded) divide(p *Plan, settings manifest.Settings) []segments.Range {
 		}
 		written += float64(s.segment.Info.Bytes) * float64(f.left[i].GetCardinality()) / float64(s.rows())
 	}
-	n := p.of(TaskWrite)
-	if p.TaskBytes > 0 {
-		n = min(n, int(written/float64(p.TaskBytes)))
-	}
+	n := p.writeRanges(written)
 	var ranges []segments.Range
 	rest := p.Range()
 	for i := 1; i < n; i++ {
@@ -313,25 +341,35 @@ func (f *folded) divide(p *Plan, settings manifest.Settings) []segments.Range {
 			rest.After = ends[at].at
 		}
 	}
-	return append(ranges, rest)
+	return &division{Ranges: append(ranges, rest)}
+}
+
+// rangeWriter makes the compacted segments of a range. If the plan has a checkpoint, it has put all their objects when it returns.
+type rangeWriter func(context.Context, segments.Range) (*written, error)
+
+func (w *worker) writerOf(f *folded) rangeWriter {
+	return func(ctx context.Context, r segments.Range) (*written, error) {
+		one, err := w.write(ctx, f, r)
+		if err == nil && w.checkpoint != nil {
+			err = w.flushPuts(ctx, f)
+		}
+		return one, err
+	}
 }
 
 // writeTask does write task i, unless a checkpoint has its result. A plan may have more write
 // tasks than ranges; they have nothing to do.
-func (w *worker) writeTask(ctx context.Context, f *folded, i int, ranges []segments.Range) (*written, error) {
+func (w *worker) writeTask(ctx context.Context, i int, ranges []segments.Range, write rangeWriter) (*written, error) {
 	index, one := w.plan.of(TaskResolve)+i, new(written)
 	if w.checkpoint.has(index) {
 		return one, w.checkpoint.load(ctx, taskResult(index), one)
 	}
 	var err error
 	if i < len(ranges) {
-		one, err = w.write(ctx, f, ranges[i])
+		one, err = write(ctx, ranges[i])
 	}
 	if err != nil || w.checkpoint == nil {
 		return one, err
-	}
-	if err := w.flushPuts(ctx, f); err != nil {
-		return nil, err
 	}
 	put := w.objects.keep() // from now on another process may commit them
 	one, mine, err := agree(ctx, w.checkpoint, taskResult(index), one)
@@ -383,10 +421,13 @@ func Do(ctx context.Context, t *manifest.Topic, plan manifest.JobID, index int, 
 		}
 		return Done{Topic: t.Name(), Plan: plan, Index: index, State: "already_done"}, nil
 	}
-	if index < 0 || index >= len(w.plan.Tasks) {
-		return Done{}, fmt.Errorf("plan %s: task %d: %w: it has %d, from 0", plan, index, ErrNoTask, len(w.plan.Tasks))
+	if tasks := len(w.plan.Tasks) + w.plan.HashTasks; index < 0 || index >= tasks {
+		return Done{}, fmt.Errorf("plan %s: task %d: %w: it has %d, from 0", plan, index, ErrNoTask, tasks)
 	}
-	done := Done{Topic: t.Name(), Plan: plan, Index: index, Kind: w.plan.Tasks[index].Kind, State: "done"}
+	done := Done{Topic: t.Name(), Plan: plan, Index: index, Kind: TaskHash, State: "done"}
+	if index < len(w.plan.Tasks) {
+		done.Kind = w.plan.Tasks[index].Kind
+	}
 	if w.checkpoint.has(index) {
 		done.State = "already_done"
 	} else if err := w.doTask(ctx, index); err != nil {
@@ -399,7 +440,12 @@ func Do(ctx context.Context, t *manifest.Topic, plan manifest.JobID, index int, 
 func (w *worker) doTask(ctx context.Context, index int) error {
 	defer w.pages.Close()
 	resolves := w.plan.of(TaskResolve)
-	if index < resolves {
+	switch {
+	case w.plan.isShuffled():
+		return w.newShuffle().doTask(ctx, index)
+	case index >= len(w.plan.Tasks):
+		return nil // a plan with a given number of tasks has its hash tasks even if it does not need them
+	case index < resolves:
 		return w.doResolveTask(ctx, index)
 	}
 	if err := w.checkpoint.needs(ctx, resolves); err != nil {
@@ -409,11 +455,11 @@ func (w *worker) doTask(ctx context.Context, index int) error {
 	if err != nil {
 		return err
 	}
-	ranges, err := w.ranges(ctx, f)
+	d, err := w.agreeOn(ctx, f.divide(w.plan, w.m.Settings))
 	if err != nil {
 		return err
 	}
-	_, err = w.writeTask(ctx, f, index-resolves, ranges)
+	_, err = w.writeTask(ctx, index-resolves, d.Ranges, w.writerOf(f))
 	return err
 }
 
@@ -528,7 +574,7 @@ func openPlan(ctx context.Context, t *manifest.Topic, plan manifest.JobID, job J
 	case !c.saved.isValid(m):
 		return nil, fmt.Errorf("plan %s: %w: %w", plan, ErrVoid, manifest.ErrConflict)
 	}
-	w := &worker{run: r, m: m, policy: job.Policy.withDefaults(m), budget: unlimited}
+	w := &worker{run: r, m: m, budget: unlimited, isShared: true}
 	w.takeOver(c)
 	return w, nil
 }

@@ -44,8 +44,8 @@ func TestTasksMakeWhatOneRunMakes(t *testing.T) {
 	if p.of(TaskResolve) != 3 || p.of(TaskWrite) != 3 {
 		t.Fatalf("tasks %+v, want 3 of each kind", p.Tasks)
 	}
-	if _, err := w.do(plan, 6); !errors.Is(err, ErrNoTask) {
-		t.Errorf("task 6: %v", err)
+	if _, err := w.do(plan, 9); !errors.Is(err, ErrNoTask) {
+		t.Errorf("task 9: %v", err)
 	}
 	for n, i := range []int{2, 0, 1, 5, 3, 4} {
 		if n == 2 {
@@ -89,11 +89,11 @@ func TestAllProcessesUseTheSameRanges(t *testing.T) {
 	}
 	c, err := openCheckpoint(t.Context(), w.Topic.Topic, plan)
 	w.Must(err)
-	var saved savedRanges
-	if err := c.load(t.Context(), rangesResult, &saved); err != nil || len(saved.Ranges) != 3 {
+	var saved division
+	if err := c.load(t.Context(), divisionResult, &saved); err != nil || len(saved.Ranges) != 3 {
 		t.Fatalf("saved ranges %v, %v, want 3", saved.Ranges, err)
 	}
-	other, mine, err := agree(t.Context(), c, rangesResult, &savedRanges{saved.Ranges[:1]})
+	other, mine, err := agree(t.Context(), c, divisionResult, &division{Ranges: saved.Ranges[:1]})
 	if err != nil || mine || !slices.Equal(other.Ranges, saved.Ranges) {
 		t.Errorf("another process uses %v, %v, want %v", other, err, saved.Ranges)
 	}

@@ -39,6 +39,9 @@ type written struct {
 	Segments []manifest.Segment `json:"segments"`
 	Rows     int64              `json:"rows"` // that are shown
 	Moved    Moved              `json:"moved"`
+
+	// In a shuffle, the account of the range. It lacks the rows that have lost, which the resolve tasks count.
+	Account manifest.RowAccount `json:"account,omitzero"`
 }
 
 // join adds the result of the next task.
@@ -46,6 +49,7 @@ func (w *written) join(next *written) {
 	w.Segments = append(w.Segments, next.Segments...)
 	w.Rows += next.Rows
 	w.Moved.add(next.Moved)
+	addAccount(&w.Account, next.Account)
 }
 
 // moves reports whether an original becomes a compacted segment as it is, with a deletion
@@ -101,7 +105,7 @@ func (f *folded) moving(r segments.Range, settings manifest.Settings) []bool {
 // write makes compacted segments of the originals in r. They cover r without a gap. What the moved ones need is left in f.puts.
 func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*written, error) {
 	all := new(written)
-	shape := shape{since: w.now, bytes: w.m.Settings.SegmentBytes}
+	shape := shape{since: w.now, bytes: w.m.Settings.SegmentBytes, merges: f.merger}
 	shape.covers = segments.Range{After: r.After, Through: r.After}
 	if len(f.links) > 0 {
 		shape.merges = &merger{worker: w, fold: f, through: r.Through}
@@ -136,7 +140,7 @@ func (w *worker) write(ctx context.Context, f *folded, r segments.Range) (*writt
 		if err != nil {
 			return nil, err
 		}
-		all.join(&written{[]manifest.Segment{moved}, moved.LiveRows(), Moved{1, moved.LiveRows(), moved.Info.Bytes}})
+		all.join(&written{Segments: []manifest.Segment{moved}, Rows: moved.LiveRows(), Moved: Moved{1, moved.LiveRows(), moved.Info.Bytes}})
 		f.puts = append(f.puts, put)
 		shape.covers = segments.Range{After: inside.Through, Through: inside.Through}
 	}
@@ -179,11 +183,13 @@ func (w *worker) move(from *source, left *roaring.Bitmap, indexing chan struct{}
 			return s, nil, fmt.Errorf("write the deletion vector of %s: %w", s.Object, err)
 		}
 	}
-	if s.Info.Index.HasNoPages {
+	s.LiveIndex = from.liveIndex
+	lacksIndex := s.Info.Index.HasNoPages && s.LiveIndex == nil
+	if lacksIndex {
 		s.LiveIndex = w.objects.newLiveIndex(from.segment)
 	}
 	return s, func(ctx context.Context) error {
-		if s.LiveIndex != nil {
+		if lacksIndex {
 			indexing <- struct{}{}
 			err := w.objects.putLiveIndex(ctx, s.LiveIndex, from.segment, from.indexed(), left)
 			<-indexing
@@ -334,8 +340,8 @@ func messages(ctx context.Context, list []read, parallel int, copies segments.Co
 // shape is what the segments of some rows have in common.
 type shape struct {
 	covers segments.Range
-	since  time.Time // CompactedAt; zero for originals
-	merges *merger   // nil: all rows stay as they are
+	since  time.Time   // CompactedAt; zero for originals
+	merges valueMerger // nil: all rows stay as they are
 
 	// A segment is complete with so many bytes, and the first few with even bytes. So a
 	// little more than one segment makes two halves, and not a full one and a small one.

@@ -28,8 +28,9 @@ def plan():
 # Exit codes 3 and 5: another run has compacted the topic.
 with DAG("compact_" + TOPIC, schedule=None, max_active_runs=1, default_args={"retries": 5, "skip_on_exit_code": [3, 5]}):
     saved = plan()
-    do = [f"compact task {saved} {i}" for i in range(2 * TASKS)]
+    do = [f"compact task {saved} {i}" for i in range(3 * TASKS)]
+    hash_keys = BashOperator.partial(task_id="hash").expand(bash_command=do[2 * TASKS :])
     resolve = BashOperator.partial(task_id="resolve").expand(bash_command=do[:TASKS])
-    write = BashOperator.partial(task_id="write").expand(bash_command=do[TASKS:])
+    write = BashOperator.partial(task_id="write").expand(bash_command=do[TASKS : 2 * TASKS])
     commit = BashOperator(task_id="commit", bash_command=f"compact commit {saved}")
-    saved >> resolve >> write >> commit
+    saved >> hash_keys >> resolve >> write >> commit

@@ -29,9 +29,10 @@ import (
 
 const planName = "plan"
 
-func (t *Topic) checkpointKey(job JobID, name string) string {
-	return t.key("j/" + string(job) + "/" + name)
-}
+// CheckpointKey returns the key, below the topic's folder, of an object that is deleted with the checkpoints of a job.
+func CheckpointKey(job JobID, name string) string { return "j/" + string(job) + "/" + name }
+
+func (t *Topic) checkpointKey(job JobID, name string) string { return t.key(CheckpointKey(job, name)) }
 
 func planKey(job JobID) string { return "plans/" + string(job) }
 

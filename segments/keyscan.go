@@ -139,10 +139,6 @@ func (f *File) lookUpInKeys(ctx context.Context, digests []Digest) ([][]uint32, 
 // LiveIndex returns a second key index of the segment, whose pages and filter have only some rows. It is for
 // WithIndex, or for Open with its IndexInfo in the Info. Verify and Reindex are not for such an index.
 func (f *File) LiveIndex(ctx context.Context, live *roaring.Bitmap) (*Buffer, IndexInfo, error) {
-	tombstones, err := f.Tombstones(ctx)
-	if err != nil {
-		return nil, IndexInfo{}, err
-	}
 	isLive := make([]uint64, (f.head.Rows+63)/64)
 	copy(isLive, live.ToDense())
 	areAllLive := int64(live.GetCardinality()) == f.head.Rows
@@ -165,5 +161,21 @@ func (f *File) LiveIndex(ctx context.Context, live *roaring.Bitmap) (*Buffer, In
 	if size == len(pages) {
 		return nil, IndexInfo{}, f.corrupt(errors.New("its key index has a row twice"))
 	}
-	return writeSortedIndex(pages[:size], size/entryBytes, []indexPart{{tombstones: tombstones.ToArray()}}, f.head.outline(), pagesAndFilter)
+	return f.indexOf(ctx, pages[:size])
+}
+
+// IndexOf is LiveIndex for a caller that has the entries of the live rows, in the order of a key index. The result shares their memory.
+func (f *File) IndexOf(ctx context.Context, entries IndexPage) (*Buffer, IndexInfo, error) {
+	if err := entries.check(nil, f.head.Rows); err != nil {
+		return nil, IndexInfo{}, fmt.Errorf("index %s: %w", f.object, err)
+	}
+	return f.indexOf(ctx, entries)
+}
+
+func (f *File) indexOf(ctx context.Context, entries IndexPage) (*Buffer, IndexInfo, error) {
+	tombstones, err := f.Tombstones(ctx)
+	if err != nil {
+		return nil, IndexInfo{}, err
+	}
+	return writeSortedIndex(entries, entries.Len(), []indexPart{{tombstones: tombstones.ToArray()}}, f.head.outline(), pagesAndFilter)
 }

@@ -23,13 +23,24 @@ type Store struct {
 
 // Keep takes an index over. It stays in memory if it is the first, or if all there then have at most memoryBytes. The result
 // can be read until Close.
-func (s *Store) Keep(index *segments.Buffer, memoryBytes int64) (_ segments.Source, err error) {
+func (s *Store) Keep(index *segments.Buffer, memoryBytes int64) (segments.Source, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.inUse == 0 || s.inUse+index.Size() <= memoryBytes {
 		s.inUse += index.Size()
 		return index.Source(), nil
 	}
+	return s.spill(index)
+}
+
+// Spill is Keep for bytes that must not stay in memory.
+func (s *Store) Spill(body *segments.Buffer) (segments.Source, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.spill(body)
+}
+
+func (s *Store) spill(index *segments.Buffer) (_ segments.Source, err error) {
 	if s.file == nil {
 		if s.file, err = spill.NewFile(); err != nil {
 			return nil, err

@@ -22,20 +22,21 @@ func plan() program.Command {
 		Flags: []cli.Flag{
 			boolFlag("price", "estimate the maximum cost in requests, bytes and dollars on S3 Standard"),
 			boolFlag("save", "save the plan in the store, for compact task and compact commit"),
-			&cli.Int64Flag{Name: "tasks", Usage: "number of tasks in each of the two phases", DefaultText: "as many as the memory requires"},
+			&cli.Int64Flag{Name: "tasks", Usage: "number of tasks in each round", DefaultText: "as many as the memory requires"},
 			memoryFlag(),
 			priceFileFlag(),
 		},
-		Detail: `With --save, several machines can share a compaction. Here tasks 0 to 3 resolve the keys, and tasks
-4 to 7 write the result. Each task can run on any machine:
+		Detail: `With --save, several machines can share a compaction. Here tasks 8 to 11 hash the keys, tasks 0 to 3
+resolve them, and tasks 4 to 7 write the result. Each task can run on any machine:
 
   PLAN=$(compact plan orders --save --tasks 4 -o json | jq -r .plan)
-  for i in 0 1 2 3; do compact task $PLAN $i & done; wait
-  for i in 4 5 6 7; do compact task $PLAN $i & done; wait
+  for round in "8 9 10 11" "0 1 2 3" "4 5 6 7"; do
+    for i in $round; do compact task $PLAN $i & done; wait
+  done
   compact commit $PLAN
 
-If the memory limit is too low for all new messages, the plan covers only the oldest ones, and
-reports the rest as "left". --price assumes that every message is kept, so most runs cost much less.`,
+The JSON has these numbers as "rounds". A plan covers all new messages, in any memory.
+--price assumes that every message is kept, so most runs cost much less.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			maxMemory, err := memory(s)
 			if err != nil {
@@ -82,7 +83,11 @@ func makePlan(ctx context.Context, s *program.Session, store objstore.Store, top
 	}
 	answer := planAnswer{Topic: m.Name, topic: t, from: m}
 	answer.Plan, err = compactor.NewPlan(ctx, t, m, compactor.Job{Policy: policy})
-	if err == nil && save && !answer.Plan.IsEmpty() {
+	if err != nil {
+		return answer, err
+	}
+	answer.Rounds = answer.Plan.Rounds()
+	if save && !answer.Plan.IsEmpty() {
 		answer.ID, err = answer.Plan.Save(ctx, t, m)
 	}
 	return answer, err
@@ -94,7 +99,8 @@ type planAnswer struct {
 	ID    manifest.JobID `json:"plan,omitempty"` // if it was saved
 	Topic string         `json:"topic"`
 	*compactor.Plan
-	Price *price `json:"price,omitempty"`
+	Rounds [][]int `json:"rounds"` // the numbers of the tasks that can run at the same time
+	Price  *price  `json:"price,omitempty"`
 	deprecatedPlan
 
 	topic *manifest.Topic
@@ -119,6 +125,9 @@ func listPlan(out *output.Writer, id manifest.JobID, topic string, p *compactor.
 			l.Add("values to expire", fmt.Sprintf("in %d segments", len(p.ExpireValues)))
 		}
 		l.Add("tasks", len(p.Tasks))
+		if p.HashTasks > 0 {
+			l.Add("hash tasks", fmt.Sprintf("%d, from number %d", p.HashTasks, len(p.Tasks)))
+		}
 		if id != "" {
 			l.Add("plan", id)
 		}

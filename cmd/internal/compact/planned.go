@@ -33,11 +33,12 @@ type commitEvent struct {
 	Plan manifest.JobID `json:"plan"`
 }
 
-// events are what is left to do of a plan: first all of Resolve, then all of Write, then Commit. Next
+// events are what is left to do of a plan: first all of Hash, which are optional, then all of Resolve, then all of Write, then Commit. Next
 // asks for another plan, if the memory was not enough for all that the topic had at the first one.
 type events struct {
 	Topic   string  `json:"topic"`
 	State   string  `json:"state"` // planned, or nothing_to_do
+	Hash    []event `json:"hash"`
 	Resolve []event `json:"resolve"`
 	Write   []event `json:"write"`
 	Commit  *event  `json:"commit,omitempty"`
@@ -79,7 +80,7 @@ func (w *worker) planned(ctx context.Context, s *program.Session, e *event) (any
 }
 
 func eventsOf(p planAnswer, asked planEvent) events {
-	all := events{Topic: p.Topic, State: "nothing_to_do", Resolve: []event{}, Write: []event{}}
+	all := events{Topic: p.Topic, State: "nothing_to_do", Hash: []event{}, Resolve: []event{}, Write: []event{}}
 	if p.ID == "" {
 		return all
 	}
@@ -88,6 +89,9 @@ func eventsOf(p planAnswer, asked planEvent) events {
 		if asked.Through = cmp.Or(asked.Through, &p.Left.Through); p.To.Before(*asked.Through) {
 			all.Next = &event{Plan: &asked}
 		}
+	}
+	for i := range p.HashTasks {
+		all.Hash = append(all.Hash, event{Task: &taskEvent{p.ID, len(p.Tasks) + i}})
 	}
 	for i, task := range p.Tasks {
 		e := event{Task: &taskEvent{p.ID, i}}

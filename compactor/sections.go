@@ -1,0 +1,220 @@
+package compactor
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"iter"
+	"sync"
+
+	"github.com/ledgerfold/ledgerfold/internal/keypages"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// The rounds of a shuffle pass on files of numbered sections. The plan says how many a file has.
+//
+//	| directory | section 0 | section 1 | ... |
+//
+// The directory has an item for each section: its offset as a uint64, and as uint32 its length, its CRC-32C, and the CRC-32C of these
+// 16 bytes, which starts from the section's number.
+const directoryItemBytes = 20
+
+var (
+	little     = binary.LittleEndian
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+)
+
+// joinSections returns the file of some sections, whose memory it keeps.
+func joinSections(sections [][]byte) *segments.Buffer {
+	directory := make([]byte, 0, len(sections)*directoryItemBytes)
+	offset := uint64(cap(directory))
+	for i, s := range sections {
+		directory = little.AppendUint64(directory, offset)
+		directory = little.AppendUint32(directory, uint32(len(s)))
+		directory = little.AppendUint32(directory, crc32.Checksum(s, castagnoli))
+		directory = little.AppendUint32(directory, crc32.Update(uint32(i), castagnoli, directory[i*directoryItemBytes:]))
+		offset += uint64(len(s))
+	}
+	file := new(segments.Buffer)
+	file.WriteWithoutCopy(directory)
+	for _, s := range sections {
+		file.WriteWithoutCopy(s)
+	}
+	return file
+}
+
+// sectionFile reads a file of joinSections.
+type sectionFile struct {
+	name   string
+	source segments.Source
+}
+
+// section says where a section is.
+type section struct {
+	offset     int64
+	bytes, crc uint32
+}
+
+func (f sectionFile) corrupt(what string) error {
+	return &segments.CorruptError{Object: f.name, Batch: -1, Err: fmt.Errorf("the checksum of %s is wrong", what)}
+}
+
+// locate returns the sections [g.from, g.to).
+func (f sectionFile) locate(ctx context.Context, g group) ([]section, error) {
+	directory := make([]byte, (g.to-g.from)*directoryItemBytes)
+	if err := f.source.ReadAt(ctx, directory, int64(g.from)*directoryItemBytes); err != nil {
+		return nil, err
+	}
+	list := make([]section, g.to-g.from)
+	for i := range list {
+		item := directory[i*directoryItemBytes:]
+		if crc32.Update(uint32(g.from+i), castagnoli, item[:16]) != little.Uint32(item[16:]) {
+			return nil, f.corrupt("its directory")
+		}
+		list[i] = section{int64(little.Uint64(item)), little.Uint32(item[8:]), little.Uint32(item[12:])}
+	}
+	return list, nil
+}
+
+// read returns the bytes of neighbouring sections, with one request.
+func (f sectionFile) read(ctx context.Context, list []section) ([]byte, error) {
+	last := list[len(list)-1]
+	all := make([]byte, last.offset+int64(last.bytes)-list[0].offset)
+	if len(all) == 0 {
+		return nil, nil
+	}
+	if err := f.source.ReadAt(ctx, all, list[0].offset); err != nil {
+		return nil, err
+	}
+	for _, s := range list {
+		if crc32.Checksum(all[s.offset-list[0].offset:][:s.bytes], castagnoli) != s.crc {
+			return nil, f.corrupt("a section")
+		}
+	}
+	return all, nil
+}
+
+// sectionRead is some neighbouring sections of a file.
+type sectionRead struct {
+	file     sectionFile
+	sections []section
+}
+
+func (r sectionRead) bytes() (n int64) {
+	for _, s := range r.sections {
+		n += int64(s.bytes)
+	}
+	return n
+}
+
+// locateAll locates the same sections in each of some files.
+func locateAll(ctx context.Context, files []sectionFile, g group, policy Policy) ([]sectionRead, error) {
+	reads := make([]sectionRead, len(files))
+	err := inParallel(ctx, len(files), policy.smallRequests(), func(ctx context.Context, i int) (err error) {
+		reads[i].file = files[i]
+		reads[i].sections, err = files[i].locate(ctx, g)
+		return err
+	})
+	return reads, err
+}
+
+// readSections yields the bytes of reads in order, and reads ahead by about policy.ReadBytes.
+func readSections(ctx context.Context, reads iter.Seq[sectionRead], policy Policy) iter.Seq2[[]byte, error] {
+	type result struct {
+		bytes []byte
+		err   error
+	}
+	reader := ahead.Reader[sectionRead, result]{MaxJobs: smallReads, MaxBytes: policy.ReadBytes, Size: sectionRead.bytes}
+	reader.Do = func(ctx context.Context, r sectionRead) result {
+		bytes, err := r.file.read(ctx, r.sections)
+		return result{bytes, err}
+	}
+	return func(yield func([]byte, error) bool) {
+		for r := range reader.Run(ctx, reads) {
+			if !yield(r.bytes, r.err) || r.err != nil {
+				return
+			}
+		}
+	}
+}
+
+// exchange keeps the files that the rounds of a shuffle pass on.
+type exchange interface {
+	put(ctx context.Context, name string, file *segments.Buffer) error
+	open(name string) sectionFile
+}
+
+// localExchange is for a process that does all tasks. It has a temporary file.
+type localExchange struct {
+	store *keypages.Store
+	files sync.Map // of segments.Source, by name
+}
+
+func (e *localExchange) put(_ context.Context, name string, file *segments.Buffer) error {
+	kept, err := e.store.Spill(file)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoDisk, err)
+	}
+	e.files.Store(name, kept)
+	return nil
+}
+
+func (e *localExchange) open(name string) sectionFile {
+	kept, _ := e.files.Load(name)
+	return sectionFile{"a temporary file", kept.(segments.Source)}
+}
+
+// sharedExchange is for the tasks of a saved plan. Its files lie beside their results, and are deleted with them.
+type sharedExchange struct{ *checkpoint }
+
+// exchangeSuffix tells these files from the results, which are JSON.
+const exchangeSuffix = ".sections"
+
+func (e sharedExchange) key(name string) string {
+	return manifest.CheckpointKey(e.job, e.name(name+exchangeSuffix))
+}
+
+func (e sharedExchange) put(ctx context.Context, name string, file *segments.Buffer) error {
+	_, err := e.topic.PutOwn(ctx, e.key(name), file)
+	if errors.Is(err, objstore.ErrExists) { // the file of another process is as good
+		return nil
+	}
+	return err
+}
+
+// exists reports whether any process has put a file.
+func (e sharedExchange) exists(ctx context.Context, name string) (bool, error) {
+	if e.done[e.name(name+exchangeSuffix)] {
+		return true, nil
+	}
+	err := e.topic.Object(e.key(name)).ReadAt(ctx, make([]byte, 1), 0)
+	if errors.Is(err, manifest.ErrMissing) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (e sharedExchange) open(name string) sectionFile {
+	object := e.topic.Object(e.key(name))
+	return sectionFile{object.String(), jobObject{object, e.job}}
+}
+
+// jobObject is an object that is deleted when its job ends.
+type jobObject struct {
+	manifest.Object
+	job manifest.JobID
+}
+
+// ReadAt implements segments.Source.
+func (o jobObject) ReadAt(ctx context.Context, p []byte, off int64) error {
+	err := o.Object.ReadAt(ctx, p, off)
+	if errors.Is(err, manifest.ErrMissing) {
+		return errEnded(o.job)
+	}
+	return err
+}
