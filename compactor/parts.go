@@ -92,6 +92,10 @@ type partFold struct {
 
 	lost     []candidate // rows of older segments
 	sections [][]byte    // of the winners
+
+	// These are only for Plan.ChecksOrder.
+	firstRanks   []segments.Instant // of the first new row of each slot
+	hasOlderRows bool
 }
 
 // heldRow completes a slot.
@@ -124,12 +128,12 @@ func (p *partFold) reset() {
 		p.keys.slots, p.held = grow.Room(p.keys.slots, most), grow.Room(p.held, most)
 	}
 	p.keys.clear()
-	p.held, p.lost = p.held[:0], p.lost[:0]
+	p.held, p.lost, p.firstRanks = p.held[:0], p.lost[:0], p.firstRanks[:0]
 	p.sections = make([][]byte, 2*len(p.batches))
 }
 
 func (p *partFold) eachEntry(ctx context.Context, reads []sectionRead, do func(runEntry)) error {
-	size := runEntryBytes(p.rule)
+	size := runEntryBytes(p.ranking)
 	for entries, err := range readSections(ctx, slices.Values(reads), p.policy) {
 		if err != nil {
 			return err
@@ -148,11 +152,18 @@ func (p *partFold) addNext(e runEntry) {
 	if s.n == len(p.held) {
 		s.best, s.event = c, e.rank()
 		p.held = append(p.held, heldRow{c, deletes, deletes})
+		if p.plan.ChecksOrder {
+			p.firstRanks = append(p.firstRanks, e.rank())
+		}
 		return
 	}
 	h := &p.held[s.n]
 	s.dirty++
 	h.hasDelete = h.hasDelete || deletes
+	if p.plan.ChecksOrder {
+		p.noteOrder(s.event, e.rank())
+		s.event = e.rank()
+	}
 	switch p.rule.Next(fold.Row{Event: s.event, Deletes: h.deletes}, fold.Row{Event: e.rank(), Deletes: deletes}) {
 	case fold.Replace:
 		s.best, s.event = c, e.rank()
@@ -160,6 +171,11 @@ func (p *partFold) addNext(e runEntry) {
 	case fold.Merge:
 		s.best = c
 	}
+}
+
+// noteOrder compares the ranks of two rows of a key, of which the second replaces the first.
+func (p *partFold) noteOrder(replaced, next segments.Instant) {
+	p.hasOlderRows = p.hasOlderRows || (next != fold.Untimed && next.Before(replaced))
 }
 
 // match is a row of an older segment that has a new key.
@@ -199,7 +215,7 @@ func (p *partFold) addOlder(ctx context.Context, r segments.DigestRange) error {
 }
 
 func (p *partFold) ranksOf(ctx context.Context, older *source, list []match) ([]segments.Instant, error) {
-	if !p.rule.ByEvent() || len(list) == 0 {
+	if !p.ranking.ByEvent() || len(list) == 0 {
 		return make([]segments.Instant, len(list)), nil
 	}
 	rows := make([]uint32, len(list))
@@ -217,6 +233,9 @@ func (p *partFold) ranksOf(ctx context.Context, older *source, list []match) ([]
 // if any of them does.
 func (p *partFold) addBefore(s *slot, c candidate, row fold.Row) {
 	h, loser := &p.held[s.n], c
+	if p.plan.ChecksOrder {
+		p.noteOrder(row.Event, p.firstRanks[s.n])
+	}
 	switch p.rule.Next(row, fold.Row{Event: s.event, Deletes: h.hasDelete}) {
 	case fold.Keep:
 		loser = s.best
@@ -262,6 +281,7 @@ func (p *partFold) addDonor(winner, donor candidate) {
 
 // addTo adds the result of the part to a verdict.
 func (p *partFold) addTo(v *verdict) {
+	v.hasOlderRows = v.hasOlderRows || p.hasOlderRows
 	for _, c := range p.lost {
 		v.rows[c.place].add(c.row)
 	}

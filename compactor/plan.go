@@ -38,8 +38,9 @@ type Policy struct {
 	InlineBytes int   // deletion vectors up to this size lie in the manifest, and larger ones are objects
 	Parallel    int   // ranges of keys, and then of rows, that are read at the same time
 
-	lacksDisk bool // see errNoDisk
-	shuffles  bool // see shuffle
+	lacksDisk   bool // see errNoDisk
+	shuffles    bool // see shuffle
+	checksOrder bool // see Job.ChecksOrder
 }
 
 // Validate returns an error if a value is out of range.
@@ -184,6 +185,8 @@ type Plan struct {
 	Batches []int `json:"batches,omitempty"`
 	Parts   int   `json:"parts,omitempty"`
 
+	ChecksOrder bool `json:"checks_order,omitempty"` // see Job.ChecksOrder
+
 	Cost Cost `json:"cost"`
 }
 
@@ -263,6 +266,10 @@ func NewPlan(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, job J
 		return nil, fmt.Errorf("plan %q: %w", t.Name(), err)
 	}
 	to, policy := job.Policy.forStep(v, reach(v, goal))
+	if job.ChecksOrder {
+		policy = job.Policy.forShuffle(v)
+		policy.checksOrder = true
+	}
 	return newPlan(v, preferPoint(v, to), goal, expired, now, policy), nil
 }
 
@@ -275,7 +282,7 @@ func newPlan(m *version, to, goal Reach, expired []string, now time.Time, policy
 		Topic: m.Topic, Version: m.Version,
 		From: m.Horizon, To: to.Through, Stop: to.Stop,
 		Inputs: []string{}, Expire: []string{}, Tasks: []Task{},
-		ExpireNew: expires(now),
+		ExpireNew: expires(now), ChecksOrder: policy.checksOrder,
 	}
 	if to.Stop == StopMemory || to.Stop == StopDeadline {
 		p.Left = leftOf(m, segments.Range{After: to.Through, Through: goal.Through})
@@ -390,9 +397,9 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 	for _, g := range policy.reclaimable(m.sizes(), m.Settings) {
 		written = append(written, live(m.compacted[g.from:g.to])...)
 	}
-	folded, windows := m.rollable(p.To, policy)
+	folded := m.rollable(p.To, policy)
 	sizes := originalSizes(folded, m.Manifest, now)
-	for _, window := range windows {
+	for _, window := range m.windowsOf(folded, policy) {
 		for _, g := range policy.rollUps(sizes[window.from:window.to], m.Settings) {
 			written = append(written, folded[window.from:][g.from:g.to]...)
 		}
@@ -421,7 +428,7 @@ func costOf(m *version, p *Plan, dirty []*manifest.Segment, now time.Time, polic
 		}
 	}
 	if p.isShuffled() && policy.Tasks > 0 {
-		c.add(exchangeCost(p, keys, fold.Of(m.Settings)))
+		c.add(exchangeCost(p, keys, p.ranking(m.Settings)))
 	}
 	for _, s := range live(m.compacted) {
 		rows, index := s.Info.Counts.Rows(), s.WithLiveIndex().Info.Index

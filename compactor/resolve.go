@@ -26,6 +26,8 @@ type verdict struct {
 	// In a shuffle, rows has only the older segments. won counts the winners of each original.
 	won []int64
 
+	hasOlderRows bool // see Plan.ChecksOrder
+
 	// winners are not in rows yet. Their bits lie far apart, and a short loop waits for many of them at a time.
 	winners []candidate
 }
@@ -53,6 +55,7 @@ func (v *verdict) add(w *verdict) {
 		v.won[i] += rows
 	}
 	v.links = append(v.links, w.links...)
+	v.hasOlderRows = v.hasOlderRows || w.hasOlderRows
 	v.dirty.Superseded += w.dirty.Superseded
 	v.dirty.Deleted += w.dirty.Deleted
 	v.older.Superseded += w.older.Superseded

@@ -1,9 +1,11 @@
 package compactor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -23,39 +25,88 @@ import (
 // one lies between, or one with another age. So the cost of a run follows its news.
 //
 // An original that can't be read stays as it is. It is folded, so it holds nothing.
-func (w *worker) rollUp(ctx context.Context, f *folded) ([]manifest.Rewrite, segments.Position, error) {
-	list, windows := w.m.rollable(w.plan.To, w.policy)
-	r := &rolling{worker: w, files: make(map[string]*segments.File), through: w.m.RolledUp, left: w.plan.To}
-	for _, s := range f.sources {
+//
+// It takes the originals that end within a range, and uses the files of those that are open.
+func (w *worker) rollUp(ctx context.Context, within segments.Range, open []*source) (rolledUp, error) {
+	list := w.m.rollable(w.plan.To, w.policy)
+	r := &rolling{worker: w, files: make(map[string]*segments.File), rolledUp: rolledUp{Settled: segments.Some(w.m.RolledUp)}}
+	for _, s := range open {
 		if !s.older {
 			r.files[s.segment.Object] = s.file
 		}
 	}
 	sizes := originalSizes(list, w.m.Manifest, w.now)
 	r.settle(settled(list, sizes, w.m.Settings.SegmentBytes))
-	for _, g := range windows {
+	endingBy := func(end segments.Position) int {
+		return sort.Search(len(list), func(i int) bool { return list[i].Range.Through.After(end) })
+	}
+	from, to := endingBy(within.After), endingBy(within.Through)
+	list, sizes = list[from:to], sizes[from:to]
+	for _, g := range w.m.windowsOf(list, w.policy) {
 		if err := r.join(ctx, list[g.from:g.to], sizes[g.from:g.to], false); err != nil {
-			return nil, segments.None, err
+			return rolledUp{}, err
 		}
 	}
-	if r.left.Before(r.through) {
-		r.through = r.left
-	}
-	return r.done, r.through, nil
+	return r.rolledUp, nil
 }
 
-// rollable lists the originals that can be rolled up when the horizon is at to, and divides them into windows that fit into the memory.
-// Only a shuffle has more than one: other steps leave the rest to the next.
-func (m *version) rollable(to segments.Position, policy Policy) (list []*manifest.Segment, windows []group) {
-	held := func(s *manifest.Segment) int64 { return memoryOf(s, m.Settings) }
+// rolledUp is the result of a roll-up.
+type rolledUp struct {
+	Done    []manifest.Rewrite               `json:"done,omitempty"`
+	Settled segments.Null[segments.Position] `json:"settled,omitzero"` // the originals through it are not looked at again,
+	Left    segments.Null[segments.Position] `json:"left,omitzero"`    // but for those after this one, which are left to a later run
+}
+
+// add adds the result for later originals.
+func (r *rolledUp) add(next rolledUp) {
+	r.Done = append(r.Done, next.Done...)
+	if next.Settled.Valid {
+		r.settle(next.Settled.V)
+	}
+	r.Left = cmp.Or(r.Left, next.Left)
+}
+
+func (r *rolledUp) settle(through segments.Position) {
+	if !r.Settled.Valid || through.After(r.Settled.V) {
+		r.Settled = segments.Some(through)
+	}
+}
+
+// leave leaves some originals to a later run.
+func (r *rolledUp) leave(list []*manifest.Segment) {
+	if after := list[0].Range.After; !r.Left.Valid || after.Before(r.Left.V) {
+		r.Left = segments.Some(after)
+	}
+}
+
+// through returns manifest.Compact.RolledUp.
+func (r *rolledUp) through(m *version) segments.Position {
+	switch {
+	case !r.Settled.Valid:
+		return m.RolledUp
+	case r.Left.Valid && r.Left.V.Before(r.Settled.V):
+		return r.Left.V
+	}
+	return r.Settled.V
+}
+
+// rollable lists the originals that can be rolled up when the horizon is at to. Only a shuffle takes more than fit into the
+// memory together: other steps leave the rest to the next.
+func (m *version) rollable(to segments.Position, policy Policy) (list []*manifest.Segment) {
 	var all int64
 	for i, s := range m.recent {
-		if all += held(s); s.Range.Through.After(to) || all > policy.FoldBytes && !policy.shuffles {
+		all += memoryOf(s, m.Settings)
+		if s.Range.Through.After(to) || all > policy.FoldBytes && !policy.shuffles {
 			break
 		}
 		list = m.recent[:i+1]
 	}
-	return list, cut(list, policy.FoldBytes, held)
+	return list
+}
+
+// windowsOf divides originals so that those of a window fit into the memory.
+func (m *version) windowsOf(list []*manifest.Segment, policy Policy) []group {
+	return cut(list, policy.FoldBytes, func(s *manifest.Segment) int64 { return memoryOf(s, m.Settings) })
 }
 
 // originalSizes are the sizes of originals. A trim deletes an original when all of its rows are
@@ -94,23 +145,7 @@ func settled(list []*manifest.Segment, sizes []segmentSize, segmentBytes int64) 
 type rolling struct {
 	*worker
 	files map[string]*segments.File // that the fold has opened, by object
-	done  []manifest.Rewrite
-
-	through segments.Position // those through it are settled,
-	left    segments.Position // but not those after it, which are left to a later run
-}
-
-func (r *rolling) settle(through segments.Position) {
-	if through.After(r.through) {
-		r.through = through
-	}
-}
-
-// leave leaves some originals to a later run.
-func (r *rolling) leave(list []*manifest.Segment) {
-	if list[0].Range.After.Before(r.left) {
-		r.left = list[0].Range.After
-	}
+	rolledUp
 }
 
 // join joins originals of a list where that is worth it. isWhole says that they were all just read.
@@ -124,7 +159,7 @@ func (r *rolling) join(ctx context.Context, list []*manifest.Segment, sizes []se
 		one, err := r.write(ctx, old, sizes)
 		switch {
 		case err == nil:
-			r.done = append(r.done, one)
+			r.Done = append(r.Done, one)
 		case !isUnreadable(err):
 			return fmt.Errorf("roll up: %w", err)
 		case isWhole: // objects are being deleted, or the store sends wrong bytes

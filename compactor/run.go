@@ -23,6 +23,9 @@ type Job struct {
 	Policy  Policy
 	Observe func(Event) // is called with one event at a time, and must not block; nil: nothing
 
+	// ChecksOrder is for the backfills of this module. It makes NewPlan return a plan whose resolve tasks set TaskOutcome.HasOlderRows.
+	ChecksOrder bool
+
 	// MaxTries is how often in a row a run may lose against other writers before it
 	// gives up. 0: 5.
 	MaxTries int
@@ -442,15 +445,17 @@ func (w *worker) edit(ctx context.Context, f *folded, all *written) (*manifest.C
 	if err != nil {
 		return nil, err
 	}
-	rollUps, through, err := w.rollUp(ctx, f)
-	if err != nil {
-		return nil, err
+	rolled := all.RolledUp
+	if !w.plan.isShuffled() {
+		if rolled, err = w.rollUp(ctx, manifest.All, f.sources); err != nil {
+			return nil, err
+		}
 	}
 	w.moved = all.Moved
 	return &manifest.Compact{
 		Was: w.m.Manifest, From: w.plan.From, To: w.plan.To, Inputs: w.plan.Inputs, Outputs: all.Segments,
 		Deletions: deletions, Reclaims: reclaims, Report: f.report,
-		RollUps: rollUps, RolledUp: through, ValuesSince: w.plan.ValuesSince, IsSaved: w.checkpoint != nil,
+		RollUps: rolled.Done, RolledUp: rolled.through(w.m), ValuesSince: w.plan.ValuesSince, IsSaved: w.checkpoint != nil,
 		TombstonesExpired: tombstonesExpired(w.m, w.plan),
 	}, nil
 }

@@ -74,7 +74,7 @@ func (sh *shuffle) makeRun(ctx context.Context, batch int) error {
 	}
 	g := sh.batches[batch]
 	sources := sh.sourcesOf(g)
-	if err := sh.openAll(ctx, sources, false); err != nil {
+	if err := sh.ordering(sh.ranking.ByEvent()).openAll(ctx, sources, false); err != nil {
 		return err
 	}
 	run := sh.newRunWriter(total(sh.originals[g.from:g.to], rowsOf))
@@ -123,7 +123,7 @@ type runWriter struct {
 
 func (sh *shuffle) newRunWriter(rows int64) *runWriter {
 	mean := float64(rows) / float64(len(sh.parts))
-	room := int(mean+3*math.Sqrt(mean)) * runEntryBytes(sh.rule) // enough for nearly all parts, because digests are random
+	room := int(mean+3*math.Sqrt(mean)) * runEntryBytes(sh.ranking) // enough for nearly all parts, because digests are random
 	w := new(runWriter)
 	for _, part := range sh.parts {
 		w.ends = append(w.ends, binary.BigEndian.Uint64(part.Through[:8]))

@@ -25,8 +25,9 @@ import (
 // The rounds are in runs.go, parts.go and stretches.go. With fold=all there is only the last.
 type shuffle struct {
 	*worker
-	rule  fold.Rule
-	files exchange
+	rule    fold.Rule
+	ranking fold.Rule // says whether the runs have event times
+	files   exchange
 
 	older     []*source
 	originals []*manifest.Segment // their places follow those of the older segments
@@ -36,12 +37,18 @@ type shuffle struct {
 
 func (p *Plan) isShuffled() bool { return len(p.Batches) > 0 }
 
+// ranking returns the rule of some settings, in order of event time if the runs need that.
+func (p *Plan) ranking(s manifest.Settings) fold.Rule {
+	s.EventTimeOrder = s.EventTimeOrder || p.ChecksOrder
+	return fold.Of(s)
+}
+
 // partKeyBytes is what the resolve round holds of a key.
 const partKeyBytes = 128
 
 // sizeShuffle gives a plan that has its tasks the batches and the parts that suit a policy.
 func (p *Plan) sizeShuffle(dirty []*manifest.Segment, settings manifest.Settings, policy Policy) {
-	held := func(s *manifest.Segment) int64 { return runMemory(s, fold.Of(settings)) }
+	held := func(s *manifest.Segment) int64 { return runMemory(s, p.ranking(settings)) }
 	budget := policy.FoldBytes
 	if policy.Tasks > 0 {
 		budget = min(budget, total(dirty, held)/int64(policy.Tasks))
@@ -100,7 +107,7 @@ func inParallel(ctx context.Context, n, limit int, do func(context.Context, int)
 
 // newShuffle begins the work on a shuffled plan. The caller closes w.pages when it has done.
 func (w *worker) newShuffle() *shuffle {
-	sh := &shuffle{worker: w, rule: fold.Of(w.m.Settings), files: &localExchange{store: &w.pages}}
+	sh := &shuffle{worker: w, rule: fold.Of(w.m.Settings), ranking: w.plan.ranking(w.m.Settings), files: &localExchange{store: &w.pages}}
 	if w.isShared {
 		sh.files = sharedExchange{w.checkpoint}
 	}

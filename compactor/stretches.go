@@ -83,7 +83,7 @@ func (sh *shuffle) stretchesOf(r segments.Range) []stretch {
 // foldStretch opens the originals of a stretch, and finds which of their rows are left.
 func (sh *shuffle) foldStretch(ctx context.Context, st stretch, isSpared map[string]bool) (*folded, error) {
 	sources := sh.sourcesOf(st.group)
-	if err := sh.byPosition().openAll(ctx, sources, false); err != nil {
+	if err := sh.ordering(false).openAll(ctx, sources, false); err != nil {
 		return nil, err
 	}
 	v := newVerdict(sources)
@@ -105,11 +105,11 @@ func (sh *shuffle) foldStretch(ctx context.Context, st stretch, isSpared map[str
 	return sh.settleSources(ctx, sources, v)
 }
 
-// byPosition returns a worker that opens originals without their event times, which only the resolve round needs.
-func (w *worker) byPosition() *worker {
+// ordering returns a worker that opens originals with or without their event times, which only the runs need.
+func (w *worker) ordering(byEventTime bool) *worker {
 	m, v := *w.m.Manifest, *w.m
-	m.Settings.EventTimeOrder = false
-	v.Settings.EventTimeOrder = false
+	m.Settings.EventTimeOrder = byEventTime
+	v.Settings.EventTimeOrder = byEventTime
 	v.Manifest = &m
 	return &worker{run: w.run, m: &v, plan: w.plan, policy: w.policy}
 }
@@ -164,7 +164,12 @@ func (w *stretchWriter) writeRange(ctx context.Context, r segments.Range) (*writ
 		}
 		all.join(one)
 	}
-	return all, nil
+	if r.After == w.plan.From {
+		r.After = segments.None // earlier runs may have left some
+	}
+	var err error
+	all.RolledUp, err = w.rollUp(ctx, r, nil)
+	return all, err
 }
 
 func (w *stretchWriter) writeStretch(ctx context.Context, st stretch) (*written, error) {
@@ -238,7 +243,7 @@ func (sh *shuffle) pickEntries(ctx context.Context, batch int, byPlace map[int32
 	if err != nil {
 		return err
 	}
-	size := runEntryBytes(sh.rule)
+	size := runEntryBytes(sh.ranking)
 	reads := func(yield func(sectionRead) bool) {
 		for some := range slices.Chunk(sections, max(1, len(sections)/smallReads)) {
 			if !yield(sectionRead{run, some}) {

@@ -238,10 +238,12 @@ type savedVerdict struct {
 	Dirty losses   `json:"dirty"`
 	Older losses   `json:"older"`
 	Won   []int64  `json:"won,omitempty"`
+
+	HasOlderRows bool `json:"older_rows,omitempty"`
 }
 
 func (c *checkpoint) saveVerdict(ctx context.Context, index int, v *verdict) error {
-	saved := savedVerdict{Links: appendLinks(nil, v.links), Dirty: v.dirty, Older: v.older, Won: v.won}
+	saved := savedVerdict{Links: appendLinks(nil, v.links), Dirty: v.dirty, Older: v.older, Won: v.won, HasOlderRows: v.hasOlderRows}
 	for i := range v.rows {
 		body, err := v.rows[i].bitmap().ToBytes()
 		if err != nil {
@@ -435,6 +437,27 @@ func Do(ctx context.Context, t *manifest.Topic, plan manifest.JobID, index int, 
 		return Done{}, fmt.Errorf("plan %s: task %d: %w", plan, index, err)
 	}
 	return done, nil
+}
+
+// Outcome is for the backfills of this module. It returns what a task of a saved plan has found, whichever process has done it.
+func Outcome(ctx context.Context, t *manifest.Topic, plan manifest.JobID, index int) (TaskOutcome, error) {
+	var outcome TaskOutcome
+	c := &checkpoint{topic: t, job: plan}
+	isFound, err := t.LoadPlan(ctx, plan, &c.saved)
+	if err != nil {
+		return outcome, err
+	}
+	if !isFound {
+		return outcome, errEnded(plan)
+	}
+	err = c.load(ctx, taskResult(index), &outcome)
+	return outcome, err
+}
+
+// TaskOutcome is a part of the result of a task.
+type TaskOutcome struct {
+	HasOlderRows bool               `json:"older_rows"` // of a resolve task: a row replaces one with a newer event time
+	Segments     []manifest.Segment `json:"segments"`   // the compacted segments of a write task
 }
 
 func (w *worker) doTask(ctx context.Context, index int) error {

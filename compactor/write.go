@@ -42,6 +42,8 @@ type written struct {
 
 	// In a shuffle, the account of the range. It lacks the rows that have lost, which the resolve tasks count.
 	Account manifest.RowAccount `json:"account,omitzero"`
+	// In a shuffle, each task also rolls up the originals of its range.
+	RolledUp rolledUp `json:"rolled_up,omitzero"`
 }
 
 // join adds the result of the next task.
@@ -50,6 +52,7 @@ func (w *written) join(next *written) {
 	w.Rows += next.Rows
 	w.Moved.add(next.Moved)
 	addAccount(&w.Account, next.Account)
+	w.RolledUp.add(next.RolledUp)
 }
 
 // moves reports whether an original becomes a compacted segment as it is, with a deletion

@@ -66,6 +66,9 @@ type Settings struct {
 	// ResyncOf is for the jobs of this module. It is the version of the topic that a temporary topic stands for. Other programs leave it nil.
 	ResyncOf *manifest.Manifest
 
+	// IsSplit is for the backfills of this module. Other programs leave it false.
+	IsSplit bool
+
 	// Guards are for the jobs of this module, which notice changed keys and columns. Other programs leave them nil.
 	Guards []appender.Guard
 
@@ -273,7 +276,7 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
 		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Stage: change.NewStage(s.Order, s.MaxMemory),
 	}
-	o.Guards = s.Guards
+	o.Guards, o.IsSplit = s.Guards, s.IsSplit
 	if unit == format.Messages {
 		o.Skip = s.Skip
 	}

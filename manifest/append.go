@@ -42,6 +42,9 @@ type Append struct {
 	// of its log, such as an LSN. From then on, tables show only such states. It is empty if the append ends anywhere else.
 	ConsistentAt string
 
+	// PlansBackfill records the plan of a backfill; see Backfill. CommitsBackfill names the one whose messages these are.
+	PlansBackfill, CommitsBackfill JobID
+
 	Comparison *Comparison // nil unless the rows are differences of a snapshot
 	Takeover   *Takeover   // nil unless they are the last differences of a resync
 
@@ -80,8 +83,11 @@ func (e Append) apply(ctx context.Context, m *Manifest) error {
 	if e.CopiedFrom.Valid && m.ErasedIn > e.CopiedFrom.V {
 		return conflict("keys were erased in version %d", m.ErasedIn)
 	}
-	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes {
+	if len(e.Segments) == 0 && len(e.Sources)+len(e.Rewound)+len(e.Forget)+len(e.Doubts)+len(e.Settles.Kinds) == 0 && e.Merged == nil && e.Postgres == nil && e.Reading == (Reading{}) && e.Comparison == nil && e.ConsistentAt == "" && !e.ReplacesTypes && e.PlansBackfill+e.CommitsBackfill == "" {
 		return broken("an append without segments")
+	}
+	if err := e.followBackfill(m); err != nil {
+		return err
 	}
 	e.keepHorizon(m)
 	if len(e.Segments) > 0 {

@@ -72,7 +72,7 @@ func TopicOfPlan(ctx context.Context, s objstore.Store, job JobID) (string, erro
 // maxPlans is how many committed plans a manifest remembers.
 const maxPlans = 16
 
-// TopicOfCommittedPlan returns the name of the topic that has a job in Manifest.Plans, or "". A commit
+// TopicOfCommittedPlan returns the name of the topic that has a job in Manifest.Plans or Manifest.Backfill, or "". A commit
 // deletes all other traces of its plan, so this costs four requests for each topic of the store. Topics
 // that can't be read are an error only if no other has the job.
 func TopicOfCommittedPlan(ctx context.Context, s objstore.Store, job JobID) (string, error) {
@@ -92,7 +92,7 @@ func TopicOfCommittedPlan(ctx context.Context, s objstore.Store, job JobID) (str
 		return r
 	}}
 	for r := range reads.Run(ctx, slices.Values(slices.Sorted(maps.Keys(names)))) {
-		if r.err == nil && slices.Contains(r.latest.Plans, job) {
+		if r.err == nil && (slices.Contains(r.latest.Plans, job) || r.latest.Backfill.Plan == job) {
 			return r.latest.Name, nil
 		}
 		if !errors.Is(r.err, ErrTopicNotFound) {

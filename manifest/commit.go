@@ -71,6 +71,9 @@ type Change struct {
 // So the writer reads the floor after each success. The collection has written
 // it before it freed any number below it. A version below the floor does not count.
 func (t *Topic) Commit(ctx context.Context, c Change) (*Manifest, error) {
+	if t.stage != nil {
+		return t.commitToStage(ctx, c)
+	}
 	base := c.Base
 	if base == nil {
 		var err error

@@ -39,6 +39,9 @@ func apply(ctx context.Context, base *Manifest, c Change) (*Manifest, error) {
 	}
 	m := *base
 	m.nodes = &nodes{topic: base.nodes.topic, cache: base.nodes.cache, job: c.Job, commit: c.Commit, fresh: make(map[string][]byte)}
+	if base.nodes.isStaged {
+		maps.Copy(m.nodes.fresh, base.nodes.fresh)
+	}
 	m.nodes.unknown = make(unknown)
 	maps.Copy(m.nodes.unknown, base.unknown)
 	m.unknown = m.nodes.unknown
@@ -148,6 +151,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Postgres = nil
 	m.LatentGaps = nil
 	m.Points = nil
+	m.Backfill = Backfill{}
 	return nil
 }
 

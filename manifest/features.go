@@ -51,6 +51,7 @@ var features = []feature{
 	pulsarDecoding,
 	postgresCursor,
 	postgresMoney,
+	postgresBackfill,
 	consistentPoints,
 	exactTypes,
 	sortedSources,

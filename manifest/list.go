@@ -81,6 +81,8 @@ type nodes struct {
 	commit CommitID
 	fresh  map[string][]byte // new ones that are not stored yet, by object
 
+	isStaged bool // the fresh ones are never stored, so the next version needs them too
+
 	// unknown has the unknown members of the manifest, and of the nodes that an edit writes again.
 	unknown unknown
 

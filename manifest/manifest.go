@@ -141,6 +141,8 @@ type Manifest struct {
 	// Points are the entries from the horizon on at which tables may be published, in order (see points.go).
 	Points []Point `json:"points,omitempty"`
 
+	Backfill Backfill `json:"backfill,omitzero"`
+
 	// History is set in a topic that has or had a history, and Origin in that history (see history.go).
 	History History `json:"history,omitzero"`
 	Origin  Origin  `json:"origin,omitzero"`

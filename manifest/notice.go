@@ -47,7 +47,7 @@ func (t *Topic) putNotice(ctx context.Context, v Version) error {
 // PutNotice puts the notice that an append to base needs, while the caller puts its segments. Otherwise Commit does so before it
 // can create the version. The result is for Change.Noticed. It is 0 if no notice is needed, or if the request has failed.
 func (t *Topic) PutNotice(ctx context.Context, base *Manifest) Version {
-	if base.Notice != 0 || t.putNotice(ctx, base.Version+1) != nil {
+	if base.Notice != 0 || t.stage != nil || t.putNotice(ctx, base.Version+1) != nil {
 		return 0
 	}
 	return base.Version + 1

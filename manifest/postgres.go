@@ -108,6 +108,10 @@ type PostgresCopy struct {
 	Compares bool `json:"compares,omitzero"` // the topic may have the rows already, so only differences are added
 	Sweeps   bool `json:"sweeps,omitzero"`   // the topic may have rows that the table lacks
 
+	// HasLaterRows says that the tasks of a backfill have copied the rows, each at some time after Position. The topic equals the table
+	// only once it has the changes through a snapshot that was taken after their commit.
+	HasLaterRows bool `json:"later_rows,omitzero"`
+
 	// Clears says that all rows of the topic are deleted first, because its fold would keep them in place of the copied ones.
 	Clears bool `json:"clears,omitzero"`
 
@@ -164,6 +168,11 @@ var postgresCursor = feature{name: "postgres_cursor", need: byWriters, isUsed: f
 // postgresMoney keeps out programs that would store money as text in dollars.
 var postgresMoney = feature{name: "postgres_money", need: byWriters, isUsed: func(m *Manifest) bool {
 	return m.Postgres != nil && m.Postgres.Table.HasMoney
+}}
+
+// postgresBackfill keeps out programs that could complete the copy with a snapshot that is older than its rows.
+var postgresBackfill = feature{name: "postgres_backfill", need: byWriters, isUsed: func(m *Manifest) bool {
+	return m.Postgres != nil && m.Postgres.Copy.HasLaterRows
 }}
 
 // postgresTurn returns the turn of the cursor, or 0 if there is none.

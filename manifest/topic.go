@@ -55,6 +55,8 @@ type Topic struct {
 
 	isUpgraded bool // it may have objects of the first layout
 
+	stage *stage // nil unless it is a result of Stage
+
 	seen   atomic.Uint64 // a version that exists; listings start there
 	recent atomic.Pointer[sighting]
 	tick   atomic.Uint64 // the last one; see Tick

@@ -28,6 +28,9 @@ func (t *Topic) Latest(ctx context.Context) (*Manifest, error) {
 
 // latest is Latest, but returns the last version of a deleted topic too.
 func (t *Topic) latest(ctx context.Context) (m *Manifest, err error) {
+	if t.stage != nil {
+		return t.stage.version(), nil
+	}
 	asked := t.Tick()
 	err = listAgain(func() error {
 		seen := t.seen.Load()

@@ -21,12 +21,17 @@ type pair struct {
 	fitted  string            // the schema that the file is known to fit
 	vector  *roaring64.Bitmap // all rows of the file that are deleted now; nil: as before
 
+	isPrepared bool // the new file is one that Prepare has written, perhaps when the segment had more rows
+
 	hasWidened bool // rows of the segment have widened the schema
 }
 
+// needsVector reports whether the file stays and gets another deletion vector.
+func (p *pair) needsVector() bool { return p.vector != nil && (!p.isNew || p.isPrepared) }
+
 // liveRows returns the number of rows that the file has after the change.
 func (p *pair) liveRows() int64 {
-	if p.vector != nil && !p.isNew {
+	if p.needsVector() {
 		return p.file.Rows - int64(p.vector.GetCardinality())
 	}
 	return p.file.LiveRows()
@@ -48,6 +53,9 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.adoptPrepared(ctx, pairs); err != nil {
+		return nil, err
+	}
 	if err := r.update(ctx, pairs); err != nil {
 		return nil, err
 	}
@@ -67,9 +75,13 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	for _, p := range pairs {
 		stays[p.file] = true
 		r.result.Rows += p.liveRows()
+		if p.isPrepared {
+			p.file.Statistics = restoredStatistics(p.file.prepared, c.Columns)
+		}
 		if p.isNew {
 			c.Add = append(c.Add, p.file)
-		} else if p.vector != nil {
+		}
+		if p.needsVector() {
 			c.Mark = append(c.Mark, Marked{p.file, p.vector})
 		}
 	}
@@ -123,8 +135,8 @@ func (r *run) update(ctx context.Context, pairs []*pair) error {
 		return err
 	}
 	for _, p := range pairs {
-		if !p.isNew && (p.vector != nil || p.file != nil && p.file.Deleted > 0) {
-			p.file = nil
+		if p.needsVector() || (p.file != nil && p.file.Deleted > 0) {
+			p.file, p.isNew, p.isPrepared = nil, false, false
 		}
 	}
 	return r.complete(ctx, pairs)

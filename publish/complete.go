@@ -100,10 +100,10 @@ func (r *run) awaitUploads() error {
 
 // take makes the new file of a draft that of its segment.
 func (r *run) take(ctx context.Context, d *draft) {
-	if d.isNew {
+	if d.isNew && !d.isPrepared { // another run may be about to commit a prepared file
 		_ = r.objects.Delete(ctx, d.file.Path) // or it is collected later
 	}
-	d.file, d.isNew = d.made, true
+	d.file, d.isNew, d.isPrepared = d.made, true, false
 	r.result.Wrote.Files++
 	r.result.Wrote.Rows += d.made.Rows
 	r.result.Wrote.Unfit += d.unfit

@@ -124,6 +124,7 @@ func (l deltaLog) Commit(ctx context.Context, s *Snapshot, c Change) (*Snapshot,
 		next.Remove = append(next.Remove, known[f.Path]...)
 		delete(known, f.Path)
 	}
+	added := make(map[string]*delta.File)
 	for _, f := range c.Add {
 		stats, err := deltaStats(f)
 		if err != nil {
@@ -133,17 +134,21 @@ func (l deltaLog) Commit(ctx context.Context, s *Snapshot, c Change) (*Snapshot,
 		if f.missing != "" && len(f.missing) <= maxTagBytes {
 			file.Tags = map[string]string{metaMissing: f.missing}
 		}
-		next.Add = append(next.Add, file)
+		next.Add, added[f.Path] = append(next.Add, file), file
 	}
 	vectors := was.NewVectors(c.ID)
 	for _, m := range c.Mark {
-		file := *known[m.File.Path][0]
-		if !file.HasRows() {
-			file.SetRows(m.File.Rows) // the format demands it of a file with a vector
-		}
 		vector, err := vectors.Add(m.Rows)
 		if err != nil {
 			return nil, err
+		}
+		if file := added[m.File.Path]; file != nil {
+			file.Vector = vector
+			continue
+		}
+		file := *known[m.File.Path][0]
+		if !file.HasRows() {
+			file.SetRows(m.File.Rows) // the format demands it of a file with a vector
 		}
 		file.Vector = vector
 		next.Remove, next.Add = append(next.Remove, known[m.File.Path]...), append(next.Add, &file)

@@ -134,7 +134,8 @@ type File struct {
 	missing string // a copy of its metaMissing, which saves a request; "" if the log has none
 	key     string // of its object, if that differs from Path
 
-	lacksRows bool // the log does not have Rows
+	prepared  []storedStatistics // of a file that Prepare has written, until the columns are known
+	lacksRows bool               // the log does not have Rows
 }
 
 // Extent is a part of an object of the table.
@@ -158,8 +159,8 @@ type Change struct {
 	Schema       string // text of the columns.Schema
 	Columns      *arrow.Schema
 	Remove, Add  []*File
-	Mark         []Marked
-	Purge        bool // no reader may need an older version any more
+	Mark         []Marked // files that the table has, or some of Add
+	Purge        bool     // no reader may need an older version any more
 
 	// SourcePosition is recorded with the version under KeySourcePosition, unless it is empty.
 	SourcePosition string

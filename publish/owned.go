@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/delta"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -95,6 +97,31 @@ func isInLog(key string) bool {
 	return strings.HasPrefix(key, "_delta_log/") || strings.HasPrefix(key, "metadata/") || delta.IsWitness(key)
 }
 
+// listed is an object in the folder of the table, with the result of Owns.
+type listed struct {
+	objstore.Entry
+	isOwn bool
+	err   error
+}
+
+// listOwned yields the objects in the folder. It reads many footers at a time, because a backfill leaves thousands of files.
+func (r *run) listOwned(ctx context.Context) iter.Seq[listed] {
+	entries := func(yield func(listed) bool) {
+		for e, err := range r.objects.List(ctx, "", "") {
+			if !yield(listed{Entry: e, err: err}) {
+				return
+			}
+		}
+	}
+	check := func(ctx context.Context, l listed) listed {
+		if l.err == nil {
+			l.isOwn, l.err = r.Owns(ctx, l.Entry)
+		}
+		return l
+	}
+	return ahead.Reader[listed, listed]{Do: check, MaxJobs: maxRequests, Ramp: true}.Run(ctx, entries)
+}
+
 // checkFolder returns an error unless the topic may have a folder whose log names no owner.
 //
 // A new table wants no more than what killed runs have left: VACUUM of any engine would delete other files.
@@ -105,15 +132,11 @@ func (r *run) checkFolder(ctx context.Context) error {
 	var hasOwn, hasWitness, hasOtherTopic bool
 	hasOtherData := slices.ContainsFunc(r.snapshot.Files, func(f *File) bool { return SegmentOf(f.Path) == "" })
 	var otherVectors, other string
-	for e, err := range r.objects.List(ctx, "", "") {
-		if err != nil {
-			return err
-		}
-		isOwn, err := r.Owns(ctx, e)
+	for e := range r.listOwned(ctx) {
 		switch {
-		case err != nil:
-			return err
-		case isOwn:
+		case e.err != nil:
+			return e.err
+		case e.isOwn:
 			hasOwn = true
 		case slices.Contains(placeholders, e.Key):
 		case vectorsName().MatchString(e.Key):
@@ -129,6 +152,8 @@ func (r *run) checkFolder(ctx context.Context) error {
 		}
 	}
 	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case len(r.snapshot.Damage) > 0 && (hasOwn || !hasOtherData || hasWitness && !hasOtherTopic):
 		return nil
 	case len(r.snapshot.Damage) > 0:

@@ -17,8 +17,8 @@
 //
 // To read the code: change.go finds out what is new, file.go makes a Parquet file, complete.go makes many at
 // a time, mark.go finds their deleted rows, owned.go tells them from those of others, history.go and check.go
-// decide which of them can be trusted, erased.go deals with erasures, points.go with transactions of a database, and
-// log.go has what a format must do.
+// decide which of them can be trusted, erased.go deals with erasures, points.go with transactions of a database,
+// prepared.go with the files of a backfill, and log.go has what a format must do.
 package publish
 
 import (
@@ -83,6 +83,19 @@ type Options struct {
 	Memory int64
 
 	Progress Progress // can be nil
+}
+
+func (o Options) withDefaults(table objstore.Store) Options {
+	if o.MaxTries == 0 {
+		o.MaxTries = 5
+	}
+	if o.Memory <= 0 {
+		o.Memory = 1 << 30
+	}
+	if o.Log == nil {
+		o.Log = NewDeltaLog(table)
+	}
+	return o
 }
 
 // Progress counts the bytes that a run has written to its table. Several goroutines can call Add at once.
@@ -178,15 +191,7 @@ func (s State) IsWaiting() bool { return s == StateAwaitingSnapshot || s == Stat
 // A topic with consistent points (see manifest.Point) is published only while its horizon is at one. Otherwise the state
 // of the result is one of waiting, or with Options.Purge or Options.Rebuild the error is ErrInconsistent.
 func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (Result, error) {
-	if o.MaxTries == 0 {
-		o.MaxTries = 5
-	}
-	if o.Memory <= 0 {
-		o.Memory = 1 << 30
-	}
-	if o.Log == nil {
-		o.Log = NewDeltaLog(to)
-	}
+	o = o.withDefaults(to)
 	a := &announcement{topic: t}
 	defer o.Overlap.later(func() { a.end(ctx) })
 	var early *earlyRead

@@ -170,6 +170,9 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if in.isBatched && (rec.ID.Valid || rec.Offset.Valid) {
 		return ErrNeedsOwnCommit
 	}
+	if in.IsSplit && needsEarlier(rec) {
+		return fmt.Errorf("%w: they have positions, producers or transactions, or empty a table", ErrNeedsEarlier)
+	}
 	if err := a.makeRoom(ctx, rec, &a.pair); err != nil {
 		return err
 	}
@@ -197,6 +200,19 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 		in.line = max(in.line, rec.Line)
 	}
 	return err
+}
+
+// needsEarlier reports whether the tail or the cursor compares a record with those before it.
+func needsEarlier(rec *Record) bool {
+	if rec.ID.Valid || rec.Offset.Valid || rec.Kind.IsMarker() || rec.Truncates != nil {
+		return true
+	}
+	for i := range rec.Messages {
+		if m := &rec.Messages[i]; m.Txn.Valid || (m.Producer.Valid && m.Sequence.Valid) {
+			return true
+		}
+	}
+	return false
 }
 
 // omit empties the messages of a record that Options.Omit chooses.

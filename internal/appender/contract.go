@@ -19,6 +19,7 @@ package appender
 
 import (
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
@@ -110,6 +111,10 @@ type Options struct {
 	// too large for it.
 	MaxMemory int64
 
+	// IsSplit says that the topic lacks the records before the input, because other processes import them. A record
+	// whose meaning depends on these is an ErrNeedsEarlier.
+	IsSplit bool
+
 	Events Events
 
 	// Doubts are stored by the next commit. If it is nil, the run keeps its own, and tells them to Events.Warn.
@@ -143,6 +148,9 @@ type Options struct {
 	// Skip reports whether a record of one message is left out. It is asked again after a rebase, and may be nil.
 	Skip func(ctx context.Context, after *manifest.Manifest, m *segments.Message) (bool, error)
 }
+
+// ErrNeedsEarlier says that records can only be added behind all earlier ones; see Options.IsSplit.
+var ErrNeedsEarlier = errors.New("its records depend on earlier ones")
 
 // KeyList yields keys in any order, and may repeat them.
 type KeyList func(context.Context) iter.Seq2[[]byte, error]

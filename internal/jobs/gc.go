@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
@@ -80,7 +81,11 @@ func (j *Runner) GC(ctx context.Context, t *manifest.Topic, o GCOptions) (Collec
 		policy.MaxTries = 1 // another try would list objects twice
 	}
 	err := policy.Retry(ctx, t, func() error {
-		plan, err := t.PlanCollection(ctx, o.Keep)
+		keep, err := backfill.Spare(ctx, t, o.Keep)
+		if err != nil {
+			return err
+		}
+		plan, err := t.PlanCollection(ctx, keep)
 		if err != nil {
 			return err
 		}

@@ -82,6 +82,18 @@ func (j *Runner) Publish(ctx context.Context, t *manifest.Topic, o PublishOption
 	return result, err
 }
 
+// Prepare is publish.Prepare for the table that the options choose.
+func (j *Runner) Prepare(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, task int, compacted []manifest.Segment, o PublishOptions) error {
+	at, options, err := j.openTable(ctx, t, o)
+	if errors.Is(err, publish.ErrInconsistent) {
+		return nil // a catalog has yet to choose the folder, so the first publish writes the files
+	}
+	if err != nil {
+		return err
+	}
+	return publish.Prepare(ctx, t, at.Objects, m, task, compacted, options)
+}
+
 // openTable returns the table that the options choose, and how to publish to it.
 func (j *Runner) openTable(ctx context.Context, t *manifest.Topic, o PublishOptions) (_ TablePlace, _ publish.Options, err error) {
 	kind, at := cmp.Or(j.Tables.Kind, manifest.PlaceDelta), TablePlace{Address: o.To, To: o.To}

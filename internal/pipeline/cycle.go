@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
@@ -46,6 +47,13 @@ type Env struct {
 	// Resync names a topic that is reconciled with its source; see package resync. The cycle then leaves out all others.
 	Resync  string
 	Missing resync.Missing
+
+	// Only names the one topic that the cycle takes, or is empty. With PlansBackfill, the cycle imports nothing, and plans a backfill
+	// with so many Tasks in each round; see backfill.New.
+	Only          string
+	PlansBackfill bool
+	Tasks         int
+	committed     backfill.Result // by the caller, just before the cycle
 
 	// Catalog names the catalog that has the tables; "": they are in their folders.
 	Catalog string
@@ -119,6 +127,8 @@ type Result struct {
 
 	Resync *resync.Result `json:"resync,omitempty"` // what a resync has done, or would do
 
+	Backfill *backfill.Plan `json:"-"` // that the cycle has planned, or nil
+
 	Actual jobs.Actual `json:"actual"`
 	Err    error       `json:"-"`
 }
@@ -187,6 +197,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	defer stop()
 	c := &cycle{Env: env, file: f, log: cmp.Or(env.Jobs.Log, f.Logger(nil)), closing: closing, total: timeLeft(work), owners: make(map[string]*spec)}
 	defer c.shared.Close()
+	c.Only = cmp.Or(c.Resync, c.Only)
 	if c.Topics.Now == nil {
 		c.Topics.Now = time.Now
 	}
@@ -207,15 +218,15 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	results := newResults(c.Done)
 	c.takeTurns(work, c.lookAtAll(work), results.add)
 	c.acknowledge(closing, results.add)
-	hasWritten := !c.DryRun && (c.Resync == "" || results.count > 0)
+	hasWritten := !c.DryRun && !c.PlansBackfill && (c.Only == "" || results.count > 0)
 	if hasWritten { // while the last topics write their marks
 		if report.Sources, err = c.board().Save(closing, c.Topics.Now()); err != nil {
 			c.log.Warn("the lag of the sources is not stored", "err", err)
 		}
 	}
 	report.Results = results.all()
-	if c.Resync != "" && len(report.Results) == 0 {
-		return report, fmt.Errorf("%w: no source of %s has the topic %q", manifest.ErrTopicNotFound, f.Name, c.Resync)
+	if c.Only != "" && len(report.Results) == 0 {
+		return report, fmt.Errorf("%w: no source of %s has the topic %q", manifest.ErrTopicNotFound, f.Name, c.Only)
 	}
 	if hasWritten {
 		c.forgetDeleted(work)
@@ -225,7 +236,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 
 // takes reports whether a topic of a source is a part of the cycle. All topics of a group belong to one shard.
 func (c *cycle) takes(s *spec, topic string) bool {
-	return c.Shard.has(cmp.Or(s.Group, topic)) && (c.Resync == "" || c.Resync == topic)
+	return c.Shard.has(cmp.Or(s.Group, topic)) && (c.Only == "" || c.Only == topic)
 }
 
 func (c *cycle) markFolder(topic string) string {
@@ -416,7 +427,7 @@ func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 		}
 	}
 	isOfShard := s.Group == "" || c.Shard.has(s.Group)
-	if len(tasks)+len(f.tasks)+len(f.topics) == 0 && isOfShard && (c.Resync == "" || f.err != nil) {
+	if len(tasks)+len(f.tasks)+len(f.topics) == 0 && isOfShard && (c.Only == "" || f.err != nil) {
 		tasks = append(tasks, c.newTask(s, "", nil, f.err))
 	}
 	return tasks

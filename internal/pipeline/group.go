@@ -42,6 +42,7 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 	whole.store.bypass()
 	pass := source.NewPass(whole.inputs())
 	pass.IsDryRun, pass.IsResync = c.DryRun, c.Resync != ""
+	pass.HasOtherMembers = c.Only != "" && !pass.IsResync
 	for _, t := range tasks {
 		if t.match != nil {
 			member := source.Member{Source: t.match.Source, Topic: t.result.Topic, KeepsAll: t.source.keepsAll(), Latest: t.latestForGroup}
@@ -49,7 +50,7 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 		}
 		pass.HasOtherMembers = pass.HasOtherMembers || t.holdsGroup
 	}
-	if pass.IsResync && len(pass.Members) == 0 {
+	if c.Only != "" && len(pass.Members) == 0 {
 		return tasks
 	}
 	err := group.Read(ctx, pass)
@@ -84,7 +85,7 @@ func (t *task) latestForGroup(ctx context.Context) (*manifest.Manifest, error) {
 
 // acknowledge tells the groups that the turns are over. It calls done with a task for each that fails.
 func (c *cycle) acknowledge(ctx context.Context, done func(*task)) {
-	if c.DryRun || c.Resync != "" {
+	if c.DryRun || c.Only != "" {
 		return
 	}
 	for _, group := range c.groups {

@@ -52,6 +52,8 @@ type task struct {
 	isNew    bool        // the topic is not in the listing of the cycle
 	wasEmpty bool        // it had no messages at the look
 
+	hasBackfill bool // that was unfinished at the look
+
 	backlog   source.Backlog // at the look
 	imported  importState
 	remaining lag.Backlog   // after the last look or import
@@ -82,6 +84,9 @@ func (t *task) needsTurn() bool { return t.needs.any() || t.history != nil && t.
 func (c *cycle) newTask(s *spec, topic string, match *source.Match, sourceErr error) *task {
 	t := &task{cycle: c, source: s, match: match, sourceErr: sourceErr, mark: c.marks[c.markFolder(topic)]}
 	t.result = Result{Topic: topic, Source: s.from, State: UpToDate}
+	if topic == c.Only && c.committed.Messages > 0 {
+		t.result.State, t.result.Messages, t.result.Rejected = Synced, c.committed.Messages, c.committed.Rejected
+	}
 	t.store = &recent{objects: make(map[string][]byte)}
 	t.store.Store, t.used = jobs.Counting(c.Store)
 	return t
@@ -155,7 +160,8 @@ func (t *task) look(ctx context.Context) {
 	if t.history != nil {
 		t.memory = max(t.memory, t.history.memory)
 	}
-	if t.needs.resync {
+	t.hasBackfill = m != nil && m.UnfinishedBackfill() != ""
+	if t.needs.resync || t.hasBackfill {
 		t.memory = math.MaxInt64
 	}
 	t.result.Steps = t.steps()

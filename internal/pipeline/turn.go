@@ -19,7 +19,7 @@ import (
 
 // turn is one slice of a cycle's time for one topic. It goes through these phases, and each phase returns the next:
 //
-//	begin -> [resync or catch up] -> [ingest] -> update -> [upkeep] -> [refresh] -> end
+//	begin -> [resync, backfill or catch up] -> [ingest] -> update -> [upkeep] -> [refresh] -> end
 //
 // An update compacts, publishes, and fills the history. A failed ingest still leads to the update, so that what the topic has is published,
 // and a failed catch-up still leads to the ingest, so that a broken table does not stop the import.
@@ -43,6 +43,8 @@ type phase int
 
 const (
 	phaseBegin phase = iota
+	phasePlan
+	phaseBackfill
 	phaseResync
 	phaseCatchUp
 	phaseIngest
@@ -91,7 +93,7 @@ func (t *task) takeTurn(ctx context.Context, ingestTime time.Duration) turnOutco
 		return turnFinished
 	}
 	current.endPreload = func() {}
-	if t.needs.ingest && !t.wasEmpty {
+	if t.needs.ingest && !t.wasEmpty && !t.PlansBackfill {
 		current.endPreload = sync.OnceFunc(current.preload(ctx))
 	}
 	defer current.endPreload()
@@ -123,11 +125,19 @@ func (t *turn) run(ctx context.Context, p phase) phase {
 			return phaseResync
 		case !t.needs.ingest:
 			return phaseUpdate
+		case t.PlansBackfill:
+			return phasePlan
+		case t.hasBackfill:
+			return phaseBackfill
 		case wasPending:
 			return phaseCatchUp // further imports would make the pending update ever larger
 		}
 		return phaseIngest
 
+	case phasePlan:
+		t.step(ctx, "the plan", func() error { return t.planBackfill(ctx) })
+	case phaseBackfill:
+		return t.joinBackfill(ctx)
 	case phaseResync:
 		if !t.step(ctx, "the resync", func() error { return t.resync(ctx, t.topic) }) {
 			return phaseUpdate

@@ -42,7 +42,7 @@ func (t *Import) way(given format.Settings) reading.Way {
 func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice reading.Choice) (s ingest.Settings, err error) {
 	s = ingest.Settings{
 		Source: t.Source, Writer: t.Env.Writer, Observer: t.NewObserver(), MaxMemory: t.Env.MaxMemory,
-		Doubts: &t.Doubts, Order: &t.order, Omit: t.Env.Omit, ResyncOf: t.Env.ResyncOf,
+		Doubts: &t.Doubts, Order: &t.order, Omit: t.Env.Omit, ResyncOf: t.Env.ResyncOf, IsSplit: t.order.IsDeferred,
 		Remember: func(ctx context.Context, after *manifest.Manifest, spelling string) (manifest.Reading, error) {
 			next, err := t.Saved.Remember(ctx, after, choice, spelling)
 			if err == nil {

@@ -34,7 +34,7 @@ func Program() *program.Program {
 			program.Group("Manage topics", create(), set(), defaults(), tag(), restoreCommand(), eraseCommand(), unsubscribe(), deleteTopic()),
 			program.Group("Check and repair", doctorCommand(), verify(), report(), acknowledge(), rebuild(), quarantine(), rewrite(), upgrade()),
 			program.Group("Run as a service", serve(), lambdaCommand()),
-			program.Group("Compact on several machines", plan(), task(), commit()),
+			program.Group("Load and compact on several machines", PlanCommands(deltaTables)...),
 		),
 	}
 }

@@ -14,18 +14,19 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-func plan() program.Command {
+func plan(format TableFormat) program.Command {
 	return program.Command{
-		Name:  "plan",
-		Usage: "show or save the plan for the next compaction",
-		Args:  "TOPIC",
-		Flags: []cli.Flag{
+		Name:    "plan",
+		Usage:   "plan a compaction or a backfill that several machines share",
+		Args:    "TOPIC",
+		NoStore: true,
+		Flags: append([]cli.Flag{
+			boolFlag("backfill", "save a plan that imports the backlog of the topic's source, compacts it and writes the table"),
 			boolFlag("price", "estimate the maximum cost in requests, bytes and dollars on S3 Standard"),
 			boolFlag("save", "save the plan in the store, for compact task and compact commit"),
 			&cli.Int64Flag{Name: "tasks", Usage: "number of tasks in each round", DefaultText: "as many as the memory requires"},
-			memoryFlag(),
 			priceFileFlag(),
-		},
+		}, planFlags(format)...),
 		Detail: `With --save, several machines can share a compaction. Here tasks 8 to 11 hash the keys, tasks 0 to 3
 resolve them, and tasks 4 to 7 write the result. Each task can run on any machine:
 
@@ -36,8 +37,18 @@ resolve them, and tasks 4 to 7 write the result. Each task can run on any machin
   compact commit $PLAN
 
 The JSON has these numbers as "rounds". A plan covers all new messages, in any memory.
---price assumes that every message is kept, so most runs cost much less.`,
+--price assumes that every message is kept, so most runs cost much less.
+
+With --backfill, the tasks also import the topic's source in the sync file: files, or the first
+snapshot of a Postgres table. The rounds are import, hash, resolve and write. On one machine:
+  PLAN=$(compact plan orders --backfill --tasks 8 -o json | jq -r .plan)
+  for first in 0 8 16 24; do seq $first $((first + 7)) | xargs -P 8 -n 1 compact task $PLAN; done
+  compact commit $PLAN
+Give the plan the --max-memory that each task has. docs/large-tables.md has the details.`,
 		Run: func(ctx context.Context, s *program.Session) error {
+			if s.Flags.Bool("backfill") {
+				return runBackfillPlan(ctx, s, format)
+			}
 			maxMemory, err := memory(s)
 			if err != nil {
 				return err
@@ -66,6 +77,24 @@ The JSON has these numbers as "rounds". A plan covers all new messages, in any m
 			return listPlan(s.Out, answer.ID, answer.Topic, answer.Plan, answer.Price)
 		},
 	}
+}
+
+func runBackfillPlan(ctx context.Context, s *program.Session, format TableFormat) error {
+	if s.Flags.Bool("price") {
+		return program.Usagef("--price is for compactions: the cost of a backfill is not known before its import")
+	}
+	y, err := syncerOfPlan(ctx, s, format)
+	if err != nil {
+		return err
+	}
+	answer, err := y.planBackfill(ctx, s.Args[0], int(s.Flags.Int64("tasks")))
+	if err != nil {
+		return err
+	}
+	if s.JSON() {
+		return s.Out.JSON(answer)
+	}
+	return answer.list(s.Out)
 }
 
 // makePlan plans the next step of a run. A plan that is saved can be opened by its ID.

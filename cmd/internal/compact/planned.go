@@ -3,6 +3,7 @@ package compact
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
@@ -19,6 +20,8 @@ type planEvent struct {
 	Topic string `json:"topic"`
 	Tasks int    `json:"tasks"` // of each kind; 0: as many as the memory requires
 
+	Backfill bool `json:"backfill,omitempty"` // of the topic's source in the sync file
+
 	Through *segments.Position `json:"through,omitempty"` // the goal of the first plan, if this is a later one
 }
 
@@ -33,11 +36,12 @@ type commitEvent struct {
 	Plan manifest.JobID `json:"plan"`
 }
 
-// events are what is left to do of a plan: first all of Hash, which are optional, then all of Resolve, then all of Write, then Commit. Next
-// asks for another plan, if the memory was not enough for all that the topic had at the first one.
+// events are what is left to do of a plan: all of Import, of Hash, which are optional, of Resolve and of Write, and then Commit.
+// Next asks for another plan, if the memory was not enough for all that the topic had at the first one.
 type events struct {
 	Topic   string  `json:"topic"`
 	State   string  `json:"state"` // planned, or nothing_to_do
+	Import  []event `json:"import"`
 	Hash    []event `json:"hash"`
 	Resolve []event `json:"resolve"`
 	Write   []event `json:"write"`
@@ -55,6 +59,17 @@ func (e *event) isPlanned() bool { return e.Plan != nil || e.Task != nil || e.Co
 
 // planned answers an event about a plan.
 func (w *worker) planned(ctx context.Context, s *program.Session, e *event) (any, error) {
+	if e.Plan != nil && e.Plan.Backfill {
+		y, err := w.syncerOfBackfill()
+		if err != nil {
+			return nil, err
+		}
+		p, err := y.planBackfill(ctx, e.Plan.Topic, e.Plan.Tasks)
+		if err != nil {
+			return nil, err
+		}
+		return eventsOfBackfill(p), nil
+	}
 	if e.Plan != nil {
 		policy := compactor.Policy{Memory: w.maxMemory, Tasks: e.Plan.Tasks}
 		p, err := makePlan(ctx, s, w.store, e.Plan.Topic, policy, true)
@@ -69,18 +84,50 @@ func (w *worker) planned(ctx context.Context, s *program.Session, e *event) (any
 	} else {
 		id = string(e.Commit.Plan)
 	}
-	p, err := openPlan(ctx, s, w.store, id, w.maxMemory)
+	p, err := openPlan(ctx, s, w.store, id, w.maxMemory, w.syncerOfBackfill)
 	if err != nil {
 		return nil, err
 	}
 	if e.Task != nil {
 		return p.do(ctx, s, e.Task.Index)
 	}
-	return p.commit(ctx, s)
+	if p.syncer == nil {
+		return p.commit(ctx, s)
+	}
+	answers, err := p.syncer.commitBackfill(ctx, p, true)
+	if err != nil {
+		return nil, err
+	}
+	return answers[0], nil
+}
+
+func (w *worker) syncerOfBackfill() (*syncer, error) {
+	if w.syncer == nil {
+		return nil, program.Missing(errors.New("a backfill needs its sync file; name it with --sync or LEDGERFOLD_SYNC"))
+	}
+	return w.syncer, nil
+}
+
+func noEvents(topic string) events {
+	return events{Topic: topic, State: "nothing_to_do", Import: []event{}, Hash: []event{}, Resolve: []event{}, Write: []event{}}
+}
+
+func eventsOfBackfill(p backfillAnswer) events {
+	all := noEvents(p.Topic)
+	if p.Plan == nil {
+		return all
+	}
+	all.State, all.Commit = "planned", &event{Commit: &commitEvent{p.ID}}
+	for round, list := range []*[]event{&all.Import, &all.Hash, &all.Resolve, &all.Write} {
+		for _, index := range p.Rounds[round] {
+			*list = append(*list, event{Task: &taskEvent{p.ID, index}})
+		}
+	}
+	return all
 }
 
 func eventsOf(p planAnswer, asked planEvent) events {
-	all := events{Topic: p.Topic, State: "nothing_to_do", Hash: []event{}, Resolve: []event{}, Write: []event{}}
+	all := noEvents(p.Topic)
 	if p.ID == "" {
 		return all
 	}

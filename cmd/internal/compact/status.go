@@ -10,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -22,6 +23,9 @@ type topicStatus struct {
 	jobs.Health
 	Notes []string `json:"notes,omitempty"` // what the topic lacks of its source by design, or what has become of the source
 	lag.Status
+
+	Backfill *backfill.Progress `json:"backfill,omitempty"` // that is unfinished
+
 	Folder           manifest.TopicID       `json:"folder"` // of the topic's objects in the store
 	Version          manifest.Version       `json:"version,string"`
 	Time             string                 `json:"time"`
@@ -100,6 +104,9 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	}
 	st.Originals, st.Compacted = tierOf(m.OriginalTotals()), tierOf(m.CompactedTotals())
 	st.Compacted.LiveRows = new(m.CompactedTotals().Live)
+	if st.Backfill, err = backfill.ProgressOf(ctx, t, m); err != nil {
+		return nil, err
+	}
 	st.Base, err = baseOf(ctx, m)
 	return st, err
 }

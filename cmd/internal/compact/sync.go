@@ -165,7 +165,9 @@ func newSyncer(ctx context.Context, s *program.Session, name string, format Tabl
 		return nil, err
 	}
 	s.Hide(y.file.Hide)
-	if err := s.Prefer(y.file.Flags); err != nil {
+	values := maps.Clone(y.file.Flags)
+	maps.DeleteFunc(values, func(name, _ string) bool { return s.Flags.Value(name) == nil }) // not all commands have them
+	if err := s.Prefer(values); err != nil {
 		return nil, err
 	}
 	memory, duration, err := limits(s)
@@ -247,15 +249,26 @@ func syncAnswerOf(r pipeline.Result) syncAnswer {
 
 // cycle runs one cycle, prints its answers and publishes its metrics. With --every, idle topics are not printed.
 func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answers []syncAnswer, failures *program.Failures) {
+	return y.run(ctx, env, asJSON, func(env pipeline.Env) (pipeline.Report, error) { return y.file.Sync(ctx, env) })
+}
+
+// prepare gives the file its limits. It returns env with all that the program provides, and a session whose log hides the secrets of the file.
+func (y *syncer) prepare(env pipeline.Env) (pipeline.Env, *program.Session) {
 	s := *y.s
 	s.Log = y.file.Logger(s.Log)
-	isShown := func(r *pipeline.Result) bool {
-		return env.Every == 0 || env.DryRun || r.State != pipeline.UpToDate || r.Repair != ""
-	}
 	env.Store, env.Jobs, env.Topics, y.file.Limits = y.store, y.format.runner(&s), manifest.Env{Now: s.Now}, y.limits
 	env.Progress = ingestProgress(&s)
 	if y.format.Catalog != nil {
 		env.Catalog = y.format.Catalog(&s)
+	}
+	return env, &s
+}
+
+// run is cycle with another function in place of File.Sync.
+func (y *syncer) run(ctx context.Context, env pipeline.Env, asJSON bool, sync func(pipeline.Env) (pipeline.Report, error)) (answers []syncAnswer, failures *program.Failures) {
+	env, s := y.prepare(env)
+	isShown := func(r *pipeline.Result) bool {
+		return env.Every == 0 || env.DryRun || r.State != pipeline.UpToDate || r.Repair != ""
 	}
 	env.Done = func(r *pipeline.Result) {
 		if asJSON && isShown(r) {
@@ -263,7 +276,7 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 			_ = s.Out.Flush()
 		}
 	}
-	report, err := y.file.Sync(ctx, env)
+	report, err := sync(env)
 	if !env.DryRun {
 		defer y.measure(ctx, env.Shard, report, err)
 	}
@@ -274,7 +287,7 @@ func (y *syncer) cycle(ctx context.Context, env pipeline.Env, asJSON bool) (answ
 	if err != nil {
 		return []syncAnswer{syncAnswerOf(pipeline.Result{Err: err})}, failures
 	}
-	table := newSyncTable(&s, env.DryRun)
+	table := newSyncTable(s, env.DryRun)
 	for _, r := range report.Results {
 		if answers = append(answers, syncAnswerOf(r)); !asJSON && isShown(&r) {
 			_ = table.Row(syncRow(r, env.DryRun)...)

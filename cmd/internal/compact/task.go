@@ -4,35 +4,38 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/oklog/ulid/v2"
-	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-func task() program.Command {
+func task(format TableFormat) program.Command {
 	return program.Command{
-		Name:  "task",
-		Usage: "run one task of a saved plan",
-		Args:  "PLAN INDEX",
-		Flags: []cli.Flag{memoryFlag()},
-		Detail: `PLAN is the id that "compact plan TOPIC --save" prints. INDEX is the number of the task, from 0.
+		Name:    "task",
+		Usage:   "run one task of a saved plan",
+		Args:    "PLAN INDEX",
+		NoStore: true,
+		Flags:   planFlags(format),
+		Detail: `PLAN is the id that compact plan prints with --save or --backfill. INDEX is the number of the
+task, from 0.
 
-Tasks can run at the same time, on any machine, and more than once. A write task needs the results
-of all resolve tasks. If it starts too early, it ends with exit code 4. Then run it again.`,
+Tasks can run at the same time, on any machine, and more than once. A task that starts before the
+rounds it needs have ended has exit code 4. Then run it again.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			index, err := strconv.Atoi(s.Args[1])
 			if err != nil || index < 0 {
 				return program.Usagef("%q is not the number of a task (want 0 or more)", s.Args[1])
 			}
-			p, err := planOf(ctx, s)
+			p, err := planOf(ctx, s, format)
 			if err != nil {
 				return err
 			}
@@ -52,18 +55,26 @@ of all resolve tasks. If it starts too early, it ends with exit code 4. Then run
 	}
 }
 
-func commit() program.Command {
+func commit(format TableFormat) program.Command {
 	return program.Command{
-		Name:  "commit",
-		Usage: "commit a saved plan when all its tasks are done",
-		Args:  "PLAN",
-		Flags: []cli.Flag{memoryFlag()},
+		Name:    "commit",
+		Usage:   "commit a saved plan when all its tasks are done",
+		Args:    "PLAN",
+		NoStore: true,
+		Flags:   planFlags(format),
 		Detail: `It prints what compact run prints. If tasks are not done yet, the exit code is 4, and the error
 lists them. If another run compacted the topic meanwhile, the exit code is 5: make a new plan.
-It can be repeated: a plan that was committed gives already_compacted.`,
+It can be repeated: a plan that was committed gives already_compacted.
+
+The commit of a backfill ends with a sync cycle of its topic, which imports what has changed since the
+plan and publishes the table. It prints what compact sync prints.`,
 		Run: func(ctx context.Context, s *program.Session) error {
-			p, err := planOf(ctx, s)
+			p, err := planOf(ctx, s, format)
 			if err != nil {
+				return err
+			}
+			if p.syncer != nil {
+				_, err := p.syncer.commitBackfill(ctx, p, s.JSON())
 				return err
 			}
 			answer, err := p.commit(ctx, s)
@@ -85,10 +96,17 @@ type savedPlan struct {
 	topic   *manifest.Topic
 	options jobs.RunOptions
 	used    func() compactor.Cost
+	syncer  *syncer // nil unless it is a backfill
 }
 
 // planOf opens the plan that the first argument names.
-func planOf(ctx context.Context, s *program.Session) (*savedPlan, error) {
+func planOf(ctx context.Context, s *program.Session, format TableFormat) (*savedPlan, error) {
+	syncer := sync.OnceValues(func() (*syncer, error) { return syncerOfPlan(ctx, s, format) })
+	if s.Flags.String("sync") != "" { // the file may name the store
+		if _, err := syncer(); err != nil {
+			return nil, err
+		}
+	}
 	maxMemory, err := memory(s)
 	if err != nil {
 		return nil, err
@@ -97,10 +115,11 @@ func planOf(ctx context.Context, s *program.Session) (*savedPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return openPlan(ctx, s, store, s.Args[0], maxMemory)
+	return openPlan(ctx, s, store, s.Args[0], maxMemory, syncer)
 }
 
-func openPlan(ctx context.Context, s *program.Session, store objstore.Store, text string, maxMemory int64) (*savedPlan, error) {
+// openPlan opens a plan. It calls syncer only for that of a backfill.
+func openPlan(ctx context.Context, s *program.Session, store objstore.Store, text string, maxMemory int64, syncer func() (*syncer, error)) (*savedPlan, error) {
 	if _, err := ulid.ParseStrict(text); err != nil {
 		return nil, program.Usagef("%q is not the id of a plan", text).WithHint("`compact plan TOPIC --save` prints one")
 	}
@@ -120,11 +139,19 @@ func openPlan(ctx context.Context, s *program.Session, store objstore.Store, tex
 	if err != nil {
 		return nil, err
 	}
-	return &savedPlan{id, t, jobs.RunOptions{Policy: compactor.Policy{Memory: maxMemory}}, used}, nil
+	p := &savedPlan{id: id, topic: t, options: jobs.RunOptions{Policy: compactor.Policy{Memory: maxMemory}}, used: used}
+	isBackfill, err := backfill.IsBackfill(ctx, t, id)
+	if isBackfill {
+		p.syncer, err = syncer()
+	}
+	return p, err
 }
 
 // do does a task.
 func (p *savedPlan) do(ctx context.Context, s *program.Session, index int) (compactor.Done, error) {
+	if p.syncer != nil {
+		return p.syncer.backfillTask(ctx, p, index)
+	}
 	return runner(s).Task(ctx, p.topic, p.id, index, p.options)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/history"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
@@ -102,6 +103,7 @@ var outcomes = []struct {
 	{compactor.ErrNoPlan, NotFound, "nothing was changed. If the plan was committed, `compact status TOPIC` shows the result. Otherwise make another with `compact plan TOPIC --save`"},
 	{compactor.ErrNoTask, Usage, ""},
 	{compactor.ErrNotDone, Retryable, "no data is lost. Run these tasks with `compact task PLAN INDEX`, then run the same command again"},
+	{backfill.ErrVoid, Conflict, "no data is lost. Make another plan with `compact plan TOPIC --backfill`, or let `compact sync` import the source"},
 	{compactor.ErrVoid, Conflict, "no data is lost: another run compacted the topic, or its settings have changed. Make another plan with `compact plan TOPIC --save`"},
 	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. Without a sync file, ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
 	{compactor.ErrQuarantined, Corrupt, "messages before the segment are compacted, and other data is not affected. Restore the object from a backup; the next run continues by itself"},

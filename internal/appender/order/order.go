@@ -18,6 +18,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -31,11 +32,18 @@ type Checker struct {
 	// temporary file.
 	MaxMemory int64
 
+	// IsDeferred makes the checker find nothing, because it cannot see all earlier rows. The compaction of a backfill checks instead.
+	IsDeferred  bool
+	hasDeferred atomic.Bool
+
 	mu      sync.Mutex
 	index   *index          // nil until it is needed
 	indexed map[string]bool // objects of the segments that it has
 	lookups int64           // keys that were looked up without the index
 }
+
+// HasDeferred reports whether a checker with IsDeferred has had rows to check.
+func (c *Checker) HasDeferred() bool { return c.hasDeferred.Load() }
 
 // Span sums up the event times of a segment while it fills. Begin with NewSpan.
 type Span struct {
@@ -81,6 +89,10 @@ type Segment struct {
 // rows since s.Base, the answer may be wrong, but then the commit of the segment fails, too.
 func (c *Checker) FindOlder(ctx context.Context, t *manifest.Topic, s Segment) (segments.Position, error) {
 	if !s.hasRows {
+		return segments.None, nil
+	}
+	if c.IsDeferred {
+		c.hasDeferred.Store(true)
 		return segments.None, nil
 	}
 	newer, newest, err := segmentsAfter(ctx, s.Base, s.oldest)

@@ -71,6 +71,9 @@ type execution struct {
 	progress *progress
 	overlap  *overlapGuard
 
+	// whole has all files of the source if the listing is only a split of them, and is nil otherwise.
+	whole []*File
+
 	hasWarnedOfLate bool
 	isOutOfOrder    bool // see manifest.Reading; one commit can have the rows of several files
 }
@@ -131,8 +134,11 @@ const (
 // addAll adds files one after the other. An error ends the run, because the messages of a later file would
 // replace those that are missing.
 func (e *execution) addAll(ctx, working context.Context) error {
-	files := e.listing.Files
-	e.findMarkers(ctx, files)
+	files, all := e.listing.Files, e.listing.Files
+	if e.whole != nil {
+		all = e.whole
+	}
+	e.findMarkers(ctx, all)
 	results := make([]source.FileResult, len(files))
 	if e.listing.isSet {
 		e.Result.Files = results
@@ -146,7 +152,7 @@ func (e *execution) addAll(ctx, working context.Context) error {
 		}
 		results[i] = source.FileResult{File: f.Name, State: ingest.AlreadyIngested}
 		if i == firstToAdd {
-			if err := e.findDropped(ctx, files); err != nil {
+			if err := e.findDropped(ctx, all); err != nil {
 				return err
 			}
 		}
@@ -162,7 +168,8 @@ func (e *execution) addAll(ctx, working context.Context) error {
 		}
 		err := e.addBatch(ctx, working, batch, results, isLast)
 		if e.progress != nil {
-			err = cmp.Or(err, e.progress.save(working, err != nil || isLast))
+			withSummary := (err != nil || isLast) && e.whole == nil
+			err = cmp.Or(err, e.progress.save(working, withSummary))
 		}
 		if err != nil {
 			return err
@@ -192,7 +199,7 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 			inputs[n] = e.guarded(s, inputs[n])
 		}
 	}
-	if n := len(inputs); n > 0 && isLast && isTracked {
+	if n := len(inputs); n > 0 && isLast && isTracked && e.whole == nil {
 		inputs[n-1].Closing = func(_ context.Context, results []ingest.Result) []manifest.Source {
 			return e.progress.closingSources(batch, results)
 		}

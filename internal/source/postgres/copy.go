@@ -79,17 +79,22 @@ func (r *importer) copy(ctx context.Context) error {
 func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts
 	for i, part := range left.parts {
-		c := r.newPartCopy(part.OID, ids[i:], left.lastBefore(i))
-		err := pauseAfterDDL(r.scans.scan(ctx, part, c.last, c.fields, func(rows server.Rows, count int) error { return c.add(ctx, rows, count) }))
-		if err == nil {
-			err = c.flush(ctx)
-		}
-		c.making.Close()
-		if err != nil {
+		if err := r.copyPart(ctx, part, ids[i:], left.lastBefore(i)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// copyPart adds the rows of a part after an id. ids are those of the part and of all behind it.
+func (r *importer) copyPart(ctx context.Context, part catalog.Part, ids []string, after uint64) error {
+	c := r.newPartCopy(part.OID, ids, after)
+	defer c.making.Close()
+	err := r.scans.scan(ctx, part, after, c.fields, func(rows server.Rows, count int) error { return c.add(ctx, rows, count) })
+	if err != nil {
+		return pauseAfterDDL(err)
+	}
+	return c.flush(ctx)
 }
 
 // addCopied adds a row of the snapshot. An erased key stays erased, unless a change has brought it back into the topic.
@@ -99,7 +104,7 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 		if r.mayBeStoredOtherwise(part) {
 			return nil
 		}
-		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.feed.window.end, uint64(part), id)
+		r.key = appendRowKey(r.key[:0], r.digestOf(r.layout, r.value), r.copiedAt(), uint64(part), id)
 		r.auditRow(part, rowAbsent)
 		return r.addRow(ctx, nil)
 	}
@@ -111,6 +116,14 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 	}
 	r.auditRow(part, how)
 	return r.addRow(ctx, nil)
+}
+
+// copiedAt returns the position in the log that the keys of copied rows without a key of their own have.
+func (r *importer) copiedAt() manifest.LSN {
+	if r.isSplit {
+		return r.cursor.Position
+	}
+	return r.feed.window.end
 }
 
 // isErased reports whether the row with r.key, which the topic lacks, is one that was erased. It is a new one if the database had

@@ -69,6 +69,10 @@ func (r *importer) doubtRepeatedRows() {
 	if !job.IsActive || job.Compares || !r.lane.hasChangesFrom(r.plan.next.Position) {
 		return
 	}
+	if job.HasLaterRows {
+		r.doubtLog(forEachChange, "the table was changed during its backfill, so the log may have some rows before the changes that made them")
+		return
+	}
 	if r.definition.Key == nil {
 		r.doubtLog(forEachChange, reason)
 		return

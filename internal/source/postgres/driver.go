@@ -20,6 +20,7 @@
 //	text.go        rows with text that cannot be converted to UTF-8
 //	copiers.go     the connections that read the snapshot
 //	copy.go        the rows of a snapshot; compare.go finds those that differ from the rows of stored.go
+//	backfill.go    a first copy that many processes share
 //	layout.go      keys and values
 //	drop.go        follows the columns that are never stored through changes of names
 //	advice.go      the SQL that a database still needs

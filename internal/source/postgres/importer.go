@@ -36,6 +36,7 @@ type importer struct {
 	cursor     manifest.Postgres // through the last message that was added
 	isComplete bool              // the topic has all of the window
 	usesTxn    bool
+	isSplit    bool // it is that of a backfill; see backfill.go
 	latentGaps manifest.LatentGaps
 	marked     mark
 	turn       int64 // of the last commit
@@ -84,11 +85,16 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
 		r.cursor.Last = r.reached.Last
 	}
 	r.cursor.Dropped = r.numbersOf(r.drop)
-	r.layout = layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
+	r.layout = r.storedLayout()
 	if !r.plan.isAhead && r.plan.gap == "" && r.cursor.Position < r.lane.from && r.state.cursor != nil {
 		return errOvertaken // the spool lacks changes that this cursor needs
 	}
 	return nil
+}
+
+// storedLayout returns the layout of the table without the columns to drop.
+func (r *importer) storedLayout() *layout {
+	return layoutOfColumns(r.definition, func(name string) bool { return !slices.Contains(r.drop, name) })
 }
 
 // noteIfOwn is table.note, unless the topic is the scratch topic of a resync.
@@ -164,13 +170,13 @@ func (r *importer) addAll(ctx context.Context) error {
 func (r *importer) nextStep(ctx context.Context, mayPause bool) error {
 	const checkEvery = 1024
 	r.steps++
-	if r.usesTxn || r.line == 0 {
+	if r.usesTxn || r.isSplit || r.line == 0 {
 		r.line++
 	}
 	if r.steps%checkEvery != 0 {
 		return nil
 	}
-	if mayPause && r.usesTxn && r.to.Env.Stop != nil && r.to.Env.Stop() {
+	if mayPause && (r.usesTxn || r.isSplit) && r.to.Env.Stop != nil && r.to.Env.Stop() {
 		return errPaused
 	}
 	return ctx.Err()

@@ -96,6 +96,8 @@ func (s *state) position() manifest.LSN {
 	return max(s.cursor.Position, s.through)
 }
 
+func (s *state) hasLaterRows() bool { return s.cursor != nil && s.cursor.Copy.HasLaterRows }
+
 func (s *state) turn() int64 {
 	if s.cursor == nil {
 		return 0

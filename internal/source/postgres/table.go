@@ -98,6 +98,9 @@ func (t *table) plan(s state) plan {
 	if t.IsGone() && s.isRetired() {
 		return plan{next: *s.cursor.Clone(), isAhead: true}
 	}
+	if s.hasLaterRows() && !t.loaded.hasLaterRows() { // the snapshot of this cycle may be older than they are
+		return plan{next: *s.cursor.Clone(), isAhead: true}
+	}
 	if t.isRetiring() && s.turn() == t.loaded.turn() {
 		return t.planToRetire(s)
 	}
@@ -280,18 +283,10 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 	if t.IsGone() && t.feed.pass.IsResync {
 		return source.Missing(errors.New(t.former.note()))
 	}
-	settings, err := to.LogSettings(ctx, to.Format)
+	settings, drop, err := t.beginImport(ctx, to)
 	if err != nil {
 		return err
 	}
-	drop := slices.Concat(settings.Format.Drop, to.Env.AlsoDrop)
-	if t.IsGone() { // no resync could follow a change of the option
-		drop = append(drop, t.namesInDrop()...)
-	}
-	if err := errors.Join(t.check(drop, to.Saved.Dropped), t.checkResync(to.Env.ResyncOf, drop)); err != nil {
-		return err
-	}
-	to.Saved.Findings().Add("", to.Format.Drop...)
 	var r *importer
 	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
 		r = &importer{table: t, to: to, drop: drop, scans: t.feed.scansOf(t.definition)}
@@ -313,6 +308,22 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		to.Result.Lag.Records = max(to.Result.Lag.Records, 1)
 	}
 	return err
+}
+
+// beginImport returns the settings of an import and the columns that it drops, or why the table cannot be imported.
+func (t *table) beginImport(ctx context.Context, to *source.Import) (settings ingest.Settings, drop []string, err error) {
+	if settings, err = to.LogSettings(ctx, to.Format); err != nil {
+		return settings, nil, err
+	}
+	drop = slices.Concat(settings.Format.Drop, to.Env.AlsoDrop)
+	if t.IsGone() { // no resync could follow a change of the option
+		drop = append(drop, t.namesInDrop()...)
+	}
+	if err := errors.Join(t.check(drop, to.Saved.Dropped), t.checkResync(to.Env.ResyncOf, drop)); err != nil {
+		return settings, nil, err
+	}
+	to.Saved.Findings().Add("", to.Format.Drop...)
+	return settings, drop, nil
 }
 
 // Continues is that of source.Successor: a topic goes on with its table under any name.
