@@ -127,6 +127,9 @@ func FirstJobID(began time.Time) JobID {
 // below MinJob. If its clock ran ahead, that includes new ones, so the id begins
 // just after MinJob then.
 func (t *Topic) NewJobID(m *Manifest) JobID {
+	if t.stage != nil && t.stage.job != "" {
+		return t.stage.job
+	}
 	id := JobID(t.env.NewID())
 	if m == nil || id > m.MinJob {
 		return id

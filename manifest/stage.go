@@ -10,6 +10,8 @@ import (
 
 // stage takes the place of the chain of versions in a staged topic.
 type stage struct {
+	job JobID // see Stage
+
 	mu     sync.Mutex
 	latest *Manifest
 	edits  []Edit
@@ -17,11 +19,11 @@ type stage struct {
 
 // Stage is for the jobs of this module. It returns a view of the topic whose latest version is base, and whose commits stay in memory.
 // All other objects are read from and written to a store, which is that of t or a wrapper of it. So an ordinary job can prepare
-// work that is committed later, together with the work of other processes.
-func (t *Topic) Stage(base *Manifest, store objstore.Store) *Topic {
+// work that is committed later, together with the work of other processes. Unless job is empty, it is the id of all jobs on the view.
+func (t *Topic) Stage(base *Manifest, job JobID, store objstore.Store) *Topic {
 	return &Topic{
 		store: store, env: t.env, name: t.name, slot: t.slot, id: t.id, hasher: t.hasher, isUpgraded: t.isUpgraded,
-		stage: &stage{latest: base},
+		stage: &stage{job: job, latest: base},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/cursor"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -19,6 +20,9 @@ import (
 type part struct {
 	// Cut says why the split adds nothing, or why the joined splits are not all.
 	Cut string `json:"cut,omitempty"`
+
+	Continues string `json:"continues,omitempty"` // see source.Split
+	HeadLines int64  `json:"head_lines,omitempty"`
 
 	Segments   []manifest.Segment      `json:"segments,omitempty"`
 	Ledgers    []segments.Ledger       `json:"ledgers,omitempty"`
@@ -134,7 +138,13 @@ func (p *part) join(next *part, after segments.Position, seed manifest.Reading) 
 	if reading.Text, ok = mergeJSON(seed.Text, p.Reading.Text, next.Reading.Text); !ok {
 		return "its records are written in another way than the earlier ones"
 	}
+	if next.Continues != "" && !p.joinPiece(next) {
+		return "its lines do not continue those of the split before it"
+	}
 	for _, s := range next.Sources {
+		if s.Name == next.Continues {
+			continue
+		}
 		known := p.findSource(s.Name)
 		isCounter := known != nil && known.Origin == "" && s.Origin == ""
 		if known != nil && !isCounter && !reflect.DeepEqual(*known, s) {
@@ -153,6 +163,16 @@ func (p *part) join(next *part, after segments.Position, seed manifest.Reading) 
 	p.Reading = eitherReading(p.Reading, reading)
 	p.add(next)
 	return ""
+}
+
+// joinPiece makes the cursor of the next piece of a file count the earlier pieces too, and reports whether that is possible.
+func (p *part) joinPiece(next *part) (ok bool) {
+	counted, piece := p.findSource(next.Continues), next.findSource(next.Continues)
+	if counted == nil || piece == nil {
+		return false
+	}
+	*piece, ok = cursor.JoinPieces(*counted, *piece, next.HeadLines)
+	return ok
 }
 
 // last returns the last entry of a topic that had one before the part.

@@ -62,15 +62,15 @@ func ProgressOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (*
 	return p, nil
 }
 
-// Spare returns a Keep that does not shut out an unfinished backfill whose tasks have saved a result within the age of Keep.Since.
+// Spare returns a Keep that does not shut out an unfinished backfill whose tasks have saved a result since a time.
 // So a backfill may take longer than other jobs, and one that was abandoned is still collected.
-func Spare(ctx context.Context, t *manifest.Topic, keep manifest.Keep) (manifest.Keep, error) {
+func Spare(ctx context.Context, t *manifest.Topic, keep manifest.Keep, since time.Time) (manifest.Keep, error) {
 	m, err := t.Recent(ctx)
 	if err != nil || m.Backfill.Plan >= keep.MinJob {
 		return keep, err
 	}
 	p, err := ProgressOf(ctx, t, m)
-	if p != nil && p.UpdatedAt.After(keep.Since) {
+	if p != nil && !p.UpdatedAt.Before(since) {
 		keep.MinJob = p.ID
 	}
 	return keep, err

@@ -56,7 +56,7 @@ func (w *Work) openSource(ctx context.Context) (err error) {
 	if w.match, err = w.env.Match(ctx, w.Source); err != nil {
 		return err
 	}
-	w.backlog, _, err = w.match.OpenSplits(ctx, w.env.Inputs, w.topic.Stage(w.base, w.topic.Objects()))
+	w.backlog, _, err = w.match.OpenSplits(ctx, w.env.Inputs, w.topic.Stage(w.base, w.Plan.ID, w.topic.Objects()))
 	return err
 }
 
@@ -84,7 +84,7 @@ func (w *Work) importSplits(ctx context.Context, task int) error {
 // importSplit saves the result of split i.
 func (w *Work) importSplit(ctx context.Context, i int) error {
 	store := &guardedStore{Store: w.topic.Objects()}
-	staged := w.topic.Stage(w.base, store)
+	staged := w.topic.Stage(w.base, w.Plan.ID, store)
 	var p part
 	err := w.openSource(ctx)
 	if err == nil {
@@ -134,12 +134,13 @@ func (w *Work) stageSplit(ctx context.Context, staged *manifest.Topic, env sourc
 		return part{}, err
 	}
 	p := part{Messages: result.Messages, Rejected: result.Rejected, HasTimedRows: result.HasTimedRows, Reading: w.Seed}
+	p.Continues, p.HeadLines = w.splits[i].Continues, w.splits[i].HeadLines
 	for _, edit := range staged.StagedEdits()[skipped:] {
 		if err := p.addEdit(edit); err != nil {
 			return part{}, err
 		}
 	}
-	if n := len(p.Ledgers); i > 0 && n > 0 && p.Ledgers[0].Ledger <= w.startOf(i).Ledger || n > 0 && p.Ledgers[n-1].Ledger >= w.startOf(i+1).Ledger {
+	if n := len(p.Ledgers); n > 0 && p.Ledgers[n-1].Ledger >= w.startOf(i+1).Ledger {
 		return part{}, fmt.Errorf("%w: they have ledgers of their own", appender.ErrNeedsEarlier)
 	}
 	return p, nil
@@ -160,7 +161,7 @@ func (w *Work) sample(ctx context.Context) (manifest.Reading, error) {
 	env.Log, env.Progress, env.Doubted = nil, nil, func(manifest.Doubt) {}
 	env.Stop = func() bool { return true } // after the first commit
 	env.RejectsOf = new(source.RejectsOf)
-	p, err := sampler.stageSplit(ctx, w.topic.Stage(&base, &scratchStore{Store: w.topic.Objects()}), env, 0)
+	p, err := sampler.stageSplit(ctx, w.topic.Stage(&base, w.Plan.ID, &scratchStore{Store: w.topic.Objects()}), env, 0)
 	if errors.Is(err, appender.ErrNeedsEarlier) {
 		return manifest.Reading{}, source.Usagef("the source cannot be backfilled, because %w", err).WithHint("`compact sync` imports it in order")
 	}

@@ -124,7 +124,7 @@ func (w *Work) stageAll(ctx context.Context) (*manifest.Topic, *manifest.Manifes
 		}
 		w.joined = all
 	}
-	staged := w.topic.Stage(w.base, w.topic.Objects())
+	staged := w.topic.Stage(w.base, "", w.topic.Objects()) // the compaction is a job of its own
 	m, err := staged.Commit(ctx, manifest.Change{Edit: w.joined.edit(w.base)})
 	if err == nil && isOwn {
 		err = w.planCompaction(ctx, staged, m)
@@ -246,14 +246,7 @@ func (w *Work) commitMessages(ctx context.Context) (Result, error) {
 		reason := "a row of the backfill has replaced one with a newer event time, because the topic orders by position"
 		edit.Doubts = append(edit.Doubts, manifest.Doubt{Kind: manifest.DoubtOlderRow, Reason: reason})
 	}
-	// Each import has had a job of its own. A collection that has shut out any of them has shut out the oldest.
-	oldest := w.Plan.ID
-	for _, s := range all.Segments {
-		if job, ok := manifest.JobOf(s.Object); ok {
-			oldest = min(oldest, job)
-		}
-	}
-	m, err := w.topic.Commit(ctx, manifest.Change{Job: oldest, Edit: edit})
+	m, err := w.topic.Commit(ctx, manifest.Change{Job: w.Plan.ID, Edit: edit})
 	if err != nil {
 		return Result{}, err
 	}

@@ -24,6 +24,7 @@ type checksum struct {
 	Sum     uint64   `json:"sum,string"`
 	Unended *unended `json:"unended,omitempty"` // the last line, if it may grow
 	HasBad  bool     `json:"has_bad,omitzero"`  // some lines are bad records
+	pieces
 
 	kind record.SumKind
 	// Before is the sum without the last line. With record.SumOfTexts it is left out, since the fingerprint of that line tells as much.
@@ -39,20 +40,23 @@ func defaultKind(m *manifest.Manifest, records *format.Reader) record.SumKind {
 	return record.SumOfTexts
 }
 
-// firstKind returns the kind of checksum with which a source begins. A resync must make the same checksum of the same file, so it
-// takes the kind that the source has in resyncOf, which can be nil.
-func firstKind(ctx context.Context, m, resyncOf *manifest.Manifest, name string, records *format.Reader) (record.SumKind, error) {
+// firstSummer returns how a source begins its checksum. A resync must make the same checksum of the same file, so it follows the one that
+// the source has in resyncOf, which can be nil.
+func firstSummer(ctx context.Context, m, resyncOf *manifest.Manifest, name string, records *format.Reader) (summer, error) {
 	if resyncOf != nil {
 		source, _, err := resyncOf.Source(ctx, name)
 		if err != nil {
-			return 0, err
+			return summer{}, err
 		}
 		if known := checksumOf(&source); known != nil {
-			return known.kind, nil
+			return known.summer(), nil
 		}
 	}
-	return defaultKind(m, records), nil
+	return summer{kind: defaultKind(m, records)}, nil
 }
+
+// summer returns what computes the checksum from the first line on.
+func (c *checksum) summer() summer { return summer{kind: c.kind, pieces: c.pieces} }
 
 // sumMarks has what stands before the JSON of each kind.
 var sumMarks = [record.SumKinds]string{record.SumOfMembers: manifest.MemberSumMark, record.SumOfValues: manifest.ValueSumMark}
@@ -94,9 +98,9 @@ type sumRun struct {
 }
 
 // add adds a record with a digest, and returns the sum through it.
-func (s *runningSums) add(kind record.SumKind, rec *appender.Record, digest uint64) uint64 {
+func (s *runningSums) add(by *summer, rec *appender.Record, digest uint64) uint64 {
 	const runLines = 1024
-	sum := sumWith(kind, s.last().Digest, rec, digest)
+	sum := by.with(s.last().Digest, rec, digest)
 	if n := len(*s); n == 0 || len((*s)[n-1].lines) == cap((*s)[n-1].lines) {
 		*s = append(*s, sumRun{make([]int64, 0, runLines), make([]uint64, 0, runLines)})
 	}
@@ -107,10 +111,10 @@ func (s *runningSums) add(kind record.SumKind, rec *appender.Record, digest uint
 
 // addBatch is add for the records of a batch, whose messages have no other headers than their digests cover. It keeps b.Lines, and
 // takes b.Digests over.
-func (s *runningSums) addBatch(kind record.SumKind, b *record.ColumnBatch) {
+func (s *runningSums) addBatch(by *summer, b *record.ColumnBatch) {
 	sum, sums := s.last().Digest, b.Digests
 	for i, line := range b.Lines {
-		sum = mixLine(kind, sum, line, sums[i])
+		sum = by.withLine(sum, line, sums[i])
 		sums[i] = sum
 	}
 	*s, b.Digests = append(*s, sumRun{slices.Clip(b.Lines), sums}), nil
@@ -123,9 +127,9 @@ func mixLine(kind record.SumKind, before uint64, line int64, digest uint64) uint
 	return record.Mix(record.Mix(before, uint64(line)), digest)
 }
 
-// sumWith returns the sum through a record, from the sum before it.
-func sumWith(kind record.SumKind, before uint64, rec *appender.Record, digest uint64) uint64 {
-	sum := mixLine(kind, before, rec.Line, digest)
+// sumWith returns the sum through a record at a line, from the sum before it.
+func sumWith(kind record.SumKind, before uint64, line int64, rec *appender.Record, digest uint64) uint64 {
+	sum := mixLine(kind, before, line, digest)
 	if rec.Mark.Valid || rec.Batch {
 		sum = record.Mix(sum, rec.Mark.V)
 	}

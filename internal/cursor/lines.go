@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
@@ -29,7 +30,7 @@ type lines struct {
 	known     *checksum       // of the source
 	confirmed manifest.Source // the source without the commit under way
 	sums      runningSums
-	kind      record.SumKind        // of sums; it is settled with their first line
+	summer                          // of sums; it is settled with their first line
 	formerSum segments.Null[uint64] // as release 4eccab7 has made it, once that differs; see Record.WasRefused
 	hasBad    bool                  // some lines are bad records
 	isChecked bool                  // the input has the lines of the source
@@ -64,10 +65,10 @@ func (c *lines) Load(ctx context.Context, a *appender.Appender) error {
 	source, read := &c.source, c.sums.last().Line
 	c.known, c.confirmed = checksumOf(source), *source
 	if read == 0 && c.known != nil {
-		c.kind = c.known.kind
+		c.summer = c.known.summer()
 	}
 	switch {
-	case c.known != nil && c.known.kind != c.kind:
+	case c.known != nil && (c.known.kind != c.kind || !slices.Equal(c.known.After, c.After)):
 		return fmt.Errorf("%w: another run has begun source %q with another kind of checksum", manifest.ErrConflict, source.Name)
 	case c.corrects != "" && c.corrects == source.Origin:
 		source.Lines--
@@ -101,11 +102,11 @@ func (c *lines) compare(found manifest.Fingerprint) error {
 func (c *lines) next(ctx context.Context, from *Stream, rec *appender.Record) error {
 	err := from.decode(rec)
 	if len(c.sums) == 0 && c.known == nil {
-		kind, err := firstKind(ctx, c.run.Version(), c.settings.ResyncOf, c.name, from.decoder)
+		first, err := firstSummer(ctx, c.run.Version(), c.settings.ResyncOf, c.name, from.decoder)
 		if err != nil {
 			return err
 		}
-		c.kind = kind
+		c.summer = first
 	}
 	if err != io.EOF && !c.waits(rec, err) {
 		return err
@@ -153,7 +154,7 @@ func (c *lines) isBeforeLast(b *record.ColumnBatch) bool {
 // admitBatch is Admit for the records of a batch.
 func (c *lines) admitBatch(b *record.ColumnBatch) {
 	c.beforeLast, c.last = c.last, manifest.Fingerprint{Line: b.LastLine(), Digest: b.LastDigest}
-	c.sums.addBatch(c.kind, b)
+	c.sums.addBatch(&c.summer, b)
 	c.unended = nil
 	c.ending = append(c.ending[:0], b.LastRaw[max(0, len(b.LastRaw)-endingBytes):]...)
 	if !c.isChecked {
@@ -165,7 +166,7 @@ func (c *lines) admitBatch(b *record.ColumnBatch) {
 // one that the source has counted, or lies behind it, and the input has changed.
 func (c *lines) addToSum(ctx context.Context, rec *appender.Record, digest uint64) error {
 	counted, before := c.source.Lines, c.sums.last().Digest
-	sum := c.sums.add(c.kind, rec, digest)
+	sum := c.sums.add(&c.summer, rec, digest)
 	c.unended = c.unendedOf(rec, before)
 	c.ending = append(c.ending[:0], rec.Raw[max(0, len(rec.Raw)-endingBytes):]...)
 	if c.isChecked {
@@ -198,9 +199,9 @@ func (c *lines) addToFormerSum(rec *appender.Record, before, digest uint64) {
 	}
 	switch {
 	case rec.WasRefused:
-		c.formerSum = segments.Some(sumWith(c.kind, before, &appender.Record{Line: rec.Line}, record.DigestOfBad(rec.Text)))
+		c.formerSum = segments.Some(sumWith(c.kind, before, rec.Line, &appender.Record{Line: rec.Line}, record.DigestOfBad(rec.Text)))
 	case c.formerSum.Valid:
-		c.formerSum.V = sumWith(c.kind, before, rec, digest)
+		c.formerSum.V = sumWith(c.kind, before, rec.Line, rec, digest)
 	}
 }
 
@@ -239,7 +240,7 @@ func (c *lines) Save(to *manifest.Append, hasRows bool) appender.Urgency {
 	source := c.marked()
 	last := c.sums.through(c.markedLine)
 	sum := newChecksum(c.kind, last.Digest, c.sums.through(last.Line-1).Digest)
-	sum.Unended, sum.HasBad = c.markedUnended, c.hasBad
+	sum.Unended, sum.HasBad, sum.pieces = c.markedUnended, c.hasBad, c.pieces
 	source.Origin = sum.text()
 	to.Sources = append(to.Sources, source)
 	c.source = source

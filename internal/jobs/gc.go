@@ -81,7 +81,7 @@ func (j *Runner) GC(ctx context.Context, t *manifest.Topic, o GCOptions) (Collec
 		policy.MaxTries = 1 // another try would list objects twice
 	}
 	err := policy.Retry(ctx, t, func() error {
-		keep, err := backfill.Spare(ctx, t, o.Keep)
+		keep, err := backfill.Spare(ctx, t, o.Keep, o.Keep.Since)
 		if err != nil {
 			return err
 		}

@@ -42,15 +42,14 @@ func backfillEnv(env *Env, s *spec, t *manifest.Topic, inputs source.Env, memory
 func (t *turn) backfillEnv() backfill.Env {
 	b := backfillEnv(&t.Env, t.source, t.topic, t.inputs(), t.memory)
 	b.Match = func(context.Context, string) (*source.Match, error) { return t.match, nil }
+	b.Job.Policy.Memory = t.file.Limits.Memory // the tasks of a plan are sized for a whole process
 	return b
 }
 
 // planBackfill takes the place of the import in a cycle with Env.PlansBackfill.
 func (t *turn) planBackfill(ctx context.Context) error {
 	t.store.bypass()
-	env := t.backfillEnv()
-	env.Job.Policy.Memory = t.file.Limits.Memory // that of the tasks
-	plan, err := backfill.New(ctx, t.topic, env, t.match, t.Tasks)
+	plan, err := backfill.New(ctx, t.topic, t.backfillEnv(), t.match, t.Tasks)
 	if err != nil {
 		return err
 	}

@@ -72,15 +72,24 @@ func (w *world) put(key, rows string) {
 
 // try runs a cycle. The zero Env is that of the world.
 func (w *world) try(ctx context.Context, env Env) (Report, error) {
-	f, err := Parse("f.yaml", []byte(w.text), ParseOptions{Getenv: func(name string) string { return w.variables[name] }})
+	f, env, err := w.open(env)
 	if err != nil {
 		return Report{}, err
+	}
+	return f.Sync(ctx, env)
+}
+
+// open parses the file, and completes an Env.
+func (w *world) open(env Env) (*File, Env, error) {
+	f, err := Parse("f.yaml", []byte(w.text), ParseOptions{Getenv: func(name string) string { return w.variables[name] }})
+	if err != nil {
+		return nil, env, err
 	}
 	env.Store, env.Jobs, env.Topics.Now = cmp.Or[objstore.Store](env.Store, w.store), &jobs.Runner{Log: f.Logger(w.runner.Log)}, w.now
 	if env.Bucket == nil {
 		env.Bucket = w.bucket
 	}
-	return f.Sync(ctx, env)
+	return f, env, nil
 }
 
 func (w *world) bucket(context.Context, string) (objstore.Store, error) { return w.in, nil }

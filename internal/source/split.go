@@ -29,6 +29,10 @@ type Split struct {
 	Bytes   int64          `json:"bytes"`   // in the source, about
 	Ledgers int64          `json:"ledgers"` // that its import opens at most
 	What    jsontext.Value `json:"what"`    // in a form that only its source reads; it has no secrets
+
+	// Continues names the cursor of a file whose earlier lines are in the split before this one; see cursor.JoinPieces.
+	Continues string `json:"continues,omitempty"`
+	HeadLines int64  `json:"head_lines,omitempty"`
 }
 
 // ErrSplitChanged says that a split cannot be imported as it was planned. An ordinary import can go on from there.

@@ -3,8 +3,12 @@ package files
 import (
 	"context"
 	"encoding/json/v2"
+	"errors"
 	"fmt"
+	"math"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 )
 
@@ -18,7 +22,8 @@ type splits struct {
 
 // fileSplit is source.Split.What.
 type fileSplit struct {
-	Files [][]byte `json:"files"` // their IDs, which need not be UTF-8
+	Files [][]byte `json:"files"`           // their IDs, which need not be UTF-8
+	Piece *piece   `json:"piece,omitempty"` // of the only one
 }
 
 // OpenSplits implements source.Splitter.
@@ -56,40 +61,67 @@ func (d Driver) OpenSplits(ctx context.Context, to *source.Import) (source.Split
 	return s, nil
 }
 
+// fileBytes is the size of a file whose import takes as long as opening it.
+const fileBytes = 16 << 10
+
 // Divide implements source.Splits.
-func (s *splits) Divide(_ context.Context, _ *source.Import, tasks int) (list []source.Split, _ error) {
-	const fileBytes = 16 << 10 // whose import takes as long as opening a file
-	var files []*File
+func (s *splits) Divide(ctx context.Context, to *source.Import, tasks int) (list []source.Split, _ error) {
+	var steps []*step
 	var total int64
 	for i := range s.plan.steps {
 		if step := &s.plan.steps[i]; step.action == addFile {
-			files = append(files, step.file)
+			steps = append(steps, step)
 			total += step.file.Size + fileBytes
 		}
 	}
-	count := source.SplitCount(total, tasks)
-	share := float64(total) / float64(count)
-	var next source.Split
-	var what fileSplit
+	share := float64(total) / float64(source.SplitCount(total, tasks))
+	t := &target{Import: to, width: s.plan.width.columns}
 	var before int64 // bytes of the files so far
-	for i, f := range files {
-		what.Files = append(what.Files, []byte(f.ID))
-		next.Bytes += f.Size
-		// A file belongs to the share that has its middle.
-		own := int(float64(before+(f.Size+fileBytes)/2) / share)
+	var group []*File
+	groupShare := 0
+	for _, step := range steps {
+		f := step.file
+		own := int(float64(before+(f.Size+fileBytes)/2) / share) // the share that has its middle
 		before += f.Size + fileBytes
-		if i+1 < len(files) && int(float64(before+(files[i+1].Size+fileBytes)/2)/share) == own {
-			continue
+		var pieces []piece
+		if n := int(math.Round(float64(f.Size) / share)); n > 1 && !step.isBegun() {
+			var err error
+			if pieces, err = t.divide(ctx, f, n); err != nil {
+				return nil, err
+			}
 		}
-		var err error
-		if next.What, err = json.Marshal(what); err != nil {
-			return nil, err
+		if len(group) > 0 && (own != groupShare || pieces != nil) {
+			list, group = append(list, splitOf(group, nil)), nil
 		}
-		next.Ledgers = int64(len(what.Files))
-		list = append(list, next)
-		next, what = source.Split{}, fileSplit{}
+		if pieces == nil {
+			group, groupShare = append(group, f), own
+		}
+		for _, p := range pieces {
+			split := splitOf([]*File{f}, &p)
+			if !p.IsFirst {
+				split.Continues, split.HeadLines = s.plan.set.cursor(step.id), p.HeadLines
+			}
+			list = append(list, split)
+		}
+	}
+	if len(group) > 0 {
+		list = append(list, splitOf(group, nil))
 	}
 	return list, nil
+}
+
+// splitOf returns the split of some files, or of a piece of one.
+func splitOf(files []*File, p *piece) source.Split {
+	split, what := source.Split{Ledgers: int64(len(files))}, fileSplit{Piece: p}
+	for _, f := range files {
+		what.Files = append(what.Files, []byte(f.ID))
+		split.Bytes += f.Size
+	}
+	if p != nil {
+		split.Bytes = p.bytes
+	}
+	split.What, _ = json.Marshal(what) // which has only numbers and bytes
+	return split
 }
 
 // Import implements source.Splits.
@@ -108,6 +140,14 @@ func (s *splits) Import(ctx context.Context, to *source.Import, split source.Spl
 		p.steps = append(p.steps, s.plan.steps[i])
 		listing.Files = append(listing.Files, s.plan.steps[i].file)
 	}
+	if what.Piece != nil {
+		part := *p.steps[0].file
+		if part.Size != what.Piece.Size || part.stamp != what.Piece.Stamp {
+			return fmt.Errorf("%w: %s was written", source.ErrSplitChanged, part.Name)
+		}
+		part.piece = what.Piece
+		p.steps[0].file = &part
+	}
 	t := &target{Import: to}
 	e := &execution{target: t, listing: listing, plan: &p, whole: s.listing.Files, overlap: newOverlapGuard(t, &p)}
 	e.progress = newProgress(t, listing, &p, e.overlap)
@@ -121,5 +161,10 @@ func (s *splits) Import(ctx context.Context, to *source.Import, split source.Spl
 	if err = e.prepare(reading, ctx); err == nil {
 		err = e.addAll(reading, ctx)
 	}
-	return done(err)
+	err = done(err)
+	if what.Piece != nil && (t.Result.Waits || errors.Is(err, ingest.ErrBadInput)) {
+		// The piece may begin or end within a row. If not, the ordinary import names the right line.
+		return fmt.Errorf("%w: %s has a bad row, or was divided within quotes", appender.ErrNeedsEarlier, what.Piece.name(listing.Files[0].Name))
+	}
+	return err
 }

@@ -112,7 +112,7 @@ const (
 	parallelReads = 16
 )
 
-func (f *File) isSmall() bool { return f.stream == nil && f.Size <= smallBytes }
+func (f *File) isSmall() bool { return f.stream == nil && f.piece == nil && f.Size <= smallBytes }
 
 // readAhead reads the small objects among files, several at a time. It stops at an error, which
 // comes again when it is the turn of that object.

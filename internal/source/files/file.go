@@ -46,6 +46,8 @@ type File struct {
 	data   []byte                        // all of an object that was read ahead
 	stream func() (io.ReadCloser, error) // opens what can be read only once
 
+	piece *piece // nil unless only that is read
+
 	hasSuccessor bool // the import may add rows of a later file
 }
 
@@ -151,7 +153,14 @@ func (f *File) OpenAt(ctx context.Context) (Seekable, error) {
 		}
 		from, closer, size = sharedFile{local}, local, info.Size()
 	}
-	return Seekable{io.NewSectionReader(untilEnd{ctx, from}, 0, size), closer}, nil
+	if f.piece == nil {
+		return Seekable{io.NewSectionReader(untilEnd{ctx, from}, 0, size), closer}, nil
+	}
+	view, err := f.piece.view(untilEnd{ctx, from})
+	if err != nil {
+		return Seekable{}, errors.Join(err, closer.Close())
+	}
+	return Seekable{view, closer}, nil
 }
 
 // untilEnd reads until ctx ends. The context of the commits may end later.

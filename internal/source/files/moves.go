@@ -106,6 +106,7 @@ func (m moveFinder) recognize(s *step, contents *File, isNext bool) (best match,
 		for _, k := range m.byFirstLine[first] {
 			if r := m.relationOf(s, at, k, isNext); r != deliveredAgain {
 				possible = append(possible, match{k, r})
+				lines.Expect(k.cursor)
 			}
 		}
 		slices.SortStableFunc(possible, func(a, b match) int { return cmp.Compare(a.known.cursor.Lines, b.known.cursor.Lines) })

@@ -45,7 +45,7 @@ func newProgress(t *target, listing Found, p *plan, overlap *overlapGuard) *prog
 // noteRead notes a file that was read without an error. Its state is that of the listing, because it may have grown meanwhile.
 func (p *progress) noteRead(i int, result *ingest.Result) {
 	s, r := &p.plan.steps[i], &p.records[i]
-	if s.file.stream != nil {
+	if s.file.stream != nil || (s.file.piece != nil && !s.file.piece.IsLast) {
 		return
 	}
 	r.IsEmpty = result.State == ingest.Empty && s.lines == 0

@@ -148,11 +148,12 @@ func (t splits) Import(ctx context.Context, to *source.Import, s source.Split) e
 	if planned.System != t.feed.identity.System || !hasSameRows(&planned.Table, &t.current.PostgresTable) {
 		return fmt.Errorf("%w: %s was altered", source.ErrSplitChanged, t.definition.Name)
 	}
-	settings, drop, err := t.beginImport(ctx, to)
+	settings, err := to.LogSettings(ctx, to.Format)
 	if err != nil {
 		return err
 	}
-	r.drop = drop
+	r.drop = settings.Format.Drop // which Divide has checked
+	to.Saved.Findings().Add("", r.drop...)
 	added, err := ingest.RunLive(ctx, to.Topic, r, settings)
 	to.Add(&added)
 	return classify(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -64,6 +65,8 @@ func (a *actor) do(job string) {
 		a.w.deliver()
 	case "cycle":
 		a.cycle()
+	case "backfill":
+		a.backfill()
 	case "run":
 		a.compact()
 	case "rebuild":
@@ -409,6 +412,13 @@ func (a *actor) collect() {
 	default:
 		at := a.clock().Add(time.Duration(a.dice.IntN(400)-200) * a.w.profile.tick)
 		keep.MinJob = manifest.JobID(fmt.Sprintf("J%013d", at.UnixMilli()))
+	}
+	if m.UnfinishedBackfill() != "" && a.dice.oneIn(2) { // as gc does, unlike an erasure
+		keep.Since = a.clock()
+		if keep, err = backfill.Spare(a.ctx, t, keep, time.Time{}); err != nil {
+			a.done(err)
+			return
+		}
 	}
 	c, err := t.PlanCollection(a.ctx, keep)
 	if err != nil {

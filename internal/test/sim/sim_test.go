@@ -11,6 +11,7 @@
 //	clients_test.go    what is ingested
 //	files_test.go      clients with files that are read as column batches
 //	cycles_test.go     a folder of such files, and the cycles that import it
+//	backfills_test.go  plans that import the folder
 //	readers_test.go    what is read
 //	history_test.go    earlier versions that are loaded
 //	snapshots_test.go  exports, and the snapshots that import them

@@ -1,0 +1,533 @@
+package pipeline
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/ingest"
+
+	"github.com/ledgerfold/ledgerfold/readerlib"
+
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/publish"
+)
+
+var backfillSeeds = flag.Int("backfill-seeds", 0, "cases of TestABackfillEqualsAnOrdinaryImport (default: by the tier)")
+
+// plan plans a backfill.
+func (w *world) plan(topic string, tasks int) backfill.Plan {
+	w.Helper()
+	results := w.syncWith(Env{Only: topic, PlansBackfill: true, Tasks: tasks}, "")
+	if results[0].Backfill == nil {
+		w.Fatalf("there is no plan: %+v", results)
+	}
+	return *results[0].Backfill
+}
+
+// withBackfill calls work as a process of its own would.
+func (w *world) withBackfill(ctx context.Context, store objstore.Store, topic string, p backfill.Plan, work func(*Backfill, Env) error) error {
+	f, env, err := w.open(Env{Store: store})
+	w.ok(err)
+	t, err := manifest.Open(ctx, env.Store, topic, env.Topics)
+	if err != nil {
+		return err
+	}
+	b, err := f.OpenBackfill(ctx, env, t, p.ID)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	return work(b, env)
+}
+
+func (w *world) tryTask(ctx context.Context, store objstore.Store, topic string, p backfill.Plan, index int) error {
+	return w.withBackfill(ctx, store, topic, p, func(b *Backfill, _ Env) error {
+		_, err := b.Do(ctx, index)
+		return err
+	})
+}
+
+func (w *world) tryCommit(ctx context.Context, store objstore.Store, topic string, p backfill.Plan) (report Report, _ error) {
+	err := w.withBackfill(ctx, store, topic, p, func(b *Backfill, env Env) (err error) {
+		if err = b.Commit(ctx); err == nil {
+			report, err = b.Publish(ctx, env)
+		}
+		return errors.Join(append(report.Errors(), err)...)
+	})
+	return report, err
+}
+
+// tasks does the tasks of some rounds.
+func (w *world) tasks(topic string, p backfill.Plan, rounds ...int) {
+	w.Helper()
+	for _, round := range rounds {
+		for _, index := range p.Rounds()[round] {
+			w.ok(w.tryTask(w.Context(), nil, topic, p, index))
+		}
+	}
+}
+
+func (w *world) commit(topic string, p backfill.Plan) Result {
+	w.Helper()
+	report, err := w.tryCommit(w.Context(), nil, topic, p)
+	w.ok(err)
+	return report.Results[0]
+}
+
+// killedAt calls work with a store whose requests fail from the nth on, and whose context ends then.
+func (w *world) killedAt(n int64, work func(context.Context, objstore.Store)) {
+	ctx, kill := context.WithCancel(w.Context())
+	defer kill()
+	work(ctx, fault.New(w.store, killed(w, n, kill)))
+}
+
+// contents returns all that must not depend on how a topic was loaded: its log, its state, its doubts and its table.
+func (w *world) contents(name string) (lines []string) {
+	w.Helper()
+	for _, view := range []readerlib.View{readerlib.Raw, readerlib.Compacted} {
+		r, err := readerlib.Open(w.Context(), w.topic(name), readerlib.Options{View: view})
+		w.ok(err)
+		for m, err := range r.Messages(w.Context()) {
+			w.ok(err)
+			lines = append(lines, fmt.Sprintf("%v %q %q %v", view, m.Key, m.Value, m.EventTime))
+		}
+	}
+	m := w.latest(name)
+	for _, d := range m.Doubts {
+		lines = append(lines, string(d.Kind))
+	}
+	schema, err := m.TableColumns(w.Context())
+	w.ok(err)
+	v, err := w.runner.Verify(w.Context(), w.topic(name), jobs.VerifyOptions{})
+	w.ok(err)
+	return append(append(lines, schema.Encode(), fmt.Sprint(m.Features(), v.Findings)), w.tableRows(name)...)
+}
+
+// tableRows returns the rows of a Delta table without the columns that have positions and publish times.
+func (w *world) tableRows(name string) (rows []string) {
+	w.Helper()
+	folder := objstore.Below(w.store, manifest.TableFolder(manifest.PlaceDelta, name))
+	snapshot, err := publish.NewDeltaLog(folder).Latest(w.Context())
+	w.ok(err)
+	for _, f := range snapshot.Files {
+		deleted := roaring64.New()
+		if v := f.Vector; v.Key != "" {
+			const sizeAndMagic = 8
+			body := make([]byte, v.Bytes-sizeAndMagic)
+			w.ok(folder.ReadAt(w.Context(), v.Key, body, v.Offset+sizeAndMagic))
+			w.ok(deleted.UnmarshalBinary(body))
+		}
+		body, err := folder.Get(w.Context(), f.Path, f.Size)
+		w.ok(err)
+		file := parquet.NewReader(bytes.NewReader(body))
+		for i := range uint64(f.Rows) {
+			row := make(map[string]any)
+			w.ok(file.Read(&row))
+			maps.DeleteFunc(row, func(column string, value any) bool {
+				return value == nil || (column[0] == '_' && column != "_key" && column != "_op")
+			})
+			if !deleted.Contains(i) {
+				rows = append(rows, fmt.Sprint(row))
+			}
+		}
+	}
+	slices.Sort(rows)
+	return rows
+}
+
+func (w *world) equals(other *world, name, when string) {
+	w.Helper()
+	got, want := w.contents(name), other.contents(name)
+	for i := range max(len(got), len(want)) {
+		if i >= min(len(got), len(want)) || got[i] != want[i] {
+			w.Fatalf("%s: line %d of %d is %q, want %d lines with %q\n%s", when, i, len(got), got[min(i, len(got)-1)], len(want), want[min(i, len(want)-1)], &w.log)
+		}
+	}
+}
+
+// inputFile is a file of a random source.
+type inputFile struct {
+	name string
+	rows []inputRow
+}
+
+type inputRow struct {
+	Op    string  `parquet:"Op" json:"Op"`
+	ID    int64   `parquet:"id" json:"id"`
+	At    string  `parquet:"at" json:"at"`
+	Text  string  `parquet:"text" json:"text"`
+	Extra *string `parquet:"extra,optional" json:"extra,omitempty"`
+}
+
+func (f *inputFile) encode() []byte {
+	var b bytes.Buffer
+	switch path.Ext(f.name) {
+	case ".parquet":
+		_ = parquet.Write(&b, f.rows, parquet.MaxRowsPerRowGroup(100))
+	case ".csv":
+		out := csv.NewWriter(&b)
+		out.UseCRLF = len(f.name)%2 == 0
+		_ = out.Write([]string{"Op", "id", "at", "text"})
+		for _, r := range f.rows {
+			_ = out.Write([]string{r.Op, fmt.Sprint(r.ID), r.At, r.Text})
+		}
+		out.Flush()
+	default:
+		for _, r := range f.rows {
+			_ = json.NewEncoder(&b).Encode(r)
+			if r.ID%17 == 0 {
+				b.WriteByte('\n')
+			}
+		}
+	}
+	return b.Bytes()
+}
+
+// randomSource draws the files and the options of a source.
+type randomSource struct {
+	*rand.Rand
+	files      []*inputFile
+	keys, rows int
+	goesBack   bool // event times do
+	hasLines   bool // texts have line breaks, behind which they look like rows
+}
+
+func (s *randomSource) pick(from ...string) string { return from[s.IntN(len(from))] }
+
+func (s *randomSource) addRows(f *inputFile, n int) {
+	for range n {
+		s.rows++
+		at := time.Date(2020, 1, 1, 0, 0, s.rows, 0, time.UTC)
+		if s.goesBack && s.IntN(1500) == 0 {
+			at = at.Add(-time.Hour)
+		}
+		r := inputRow{Op: s.pick("U", "U", "U", "I", "D"), ID: int64(s.IntN(s.keys)), At: at.Format(time.RFC3339), Text: fmt.Sprint("row ", s.rows, strings.Repeat(".", 100))}
+		if s.hasLines {
+			r.Text += strings.Repeat("\nU,1,2020-01-01T00:00:00Z,no row", s.IntN(20))
+		}
+		if len(s.files) > 2 && s.IntN(3) == 0 {
+			r.Extra = new(fmt.Sprint("extra ", s.rows))
+		}
+		f.rows = append(f.rows, r)
+	}
+}
+
+func (s *randomSource) addFile(ending string) {
+	f := &inputFile{name: fmt.Sprintf("t/%03d%s%s", len(s.files), s.pick("", "x"), ending)}
+	s.files = append(s.files, f)
+	s.addRows(f, []int{0, 5, 200, 2500}[s.IntN(4)])
+}
+
+func (s *randomSource) text() string {
+	options := s.pick("", ", delete-when: Op=D") + s.pick("", "", ", drop: at", ", event-time: at")
+	settings := s.pick("fold: last", "fold: last", "fold: first", "fold: partial", "fold: all")
+	if strings.Contains(options, "event-time") && settings == "fold: last" {
+		settings = s.pick(settings, "order: event_time")
+	}
+	settings += s.pick("", "", ", layout: rows") + s.pick("", "", ", table_mode: copy-on-write") + s.pick("", ", segment_bytes: 64KiB, batch_bytes: 8KiB")
+	return fmt.Sprintf("sources: [{from: s3://in/t/, key: id%s, set: {%s}}]", options, settings)
+}
+
+// The oracle is a second store that imports the same bucket by ordinary cycles.
+func TestABackfillEqualsAnOrdinaryImport(t *testing.T) {
+	for seed := range cmp.Or(*backfillSeeds, tier.Depth(t, 12, 60)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			s := &randomSource{Rand: rand.New(rand.NewPCG(uint64(seed), 63))}
+			s.keys, s.goesBack, s.hasLines = []int{30, 1000, 1e6}[s.IntN(3)], s.IntN(2) == 0, s.IntN(4) == 0
+			w := newWorld(t, s.text())
+			t.Log(w.text)
+			oracle := newWorld(t, w.text)
+			oracle.in = w.in
+			store := func(f *inputFile) {
+				w.ok(w.in.Delete(t.Context(), f.name))
+				w.ok(w.in.Put(t.Context(), f.name, bytes.NewReader(f.encode())))
+			}
+			ending := s.pick(".csv", ".ndjson", ".parquet")
+			add := func(files int) {
+				for range files {
+					s.addFile(ending)
+					store(s.files[len(s.files)-1])
+				}
+			}
+			if s.IntN(4) == 0 {
+				add(2)
+				w.sync("")
+				oracle.sync("")
+			}
+			add(1 + s.IntN(5))
+			last := s.files[len(s.files)-1]
+			s.addRows(last, 1500)
+			store(last)
+
+			p := w.plan("t", 1+s.IntN(6))
+			for _, round := range p.Rounds() {
+				for _, at := range s.Perm(len(round)) {
+					if s.IntN(3) == 0 {
+						w.killedAt(s.Int64N(40), func(ctx context.Context, store objstore.Store) { _ = w.tryTask(ctx, store, "t", p, round[at]) })
+					}
+					if s.IntN(40) == 0 {
+						w.killedAt(s.Int64N(200), func(ctx context.Context, store objstore.Store) { _, _ = w.try(ctx, Env{Store: store}) })
+					}
+					var twins sync.WaitGroup
+					for range 1 + s.IntN(2) {
+						twins.Go(func() {
+							if err := w.tryTask(t.Context(), nil, "t", p, round[at]); err != nil {
+								t.Error(err)
+							}
+						})
+					}
+					twins.Wait()
+				}
+			}
+			if s.IntN(2) == 0 {
+				w.killedAt(s.Int64N(80), func(ctx context.Context, store objstore.Store) { _, _ = w.tryCommit(ctx, store, "t", p) })
+			}
+			w.commit("t", p)
+			oracle.sync("")
+			w.equals(oracle, "t", "after the commit")
+			if !s.hasLines && strings.Contains(w.log.String(), "ended early") {
+				t.Errorf("the backfill was cut:\n%s", &w.log)
+			}
+
+			// The cursors continue a file that grows, and notice one that is edited.
+			s.addRows(last, 10)
+			store(last)
+			add(1)
+			w.sync("")
+			oracle.sync("")
+			w.equals(oracle, "t", "after more rows")
+			last.rows[len(last.rows)/2] = inputRow{Op: "U", ID: -1, At: last.rows[0].At, Text: last.rows[len(last.rows)/2].Text}
+			store(last)
+			w.sync("t:failed")
+		})
+	}
+}
+
+// newBackfillWorld has four files of stock, each with rows of its own and one that all have.
+func newBackfillWorld(t *testing.T) (*world, backfill.Plan) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	for i := range 4 {
+		w.put(fmt.Sprintf("stock/%d.csv", i), fmt.Sprintf("I,key%c,%d U,z,%d", 'a'+i, i, i))
+	}
+	return w, w.plan("stock", 2)
+}
+
+const backfilledStock = "keya=0 keyb=1 keyc=2 keyd=3 z=3"
+
+func (w *world) progress(topic string) string {
+	w.Helper()
+	p, err := backfill.ProgressOf(w.Context(), w.topic(topic), w.latest(topic))
+	w.ok(err)
+	if p == nil {
+		return "none"
+	}
+	return fmt.Sprintf("%s %d, splits %d of %d", p.Round, p.TasksDone, p.SplitsDone, p.Splits)
+}
+
+func (w *world) wantError(err, want error) {
+	w.Helper()
+	if !errors.Is(err, want) {
+		w.Fatalf("the error is %v, want %v", err, want)
+	}
+}
+
+func TestABackfillIsInvisibleUntilItsCommit(t *testing.T) {
+	w, p := newBackfillWorld(t)
+	w.equal("the progress", w.progress("stock"), "import 0, splits 0 of 2")
+	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 2), compactor.ErrNotDone)
+	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 8), compactor.ErrNoTask)
+	w.ok(w.tryTask(t.Context(), nil, "stock", p, 1))
+	w.equal("the progress", w.progress("stock"), "import 1, splits 1 of 2")
+	w.tasks("stock", p, 0, 2) // the hash round is optional
+	w.equal("the progress", w.progress("stock"), "write 0, splits 2 of 2")
+	_, err := w.tryCommit(t.Context(), nil, "stock", p)
+	w.wantError(err, compactor.ErrNotDone)
+	w.tasks("stock", p, 3)
+	w.equal("the progress", w.progress("stock"), "commit 0, splits 2 of 2")
+	w.equal("the messages and the log of the table", []any{w.messages("stock"), len(w.objects("tables/stock/_delta_log/"))}, []any{0, 0})
+
+	r := w.commit("stock", p)
+	w.equal("the commit", []any{r.State, r.Messages, *r.Rows}, []any{Synced, 8, 5})
+	w.has("stock", backfilledStock)
+	w.equal("the progress", w.progress("stock"), "none")
+	w.equal("the checkpoints", len(w.objects(string(w.latest("stock").Topic)+"/j/"))+len(w.objects("plans/")), 0)
+	w.equal("a second commit", w.commit("stock", p).State, UpToDate)
+	w.tasks("stock", p, 0, 3)
+	w.sync("stock:up_to_date")
+}
+
+func TestThePlanAndTheCommitOfABackfillTouchFewRows(t *testing.T) {
+	for _, ending := range []string{".csv", ".ndjson", ".parquet"} {
+		t.Run(ending, func(t *testing.T) {
+			s := &randomSource{Rand: rand.New(rand.NewPCG(1, 63)), keys: 20_000}
+			f := &inputFile{name: "t/all" + ending}
+			s.addRows(f, 30_000)
+			w := newWorld(t, "sources: [{from: s3://in/t/, key: id, set: {segment_bytes: 256KiB, batch_bytes: 32KiB}}]")
+			w.ok(w.in.Put(t.Context(), f.name, bytes.NewReader(f.encode())))
+			p := w.plan("t", 4)
+			w.equal("the splits of one file", p.Splits, 4)
+			w.tasks("t", p, 0, 1, 2, 3)
+
+			var touched []string
+			var mu sync.Mutex
+			store := fault.New(w.store, func(op fault.Op) fault.Fault {
+				isRows := strings.HasSuffix(op.Key, ".arrow") || (strings.HasSuffix(op.Key, ".parquet") && op.Verb == fault.Put)
+				mu.Lock()
+				defer mu.Unlock()
+				if isRows {
+					touched = append(touched, op.Key)
+				}
+				return fault.None
+			})
+			report, err := w.tryCommit(t.Context(), store, "t", p)
+			w.ok(err)
+			w.equal("the messages", report.Results[0].Messages, 30_000)
+			w.equal("the objects with rows that the commit has read or written", touched, "[]")
+		})
+	}
+}
+
+func TestACycleCompletesAnAbandonedBackfill(t *testing.T) {
+	w, p := newBackfillWorld(t)
+	w.tasks("stock", p, 0)
+	imported := w.objects(string(w.latest("stock").Topic) + "/d/")
+	w.put("stock/4.csv", "U,z,4")
+	w.sync("stock:synced")
+	w.has("stock", "keya=0 keyb=1 keyc=2 keyd=3 z=4")
+	for key := range imported {
+		isNamed, err := w.latest("stock").HasObject(t.Context(), strings.SplitN(key, "/", 2)[1])
+		w.ok(err)
+		w.equal("the topic has "+key, isNamed, true)
+	}
+	w.tasks("stock", p, 1, 2, 3)
+	w.commit("stock", p)
+	w.equal("the messages", w.messages("stock"), 9)
+}
+
+func TestGCKeepsABackfillWhileItsTasksMakeProgress(t *testing.T) {
+	w, p := newBackfillWorld(t)
+	collect := func() {
+		keep := manifest.Keep{Since: w.now().Add(-time.Hour), MinJob: manifest.FirstJobID(time.Now().Add(time.Second))} // all jobs are old
+		_, err := w.runner.GC(t.Context(), w.topic("stock"), jobs.GCOptions{Keep: keep})
+		w.ok(err)
+	}
+	w.advance(2 * time.Hour)
+	w.tasks("stock", p, 0)
+	collect()
+	w.tasks("stock", p, 1)
+	w.advance(2 * time.Hour)
+	collect()
+	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 4), backfill.ErrVoid)
+	folder := string(w.latest("stock").Topic)
+	w.equal("what is left", len(w.objects(folder+"/d/"))+len(w.objects(folder+"/j/"))+len(w.objects("plans/")), 0)
+	w.sync("stock:synced")
+	w.has("stock", backfilledStock)
+}
+
+func TestAnErasureReachesAnUnfinishedBackfill(t *testing.T) {
+	for rounds := 1; rounds <= 4; rounds++ {
+		w := newWorld(t, "sources: [{from: s3://in/stock/, key: id, set: {compression: none}}]")
+		w.put("stock/0.csv", "I,a,0")
+		w.put("stock/1.csv", "I,b,1 I,forget-me,1")
+		p := w.plan("stock", 2)
+		w.tasks("stock", p, []int{0, 1, 2, 3}[:rounds]...)
+		r, err := erase.Keys(t.Context(), w.topic("stock"), [][]byte{[]byte("forget-me")}, erase.Settings{})
+		w.ok(err)
+		w.equal("the state while tasks may run", r.State, erase.Waiting)
+		_, err = w.tryCommit(t.Context(), nil, "stock", p)
+		w.wantError(err, backfill.ErrVoid)
+
+		r, err = erase.Finish(t.Context(), w.topic("stock"), erase.Settings{MinJob: manifest.FirstJobID(time.Now().Add(time.Second))})
+		w.ok(err)
+		w.equal(fmt.Sprint("the state, with ", r.Held), r.State, erase.Erased)
+		for key, body := range w.objects("") {
+			if bytes.Contains(body, []byte("forget-me")) || (strings.HasSuffix(key, ".parquet") && strings.Contains(key, ".arrow.")) {
+				t.Errorf("after %d rounds, %s is left", rounds, key)
+			}
+		}
+	}
+}
+
+func TestABackfillWhoseSourceOrOptionsChange(t *testing.T) {
+	t.Run("a removed file cuts it", func(t *testing.T) {
+		w, p := newBackfillWorld(t)
+		w.ok(w.in.Delete(t.Context(), "stock/2.csv"))
+		w.tasks("stock", p, 0, 1, 2, 3)
+		w.commit("stock", p)
+		w.has("stock", "keya=0 keyb=1 keyd=3 z=3")
+		w.equal("the messages", w.messages("stock"), 6)
+	})
+	t.Run("a bad file fails its task until it is corrected", func(t *testing.T) {
+		w, p := newBackfillWorld(t)
+		w.put("stock/2.csv", "I,keyc,2,too,many")
+		w.wantError(w.tryTask(t.Context(), nil, "stock", p, 1), ingest.ErrBadInput)
+		w.put("stock/2.csv", "I,keyc,2")
+		w.tasks("stock", p, 0, 1, 2, 3)
+		w.commit("stock", p)
+		w.has("stock", backfilledStock)
+	})
+	t.Run("other options make it void", func(t *testing.T) {
+		w, p := newBackfillWorld(t)
+		w.tasks("stock", p, 0)
+		w.text = "sources: [{from: s3://in/stock/, key: n}]"
+		w.wantError(w.tryTask(t.Context(), nil, "stock", p, 2), backfill.ErrVoid)
+		w.sync("stock:synced")
+		w.has("stock", "z=0 z=1 z=2 z=3")
+	})
+	t.Run("a later plan replaces it", func(t *testing.T) {
+		w, first := newBackfillWorld(t)
+		second := w.plan("stock", 1)
+		w.wantError(w.tryTask(t.Context(), nil, "stock", first, 0), backfill.ErrVoid)
+		w.tasks("stock", second, 0, 1, 2, 3)
+		w.commit("stock", second)
+		w.has("stock", backfilledStock)
+	})
+}
+
+func TestABackfillEndsAtRecordsThatNeedEarlierOnes(t *testing.T) {
+	const create = `{"op":"c","after":{"id":%d,"n":1,"big":"value"},"source":{"lsn":%[1]d}}` + "\n"
+	for name, c := range map[string]struct{ options, first, second string }{
+		"an unsent column": {"format: debezium, key: id", fmt.Sprintf(create, 1), `{"op":"u","after":{"id":1,"n":2,"big":"__debezium_unavailable_value"},"source":{"lsn":5}}` + "\n"},
+		"a truncate":       {"format: debezium, key: id", fmt.Sprintf(create, 1), `{"op":"t","source":{"lsn":5}}` + "\n" + fmt.Sprintf(create, 7)},
+		"a producer":       {"", `{"key":"a","value":{"id":1}}` + "\n", `{"key":"a","value":{"id":2},"producer":"p","sequence":1}` + "\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "sources: [{from: s3://in/t/, "+c.options+"}]")
+			oracle := newWorld(t, w.text)
+			oracle.in = w.in
+			w.ok(w.in.Put(t.Context(), "t/1.ndjson", strings.NewReader(c.first)))
+			w.ok(w.in.Put(t.Context(), "t/2.ndjson", strings.NewReader(c.second)))
+			p := w.plan("t", 2)
+			w.tasks("t", p, 0, 1, 2, 3)
+			w.commit("t", p)
+			oracle.sync("")
+			w.equals(oracle, "t", "after the commit")
+			w.equal("a warning of the cut", strings.Contains(w.log.String(), "split 1 of 2: its records depend on earlier ones"), true)
+		})
+	}
+}
