@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 
@@ -80,7 +79,7 @@ func (t *Table) truncateLog(ctx context.Context, s *State, f folder) error {
 		return fmt.Errorf("%w: its log, which has bounds of their values, stays while %s is false", ErrKept, propertyLogCleanup)
 	}
 	// Removed files have no bounds. They stay in the checkpoint, so that they are known until they are deleted.
-	if err := t.writeCheckpoint(ctx, s, slices.Collect(maps.Values(s.removed))); err != nil {
+	if err := t.writeCheckpoint(ctx, s); err != nil {
 		return err
 	}
 	return t.deleteLog(ctx, f, s.Version)

@@ -77,8 +77,25 @@ func (s *State) Due(now time.Time) time.Time {
 // patience is how long an expired object may stay, so that a busy table does not get a checkpoint for each.
 const patience = time.Hour
 
+// collectEvery is how often a table that gets commits is collected, which lists its whole folder. By default that is every six hours.
+func (s *State) collectEvery() time.Duration {
+	return min(s.fileRetention(), s.logRetention(), dataRetention) / 28
+}
+
+// isCollectionDue reports whether the next checkpoint comes with a collection: the first one in each period does.
+func (s *State) isCollectionDue(now time.Time) bool {
+	every := s.collectEvery()
+	return every == 0 || !s.checkpointed.Truncate(every).Equal(now.Truncate(every)) || isOver(s.filesDue(time.Time{}), now)
+}
+
+// filesDue returns the first time after now at which a removed file has waited long enough, or zero.
 func (s *State) filesDue(now time.Time) (due time.Time) {
-	wait := s.fileRetention() + patience
+	wait := s.fileRetention() + patience + s.collectEvery() // so a busy table is collected by its checkpoints alone
+	if s.stored != nil {
+		if due = time.UnixMilli(s.stored.oldest).Add(wait); !due.After(now) {
+			s, due = s.withAllRemoves(), time.Time{}
+		}
+	}
 	for _, r := range s.removed {
 		if at := time.UnixMilli(r.Time).Add(wait); at.After(now) && (due.IsZero() || at.Before(due)) {
 			due = at
@@ -123,10 +140,14 @@ func (t *Table) maintain(ctx context.Context, s *State, now time.Time) (err erro
 			return err
 		}
 	}
+	if !s.isCollectionDue(now) {
+		return t.writeCheckpoint(ctx, s)
+	}
 	f, err := t.list(ctx, s)
 	if err != nil || f.committed.IsZero() {
 		return err // if it is not listed, others have gone on, and collect themselves
 	}
+	s.decodeRemoves()
 	var kept []*removed
 	for _, r := range s.removed {
 		if s.expiry(r).After(now) {
@@ -141,9 +162,15 @@ func (t *Table) maintain(ctx context.Context, s *State, now time.Time) (err erro
 	if err != nil && !errors.Is(err, objstore.ErrDenied) {
 		return err
 	}
-	if err := t.writeCheckpoint(ctx, s, kept); err != nil {
+	collected := *s
+	collected.removed = make(map[string]*removed)
+	for _, r := range kept {
+		collected.removed[r.id()] = r
+	}
+	if err := t.writeCheckpoint(ctx, &collected); err != nil {
 		return err
 	}
+	s.checkpoint, s.checkpointed = collected.checkpoint, collected.checkpointed
 	return t.deleteLog(ctx, f, f.checkpointAt(f.committed.Add(-s.logRetention())))
 }
 
@@ -242,7 +269,7 @@ func (t *Table) deleteLog(ctx context.Context, f folder, checkpoint int64) error
 // is of a writer that began from s or before. If another writer is faster, the error is ErrConflict.
 func (t *Table) deleteFiles(ctx context.Context, s *State, f folder, kept []*removed, retention time.Duration, now time.Time) error {
 	needed := make(map[string]bool) // for each object that the log names
-	for _, r := range s.removed {
+	for _, r := range s.withAllRemoves().removed {
 		needed[keyOf(r.Path)], needed[r.Vector.Key()] = false, false
 	}
 	for _, r := range kept {

@@ -11,7 +11,7 @@
 //
 // To read the code: delta.go has what is in the log, read.go reads it and log.go writes it, witness.go tells
 // whether its end is lost, schema.go has the columns, protocol.go what a table demands of its writers, vector.go
-// writes deletion vectors, checkpoint.go checkpoints, retention.go says how long old objects are kept,
+// writes deletion vectors, checkpoint.go checkpoints, removes.go their removed files, retention.go says how long old objects are kept,
 // collect.go deletes them, and bounds.go their statistics.
 package delta
 

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +58,7 @@ func latest(t *testing.T, table *Table) (*State, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := json.Marshal([]any{s.Version, s.Files, s.removed, s.metadata, s.protocol, s.txns})
+	text, err := json.Marshal([]any{s.Version, s.Files, s.neededRemoves(slices.Collect(maps.Values(s.withAllRemoves().removed))), s.metadata, s.protocol, s.txns})
 	if err != nil {
 		t.Fatal(err)
 	}

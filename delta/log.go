@@ -56,11 +56,13 @@ type State struct {
 	protocol *protocol
 	metadata *metadata
 	txns     map[string]*transaction
-	removed  map[string]*removed
+	removed  map[string]*removed // without those of stored
+	stored   *storedRemoves      // can be nil
 
-	checkpoint int64 // version of the last one, or -1
-	lowered    int64 // version that has lowered the protocol, or 0
-	owner      Owner // can be nil
+	checkpoint   int64     // version of the last one, or -1
+	checkpointed time.Time // see changed; of the last checkpoint
+	lowered      int64     // version that has lowered the protocol, or 0
+	owner        Owner     // can be nil
 }
 
 const (
@@ -69,6 +71,7 @@ const (
 	commitEnd     = ".json"
 	checkpointEnd = ".checkpoint.parquet"
 	maxLogBytes   = 1 << 30
+	engineInfo    = "Ledgerfold"
 )
 
 func versionKey(v int64) string { return fmt.Sprintf("%s%020d.json", logFolder, v) }
@@ -100,6 +103,9 @@ func (s *State) apply(v int64, actions []action) {
 	s.Version = v
 	if slices.ContainsFunc(actions, func(a action) bool { return a.Add != nil }) {
 		s.HasForeignAdds = !slices.ContainsFunc(actions, func(a action) bool { return a.Txn != nil })
+	}
+	if len(actions) > 0 && actions[0].Info["engineInfo"] != engineInfo {
+		s.decodeRemoves() // another engine may add a removed file again
 	}
 	for _, a := range actions {
 		switch {
@@ -180,7 +186,7 @@ func (t *Table) Commit(ctx context.Context, s *State, c Change) (*State, error) 
 	}
 	ms := c.Time.UnixMilli()
 	actions := []action{{Info: map[string]any{
-		"timestamp": ms, "operation": "MERGE", "operationParameters": map[string]any{}, "engineInfo": "Ledgerfold", "txnId": c.ID,
+		"timestamp": ms, "operation": "MERGE", "operationParameters": map[string]any{}, "engineInfo": engineInfo, "txnId": c.ID,
 		"isBlindAppend": false,
 	}}}
 	for key, value := range c.Info {
@@ -211,7 +217,7 @@ func (t *Table) Commit(ctx context.Context, s *State, c Change) (*State, error) 
 	if err != nil || len(s.Damage) == 0 {
 		return next, err
 	}
-	if err := t.writeCheckpoint(ctx, next, slices.Collect(maps.Values(next.removed))); err != nil {
+	if err := t.writeCheckpoint(ctx, next); err != nil {
 		return nil, fmt.Errorf("repair Delta log: %w", err)
 	}
 	return next, nil
@@ -219,7 +225,7 @@ func (t *Table) Commit(ctx context.Context, s *State, c Change) (*State, error) 
 
 // commitNothing makes a version without changes. Afterwards no writer that began from s or before can commit.
 func (t *Table) commitNothing(ctx context.Context, s *State, now time.Time) (*State, error) {
-	info := map[string]any{"timestamp": now.UnixMilli(), "operation": "VACUUM START", "operationParameters": map[string]any{}, "engineInfo": "Ledgerfold"}
+	info := map[string]any{"timestamp": now.UnixMilli(), "operation": "VACUUM START", "operationParameters": map[string]any{}, "engineInfo": engineInfo}
 	return t.commit(ctx, s, []action{{Info: info}}, nil)
 }
 

@@ -161,7 +161,7 @@ func (t *Table) readFrom(ctx context.Context, first int64, isThorough bool) (*St
 		checkpoint: -1,
 	}
 	for _, checkpoint := range slices.Backward(log.checkpoints) {
-		if err := t.replay(ctx, s, checkpoint, log.commits); err != nil {
+		if err := t.replay(ctx, s, checkpoint, log.commits, isThorough); err != nil {
 			return nil, log, err
 		}
 		if s.checkpoint >= 0 {
@@ -172,7 +172,7 @@ func (t *Table) readFrom(ctx context.Context, first int64, isThorough bool) (*St
 		if first > 0 {
 			return s, log, nil
 		}
-		if err := t.replay(ctx, s, -1, log.commits); err != nil {
+		if err := t.replay(ctx, s, -1, log.commits, isThorough); err != nil {
 			return nil, log, err
 		}
 	}
@@ -185,7 +185,7 @@ func (t *Table) readFrom(ctx context.Context, first int64, isThorough bool) (*St
 	case !slices.Contains(log.commits, s.Version):
 		err = t.noteLoss(ctx, s, s.Version, versionKey(s.Version))
 	case isThorough:
-		part := t.readPart(ctx, s.Version, false)
+		part := t.readPart(ctx, s.Version, false, false)
 		s.Damage = append(s.Damage, part.damage...)
 		err = part.err
 	}
@@ -194,7 +194,7 @@ func (t *Table) readFrom(ctx context.Context, first int64, isThorough bool) (*St
 
 // replay applies a checkpoint, or none if that is -1, and the commits after it. It applies nothing if the
 // checkpoint is damaged, and goes on after a commit that is.
-func (t *Table) replay(ctx context.Context, s *State, checkpoint int64, commits []int64) error {
+func (t *Table) replay(ctx context.Context, s *State, checkpoint int64, commits []int64, isThorough bool) error {
 	var versions []int64
 	if checkpoint >= 0 {
 		versions = append(versions, checkpoint)
@@ -205,7 +205,7 @@ func (t *Table) replay(ctx context.Context, s *State, checkpoint int64, commits 
 		}
 	}
 	reader := ahead.Reader[int64, logPart]{MaxJobs: checkpointEvery, Do: func(ctx context.Context, v int64) logPart {
-		return t.readPart(ctx, v, v == checkpoint)
+		return t.readPart(ctx, v, v == checkpoint, isThorough)
 	}}
 	for part := range reader.Run(ctx, slices.Values(versions)) {
 		if part.err != nil {
@@ -225,6 +225,9 @@ func (t *Table) replay(ctx context.Context, s *State, checkpoint int64, commits 
 		}
 		s.IsPartial = s.IsPartial || part.damage != nil
 		s.apply(part.version, part.actions)
+		if part.version == checkpoint {
+			s.stored, s.checkpointed = part.stored, s.changed()
+		}
 	}
 	return ctx.Err()
 }
@@ -233,14 +236,20 @@ func (t *Table) replay(ctx context.Context, s *State, checkpoint int64, commits 
 type logPart struct {
 	version int64
 	actions []action
-	damage  []Damage // of this object
+	stored  *storedRemoves // of a checkpoint; can be nil
+	damage  []Damage       // of this object
 	err     error
 }
 
-func (t *Table) readPart(ctx context.Context, v int64, isCheckpoint bool) logPart {
+func (t *Table) readPart(ctx context.Context, v int64, isCheckpoint, isThorough bool) logPart {
+	var stored *storedRemoves
 	key, decode := versionKey(v), decodeCommit
 	if isCheckpoint {
-		key, decode = checkpointKey(v), decodeCheckpoint
+		key = checkpointKey(v)
+		decode = func(body []byte) (actions []action, err error) {
+			actions, stored, err = decodeCheckpointPartly(body, isThorough)
+			return actions, err
+		}
 	}
 	body, err := t.Objects.Get(ctx, key, maxLogBytes)
 	if err != nil {
@@ -253,7 +262,7 @@ func (t *Table) readPart(ctx context.Context, v int64, isCheckpoint bool) logPar
 	case err != nil:
 		return logPart{version: v, actions: actions, damage: []Damage{{key, "it cannot be read: " + err.Error()}}}
 	}
-	return logPart{version: v, actions: actions}
+	return logPart{version: v, actions: actions, stored: stored}
 }
 
 // lastCheckpoint returns the version of a checkpoint from which on the log can be read, or -1. The

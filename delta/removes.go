@@ -1,0 +1,89 @@
+package delta
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+)
+
+// A checkpoint must name each file that was removed within the retention, so a table with a commit a minute has tens of thousands of remove
+// actions. Only a collection needs them. So the checkpoints of this package keep them in row groups of their own:
+//
+//	| protocol, metadata, transactions, files | removes | removes | ... | the newest removes |
+//
+// A reader decodes the first row group alone. The next checkpoint copies the others as they are, but for the last while that is small.
+
+// metaOldestRemove marks such a checkpoint. Its value is the time of the oldest remove action, in milliseconds.
+const metaOldestRemove = "ledgerfold.oldest_remove"
+
+// openGroupRows is the size below which the last row group is written again with the removes that follow it.
+const openGroupRows = 256
+
+// storedRemoves are the remove actions of a checkpoint, which have not been decoded.
+type storedRemoves struct {
+	checkpoint []byte // the whole file
+	oldest     int64  // time of a remove action, in ms
+}
+
+// groups returns the row groups with the removes.
+func (r *storedRemoves) groups() ([]parquet.RowGroup, error) {
+	file, err := parquet.OpenFile(bytes.NewReader(r.checkpoint), int64(len(r.checkpoint)), parquet.SkipBloomFilters(true))
+	if err != nil {
+		return nil, err
+	}
+	return file.RowGroups()[1:], nil
+}
+
+// addRemoves adds the remove actions of some row groups to a map, unless it has later ones. What cannot be decoded is left out, and a
+// collection then takes its files for the leftovers of a killed writer.
+func addRemoves(to map[string]*removed, groups []parquet.RowGroup) {
+	for _, group := range groups {
+		actions, _ := readActions(group)
+		for _, a := range actions {
+			if a.Remove != nil && to[a.Remove.id()] == nil {
+				to[a.Remove.id()] = a.Remove
+			}
+		}
+	}
+}
+
+// decodeRemoves makes s.removed complete. It changes no map that another state has.
+func (s *State) decodeRemoves() {
+	if s.stored == nil {
+		return
+	}
+	groups, _ := s.stored.groups()
+	s.removed, s.stored = maps.Clone(s.removed), nil
+	addRemoves(s.removed, groups)
+}
+
+// withAllRemoves returns s, or a copy whose removed is complete.
+func (s *State) withAllRemoves() *State {
+	if s.stored == nil {
+		return s
+	}
+	whole := *s
+	whole.decodeRemoves()
+	return &whole
+}
+
+// neededRemoves returns the latest of some remove actions for each object that they name, in the order of their times. A file that stays gets
+// one for each new deletion vector, and the vectors of a commit share an object, so most of them say nothing new.
+func (s *State) neededRemoves(all []*removed) []*removed {
+	isNamed := map[string]bool{"": true}
+	for _, f := range s.Files {
+		isNamed[f.Path] = true
+	}
+	all = slices.Clone(all)
+	slices.SortFunc(all, func(a, b *removed) int { return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(a.id(), b.id())) })
+	all = slices.DeleteFunc(all, func(r *removed) bool {
+		isRepeated := isNamed[r.Path] && r.Vector.Key() != "" && isNamed[r.Vector.Key()]
+		isNamed[r.Path], isNamed[r.Vector.Key()] = true, true
+		return isRepeated
+	})
+	slices.Reverse(all)
+	return all
+}
