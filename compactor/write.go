@@ -356,6 +356,7 @@ type shape struct {
 type output struct {
 	*worker
 	shape
+	limit segments.Limit
 	begun int // segments that are complete
 	puts  *errgroup.Group
 
@@ -377,7 +378,10 @@ func (w *worker) writeRows(ctx context.Context, reads []read, s shape) ([]manife
 	if s.covers.IsEmpty() {
 		return nil, 0, nil
 	}
-	o := &output{worker: w, shape: s}
+	o := &output{worker: w, shape: s, limit: segments.Limit{Bytes: s.bytes}}
+	if s.bytes == w.m.Settings.SegmentBytes {
+		o.limit = segments.LimitFor(w.m.Settings.Layout, s.bytes, max(w.m.OriginalTotals().Bytes, w.m.CompactedTotals().Bytes))
+	}
 	o.puts, ctx = errgroup.WithContext(ctx)
 	o.puts.SetLimit(1) // a segment is put while the next one is filled
 	err := o.fill(ctx, messages(ctx, reads, w.policy.Parallel, o.copies()))
@@ -405,7 +409,7 @@ func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error 
 			return err
 		}
 		entry := m.Position.EntryPosition()
-		if o.isComplete(w.Bytes()) && entry != last {
+		if entry != last && o.isComplete(w) {
 			o.seal(ctx, w, segments.Range{After: rest.After, Through: last})
 			rest.After = last
 			w = o.newWriter()
@@ -448,9 +452,13 @@ func (o *output) newWriter() *segments.Writer {
 	return segments.NewWriter(s, o.topic.Hasher())
 }
 
-// isComplete reports whether the next segment ends with so many bytes.
-func (o *output) isComplete(bytes int64) bool {
-	return bytes >= o.bytes || bytes >= o.even && o.begun < o.first
+// isComplete reports whether the next segment ends with the rows of a writer.
+func (o *output) isComplete(w *segments.Writer) bool {
+	limit := o.limit
+	if o.begun < o.first {
+		limit.Bytes = min(limit.Bytes, o.even)
+	}
+	return w.Reaches(limit)
 }
 
 // seal begins to complete a segment and to put it.

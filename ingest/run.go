@@ -37,6 +37,10 @@ type Settings struct {
 	// too large for it.
 	MaxMemory int64
 
+	// ExpectedBytes is the size of all inputs that the topic is going to get, or 0 if that is unknown. A large topic gets larger
+	// segments and table files, and with this it does so from the first one.
+	ExpectedBytes int64
+
 	// Grows says that the input of a Source may still be written. A last line that is not complete is
 	// no error then, and waits for the next run.
 	Grows bool
@@ -276,7 +280,7 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 		Unit: unit, Writer: s.Writer, MaxMemory: s.MaxMemory, Events: eventsOf(s, in.Bytes),
 		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Stage: change.NewStage(s.Order, s.MaxMemory),
 	}
-	o.Guards, o.IsSplit = s.Guards, s.IsSplit
+	o.Guards, o.IsSplit, o.ExpectedBytes = s.Guards, s.IsSplit, s.ExpectedBytes
 	if unit == format.Messages {
 		o.Skip = s.Skip
 	}

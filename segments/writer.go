@@ -52,6 +52,8 @@ type Writer struct {
 	batches []*batch
 	encoded int // batches, from the first, that are known to be
 
+	measured measured // see Reaches
+
 	tally       tally
 	ledgers     []Ledger
 	first, last Position

@@ -23,6 +23,7 @@ type Appender struct {
 	settings manifest.Settings // as the run found them
 	now      time.Time         // for all that the run adds
 	job      manifest.JobID
+	mostTime time.Duration // for which a segment grows; 0: no limit
 
 	base   *manifest.Manifest
 	baseAt time.Time // when it was the latest version
@@ -75,6 +76,9 @@ func Run(ctx context.Context, t *manifest.Topic, in Reader, o Options) (Result, 
 func RunAfter(ctx context.Context, t *manifest.Topic, base *manifest.Manifest, in Reader, o Options) (Result, error) {
 	a := newAppender(t, base)
 	a.setInput(in, o)
+	if deadline, ends := ctx.Deadline(); ends {
+		a.mostTime = max(1, time.Until(deadline)/16)
+	}
 	err := base.CheckWritable()
 	if err == nil {
 		err = a.rebase(ctx, base)
@@ -372,7 +376,25 @@ func (a *Appender) doubtUnsure(rec *Record) {
 	a.Doubt(manifest.DoubtInput, "%s", UnsureReason(a.input.Name, a.input.Unit, rec))
 }
 
-func (a *Appender) isFull() bool { return a.segment.writer.Bytes() >= a.SegmentBytes() }
+// isFull reports whether the segment takes no more rows. That of a large topic grows beyond SegmentBytes, see segments.Limit, unless the stage
+// holds something of each row, or the run must commit soon.
+func (a *Appender) isFull() bool {
+	s := &a.segment
+	if s.writer.Bytes() < a.SegmentBytes() {
+		return false
+	}
+	if a.input.isBatched || !s.draft.MayGrow() || (a.mostTime > 0 && time.Since(s.began) > a.mostTime) {
+		return true
+	}
+	return s.writer.Reaches(s.limit)
+}
+
+// limit returns that of a segment which begins now.
+func (a *Appender) limit() segments.Limit {
+	const usualRatio = 5 // of an input to its columns
+	topicBytes := max(a.base.OriginalTotals().Bytes, a.base.CompactedTotals().Bytes, a.input.ExpectedBytes/usualRatio)
+	return segments.LimitFor(a.settings.Layout, a.SegmentBytes(), topicBytes)
+}
 
 // SegmentBytes is the size at which a segment is full.
 func (a *Appender) SegmentBytes() int64 { return segmentBytes(a.settings, a.input.MaxMemory) }

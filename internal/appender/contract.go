@@ -111,6 +111,10 @@ type Options struct {
 	// too large for it.
 	MaxMemory int64
 
+	// ExpectedBytes is the size of all inputs that the topic is going to get, as they are in their source, or 0. Segments of a large
+	// topic are larger.
+	ExpectedBytes int64
+
 	// IsSplit says that the topic lacks the records before the input, because other processes import them. A record
 	// whose meaning depends on these is an ErrNeedsEarlier.
 	IsSplit bool

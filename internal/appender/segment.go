@@ -3,6 +3,7 @@ package appender
 import (
 	"context"
 	"iter"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
@@ -15,6 +16,9 @@ type segment struct {
 	after  segments.Position // the entry before its first one
 	parts  []part            // that are sealed; see parts.go
 	writer *segments.Writer  // of the rows behind them
+
+	limit segments.Limit
+	began time.Time // by the system's clock
 
 	origins  []origin                        // of the rows, in order
 	marks    map[int64]segments.Null[uint64] // Mark of each record that has one, by its Line
@@ -98,7 +102,7 @@ func (o *originsOfRows) next() *origin {
 // beginSegment makes an empty segment. before is that of Stage.Begin.
 func (a *Appender) beginSegment(before Draft) {
 	a.segment = segment{
-		after: a.tail.last, marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(),
+		after: a.tail.last, marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(), limit: a.limit(), began: time.Now(),
 		origins: make([]origin, 0, len(a.segment.origins)), draft: a.stage.Begin(a, before),
 	}
 }

@@ -89,6 +89,7 @@ func (w *Work) importSplit(ctx context.Context, i int) error {
 	err := w.openSource(ctx)
 	if err == nil {
 		env := w.env.Inputs
+		env.BacklogBytes = w.Plan.Bytes
 		env.RejectsOf = &source.RejectsOf{Topic: w.topic, Env: w.env.Inputs}
 		p, err = w.stageSplit(ctx, staged, env, i)
 	}

@@ -106,6 +106,7 @@ func (t *turn) loadIndexes(ctx context.Context, m *manifest.Manifest, newKeys in
 		return nil // the run reports it
 	}
 	t.store.expect(m.Topic, compacted)
+	compacted = compactor.NotLocated(m, compacted, newKeys)
 	kept, room := t.indexes.take(t.result.Topic, compactor.IndexBytes(compacted))
 	most := min(turnPreloadBytes, t.memory/8)
 	if room > 0 {

@@ -41,10 +41,11 @@ type Import struct {
 
 	hasDoubted bool // the import has raised a doubt
 
-	addProgress  func(bytes int64) // nil until the display has begun
-	stopProgress func()
-	skipped      int
-	mayStop      func() // is called after a commit; nil: the import cannot stop there
+	addProgress   func(bytes int64) // nil until the display has begun
+	stopProgress  func()
+	expectedBytes int64
+	skipped       int
+	mayStop       func() // is called after a commit; nil: the import cannot stop there
 }
 
 // Into calls add for each of the topics, and reports what it has added.
@@ -132,6 +133,7 @@ func (t *Import) listDoubts(ctx context.Context) error {
 
 // ExpectBytes begins the display of progress, for an input of a known size.
 func (t *Import) ExpectBytes(size int64) {
+	t.expectedBytes = max(t.expectedBytes, size)
 	if t.addProgress == nil {
 		t.addProgress, t.stopProgress = t.Env.Progress(t.Topic.Name(), size)
 	}

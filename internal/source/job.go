@@ -56,6 +56,9 @@ type Env struct {
 	// OnKeyChange says what happens when the primary key of a change stream changes. By default the import stops.
 	OnKeyChange KeyChangePolicy
 
+	// BacklogBytes is the size in the source of all that is going to be imported, if the source does not know it; else 0.
+	BacklogBytes int64
+
 	// MergeBytes bounds the records of merged partitions that wait for their turn; see kafka.MergeSettings.
 	MergeBytes int64
 

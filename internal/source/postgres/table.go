@@ -287,6 +287,7 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 	if err != nil {
 		return err
 	}
+	settings.ExpectedBytes = t.definition.Rows * t.definition.RowBytes
 	var r *importer
 	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
 		r = &importer{table: t, to: to, drop: drop, scans: t.feed.scansOf(t.definition)}
