@@ -25,6 +25,7 @@
 //	pages.go       the pages of key indexes that have none are made of the keys
 //	join.go        which rows have the same key: a hash join of key indexes
 //	search.go      how an older segment is searched for the new keys; reads.go tells that in advance
+//	locators.go    in a large topic, one lookup for each new key takes the place of that search
 //	resolve.go     which of them wins, and what is left of each segment
 //	histories.go   the same for folds that need all messages of a key, and merged values
 //	expire.go      which messages are dropped because of their age
@@ -46,8 +47,8 @@
 //
 // Other older segments stay as they are, and get a new deletion vector. So a run costs about
 // the bytes of the new originals, and 20 bytes for each row of the compacted segments: one or two for
-// each live key. If there are only a few new messages, it is less: a page of each key index for each
-// new key.
+// each live key. If there are only a few new messages, it is less: a page of a key index or
+// two blocks of a locator for each new key.
 //
 // The functions that decide are pure; those that read or write take a context. Time and ids
 // come from the topic, and the same inputs make the same bytes.

@@ -97,10 +97,23 @@ func probeOlder(ctx context.Context, sources []*source, r segments.DigestRange, 
 		}
 	}
 	news := newTables(parts)
+	located := make(map[*lookup]map[int32][]hit) // nil for one that is damaged
+	for _, s := range older {
+		if _, isDone := located[s.lookup]; s.lookup != nil && !isDone {
+			var err error
+			if located[s.lookup], err = s.lookup.find(ctx, news.sorted()); err != nil {
+				return err
+			}
+		}
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(how.older)
 	for _, s := range older {
-		g.Go(func() error { return s.probe(ctx, r, news, len(older), j) })
+		if hits := located[s.lookup]; hits != nil {
+			g.Go(func() error { return s.probeHits(ctx, hits[s.place], news, j) })
+		} else {
+			g.Go(func() error { return s.probe(ctx, r, news, len(older), j) })
+		}
 	}
 	return g.Wait()
 }

@@ -216,7 +216,7 @@ func (b *rebuild) foldNext(ctx context.Context, v *version, selected *selection)
 	plan := newPlan(v, reach(v, goal, memory(v, policy)), goal, nil, b.now, policy)
 	b.events.emit(Event{Kind: Planned, Commit: b.commit, Steps: len(plan.Inputs) + len(plan.Tasks) + 1},
 		"planned from version %d: fold %s again, %d originals", v.Version, plan.Range(), len(plan.Inputs))
-	w := &worker{run: b.run, m: v, plan: plan, policy: policy, budget: unlimited}
+	w := &worker{run: b.run, m: v, plan: plan, policy: policy, budget: unlimited, isDraft: true}
 	defer w.pages.Close()
 	sources, err := w.open(ctx)
 	if err != nil {

@@ -263,7 +263,11 @@ func (w *worker) reclaim(ctx context.Context, f *folded) ([]manifest.Rewrite, er
 				inputs = append(inputs, from)
 			}
 		}
-		if err := loadAll(ctx, inputs); err != nil {
+		err := eachSource(ctx, inputs, func(ctx context.Context, s *source) error { return s.openLate(ctx) })
+		if err == nil {
+			err = loadAll(ctx, inputs)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("reclaim: %w", err)
 		}
 		var reads []read

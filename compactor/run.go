@@ -318,9 +318,11 @@ type worker struct {
 
 	checkpoint *checkpoint // nil: none is kept
 	isShared   bool        // the plan's tasks are done one at a time, by any processes
+	isDraft    bool        // the plan is a step of a rebuild, which commits only segments
 	resumed    bool        // the plan is that of a job that was killed
 	moved      Moved
 	pages      keypages.Store
+	lookups    []*lookup
 }
 
 // canResume reports whether the plan is worth a checkpoint. A run with a deadline has small
@@ -451,10 +453,14 @@ func (w *worker) edit(ctx context.Context, f *folded, all *written) (*manifest.C
 			return nil, err
 		}
 	}
+	locators, err := w.relocate(ctx, w.compactedAfter(reclaims, all.Segments, f.rewritten))
+	if err != nil {
+		return nil, err
+	}
 	w.moved = all.Moved
 	return &manifest.Compact{
 		Was: w.m.Manifest, From: w.plan.From, To: w.plan.To, Inputs: w.plan.Inputs, Outputs: all.Segments,
-		Deletions: deletions, Reclaims: reclaims, Report: f.report,
+		Deletions: deletions, Reclaims: reclaims, Locators: locators, Report: f.report,
 		RollUps: rolled.Done, RolledUp: rolled.through(w.m), ValuesSince: w.plan.ValuesSince, IsSaved: w.checkpoint != nil,
 		TombstonesExpired: tombstonesExpired(w.m, w.plan),
 	}, nil

@@ -96,6 +96,9 @@ func newTables(parts []partition) *tables {
 
 // probe looks for the new keys in an older segment, which is one among some.
 func (s *stream) probe(ctx context.Context, r segments.DigestRange, t *tables, among int, j joiner) error {
+	if err := s.openLate(ctx); err != nil {
+		return err
+	}
 	if isSmall(s.segment) {
 		return s.probeAll(ctx, r, t, j)
 	}
@@ -129,16 +132,25 @@ func (s *stream) probeFor(ctx context.Context, keys []segments.Digest, t *tables
 	if err != nil {
 		return s.indexFailed(err)
 	}
-	parts := t.parts
+	var hits []hit
 	for i, d := range keys {
-		hi, lo := binary.BigEndian.Uint64(d[:8]), binary.BigEndian.Uint64(d[8:])
+		for _, row := range rows[i] {
+			hits = append(hits, hit{d, row})
+		}
+	}
+	return s.probeHits(ctx, hits, t, j)
+}
+
+// probeHits adds rows of an older segment, in the order of their digests, to the slots of their keys.
+func (s *stream) probeHits(ctx context.Context, hits []hit, t *tables, j joiner) error {
+	parts := t.parts
+	for _, h := range hits {
+		hi, lo := binary.BigEndian.Uint64(h.digest[:8]), binary.BigEndian.Uint64(h.digest[8:])
 		for hi > parts[0].through {
 			parts = parts[1:]
 		}
-		for _, row := range rows[i] {
-			if err := s.found(ctx, parts[0].find(hi, lo), row, j); err != nil {
-				return err
-			}
+		if err := s.found(ctx, parts[0].find(hi, lo), h.row, j); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -42,6 +42,11 @@ type source struct {
 	keyless    *roaring.Bitmap // among the others of an original
 	expired    *roaring.Bitmap // values among the others that the plan drops because of their age
 
+	// lookup is nil unless the new keys are looked up in a locator in place of an older segment. If nothing else of its file is read,
+	// that is opened only by openLate.
+	lookup      *lookup
+	needsNoFile bool
+
 	events   *ranks // event times of an original's rows, where they decide
 	isSpared bool   // see spare.go
 	mustCopy bool   // an original is not moved, because the fold is a step of a rebuild
@@ -78,6 +83,9 @@ func (w *worker) sources() []*source {
 func (w *worker) olderSources() (sources []*source) {
 	for _, s := range live(w.m.compacted) {
 		sources = append(sources, &source{topic: w.topic, segment: s.WithLiveIndex(), older: true, place: int32(len(sources))})
+	}
+	if len(w.m.Locators) > 0 {
+		w.useLocators(sources)
 	}
 	return sources
 }
@@ -141,7 +149,7 @@ func (w *worker) openAll(ctx context.Context, sources []*source, withPages bool)
 		}
 	}
 	return eachSource(ctx, sources, func(ctx context.Context, s *source) error {
-		if s.older && fold.Of(w.m.Settings).KeepsAll() {
+		if s.needsNoFile || (s.older && fold.Of(w.m.Settings).KeepsAll()) {
 			return nil // it is not searched, and load opens it if it changes
 		}
 		if s.older {
@@ -238,7 +246,7 @@ func (s *source) load(ctx context.Context) error {
 	if s.out != nil {
 		return nil
 	}
-	if s.file == nil {
+	if s.file == nil && (!s.needsNoFile || s.segment.LiveTombstones > 0) {
 		if err := s.open(ctx); err != nil {
 			return err
 		}
@@ -258,6 +266,19 @@ func (s *source) load(ctx context.Context) error {
 	s.tombstones.AndNot(out)
 	s.out = out
 	return nil
+}
+
+// openLate opens an older segment that was not opened with the others.
+func (s *source) openLate(ctx context.Context) error {
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	if s.file != nil {
+		return nil
+	}
+	loaded := s.tombstones // which lack the deleted ones
+	err := s.open(ctx)
+	s.tombstones = cmp.Or(loaded, s.tombstones)
+	return err
 }
 
 // loadAll calls load for some older segments.

@@ -34,6 +34,8 @@ type Compact struct {
 	// TombstonesExpired is the entry through which all tombstones have expired, if no others have.
 	TombstonesExpired segments.Null[segments.Position]
 
+	Locators *LocatorChange // nil: they stay
+
 	IsSaved bool // its job has a saved plan, whose commit may be asked for again
 }
 
@@ -112,6 +114,9 @@ func (e Compact) apply(ctx context.Context, m *Manifest) error {
 			return err
 		}
 		changes = append(changes, change[Segment]{outputs[0].key(), endKey, outputs})
+	}
+	if err := e.Locators.apply(m); err != nil {
+		return err
 	}
 	if e.IsSaved {
 		m.Plans = append(slices.Clone(m.Plans[max(0, len(m.Plans)+1-maxPlans):]), m.Job)

@@ -21,6 +21,9 @@ func (m *Manifest) names(ctx context.Context, object string) (bool, error) {
 }
 
 func (m *Manifest) looksUp(ctx context.Context, object string) (bool, error) {
+	if m.hasLocatorObject(object) {
+		return true, nil
+	}
 	if rest, isNode := strings.CutPrefix(object, "p/"); isNode {
 		if strings.HasPrefix(path.Base(rest), sortedSourcesList+"_") {
 			return m.hasSortedNode(ctx, object)
@@ -98,6 +101,11 @@ func (m *Manifest) without(ctx context.Context, next *Manifest) iter.Seq2[Garbag
 				l = l.above()
 			}
 		}
+		for _, g := range m.locatorObjects() {
+			if !next.hasLocatorObject(g.Key) && !yield(g, nil) {
+				return
+			}
+		}
 		for _, part := range m.firstParts {
 			if !next.hasPart(part.Object) && !yield(part.garbage(), nil) {
 				return
@@ -122,7 +130,7 @@ func (m *Manifest) unshared(ctx context.Context, s *Segment, others []list[Segme
 	return objects, nil
 }
 
-// Objects yields the objects that m names: segments, key indexes, deletion vectors, and the
+// Objects yields the objects that m names: segments, key indexes, deletion vectors, locators, and the
 // nodes of its lists.
 func (m *Manifest) Objects(ctx context.Context) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {

@@ -151,7 +151,7 @@ func (e Delete) apply(_ context.Context, m *Manifest) error {
 	m.Postgres = nil
 	m.LatentGaps = nil
 	m.Points = nil
-	m.Backfill = Backfill{}
+	m.Backfill, m.Locators = Backfill{}, nil
 	return nil
 }
 

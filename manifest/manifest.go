@@ -101,6 +101,8 @@ type Manifest struct {
 	// Schema has the columns that were inferred for tables of the topic. They only widen.
 	Schema string `json:"schema,omitempty"`
 
+	Locators []Locator `json:"locators,omitempty"`
+
 	// Quarantined lists the segments that could not be read. They hold the horizon.
 	Quarantined []Quarantined `json:"quarantined,omitempty"`
 
