@@ -98,10 +98,7 @@ func (c firstCompaction) once(ctx context.Context, program, folder, topic string
 	if err := run("plan", topic, "--save", "--tasks", strconv.Itoa(c.tasks)); err != nil {
 		return all, err
 	}
-	var saved struct {
-		Plan   string
-		Rounds [][]int
-	}
+	var saved savedPlan
 	if err := json.Unmarshal(out.Bytes(), &saved); err != nil {
 		return all, fmt.Errorf("the answer of compact plan: %w", err)
 	}

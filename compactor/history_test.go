@@ -29,6 +29,7 @@ import (
 func TestEveryHistoryFoldsAsTheModelSays(t *testing.T) {
 	defer func(was int64) { smallIndex = was }(smallIndex)
 	defer func(was int64) { spareBytes = was }(spareBytes)
+	keepLocatorSizes(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(t)
 		actions := map[string]func(*rapid.T){
@@ -229,6 +230,8 @@ func (h *history) draw() {
 	}
 	smallIndex = pick[int64](h, 0, 1000, 8<<10) // so that some key indexes are read as streams
 	spareBytes = pick[int64](h, 0, 8<<20)
+	leastLocated, mostLocated, entriesPerKey = pick[int64](h, 1, 8, 1<<20), pick[int64](h, 10, 1<<20), pick[int64](h, 0, 0, 2)
+	alwaysLocated = leastLocated * pick[int64](h, 1, 4)
 }
 
 // alone is a run that nothing disturbs. It leaves no segment of which too many rows are

@@ -56,6 +56,7 @@ type Shape struct {
 // ShapeFor returns the shape for so many entries, whose shards have about a size in bytes at most.
 func ShapeFor(entries, shardBytes int64) Shape {
 	homes := max(1, (entries+meanEntries-1)/meanEntries)
+	shardBytes = max(shardBytes, blockBytes)
 	shards := (homes*blockBytes + shardBytes - 1) / shardBytes
 	return Shape{int(shards), (homes + shards - 1) / shards}
 }

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+)
+
+// runBackfill loads the same files by one cycle of sync, and by the tasks of a backfill, one after the other. The ratio is that of their
+// CPU times.
+func runBackfill(ctx context.Context, dir string, rows int) (report, error) {
+	const files, tasks = 8, 16
+	r := report{columns: []string{"input", "step", "processor", "share", "against sync", "peak memory"}}
+	b, err := newJobBench(ctx, dir)
+	if err != nil {
+		return r, err
+	}
+	inbox, config := filepath.Join(dir, "inbox"), filepath.Join(dir, "sync.yaml")
+	if err := os.WriteFile(config, fmt.Appendf(nil, "sources: [{from: %q, topic: t, key: id}]", inbox), 0o644); err != nil {
+		return r, err
+	}
+	for _, shape := range changeShapes[:3] {
+		if err := cmp.Or(os.RemoveAll(inbox), os.Mkdir(inbox, 0o755)); err != nil {
+			return r, err
+		}
+		for i := range files {
+			file, err := b.write(shape, i*rows/files, (i+1)*rows/files, rows/4)
+			if err == nil {
+				err = os.Rename(file, filepath.Join(inbox, fmt.Sprint(i, filepath.Ext(file))))
+			}
+			if err != nil {
+				return r, err
+			}
+		}
+		steps, err := b.backfillAndSync(config, tasks)
+		if err != nil {
+			return r, err
+		}
+		all, sync := steps["backfill"], steps["sync"]
+		r.add(shape.name, "sync", sync.cpu, "", "", sync.peak)
+		for _, name := range backfillSteps {
+			u := steps[name]
+			r.add(shape.name, name, u.cpu, fmt.Sprintf("%.1f %%", 100*float64(u.cpu)/float64(all.cpu)), ratio(u.cpu, sync.cpu), u.peak)
+		}
+		r.ratio = max(r.ratio, float64(ratio(all.cpu, sync.cpu)))
+	}
+	return r, nil
+}
+
+// backfillSteps are the parts of a backfill, and their sum.
+var backfillSteps = []string{"plan", "import", "hash", "resolve", "write", "commit", "backfill"}
+
+// backfillAndSync returns the medians of backfillSteps and of "sync". All tables must have the same rows.
+func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]usage, error) {
+	folder, want := filepath.Join(b.dir, "store"), ""
+	sync := func() (map[string]usage, error) {
+		u, err := b.commands(folder, nil, []string{"sync", config, "--max-memory", "512MiB"})
+		return map[string]usage{"sync": u}, err
+	}
+	all := make(map[string][]usage)
+	for range jobRounds {
+		for _, load := range []func() (map[string]usage, error){sync, func() (map[string]usage, error) { return b.backfill(folder, config, tasks) }} {
+			steps, err := load()
+			if err != nil {
+				return nil, err
+			}
+			_, got, err := b.sql(fmt.Sprintf("from delta_scan('%s/tables/t') select count(*), sum(hash(id, seq::bigint, address))", folder), "delta")
+			if err := cmp.Or(err, os.RemoveAll(folder)); err != nil {
+				return nil, err
+			}
+			if want = cmp.Or(want, got); got != want {
+				return nil, fmt.Errorf("one table has %s, and another %s", want, got)
+			}
+			for name, u := range steps {
+				all[name] = append(all[name], u)
+			}
+		}
+	}
+	medians := make(map[string]usage)
+	for name, list := range all {
+		medians[name] = medianUsage(list)
+	}
+	return medians, nil
+}
+
+// backfill returns what each of backfillSteps has used.
+func (b *jobBench) backfill(folder, config string, tasks int) (map[string]usage, error) {
+	steps := make(map[string]usage)
+	var out bytes.Buffer
+	run := func(step string, args ...string) error {
+		cmd := exec.CommandContext(b.ctx, b.compact, slices.Concat(args, []string{"--sync", config, "--store", folder, "--max-memory", "512MiB", "-o", "json"})...)
+		out.Reset()
+		cmd.Stdout = &out
+		u, err := finish(cmd)
+		steps[step], steps["backfill"] = steps[step].then(u), steps["backfill"].then(u)
+		return err
+	}
+	if err := run("plan", "plan", "t", "--backfill", "--tasks", strconv.Itoa(tasks)); err != nil {
+		return nil, err
+	}
+	var saved savedPlan
+	if err := json.Unmarshal(out.Bytes(), &saved); err != nil {
+		return nil, fmt.Errorf("the answer of compact plan: %w", err)
+	}
+	for i, round := range saved.Rounds {
+		for _, index := range round {
+			if err := run(backfillSteps[1+i], "task", saved.Plan, strconv.Itoa(index)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return steps, run("commit", "commit", saved.Plan)
+}
+
+// savedPlan is the answer of compact plan.
+type savedPlan struct {
+	Plan   string
+	Rounds [][]int
+}
