@@ -44,12 +44,15 @@ func NewJoin(h segments.Hasher, rule fold.Rule, maxMemory int64) *Join {
 }
 
 // NewSorter returns a sorter whose share of the memory leaves room for a few others, for the blocks that are read, and for a segment.
-func NewSorter(maxMemory int64) *spill.Sorter {
+func NewSorter(maxMemory int64) *spill.Sorter { return spill.NewSorter(SorterBytes(maxMemory)) }
+
+// SorterBytes returns that share.
+func SorterBytes(maxMemory int64) int64 {
 	const most = 32 << 20
 	if maxMemory <= 0 {
-		return spill.NewSorter(most)
+		return most
 	}
-	return spill.NewSorter(min(maxMemory/16, most))
+	return min(maxMemory/16, most)
 }
 
 // Close frees the memory and the temporary files.

@@ -28,6 +28,8 @@ type Import struct {
 	Saved  *reading.Import    // the options that the topic remembers
 	Result Result
 
+	Listing any // see Backlog.Listing; can be nil
+
 	// Doubts are stored by the next commit, and at the end of an import that succeeds. A dry run only tells them.
 	Doubts doubt.Pending
 

@@ -15,6 +15,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
@@ -145,6 +146,9 @@ type Backlog struct {
 
 	RecordBytes  int64 // a generous estimate of the mean size of its messages; 0: unknown
 	IsCompressed bool  // Bytes is a fraction of the size of its messages
+
+	// Listing is what the driver has found, or nil. An import that follows at once gets it, and need not look again.
+	Listing any
 }
 
 // Match is a source that a driver has discovered.
@@ -160,6 +164,8 @@ type Match struct {
 	IsLog     bool   // its cursor has the name that manifest.Manifest.LogName gives it
 	WasSynced bool   // an earlier cycle has read it into the topic
 	IsFormer  bool   // Group.Follow has found it, so the topic keeps its place
+
+	looked looked // by the last Backlog
 }
 
 // IsFirstPartition reports whether the match is the first of several partitions.
@@ -168,6 +174,11 @@ func (m *Match) IsFirstPartition() bool { return m.Suffix != "" && m.Options.For
 // Backlog is Source.Backlog. If the topic does not match the options, the error is ErrRebound, and the backlog is still known.
 func (m *Match) Backlog(ctx context.Context, env Env, version *manifest.Manifest, isImported func(state string) bool) (Backlog, error) {
 	b, err := m.Source.Backlog(ctx, NewJob(m.Options, env), version, isImported)
+	m.looked = looked{}
+	if err == nil && version != nil && b.HasWork {
+		m.looked = looked{b.Listing, version.Version, time.Now()}
+	}
+	b.Listing = nil
 	if err != nil || version == nil || version.Last.IsNone() || m.Place == "" {
 		return b, err
 	}
@@ -185,8 +196,27 @@ func (m *Match) Import(ctx context.Context, env Env, t *manifest.Topic) (Result,
 		if err := to.bind(ctx, m); err != nil {
 			return err
 		}
+		to.Listing = m.looked.take(to.Latest)
 		return m.Source.Import(ctx, to)
 	})
+}
+
+// looked is a Backlog.Listing that was made after a version had been read.
+type looked struct {
+	listing any
+	version manifest.Version
+	at      time.Time
+}
+
+// take returns the listing once, or nil if it is stale. It must not be older than the topic, or files that an overlapping job has
+// imported would seem to be gone.
+func (l *looked) take(latest *manifest.Manifest) any {
+	was := *l
+	*l = looked{}
+	if was.version != latest.Version || time.Since(was.at) > time.Second {
+		return nil
+	}
+	return was.listing
 }
 
 // DryRun is Source.DryRun, and checks the schema or the registry. t is nil if there is no topic yet.

@@ -40,6 +40,7 @@ func (d Driver) Backlog(ctx context.Context, sourceJob *source.Job, m *manifest.
 	if isImported(l.State) {
 		return l, nil
 	}
+	l.Listing = in
 	l.Backlog, l.HasWork, err = j.filesBeyond(ctx, m, in)
 	l.HasWork = l.HasWork || j.ResetReading || !countsLines(j.Format)
 	return l, err

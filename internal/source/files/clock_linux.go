@@ -1,6 +1,11 @@
 package files
 
-import "golang.org/x/sys/unix"
+import (
+	"io/fs"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
 
 // hasOurClock reports whether the times of a file are known to come from the clock of this machine, and not from that of a file server.
 func hasOurClock(path string) bool {
@@ -13,4 +18,12 @@ func hasOurClock(path string) bool {
 		return true
 	}
 	return false
+}
+
+// changeTimeOf is ChangeTime for a file that os.Stat has just described.
+func changeTimeOf(name string, info fs.FileInfo) uint64 {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok {
+		return uint64(s.Ctim.Nano())
+	}
+	return ChangeTime(name)
 }

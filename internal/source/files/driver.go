@@ -108,14 +108,17 @@ func defaultSource(o *source.Options) string {
 
 // findFiles returns the files of the job, and gives those of From their source.
 func (j *job) findFiles(ctx context.Context) (Found, error) {
-	args := j.Files
+	j.nameSource()
 	if j.From != "" {
-		args = []string{j.From}
-		if countsLines(j.Format) {
-			j.Source = cmp.Or(j.Source, defaultSource(&j.Options))
-		}
+		return j.find(ctx, []string{j.From})
 	}
-	return j.find(ctx, args)
+	return j.find(ctx, j.Files)
+}
+
+func (j *job) nameSource() {
+	if j.From != "" && countsLines(j.Format) {
+		j.Source = cmp.Or(j.Source, defaultSource(&j.Options))
+	}
 }
 
 func (d Driver) Ingest(ctx context.Context, j *source.Job, topic string) error {
@@ -128,6 +131,10 @@ func (d Driver) Ingest(ctx context.Context, j *source.Job, topic string) error {
 
 func (d Driver) Import(ctx context.Context, to *source.Import) error {
 	t := &target{Import: to, log: d.Log}
+	if in, isFound := to.Listing.(Found); isFound {
+		t.job().nameSource()
+		return t.addFound(ctx, in)
+	}
 	in, err := t.job().findFiles(ctx)
 	if errors.Is(err, source.ErrEmpty) && !t.Snapshot {
 		return t.importNoFiles(ctx, err)

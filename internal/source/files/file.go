@@ -59,7 +59,7 @@ func localFile(name string, info fs.FileInfo) *File {
 	}
 	f := &File{Name: name, ID: filepath.ToSlash(id)}
 	if info.Mode().IsRegular() {
-		f.Size, f.stamp, f.changed = info.Size(), uint64(info.ModTime().UnixNano()), ChangeTime(name)
+		f.Size, f.stamp, f.changed = info.Size(), uint64(info.ModTime().UnixNano()), changeTimeOf(name, info)
 		f.modified, f.info, f.found = info.ModTime(), info, time.Now()
 	} else {
 		f.stream = func() (io.ReadCloser, error) { return os.Open(name) } // of a named pipe this waits for a writer

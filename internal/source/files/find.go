@@ -176,6 +176,7 @@ func findLocal(ctx context.Context, arg string) (some Found, err error) {
 		root = filepath.Dir(arg[:strings.IndexAny(arg, wildcards)+1])
 		names = slices.DeleteFunc(names, func(name string) bool { return filepath.Base(name)[0] == '.' }) // as shells do
 	}
+	lastFolder, depth := "", 0
 	for _, name := range names {
 		if err := causeOf(ctx); err != nil {
 			return some, err
@@ -189,8 +190,11 @@ func findLocal(ctx context.Context, arg string) (some Found, err error) {
 			return some, source.Usagef("%s is a link to a folder, want a file", name)
 		case !info.IsDir():
 			f := localFile(name, info)
-			below, _ := filepath.Rel(root, name)
-			f.Depth = strings.Count(below, string(filepath.Separator))
+			if folder, _ := filepath.Split(name); folder != lastFolder {
+				below, _ := filepath.Rel(root, name)
+				lastFolder, depth = folder, strings.Count(below, string(filepath.Separator))
+			}
+			f.Depth = depth
 			some.Files = append(some.Files, f)
 		}
 	}
@@ -274,4 +278,7 @@ func isUnfinished(name, pattern string) bool {
 }
 
 // isUnfinishedName is isUnfinished for any file of a folder.
-func isUnfinishedName(name string) bool { return isUnfinished(name, "*") }
+func isUnfinishedName(name string) bool {
+	name, _, _ = strings.Cut(name, "/")
+	return name == "_temporary" || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".part")
+}

@@ -205,7 +205,7 @@ func (r *splitImporter) copyRange(ctx context.Context, pages pageRange) error {
 		part.Filter = fmt.Sprintf("(%s) and ctid < '(%d,0)'", part.Filter, pages.End)
 	}
 	left := all[slices.Index(all, pages.Part):]
-	if err := r.copyPart(ctx, part, left, pages.From<<pageBits); err != nil {
+	if err := r.newPartCopy(part.OID, left, pages.From<<pageBits).copy(ctx, part, nil); err != nil {
 		return err
 	}
 	job := &r.cursor.Copy

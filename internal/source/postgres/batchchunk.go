@@ -29,33 +29,38 @@ func (c *batchChunk) reset() {
 // makeBatch sets the batch with the messages of the rows, whose other headers are those of each. It sets none if partCopy.addEach has to
 // say what is wrong with a row, or if the values do not fit into columns.
 func (c *batchChunk) makeBatch(l *layout, fields []field, each segments.Message, batching rows.Batching) {
-	const groupRows = 128 // which stay in the cache from their first column to their last
 	m := newBatchMaker(l, fields, c.rows)
 	first, last := each, each
-	for rest := c.data; len(rest) > 0; {
-		m.warm(rest[:min(len(rest), groupRows*len(c.data)/c.rows)])
-		m.group.data, rest = rest.Cut(groupRows)
-		isFirst := c.lastID == 0
-		if m.group.parse(fields, &c.lastID) != nil || !m.addKeys() || !m.addValues() {
-			m.table.Release()
-			return
+	shredded := c.shred(m, batching.MaxColumns(), func() {
+		if first.Value == nil {
+			c.firstID, first.Value = m.group.ids[0], m.valueOf(0)
 		}
-		if isFirst {
-			c.firstID = m.group.ids[0]
-			first.Value = m.valueOf(0)
-		}
-	}
-	last.Value = m.valueOf(len(m.group.ids) - 1)
-	shredded := m.table.Finish(batching.MaxColumns())
+	})
 	if shredded == nil {
 		return
 	}
+	last.Value = m.valueOf(len(m.group.ids) - 1)
 	if !batching.SkipsJSON {
 		shredded.AddChecksum()
 	}
 	first.Key, last.Key = m.keys.Text(0), m.keys.Text(c.rows-1)
 	c.batch = segments.NewShreddedBatch(opaque.Wrap(shredded), &m.keys, first, last)
 	c.batch.IsOfSnapshot = true
+}
+
+// shred returns the values of the rows in so many columns at most, or nil. It calls afterGroup whenever m has taken some.
+func (c *batchChunk) shred(m *batchMaker, maxColumns int, afterGroup func()) *shred.Batch {
+	const groupRows = 128 // which stay in the cache from their first column to their last
+	for rest := c.data; len(rest) > 0; {
+		m.warm(rest[:min(len(rest), groupRows*len(c.data)/c.rows)])
+		m.group.data, rest = rest.Cut(groupRows)
+		if m.group.parse(m.fields, &c.lastID) != nil || !m.addKeys() || !m.addValues() {
+			m.table.Release()
+			return nil
+		}
+		afterGroup()
+	}
+	return m.table.Finish(maxColumns)
 }
 
 // batchMaker collects the columns of a batch from one group of rows after the other.

@@ -9,7 +9,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -25,7 +24,7 @@ type difference byte
 const (
 	rowAbsent difference = iota // it lacks the row
 	rowChanged
-	rowMigrated // only in columns that are new or redefined (see comparedDigest), or in its mark
+	rowMigrated // only in columns that are new or redefined (see digester), or in its mark
 )
 
 // comparison is that of the topic with a region of the table.
@@ -55,20 +54,28 @@ func (r *importer) compareParts(ctx context.Context) error {
 		job.Sweeps = true
 		return nil
 	}
-	isWhole := left.after == 0 && len(left.parts) == len(r.definition.Parts)
-	c := comparison{importer: r, region: left, columns: r.layout, mayPause: true, sweeps: job.Sweeps && isWhole, differing: r.newSorter()}
+	if r.isWhole(left) {
+		if err := r.copyNewColumns(ctx); err != nil || len(job.Parts) == 0 {
+			return err
+		}
+		left = r.regionLeft()
+	}
+	c := comparison{importer: r, region: left, columns: r.layout, mayPause: true, sweeps: job.Sweeps && r.isWhole(left), differing: r.newSorter()}
 	defer c.differing.Close()
 	if err := c.find(ctx); err != nil {
 		return err
 	}
 	job.Sweeps = job.Sweeps && !c.sweeps
 	ids := job.Parts
-	advance := func(at place) { job.Parts, job.Row = ids[at.part:], at.row }
-	if err := c.addDiffering(ctx, advance); err != nil || !c.isPaused {
+	if err := c.addDiffering(ctx, ids); err != nil || !c.isPaused {
 		return err
 	}
-	advance(c.through)
+	job.Parts, job.Row = ids[c.through.part:], c.through.row
 	return errPaused
+}
+
+func (r *importer) isWhole(rows region) bool {
+	return rows.after == 0 && len(rows.parts) == len(r.definition.Parts)
 }
 
 // sweep deletes the rows that the table lacks. For a table without a key it also adds the missing twins. It needs one scan of the
@@ -87,7 +94,7 @@ func (r *importer) sweep(ctx context.Context) error {
 	if c.count > 0 && r.start.ErasedIn > 0 {
 		r.to.Doubts.Raise(manifest.DoubtUnerased, "the table has no key, so a repair adds erased rows again if the database still has them")
 	}
-	return c.addDiffering(ctx, func(place) {})
+	return c.addDiffering(ctx, nil)
 }
 
 func (r *importer) hasRows(ctx context.Context, rows region) (bool, error) {
@@ -101,16 +108,13 @@ func (r *importer) hasRows(ctx context.Context, rows region) (bool, error) {
 
 // find notes the differing rows, and deletes the stale rows.
 func (c *comparison) find(ctx context.Context) error {
-	stored, err := c.readStored(ctx, c.differing != nil)
+	sorter := c.newSorter()
+	defer sorter.Close()
+	stored, err := c.readStoredBeside(ctx, c.differing != nil, func(ctx context.Context) error { return c.sortTable(ctx, sorter) })
 	if err != nil {
 		return err
 	}
 	defer stored.close()
-	sorter := c.newSorter()
-	defer sorter.Close()
-	if err := c.sortTable(ctx, sorter); err != nil {
-		return err
-	}
 	c.sweeps = c.sweeps && !c.isPaused
 	wanted, err := sorter.Sorted(ctx)
 	if err != nil {
@@ -122,7 +126,7 @@ func (c *comparison) find(ctx context.Context) error {
 	return c.deleteStale(ctx)
 }
 
-// errEnough ends a scan early.
+// errEnough ends a scan early, and with it its connection.
 var errEnough = errors.New("enough rows were read")
 
 // sortTable adds a record for each row: its identity and its number, and as data the digest of its values and its place.
@@ -130,19 +134,12 @@ func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error 
 	const checkEvery = 4096
 	var number uint64
 	var data []byte
-	err := c.scan(ctx, c.region, c.columns, func(at place, row []pgoutput.Value) error {
-		c.value = c.columns.appendValue(c.value[:0], row)
-		values := c.comparedDigest(c.columns, c.value)
-		id := reconcile.Identity{reconcile.IdentityOf(values)[0]}
-		if len(c.columns.key) > 0 {
-			c.key = c.columns.appendKey(c.key[:0], row)
-			id = reconcile.IdentityOf(c.run.Topic().Hasher().Digest(c.key))
-		}
-		data = binary.BigEndian.AppendUint64(append(data[:0], values[:]...), uint64(at.part))
-		data = binary.BigEndian.AppendUint64(data, at.row)
-		c.through = at
+	err := c.digestRows(ctx, func(row *digestedRow) error {
+		data = binary.BigEndian.AppendUint64(append(data[:0], row.values[:]...), uint64(row.part))
+		data = binary.BigEndian.AppendUint64(data, row.row)
+		c.through = row.place
 		number++
-		if err := sorter.Add(spill.Key{id[0], id[1], number}, data); err != nil {
+		if err := sorter.Add(spill.Key{row.id[0], row.id[1], number}, data); err != nil {
 			return err
 		}
 		if stop := c.to.Env.Stop; c.mayPause && number%checkEvery == 0 && stop != nil && stop() {
@@ -235,8 +232,8 @@ func (c *comparison) noteDiffering(record *spill.Record, how difference) error {
 	return c.differing.Add(spill.Key{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}, []byte{byte(how)})
 }
 
-// addDiffering adds the rows that differ, in the order of their places, and tells advance of each.
-func (c *comparison) addDiffering(ctx context.Context, advance func(place)) error {
+// addDiffering adds the rows that differ, in the order of their places. It advances the cursor if it gets the IDs of the region's parts.
+func (c *comparison) addDiffering(ctx context.Context, ids []string) error {
 	if c.count == 0 {
 		return nil
 	}
@@ -244,29 +241,98 @@ func (c *comparison) addDiffering(ctx context.Context, advance func(place)) erro
 	if err != nil {
 		return err
 	}
-	var next spill.Record
-	if err := read(&next); err != nil {
+	d := differences{read: read}
+	if err := read(&d.next); err != nil {
 		return err
 	}
-	err = c.scan(ctx, c.region, c.layout, func(at place, row []pgoutput.Value) error {
-		if next.Key != (spill.Key{uint64(at.part), at.row}) {
-			return nil
-		}
-		if err := c.nextStep(ctx, false); err != nil {
-			return err
-		}
-		if err := c.addCopied(ctx, c.region.parts[at.part].OID, at.row, row, difference(next.Data[0])); err != nil {
-			return err
-		}
-		advance(at)
-		return read(&next)
-	})
+	if ids != nil && c.feed.decoder == nil {
+		err = c.addInBatches(ctx, ids, &d)
+	} else {
+		err = c.addOneByOne(ctx, ids, &d)
+	}
 	switch err {
 	case nil:
 		return errPaused // rows are missing that the same snapshot had, so their partition was detached
-	case io.EOF:
+	case errEnough:
 		c.scans.release()
 		return nil
 	}
 	return err
+}
+
+// differences reads comparison.differing.
+type differences struct {
+	read   spill.Reader
+	next   spill.Record
+	isOver bool
+}
+
+// at reports whether the row at a place differs. Behind the last one that does, it returns errEnough, which ends the scan.
+func (d *differences) at(p place) (how difference, differs bool, err error) {
+	if d.isOver {
+		return 0, false, errEnough
+	}
+	if d.next.Key != (spill.Key{uint64(p.part), p.row}) {
+		return 0, false, nil
+	}
+	how = difference(d.next.Data[0])
+	if err = d.read(&d.next); err == io.EOF {
+		d.isOver, err = true, nil
+	}
+	return how, err == nil, err
+}
+
+// end returns what at would return for a further row.
+func (d *differences) end() error {
+	if d.isOver {
+		return errEnough
+	}
+	return nil
+}
+
+func (c *comparison) addInBatches(ctx context.Context, ids []string, d *differences) error {
+	for !d.isOver {
+		i := int(d.next.Key[0])
+		part := c.region.parts[i]
+		scan := c.newPartCopy(part.OID, ids[i:], d.next.Key[1]-1)
+		scan.mayPause = false // or the comparison would be lost
+		err := scan.copy(ctx, part, func(row *scannedRow) (bool, error) {
+			how, differs, err := d.at(place{i, row.id})
+			if !differs {
+				return false, err
+			}
+			if how == rowAbsent {
+				key, err := row.key()
+				if err != nil {
+					return false, err
+				}
+				c.key = append(c.key[:0], key...)
+			}
+			return c.admits(ctx, part.OID, how)
+		})
+		if err != nil || !d.isOver && int(d.next.Key[0]) == i {
+			return err
+		}
+	}
+	return d.end()
+}
+
+func (c *comparison) addOneByOne(ctx context.Context, ids []string, d *differences) error {
+	err := c.scan(ctx, c.region, c.layout, func(at place, row []pgoutput.Value) error {
+		how, differs, err := d.at(at)
+		if !differs {
+			return err
+		}
+		if err := c.nextStep(ctx, false); err != nil {
+			return err
+		}
+		if err := c.addCopied(ctx, c.region.parts[at.part].OID, at.row, row, how); err != nil {
+			return err
+		}
+		if ids != nil {
+			c.cursor.Copy.Parts, c.cursor.Copy.Row = ids[at.part:], at.row
+		}
+		return nil
+	})
+	return cmp.Or(err, d.end())
 }

@@ -79,22 +79,11 @@ func (r *importer) copy(ctx context.Context) error {
 func (r *importer) copyParts(ctx context.Context) error {
 	left, ids := r.regionLeft(), r.cursor.Copy.Parts
 	for i, part := range left.parts {
-		if err := r.copyPart(ctx, part, ids[i:], left.lastBefore(i)); err != nil {
+		if err := r.newPartCopy(part.OID, ids[i:], left.lastBefore(i)).copy(ctx, part, nil); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// copyPart adds the rows of a part after an id. ids are those of the part and of all behind it.
-func (r *importer) copyPart(ctx context.Context, part catalog.Part, ids []string, after uint64) error {
-	c := r.newPartCopy(part.OID, ids, after)
-	defer c.making.Close()
-	err := r.scans.scan(ctx, part, after, c.fields, func(rows server.Rows, count int) error { return c.add(ctx, rows, count) })
-	if err != nil {
-		return pauseAfterDDL(err)
-	}
-	return c.flush(ctx)
 }
 
 // addCopied adds a row of the snapshot. An erased key stays erased, unless a change has brought it back into the topic.
@@ -109,13 +98,21 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 		return r.addRow(ctx, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
+	if isAdmitted, err := r.admits(ctx, part, how); !isAdmitted {
+		return err
+	}
+	return r.addRow(ctx, nil)
+}
+
+// admits reports whether the row with r.key is to be added, and audits it if so.
+func (r *importer) admits(ctx context.Context, part uint32, how difference) (bool, error) {
 	if how == rowAbsent {
 		if isErased, err := r.isErased(ctx); isErased || err != nil {
-			return err
+			return false, err
 		}
 	}
 	r.auditRow(part, how)
-	return r.addRow(ctx, nil)
+	return true, nil
 }
 
 // copiedAt returns the position in the log that the keys of copied rows without a key of their own have.

@@ -1,9 +1,13 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
@@ -25,6 +29,9 @@ type partCopy struct {
 	ids    []string // of this part and those behind it
 	fields []field  // of the layout, with the forms in which they are fetched
 
+	mayPause bool
+	how      difference // of all rows, as far as addCopied has to know
+
 	mostBytes  int64  // of a batch; 0 if there are none
 	mostRows   int    // of a batch; 0 until the first rows have shown their size
 	alone      int    // rows that addAlone has had
@@ -43,17 +50,63 @@ type partCopy struct {
 const leastBatchRows = 1024
 
 func (r *importer) newPartCopy(part uint32, ids []string, after uint64) *partCopy {
-	c := &partCopy{importer: r, part: part, ids: ids, last: after, making: ahead.NewPool[*batchChunk](), filling: new(batchChunk)}
-	for _, f := range r.layout.fields {
-		f.isBinary = f.typ.HasBinaryForm() && r.scans.sendsBinary()
-		c.fields = append(c.fields, f)
+	return &partCopy{
+		importer: r, part: part, ids: ids, fields: r.fetched(r.layout), mayPause: true, how: rowAbsent, last: after,
+		making: ahead.NewPool[*batchChunk](), filling: new(batchChunk), row: make([]pgoutput.Value, len(r.layout.fields)),
 	}
-	c.row = make([]pgoutput.Value, len(c.fields))
-	needsDecisions := len(r.layout.key) == 0 || r.start.ErasedIn != 0 || r.audit.suspect[part] || r.feed.decoder != nil
+}
+
+// fetched returns the fields of a layout with the forms in which a scan can fetch them.
+func (r *importer) fetched(l *layout) []field {
+	fields := slices.Clone(l.fields)
+	for i := range fields {
+		fields[i].isBinary = fields[i].typ.HasBinaryForm() && r.scans.sendsBinary()
+	}
+	return fields
+}
+
+// copy scans the part, and adds the rows that a filter takes, or all if that is nil. A filter is for a table with a key whose texts are
+// UTF-8, and makes all decisions about a row. If it returns errEnough, the rows before that one are added first.
+func (c *partCopy) copy(ctx context.Context, part catalog.Part, takes func(*scannedRow) (bool, error)) error {
+	defer c.making.Close()
+	use := func(rows server.Rows, count int) error { return c.add(ctx, rows, count) }
+	needsDecisions := len(c.layout.key) == 0 || c.start.ErasedIn != 0 || c.audit.suspect[c.part] || c.feed.decoder != nil
+	if takes != nil {
+		use, needsDecisions, c.how = c.filtered(ctx, takes), false, rowMigrated
+	}
 	if !needsDecisions {
-		c.mostBytes = appender.BatchBytesOf(r.run)
+		c.mostBytes = appender.BatchBytesOf(c.run)
 	}
-	return c
+	err := c.scans.scan(ctx, part, c.last, c.fields, use)
+	if err != nil && err != errEnough {
+		return pauseAfterDDL(err)
+	}
+	return cmp.Or(c.flush(ctx), err)
+}
+
+// filtered returns add for the rows that a filter takes.
+func (c *partCopy) filtered(ctx context.Context, takes func(*scannedRow) (bool, error)) server.UseRows {
+	var parsed rowChunk
+	row, last := newScannedRow(c.layout, c.fields), c.last
+	return func(rows server.Rows, _ int) error {
+		size, count := 0, 0 // of the rows at the front that are taken
+		err := parsed.each(c.definition.Name, rows, c.fields, &last, func(id uint64, values [][]byte) error {
+			row.id, row.values = id, values
+			isTaken, err := takes(row)
+			next := rows[size:].FirstBytes()
+			if err != nil {
+				return err
+			}
+			if isTaken {
+				size, count = size+next, count+1
+				return nil
+			}
+			taken, takenCount := rows[:size], count
+			rows, size, count = rows[size+next:], 0, 0
+			return c.add(ctx, taken, takenCount)
+		})
+		return cmp.Or(c.add(ctx, rows[:size], count), err)
+	}
 }
 
 // add takes the next rows of the scan, which are so many.
@@ -161,7 +214,7 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 	c.making.Release()
 	c.spare = append(c.spare, chunk)
 	defer chunk.reset()
-	if c.to.Env.Stop != nil && c.to.Env.Stop() {
+	if c.mayPause && c.to.Env.Stop != nil && c.to.Env.Stop() {
 		return errPaused
 	}
 	if chunk.batch == nil || chunk.firstID <= c.last || chunk.batch.Bytes() > c.mostBytes {
@@ -202,10 +255,10 @@ func (c *partCopy) addOne(ctx context.Context, id uint64, values [][]byte) error
 	if err := c.decode(ctx, c.fields, c.row); err != nil {
 		return err
 	}
-	if err := c.nextStep(ctx, true); err != nil {
+	if err := c.nextStep(ctx, c.mayPause); err != nil {
 		return err
 	}
-	if err := c.addCopied(ctx, c.part, id, c.row, rowAbsent); err != nil {
+	if err := c.addCopied(ctx, c.part, id, c.row, c.how); err != nil {
 		return err
 	}
 	c.cursor.Copy.Parts, c.cursor.Copy.Row = c.ids, id

@@ -22,6 +22,8 @@ type rowChunk struct {
 	values [][]byte // of one row
 }
 
+var errDisorder = fmt.Errorf("%w: the rows do not come in the order of their ids", failure.ErrProtocol)
+
 // hasBinary reports whether a scan of some fields gets values in binary form. It then also gets the ids of the rows so.
 func hasBinary(fields []field) bool {
 	return slices.ContainsFunc(fields, func(f field) bool { return f.isBinary })
@@ -44,7 +46,7 @@ func (c *rowChunk) parse(fields []field, last *uint64) (err error) {
 			return fmt.Errorf("%w: the id of a row has %d bytes", failure.ErrProtocol, len(value))
 		}
 		if id <= *last {
-			return fmt.Errorf("%w: the rows do not come in the order of their ids", failure.ErrProtocol)
+			return errDisorder
 		}
 		c.ids, *last = append(c.ids, id), id
 	}

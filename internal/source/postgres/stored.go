@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -39,15 +41,25 @@ func storedView(withValues bool) readerlib.Options {
 func (r *importer) newSorter() *spill.Sorter { return reconcile.NewSorter(r.to.Env.MaxMemory) }
 
 // readStored commits what was added so far, and reads the topic. The caller closes the result.
-func (r *importer) readStored(ctx context.Context, withValues bool) (_ *storedRows, err error) {
+func (r *importer) readStored(ctx context.Context, withValues bool) (*storedRows, error) {
+	return r.readStoredBeside(ctx, withValues, func(context.Context) error { return nil })
+}
+
+// readStoredBeside is readStored while another function runs, which must add nothing.
+func (r *importer) readStoredBeside(ctx context.Context, withValues bool, other func(context.Context) error) (*storedRows, error) {
 	if err := r.run.CommitSoFar(ctx); err != nil {
 		return nil, err
 	}
 	s := &storedRows{side: reconcile.NewSide(r.to.Env.MaxMemory)}
-	if err = r.sortStored(ctx, s.side, withValues); err == nil {
-		s.keys, err = s.side.Keys(ctx, fold.Rule(0)) // the last message is what the database had, also if the fold shows another
-	}
-	if err != nil {
+	g, both := errgroup.WithContext(ctx)
+	g.Go(func() error { return other(both) })
+	g.Go(func() (err error) {
+		if err = r.sortStored(both, s.side, withValues); err == nil {
+			s.keys, err = s.side.Keys(both, fold.Rule(0)) // the last message is what the database had, also if the fold shows another
+		}
+		return err
+	})
+	if err := g.Wait(); err != nil {
 		s.close()
 		return nil, err
 	}
@@ -58,6 +70,7 @@ func (r *importer) sortStored(ctx context.Context, side *reconcile.Side, withVal
 	topic := r.run.Topic()
 	var number uint64
 	var values segments.Digest
+	digester := r.newDigester(r.layout)
 	for m, err := range source.Read(ctx, topic, storedView(withValues)) {
 		if err != nil {
 			return err
@@ -71,7 +84,7 @@ func (r *importer) sortStored(ctx context.Context, side *reconcile.Side, withVal
 		}
 		digested := segments.Message{Kind: m.Kind, Key: m.Key, Exactness: m.Exactness}
 		if withValues && fold.HasValue(&m) {
-			values = r.comparedDigest(r.layout, m.Value)
+			values = digester.ofStored(m.Value)
 			digested.Value = values[:]
 		}
 		number++

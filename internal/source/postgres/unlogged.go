@@ -1,15 +1,11 @@
 package postgres
 
 import (
-	"bytes"
 	"context"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
-	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // A table that was unlogged for a while looks like any other rewritten table in the catalog. So a repair takes a difference in a
@@ -80,11 +76,8 @@ type audit struct {
 	suspect   map[uint32]bool // the OIDs of the parts in which a new or changed row is such a change
 	rewritten []uint32        // the same for a deleted row
 
-	// A row with a key has changed only if it differs in a column that was not migrated. kept has the indexes of these in values, by
-	// their names as JSON spells them.
-	kept    map[string]int
-	values  [][]byte
-	scanner jsonscan.Scanner
+	// A row with a key has changed only if it differs in a column that was not migrated. kept has these.
+	kept *layout
 }
 
 // beginAudit prepares the audit of the copy that the cursor describes.
@@ -102,42 +95,7 @@ func (r *importer) beginAudit() {
 	if len(a.suspect) == 0 || len(r.layout.key) == 0 {
 		return
 	}
-	a.kept = make(map[string]int)
-	for _, f := range r.layout.fields {
-		if !slices.Contains(job.Migrated, f.name) {
-			a.kept[string(f.member[len(`,"`):len(f.member)-len(`":`)])] = len(a.values)
-			a.values = append(a.values, nil)
-		}
-	}
-}
-
-// comparedDigest returns the digest by which rows are compared. In an audit, its second half is of the kept columns alone.
-func (r *importer) comparedDigest(l *layout, value []byte) segments.Digest {
-	d := r.digestOf(l, value)
-	if r.audit.kept != nil {
-		kept := r.run.Topic().Hasher().Digest(r.audit.keptOf(value))
-		copy(d[len(d)/2:], kept[:])
-	}
-	return d
-}
-
-// differInKeptColumns takes two results of comparedDigest.
-func differInKeptColumns(a, b segments.Digest) bool {
-	return reconcile.IdentityOf(a)[1] != reconcile.IdentityOf(b)[1]
-}
-
-// keptOf returns the values of the kept columns, in the order of the table. An absent one counts as null.
-func (a *audit) keptOf(value []byte) []byte {
-	if _, err := a.scanner.Value(value); err != nil {
-		return value
-	}
-	clear(a.values)
-	for _, m := range a.scanner.Members {
-		if i, isKept := a.kept[string(m.Name(value))]; isKept && string(m.Value(value)) != "null" {
-			a.values[i] = m.Value(value)
-		}
-	}
-	return bytes.Join(a.values, []byte(","))
+	a.kept = &layout{fields: slices.DeleteFunc(slices.Clone(r.layout.fields), func(f field) bool { return slices.Contains(job.Migrated, f.name) })}
 }
 
 // auditRow takes the part of a row that the copy adds.

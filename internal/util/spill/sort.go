@@ -2,7 +2,6 @@ package spill
 
 import (
 	"cmp"
-	"container/heap"
 	"context"
 	"encoding/binary"
 	"io"
@@ -35,6 +34,7 @@ type Sorter struct {
 	maxBytes int
 	data     []byte
 	entries  []entry
+	warmed   byte // keeps the compiler from leaving out the reads of warm
 
 	file *File
 	runs []*io.SectionReader
@@ -107,14 +107,59 @@ func (s *Sorter) Close() {
 type Reader func(*Record) error
 
 func (s *Sorter) inMemory() Reader {
-	slices.SortFunc(s.entries, func(a, b entry) int { return a.key.compare(&b.key) })
+	sortEntries(s.entries, 64)
 	rest := s.entries
 	return func(r *Record) error {
 		if len(rest) == 0 {
 			return io.EOF
 		}
+		if len(rest)%warmedAtOnce == 0 {
+			s.warm(rest[:warmedAtOnce])
+		}
 		*r, rest = Record{rest[0].key, s.data[rest[0].from:rest[0].to]}, rest[1:]
 		return nil
+	}
+}
+
+const warmedAtOnce = 64
+
+// warm brings the data of some entries into the cache, all at once. A reader would wait for one after the other.
+func (s *Sorter) warm(list []entry) {
+	var sum byte
+	for _, e := range list {
+		if e.from < e.to {
+			sum += s.data[e.from] + s.data[e.to-1]
+		}
+	}
+	s.warmed = sum
+}
+
+// sortEntries sorts entries whose first words differ only in so many low bits. Those words are mostly digests, of which one byte or two
+// leave only a few entries to compare.
+func sortEntries(list []entry, bits int) {
+	const few, mostBits = 24, 16 // of a word that are tried
+	if len(list) <= few || bits <= 64-mostBits {
+		slices.SortFunc(list, func(a, b entry) int { return a.key.compare(&b.key) })
+		return
+	}
+	bits -= 8
+	var next, ends [256]int
+	for i := range list {
+		ends[byte(list[i].key[0]>>bits)]++
+	}
+	for b := 1; b < len(ends); b++ {
+		next[b] = ends[b-1]
+		ends[b] += next[b]
+	}
+	from := 0
+	for b, end := range ends {
+		for next[b] < end {
+			home := byte(list[next[b]].key[0] >> bits)
+			list[next[b]], list[next[home]] = list[next[home]], list[next[b]]
+			next[home]++
+		}
+		sortEntries(list[from:end], bits)
+		from = end
 	}
 }
 
@@ -132,14 +177,19 @@ func (s *Sorter) write(ctx context.Context, next Reader) (err error) {
 	var r Record
 	var b []byte
 	for err = next(&r); err == nil; err = cmp.Or(err, ctx.Err(), next(&r)) {
-		b = b[:0]
 		for _, word := range r.Key {
 			b = binary.LittleEndian.AppendUint64(b, word)
 		}
 		b = append(binary.LittleEndian.AppendUint32(b, uint32(len(r.Data))), r.Data...)
-		_, err = w.Write(b)
+		if len(b) >= blockBytes {
+			_, err = w.Write(b)
+			b = b[:0]
+		}
 	}
 	if err != io.EOF {
+		return err
+	}
+	if _, err := w.Write(b); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {
@@ -190,17 +240,19 @@ func Merge(readers ...Reader) Reader {
 		if len(open) > 0 {
 			switch err := open[0].next(&open[0].Record); err {
 			case nil:
-				heap.Fix(&open, 0)
 			case io.EOF:
-				heap.Pop(&open)
+				open[0] = open[len(open)-1]
+				open = open[:len(open)-1]
 			default:
 				return err
 			}
+			open.sinkFirst()
 		}
 		for ; len(readers) > 0; readers = readers[1:] {
 			c := &cursor{next: readers[0]}
 			if err := c.next(&c.Record); err == nil {
-				heap.Push(&open, c)
+				at, _ := slices.BinarySearchFunc(open, c, func(a, b *cursor) int { return a.Key.compare(&b.Key) })
+				open = slices.Insert(open, at, c) // a sorted list is a heap
 			} else if err != io.EOF {
 				return err
 			}
@@ -221,13 +273,15 @@ type cursor struct {
 // cursors is a heap with the lowest key first.
 type cursors []*cursor
 
-func (c cursors) Len() int           { return len(c) }
-func (c cursors) Less(i, j int) bool { return c[i].Key.compare(&c[j].Key) < 0 }
-func (c cursors) Swap(i, j int)      { c[i], c[j] = c[j], c[i] }
-func (c *cursors) Push(x any)        { *c = append(*c, x.(*cursor)) }
-
-func (c *cursors) Pop() any {
-	last := (*c)[len(*c)-1]
-	*c = (*c)[:len(*c)-1]
-	return last
+// sinkFirst moves the first cursor to its place.
+func (c cursors) sinkFirst() {
+	for at, child := 0, 1; child < len(c); at, child = child, 2*child+1 {
+		if child+1 < len(c) && c[child+1].Key.compare(&c[child].Key) < 0 {
+			child++
+		}
+		if c[child].Key.compare(&c[at].Key) >= 0 {
+			return
+		}
+		c[at], c[child] = c[child], c[at]
+	}
 }

@@ -1,0 +1,254 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"runtime"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// digester makes the digests by which rows are compared. It is not safe for concurrent use, but its copies are independent as long as it
+// has not been used.
+type digester struct {
+	hasher  segments.Hasher
+	seed    uint64
+	columns *layout
+
+	// kept is nil unless there is an audit. It has the columns that were not migrated, of which alone the second half of a digest is.
+	kept *layout
+
+	scanner jsonscan.Scanner
+	room    []byte
+}
+
+func (r *importer) newDigester(columns *layout) digester {
+	hasher := r.run.Topic().Hasher()
+	return digester{hasher: hasher, seed: reconcile.IdentityOf(hasher.Digest(nil))[0], columns: columns, kept: r.audit.kept}
+}
+
+// sum returns a digest that is only compared within this process. The keys of rows without one have that of the topic's hasher, though.
+func (d *digester) sum(text []byte) segments.Digest {
+	if len(d.columns.key) == 0 {
+		return d.hasher.Digest(text)
+	}
+	return xxh3.Hash128Seed(text, d.seed).Bytes()
+}
+
+// ofTable returns the digest of a value that the layout has made.
+func (d *digester) ofTable(value []byte) segments.Digest {
+	if d.kept == nil || len(d.kept.fields) == len(d.columns.fields) {
+		return d.sum(d.columns.essence(value))
+	}
+	return d.ofStored(value)
+}
+
+// ofStored is ofTable for a value that may have other members.
+func (d *digester) ofStored(value []byte) segments.Digest {
+	essence := d.columns.essence(value)
+	digest := d.sum(essence)
+	if d.kept == nil {
+		return digest
+	}
+	if kept := d.kept.essence(d.keptOf(value)); !bytes.Equal(kept, essence) {
+		ofKept := d.sum(kept)
+		copy(digest[len(digest)/2:], ofKept[len(digest)/2:])
+	}
+	return digest
+}
+
+// keptOf returns an object with just the kept columns, in the order of the table. An absent one is null.
+func (d *digester) keptOf(value []byte) []byte {
+	if _, err := d.scanner.Value(value); err != nil {
+		return value
+	}
+	members, next := d.scanner.Members, 0
+	isNamed := func(m jsonscan.Member, f *field) bool {
+		return bytes.Equal(value[m.NameFrom:m.NameTo], f.member[len(","):len(f.member)-len(":")])
+	}
+	for next < min(len(members), len(d.kept.fields)) && isNamed(members[next], &d.kept.fields[next]) {
+		next++
+	}
+	if next == len(members) && next == len(d.kept.fields) {
+		return value
+	}
+	next = 0
+	d.room = d.room[:0]
+	for i := range d.kept.fields {
+		f := &d.kept.fields[i]
+		at := next // where it usually is
+		if at >= len(members) || !isNamed(members[at], f) {
+			at = slices.IndexFunc(members, func(m jsonscan.Member) bool { return isNamed(m, f) })
+		}
+		d.room = append(d.room, f.member...)
+		if at < 0 {
+			d.room = append(d.room, "null"...)
+			continue
+		}
+		d.room, next = append(d.room, members[at].Value(value)...), at+1
+	}
+	if len(d.room) > 0 {
+		d.room[0] = '{'
+	}
+	return append(d.room, '}')
+}
+
+// differInKeptColumns takes two digests of a digester.
+func differInKeptColumns(a, b segments.Digest) bool {
+	return reconcile.IdentityOf(a)[1] != reconcile.IdentityOf(b)[1]
+}
+
+// digestedRow is what a comparison needs of a row of the table.
+type digestedRow struct {
+	place
+	id     reconcile.Identity // see storedRow
+	values segments.Digest
+}
+
+// digestRows calls use for each row of the region, in order.
+func (c *comparison) digestRows(ctx context.Context, use func(*digestedRow) error) error {
+	if len(c.columns.key) > 0 && c.feed.decoder == nil {
+		for i := range c.region.parts {
+			if err := c.digestPart(ctx, i, use); err != nil {
+				return pauseAfterDDL(err)
+			}
+		}
+		return nil
+	}
+	d := c.newDigester(c.columns)
+	return c.scan(ctx, c.region, c.columns, func(at place, row []pgoutput.Value) error {
+		digested := d.ofRow(at, row, &c.value)
+		return use(&digested)
+	})
+}
+
+// ofRow takes the texts of a row.
+func (d *digester) ofRow(at place, row []pgoutput.Value, room *[]byte) digestedRow {
+	*room = d.columns.appendValue((*room)[:0], row)
+	digested := digestedRow{place: at, values: d.ofTable(*room)}
+	digested.id[0] = reconcile.IdentityOf(digested.values)[0]
+	if len(d.columns.key) > 0 {
+		*room = d.columns.appendKey((*room)[:0], row)
+		digested.id = reconcile.IdentityOf(d.hasher.Digest(*room))
+	}
+	return digested
+}
+
+// digestChunk is a copy of some rows of a scan, and then their digests.
+type digestChunk struct {
+	digester
+	batchChunk
+	digested []digestedRow
+	err      error
+}
+
+// digestPart is digestRows for a part of a table with a key. Other goroutines make the digests, from column batches.
+func (c *comparison) digestPart(ctx context.Context, part int, use func(*digestedRow) error) error {
+	const chunkBytes = 1 << 20
+	fields, last := c.fetched(c.columns), c.region.lastBefore(part)
+	making := ahead.NewPool[*digestChunk]()
+	defer making.Close()
+	filling := &digestChunk{digester: c.newDigester(c.columns)}
+	var spare *digestChunk
+	// advance starts the chunk that fills, and uses the oldest ones until so many are left.
+	advance := func(left int) error {
+		chunk := filling
+		making.Start(0, func() *digestChunk {
+			chunk.err = chunk.digest(c.definition.Name, part, fields)
+			return chunk
+		})
+		for pending, _ := making.Pending(); pending > left; pending-- {
+			spare, _ = making.First()
+			making.Release()
+			if err := spare.each(&last, use); err != nil {
+				return err
+			}
+		}
+		if filling, spare = spare, nil; filling == nil {
+			filling = &digestChunk{digester: c.newDigester(c.columns)}
+		}
+		filling.reset()
+		return nil
+	}
+	err := c.scans.scan(ctx, c.region.parts[part], last, fields, func(rows server.Rows, count int) error {
+		filling.data = append(filling.data, rows...)
+		filling.rows += count
+		if len(filling.data) < chunkBytes {
+			return nil
+		}
+		if len(filling.data) > 4*chunkBytes { // large rows go one at a time
+			return advance(0)
+		}
+		return advance(min(runtime.GOMAXPROCS(0), 8))
+	})
+	if err != nil {
+		return err
+	}
+	return advance(0)
+}
+
+func (c *digestChunk) digest(table string, part int, fields []field) error {
+	c.digested = c.digested[:0]
+	if c.rows >= leastBatchRows && c.digestBatch(part, fields) {
+		return nil
+	}
+	var parsed rowChunk
+	var texts, room []byte
+	row := make([]pgoutput.Value, len(fields))
+	return parsed.each(table, c.data, fields, new(uint64), func(id uint64, values [][]byte) error {
+		if err := setTexts(row, fields, values, &texts); err != nil {
+			return err
+		}
+		c.digested = append(c.digested, c.ofRow(place{part, id}, row, &room))
+		return nil
+	})
+}
+
+// digestBatch reports false if the rows make no batch.
+func (c *digestChunk) digestBatch(part int, fields []field) bool {
+	m := newBatchMaker(c.columns, fields, c.rows)
+	values := c.shred(m, len(fields)*mostColumnsPerField, func() {
+		for _, id := range m.group.ids {
+			c.digested = append(c.digested, digestedRow{place: place{part, id}})
+		}
+	})
+	if values == nil {
+		c.digested = c.digested[:0]
+		return false
+	}
+	defer values.Release()
+	values.Print(func(i int, value []byte) {
+		row := &c.digested[i]
+		row.id, row.values = reconcile.IdentityOf(c.hasher.Digest(m.keys.Text(i))), c.ofTable(value)
+	})
+	return true
+}
+
+// mostColumnsPerField is how many columns of a batch the members of JSON values may take.
+const mostColumnsPerField = 16
+
+// each calls use for the rows, whose ids must follow the last one, which it updates.
+func (c *digestChunk) each(last *uint64, use func(*digestedRow) error) error {
+	if c.err != nil {
+		return c.err
+	}
+	for i := range c.digested {
+		row := &c.digested[i]
+		if row.row <= *last {
+			return errDisorder
+		}
+		*last = row.row
+		if err := use(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}

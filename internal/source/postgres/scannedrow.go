@@ -1,0 +1,49 @@
+package postgres
+
+import (
+	"bytes"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
+)
+
+// scannedRow is a row of a scan whose texts are UTF-8. It converts only the values that are asked for. What its methods return is valid until
+// the next call.
+type scannedRow struct {
+	id     uint64
+	values [][]byte // as the server has sent them
+
+	layout            *layout
+	fields, keyFields []field // with the forms in which they are fetched
+	texts             []pgoutput.Value
+	room, json        []byte
+}
+
+func newScannedRow(l *layout, fields []field) *scannedRow {
+	row := &scannedRow{layout: l, fields: fields, texts: make([]pgoutput.Value, len(fields))}
+	for _, f := range l.key {
+		row.keyFields = append(row.keyFields, fields[f.at])
+	}
+	return row
+}
+
+func (r *scannedRow) key() ([]byte, error) {
+	if err := setTexts(r.texts, r.keyFields, r.values, &r.room); err != nil {
+		return nil, err
+	}
+	r.json = r.layout.appendKey(r.json[:0], r.texts)
+	return r.json, nil
+}
+
+func (r *scannedRow) value() ([]byte, error) {
+	if err := setTexts(r.texts, r.fields, r.values, &r.room); err != nil {
+		return nil, err
+	}
+	r.json = r.layout.appendValue(r.json[:0], r.texts)
+	return r.json, nil
+}
+
+// has reports whether the JSON of a field is not null. It is null for a JSON column that has the JSON value null, too.
+func (r *scannedRow) has(f *field) bool {
+	value := r.values[f.at]
+	return value != nil && (r.fields[f.at].isBinary || !bytes.Equal(bytes.TrimSpace(value), []byte("null")))
+}
