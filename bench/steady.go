@@ -4,73 +4,82 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/objstore/file"
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
-	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
 // feed is a folder with a file of changes for each cycle, and a store in simulated time.
 type feed struct {
-	inbox string
-	keys  int
-	store objstore.Store
-	now   time.Time
-	files int
-	row   int // the next one
+	dir, inbox string
+	keys       int
+	store      objstore.Store
+	now        time.Time
+	files      int
+	row        int // the next one
 }
 
-func newFeed(inbox string, keys int) (*feed, error) {
-	f := &feed{inbox: inbox, keys: keys, now: time.Now().Add(time.Hour)}
-	f.store = &mem.Store{Now: f.clock}
-	return f, os.MkdirAll(inbox, 0o755)
+// config returns the sync file.
+func (f *feed) config() []byte {
+	return fmt.Appendf(nil, "sources: [{from: %q, topic: t, key: id}]", f.inbox)
 }
 
-func (f *feed) clock() time.Time { return f.now }
+// newFeed returns a feed whose clock reaches the present after some cycles.
+func newFeed(dir string, keys, cycles int) (f *feed, err error) {
+	f = &feed{dir: dir, inbox: filepath.Join(dir, "inbox"), keys: keys, now: time.Now().Add(-time.Duration(cycles) * time.Minute)}
+	if err := os.MkdirAll(f.inbox, 0o755); err != nil {
+		return nil, err
+	}
+	f.store, err = file.Open(filepath.Join(dir, "store"))
+	return f, cmp.Or(err, os.WriteFile(filepath.Join(dir, "sync.yaml"), f.config(), 0o644))
+}
 
-// cycle adds a file, and runs a cycle a minute after the last, as a new process does. The first rows have each key once.
-func (f *feed) cycle(ctx context.Context, rows int) (cpu seconds, used count.Snapshot, _ error) {
-	var text strings.Builder
-	text.WriteString("id,amount,note\n")
+// addFile writes the next rows. The first ones have each key once.
+func (f *feed) addFile(rows int) error {
+	text := []byte("id,amount,note\n")
 	for keyOf := eachThenAtRandom(f.keys, f.keys); rows > 0; rows-- {
-		fmt.Fprintf(&text, "%d,%d,%x\n", keyOf(f.row), draw(f.row, 4, 1e6), draw(f.row, 5, 1<<60))
+		text = fmt.Appendf(text, "%d,%d,%x\n", keyOf(f.row), draw(f.row, 4, 1e6), draw(f.row, 5, 1<<60))
 		f.row++
 	}
-	file, err := os.Create(filepath.Join(f.inbox, fmt.Sprintf("%06d.csv", f.files)))
-	if err != nil {
-		return 0, used, err
-	}
-	_, err = io.WriteString(file, text.String())
-	if err := cmp.Or(err, file.Close()); err != nil {
-		return 0, used, err
-	}
+	name := filepath.Join(f.inbox, fmt.Sprintf("%06d.csv", f.files))
 	f.files++
-	f.now = f.now.Add(time.Minute)
-	counted := count.New(f.store)
-	config := fmt.Appendf(nil, "sources: [{from: %q, topic: t, key: id}]", f.inbox)
-	took, err := measure(func() error {
-		_, err := ledgerfold.New(counted, manifest.Env{Now: f.clock}).Sync(ctx, "sync.yaml", ledgerfold.SyncOptions{Text: config})
-		return err
-	})
-	return took.cpu, counted.Snapshot(), err
+	return cmp.Or(os.WriteFile(name, text, 0o644), os.Chtimes(name, f.now, f.now))
 }
 
-// runSteady runs a cycle a minute with 1,000 changes to a million keys. It compares the cycles around the last with those around the
-// twentieth of other topics, in turn. The ratio is that of their mean CPU times.
+// cycle adds a file, and runs a cycle in this process, a minute after the last one.
+func (f *feed) cycle(ctx context.Context, rows int) (count.Snapshot, error) {
+	if err := f.addFile(rows); err != nil {
+		return count.Snapshot{}, err
+	}
+	f.now = f.now.Add(time.Minute)
+	counted := count.New(f.store)
+	env := manifest.Env{Now: func() time.Time { return f.now }}
+	_, err := ledgerfold.New(counted, env).Sync(ctx, filepath.Join(f.dir, "sync.yaml"), ledgerfold.SyncOptions{})
+	return counted.Snapshot(), err
+}
+
+// runSteady simulates a cycle a minute with 1,000 changes to a million keys, whose files stay in their folder. Then it measures the
+// program in the cycles around the last one, in turn with those around the twentieth of other topics. The ratio is that of their mean CPU
+// times.
 func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
-	const keys, changes, window, topics = 1_000_000, 1000, 20, 5
-	r := report{columns: []string{"cycles", "mean processor", "mean requests", "mean read"}}
+	const keys, changes, window, topics = 1_000_000, 1000, 20, 13
+	r := report{columns: []string{"cycles", "mean processor", "median"}}
+	program, err := build(ctx, dir, "cmd/compact")
+	if err != nil {
+		return r, err
+	}
 	begin := func(name string, cycles int) (*feed, error) {
-		f, err := newFeed(filepath.Join(dir, name), keys)
+		f, err := newFeed(filepath.Join(dir, name), keys, cycles+1)
 		for rows := keys; err == nil && f.files <= cycles; rows = changes {
-			_, _, err = f.cycle(ctx, rows)
+			_, err = f.cycle(ctx, rows)
 		}
 		return f, err
 	}
@@ -78,8 +87,8 @@ func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
 	if err != nil {
 		return r, err
 	}
-	var cpu [2]seconds
-	var used [2]count.Snapshot
+	var used [2][]usage
+	var sums [2]usage
 	for i := range topics {
 		young, err := begin(fmt.Sprint(i), window/2)
 		if err != nil {
@@ -87,19 +96,25 @@ func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
 		}
 		for range window {
 			for k, f := range []*feed{young, old} {
-				took, u, err := f.cycle(ctx, changes)
+				if err := f.addFile(changes); err != nil {
+					return r, err
+				}
+				u, err := finish(exec.CommandContext(ctx, program, "sync", filepath.Join(f.dir, "sync.yaml"), "--store", filepath.Join(f.dir, "store"), "--quiet"))
 				if err != nil {
 					return r, err
 				}
-				cpu[k], used[k] = cpu[k]+took, used[k].Add(u)
+				used[k], sums[k] = append(used[k], u), sums[k].then(u)
 			}
 		}
+		if err := os.RemoveAll(young.dir); err != nil {
+			return r, err
+		}
 	}
-	const n = topics * window
 	for k, around := range []int{window, cycles} {
-		r.add(fmt.Sprint("around ", around), cpu[k]/n, used[k].Requests()/n, size(used[k].BytesRead/n))
+		r.add(fmt.Sprint("around ", around), sums[k].cpu/(topics*window), medianUsage(used[k]).cpu)
 	}
-	r.ratio = float64(ratio(cpu[1], cpu[0]))
+	r.ratio = float64(ratio(sums[1].cpu, sums[0].cpu))
+	r.add("ratio", factor(r.ratio), ratio(medianUsage(used[1]).cpu, medianUsage(used[0]).cpu))
 	return r, nil
 }
 
@@ -109,16 +124,16 @@ func runChanges(ctx context.Context, dir string, rows int) (report, error) {
 	const changes, cycles, mostRead = 1000, 10, 15e6
 	r := report{columns: []string{"keys", "first cycle reads", "the next nine read at most", "their most requests"}}
 	for _, keys := range []int{max(1, rows/10), rows} {
-		f, err := newFeed(filepath.Join(dir, fmt.Sprint(keys)), keys)
+		f, err := newFeed(filepath.Join(dir, fmt.Sprint(keys)), keys, cycles+1)
 		if err == nil {
-			_, _, err = f.cycle(ctx, keys)
+			_, err = f.cycle(ctx, keys)
 		}
 		if err != nil {
 			return r, err
 		}
 		var first, read, requests int64
 		for i := range cycles {
-			_, u, err := f.cycle(ctx, changes)
+			u, err := f.cycle(ctx, changes)
 			if err != nil {
 				return r, err
 			}

@@ -177,7 +177,7 @@ func (w *worker) relocate(ctx context.Context, compacted []*manifest.Segment) (*
 		if entries < leastLocated || (entries < alwaysLocated && !hasFewKeys) {
 			break
 		}
-		kept, list := nextLocator(used, rest)
+		kept, list := nextLocator(used, rest, w.newKeys())
 		work := 3 * entryBytes * total(list, entriesOf)
 		if w.cost+work > w.budget {
 			break
@@ -204,15 +204,19 @@ func (w *worker) relocate(ctx context.Context, compacted []*manifest.Segment) (*
 	return change, nil
 }
 
-// nextLocator returns the segments of a new locator: the first of those that none has, and those of the smallest locators. It also returns
-// the locators that stay.
-func nextLocator(used []located, rest []*manifest.Segment) (kept []located, list []*manifest.Segment) {
+// nextLocator returns the segments of a new locator: the first of those that none has, and those of the smallest locators. It takes larger
+// ones too as long as it would not pay for so many keys. It also returns the locators that stay.
+func nextLocator(used []located, rest []*manifest.Segment, keys int64) (kept []located, list []*manifest.Segment) {
 	first := cut(rest[:min(len(rest), locator.MaxSegments)], mostLocated, entriesOf)[0]
 	list = slices.Clone(rest[:first.to])
 	kept = slices.SortedStableFunc(slices.Values(used), func(a, b located) int { return cmp.Compare(a.entries, b.entries) })
 	for entries := total(list, entriesOf); len(kept) > 0; kept = kept[1:] {
 		smallest := kept[0]
-		if smallest.entries > levelRatio*entries || entries+smallest.entries > mostLocated || len(list)+len(smallest.segments) > locator.MaxSegments {
+		most := levelRatio * entries
+		if entries < keys*entriesPerKey {
+			most *= levelRatio
+		}
+		if smallest.entries > most || entries+smallest.entries > mostLocated || len(list)+len(smallest.segments) > locator.MaxSegments {
 			break
 		}
 		for _, number := range slices.Sorted(maps.Keys(smallest.segments)) {

@@ -61,14 +61,13 @@ func (r *run) deleted(ctx context.Context, s *manifest.Segment, f *File) (*roari
 	}
 	isMissing := grow.Table[uint64](int(max(missing.DenseSize(), now.DenseSize())))
 	missing.WriteDenseTo(isMissing)
-	isDeleted := grow.Table[uint64](len(isMissing))
-	var word, before uint32 // so many rows are missing before this word
-	for _, row := range now.ToArray() {
-		for ; word < row/64; word++ {
-			before += uint32(bits.OnesCount64(isMissing[word]))
-		}
-		row -= before + uint32(bits.OnesCount64(isMissing[word]&(1<<(row%64)-1)))
-		isDeleted[row/64] |= 1 << (row % 64)
+	isDeleted := grow.Table[uint64](len(isMissing) + 1)
+	at := 0 // the row of the file at which a word begins
+	for word, rows := range now.ToDense() {
+		rows = withoutBits(rows, isMissing[word])
+		isDeleted[at/64] |= rows << (at % 64)
+		isDeleted[at/64+1] |= rows >> (64 - at%64)
+		at += 64 - bits.OnesCount64(isMissing[word])
 	}
 	return roaring64.Roaring32AsRoaring64(roaring.FromDense(isDeleted, false)), nil
 }
@@ -94,4 +93,15 @@ func (r *run) missing(ctx context.Context, s *manifest.Segment, f *File) (*roari
 		return nil, fmt.Errorf("%s: %w: %w", f.Path, ErrUnsupported, err)
 	}
 	return rows, nil
+}
+
+// withoutBits removes the places of some bits, which are clear, from a word.
+func withoutBits(word, removed uint64) (packed uint64) {
+	if removed == 0 {
+		return word
+	}
+	for ; word != 0; word &= word - 1 {
+		packed |= word & -word >> bits.OnesCount64(removed&(word&-word-1))
+	}
+	return packed
 }

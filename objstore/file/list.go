@@ -49,15 +49,19 @@ func (w walk) folder(dir, base string) bool {
 	if err := w.ctx.Err(); err != nil {
 		return w.fail(err)
 	}
-	found, err := os.ReadDir(dir)
+	found, err := readDir(dir)
 	if missing(err) {
 		return true // never made, or removed by a Delete
 	}
 	if err != nil {
 		return w.fail(err)
 	}
-	names := make([]name, 0, len(found))
+	var names []name
+	after, isBelow := strings.CutPrefix(w.after, base)
 	for _, d := range found {
+		if isBelow && !d.IsDir() && d.Name() <= after { // most of a long log
+			continue
+		}
 		if n := (name{d, base + d.Name()}); objstore.CheckKey(n.key) == nil { // leaves out tmp~
 			if d.IsDir() {
 				n.key += "/"
@@ -147,4 +151,14 @@ func (s *Store) Abort(ctx context.Context, u objstore.Upload) error {
 		return nil
 	}
 	return objstore.Failed("abort upload", u.Key, err)
+}
+
+// readDir is os.ReadDir in any order.
+func readDir(dir string) ([]fs.DirEntry, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.ReadDir(-1)
 }
