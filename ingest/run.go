@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
@@ -181,6 +183,7 @@ func opener(ctx context.Context, in io.Reader, s Settings) openFunc {
 			s.Format.BinaryColumns = types.BinaryFields(jsonvalue.BinarySuffix)
 		}
 		s.Format.Interrupt = orInterrupt(s.Format.Interrupt, func(int64) error { return ctx.Err() })
+		s.Format.Memory = opaque.Wrap(limits.MemoryOf(ctx))
 		return format.Open(in, s.Format)
 	}
 }

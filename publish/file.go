@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -123,10 +125,28 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 // batchBytes is about how much build reads before the next batch. It looks at the builder after each runRows.
 const batchBytes, runRows = 1 << 20, 1024
 
+// checkMemory refuses a segment that has a value which does not fit into the memory. That is so if a block is far larger than its setting.
+func checkMemory(ctx context.Context, from *segments.File, missing *roaring.Bitmap, blockBytes int64) error {
+	for _, b := range from.Blocks() {
+		size := b.Decoded
+		if b.IsShredded { // as columns and as JSON
+			size /= 2
+		}
+		err := limits.MemoryOf(ctx).MakeRoom(size - blockBytes)
+		if err != nil && missing.CardinalityInRange(uint64(b.FirstRow), uint64(b.FirstRow+b.Rows)) < uint64(b.Rows) {
+			return err
+		}
+	}
+	return nil
+}
+
 // build writes the rows of a segment that are not missing. Those that the table does not have are added to missing. If the
 // schema of b can't hold a row, there are no more batches, and build returns one that holds it and a sample
 // of the next rows.
 func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.Bitmap, b *columns.Builder, sample int, to *batchWriter) (*columns.Schema, error) {
+	if err := checkMemory(ctx, from, missing, r.m.Settings.BatchBytes); err != nil {
+		return nil, err
+	}
 	live := roaring.New()
 	live.AddRange(0, uint64(from.Info().Counts.Rows()))
 	live.AndNot(missing)

@@ -199,6 +199,9 @@ type Settings struct {
 	// Batching lets Reader.PeekBatch return the rows of a file as column batches. Package ingest sets it.
 	Batching opaque.Value[rows.Batching]
 
+	// Memory makes a reader refuse a row that does not fit before it has read all of it. Package ingest sets it.
+	Memory opaque.Value[limits.Memory]
+
 	MaxLineBytes    int64 // longest line, or batch of a Kafka log; 256 MiB when 0, at most 2 GiB
 	MaxInflateBytes int64 // of a batch that is compressed inside the format; 512 MiB when 0
 }

@@ -63,6 +63,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		s.Batching = opaque.Wrap(rows.Batching{})
 	}
 	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: opaque.Unwrap(s.Batching)}
+	text.Memory = opaque.Unwrap(s.Memory)
 	guess := &guessed{warn: s.Warn}
 	defer guess.flush()
 	var file rows.File
@@ -267,6 +268,7 @@ func (r *Reader) openParquet(in *bufio.Reader, whole *io.SectionReader, text row
 		return nil, err
 	}
 	r.onClose(f.Close)
+	f.LimitMemory(text.Memory)
 	return f, nil
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -176,6 +178,13 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	}
 	if in.IsSplit && needsEarlier(rec) {
 		return fmt.Errorf("%w: they have positions, producers or transactions, or empty a table", ErrNeedsEarlier)
+	}
+	for i := range rec.Messages {
+		if size := rec.Messages[i].Bytes(); size > limits.AlwaysFits {
+			if err := limits.MemoryOf(ctx).MakeRoom(size); err != nil {
+				return fmt.Errorf("the record with the key %.100q: %w", rec.Messages[i].Key, err)
+			}
+		}
 	}
 	if err := a.makeRoom(ctx, rec, &a.pair); err != nil {
 		return err

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
@@ -188,6 +190,7 @@ func (b *Backfill) match(ctx context.Context, name string) (*source.Match, error
 
 // Do does a task; see backfill.Work.Do. The error has no secrets.
 func (b *Backfill) Do(ctx context.Context, index int) (compactor.Done, error) {
+	ctx = limits.WithMemory(ctx, b.file.Limits.Memory)
 	done, err := b.work.Do(ctx, index)
 	if err != nil {
 		return done, b.file.HideIn(option.Key.Respell(err))

@@ -22,6 +22,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ledgerfold/ledgerfold/erase"
@@ -189,11 +191,13 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	if err := f.checkLoops(env.Jobs.Address); err != nil {
 		return report, err
 	}
+	env.Lifetime = limits.WithMemory(cmp.Or(env.Lifetime, ctx), f.Limits.Memory)
+	ctx = limits.WithMemory(ctx, f.Limits.Memory)
 	limit := cmp.Or(manifest.Duration(f.Limits.Duration), manifest.Forever)
 	if end, ends := ctx.Deadline(); ends {
 		limit = min(limit, manifest.Duration(time.Until(end)))
 	}
-	closing, work, stop := jobs.Deadline(ctx, cmp.Or(env.Lifetime, ctx), limit)
+	closing, work, stop := jobs.Deadline(ctx, env.Lifetime, limit)
 	defer stop()
 	c := &cycle{Env: env, file: f, log: cmp.Or(env.Jobs.Log, f.Logger(nil)), closing: closing, total: timeLeft(work), owners: make(map[string]*spec)}
 	defer c.shared.Close()

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	sizes "github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
@@ -85,6 +87,7 @@ func runIngest(ctx context.Context, s *program.Session) error {
 	if env.MaxMemory, err = memory(s); err != nil {
 		return err
 	}
+	ctx = sizes.WithMemory(ctx, env.MaxMemory)
 	if env.Store, err = s.Store(ctx); err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	sizes "github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
@@ -81,6 +83,7 @@ func PublishCommand(format TableFormat) program.Command {
 			if o.Policy.Memory, err = memory(s); err != nil {
 				return err
 			}
+			ctx = sizes.WithMemory(ctx, o.Policy.Memory)
 			err = eachTopic(ctx, s, s.Args, func(t *manifest.Topic) (outcomes, error) {
 				result, err := format.runner(s).Publish(ctx, t, o)
 				if errors.Is(err, manifest.ErrUntyped) {

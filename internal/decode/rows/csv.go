@@ -34,6 +34,7 @@ type CSV struct {
 // are those of File.Next.
 func OpenCSV(t Text, s CSV) (File, error) {
 	f := &csvFile{buffer: newBuffer(t), table: table{CSV: s, maxBytes: t.MaxBytes}}
+	f.endsRowsWithLines, f.quote = true, '"'
 	err := f.begin()
 	f.sets, f.marked = f.masked(), 0
 	return f, err

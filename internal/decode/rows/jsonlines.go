@@ -75,6 +75,7 @@ type jsonLines struct {
 func (f *jsonLines) Types() *declared.Type { return nil }
 
 func (f *jsonLines) Next(done Chunk) (Chunk, error) {
+	f.endsRowsWithLines = true
 	for ; ; f.more() {
 		switch n := f.cut(wholeLines); {
 		case n > 0:

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+
 	"github.com/parquet-go/parquet-go"
 	"golang.org/x/sync/errgroup"
 
@@ -81,6 +83,13 @@ func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *
 	return f, nil
 }
 
+// LimitMemory makes the file refuse a page of a few large values before it reads that.
+func (f *File) LimitMemory(m limits.Memory) {
+	for i := range f.columns {
+		f.columns[i].headers.memory = m
+	}
+}
+
 // setLevels tells each column whether it is repeated, and at which definition level it has a value.
 func (f *File) setLevels(nodes []*node) {
 	for _, n := range nodes {
@@ -100,6 +109,7 @@ func (f *File) blame(row int64, err *error) {
 	switch {
 	case f.in.err != nil:
 		*err = f.in.err
+	case errors.As(*err, new(limits.NeedsMemory)): // no fault of the file
 	case *err != nil && (*err != io.EOF || row == 0):
 		*err = wrong(row, *err)
 	}

@@ -136,6 +136,7 @@ func (c *column) encodedValues() ([]byte, error) {
 type headers struct {
 	in       io.ReaderAt
 	maxBytes int // of a row
+	memory   limits.Memory
 	buffer   *bufio.Reader
 	hasNext  bool              // check has found a page of data
 	next     format.PageHeader // of that page
@@ -162,12 +163,17 @@ func (h *headers) check(c *column) error {
 		}
 		size := int64(max(page.UncompressedPageSize, page.CompressedPageSize))
 		values := int64(max(page.DataPageHeader.V.NumValues, page.DataPageHeaderV2.V.NumValues, page.DictionaryPageHeader.V.NumValues))
-		const indexBytes, slack = 4, 1 << 20
+		const indexBytes, slack, fewValues = 4, 1 << 20, 64
 		if most := limits.PageBytes(h.maxBytes); max(size, values*indexBytes) > most {
 			return fmt.Errorf("a page is %w", limits.TooLong(most))
 		}
 		if size/max(values, 1) > int64(h.maxBytes)+slack {
 			return fmt.Errorf("a value is %w", limits.TooLong(h.maxBytes))
+		}
+		if size/max(values, 1) > h.memory.ValueBytes()/fewValues { // any of them may be nearly all of the page
+			if err := h.memory.Check(size); err != nil {
+				return err
+			}
 		}
 		if c.newBytes += int(size); page.Type != format.DictionaryPage {
 			h.next, h.hasNext = page, true

@@ -1,0 +1,80 @@
+package limits
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime/debug"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
+)
+
+// Memory is the memory limit of a process in bytes, or 0 if it has none.
+//
+// Most work is divided to fit, but a value cannot be. It lies in memory as it was read, as JSON, in its column and compressed. While one
+// is stored, the next is being read.
+type Memory int64
+
+const (
+	valueCopies = 10
+	baseBytes   = 64 << 20 // that a job takes without its data
+)
+
+// AlwaysFits is the size of a value that no limit refuses. A very low one is passed then, as it is by other things.
+const AlwaysFits = 8 << 20
+
+type memoryKey struct{}
+
+// WithMemory returns a context for the jobs of a process with a limit. That is the whole limit, also if they share it.
+func WithMemory(ctx context.Context, limit int64) context.Context {
+	return context.WithValue(ctx, memoryKey{}, Memory(limit))
+}
+
+// MemoryOf returns the limit of WithMemory, or 0.
+func MemoryOf(ctx context.Context) Memory {
+	m, _ := ctx.Value(memoryKey{}).(Memory)
+	return m
+}
+
+// ValueBytes returns the size of the largest value that fits.
+func (m Memory) ValueBytes() int64 {
+	if m <= 0 {
+		return math.MaxInt64
+	}
+	return max(AlwaysFits, (int64(m)-baseBytes)/valueCopies)
+}
+
+// Check returns a NeedsMemory unless a value of so many bytes fits.
+func (m Memory) Check(valueBytes int64) error {
+	if valueBytes <= m.ValueBytes() {
+		return nil
+	}
+	return NeedsMemory{valueBytes, m}
+}
+
+// MakeRoom is Check before work on a value. For a large one it gives unused memory back to the system, which the runtime does only
+// after it has passed its limit.
+func (m Memory) MakeRoom(valueBytes int64) error {
+	err := m.Check(valueBytes)
+	if err == nil && valueBytes > max(AlwaysFits, m.ValueBytes()/4) {
+		debug.FreeOSMemory()
+	}
+	return err
+}
+
+// NeedsMemory is the error of a value that does not fit. It is no fault of its record, so that is never set aside.
+type NeedsMemory struct {
+	ValueBytes int64
+	Limit      Memory
+}
+
+func (e NeedsMemory) Error() string { return e.Spell(option.Flag) }
+
+// Spell implements option.Speller.
+func (e NeedsMemory) Spell(s option.Style) string {
+	const step = 64 << 20
+	size := e.ValueBytes + e.ValueBytes/64 + 2<<20 // with the rows of its block, and the names of its columns
+	needed := (baseBytes + valueCopies*size + step - 1) / step * step
+	return fmt.Sprintf("a value of %d bytes does not fit into the memory limit of %d MiB; it needs %s",
+		e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")))
+}
