@@ -1,7 +1,7 @@
-"""Two DAGs: one syncs the sources of ledgerfold.yaml, and one compacts a large topic with several workers.
+"""Three DAGs: one syncs the sources of ledgerfold.yaml, and two load or compact a large topic with several workers.
 
 Copy both files to your folder of DAGs, and set LEDGERFOLD_STORE where the workers run. They need the
-program compact. To try them: airflow dags test ledgerfold_sync, or compact_orders
+program compact. To try them: airflow dags test ledgerfold_sync, or backfill_orders, or compact_orders
 """
 import json
 import shlex
@@ -20,8 +20,8 @@ with DAG("ledgerfold_sync", schedule="*/5 * * * *", max_active_runs=1):
 
 
 @task.short_circuit  # without a plan there is nothing to do, and all other tasks are skipped
-def plan():
-    command = ["compact", "plan", TOPIC, "--save", "--tasks", str(TASKS), "-o", "json"]
+def plan(flags: str = "--save") -> str | None:
+    command = ["compact", "plan", TOPIC, *shlex.split(flags), "--tasks", str(TASKS), "-o", "json"]
     return json.loads(subprocess.check_output(command)).get("plan")
 
 
@@ -34,3 +34,11 @@ with DAG("compact_" + TOPIC, schedule=None, max_active_runs=1, default_args={"re
     write = BashOperator.partial(task_id="write").expand(bash_command=do[TASKS : 2 * TASKS])
     commit = BashOperator(task_id="commit", bash_command=f"compact commit {saved}")
     saved >> hash_keys >> resolve >> write >> commit
+
+# Each round waits for the one before. If the plan has become void (exit code 5), trigger the DAG again.
+with DAG("backfill_" + TOPIC, schedule=None, max_active_runs=1, default_args={"retries": 5}):
+    saved = before = plan(f"--backfill --sync {FILE}")
+    for number, name in enumerate(["import", "hash", "resolve", "write"]):
+        do = [f"compact task {saved} {number * TASKS + i} --sync {FILE}" for i in range(TASKS)]
+        before = before >> BashOperator.partial(task_id=name).expand(bash_command=do)
+    before >> BashOperator(task_id="commit", bash_command=f"compact commit {saved} --sync {FILE}")

@@ -194,13 +194,17 @@ func byIndexedJob(t *testing.T, store string) {
 
 // compact runs the commands, and another one when there is a plan.
 func (c *cluster) compact(store, afterPlan string) (code int, output string) {
-	manifest, err := os.ReadFile(filepath.Join(module, "deploy", "indexed-plan.yaml"))
+	return c.runJob("indexed-plan.yaml", store, afterPlan, c.t.TempDir())
+}
+
+// runJob runs the commands at the top of a file of deploy in a folder, whose own deploy stands for the ConfigMap.
+func (c *cluster) runJob(name, store, afterPlan, dir string) (code int, output string) {
+	manifest, err := os.ReadFile(filepath.Join(module, "deploy", name))
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	text := strings.ReplaceAll(string(manifest), "s3://bucket/prefix", store)
-	dir := c.t.TempDir()
-	if err := os.CopyFS(dir, fstest.MapFS{"deploy/indexed-plan.yaml": {Data: []byte(text)}}); err != nil {
+	text := strings.NewReplacer("s3://bucket/prefix", store, "/etc/ledgerfold/", dir+"/deploy/").Replace(string(manifest))
+	if err := os.CopyFS(dir, fstest.MapFS{"deploy/" + name: {Data: []byte(text)}}); err != nil {
 		c.t.Fatal(err)
 	}
 	var script strings.Builder

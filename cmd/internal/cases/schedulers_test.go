@@ -130,16 +130,21 @@ func runStateMachine(t *testing.T, store, input, end string, env ...string) {
 	}
 }
 
-func byDAG(t *testing.T, store string) {
+func byDAG(t *testing.T, store string) { runDAG(t, "compact_orders", "", "LEDGERFOLD_STORE="+store) }
+
+// runDAG runs a DAG of deploy in Airflow. Unless syncFile is "", its text replaces that of the sync file.
+func runDAG(t *testing.T, dag, syncFile string, env ...string) {
 	home := t.TempDir()
 	if err := os.CopyFS(filepath.Join(home, "dags"), os.DirFS(filepath.Join(module, "deploy"))); err != nil {
 		t.Fatal(err)
 	}
-	env := []string{
-		"LEDGERFOLD_STORE=" + store, "PYTHONPATH=" + peers.Airflow(t),
-		"AIRFLOW_HOME=" + home, "AIRFLOW__CORE__LOAD_EXAMPLES=False",
+	if syncFile != "" {
+		if err := os.WriteFile(filepath.Join(home, "dags", "ledgerfold.yaml"), []byte(syncFile), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
-	for _, command := range []string{"db migrate", "dags test compact_orders"} {
+	env = append(env, "PYTHONPATH="+peers.Airflow(t), "AIRFLOW_HOME="+home, "AIRFLOW__CORE__LOAD_EXAMPLES=False", "AIRFLOW__CORE__DEFAULT_TASK_RETRY_DELAY=1")
+	for _, command := range []string{"db migrate", "dags test " + dag} {
 		r := try(t, env, "", append([]string{"python3", "-m", "airflow"}, strings.Fields(command)...)...)
 		if r.code != 0 {
 			t.Fatalf("airflow %s: exit %d\n%s%s", command, r.code, r.out, r.err)

@@ -31,6 +31,9 @@ func limits(s *program.Session) (maxMemory int64, maxDuration manifest.Duration,
 	if maxMemory, err = memory(s); err != nil {
 		return 0, 0, err
 	}
+	if s.Flags.Value("max-duration") == nil { // the commands of a backfill have none
+		return maxMemory, manifest.Forever, nil
+	}
 	if maxDuration, err = duration(s, "max-duration"); err == nil && maxDuration <= 0 {
 		err = program.Usagef("--max-duration leaves no time; use 90s, 15m, or forever")
 	}

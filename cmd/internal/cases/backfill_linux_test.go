@@ -1,0 +1,170 @@
+package cases
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+)
+
+// backlog is a folder with files of changes, and a store.
+type backlog struct {
+	*programs
+	dir, store, text string // text is the sync file, which lies in deploy
+}
+
+const backlogFiles, backlogRows, backlogKeys = 9, 3000, 7000
+
+func newBacklog(t *testing.T) *backlog {
+	dir := t.TempDir()
+	b := &backlog{dir: dir, store: filepath.Join(dir, "store"), text: fmt.Sprintf("sources: [{from: %s/in, topic: orders, key: id}]\n", dir)}
+	b.programs = &programs{t, append(os.Environ(), "LEDGERFOLD_STORE="+b.store)}
+	files := fstest.MapFS{"deploy/ledgerfold.yaml": {Data: []byte(b.text)}}
+	for file := range backlogFiles {
+		text := []byte("id,n\n")
+		for n := file * backlogRows; n < (file+1)*backlogRows; n++ {
+			text = fmt.Appendf(text, "%d,%d\n", n%backlogKeys, n)
+		}
+		files[fmt.Sprintf("in/%d.csv", file)] = &fstest.MapFile{Data: text}
+	}
+	if err := os.CopyFS(dir, files); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func (b *backlog) file() string { return filepath.Join(b.dir, "deploy", "ledgerfold.yaml") }
+
+// check fails unless the table is complete, and the log has each row once and in order.
+func (b *backlog) check(t *testing.T) {
+	if answer := b.run("", "compact", "sync", b.file()); !strings.Contains(answer, `"state":"up_to_date"`) {
+		t.Errorf("the next cycle has work: %s", answer)
+	}
+	if status := b.run("", "compact", "publish", "orders"); !strings.Contains(status, fmt.Sprintf(`"rows":%d`, backlogKeys)) {
+		t.Errorf("the table: %s", status)
+	}
+	n := 0
+	for line := range strings.Lines(b.run("", "reader", "read", "orders")) {
+		if !strings.Contains(line, fmt.Sprintf(`\"n\":\"%d\"`, n)) {
+			t.Fatalf("message %d is %s", n, line)
+		}
+		n++
+	}
+	if n != backlogFiles*backlogRows {
+		t.Errorf("the log has %d messages", n)
+	}
+	b.run("", "compact", "verify", "orders")
+}
+
+// unreliablePath returns a PATH whose compact kills the first try of each task, and runs the second one twice at once. The second result
+// counts the tasks that have had both.
+func unreliablePath(t *testing.T) (variable string, count func() int) {
+	real, err := exec.LookPath("compact")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	script := fmt.Sprintf(`#!/bin/sh
+[ "$1" = task ] || exec %[1]q "$@"
+if mkdir %[2]q/killed-$3 2>/dev/null; then
+	%[1]q "$@" & sleep 0.0$((2 + $3 %% 7)); kill -9 $!; exit 137
+fi
+%[1]q "$@" & other=$!
+%[1]q "$@" && wait $other && mkdir %[2]q/repeated-$3
+`, real, dir)
+	if err := os.WriteFile(filepath.Join(dir, "compact"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return "PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH"), func() int {
+		repeated, _ := filepath.Glob(filepath.Join(dir, "repeated-*"))
+		return len(repeated)
+	}
+}
+
+func TestSchedulersBackfillFiles(t *testing.T) {
+	tier.Second(t)
+	t.Parallel()
+	for name, load := range map[string]func(t *testing.T, b *backlog){
+		"xargs": func(t *testing.T, b *backlog) {
+			_, script, _ := strings.Cut(b.run("", "compact", "plan", "--help"), "On one machine:\n")
+			script, _, _ = strings.Cut(script, "Give the plan")
+			cmd := b.command("sh", "-ec", script)
+			cmd.Dir = filepath.Dir(b.file())
+			if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), `"state":"done"`) != 32 {
+				t.Fatalf("%v\n%s", err, out)
+			}
+		},
+		"step-functions": func(t *testing.T, b *backlog) {
+			runStateMachine(t, b.store, `{"topic":"orders","tasks":4,"backfill":true}`, "SUCCEEDED", "LEDGERFOLD_SYNC="+b.file())
+		},
+		"airflow": func(t *testing.T, b *backlog) {
+			path, repeated := unreliablePath(t)
+			runDAG(t, "backfill_orders", b.text, "LEDGERFOLD_STORE="+b.store, path)
+			if n := repeated(); n != 16 {
+				t.Errorf("%d tasks were killed and repeated", n)
+			}
+		},
+		"kubernetes": func(t *testing.T, b *backlog) {
+			c := startCluster(t)
+			c.kubectl("create", "serviceaccount", "compact")
+			c.runPods("2")
+			if code, output := c.runJob("indexed-backfill.yaml", b.store, "", b.dir); code != 0 {
+				t.Fatalf("exit %d\n%s", code, output)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBacklog(t)
+			load(t, b)
+			b.check(t)
+		})
+	}
+}
+
+func TestAirflowBackfillsPostgresUnderWrites(t *testing.T) {
+	tier.Third(t)
+	t.Parallel()
+	const rows = 200_000
+	r := openReplica(t, peers.NewestPostgres, "", "lake")
+	r.query(fmt.Sprintf(`create table orders (id bigint primary key, n bigint, note text);
+		insert into orders select i, 0, md5(i::text) from generate_series(1, %d) i; analyze orders; create publication lake for table orders`, rows))
+	text, err := os.ReadFile(r.file)
+	r.must(err)
+
+	writing, stop := context.WithCancel(t.Context())
+	defer stop()
+	var writer errgroup.Group
+	conn := r.connect()
+	writer.Go(func() error {
+		for n := 1; writing.Err() == nil; n++ {
+			_, err := conn.Exec(t.Context(), fmt.Sprintf(`update orders set n = n + 1, note = note || 'x' where id = %d;
+				delete from orders where id = %d; insert into orders values (%d, 0, 'new')`, n*7919%rows, n*104729%rows, rows+n)).ReadAll()
+			if err != nil {
+				return err
+			}
+			time.Sleep(5 * time.Millisecond)
+		}
+		return nil
+	})
+	path, repeated := unreliablePath(t)
+	runDAG(t, "backfill_orders", string(text), append(r.env(), path)...)
+	stop()
+	r.must(writer.Wait())
+
+	next := topicResults(t, r.sync(t.Context()))["orders"]
+	if n := repeated(); n != 16 || next.Messages > rows/4 || len(next.Doubts) > 0 {
+		t.Errorf("%d tasks were killed and repeated, and the next cycle gave %+v", n, next)
+	}
+	r.compare("select * from orders", r.deltaScan("orders"))
+}
