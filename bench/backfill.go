@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
 )
 
 // runBackfill loads the same files by one cycle of sync, and by the tasks of a backfill, one after the other. The ratio is that of their
@@ -60,13 +62,13 @@ var backfillSteps = []string{"plan", "import", "hash", "resolve", "write", "comm
 // backfillAndSync returns the medians of backfillSteps and of "sync". All tables must have the same rows.
 func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]usage, error) {
 	folder, want := filepath.Join(b.dir, "store"), ""
-	sync := func() (map[string]usage, error) {
+	sync := func() (map[string]stepCost, error) {
 		u, err := b.commands(folder, nil, []string{"sync", config, "--max-memory", "512MiB"})
-		return map[string]usage{"sync": u}, err
+		return map[string]stepCost{"sync": {usage: u}}, err
 	}
 	all := make(map[string][]usage)
 	for range jobRounds {
-		for _, load := range []func() (map[string]usage, error){sync, func() (map[string]usage, error) { return b.backfill(folder, config, tasks) }} {
+		for _, load := range []func() (map[string]stepCost, error){sync, func() (map[string]stepCost, error) { return b.backfill(folder, config, tasks) }} {
 			steps, err := load()
 			if err != nil {
 				return nil, err
@@ -79,7 +81,7 @@ func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]usage, 
 				return nil, fmt.Errorf("one table has %s, and another %s", want, got)
 			}
 			for name, u := range steps {
-				all[name] = append(all[name], u)
+				all[name] = append(all[name], u.usage)
 			}
 		}
 	}
@@ -90,17 +92,33 @@ func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]usage, 
 	return medians, nil
 }
 
+// stepCost is what some processes have used, and their requests to the store.
+type stepCost struct {
+	usage
+	compactor.Cost
+}
+
+func (s stepCost) plus(u usage, c compactor.Cost) stepCost {
+	return stepCost{s.then(u), compactor.Cost{Gets: s.Gets + c.Gets, Puts: s.Puts + c.Puts, ReadBytes: s.ReadBytes + c.ReadBytes, WriteBytes: s.WriteBytes + c.WriteBytes}}
+}
+
 // backfill returns what each of backfillSteps has used.
-func (b *jobBench) backfill(folder, config string, tasks int) (map[string]usage, error) {
-	steps := make(map[string]usage)
+func (b *jobBench) backfill(folder, config string, tasks int, env ...string) (map[string]stepCost, error) {
+	steps := make(map[string]stepCost)
 	var out bytes.Buffer
 	run := func(step string, args ...string) error {
 		cmd := exec.CommandContext(b.ctx, b.compact, slices.Concat(args, []string{"--sync", config, "--store", folder, "--max-memory", "512MiB", "-o", "json"})...)
 		out.Reset()
-		cmd.Stdout = &out
+		cmd.Env, cmd.Stdout = append(os.Environ(), env...), &out
 		u, err := finish(cmd)
-		steps[step], steps["backfill"] = steps[step].then(u), steps["backfill"].then(u)
-		return err
+		var answer struct{ Actual compactor.Cost }
+		if err := cmp.Or(err, json.Unmarshal(out.Bytes(), &answer)); err != nil {
+			return err
+		}
+		for _, name := range []string{step, "backfill"} {
+			steps[name] = steps[name].plus(u, answer.Actual)
+		}
+		return nil
 	}
 	if err := run("plan", "plan", "t", "--backfill", "--tasks", strconv.Itoa(tasks)); err != nil {
 		return nil, err

@@ -352,7 +352,10 @@ type slot struct {
 // hash.
 type table struct {
 	slots []slot
-	index []uint32 // 1 and more: number of a slot, from 1; the length is a power of two
+
+	// index has the numbers of the slots, from 1. Its length is a power of two. The bits that a number does not need are those of the
+	// digest's first word, so most other slots are passed without a look at them.
+	index []uint32
 
 	// seen has a bit for the first bits of the second word of each digest that has a slot.
 	// Most entries of the probe side find none, and this answers from the nearest cache.
@@ -369,12 +372,17 @@ func (t *table) find(hi, lo uint64) *slot {
 	if word, bit := seenBit(lo); t.seen[word]&bit == 0 {
 		return nil
 	}
-	for at := lo; ; at++ {
-		n := t.index[at&uint64(len(t.index)-1)]
+	mask := uint32(len(t.index) - 1)
+	tag := uint32(hi) &^ mask
+	for at := uint32(lo); ; at++ {
+		n := t.index[at&mask]
 		if n == 0 {
 			return nil
 		}
-		if s := &t.slots[n-1]; s.lo == lo && s.hi == hi {
+		if n&^mask != tag {
+			continue
+		}
+		if s := &t.slots[n&mask-1]; s.lo == lo && s.hi == hi {
 			return s
 		}
 	}
@@ -409,7 +417,7 @@ func (t *table) insert(i int) {
 	for t.index[at&uint64(len(t.index)-1)] != 0 {
 		at++
 	}
-	t.index[at&uint64(len(t.index)-1)] = uint32(i + 1)
+	t.index[at&uint64(len(t.index)-1)] = uint32(t.slots[i].hi)&^uint32(len(t.index)-1) | uint32(i+1)
 }
 
 func (t *table) finish(j joiner) {

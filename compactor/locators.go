@@ -23,7 +23,7 @@ import (
 // Tests change these sizes, which count entries of key indexes.
 var (
 	leastLocated  int64 = 256 << 10 // that are worth a locator, if a step has shown that the changes are few
-	alwaysLocated int64 = 2 << 20   // that are worth one in any case
+	alwaysLocated int64 = 2 << 20   // that are worth one in any case, unless the memory is small for them
 	mostLocated   int64 = 64 << 20  // of one locator, so that a step can make it in a minute
 	entriesPerKey int64 = 800       // from which a request for each key is better than reading the filters and pages
 )
@@ -174,7 +174,8 @@ func (w *worker) relocate(ctx context.Context, compacted []*manifest.Segment) (*
 	for !w.isShared { // the commit of a shared plan does little
 		entries := total(rest, entriesOf)
 		hasFewKeys := w.newKeys()*entriesPerKey <= entries
-		if entries < leastLocated || (entries < alwaysLocated && !hasFewKeys) {
+		isCheapNow := entries >= alwaysLocated && entries*entryBytes <= w.policy.Memory // or it waits until a step shows the need
+		if entries < leastLocated || !(hasFewKeys || isCheapNow) {
 			break
 		}
 		kept, list := nextLocator(used, rest, w.newKeys())

@@ -14,12 +14,12 @@ import (
 // errNoDisk says that a step has more pages than fit into its memory, and cannot write them. A run then takes smaller steps.
 var errNoDisk = errors.New("keep key indexes")
 
-// pageLimits returns how many bytes of pages a step keeps in memory, and how many it makes at most.
-func (p Policy) pageLimits() (memory, all int64) {
+// pageMemory returns how many bytes of pages a step keeps in memory. Without a disk it makes no more.
+func (p Policy) pageMemory() int64 {
 	if p.lacksDisk {
-		return p.FoldBytes / 2, p.FoldBytes / 2
+		return p.FoldBytes / 2
 	}
-	return p.FoldBytes / 8, 4 * p.FoldBytes
+	return p.FoldBytes / 8
 }
 
 // madePageBytes is the size of the pages that are made for a segment, or a little more.
@@ -67,7 +67,7 @@ func inParts(ctx context.Context, sources []*source, r segments.DigestRange, pol
 			bytes += entryBytes * s.file.AboutEntries(r)
 		}
 	}
-	memory, _ := policy.pageLimits()
+	memory := policy.pageMemory()
 	for part := range divide(r, uint64(ceil(bytes, max(memory, pageMemory)))) {
 		if err := one(part); err != nil {
 			return err
@@ -90,7 +90,7 @@ func (s *source) complete(ctx context.Context, store *keypages.Store, r segments
 	if err != nil {
 		return s.failed(err)
 	}
-	memory, _ := policy.pageLimits()
+	memory := policy.pageMemory()
 	if policy.lacksDisk {
 		memory = math.MaxInt64
 	}

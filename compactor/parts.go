@@ -3,9 +3,11 @@ package compactor
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 	"strconv"
 	"sync"
 
@@ -43,9 +45,9 @@ func (sh *shuffle) resolveParts(ctx context.Context, parts group) (*verdict, err
 	}
 	idle := make(chan *partFold, sh.policy.Parallel) // their tables are used again
 	for range cap(idle) {
-		idle <- &partFold{shuffle: sh}
+		idle <- &partFold{shuffle: sh, keys: newTable(), verdict: sh.newVerdict()}
 	}
-	var mu sync.Mutex // of all and left
+	var mu sync.Mutex // of left
 	left := parts.to - parts.from
 	for from := parts.from; from < parts.to; from += locatedParts {
 		to := min(from+locatedParts, parts.to)
@@ -61,7 +63,6 @@ func (sh *shuffle) resolveParts(ctx context.Context, parts group) (*verdict, err
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			p.addTo(all)
 			left--
 			sh.events.emit(Event{Kind: Resolved, Left: left}, "resolved a range of keys, %d are left", left)
 			return nil
@@ -69,6 +70,9 @@ func (sh *shuffle) resolveParts(ctx context.Context, parts group) (*verdict, err
 		if err != nil {
 			return nil, err
 		}
+	}
+	for range cap(idle) {
+		all.add((<-idle).verdict)
 	}
 	return all, nil
 }
@@ -92,6 +96,8 @@ type partFold struct {
 
 	lost     []candidate // rows of older segments
 	sections [][]byte    // of the winners
+	entries  []byte      // of foldInPartitions
+	verdict  *verdict    // of all parts that it has resolved
 
 	// These are only for Plan.ChecksOrder.
 	firstRanks   []segments.Instant // of the first new row of each slot
@@ -105,31 +111,90 @@ type heldRow struct {
 	hasDelete bool      // any row does
 }
 
-func (p *partFold) resolve(ctx context.Context, part int, entries []sectionRead) error {
-	p.reset()
-	if err := p.eachEntry(ctx, entries, p.addNext); err != nil {
-		return err
+// resolve puts the winners of a part, and adds the rest to p.verdict.
+func (p *partFold) resolve(ctx context.Context, part int, reads []sectionRead) error {
+	p.sections = p.emptySections(p.sections, 2*len(p.batches))
+	for b, g := range p.batches {
+		most := total(p.originals[g.from:g.to], rowsOf) / int64(len(p.parts)) * 17 / 16
+		p.sections[b] = slices.Grow(p.sections[b], int(most)*markedRowBytes)
 	}
-	if err := p.addOlder(ctx, p.parts[part]); err != nil {
-		return err
+	var size int64
+	for _, r := range reads {
+		size += r.bytes()
 	}
-	if hasMerged := p.listWinners(); hasMerged {
-		if err := p.eachEntry(ctx, entries, p.addIfDonor); err != nil {
-			return err
-		}
+	var err error
+	if len(p.older) == 0 && size <= p.policy.RangeBytes {
+		err = p.foldInPartitions(ctx, p.parts[part], reads, int(size))
+	} else { // the older segments are searched once for all keys, and a few keys can have any number of rows
+		most := int(total(p.originals, rowsOf)/int64(len(p.parts))) * 17 / 16 // so that the table hardly ever grows
+		p.keys.slots, p.held = grow.Room(p.keys.slots[:0], most), grow.Room(p.held[:0], most)
+		err = p.fold(ctx, p.parts[part], func(do func(runEntry)) error { return p.eachEntry(ctx, reads, do) })
+	}
+	if err != nil {
+		return err
 	}
 	return p.files.put(ctx, winnersName(part), joinSections(p.sections))
 }
 
-func (p *partFold) reset() {
-	if p.keys == nil {
-		most := int(total(p.originals, rowsOf)/int64(len(p.parts))) * 17 / 16 // so that the table hardly ever grows
-		p.keys = newTable()
-		p.keys.slots, p.held = grow.Room(p.keys.slots, most), grow.Room(p.held, most)
-	}
+// fold folds the keys of a range. each passes their entries to a function, in order.
+func (p *partFold) fold(ctx context.Context, r segments.DigestRange, each func(func(runEntry)) error) error {
 	p.keys.clear()
 	p.held, p.lost, p.firstRanks = p.held[:0], p.lost[:0], p.firstRanks[:0]
-	p.sections = make([][]byte, 2*len(p.batches))
+	if err := each(p.addNext); err != nil {
+		return err
+	}
+	if err := p.addOlder(ctx, r); err != nil {
+		return err
+	}
+	if hasMerged := p.listWinners(); hasMerged {
+		if err := each(p.addIfDonor); err != nil {
+			return err
+		}
+	}
+	p.addTo(p.verdict)
+	return nil
+}
+
+// foldInPartitions reads entries of so many bytes into memory, and folds so few keys at a time that their table stays in the cache.
+func (p *partFold) foldInPartitions(ctx context.Context, r segments.DigestRange, reads []sectionRead, size int) error {
+	p.entries = slices.Grow(p.entries[:0], size)
+	for entries, err := range readSections(ctx, slices.Values(reads), p.policy) {
+		if err != nil {
+			return err
+		}
+		p.entries = append(p.entries, entries...)
+	}
+	width := runEntryBytes(p.ranking)
+	var lists [][]byte // the entries of each original, which are in the order of their digests
+	for rest := p.entries; len(rest) > 0; {
+		first, _ := runEntry(rest).row()
+		n := sort.Search(len(rest)/width, func(i int) bool {
+			c, _ := runEntry(rest[i*width:]).row()
+			return c.place > first.place
+		})
+		lists, rest = append(lists, rest[:n*width]), rest[n*width:]
+	}
+	taken := make([]int, len(lists)) // bytes of each that are in the partition
+	for within := range divide(r, uint64(1+size/width/max(partitionEntries, 8*len(lists)))) {
+		through := binary.BigEndian.Uint64(within.Through[:8])
+		err := p.fold(ctx, within, func(do func(runEntry)) error {
+			for i, list := range lists {
+				at := 0
+				for ; at < len(list) && binary.BigEndian.Uint64(list[at:]) <= through; at += width {
+					do(list[at:][:width])
+				}
+				taken[i] = at
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		for i := range lists {
+			lists[i] = lists[i][taken[i]:]
+		}
+	}
+	return nil
 }
 
 func (p *partFold) eachEntry(ctx context.Context, reads []sectionRead, do func(runEntry)) error {
@@ -256,10 +321,13 @@ func (p *partFold) addBefore(s *slot, c candidate, row fold.Row) {
 
 // listWinners reports whether any of them has donors.
 func (p *partFold) listWinners() (hasMerged bool) {
+	b := 0 // the batch of the last winner
 	for i, h := range p.held {
 		best := p.keys.slots[i].best
 		if original := p.originalAt(best.place); original >= 0 {
-			b := p.batchOf(original)
+			if original < p.batches[b].from || original >= p.batches[b].to {
+				b = p.batchOf(original)
+			}
 			p.sections[b] = appendMarkedRow(p.sections[b], best, h.first != best)
 			hasMerged = hasMerged || h.first != best
 		}

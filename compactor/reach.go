@@ -117,8 +117,7 @@ func quarantined(m *version) Reach {
 // memory: a fold without a shuffle holds something of each original from beginning to end.
 func memory(m *version, policy Policy) Reach {
 	held := affordable(m, policy.FoldBytes, func(s *manifest.Segment) int64 { return memoryOf(s, m.Settings) })
-	_, pages := policy.pageLimits()
-	if paged := affordable(m, pages, madePageBytes); paged.Before(held) {
+	if paged := affordable(m, policy.pageMemory(), madePageBytes); policy.lacksDisk && paged.Before(held) {
 		return Reach{paged, StopMemory}
 	}
 	return Reach{held, StopMemory}

@@ -124,10 +124,11 @@ type runWriter struct {
 func (sh *shuffle) newRunWriter(rows int64) *runWriter {
 	mean := float64(rows) / float64(len(sh.parts))
 	room := int(mean+3*math.Sqrt(mean)) * runEntryBytes(sh.ranking) // enough for nearly all parts, because digests are random
-	w := new(runWriter)
-	for _, part := range sh.parts {
+	sh.runSections = sh.emptySections(sh.runSections, len(sh.parts))
+	w := &runWriter{sections: sh.runSections}
+	for i, part := range sh.parts {
 		w.ends = append(w.ends, binary.BigEndian.Uint64(part.Through[:8]))
-		w.sections = append(w.sections, make([]byte, 0, room))
+		w.sections[i] = slices.Grow(w.sections[i], room)
 	}
 	return w
 }

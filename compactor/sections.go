@@ -81,10 +81,14 @@ func (f sectionFile) locate(ctx context.Context, g group) ([]section, error) {
 	return list, nil
 }
 
-// read returns the bytes of neighbouring sections, with one request.
-func (f sectionFile) read(ctx context.Context, list []section) ([]byte, error) {
+// read returns the bytes of neighbouring sections, with one request. They lie in room if that is large enough.
+func (f sectionFile) read(ctx context.Context, list []section, room []byte) ([]byte, error) {
 	last := list[len(list)-1]
-	all := make([]byte, last.offset+int64(last.bytes)-list[0].offset)
+	size := int(last.offset + int64(last.bytes) - list[0].offset)
+	if cap(room) < size {
+		room = make([]byte, size+size/8)
+	}
+	all := room[:size]
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -123,7 +127,10 @@ func locateAll(ctx context.Context, files []sectionFile, g group, policy Policy)
 	return reads, err
 }
 
-// readSections yields the bytes of reads in order, and reads ahead by about policy.ReadBytes.
+// sectionRooms has the memory of reads that are over. With little memory, new ones would keep the garbage collector busy.
+var sectionRooms = sync.Pool{New: func() any { return new([]byte) }}
+
+// readSections yields the bytes of reads in order, each valid until the next. It reads ahead by about policy.ReadBytes.
 func readSections(ctx context.Context, reads iter.Seq[sectionRead], policy Policy) iter.Seq2[[]byte, error] {
 	type result struct {
 		bytes []byte
@@ -131,7 +138,7 @@ func readSections(ctx context.Context, reads iter.Seq[sectionRead], policy Polic
 	}
 	reader := ahead.Reader[sectionRead, result]{MaxJobs: smallReads, MaxBytes: policy.ReadBytes, Size: sectionRead.bytes}
 	reader.Do = func(ctx context.Context, r sectionRead) result {
-		bytes, err := r.file.read(ctx, r.sections)
+		bytes, err := r.file.read(ctx, r.sections, *sectionRooms.Get().(*[]byte))
 		return result{bytes, err}
 	}
 	return func(yield func([]byte, error) bool) {
@@ -139,6 +146,7 @@ func readSections(ctx context.Context, reads iter.Seq[sectionRead], policy Polic
 			if !yield(r.bytes, r.err) || r.err != nil {
 				return
 			}
+			sectionRooms.Put(&r.bytes)
 		}
 	}
 }

@@ -33,6 +33,19 @@ type shuffle struct {
 	originals []*manifest.Segment // their places follow those of the older segments
 	batches   []group             // of originals
 	parts     []segments.DigestRange
+
+	runSections [][]byte // of the last run
+}
+
+// emptySections returns n sections, in the memory of some that were put if that is free again.
+func (sh *shuffle) emptySections(put [][]byte, n int) [][]byte {
+	if put == nil || sh.isShared { // a store may still be reading the body of a request that was sent twice
+		return make([][]byte, n)
+	}
+	for i := range put {
+		put[i] = put[i][:0]
+	}
+	return put
 }
 
 func (p *Plan) isShuffled() bool { return len(p.Batches) > 0 }
@@ -156,6 +169,7 @@ func (sh *shuffle) resolveAll(ctx context.Context) (*verdict, error) {
 			return nil, err
 		}
 	}
+	sh.runSections = nil
 	return sh.resolveParts(ctx, group{0, len(sh.parts)})
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/segmentsize"
+
 	"github.com/RoaringBitmap/roaring/v2"
 	"golang.org/x/sync/errgroup"
 
@@ -356,7 +358,7 @@ type shape struct {
 type output struct {
 	*worker
 	shape
-	limit segments.Limit
+	limit segmentsize.Limit
 	begun int // segments that are complete
 	puts  *errgroup.Group
 
@@ -378,9 +380,9 @@ func (w *worker) writeRows(ctx context.Context, reads []read, s shape) ([]manife
 	if s.covers.IsEmpty() {
 		return nil, 0, nil
 	}
-	o := &output{worker: w, shape: s, limit: segments.Limit{Bytes: s.bytes}}
+	o := &output{worker: w, shape: s, limit: segmentsize.Limit{Bytes: s.bytes}}
 	if s.bytes == w.m.Settings.SegmentBytes {
-		o.limit = segments.LimitFor(w.m.Settings.Layout, s.bytes, max(w.m.OriginalTotals().Bytes, w.m.CompactedTotals().Bytes))
+		o.limit = segmentsize.For(w.m.Settings.Layout, s.bytes, max(w.m.OriginalTotals().Bytes, w.m.CompactedTotals().Bytes))
 	}
 	o.puts, ctx = errgroup.WithContext(ctx)
 	o.puts.SetLimit(1) // a segment is put while the next one is filled
@@ -458,7 +460,7 @@ func (o *output) isComplete(w *segments.Writer) bool {
 	if o.begun < o.first {
 		limit.Bytes = min(limit.Bytes, o.even)
 	}
-	return w.Reaches(limit)
+	return w.Reaches(limit.Bytes, limit.StoredBytes)
 }
 
 // seal begins to complete a segment and to put it.

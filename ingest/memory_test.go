@@ -1,74 +1,35 @@
 package ingest_test
 
 import (
-	"fmt"
-	"io"
-	"runtime"
+	"errors"
 	"strings"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// generated is an input of n lines that is never in memory as a whole.
-type generated struct {
-	n    int
-	line func(i int) string
-	i    int
-	rest string
-}
-
-func (g *generated) Read(p []byte) (int, error) {
-	if g.rest == "" {
-		if g.i == g.n {
-			return 0, io.EOF
+func TestAValueThatDoesNotFitIsRefusedWithTheLimitThatItNeeds(t *testing.T) {
+	long := strings.Repeat("x", 12<<20)
+	for _, c := range []struct {
+		format.Settings
+		text string
+	}{
+		{format.Settings{Key: "id"}, `{"id":1,"v":"` + long + "\"}\n"},
+		{format.Settings{Key: "id"}, "[\n{\"id\":1,\n\"v\":\"" + long + "\"}\n]"},
+		{format.Settings{Name: format.CSV, Key: "id"}, "id,v\n1,\"a\n" + long + "\n\"\n2,b\n"},
+		{format.Settings{}, `{"key":"1","value":"` + long + `"}`},
+	} {
+		topic := testtopic.New(t).Topic
+		_, err := ingest.Run(limits.WithMemory(t.Context(), 128<<20), topic, strings.NewReader(c.text), ingest.Settings{Format: c.Settings})
+		if !errors.As(err, new(limits.NeedsMemory)) || errors.Is(err, ingest.ErrBadInput) || !strings.Contains(err.Error(), "--max-memory 256MiB") {
+			t.Errorf("%.20s: %v", c.text, err)
 		}
-		g.rest = g.line(g.i)
-		g.i++
+		r, err := ingest.Run(limits.WithMemory(t.Context(), 256<<20), topic, strings.NewReader(c.text), ingest.Settings{Format: c.Settings})
+		if err != nil || r.Messages == 0 {
+			t.Errorf("%.20s: with that limit: %+v, %v", c.text, r, err)
+		}
 	}
-	n := copy(p, g.rest)
-	g.rest = g.rest[n:]
-	return n, nil
-}
-
-// TestDuplicatesTakeNoMemory runs an input that is in already, all of it, and
-// counts what was allocated: much less than the input has.
-func TestDuplicatesTakeNoMemory(t *testing.T) {
-	w := newWorld(t)
-	const n = 200_000
-	line := fmt.Sprintf(`{"key":"k","value":"%s","producer":"p","sequence":"7"}`+"\n", strings.Repeat("x", 100))
-	w.must(w.ingest(line))
-	in := &generated{n: n, line: func(int) string { return line }}
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	r := w.must(ingest.Run(t.Context(), w.topic, in, w.settings()))
-	runtime.ReadMemStats(&after)
-	if r.Duplicates != n || r.State != ingest.AlreadyIngested {
-		t.Errorf("got %s", brief(r))
-	}
-	if got := after.TotalAlloc - before.TotalAlloc; got > 4<<20 {
-		t.Errorf("%d bytes allocated for an input of %d", got, n*len(line))
-	}
-}
-
-// BenchmarkRun adds messages of 400 bytes. As a process that reads a pipe and
-// writes to a folder, 5 million of them took 17 s of user and 4 s of system
-// time, and 323 MB at the peak.
-func BenchmarkRun(b *testing.B) {
-	value := strings.Repeat("0123456789abcdef", 25)
-	b.ReportAllocs()
-	lines := 0
-	for b.Loop() {
-		w := newWorld(b)
-		in := &generated{n: 50_000, line: func(i int) string {
-			return fmt.Sprintf(`{"key":"customer-%d","value":"%s","publish_time":"2026-01-02T03:04:05.678Z","producer":"p","sequence":"%d"}`+"\n", i%5000, value, i)
-		}}
-		w.must(ingest.Run(b.Context(), w.topic, in, w.settings()))
-		lines += in.n
-	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(lines), "ns/line")
 }

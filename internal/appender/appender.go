@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/segmentsize"
+
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
@@ -26,6 +28,7 @@ type Appender struct {
 	now      time.Time         // for all that the run adds
 	job      manifest.JobID
 	mostTime time.Duration // for which a segment grows; 0: no limit
+	deadline time.Time     // of the run, if it has a mostTime
 
 	base   *manifest.Manifest
 	baseAt time.Time // when it was the latest version
@@ -79,7 +82,7 @@ func RunAfter(ctx context.Context, t *manifest.Topic, base *manifest.Manifest, i
 	a := newAppender(t, base)
 	a.setInput(in, o)
 	if deadline, ends := ctx.Deadline(); ends {
-		a.mostTime = max(1, time.Until(deadline)/16)
+		a.deadline, a.mostTime = deadline, max(1, time.Until(deadline)/16)
 	}
 	err := base.CheckWritable()
 	if err == nil {
@@ -385,24 +388,24 @@ func (a *Appender) doubtUnsure(rec *Record) {
 	a.Doubt(manifest.DoubtInput, "%s", UnsureReason(a.input.Name, a.input.Unit, rec))
 }
 
-// isFull reports whether the segment takes no more rows. That of a large topic grows beyond SegmentBytes, see segments.Limit, unless the stage
+// isFull reports whether the segment takes no more rows. That of a large topic grows beyond SegmentBytes, see segmentsize.Limit, unless the stage
 // holds something of each row, or the run must commit soon.
 func (a *Appender) isFull() bool {
 	s := &a.segment
 	if s.writer.Bytes() < a.SegmentBytes() {
 		return false
 	}
-	if a.input.isBatched || !s.draft.MayGrow() || (a.mostTime > 0 && time.Since(s.began) > a.mostTime) {
+	if a.input.isBatched || !s.draft.MayGrow() || (a.mostTime > 0 && s.timeLeft-time.Until(a.deadline) > a.mostTime) {
 		return true
 	}
-	return s.writer.Reaches(s.limit)
+	return s.writer.Reaches(s.limit.Bytes, s.limit.StoredBytes)
 }
 
 // limit returns that of a segment which begins now.
-func (a *Appender) limit() segments.Limit {
+func (a *Appender) limit() segmentsize.Limit {
 	const usualRatio = 5 // of an input to its columns
 	topicBytes := max(a.base.OriginalTotals().Bytes, a.base.CompactedTotals().Bytes, a.input.ExpectedBytes/usualRatio)
-	return segments.LimitFor(a.settings.Layout, a.SegmentBytes(), topicBytes)
+	return segmentsize.For(a.settings.Layout, a.SegmentBytes(), topicBytes)
 }
 
 // SegmentBytes is the size at which a segment is full.

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/segmentsize"
+
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/grow"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -17,8 +19,8 @@ type segment struct {
 	parts  []part            // that are sealed; see parts.go
 	writer *segments.Writer  // of the rows behind them
 
-	limit segments.Limit
-	began time.Time // by the system's clock
+	limit    segmentsize.Limit
+	timeLeft time.Duration // of the run, when the segment began
 
 	origins  []origin                        // of the rows, in order
 	marks    map[int64]segments.Null[uint64] // Mark of each record that has one, by its Line
@@ -102,7 +104,7 @@ func (o *originsOfRows) next() *origin {
 // beginSegment makes an empty segment. before is that of Stage.Begin.
 func (a *Appender) beginSegment(before Draft) {
 	a.segment = segment{
-		after: a.tail.last, marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(), limit: a.limit(), began: time.Now(),
+		after: a.tail.last, marks: make(map[int64]segments.Null[uint64]), writer: a.newWriter(), limit: a.limit(), timeLeft: time.Until(a.deadline),
 		origins: make([]origin, 0, len(a.segment.origins)), draft: a.stage.Begin(a, before),
 	}
 }

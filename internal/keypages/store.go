@@ -15,6 +15,8 @@ import (
 // Store holds key indexes. The first ones stay in memory, and the others go to a temporary file. The zero value is ready to use,
 // and is safe for concurrent use.
 type Store struct {
+	room []byte // for copies to the file
+
 	mu     sync.Mutex
 	inUse  int64 // bytes of memory
 	file   *spill.File
@@ -47,7 +49,10 @@ func (s *Store) spill(index *segments.Buffer) (_ segments.Source, err error) {
 		}
 	}
 	part := filePart{s.file, s.length}
-	n, err := io.CopyBuffer(struct{ io.Writer }{s.file}, io.NewSectionReader(index, 0, index.Size()), make([]byte, 256<<10)) // File.Write explains its errors
+	if s.room == nil {
+		s.room = make([]byte, 256<<10)
+	}
+	n, err := io.CopyBuffer(struct{ io.Writer }{s.file}, io.NewSectionReader(index, 0, index.Size()), s.room) // File.Write explains its errors
 	s.length += n
 	return part, err
 }

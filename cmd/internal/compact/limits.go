@@ -56,6 +56,9 @@ const coreMemory = 64 << 20
 // RssFile in /proc/PID/status reaches 45 MiB in a sync from Postgres.
 const codeMemory = 50 << 20
 
+// leastHeap is what the Go runtime needs for a large job, in bytes. With less it collects all the time, and the process is no smaller.
+const leastHeap = 56 << 20
+
 // memory returns how much memory the process may use: --max-memory, or the limit of AWS Lambda
 // or of the container, or 0 for no limit. It also sets the limit of the Go runtime, unless
 // GOMEMLIMIT is set: nine tenths of the memory, because the runtime does not count all of it.
@@ -76,7 +79,7 @@ func memory(s *program.Session) (int64, error) {
 		n = int64(limit)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(min(n-n/10, max(n-codeMemory, jobs.MinMemory))) // of little memory, the code takes more than a tenth
+		debug.SetMemoryLimit(min(n-n/10, max(n-codeMemory, leastHeap))) // of little memory, the code takes more than a tenth
 	}
 	if n < 2*coreMemory {
 		s.Log.Warn("a limit of memory below 128 MiB holds only for small inputs or a small segment_bytes", "max_memory", n)

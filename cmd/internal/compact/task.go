@@ -39,12 +39,13 @@ rounds it needs have ended has exit code 4. Then run it again.`,
 			if err != nil {
 				return err
 			}
+			began := time.Now()
 			done, err := p.do(ctx, s, index)
 			if err != nil {
 				return err
 			}
 			if s.JSON() {
-				return s.Out.JSON(done)
+				return s.Out.JSON(taskAnswer{done, jobs.Actual{Cost: p.used(), Seconds: time.Since(began).Seconds()}})
 			}
 			l := output.NewList(s.Out)
 			l.Add("topic", done.Topic)
@@ -53,6 +54,12 @@ rounds it needs have ended has exit code 4. Then run it again.`,
 			return l.Close()
 		},
 	}
+}
+
+// taskAnswer is what a task prints.
+type taskAnswer struct {
+	compactor.Done
+	Actual jobs.Actual `json:"actual"` // for the objects of the topic, and not for those of a source or a table
 }
 
 func commit(format TableFormat) program.Command {

@@ -150,8 +150,8 @@ func (n *newColumnRepair) differs(row *scannedRow) (bool, error) {
 		return stored.isDelete || !stored.isExact || stored.values != n.ofTable(value), err
 	}
 	for i := range n.migrated {
-		if row.has(&n.migrated[i]) {
-			return true, nil
+		if has, err := row.has(n.migrated[i].at); has || err != nil {
+			return true, err
 		}
 	}
 	return false, errEnough

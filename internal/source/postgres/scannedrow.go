@@ -1,8 +1,6 @@
 package postgres
 
 import (
-	"bytes"
-
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 )
 
@@ -42,8 +40,11 @@ func (r *scannedRow) value() ([]byte, error) {
 	return r.json, nil
 }
 
-// has reports whether the JSON of a field is not null. It is null for a JSON column that has the JSON value null, too.
-func (r *scannedRow) has(f *field) bool {
-	value := r.values[f.at]
-	return value != nil && (r.fields[f.at].isBinary || !bytes.Equal(bytes.TrimSpace(value), []byte("null")))
+// has reports whether the JSON of the field with an index is not null.
+func (r *scannedRow) has(at int) (bool, error) {
+	if err := setTexts(r.texts, r.fields[at:at+1], r.values, &r.room); err != nil {
+		return false, err
+	}
+	r.json = r.fields[at].typ.AppendJSON(r.json[:0], r.texts[at].Text)
+	return string(r.json) != "null", nil
 }
