@@ -19,6 +19,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
@@ -291,4 +292,31 @@ func (s Schema) String() string {
 		parts = append(parts, others)
 	}
 	return strings.Join(parts, ", ")
+}
+
+// SpellsOtherwise reports whether t has a field, at any depth, for whose name s has only other spellings. Join would keep both.
+func (s *Schema) SpellsOtherwise(t *Schema) bool {
+	return spellsOtherwise(s.fields(), t.fields())
+}
+
+// fields returns the members of the columns, each with its parts.
+func (s *Schema) fields() []declared.Field {
+	fields := make([]declared.Field, len(s.columns))
+	for i := range fields {
+		fields[i] = declared.Field{Name: s.origins[i].member, Type: s.structure(i)}
+	}
+	return fields
+}
+
+func spellsOtherwise(known, other []declared.Field) bool {
+	byName, keys := make(map[string]declared.Type), make(map[string]bool)
+	for _, f := range known {
+		byName[f.Name], keys[colname.Key(f.Name)] = f.Type, true
+	}
+	return slices.ContainsFunc(other, func(f declared.Field) bool {
+		if same, isKnown := byName[f.Name]; isKnown {
+			return spellsOtherwise(same.Fields, f.Type.Fields)
+		}
+		return keys[colname.Key(f.Name)]
+	})
 }

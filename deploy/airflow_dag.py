@@ -1,4 +1,4 @@
-"""Three DAGs: one syncs the sources of ledgerfold.yaml, and two load or compact a large topic with several workers.
+"""Three DAGs: one syncs the sources of ledgerfold.yaml, and two share the work on a large topic among workers.
 
 Copy both files to your folder of DAGs, and set LEDGERFOLD_STORE where the workers run. They need the
 program compact. To try them: airflow dags test ledgerfold_sync, or backfill_orders, or compact_orders

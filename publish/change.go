@@ -76,7 +76,7 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 		stays[p.file] = true
 		r.result.Rows += p.liveRows()
 		if p.isPrepared {
-			p.file.Statistics = restoredStatistics(p.file.prepared, c.Columns)
+			p.file.Statistics = restoredStatistics(*p.file.prepared, c.Columns)
 		}
 		if p.isNew {
 			c.Add = append(c.Add, p.file)

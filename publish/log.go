@@ -134,8 +134,8 @@ type File struct {
 	missing string // a copy of its metaMissing, which saves a request; "" if the log has none
 	key     string // of its object, if that differs from Path
 
-	prepared  []storedStatistics // of a file that Prepare has written, until the columns are known
-	lacksRows bool               // the log does not have Rows
+	prepared  *[]storedStatistics // of a file that Prepare has written, until the columns are known
+	lacksRows bool                // the log does not have Rows
 }
 
 // Extent is a part of an object of the table.

@@ -77,6 +77,9 @@ func Prepare(ctx context.Context, t *manifest.Topic, to objstore.Store, m *manif
 	}
 	if isErased, checkErr := r.isErasedSincePlan(ctx); isErased || checkErr != nil {
 		r.committed = r.committed && !isErased
+		if isErased { // the list has bounds of values
+			_ = t.DeleteCheckpoints(ctx, m.Backfill.Plan)
+		}
 		err = cmp.Or(checkErr, errErased)
 	}
 	r.discard(ctx)
@@ -168,6 +171,9 @@ func (r *run) adoptPrepared(ctx context.Context, pairs []*pair) error {
 		if err != nil {
 			continue // of a later release
 		}
+		if r.schema.SpellsOtherwise(&schema) {
+			continue // its files would have a column of their own for that name
+		}
 		isUsed := false
 		for _, f := range list.Files {
 			if p := lacking[SegmentOf(f.Path)]; p != nil && sizes[f.Path] == f.Size {
@@ -240,7 +246,7 @@ func (r *run) takeList(list *preparedList, schema *columns.Schema) {
 
 // adopt gives a pair a prepared file that fits a schema, unless that hides rows which the segment shows.
 func (r *run) adopt(ctx context.Context, p *pair, f preparedFile, schema string) error {
-	p.file = &File{Path: f.Path, Size: f.Size, Rows: f.Rows, missing: f.Missing, prepared: f.Statistics}
+	p.file = &File{Path: f.Path, Size: f.Size, Rows: f.Rows, missing: f.Missing, prepared: &f.Statistics}
 	if f.Deletions != deletionsOf(p.segment) {
 		missing, err := r.missing(ctx, p.segment, p.file)
 		if err != nil {

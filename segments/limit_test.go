@@ -8,9 +8,9 @@ import (
 )
 
 func TestASegmentGrowsUntilItsColumnsHaveTheirSize(t *testing.T) {
-	const rowBytes, storedBytes = 4 << 20, 1 << 20
+	const rowBytes, storedBytes = 4 << 20, 512 << 10
 	random := rand.New(rand.NewPCG(1, 1))
-	w := NewWriter(WriterSettings{Layout: LayoutColumns, BatchBytes: 256 << 10}, Hasher{})
+	w := NewWriter(WriterSettings{Layout: LayoutColumns, Compression: CompressionLZ4, BatchBytes: 256 << 10}, Hasher{})
 	var row int64
 	for ; !w.Reaches(rowBytes, storedBytes); row++ {
 		value := fmt.Appendf(nil, `{"n":%d,"random":"%x","same":%q}`, row, random.Uint64(), strings.Repeat("x", 100))

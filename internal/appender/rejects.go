@@ -26,7 +26,7 @@ const (
 )
 
 const (
-	defaultMaxRejects = 1000
+	DefaultMaxRejects = 1000
 	heldRejectBytes   = 4 << 20 // that are kept at once, so that they take little memory
 )
 
@@ -45,7 +45,7 @@ type Rejects struct {
 // NewRejects returns a collector for a topic. keep and limit are as Options.Reject and Options.MaxRejects.
 // Rejects without a publish time get now.
 func NewRejects(topic string, now time.Time, keep func(context.Context, []segments.Message) error, limit int64) *Rejects {
-	return &Rejects{topic: topic, now: now, keep: keep, limit: cmp.Or(limit, defaultMaxRejects)}
+	return &Rejects{topic: topic, now: now, keep: keep, limit: cmp.Or(limit, DefaultMaxRejects)}
 }
 
 // Add takes a record with its error. It returns that error if it is no record.ErrBadRecord, if rejects are not

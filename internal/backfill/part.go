@@ -41,6 +41,8 @@ type part struct {
 	Messages int64 `json:"messages"`
 	Rejected int64 `json:"rejected,omitempty"`
 
+	MaxRejects int64 `json:"max_rejects,omitempty"` // of the source's options; for all splits together
+
 	sourceAt map[string]int // the indexes of Sources, by name; nil until it is needed
 }
 
@@ -63,6 +65,9 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	e.Snapshots, e.HasEventNanos, e.HasColumnChecksums, e.Sources, e.Reading = nil, false, false, nil, manifest.Reading{}
 	e.After, e.ProducerCutoff, e.Settles = segments.Position{}, 0, manifest.Settle{}
 	e.CopiedFrom = segments.Null[manifest.Version]{} // any erasure makes the plan void
+	if !reflect.ValueOf(e.LostValues).IsZero() {
+		return fmt.Errorf("%w: they are change events whose columns may come from stored rows, as with fold=partial", appender.ErrNeedsEarlier)
+	}
 	for field, value := range reflect.ValueOf(e).Fields() {
 		isEmpty := value.IsZero() || (value.Kind() == reflect.Slice && value.Len() == 0)
 		if !isEmpty || !isAppend {
@@ -133,10 +138,13 @@ func (p *part) join(next *part, after segments.Position, seed manifest.Reading) 
 	if next.Cut != "" {
 		return next.Cut
 	}
+	if most := cmp.Or(next.MaxRejects, appender.DefaultMaxRejects); p.Rejected+next.Rejected > most {
+		return fmt.Sprintf("with it, more than %d records would be rejected", most)
+	}
 	reading := next.Reading
 	var ok bool
 	if reading.Text, ok = mergeJSON(seed.Text, p.Reading.Text, next.Reading.Text); !ok {
-		return "its records are written in another way than the earlier ones"
+		return "its files have another format, or spell keys or times in another way, than the earlier ones"
 	}
 	if next.Continues != "" && !p.joinPiece(next) {
 		return "its lines do not continue those of the split before it"

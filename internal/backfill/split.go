@@ -99,7 +99,7 @@ func (w *Work) importSplit(ctx context.Context, i int) error {
 	isCut := errors.Is(err, appender.ErrNeedsEarlier) || errors.Is(err, source.ErrSplitChanged)
 	if isCut {
 		p, err = part{Cut: err.Error()}, nil
-		w.env.Inputs.Log.Warn("the backfill ends before this split, and its commit imports the rest", "topic", w.topic.Name(), "split", i, "reason", p.Cut)
+		w.env.Inputs.Log.Warn("the backfill ends before this split, and its commit imports the rest", "topic", w.topic.Name(), "split", i+1, "reason", p.Cut)
 	}
 	if err == nil {
 		err = w.refresh(ctx) // nothing would delete the objects of a void plan soon
@@ -135,6 +135,7 @@ func (w *Work) stageSplit(ctx context.Context, staged *manifest.Topic, env sourc
 		return part{}, err
 	}
 	p := part{Messages: result.Messages, Rejected: result.Rejected, HasTimedRows: result.HasTimedRows, Reading: w.Seed}
+	p.MaxRejects = w.match.Options.MaxRejects
 	p.Continues, p.HeadLines = w.splits[i].Continues, w.splits[i].HeadLines
 	for _, edit := range staged.StagedEdits()[skipped:] {
 		if err := p.addEdit(edit); err != nil {

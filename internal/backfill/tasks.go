@@ -164,7 +164,7 @@ func (w *Work) loadJoined(ctx context.Context) (*joined, error) {
 			return nil, next.err
 		}
 		if cut := all.join(&next.part, w.base.Backfill.After, w.Seed); cut != "" {
-			all.Cut = fmt.Sprintf("split %d of %d: %s", count, w.Plan.Splits, cut)
+			all.Cut = fmt.Sprintf("split %d of %d: %s", count+1, w.Plan.Splits, cut)
 			break
 		}
 		count++

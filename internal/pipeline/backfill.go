@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/ingest"
+
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
@@ -216,6 +218,14 @@ func (b *Backfill) Publish(ctx context.Context, env Env) (Report, error) {
 		_ = b.work.Forget(ctx) // or a collection does
 	}
 	return report, err
+}
+
+// Rejected returns an ingest.ErrRejected if the tasks of the commit have set records aside, as a cycle does.
+func (b *Backfill) Rejected() error {
+	if b.added.Rejected == 0 {
+		return nil
+	}
+	return fmt.Errorf("topic %q: %w: %d; they are in %s", b.topic, ingest.ErrRejected, b.added.Rejected, b.source.options.Rejects)
 }
 
 // Close ends the connections to the source.

@@ -531,3 +531,51 @@ func TestABackfillEndsAtRecordsThatNeedEarlierOnes(t *testing.T) {
 		})
 	}
 }
+
+// Each task sees only its own rows, but the topic and its table must be those of a reader that has seen all.
+func TestWhatTheFirstRowsDecideHoldsForAllSplits(t *testing.T) {
+	lines := func(header string, row func(i int) string) string {
+		text := []byte(header)
+		for i := range 30_000 {
+			text = append(append(text, row(i)...), '|')
+		}
+		return string(text)
+	}
+	choose := func(isFirst bool, first, other string) string {
+		return map[bool]string{true: first, false: other}[isFirst]
+	}
+	for name, text := range map[string]string{
+		"spelling.ndjson": lines("", func(i int) string {
+			return fmt.Sprintf(`{"id":%d,%q:5}`, i, choose(i < 10_000, "unitPrice", "unit_price"))
+		}),
+		"extra-cell.csv": lines("id,v|", func(i int) string { return fmt.Sprint(i, choose(i < 9000 || i%100 == 50, ",a,", ",a")) }),
+		"total.csv": lines("id,v,n|", func(i int) string {
+			return choose(i == 25_000, "Total,,5", fmt.Sprint(choose(i < 5000, "A", ""), i, ",a,1"))
+		}),
+	} {
+		w := newWorld(t, "sources: [{from: 's3://in/', topic: t, key: id, rejects: bad}]")
+		oracle := newWorld(t, w.text)
+		oracle.in = w.in
+		w.write(name, text)
+		p := w.plan("t", 3)
+		if p.Splits < 3 {
+			t.Fatalf("%s has %d splits", name, p.Splits)
+		}
+		w.tasks("t", p, 0, 1, 2, 3)
+		w.commit("t", p)
+		oracle.sync("")
+		w.equals(oracle, "t", name)
+	}
+}
+
+func TestAnErasureDeletesTheListsOfACommittedBackfill(t *testing.T) {
+	w := newWorld(t, "sources: [{from: 's3://in/', topic: t, key: id}]")
+	w.put("1.csv", "I,a,1 I,secret,2")
+	p := w.plan("t", 1)
+	w.sync("")
+	_, err := erase.Keys(t.Context(), w.topic("t"), [][]byte{[]byte("secret")}, erase.Settings{})
+	w.ok(err)
+	if left, err := w.topic("t").Checkpoints(t.Context(), p.ID); err != nil || len(left) > 0 {
+		t.Errorf("the plan still has %v, %v", left, err)
+	}
+}

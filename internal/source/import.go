@@ -147,6 +147,9 @@ func (t *Import) Progress(bytes int64) {
 	t.addProgress(bytes)
 }
 
+// StopAtRejects makes the first record that cannot be added stop the import, whatever the options say.
+func (t *Import) StopAtRejects() { t.rejects = nil }
+
 // NameRejects makes the rejects from now on say which file they come from.
 func (t *Import) NameRejects(file string) {
 	if t.rejects != nil {

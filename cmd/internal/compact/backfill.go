@@ -89,7 +89,8 @@ func (a backfillAnswer) list(out *output.Writer) error {
 		l.Add("to do", "nothing; the topic has all of its source")
 		return l.Close()
 	}
-	l.Add("source", fmt.Sprintf("%s in %d splits", size(a.Bytes), a.Splits))
+	l.Add("source", size(a.Bytes))
+	l.Add("splits", a.Splits)
 	for i, name := range []string{"import", "hash", "resolve", "write"} {
 		l.Add(name+" tasks", fmt.Sprintf("%d to %d", a.Rounds[i][0], a.Rounds[i][a.Tasks-1]))
 	}
@@ -121,5 +122,5 @@ func (y *syncer) commitBackfill(ctx context.Context, p *savedPlan, asJSON bool) 
 		y.file.Limits.Duration = 0
 		return b.Publish(ctx, env)
 	})
-	return answers, cmp.Or(context.Cause(ctx), failures.Err())
+	return answers, cmp.Or(context.Cause(ctx), failures.Err(), b.Rejected())
 }

@@ -128,7 +128,7 @@ func planOf(ctx context.Context, s *program.Session, format TableFormat) (*saved
 // openPlan opens a plan. It calls syncer only for that of a backfill.
 func openPlan(ctx context.Context, s *program.Session, store objstore.Store, text string, maxMemory int64, syncer func() (*syncer, error)) (*savedPlan, error) {
 	if _, err := ulid.ParseStrict(text); err != nil {
-		return nil, program.Usagef("%q is not the id of a plan", text).WithHint("`compact plan TOPIC --save` prints one")
+		return nil, program.Usagef("%q is not the id of a plan", text).WithHint("`compact plan TOPIC` prints one with --save or --backfill, unless there is nothing to do")
 	}
 	id := manifest.JobID(text)
 	name, err := manifest.TopicOfPlan(ctx, store, id)

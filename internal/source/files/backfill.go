@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
@@ -149,6 +152,13 @@ func (s *splits) Import(ctx context.Context, to *source.Import, split source.Spl
 		p.steps[0].file = &part
 	}
 	t := &target{Import: to}
+	guesses := &guessLog{Logger: to.Env.Log}
+	if what.Piece != nil && !what.Piece.IsOfGroups {
+		to.Env.Log = guesses
+		if what.Piece.HeadLines > 0 || to.Format.Name == format.CSV || listing.Files[0].format() == format.CSV {
+			to.StopAtRejects() // what a row of CSV may look like depends on the first rows of its file
+		}
+	}
 	e := &execution{target: t, listing: listing, plan: &p, whole: s.listing.Files, overlap: newOverlapGuard(t, &p)}
 	e.progress = newProgress(t, listing, &p, e.overlap)
 	staged, err := t.Topic.Latest(ctx)
@@ -166,5 +176,16 @@ func (s *splits) Import(ctx context.Context, to *source.Import, split source.Spl
 		// The piece may begin or end within a row. If not, the ordinary import names the right line.
 		return fmt.Errorf("%w: %s has a bad row, or was divided within quotes", appender.ErrNeedsEarlier, what.Piece.name(listing.Files[0].Name))
 	}
+	if guess := guesses.first.Load(); guess != nil && err == nil {
+		return fmt.Errorf("%w: %s needs a guess that only the whole file allows: %s", appender.ErrNeedsEarlier, what.Piece.name(listing.Files[0].Name), *guess)
+	}
 	return err
 }
+
+// guessLog keeps the first warning of a piece. The reader warns of each guess that it makes from the rows, such as their encoding or a total.
+type guessLog struct {
+	source.Logger
+	first atomic.Pointer[string]
+}
+
+func (l *guessLog) Warn(message string, _ ...any) { l.first.CompareAndSwap(nil, &message) }

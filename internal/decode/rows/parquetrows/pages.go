@@ -163,17 +163,15 @@ func (h *headers) check(c *column) error {
 		}
 		size := int64(max(page.UncompressedPageSize, page.CompressedPageSize))
 		values := int64(max(page.DataPageHeader.V.NumValues, page.DataPageHeaderV2.V.NumValues, page.DictionaryPageHeader.V.NumValues))
-		const indexBytes, slack, fewValues = 4, 1 << 20, 64
+		const indexBytes, slack = 4, 1 << 20
 		if most := limits.PageBytes(h.maxBytes); max(size, values*indexBytes) > most {
 			return fmt.Errorf("a page is %w", limits.TooLong(most))
 		}
 		if size/max(values, 1) > int64(h.maxBytes)+slack {
 			return fmt.Errorf("a value is %w", limits.TooLong(h.maxBytes))
 		}
-		if size/max(values, 1) > h.memory.ValueBytes()/fewValues { // any of them may be nearly all of the page
-			if err := h.memory.Check(size); err != nil {
-				return err
-			}
+		if size/max(values, 1) > h.memory.ValueBytes() {
+			return h.memory.Check(size) // one of the values may be nearly all of the page
 		}
 		if c.newBytes += int(size); page.Type != format.DictionaryPage {
 			h.next, h.hasNext = page, true
