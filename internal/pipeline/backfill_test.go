@@ -527,7 +527,7 @@ func TestABackfillEndsAtRecordsThatNeedEarlierOnes(t *testing.T) {
 			w.commit("t", p)
 			oracle.sync("")
 			w.equals(oracle, "t", "after the commit")
-			w.equal("a warning of the cut", strings.Contains(w.log.String(), "split 1 of 2: its records depend on earlier ones"), true)
+			w.equal("a warning of the cut", strings.Contains(w.log.String(), "split 2 of 2: its records depend on earlier ones"), true)
 		})
 	}
 }
