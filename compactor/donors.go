@@ -112,7 +112,8 @@ func (sh *shuffle) readSomeDonors(ctx context.Context, links []link, values *spi
 		rows[len(rows)-1].Add(l.older.row)
 	}
 	err := eachSource(ctx, sources, func(ctx context.Context, s *source) (err error) {
-		if s.file, err = sh.topic.OpenSegment(ctx, s.segment); err != nil {
+		s.file, err = sh.topic.OpenSegment(ctx, s.segment)
+		if err != nil {
 			return s.failed(err)
 		}
 		return nil
@@ -146,7 +147,8 @@ func (sh *shuffle) sourceAt(place int32) *source {
 }
 
 func (d *donors) begin(ctx context.Context) (err error) {
-	if d.next, err = d.values.Sorted(ctx); err != nil {
+	d.next, err = d.values.Sorted(ctx)
+	if err != nil {
 		return sortFailed(ctx, err)
 	}
 	return d.advance(ctx)
@@ -154,7 +156,8 @@ func (d *donors) begin(ctx context.Context) (err error) {
 
 func (d *donors) advance(ctx context.Context) error {
 	err := d.next(&d.record)
-	if d.isDone = err == io.EOF; d.isDone {
+	d.isDone = err == io.EOF
+	if d.isDone {
 		return nil
 	}
 	return sortFailed(ctx, err)

@@ -94,7 +94,8 @@ func (t *tierEstimate) add(s *manifest.Segment, size segmentSize, stays bool) {
 		return
 	}
 	live := int64(float64(s.Info.Bytes) / float64(size.rows) * float64(size.live))
-	if t.LiveBytes += live; stays {
+	t.LiveBytes += live
+	if stays {
 		t.flush()
 		t.Segments, t.Bytes = t.Segments+1, t.Bytes+s.Info.Bytes
 	} else {

@@ -101,7 +101,8 @@ func probeOlder(ctx context.Context, sources []*source, r segments.DigestRange, 
 	for _, s := range older {
 		if _, isDone := located[s.lookup]; s.lookup != nil && !isDone {
 			var err error
-			if located[s.lookup], err = s.lookup.find(ctx, news.sorted()); err != nil {
+			located[s.lookup], err = s.lookup.find(ctx, news.sorted())
+			if err != nil {
 				return err
 			}
 		}

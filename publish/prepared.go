@@ -98,7 +98,8 @@ func (r *run) isErasedSincePlan(ctx context.Context) (bool, error) {
 }
 
 func (r *run) prepare(ctx context.Context, compacted []manifest.Segment) (list preparedList, err error) {
-	if r.snapshot, err = latest(ctx, r.log, false); err != nil {
+	r.snapshot, err = latest(ctx, r.log, false)
+	if err != nil {
 		return list, err
 	}
 	isReplaced := r.options.Replace && r.snapshot.Topic != ""
@@ -119,7 +120,8 @@ func (r *run) prepare(ctx context.Context, compacted []manifest.Segment) (list p
 		return list, nil
 	}
 	r.id = runID(r.topic.NewCommitID(), r.snapshot.Version+1)
-	if r.schema, err = r.m.TableColumns(ctx); err != nil {
+	r.schema, err = r.m.TableColumns(ctx)
+	if err != nil {
 		return list, err
 	}
 	if err := r.recordPlace(ctx); err != nil {

@@ -136,10 +136,12 @@ func New(ctx context.Context, t *manifest.Topic, env Env, match *source.Match, t
 	for _, s := range splits {
 		w.Plan.Bytes += s.Bytes
 	}
-	if w.Basis, err = basisOf(ctx, m); err != nil {
+	w.Basis, err = basisOf(ctx, m)
+	if err != nil {
 		return Plan{}, err
 	}
-	if w.Seed, err = w.sample(ctx); err != nil {
+	w.Seed, err = w.sample(ctx)
+	if err != nil {
 		return Plan{}, err
 	}
 	if env.Prepare != nil {
@@ -233,7 +235,8 @@ func Open(ctx context.Context, t *manifest.Topic, id manifest.JobID, env Env) (*
 
 // refresh reads the latest version, and returns ErrVoid if that shuts the plan out.
 func (w *Work) refresh(ctx context.Context) (err error) {
-	if w.base, err = w.topic.Latest(ctx); err != nil {
+	w.base, err = w.topic.Latest(ctx)
+	if err != nil {
 		return err
 	}
 	switch m := w.base; {

@@ -143,7 +143,8 @@ func (p *part) join(next *part, after segments.Position, seed manifest.Reading) 
 	}
 	reading := next.Reading
 	var ok bool
-	if reading.Text, ok = mergeJSON(seed.Text, p.Reading.Text, next.Reading.Text); !ok {
+	reading.Text, ok = mergeJSON(seed.Text, p.Reading.Text, next.Reading.Text)
+	if !ok {
 		return "its files have another format, or spell keys or times in another way, than the earlier ones"
 	}
 	if next.Continues != "" && !p.joinPiece(next) {

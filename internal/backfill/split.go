@@ -53,7 +53,8 @@ func (w *Work) openSource(ctx context.Context) (err error) {
 		return err
 	}
 	w.splits = list.Splits
-	if w.match, err = w.env.Match(ctx, w.Source); err != nil {
+	w.match, err = w.env.Match(ctx, w.Source)
+	if err != nil {
 		return err
 	}
 	w.backlog, _, err = w.match.OpenSplits(ctx, w.env.Inputs, w.topic.Stage(w.base, w.Plan.ID, w.topic.Objects()))

@@ -180,7 +180,8 @@ func (w *Work) planCompaction(ctx context.Context, staged *manifest.Topic, m *ma
 		return err
 	}
 	if len(plan.Tasks) > 0 {
-		if w.joined.Compaction, err = plan.Save(ctx, staged, m); err != nil {
+		w.joined.Compaction, err = plan.Save(ctx, staged, m)
+		if err != nil {
 			return err
 		}
 	}

@@ -157,7 +157,8 @@ func (f *File) OpenBackfill(ctx context.Context, env Env, t *manifest.Topic, pla
 	case name != "": // otherwise the plan is committed or void, and needs no source
 		return nil, fmt.Errorf("%w: no source of %s has the topic %q", ErrFile, f.Name, t.Name())
 	}
-	if b.work, err = backfill.Open(ctx, t, plan, work); err != nil {
+	b.work, err = backfill.Open(ctx, t, plan, work)
+	if err != nil {
 		return nil, fmt.Errorf("plan %s: %w", plan, err)
 	}
 	return b, nil
@@ -202,7 +203,8 @@ func (b *Backfill) Do(ctx context.Context, index int) (compactor.Done, error) {
 
 // Commit commits the plan; see backfill.Work.Commit. Publish must follow. Both can be repeated.
 func (b *Backfill) Commit(ctx context.Context) (err error) {
-	if b.added, err = b.work.Commit(ctx); err != nil {
+	b.added, err = b.work.Commit(ctx)
+	if err != nil {
 		return b.file.HideIn(err)
 	}
 	warnOfCut(b.log(), b.topic, b.added)

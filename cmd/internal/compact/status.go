@@ -104,7 +104,8 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	}
 	st.Originals, st.Compacted = tierOf(m.OriginalTotals()), tierOf(m.CompactedTotals())
 	st.Compacted.LiveRows = new(m.CompactedTotals().Live)
-	if st.Backfill, err = backfill.ProgressOf(ctx, t, m); err != nil {
+	st.Backfill, err = backfill.ProgressOf(ctx, t, m)
+	if err != nil {
 		return nil, err
 	}
 	st.Base, err = baseOf(ctx, m)

@@ -75,7 +75,8 @@ func (b *buffer) isFull() bool { return len(b.rest) > b.MaxBytes+len("\r\n") }
 func (b *buffer) more() {
 	n := len(b.rest)
 	if int64(n) > b.Memory.ValueBytes() && b.err == nil {
-		if b.err = b.refuseLongRow(); b.err != nil {
+		b.err = b.refuseLongRow()
+		if b.err != nil {
 			return
 		}
 	}

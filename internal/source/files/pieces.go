@@ -121,7 +121,8 @@ func (f *textFile) divide(n int) (list []piece, _ error) {
 		next.To = f.Size()
 		if i < n {
 			var err error
-			if next.To, err = f.rowNear(max(next.From, f.Size()/int64(n)*int64(i))); err != nil {
+			next.To, err = f.rowNear(max(next.From, f.Size()/int64(n)*int64(i)))
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -172,7 +172,8 @@ func (c *comparison) digestPart(ctx context.Context, part int, use func(*digeste
 				return err
 			}
 		}
-		if filling, spare = spare, nil; filling == nil {
+		filling, spare = spare, nil
+		if filling == nil {
 			filling = &digestChunk{digester: c.newDigester(c.columns)}
 		}
 		filling.reset()
