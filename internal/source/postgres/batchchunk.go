@@ -95,9 +95,7 @@ func newBatchMaker(l *layout, fields []field, rows int) *batchMaker {
 		layout: l, fields: fields, keys: shred.Array{Offsets: make([]int32, 1, rows+1), Data: make([]byte, 0, 8*rows)},
 		values: make([][]byte, len(fields)), row: make([]pgoutput.Value, len(fields)),
 	}
-	for _, f := range l.key {
-		m.keyFields = append(m.keyFields, fields[f.at])
-	}
+	m.keyFields = l.keyAmong(fields)
 	for i := range fields {
 		m.columns = append(m.columns, pgtype.Column{Type: &fields[i].typ, IsBinary: fields[i].isBinary, Member: m.table.AddMember(fields[i].name)})
 	}

@@ -156,6 +156,14 @@ func appendObject(dst []byte, fields []field, row []pgoutput.Value) []byte {
 	return append(dst, '}')
 }
 
+// keyAmong returns those of the fields of a scan that make the key.
+func (l *layout) keyAmong(fetched []field) (key []field) {
+	for _, f := range l.key {
+		key = append(key, fetched[f.at])
+	}
+	return key
+}
+
 // hasKey reports whether a row has all columns of the key.
 func (l *layout) hasKey(row []pgoutput.Value) bool {
 	for i := range l.key {

@@ -17,11 +17,7 @@ type scannedRow struct {
 }
 
 func newScannedRow(l *layout, fields []field) *scannedRow {
-	row := &scannedRow{layout: l, fields: fields, texts: make([]pgoutput.Value, len(fields))}
-	for _, f := range l.key {
-		row.keyFields = append(row.keyFields, fields[f.at])
-	}
-	return row
+	return &scannedRow{layout: l, fields: fields, keyFields: l.keyAmong(fields), texts: make([]pgoutput.Value, len(fields))}
 }
 
 func (r *scannedRow) key() ([]byte, error) {

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -14,7 +13,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
-	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -28,17 +26,7 @@ var backfillCorners = []string{
 
 // TestSimulationWithBackfills runs worlds in which plans import the folder, beside cycles, erasures and collections.
 func TestSimulationWithBackfills(t *testing.T) {
-	const quick = 40
-	worlds := cmp.Or(*seeds, tier.Depth(t, quick, 150))
-	counts := simulateMany(t, newProfileWithBackfills, worlds)
-	if t.Failed() || worlds < quick {
-		return // too few to come to everything
-	}
-	for _, what := range backfillCorners {
-		if counts[what] == 0 {
-			t.Errorf("no world has come to %q", what)
-		}
-	}
+	simulateCorners(t, newProfileWithBackfills, 40, backfillCorners)
 }
 
 // newProfileWithBackfills has fewer other writers than a world with files, because each of their commits makes a plan void.

@@ -96,13 +96,17 @@ func TestSimulation(t *testing.T) {
 
 // TestSimulationWithFiles runs worlds in which most rows come as column batches.
 func TestSimulationWithFiles(t *testing.T) {
-	const quick = 30
+	simulateCorners(t, newProfileWithFiles, 30, batchCorners)
+}
+
+// simulateCorners runs at least quick worlds, unless a flag asks for fewer, and fails if none comes to one of some corners.
+func simulateCorners(t *testing.T, newProfile func(seed uint64) profile, quick int, corners []string) {
 	worlds := cmp.Or(*seeds, tier.Depth(t, quick, 150))
-	counts := simulateMany(t, newProfileWithFiles, worlds)
+	counts := simulateMany(t, newProfile, worlds)
 	if t.Failed() || worlds < quick {
 		return // too few to come to everything
 	}
-	for _, what := range batchCorners {
+	for _, what := range corners {
 		if counts[what] == 0 {
 			t.Errorf("no world has come to %q", what)
 		}
