@@ -23,6 +23,9 @@ import (
 // writeCheckpoint writes the checkpoint of s.
 func (t *Table) writeCheckpoint(ctx context.Context, s *State) error {
 	body, rows, err := s.encodeCheckpoint()
+	if err != nil && s.stored != nil { // a damaged row group cannot be copied
+		body, rows, err = s.withAllRemoves().encodeCheckpoint()
+	}
 	if err != nil {
 		return err
 	}
@@ -61,7 +64,7 @@ func (s *State) encodeCheckpoint() (_ []byte, rows int64, err error) {
 			return nil, 0, err
 		}
 		if last := len(copied) - 1; copied[last].NumRows() < openGroupRows {
-			addRemoves(newest, copied[last:])
+			s.addRemoves(newest, copied[last:])
 			copied = copied[:last]
 		}
 		oldest = s.stored.oldest

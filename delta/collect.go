@@ -288,6 +288,7 @@ func (t *Table) deleteFiles(ctx context.Context, s *State, f folder, kept []*rem
 			// The commit of s deletes it, perhaps at this moment. If that fails, the next collection does.
 		case isNamed, isWitness && (w.version < s.Version || w.table != s.ID()):
 			garbage = append(garbage, e.Key)
+		case needed[lostRemoves]:
 		case retention == 0 || e.Modified.Before(f.committed.Add(-retention)):
 			version, isOwn, err := s.leftover(ctx, e)
 			switch {

@@ -37,11 +37,18 @@ func (r *storedRemoves) groups() ([]parquet.RowGroup, error) {
 	return file.RowGroups()[1:], nil
 }
 
-// addRemoves adds the remove actions of some row groups to a map, unless it has later ones. What cannot be decoded is left out, and a
-// collection then takes its files for the leftovers of a killed writer.
-func addRemoves(to map[string]*removed, groups []parquet.RowGroup) {
+// lostRemoves is the path of a remove action that stands for those of a damaged row group. No file has that name. Until the action
+// expires, any file that the log does not name may be one that time travel needs, so a collection keeps them all.
+const lostRemoves = "ledgerfold-lost-remove-actions"
+
+// addRemoves adds the remove actions of some row groups to a map, unless it has later ones.
+func (s *State) addRemoves(to map[string]*removed, groups []parquet.RowGroup) {
 	for _, group := range groups {
-		actions, _ := readActions(group)
+		actions, err := readActions(group)
+		if err != nil {
+			to[lostRemoves] = &removed{Path: lostRemoves, Time: s.changed().UnixMilli()}
+			continue
+		}
 		for _, a := range actions {
 			if a.Remove != nil && to[a.Remove.id()] == nil {
 				to[a.Remove.id()] = a.Remove
@@ -55,9 +62,9 @@ func (s *State) decodeRemoves() {
 	if s.stored == nil {
 		return
 	}
-	groups, _ := s.stored.groups()
+	groups, _ := s.stored.groups() // the same bytes were opened before
 	s.removed, s.stored = maps.Clone(s.removed), nil
-	addRemoves(s.removed, groups)
+	s.addRemoves(s.removed, groups)
 }
 
 // withAllRemoves returns s, or a copy whose removed is complete.

@@ -1,10 +1,17 @@
 package delta
 
 import (
+	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
@@ -69,5 +76,53 @@ func TestACommitDecodesNoRemovesOfTheCheckpointWhichStillHasThem(t *testing.T) {
 	}
 	if len(want) > 0 {
 		t.Errorf("the checkpoint lacks %d removes", len(want))
+	}
+}
+
+type ownsAll struct{}
+
+func (ownsAll) Owns(context.Context, objstore.Entry) (bool, error) { return true, nil }
+
+func TestFilesWhoseRemovesAreDamagedStayForTheRetention(t *testing.T) {
+	now := start
+	store := &mem.Store{Now: func() time.Time { return now }}
+	table := &Table{Objects: store}
+	const old = "part-0-0.parquet"
+	if err := store.Put(ctx, old, strings.NewReader("rows")); err != nil {
+		t.Fatal(err)
+	}
+	replaceAll(t, table, 0, 1, now)
+	now = now.Add(30 * 24 * time.Hour) // so the file is old when it is removed
+	for n := 1; n < 15; n++ {
+		replaceAll(t, table, n, 1, now)
+	}
+
+	s, _ := latest(t, table)
+	body := bytes.Clone(s.stored.checkpoint)
+	file, err := parquet.OpenFile(bytes.NewReader(body), int64(len(body)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, column := range file.Metadata().RowGroups[1].Columns {
+		body[column.MetaData.DataPageOffset+column.MetaData.TotalCompressedSize-1] ^= 1
+	}
+	key := checkpointKey(s.checkpoint)
+	if err := errors.Join(store.Delete(ctx, key), store.Put(ctx, key, bytes.NewReader(body))); err != nil {
+		t.Fatal(err)
+	}
+
+	collect := func() (isKept bool) {
+		s, _ := latest(t, table)
+		if err := table.maintain(ctx, s.WithOwner(ownsAll{}), now); err != nil {
+			t.Fatal(err)
+		}
+		_, err := store.Get(ctx, old, 100)
+		return err == nil
+	}
+	for day := 1; day <= 9; day++ {
+		now = now.Add(24 * time.Hour)
+		if isKept := collect(); (day < 7 && !isKept) || (day == 9 && isKept) {
+			t.Fatalf("on day %d after its removal, the file is kept: %t", day, isKept)
+		}
 	}
 }
