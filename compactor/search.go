@@ -27,6 +27,7 @@ const (
 	streamBytes      = 1 << 20 // of a read of all pages
 	filterBytes      = 2       // of a filter, for each key, about
 	falseHits        = 1000    // of so many keys that a segment does not have, a filter lets one pass
+	manyKeys         = 1 << 14 // from which the time that a search takes for each key matters
 	sparseShare      = 4       // entries for each new key, from which a merge is faster than a look into the hash table
 )
 
@@ -99,7 +100,8 @@ func (s *stream) probe(ctx context.Context, r segments.DigestRange, t *tables, a
 	if err := s.openLate(ctx); err != nil {
 		return err
 	}
-	if isSmall(s.segment) {
+	// The other two ways sort the keys and look for each, which takes longer than a pass over fewer entries.
+	if isSmall(s.segment) || t.keys >= max(s.file.AboutEntries(r), manyKeys) {
 		return s.probeAll(ctx, r, t, j)
 	}
 	search, n, keys := searchOf(s.segment), t.keys, t.sorted
