@@ -65,8 +65,11 @@ func (p *part) addEdit(edit manifest.Edit) error {
 	e.Snapshots, e.HasEventNanos, e.HasColumnChecksums, e.Sources, e.Reading = nil, false, false, nil, manifest.Reading{}
 	e.After, e.ProducerCutoff, e.Settles = segments.Position{}, 0, manifest.Settle{}
 	e.CopiedFrom = segments.Null[manifest.Version]{} // any erasure makes the plan void
+	if !slices.ContainsFunc(next.Segments, func(s manifest.Segment) bool { return s.Info.Counts.Inexact > 0 }) {
+		e.LostValues.AreHidden = false // there are none
+	}
 	if !reflect.ValueOf(e.LostValues).IsZero() {
-		return fmt.Errorf("%w: they are change events whose columns may come from stored rows, as with fold=partial", appender.ErrNeedsEarlier)
+		return fmt.Errorf("%w: they are change events whose columns come from stored rows", appender.ErrNeedsEarlier)
 	}
 	for field, value := range reflect.ValueOf(e).Fields() {
 		isEmpty := value.IsZero() || (value.Kind() == reflect.Slice && value.Len() == 0)

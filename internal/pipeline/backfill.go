@@ -30,7 +30,7 @@ import (
 func backfillEnv(env *Env, s *spec, t *manifest.Topic, inputs source.Env, memory int64) backfill.Env {
 	inputs.MaxMemory, inputs.Progress = memory, env.Progress
 	b := backfill.Env{
-		Entry: strconv.FormatUint(digest(s.id(), s.way), 36), Inputs: inputs,
+		Entry: strconv.FormatUint(digest(s.id(), s.way, s.settings), 36), Inputs: inputs,
 		Job: compactor.Job{Writer: env.Jobs.Writer, Policy: compactor.Policy{Memory: memory}},
 	}
 	if s.publishes {
@@ -75,6 +75,9 @@ func (t *turn) joinBackfill(ctx context.Context) phase {
 		}
 		r, err := work.Complete(ctx)
 		t.noteBackfill(r)
+		if err == nil {
+			t.backfilled = work
+		}
 		switch {
 		case errors.Is(err, backfill.ErrVoid):
 			work = nil

@@ -424,9 +424,50 @@ func TestACycleCompletesAnAbandonedBackfill(t *testing.T) {
 		w.ok(err)
 		w.equal("the topic has "+key, isNamed, true)
 	}
+	left, err := w.topic("stock").Checkpoints(t.Context(), p.ID)
+	w.ok(err)
+	w.equal("the checkpoints", left, "[]")
 	w.tasks("stock", p, 1, 2, 3)
 	w.commit("stock", p)
 	w.equal("the messages", w.messages("stock"), 9)
+}
+
+func TestTheRejectsOfAllSplitsCountTogether(t *testing.T) {
+	for most, wantsCut := range map[int]bool{4: false, 3: true} {
+		w := newWorld(t, fmt.Sprintf("sources: [{from: 's3://in/', topic: t, key: id, rejects: bad, rejects-max: %d}]", most))
+		for i := range 2 {
+			w.write(fmt.Sprint(i, ".ndjson"), fmt.Sprintf(`{"id":%d}|{"id":|{"id":|{"id":9}|`, i))
+		}
+		p := w.plan("t", 2)
+		w.tasks("t", p, 0, 1, 2, 3)
+		w.ok(w.withBackfill(t.Context(), nil, "t", p, func(b *Backfill, _ Env) error {
+			err := b.Commit(t.Context())
+			w.wantError(b.Rejected(), ingest.ErrRejected)
+			return err
+		}))
+		w.equal("a cut", strings.Contains(w.log.String(), "more than 3 records would be rejected"), wantsCut)
+	}
+}
+
+func TestTheTableFilesOfAnAbandonedBackfillAreCollected(t *testing.T) {
+	w, p := newBackfillWorld(t)
+	w.tasks("stock", p, 0, 1, 2, 3)
+	abandoned := w.objects("tables/stock/")
+	if len(abandoned) == 0 {
+		t.Fatal("the tasks have written no table files")
+	}
+	w.plan("stock", 1)
+	w.sync("stock:synced")
+	w.advance(8 * 24 * time.Hour)
+	for i := range 11 { // a checkpoint comes with the collection
+		w.put(fmt.Sprintf("stock/later%02d.csv", i), fmt.Sprint("U,z,", i))
+		w.sync("stock:synced")
+	}
+	for key := range w.objects("tables/stock/") {
+		if abandoned[key] != nil {
+			t.Errorf("%s is left", key)
+		}
+	}
 }
 
 func TestGCKeepsABackfillWhileItsTasksMakeProgress(t *testing.T) {

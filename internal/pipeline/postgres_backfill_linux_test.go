@@ -75,7 +75,11 @@ func TestPostgresBackfills(t *testing.T) {
 		}
 	}
 	eachRelease(t, map[string]func(*database){
-		"a table under writes":    underWrites("primary key"),
+		"a table under writes": underWrites("primary key"),
+		"writes with fold=partial": func(d *database) {
+			d.read("set: {fold: partial}")
+			underWrites("primary key")(d)
+		},
 		"writes without a key":    underWrites(""),
 		"a rewrite between tasks": alteredAt(1, "vacuum full t"),
 		"a column between tasks":  alteredAt(2, "alter table t add n int default 5"),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/keypages"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -34,6 +35,8 @@ type turn struct {
 	catchUp   updateState // of the update that an earlier turn left pending
 	update    updateState // of the update after the ingest
 	refreshed updateState // of the update after the upkeep
+
+	backfilled *backfill.Work // that the turn has committed, or nil
 
 	isHistoryBehind bool // the last fill of the history was not complete
 }
@@ -158,6 +161,9 @@ func (t *turn) run(ctx context.Context, p phase) phase {
 		}
 		if t.update != updateComplete {
 			return phaseEnd
+		}
+		if t.backfilled != nil {
+			_ = t.backfilled.Forget(ctx) // or a collection does
 		}
 		return phaseUpkeep
 

@@ -174,13 +174,19 @@ func (s *splits) Import(ctx context.Context, to *source.Import, split source.Spl
 	err = done(err)
 	if what.Piece != nil && (t.Result.Waits || errors.Is(err, ingest.ErrBadInput)) {
 		// The piece may begin or end within a row. If not, the ordinary import names the right line.
-		return fmt.Errorf("%w: %s has a bad row, or was divided within quotes", appender.ErrNeedsEarlier, what.Piece.name(listing.Files[0].Name))
+		return needsWholeFile(what.Piece.name(listing.Files[0].Name) + " has a bad row, or was divided within quotes")
 	}
 	if guess := guesses.first.Load(); guess != nil && err == nil {
-		return fmt.Errorf("%w: %s needs a guess that only the whole file allows: %s", appender.ErrNeedsEarlier, what.Piece.name(listing.Files[0].Name), *guess)
+		return needsWholeFile(what.Piece.name(listing.Files[0].Name) + " needs a guess that only the whole file allows: " + *guess)
 	}
 	return err
 }
+
+// needsWholeFile is the reason why a piece cannot be read by itself.
+type needsWholeFile string
+
+func (e needsWholeFile) Error() string { return string(e) }
+func (e needsWholeFile) Unwrap() error { return appender.ErrNeedsEarlier }
 
 // guessLog keeps the first warning of a piece. The reader warns of each guess that it makes from the rows, such as their encoding or a total.
 type guessLog struct {

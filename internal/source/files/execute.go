@@ -217,7 +217,7 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 			}
 			err = cmp.Or(e.raceBehind(ctx, f, cursor, result, err), err)
 			err = e.explain(&e.plan.steps[i], f.blame(err))
-			if e.listing.isSet {
+			if isSplit := e.whole != nil; e.listing.isSet && !isSplit {
 				err = option.Errorf("%w\n%s", err, leftOver(e.listing.Files, i, messagesBefore, isTracked))
 			}
 			return err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 
-	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	input "github.com/ledgerfold/ledgerfold/internal/record"
@@ -221,7 +220,7 @@ func (c *partCopy) takeFirst(ctx context.Context) error {
 		return c.addEach(ctx, chunk.data)
 	}
 
-	b := input.ColumnBatch{Rows: chunk.batch, Lines: make([]int64, chunk.rows), Event: format.OtherEvent}
+	b := input.ColumnBatch{Rows: chunk.batch, Lines: make([]int64, chunk.rows), Event: c.event()}
 	for i := range b.Lines {
 		b.Lines[i] = c.line + 1 + int64(i)
 	}

@@ -221,13 +221,22 @@ func (r *importer) messageOf(key, value []byte) segments.Message {
 func (r *importer) take(ctx context.Context, messages []segments.Message, omission *format.Omission) error {
 	rec := &r.record
 	rec.Line, rec.Messages, rec.Batch, rec.Omissions = r.line, messages, len(messages) > 1, nil
-	rec.Event = format.OtherEvent // so the row replaces the older one under every fold
+	rec.Event = r.event()
 	if omission != nil {
 		rec.Omissions = []format.Omission{*omission}
 	}
 	r.state.isOpen = r.usesTxn
 	r.bytes += int64(len(messages[len(messages)-1].Value))
 	return r.run.Take(ctx, rec)
+}
+
+// event returns the kind of event that makes a row replace the older one under every fold. For fold=partial that takes a look at the
+// older row. A split needs none: if it has a key twice, the changes of that row follow.
+func (r *importer) event() format.EventKind {
+	if r.isSplit && r.start.Settings.Fold == manifest.FoldPartial {
+		return format.NoEvent
+	}
+	return format.OtherEvent
 }
 
 func (r *importer) Mark() {
