@@ -30,6 +30,7 @@ var (
 
 const (
 	levelRatio    = 4
+	leastNewShare = 3 // each step reads the indexes that no locator has, so a third of leastLocated is worth making one again
 	shardBytes    = 32 << 20
 	lookupsAtOnce = 64
 )
@@ -173,14 +174,15 @@ func (w *worker) relocate(ctx context.Context, compacted []*manifest.Segment) (*
 	var made []manifest.Locator
 	for !w.isShared { // the commit of a shared plan does little
 		entries := total(rest, entriesOf)
-		hasFewKeys := w.newKeys()*entriesPerKey <= entries
-		isCheapNow := entries >= alwaysLocated && entries*entryBytes <= w.policy.Memory // or it waits until a step shows the need
-		if entries < leastLocated || !(hasFewKeys || isCheapNow) {
+		if entries < max(1, leastLocated/leastNewShare) {
 			break
 		}
 		kept, list := nextLocator(used, rest, w.newKeys())
-		work := 3 * entryBytes * total(list, entriesOf)
-		if w.cost+work > w.budget {
+		all := total(list, entriesOf)
+		wouldPay := all >= leastLocated && w.newKeys()*entriesPerKey <= all
+		isCheapNow := entries >= max(leastLocated, alwaysLocated) && entries*entryBytes <= w.policy.Memory // or it waits until a step shows the need
+		work := 3 * entryBytes * all
+		if !(wouldPay || isCheapNow) || w.cost+work > w.budget {
 			break
 		}
 		w.cost += work

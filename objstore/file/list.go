@@ -49,7 +49,11 @@ func (w walk) folder(dir, base string) bool {
 	if err := w.ctx.Err(); err != nil {
 		return w.fail(err)
 	}
-	found, err := readDir(dir)
+	after, isBelow := strings.CutPrefix(w.after, base)
+	if !isBelow {
+		after = ""
+	}
+	found, err := readDir(dir, after)
 	if missing(err) {
 		return true // never made, or removed by a Delete
 	}
@@ -57,11 +61,7 @@ func (w walk) folder(dir, base string) bool {
 		return w.fail(err)
 	}
 	var names []name
-	after, isBelow := strings.CutPrefix(w.after, base)
 	for _, d := range found {
-		if isBelow && !d.IsDir() && d.Name() <= after { // most of a long log
-			continue
-		}
 		if n := (name{d, base + d.Name()}); objstore.CheckKey(n.key) == nil { // leaves out tmp~
 			if d.IsDir() {
 				n.key += "/"
@@ -151,14 +151,4 @@ func (s *Store) Abort(ctx context.Context, u objstore.Upload) error {
 		return nil
 	}
 	return objstore.Failed("abort upload", u.Key, err)
-}
-
-// readDir is os.ReadDir in any order.
-func readDir(dir string) ([]fs.DirEntry, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return f.ReadDir(-1)
 }

@@ -118,13 +118,8 @@ func sortFiles(files []*File) {
 	for _, f := range files {
 		hasFiles[f.folder()] = true
 	}
-	keys := make(map[*File]string, len(files))
-	for _, f := range files {
-		keys[f] = pathKey(f, hasFiles)
-	}
-	slices.SortStableFunc(files, func(a, b *File) int {
-		return cmp.Or(cmp.Compare(keys[a], keys[b]), cmp.Compare(len(b.ID), len(a.ID))) // an archived file is the older one
-	})
+	archivedFirst := func(a, b *File) int { return cmp.Compare(len(b.ID), len(a.ID)) } // such a file is the older one
+	sortByThen(files, func(f *File) string { return pathKey(f, hasFiles) }, archivedFirst)
 	sortSeries(files)
 	rearrange(files, randomGroupOf, sortByTimes)
 }
@@ -247,7 +242,7 @@ func isOneSeries(files []*File, routes map[*File]route) bool {
 	if isDated(routes[files[0]].rest) || slices.ContainsFunc(files, func(f *File) bool { return routes[f].isArchived }) {
 		return true
 	}
-	sizes := make(map[string]int64)
+	sizes := make(map[string]int64, len(files))
 	for _, f := range files {
 		if size, isRepeated := sizes[routes[f].rest]; isRepeated && size != f.Size { // so it is no copy
 			return false
@@ -279,11 +274,23 @@ func rearrange(files []*File, groupOf func(*File) string, sort func([]*File)) {
 
 // sortBy is a stable sort that computes each key once.
 func sortBy(files []*File, keyOf func(*File) string) {
-	keys := make(map[*File]string, len(files))
-	for _, f := range files {
-		keys[f] = keyOf(f)
+	sortByThen(files, keyOf, func(_, _ *File) int { return 0 })
+}
+
+// sortByThen is sortBy with an order for equal keys.
+func sortByThen(files []*File, keyOf func(*File) string, then func(a, b *File) int) {
+	type keyed struct {
+		key  string
+		file *File
 	}
-	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(keys[a], keys[b]) })
+	list := make([]keyed, len(files))
+	for i, f := range files {
+		list[i] = keyed{keyOf(f), f}
+	}
+	slices.SortStableFunc(list, func(a, b keyed) int { return cmp.Or(cmp.Compare(a.key, b.key), then(a.file, b.file)) })
+	for i := range list {
+		files[i] = list[i].file
+	}
 }
 
 // ordered returns files of one folder in the order of an import. It may change its argument.
