@@ -30,7 +30,7 @@ var (
 
 const (
 	levelRatio    = 4
-	leastNewShare = 3 // each step reads the indexes that no locator has, so a third of leastLocated is worth making one again
+	leastNewShare = 2 // each step reads the indexes that no locator has, so half of leastLocated is worth making one again
 	shardBytes    = 32 << 20
 	lookupsAtOnce = 64
 )

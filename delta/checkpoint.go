@@ -63,7 +63,7 @@ func (s *State) encodeCheckpoint() (_ []byte, rows int64, err error) {
 		if copied, err = s.stored.groups(); err != nil {
 			return nil, 0, err
 		}
-		if last := len(copied) - 1; copied[last].NumRows() < openGroupRows {
+		for last := len(copied) - 1; last >= 0 && copied[last].NumRows() < int64(max(openGroupRows, len(newest))); last-- {
 			s.addRemoves(newest, copied[last:])
 			copied = copied[:last]
 		}

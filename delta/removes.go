@@ -14,7 +14,8 @@ import (
 //
 //	| protocol, metadata, transactions, files | removes | removes | ... | the newest removes |
 //
-// A reader decodes the first row group alone. The next checkpoint copies the others as they are, but for the last while that is small.
+// A reader decodes the first row group alone. The next checkpoint copies the others as they are, but joins the last ones
+// while they are smaller than what follows them. So there are few groups, whose metadata each reader has to parse.
 
 // metaOldestRemove marks such a checkpoint. Its value is the time of the oldest remove action, in milliseconds.
 const metaOldestRemove = "ledgerfold.oldest_remove"

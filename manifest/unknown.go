@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"encoding/json/jsontext"
-	"errors"
-	"io"
+	jsonv2 "encoding/json/v2"
 	"slices"
 	"strings"
 )
@@ -30,12 +29,10 @@ type member struct {
 
 // readKnown reads stored, which is at a place, into v, and returns the members that v has no field for.
 func readKnown[T any](stored []byte, place string, v *T) (unknown, error) {
-	strict := json.NewDecoder(bytes.NewReader(stored))
-	strict.DisallowUnknownFields()
-	if strict.Decode(v) == nil {
-		_, err := strict.Token()
+	// With legacy errors, the text would be read twice. Any error leads to the second way below.
+	if jsonv2.Unmarshal(stored, v, json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false), jsonv2.RejectUnknownMembers(true)) == nil {
 		lenient, ok := any(v).(interface{ hasSkipped() bool })
-		if errors.Is(err, io.EOF) && (!ok || !lenient.hasSkipped()) {
+		if !ok || !lenient.hasSkipped() {
 			return nil, nil
 		}
 	}

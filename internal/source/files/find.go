@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -80,7 +81,8 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		return Found{Files: []*File{{stream: func() (io.ReadCloser, error) { return io.NopCloser(j.Env.Stdin), nil }}}}, nil
 	}
 	all.markers = make(map[string]time.Time)
-	seen, paths := make(map[string]bool), newResolver()
+	var seen map[string]bool
+	paths := newResolver()
 	for _, arg := range args {
 		some, err := j.findOne(ctx, arg)
 		if err != nil {
@@ -88,6 +90,9 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		}
 		if some.Folder != "" && j.log != nil && j.log.IsPart == nil && len(args) > 1 {
 			return all, source.Usagef("%s is a folder; the folder of a partition must be the only input", arg)
+		}
+		if seen == nil {
+			seen = make(map[string]bool, len(some.Files))
 		}
 		for _, f := range some.Files {
 			paths.complete(f)
@@ -221,31 +226,34 @@ func checkPattern(pattern string) error {
 
 // filesBelow returns the files with data in a folder and in those below it, and notes what the others tell.
 func (in *Found) filesBelow(ctx context.Context, folder string) (files []string, err error) {
-	folder += string(filepath.Separator) // follows a link
-	err = filepath.WalkDir(folder, func(name string, e fs.DirEntry, err error) error {
-		switch {
-		case errors.Is(err, fs.ErrNotExist) && name != folder:
-			return errChanged(name)
-		case err != nil:
-			return err
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case name != folder && isNoData(e.Name()):
-			if isUnfinishedName(e.Name()) {
-				in.addUnfinished(name)
+	entries, err := os.ReadDir(folder + string(filepath.Separator))
+	if err := cmp.Or(causeOf(ctx), err); err != nil {
+		return nil, err
+	}
+	prefix := strings.TrimSuffix(filepath.Join(folder, "x"), "x") // so that no name has to be cleaned
+	files = make([]string, 0, len(entries))
+	for _, e := range entries {
+		switch name := prefix + e.Name(); {
+		case isUnfinishedName(e.Name()):
+			in.addUnfinished(name)
+		case e.Name() == successName && !e.IsDir():
+			err = in.addLocalMarker(name)
+		case isNoData(e.Name()):
+		case e.IsDir():
+			var below []string
+			below, err = in.filesBelow(ctx, name)
+			if errors.Is(err, fs.ErrNotExist) {
+				err = errChanged(name)
 			}
-			if e.IsDir() {
-				return fs.SkipDir
-			}
-			if e.Name() == successName {
-				return in.addLocalMarker(name)
-			}
-		case !e.IsDir():
+			files = append(files, below...)
+		default:
 			files = append(files, name)
 		}
-		return nil
-	})
-	return files, err
+		if err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
 }
 
 // addUnfinished notes a file or a folder of this machine that is still written.

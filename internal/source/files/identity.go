@@ -17,6 +17,8 @@ import (
 
 // resolver finds the other paths of local files. It resolves each folder once.
 type resolver struct {
+	plainFolder string // the last one whose path has no link
+
 	folders map[string]string // resolved, by their paths
 
 	// The working directory as the shell has reached it, and resolved. Earlier releases stored no aliases, so a file that
@@ -46,7 +48,12 @@ func (r *resolver) complete(f *File) {
 	if f.info == nil {
 		return // an object or a stream
 	}
-	f.resolved = path.Join(r.folder(path.Dir(f.ID)), f.Base())
+	if folder := f.folder(); folder != r.plainFolder {
+		f.resolved = path.Join(r.folder(path.Dir(f.ID)), f.Base())
+		if f.resolved == f.ID {
+			r.plainFolder = folder
+		}
+	}
 	if rest, isBelow := strings.CutPrefix(f.resolved, r.workFolder+"/"); isBelow && r.workFolder != "" {
 		f.fromShell = path.Join(r.shellFolder, rest)
 	}

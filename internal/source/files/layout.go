@@ -76,7 +76,10 @@ func errTable(folder, kind string) error {
 // refuseMark returns an error if a file marks the folder of a table.
 func refuseMark(id string) error {
 	for _, m := range tableMarks {
-		if i := strings.LastIndex(id, "/"+m.folder); i >= 0 && strings.HasSuffix(strings.TrimSuffix(id, ".gz"), m.ending) {
+		if !strings.HasSuffix(strings.TrimSuffix(id, ".gz"), m.ending) || !strings.Contains(id, m.folder) {
+			continue
+		}
+		if i := strings.LastIndex(id, "/"+m.folder); i >= 0 {
 			return errTable(id[:i], m.kind)
 		}
 	}
