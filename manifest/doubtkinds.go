@@ -91,7 +91,7 @@ var doubtRules = []doubtRule{
 	{DoubtReusedColumn, ofLog, []settles{byResyncOfOtherLog, by(repairs.ConnectorSnapshot)}, sendAgain},
 
 	// The user has asked for these changes.
-	{DoubtRestored, ofRows, []settles{by(repairs.Resync), by(repairs.Export)},
+	{DoubtRestored, ofRows, []settles{by(repairs.Resync), by(repairs.Export), by(repairs.Comparison)},
 		"run `compact acknowledge TOPIC restored` to keep the restored rows, or `compact sync FILE --resync TOPIC` to return to those of the source"},
 
 	// It usually ends with the first delete, and nothing was wrong.

@@ -52,6 +52,7 @@ var features = []feature{
 	postgresCursor,
 	postgresMoney,
 	postgresBackfill,
+	postgresSelect,
 	consistentPoints,
 	exactTypes,
 	sortedSources,

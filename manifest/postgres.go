@@ -59,6 +59,10 @@ type Postgres struct {
 
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`
+
+	// Select is nil for replication. For the method select it describes the last snapshot, in a form that only the source reads.
+	// Position is then where the log ended at that snapshot, and Slot names no slot. It is shared between clones, and must not be changed.
+	Select jsontext.Value `json:"select,omitempty"`
 }
 
 // PostgresCommit identifies a transaction.
@@ -173,6 +177,11 @@ var postgresMoney = feature{name: "postgres_money", need: byWriters, isUsed: fun
 // postgresBackfill keeps out programs that could complete the copy with a snapshot that is older than its rows.
 var postgresBackfill = feature{name: "postgres_backfill", need: byWriters, isUsed: func(m *Manifest) bool {
 	return m.Postgres != nil && m.Postgres.Copy.HasLaterRows
+}}
+
+// postgresSelect keeps out programs that would take the cursor for a position in a replication slot.
+var postgresSelect = feature{name: "postgres_select", need: byWriters, isUsed: func(m *Manifest) bool {
+	return m.Postgres != nil && m.Postgres.Select != nil
 }}
 
 // postgresTurn returns the turn of the cursor, or 0 if there is none.

@@ -124,6 +124,9 @@ type Result struct {
 	// Messages includes the differences. The text is for people, and may change.
 	Repair string `json:"repair,omitempty"`
 
+	// ScannedRows is how many rows the Postgres table of a source with the method select has. Each cycle scans all of them.
+	ScannedRows int64 `json:"scanned_rows,omitempty"`
+
 	// RetainedWAL is how many bytes of its log Postgres keeps for the replication slot of the source. All topics of the source have it.
 	RetainedWAL int64 `json:"retained_wal_bytes,omitempty"`
 

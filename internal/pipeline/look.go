@@ -212,6 +212,7 @@ func (t *task) lookAtSource(ctx context.Context, m *manifest.Manifest) error {
 		return err
 	}
 	t.result.Backlog = Backlog{b.Records, b.Files, b.Bytes}
+	t.result.ScannedRows = b.ScannedRows
 	t.needs.ingest = b.HasWork
 	if !b.HasWork {
 		t.imported = importComplete

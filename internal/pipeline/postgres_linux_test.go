@@ -25,6 +25,8 @@ type database struct {
 	isOld   bool // the release has neither column lists nor row filters
 	is18    bool // the release can publish generated columns
 	bigText string
+
+	role string // if it is set, the file reads with the method select, and as this role
 }
 
 // eachRelease runs each case on the oldest and the newest Postgres. The second tier has only the newest, and every third case.
@@ -63,6 +65,16 @@ func newDatabase(t *testing.T, db *peers.Database) *database {
 // read sets further keys of the source.
 func (d *database) read(keys string) {
 	d.text = fmt.Sprintf("sources: [{from: '%s', publication: lake, %s}]", d.db.Address(), keys)
+	if d.role != "" {
+		d.text = fmt.Sprintf("sources: [{from: '%s', method: select, %s}]", strings.Replace(d.db.Address(), "//postgres:", "//"+d.role+":", 1), keys)
+	}
+}
+
+// selects makes the file read with the method select, as a role that may only read the tables that are created from now on.
+func (d *database) selects() {
+	d.role = d.db.Name + "_analyst"
+	d.sql(fmt.Sprintf("create role %s login password '%s'; alter default privileges grant select on tables to %[1]s", d.role, d.db.Password))
+	d.read("")
 }
 
 // sql runs each argument as one transaction.

@@ -27,6 +27,13 @@ var (
 // TestRandomMigrationsLoseNothingAndRepairOnlyWhatTheyMust checks both directions after each cycle. The topic equals its table, and the
 // history has each state of each row, in order. And a cycle whose migrations have changed no value has no doubt and no repair.
 func TestRandomMigrationsLoseNothingAndRepairOnlyWhatTheyMust(t *testing.T) {
+	runMigrations(t, func(*database) {})
+}
+
+// With the method select, the history has the last state of each cycle instead.
+func TestRandomMigrationsLoseNothingWithSelect(t *testing.T) { runMigrations(t, (*database).selects) }
+
+func runMigrations(t *testing.T, prepare func(*database)) {
 	cases := make(map[string]func(*database))
 	seeds := []uint64{7379} // it truncates a partition, and then its table
 	for i := range *migrationSeeds {
@@ -34,6 +41,7 @@ func TestRandomMigrationsLoseNothingAndRepairOnlyWhatTheyMust(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		cases[fmt.Sprint("seed ", seed)] = func(d *database) {
+			prepare(d)
 			w := beginWorkload(d, seed)
 			for range 6 {
 				w.round()
@@ -69,6 +77,7 @@ type workload struct {
 	extras  []string            // further columns
 
 	rows        map[string]string   // by key: n and the beginning of doc
+	syncedRows  map[string]string   // those of the last cycle
 	states      map[string][]string // by key: those since the last cycle, with - for a delete
 	historySize map[string]int      // by topic: the rows that were checked
 	hasUnsent   bool                // an update since the last cycle has left doc unchanged
@@ -222,6 +231,9 @@ func (w *workload) migrations() []migration {
 	if w.isViaRoot { // the stream lacks the TRUNCATE of a partition, which any table may have been for a while, so a new file may be one
 		truncate, rewrite = harmlessAlone, changesRows
 	}
+	if w.role != "" { // the rows of a new file are all compared
+		truncate, rewrite = changesRows, changesRows
+	}
 	list := []migration{
 		{harmless, sql("alter type mood add value 'm#'")},
 		{harmless, func() { w.run(fmt.Sprintf("alter table {t} alter label type varchar(%d)", 100+w.serial)) }},
@@ -260,7 +272,7 @@ func (w *workload) migrations() []migration {
 	switch {
 	case w.isPartitioned:
 		newPartition := harmlessAlone
-		if w.isOld { // Postgres 14 may not send its changes
+		if w.isOld || w.role != "" { // Postgres 14 may not send its changes
 			newPartition = changesRows
 		}
 		list = append(list, migration{rewrite, sql("truncate low", insertRow, insertRow)}, migration{newPartition, func() {
@@ -322,7 +334,7 @@ func (w *workload) check(worst effect) {
 		if len(r.Doubts) == 0 {
 			continue
 		}
-		if worst < replacesValues || !w.hasUnsent {
+		if worst < replacesValues || !w.hasUnsent || w.role != "" {
 			w.fail("%s has the doubts %+v", r.Topic, r.Doubts)
 		}
 		isDoubted = true
@@ -331,9 +343,23 @@ func (w *workload) check(worst effect) {
 		w.ok(err)
 	}
 	w.checkRows(topic)
+	if w.role != "" {
+		w.keepNetChanges(w.historySize[topic] == 0)
+	}
 	w.checkHistories(isDoubted)
+	w.syncedRows = w.rows
 	w.hasUnsent = false
 	clear(w.states)
+}
+
+// keepNetChanges forgets the states that no snapshot has shown. The topic of a renamed table begins without the deleted rows.
+func (w *workload) keepNetChanges(isNewTopic bool) {
+	for key, states := range w.states {
+		w.states[key] = states[len(states)-1:]
+		if w.rows[key] == w.syncedRows[key] || (isNewTopic && w.rows[key] == "") {
+			delete(w.states, key)
+		}
+	}
 }
 
 func (w *workload) checkRows(topic string) {

@@ -33,7 +33,7 @@ func beginWithHistory(t *testing.T, db *peers.Database) *database {
 
 // moveTo makes the sync file name another server.
 func (d *database) moveTo(db *peers.Database) {
-	d.text = strings.ReplaceAll(d.text, d.db.Address(), db.Address())
+	d.text = strings.ReplaceAll(d.text, d.db.Password+"@"+d.db.Host+":"+d.db.Port, db.Password+"@"+db.Host+":"+db.Port)
 	d.db = db
 }
 

@@ -283,6 +283,7 @@ func (t *turn) ingest(ctx context.Context) error {
 
 	t.result.Messages += r.Messages
 	t.result.Rejected += r.Rejected
+	t.result.ScannedRows = max(t.result.ScannedRows, r.ScannedRows)
 	t.result.Repair = cmp.Or(t.result.Repair, r.Repair)
 	if r.Messages > 0 {
 		t.changed()

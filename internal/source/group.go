@@ -37,6 +37,7 @@ type Pass struct {
 	HasOtherMembers bool // other commands read other sources of the group
 	IsDryRun        bool // nothing may be changed, in the store or in the source
 	IsResync        bool // the members are also imported into empty topics
+	IsAudit         bool // the same, but nothing that lasts may be changed in the source. IsResync is set too
 }
 
 // NewPass returns an ordinary pass.

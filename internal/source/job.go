@@ -107,6 +107,8 @@ type Result struct {
 
 	Doubts []manifest.Doubt // that the topic has after an import that was read to its end
 
+	ScannedRows int64 // of a table that the import has read whole, unless Backlog has counted them
+
 	Rekeyed int64 // rows that have got a new primary key
 
 	// Repair says why the import has begun or continued to compare the topic with a table of Postgres, or is empty.

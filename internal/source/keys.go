@@ -58,3 +58,23 @@ func valuesOf(ctx context.Context, t *manifest.Topic) iter.Seq2[[]byte, error] {
 		}
 	}
 }
+
+// ReadKeys yields the rows of some keys in a version, as far as it has any. All of them are in memory at once.
+func ReadKeys(ctx context.Context, t *manifest.Topic, v readerlib.Version, keys [][]byte) iter.Seq2[segments.Message, error] {
+	return func(yield func(segments.Message, error) bool) {
+		var found []segments.Null[segments.Message]
+		r, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.ByKey, Version: v})
+		if err == nil {
+			found, err = r.GetMany(ctx, keys)
+		}
+		if err != nil {
+			yield(segments.Message{}, err)
+			return
+		}
+		for _, m := range found {
+			if m.Valid && !yield(m.V, nil) {
+				return
+			}
+		}
+	}
+}

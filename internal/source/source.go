@@ -144,6 +144,8 @@ type Backlog struct {
 	Absence  string // why it is empty, unless it is a folder
 	Position string // in the log of a database, at which the topic stands once it has the backlog
 
+	ScannedRows int64 // that a database has read to tell the backlog
+
 	RecordBytes  int64 // a generous estimate of the mean size of its messages; 0: unknown
 	IsCompressed bool  // Bytes is a fraction of the size of its messages
 

@@ -41,10 +41,12 @@ func TestPostgresTablesSurviveKillsAndDDL(t *testing.T) {
 	onEachPostgres(t, func(t *testing.T, release string) {
 		for i := range *postgresSeeds {
 			seed := *postgresSeed + i
-			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-				t.Parallel()
-				newOrdeal(t, release, seed, iceberg).run()
-			})
+			for _, place := range []string{"replication", "primary", "standby", "pooler", "wraparound"} { // all but the first with the method select
+				t.Run(fmt.Sprint(place, ",seed=", seed), func(t *testing.T) {
+					t.Parallel()
+					newOrdeal(t, release, place, seed, iceberg).run()
+				})
+			}
 		}
 	})
 }
@@ -66,10 +68,14 @@ type ordeal struct {
 	overlaps, alterations int
 }
 
-func newOrdeal(t *testing.T, release string, seed uint64, iceberg string) *ordeal {
+func newOrdeal(t *testing.T, release, place string, seed uint64, iceberg string) *ordeal {
+	const defaults = "segment_bytes: 128KiB"
 	o := &ordeal{
-		replica: openReplica(t, release, "segment_bytes: 128KiB", "lake", "rooted"), random: rand.New(rand.NewPCG(seed, 1)),
+		replica: openReplica(t, release, defaults, "lake", "rooted"), random: rand.New(rand.NewPCG(seed, 1)),
 		iceberg: iceberg, cycleTime: 500 * time.Millisecond, exitCodes: make(map[int]int),
+	}
+	if place != "replication" {
+		o.selectFrom(place, defaults)
 	}
 	o.slow = o.connect()
 	var schema string
@@ -89,7 +95,7 @@ func (o *ordeal) run() {
 	for stage := range stages {
 		for round := 0; round <= 2 || o.exitCodes[-1] < (stage+1)*killsPerStage; round++ {
 			statements := o.statements(2)
-			if stage == dropsSlot && round == 2 {
+			if stage == dropsSlot && round == 2 && o.selected == nil {
 				statements = slices.Insert(statements, o.random.IntN(len(statements)), "select pg_drop_replication_slot('ledgerfold_postgres_lake')")
 				o.hasLostSlot = true
 			}
@@ -100,7 +106,8 @@ func (o *ordeal) run() {
 	if o.alterations < len(alterationKinds) || o.overlaps == 0 {
 		o.Errorf("only %d alterations and %d overlaps", o.alterations, o.overlaps)
 	}
-	if slots := o.db.Query("select slot_name from pg_replication_slots order by 1"); !slices.Equal(slots, []string{"ledgerfold_postgres_lake", "ledgerfold_postgres_rooted"}) {
+	wantSlots := map[bool]string{true: "ledgerfold_postgres_lake ledgerfold_postgres_rooted"}[o.selected == nil]
+	if slots := o.db.Query("select slot_name from pg_replication_slots where slot_type = 'logical' order by 1"); strings.Join(slots, " ") != wantSlots {
 		o.Errorf("the slots are %q", slots)
 	}
 	if r := try(o.T, o.env(), "", "compact", "verify", "--all"); r.code != 0 {
@@ -240,9 +247,11 @@ func (o *ordeal) spanCycles() (snapshot, repair int) {
 		}
 		bulk, sql := o.work.addBulk(rows)
 		o.query(sql)
+		o.awaitStandby()
 		snapshot = max(snapshot, o.copyInParts(bulk.name))
 		o.compareAll()
 		o.query(o.work.addColumn(bulk, true))
+		o.awaitStandby()
 		repair = max(repair, o.copyInParts(bulk.name))
 		o.compareAll()
 		o.query(bulk.shrink())
@@ -276,6 +285,7 @@ func (o *ordeal) compareAll() {
 	if o.work.pick("visitor").hasLeft {
 		o.query(o.work.leaveOrJoin())
 	}
+	o.awaitStandby()
 	var last result
 	for i := range 2 {
 		began := time.Now()
@@ -295,6 +305,9 @@ func (o *ordeal) compareAll() {
 	o.stopIfFailed()
 	var counts []string
 	for _, t := range o.work.tables {
+		if o.selected != nil {
+			t.published = ""
+		}
 		rows := o.compare(cmp.Or(t.published, "select * from "+t.name), o.deltaScan(t.name), o.icebergScan(t.name))
 		counts = append(counts, fmt.Sprint(t.name, "=", rows))
 	}
@@ -311,7 +324,7 @@ func (o *ordeal) checkDoubts(results map[string]topicResult) {
 		if o.hasLostSlot && topic != "by_root" {
 			want = gap
 		}
-		if doubts != want && (topic != "visitor" || doubts != gap) { // it leaves the publication
+		if doubts != want && (topic != "visitor" || doubts != gap || o.selected != nil) { // it leaves the publication
 			o.Errorf("%s has the doubts %s, want %s", topic, doubts, want)
 		}
 	}

@@ -36,6 +36,8 @@ type replica struct {
 	file   string
 	conn   *pgconn.PgConn
 
+	selected *peers.Database // that the method select reads; nil with replication
+
 	toDuckDB   io.Writer
 	fromDuckDB *bufio.Reader
 }
@@ -58,6 +60,33 @@ func openReplica(t *testing.T, release, defaults string, publications ...string)
 	r.must(os.WriteFile(r.file, []byte(text), 0o600))
 	r.startDuckDB()
 	return r
+}
+
+// selectFrom makes the sync file read all tables with the method select, as a role that may only read them. The server has no tables yet.
+func (r *replica) selectFrom(place, defaults string) {
+	settings := []string{"wal_level=replica", "deadlock_timeout=50ms"}
+	r.query(fmt.Sprintf("create role analyst login password '%s'; alter default privileges grant select on tables to analyst", r.db.Password))
+	r.db.Stop()
+	r.db.Start(settings...)
+	r.selected = r.db
+	switch place {
+	case "standby":
+		r.selected = r.db.Standby("standby", "max_standby_streaming_delay=200ms")
+	case "pooler":
+		r.selected = r.db.Pooler("analyst")
+	case "wraparound":
+		r.db.SkipToWraparound(500, append(settings, "autovacuum=off")...)
+	}
+	r.conn = r.connect()
+	address := strings.Replace(r.selected.Address(), "//postgres:", "//analyst:", 1)
+	const text = "store: %s\ndefaults: {%s}\nsources: [{from: '%s', method: select, table: 'public.*', topic: '*'}]\n"
+	r.must(os.WriteFile(r.file, fmt.Appendf(nil, text, r.store, defaults, address), 0o600))
+}
+
+// awaitStandby waits until the server that is read has all transactions.
+func (r *replica) awaitStandby() {
+	at := *r.query("select pg_logical_emit_message(true, '', '')")[0][0] // its commit flushes the log
+	r.await("select coalesce(bool_and(replay_lsn > '" + at + "'), true) from pg_stat_replication where application_name = 'walreceiver'")
 }
 
 func (r *replica) must(err error) {

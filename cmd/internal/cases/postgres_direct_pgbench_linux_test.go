@@ -13,9 +13,18 @@ import (
 var pgbenchAmounts = [][2]string{{"pgbench_accounts", "abalance"}, {"pgbench_branches", "bbalance"}, {"pgbench_tellers", "tbalance"}, {"pgbench_history", "delta"}}
 
 func TestPostgresTablesHaveEqualBalancesUnderPgbench(t *testing.T) {
+	checkBalances(t, func(*replica) {})
+}
+
+func TestSelectedTablesHaveEqualBalancesUnderPgbench(t *testing.T) {
+	checkBalances(t, func(r *replica) { r.selectFrom("pooler", "") })
+}
+
+func checkBalances(t *testing.T, prepare func(*replica)) {
 	onEachPostgres(t, func(t *testing.T, release string) {
 		t.Parallel()
 		r := openReplica(t, release, "", "lake")
+		prepare(r)
 		if out, err := r.db.Command("pgbench", "--initialize", "--quiet").CombinedOutput(); err != nil {
 			t.Fatalf("pgbench: %v\n%s", err, out)
 		}

@@ -117,7 +117,10 @@ func (r Request) withDefaults() Request {
 		r.From = strings.TrimSuffix(r.From, "/") + "/*"
 	}
 	isPostgres := postgres.Driver{}.Accepts(&source.Options{From: r.From})
-	if isPostgres && !slices.ContainsFunc(r.Options, func(o Option) bool { return o.Name == "publication" }) {
+	needsNoPublication := func(o Option) bool {
+		return o.Name == "publication" || (o.Name == "method" && slices.Contains(o.Values, "select"))
+	}
+	if isPostgres && !slices.ContainsFunc(r.Options, needsNoPublication) {
 		r.Options = append(slices.Clip(r.Options), option("publication", "ledgerfold"))
 	}
 	return r

@@ -38,7 +38,7 @@ func (f *feed) advise(ctx context.Context, setup catalog.Setup, identifyErr, cat
 		return classify(errors.Join(identifyErr, catalogErr))
 	}
 	err := fmt.Errorf("%w: %s. Its owner can run:\n  %s", server.ErrSetup, strings.Join(causes, "; "), strings.Join(statements, "\n  "))
-	return classify(err)
+	return source.Usagef("%w", err).WithHint("or use {method select} in place of {publication}: it needs only SELECT, and scans the tables in each cycle")
 }
 
 // publishing returns the statements that publish the tables of the target. A publication makes updates of a table without a replica

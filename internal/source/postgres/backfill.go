@@ -62,7 +62,11 @@ func (t splits) Divide(ctx context.Context, to *source.Import, tasks int) ([]sou
 	if !t.feed.canCopy() {
 		return nil, errors.New("the time was too short to read the changes of the slot")
 	}
-	cursor := t.feed.window.plan(state{}, t.current).next
+	return t.divide(ctx, to, t.feed.window.plan(state{}, t.current).next, drop, tasks)
+}
+
+// divide is Divide for the cursor of an empty topic.
+func (t splits) divide(ctx context.Context, to *source.Import, cursor manifest.Postgres, drop []string, tasks int) ([]source.Split, error) {
 	cursor.Turn, cursor.Dropped = t.loaded.turn()+1, t.numbersOf(drop)
 	cursor.EventTime = segments.MillisOf(t.feed.snapshot.Time)
 	if _, err := to.Topic.Commit(ctx, manifest.Change{Edit: manifest.Append{After: segments.None, Postgres: &cursor}}); err != nil {

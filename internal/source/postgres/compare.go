@@ -40,6 +40,7 @@ type comparison struct {
 
 	differing *spill.Sorter // places of rows; the data is their difference
 	count     int64         // of these
+	absent    int64         // of these, how many the topic lacks
 
 	stale [][]byte // keys of rows that are yet to be deleted
 }
@@ -60,7 +61,14 @@ func (r *importer) compareParts(ctx context.Context) error {
 		}
 		left = r.regionLeft()
 	}
-	c := comparison{importer: r, region: left, columns: r.layout, mayPause: true, sweeps: job.Sweeps && r.isWhole(left), differing: r.newSorter()}
+	c := comparison{importer: r, region: left, sweeps: job.Sweeps && r.isWhole(left)}
+	return c.addRows(ctx)
+}
+
+// addRows is compareParts for a table with a key. The region has the parts that the cursor has left.
+func (c *comparison) addRows(ctx context.Context) error {
+	job := &c.cursor.Copy
+	c.columns, c.mayPause, c.differing = c.layout, !c.cannotResume, c.newSorter()
 	defer c.differing.Close()
 	if err := c.find(ctx); err != nil {
 		return err
@@ -83,7 +91,7 @@ func (r *importer) isWhole(rows region) bool {
 func (r *importer) sweep(ctx context.Context) error {
 	c := comparison{importer: r, region: region{parts: r.definition.Parts}, columns: r.layout, sweeps: true}
 	if r.definition.Key != nil {
-		c.columns = layoutOfColumns(r.definition, func(name string) bool { return slices.Contains(r.definition.Key, name) })
+		c.columns = r.keyLayout()
 		return c.find(ctx)
 	}
 	c.differing = r.newSorter()
@@ -95,6 +103,10 @@ func (r *importer) sweep(ctx context.Context) error {
 		r.to.Doubts.Raise(manifest.DoubtUnerased, "the table has no key, so a repair adds erased rows again if the database still has them")
 	}
 	return c.addDiffering(ctx, nil)
+}
+
+func (r *importer) keyLayout() *layout {
+	return layoutOfColumns(r.definition, func(name string) bool { return slices.Contains(r.definition.Key, name) })
 }
 
 func (r *importer) hasRows(ctx context.Context, rows region) (bool, error) {
@@ -156,7 +168,8 @@ func (c *comparison) sortTable(ctx context.Context, sorter *spill.Sorter) error 
 }
 
 func (c *comparison) merge(ctx context.Context, stored *storedRows, wanted spill.Reader) error {
-	ignoresUpdates := slices.Contains(c.definition.Unpublished, "update")
+	// The method select cannot tell which updates it has logged before, because such a topic forgets them.
+	ignoresUpdates := slices.Contains(c.definition.Unpublished, "update") || (c.state.keepsFirst && c.feed.method == bySelect)
 	var record spill.Record
 	recordErr := wanted(&record)
 	row, err := stored.next()
@@ -229,6 +242,9 @@ func (c *comparison) noteDiffering(record *spill.Record, how difference) error {
 	}
 	at := record.Data[len(segments.Digest{}):]
 	c.count++
+	if how == rowAbsent {
+		c.absent++
+	}
 	return c.differing.Add(spill.Key{binary.BigEndian.Uint64(at), binary.BigEndian.Uint64(at[8:])}, []byte{byte(how)})
 }
 
@@ -308,7 +324,7 @@ func (c *comparison) addInBatches(ctx context.Context, ids []string, d *differen
 				}
 				c.key = append(c.key[:0], key...)
 			}
-			return c.admits(ctx, part.OID, how)
+			return c.admits(ctx, part.OID, row.id, how)
 		})
 		if err != nil || !d.isOver && int(d.next.Key[0]) == i {
 			return err

@@ -98,16 +98,20 @@ func (r *importer) addCopied(ctx context.Context, part uint32, id uint64, row []
 		return r.addRow(ctx, nil)
 	}
 	r.key = r.layout.appendKey(r.key[:0], row)
-	if isAdmitted, err := r.admits(ctx, part, how); !isAdmitted {
+	if isAdmitted, err := r.admits(ctx, part, id, how); !isAdmitted {
 		return err
 	}
 	return r.addRow(ctx, nil)
 }
 
 // admits reports whether the row with r.key is to be added, and audits it if so.
-func (r *importer) admits(ctx context.Context, part uint32, how difference) (bool, error) {
+func (r *importer) admits(ctx context.Context, part uint32, id uint64, how difference) (bool, error) {
 	if how == rowAbsent {
-		if isErased, err := r.isErased(ctx); isErased || err != nil {
+		isErased, err := r.isErased(ctx)
+		if isErased && r.leftOut != nil {
+			r.leftOut[part] = append(r.leftOut[part], id)
+		}
+		if isErased || err != nil {
 			return false, err
 		}
 	}

@@ -1,4 +1,4 @@
-// Package postgres is the driver for logical replication from Postgres. Each table of a publication is a source, and all of them share
+// Package postgres is the driver for Postgres. With logical replication, each table of a publication is a source, and all of them share
 // one replication slot:
 //
 //	slot ---- one stream ----> spool --+--> changes --+
@@ -24,6 +24,14 @@
 //	layout.go      keys and values
 //	drop.go        follows the columns that are never stored through changes of names
 //	advice.go      the SQL that a database still needs
+//
+// The method select has no slot. It keeps only the copy and the comparison, and gives them the rows that may have changed:
+//
+//	selectfeed.go      the source.Group: one snapshot for all tables; selectgone.go has the tables that were dropped or renamed
+//	selectplan.go      which rows a cursor has to compare, and why that is exact
+//	selecttable.go     the source.Source; selectimport.go is one import
+//	deleted.go         finds a few deleted keys without a sort
+//	spooledscans.go    reads rows only once; givenkey.go checks a key that no index guards
 package postgres
 
 import (
@@ -46,7 +54,10 @@ import (
 // Driver is the source.Driver for connection strings of Postgres.
 type Driver struct{}
 
-const publicationOption, tableOption, slotOption = "publication", "table", "slot"
+const methodOption, publicationOption, tableOption, slotOption = "method", "publication", "table", "slot"
+
+// The methods.
+const byReplication, bySelect = "replication", "select"
 
 const defaultSchema = "public."
 
@@ -62,28 +73,36 @@ func (Driver) Accepts(o *source.Options) bool {
 	if anyScheme().MatchString(o.From) {
 		return true
 	}
-	return (o.HasValue(publicationOption) || o.HasValue(slotOption)) && keywordString().MatchString(o.From)
+	return (o.HasValue(methodOption) || o.HasValue(publicationOption) || o.HasValue(slotOption)) && keywordString().MatchString(o.From)
 }
 
 func (Driver) Definitions() []source.Definition {
 	const group = "Postgres options"
 	return []source.Definition{
+		{Name: methodOption, Group: group, Default: byReplication, Usage: "how changes are found: replication reads the log, and needs a publication; select scans the tables, and needs only the SELECT privilege"},
 		{Name: publicationOption, Group: group, Usage: "existing publication whose tables are replicated"},
-		{Name: tableOption, Group: group, Default: "all published tables", Usage: "table to replicate, as SCHEMA.TABLE; a sync file also accepts a pattern such as sales.*"},
+		{Name: tableOption, Group: group, Default: "all published tables; with select, all tables", Usage: "table to read, as SCHEMA.TABLE; a sync file also accepts a pattern such as sales.*"},
 		{Name: slotOption, Group: group, Default: "ledgerfold_DATABASE_PUBLICATION", Usage: "replication slot, created by the first import; each store needs its own"},
 	}
 }
 
 func (Driver) Validate(o *source.Options) error {
-	_, err := parse(o)
+	t, err := parse(o)
+	allowed := format.Settings{Drop: o.Format.Drop}
+	if t.method == bySelect {
+		allowed.Key = o.Format.Key
+	}
 	switch {
 	case err != nil:
 		return err
-	case o.Value(publicationOption) == "":
-		return source.Usagef("{publication} is missing").WithHint("name one with {publication lake}; if it does not exist, the error has the SQL that creates it")
+	case t.method == bySelect && (o.HasValue(publicationOption) || o.HasValue(slotOption)):
+		return source.Usagef("{method select} takes neither {publication} nor {slot}")
+	case t.method == byReplication && t.publication == "":
+		return source.Usagef("{publication} is missing").
+			WithHint("name one with {publication lake}; if it does not exist, the error has the SQL that creates it. Or use {method select}, which needs only SELECT")
 	case o.Source != "" || o.Snapshot || o.FileOrder != "" || o.MergePartitions || o.Schema != "" || o.Registry != "" || o.OnKeyChange != 0,
-		!reflect.DeepEqual(o.Format, format.Settings{Drop: o.Format.Drop}):
-		return source.Usagef("keys, values and event times come from the database, so of the options for reading, Postgres takes only {drop} and {rejects}")
+		!reflect.DeepEqual(o.Format, allowed):
+		return source.Usagef("keys, values and event times come from the database, so of the options for reading, Postgres takes only {drop} and {rejects}, and with {method select} also {key}")
 	}
 	return nil
 }
@@ -93,6 +112,7 @@ func (Driver) Complete(*source.Options, string, func(string) string) {}
 // target is what options name.
 type target struct {
 	address           server.Address
+	method            string
 	publication, slot string
 	tables            string // a name or a pattern
 }
@@ -101,10 +121,18 @@ func parse(o *source.Options) (t target, err error) {
 	if t.address, err = server.Parse(o.From); err != nil {
 		return t, source.Usagef("{from} is no connection string of Postgres: %v", err)
 	}
+	t.method = cmp.Or(o.Value(methodOption), byReplication)
+	if t.method != byReplication && t.method != bySelect {
+		return t, source.Usagef("{method} is %q, want replication or select", t.method)
+	}
 	t.publication = o.Value(publicationOption)
 	t.slot = cmp.Or(o.Value(slotOption), defaultSlot(t.address.Database(), t.publication))
 	if !slotName().MatchString(t.slot) {
 		return t, source.Usagef("{slot} is %q, want at most 63 lower-case letters, digits and underscores", t.slot)
+	}
+	if t.method == bySelect {
+		t.address = t.address.WithoutSession()
+		t.slot = "select-" + defaultSlot(t.address.Database(), "") // which no slot can be called. It names the record of dropped columns
 	}
 	t.tables = cmp.Or(o.Value(tableOption), "*")
 	if !strings.Contains(t.tables, ".") && !strings.HasPrefix(t.tables, "*") {
@@ -121,15 +149,23 @@ func defaultSlot(database, publication string) string {
 	return fmt.Sprintf("%.54s_%.4x", notInSlotName().ReplaceAllString(strings.ToLower(name), "_"), sha256.Sum256([]byte(name)))
 }
 
-// group is equal for all targets that share a slot.
-func (t target) group() string { return "postgres " + t.address.String() + " " + t.slot }
+// service is equal for all targets that have the same tables.
+func (t target) service() string { return "postgres " + t.address.String() + " " + t.slot }
+
+// group is equal for all targets that share a slot, or with the method select a snapshot.
+func (t target) group() string {
+	if t.method == bySelect {
+		return t.service() + " " + t.address.User()
+	}
+	return t.service()
+}
 
 func (Driver) Describe(o source.Options) (source.Description, error) {
 	t, err := parse(&o)
 	if err != nil {
 		return source.Description{IsBroker: true}, err
 	}
-	return source.Description{Name: t.tables, Service: t.group(), Group: t.group(), DefaultPrefix: defaultSchema, Account: t.publication, IsBroker: true}, nil
+	return source.Description{Name: t.tables, Service: t.service(), Group: t.group(), DefaultPrefix: defaultSchema, Account: t.publication, IsBroker: true}, nil
 }
 
 // Discover returns a match for each table. They must be read as a source.Group before any of them is used.
@@ -137,6 +173,9 @@ func (Driver) Discover(ctx context.Context, o source.Options, shared *source.Sha
 	t, err := parse(&o)
 	if err != nil {
 		return nil, err
+	}
+	if t.method == bySelect {
+		return discoverSelectable(ctx, t, o, shared)
 	}
 	f, err := source.Once(shared, t.group(), func() (*feed, error) { return openFeed(ctx, t) })
 	if err != nil {
@@ -193,9 +232,19 @@ func (d Driver) Ingest(ctx context.Context, job *source.Job, topic string) error
 	}
 }
 
+// member is a table under either method.
+type member interface {
+	source.Source
+	refusal() error
+}
+
 func (d Driver) ingestOnce(ctx context.Context, job *source.Job, topic string) error {
 	var shared source.Shared
 	defer shared.Close()
+	description, err := d.Describe(job.Options)
+	if err != nil {
+		return err
+	}
 	matches, err := d.Discover(ctx, job.Options, &shared)
 	if err != nil {
 		return err
@@ -203,21 +252,22 @@ func (d Driver) ingestOnce(ctx context.Context, job *source.Job, topic string) e
 	if len(matches) != 1 {
 		return source.Usagef("a topic takes one table, and this source has %d", len(matches)).WithHint("name one with {table SCHEMA.TABLE}, or let compact sync take all")
 	}
-	one := matches[0].Source.(*table)
+	one, group := matches[0].Source.(member), shared.Group(description.Group)
 	if err := one.refusal(); err != nil {
 		return err
 	}
+	job = source.NewJob(matches[0].Options, job.Env)
 	return job.Into(ctx, []string{topic}, func(to *source.Import) error {
 		to.Follows = job.Env.Again != nil
 		pass := source.NewPass(job.Env, source.Member{Source: one, Topic: topic, Latest: to.Topic.Latest})
 		pass.HasOtherMembers = true
-		if err := one.feed.Read(ctx, pass); err != nil {
+		if err := group.Read(ctx, pass); err != nil {
 			return err
 		}
 		if err := one.Import(ctx, to); err != nil {
 			return err
 		}
-		return one.feed.Acknowledge(ctx)
+		return group.Acknowledge(ctx)
 	})
 }
 
@@ -248,5 +298,11 @@ func slotOfTopic(ctx context.Context, job *source.Job, topic string) (string, er
 	if m == nil || m.Postgres == nil {
 		return "", missing
 	}
-	return m.Postgres.Slot, nil
+	if m.Postgres.Select == nil {
+		return m.Postgres.Slot, nil
+	}
+	if slot := selectionOf(m.Postgres).FormerSlot; slot != "" {
+		return slot, nil
+	}
+	return "", source.Usagef("the topic is read with the method select, which has no slot")
 }

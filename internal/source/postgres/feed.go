@@ -54,16 +54,24 @@ type feed struct {
 
 // openFeed connects, and reads the end of the log and the catalog. It changes nothing.
 func openFeed(ctx context.Context, t target) (*feed, error) {
+	f, err := connect(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.inspect(ctx); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func connect(ctx context.Context, t target) (*feed, error) {
 	conn, err := t.address.Connect(ctx)
 	if err != nil {
 		return nil, classify(err)
 	}
 	f := &feed{target: t, conn: conn, decoder: conn.Decoder(), spool: new(spool), copiers: newCopiers()}
 	f.scansOf = func(t *catalog.Table) scans { return &sqlScans{feed: f, table: t} }
-	if err := f.inspect(ctx); err != nil {
-		f.Close()
-		return nil, err
-	}
 	return f, nil
 }
 

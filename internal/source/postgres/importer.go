@@ -48,6 +48,11 @@ type importer struct {
 
 	scans scans
 
+	// Only the method select needs these.
+	cannotResume bool                // a later import cannot go on behind a row, so a comparison must not pause
+	onlyKeys     [][]byte            // the stored rows that a comparison needs; nil: all
+	leftOut      map[uint32][]uint64 // by part, the ids of the rows that were not added because they are erased; nil: they are not noted
+
 	badText *badText // of the row that was decoded last, or nil
 
 	line     int64
@@ -154,6 +159,11 @@ func (r *importer) addAll(ctx context.Context) error {
 			return err
 		}
 	}
+	return r.complete(ctx)
+}
+
+// complete ends the transaction of the topic, if one is open.
+func (r *importer) complete(ctx context.Context) error {
 	if r.state.isOpen {
 		r.line++
 		marker := format.Record{Line: r.line, Kind: segments.KindCommit, Txn: r.state.txn}
@@ -255,7 +265,7 @@ func (r *importer) Save(to *manifest.Append, _ bool) appender.Urgency {
 	if r.usesTxn {
 		to.CopiedFrom = segments.Some(r.start.Version) // a copy knows only of the erasures through that version
 	}
-	if r.state.hasLostValue && r.plan.comparesAll {
+	if r.plan.comparesAll && !r.state.keepsFirst && (r.state.hasLostValue || r.feed.method == bySelect) {
 		to.Settles = r.start.SettledBy(repairs.Report{Job: repairs.Comparison})
 	}
 	if r.marked.isComplete {

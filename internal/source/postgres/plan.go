@@ -43,6 +43,8 @@ type state struct {
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
 
+	hasOtherRows bool // another writer has appended last, as a restore does
+
 	// What the stream has shown.
 	isDiverged    bool            // the log has other transactions before the cursor than the topic has got
 	misfit        manifest.LSN    // see lane.misfit
@@ -66,6 +68,7 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), keepsFirst: m.Settings.Fold == manifest.FoldFirst}
 	s.definition, s.keepsAll = definitionOf(s.cursor), m.Settings.Fold == manifest.FoldAll
 	s.hasLostValue = m.HasDoubt(manifest.DoubtLostValue) && !s.keepsFirst
+	s.hasOtherRows = len(m.Points) > 0 && m.Points[len(m.Points)-1].Source == ""
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)
 	}
@@ -163,7 +166,11 @@ func (p *plan) hasRowsOf(oid uint32) bool { return slices.Contains(p.current, oi
 
 // plan compares a topic with the window and with its table. It reads and changes nothing.
 func (w *window) plan(s state, table fingerprint) (p plan) {
-	if s.cursor == nil {
+	wasSelected := s.cursor != nil && s.cursor.Select != nil
+	if wasSelected && w.continues(s.cursor) && w.end < s.cursor.Position && s.cursor.Position <= w.flushed {
+		return plan{next: *s.cursor.Clone(), isAhead: true}
+	}
+	if s.cursor == nil || wasSelected {
 		p.next = manifest.Postgres{System: w.system, Slot: w.slot, Position: w.end, Last: manifest.PostgresCommit{LSN: w.end}, Table: table.PostgresTable}
 		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
 		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
@@ -171,6 +178,10 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		if s.hasRows {
 			p.repair = "the topic had rows before its first snapshot"
+		}
+		if wasSelected {
+			p.repair, p.next.EventTime = otherMethod, s.cursor.EventTime
+			p.noteKey(&s, carryOver(&s, &table), &table)
 		}
 		return p
 	}
@@ -193,7 +204,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	if hasOtherPlace && !w.isNewSlot && next.System == w.system {
 		p.gap = "the table was replaced, or its place in the publication has changed, so it may not have been published for a while"
 	}
-	p.rekeys = was.Key != table.Key
+	p.noteKey(&s, was, &table)
 	next.Table = table.PostgresTable
 	hasOtherParts := followParts(next, was.Parts)
 	if !slices.Equal(s.cursor.Table.PartOIDs, table.PartOIDs) {
@@ -205,7 +216,6 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		mayHaveHitOthers = p.noteJoined(s, was.Parts, table.definition)
 	}
 	next.FormerParts = formerParts(s.cursor, &table.PostgresTable)
-	next.Copy.Clears = next.Copy.Clears || s.keepsFirst && p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
 	hasKnownKeys := p.gap == "" && !p.rekeys && s.misfit < next.Position
 	p.appliesTruncates = s.canApplyTruncates(table.definition) && (hasKnownKeys || !s.truncatesSome)
 	if table.isRemembered { // it has the partitions that it had
@@ -249,6 +259,19 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	p.mustCommit = next.Copy.IsActive || s.isOpen || isAltered || next.Slot != w.slot
 	next.System, next.Slot = w.system, w.slot
 	return p
+}
+
+// Reasons for a repair.
+const (
+	otherMethod = "the method has changed"
+	doubtedRows = "some stored rows were in doubt"
+)
+
+// noteKey records what another key of the table means for the rows of a topic.
+func (p *plan) noteKey(s *state, was carried, table *fingerprint) {
+	p.rekeys = was.Key != table.Key
+	hasOtherColumns := p.rekeys && !slices.Equal(was.KeyColumns, table.KeyColumns)
+	p.next.Copy.Clears = s.cursor.Copy.Clears || (s.keepsFirst && hasOtherColumns)
 }
 
 // isSameTable reports whether two cursors say the same of their table.

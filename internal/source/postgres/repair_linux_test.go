@@ -12,9 +12,9 @@ import (
 )
 
 // The table has enough rows for batches. The stream brings changes from before and after each migration.
-func TestARepairInBatchesAddsExactlyTheDifferences(t *testing.T) {
-	t.Parallel()
-	server := peers.StartPostgres(t)
+func TestARepairInBatchesAddsExactlyTheDifferences(t *testing.T) { eachMethod(t, repairInBatches) }
+
+func repairInBatches(t *testing.T, server *peers.Database, method string) {
 	migrations := []string{
 		"add c%d int default 5", "add c%d text default 'x'", "add c%d text default 'null'", "add c%d int[] default '{1,2}'",
 		"add c%d int default 1, add d%[1]d int", "add c%d float8 default random()",
@@ -23,7 +23,7 @@ func TestARepairInBatchesAddsExactlyTheDifferences(t *testing.T) {
 	for seed := range uint64(3) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		h := startHurried(t, server.Create(t))
-		h.env.Stop = nil
+		h.env.Stop, h.method = nil, method
 		h.db.Query("create table t (id int primary key, n int, note text); create publication lake for table t;" +
 			"insert into t select g, g % 7, case when g % 3 > 0 then md5(g::text) end from generate_series(1, 9000) g")
 		h.cycle("")

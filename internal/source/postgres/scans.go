@@ -63,15 +63,50 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 	if err != nil {
 		return err
 	}
-	if !hasBinary(fields) {
-		return s.conn.Scan(ctx, query, nil, use)
-	}
 	var isBinary []bool
-	for _, f := range fields {
-		isBinary = append(isBinary, f.isBinary)
+	if hasBinary(fields) {
+		for _, f := range fields {
+			isBinary = append(isBinary, f.isBinary)
+		}
+		isBinary = append(isBinary, true)
 	}
-	return s.conn.Scan(ctx, query, append(isBinary, true), use)
+	if err := s.conn.Scan(ctx, query, isBinary, use); err != nil || !s.table.LacksRowIDs {
+		return err
+	}
+	return s.checkLocked(ctx)
 }
+
+// checkLocked returns errPaused if a table that the transaction has read was created, truncated or rewritten after the snapshot. Only
+// the locks tell which tables a view has read.
+func (s *sqlScans) checkLocked(ctx context.Context) error {
+	overtaken, err := server.Select[struct{}](ctx, s.conn, `
+		select from pg_locks left join pg_class c on c.oid = relation
+		where pid = pg_backend_pid() and locktype = 'relation' and relation >= 16384
+			and (c.oid is null or (relkind in ('r', 'm') and relfilenode <> pg_relation_filenode(relation)))`)
+	if len(overtaken) > 0 {
+		return errPaused
+	}
+	return err
+}
+
+// count returns how many rows a part has, and how many of them meet a condition.
+func (s *sqlScans) count(ctx context.Context, part catalog.Part, condition string) (rowCount, error) {
+	query, err := s.beginScan(ctx, part, 0, condition+" as is_met")
+	if err != nil {
+		return rowCount{}, err
+	}
+	var n rowCount
+	err = s.conn.Scan(ctx, "select count(*) || ' ' || count(*) filter (where is_met) from ("+query+") part", nil, func(rows server.Rows, _ int) error {
+		cells, err := rows.AppendCells(nil, 1)
+		if err == nil {
+			_, err = fmt.Sscan(string(rows.Value(cells[0])), &n.all, &n.candidates)
+		}
+		return err
+	})
+	return n, pauseAfterDDL(err)
+}
+
+type rowCount struct{ all, candidates int64 }
 
 func (s *sqlScans) sendsBinary() bool { return s.feed.decoder == nil }
 
@@ -150,6 +185,12 @@ func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint6
 	if err := s.checkColumns(ctx, part.From, part.FromOID); err != nil {
 		return "", pauseAfterDDL(err)
 	}
+	if columns != "" {
+		columns += ", "
+	}
+	if s.table.LacksRowIDs { // spooledScans keeps the rows, so that these ids stay theirs
+		return fmt.Sprintf("select %sformat('(%%s,1)', row_number() over ())::tid from %s", columns, part.From), nil
+	}
 	type check struct {
 		IsSame bool
 		Bounds string
@@ -162,9 +203,6 @@ func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint6
 	}
 	if !checks[0].IsSame {
 		return "", errPaused
-	}
-	if columns != "" {
-		columns += ", "
 	}
 	query = fmt.Sprintf("select %sctid from %s where (%s) and tableoid = %d", columns, part.From, part.Filter, part.OID)
 	if after > 0 {

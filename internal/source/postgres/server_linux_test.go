@@ -19,19 +19,32 @@ import (
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
-func optionsOf(db *peers.Database) source.Options {
+func optionsOf(db *peers.Database, method string) source.Options {
 	o := source.Options{From: db.Address()}
-	o.SetValue(publicationOption, "lake")
+	if method == bySelect {
+		o.SetValue(methodOption, method)
+		o.SetValue(tableOption, "t")
+	} else {
+		o.SetValue(publicationOption, "lake")
+	}
 	return o
 }
 
-func TestPostgresKeepsTheContract(t *testing.T) {
+func eachMethod(t *testing.T, test func(t *testing.T, server *peers.Database, method string)) {
 	t.Parallel()
 	server := peers.StartPostgres(t)
+	for _, method := range []string{byReplication, bySelect} {
+		t.Run(method, func(t *testing.T) { test(t, server, method) })
+	}
+}
+
+func TestPostgresKeepsTheContract(t *testing.T) { eachMethod(t, keepsTheContract) }
+
+func keepsTheContract(t *testing.T, server *peers.Database, method string) {
 	sourcetest.Run(t, func(t *testing.T) sourcetest.System {
 		db := server.Create(t)
 		db.Query("create table t (id text primary key); create publication lake for table t")
-		return sourcetest.System{Driver: Driver{}, Options: optionsOf(db), Append: func(keys []string) {
+		return sourcetest.System{Driver: Driver{}, Options: optionsOf(db, method), Append: func(keys []string) {
 			db.Query("insert into t values ('" + strings.Join(keys, "'), ('") + "')")
 		}}
 	})
@@ -44,6 +57,8 @@ type hurried struct {
 	topic *manifest.Topic
 	env   source.Env
 	drop  []string
+
+	method string
 }
 
 func (h *hurried) must(err error) {
@@ -66,17 +81,19 @@ func (h *hurried) try(between string) (isFinished bool, _ error) {
 	ctx := h.Context()
 	var shared source.Shared
 	defer shared.Close()
-	options := optionsOf(h.db)
+	options := optionsOf(h.db, h.method)
 	options.Format.Drop = h.drop
 	matches, err := Driver{}.Discover(ctx, options, &shared)
 	h.must(err)
-	one := matches[0].Source.(*table)
-	h.must(one.feed.Read(ctx, source.NewPass(h.env, source.Member{Source: one, Topic: "t", Latest: h.topic.Latest})))
+	description, err := Driver{}.Describe(options)
+	h.must(err)
+	group := shared.Group(description.Group)
+	h.must(group.Read(ctx, source.NewPass(h.env, source.Member{Source: matches[0].Source, Topic: "t", Latest: h.topic.Latest})))
 	if between != "" {
 		h.db.Query(between)
 	}
 	result, err := matches[0].Import(ctx, h.env, h.topic)
-	return !result.IsUnfinished, errors.Join(err, one.feed.Acknowledge(ctx))
+	return !result.IsUnfinished, errors.Join(err, group.Acknowledge(ctx))
 }
 
 // canonical returns rows as JSON in one form and order.
@@ -127,9 +144,9 @@ func startHurried(t *testing.T, db *peers.Database) *hurried {
 
 // Snapshots, repairs and large transactions take many cycles, and the table changes between them. Readers see only states that the
 // table had at the end of a finished cycle.
-func TestACopyContinuesWhileTheTableChanges(t *testing.T) {
-	t.Parallel()
-	server := peers.StartPostgres(t)
+func TestACopyContinuesWhileTheTableChanges(t *testing.T) { eachMethod(t, copyContinues) }
+
+func copyContinues(t *testing.T, server *peers.Database, method string) {
 	const columns, big = "n int, big text", "repeat(md5(random()::text), 100)"
 	for name, create := range map[string]string{
 		"with a key":    "create table t (id int primary key, " + columns + ")",
@@ -139,6 +156,7 @@ func TestACopyContinuesWhileTheTableChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := startHurried(t, server.Create(t))
+			h.method = method
 			h.db.Query(create + "; alter table t alter big set storage external; create publication lake for table t;" +
 				"insert into t select g, 0, case when g % 50 = 0 then " + big + " end from generate_series(1, 5000) g")
 			random := rand.New(rand.NewPCG(1, 2))
@@ -162,8 +180,8 @@ func TestACopyContinuesWhileTheTableChanges(t *testing.T) {
 			}
 			m, err := h.topic.Latest(t.Context())
 			h.must(err)
-			if unfinished < 10 || len(m.Doubts) > 0 {
-				t.Errorf("%d cycles were unfinished, want 10 or more; doubts: %v", unfinished, m.Doubts)
+			if unfinished < map[string]int{byReplication: 10, bySelect: 4}[method] || len(m.Doubts) > 0 {
+				t.Errorf("%d cycles were unfinished, want more; doubts: %v", unfinished, m.Doubts)
 			}
 		})
 	}
@@ -171,13 +189,16 @@ func TestACopyContinuesWhileTheTableChanges(t *testing.T) {
 
 // A rewrite makes a table look empty to an older snapshot.
 func TestATableThatIsAlteredAfterTheSnapshotWaitsForTheNextOne(t *testing.T) {
-	t.Parallel()
-	server := peers.StartPostgres(t)
+	eachMethod(t, alteredTableWaits)
+}
+
+func alteredTableWaits(t *testing.T, server *peers.Database, method string) {
 	for _, statement := range []string{
 		"alter table t alter n type bigint", "truncate t; insert into t values (7, 7)", "alter table t rename n to m",
 		"alter table t rename n to m; alter table t add n int", "alter table t rename n to m; alter table t rename id to n; alter table t rename m to id",
 	} {
 		h := startHurried(t, server.Create(t))
+		h.method = method
 		h.db.Query("create table t (id int primary key, n int); insert into t values (1, 1); create publication lake for table t")
 		if h.cycle(statement) {
 			t.Errorf("the import has finished after %s", statement)

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"io"
+	"iter"
 
 	"golang.org/x/sync/errgroup"
 
@@ -71,7 +72,7 @@ func (r *importer) sortStored(ctx context.Context, side *reconcile.Side, withVal
 	var number uint64
 	var values segments.Digest
 	digester := r.newDigester(r.layout)
-	for m, err := range source.Read(ctx, topic, storedView(withValues)) {
+	for m, err := range r.storedMessages(ctx, withValues) {
 		if err != nil {
 			return err
 		}
@@ -93,6 +94,14 @@ func (r *importer) sortStored(ctx context.Context, side *reconcile.Side, withVal
 		}
 	}
 	return nil
+}
+
+// storedMessages yields the view of the topic, or the rows of r.onlyKeys.
+func (r *importer) storedMessages(ctx context.Context, withValues bool) iter.Seq2[segments.Message, error] {
+	if r.onlyKeys == nil {
+		return source.Read(ctx, r.run.Topic(), storedView(withValues))
+	}
+	return source.ReadKeys(ctx, r.run.Topic(), readerlib.Newest(), r.onlyKeys)
 }
 
 // next returns the next row, which is valid until the next call, or nil after the last one.

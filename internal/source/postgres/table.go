@@ -65,6 +65,8 @@ func (t *table) load(ctx context.Context) {
 // refusal returns why the table cannot be replicated, or nil.
 func (t *table) refusal() error {
 	switch d := t.definition; {
+	case t.hasLeft && t.feed.method == bySelect:
+		return fmt.Errorf("%w: %s was just dropped or renamed", manifest.ErrConflict, d.SQLName)
 	case t.hasLeft:
 		return fmt.Errorf("%w: %s has just left the publication", manifest.ErrConflict, d.SQLName)
 	case d.Refusal != "":
@@ -202,27 +204,31 @@ func (t *table) check(drop, dropped []string) error {
 	return t.checkEarlierDrop(drop)
 }
 
-func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (b source.Backlog, err error) {
+// beginBacklog returns the state of a topic, or why the table cannot be read. If that is no fault, the backlog is empty.
+func (t *table) beginBacklog(ctx context.Context, job *source.Job, m *manifest.Manifest) (b source.Backlog, s state, err error) {
 	if t.definition.IsUnlogged && m == nil && !t.isNamed {
-		return source.Backlog{Backlog: lag.None, IsEmpty: true, Absence: t.definition.Refusal}, nil
+		return source.Backlog{Backlog: lag.None, IsEmpty: true, Absence: t.definition.Refusal}, s, nil
 	}
-	b.IsGone = t.IsGone()
-	if t.isRetired() {
-		b.Backlog = lag.None
-		return b, nil
-	}
+	b.IsGone, b.Retained = t.IsGone(), t.feed.retained
 	var memory reading.Memory
 	if m != nil && len(t.unknownDrops) > 0 {
 		if memory, err = reading.Of(ctx, m); err != nil {
-			return b, err
+			return b, s, err
 		}
 	}
-	b.Retained = t.feed.retained
 	if err := t.check(job.Format.Drop, memory.Dropped); err != nil {
-		return b, err
+		return b, s, err
 	}
-	s, err := stateOf(ctx, m, t.feed.progress)
-	if err != nil {
+	s, err = stateOf(ctx, m, t.feed.progress)
+	return b, s, err
+}
+
+func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (source.Backlog, error) {
+	if t.isRetired() {
+		return source.Backlog{Backlog: lag.None, IsGone: t.IsGone()}, nil
+	}
+	b, s, err := t.beginBacklog(ctx, job, m)
+	if err != nil || b.IsEmpty {
 		return b, err
 	}
 	p := t.plan(s)

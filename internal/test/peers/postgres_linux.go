@@ -2,8 +2,10 @@ package peers
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -26,6 +28,8 @@ type Database struct {
 	t      *testing.T
 	bin    string
 	server *exec.Cmd // nil while it is stopped
+
+	stopSignal syscall.Signal // 0: SIGINT, with which Postgres ends its connections
 }
 
 // StartPostgres starts a server of the newest release for a test. Its database is called postgres.
@@ -109,6 +113,11 @@ func (db *Database) start(settings []string) error {
 	}
 	server := db.Command("postgres", arguments...)
 	server.Env = db.Env
+	return db.launch(server, "ready to accept")
+}
+
+// launch starts the server, and returns when it has printed some words.
+func (db *Database) launch(server *exec.Cmd, ready string) error {
 	log, err := server.StderrPipe()
 	if err == nil {
 		err = server.Start()
@@ -122,7 +131,7 @@ func (db *Database) start(settings []string) error {
 	lines.Buffer(nil, 1<<30)
 	for lines.Scan() {
 		printed = append(printed, lines.Text())
-		if strings.Contains(lines.Text(), "ready to accept") {
+		if strings.Contains(lines.Text(), ready) {
 			go func() {
 				for lines.Scan() { // or the server would wait
 				}
@@ -139,7 +148,7 @@ func (db *Database) PID() int { return db.server.Process.Pid }
 // Stop shuts the server down, if it runs.
 func (db *Database) Stop() {
 	if db.server != nil {
-		_ = db.server.Process.Signal(syscall.SIGINT) // it ends its connections
+		_ = db.server.Process.Signal(cmp.Or(db.stopSignal, syscall.SIGINT))
 		_ = db.server.Wait()
 		db.server = nil
 	}
@@ -151,6 +160,41 @@ func (db *Database) Standby(slot string, settings ...string) *Database {
 	db.run(db.Command("pg_basebackup", "-D", standby.Data, "-d", db.Address(), "--write-recovery-conf", "--create-slot", "--slot", slot, "-c", "fast", "--no-sync"))
 	standby.Start(settings...)
 	return standby
+}
+
+// Pooler starts PgBouncer in front of the server, in transaction mode. It admits some roles besides postgres, which have the same password.
+func (db *Database) Pooler(roles ...string) *Database {
+	program, err := exec.LookPath("pgbouncer")
+	if err != nil {
+		program = "/usr/sbin/pgbouncer" // of Debian, which only root has on its path
+	}
+	pooler := db.sibling(db.bin)
+	var users string
+	for _, role := range append(roles, "postgres") {
+		users += fmt.Sprintf("%q %q\n", role, db.Password)
+	}
+	settings := fmt.Sprintf("[databases]\n* = host=%s port=%s\n[pgbouncer]\nlisten_addr = %s\nlisten_port = %s\nunix_socket_dir =\n"+
+		"auth_type = scram-sha-256\nauth_file = %s.users\npool_mode = transaction\nserver_round_robin = 1\n", db.Host, db.Port, pooler.Host, pooler.Port, pooler.Data)
+	server := pooler.Command("", pooler.Data+".ini")
+	server.Path, server.Args[0] = program, program
+	err = errors.Join(os.WriteFile(pooler.Data+".users", []byte(users), 0o600), os.WriteFile(pooler.Data+".ini", []byte(settings), 0o600))
+	if err = cmp.Or(err, pooler.launch(server, "process up")); err != nil {
+		db.t.Fatalf("start PgBouncer, which is in the package pgbouncer: %v", err)
+	}
+	pooler.stopSignal = syscall.SIGKILL // it would wait for its clients
+	return pooler
+}
+
+// SkipToWraparound restarts the server so many transactions before their ids of 32 bits wrap around. It must have no other database.
+func (db *Database) SkipToWraparound(transactions uint32, settings ...string) {
+	db.run(db.Command("vacuumdb", "--all", "--freeze"))
+	db.Stop()
+	next := fmt.Sprint(-transactions)
+	db.run(db.Command("pg_resetwal", "-x", next, "-u", next, db.Data))
+	if err := os.WriteFile(filepath.Join(db.Data, "pg_xact", "0FFF"), make([]byte, 256<<10), 0o600); err != nil {
+		db.t.Fatal(err)
+	}
+	db.Start(settings...)
 }
 
 // Upgrade stops the server, and starts the cluster of the newest release that pg_upgrade makes of it.

@@ -70,8 +70,12 @@ func (r *reader) omissions(root *relation, t *Table) (list []Omission) {
 			"To replicate them as tables of their own, run: ALTER PUBLICATION %s ADD TABLE %[1]s;", names, more, publication)})
 	}
 	if len(published) > 0 {
+		how := "published"
+		if r.readsAll {
+			how = "read"
+		}
 		names, more := firstNames(published)
-		list = append(list, Omission{Text: fmt.Sprintf("the table lacks the rows of %s%s, which inherit from it and are published as tables of their own", names, more)})
+		list = append(list, Omission{Text: fmt.Sprintf("the table lacks the rows of %s%s, which inherit from it and are %s as tables of their own", names, more, how)})
 	}
 	return list
 }

@@ -61,7 +61,7 @@ type relation struct {
 	IsDefault             bool // it is a default partition
 	Name, SQLName         string
 	SQLSchema, Role       string
-	Kind                  string // r: it has rows; p: it has partitions; f: it is foreign
+	Kind                  string // r: it has rows; p: it has partitions; f: it is foreign; v and m: it is a view, or a materialized one
 	IsLogged              bool
 	Rows, RowBytes        int64
 	Xmin, SchemaXmin      string
@@ -80,12 +80,13 @@ type relation struct {
 	Constraints []uint32 // the same, but those of their constraints where they have any, which REINDEX CONCURRENTLY keeps
 	IsReadable  bool
 	ShowsRowIDs bool // the role may read the system columns that a copy needs; a grant of some columns does not cover them
+	ShowsXmin   bool
 	HidesRows   bool
 	FilterUses  []string // columns; only with a row filter
 }
 
 // relationsQuery has the tables that a publication covers, unlogged ones included, and their partitions. Its arguments are the OID of the
-// publication, whether that has all tables, and its schemas. Its verbs are the column list and the row filter, which Postgres 14 lacks.
+// publication, whether that has all tables, its schemas, and the kinds of relations. Its verbs are the column list and the row filter, which Postgres 14 lacks.
 // After the first half of DETACH PARTITION CONCURRENTLY, neither queries nor the stream of a table have the partition any more.
 const relationsQuery = `
 	with recursive links as materialized (
@@ -93,7 +94,7 @@ const relationsQuery = `
 		from pg_inherits i join pg_class c on c.oid = inhrelid where relispartition and not inhdetachpending
 	), down as (
 		select prrelid as oid from pg_publication_rel where prpubid = $1::oid
-		union select oid from pg_class where relkind in ('r', 'p') and oid >= 16384 and ($2::bool or relnamespace = any($3::oid[]))
+		union select oid from pg_class where relkind = any($4::"char"[]) and oid >= 16384 and ($2::bool or relnamespace = any($3::oid[]))
 		union select child from links join down on parent = down.oid
 	)
 	select c.oid::int8, relfilenode::int8 as fileNode, relnamespace::int8 as schema, nspname || '.' || relname as name,
@@ -125,19 +126,21 @@ const relationsQuery = `
 			left join pg_constraint k on conrelid = indrelid and conindid = indexrelid and contype in ('p', 'u')
 			where indrelid = c.oid and (indisprimary or indisreplident)) as constraints,
 		has_table_privilege(c.oid, 'select') and has_schema_privilege(relnamespace, 'usage') as isReadable,
-		(has_column_privilege(c.oid, 'ctid', 'select') and has_column_privilege(c.oid, 'tableoid', 'select')) is not false as showsRowIDs,
+		case when relkind <> 'v' then (has_column_privilege(c.oid, 'ctid', 'select') and has_column_privilege(c.oid, 'tableoid', 'select')) is not false end as showsRowIDs,
+		case when relkind <> 'v' then has_column_privilege(c.oid, 'xmin', 'select') end as showsXmin,
 		row_security_active(c.oid) as hidesRows,
 		(select array_agg(attname) from pg_attribute where attrelid = c.oid
 			and strpos(%[2]s::text, ':varattno ' || attnum || ' ') > 0) as filterUses
 	from down join pg_class c using (oid) join pg_namespace n on n.oid = relnamespace
 	left join links on child = c.oid
 	left join pg_publication_rel r on prrelid = c.oid and prpubid = $1::oid
-	where relkind in ('r', 'p', 'f') and relpersistence <> 't' order by c.oid`
+	where relkind = any($4::"char"[] || 'f'::"char") and relpersistence <> 't' order by c.oid`
 
 const attributesQuery = `
 	select attrelid::int8 as table, attnum as number, attname as name, atttypid::int8 as type, atttypmod as modifier, attndims as dimensions,
 		attisdropped as isDropped, attlen::text || attalign::text as width, atthasmissing as isFilled, attgenerated as generated,
 		pg_attribute.xmin::text::int8 as alteredBy,
+		(select md5(adbin::text) from pg_attrdef where attgenerated = 'v' and adrelid = attrelid and adnum = attnum) as expression,
 		(has_column_privilege(attrelid, attnum, 'select') and has_schema_privilege(relnamespace, 'usage')) is not false as isReadable
 	from pg_attribute join pg_class c on c.oid = attrelid where attrelid = any($1::oid[]) and attnum > 0 order by attrelid, attnum`
 

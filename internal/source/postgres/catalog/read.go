@@ -51,11 +51,20 @@ var ErrNoPublication = errors.New("there is no such publication")
 // Read returns the catalog as a connection sees it, which should be in a transaction with one snapshot. timeline is that of the server.
 // Errors are ErrNoPublication, server.ErrSetup, and those of the connection.
 func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog, error) {
-	r := reader{version: c.Version, timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
+	r := newReader(c, timeline)
 	if err := r.readPublication(ctx, c, name); err != nil {
 		return nil, err
 	}
-	if err := r.readRelations(ctx, c); err != nil {
+	return r.read(ctx, c, "{r,p}", r.publishedTable)
+}
+
+func newReader(c *server.Conn, timeline string) *reader {
+	return &reader{version: c.Version, timeline: timeline, relations: make(map[uint32]*relation), attributes: make(map[uint32][]attribute), types: make(types)}
+}
+
+// read returns the relations of some kinds that the publication covers, as a function describes them.
+func (r *reader) read(ctx context.Context, c *server.Conn, kinds string, describe func(*relation, []*relation, pgtype.Definitions) *Table) (*Catalog, error) {
+	if err := r.readRelations(ctx, c, kinds); err != nil {
 		return nil, err
 	}
 	if err := r.readChildren(ctx, c); err != nil {
@@ -69,7 +78,7 @@ func Read(ctx context.Context, c *server.Conn, name, timeline string) (*Catalog,
 		if err := r.checkConversion(root, leaves[oid]); err != nil {
 			return nil, err
 		}
-		table := r.table(root, leaves[oid], catalog.Types)
+		table := describe(root, leaves[oid], catalog.Types)
 		if other := catalog.Tables[table.Name]; other != nil {
 			table.Refusal = fmt.Sprintf("%s and %s have the same name without quotes; rename one, or exclude both", other.SQLName, table.SQLName)
 		}
@@ -83,6 +92,7 @@ type reader struct {
 	version     int
 	timeline    string
 	publication publication
+	readsAll    bool // queries take the place of the publication
 	relations   map[uint32]*relation
 	attributes  map[uint32][]attribute // by relation
 	children    map[uint32][]child     // the same
@@ -121,13 +131,13 @@ func LackingActions(publication string, actions []string) string {
 		publication, strings.Join(actions, " and "), server.Quote(publication))
 }
 
-func (r *reader) readRelations(ctx context.Context, c *server.Conn) error {
+func (r *reader) readRelations(ctx context.Context, c *server.Conn, kinds string) error {
 	query := fmt.Sprintf(relationsQuery, "null", "null")
 	if c.Version >= 15 {
 		query = fmt.Sprintf(relationsQuery, "r.prattrs", "r.prqual")
 	}
 	p := r.publication
-	relations, err := server.Select[*relation](ctx, c, query, fmt.Sprint(p.OID), fmt.Sprint(p.HasAll), server.Array(slices.Collect(maps.Keys(p.Schemas))))
+	relations, err := server.Select[*relation](ctx, c, query, fmt.Sprint(p.OID), fmt.Sprint(p.HasAll), server.Array(slices.Collect(maps.Keys(p.Schemas))), kinds)
 	if err != nil {
 		return err
 	}
@@ -181,20 +191,19 @@ func (r *reader) leavesByRoot() map[uint32][]*relation {
 	return leaves
 }
 
+// table describes a relation as far as that is the same for all ways of reading it.
 func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.Definitions) *Table {
 	slices.SortFunc(leaves, func(a, b *relation) int { return cmp.Compare(a.OID, b.OID) })
 	t := &Table{OID: root.OID, Name: root.Name, SQLName: root.SQLName, timeline: r.timeline, types: definitions}
 	t.keyIndexes, t.keyIdentities = root.KeyIndexes, root.keyIdentities()
 	r.setMembership(t, root)
 	t.Unpublished, t.publishesTruncates = r.publication.Lacks, r.publication.HasTruncate
-	t.IsViaRoot = r.publication.IsViaRoot
-	t.HasLateRouting = r.version <= 14
-	t.HasOpenPublication = r.publication.HasAll || len(r.publication.Schemas) > 0
 	for _, a := range r.attributes[root.OID] {
 		a.isPublished = !a.IsDropped && r.publishes(root, leaves, a)
-		a.IsFilled = slices.ContainsFunc(leaves, func(leaf *relation) bool { return r.isFilled(leaf, a.Name) })
-		a.definition = r.types.definitionOf(a.Type)
+		a.IsFilled = a.Expression != "" || slices.ContainsFunc(leaves, func(leaf *relation) bool { return r.isFilled(leaf, a.Name) })
+		a.definition = r.types.definitionOf(a.Type) + a.Expression
 		a.labels, a.structure = r.types.contentsOf(a.Type)
+		a.structure += a.Expression
 		t.attributes = append(t.attributes, a)
 		if !a.isPublished {
 			continue
@@ -205,27 +214,39 @@ func (r *reader) table(root *relation, leaves []*relation, definitions pgtype.De
 		})
 		if !a.IsReadable {
 			t.Grant = Grant(root.Role, root.SQLSchema, root.SQLName)
+			t.deniedColumns = append(t.deniedColumns, a.Name)
 		}
 	}
 	t.layouts = map[uint32][]attribute{root.OID: t.attributes}
-	t.From, t.IsUnlogged = root.from(), root.Kind == "r" && !root.IsLogged
-	t.Key = t.chooseKey(root, leaves)
-	t.Refusal = cmp.Or(refusalOf(root, leaves), r.unsentColumn(t, leaves))
-	t.RowBytes = rowBytesOf(leaves)
+	t.From, t.RowBytes = root.from(), rowBytesOf(leaves)
 	for _, leaf := range leaves {
 		t.Parts = append(t.Parts, r.part(root, leaf))
+		t.Rows += leaf.Rows
+		t.layouts[leaf.OID] = r.attributes[leaf.OID]
+	}
+	t.Omissions = r.omissions(root, t)
+	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
+	return t
+}
+
+// publishedTable describes a relation as logical replication reads it.
+func (r *reader) publishedTable(root *relation, leaves []*relation, definitions pgtype.Definitions) *Table {
+	t := r.table(root, leaves, definitions)
+	t.IsViaRoot = r.publication.IsViaRoot
+	t.HasLateRouting = r.version <= 14
+	t.HasOpenPublication = r.publication.HasAll || len(r.publication.Schemas) > 0
+	t.IsUnlogged = root.Kind == "r" && !root.IsLogged
+	t.Key = t.chooseKey(root, leaves)
+	t.Refusal = cmp.Or(refusalOf(root, leaves), r.unsentColumn(t, leaves))
+	for _, leaf := range leaves {
 		if !root.ShowsRowIDs && (!leaf.IsReadable || leaf.HidesRows) {
 			t.Grant = cmp.Or(t.Grant, fmt.Sprintf("GRANT SELECT (ctid, tableoid) ON %s TO %s;", root.SQLName, root.Role))
 		}
-		t.Rows += leaf.Rows
-		t.layouts[leaf.OID] = r.attributes[leaf.OID]
 		t.Breaks = cmp.Or(t.Breaks, leaf.breaks(r.sender(root, leaf)), r.unpublishedIdentity(root, leaf))
 	}
 	if t.SendsOnlyInserts() {
 		t.Breaks = "" // these need no replica identity then
 	}
-	t.Omissions = r.omissions(root, t)
-	slices.SortFunc(t.Parts, func(a, b Part) int { return cmp.Compare(a.ID, b.ID) })
 	return t
 }
 
@@ -267,7 +288,7 @@ func (r *reader) sender(root, leaf *relation) *relation {
 func (r *reader) publishes(root *relation, leaves []*relation, a attribute) bool {
 	has := func(sender *relation) bool {
 		if sender.Published == nil {
-			return a.Generated == "" || a.Generated == "s" && r.publication.HasGenerated
+			return a.Generated == "" || r.readsAll || a.Generated == "s" && r.publication.HasGenerated
 		}
 		return slices.Contains(sender.Published, a.Name)
 	}

@@ -26,7 +26,13 @@ type Table struct {
 	// RowBytes estimates the mean size of a row. It is 0 without statistics, and if values are stored outside of their rows (TOAST).
 	RowBytes int64
 
-	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables
+	// Only ReadSelectable and Table.With set these.
+	IsView        bool // or a materialized view or a foreign table, none of which has a key of its own
+	LacksRowIDs   bool // a query can read neither ctid nor xmin. The table then has one part, whose rows come in any order
+	HasGivenKey   bool // no index is known to make Key unique
+	deniedColumns []string
+
+	IsUnlogged bool // so the publication does not have it, although it has its schema or all tables, or a standby cannot read it
 	IsViaRoot  bool // the changes of partitions arrive under the OID of this table
 
 	// HasLateRouting says that a stream keeps treating a partition as it did before an ATTACH or a DETACH, as in Postgres 14.
@@ -129,6 +135,7 @@ type attribute struct {
 	Width      string // its length and alignment in a stored row, which stay after it is dropped
 	IsFilled   bool   // it was added with a default, which the older rows have without a rewrite
 	Generated  string // s: stored; v: virtual
+	Expression string // a digest of that of a virtual column
 	IsReadable bool
 	AlteredBy  pgoutput.Xid
 

@@ -19,6 +19,8 @@ type Address struct {
 
 	// monetary is the lc_monetary that the first connection has found. Later ones use it too, so all of them spell money alike.
 	monetary string
+
+	isLocal bool // see WithoutSession
 }
 
 // Parse reads a connection string as psql does, together with the PG* variables and the password and service files.
@@ -68,6 +70,16 @@ func parseConfig(text string) (*pgconn.Config, error) {
 	}
 	return nil, errors.New(cause)
 }
+
+// WithoutSession returns an address whose connections change no setting outside of their transactions. So they work through a pooler in
+// transaction mode, and leave nothing to its other clients.
+func (a Address) WithoutSession() Address {
+	a.isLocal = true
+	return a
+}
+
+// User returns the role that logs in.
+func (a Address) User() string { return a.config.User }
 
 // Database returns the name of the database.
 func (a Address) Database() string { return a.config.Database }

@@ -87,9 +87,9 @@ func (d *Decoder) sizeOf(first byte) int {
 // convertStatements catch the error of a conversion, which would otherwise end the transaction that holds the snapshot.
 const convertStatements = `
 	do $$ begin
-		perform set_config('ledgerfold.character', encode(convert(decode('%x', 'hex'), getdatabaseencoding(), 'UTF8'), 'hex'), false);
+		perform set_config('ledgerfold.character', encode(convert(decode('%x', 'hex'), getdatabaseencoding(), 'UTF8'), 'hex'), true);
 	exception when untranslatable_character or character_not_in_repertoire then
-		perform set_config('ledgerfold.character', '', false);
+		perform set_config('ledgerfold.character', '', true);
 	end $$;
 	show ledgerfold.character`
 

@@ -6,6 +6,7 @@
 //	rows.go       large results, whose rows are decoded apart from their connection
 //	encoding.go   text from a database that is not in UTF-8
 //	slot.go       slots and snapshots; stream.go reads and advances a slot
+//	point.go      snapshots that need no slot, and their order
 //	claim.go      how overlapping cycles keep each other from advancing a slot too far
 package server
 
@@ -34,7 +35,8 @@ type Conn struct {
 	conn     *pgconn.PgConn
 	messages *messageReader
 	minor    int
-	same     Address // leads to this server, even if the connection string has several
+	patience time.Duration // see patienceFor
+	same     Address       // leads to this server, even if the connection string has several
 
 	turn         chan struct{} // has an element while a statement runs
 	endHeartbeat func()
@@ -93,13 +95,13 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 		return nil, explainConnect(ctx, a, err)
 	}
 	c := &Conn{conn: conn, messages: messages, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
-	patience := patienceFor(ctx)
-	if err := c.prepare(ctx, patience); err != nil {
+	c.patience = patienceFor(ctx)
+	if err := c.prepare(ctx); err != nil {
 		c.Close()
 		return nil, err
 	}
 	if !replicates { // a replication connection is never idle
-		c.startHeartbeat(patience)
+		c.startHeartbeat(c.patience)
 	}
 	return c, nil
 }

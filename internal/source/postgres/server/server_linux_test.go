@@ -68,7 +68,8 @@ func TestAFrozenSessionLosesItsLocksAndALivingOneKeepsThem(t *testing.T) {
 	begin := func(table string) *Conn {
 		c := connect(t, t.Context(), db.Address())
 		c.endHeartbeat()
-		if err := errors.Join(c.prepare(t.Context(), patience), c.BeginReading(t.Context()), c.Exec(t.Context(), "select from public."+table)); err != nil {
+		c.patience = patience
+		if err := errors.Join(c.prepare(t.Context()), c.BeginReading(t.Context()), c.Exec(t.Context(), "select from public."+table)); err != nil {
 			t.Fatal(err)
 		}
 		return c

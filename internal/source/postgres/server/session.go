@@ -80,22 +80,23 @@ func (c *Conn) settings(patience time.Duration) map[string]string {
 
 // prepare checks the version, and sets the session up. Some proxies drop the settings of a login, so it uses SET. Some poolers
 // pass each statement to another session, so it reads the settings back.
-func (c *Conn) prepare(ctx context.Context, patience time.Duration) error {
+func (c *Conn) prepare(ctx context.Context) error {
 	version := c.conn.ParameterStatus("server_version")
 	_, _ = fmt.Sscanf(version, "%d.%d", &c.Version, &c.minor) // 0 is too old
 	if c.Version < OldestVersion {
 		return fmt.Errorf("%w: it has version %s, and %d or later is needed; read older versions through Debezium", ErrSetup, version, OldestVersion)
 	}
-	wanted := c.settings(patience)
-	names := slices.Sorted(maps.Keys(wanted))
-	var statements strings.Builder
-	for _, name := range names {
-		fmt.Fprintf(&statements, "set %s = %s; ", name, Literal(wanted[name]))
+	if c.same.isLocal {
+		row, err := c.command(ctx, "show lc_monetary", 1)
+		if err == nil {
+			c.same.monetary = cmp.Or(c.same.monetary, string(row[0]))
+		}
+		return err
 	}
-	// These two are not read back: a Unix socket has no tcp_user_timeout, and a wal_sender_timeout of the server stays.
-	fmt.Fprintf(&statements, "set tcp_user_timeout = %s; ", millis(patience))
-	statements.WriteString("select set_config('wal_sender_timeout', '1min', false) where current_setting('wal_sender_timeout') = '0'")
-	if err := c.Exec(ctx, statements.String()); err != nil {
+	wanted := c.settings(c.patience)
+	names := slices.Sorted(maps.Keys(wanted))
+	const senderTimeout = "select set_config('wal_sender_timeout', '1min', false) where current_setting('wal_sender_timeout') = '0'"
+	if err := c.Exec(ctx, c.setAll("session", wanted)+senderTimeout); err != nil {
 		return err
 	}
 
@@ -111,12 +112,34 @@ func (c *Conn) prepare(ctx context.Context, patience time.Duration) error {
 	}
 	for _, name := range names {
 		if actual[name] != wanted[name] {
-			return fmt.Errorf("%w: the session has %s = %q after it was set to %q, as behind a pooler in transaction mode; connect to the server itself",
+			return fmt.Errorf("%w: the session has %s = %q after it was set to %q, as behind a pooler in transaction mode; "+
+				"connect to the server itself, or use the method select",
 				ErrSetup, name, actual[name], wanted[name])
 		}
 	}
 	c.same.monetary = cmp.Or(c.same.monetary, actual["lc_monetary"])
 	return nil
+}
+
+// setAll returns the statements that apply settings for the session, or for the transaction if scope is local. They also set
+// tcp_user_timeout, which cannot be read back from a Unix socket.
+func (c *Conn) setAll(scope string, settings map[string]string) string {
+	var statements strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		fmt.Fprintf(&statements, "set %s %s = %s; ", scope, name, Literal(settings[name]))
+	}
+	fmt.Fprintf(&statements, "set %s tcp_user_timeout = %s; ", scope, millis(c.patience))
+	return statements.String()
+}
+
+// begin begins a transaction that reads one snapshot. first is its first statement, and may be empty.
+func (c *Conn) begin(ctx context.Context, first string) error {
+	settings := map[string]string{}
+	if c.same.isLocal {
+		settings = c.settings(c.patience)
+	}
+	settings["lock_timeout"] = millis(WaitLimit(ctx))
+	return c.Exec(ctx, "begin isolation level repeatable read read only; "+first+"; "+c.setAll("local", settings))
 }
 
 // startHeartbeat sends an empty statement often enough to keep an idle session from timing out, until the connection is closed.

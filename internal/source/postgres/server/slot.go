@@ -179,8 +179,6 @@ func (c *Conn) TakeLooseSnapshot(ctx context.Context, at manifest.LSN) (Snapshot
 	return c.export(ctx, at)
 }
 
-const beginReading = "begin isolation level repeatable read read only"
-
 func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 	type exported struct {
 		Name string
@@ -195,19 +193,11 @@ func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 
 // Enter makes c read a snapshot that another connection holds.
 func (c *Conn) Enter(ctx context.Context, s Snapshot) error {
-	if err := c.limitWaits(ctx); err != nil {
-		return err
-	}
-	return c.Exec(ctx, beginReading+"; set transaction snapshot "+Literal(s.name))
+	return c.begin(ctx, "set transaction snapshot "+Literal(s.name))
 }
 
 // BeginReading makes c read the database as it is at the next query.
-func (c *Conn) BeginReading(ctx context.Context) error {
-	if err := c.limitWaits(ctx); err != nil {
-		return err
-	}
-	return c.Exec(ctx, beginReading)
-}
+func (c *Conn) BeginReading(ctx context.Context) error { return c.begin(ctx, "") }
 
 // EndReading ends the snapshot that c reads, so that vacuum can remove its rows.
 func (c *Conn) EndReading(ctx context.Context) error { return c.Exec(ctx, "rollback") }

@@ -1,0 +1,384 @@
+package pipeline
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/restore"
+)
+
+// eachSelecting is eachRelease with the method select.
+func eachSelecting(t *testing.T, cases map[string]func(*database)) {
+	for name, run := range cases {
+		cases[name] = func(d *database) {
+			d.selects()
+			run(d)
+		}
+	}
+	eachRelease(t, cases)
+}
+
+// fill creates a table t with the rows 1=1 to 3=3.
+func (d *database) fill() {
+	d.sql("create table t (id int primary key, n int); insert into t select g, g from generate_series(1, 3) g")
+}
+
+// staysIdle checks that a cycle commits nothing. It may still note that it has looked at the table.
+func (d *database) staysIdle() {
+	d.Helper()
+	d.syncWith(Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+		if op.Verb == fault.Put && !strings.HasPrefix(op.Key, "sync/") {
+			return fault.Denied
+		}
+		return fault.None
+	})}, "")
+}
+
+// syncAround runs a cycle, and something else at its nth request to the store. It reports whether the cycle had so many.
+func (d *database) syncAround(n int64, other func()) (report Report, isReached bool) {
+	var mu sync.Mutex
+	report, err := d.try(d.Context(), Env{Store: fault.New(d.store, func(fault.Op) fault.Fault {
+		mu.Lock()
+		defer mu.Unlock()
+		if n--; n == -1 {
+			other()
+		}
+		return fault.None
+	})})
+	d.ok(err)
+	return report, n < 0
+}
+
+func TestSelectFindsChangesThatWriteNoRow(t *testing.T) {
+	after := func(before, change string, messages int64) func(*database) {
+		return func(d *database) {
+			d.sql(before)
+			d.sync("")
+			d.sql(change)
+			d.cycle("t", messages)
+			d.staysIdle()
+		}
+	}
+	const plain = "create table t (id int primary key, n int); insert into t select g, g from generate_series(1, 100) g;"
+	const parted = "create table t (id int primary key, n int) partition by list (id); create table a partition of t for values in (1, 2); " +
+		"create table b (like t); insert into t values (1, 1), (2, 2); insert into b values (3, 3);"
+	eachSelecting(t, map[string]func(*database){
+		"a default":            after(plain, "alter table t add m int default 7", 100),
+		"an empty column":      after(plain, "alter table t add m int", 0),
+		"a label":              after("create type mood as enum ('a'); create table t (id int primary key, m mood); insert into t values (1, 'a')", "alter type mood rename value 'a' to 'b'", 1),
+		"an attached table":    after(parted, "alter table t attach partition b for values in (3)", 1),
+		"a detached partition": after(parted, "alter table t detach partition a", 2),
+		"partitions that swap": after(parted+"insert into b values (4, 4)", "alter table t detach partition a; alter table t attach partition b for values in (3, 4)", 4),
+		"a swap by rename":     after(plain+"create table u (like t including all); insert into u select id, n + id % 2 from t", "alter table t rename to v; alter table u rename to t", 50),
+		"a truncate":           after(plain, "truncate t", 100),
+		"a delete and insert":  after(plain, "delete from t where id = 1; insert into t values (101, 1)", 2),
+		"a rewrite":            after(plain, "vacuum full t", 0),
+		"frozen changes": func(d *database) {
+			d.sql(plain)
+			d.sync("")
+			d.sql("update t set n = 0 where id < 3", "vacuum freeze t")
+			d.cycle("t", 2)
+			d.sql("update t set n = 0 where id < 5", "vacuum full t")
+			d.cycle("t", 2)
+		},
+		"no key":        after("create table t (n int); insert into t values (1), (1), (2)", "delete from t where ctid = '(0,1)'; insert into t values (2)", 2),
+		"a new key":     after(plain, "alter table t drop constraint t_pkey, add primary key (id, n)", 200),
+		"a child table": after(plain, "create table child () inherits (t)", 0),
+	})
+}
+
+// Something happens before each request of a cycle in turn, and so before and after its snapshot.
+func TestSelectSurvivesWhatOvertakesItsSnapshot(t *testing.T) {
+	overtaken := func(keys, table string, overtake func(*database)) func(*database) {
+		return func(d *database) {
+			d.fill()
+			d.sql("create view v as select * from t")
+			d.read("history: true, " + keys)
+			d.sync("")
+			for n, isReached := int64(0), true; isReached && n < 14; n++ {
+				d.sql("update t set n = n + 1 where id = 1")
+				var report Report
+				report, isReached = d.syncAround(n, func() { overtake(d) })
+				for _, err := range report.Errors() {
+					d.equal(fmt.Sprint("whether this is a lost race: ", err), errors.Is(err, manifest.ErrConflict), true)
+				}
+				d.sync("")
+				d.matches(table, "select * from t")
+			}
+			last := make(map[string]int)
+			for _, m := range d.historyRows("public." + table) {
+				var row struct{ N int }
+				d.ok(json.Unmarshal(m.Value, &row)) // no row was deleted
+				d.equal(fmt.Sprintf("whether %s is new", m.Value), row.N > last[string(m.Key)], true)
+				last[string(m.Key)] = row.N
+			}
+		}
+	}
+	refill := func(d *database) {
+		d.sql("set lock_timeout = '200ms'; do $$ begin create temporary table old as select * from t; truncate t; insert into t select * from old; exception when lock_not_available then end $$")
+	}
+	laterCycle := func(d *database) {
+		d.sql("update t set n = n + 1")
+		d.sync("")
+	}
+	eachSelecting(t, map[string]func(*database){
+		"a truncate":              overtaken("table: t", "t", refill),
+		"a truncate under a view": overtaken("table: v, key: id", "v", refill),
+		"a later cycle":           overtaken("table: t", "t", laterCycle),
+		"a later cycle of a view": overtaken("table: v, key: id", "v", laterCycle),
+	})
+}
+
+func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
+	view := func(kind, refresh string) func(*database) {
+		return func(d *database) {
+			d.fill()
+			d.sql("create " + kind + " v as select id, n * 2 as n from t")
+			d.sync("public.t:synced")
+			d.read("table: v")
+			d.fails(Env{}, "option key")
+			d.read("table: v, key: id")
+			d.cycle("v", 3)
+			d.staysIdle()
+			d.sql("update t set n = 5 where id = 1; delete from t where id = 2", refresh)
+			d.cycle("v", 2)
+			d.sql(refresh)
+			d.cycle("v", 0)
+			d.staysIdle()
+		}
+	}
+	eachSelecting(t, map[string]func(*database){
+		"a view":              view("view", "select"),
+		"a materialized view": view("materialized view", "refresh materialized view v"),
+		"a key that is none": func(d *database) {
+			d.fill()
+			d.sql("create view v as select * from t")
+			for _, table := range []string{"v", "t"} {
+				d.read("table: " + table + ", key: n")
+				d.cycle(table, 3)
+				d.sql("insert into t values (4, 3)")
+				d.fails(Env{}, "is the same in several rows")
+				d.sql("update t set n = null where id = 4")
+				d.fails(Env{}, "is null in a row")
+				d.sql("delete from t where id = 4")
+				d.cycle(table, 0)
+			}
+			d.read("table: v, key: nope")
+			d.fails(Env{}, `no column "nope"`)
+		},
+		"granted columns": func(d *database) {
+			d.fill()
+			d.sql("alter table t add secret text; revoke all on t from " + d.role + "; grant select (id, n) on t to " + d.role)
+			d.fails(Env{}, "GRANT SELECT")
+			d.read("drop: secret")
+			d.sync("")
+			d.sql("update t set n = 5 where id = 1; delete from t where id = 2; update t set secret = 'x'")
+			d.equal("the messages", d.sync("")[0].Messages, 2)
+			d.matches("t", "select id, n from t")
+			d.staysIdle()
+		},
+		"row security": func(d *database) {
+			d.fill()
+			d.cycle("t", 3)
+			d.sql("alter table t enable row level security")
+			d.fails(Env{}, "security")
+			d.has("public.t", "1=1 2=2 3=3")
+		},
+		"row security under a view": func(d *database) {
+			d.fill()
+			d.sql("create view v as select * from t")
+			d.read("table: v, key: id")
+			d.cycle("v", 3)
+			d.sql("revoke all on v from " + d.role)
+			d.fails(Env{}, "GRANT SELECT")
+			d.has("public.v", "1=1 2=2 3=3")
+		},
+		"a renamed and a dropped table": func(d *database) {
+			d.fill()
+			d.cycle("t", 3)
+			d.sql("alter table t rename to u")
+			d.sync("public.t:gone public.u:synced")
+			d.equal("the note "+d.notes("t"), strings.Contains(d.notes("t"), "public.u"), true)
+			d.sql("drop table u")
+			d.sync("public.t:gone public.u:gone")
+			d.has("public.t", "1=1 2=2 3=3")
+			d.sql("create table t (id int primary key, n int); insert into t values (1, 1)")
+			d.cycle("t", 2)
+		},
+		"another encoding": func(d *database) {
+			d = newDatabase(d.T, d.db.Create(d.T, "encoding 'LATIN1'"))
+			d.selects()
+			d.sql("create table t (id text primary key, v text); insert into t values ('é', 'ü'), ('ß', 'a')")
+			d.cycle("t", 2)
+			d.sql("update t set v = 'ö' where id = 'é'; delete from t where id = 'ß'")
+			d.cycle("t", 2)
+		},
+	})
+}
+
+func TestSelectWorksWithOtherFeatures(t *testing.T) {
+	backfills := func(key string) func(*database) {
+		return func(d *database) {
+			d.createLarge(key)
+			random := rand.New(rand.NewPCG(1, 64))
+			r := d.backfill(4, func(int) {
+				for range 4 {
+					d.write(random)
+				}
+			})
+			d.matches("t", "select * from t")
+			d.equal("the commit", []any{r.State, r.Health, r.Doubts}, []any{Synced, "ok", "[]"})
+			d.cycle("t", 0)
+		}
+	}
+	eachSelecting(t, map[string]func(*database){
+		"a backfill":               backfills("primary key"),
+		"a backfill without a key": backfills(""),
+		"an open transaction": func(d *database) {
+			d.fill()
+			commit := d.hold("insert into t values (4, 4)")
+			d.sql("update t set n = 0")
+			d.cycle("t", 3)
+			d.staysIdle()
+			commit()
+			d.equal("the scanned rows", d.cycle("t", 1).ScannedRows, 4)
+		},
+		"a change of the method": func(d *database) {
+			role := d.role
+			d.fill()
+			d.sql("create publication lake for table t")
+			for i, now := range []string{role, "", role, ""} {
+				d.role = now
+				d.read("history: true")
+				d.sql("update t set n = n + 1 where id = 1")
+				d.sync("")
+				d.matches("t", "select * from t")
+				if i == 2 {
+					d.hasLogged("compact unsubscribe")
+				}
+			}
+			d.hasHistory("public.t", "2=2 3=3 1=2 1=3 1=4 1=5")
+			d.cycle("t", 0)
+		},
+		"an erased row returns only with a write": func(d *database) {
+			d.fill()
+			d.read("history: true")
+			commit := d.hold("create table other ()")
+			d.sql("update t set n = 2 where id = 1")
+			d.sync("")
+			d.erases("t", jobs.EraseOptions{}, "1")
+			for _, change := range []string{"select", "delete from t where id = 3", "alter table t add m int default 1", "vacuum full t"} {
+				d.sql(change)
+				d.sync("")
+				d.matches("t", "select * from t where id > 1")
+			}
+			commit()
+			d.sync("")
+			d.sql("update t set n = 7 where id = 1")
+			d.cycle("t", 1)
+		},
+		"a restore": func(d *database) {
+			d.fill()
+			d.cycle("t", 3)
+			version := d.latest("public.t").Version
+			d.sql("update t set n = 9 where id = 1; delete from t where id = 2")
+			d.cycle("t", 2)
+			_, err := restore.ToVersion(d.Context(), d.topic("public.t"), readerlib.Numbered(version), restore.Settings{})
+			d.ok(err)
+			d.equal("the health", d.sync("")[0].Health, "suspect")
+			d.has("public.t", "1=1 2=2 3=3")
+			d.sql("insert into t values (4, 4)")
+			d.cycle("t", 3)
+		},
+		"a resync": func(d *database) {
+			d.fill()
+			d.cycle("t", 3)
+			d.sql("update t set n = 9 where id = 1")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.cycle("t", 0)
+		},
+		"a dry run": func(d *database) {
+			d.fill()
+			d.equal("the backlog", d.syncWith(Env{DryRun: true}, "public.t:planned")[0].Backlog.Records > 0, true)
+			d.equal("the objects", len(d.objects("")), 0)
+		},
+		"each fold": func(d *database) {
+			d.fill()
+			cycle := func() {
+				for _, fold := range []string{"partial", "first", "all"} {
+					d.read(fmt.Sprintf("table: t, topic: %s, set: {fold: %[1]s}", fold))
+					d.sync("")
+				}
+			}
+			cycle()
+			d.sql("update t set n = null where id = 1; delete from t where id = 2; insert into t values (4, 4)")
+			cycle()
+			cycle()
+			d.has("partial", "1=<nil> 3=3 4=4")
+			d.has("first", "1=1 3=3 4=4")
+			d.equal("the events", len(d.tableRows("all")), 6)
+		},
+	})
+}
+
+func TestSelectNeverGoesBackInTime(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	primary := d.db
+	d.selects()
+	d.read("history: true")
+	d.fill()
+	standby, backup := primary.Standby("standby"), primary.Standby("backup")
+	backup.Stop()
+	standby.Query("select pg_wal_replay_pause()")
+	await(standby, "select pg_get_wal_replay_pause_state() = 'paused'")
+	d.sql("update t set n = 5 where id = 1")
+	d.cycle("t", 3)
+
+	d.moveTo(standby)
+	d.equal("the state behind a standby", d.resultOf("t", d.sync("")).State, Behind)
+	d.has("public.t", "1=5 2=2 3=3")
+	primary.Query("update t set n = 6 where id = 1")
+	d.sql("select pg_wal_replay_resume()")
+	await(standby, "select n = 6 from t where id = 1")
+	d.cycle("t", 1)
+
+	// After a promotion, the former primary is the wrong server.
+	d.sql("select pg_promote()", "update t set n = 7 where id = 1")
+	d.cycle("t", 1)
+	d.moveTo(primary)
+	d.fails(Env{}, "timeline")
+	d.hasHistory("public.t", "2=2 3=3 1=5 1=6 1=7")
+}
+
+// The transactions after a restore get ids that the topic has seen, and the log may soon be as long as it was.
+func TestSelectNoticesARestoreOfTheDatabase(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	d.selects()
+	d.fill()
+	d.db.Stop()
+	backup := filepath.Join(t.TempDir(), "backup")
+	d.ok(exec.Command("cp", "-a", d.db.Data, backup).Run())
+	d.db.Start()
+	d.sql("update t set n = 5 where id = 1", "update t set n = 6 where id = 1")
+	d.cycle("t", 3)
+
+	d.db.Stop()
+	d.db.Data = backup
+	d.db.Start()
+	d.sql("update t set n = 5 where id = 2", "select pg_switch_wal()", "select pg_current_xact_id()", "select pg_current_xact_id()")
+	d.cycle("t", 2)
+}

@@ -1,0 +1,81 @@
+package postgres
+
+import (
+	"context"
+	"io"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/util/spill"
+)
+
+// eachKey calls use with the message key of each row of a region, which is valid during the call. It fetches the columns of a layout.
+func (r *importer) eachKey(ctx context.Context, from scans, rows region, l *layout, use func(key []byte) error) error {
+	fields := r.fetched(l)
+	row := newScannedRow(l, fields)
+	var parsed rowChunk
+	useRow := func(_ uint64, values [][]byte) error {
+		row.values = values
+		key, err := row.key()
+		if err != nil {
+			return err
+		}
+		if !l.hasKey(row.texts) {
+			return r.errNoKey("is null in a row")
+		}
+		return use(key)
+	}
+	for i, part := range rows.parts {
+		last := rows.lastBefore(i)
+		err := from.scan(ctx, part, last, fields, func(data server.Rows, _ int) error {
+			return parsed.each(r.definition.Name, data, fields, &last, useRow)
+		})
+		if err != nil {
+			return pauseAfterDDL(err)
+		}
+	}
+	return nil
+}
+
+// checkGivenKey returns an error unless each row has a key of its own. It comes before any row is added, since one would replace another.
+func (r *importer) checkGivenKey(ctx context.Context) error {
+	if !r.definition.HasGivenKey {
+		return nil
+	}
+	sorter, hasher := r.newSorter(), r.run.Topic().Hasher()
+	defer sorter.Close()
+	var number uint64
+	err := r.eachKey(ctx, r.scans, region{parts: r.definition.Parts}, r.layout, func(key []byte) error {
+		id := reconcile.IdentityOf(hasher.Digest(key))
+		number++
+		return sorter.Add(spill.Key{id[0], id[1], number}, nil)
+	})
+	if err != nil {
+		return err
+	}
+	read, err := sorter.Sorted(ctx)
+	var last, next spill.Record
+	for ; err == nil; last = next {
+		err = read(&next)
+		if err == nil && last.Key[2] != 0 && [2]uint64(last.Key[:2]) == [2]uint64(next.Key[:2]) {
+			return r.errNoKey("is the same in several rows")
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// errNoKey names no value, because an erasure does not reach the stored errors.
+func (r *importer) errNoKey(fault string) error {
+	var quoted []string
+	for _, name := range r.definition.Key {
+		quoted = append(quoted, server.Quote(name))
+	}
+	columns := strings.Join(quoted, ", ")
+	return source.Usagef("the key (%s) of %s %s, so nothing of it was imported", strings.Join(r.definition.Key, ", "), r.definition.Name, fault).
+		WithHint("choose another {key}, or find the rows with: SELECT %s FROM %s GROUP BY %[1]s HAVING count(*) > 1 OR num_nulls(%[1]s) > 0;", columns, r.definition.SQLName)
+}

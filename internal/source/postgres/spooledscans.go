@@ -1,0 +1,83 @@
+package postgres
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+)
+
+// spooledScans fetches the rows of a scan once, and repeats them from a temporary file. That spares the server a second pass over a table
+// for a few candidates. And a view may give other rows, or another order, each time that it is read.
+type spooledScans struct {
+	*sqlScans
+	spool   spool
+	fetched map[string]*queue // by the query. A message has the number of some rows, and the rows
+
+	rows, bytes int64 // of all
+}
+
+func newSpooledScans(s *sqlScans) *spooledScans {
+	return &spooledScans{sqlScans: s, fetched: make(map[string]*queue)}
+}
+
+func (s *spooledScans) close() { s.spool.close() }
+
+func (s *spooledScans) hasRows(context.Context, catalog.Part) (bool, error) { return true, nil }
+
+// scan must first be called with the lowest id that any call for the same rows has.
+func (s *spooledScans) scan(ctx context.Context, part catalog.Part, after uint64, fields []field, use server.UseRows) error {
+	q, err := s.fetch(ctx, part, after, fields)
+	if err != nil {
+		return err
+	}
+	var parsed rowChunk
+	isAfter := after == 0
+	for message, err := range q.all() {
+		if err != nil {
+			return err
+		}
+		count, size := binary.Uvarint(message)
+		rows, skipped := server.Rows(message[size:]), 0
+		if !isAfter {
+			parsed.data = rows
+			if err := parsed.parse(fields, new(uint64)); err != nil {
+				return err
+			}
+			skipped, _ = slices.BinarySearch(parsed.ids, after+1)
+			_, rows = rows.Cut(skipped)
+			isAfter = len(rows) > 0
+		}
+		if isAfter {
+			err = use(rows, int(count)-skipped)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *spooledScans) fetch(ctx context.Context, part catalog.Part, after uint64, fields []field) (*queue, error) {
+	query := fmt.Sprint(part.ID, part.Filter, namesOf(fields), hasBinary(fields))
+	if q := s.fetched[query]; q != nil {
+		return q, nil
+	}
+	q := s.spool.newQueue()
+	var message []byte
+	err := s.sqlScans.scan(ctx, part, after, fields, func(rows server.Rows, count int) error {
+		s.rows += int64(count)
+		s.bytes += int64(len(rows))
+		message = append(binary.AppendUvarint(message[:0], uint64(count)), rows...)
+		return q.add(message)
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.release() // and with it the locks
+	s.fetched[query] = q
+	return q, nil
+}
