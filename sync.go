@@ -55,18 +55,27 @@ type Synced = pipeline.Result
 // A source that fails does not hold up the others. So there are results, in the order of their topics, also
 // with an error, which joins all failures. Calls can overlap and be interrupted: no message is lost or added twice.
 func Sync(ctx context.Context, file string, o SyncOptions) ([]Synced, error) {
-	f, err := o.read(ctx, file)
+	f, s, err := o.open(ctx, file)
 	if err != nil {
 		return nil, err
 	}
+	return s.sync(ctx, f, o)
+}
+
+// open returns a file, and the store that it names.
+func (o SyncOptions) open(ctx context.Context, file string) (*pipeline.File, *Store, error) {
+	f, err := o.read(ctx, file)
+	if err != nil {
+		return nil, nil, err
+	}
 	if f.Flags["store"] == "" {
-		return nil, fmt.Errorf("%w: %s has no store", ErrSyncFile, file)
+		return nil, nil, fmt.Errorf("%w: %s has no store", ErrSyncFile, file)
 	}
 	s, err := Open(ctx, f.Flags["store"])
 	if err != nil {
-		return nil, f.HideIn(err)
+		return nil, nil, f.HideIn(err)
 	}
-	return s.sync(ctx, f, o)
+	return f, s, nil
 }
 
 // Sync is the function Sync with this store in place of that of the file.
@@ -85,16 +94,21 @@ func (o SyncOptions) read(ctx context.Context, file string) (*pipeline.File, err
 	return pipeline.Parse(file, o.Text, pipeline.ParseOptions{Getenv: o.Getenv})
 }
 
+// prepare gives the file its memory, and returns what connects it with the store.
+func (s *Store) prepare(f *pipeline.File, o SyncOptions) pipeline.Env {
+	if o.MaxMemory > 0 {
+		f.Limits.Memory = o.MaxMemory
+	}
+	return pipeline.Env{Store: s.objects, Jobs: &jobs.Runner{Address: s.runner.Address, Log: f.Logger(o.Log)}, Topics: s.env}
+}
+
 func (s *Store) sync(ctx context.Context, f *pipeline.File, o SyncOptions) ([]Synced, error) {
 	shard, err := pipeline.ParseShard(o.Shard)
 	if err != nil {
 		return nil, err
 	}
-	if o.MaxMemory > 0 {
-		f.Limits.Memory = o.MaxMemory
-	}
-	runner := &jobs.Runner{Address: s.runner.Address, Log: f.Logger(o.Log)}
-	env := pipeline.Env{Store: s.objects, Jobs: runner, Topics: s.env, Shard: shard, DryRun: o.DryRun, Resync: o.Resync, Missing: resync.Missing(o.Missing)}
+	env := s.prepare(f, o)
+	env.Shard, env.DryRun, env.Resync, env.Missing = shard, o.DryRun, o.Resync, resync.Missing(o.Missing)
 	if err := env.CheckResync(); err != nil {
 		return nil, err
 	}

@@ -32,6 +32,8 @@ const (
 	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
 	DoubtChanges       DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
 	DoubtRemovedFile   DoubtKind = "removed_file"      // a file was removed before all its rows were imported
+	DoubtWrongTable    DoubtKind = "wrong_table"       // an audit has found that a table differs from its topic
+	DoubtWrongRows     DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
 )
 
 // doubtRule is all that the program knows of a kind of doubt.
@@ -118,6 +120,12 @@ var doubtRules = []doubtRule{
 
 	// Neither the topic nor the source may have had any row of that file.
 	{DoubtRemovedFile, ofLog, nil, "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"},
+
+	// It ends with the last Audit.WrongIn.
+	{DoubtWrongTable, ofRows, nil, "run `compact sync FILE` or `compact publish TOPIC`, which writes the table again; for Iceberg, use compact-iceberg"},
+
+	{DoubtWrongRows, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), by(repairs.Audit)},
+		runResync + "; if sync reads Postgres directly, its next cycle does that"},
 }
 
 // by is the usual repair: a job whose rows have replaced all stored ones.

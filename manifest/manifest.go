@@ -109,6 +109,8 @@ type Manifest struct {
 	// Doubts are the reasons why the topic may differ from its source, oldest first.
 	Doubts []Doubt `json:"doubts,omitempty"`
 
+	Audits []Audit `json:"audits,omitempty"`
+
 	// LatentGaps are flaws in the log that matter only to uses that the topic does not have yet.
 	LatentGaps LatentGaps `json:"latent_gaps,omitempty"`
 

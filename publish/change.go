@@ -187,7 +187,7 @@ func (r *run) known(ctx context.Context) (map[string]*File, error) {
 		}
 		return files, nil
 	}
-	if err := r.checkHistory(ctx); err != nil || r.options.Rebuild || r.snapshot.IsPartial || r.lineage == diverged || r.changesKind() {
+	if err := r.checkHistory(ctx); err != nil || r.options.Rebuild || r.snapshot.IsPartial || r.lineage == diverged || r.changesKind() || r.isAuditedWrong() {
 		return files, err
 	}
 	for _, f := range r.snapshot.Files {

@@ -308,7 +308,7 @@ func (r *run) run(ctx context.Context) error {
 	}
 	r.result.SourcePosition = point.Source
 	r.noteDamage(r.snapshot.Damage)
-	r.mustCommit = len(r.snapshot.Damage) > 0 || r.options.Rebuild
+	r.mustCommit = len(r.snapshot.Damage) > 0 || r.options.Rebuild || r.isAuditedWrong()
 	if err := r.recordPlace(ctx); err != nil {
 		return err
 	}
@@ -328,6 +328,9 @@ func (r *run) run(ctx context.Context) error {
 		r.result.Due = next.Due(r.topic.Now())
 	}
 	if err := r.recordID(ctx, next); err != nil {
+		return err
+	}
+	if err := r.recordRepair(ctx); err != nil {
 		return err
 	}
 	return r.cleanUp(ctx, next)

@@ -31,7 +31,7 @@ func icebergProgram() *program.Program {
 	return &program.Program{
 		Name:     "compact-iceberg",
 		Usage:    "publish topics as Apache Iceberg tables",
-		Commands: append([]program.Command{compact.SyncCommand(icebergTables()), compact.PublishCommand(icebergTables())}, compact.PlanCommands(icebergTables())...),
+		Commands: append([]program.Command{compact.SyncCommand(icebergTables()), compact.PublishCommand(icebergTables()), compact.AuditCommand(icebergTables())}, compact.PlanCommands(icebergTables())...),
 	}
 }
 

@@ -84,7 +84,7 @@ func (j *Runner) Publish(ctx context.Context, t *manifest.Topic, o PublishOption
 
 // Prepare is publish.Prepare for the table that the options choose.
 func (j *Runner) Prepare(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, task int, compacted []manifest.Segment, o PublishOptions) error {
-	at, options, err := j.openTable(ctx, t, o)
+	at, options, err := j.OpenTable(ctx, t, o)
 	if errors.Is(err, publish.ErrInconsistent) {
 		return nil // a catalog has yet to choose the folder, so the first publish writes the files
 	}
@@ -94,8 +94,8 @@ func (j *Runner) Prepare(ctx context.Context, t *manifest.Topic, m *manifest.Man
 	return publish.Prepare(ctx, t, at.Objects, m, task, compacted, options)
 }
 
-// openTable returns the table that the options choose, and how to publish to it.
-func (j *Runner) openTable(ctx context.Context, t *manifest.Topic, o PublishOptions) (_ TablePlace, _ publish.Options, err error) {
+// OpenTable returns the table that the options choose, and how to publish to it.
+func (j *Runner) OpenTable(ctx context.Context, t *manifest.Topic, o PublishOptions) (_ TablePlace, _ publish.Options, err error) {
 	kind, at := cmp.Or(j.Tables.Kind, manifest.PlaceDelta), TablePlace{Address: o.To, To: o.To}
 	options := publish.Options{Replace: o.To == "", Purge: o.Purge, Rebuild: o.Rebuild, Check: o.Check, Memory: o.Policy.Memory}
 	options.Overlap = &publish.Overlap{Later: o.Later}
@@ -127,7 +127,7 @@ func (j *Runner) location() string {
 
 // publish brings a table up to date with what is compacted.
 func (j *Runner) publish(ctx context.Context, t *manifest.Topic, o PublishOptions, compacted compactor.Result) (Published, error) {
-	at, options, err := j.openTable(ctx, t, o)
+	at, options, err := j.OpenTable(ctx, t, o)
 	if errors.Is(err, publish.ErrInconsistent) && !o.Purge && !o.Rebuild {
 		return Published{Result: publish.Waiting(compacted.Manifest)}, nil
 	}

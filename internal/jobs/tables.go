@@ -173,7 +173,7 @@ func (j *Runner) HeldAfterPublishes(ctx context.Context, t *manifest.Topic) ([]e
 // is nil unless it has purged the table. The error is erase.ErrHeld if any of the places is left.
 func (j *Runner) PurgeHeld(ctx context.Context, t *manifest.Topic, o PublishOptions, held []erase.Held) (*Published, error) {
 	o.Purge = true
-	at, options, err := j.openTable(ctx, t, o)
+	at, options, err := j.OpenTable(ctx, t, o)
 	if errors.Is(err, publish.ErrInconsistent) {
 		return nil, erase.ErrHeld
 	}

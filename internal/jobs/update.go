@@ -56,7 +56,7 @@ func isShortCompaction(ctx context.Context, m *manifest.Manifest) bool {
 
 // updateAtOnce is Update for a Delta table that is read during the compaction of m.
 func (j *Runner) updateAtOnce(ctx context.Context, t *manifest.Topic, o PublishOptions, m *manifest.Manifest) (r RunResult, err error) {
-	at, options, err := j.openTable(ctx, t, o)
+	at, options, err := j.OpenTable(ctx, t, o)
 	if err != nil {
 		var compactErr error
 		r.Result, compactErr = j.compact(ctx, t, o.RunOptions) // a broken table must not stop the compaction

@@ -36,6 +36,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
+
+	"github.com/ledgerfold/ledgerfold/internal/audit"
 )
 
 // Env connects a cycle with its program. Store and Jobs are required.
@@ -73,6 +75,9 @@ type Env struct {
 	// Progress starts the display of an ingest; see source.Env. Jobs shows the other steps. It can be nil.
 	Progress func(topic string, bytes int64) (add func(bytes int64), stop func())
 
+	// AuditProgress is the same for the steps of an audit.
+	AuditProgress func(topic string, bytes int64) (add func(bytes int64), stop func())
+
 	// Done gets each result when it is known, one at a time. It can be nil.
 	Done func(*Result)
 }
@@ -107,7 +112,7 @@ type Result struct {
 	Doubts []jobs.Doubt `json:"doubts,omitempty"`
 
 	Backlog Backlog  `json:"backlog,omitzero"` // before the cycle
-	Steps   []string `json:"steps,omitempty"`  // that were due: create, set, ingest, compact, publish, history, trim, gc, verify
+	Steps   []string `json:"steps,omitempty"`  // that were due: create, set, ingest, compact, publish, history, trim, gc, verify, audit
 	Set     []string `json:"set,omitempty"`    // settings that are changed, as name=value
 
 	Messages  int64  `json:"messages"`
@@ -131,6 +136,8 @@ type Result struct {
 	RetainedWAL int64 `json:"retained_wal_bytes,omitempty"`
 
 	Resync *resync.Result `json:"resync,omitempty"` // what a resync has done, or would do
+
+	Audit *audit.Result `json:"audit,omitempty"` // if one was due, and is complete
 
 	Backfill *backfill.Plan `json:"-"` // that the cycle has planned, or nil
 
@@ -171,6 +178,7 @@ type cycle struct {
 	// All work ends with the context that is passed on. Marks and the lag are stored with this one, which ends later.
 	closing context.Context
 	total   time.Duration // for work
+	isAudit bool          // it only finds and reads the source of the topic Only
 
 	shared  source.Shared
 	listing manifest.Listing
@@ -202,18 +210,8 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	}
 	closing, work, stop := jobs.Deadline(ctx, env.Lifetime, limit)
 	defer stop()
-	c := &cycle{Env: env, file: f, log: cmp.Or(env.Jobs.Log, f.Logger(nil)), closing: closing, total: timeLeft(work), owners: make(map[string]*spec)}
-	defer c.shared.Close()
-	c.Only = cmp.Or(c.Resync, c.Only)
-	if c.Topics.Now == nil {
-		c.Topics.Now = time.Now
-	}
-	c.Topics.RecentFor = 5 * time.Second // each turn opens its topic, and its jobs follow each other
-	if c.Bucket == nil {
-		c.Bucket = c.shared.Bucket
-	}
-	err := c.list(closing)
-	defer c.board()
+	c, err := f.newCycle(closing, work, env)
+	defer c.close()
 	if err != nil {
 		return report, f.HideIn(jobs.WithCause(closing, err))
 	}
@@ -223,8 +221,20 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		c.cachedBytes = c.indexes.begin(c.listing.Names(), f.Limits.Memory)
 	}
 	results := newResults(c.Done)
-	c.takeTurns(work, c.lookAtAll(work), results.add)
+	var audited []*task
+	c.takeTurns(work, c.lookAtAll(work), func(t *task) {
+		if t.isAuditDue() {
+			audited = append(audited, t)
+		} else {
+			results.add(t)
+		}
+	})
 	c.acknowledge(closing, results.add)
+	for _, t := range audited {
+		c.shared.Close() // a database would keep the snapshot of the cycle
+		t.auditAsUpkeep(work)
+		results.add(t)
+	}
 	hasWritten := !c.DryRun && !c.PlansBackfill && (c.Only == "" || results.count > 0)
 	if hasWritten { // while the last topics write their marks
 		if report.Sources, err = c.board().Save(closing, c.Topics.Now()); err != nil {
@@ -239,6 +249,25 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		c.forgetDeleted(work)
 	}
 	return report, nil
+}
+
+// newCycle lists the store. The caller closes the result, also after an error.
+func (f *File) newCycle(closing, work context.Context, env Env) (*cycle, error) {
+	c := &cycle{Env: env, file: f, log: cmp.Or(env.Jobs.Log, f.Logger(nil)), closing: closing, total: timeLeft(work), owners: make(map[string]*spec)}
+	c.Only = cmp.Or(c.Resync, c.Only)
+	if c.Topics.Now == nil {
+		c.Topics.Now = time.Now
+	}
+	c.Topics.RecentFor = 5 * time.Second // each turn opens its topic, and its jobs follow each other
+	if c.Bucket == nil {
+		c.Bucket = c.shared.Bucket
+	}
+	return c, c.list(closing)
+}
+
+func (c *cycle) close() {
+	c.board()
+	c.shared.Close()
 }
 
 // takes reports whether a topic of a source is a part of the cycle. All topics of a group belong to one shard.

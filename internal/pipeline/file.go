@@ -39,6 +39,11 @@ type File struct {
 // Follow gives f what the cycles of an earlier reading of the file have kept in memory.
 func (f *File) Follow(earlier *File) { f.indexes = earlier.indexes }
 
+// Empty returns a file without sources.
+func Empty() *File {
+	return &File{Flags: make(map[string]string), Upkeep: Upkeep{jobs.DefaultAges(), 7 * 24 * time.Hour, forever}, hider: names.NewHider(nil)}
+}
+
 // Limits hold for a whole cycle. Zero is no limit.
 type Limits struct {
 	Duration time.Duration
@@ -74,6 +79,7 @@ var FileKeys = []Key{
 	durationKey("keep-age", "how long gc keeps replaced versions and uncommitted objects; must be longer than any job or read (default: 24h)", func(f *File) *time.Duration { return &f.Upkeep.Keep }),
 	durationKey("hold-age", "how long reader read --hold can protect a version from gc (default: 168h)", func(f *File) *time.Duration { return &f.Upkeep.Hold }),
 	durationKey("verify-every", "how often all data of a topic is checked for corruption; forever turns the check off (default: 7d)", func(f *File) *time.Duration { return &f.Upkeep.Verify }),
+	durationKey("audit", "how often each table is compared with its source, such as 7d (default: never)", func(f *File) *time.Duration { return &f.Upkeep.Audit }),
 }
 
 // SourceKeys are the keys of a source beside drivers.Definitions.
@@ -122,7 +128,8 @@ func Parse(name string, body []byte, o ParseOptions) (*File, error) {
 	if d.getenv == nil {
 		d.getenv = os.Getenv
 	}
-	f := &File{Name: name, folder: folderOf(name), Flags: make(map[string]string), Upkeep: Upkeep{jobs.DefaultAges(), 7 * 24 * time.Hour}}
+	f := Empty()
+	f.Name, f.folder = name, folderOf(name)
 	if root := d.parse(body); root != nil {
 		f.read(d, d.entries(root, "the file"), o.Flags)
 	}

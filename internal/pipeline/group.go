@@ -41,7 +41,8 @@ func (c *cycle) readGroup(ctx context.Context, first *spec, tasks []*task) []*ta
 	whole := c.newTask(first, "", nil, nil)
 	whole.store.bypass()
 	pass := source.NewPass(whole.inputs())
-	pass.IsDryRun, pass.IsResync = c.DryRun, c.Resync != ""
+	pass.IsDryRun, pass.IsResync = c.DryRun, c.Resync != "" || c.isAudit
+	pass.IsAudit = c.isAudit
 	pass.HasOtherMembers = c.Only != "" && !pass.IsResync
 	for _, t := range tasks {
 		if t.match != nil {

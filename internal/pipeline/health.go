@@ -14,6 +14,7 @@ func (t *task) see(m *manifest.Manifest) {
 		t.seen = &manifest.Manifest{
 			Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, Quarantined: m.Quarantined, Doubts: m.Doubts,
 			Unfolded: m.IsEventTable(), Postgres: m.Postgres, // they decide the remedies
+			Audits: m.Audits,
 		}
 	}
 }

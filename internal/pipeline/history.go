@@ -184,9 +184,13 @@ func (t *task) checkHistoryOwner(ctx context.Context, m, head *manifest.Manifest
 	return history.CheckOwner(head, id)
 }
 
+// ofHistory returns what stands for the source in the task of a history.
+func (s *spec) ofHistory(name string) *spec {
+	return &spec{line: s.line, from: s.from, topic: name, to: s.historyTable(), publishes: s.publishes}
+}
+
 func (t *task) newHistoryTask() *task {
-	s := &spec{line: t.source.line, from: t.source.from, topic: t.historyName, to: t.source.historyTable(), publishes: t.source.publishes}
-	follower := t.newTask(s, t.historyName, nil, nil)
+	follower := t.newTask(t.source.ofHistory(t.historyName), t.historyName, nil, nil)
 	follower.result.HistoryOf = t.result.Topic
 	follower.isNew = !t.listing.Has(t.historyName)
 	return follower

@@ -16,6 +16,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/readerlib"
+
+	"github.com/ledgerfold/ledgerfold/internal/audit"
 )
 
 // database is a world whose file reads the publication lake of a database of its own.
@@ -25,6 +27,8 @@ type database struct {
 	isOld   bool // the release has neither column lists nor row filters
 	is18    bool // the release can publish generated columns
 	bigText string
+
+	isWrong bool // the case leaves a table that differs from the database without a doubt
 
 	role string // if it is set, the file reads with the method select, and as this role
 }
@@ -44,9 +48,22 @@ func eachRelease(t *testing.T, cases map[string]func(*database)) {
 					d.isOld = release == peers.OldestPostgres
 					d.is18 = release >= "18"
 					cases[name](d)
+					d.raisesNoFalseAlarm()
 				})
 			}
 		})
+	}
+}
+
+// raisesNoFalseAlarm audits each table that a cycle finds healthy, in whatever state a case has left it.
+func (d *database) raisesNoFalseAlarm() {
+	report, _ := d.try(d.Context(), Env{})
+	for _, r := range report.Results {
+		if r.Err == nil && r.Health == "ok" && r.State != Behind && !d.isWrong {
+			if a := d.audit(r.Topic); errors.Is(a.Err, audit.ErrDifferent) {
+				d.Errorf("the audit of a healthy table: %+v", a)
+			}
+		}
 	}
 }
 

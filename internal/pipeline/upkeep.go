@@ -16,6 +16,7 @@ import (
 type Upkeep struct {
 	jobs.Ages
 	Verify time.Duration // between two checks that read all data of a topic
+	Audit  time.Duration // between two audits of a table
 }
 
 // due reports whether a topic is to be trimmed and collected, and whether all of it is to be verified. Four

@@ -15,6 +15,7 @@ const (
 	FoldRestored                     // the fold and order are again those under which all rows were compacted
 	DeleteColumnFound                // inputs have had all columns of delete-when
 	MarksGone                        // the table shows no inexact row any more
+	Audit                            // an audit has found that the topic equals its source
 )
 
 // Report is what one job has done.

@@ -48,6 +48,7 @@ func (s *Shared) Close() {
 	for _, closeOne := range s.closers {
 		closeOne()
 	}
+	s.closers = nil
 }
 
 // openBucket opens all objects of a bucket for reading.

@@ -120,6 +120,12 @@ type Departing interface {
 	IsGone() bool
 }
 
+// Positioned is a Source that is read at one position of its system in each pass of its Group.
+type Positioned interface {
+	// IsAt reports whether a version is at that position, given that an import of this pass has come to its end before.
+	IsAt(m *manifest.Manifest) bool
+}
+
 // Subscriber is a Source whose system keeps records until an import acknowledges them.
 type Subscriber interface {
 	// Unsubscribe removes what makes the system keep them, and returns its name. m is nil if the topic does not exist.

@@ -4,8 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // Each transaction of pgbench adds the same amount to a column of each of its tables. So the sums of these columns are equal
@@ -58,6 +62,36 @@ func checkBalances(t *testing.T, prepare func(*replica)) {
 			r.compare("select * from "+amount[0]+changed, r.deltaScan(amount[0])+changed)
 		}
 	})
+}
+
+// Cycles run between the audits, and at the same time as some of them.
+func TestAnAuditRaisesNoFalseAlarmUnderPgbench(t *testing.T) {
+	for _, method := range []string{"replication", "select"} {
+		t.Run(method, func(t *testing.T) {
+			t.Parallel()
+			r := openReplica(t, peers.NewestPostgres, "", "lake")
+			if method == "select" {
+				r.selectFrom("primary", "")
+			}
+			if out, err := r.db.Command("pgbench", "--initialize", "--quiet").CombinedOutput(); err != nil {
+				t.Fatalf("pgbench: %v\n%s", err, out)
+			}
+			r.query("create publication lake for all tables")
+			r.startPgbench()
+			r.syncToOnePosition()
+			for run := range tier.Depth(t, 3, 50) {
+				var other sync.WaitGroup
+				if run%2 == 1 {
+					other.Go(func() { r.sync(t.Context()) })
+				}
+				audit := try(t, r.env(), "", "compact", "audit", "--sync", r.file)
+				other.Wait()
+				if audit.code != 0 || strings.Count(audit.out, `"state":"equal"`) != 4 || strings.Count(audit.out, `"against":"source"`) != 4 {
+					t.Fatalf("run %d: %v", run, audit)
+				}
+			}
+		})
+	}
 }
 
 // startPgbench returns a function that ends pgbench, and waits until its connections are gone.

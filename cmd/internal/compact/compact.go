@@ -32,7 +32,7 @@ func Program() *program.Program {
 			program.Group("Everyday commands", initCommand(), SyncCommand(deltaTables), status(), topics(), consoleCommand(), demo()),
 			program.Group("Run one step of a sync", ingestCommand(), run(), PublishCommand(deltaTables), trim(), gc()),
 			program.Group("Manage topics", create(), set(), defaults(), tag(), restoreCommand(), eraseCommand(), unsubscribe(), deleteTopic()),
-			program.Group("Check and repair", doctorCommand(), verify(), report(), acknowledge(), rebuild(), quarantine(), rewrite(), upgrade()),
+			program.Group("Check and repair", doctorCommand(), verify(), AuditCommand(deltaTables), report(), acknowledge(), rebuild(), quarantine(), rewrite(), upgrade()),
 			program.Group("Run as a service", serve(), lambdaCommand()),
 			program.Group("Load and compact on several machines", PlanCommands(deltaTables)...),
 		),

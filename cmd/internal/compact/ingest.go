@@ -77,7 +77,7 @@ func runIngest(ctx context.Context, s *program.Session) error {
 	env := source.Env{
 		Topics: manifest.Env{Now: s.Now}, Stdin: s.In, Writer: s.Writer(), Log: s.Log, Grace: program.WithGrace,
 		Done:     func(r *source.Result) error { return printIngested(s, r) },
-		Progress: ingestProgress(s),
+		Progress: progressOf(s, "ingest"),
 	}
 	if drivers.Outline(o).IsBroker {
 		if env.Again, err = follow(s); err != nil {

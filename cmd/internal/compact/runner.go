@@ -30,10 +30,10 @@ func runner(s *program.Session) *jobs.Runner {
 	}
 }
 
-// ingestProgress returns source.Env.Progress for a command.
-func ingestProgress(s *program.Session) func(topic string, bytes int64) (func(int64), func()) {
+// progressOf returns source.Env.Progress for a command.
+func progressOf(s *program.Session, step string) func(topic string, bytes int64) (func(int64), func()) {
 	return func(topic string, bytes int64) (func(int64), func()) {
-		bar := s.NewBar("ingest "+topic, bytes, program.Bytes)
+		bar := s.NewBar(step+" "+topic, bytes, program.Bytes)
 		return bar.Add, bar.Close
 	}
 }

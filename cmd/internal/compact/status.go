@@ -24,6 +24,8 @@ type topicStatus struct {
 	Notes []string `json:"notes,omitempty"` // what the topic lacks of its source by design, or what has become of the source
 	lag.Status
 
+	Audits []manifest.Audit `json:"audits,omitempty"` // of each table
+
 	Backfill *backfill.Progress `json:"backfill,omitempty"` // that is unfinished
 
 	Folder           manifest.TopicID       `json:"folder"` // of the topic's objects in the store
@@ -88,6 +90,7 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	st := &topicStatus{
 		Topic:            m.Name,
 		Health:           h,
+		Audits:           m.Audits,
 		Folder:           m.Topic,
 		Version:          m.Version,
 		Time:             m.Time.UTC().Format(time.RFC3339Nano),
@@ -130,6 +133,7 @@ func status() program.Command {
 
 SOURCES shows how many records and seconds the topic is behind each source. TABLE shows where the
 table is, and how old it is. NOTES names the columns and rows of a Postgres table that are not replicated.
+AUDITS shows when each table was last proved right.
 
 HEALTH is one of:
 ` + healthHelp,

@@ -170,13 +170,18 @@ func newSyncer(ctx context.Context, s *program.Session, name string, format Tabl
 	if err := s.Prefer(values); err != nil {
 		return nil, err
 	}
-	memory, duration, err := limits(s)
+	return y, y.open(ctx)
+}
+
+// open takes the limits and the store from the flags.
+func (y *syncer) open(ctx context.Context) error {
+	memory, duration, err := limits(y.s)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	y.limits = pipeline.Limits{Memory: memory, Duration: time.Duration(duration)}
-	y.store, err = s.Store(ctx)
-	return y, err
+	y.store, err = y.s.Store(ctx)
+	return err
 }
 
 // readFirst reads the file. It may be a pipe whose writer stalls, so the wait for it counts against --max-duration.
@@ -257,7 +262,7 @@ func (y *syncer) prepare(env pipeline.Env) (pipeline.Env, *program.Session) {
 	s := *y.s
 	s.Log = y.file.Logger(s.Log)
 	env.Store, env.Jobs, env.Topics, y.file.Limits = y.store, y.format.runner(&s), manifest.Env{Now: s.Now}, y.limits
-	env.Progress = ingestProgress(&s)
+	env.Progress, env.AuditProgress = progressOf(&s, "ingest"), progressOf(&s, "audit")
 	if y.format.Catalog != nil {
 		env.Catalog = y.format.Catalog(&s)
 	}
@@ -268,7 +273,7 @@ func (y *syncer) prepare(env pipeline.Env) (pipeline.Env, *program.Session) {
 func (y *syncer) run(ctx context.Context, env pipeline.Env, asJSON bool, sync func(pipeline.Env) (pipeline.Report, error)) (answers []syncAnswer, failures *program.Failures) {
 	env, s := y.prepare(env)
 	isShown := func(r *pipeline.Result) bool {
-		return env.Every == 0 || env.DryRun || r.State != pipeline.UpToDate || r.Repair != ""
+		return env.Every == 0 || env.DryRun || r.State != pipeline.UpToDate || r.Repair != "" || r.Audit != nil
 	}
 	env.Done = func(r *pipeline.Result) {
 		if asJSON && isShown(r) {
@@ -300,6 +305,9 @@ func (y *syncer) run(ctx context.Context, env pipeline.Env, asJSON bool, sync fu
 		}
 		if r.Resync != nil && !asJSON {
 			fmt.Fprintln(s.Out, "resync:", resyncCounts(r.Resync))
+		}
+		if r.Audit != nil && !asJSON {
+			printAudit(s.Out, r.Audit)
 		}
 	}
 	_ = s.Out.Flush()

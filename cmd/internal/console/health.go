@@ -19,6 +19,8 @@ type Health struct {
 	Notes []Note `json:"notes,omitempty"`
 	lag.Status
 
+	Audits []string `json:"audits,omitempty"` // a sentence for each table that was proved right
+
 	Tables []query.Table `json:"tables,omitempty"` // only on the page of a topic
 
 	// IsUnknown says that there may be missing objects, since it would take too long to look for them.
@@ -85,6 +87,12 @@ func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.M
 	}
 	if m.Horizon != m.MaxRead && len(m.Quarantined) == 0 {
 		h.Notes = append(h.Notes, Note{"new", "New messages wait for the next compaction", "To compact them now:", c.command("compact run", m.Name)})
+	}
+	for _, a := range m.Audits {
+		if !a.Proved.IsZero() {
+			format := map[bool]string{false: "Delta", true: "Iceberg"}[a.Kind == manifest.PlaceIceberg]
+			h.Audits = append(h.Audits, fmt.Sprintf("An audit last found the %s table equal to its %s %s.", format, a.Against, output.Ago(a.Proved, c.Now())))
+		}
 	}
 	if !hasLooked {
 		h.Notes = append(h.Notes, Note{

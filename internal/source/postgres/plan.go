@@ -38,7 +38,7 @@ type state struct {
 	hasRows      bool
 	keepsFirst   bool // it has fold=first
 	keepsAll     bool // it has fold=all
-	hasLostValue bool // an update has lacked a value that the topic did not have, and a repair can add it
+	hasLostValue bool // an update has lacked a value that the topic did not have, or an audit has found differences; a repair corrects both
 
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
@@ -67,7 +67,7 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 	}
 	s = state{topic: m.Topic, cursor: m.Postgres, hasRows: !m.Last.IsNone(), keepsFirst: m.Settings.Fold == manifest.FoldFirst}
 	s.definition, s.keepsAll = definitionOf(s.cursor), m.Settings.Fold == manifest.FoldAll
-	s.hasLostValue = m.HasDoubt(manifest.DoubtLostValue) && !s.keepsFirst
+	s.hasLostValue = (m.HasDoubt(manifest.DoubtLostValue) || m.HasDoubt(manifest.DoubtWrongRows)) && !s.keepsFirst
 	s.hasOtherRows = len(m.Points) > 0 && m.Points[len(m.Points)-1].Source == ""
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)

@@ -138,6 +138,12 @@ func (t *selectedTable) Import(ctx context.Context, to *source.Import) error {
 	return classify(err)
 }
 
+// IsAt is that of source.Positioned.
+func (t *selectedTable) IsAt(m *manifest.Manifest) bool {
+	c := m.Postgres
+	return c != nil && !c.Copy.IsActive && (c.Turn == t.loaded.turn() || selectionOf(c).Snapshot == t.group.point.Time.UnixMicro())
+}
+
 // errBehind describes a snapshot that is older than its topic.
 func (t *selectedTable) errBehind(c *manifest.Postgres) error {
 	if at := t.group.point; !at.IsStandby && at.Timeline < selectionOf(c).Timeline {

@@ -121,6 +121,9 @@ func (f *feed) countOvertaking(ctx context.Context, slot server.Slot) error {
 // without an owner.
 func (f *feed) replaceSlot(ctx context.Context, old server.Slot) (server.Slot, error) {
 	isWanted := slices.ContainsFunc(f.members, (*table).isReadable)
+	if f.pass.IsAudit {
+		return old, source.Missing(fmt.Errorf("the replication slot %s is lost, and an audit creates none; run a sync first", f.slot))
+	}
 	if f.pass.IsDryRun && isWanted {
 		f.pass.Env.Log.Warn("the next cycle creates a replication slot, which makes Postgres keep its log until a cycle has read it", "slot", f.slot)
 	}

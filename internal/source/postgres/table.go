@@ -338,9 +338,15 @@ func (t *table) Continues(_ context.Context, m *manifest.Manifest) (bool, error)
 	return m.Postgres != nil && t.feed.window.continues(m.Postgres) && m.Postgres.Table.OID == t.definition.OID, nil
 }
 
+// IsAt is that of source.Positioned.
+func (t *table) IsAt(m *manifest.Manifest) bool {
+	c, end := m.Postgres, t.feed.window.end
+	return c != nil && c.Select == nil && !c.Copy.IsActive && c.Changes == 0 && c.Position <= end
+}
+
 // checkResync returns an error if the snapshot cannot replace the rows of a version, which is nil outside of a resync.
 func (t *table) checkResync(m *manifest.Manifest, drop []string) error {
-	if m == nil || m.Postgres == nil {
+	if m == nil || m.Postgres == nil || t.feed.pass.IsAudit {
 		return nil
 	}
 	if m.MaxRead != m.Last {

@@ -18,6 +18,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
+
+	"github.com/ledgerfold/ledgerfold/internal/audit"
 )
 
 // feed delivers the rows of a database in one way.
@@ -297,6 +299,9 @@ func (w *world) resyncWithoutCause() {
 // check runs cycles until they are quiet, and asserts the rule. A lazy user leaves a topic stopped or suspect for now.
 func (w *world) check(isLazy bool) {
 	const maxRemedies = 4
+	if isLazy && w.excuse == "" {
+		w.audit() // with pending changes
+	}
 	for round := 0; ; round++ {
 		r := w.quietCycle()
 		lacksNewest := w.entry["snapshot"] != "" && w.entry["newest"] == ""
@@ -305,6 +310,7 @@ func (w *world) check(isLazy bool) {
 		}
 		if r.Err == nil && len(r.Doubts) == 0 {
 			w.wantRows(w.feed.want())
+			w.audit()
 			w.excuse = ""
 			w.feed.synced()
 			return
@@ -318,6 +324,15 @@ func (w *world) check(isLazy bool) {
 			w.fail("after %d remedies the topic is still %s: %v %v", round, r.Health, r.Doubts, r.Err)
 		}
 		w.repair(r, round)
+	}
+}
+
+// audit checks that a table which is right raises no alarm.
+func (w *world) audit() {
+	results, err := ledgerfold.New(w.store, manifest.Env{}).Audit(w.Context(), w.path("sync.yaml"), "", ledgerfold.SyncOptions{Text: []byte(w.syncFile())})
+	w.tell("audit: %+v", results)
+	if err != nil && !errors.Is(err, audit.ErrNoTable) && !errors.Is(err, manifest.ErrTopicNotFound) {
+		w.fail("the audit fails: %v", err)
 	}
 }
 

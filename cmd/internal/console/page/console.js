@@ -543,7 +543,8 @@ async function showTopic(name) {
 		const all = state.notes || [];
 		const next = wrong(d, state);
 		answered.replaceWith(next);
-		notes.replaceChildren(...all.filter(n => n.level !== "new").map(noteBox), ...tablePanels(state));
+		notes.replaceChildren(...all.filter(n => n.level !== "new").map(noteBox), ...tablePanels(state),
+			...(state.audits || []).map(text => h("p", {class: "soft"}, text)));
 		say(plain(name) + ": " + [...main.querySelectorAll(".answers > div")].map(part => part.textContent).join(" "));
 		later.replaceChildren(h("p", {class: "loading"}, "Reading past compactions…"));
 		const activity = await get("api/activity", {topic: name});

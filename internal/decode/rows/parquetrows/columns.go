@@ -108,6 +108,8 @@ type codebook struct {
 
 	making sync.Once
 	texts  *shred.Codebook
+
+	terms []uint64 // see appendTerms; only one goroutine makes digests
 }
 
 // of returns the values of the dictionary as strings, or nil if these are not what the column's type becomes.

@@ -37,6 +37,7 @@ type File struct {
 	left    int64 // rows of the current group
 	read    int64 // rows of the file
 	columns []column
+	salts   []uint64 // see saltOf
 }
 
 // watched remembers an error of reading, to tell it from a file that is wrong.
@@ -249,6 +250,7 @@ type chunk struct {
 
 	hasValues bool
 	cells     cells
+	terms     []uint64 // see addRunDigests
 
 	object, formerObject rows.Builder
 	formerColumns        [][]parquet.Value

@@ -1,0 +1,239 @@
+package audit
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/fold"
+	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// whyNoSource says why a new import of the source cannot be expected to give the rows of the topic, or returns "".
+func (r *run) whyNoSource() string {
+	if r.Match == nil {
+		return r.NoMatch
+	}
+	m := r.seen
+	hasOnlyCurrentRows := m.Postgres != nil || r.Match.Options.Snapshot
+	departing, _ := r.Match.Source.(source.Departing)
+	switch {
+	case departing != nil && departing.IsGone():
+		return "the source is gone"
+	case hasOnlyCurrentRows && (m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst):
+		return "the source has only its current rows, and the topic's fold keeps earlier ones"
+	case m.ValuesSince != 0 && !hasOnlyCurrentRows && !fold.Of(m.Settings).IsPlain():
+		return "values have expired, which the topic's fold would take from the source again"
+	case m.HasDoubt(manifest.DoubtRestored):
+		return "a restore has undone changes of the source"
+	}
+	return ""
+}
+
+// compareWithSource does that, unless it sets the reason why that is not possible.
+func (r *run) compareWithSource(ctx context.Context) error {
+	now, err := r.catchUp(ctx)
+	if err != nil {
+		return err
+	}
+	r.seen = now
+	pending, err := r.pendingKeys(ctx, now)
+	if err != nil {
+		return err
+	}
+	wanted, err := resync.NewCopy(ctx, r.Env, r.Match, r.Topic, now.Version, r.isStopped)
+	defer wanted.Close()
+	r.result.Reason = wanted.Incomplete
+	if err != nil || wanted.Topic == nil {
+		return err
+	}
+	changing, err := r.changingKeys(ctx, now)
+	if err != nil {
+		return err
+	}
+	copied, err := r.compactCopy(ctx, wanted.Topic)
+	if err != nil {
+		return err
+	}
+	t := r.table
+	inSource := without(t.compacted(wanted.Topic, copied), changing)
+	caughtUp := func(published side) side {
+		return without(join(without(published, pending.digests), t.messages(r.pendingRows(ctx, now, pending.keys))), changing)
+	}
+	c, err := r.compareRows(ctx, caughtUp(t.files), inSource)
+	r.result.Rows, r.result.Differences = c.rows, c.Differences
+	r.result.PendingKeys, r.result.ChangingKeys = int64(len(pending.keys)), int64(len(changing))
+	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = wanted.ErasedKeys, c.expired, wanted.Rejected
+	if err != nil || (!c.any() && c.excused == 0) {
+		return err
+	}
+
+	// The log tells whose fault the differences are, and whether the topic lacks the rows that were excused.
+	inLog, err := r.compareWithLog(ctx)
+	switch {
+	case err != nil:
+		return err
+	case !c.any():
+		r.result.Differences = inLog.Differences
+		return nil
+	case inLog.any():
+		c, err = r.compareRows(ctx, caughtUp(t.compacted(r.Topic, t.basis)), inSource)
+	}
+	if c.any() {
+		r.wrongRows = &c.Differences
+	}
+	return err
+}
+
+// compareRows compares what a source has in common with its topic. Positions and times are assigned by each import, and so are the keys
+// of a Postgres table that has none.
+func (r *run) compareRows(ctx context.Context, actual, wanted side) (*comparison, error) {
+	hasOwnKeys := r.seen.Postgres == nil || len(r.seen.Postgres.Table.KeyColumns) > 0
+	c := r.newComparison(func(name string) bool {
+		if name == keyColumn {
+			return hasOwnKeys
+		}
+		return name == restColumn || name == columns.OpColumn || !r.table.schema.IsMetadata(name)
+	})
+	c.mayHaveExpired = r.seen.ValuesSince != 0
+	if r.seen.ErasedIn > 0 {
+		c.isErased = func(key []byte) (bool, error) {
+			if key == nil { // a row of such a table cannot be told from its twins
+				return !hasOwnKeys, nil
+			}
+			_, isErased, err := r.seen.Erasure(ctx, r.Topic.Hasher().Digest(key))
+			return isErased, err
+		}
+	}
+	return c, c.run(ctx, actual, wanted)
+}
+
+// catchUp imports the backlog as a cycle does, and returns the version that has it.
+func (r *run) catchUp(ctx context.Context) (*manifest.Manifest, error) {
+	added, err := r.Match.Import(ctx, r.Env, r.Topic)
+	positioned, hasPosition := r.Match.Source.(source.Positioned)
+	switch {
+	case errors.Is(err, ingest.ErrRejected), errors.Is(err, source.ErrEmpty):
+	case !hasPosition && isStopped(err): // what a sync cannot import is not pending
+		r.isStopped = true
+		r.Env.Log.Warn("the import of the topic has stopped, so later changes count as differences; a sync says why", "topic", r.Topic.Name())
+	case err != nil:
+		return nil, err
+	case added.IsUnfinished:
+		return nil, fmt.Errorf("%w: the topic cannot be brought to the position of the source", manifest.ErrConflict)
+	}
+	m, err := r.Topic.Latest(ctx)
+	if err == nil && hasPosition && !positioned.IsAt(m) {
+		return nil, fmt.Errorf("%w: a cycle has brought the topic beyond the snapshot of the audit", manifest.ErrConflict)
+	}
+	return m, err
+}
+
+// isStopped reports whether an import will fail again until a person acts.
+func isStopped(err error) bool {
+	causes := []error{source.ErrRebound, source.ErrKeyChanged, reading.ErrContradicts, ingest.ErrBadInput, ingest.ErrDeletes}
+	return !errors.Is(err, manifest.ErrConflict) && slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// changedKeys are those that the log has after some position.
+type changedKeys struct {
+	keys    [][]byte
+	digests keySet
+}
+
+// pendingKeys returns the keys whose rows have changed since the table was published. An event table only gets further rows.
+func (r *run) pendingKeys(ctx context.Context, now *manifest.Manifest) (changedKeys, error) {
+	was := r.table.basis
+	hasOtherRows := now.ValuesSince != was.ValuesSince || now.RebuiltIn != was.RebuiltIn || now.ErasedIn > was.Version
+	if hasOtherRows || now.RetainedAfter.After(was.Horizon) || now.IsEventTable() != r.table.schema.HasOp() {
+		return changedKeys{}, errStale
+	}
+	if now.IsEventTable() {
+		return changedKeys{}, nil
+	}
+	return r.keysAfter(ctx, now, was.Horizon)
+}
+
+// pendingRows yields the rows that a publish would add to the table.
+func (r *run) pendingRows(ctx context.Context, now *manifest.Manifest, keys [][]byte) iter.Seq2[segments.Message, error] {
+	version := readerlib.Numbered(now.Version)
+	if now.IsEventTable() {
+		return source.Read(ctx, r.Topic, readerlib.Options{View: readerlib.Compacted, Version: version, Start: readerlib.After(r.table.basis.Horizon)})
+	}
+	return func(yield func(segments.Message, error) bool) {
+		for some := range slices.Chunk(keys, 4096) {
+			for m, err := range source.ReadKeys(ctx, r.Topic, version, some) {
+				if !yield(m, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// changingKeys returns the keys that a source without a position may have changed while it was read again.
+func (r *run) changingKeys(ctx context.Context, before *manifest.Manifest) (keySet, error) {
+	if before.Postgres != nil || r.isStopped {
+		return nil, nil
+	}
+	after, err := r.catchUp(ctx)
+	if err != nil || after.MaxRead == before.MaxRead {
+		return nil, err
+	}
+	changed, err := r.keysAfter(ctx, after, before.MaxRead)
+	return changed.digests, err
+}
+
+// keysAfter returns errStale if the keys are too many for the memory, or if the table has no column that would find their rows.
+func (r *run) keysAfter(ctx context.Context, m *manifest.Manifest, after segments.Position) (c changedKeys, err error) {
+	const entryBytes = 128
+	room := reconcile.SorterBytes(r.Memory)
+	seen := make(map[string]bool)
+	for message, err := range source.Read(ctx, r.Topic, readerlib.Options{Version: readerlib.Numbered(m.Version), Start: readerlib.After(after), HeadersOnly: true}) {
+		switch {
+		case err != nil:
+			return c, err
+		case room < 0, message.Key == nil && m.IsEventTable():
+			return c, errStale
+		case message.Key != nil && !seen[string(message.Key)]:
+			seen[string(message.Key)] = true
+			c.keys = append(c.keys, bytes.Clone(message.Key))
+			room -= entryBytes + 2*int64(len(message.Key))
+		}
+	}
+	c.digests, err = r.table.digestKeys(ctx, c.keys)
+	return c, err
+}
+
+// compactCopy compacts all of the scratch topic. Nothing expires in it.
+func (r *run) compactCopy(ctx context.Context, t *manifest.Topic) (*manifest.Manifest, error) {
+	m, err := t.Latest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	settings := m.Settings
+	settings.MinLag, settings.ValueRetention, settings.MaxDeadShare = 0, manifest.Forever, 1
+	if _, err := t.Commit(ctx, manifest.Change{Edit: manifest.Set{Was: m.Settings, Now: settings}}); err != nil {
+		return nil, err
+	}
+	if _, err := compactor.Run(ctx, t, compactor.Job{Policy: compactor.Policy{Memory: r.Memory}}); err != nil {
+		return nil, err
+	}
+	m, err = t.Latest(ctx)
+	if err == nil && m.Horizon != m.MaxRead {
+		err = fmt.Errorf("the copy of the source is compacted only through %s of %s", m.Horizon, m.MaxRead)
+	}
+	return m, err
+}

@@ -1,0 +1,172 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/audit"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// Audited is the outcome of the audit of one table. It has a result unless Err is another error than audit.ErrDifferent.
+type Audited struct {
+	audit.Result
+	Err error `json:"-"`
+}
+
+// Audit compares the table of a topic with its source, or those of all topics that the file has synced. A topic that the file does not
+// name is compared with its log. The file may be empty. done gets each outcome; the error is about the store as a whole.
+func (f *File) Audit(ctx context.Context, env Env, topic string, done func(Audited)) error {
+	c, err := f.newCycle(ctx, ctx, env)
+	defer c.close()
+	if err != nil {
+		return f.HideIn(err)
+	}
+	topics := []string{topic}
+	if topic == "" {
+		topics = slices.DeleteFunc(c.listing.Names(), func(name string) bool {
+			s := c.sourceOf(name)
+			return len(f.sources) > 0 && (s == nil || !s.publishes)
+		})
+	}
+	count := 0
+	for _, name := range topics {
+		result, err := c.audit(limits.WithMemory(ctx, f.Limits.Memory), name)
+		if topic == "" && len(f.sources) == 0 && errors.Is(err, audit.ErrNoTable) {
+			continue
+		}
+		result.Topic = name
+		if err != nil {
+			err = f.HideIn(fmt.Errorf("topic %q: %w", name, option.Key.Respell(err)))
+		}
+		done(Audited{result, err})
+		count++
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	if count == 0 {
+		return fmt.Errorf("%w: there is no table to audit", manifest.ErrTopicNotFound)
+	}
+	return nil
+}
+
+// sourceOf returns the source that has filled a topic, or nil. For a history it returns one that only has its table.
+func (c *cycle) sourceOf(topic string) *spec {
+	for _, s := range c.file.sources {
+		if c.wasOf(s, topic) || (s.isSingle() && s.topicFor(s.Name) == topic) {
+			return s
+		}
+	}
+	if origin, _, isHistory := strings.Cut(topic, manifest.HistorySuffix); isHistory && c.listing.Has(origin) {
+		if s := c.sourceOf(origin); s != nil {
+			return s.ofHistory(topic)
+		}
+	}
+	return nil
+}
+
+// audit tries until no other writer has disturbed it. Each try is a cycle of its own, so a database holds a snapshot only for one table.
+func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ error) {
+	topic, err := manifest.Open(ctx, c.Store, name, c.Topics)
+	if err != nil {
+		return result, err
+	}
+	policy := conflict.Policy{On: []error{manifest.ErrConflict, readerlib.ErrSnapshotExpired, manifest.ErrVersionNotFound}, MaxTries: 8}
+	err = policy.Retry(ctx, topic, func() error {
+		one := &cycle{Env: c.Env, file: c.file, log: c.log, closing: c.closing, total: c.total, listing: c.listing, marks: c.marks, owners: make(map[string]*spec)}
+		one.Only, one.Shard, one.Every, one.isAudit = name, Shard{}, 0, true
+		defer one.shared.Close()
+		job, err := one.findAudited(ctx, topic)
+		if err == nil {
+			result, err = audit.Run(ctx, job)
+		}
+		return err
+	})
+	result.Table = c.file.Hide(result.Table)
+	return result, err
+}
+
+// findAudited returns the job for a topic, with its source if that can be read again.
+func (c *cycle) findAudited(ctx context.Context, topic *manifest.Topic) (audit.Job, error) {
+	s := c.sourceOf(topic.Name())
+	t := c.newTask(cmp.Or(s, new(spec)), topic.Name(), nil, nil)
+	t.store.bypass()
+	job := audit.Job{Topic: topic, Jobs: c.Jobs, To: t.source.tableFor(topic.Name()), Memory: c.file.Limits.Memory, Env: t.inputs()}
+	job.Env.MaxMemory, job.Env.MergeBytes = job.Memory, min(job.Memory/8, 64<<20)
+	job.Env.Progress = c.AuditProgress
+	if c.AuditProgress == nil {
+		job.Env.Progress = func(string, int64) (func(int64), func()) { return func(int64) {}, func() {} }
+	}
+	switch {
+	case s == nil:
+		job.NoMatch = "no sync file names its source"
+	case !slices.Contains(c.file.sources, s):
+		job.NoMatch = "it is a history"
+	case s.IsBroker && s.Group == "":
+		job.NoMatch = "its source is a broker, which need not keep its records"
+	}
+	if job.NoMatch != "" {
+		return job, nil
+	}
+	found := c.find(ctx, s)
+	if len(found.tasks) == 0 {
+		job.NoMatch = "the source is gone"
+		return job, found.err
+	}
+	t = c.readGroup(ctx, s, found.tasks)[0]
+	job.Match = t.match
+	return job, t.sourceErr
+}
+
+// isAuditDue reports whether the upkeep audits the table after the turns of the cycle. One that has not come to its end is repeated sooner,
+// but not in each cycle, since it reads the whole source.
+func (t *task) isAuditDue() bool {
+	every, now := t.file.Upkeep.Audit, t.Topics.Now()
+	isComplete := !t.needs.any() && len(t.errs) == 0 && t.sourceErr == nil && t.seen != nil
+	if every == forever || t.DryRun || t.Only != "" || !t.source.publishes || !isComplete {
+		return false
+	}
+	last := t.Jobs.LastAudit(t.seen, t.source.tableFor(t.result.Topic), t.Catalog != "")
+	if last.Began.After(last.Ended) {
+		return instantOf(last.Began).isOlder(every/8, now)
+	}
+	return instantOf(last.Ended).isOlder(every, now)
+}
+
+// auditAsUpkeep leaves the audit to a later cycle if less than half of the time is left.
+func (t *task) auditAsUpkeep(ctx context.Context) {
+	if timeLeft(ctx) < t.total/2 || ctx.Err() != nil {
+		return
+	}
+	defer t.clock()()
+	t.awaitNotes()
+	t.result.Steps = append(t.result.Steps, "audit")
+	topic, err := manifest.Open(ctx, t.Store, t.result.Topic, t.Topics)
+	if err == nil {
+		err = t.Jobs.NoteAuditBegan(ctx, topic, t.source.tableFor(t.result.Topic))
+	}
+	if err == nil {
+		var result audit.Result
+		if result, err = t.audit(ctx, t.result.Topic); result.State != "" {
+			t.result.Audit = &result
+		}
+		m, _ := topic.Latest(t.closing) // after an error, the health is that of the last version that was read
+		t.see(m)
+	}
+	switch {
+	case err == nil, errors.Is(err, audit.ErrNoTable):
+	case t.result.Audit == nil && (isCut(ctx, err) || errors.Is(err, manifest.ErrConflict)):
+		t.log.Warn("the audit was not completed in this cycle; if max-duration is too short for it, run compact audit", "topic", t.result.Topic)
+	default:
+		t.errs = append(t.errs, fmt.Errorf("the audit: %w", err))
+	}
+}

@@ -1,0 +1,68 @@
+package pipeline
+
+import (
+	"errors"
+	"sync"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+)
+
+func TestAnAuditOfPostgres(t *testing.T) {
+	pending := func(d *database) {
+		d.fill()
+		d.sql("create table k (n int); alter table k replica identity full; insert into k values (1), (1), (2); create publication lake for table t, k")
+		d.sync("")
+		d.sql("update t set n = 5 where id = 1; delete from t where id = 2; insert into t values (4, 4); delete from k where n = 2; insert into k values (1)")
+		slot := d.slot("confirmed_flush_lsn")
+		d.equal("the pending keys", d.audits("public.t", "source", "").PendingKeys, 3)
+		d.equal("the rows without a key", d.audits("public.k", "source", "").Rows, 3)
+		d.sql("alter table t add m int default 1")
+		d.audits("public.t", "source", "")
+		d.equal("the slot", d.slot("confirmed_flush_lsn"), slot)
+		d.cycle("t", 0)
+	}
+	eachRelease(t, map[string]func(*database){
+		"changes that bypass replication": func(d *database) {
+			d.fill()
+			d.sql("create publication lake for table t")
+			d.cycle("t", 3)
+			// The stream leaves out what is written while the publication has no actions.
+			d.sql("update pg_publication set pubinsert = false, pubupdate = false, pubdelete = false",
+				"update t set n = 6 where id = 1; delete from t where id = 3; insert into t values (5, 5)",
+				"update pg_publication set pubinsert = true, pubupdate = true, pubdelete = true")
+			d.audits("public.t", "source", "different 1 n, extra 3, missing 5")
+			d.doubtsOf("public.t", manifest.DoubtWrongRows)
+			d.cycle("t", 3)
+			d.audits("public.t", "source", "")
+		},
+		"pending changes": pending,
+		"pending changes with select": func(d *database) {
+			d.selects()
+			pending(d)
+		},
+		"a lost slot": func(d *database) {
+			d.begin()
+			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
+			d.equal("the error and the slots", []any{errors.Is(d.audit("public.t").Err, source.ErrMissing), d.slot("slot_name")}, "[true ]")
+		},
+		"other cycles": func(d *database) {
+			d.begin()
+			for n := range 30 {
+				var mu sync.Mutex
+				a := d.auditWith(Env{Store: fault.New(d.store, func(fault.Op) fault.Fault {
+					mu.Lock()
+					defer mu.Unlock()
+					if n--; n == -1 {
+						d.sql("update t set v = v || '+' where id = 1")
+						d.sync("")
+					}
+					return fault.None
+				})}, "public.t")
+				d.ok(a.Err)
+			}
+		},
+	})
+}

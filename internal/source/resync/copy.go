@@ -1,0 +1,84 @@
+package resync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// Copy is what a first import of a source would make of a topic, without the records that were erased.
+type Copy struct {
+	Topic *manifest.Topic // a scratch topic, which is not compacted; nil if the copy is incomplete
+
+	// Incomplete says why the topic may have rows that are right, and that the source cannot confirm. It is usually empty.
+	Incomplete string
+
+	Rejected   int64 // records
+	ErasedKeys int64 // of which the source still has records
+
+	scratch *scratch
+}
+
+// Close frees the temporary file.
+func (c *Copy) Close() {
+	if c.scratch != nil {
+		c.scratch.close()
+	}
+}
+
+// NewCopy reads a source again for a version of its topic, which it does not change. With takesAny, it reads an incomplete one, too.
+// The caller closes the result, also after an error.
+func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manifest.Topic, v manifest.Version, takesAny bool) (c Copy, _ error) {
+	reader, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(v)})
+	if err != nil {
+		return c, err
+	}
+	base := reader.Snapshot()
+	binding, err := match.Rebind(ctx, base)
+	if err != nil {
+		return c, err
+	}
+	env.Stop, env.Doubted, env.Log = nil, nil, slog.New(slog.DiscardHandler) // the imports of the topic have told all that
+	r := &run{Options: Options{DryRun: true}, env: env, match: match, topic: t, hasCaughtUp: true}
+	s, err := r.newScratch(ctx, reader, &binding)
+	if err != nil {
+		return c, err
+	}
+	r.scratch = s
+	c.scratch, s.env.Omit = s, nil
+	if base.ErasedIn > 0 {
+		s.env.Omit = func(ctx context.Context, name string, rec *format.Record, index int) (bool, error) {
+			omits, err := s.sieve.omits(ctx, name, rec, index)
+			return omits && rec.Messages[index].Key != nil, err
+		}
+	}
+	p := &plan{run: r, base: base, wanted: new(manifest.Manifest), binding: &binding, gaps: s.sieve.gaps}
+	if why := p.incomplete(); why != "" && !takesAny {
+		c.Incomplete = why
+		return c, nil
+	}
+	p.wanted, err = s.fill(ctx)
+	switch {
+	case errors.Is(err, source.ErrEmpty):
+		c.Incomplete = "the source has no files"
+		return c, nil
+	case err != nil:
+		return c, err
+	case p.wanted.Postgres != nil && p.wanted.Postgres.Copy.IsActive:
+		return c, fmt.Errorf("%w: the table was altered while it was read", manifest.ErrConflict)
+	case match.Options.Format.Name == format.PulsarOffload:
+		err = p.findLostLedgers(ctx)
+	}
+	if why := p.incomplete(); why != "" && !takesAny {
+		c.Incomplete = why
+		return c, err
+	}
+	c.Topic, c.Rejected, c.ErasedKeys = s.topic, s.rejected, int64(len(s.sieve.held))
+	return c, err
+}
