@@ -177,6 +177,7 @@ func (m *fileMaker) write() error {
 	if m.writer == nil {
 		m.body = new(segments.Buffer)
 		m.writer = parquet.NewTableWriter(m.body, m.columns)
+		m.writer.SkipCompression()
 	}
 	m.bytes += m.rows.Bytes()
 	return m.writer.Write(m.rows.LendBatch())

@@ -48,8 +48,13 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	followed := now
+	hasGap := func(d manifest.Doubt) bool { return d.Kind == manifest.DoubtLogGap && d.Version > r.seen.Version }
+	if now.Postgres != nil && slices.ContainsFunc(now.Doubts, hasGap) { // the catch-up has repaired what the log had missed
+		followed = r.seen
+	}
 	r.seen = now
-	pending, err := r.pendingKeys(ctx, now)
+	pending, err := r.pendingKeys(ctx, followed)
 	if err != nil {
 		return err
 	}
@@ -70,7 +75,7 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	t := r.table
 	inSource := without(t.compacted(wanted.Topic, copied), changing)
 	caughtUp := func(published side) side {
-		return without(join(without(published, pending.digests), t.messages(r.pendingRows(ctx, now, pending.keys))), changing)
+		return without(join(without(published, pending.digests), t.messages(r.pendingRows(ctx, followed, pending.keys))), changing)
 	}
 	c, err := r.compareRows(ctx, caughtUp(t.files), inSource)
 	r.result.Rows, r.result.Differences = c.rows, c.Differences

@@ -14,6 +14,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 )
 
 func (w *world) audit(topic string) Audited { return w.auditWith(Env{}, topic) }
@@ -66,7 +68,7 @@ func TestAnAuditFindsAFileThatWasEdited(t *testing.T) {
 	w.put("stock/1.csv", "I,a,7 I,b,2 I,d,3")
 	w.equal("the doubts", w.audits("stock", "source", "different a n, extra c, missing d").Doubts, "[wrong_rows]")
 	w.doubtsOf("stock", manifest.DoubtWrongRows)
-	w.syncWith(Env{Resync: "stock"}, "")
+	w.syncWith(Env{Resync: "stock", Missing: resync.Delete}, "")
 	w.doubtsOf("stock")
 	w.audits("stock", "source", "")
 }

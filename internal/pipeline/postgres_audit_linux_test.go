@@ -34,8 +34,9 @@ func TestAnAuditOfPostgres(t *testing.T) {
 				"update t set n = 6 where id = 1; delete from t where id = 3; insert into t values (5, 5)",
 				"update pg_publication set pubinsert = true, pubupdate = true, pubdelete = true")
 			d.audits("public.t", "source", "different 1 n, extra 3, missing 5")
-			d.doubtsOf("public.t", manifest.DoubtWrongRows)
-			d.cycle("t", 3)
+			d.doubtsOf("public.t", manifest.DoubtLogGap, manifest.DoubtWrongRows)
+			d.sync("")
+			d.doubtsOf("public.t", manifest.DoubtLogGap)
 			d.audits("public.t", "source", "")
 		},
 		"pending changes": pending,

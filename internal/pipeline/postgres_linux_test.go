@@ -28,7 +28,7 @@ type database struct {
 	is18    bool // the release can publish generated columns
 	bigText string
 
-	isWrong bool // the case leaves a table that differs from the database without a doubt
+	isWrong bool // the case leaves a healthy table that differs from the database, which an audit must find
 
 	role string // if it is set, the file reads with the method select, and as this role
 }
@@ -59,8 +59,8 @@ func eachRelease(t *testing.T, cases map[string]func(*database)) {
 func (d *database) raisesNoFalseAlarm() {
 	report, _ := d.try(d.Context(), Env{})
 	for _, r := range report.Results {
-		if r.Err == nil && r.Health == "ok" && r.State != Behind && !d.isWrong {
-			if a := d.audit(r.Topic); errors.Is(a.Err, audit.ErrDifferent) {
+		if r.Err == nil && r.Health == "ok" && r.State != Behind {
+			if a := d.audit(r.Topic); errors.Is(a.Err, audit.ErrDifferent) != (d.isWrong && r.HistoryOf == "") {
 				d.Errorf("the audit of a healthy table: %+v", a)
 			}
 		}

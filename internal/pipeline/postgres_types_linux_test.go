@@ -53,6 +53,7 @@ func TestEarlierRowsKeepTheTypesThatAMigrationHasReplaced(t *testing.T) {
 			migrate(d)
 			rebuild(d, fold)
 			hasEarlierTypes(d, "public.t", fold != manifest.FoldPartial)
+			d.isWrong = fold == manifest.FoldPartial // it merges the values of dropped columns from the log into _rest
 		}
 	}
 	eachRelease(t, map[string]func(*database){

@@ -72,6 +72,7 @@ func TestEachUndetectedChangeOfTheManualLeavesNoTrace(t *testing.T) {
 		},
 		"a restore is acknowledged": func(d *database) {
 			begin(d, keyed, "")
+			d.isWrong = true
 			earlier := readerlib.Numbered(d.latest("public.t").Version)
 			d.sql(largeText)
 			d.sync("")

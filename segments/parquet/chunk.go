@@ -39,10 +39,10 @@ type chunk struct {
 	indexedPages int
 }
 
-func newChunk(column parquet.LeafColumn) *chunk {
+func newChunk(column parquet.LeafColumn, codec format.CompressionCodec) *chunk {
 	t := column.Node.Type()
 	return &chunk{
-		ColumnMetaData: format.ColumnMetaData{Type: *t.PhysicalType(), Codec: format.Zstd, Encoding: []format.Encoding{format.Plain, format.RLE}},
+		ColumnMetaData: format.ColumnMetaData{Type: *t.PhysicalType(), Codec: codec, Encoding: []format.Encoding{format.Plain, format.RLE}},
 		column:         column, physical: physicals[t.Kind()], indexer: t.NewColumnIndexer(pageBoundBytes),
 	}
 }
@@ -273,7 +273,11 @@ func (e *encoder) finish(c *chunk, entries *values) error {
 func (e *encoder) compress(c *chunk, elements stride.Array, h format.PageHeader) (parts [][]byte, _ error) {
 	elements.Bytes = e.page
 	room := slices.Grow(e.packed[:0], e.zstd.MaxEncodedSize(len(e.page)))
-	e.packed = e.stride.Append(room, elements)
+	if c.Codec == format.Uncompressed {
+		e.packed = append(room, e.page...)
+	} else {
+		e.packed = e.stride.Append(room, elements)
+	}
 	if e.packed == nil {
 		e.packed = e.zstd.EncodeAll(e.page, room)
 	}

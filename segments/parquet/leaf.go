@@ -5,6 +5,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
 )
 
 // leafWriter makes the chunks of a column of the file: one of the table, or a part of a nested one. It turns values into pages as
@@ -17,6 +18,7 @@ import (
 //	plain      pages have the values; also after the dictionary has become full, as with the writers of Spark and Arrow
 type leafWriter struct {
 	parquet.LeafColumn
+	codec   format.CompressionCodec
 	summary summary // of the closed chunks
 
 	// isKeyCopy says that the leaf has had the texts of the first one so far. That is the key, which mostly is a field of the value, too.
@@ -42,13 +44,13 @@ const (
 )
 
 func newLeafWriter(column parquet.LeafColumn) *leafWriter {
-	l := &leafWriter{LeafColumn: column}
+	l := &leafWriter{LeafColumn: column, codec: format.Zstd}
 	l.beginChunk()
 	return l
 }
 
 func (l *leafWriter) beginChunk() {
-	l.state, l.chunk, l.dictionary = sampling, newChunk(l.LeafColumn), dictionary{}
+	l.state, l.chunk, l.dictionary = sampling, newChunk(l.LeafColumn, l.codec), dictionary{}
 	if l.chunk.physical.lacksDictionary {
 		l.state = plain
 	}

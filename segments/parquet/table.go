@@ -62,6 +62,13 @@ func NewTableWriter(w io.Writer, schema *arrow.Schema) *TableWriter {
 // LimitRowGroups closes a row group when its batches have so many bytes in memory, if that is less than 32 MiB.
 func (t *TableWriter) LimitRowGroups(bytes int64) { t.groupBytes = min(bytes, groupBytes) }
 
+// SkipCompression is for a file that is read once and not stored. It must be called before the first batch.
+func (t *TableWriter) SkipCompression() {
+	for _, l := range t.leaves {
+		l.codec, l.chunk.Codec = format.Uncompressed, format.Uncompressed
+	}
+}
+
 // Write adds the rows of a batch, whose buffers stay the caller's. A column of strings that is not nested can also come as a
 // dictionary array with indexes of 32 bits, whose dictionary has no nulls and never changes.
 func (t *TableWriter) Write(batch arrow.RecordBatch) error {
