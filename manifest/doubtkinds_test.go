@@ -21,6 +21,7 @@ func TestEachKindOfDoubtAgainstEachRepairAndFold(t *testing.T) {
 		"fold":       {Job: repairs.FoldRestored},
 		"column":     {Job: repairs.DeleteColumnFound},
 		"marks-gone": {Job: repairs.MarksGone},
+		"audit":      {Job: repairs.Audit},
 		"nothing":    {},
 	}
 	rules := []string{"fold=last", "fold=first", "fold=partial", "fold=all", "order=event_time"}
@@ -31,9 +32,9 @@ func TestEachKindOfDoubtAgainstEachRepairAndFold(t *testing.T) {
 		DoubtBeginning: resync + "snapshot lost-rows", DoubtMissedRecords: resync, DoubtLostValue: resync + "snapshot comparison",
 		DoubtLateFile: resync, DoubtOlderRow: resync + "rebuild:order=event_time", DoubtFold: resync + "rebuild fold", DoubtUntimed: resync,
 		DoubtInput: resync + "export", DoubtRejects: resync + "export", DoubtOtherSource: resync, DoubtResync: resync + "kept-rows",
-		DoubtLaterTime: resync, DoubtReusedColumn: "resync snapshot", DoubtRestored: resync + "export", DoubtDeleteColumn: resync + "column",
+		DoubtLaterTime: resync, DoubtReusedColumn: "resync snapshot", DoubtRestored: resync + "export comparison", DoubtDeleteColumn: resync + "column",
 		DoubtFileOrder: resync, DoubtErasedRows: "", DoubtLogGap: "resync!fold=all same-log!fold=all", DoubtUnerased: "", DoubtChanges: "",
-		DoubtRemovedFile: "", "of_a_later_release": "",
+		DoubtRemovedFile: "", DoubtWrongTable: "", DoubtWrongRows: resync + "comparison audit", "of_a_later_release": "",
 	}
 	check := func(d Doubt, repairers string) {
 		for _, rule := range rules {

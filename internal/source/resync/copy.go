@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -44,7 +43,7 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 	if err != nil {
 		return c, err
 	}
-	env.Stop, env.Doubted, env.Log = nil, nil, slog.New(slog.DiscardHandler) // the imports of the topic have told all that
+	env.Stop, env.Doubted, env.Log = nil, nil, nil // the imports of the topic have told all that
 	r := &run{Options: Options{DryRun: true}, env: env, match: match, topic: t, hasCaughtUp: true}
 	s, err := r.newScratch(ctx, reader, &binding)
 	if err != nil {
