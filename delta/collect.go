@@ -286,9 +286,11 @@ func (t *Table) deleteFiles(ctx context.Context, s *State, f folder, kept []*rem
 		case isNeeded:
 		case isWitness && w == witness{s.Version - 1, s.ID()}:
 			// The commit of s deletes it, perhaps at this moment. If that fails, the next collection does.
-		case isNamed, isWitness && (w.version < s.Version || w.table != s.ID()):
+		case isWitness && (w.version < s.Version || w.table != s.ID()):
 			garbage = append(garbage, e.Key)
-		case needed[lostRemoves]:
+		case needed[lostRemoves]: // also a named file may have had a later remove action
+		case isNamed:
+			garbage = append(garbage, e.Key)
 		case retention == 0 || e.Modified.Before(f.committed.Add(-retention)):
 			version, isOwn, err := s.leftover(ctx, e)
 			switch {

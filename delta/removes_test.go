@@ -126,3 +126,55 @@ func TestFilesWhoseRemovesAreDamagedStayForTheRetention(t *testing.T) {
 		}
 	}
 }
+
+// The file has an expired remove action for an earlier deletion vector, and its last one is in the damaged row group.
+func TestAnExpiredRemoveDoesNotStandForALostOne(t *testing.T) {
+	now := start
+	store := &mem.Store{Now: func() time.Time { return now }}
+	table := &Table{Objects: store}
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(store.Put(ctx, "old.parquet", strings.NewReader("rows")))
+	commitAndIdle := func(c Change) {
+		for range 11 {
+			s, _ := latest(t, table)
+			c.ID, c.Time, c.Schema, c.Name, c.App, c.AppVersion = fmt.Sprint("c", s.Version+1), now, schema, "t", "test", s.Version+2
+			s, err := table.Commit(ctx, s, c)
+			must(err)
+			must(table.Maintain(ctx, s.WithOwner(ownsAll{}), now))
+			c = Change{}
+		}
+	}
+	withVector := func(path string, n int) *File {
+		f := &File{Path: path, Size: 10, Vector: &Vector{Storage: "u", Path: fmt.Sprintf("%020d", n), Offset: 1, Bytes: 10, Cardinality: 1}}
+		f.SetRows(5)
+		return f
+	}
+	first := []*File{withVector("old.parquet", 1)}
+	for i := range 300 { // so these remove actions get a row group of their own
+		first = append(first, withVector(fmt.Sprint(i), 1))
+	}
+	last := []*File{withVector("old.parquet", 2)}
+	commitAndIdle(Change{Add: first})
+	commitAndIdle(Change{Remove: first, Add: last})
+	now = now.Add(6 * 24 * time.Hour)
+	commitAndIdle(Change{})
+	commitAndIdle(Change{Remove: last})
+
+	s, _ := latest(t, table)
+	body, key := bytes.Clone(s.stored.checkpoint), checkpointKey(s.checkpoint)
+	file, err := parquet.OpenFile(bytes.NewReader(body), int64(len(body)))
+	must(err)
+	groups := file.Metadata().RowGroups
+	for _, column := range groups[len(groups)-1].Columns {
+		body[column.MetaData.DataPageOffset+column.MetaData.TotalCompressedSize-1] ^= 1
+	}
+	must(errors.Join(store.Delete(ctx, key), store.Put(ctx, key, bytes.NewReader(body))))
+	now = now.Add(36 * time.Hour)
+	commitAndIdle(Change{})
+	_, err = store.Get(ctx, "old.parquet", 100)
+	must(err)
+}

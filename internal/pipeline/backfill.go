@@ -30,7 +30,7 @@ import (
 func backfillEnv(env *Env, s *spec, t *manifest.Topic, inputs source.Env, memory int64) backfill.Env {
 	inputs.MaxMemory, inputs.Progress = memory, env.Progress
 	b := backfill.Env{
-		Entry: strconv.FormatUint(digest(s.id(), s.way, s.settings), 36), Inputs: inputs,
+		Entry: strconv.FormatUint(digest(s.id(), s.way, slices.Sorted(slices.Values(s.settings))), 36), Inputs: inputs,
 		Job: compactor.Job{Writer: env.Jobs.Writer, Policy: compactor.Policy{Memory: memory}},
 	}
 	if s.publishes {
@@ -109,6 +109,7 @@ func (t *turn) openBackfill(ctx context.Context) (*backfill.Work, error) {
 	}
 	work, err := backfill.Open(ctx, t.topic, p.ID, t.backfillEnv())
 	if errors.Is(err, backfill.ErrVoid) {
+		t.log.Warn("the plan of the backfill is void, so this process imports the source", "topic", t.topic.Name(), "err", err)
 		return nil, nil
 	}
 	if err != nil {

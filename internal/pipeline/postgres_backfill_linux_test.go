@@ -113,6 +113,7 @@ func TestPostgresBackfills(t *testing.T) {
 			d.sync("public.small:synced public.t:behind") // it commits the backfill, and its snapshot may be older than the rows
 			d.equal("the table before the changes", len(d.objects("tables/public.t/_delta_log/")), 0)
 			d.cycle("t", 1)
+			d.equal("the files of the table: those of the tasks, and one with the change", len(d.objects("tables/public.t/d/")), 3)
 			d.commit("public.t", p)
 		},
 		"an event table that is written gets a doubt": func(d *database) {

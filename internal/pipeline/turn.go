@@ -162,7 +162,7 @@ func (t *turn) run(ctx context.Context, p phase) phase {
 		if t.update != updateComplete {
 			return phaseEnd
 		}
-		if t.backfilled != nil {
+		if t.backfilled != nil && t.source.Group == "" { // the table of a database waits for the next cycle, which needs its files
 			_ = t.backfilled.Forget(ctx) // or a collection does
 		}
 		return phaseUpkeep
