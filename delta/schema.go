@@ -3,6 +3,7 @@ package delta
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -54,6 +55,14 @@ func required(t json.RawMessage, at []string) (paths [][]string) {
 		paths = append(paths, required(f.Type, path)...)
 	}
 	return paths
+}
+
+// HasColumns reports whether the table has exactly these columns and types, which another program may have changed.
+func (s *State) HasColumns(columns *arrow.Schema) bool {
+	var has, want any
+	hasErr := json.Unmarshal([]byte(s.SchemaJSON()), &has)
+	wantErr := json.Unmarshal([]byte(schemaString(columns, s.SchemaJSON())), &want)
+	return hasErr == nil && wantErr == nil && reflect.DeepEqual(has, want)
 }
 
 // schemaString returns the columns of Arrow as Delta has them. They keep the metadata and the NOT NULL that

@@ -59,7 +59,7 @@ type Result struct {
 	Differences
 
 	// These are no differences.
-	PendingKeys  int64 `json:"pending_keys,omitempty"`     // have changed since the table was published, so their rows are those of the topic
+	PendingKeys  int64 `json:"pending_keys,omitempty"`     // have changed since the table was published; for an event table, its new rows
 	ChangingKeys int64 `json:"changing_keys,omitempty"`    // have changed during the audit, and were not compared
 	ErasedKeys   int64 `json:"erased_keys,omitempty"`      // of which the source still has records
 	ExpiredRows  int64 `json:"expired_rows,omitempty"`     // of the source, which the topic lacks while its values expire
@@ -77,7 +77,7 @@ type Differences struct {
 	Columns  []string  `json:"columns,omitempty"` // in which any rows differ
 	Examples []Example `json:"examples,omitempty"`
 
-	// Damage names the objects of the table that cannot be read. Their rows count as missing.
+	// Damage names a wrong schema, and the objects of the table that cannot be read. The rows of these count as missing.
 	Damage []string `json:"damage,omitempty"`
 
 	excused int64
@@ -95,7 +95,7 @@ func (d *Differences) any() bool { return d.Missing+d.Extra+d.Different > 0 || l
 func (d *Differences) summary() string {
 	text := fmt.Sprintf("%d missing, %d extra and %d different rows", d.Missing, d.Extra, d.Different)
 	if len(d.Damage) > 0 {
-		text += ", and objects that cannot be read"
+		text += ", and is damaged"
 	}
 	return text
 }
@@ -105,7 +105,7 @@ var (
 	ErrDifferent = errors.New("the table is not right")
 
 	// ErrNoTable says that the topic has not been published yet.
-	ErrNoTable = errors.New("the topic has no table yet")
+	ErrNoTable = errors.New("the topic has no table")
 )
 
 // run is one try of a job.

@@ -223,7 +223,7 @@ func (s *suspects) report(u *unmatched) error {
 	if end := cellBytes * len(s.names); len(data) > end {
 		key = data[end:]
 	}
-	if s.isErased != nil && (key != nil || u.counts[0] == 0) {
+	if s.isErased != nil && key != nil {
 		if isErased, err := s.isErased(key); isErased || err != nil {
 			s.excused++
 			return err
@@ -231,6 +231,10 @@ func (s *suspects) report(u *unmatched) error {
 	}
 	different := min(u.counts[0], u.counts[1])
 	extra, missing := u.counts[0]-different, u.counts[1]-different
+	erased := min(missing, s.unknownErasures-s.erasedRows)
+	s.erasedRows += erased
+	s.excused += erased
+	missing -= erased
 	if s.mayHaveExpired {
 		s.expired += missing
 		s.excused += missing

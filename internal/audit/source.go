@@ -79,10 +79,16 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	}
 	c, err := r.compareRows(ctx, caughtUp(t.files), inSource)
 	r.result.Rows, r.result.Differences = c.rows, c.Differences
-	r.result.PendingKeys, r.result.ChangingKeys = int64(len(pending.keys)), int64(len(changing))
-	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = wanted.ErasedKeys, c.expired, wanted.Rejected
+	r.result.PendingKeys, r.result.ChangingKeys = pending.count, int64(len(changing))
+	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = wanted.ErasedKeys+c.erasedRows, c.expired, wanted.Rejected
 	if err != nil || (!c.any() && c.excused == 0) {
 		return err
+	}
+
+	if c.any() && r.isVolatile(ctx) {
+		r.result = Result{Topic: r.result.Topic, Table: r.result.Table, TableVersion: r.result.TableVersion}
+		r.result.Reason = "the source gives other rows each time that it is read"
+		return nil
 	}
 
 	// The log tells whose fault the differences are, and whether the topic lacks the rows that were excused.
@@ -102,6 +108,15 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	return err
 }
 
+// isVolatile reports whether a second import of the same snapshot finds changes, as it does for a view with now().
+func (r *run) isVolatile(ctx context.Context) bool {
+	if r.seen.Postgres == nil || r.seen.Postgres.Select == nil {
+		return false
+	}
+	added, _ := r.Match.Import(ctx, r.Env, r.Topic) // after an error the differences count
+	return added.Messages > 0
+}
+
 // compareRows compares what a source has in common with its topic. Positions and times are assigned by each import, and so are the keys
 // of a Postgres table that has none.
 func (r *run) compareRows(ctx context.Context, actual, wanted side) (*comparison, error) {
@@ -113,13 +128,17 @@ func (r *run) compareRows(ctx context.Context, actual, wanted side) (*comparison
 		return name == restColumn || name == columns.OpColumn || !r.table.schema.IsMetadata(name)
 	})
 	c.mayHaveExpired = r.seen.ValuesSince != 0
-	if r.seen.ErasedIn > 0 {
+	if r.seen.ErasedIn > 0 && hasOwnKeys {
 		c.isErased = func(key []byte) (bool, error) {
-			if key == nil { // a row of such a table cannot be told from its twins
-				return !hasOwnKeys, nil
-			}
 			_, isErased, err := r.seen.Erasure(ctx, r.Topic.Hasher().Digest(key))
 			return isErased, err
+		}
+	} else if r.seen.ErasedIn > 0 {
+		for _, err := range r.seen.Erasures(ctx) {
+			if err != nil {
+				return c, err
+			}
+			c.unknownErasures++
 		}
 	}
 	return c, c.run(ctx, actual, wanted)
@@ -130,10 +149,12 @@ func (r *run) catchUp(ctx context.Context) (*manifest.Manifest, error) {
 	added, err := r.Match.Import(ctx, r.Env, r.Topic)
 	positioned, hasPosition := r.Match.Source.(source.Positioned)
 	switch {
-	case errors.Is(err, ingest.ErrRejected), errors.Is(err, source.ErrEmpty):
+	case errors.Is(err, source.ErrEmpty):
+	case errors.Is(err, ingest.ErrRejected):
+		r.Env.Log.Warn("the audit has imported the backlog, and has rejected some of its records", "topic", r.Topic.Name(), "rejected", added.Rejected)
 	case !hasPosition && isStopped(err): // what a sync cannot import is not pending
 		r.isStopped = true
-		r.Env.Log.Warn("the import of the topic has stopped, so later changes count as differences; a sync says why", "topic", r.Topic.Name())
+		r.Env.Log.Warn("the import of the topic has stopped, so later changes count as differences; deal with that first", "topic", r.Topic.Name(), "err", err)
 	case err != nil:
 		return nil, err
 	case added.IsUnfinished:
@@ -156,6 +177,7 @@ func isStopped(err error) bool {
 type changedKeys struct {
 	keys    [][]byte
 	digests keySet
+	count   int64 // of the keys, or of the new rows of an event table
 }
 
 // pendingKeys returns the keys whose rows have changed since the table was published. An event table only gets further rows.
@@ -165,10 +187,17 @@ func (r *run) pendingKeys(ctx context.Context, now *manifest.Manifest) (changedK
 	if hasOtherRows || now.RetainedAfter.After(was.Horizon) || now.IsEventTable() != r.table.schema.HasOp() {
 		return changedKeys{}, errStale
 	}
-	if now.IsEventTable() {
-		return changedKeys{}, nil
+	if !now.IsEventTable() {
+		return r.keysAfter(ctx, now, was.Horizon)
 	}
-	return r.keysAfter(ctx, now, was.Horizon)
+	var c changedKeys
+	for _, err := range r.pendingRows(ctx, now, nil) {
+		if err != nil {
+			return c, err
+		}
+		c.count++
+	}
+	return c, nil
 }
 
 // pendingRows yields the rows that a publish would add to the table.
@@ -218,6 +247,7 @@ func (r *run) keysAfter(ctx context.Context, m *manifest.Manifest, after segment
 			room -= entryBytes + 2*int64(len(message.Key))
 		}
 	}
+	c.count = int64(len(c.keys))
 	c.digests, err = r.table.digestKeys(ctx, c.keys)
 	return c, err
 }

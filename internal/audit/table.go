@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows/parquetrows"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
@@ -108,6 +109,11 @@ func (t *table) bytes() (n int64) {
 
 // files is the side that has the rows of the table.
 func (t *table) files(ctx context.Context, use func(file) error) error {
+	if d, isDelta := t.snapshot.Own.(*delta.State); isDelta && !d.HasColumns(t.columns) {
+		if err := use(file{name: "the schema", err: fmt.Errorf("%w: it does not have the columns that were published", publish.ErrDamaged)}); err != nil {
+			return err
+		}
+	}
 	room := make([]byte, downloadBytes)
 	for _, f := range t.snapshot.Files {
 		if err := t.useFile(ctx, f, room, use); err != nil {

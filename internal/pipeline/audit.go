@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -30,25 +31,28 @@ func (f *File) Audit(ctx context.Context, env Env, topic string, done func(Audit
 	if err != nil {
 		return f.HideIn(err)
 	}
-	topics := []string{topic}
-	if topic == "" {
-		topics = slices.DeleteFunc(c.listing.Names(), func(name string) bool {
-			s := c.sourceOf(name)
-			return len(f.sources) > 0 && (s == nil || !s.publishes)
-		})
-	}
+	ctx = limits.WithMemory(ctx, f.Limits.Memory)
 	count := 0
+	report := func(name string, result audit.Result, err error) {
+		result.Topic = name
+		if err != nil && name != "" && !strings.HasPrefix(err.Error(), "topic ") {
+			err = fmt.Errorf("topic %q: %w", name, err)
+		}
+		done(Audited{result, f.HideIn(option.Key.Respell(err))})
+		count++
+	}
+	topics, errs := c.auditedTopics(ctx, topic)
+	for _, err := range errs {
+		report("", audit.Result{}, err)
+	}
 	for _, name := range topics {
-		result, err := c.audit(limits.WithMemory(ctx, f.Limits.Memory), name)
-		if topic == "" && len(f.sources) == 0 && errors.Is(err, audit.ErrNoTable) {
+		if topic == "" && !c.listing.Has(name) && c.isWaiting(ctx, name) {
 			continue
 		}
-		result.Topic = name
-		if err != nil {
-			err = f.HideIn(fmt.Errorf("topic %q: %w", name, option.Key.Respell(err)))
+		result, err := c.audit(ctx, name)
+		if topic != "" || len(f.sources) > 0 || !errors.Is(err, audit.ErrNoTable) {
+			report(name, result, err)
 		}
-		done(Audited{result, err})
-		count++
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -59,10 +63,44 @@ func (f *File) Audit(ctx context.Context, env Env, topic string, done func(Audit
 	return nil
 }
 
+// auditedTopics returns the one topic, or all for which the file should have made a table, and why some sources cannot tell theirs.
+func (c *cycle) auditedTopics(ctx context.Context, only string) (topics []string, errs []error) {
+	defer c.shared.Close()
+	for _, s := range c.file.sources {
+		if only != "" && c.sourceOf(only) != nil {
+			return []string{only}, nil
+		}
+		if s.isSingle() {
+			c.owners[s.topicFor(s.Name)] = s
+		} else if err := c.find(ctx, s).err; err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", place(c.file.Name, s.line), err))
+		}
+	}
+	if only != "" && c.sourceOf(only) != nil {
+		errs = nil
+	}
+	if only != "" {
+		return []string{only}, errs
+	}
+	topics = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(c.listing.Names(), maps.Keys(c.owners)))))
+	return slices.DeleteFunc(topics, func(name string) bool {
+		s := c.sourceOf(name)
+		return len(c.file.sources) > 0 && (s == nil || !s.publishes)
+	}), errs
+}
+
+// isWaiting reports whether a sync would make no topic either, as for a folder without files.
+func (c *cycle) isWaiting(ctx context.Context, topic string) bool {
+	env := c.Env
+	env.Only, env.DryRun = topic, true
+	report, err := c.file.Sync(ctx, env)
+	return err == nil && slices.ContainsFunc(report.Results, func(r Result) bool { return r.Topic == topic && r.State == Waiting })
+}
+
 // sourceOf returns the source that has filled a topic, or nil. For a history it returns one that only has its table.
 func (c *cycle) sourceOf(topic string) *spec {
 	for _, s := range c.file.sources {
-		if c.wasOf(s, topic) || (s.isSingle() && s.topicFor(s.Name) == topic) {
+		if c.owners[topic] == s || c.wasOf(s, topic) || (s.isSingle() && s.topicFor(s.Name) == topic) {
 			return s
 		}
 	}
@@ -77,7 +115,9 @@ func (c *cycle) sourceOf(topic string) *spec {
 // audit tries until no other writer has disturbed it. Each try is a cycle of its own, so a database holds a snapshot only for one table.
 func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ error) {
 	topic, err := manifest.Open(ctx, c.Store, name, c.Topics)
-	if err != nil {
+	if errors.Is(err, manifest.ErrTopicNotFound) && c.sourceOf(name) != nil {
+		return result, fmt.Errorf("%w, because no sync has imported its source", audit.ErrNoTable)
+	} else if err != nil {
 		return result, err
 	}
 	policy := conflict.Policy{On: []error{manifest.ErrConflict, readerlib.ErrSnapshotExpired, manifest.ErrVersionNotFound}, MaxTries: 8}
@@ -85,7 +125,7 @@ func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ 
 		one := &cycle{Env: c.Env, file: c.file, log: c.log, closing: c.closing, total: c.total, listing: c.listing, marks: c.marks, owners: make(map[string]*spec)}
 		one.Only, one.Shard, one.Every, one.isAudit = name, Shard{}, 0, true
 		defer one.shared.Close()
-		job, err := one.findAudited(ctx, topic)
+		job, err := one.findAudited(ctx, topic, c.sourceOf(name))
 		if err == nil {
 			result, err = audit.Run(ctx, job)
 		}
@@ -95,9 +135,8 @@ func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ 
 	return result, err
 }
 
-// findAudited returns the job for a topic, with its source if that can be read again.
-func (c *cycle) findAudited(ctx context.Context, topic *manifest.Topic) (audit.Job, error) {
-	s := c.sourceOf(topic.Name())
+// findAudited returns the job for a topic, with its source if that can be read again. s can be nil.
+func (c *cycle) findAudited(ctx context.Context, topic *manifest.Topic, s *spec) (audit.Job, error) {
 	t := c.newTask(cmp.Or(s, new(spec)), topic.Name(), nil, nil)
 	t.store.bypass()
 	job := audit.Job{Topic: topic, Jobs: c.Jobs, To: t.source.tableFor(topic.Name()), Memory: c.file.Limits.Memory, Env: t.inputs()}

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -101,6 +102,29 @@ func TestAnAuditLeavesOutKeysThatChangeMeanwhile(t *testing.T) {
 		})
 		w.ok(w.auditWith(Env{Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}, "stock").Err)
 	}
+}
+
+func TestAnAuditNamesSourcesWithoutATable(t *testing.T) {
+	w := newWorld(t, "defaults: {key: id}\nsources: [{from: s3://in/a/}, {from: s3://in/empty/}, {from: s3://in/new/}]")
+	w.put("a/1.csv", "I,a,1")
+	w.sync("")
+	w.put("new/1.csv", "I,a,1")
+	f, env, err := w.open(Env{})
+	w.ok(err)
+	var outcomes []any
+	w.ok(f.Audit(t.Context(), env, "", func(a Audited) { outcomes = append(outcomes, a.Topic, errors.Is(a.Err, audit.ErrNoTable)) }))
+	w.equal("the outcomes", outcomes, "[a false new true]")
+}
+
+func TestAnAuditFindsAnotherSchemaInTheLog(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	w.put("stock/1.csv", "I,a,1")
+	w.sync("")
+	const first = "tables/stock/_delta_log/00000000000000000000.json"
+	w.replace(first, map[string][]byte{first: bytes.Replace(w.objects(first)[first], []byte(`\"long\"`), []byte(`\"double\"`), 1)})
+	w.equal("the doubts", w.audit("stock").Doubts, "[wrong_table]")
+	w.sync("")
+	w.audits("stock", "source", "")
 }
 
 func TestASyncAuditsWhenThatIsDue(t *testing.T) {

@@ -79,7 +79,7 @@ var FileKeys = []Key{
 	durationKey("keep-age", "how long gc keeps replaced versions and uncommitted objects; must be longer than any job or read (default: 24h)", func(f *File) *time.Duration { return &f.Upkeep.Keep }),
 	durationKey("hold-age", "how long reader read --hold can protect a version from gc (default: 168h)", func(f *File) *time.Duration { return &f.Upkeep.Hold }),
 	durationKey("verify-every", "how often all data of a topic is checked for corruption; forever turns the check off (default: 7d)", func(f *File) *time.Duration { return &f.Upkeep.Verify }),
-	durationKey("audit", "how often each table is compared with its source, such as 7d (default: never)", func(f *File) *time.Duration { return &f.Upkeep.Audit }),
+	durationKey("audit", "how often each table is compared with its source, such as 7d (default: forever, which turns it off)", func(f *File) *time.Duration { return &f.Upkeep.Audit }),
 }
 
 // SourceKeys are the keys of a source beside drivers.Definitions.

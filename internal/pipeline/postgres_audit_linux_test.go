@@ -8,6 +8,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 func TestAnAuditOfPostgres(t *testing.T) {
@@ -43,6 +45,13 @@ func TestAnAuditOfPostgres(t *testing.T) {
 		"pending changes with select": func(d *database) {
 			d.selects()
 			pending(d)
+		},
+		"an erased row without a key": func(d *database) {
+			d.sql("create table t (n int); alter table t replica identity full; insert into t values (1), (2); create publication lake for table t")
+			d.read("history: true")
+			d.sync("")
+			d.erases("t", jobs.EraseOptions{}, string(d.historyRows("public.t")[0].Key))
+			d.equal("the erased rows", d.audits("public.t", "source", "").ErasedKeys, 1)
 		},
 		"a lost slot": func(d *database) {
 			d.begin()

@@ -7,9 +7,12 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
@@ -162,6 +165,46 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 	eachSelecting(t, map[string]func(*database){
 		"a view":              view("view", "select"),
 		"a materialized view": view("materialized view", "refresh materialized view v"),
+		"a view with the settings of its database": func(d *database) {
+			d.sql("alter database "+d.db.Name+" set timezone = 'America/New_York'",
+				"create table t (id int primary key, at timestamptz); insert into t values (1, '2026-01-01 22:00-05')",
+				"create function total() returns bigint language plpgsql stable as 'begin return (select count(*) from t); end'",
+				"create view v as select id, at::date as day, at, total() from t")
+			d.read("table: v, key: id")
+			d.sync("public.v:synced")
+			d.equal("the rows", d.values("v"), `[{"id":1,"day":"2026-01-01","at":"2026-01-02T03:00:00Z","total":1}]`)
+			d.sql("alter table t rename to u")
+			d.fails(Env{}, `"t" does not exist`)
+		},
+		"a view of the time": func(d *database) {
+			d.sql("create view v as select 1 as id, now()")
+			d.read("table: v, key: id")
+			d.sync("")
+			d.audits("public.v", "log", "")
+		},
+		"a view that is created again": func(d *database) {
+			d.sql("create view v as select 1 as id, 'secret' as ssn")
+			d.read("table: v, key: id, drop: ssn")
+			d.sync("")
+			d.sql("drop view v; create view v as select 1 as id, 'secret' as tax")
+			d.fails(Env{}, "may have those values")
+		},
+		"what a publication has left out": func(d *database) {
+			if d.isOld { // it has neither column lists nor row filters
+				return
+			}
+			role := d.role
+			d.fill()
+			d.sql("create table u (like t including all); insert into u table t; create publication lake for table t (id), u where (id = 1)")
+			d.role = ""
+			d.read("")
+			d.sync("")
+			d.role = role
+			d.read("")
+			d.fails(Env{}, `left out the column "n"`, "has filtered the rows")
+			d.syncWith(Env{Resync: "public.t"}, "")
+			d.matches("t", "select * from t")
+		},
 		"a key that is none": func(d *database) {
 			d.fill()
 			d.sql("create view v as select * from t")
@@ -278,6 +321,8 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 			commit := d.hold("create table other ()")
 			d.sql("update t set n = 2 where id = 1")
 			d.sync("")
+			d.sql("update t set n = n")
+			d.cycle("t", 0)
 			d.erases("t", jobs.EraseOptions{}, "1")
 			for _, change := range []string{"select", "delete from t where id = 3", "alter table t add m int default 1", "vacuum full t"} {
 				d.sql(change)
@@ -299,6 +344,8 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 			d.ok(err)
 			d.equal("the health", d.sync("")[0].Health, "suspect")
 			d.has("public.t", "1=1 2=2 3=3")
+			d.sql("alter table t add m int")
+			d.sync("")
 			d.sql("insert into t values (4, 4)")
 			d.cycle("t", 3)
 		},
@@ -361,6 +408,20 @@ func TestSelectNeverGoesBackInTime(t *testing.T) {
 	d.moveTo(primary)
 	d.fails(Env{}, "timeline")
 	d.hasHistory("public.t", "2=2 3=3 1=5 1=6 1=7")
+}
+
+func TestSelectNoticesACrashOfTheDatabase(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	d.selects()
+	d.fill()
+	d.cycle("t", 3)
+	pid, err := strconv.Atoi(d.db.Query("select pid from pg_stat_activity where backend_type = 'checkpointer'")[0])
+	d.ok(errors.Join(err, syscall.Kill(pid, syscall.SIGKILL)))
+	for d.db.Command("psql", "-Xc", fmt.Sprint("select 1 / count(*) from pg_stat_activity where backend_type = 'checkpointer' and pid <> ", pid)).Run() != nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+	d.equal("whether all rows are compared", d.cycle("t", 0).Repair != "", true)
 }
 
 // The transactions after a restore get ids that the topic has seen, and the log may soon be as long as it was.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
@@ -33,8 +34,8 @@ func AuditCommand(format TableFormat) program.Command {
   compact audit public.orders --sync shop.yaml
 
 Reads the source again, and compares it with the files of the table. Without TOPIC, it audits all
-tables of the sync file. Changes that are not published yet are no differences, and the source is
-not changed.
+tables of the sync file. It first imports pending changes into the topic, so that they are no
+differences. The source is not changed.
 
 A table is compared with its topic's log instead if the source is a broker, has lost records, or is
 not named by a sync file. The answer says so.
@@ -91,7 +92,11 @@ func printAudit(out io.Writer, r *audit.Result) {
 	if r.State != "equal" {
 		verdict = "differs from"
 	}
-	fmt.Fprintf(out, "%s: the table %s its %s (%s rows)\n", r.Topic, verdict, r.Against, humanize.Comma(r.Rows))
+	subject := "the table"
+	if r.PendingKeys > 0 {
+		subject = "with its unpublished changes, the table"
+	}
+	fmt.Fprintf(out, "%s: %s %s its %s (%s %s)\n", r.Topic, subject, verdict, r.Against, humanize.Comma(r.Rows), english.PluralWord(int(r.Rows), "row", ""))
 	if r.Reason != "" {
 		fmt.Fprintf(out, "  the source was not read: %s\n", output.Escape(r.Reason))
 	}
@@ -100,7 +105,7 @@ func printAudit(out io.Writer, r *audit.Result) {
 		kind, what string
 	}{
 		{r.Missing, "missing", "missing rows"}, {r.Extra, "extra", "extra rows"}, {r.Different, "different", "different rows"},
-		{r.PendingKeys, "", "keys with unpublished changes, checked in the topic"}, {r.ChangingKeys, "", "keys that changed meanwhile, not checked"},
+		{r.PendingKeys, "", "unpublished changes"}, {r.ChangingKeys, "", "keys that changed meanwhile, not checked"},
 		{r.ErasedKeys, "", "erased keys that the source still has"}, {r.ExpiredRows, "", "expired rows"}, {r.Rejected, "", "rejected records"},
 	} {
 		if c.count > 0 {
@@ -113,7 +118,7 @@ func printAudit(out io.Writer, r *audit.Result) {
 		}
 	}
 	for _, text := range r.Damage {
-		fmt.Fprintf(out, "  unreadable: %s\n", output.Escape(text))
+		fmt.Fprintf(out, "  damaged: %s\n", output.Escape(text))
 	}
 	for _, kind := range r.Doubts {
 		fmt.Fprintf(out, "  to repair %s, %s\n", kind, strings.NewReplacer(" FILE", "", "TOPIC", shell.Quote(r.Topic)).Replace(kind.Remedy()))

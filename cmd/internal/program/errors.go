@@ -93,7 +93,7 @@ var outcomes = []struct {
 	{ingest.ErrFormat, Usage, ""},
 	{reading.ErrContradicts, Usage, "nothing was added. Leave out the conflicting options, or use another topic. To use the new options from now on, add {reset-reading true}; existing messages do not change"},
 	{source.ErrRebound, Corrupt, "nothing was added, and the table stays as it is"},
-	{audit.ErrDifferent, Corrupt, "`compact status TOPIC` shows the doubt, and what repairs it"},
+	{audit.ErrDifferent, Corrupt, "the topic has a doubt, and `compact status` of the topic shows what repairs it"},
 	{audit.ErrNoTable, NotFound, "`compact sync` or `compact publish TOPIC` makes one; compact-iceberg audits an Iceberg table"},
 	{resync.ErrRefused, Corrupt, "no differences were added"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},

@@ -30,6 +30,7 @@
 //	selectfeed.go      the source.Group: one snapshot for all tables; selectgone.go has the tables that were dropped or renamed
 //	selectplan.go      which rows a cursor has to compare, and why that is exact
 //	selecttable.go     the source.Source; selectimport.go is one import
+//	selectguard.go     refuses to store what a publication or drop has kept out
 //	deleted.go         finds a few deleted keys without a sort
 //	spooledscans.go    reads rows only once; givenkey.go checks a key that no index guards
 package postgres
@@ -98,8 +99,8 @@ func (Driver) Validate(o *source.Options) error {
 	case t.method == bySelect && (o.HasValue(publicationOption) || o.HasValue(slotOption)):
 		return source.Usagef("{method select} takes neither {publication} nor {slot}")
 	case t.method == byReplication && t.publication == "":
-		return source.Usagef("{publication} is missing").
-			WithHint("name one with {publication lake}; if it does not exist, the error has the SQL that creates it. Or use {method select}, which needs only SELECT")
+		return source.Usagef("{publication} is missing; without one, use {method select}, which needs only SELECT").
+			WithHint("name one with {publication lake}; if it does not exist, the error has the SQL that creates it")
 	case o.Source != "" || o.Snapshot || o.FileOrder != "" || o.MergePartitions || o.Schema != "" || o.Registry != "" || o.OnKeyChange != 0,
 		!reflect.DeepEqual(o.Format, allowed):
 		return source.Usagef("keys, values and event times come from the database, so of the options for reading, Postgres takes only {drop} and {rejects}, and with {method select} also {key}")

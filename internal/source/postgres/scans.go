@@ -70,7 +70,14 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 		}
 		isBinary = append(isBinary, true)
 	}
-	if err := s.conn.Scan(ctx, query, isBinary, use); err != nil || !s.table.LacksRowIDs {
+	if !s.table.LacksRowIDs {
+		return s.conn.Scan(ctx, query, isBinary, use)
+	}
+	err = s.conn.ScanView(ctx, query, isBinary, use)
+	if errors.Is(err, server.ErrUndefined) { // its columns are locked, so no DDL is the cause
+		return fmt.Errorf("%s cannot be read: %v", s.table.SQLName, err)
+	}
+	if err != nil {
 		return err
 	}
 	return s.checkLocked(ctx)
@@ -89,24 +96,25 @@ func (s *sqlScans) checkLocked(ctx context.Context) error {
 	return err
 }
 
-// count returns how many rows a part has, and how many of them meet a condition.
-func (s *sqlScans) count(ctx context.Context, part catalog.Part, condition string) (rowCount, error) {
-	query, err := s.beginScan(ctx, part, 0, condition+" as is_met")
+// count returns how many rows a part has, how many of them are candidates, and how many of these meet a further condition.
+func (s *sqlScans) count(ctx context.Context, part catalog.Part, isCandidate, isNew string) (rowCount, error) {
+	query, err := s.beginScan(ctx, part, 0, isCandidate+" as is_candidate, xmin")
 	if err != nil {
 		return rowCount{}, err
 	}
 	var n rowCount
-	err = s.conn.Scan(ctx, "select count(*) || ' ' || count(*) filter (where is_met) from ("+query+") part", nil, func(rows server.Rows, _ int) error {
+	counts := "select concat_ws(' ', count(*), count(*) filter (where is_candidate), count(*) filter (where is_candidate and " + isNew + "))"
+	err = s.conn.Scan(ctx, counts+" from ("+query+") part", nil, func(rows server.Rows, _ int) error {
 		cells, err := rows.AppendCells(nil, 1)
 		if err == nil {
-			_, err = fmt.Sscan(string(rows.Value(cells[0])), &n.all, &n.candidates)
+			_, err = fmt.Sscan(string(rows.Value(cells[0])), &n.all, &n.candidates, &n.new)
 		}
 		return err
 	})
 	return n, pauseAfterDDL(err)
 }
 
-type rowCount struct{ all, candidates int64 }
+type rowCount struct{ all, candidates, new int64 }
 
 func (s *sqlScans) sendsBinary() bool { return s.feed.decoder == nil }
 
@@ -178,6 +186,11 @@ func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint6
 	if err := s.enter(ctx); err != nil {
 		return "", err
 	}
+	if s.table.LacksRowIDs {
+		if err := s.conn.UseRolePath(ctx); err != nil {
+			return "", err
+		}
+	}
 	const inOrder = "set local enable_indexscan = off; set local enable_indexonlyscan = off; set local enable_bitmapscan = off; "
 	if err := s.conn.Exec(ctx, inOrder+"select from "+part.From+" limit 0"); err != nil {
 		return "", pauseAfterDDL(err)
@@ -189,7 +202,7 @@ func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint6
 		columns += ", "
 	}
 	if s.table.LacksRowIDs { // spooledScans keeps the rows, so that these ids stay theirs
-		return fmt.Sprintf("select %sformat('(%%s,1)', row_number() over ())::tid from %s", columns, part.From), nil
+		return fmt.Sprintf("select %spg_catalog.format('(%%s,1)', pg_catalog.row_number() over ())::pg_catalog.tid from %s", columns, part.From), nil
 	}
 	type check struct {
 		IsSame bool

@@ -58,6 +58,9 @@ func (r *selectImporter) Load(ctx context.Context, a *appender.Appender) (err er
 	if r.state, err = stateOf(ctx, r.start, r.feed.progress); err != nil {
 		return err
 	}
+	if err := r.selected.checkExclusions(&r.state, r.drop); err != nil {
+		return err
+	}
 	r.planned = r.selected.plan(r.state)
 	r.cursor, r.turn = *r.planned.next.Clone(), r.state.turn()
 	r.cursor.Dropped = r.numbersOf(r.drop)
@@ -77,7 +80,7 @@ func (r *selectImporter) Next(ctx context.Context, _ *format.Record) error {
 		return io.EOF
 	case r.planned.isOlder:
 		err := r.selected.errBehind(r.state.cursor)
-		if !errors.Is(err, failure.ErrBlocked) {
+		if !errors.Is(err, failure.ErrBlocked) || r.feed.pass.IsAudit {
 			return err
 		}
 		r.to.Warn("the server is behind the topic, so the topic waits for it", "server", r.selected.group.point.End, "topic_position", r.state.cursor.Position)
@@ -85,6 +88,9 @@ func (r *selectImporter) Next(ctx context.Context, _ *format.Record) error {
 	}
 	err := r.addAll(ctx)
 	if err == errPaused {
+		if stop := r.to.Env.Stop; stop == nil || !stop() {
+			r.to.Warn("the table was truncated, refreshed or altered after the snapshot, so it waits for the next cycle")
+		}
 		r.mustSave = r.mustSave || r.cursor.Copy.Row > 0
 		return io.EOF
 	}
@@ -116,7 +122,7 @@ func (r *selectImporter) runPass(ctx context.Context) (err error) {
 	s, at := &r.selection, r.selected.group.point
 	counted := &census{total: rowCount{all: unknownRows}}
 	if !r.definition.LacksRowIDs && !(s.IsSpanning && isWhole(&r.cursor)) {
-		if counted, err = r.selected.count(ctx, r.direct, &r.cursor, s.Bound); err != nil {
+		if counted, err = r.selected.count(ctx, r.direct, &r.cursor, s.Bound, r.planned.newSince); err != nil {
 			return err
 		}
 		r.scannedRows = counted.total.all
@@ -125,12 +131,16 @@ func (r *selectImporter) runPass(ctx context.Context) (err error) {
 		r.doubtLog(forEachChange, "the table was changed during its backfill, so the log may have some rows before their earlier versions")
 	}
 	hasOtherRows := r.state.hasOtherRows && r.state.cursor != nil && !r.state.cursor.Copy.IsActive // an unfinished pass leaves no point either
+	hasOtherRows = hasOtherRows || r.start.HasDoubt(manifest.DoubtRestored)
 	needsAll := r.definition.Key == nil || r.definition.HasGivenKey || hasOtherRows
 	if needsAll && !isWhole(&r.cursor) && !counted.isIdle(*s) {
 		s.beginWholePass(&r.cursor, at)
 		r.plan.comparesAll = true
 		r.mustSave = r.mustSave || hasOtherRows
 	}
+	// A write that has changed nothing must not count as new after an erasure of its key.
+	r.mustSave = r.mustSave || (counted.total.new > 0 && len(r.planned.keptParts) > 0)
+
 	// Otherwise each cycle would fetch the same rows again, until one of them changes.
 	const manyCandidates = 10_000
 	r.mustSave = r.mustSave || (counted.total.candidates >= manyCandidates && r.planned.selection.Bound != 0 && r.planned.selection.Bound < at.Bound)

@@ -101,7 +101,7 @@ func isOlder(at server.Point, c *manifest.Postgres) bool {
 	case c.System != at.System:
 		return false
 	case at.IsStandby:
-		return at.Timeline <= max(was.Timeline, 1) && at.End < c.Position
+		return (c.Select == nil || at.Timeline <= was.Timeline) && at.End < c.Position
 	case at.Timeline != was.Timeline:
 		return at.Timeline < was.Timeline
 	}

@@ -46,19 +46,19 @@ type census struct {
 }
 
 // count scans the table, unless the last census was of the same candidates.
-func (t *selectedTable) count(ctx context.Context, scans *sqlScans, c *manifest.Postgres, bound uint64) (*census, error) {
-	of := fmt.Sprint(bound, slices.Sorted(maps.Keys(c.Copy.PartStates)))
+func (t *selectedTable) count(ctx context.Context, scans *sqlScans, c *manifest.Postgres, bound, newSince uint64) (*census, error) {
+	of := fmt.Sprint(bound, newSince, slices.Sorted(maps.Keys(c.Copy.PartStates)))
 	if t.counted != nil && t.counted.of == of {
 		return t.counted, nil
 	}
 	counted := &census{of: of, parts: make(map[string]rowCount)}
 	for _, part := range t.definition.Parts {
-		n, err := scans.count(ctx, part, candidatesOf(c, part.OID, bound))
+		n, err := scans.count(ctx, part, candidatesOf(c, part.OID, bound), writtenSince(newSince))
 		if err != nil {
 			return nil, err
 		}
 		counted.parts[part.ID] = n
-		counted.total = rowCount{counted.total.all + n.all, counted.total.candidates + n.candidates}
+		counted.total = rowCount{counted.total.all + n.all, counted.total.candidates + n.candidates, counted.total.new + n.new}
 	}
 	t.counted = counted
 	return counted, nil
@@ -77,6 +77,9 @@ func (t *selectedTable) Backlog(ctx context.Context, job *source.Job, m *manifes
 	if err != nil || b.IsEmpty {
 		return b, err
 	}
+	if err := t.checkExclusions(&s, job.Format.Drop); err != nil {
+		return b, err
+	}
 	p := t.plan(s)
 	b.Backlog = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
 	b.Position = t.group.point.At.String()
@@ -91,7 +94,7 @@ func (t *selectedTable) Backlog(ctx context.Context, job *source.Job, m *manifes
 	}
 	scans := &sqlScans{feed: t.feed, table: t.definition}
 	defer scans.release()
-	counted, err := t.count(ctx, scans, &p.next, p.selection.Bound)
+	counted, err := t.count(ctx, scans, &p.next, p.selection.Bound, p.newSince)
 	if err == errPaused {
 		return b, nil // the import leaves it to the next cycle
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
 
 // table is the source.Source of one table, and a member of its feed.
@@ -71,6 +73,8 @@ func (t *table) refusal() error {
 		return fmt.Errorf("%w: %s has just left the publication", manifest.ErrConflict, d.SQLName)
 	case d.Refusal != "":
 		return source.Usagef("%s", d.Refusal)
+	case d.Grant != "" && t.feed.method == bySelect:
+		return option.Errorf("%w: the role may not read all of %s. Put the columns that it may not read into {drop}, or let the owner run: %s", failure.ErrDenied, d.SQLName, d.Grant)
 	case d.Grant != "":
 		return fmt.Errorf("%w: the role may not read %s. Its owner can run: %s", failure.ErrDenied, d.SQLName, d.Grant)
 	}

@@ -195,6 +195,7 @@ func (db *Database) SkipToWraparound(transactions uint32, settings ...string) {
 		db.t.Fatal(err)
 	}
 	db.Start(settings...)
+	db.Query(fmt.Sprintf("update pg_class set relfrozenxid = '%s' where relfrozenxid <> 0; update pg_database set datfrozenxid = '%[1]s'", next)) // or a vacuum deletes that file
 }
 
 // Upgrade stops the server, and starts the cluster of the newest release that pg_upgrade makes of it.

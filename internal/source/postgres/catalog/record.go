@@ -22,6 +22,8 @@ type Record struct {
 	// KeyIndexes has digests of three ways to identify the indexes of the key; see keyIdentities.
 	KeyIndexes [3]string `json:"key_indexes"`
 
+	HasFilter bool `json:"filter,omitzero"` // the publication has left out rows
+
 	ColumnCount int                `json:"column_count"` // dropped and unpublished ones included
 	Columns     []RecordedColumn   `json:"columns"`      // the published ones, in order
 	Files       map[uint32]Storage `json:"files"`        // by the OID of each part
@@ -56,7 +58,7 @@ type Storage struct {
 func (t *Table) Record() Record {
 	r := Record{
 		Name: t.Name, Timeline: t.timeline, Place: t.place, Attributes: t.publicationAttributes, KeyIndexes: t.keyIdentities,
-		ColumnCount: t.ColumnCount(), Files: make(map[uint32]Storage),
+		HasFilter: t.HasFilter(), ColumnCount: t.ColumnCount(), Files: make(map[uint32]Storage),
 	}
 	for _, a := range t.attributes {
 		if a.isPublished {

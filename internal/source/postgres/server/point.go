@@ -14,13 +14,15 @@ type Log struct {
 	System    string // "" if the server does not tell, as some hosted services do not. Timeline and End are then 0
 	Timeline  uint32
 	End       manifest.LSN // on a standby, as far as it has replayed
-	Started   string       // when the server was started. It cannot have been restored from a backup since
+	Started   string       // when the server was started or has recovered. It cannot have lost a transaction since
 	IsStandby bool
 }
 
 const (
-	serverColumns = "extract(epoch from pg_postmaster_start_time())::text as started, pg_is_in_recovery() as isStandby"
-	logEnd        = "case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_insert_lsn() end"
+	// The recovery after a crash leaves the start time as it is, but resets the statistics.
+	serverColumns = `concat_ws(' ', extract(epoch from pg_catalog.pg_postmaster_start_time()), extract(epoch from pg_catalog.pg_stat_get_bgwriter_stat_reset_time()))
+		as started, pg_is_in_recovery() as isStandby`
+	logEnd = "case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_insert_lsn() end"
 
 	// The timeline of the last checkpoint is behind for a while after a promotion, but the name of the current WAL file is not.
 	logColumns = `(pg_control_system()).system_identifier::text as system, ` + logEnd + ` as end,

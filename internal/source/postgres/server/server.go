@@ -19,6 +19,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -30,6 +31,9 @@ import (
 
 // Conn is one connection. Several goroutines may use it, and their statements then take turns.
 type Conn struct {
+	// isPooled says that a pooler answers. Its queries are never cancelled, because PgBouncer 1.18 crashes if the process ends meanwhile.
+	isPooled bool
+
 	Version int // the major one
 
 	conn     *pgconn.PgConn
@@ -78,7 +82,11 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 		config.RuntimeParams["replication"] = "database"
 	}
 	var reached string
+	var mustNotCancel atomic.Bool
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if mustNotCancel.Load() { // after the login, pgconn dials only to cancel a query
+			return nil, net.ErrClosed
+		}
 		conn, err := a.config.DialFunc(ctx, network, address)
 		if err == nil {
 			reached = address
@@ -96,10 +104,12 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	}
 	c := &Conn{conn: conn, messages: messages, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
 	c.patience = patienceFor(ctx)
+	mustNotCancel.Store(a.isLocal)
 	if err := c.prepare(ctx); err != nil {
 		c.Close()
 		return nil, err
 	}
+	mustNotCancel.Store(c.isPooled)
 	if !replicates { // a replication connection is never idle
 		c.startHeartbeat(c.patience)
 	}

@@ -87,8 +87,9 @@ func (c *Conn) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w: it has version %s, and %d or later is needed; read older versions through Debezium", ErrSetup, version, OldestVersion)
 	}
 	if c.same.isLocal {
-		row, err := c.command(ctx, "show lc_monetary", 1)
+		row, err := c.command(ctx, "select pg_catalog.current_setting('lc_monetary'), pg_catalog.pg_backend_pid()", 2)
 		if err == nil {
+			c.isPooled = string(row[1]) != fmt.Sprint(c.conn.PID())
 			c.same.monetary = cmp.Or(c.same.monetary, string(row[0]))
 		}
 		return err
