@@ -138,8 +138,8 @@ func TestAnExpiredRemoveDoesNotStandForALostOne(t *testing.T) {
 		}
 	}
 	must(store.Put(ctx, "old.parquet", strings.NewReader("rows")))
-	commitAndIdle := func(c Change) {
-		for range 11 {
+	commit := func(c Change, idle int) {
+		for range 1 + idle {
 			s, _ := latest(t, table)
 			c.ID, c.Time, c.Schema, c.Name, c.App, c.AppVersion = fmt.Sprint("c", s.Version+1), now, schema, "t", "test", s.Version+2
 			s, err := table.Commit(ctx, s, c)
@@ -158,11 +158,11 @@ func TestAnExpiredRemoveDoesNotStandForALostOne(t *testing.T) {
 		first = append(first, withVector(fmt.Sprint(i), 1))
 	}
 	last := []*File{withVector("old.parquet", 2)}
-	commitAndIdle(Change{Add: first})
-	commitAndIdle(Change{Remove: first, Add: last})
+	commit(Change{Add: first}, 0)
+	commit(Change{Remove: first, Add: last}, 10)
 	now = now.Add(6 * 24 * time.Hour)
-	commitAndIdle(Change{})
-	commitAndIdle(Change{Remove: last})
+	commit(Change{}, 9)
+	commit(Change{Remove: last}, 10)
 
 	s, _ := latest(t, table)
 	body, key := bytes.Clone(s.stored.checkpoint), checkpointKey(s.checkpoint)
@@ -174,7 +174,7 @@ func TestAnExpiredRemoveDoesNotStandForALostOne(t *testing.T) {
 	}
 	must(errors.Join(store.Delete(ctx, key), store.Put(ctx, key, bytes.NewReader(body))))
 	now = now.Add(36 * time.Hour)
-	commitAndIdle(Change{})
+	commit(Change{}, 9)
 	_, err = store.Get(ctx, "old.parquet", 100)
 	must(err)
 }

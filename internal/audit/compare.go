@@ -25,11 +25,9 @@ type comparison struct {
 	isErased       func(key []byte) (bool, error) // nil: none is
 	mayHaveExpired bool
 
-	// In a table without a key, nothing tells which rows were erased. So many of the missing ones are excused.
-	unknownErasures, erasedRows int64
-
-	rows    int64 // of the actual side
-	expired int64
+	rows       int64 // of the actual side
+	expired    int64
+	erasedKeys int64 // whose differences were excused
 }
 
 func (r *run) newComparison(isCompared func(column string) bool) *comparison {

@@ -226,15 +226,12 @@ func (s *suspects) report(u *unmatched) error {
 	if s.isErased != nil && key != nil {
 		if isErased, err := s.isErased(key); isErased || err != nil {
 			s.excused++
+			s.erasedKeys++
 			return err
 		}
 	}
 	different := min(u.counts[0], u.counts[1])
 	extra, missing := u.counts[0]-different, u.counts[1]-different
-	erased := min(missing, s.unknownErasures-s.erasedRows)
-	s.erasedRows += erased
-	s.excused += erased
-	missing -= erased
 	if s.mayHaveExpired {
 		s.expired += missing
 		s.excused += missing

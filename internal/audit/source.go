@@ -36,6 +36,8 @@ func (r *run) whyNoSource() string {
 		return "the source has only its current rows, and the topic's fold keeps earlier ones"
 	case m.ValuesSince != 0 && !hasOnlyCurrentRows && !fold.Of(m.Settings).IsPlain():
 		return "values have expired, which the topic's fold would take from the source again"
+	case m.Postgres != nil && len(m.Postgres.Table.KeyColumns) == 0 && m.ErasedIn > 0:
+		return "rows were erased, and without a key they cannot be told from missing ones"
 	case m.HasDoubt(manifest.DoubtRestored):
 		return "a restore has undone changes of the source"
 	}
@@ -80,7 +82,7 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	c, err := r.compareRows(ctx, caughtUp(t.files), inSource)
 	r.result.Rows, r.result.Differences = c.rows, c.Differences
 	r.result.PendingKeys, r.result.ChangingKeys = pending.count, int64(len(changing))
-	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = wanted.ErasedKeys+c.erasedRows, c.expired, wanted.Rejected
+	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = max(wanted.ErasedKeys, c.erasedKeys), c.expired, wanted.Rejected
 	if err != nil || (!c.any() && c.excused == 0) {
 		return err
 	}
@@ -128,17 +130,10 @@ func (r *run) compareRows(ctx context.Context, actual, wanted side) (*comparison
 		return name == restColumn || name == columns.OpColumn || !r.table.schema.IsMetadata(name)
 	})
 	c.mayHaveExpired = r.seen.ValuesSince != 0
-	if r.seen.ErasedIn > 0 && hasOwnKeys {
+	if r.seen.ErasedIn > 0 {
 		c.isErased = func(key []byte) (bool, error) {
 			_, isErased, err := r.seen.Erasure(ctx, r.Topic.Hasher().Digest(key))
 			return isErased, err
-		}
-	} else if r.seen.ErasedIn > 0 {
-		for _, err := range r.seen.Erasures(ctx) {
-			if err != nil {
-				return c, err
-			}
-			c.unknownErasures++
 		}
 	}
 	return c, c.run(ctx, actual, wanted)

@@ -11,12 +11,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/audit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 func (w *world) audit(topic string) Audited { return w.auditWith(Env{}, topic) }
@@ -56,6 +59,9 @@ func TestAnAuditAccountsForPendingChangesUnderEachSetting(t *testing.T) {
 			w.equal("the rejected records", w.audits("t", "source", "").Rejected, 1)
 			w.sync("")
 			w.audits("t", "source", "")
+			_, err := w.runner.Erase(t.Context(), w.topic("t"), [][]byte{[]byte("a")}, jobs.EraseOptions{})
+			w.equal(fmt.Sprint("whether the erasure fails: ", err), err != nil && !errors.Is(err, erase.ErrHeld), false)
+			w.equal("the erased keys", w.audits("t", "source", "").ErasedKeys, 1)
 			w.ok(w.in.Delete(t.Context(), "t/1.ndjson"))
 			w.equal("the reason", strings.Contains(w.audits("t", "log", "").Reason, "1.ndjson"), true)
 		})

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -176,6 +178,27 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 			d.sql("alter table t rename to u")
 			d.fails(Env{}, `"t" does not exist`)
 		},
+		"a view under random settings": func(d *database) {
+			choices := map[string][]string{
+				"timezone": {"UTC", "Asia/Kathmandu"}, "datestyle": {"ISO, MDY", "ISO, DMY", "SQL, DMY", "German"}, "intervalstyle": {"postgres", "iso_8601"},
+				"bytea_output": {"hex", "escape"}, "extra_float_digits": {"1", "-3"},
+			}
+			d.sql(`create table t as select 1 id, '03/04/25' d, '2026-01-01 22:00Z'::timestamptz at, interval '1 day 2 s' i, '\x00'::bytea b, 1 / 3::float8 f;
+				create view v as select *, d::date as day, at::date as local, concat(at, i, b, f) as texts from t; create table copied as table v`)
+			d.read("table: '*', key: id, exclude: t")
+			random := rand.New(rand.NewPCG(3, 64))
+			for range 12 {
+				var session string
+				for _, name := range slices.Sorted(maps.Keys(choices)) {
+					setting := fmt.Sprintf("set %s = '%s';", name, choices[name][random.IntN(len(choices[name]))*random.IntN(2)])
+					session += setting
+					d.sql("alter role " + d.role + " " + setting)
+				}
+				d.sql(session + "delete from copied; insert into copied table v")
+				d.sync("")
+				d.equal("the view after "+session, d.values("v"), d.values("copied"))
+			}
+		},
 		"a view of the time": func(d *database) {
 			d.sql("create view v as select 1 as id, now()")
 			d.read("table: v, key: id")
@@ -201,7 +224,7 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 			d.sync("")
 			d.role = role
 			d.read("")
-			d.fails(Env{}, `left out the column "n"`, "has filtered the rows")
+			d.fails(Env{}, `not sent the column "n"`, "has filtered the rows")
 			d.syncWith(Env{Resync: "public.t"}, "")
 			d.matches("t", "select * from t")
 		},

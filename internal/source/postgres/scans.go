@@ -73,7 +73,11 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 	if !s.table.LacksRowIDs {
 		return s.conn.Scan(ctx, query, isBinary, use)
 	}
-	err = s.conn.ScanView(ctx, query, isBinary, use)
+	scan := s.conn.Scan
+	if s.table.IsView {
+		scan = s.conn.ScanView
+	}
+	err = scan(ctx, query, isBinary, use)
 	if errors.Is(err, server.ErrUndefined) { // its columns are locked, so no DDL is the cause
 		return fmt.Errorf("%s cannot be read: %v", s.table.SQLName, err)
 	}
@@ -186,8 +190,8 @@ func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint6
 	if err := s.enter(ctx); err != nil {
 		return "", err
 	}
-	if s.table.LacksRowIDs {
-		if err := s.conn.UseRolePath(ctx); err != nil {
+	if s.table.LacksRowIDs && s.table.IsView {
+		if err := s.conn.UseRoleSettings(ctx); err != nil {
 			return "", err
 		}
 	}

@@ -10,11 +10,15 @@ import (
 
 // checkExclusions returns an error if an import could store what the user has kept out of the topic so far. A resync says that it may.
 func (t *selectedTable) checkExclusions(s *state, drop []string) error {
-	if s.definition == nil || (t.feed.pass.IsResync && !t.feed.pass.IsAudit) {
+	if s.cursor == nil || (t.feed.pass.IsResync && !t.feed.pass.IsAudit) {
 		return nil
 	}
-	was, d := &s.definition.Record, t.definition
 	resync := "`compact sync FILE --resync " + shell.Quote(t.Topic) + "`"
+	if s.definition == nil {
+		return source.Usagef("an earlier release has replicated the topic, and has not recorded which rows and columns the publication leaves out").
+			WithHint("run one cycle with replication first, or run %s to store all of them", resync)
+	}
+	was, d := &s.definition.Record, t.definition
 	isSameTable := s.cursor.Table.OID == d.OID
 	leavesReplication := s.cursor.Select == nil && isSameTable
 	if leavesReplication && was.HasFilter {
@@ -31,7 +35,7 @@ func (t *selectedTable) checkExclusions(s *state, drop []string) error {
 		switch {
 		case slices.Contains(drop, name), slices.ContainsFunc(was.Columns, isKnown):
 		case leavesReplication && number <= was.ColumnCount:
-			return source.Usagef("the publication has left out the column %q of %s, and the method select would store it", name, d.Name).
+			return source.Usagef("replication has not sent the column %q of %s, and the method select would store it", name, d.Name).
 				WithHint("put it into {drop}, or leave it to store it; then run %s", resync)
 		case !isSameTable && gone >= 0:
 			return source.Usagef("%s was created again without the column %q of {drop}, and its new column %q may have those values", d.Name, drop[gone], name).

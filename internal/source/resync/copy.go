@@ -11,7 +11,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
-// Copy is what a first import of a source would make of a topic, without the records that were erased.
+// Copy is what a first import of a source would make of a topic, without the records that were erased. That of an event table has
+// these too, since an omitted record leaves a message without a key, which would be a row.
 type Copy struct {
 	Topic *manifest.Topic // a scratch topic, which is not compacted; nil if the copy is incomplete
 
@@ -51,11 +52,8 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 	}
 	r.scratch = s
 	c.scratch, s.env.Omit = s, nil
-	if base.ErasedIn > 0 {
-		s.env.Omit = func(ctx context.Context, name string, rec *format.Record, index int) (bool, error) {
-			omits, err := s.sieve.omits(ctx, name, rec, index)
-			return omits && rec.Messages[index].Key != nil, err
-		}
+	if base.ErasedIn > 0 && !base.IsEventTable() {
+		s.env.Omit = s.sieve.omits
 	}
 	p := &plan{run: r, base: base, wanted: new(manifest.Manifest), binding: &binding, gaps: s.sieve.gaps}
 	if why := p.incomplete(); why != "" && !takesAny {

@@ -170,9 +170,7 @@ func (h *headers) check(c *column) error {
 		if size/max(values, 1) > int64(h.maxBytes)+slack {
 			return fmt.Errorf("a value is %w", limits.TooLong(h.maxBytes))
 		}
-		const fewValues, pageCopies = 1024, 3 // ordinary pages can be large, too, but have many values
-		isTooLarge := values <= fewValues && size/pageCopies > h.memory.ValueBytes()
-		if isTooLarge || size/max(values, 1) > h.memory.ValueBytes() {
+		if size/max(values, 1) > h.memory.ValueBytes() {
 			return h.memory.Check(size) // one of the values may be nearly all of the page
 		}
 		if c.newBytes += int(size); page.Type != format.DictionaryPage {

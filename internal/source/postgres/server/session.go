@@ -140,7 +140,11 @@ func (c *Conn) begin(ctx context.Context, first string) error {
 		settings = c.settings(c.patience)
 	}
 	settings["lock_timeout"] = millis(WaitLimit(ctx))
-	return c.Exec(ctx, "begin isolation level repeatable read read only; "+first+"; "+c.setAll("local", settings))
+	statements := "begin isolation level repeatable read read only; " + first + "; " + c.setAll("local", settings)
+	if c.isPooled { // its queries are not cancelled, so the server must notice by itself that they are abandoned. Not every system can
+		statements += "select set_config('client_connection_check_interval', '1000', true) where version() like '%linux%'"
+	}
+	return c.Exec(ctx, statements)
 }
 
 // startHeartbeat sends an empty statement often enough to keep an idle session from timing out, until the connection is closed.
