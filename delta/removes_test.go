@@ -140,9 +140,10 @@ func TestAnExpiredRemoveDoesNotStandForALostOne(t *testing.T) {
 	must(store.Put(ctx, "old.parquet", strings.NewReader("rows")))
 	commit := func(c Change, idle int) {
 		for range 1 + idle {
-			s, _ := latest(t, table)
+			s, err := table.Latest(ctx)
+			must(err)
 			c.ID, c.Time, c.Schema, c.Name, c.App, c.AppVersion = fmt.Sprint("c", s.Version+1), now, schema, "t", "test", s.Version+2
-			s, err := table.Commit(ctx, s, c)
+			s, err = table.Commit(ctx, s, c)
 			must(err)
 			must(table.Maintain(ctx, s.WithOwner(ownsAll{}), now))
 			c = Change{}
@@ -155,7 +156,9 @@ func TestAnExpiredRemoveDoesNotStandForALostOne(t *testing.T) {
 	}
 	first := []*File{withVector("old.parquet", 1)}
 	for i := range 300 { // so these remove actions get a row group of their own
-		first = append(first, withVector(fmt.Sprint(i), 1))
+		f := withVector(fmt.Sprint("other", i), 1)
+		f.Vector = nil
+		first = append(first, f)
 	}
 	last := []*File{withVector("old.parquet", 2)}
 	commit(Change{Add: first}, 0)
