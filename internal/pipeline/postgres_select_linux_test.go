@@ -312,6 +312,25 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 	eachSelecting(t, map[string]func(*database){
 		"a backfill":               backfills("primary key"),
 		"a backfill without a key": backfills(""),
+		"many candidates": func(d *database) {
+			d.sql("create table t (id text primary key, a int, b text, c int[]); insert into t select repeat('k', g % 40) || g, g % 7, md5(g::text), '{1}' from generate_series(1, 3000) g")
+			d.cycle("t", 3000)
+			random := rand.New(rand.NewPCG(4, 64))
+			for round := range 12 {
+				d.read("set: {min_lag: " + []string{"0s", "1h"}[random.IntN(3)/2] + "}")
+				d.sql("drop table if exists other.was; create schema if not exists other; create table other.was as table t")
+				for range 3 {
+					change := []string{"a = a", "a = a + 1", "a = null", "b = b || '+'", "c = array[a]", "id = id || '+'"}[random.IntN(6)]
+					d.sql(fmt.Sprintf("update t set %s where abs(hashtext(id || '%d')) %% %d = 0", change, random.Int(), 5+random.IntN(50)))
+				}
+				d.sql(fmt.Sprintf("delete from t where abs(hashtext(id || '%d')) %% 100 = 0", round))
+				d.text = strings.Replace(d.text, "method:", "table: t, method:", 1)
+				want := d.db.Query("select count(*) from t full join other.was w using (id) where t::text is distinct from w::text")[0]
+				d.equal("the messages", d.sync("")[0].Messages, want)
+			}
+			d.read("table: t, set: {min_lag: 0s}")
+			d.cycle("t", 0)
+		},
 		"an open transaction": func(d *database) {
 			d.fill()
 			commit := d.hold("insert into t values (4, 4)")

@@ -1,104 +1,118 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
-	"maps"
-	"math/rand/v2"
 	"slices"
 
-	"github.com/parquet-go/parquet-go/bloom"
 	"github.com/zeebo/xxh3"
 
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// The counts tell how many keys were deleted since the last pass, or more if the topic lacks some on purpose. A Bloom filter of the
-// table's keys then finds them without a sort: a stored key that it lacks is certainly gone. The filter can hide a deleted key, but then
-// too few are found, and the general sweep follows.
-
-// sweepFor is sweep for a table with a key and some rows, which has lost at most so many of those that the topic has.
-func (r *importer) sweepFor(ctx context.Context, most, rows int64) error {
-	const (
-		mostBits, leastBits = 64, 12 // of the filter, for each key. They hide one key in 500,000 and one in 200
-		keyBytes            = 128    // in the map of deleted keys
-		maxTries            = 2
-	)
+// sweepFor is sweep for a table with a key and so many rows, which has lost at most so many of the keys that the topic has. If they are few, it needs no sort.
+func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
 	if most == 0 {
 		return nil
 	}
-	memory := 2 * reconcile.SorterBytes(r.to.Env.MaxMemory)
-	if r.to.Env.MaxMemory > 0 {
-		memory = r.to.Env.MaxMemory / 8
-	}
-	bits := min(mostBits, 8*memory/max(rows, 1))
-	if most < 0 || most*keyBytes > memory || bits < leastBits || r.feed.decoder != nil {
+	if most < 0 || r.feed.decoder != nil {
 		return r.sweep(ctx)
 	}
-	filter := make(bloom.SplitBlockFilter, bloom.NumSplitBlocksOf(rows+1, uint(bits)))
-	deleted := make(map[string]bool)
-	for range maxTries {
-		before := len(deleted)
-		if err := r.findDeleted(ctx, filter, deleted); err != nil {
-			return err
-		}
-		if int64(len(deleted)) == most {
-			var keys [][]byte
-			for _, key := range slices.Sorted(maps.Keys(deleted)) {
-				keys = append(keys, []byte(key))
-			}
-			return r.deleteKeys(ctx, keys)
-		}
-		if len(deleted) == before {
-			break
-		}
+	difference := newKeyDifference(int(most), reconcile.SorterBytes(r.to.Env.MaxMemory))
+	err := r.addStoredKeys(ctx, difference)
+	if err == nil {
+		err = r.subtractTableKeys(ctx, difference, rows)
 	}
-	return r.sweep(ctx)
-}
-
-// findDeleted adds to a set most of the stored keys that the table lacks. Each call misses others.
-func (r *importer) findDeleted(ctx context.Context, filter bloom.SplitBlockFilter, deleted map[string]bool) error {
-	const atOnce = 1024 // so that the reads of the filter overlap
-	seed, hashes := rand.Uint64(), make([]uint64, 0, atOnce)
-	filter.Reset()
-	err := r.eachKey(ctx, r.scans, region{parts: r.definition.Parts}, r.keyLayout(), func(key []byte) error {
-		hashes = append(hashes, xxh3.HashSeed(key, seed))
-		if len(hashes) == atOnce {
-			filter.InsertBulk(hashes)
-			hashes = hashes[:0]
-		}
-		return nil
-	})
-	if err != nil {
+	if err == errEnough {
+		r.scans.release() // the connection may have ended with the scan
+		return r.sweep(ctx)
+	} else if err != nil {
 		return err
 	}
-	filter.InsertBulk(hashes)
+	keys, isComplete := difference.onlyInFirst()
+	if !isComplete { // the topic lacks many keys, as after they have expired
+		return r.sweep(ctx)
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	return r.deleteKeys(ctx, keys)
+}
 
+// addStoredKeys adds each key that has a row in the topic. It returns errEnough if the memory is too small.
+func (r *selectImporter) addStoredKeys(ctx context.Context, to *keyDifference) error {
+	const entryBytes = 64
+	if err := r.run.CommitSoFar(ctx); err != nil {
+		return err
+	}
 	reader, err := readerlib.Open(ctx, r.run.Topic(), storedView(false))
 	if err != nil {
 		return err
+	}
+	if err := reader.Seek(ctx, readerlib.After(reader.Snapshot().Horizon)); err != nil {
+		return err
+	}
+	isLive, room := make(map[string]bool), reconcile.SorterBytes(r.to.Env.MaxMemory)
+	var mayBeRecent [1 << 16]bool // by the hash of a key, which spares most of them the map
+	for m, err := range reader.Messages(ctx) {
+		room -= entryBytes + int64(len(m.Key))
+		switch {
+		case err != nil:
+			return err
+		case room < 0:
+			return errEnough
+		case m.Key != nil:
+			isLive[string(m.Key)], mayBeRecent[uint16(xxh3.Hash(m.Key))] = m.Kind != segments.KindTombstone, true
+		}
 	}
 	for block, err := range reader.Project(ctx, reader.Bounds(), &segments.Projection{Keys: true}) {
 		if err != nil {
 			return err
 		}
-		hashes = hashes[:0]
 		for _, row := range block.Rows {
-			hashes = append(hashes, xxh3.HashSeed(block.Headers.Key(row), seed))
-		}
-		for i, hash := range hashes {
-			if filter.Check(hash) {
-				continue
+			key := block.Headers.Key(row)
+			hash, isRecent := xxh3.Hash(key), false
+			if mayBeRecent[uint16(hash)] {
+				_, isRecent = isLive[string(key)]
 			}
-			switch key := block.Headers.Key(block.Rows[i]); {
-			case key == nil:
-			case block.Headers.Kind(block.Rows[i]) == segments.KindTombstone:
-				delete(deleted, string(key))
-			default:
-				deleted[string(key)] = true
+			if key != nil && !isRecent && block.Headers.Kind(row) != segments.KindTombstone && !to.add(key, hash, 1) {
+				return errEnough
 			}
 		}
+	}
+	for key, isLive := range isLive {
+		if isLive && !to.add([]byte(key), xxh3.HashString(key), 1) {
+			return errEnough
+		}
+	}
+	return nil
+}
+
+// subtractTableKeys returns errEnough unless it finds so many.
+func (r *selectImporter) subtractTableKeys(ctx context.Context, from *keyDifference, rows int64) error {
+	subtract := func(key []byte, _ *scannedRow) error {
+		rows--
+		if !from.add(key, xxh3.Hash(key), -1) {
+			return errEnough
+		}
+		return nil
+	}
+	keys := r.keyLayout()
+	const int8OID, int2OID, int4OID = 20, 21, 23
+	isInteger := func(c catalog.Column) bool {
+		return c.Name == keys.fields[0].name && slices.Contains([]uint32{int2OID, int4OID, int8OID}, c.TypeOID)
+	}
+	if len(keys.fields) > 1 || !slices.ContainsFunc(r.definition.Columns, isInteger) {
+		return r.eachRow(ctx, r.scans, region{parts: r.definition.Parts}, keys, subtract)
+	}
+	for _, part := range r.definition.Parts {
+		if err := r.direct.scanIntegers(ctx, part, keys.fields[0].name, func(text []byte) error { return subtract(text, nil) }); err != nil {
+			return pauseAfterDDL(err)
+		}
+	}
+	if rows != 0 {
+		return errEnough
 	}
 	return nil
 }

@@ -31,7 +31,7 @@
 //	selectplan.go      which rows a cursor has to compare, and why that is exact
 //	selecttable.go     the source.Source; selectimport.go is one import
 //	selectguard.go     refuses to store what a publication or drop has kept out
-//	deleted.go         finds a few deleted keys without a sort
+//	deleted.go         finds a few deleted keys without a sort, by keydifference.go; candidates.go reads few stored columns
 //	spooledscans.go    reads rows only once; givenkey.go checks a key that no index guards
 package postgres
 

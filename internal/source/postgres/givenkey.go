@@ -11,8 +11,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/spill"
 )
 
-// eachKey calls use with the message key of each row of a region, which is valid during the call. It fetches the columns of a layout.
-func (r *importer) eachKey(ctx context.Context, from scans, rows region, l *layout, use func(key []byte) error) error {
+// eachRow calls use for each row of a region, with its message key. Both are valid until a method of the row is called. It fetches the columns of a layout.
+func (r *importer) eachRow(ctx context.Context, from scans, rows region, l *layout, use func(key []byte, row *scannedRow) error) error {
 	fields := r.fetched(l)
 	row := newScannedRow(l, fields)
 	var parsed rowChunk
@@ -25,7 +25,7 @@ func (r *importer) eachKey(ctx context.Context, from scans, rows region, l *layo
 		if !l.hasKey(row.texts) {
 			return r.errNoKey("is null in a row")
 		}
-		return use(key)
+		return use(key, row)
 	}
 	for i, part := range rows.parts {
 		last := rows.lastBefore(i)
@@ -47,7 +47,7 @@ func (r *importer) checkGivenKey(ctx context.Context) error {
 	sorter, hasher := r.newSorter(), r.run.Topic().Hasher()
 	defer sorter.Close()
 	var number uint64
-	err := r.eachKey(ctx, r.scans, region{parts: r.definition.Parts}, r.layout, func(key []byte) error {
+	err := r.eachRow(ctx, r.scans, region{parts: r.definition.Parts}, r.layout, func(key []byte, _ *scannedRow) error {
 		id := reconcile.IdentityOf(hasher.Digest(key))
 		number++
 		return sorter.Add(spill.Key{id[0], id[1], number}, nil)

@@ -50,7 +50,7 @@ type importer struct {
 
 	// Only the method select needs these.
 	cannotResume bool                // a later import cannot go on behind a row, so a comparison must not pause
-	onlyKeys     [][]byte            // the stored rows that a comparison needs; nil: all
+	candidates   *candidates         // whose stored rows a comparison needs; nil: all
 	leftOut      map[uint32][]uint64 // by part, the ids of the rows that were not added because they are erased; nil: they are not noted
 
 	badText *badText // of the row that was decoded last, or nil

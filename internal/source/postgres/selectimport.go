@@ -199,7 +199,7 @@ func (r *selectImporter) compareCandidates(ctx context.Context, counted *census)
 		if err == nil {
 			err = c.addRows(ctx)
 		}
-		r.scans, r.onlyKeys = r.direct, nil
+		r.scans, r.candidates = r.direct, nil
 		if err != nil {
 			return err
 		}
@@ -220,14 +220,19 @@ func (r *selectImporter) fetchIfFew(ctx context.Context, rows region, count int6
 		return nil
 	}
 	r.scans = r.spooled
-	var keys [][]byte
-	err := r.eachKey(ctx, r.spooled, rows, r.layout, func(key []byte) error {
-		keys = append(keys, slices.Clone(key))
-		return nil
+	few, room := new(candidates), reconcile.SorterBytes(r.to.Env.MaxMemory)
+	err := r.eachRow(ctx, r.spooled, rows, r.layout, func(key []byte, row *scannedRow) error {
+		if room < 0 {
+			return nil
+		}
+		few.keys = append(few.keys, slices.Clone(key))
+		value, err := row.value()
+		few.values = append(few.values, slices.Clone(value))
+		room -= int64(len(value))
+		return err
 	})
-	fits := r.spooled.bytes <= reconcile.SorterBytes(r.to.Env.MaxMemory)
-	if fits && !r.state.isOpen && !r.state.keepsAll {
-		r.onlyKeys = keys
+	if room >= 0 && !r.state.isOpen && !r.state.keepsAll {
+		r.candidates = few
 	}
 	return err
 }

@@ -17,7 +17,7 @@ type spooledScans struct {
 	spool   spool
 	fetched map[string]*queue // by the query. A message has the number of some rows, and the rows
 
-	rows, bytes int64 // of all
+	rows int64 // of all
 }
 
 func newSpooledScans(s *sqlScans) *spooledScans {
@@ -70,7 +70,6 @@ func (s *spooledScans) fetch(ctx context.Context, part catalog.Part, after uint6
 	var message []byte
 	err := s.sqlScans.scan(ctx, part, after, fields, func(rows server.Rows, count int) error {
 		s.rows += int64(count)
-		s.bytes += int64(len(rows))
 		message = append(binary.AppendUvarint(message[:0], uint64(count)), rows...)
 		return q.add(message)
 	})

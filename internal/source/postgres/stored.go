@@ -96,12 +96,12 @@ func (r *importer) sortStored(ctx context.Context, side *reconcile.Side, withVal
 	return nil
 }
 
-// storedMessages yields the view of the topic, or the rows of r.onlyKeys.
+// storedMessages yields the view of the topic, or the rows of r.candidates.
 func (r *importer) storedMessages(ctx context.Context, withValues bool) iter.Seq2[segments.Message, error] {
-	if r.onlyKeys == nil {
+	if r.candidates == nil {
 		return source.Read(ctx, r.run.Topic(), storedView(withValues))
 	}
-	return source.ReadKeys(ctx, r.run.Topic(), readerlib.Newest(), r.onlyKeys)
+	return r.candidates.stored(ctx, r.run.Topic())
 }
 
 // next returns the next row, which is valid until the next call, or nil after the last one.
