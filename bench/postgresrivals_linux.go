@@ -110,7 +110,7 @@ var raceColumns = []string{"step", "program", "time", "processor", "of the serve
 // change runs transactions of 100 changes. They set updated_at as an application must for the rivals.
 func (r *race) change(rows, first, transactions int) {
 	sql := strings.Replace(changeOrders("orders", rows, first+transactions), "in 0..", fmt.Sprint("in ", first, ".."), 1)
-	later := fmt.Sprintf("'2040-01-01'::timestamptz + %d * interval '1 day'", first)
+	later := fmt.Sprintf("'2040-01-01'::timestamptz + %d * interval '1 day' + (clock_timestamp() - statement_timestamp())", first)
 	r.execute(strings.NewReplacer("updated_at + '1 day'", later, "to_timestamp(1767225600 + i * 1.001)", later).Replace(sql))
 }
 
@@ -135,6 +135,7 @@ func runPostgresSelect(ctx context.Context, dir string, rows int) (report, error
 	r.change(rows, 10, 10)
 	r.run(func() (usage, error) { return r.compactFor(selection, "audit", "--sync") })
 	r.report.add("audit with 1,000 pending changes", selection.name, r.last.wall, r.last.cpu, r.last.server, r.last.peak, "", "")
+	r.begin("publish of these")
 	r.measureCycle(selection)
 	r.run(func() (usage, error) { return r.compactFor(selection, "audit", "--sync") })
 	r.report.add("audit", selection.name, r.last.wall, r.last.cpu, r.last.server, r.last.peak, "", "")
