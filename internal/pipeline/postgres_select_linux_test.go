@@ -312,25 +312,6 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 	eachSelecting(t, map[string]func(*database){
 		"a backfill":               backfills("primary key"),
 		"a backfill without a key": backfills(""),
-		"many candidates": func(d *database) {
-			d.sql("create table t (id text primary key, a int, b text, c int[]); insert into t select repeat('k', g % 40) || g, g % 7, md5(g::text), '{1}' from generate_series(1, 3000) g")
-			d.cycle("t", 3000)
-			random := rand.New(rand.NewPCG(4, 64))
-			for round := range 12 {
-				d.read("set: {min_lag: " + []string{"0s", "1h"}[random.IntN(3)/2] + "}")
-				d.sql("drop table if exists other.was; create schema if not exists other; create table other.was as table t")
-				for range 3 {
-					change := []string{"a = a", "a = a + 1", "a = null", "b = b || '+'", "c = array[a]", "id = id || '+'"}[random.IntN(6)]
-					d.sql(fmt.Sprintf("update t set %s where abs(hashtext(id || '%d')) %% %d = 0", change, random.Int(), 5+random.IntN(50)))
-				}
-				d.sql(fmt.Sprintf("delete from t where abs(hashtext(id || '%d')) %% 100 = 0", round))
-				d.text = strings.Replace(d.text, "method:", "table: t, method:", 1)
-				want := d.db.Query("select count(*) from t full join other.was w using (id) where t::text is distinct from w::text")[0]
-				d.equal("the messages", d.sync("")[0].Messages, want)
-			}
-			d.read("table: t, set: {min_lag: 0s}")
-			d.cycle("t", 0)
-		},
 		"an open transaction": func(d *database) {
 			d.fill()
 			commit := d.hold("insert into t values (4, 4)")
@@ -484,4 +465,37 @@ func TestSelectNoticesARestoreOfTheDatabase(t *testing.T) {
 	d.db.Start()
 	d.sql("update t set n = 5 where id = 2", "select pg_switch_wal()", "select pg_current_xact_id()", "select pg_current_xact_id()")
 	d.cycle("t", 2)
+}
+
+// Cycles with some hundred changes take the shortcuts for candidates and for deleted keys. Each must log exactly the rows that differ.
+// The columns have the names that the queries use for themselves.
+func TestSelectLogsExactlyTheNetChanges(t *testing.T) {
+	cases := make(map[string]func(*database))
+	for k, key := range [][2]string{{"int", "g - 1000"}, {"text", "repeat('k', g % 40) || g"}} {
+		for f, fold := range []string{"all", "last", "partial"} {
+			cases[key[0]+" keys with fold="+fold] = func(d *database) {
+				random := rand.New(rand.NewPCG(uint64(k), uint64(f)))
+				d.sql("create schema other; create table t (id " + key[0] + " primary key, page int, n text, part int[], is_candidate bool) with (fillfactor = 20)")
+				d.sql("insert into t select " + key[1] + ", g % 7, md5(g::text), '{1}' from generate_series(1, 3000) g; create table other.was (like t)")
+				changes := []string{"page = page", "page = page + 1", "page = null", "n = n || '+'", "part = array[page]", "id = (id::text || '0000')::" + key[0]}
+				for round := range 8 {
+					d.read("table: t, set: {fold: " + fold + ", min_lag: " + []string{"0s", "0s", "1h"}[random.IntN(3)] + "}")
+					for range 3 {
+						const update = "update t set %s where abs(hashtext(id || ' %d')) %% %d = 0 and length(id::text) < 5 + 50 * (id::text ~ 'k')::int and id::text <> '0'"
+						d.sql(fmt.Sprintf(update, changes[random.IntN(len(changes))], random.Int(), 5+random.IntN(50)))
+					}
+					d.sql(fmt.Sprintf("delete from t where abs(hashtext(id || ' %d')) %% 100 = 0", round))
+					want := d.db.Query("select count(*) from t full join other.was w using (id) where t::text is distinct from w::text")[0]
+					d.equal("the messages", d.sync("")[0].Messages, want)
+					d.sql("delete from other.was; insert into other.was table t")
+				}
+				d.read("table: t, set: {fold: " + fold + ", min_lag: 0s}")
+				d.equal("the last messages", d.sync("")[0].Messages, 0)
+				if fold != "all" {
+					d.matches("t", "select * from t")
+				}
+			}
+		}
+	}
+	eachSelecting(t, cases)
 }

@@ -18,7 +18,7 @@ func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
 	if most == 0 {
 		return nil
 	}
-	if most < 0 || r.feed.decoder != nil {
+	if most < 0 || r.feed.decoder != nil || r.start.IsEventTable() { // its compacted rows repeat their keys
 		return r.sweep(ctx)
 	}
 	difference := newKeyDifference(int(most), reconcile.SorterBytes(r.to.Env.MaxMemory))
@@ -33,7 +33,7 @@ func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
 		return err
 	}
 	keys, isComplete := difference.onlyInFirst()
-	if !isComplete { // the topic lacks many keys, as after they have expired
+	if !isComplete || int64(len(keys)) > most { // the topic lacks many keys, as after they have expired
 		return r.sweep(ctx)
 	}
 	slices.SortFunc(keys, bytes.Compare)

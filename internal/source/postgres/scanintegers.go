@@ -18,7 +18,7 @@ func (s *sqlScans) scanIntegers(ctx context.Context, part catalog.Part, column s
 	if err != nil {
 		return err
 	}
-	query := fmt.Sprintf(`select (select string_agg(n::text, ' ') from (%s and ctid >= format('(%%s,0)', page)::tid and ctid < format('(%%s,0)', page + %d)::tid) part)
+	query := fmt.Sprintf(`select (select string_agg(n::text, ' ') from (%s) part where ctid >= format('(%%s,0)', page)::tid and ctid < format('(%%s,0)', page + %d)::tid)
 		from generate_series(0, pg_relation_size(%d) / current_setting('block_size')::int, %[2]d) page
 		where exists (select from pg_class join pg_am on pg_am.oid = relam where pg_class.oid = %[3]d and amname = 'heap')`, rows, pages, part.OID)
 	if err := s.conn.Exec(ctx, "set local enable_tidscan = on; set local enable_seqscan = off"); err != nil {

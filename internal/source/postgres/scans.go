@@ -74,7 +74,7 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 		return s.conn.Scan(ctx, query, isBinary, use)
 	}
 	scan := s.conn.Scan
-	if s.table.IsView {
+	if s.table.IsComputed {
 		scan = s.conn.ScanView
 	}
 	err = scan(ctx, query, isBinary, use)
@@ -190,7 +190,7 @@ func (s *sqlScans) beginScan(ctx context.Context, part catalog.Part, after uint6
 	if err := s.enter(ctx); err != nil {
 		return "", err
 	}
-	if s.table.LacksRowIDs && s.table.IsView {
+	if s.table.IsComputed {
 		if err := s.conn.UseRoleSettings(ctx); err != nil {
 			return "", err
 		}

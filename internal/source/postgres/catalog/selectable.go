@@ -35,7 +35,8 @@ func (r *reader) selectableTable(root *relation, leaves []*relation, definitions
 			t.Refusal = fmt.Sprintf("%s is unlogged, so a standby cannot read it", leaf.SQLName)
 		}
 		isReadAlone := leaf.IsReadable && !leaf.HidesRows
-		if leaf.Kind == "v" || leaf.Kind == "f" || !(isReadAlone || (root.ShowsRowIDs && root.ShowsXmin)) {
+		t.IsComputed = t.IsComputed || leaf.Kind == "v" || leaf.Kind == "f"
+		if t.IsComputed || !(isReadAlone || (root.ShowsRowIDs && root.ShowsXmin)) {
 			t.LacksRowIDs = true
 		}
 	}

@@ -29,6 +29,7 @@ type Table struct {
 	// Only ReadSelectable and Table.With set these.
 	IsView        bool // or a materialized view or a foreign table, none of which has a key of its own
 	LacksRowIDs   bool // a query can read neither ctid nor xmin. The table then has one part, whose rows come in any order
+	IsComputed    bool // it or a partition is a view or a foreign table, whose values can depend on settings. It lacks row ids
 	HasGivenKey   bool // no index is known to make Key unique
 	deniedColumns []string
 
