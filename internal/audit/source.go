@@ -61,10 +61,13 @@ func (r *run) compareWithSource(ctx context.Context) error {
 		return err
 	}
 	wanted, err := resync.NewCopy(ctx, r.Env, r.Match, r.Topic, now.Version, r.isStopped)
+	if err != nil {
+		return err
+	}
 	defer wanted.Close()
 	r.result.Reason = wanted.Incomplete
-	if err != nil || wanted.Topic == nil {
-		return err
+	if wanted.Topic == nil {
+		return nil
 	}
 	changing, err := r.changingKeys(ctx, now)
 	if err != nil {

@@ -33,8 +33,13 @@ func (c *Copy) Close() {
 }
 
 // NewCopy reads a source again for a version of its topic, which it does not change. With takesAny, it reads an incomplete one, too.
-// The caller closes the result, also after an error.
-func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manifest.Topic, v manifest.Version, takesAny bool) (c Copy, _ error) {
+// The caller closes the result.
+func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manifest.Topic, v manifest.Version, takesAny bool) (c Copy, err error) {
+	defer func() {
+		if err != nil {
+			c.Close()
+		}
+	}()
 	reader, err := readerlib.Open(ctx, t, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(v)})
 	if err != nil {
 		return c, err
