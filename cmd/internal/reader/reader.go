@@ -15,7 +15,7 @@ func Program() *program.Program {
 		Other: "compact",
 		OtherCommands: []string{
 			"init", "sync", "status", "console", "demo", "ingest", "run", "publish", "trim", "gc", "create", "set", "defaults", "tag", "restore", "erase",
-			"unsubscribe", "delete", "doctor", "verify", "report", "acknowledge", "rebuild", "quarantine", "rewrite", "upgrade", "serve", "lambda",
+			"unsubscribe", "delete", "doctor", "verify", "audit", "report", "acknowledge", "rebuild", "quarantine", "rewrite", "upgrade", "serve", "lambda",
 			"plan", "task", "commit",
 		},
 		Detail: `Get started:
