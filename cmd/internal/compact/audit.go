@@ -96,7 +96,7 @@ func printAudit(out io.Writer, r *audit.Result) {
 	if r.PendingKeys > 0 {
 		subject = "with its unpublished changes, the table"
 	}
-	fmt.Fprintf(out, "%s: %s %s its %s (%s %s)\n", r.Topic, subject, verdict, r.Against, humanize.Comma(r.Rows), english.PluralWord(int(r.Rows), "row", ""))
+	fmt.Fprintf(out, "%s: %s %s its %s (%s %s)\n", output.Escape(r.Topic), subject, verdict, r.Against, humanize.Comma(r.Rows), english.PluralWord(int(r.Rows), "row", ""))
 	if r.Reason != "" {
 		fmt.Fprintf(out, "  the source was not read: %s\n", output.Escape(r.Reason))
 	}
@@ -121,6 +121,6 @@ func printAudit(out io.Writer, r *audit.Result) {
 		fmt.Fprintf(out, "  damaged: %s\n", output.Escape(text))
 	}
 	for _, kind := range r.Doubts {
-		fmt.Fprintf(out, "  to repair %s, %s\n", kind, strings.NewReplacer(" FILE", "", "TOPIC", shell.Quote(r.Topic)).Replace(kind.Remedy()))
+		fmt.Fprintf(out, "  to repair %s, %s\n", kind, strings.NewReplacer(" FILE", "", "TOPIC", output.Escape(shell.Quote(r.Topic))).Replace(kind.Remedy()))
 	}
 }
