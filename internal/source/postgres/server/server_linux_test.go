@@ -91,3 +91,16 @@ func TestAFrozenSessionLosesItsLocksAndALivingOneKeepsThem(t *testing.T) {
 		t.Errorf("the living session gets %v", err)
 	}
 }
+
+func TestASnapshotThatHasEndedIsATransientError(t *testing.T) {
+	t.Parallel()
+	db := peers.StartPostgres(t)
+	holder, other := connect(t, t.Context(), db.Address()), connect(t, t.Context(), db.Address())
+	at, err := holder.TakePoint(t.Context())
+	if err := errors.Join(err, holder.EndReading(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if err := other.Enter(t.Context(), at.Snapshot); !errors.Is(err, failure.ErrUnreachable) {
+		t.Errorf("got %v, want ErrUnreachable", err)
+	}
+}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -191,9 +192,14 @@ func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 	return Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name}, nil
 }
 
-// Enter makes c read a snapshot that another connection holds.
+// Enter makes c read a snapshot that another connection holds. The server refuses that if it has ended the other one, as a standby does
+// after a conflict with its recovery. The next cycle has a new snapshot, so the error is transient.
 func (c *Conn) Enter(ctx context.Context, s Snapshot) error {
-	return c.begin(ctx, "set transaction snapshot "+Literal(s.name))
+	err := c.begin(ctx, "set transaction snapshot "+Literal(s.name))
+	if err == nil || ctx.Err() != nil || errors.Is(err, failure.ErrUnreachable) {
+		return err
+	}
+	return fmt.Errorf("%w: the snapshot of the cycle has ended: %v", failure.ErrUnreachable, err)
 }
 
 // BeginReading makes c read the database as it is at the next query.
