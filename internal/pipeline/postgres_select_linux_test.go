@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -198,6 +199,15 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 				d.sync("")
 				d.equal("the view after "+session, d.values("v"), d.values("copied"))
 			}
+		},
+		"a foreign partition": func(d *database) {
+			file := filepath.Join(d.TempDir(), "rows.csv")
+			d.ok(os.WriteFile(file, []byte("1,03/04/05\n"), 0o600))
+			d.sql("alter role "+d.role+" set datestyle = 'ISO, DMY'; create extension file_fdw; create server files foreign data wrapper file_fdw",
+				"create table t (id int, day date) partition by range (id); create foreign table p partition of t default server files options (format 'csv', filename '"+file+"')")
+			d.read("table: t, key: id")
+			d.sync("")
+			d.equal("the rows", d.values("t"), `[{"id":1,"day":"2005-04-03"}]`)
 		},
 		"a view of the time": func(d *database) {
 			d.sql("create view v as select 1 as id, now()")
@@ -475,8 +485,8 @@ func TestSelectLogsExactlyTheNetChanges(t *testing.T) {
 		for f, fold := range []string{"all", "last", "partial"} {
 			cases[key[0]+" keys with fold="+fold] = func(d *database) {
 				random := rand.New(rand.NewPCG(uint64(k), uint64(f)))
-				d.sql("create schema other; create table t (id " + key[0] + " primary key, page int, n text, part int[], is_candidate bool) with (fillfactor = 20)")
-				d.sql("insert into t select " + key[1] + ", g % 7, md5(g::text), '{1}' from generate_series(1, 3000) g; create table other.was (like t)")
+				d.sql("create schema other; create table t (id " + key[0] + " primary key, page bigint, n text, part bigint[], is_candidate bool) with (fillfactor = 20)")
+				d.sql("insert into t select " + key[1] + ", 5e9 + g % 7, md5(g::text), '{1}' from generate_series(1, 3000) g; create table other.was (like t)")
 				changes := []string{"page = page", "page = page + 1", "page = null", "n = n || '+'", "part = array[page]", "id = (id::text || '0000')::" + key[0]}
 				for round := range 8 {
 					d.read("table: t, set: {fold: " + fold + ", min_lag: " + []string{"0s", "0s", "1h"}[random.IntN(3)] + "}")

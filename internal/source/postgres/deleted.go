@@ -18,7 +18,7 @@ func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
 	if most == 0 {
 		return nil
 	}
-	if most < 0 || r.feed.decoder != nil || r.start.IsEventTable() { // its compacted rows repeat their keys
+	if most < 0 || r.feed.decoder != nil {
 		return r.sweep(ctx)
 	}
 	difference := newKeyDifference(int(most), reconcile.SorterBytes(r.to.Env.MaxMemory))
@@ -40,7 +40,7 @@ func (r *selectImporter) sweepFor(ctx context.Context, most, rows int64) error {
 	return r.deleteKeys(ctx, keys)
 }
 
-// addStoredKeys adds each key that has a row in the topic. It returns errEnough if the memory is too small.
+// addStoredKeys adds each key that has a row in the topic. It returns errEnough if it cannot add each exactly once.
 func (r *selectImporter) addStoredKeys(ctx context.Context, to *keyDifference) error {
 	const entryBytes = 64
 	if err := r.run.CommitSoFar(ctx); err != nil {
@@ -49,6 +49,9 @@ func (r *selectImporter) addStoredKeys(ctx context.Context, to *keyDifference) e
 	reader, err := readerlib.Open(ctx, r.run.Topic(), storedView(false))
 	if err != nil {
 		return err
+	}
+	if reader.Snapshot().IsEventTable() { // its compacted rows repeat their keys
+		return errEnough
 	}
 	if err := reader.Seek(ctx, readerlib.After(reader.Snapshot().Horizon)); err != nil {
 		return err

@@ -80,7 +80,7 @@ func kindOf(code string) error {
 		return ErrUndefined
 	case "53300":
 		return ErrFull
-	case "25P03": // the session has timed out while the cycle was frozen
+	case "25P03", "72000": // the session has timed out while the cycle was frozen, or its snapshot is too old
 		return failure.ErrUnreachable
 	case "42501":
 		return failure.ErrDenied
