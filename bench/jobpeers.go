@@ -23,12 +23,20 @@ type jobBench struct {
 const duckHome = "bench/peers/duckdb/"
 
 func newJobBench(ctx context.Context, dir string) (*jobBench, error) {
-	pip := exec.CommandContext(ctx, "python3", "-m", "pip", "install", "--quiet", "--target", filepath.Join(dir, "python"), "-r", duckHome+"requirements.txt")
-	if out, err := pip.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("install DuckDB: %w\n%s", err, out)
+	if err := installPackages(ctx, duckHome, filepath.Join(dir, "python")); err != nil {
+		return nil, fmt.Errorf("install DuckDB: %w", err)
 	}
 	compact, err := build(ctx, dir, "cmd/compact")
 	return &jobBench{ctx, dir, compact}, err
+}
+
+// installPackages installs the Python requirements of a peer into a folder.
+func installPackages(ctx context.Context, home, folder string) error {
+	pip := exec.CommandContext(ctx, "python3", "-m", "pip", "install", "--quiet", "--target", folder, "-r", home+"requirements.txt")
+	if out, err := pip.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w\n%s", err, out)
+	}
+	return nil
 }
 
 // sql runs statements in a process of DuckDB, and returns the rows of the last as text.

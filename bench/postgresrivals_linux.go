@@ -39,9 +39,8 @@ type race struct {
 }
 
 func startRace(ctx context.Context, dir string) (*race, error) {
-	pip := exec.CommandContext(ctx, "python3", "-m", "pip", "install", "--quiet", "--target", filepath.Join(dir, "rivals"), "-r", rivalsHome+"requirements.txt")
-	if out, err := pip.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("install the rivals: %w\n%s", err, out)
+	if err := installPackages(ctx, rivalsHome, filepath.Join(dir, "rivals")); err != nil {
+		return nil, fmt.Errorf("install the rivals: %w", err)
 	}
 	b, err := startPostgresBench(ctx, dir, 256<<20)
 	return &race{postgresBench: b}, err

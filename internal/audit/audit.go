@@ -79,8 +79,6 @@ type Differences struct {
 
 	// Damage names a wrong schema, and the objects of the table that cannot be read. The rows of these count as missing.
 	Damage []string `json:"damage,omitempty"`
-
-	excused int64
 }
 
 // Example is one of the rows that differ.

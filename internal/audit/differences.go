@@ -225,7 +225,6 @@ func (s *suspects) report(u *unmatched) error {
 	}
 	if s.isErased != nil && key != nil {
 		if isErased, err := s.isErased(key); isErased || err != nil {
-			s.excused++
 			s.erasedKeys++
 			return err
 		}
@@ -234,7 +233,6 @@ func (s *suspects) report(u *unmatched) error {
 	extra, missing := u.counts[0]-different, u.counts[1]-different
 	if s.mayHaveExpired {
 		s.expired += missing
-		s.excused += missing
 		missing = 0
 	}
 	var columns []string

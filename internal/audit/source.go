@@ -86,7 +86,7 @@ func (r *run) compareWithSource(ctx context.Context) error {
 	r.result.Rows, r.result.Differences = c.rows, c.Differences
 	r.result.PendingKeys, r.result.ChangingKeys = pending.count, int64(len(changing))
 	r.result.ErasedKeys, r.result.ExpiredRows, r.result.Rejected = max(wanted.ErasedKeys, c.erasedKeys), c.expired, wanted.Rejected
-	if err != nil || (!c.any() && c.excused == 0) {
+	if err != nil || (!c.any() && c.erasedKeys+c.expired == 0) {
 		return err
 	}
 

@@ -68,7 +68,7 @@ func (c *cycle) auditedTopics(ctx context.Context, only string) (topics []string
 	defer c.shared.Close()
 	for _, s := range c.file.sources {
 		if only != "" && c.sourceOf(only) != nil {
-			return []string{only}, nil
+			break
 		}
 		if s.isSingle() {
 			c.owners[s.topicFor(s.Name)] = s
@@ -139,9 +139,8 @@ func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ 
 func (c *cycle) findAudited(ctx context.Context, topic *manifest.Topic, s *spec) (audit.Job, error) {
 	t := c.newTask(cmp.Or(s, new(spec)), topic.Name(), nil, nil)
 	t.store.bypass()
-	job := audit.Job{Topic: topic, Jobs: c.Jobs, To: t.source.tableFor(topic.Name()), Memory: c.file.Limits.Memory, Env: t.inputs()}
-	job.Env.MaxMemory, job.Env.MergeBytes = job.Memory, min(job.Memory/8, 64<<20)
-	job.Env.Progress = c.AuditProgress
+	job := audit.Job{Topic: topic, Jobs: c.Jobs, To: t.source.tableFor(topic.Name()), Memory: c.file.Limits.Memory}
+	job.Env = t.inputsWithin(job.Memory, c.AuditProgress)
 	if c.AuditProgress == nil {
 		job.Env.Progress = func(string, int64) (func(int64), func()) { return func(int64) {}, func() {} }
 	}

@@ -200,6 +200,13 @@ func (t *task) inputs() source.Env {
 	}
 }
 
+// inputsWithin is inputs for an import that may take so many bytes of memory.
+func (t *task) inputsWithin(memory int64, progress func(topic string, bytes int64) (func(int64), func())) source.Env {
+	env := t.inputs()
+	env.MaxMemory, env.MergeBytes, env.Progress = memory, min(memory/8, 64<<20), progress
+	return env
+}
+
 func (t *task) lookAtSource(ctx context.Context, m *manifest.Manifest) error {
 	b, err := t.match.Backlog(ctx, t.inputs(), m, func(state string) bool { return m != nil && t.mark.read == t.readDigest(m, state) })
 	if err == nil && t.DryRun {

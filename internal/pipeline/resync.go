@@ -33,8 +33,7 @@ func (t *task) lookForResync(ctx context.Context) error {
 // resync reconciles the topic with its source. An ordinary import follows, which finds the backlog and the lag.
 func (t *task) resync(ctx context.Context, topic *manifest.Topic) error {
 	t.store.bypass()
-	env := t.inputs()
-	env.MaxMemory, env.MergeBytes, env.Progress = t.memory, min(t.memory/8, 64<<20), t.Progress
+	env := t.inputsWithin(t.memory, t.Progress)
 	r, err := resync.Run(ctx, env, t.match, topic, resync.Options{Missing: t.Missing, DryRun: t.DryRun})
 	t.result.Messages += r.Messages
 	if r.Messages > 0 {

@@ -271,10 +271,7 @@ func (t *turn) saveMark() {
 }
 
 func (t *turn) ingest(ctx context.Context) error {
-	env := t.inputs()
-	env.MaxMemory = t.memory
-	env.MergeBytes = min(t.memory/8, 64<<20)
-	env.Progress = t.Progress
+	env := t.inputsWithin(t.memory, t.Progress)
 	stop := stopper{began: time.Now(), least: t.ingestTime, most: timeLeft(ctx) / 3}
 	if t.ingestTime != forever {
 		env.Stop = stop.isOver

@@ -25,10 +25,10 @@ var nullTerm = xxh3.HashString("null")
 
 func numberTerm(n number) uint64 { return uint64(n.digits) + (1+uint64(n.decimals))*golden }
 
-func factorOf(name []byte, place int) uint64 { return scramble(xxh3.Hash(name)+uint64(place)) | 1 }
+func factorOf(name []byte, place int) uint64 { return Scramble(xxh3.Hash(name)+uint64(place)) | 1 }
 
-// scramble is the last step of SplitMix64. It is reversible, and each bit changes all others.
-func scramble(n uint64) uint64 {
+// Scramble is the last step of SplitMix64. It is reversible, and each bit changes all others.
+func Scramble(n uint64) uint64 {
 	n = (n ^ n>>30) * 0xBF58476D1CE4E5B9
 	n = (n ^ n>>27) * 0x94D049BB133111EB
 	return n ^ n>>31
@@ -81,11 +81,11 @@ func (d *MemberDigester) Digest(seed uint64, value []byte) (digest uint64, ok bo
 	if length, err := d.scanner.Value(value); err != nil || length < len(value) {
 		return 0, false
 	}
-	sum := scramble(seed)
+	sum := Scramble(seed)
 	for place, m := range d.scanner.Members {
 		sum += termOf(m.Value(value)) * factorOf(value[m.NameFrom:m.NameTo], place)
 	}
-	return scramble(sum), true
+	return Scramble(sum), true
 }
 
 // IsTable reports whether a Table has made the batch.
@@ -134,7 +134,7 @@ func (p *printer) addObjectTerms(sums []uint64, pieces []*printedPiece, first in
 
 func scrambleAll(numbers []uint64) {
 	for i, n := range numbers {
-		numbers[i] = scramble(n)
+		numbers[i] = Scramble(n)
 	}
 }
 

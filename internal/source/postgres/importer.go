@@ -71,13 +71,24 @@ type mark struct {
 	latentGaps manifest.LatentGaps
 }
 
-// Load plans the import. It cannot go on behind another writer, since what it has compared may have changed. So it starts again then.
-func (r *importer) Load(ctx context.Context, a *appender.Appender) (err error) {
+// loadState reads the state of the topic. An import cannot go on behind another writer, since what it has compared may have changed.
+// So it starts again then.
+func (r *importer) loadState(ctx context.Context, a *appender.Appender) (err error) {
 	if r.run != nil {
 		return ingest.ErrSourceMoved
 	}
 	r.run, r.start = a, a.Version()
-	if r.state, err = stateOf(ctx, r.start, r.feed.progress); err != nil {
+	r.state, err = stateOf(ctx, r.start, r.feed.progress)
+	return err
+}
+
+func (r *importer) hasCursor() bool { return r.turn > 0 }
+
+func (r *importer) close() { r.scans.release() }
+
+// Load plans the import.
+func (r *importer) Load(ctx context.Context, a *appender.Appender) error {
+	if err := r.loadState(ctx, a); err != nil {
 		return err
 	}
 	r.noteIfOwn(r.state)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
@@ -50,12 +49,8 @@ func (r *selectImporter) close() {
 	r.spooled.close()
 }
 
-func (r *selectImporter) Load(ctx context.Context, a *appender.Appender) (err error) {
-	if r.run != nil {
-		return ingest.ErrSourceMoved
-	}
-	r.run, r.start = a, a.Version()
-	if r.state, err = stateOf(ctx, r.start, r.feed.progress); err != nil {
+func (r *selectImporter) Load(ctx context.Context, a *appender.Appender) error {
+	if err := r.loadState(ctx, a); err != nil {
 		return err
 	}
 	if err := r.selected.checkExclusions(&r.state, r.drop); err != nil {

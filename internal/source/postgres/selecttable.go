@@ -6,11 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
-	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -120,19 +118,11 @@ func (t *selectedTable) Import(ctx context.Context, to *source.Import) error {
 	if err != nil {
 		return err
 	}
-	settings.ExpectedBytes = t.definition.Rows * t.definition.RowBytes
 	var r *selectImporter
-	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
+	err = t.runImport(ctx, to, settings, func() tableImport {
 		r = newSelectImporter(t, to, drop)
-		defer r.close()
-		added, err := ingest.RunLive(ctx, to.Topic, r, settings)
-		to.Add(&added)
-		return err
+		return r
 	})
-	if err == nil && to.Result.State == ingest.Empty && r.turn > 0 {
-		to.Result.State = ingest.AlreadyIngested
-	}
-	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
 	to.Result.Repair, to.Result.ScannedRows = r.plan.repair, r.scannedRows
 	to.Result.IsUnfinished = err == nil && !r.isComplete
 	if !r.isComplete {

@@ -297,19 +297,11 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 	if err != nil {
 		return err
 	}
-	settings.ExpectedBytes = t.definition.Rows * t.definition.RowBytes
 	var r *importer
-	err = conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
+	err = t.runImport(ctx, to, settings, func() tableImport {
 		r = &importer{table: t, to: to, drop: drop, scans: t.feed.scansOf(t.definition)}
-		defer r.scans.release()
-		added, err := ingest.RunLive(ctx, to.Topic, r, settings)
-		to.Add(&added)
-		return err
+		return r
 	})
-	if err == nil && to.Result.State == ingest.Empty && r.turn > 0 {
-		to.Result.State = ingest.AlreadyIngested
-	}
-	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
 	if !t.current.isRemembered {
 		to.Result.Repair = r.plan.repair
 	}
@@ -318,6 +310,31 @@ func (t *table) Import(ctx context.Context, to *source.Import) error {
 		to.Result.Lag = t.backlog(&r.plan)
 		to.Result.Lag.Records = max(to.Result.Lag.Records, 1)
 	}
+	return err
+}
+
+// tableImport is one try of an import, under either method.
+type tableImport interface {
+	ingest.Live
+	hasCursor() bool
+	close()
+}
+
+// runImport tries until no other writer has overtaken the import, and fills in the part of the result that the methods share.
+func (t *table) runImport(ctx context.Context, to *source.Import, settings ingest.Settings, newTry func() tableImport) error {
+	settings.ExpectedBytes = t.definition.Rows * t.definition.RowBytes
+	var try tableImport
+	err := conflict.Policy{On: []error{ingest.ErrSourceMoved}}.Retry(ctx, to.Topic, func() error {
+		try = newTry()
+		defer try.close()
+		added, err := ingest.RunLive(ctx, to.Topic, try, settings)
+		to.Add(&added)
+		return err
+	})
+	if err == nil && to.Result.State == ingest.Empty && try.hasCursor() {
+		to.Result.State = ingest.AlreadyIngested
+	}
+	to.Result.Lag = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/parquet-go/parquet-go/encoding"
 
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
 // Field is a top-level column of a file.
@@ -64,13 +65,6 @@ func (f *File) saltOf(column int) uint64 {
 	return f.salts[column]
 }
 
-// mix is the last step of SplitMix64.
-func mix(n uint64) uint64 {
-	n = (n ^ n>>30) * 0xBF58476D1CE4E5B9
-	n = (n ^ n>>27) * 0x94D049BB133111EB
-	return n ^ n>>31
-}
-
 // addValueDigests takes a column in a list. The digest of a value depends on those before it in its row.
 func addValueDigests(sums []uint64, values []parquet.Value, salt uint64) {
 	var room []byte
@@ -120,17 +114,17 @@ func (c *chunk) addRunDigests(sums []uint64, r run, defined byte, salt uint64) e
 	}
 	if levels == nil {
 		for i, term := range c.terms {
-			sums[i] += mix(term + salt)
+			sums[i] += shred.Scramble(term + salt)
 		}
 		return nil
 	}
 	next := 0
 	for i, level := range levels {
 		if level == defined {
-			sums[i] += mix(c.terms[next] + salt)
+			sums[i] += shred.Scramble(c.terms[next] + salt)
 			next++
 		} else if level > 0 { // a null in an object
-			sums[i] += mix(mix(salt) + uint64(level))
+			sums[i] += shred.Scramble(shred.Scramble(salt) + uint64(level))
 		}
 	}
 	return nil
@@ -157,7 +151,7 @@ func appendTerms(terms []uint64, values encoding.Values, from, to int) []uint64 
 		}
 	case encoding.Int96:
 		for _, n := range values.Int96()[from:to] {
-			terms = append(terms, mix(uint64(n.Int64()))+uint64(n[2]))
+			terms = append(terms, shred.Scramble(uint64(n.Int64()))+uint64(n[2]))
 		}
 	case encoding.ByteArray:
 		data, offsets := values.ByteArray()
