@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"slices"
 	"sync"
 
@@ -166,6 +167,7 @@ func (s *stream) probeAll(ctx context.Context, r segments.DigestRange, t *tables
 		pages = s.pages(ctx, r, math.MaxInt64)
 	}
 	var words []uint64
+	var batch lookups
 	if sparseShare*t.keys <= s.file.AboutEntries(r) {
 		words = t.words()
 	}
@@ -173,24 +175,66 @@ func (s *stream) probeAll(ctx context.Context, r segments.DigestRange, t *tables
 		if err != nil {
 			return s.indexFailed(err)
 		}
-		for i, n := 0, page.Len(); i < n; i++ {
+		for i, n := 0, page.Len(); i < n; {
+			end := n
 			if words != nil {
-				if i, words = nextMatch(page, i, words); i == n {
-					break
-				}
+				i, words = nextMatch(page, i, words)
+				end = i + 1
 			}
-			hi, lo := page.Digest(i)
-			for hi > parts[0].through {
+			if i == n {
+				break
+			}
+			for hi, _ := page.Digest(i); hi > parts[0].through; {
 				parts = parts[1:]
 			}
-			if slot := parts[0].find(hi, lo); slot != nil {
-				if err := s.found(ctx, slot, page.Row(i), j); err != nil {
+			i = batch.load(parts[0], page, i, end)
+			for _, at := range batch.entries[:batch.n] {
+				slot := parts[0].find(page.Digest(int(at)))
+				if slot == nil {
+					continue
+				}
+				if err := s.found(ctx, slot, page.Row(int(at)), j); err != nil {
 					return err
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// lookups are some entries of a page that a partition may have. Each older segment passes over all partitions, so their memory is
+// not in the processor's cache, and a lookup waits for it three times. Short loops over many entries wait for all of them at once.
+type lookups struct {
+	n       int
+	entries [128]int32
+	numbers [128]uint32 // of the slots that find looks at first
+	loaded  uint64      // keeps the compiler from removing the loads
+}
+
+// load selects entries from i on and before end, and brings their slots into the cache. It returns the first entry that it has not
+// looked at.
+func (l *lookups) load(p partition, page segments.IndexPage, i, end int) int {
+	n := 0
+	for end = min(end, i+len(l.entries)); i < end; i++ {
+		hi, lo := page.Digest(i)
+		if hi > p.through {
+			break
+		}
+		word, bit := seenBit(lo)
+		l.entries[n], l.numbers[n] = int32(i), uint32(lo)
+		n += bits.OnesCount64(p.seen[word] & bit)
+	}
+	mask := uint32(len(p.index) - 1)
+	for k, at := range l.numbers[:n] {
+		l.numbers[k] = p.index[at&mask] & mask
+	}
+	var loaded uint64
+	for _, number := range l.numbers[:n] {
+		slot := &p.slots[max(number, 1)-1]
+		loaded += slot.hi + uint64(slot.listed)
+	}
+	l.n, l.loaded = n, loaded
+	return i
 }
 
 // nextMatch returns the first entry from i on whose digest begins with one of words, or the length of
