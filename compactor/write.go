@@ -20,6 +20,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // Moved counts the originals that became compacted segments as they are: their payload
@@ -220,6 +222,8 @@ type read struct {
 	from  *source
 	rows  *roaring.Bitmap
 	share int64 // of a large read, in smallReads: 1 or all
+
+	largest int64 // bytes of its largest block, which are about those of a value if that is huge
 }
 
 // smallReads is how many small reads run in place of a large one. They take next to no memory,
@@ -252,14 +256,15 @@ func (s *source) reads(left *roaring.Bitmap, bytes int64) []read {
 		share = 1
 	}
 	var list []read
-	var sum int64
+	var sum, largest int64
 	rows := roaring.New()
 	for _, b := range wanted {
+		largest = max(largest, b.Decoded)
 		rows.AddRange(uint64(b.FirstRow), uint64(b.FirstRow)+uint64(b.Rows))
 		if sum += takes(b); sum*n >= all*int64(len(list)+1) {
 			rows.And(left)
-			list = append(list, read{s, rows, share})
-			rows = roaring.New()
+			list = append(list, read{s, rows, share, largest})
+			rows, largest = roaring.New(), 0
 		}
 	}
 	return list
@@ -300,8 +305,16 @@ func messages(ctx context.Context, list []read, parallel int, copies segments.Co
 	}
 	used := make(chan *segments.Picks, parallel+1) // of large reads: their memory is used again
 	most := smallReads * (parallel + 1)
-	reads := ahead.Reader[read, result]{MaxJobs: most, MaxBytes: int64(most), Size: func(r read) int64 { return r.share }, Do: func(ctx context.Context, r read) result {
-		into, large := new(segments.Picks), r.share > 1
+	memory := limits.MemoryOf(ctx)
+	share := func(r read) int64 {
+		if memory.IsLarge(r.largest) {
+			return int64(most) // it runs alone
+		}
+		return r.share
+	}
+	reads := ahead.Reader[read, result]{MaxJobs: most, MaxBytes: int64(most), Size: share, Do: func(ctx context.Context, r read) result {
+		memory.Release(r.largest)
+		into, large := new(segments.Picks), r.share > 1 && !memory.IsLarge(r.largest)
 		if large {
 			select {
 			case into = <-used:
@@ -380,6 +393,9 @@ func (w *worker) writeRows(ctx context.Context, reads []read, s shape) ([]manife
 	if s.covers.IsEmpty() {
 		return nil, 0, nil
 	}
+	if limits.MemoryOf(ctx) == 0 {
+		ctx = limits.WithMemory(ctx, w.policy.Memory)
+	}
 	o := &output{worker: w, shape: s, limit: segmentsize.Limit{Bytes: s.bytes}}
 	if s.bytes == w.m.Settings.SegmentBytes {
 		o.limit = segmentsize.For(w.m.Settings.Layout, s.bytes, max(w.m.OriginalTotals().Bytes, w.m.CompactedTotals().Bytes))
@@ -405,7 +421,7 @@ func (o *output) copies() segments.Copies {
 func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error {
 	rest := o.covers
 	var last segments.Position // entry of the row before
-	w := o.newWriter()
+	w, memory := o.newWriter(), limits.MemoryOf(ctx)
 	for m, err := range rows {
 		if err != nil {
 			return err
@@ -431,6 +447,10 @@ func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error 
 		}
 		if at, ok := m.from.deleteTimes[m.row]; ok {
 			m.SetEventTime(at)
+		}
+		if memory.IsLarge(m.Bytes()) {
+			o.puts.Go(func() error { return nil }) // it waits for the put before it
+			memory.Release(m.Bytes())
 		}
 		if err := w.Append(&m.Message); err != nil {
 			return fmt.Errorf("write %s: %w", o.covers, err)

@@ -24,10 +24,10 @@ func TestAValueThatDoesNotFitIsRefusedWithTheLimitThatItNeeds(t *testing.T) {
 	} {
 		topic := testtopic.New(t).Topic
 		_, err := ingest.Run(limits.WithMemory(t.Context(), 128<<20), topic, strings.NewReader(c.text), ingest.Settings{Format: c.Settings})
-		if !errors.As(err, new(limits.NeedsMemory)) || errors.Is(err, ingest.ErrBadInput) || !strings.Contains(err.Error(), "--max-memory 256MiB") {
+		if !errors.As(err, new(limits.NeedsMemory)) || errors.Is(err, ingest.ErrBadInput) || !strings.Contains(err.Error(), "--max-memory 192MiB") {
 			t.Errorf("%.20s: %v", c.text, err)
 		}
-		r, err := ingest.Run(limits.WithMemory(t.Context(), 256<<20), topic, strings.NewReader(c.text), ingest.Settings{Format: c.Settings})
+		r, err := ingest.Run(limits.WithMemory(t.Context(), 192<<20), topic, strings.NewReader(c.text), ingest.Settings{Format: c.Settings})
 		if err != nil || r.Messages == 0 {
 			t.Errorf("%.20s: with that limit: %+v, %v", c.text, r, err)
 		}

@@ -182,14 +182,10 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 	if in.IsSplit && needsEarlier(rec) {
 		return fmt.Errorf("%w: they have positions, producers or transactions, or empty a table", ErrNeedsEarlier)
 	}
-	for i := range rec.Messages {
-		if size := rec.Messages[i].Bytes(); size > limits.AlwaysFits {
-			if err := limits.MemoryOf(ctx).MakeRoom(size); err != nil {
-				return fmt.Errorf("the record with the key %.100q: %w", rec.Messages[i].Key, err)
-			}
-		}
-	}
 	if err := a.makeRoom(ctx, rec, &a.pair); err != nil {
+		return err
+	}
+	if err := a.makeRoomInMemory(ctx, rec); err != nil {
 		return err
 	}
 	for _, guard := range in.Guards {
@@ -216,6 +212,23 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 		in.line = max(in.line, rec.Line)
 	}
 	return err
+}
+
+// makeRoomInMemory refuses a record that does not fit into the memory. For a large one, it waits until earlier segments are stored.
+func (a *Appender) makeRoomInMemory(ctx context.Context, rec *Record) error {
+	for i := range rec.Messages {
+		size := rec.Messages[i].Bytes()
+		if size <= limits.AlwaysFits || !limits.MemoryOf(ctx).IsLarge(size) {
+			continue
+		}
+		if err := a.awaitCommit(ctx); err != nil {
+			return err
+		}
+		if err := limits.MemoryOf(ctx).MakeRoom(size); err != nil {
+			return fmt.Errorf("the record with the key %.100q: %w", rec.Messages[i].Key, err)
+		}
+	}
+	return nil
 }
 
 // needsEarlier reports whether the tail or the cursor compares a record with those before it.

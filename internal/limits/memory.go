@@ -11,12 +11,11 @@ import (
 
 // Memory is the memory limit of a process in bytes, or 0 if it has none.
 //
-// Most work is divided to fit, but a value cannot be. It lies in memory as it was read, as JSON, in its column and compressed. While one
-// is stored, the next is being read.
+// Most work is divided to fit, but a value cannot be. It lies in memory as it was read, as JSON, in its column and compressed.
 type Memory int64
 
 const (
-	valueCopies = 10
+	valueCopies = 6
 	baseBytes   = 64 << 20 // that a job takes without its data
 )
 
@@ -52,12 +51,21 @@ func (m Memory) Check(valueBytes int64) error {
 	return NeedsMemory{valueBytes, m}
 }
 
-// MakeRoom is Check before work on a value. For a large one it gives unused memory back to the system, which the runtime does only
-// after it has passed its limit.
+// IsLarge reports whether a value takes so much of the memory that jobs must finish with it before they take the next one.
+func (m Memory) IsLarge(valueBytes int64) bool { return valueBytes > max(AlwaysFits, m.ValueBytes()/4) }
+
+// Release gives unused memory back to the system before work on a large value. The runtime does that only after it has passed its limit.
+func (m Memory) Release(valueBytes int64) {
+	if m.IsLarge(valueBytes) {
+		debug.FreeOSMemory()
+	}
+}
+
+// MakeRoom is Check, and then Release.
 func (m Memory) MakeRoom(valueBytes int64) error {
 	err := m.Check(valueBytes)
-	if err == nil && valueBytes > max(AlwaysFits, m.ValueBytes()/4) {
-		debug.FreeOSMemory()
+	if err == nil {
+		m.Release(valueBytes)
 	}
 	return err
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/blocking"
 	"github.com/ledgerfold/ledgerfold/objstore"
+
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 )
 
 // File is a file of this machine, an object of a bucket, or a stream.
@@ -106,7 +108,7 @@ func (f *File) format() string {
 
 // blame adds the name of the file to an error of its contents.
 func (f *File) blame(err error) error {
-	if f.Name != "" && errors.Is(err, ingest.ErrBadInput) {
+	if f.Name != "" && (errors.Is(err, ingest.ErrBadInput) || errors.As(err, new(limits.NeedsMemory))) {
 		return fmt.Errorf("%s: %w", f.Name, err)
 	}
 	return err
