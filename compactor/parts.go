@@ -157,12 +157,9 @@ func (p *partFold) fold(ctx context.Context, r segments.DigestRange, each func(f
 
 // foldInPartitions reads entries of so many bytes into memory, and folds so few keys at a time that their table stays in the cache.
 func (p *partFold) foldInPartitions(ctx context.Context, r segments.DigestRange, reads []sectionRead, size int) error {
-	p.entries = slices.Grow(p.entries[:0], size)
-	for entries, err := range readSections(ctx, slices.Values(reads), p.policy) {
-		if err != nil {
-			return err
-		}
-		p.entries = append(p.entries, entries...)
+	p.entries = slices.Grow(p.entries[:0], size)[:size]
+	if err := readSectionsInto(ctx, p.entries, reads); err != nil {
+		return err
 	}
 	width := runEntryBytes(p.ranking)
 	var lists [][]byte // the entries of each original, which are in the order of their digests

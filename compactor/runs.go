@@ -3,6 +3,7 @@ package compactor
 import (
 	"context"
 	"encoding/binary"
+	"iter"
 	"math"
 	"slices"
 	"strconv"
@@ -94,25 +95,32 @@ func (sh *shuffle) makeRun(ctx context.Context, batch int) error {
 // wholeIndex is all pages of an original.
 type wholeIndex struct {
 	of    *source
-	pages []segments.IndexPage
+	pages iter.Seq[segments.IndexPage]
 	err   error
 }
 
 func (sh *shuffle) readIndex(ctx context.Context, s *source) wholeIndex {
+	if _, isHandedOver := keypages.From(ctx).Find(&s.segment.Info); s.segment.Info.Index.HasNoPages && !isHandedOver {
+		pages, err := s.file.SortKeys(ctx)
+		if err != nil {
+			return wholeIndex{err: s.failed(err)}
+		}
+		return wholeIndex{of: s, pages: pages}
+	}
 	var store keypages.Store // which keeps its only index in memory
 	defer store.Close()
 	if err := s.complete(ctx, &store, segments.AllDigests(), sh.policy); err != nil {
 		return wholeIndex{err: err}
 	}
 	defer func() { s.paged = nil }()
-	index := wholeIndex{of: s}
+	var pages []segments.IndexPage
 	for page, err := range s.pages(ctx, segments.AllDigests(), math.MaxInt64) {
 		if err != nil {
 			return wholeIndex{err: s.indexFailed(err)}
 		}
-		index.pages = append(index.pages, page)
+		pages = append(pages, page)
 	}
-	return index
+	return wholeIndex{of: s, pages: slices.Values(pages)}
 }
 
 // runWriter fills the sections of a run.
@@ -134,10 +142,10 @@ func (sh *shuffle) newRunWriter(rows int64) *runWriter {
 }
 
 // add adds the entries of the next original.
-func (w *runWriter) add(s *source, pages []segments.IndexPage) {
+func (w *runWriter) add(s *source, pages iter.Seq[segments.IndexPage]) {
 	hasOut, hasTombstones := !s.out.IsEmpty(), !s.tombstones.IsEmpty()
 	part := 0
-	for _, page := range pages {
+	for page := range pages {
 		for i := range page.Len() {
 			row := page.Row(i)
 			if hasOut && s.out.Contains(row) {

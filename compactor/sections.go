@@ -9,6 +9,8 @@ import (
 	"iter"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ledgerfold/ledgerfold/internal/keypages"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -129,6 +131,21 @@ func locateAll(ctx context.Context, files []sectionFile, g group, policy Policy)
 
 // sectionRooms has the memory of reads that are over. With little memory, new ones would keep the garbage collector busy.
 var sectionRooms = sync.Pool{New: func() any { return new([]byte) }}
+
+// readSectionsInto fills to with the bytes of reads, which have its size together.
+func readSectionsInto(ctx context.Context, to []byte, reads []sectionRead) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(smallReads)
+	for _, r := range reads {
+		room := to[:r.bytes()]
+		to = to[r.bytes():]
+		g.Go(func() error {
+			_, err := r.file.read(ctx, r.sections, room)
+			return err
+		})
+	}
+	return g.Wait()
+}
 
 // readSections yields the bytes of reads in order, each valid until the next. It reads ahead by about policy.ReadBytes.
 func readSections(ctx context.Context, reads iter.Seq[sectionRead], policy Policy) iter.Seq2[[]byte, error] {

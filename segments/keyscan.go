@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -82,6 +83,38 @@ func (b *headBlock) keys(stored []byte, allocate func(int64) []byte) (kinds []ui
 
 // MakePages makes a key index with the pages of a range of digests, for a file whose own has none. It is for WithIndex. It reads the headers of all rows.
 func (f *File) MakePages(ctx context.Context, r DigestRange) (*Buffer, IndexInfo, error) {
+	parts, err := f.hashKeys(ctx, r)
+	if err != nil {
+		return nil, IndexInfo{}, err
+	}
+	return writeIndex(parts, f.head.outline(), onlyPages)
+}
+
+// SortKeys is MakePages for a caller that passes over all entries once. It reads and hashes the keys. The result yields their entries in
+// the order of a key index, and reuses the memory of each page for the next.
+func (f *File) SortKeys(ctx context.Context) (iter.Seq[IndexPage], error) {
+	parts, err := f.hashKeys(ctx, AllDigests())
+	if err != nil {
+		return nil, err
+	}
+	return func(yield func(IndexPage) bool) {
+		memory := sorters.Get().(*sorter)
+		defer sorters.Put(memory)
+		var page IndexPage
+		for group := range groups {
+			lists, _ := groupLists(parts, group)
+			sorted := memory.sort(lists)
+			page = slices.Grow(page[:0], len(sorted)*entryBytes)[:len(sorted)*entryBytes]
+			storeEntries(page, sorted)
+			if !yield(page) {
+				return
+			}
+		}
+	}, nil
+}
+
+// hashKeys returns the entries in a range of digests and the tombstones, by block.
+func (f *File) hashKeys(ctx context.Context, r DigestRange) ([]indexPart, error) {
 	var parts []indexPart
 	first, last := newEntry(r.From, 0), newEntry(r.Through, 0)
 	var keys int64
@@ -93,10 +126,7 @@ func (f *File) MakePages(ctx context.Context, r DigestRange) (*Buffer, IndexInfo
 	if err == nil && keys != f.head.Entries {
 		err = f.corrupt(fmt.Errorf("%d of its rows have keys, want %d", keys, f.head.Entries))
 	}
-	if err != nil {
-		return nil, IndexInfo{}, err
-	}
-	return writeIndex(parts, f.head.outline(), onlyPages)
+	return parts, err
 }
 
 // WithIndex opens the same segment with an index of MakePages or LiveIndex.

@@ -62,15 +62,21 @@ func sortEntries(parts []indexPart) IndexPage {
 	ahead.Share(groups, cores, func(group int) {
 		memory := sorters.Get().(*sorter)
 		defer sorters.Put(memory)
-		lists, before := make([][]entry, len(parts)), 0
-		for i, p := range parts {
-			from, to := p.beginOf(group), p.beginOf(group+1)
-			lists[i] = p.entries[from:to]
-			before += from
-		}
+		lists, before := groupLists(parts, group)
 		storeEntries(pages[before*entryBytes:], memory.sort(lists))
 	})
 	return pages
+}
+
+// groupLists returns the entries that each part has of a group, and how many entries all parts have of lower groups.
+func groupLists(parts []indexPart, group int) (lists [][]entry, before int) {
+	lists = make([][]entry, len(parts))
+	for i, p := range parts {
+		from, to := p.beginOf(group), p.beginOf(group+1)
+		lists[i] = p.entries[from:to]
+		before += from
+	}
+	return lists, before
 }
 
 // beginOf returns how many entries belong to lower groups.
