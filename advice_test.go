@@ -50,7 +50,7 @@ func TestAdviceNamesOptionsAsTheCallerSetsThem(t *testing.T) {
 			}
 		}
 		for want, got := range map[string]string{tt.inGo: inGo.String(), tt.inSync: inSync.String()} {
-			if !strings.Contains(got, want) || strings.Contains(strings.ReplaceAll(got, " --resync", ""), " --") {
+			if !strings.Contains(got, want) || strings.Contains(strings.NewReplacer(" --resync", "", " --sync", "").Replace(got), " --") {
 				t.Errorf("%v: want %s and no flag in: %s", options, want, got)
 			}
 		}

@@ -12,6 +12,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Errors of Ingest.
@@ -77,7 +79,7 @@ func (t *Topic) ingest(ctx context.Context, o source.Options, in io.Reader) (add
 		Each: func(_ context.Context, _ []string, work source.Work) error { // partitions of their own are refused before
 			r, err := work(t.topic)
 			added.Result, added.Deleted = r.Result, r.Deleted
-			added.Doubts = jobs.Explain(r.Doubts, t.topic.Name(), "")
+			added.Doubts = jobs.Explain(r.Doubts, t.topic.Name(), commandline.Sync{})
 			return err
 		},
 	})

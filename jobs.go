@@ -1,6 +1,7 @@
 package ledgerfold
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -164,7 +165,7 @@ func (t *Topic) Verify(ctx context.Context, o VerifyOptions) (Verified, error) {
 	return t.runner.Verify(ctx, t.topic, jobs.VerifyOptions{Quick: o.Quick, Repair: o.Repair})
 }
 
-// Health has a State (ok, new, waiting, suspect, failing, damaged or quarantined), Advice, the Doubts, the Damaged
+// Health has a State (ok, new, waiting, stale, suspect, failing, damaged or quarantined), Advice, the Doubts, the Damaged
 // objects, and the DamagedTables.
 type Health = jobs.Health
 
@@ -175,12 +176,9 @@ func (t *Topic) Health(ctx context.Context) (Health, error) {
 	if err != nil {
 		return Health{}, err
 	}
-	h, err := t.runner.HealthOf(ctx, t.topic, m)
-	if err != nil {
-		return Health{}, err
-	}
-	reports, err := lag.Read(ctx, t.topic.Objects())
-	return h.WithSources(reports.StatusOf(m, t.topic.Now()).Sources), err
+	reports, lagErr := lag.Read(ctx, t.topic.Objects())
+	st, err := t.runner.StateOf(ctx, t.topic, m, reports)
+	return st.Health, cmp.Or(err, lagErr)
 }
 
 // Doubt is a stored reason why a topic may differ from its source. It has a Kind, a Reason and a Remedy.

@@ -221,13 +221,21 @@ func (m *Manifest) valueColumns(ctx context.Context) (columns.Schema, error) {
 }
 
 // Widen adds to the inferred columns of the topic. It conflicts with nothing.
-type Widen struct{ Schema columns.Schema }
+type Widen struct {
+	Schema columns.Schema
+	Texts  []TextColumn // that a table has had with another type
+}
 
 func (Widen) kind() string { return "widen" }
 
 func (e Widen) apply(ctx context.Context, m *Manifest) error {
 	if e.Schema.Detects() != m.Settings.detects() {
 		return nil // the setting has changed since the types were inferred
+	}
+	if len(e.Texts) > 0 {
+		if err := m.addTextColumns(ctx, e.Texts); err != nil {
+			return err
+		}
 	}
 	if e.Schema.IsTyped() {
 		all, err := m.widenTyped(ctx, &e.Schema)

@@ -41,6 +41,7 @@ type doubtRule struct {
 	kind       DoubtKind
 	scope      doubtScope
 	repairedBy []settles // any one of them settles it; a user can always acknowledge it
+	tries      chooses   // nil: only a person can act
 	remedy     string    // see DoubtKind.Remedy
 }
 
@@ -59,73 +60,102 @@ const (
 type settles func(r repairs.Report, m *Manifest, d Doubt) bool
 
 const (
-	runResync = "run `compact sync FILE --resync TOPIC`"
+	runRepair = "run `compact repair TOPIC`"
 	sendAgain = "let the source send all rows again, as with a new blocking snapshot of Debezium"
 )
 
 var doubtRules = []doubtRule{
-	{DoubtBeginning, ofLog, []settles{by(repairs.Resync), byAny(repairs.ConnectorSnapshot)}, sendAgain},
-	{DoubtMissedRecords, ofLog, []settles{by(repairs.Resync)},
-		"let the source send all rows again unless it still has them, then " + runResync},
-	{DoubtLostValue, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), bySnapshotUnlessMarked, byLastMark},
+	{DoubtBeginning, ofLog, []settles{by(repairs.Resync), byAny(repairs.ConnectorSnapshot)}, nil, sendAgain},
+	{DoubtMissedRecords, ofLog, []settles{by(repairs.Resync)}, resync,
+		"let the source send all rows again unless it still has them, then " + runRepair},
+	{DoubtLostValue, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), bySnapshotUnlessMarked, byLastMark}, nil,
 		sendAgain + "; if sync reads Postgres directly, its next cycle does that. " +
 			"With fold=first, neither repairs a row: delete the row in the database and insert it again, or run `compact acknowledge TOPIC lost_value`"},
-	{DoubtLateFile, ofLog, []settles{by(repairs.Resync)}, runResync},
-	{DoubtOlderRow, ofLog, []settles{by(repairs.Resync), byRebuildInEventOrder},
-		"run `compact set TOPIC order=event_time` and `compact rebuild TOPIC`; if the sync file sets order, change it there too. " +
+	{DoubtLateFile, ofLog, []settles{by(repairs.Resync)}, resync, runRepair},
+	{DoubtOlderRow, ofLog, []settles{by(repairs.Resync), byRebuildInEventOrder}, rebuildInEventOrder,
+		"run `compact set TOPIC order=event_time` and `compact repair TOPIC`; if the sync file sets order, change it there too. " +
 			"That order needs fold=last: a topic that needs fold=partial must get the rows of its source in order, and then `compact sync FILE --resync TOPIC`"},
 
 	// A rebuild computes the history again, too.
-	{DoubtFold, ofRows, []settles{by(repairs.Resync), by(repairs.Rebuild), by(repairs.FoldRestored)}, "run `compact rebuild TOPIC`"},
+	{DoubtFold, ofRows, []settles{by(repairs.Resync), by(repairs.Rebuild), by(repairs.FoldRestored)}, always(repairs.Rebuild), runRepair},
 
-	{DoubtUntimed, ofLog, []settles{by(repairs.Resync)}, "name the event time or set order=position, then " + runResync},
-	{DoubtInput, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, "correct the input or the options for reading it, then " + runResync},
-	{DoubtRejects, ofLog, []settles{by(repairs.Resync), by(repairs.Export)},
-		"correct the input or the options for reading it, then " + runResync +
+	{DoubtUntimed, ofLog, []settles{by(repairs.Resync)}, resync, "name the event time or set order=position, then " + runRepair},
+	{DoubtInput, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync, "correct the input or the options for reading it, then " + runRepair},
+	{DoubtRejects, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync,
+		"correct the input or the options for reading it, then " + runRepair +
 			"; or ingest the corrected rejects, then run `compact acknowledge TOPIC rejected_records`"},
-	{DoubtOtherSource, ofLog, []settles{by(repairs.Resync)}, runResync},
+	{DoubtOtherSource, ofLog, []settles{by(repairs.Resync)}, resync, runRepair},
 
 	// Every long resync has it until its last commit. One that keeps rows raises it again.
-	{DoubtResync, ofRows, []settles{byAny(repairs.Resync)}, "let the source send what it lacks, if anything, then " + runResync},
+	{DoubtResync, ofRows, []settles{byAny(repairs.Resync)}, resync, "let the source send what it lacks, if anything, then " + runRepair},
 
-	{DoubtLaterTime, ofLog, []settles{by(repairs.Resync)},
-		"give the source a new topic; or, if its rows come in order, set order=position and " + runResync},
-	{DoubtReusedColumn, ofLog, []settles{byResyncOfOtherLog, by(repairs.ConnectorSnapshot)}, sendAgain},
+	{DoubtLaterTime, ofLog, []settles{by(repairs.Resync)}, resyncInPositionOrder,
+		"give the source a new topic; or, if its rows come in order, set order=position and " + runRepair},
+	{DoubtReusedColumn, ofLog, []settles{byResyncOfOtherLog, by(repairs.ConnectorSnapshot)}, nil, sendAgain},
 
-	// The user has asked for these changes.
-	{DoubtRestored, ofRows, []settles{by(repairs.Resync), by(repairs.Export), by(repairs.Comparison)},
+	// The user has asked for these changes, so nothing undoes them unasked.
+	{DoubtRestored, ofRows, []settles{by(repairs.Resync), by(repairs.Export), by(repairs.Comparison)}, nil,
 		"run `compact acknowledge TOPIC restored` to keep the restored rows, or `compact sync FILE --resync TOPIC` to return to those of the source"},
 
 	// It usually ends with the first delete, and nothing was wrong.
-	{DoubtDeleteColumn, ofRows, []settles{by(repairs.Resync), by(repairs.DeleteColumnFound)},
-		"correct or remove delete-when, then " + runResync + "; if the name is right, the first input with the column ends the doubt"},
+	{DoubtDeleteColumn, ofRows, []settles{by(repairs.Resync), by(repairs.DeleteColumnFound)}, resync,
+		"correct or remove delete-when, then " + runRepair + "; if the name is right, the first input with the column ends the doubt"},
 
-	{DoubtFileOrder, ofLog, []settles{by(repairs.Resync)},
-		"set file-order to time if the file that was written last is the newest, or to name if the last path is; then " + runResync},
+	{DoubtFileOrder, ofLog, []settles{by(repairs.Resync)}, resync,
+		"set file-order to time if the file that was written last is the newest, or to name if the last path is; then " + runRepair},
 
 	// The cursors have passed these records, so each later resync leaves them out, too.
-	{DoubtErasedRows, ofLog, nil,
+	{DoubtErasedRows, ofLog, nil, nil,
 		"let the source send all rows again if it still has rows of erased keys, then run `compact acknowledge TOPIC erased_rows`"},
 
-	{DoubtLogGap, ofLog, []settles{byResyncUnlessEventTable},
+	{DoubtLogGap, ofLog, []settles{byResyncUnlessEventTable}, nil,
 		"missing or wrong changes in the log cannot be repaired, so run `compact acknowledge TOPIC log_gap`; " +
 			"if sync reads Postgres directly, it repairs the current rows by itself"},
 
 	// The rows stay under their new keys, which no erasure names.
-	{DoubtUnerased, ofLog, nil, "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"},
+	{DoubtUnerased, ofLog, nil, nil, "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"},
 
-	{DoubtChanges, ofLog, nil,
+	{DoubtChanges, ofLog, nil, nil,
 		"repair the main topic, which adds its corrections to the history; earlier rows stay as they are, so then run " +
 			"`compact acknowledge TOPIC suspect_changes`"},
 
 	// Neither the topic nor the source may have had any row of that file.
-	{DoubtRemovedFile, ofLog, nil, "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"},
+	{DoubtRemovedFile, ofLog, nil, nil, "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"},
 
 	// It ends with the last Audit.WrongIn.
-	{DoubtWrongTable, ofRows, nil, "run `compact sync FILE` or `compact publish TOPIC`, which writes the table again; for Iceberg, use compact-iceberg"},
+	{DoubtWrongTable, ofRows, nil, always(repairs.Publish), runRepair + ", or wait for the next publish"},
 
-	{DoubtWrongRows, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), by(repairs.Audit)},
-		runResync + "; if sync reads Postgres directly, its next cycle does that"},
+	{DoubtWrongRows, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), by(repairs.Audit)}, resync,
+		runRepair + "; if sync reads Postgres directly, its next cycle does that"},
+}
+
+// chooses returns the job that "compact repair" tries for a doubt of a version, or 0 if a person must act first.
+type chooses func(m *Manifest) repairs.Job
+
+func always(job repairs.Job) chooses { return func(*Manifest) repairs.Job { return job } }
+
+func resync(*Manifest) repairs.Job { return repairs.Resync }
+
+func rebuildInEventOrder(m *Manifest) repairs.Job {
+	if m.Settings.EventTimeOrder {
+		return repairs.Rebuild
+	}
+	return 0
+}
+
+func resyncInPositionOrder(m *Manifest) repairs.Job {
+	if m.Settings.EventTimeOrder {
+		return 0
+	}
+	return repairs.Resync
+}
+
+// RepairFor returns the job that may end a kind of doubt of this version, or 0 if only a person can. It is for the jobs of this module.
+func (m *Manifest) RepairFor(kind DoubtKind) repairs.Job {
+	if tries := kind.rule().tries; tries != nil {
+		return tries(m)
+	}
+	return 0
 }
 
 // by is the usual repair: a job whose rows have replaced all stored ones.

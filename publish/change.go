@@ -65,6 +65,11 @@ func (r *run) change(ctx context.Context) (*Change, error) {
 	}
 	if was, err := columns.Decode(cmp.Or(r.snapshot.Schema, "*")); err == nil {
 		r.result.Surprises = strings.Join(append(r.schema.Surprises(&was), r.renamed(&was)...), "; ")
+		r.textColumns, err = r.newTextColumns(ctx, &was)
+		if err != nil {
+			return nil, err
+		}
+		r.result.HasNewText = r.result.HasNewText || len(r.textColumns) > 0
 	}
 	c := &Change{
 		ID: r.id, Time: r.topic.Now(), Topic: string(r.topic.ID()), Name: r.topic.Name(), TopicVersion: int64(r.m.Version), Put: r.store,

@@ -16,6 +16,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments/parquet"
+
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // Depth says how closely the objects of a table are checked.
@@ -36,6 +38,9 @@ type Health struct {
 	// IsAhead says that the table is of a later version than the topic has, which makes it one of another history.
 	// A backup of a store sees the tables of that store so.
 	IsAhead bool
+
+	// Rows is how many rows the log of the table counts. It is null unless the table is that of the topic, and its log is whole.
+	Rows segments.Null[int64]
 }
 
 // Check looks for damage in the newest version of the table of a topic, and changes nothing. It finds none if the
@@ -75,6 +80,10 @@ func checkOnce(ctx context.Context, t *manifest.Topic, objects objstore.Store, l
 	h := Health{Damage: s.Damage, IsOtherHistory: lineage == diverged, IsAhead: manifest.Version(s.Basis.Version) > m.Version}
 	if s.IsPartial {
 		return h, nil
+	}
+	h.Rows.Valid = true
+	for _, f := range s.Files {
+		h.Rows.V += f.LiveRows()
 	}
 	causes, err := findDamage(ctx, objects, s, depth)
 	if err == nil && len(causes) == 0 && depth == CheckContents && lineage == unproven {

@@ -143,6 +143,9 @@ type Result struct {
 	// Surprises describes, for people, the columns that are gone, have got another type, or lack the name of their field.
 	Surprises string `json:"-"`
 
+	// HasNewText says that one of the Surprises is a column that has become text.
+	HasNewText bool `json:"-"`
+
 	// UnfitField is the name of one of the fields that the run has written to _rest.
 	UnfitField string `json:"-"`
 
@@ -235,6 +238,8 @@ func Run(ctx context.Context, t *manifest.Topic, to objstore.Store, o Options) (
 
 // run is one try.
 type run struct {
+	textColumns []manifest.TextColumn // that its commit of the schema records
+
 	topic   *manifest.Topic
 	objects objstore.Store // of the table
 	log     Log
@@ -415,10 +420,10 @@ func (r *run) keepSchema(ctx context.Context, s *columns.Schema) error {
 	known, err := r.m.TableColumns(ctx)
 	inferred := s.Inferred()
 	getsTypes := r.m.Schema != "" && !inferred.IsPlain()
-	if err != nil || known.Equal(s) && !getsTypes {
+	if err != nil || (known.Equal(s) && !getsTypes && len(r.textColumns) == 0) {
 		return err
 	}
-	_, err = r.topic.Commit(ctx, manifest.Change{Edit: manifest.Widen{Schema: inferred}})
+	_, err = r.topic.Commit(ctx, manifest.Change{Edit: manifest.Widen{Schema: inferred, Texts: r.textColumns}})
 	return err
 }
 

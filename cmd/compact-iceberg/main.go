@@ -29,9 +29,11 @@ func main() {
 
 func icebergProgram() *program.Program {
 	return &program.Program{
-		Name:     "compact-iceberg",
-		Usage:    "publish topics as Apache Iceberg tables",
-		Commands: append([]program.Command{compact.SyncCommand(icebergTables()), compact.PublishCommand(icebergTables()), compact.AuditCommand(icebergTables())}, compact.PlanCommands(icebergTables())...),
+		Name:  "compact-iceberg",
+		Usage: "publish topics as Apache Iceberg tables",
+		Commands: append([]program.Command{
+			compact.SyncCommand(icebergTables()), compact.RepairCommand(icebergTables()), compact.PublishCommand(icebergTables()), compact.AuditCommand(icebergTables()),
+		}, compact.PlanCommands(icebergTables())...),
 	}
 }
 

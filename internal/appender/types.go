@@ -175,7 +175,7 @@ func (a *Appender) warnOfTypes(ctx context.Context) error {
 			a.types.warned = make(map[string]bool)
 		}
 		if !a.types.warned[was.Name] {
-			a.Warn("the field %q is %s in this input, and was %s before; tables have it as text, as it is stored. If you replace the rows of one type, see compact publish --reset-types", was.Name, now.Type.Kind, was.Type.Kind)
+			a.Warn("the field %q is %s in this input, and was %s before; tables have it as text, as it is stored. After you have replaced the rows of one type, run compact repair", was.Name, now.Type.Kind, was.Type.Kind)
 		}
 		a.types.warned[was.Name] = true
 	}

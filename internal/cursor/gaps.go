@@ -7,6 +7,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // This file judges the records that Kafka has removed before a topic could read them.
@@ -51,7 +53,7 @@ func (l Log) JudgeGap(from int64, readAt time.Time, allowIncomplete bool) ([]man
 	if l.DeletesUnknown || allowIncomplete {
 		return []manifest.Doubt{{Kind: manifest.DoubtMissedRecords, Reason: reason}}, nil
 	}
-	return nil, option.Errorf("%s; run `compact sync FILE --resync TOPIC`, or ingest the whole log into a new topic; %s", reason, goOn)
+	return nil, option.Errorf("%s; run %w, or ingest the whole log into a new topic; %s", reason, commandline.ErrResync, goOn)
 }
 
 // IsDue reports whether a topic should note that it has read the log, although nothing was new since readAt. If the

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // ErrDoubtKind says that a name is not a kind of doubt.
@@ -22,39 +24,33 @@ type Doubt struct {
 	Remedy string `json:"remedy"`
 }
 
-// Explain adds the remedies to doubts of a topic. file is its sync file, or "" if that is not known.
-func Explain(doubts []manifest.Doubt, topic, file string) (explained []Doubt) {
-	names := []string{"TOPIC", shell.Quote(topic)}
-	if file != "" {
-		names = append(names, "FILE", shell.Quote(file))
-	}
+// Explain adds the remedies to doubts of a topic.
+func Explain(doubts []manifest.Doubt, topic string, synced commandline.Sync) (explained []Doubt) {
 	for _, d := range doubts {
 		d.Resending = manifest.Resending{} // only imports need it
-		explained = append(explained, Doubt{d, strings.NewReplacer(names...).Replace(d.Kind.Remedy())})
+		explained = append(explained, Doubt{d, synced.Complete(d.Kind.Remedy(), topic)})
 	}
 	return explained
 }
 
 // DoubtsOf is Explain for the doubts of a version. It also tells what repairs an event table that refuses a resync.
-func DoubtsOf(m *manifest.Manifest, file string) []Doubt {
-	doubts := Explain(m.Doubts, m.Name, file)
+func DoubtsOf(m *manifest.Manifest, synced commandline.Sync) []Doubt {
+	doubts := Explain(m.Doubts, m.Name, synced)
 	for i, d := range doubts {
-		if m.IsEventTable() && m.Postgres == nil && strings.Contains(d.Remedy, "--resync") {
+		if m.IsEventTable() && m.Postgres == nil && m.RepairFor(d.Kind) == repairs.Resync {
 			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
 		}
 	}
 	return doubts
 }
 
-// NameSyncFile returns the text of an error with the sync file and the topic in the commands that it advises.
-func NameSyncFile(text, topic, file string) string {
-	return strings.NewReplacer("`compact sync FILE", "`compact sync "+shell.Quote(file), "--resync TOPIC", "--resync "+shell.Quote(topic)).Replace(text)
-}
+// DoubtWarning is the message of WarnOfDoubts. The alarm of deploy/lambda.yaml looks for it.
+const DoubtWarning = "the topic is suspect"
 
-// WarnOfDoubts logs a warning for each doubt. The alarm of deploy/lambda.yaml looks for its text.
+// WarnOfDoubts logs a warning for each doubt.
 func WarnOfDoubts(log *slog.Logger, topic string, doubts []Doubt) {
 	for _, d := range doubts {
-		log.Warn("the topic is suspect", "topic", topic, "doubt", d.Kind, "reason", d.Reason, "remedy", d.Remedy)
+		log.Warn(DoubtWarning, "topic", topic, "doubt", d.Kind, "reason", d.Reason, "remedy", d.Remedy)
 	}
 }
 
@@ -64,18 +60,28 @@ type Acknowledged struct {
 	Version manifest.Version `json:"version,string"`
 	Removed []Doubt          `json:"acknowledged"`
 	Doubts  []Doubt          `json:"doubts"` // that are left
+
+	// IsRetired says that the topic was stale, and that no sync is expected to read it any more.
+	IsRetired bool `json:"retired,omitempty"`
 }
 
 // Acknowledge removes the doubts of some kinds, or all if no kind is given. It changes no row. A doubt that gets
-// a new case meanwhile stays.
+// a new case meanwhile stays. The kind Stale is no doubt, and counts only if it is named: see lag.Retire.
 func (j *Runner) Acknowledge(ctx context.Context, t *manifest.Topic, kinds []manifest.DoubtKind) (Acknowledged, error) {
 	seen, err := t.Latest(ctx)
 	if err != nil {
 		return Acknowledged{}, err
 	}
+	hasRetired := false
 	for _, kind := range kinds {
-		if !seen.HasDoubt(kind) && !slices.Contains(manifest.DoubtKinds(), kind) {
+		if kind != Stale && !seen.HasDoubt(kind) && !slices.Contains(manifest.DoubtKinds(), kind) {
 			return Acknowledged{}, fmt.Errorf("acknowledge %q: %w: %q, want one of %v", t.Name(), ErrDoubtKind, kind, manifest.DoubtKinds())
+		}
+	}
+	if slices.Contains(kinds, Stale) {
+		hasRetired, err = lag.Retire(ctx, t.Objects(), t.Name(), t.Now())
+		if err != nil {
+			return Acknowledged{}, err
 		}
 	}
 	settle := manifest.Settle{Through: seen.Version}
@@ -92,9 +98,10 @@ func (j *Runner) Acknowledge(ctx context.Context, t *manifest.Topic, kinds []man
 	}
 	removed := slices.DeleteFunc(slices.Clone(seen.Doubts), func(d manifest.Doubt) bool { return now.HasDoubt(d.Kind) })
 	return Acknowledged{
-		Topic:   t.Name(),
-		Version: now.Version,
-		Removed: append([]Doubt{}, Explain(removed, t.Name(), "")...), // [], not null
-		Doubts:  append([]Doubt{}, DoubtsOf(now, "")...),
+		Topic:     t.Name(),
+		Version:   now.Version,
+		IsRetired: hasRetired,
+		Removed:   append([]Doubt{}, Explain(removed, t.Name(), commandline.Sync{})...), // [], not null
+		Doubts:    append([]Doubt{}, DoubtsOf(now, commandline.Sync{})...),
 	}, nil
 }

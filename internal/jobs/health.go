@@ -7,14 +7,15 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Health says whether a topic can be read and compacted, and whether it follows its sources.
 type Health struct {
-	State   string             `json:"health"`           // ok, new, waiting, suspect, failing, damaged or quarantined
+	State   string             `json:"health"`           // one of the states below
 	Advice  string             `json:"advice,omitempty"` // what to do
 	Damaged []manifest.Damaged `json:"damaged,omitzero"` // nil: not known, since it takes too many requests
 
@@ -26,6 +27,30 @@ type Health struct {
 
 	// Schemas were read by the check of the tables. They save callers a second read of the logs.
 	Schemas DeltaSchemas `json:"-"`
+
+	// Rows is how many rows the first of the Places has. It is nil if no table was checked.
+	Rows   *int64           `json:"rows,omitempty"`
+	Places []manifest.Place `json:"-"` // of the tables that were checked
+}
+
+// The states of health, the worst first.
+const (
+	Quarantined = "quarantined"
+	Damaged     = "damaged"
+	Failing     = "failing"
+	Suspect     = "suspect"
+	Stale       = "stale"
+	Waiting     = "waiting"
+	New         = "new"
+	OK          = "ok"
+)
+
+// IsHealthy reports whether a state needs no person.
+func IsHealthy(state string) bool { return state == OK || state == New || state == Waiting }
+
+// LacksOnlyIndexes reports whether objects are damaged, and all of them can be made again.
+func (h Health) LacksOnlyIndexes() bool {
+	return len(h.Damaged) > 0 && !slices.ContainsFunc(h.Damaged, isNoIndex)
 }
 
 // lookRequests is how many requests a command takes at most to look for missing objects. They are
@@ -35,9 +60,9 @@ const lookRequests = 100
 // tablePatience is how long a look waits for a table outside the store.
 const tablePatience = 5 * time.Second
 
-// HealthOf returns the health of m, the latest version of t, and of its tables. It reads no messages.
-// The sources are not in the manifest: see WithSources.
-func (j *Runner) HealthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (Health, error) {
+// healthOf returns the health of m, the latest version of t, and of its tables. It reads no messages.
+// The sources are not in the manifest: see withSources.
+func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync) (Health, error) {
 	damaged, isKnown, err := t.FindDamage(ctx, m, lookRequests)
 	if err != nil {
 		return Health{}, err
@@ -49,39 +74,44 @@ func (j *Runner) HealthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 		}
 	}
 	h := Health{State: stateOf(m, len(damaged)+len(tables.damaged) > 0), Damaged: damaged, DamagedTables: tables.damaged}
-	h.Doubts = DoubtsOf(m, "")
-	h.Schemas = tables.schemas
+	h.Doubts = DoubtsOf(m, synced)
+	h.Schemas, h.Rows, h.Places = tables.schemas, tables.rows, tables.places
 	switch {
-	case len(damaged) > 0 && !slices.ContainsFunc(damaged, isNoIndex):
-		h.Advice = "no message is lost; `compact verify TOPIC --repair` makes the key indexes again"
+	case h.LacksOnlyIndexes():
+		h.Advice = "no message is lost; `compact repair TOPIC` makes the key indexes again"
 	case len(damaged)+len(m.Quarantined) > 0:
 		h.Advice = "restore the objects from a backup; see docs/reference/operations.md#restore-lost-or-damaged-objects"
 	case len(tables.damaged) > 0 && tables.damaged[0].IsOtherHistory:
-		h.Advice = "a table is of another history of the topic, as after a restore or a copy of the store; if no other store publishes to it, `" + tables.damaged[0].Command + "` gives it the rows of this one"
+		h.Advice = "a table is of another history of the topic, as after a restore or a copy of the store; if no other store publishes to it, `" + tables.damaged[0].repairCommand(m.Name, synced) + "` gives it the rows of this one"
 	case len(tables.damaged) > 0:
-		h.Advice = "no message is lost; sync repairs the table during its next maintenance, or run `" + tables.damaged[0].Command + "` now"
+		h.Advice = "no message is lost; run `" + tables.damaged[0].repairCommand(m.Name, synced) + "`, or wait for the next maintenance of sync"
 	case len(m.Doubts) > 0:
-		h.Advice = "the topic may differ from its source; follow the remedy of each doubt, or accept them with `compact acknowledge " + shell.Quote(m.Name) + "`"
+		h.Advice = "the topic may differ from its source; run `compact repair TOPIC`, or accept the doubts with `compact acknowledge TOPIC`"
 	case len(tables.unchecked) > 0:
 		h.Advice = "a table could not be checked; `compact verify TOPIC --quick` says why"
 	case !isKnown:
 		h.Advice = "`compact verify TOPIC --quick` looks for missing objects, which takes a while for this topic"
 	}
+	h.Advice = synced.Complete(h.Advice, m.Name)
 	return h, nil
 }
 
-// WithSources returns the health of a topic that has these sources.
-func (h Health) WithSources(sources []lag.Source) Health {
-	if h.State != "damaged" && h.State != "quarantined" && slices.ContainsFunc(sources, lag.Source.IsFailing) {
-		h.State = "failing"
-		h.Advice = "a source fails or is stuck, so the topic is missing newer rows; `compact sync FILE` prints the error and how to fix it"
+// withSources returns the health of a topic that has these sources.
+func (h Health) withSources(sources []lag.Source) Health {
+	isStale := func(s lag.Source) bool { return s.State == lag.Stale }
+	switch {
+	case h.State == Damaged, h.State == Quarantined:
+	case slices.ContainsFunc(sources, lag.Source.IsFailing):
+		h.State = Failing
+	case h.State != Suspect && slices.ContainsFunc(sources, isStale):
+		h.State = Stale
 	}
 	return h
 }
 
 // KnownHealth is the health as far as a version and the sources tell it. It takes no request, so it is never "damaged".
 func KnownHealth(m *manifest.Manifest, sources ...lag.Source) string {
-	return Health{State: stateOf(m, false)}.WithSources(sources).State
+	return Health{State: stateOf(m, false)}.withSources(sources).State
 }
 
 func isNoIndex(d manifest.Damaged) bool { return !strings.HasPrefix(d.Object, "x/") }
@@ -89,15 +119,15 @@ func isNoIndex(d manifest.Damaged) bool { return !strings.HasPrefix(d.Object, "x
 func stateOf(m *manifest.Manifest, isDamaged bool) string {
 	switch {
 	case len(m.Quarantined) > 0:
-		return "quarantined"
+		return Quarantined
 	case isDamaged:
-		return "damaged"
+		return Damaged
 	case len(m.Doubts) > 0:
-		return "suspect"
+		return Suspect
 	case m.Horizon == m.Last:
-		return "ok"
+		return OK
 	case m.Horizon == m.MaxRead:
-		return "waiting"
+		return Waiting
 	}
-	return "new"
+	return New
 }

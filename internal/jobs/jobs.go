@@ -8,7 +8,7 @@
 //	Erase         remove keys from every place that has them        erase.go
 //	Restore       make an earlier state the newest one              restore.go
 //	Verify        check the data, and that erased keys are gone     verify.go
-//	HealthOf      say whether a topic can be read and compacted     health.go
+//	StateOf       say whether a topic can be read and compacted     problems.go
 //	Acknowledge   remove doubts that a user accepts                 doubts.go
 //
 // Commands, Lambda, HTTP and the methods of ledgerfold.Topic all call these, so they cannot disagree.

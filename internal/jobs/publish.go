@@ -13,6 +13,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // TableFormat is a format of tables. The zero value is Delta Lake. A program brings any other, so that
@@ -180,7 +182,12 @@ func (j *Runner) warnOfTable(r publish.Result) {
 		j.log().Warn("some values begin like a JSON object and cannot be parsed; each is whole in the column value or _rest", "topic", r.Topic, "messages", r.Unparsed)
 	}
 	if r.Surprises != "" {
-		j.log().Warn("columns of the table were removed, renamed or changed their type; check your queries", "topic", r.Topic, "columns", r.Surprises)
+		details := []any{"topic", r.Topic, "columns", r.Surprises}
+		if r.HasNewText {
+			const remedy = "`compact status TOPIC` shows the row that has made a column text. Correct it, then run `compact repair TOPIC`"
+			details = append(details, "remedy", commandline.Sync{Program: commandline.ProgramFor(j.Tables.Kind)}.Complete(remedy, r.Topic))
+		}
+		j.log().Warn("columns of the table were removed, renamed or changed their type; check your queries", details...)
 	}
 	if r.Rows == 0 && r.Keyless > 0 {
 		j.log().Warn("the table is empty, because it has a row for each key, and the messages have no keys; the option key of their import names the column, or fold=all gives each message a row", "topic", r.Topic, "messages", r.Keyless)

@@ -7,8 +7,9 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Rebuilt is what a rebuild has done.
@@ -24,13 +25,13 @@ func (j *Runner) Rebuild(ctx context.Context, t *manifest.Topic, policy compacto
 	o := RunOptions{Policy: policy}
 	result, err := j.rebuild(ctx, t, o)
 	if errors.Is(err, compactor.ErrCannotRebuild) {
-		err = fmt.Errorf("%w; `compact sync FILE --resync %s` repairs the topic from its source", err, shell.Quote(t.Name()))
+		err = fmt.Errorf("%w; %w repairs the topic from its source", err, commandline.Resync(t.Name()))
 	}
 	if err != nil {
 		return Rebuilt{}, err
 	}
 	r, err := j.afterCompaction(ctx, t, compactor.Result{Manifest: result.Manifest}, o)
-	return Rebuilt{result, DoubtsOf(result.Manifest, ""), r.Published}, err
+	return Rebuilt{result, DoubtsOf(result.Manifest, commandline.Sync{}), r.Published}, err
 }
 
 func (j *Runner) rebuild(ctx context.Context, t *manifest.Topic, o RunOptions) (compactor.RebuildResult, error) {

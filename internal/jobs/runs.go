@@ -14,6 +14,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // TopicsOptions are the settings that the runs of several topics share.
@@ -207,7 +209,7 @@ func (r *topicRun) run(ctx context.Context, memory int64) {
 	}
 	r.answer.Actual = Actual{r.used(), time.Since(began).Seconds()}
 	if m := cmp.Or(r.answer.Manifest, r.latest); m != nil {
-		r.answer.Doubts = DoubtsOf(m, "")
+		r.answer.Doubts = DoubtsOf(m, commandline.Sync{})
 	}
 	r.store, r.topic, r.latest, r.answer.Manifest = nil, nil, nil, nil // they take memory until all topics are done
 	r.answer.Topic = r.name

@@ -23,6 +23,7 @@ type DamagedTable struct {
 	Damaged        []publish.Damage `json:"damaged,omitempty"`
 	IsOtherHistory bool             `json:"other_history,omitempty"` // see publish.ErrOtherHistory
 	Command        string           `json:"command"`                 // that repairs it
+	Place          manifest.Place   `json:"-"`
 
 	isOfOriginal bool // it is intact and newer than the topic, and this store may be a backup of the one that writes it
 }
@@ -32,6 +33,8 @@ type tablesHealth struct {
 	damaged   []DamagedTable
 	unchecked []error // one for each table that could not be checked
 	schemas   DeltaSchemas
+	places    []manifest.Place // that have a table of the topic
+	rows      *int64           // of the first of them
 }
 
 // DeltaSchemas has the JSON schemas of Delta tables by the Address of their places.
@@ -63,14 +66,19 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 			continue
 		}
 		address := j.PlaceAddress(t.Name(), p)
-		switch found, err := j.checkTable(ctx, t, p, address, depth, patience, h.schemas); {
+		found, err := j.checkTable(ctx, t, p, address, depth, patience, h.schemas)
+		if found.Rows.Valid {
+			h.places = append(h.places, p)
+			h.rows = cmp.Or(h.rows, &found.Rows.V)
+		}
+		switch {
 		case ctx.Err() != nil:
 			return h, ctx.Err()
 		case err != nil:
 			h.unchecked = append(h.unchecked, fmt.Errorf("check the table %s: %w", address, err))
 		case len(found.Damage) > 0 || found.IsOtherHistory:
 			h.damaged = append(h.damaged, DamagedTable{
-				Table: address, Damaged: found.Damage, IsOtherHistory: found.IsOtherHistory, Command: commandline.Publish(t.Name(), p, "--rebuild"),
+				Table: address, Place: p, Damaged: found.Damage, IsOtherHistory: found.IsOtherHistory, Command: commandline.Publish(t.Name(), p, "--rebuild"),
 				isOfOriginal: found.IsAhead && len(found.Damage) == 0 && p.Address != "" && p.Store != j.location(),
 			})
 		}

@@ -123,7 +123,7 @@ func (j *Runner) Set(ctx context.Context, t *manifest.Topic, assignments []strin
 		return nil, nil, err
 	}
 	if !m.Settings.FoldsAs(was) && m.HasDoubt(manifest.DoubtFold) {
-		j.log().Warn("the new fold and order do not apply to the rows that are compacted already; run `compact rebuild "+shell.Quote(t.Name())+"`", "topic", t.Name())
+		j.log().Warn("the new fold and order do not apply to the rows that are compacted already; run `compact repair "+shell.Quote(t.Name())+"`", "topic", t.Name())
 	}
 	return m, changes, nil
 }

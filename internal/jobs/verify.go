@@ -12,6 +12,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // VerifyOptions can be empty.
@@ -105,7 +107,7 @@ func (j *Runner) verifyTopic(ctx context.Context, t *manifest.Topic, o VerifyOpt
 	if o.Quick {
 		return verifyQuickly(ctx, t, m)
 	}
-	v.Doubts = DoubtsOf(m, "")
+	v.Doubts = DoubtsOf(m, commandline.Sync{})
 	if o.Repair {
 		v.Repaired, err = compactor.Repair(ctx, t, m)
 		for _, r := range v.Repaired {
@@ -157,7 +159,7 @@ func (j *Runner) checkErased(ctx context.Context, t *manifest.Topic, m *manifest
 
 func verifyQuickly(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (v Verified, err error) {
 	v.Topic, v.Version = m.Name, m.Version
-	v.Doubts = DoubtsOf(m, "")
+	v.Doubts = DoubtsOf(m, commandline.Sync{})
 	damaged, _, err := t.FindDamage(ctx, m, math.MaxInt)
 	if err != nil || len(damaged) == 0 {
 		return v, err

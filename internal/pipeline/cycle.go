@@ -16,11 +16,15 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/objstore/file"
 
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 
@@ -38,6 +42,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 
 	"github.com/ledgerfold/ledgerfold/internal/audit"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Env connects a cycle with its program. Store and Jobs are required.
@@ -58,6 +64,12 @@ type Env struct {
 	PlansBackfill bool
 	Tasks         int
 	committed     backfill.Result // by the caller, just before the cycle
+
+	// IsByHand says that a person runs the cycle, so it proves nothing about the schedule.
+	IsByHand bool
+
+	// Confirm is resync.Options.Confirm.
+	Confirm func(resync.Result) error
 
 	// Catalog names the catalog that has the tables; "": they are in their folders.
 	Catalog string
@@ -110,6 +122,9 @@ type Result struct {
 	// objects. It is empty if the topic does not exist or could not be read. A dry run adds the doubts that it finds.
 	Health string       `json:"health,omitempty"`
 	Doubts []jobs.Doubt `json:"doubts,omitempty"`
+
+	// Cause names the kind and the place of a failure that makes the topic failing. Unlike Err, it never quotes data.
+	Cause string `json:"cause,omitempty"`
 
 	Backlog Backlog  `json:"backlog,omitzero"` // before the cycle
 	Steps   []string `json:"steps,omitempty"`  // that were due: create, set, ingest, compact, publish, history, trim, gc, verify, audit
@@ -236,8 +251,12 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		results.add(t)
 	}
 	hasWritten := !c.DryRun && !c.PlansBackfill && (c.Only == "" || results.count > 0)
-	if hasWritten { // while the last topics write their marks
-		if report.Sources, err = c.board().Save(closing, c.Topics.Now()); err != nil {
+	if hasWritten {
+		if f.Alarms.Notify != "" { // otherwise the board is saved while the last topics write their marks
+			c.notify(closing, results.all())
+		}
+		report.Sources, err = c.board().Save(file.WithReserve(closing), c.Topics.Now())
+		if err != nil {
 			c.log.Warn("the lag of the sources is not stored", "err", err)
 		}
 	}
@@ -247,6 +266,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	}
 	if hasWritten {
 		c.forgetDeleted(work)
+		c.beat(closing, report.Results)
 	}
 	return report, nil
 }
@@ -259,9 +279,8 @@ func (f *File) newCycle(closing, work context.Context, env Env) (*cycle, error) 
 		c.Topics.Now = time.Now
 	}
 	c.Topics.RecentFor = 5 * time.Second // each turn opens its topic, and its jobs follow each other
-	if c.Bucket == nil {
-		c.Bucket = c.shared.Bucket
-	}
+	c.shared.OpenBucket = c.Bucket
+	c.Bucket = c.shared.Bucket
 	return c, c.list(closing)
 }
 
@@ -285,13 +304,30 @@ func (c *cycle) list(ctx context.Context) error {
 	for _, s := range c.file.sources {
 		id += fmt.Sprintln(s.id(), s.excluded)
 	}
-	c.board = inBackground(func() *lag.Board { return lag.Open(ctx, c.Store, id) })
+	c.board = inBackground(func() *lag.Board { return lag.Open(ctx, c.Store, id, c.schedule()) })
 	var marksErr, topicsErr error
 	var listing sync.WaitGroup
 	listing.Go(func() { c.marks, marksErr = listMarks(ctx, c.Store, c.markFolder("")) })
 	c.listing, topicsErr = manifest.List(ctx, c.Store)
 	listing.Wait()
 	return cmp.Or(marksErr, topicsErr)
+}
+
+// schedule describes the cycles of the file for the board.
+func (c *cycle) schedule() lag.Schedule {
+	s := lag.Schedule{Program: c.commands().Program, StaleAfter: c.file.staleAfter}
+	if info, err := os.Stat(c.file.Name); err == nil && info.Mode().IsRegular() {
+		s.File, _ = filepath.Abs(c.file.Name) // or it stays unknown
+	}
+	if c.Shard.Count > 0 {
+		s.Shard = fmt.Sprintf("%d/%d", c.Shard.Index, c.Shard.Count)
+	}
+	return s
+}
+
+// commands says how the commands that the cycle advises are written.
+func (c *cycle) commands() commandline.Sync {
+	return commandline.Sync{Program: commandline.ProgramFor(c.Jobs.Tables.Kind), File: c.file.Name}
 }
 
 // inBackground begins to compute a value, and returns a function that waits for it.

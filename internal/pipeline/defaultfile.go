@@ -13,10 +13,12 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/blocking"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // DefaultFile is the sync file that commands look for in the current folder.
-const DefaultFile = "ledgerfold.yaml"
+const DefaultFile = commandline.DefaultFile
 
 // storeLine matches the top-level key store with its value, which may be in the next line.
 var storeLine = lazy.Regexp(`(?m)^\x{FEFF}?["']?store["']? *:(?:\s*\n )?.*`)

@@ -25,11 +25,14 @@ import (
 
 // File describes a pipeline. Read and Parse make one.
 type File struct {
-	Name    string
-	Flags   map[string]string // the keys that are flags, too: store, the limits, and those of ParseOptions
-	Limits  Limits
-	Upkeep  Upkeep
-	sources []*spec
+	Name   string
+	Flags  map[string]string // the keys that are flags, too: store, the limits, and those of ParseOptions
+	Limits Limits
+	Upkeep Upkeep
+	Alarms Alarms
+
+	staleAfter time.Duration // see lag.Schedule
+	sources    []*spec
 
 	folder  string
 	hider   *names.Hider
@@ -80,11 +83,14 @@ var FileKeys = []Key{
 	durationKey("hold-age", "how long reader read --hold can protect a version from gc (default: 168h)", func(f *File) *time.Duration { return &f.Upkeep.Hold }),
 	durationKey("verify-every", "how often all data of a topic is checked for corruption; forever turns the check off (default: 7d)", func(f *File) *time.Duration { return &f.Upkeep.Verify }),
 	durationKey("audit", "how often each table is compared with its source, such as 7d (default: forever, which turns it off)", func(f *File) *time.Duration { return &f.Upkeep.Audit }),
+	alarmKey("notify", "URL that gets a JSON message when the health of a topic changes, such as a Slack webhook", func(a *Alarms) *string { return &a.Notify }),
+	alarmKey("heartbeat", "URL that is called after each cycle that leaves all topics healthy", func(a *Alarms) *string { return &a.Heartbeat }),
+	durationKey("stale-after", "how long after the last cycle the topics are stale (default: twice the usual time between cycles, and at least 1h)", func(f *File) *time.Duration { return &f.staleAfter }),
 }
 
 // SourceKeys are the keys of a source beside drivers.Definitions.
 var SourceKeys = []Key{
-	{Name: "topic", Usage: "name of the topic and its table; each * stands for the text matched by the same * in the source pattern (default: the name of the source)"},
+	{Name: "topic", Usage: "name of the topic and its table; each * stands for the text matched by the same * in the source pattern, or for each file and subfolder of a folder (default: the name of the source)"},
 	{Name: "exclude", Usage: "names or patterns to leave out of the source pattern"},
 	{Name: "set", Usage: "topic settings, such as {fold: partial}"},
 	{Name: "to", Usage: "folder or bucket URL of the table; * stands for the topic name"},
@@ -132,6 +138,11 @@ func Parse(name string, body []byte, o ParseOptions) (*File, error) {
 	f.Name, f.folder = name, folderOf(name)
 	if root := d.parse(body); root != nil {
 		f.read(d, d.entries(root, "the file"), o.Flags)
+	}
+	for _, address := range []string{f.Alarms.Notify, f.Alarms.Heartbeat} {
+		if strings.Contains(address, "://") {
+			d.hide(address)
+		}
 	}
 	f.hider = names.NewHider(d.secrets)
 	if err := d.err(); err != nil {

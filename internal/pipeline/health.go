@@ -41,7 +41,7 @@ func (t *task) health(from lag.Source) (string, []jobs.Doubt) {
 		}
 	}
 	m.Name = t.result.Topic // the topic may not exist yet
-	doubts := jobs.DoubtsOf(&m, t.file.Name)
+	doubts := jobs.DoubtsOf(&m, t.commands())
 	for i := range doubts {
 		doubts[i].Reason = t.file.Hide(doubts[i].Reason)
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
+
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // task is the part of a cycle for one topic.
@@ -383,20 +385,42 @@ func (t *task) noteLag() {
 	if t.needs.ingest && t.importErr == nil && !t.DryRun { // the time ended before the import did
 		t.importErr = context.DeadlineExceeded
 	}
+	failure, now := t.failure(), t.Topics.Now()
+	cause, _ := errors.AsType[lag.Cause](failure)
+	from := lag.Source{Cause: string(cause)}
 	switch {
 	case r.HistoryOf != "": // it has no source of its own
-		r.Health, r.Doubts = t.health(lag.Source{})
-		return
 	case t.needs.resync: // no import has followed it, so a source that was failing still is
-		r.Health, r.Doubts = t.health(board.Last(r.Topic, r.Source, t.Topics.Now()))
+		from = board.Last(r.Topic, r.Source, now)
 	case r.Topic != "":
-		r.Health, r.Doubts = t.health(board.Imported(r.Topic, r.Source, t.Topics.Now(), t.remaining, t.importErr))
+		from = board.Imported(r.Topic, r.Source, now, t.remaining, failure)
 	default:
-		board.Unmatched(r.Source, t.Topics.Now(), t.importErr)
+		board.Unmatched(r.Source, now, failure)
 	}
+	r.Cause = from.Cause
+	if r.Topic == "" {
+		return
+	}
+	r.Health, r.Doubts = t.health(from)
 	if !t.published.IsZero() {
 		board.Published(r.Topic, t.published)
 	}
+	if cause != "" || r.Messages > 0 || !t.published.IsZero() {
+		board.Record(r.Topic, t.recorded(now, cause))
+	}
+}
+
+// recorded returns the entry for the record of recent cycles.
+func (t *task) recorded(now time.Time, cause lag.Cause) lag.Cycle {
+	used := t.used()
+	c := lag.Cycle{
+		At: now, Seconds: math.Round(t.result.Actual.Seconds*1000) / 1000, Added: t.result.Messages,
+		Requests: lag.Requests{Gets: used.Gets, Puts: used.Puts}, Cause: string(cause),
+	}
+	if t.result.Rows != nil {
+		c.Rows = segments.Some(*t.result.Rows)
+	}
+	return c
 }
 
 // awaitNotes returns when the notes of the last jobs are stored.
@@ -423,7 +447,7 @@ func (t *task) finish() Result {
 	case err != nil:
 		r.State = Failed
 		err = fmt.Errorf("%s: %w", place(t.file.Name, t.source.line), option.Key.Respell(err))
-		r.Err = t.file.HideIn(rewordedError{jobs.NameSyncFile(err.Error(), r.Topic, t.file.Name), err})
+		r.Err = t.file.HideIn(rewordedError{t.commands().Complete(err.Error(), r.Topic), err})
 	case t.needs.any() && t.DryRun:
 		r.State = Planned
 	case t.needs.any():

@@ -369,7 +369,7 @@ func TestAByteThatIsNoCharacterIsOneBadRecord(t *testing.T) {
 			d.matches("t", stored)
 
 			d.sql("insert into t values ('x', null, "+bad+")", "insert into u values (1)")
-			d.equal("whether it is a bad record", errors.Is(d.fails(Env{}, `column "v" of public.t`, `key "x"`, "--resync public.t"), ingest.ErrBadRecord), true)
+			d.equal("whether it is a bad record", errors.Is(d.fails(Env{}, `column "v" of public.t`, `key "x"`, "compact repair public.t"), ingest.ErrBadRecord), true)
 			d.matches("u", "select * from u")
 			d.sql("update t set v = 'corrected' where id = 'x'")
 			d.syncWith(Env{Resync: "public.t"}, "")

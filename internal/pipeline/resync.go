@@ -34,7 +34,7 @@ func (t *task) lookForResync(ctx context.Context) error {
 func (t *task) resync(ctx context.Context, topic *manifest.Topic) error {
 	t.store.bypass()
 	env := t.inputsWithin(t.memory, t.Progress)
-	r, err := resync.Run(ctx, env, t.match, topic, resync.Options{Missing: t.Missing, DryRun: t.DryRun})
+	r, err := resync.Run(ctx, env, t.match, topic, resync.Options{Missing: t.Missing, DryRun: t.DryRun, Confirm: t.Confirm})
 	t.result.Messages += r.Messages
 	if r.Messages > 0 {
 		t.changed()

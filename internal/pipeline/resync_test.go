@@ -88,7 +88,7 @@ func TestACorrectedFileStopsItsTopicUntilAResync(t *testing.T) {
 				w.sync("t:synced")
 				w.reads(from + c.after)
 				for _, env := range []Env{{}, {DryRun: true}, {}} {
-					w.fails(env, source.ErrRebound, c.names+"; run `compact sync f.yaml --resync t`")
+					w.fails(env, source.ErrRebound, c.names+"; run `compact repair t --sync f.yaml`")
 				}
 				before := w.objects("")
 				plan := *w.syncWith(Env{Resync: "t", DryRun: true}, "t:planned")[0].Resync
@@ -178,7 +178,7 @@ func TestTheStopAtRemovedRecordsNamesTheResync(t *testing.T) {
 		b.send("t", 2, 2)
 		b.expire("t", 2)
 		for _, env := range []Env{{DryRun: true}, {}} {
-			w.fails(env, kafka.ErrRemoved, "`compact sync f.yaml --resync t` goes on without them")
+			w.fails(env, kafka.ErrRemoved, "`compact repair t --sync f.yaml` goes on without them")
 		}
 	}
 }
@@ -524,7 +524,7 @@ func TestAResyncCanBeKilledAtEachRequest(t *testing.T) {
 		kill()
 		if w.latest("t").HasDoubt(manifest.DoubtResync) {
 			sawPartial = true
-			w.fails(Env{}, source.ErrRebound, "--resync")
+			w.fails(Env{}, source.ErrRebound, "compact repair")
 			r, _ := w.runner.Erase(t.Context(), w.topic("t"), [][]byte{[]byte("10")}, jobs.EraseOptions{DryRun: true})
 			w.equal("an erasure asks for both keys", slices.ContainsFunc(r.Held, func(h erase.Held) bool { return h.By == "other_key" }), true)
 		}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/files"
+
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -42,6 +44,7 @@ func (s *spec) check(earlier []*spec) (err error) {
 	if s.options.From == "" {
 		return errors.New("from is missing")
 	}
+	s.options.EachEntry = strings.Contains(s.topic, "*")
 	if s.Description, err = drivers.Describe(s.options); err != nil {
 		return option.PlainKey.Respell(err)
 	}
@@ -54,7 +57,7 @@ func (s *spec) check(earlier []*spec) (err error) {
 	case s.isPattern() && s.topic != "" && (stars != s.pattern.NumSubexp() || strings.Contains(s.Name, "?")):
 		return errors.New("each match gets a topic of its own, so topic needs a * for each * of the pattern, which must have no ?; or leave topic out")
 	case !s.isPattern() && stars > 0:
-		return errors.New("topic has a *, but the source is no pattern of topics of Kafka or Pulsar, or of tables of Postgres")
+		return errors.New("topic has a *, but the source is no folder, and no pattern of topics of Kafka or Pulsar, or of tables of Postgres")
 	case s.to != "" && !s.publishes:
 		return errors.New("to names a table, but publish is false")
 	case s.to != "" && !s.isSingle() && !strings.Contains(s.to, "*"):
@@ -112,15 +115,25 @@ func (s *spec) tableFor(topic string) string {
 
 // identify tells a match what its topic is bound to. Brokers can get other addresses, so their topics are known by name.
 func (s *spec) identify(match *source.Match, last mark) {
-	place, _, _ := strings.Cut(s.Service, "?")
+	service, from := s.Service, s.from
+	if isEntry := s.options.EachEntry && !match.Options.EachEntry; isEntry { // so that it can get a source of its own later
+		service = match.Options.From
+		from = files.Below(s.from, strings.TrimPrefix(withoutParameters(service), withoutParameters(s.Service)))
+	}
+	place := withoutParameters(service)
 	if s.IsBroker {
 		place = ""
 	} else if !strings.Contains(place, "://") {
-		place, _ = filepath.Abs(s.Service) // without a current folder, no file is found
+		place, _ = filepath.Abs(service) // without a current folder, no file is found
 	}
 	match.Place = fmt.Sprintln(strings.TrimSuffix(place, "/"), match.Name)
-	match.From, match.IsLog = s.from, s.HasPartitions
+	match.From, match.IsLog = from, s.HasPartitions
 	match.WasSynced = last.source == s.id() && last.read != 0
+}
+
+func withoutParameters(address string) string {
+	address, _, _ = strings.Cut(address, "?")
+	return address
 }
 
 // id tells the topics of this source from those of others.
@@ -134,7 +147,8 @@ func digest(parts ...any) uint64 { return xxhash.Sum64String(fmt.Sprintln(parts.
 func (f *File) yields(s *spec, name string) bool {
 	at := slices.Index(f.sources, s)
 	for i, other := range f.sources {
-		if s.isPattern() && (i < at || !other.isPattern()) && other.Service == s.Service && other.takes(name) {
+		findsSame := other.Service == s.Service || (other.Parent != "" && other.Parent == s.Service)
+		if s.isPattern() && (i < at || !other.isPattern()) && findsSame && other.takes(name) {
 			return true
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 func (w *world) health(name string) string {
 	w.Helper()
-	h, err := w.runner.HealthOf(w.Context(), w.topic(name), w.latest(name))
+	h, err := w.runner.StateOf(w.Context(), w.topic(name), w.latest(name), nil)
 	w.ok(err)
 	return h.State
 }

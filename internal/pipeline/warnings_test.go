@@ -157,7 +157,7 @@ func TestWarningsNameTheKeysOfTheFile(t *testing.T) {
 		for _, err := range report.Errors() {
 			said += err.Error()
 		}
-		if !strings.Contains(said, c.want) || strings.Contains(strings.ReplaceAll(said, "--resync", ""), "--") {
+		if !strings.Contains(said, c.want) || strings.Contains(strings.NewReplacer("--resync", "", "--sync", "").Replace(said), "--") {
 			t.Errorf("with %s: got %s, want %s and no flag of ingest", c.keys, said, c.want)
 		}
 	}

@@ -80,3 +80,12 @@ func (u Unit) Range(from, to int64) string {
 	}
 	return fmt.Sprintf("%s %d to %d", plural, Number(u, from), Number(u, to))
 }
+
+// InFile is an error that concerns one file of an input.
+type InFile struct {
+	Name string
+	Err  error
+}
+
+func (e *InFile) Error() string { return e.Name + ": " + e.Err.Error() }
+func (e *InFile) Unwrap() error { return e.Err }

@@ -16,6 +16,7 @@ const (
 	DeleteColumnFound                // inputs have had all columns of delete-when
 	MarksGone                        // the table shows no inexact row any more
 	Audit                            // an audit has found that the topic equals its source
+	Publish                          // the tables were brought up to date
 )
 
 // Report is what one job has done.

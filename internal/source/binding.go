@@ -13,8 +13,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Binding is what a topic knows of its entry in a sync file: which source fills it, and with which options. Each cycle
@@ -201,18 +202,18 @@ func (r *Rebinding) AllowsResync(o *Options, version *manifest.Manifest) bool {
 
 // refusal returns the ErrRebound with which an ordinary import stops, or nil.
 func (r *Rebinding) refusal(o *Options, version *manifest.Manifest) error {
-	advice := "`compact sync FILE --resync " + shell.Quote(version.Name) + "`"
-	goBack, reread := "run "+advice+" to go back to this one", "run "+advice+" to read the source again, or undo the change"
+	goBack := errors.New("run `compact sync FILE --resync TOPIC` to go back to this one") // a repair cannot know which is right
+	reread := fmt.Errorf("run %w to read the source again, or undo the change", commandline.Resync(version.Name))
 	if !r.AllowsResync(o, version) {
-		goBack = "remove this one"
-		reread = "undo the change. To read the source again, " + doubt.ReloadAdvice(version.Name)
+		goBack = errors.New("remove this one")
+		reread = errors.New("undo the change. To read the source again, " + doubt.ReloadAdvice(version.Name))
 	}
 	switch {
 	case r.HasMoved() && r.Next.Place == r.Stored.Former:
-		return fmt.Errorf("%w: another source, %s, has filled it since this one did; give each source a topic of its own, or %s",
+		return fmt.Errorf("%w: another source, %s, has filled it since this one did; give each source a topic of its own, or %w",
 			ErrRebound, r.Stored.From, goBack)
 	case len(r.Changed) > 0 && !o.ResetReading:
-		return fmt.Errorf("%w: its rows were read with another %s; %s. "+
+		return fmt.Errorf("%w: its rows were read with another %s; %w. "+
 			"If the change is meant only for new records, run one cycle with `reset-reading: true`", ErrRebound, r.ChangedKeys(), reread)
 	}
 	return nil

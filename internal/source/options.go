@@ -41,6 +41,9 @@ type Options struct {
 
 	MergePartitions bool
 
+	// EachEntry makes each file and subfolder of the folder From a source of its own. It has no Definition: a * in the topic of a sync sets it.
+	EachEntry bool
+
 	values map[string]string // of the options that drivers define; copies of Options share it, so it is never changed
 
 	folder string // of Rejects, if that is a file; see Complete

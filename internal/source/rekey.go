@@ -9,10 +9,11 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/primarykey"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // ErrKeyChanged says that the primary key of a change stream has other columns, names or types than the stored rows.
@@ -52,7 +53,7 @@ type uncertainError struct{ error }
 // rekey applies the policy of the import to the rows of a version, of which one has a stale key.
 func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byte, isResumed bool) error {
 	policy := max(c.into.OnKeyChange, c.into.Env.OnKeyChange)
-	resync := fmt.Sprintf("`compact sync FILE --resync %s`", shell.Quote(m.Name))
+	resync := commandline.Resync(m.Name)
 	change := fmt.Sprintf("from %s to %s", c.shapeBefore(stale), c.to)
 	if c.reusedColumn != "" {
 		change += fmt.Sprintf(" with a new column %q", c.reusedColumn)
@@ -66,9 +67,9 @@ func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byt
 		return stop("a topic that keeps the positions of Pulsar has no room for new keys, so let the connector send a new snapshot to a new topic")
 	case policy == StopAtKeyChange && c.spelling.OfRows:
 		return stop("if a file of the topic was ingested with the wrong key, use a new topic, and if a key column is a number or base64 only in the events, "+
-			"send them with their schema; otherwise run %s, or add {on-key-change rekey}", resync)
+			"send them with their schema; otherwise run %w, or add {on-key-change rekey}", resync)
 	case policy == StopAtKeyChange:
-		return stop("run %s, or without a sync file add {on-key-change rekey}", resync)
+		return stop("run %w, or without a sync file add {on-key-change rekey}", resync)
 	}
 	err := c.convert(ctx, m, isResumed)
 	uncertain, isUncertain := errors.AsType[uncertainError](err)
@@ -76,7 +77,7 @@ func (c *keyChange) rekey(ctx context.Context, m *manifest.Manifest, stale []byt
 	case !isUncertain:
 		return err
 	case policy == Rekey:
-		return stop("the rows cannot be given their new keys, because %v. Let the connector send a new snapshot, and then run %s, "+
+		return stop("the rows cannot be given their new keys, because %v. Let the connector send a new snapshot, and then run %w, "+
 			"or without a sync file add {on-key-change replace}", uncertain, resync)
 	}
 	c.into.Doubts.Raise(manifest.DoubtBeginning, "the primary key has changed %s, and the older rows cannot be re-keyed because %v", change, uncertain)

@@ -21,6 +21,8 @@ type Sample struct {
 	Parts     [][]SampledRecord // one for each file or partition
 	IsPartial bool              // the source may have more records
 	IsJSON    bool              // the last file has JSON lines
+	IsCSV     bool              // the last file has that format
+	Exports   []string          // for each part, the dated file or folder that it belongs to; nil unless all have one
 	Warnings  []string          // that an import would give; they quote no data
 
 	// A database declares its keys, so no records are read. PrimaryKey is empty for a table without one.
@@ -86,6 +88,7 @@ func (s *Sample) ReadInput(ctx context.Context, job *Job, limit int, in io.ReadC
 		return err
 	}
 	defer records.Close()
+	s.IsCSV = settings.Name == format.CSV
 	s.IsJSON = settings.Name == "" || settings.Name == format.NDJSON
 	return s.Read(job, limit, records.Next)
 }

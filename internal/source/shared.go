@@ -13,6 +13,9 @@ import (
 // Shared holds what the sources of one cycle have in common, such as the connections to a cluster. The zero value
 // is ready to use, and safe for concurrent use.
 type Shared struct {
+	// OpenBucket opens a bucket with inputs. Nil takes credentials from the environment.
+	OpenBucket func(ctx context.Context, address string) (objstore.Store, error)
+
 	results sync.Map // of func() (any, error), by key
 
 	mu      sync.Mutex
@@ -38,6 +41,9 @@ func Once[T any](s *Shared, key string, open func() (T, error)) (T, error) {
 
 // Bucket is an Env.Bucket that opens each bucket once.
 func (s *Shared) Bucket(ctx context.Context, address string) (objstore.Store, error) {
+	if s.OpenBucket != nil {
+		return s.OpenBucket(ctx, address)
+	}
 	return Once(s, "bucket "+address, func() (objstore.Store, error) { return openBucket(ctx, address) })
 }
 

@@ -58,6 +58,9 @@ type Description struct {
 	// Service is equal for sources that are discovered in the same place.
 	Service string
 
+	// Parent is the Service of a pattern that would find this source, too, if that is another one.
+	Parent string
+
 	// Group is equal for sources that are read in one pass, and empty for others. It is the key of their Group in Shared.
 	Group string
 

@@ -86,8 +86,8 @@ func TestADoubtShowsEverywhereUntilItIsAcknowledged(t *testing.T) {
 	w := newSyncedWorld(t)
 	w.raise(t, manifest.DoubtLateFile, manifest.DoubtInput)
 	const suspect, doubt = `"health":"suspect"`, `"kind":"late_file","reason":"a reason"`
-	w.want(t, "--resync t`", "status", "t")
-	w.want(t, w.file+" --resync t`", "sync", w.file)
+	w.want(t, "`compact repair t --sync "+w.file+"`", "status", "t")
+	w.want(t, "`compact repair t --sync "+w.file+"`", "sync", w.file)
 	for _, args := range [][]string{{"status", "t"}, {"topics"}, {"sync", w.file}, {"sync", w.file, "--dry-run"}} {
 		w.want(t, suspect, args...)
 		w.want(t, "suspect", append(args, "-o", "table")...)

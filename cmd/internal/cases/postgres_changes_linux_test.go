@@ -96,7 +96,7 @@ func (s *shop) expire(table *shopTable) {
 	s.must(deleted.Error())
 }
 
-var resyncAdvice = regexp.MustCompile("`compact sync [^`]+ --resync pg_(\\w+)`")
+var resyncAdvice = regexp.MustCompile("`compact repair pg_(\\w+) --sync [^`]+`")
 
 // TestPostgresWhileItsTablesChange alters keys and columns under load, and does only what the programs print.
 func TestPostgresWhileItsTablesChange(t *testing.T) {

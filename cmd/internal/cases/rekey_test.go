@@ -77,7 +77,7 @@ func TestAResyncRekeysTheRowsAndKeepsThemErased(t *testing.T) {
 	f.expect(0, "", "compact", "sync", f.file)
 	f.expect(0, "", "compact", "erase", "t", "--key", `{"id":4}`)
 	f.send(`u false {"no":1} {"no":1,"v":"new"}`)
-	f.expect(6, "`compact sync "+shell.Quote(f.file)+" --resync t`", "compact", "sync", f.file)
+	f.expect(6, "`compact repair t --sync "+shell.Quote(f.file)+"`", "compact", "sync", f.file)
 	f.expect(0, `"rekeyed":3`, "compact", "sync", f.file, "--resync", "t")
 	f.has("b", "c", "new")
 
@@ -117,7 +117,7 @@ func TestAResyncReplacesTheRowsOnlyAfterACompleteSnapshot(t *testing.T) {
 	f.expect(0, "", "compact", "sync", f.file)
 	for _, event := range []string{`d false {"at":"T3"} null`, `r first {"at":"T1"} {"at":"T1","v":"A"}`} {
 		f.send(event)
-		f.expect(6, "--resync t", "compact", "sync", f.file)
+		f.expect(6, "compact repair t", "compact", "sync", f.file)
 		f.expect(6, "blocking snapshot", "compact", "sync", f.file, "--resync", "t")
 		f.expect(0, "", "reader", "get", "t", `{"at":2}`)
 	}

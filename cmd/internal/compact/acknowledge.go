@@ -27,7 +27,7 @@ source. compact status TOPIC lists each doubt with its kind and remedy.
 
 Use this command after you have checked the table, or if you accept the difference. It clears the
 doubts of the given kinds, or all doubts, and changes no rows. If the problem happens again, the
-topic becomes suspect again.
+topic becomes suspect again. The kind stale says that no sync is meant to read the topic any more.
 
 ` + patternHelp,
 		Run: func(ctx context.Context, s *program.Session) error {

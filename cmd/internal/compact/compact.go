@@ -27,12 +27,13 @@ func Program() *program.Program {
 		Detail: `Get started:
   compact init orders.csv  write ledgerfold.yaml for a source
   compact sync             load the source into a topic and a table
-  reader read orders       print the messages`,
+  compact status           see whether all is well`,
 		Commands: slices.Concat(
-			program.Group("Everyday commands", initCommand(), SyncCommand(deltaTables), status(), topics(), consoleCommand(), demo()),
+			program.Group(program.Everyday, initCommand(), SyncCommand(deltaTables), status(), RepairCommand(deltaTables), topics(), consoleCommand(),
+				AuditCommand(deltaTables), restoreCommand(), eraseCommand(), demo()),
 			program.Group("Run one step of a sync", ingestCommand(), run(), PublishCommand(deltaTables), trim(), gc()),
-			program.Group("Manage topics", create(), set(), defaults(), tag(), restoreCommand(), eraseCommand(), unsubscribe(), deleteTopic()),
-			program.Group("Check and repair", doctorCommand(), verify(), AuditCommand(deltaTables), report(), acknowledge(), rebuild(), quarantine(), rewrite(), upgrade()),
+			program.Group("Manage topics", create(), set(), defaults(), tag(), unsubscribe(), deleteTopic()),
+			program.Group("Check and repair in detail", doctorCommand(), verify(), report(), acknowledge(), rebuild(), quarantine(), rewrite(), upgrade()),
 			program.Group("Run as a service", serve(), lambdaCommand()),
 			program.Group("Load and compact on several machines", PlanCommands(deltaTables)...),
 		),

@@ -64,14 +64,11 @@ To use the console of another machine, open a tunnel:
 func newConsole(s *program.Session, store objstore.Store) *console.Console {
 	address := program.Address(s.Flags.String("store"))
 	c := &console.Console{
-		Store: store, Address: address, Now: s.Now, ParseTime: s.ParseTime, MonthlyPrice: monthlyPrice,
+		Store: store, Address: address, Now: s.Now, ParseTime: s.ParseTime, MonthlyPrice: monthlyPrice, RequestPrice: requestPrice,
 		Tables: func(ctx context.Context, t *manifest.Topic) ([]query.Table, error) {
 			return query.Find(ctx, runner(s), t)
 		},
-		State: func(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (string, bool, error) {
-			h, err := runner(s).HealthOf(ctx, t, m)
-			return h.State, h.Damaged != nil, err
-		},
+		State: runner(s).StateOf,
 	}
 	if os.Getenv("LEDGERFOLD_STORE") == "" {
 		c.StoreFlag = address

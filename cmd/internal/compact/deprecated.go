@@ -65,7 +65,7 @@ func deprecatedPastRunOf(ctx context.Context, before, m *manifest.Manifest) (dep
 }
 
 func sampleFlag() cli.Flag {
-	return boolFlag("sample", "deprecated: the demo always uses the sample that comes with the program")
+	return program.FlagGroup(program.RareOptions, boolFlag("sample", "deprecated: the demo always uses the sample that comes with the program"))[0]
 }
 
 type deprecatedDemo struct {

@@ -17,7 +17,7 @@ import (
 )
 
 func priceFileFlag() cli.Flag {
-	return stringFlag("price-file", "deprecated: as --price, with the prices of this JSON file; see docs/reference/upgrading.md")
+	return program.FlagGroup(program.RareOptions, stringFlag("price-file", "deprecated: as --price, with the prices of this JSON file; see docs/reference/upgrading.md"))[0]
 }
 
 type deprecatedPrice struct {

@@ -18,6 +18,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 func ingestCommand() program.Command {
@@ -144,7 +146,7 @@ type ingested struct {
 
 func printIngested(s *program.Session, r *source.Result) error {
 	answer := ingested{r.Topic, r.State, r.First, r.Last, r.Messages, r.Duplicates, r.Deleted, r.Skipped, r.Rejected, r.Gaps, r.Version, nil, nil}
-	answer.Doubts = jobs.Explain(r.Doubts, r.Topic, "")
+	answer.Doubts = jobs.Explain(r.Doubts, r.Topic, commandline.Sync{})
 	all := len(r.Files)
 	answer.Files = slices.DeleteFunc(r.Files, func(f source.FileResult) bool { return f.State != ingest.Ingested })
 	if s.JSON() {

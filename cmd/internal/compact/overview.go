@@ -27,8 +27,7 @@ func topics() program.Command {
   compact topics
   compact topics 'orders-*'
 
-ROWS and SIZE count the original messages, and COMPACTED is the size after compaction. LAST RUN is
-the last compaction that changed something. HEALTH is one of:
+` + wordsHelp + ` SIZE is what the topic stores, without its table. HEALTH is one of:
 ` + healthHelp
 	names := list.Run
 	list.Run = func(ctx context.Context, s *program.Session) error {
@@ -60,13 +59,17 @@ type overview struct {
 	LastMessage time.Time  `json:"last_message,omitzero"`
 	LastRun     time.Time  `json:"last_run,omitzero"`
 
+	Rows   *int64    `json:"rows,omitempty"` // of the table
+	Synced time.Time `json:"synced_at,omitzero"`
+
 	Doubts []jobs.Doubt `json:"doubts,omitempty"`
 
-	err error
+	messages, stored int64
+	err              error
 }
 
 func listTopics(ctx context.Context, s *program.Session, store objstore.Store, names []string) error {
-	table := output.NewTable(s.Out, "topic", "rows", "size", "compacted", "last message", "last run", "health")
+	table := output.NewTable(s.Out, "topic", "rows", "messages", "size", "last message", "last sync", "health")
 	reports, err := lag.Read(ctx, store)
 	if err != nil {
 		s.Log.Warn("it is not known whether sources are failing", "err", err)
@@ -84,8 +87,8 @@ func listTopics(ctx context.Context, s *program.Session, store objstore.Store, n
 		if s.JSON() {
 			err = s.Out.JSON(o)
 		} else {
-			err = table.Row(o.Topic, humanize.Comma(o.Originals.Rows), size(o.Originals.Bytes), size(o.Compacted.Bytes),
-				output.Ago(o.LastMessage, s.Now()), output.Ago(o.LastRun, s.Now()), healthCell(o.Health))
+			err = table.Row(o.Topic, rowsCell(o.Rows), humanize.Comma(o.messages), size(o.stored),
+				output.Ago(o.LastMessage, s.Now()), output.Ago(o.Synced, s.Now()), healthCell(o.Health))
 		}
 		if err != nil {
 			return err
@@ -97,7 +100,7 @@ func listTopics(ctx context.Context, s *program.Session, store objstore.Store, n
 
 // healthCell highlights a health that needs a person.
 func healthCell(health string) any {
-	if slices.Contains([]string{"suspect", "failing", "quarantined", "damaged", "failed"}, health) {
+	if health != "" && !jobs.IsHealthy(health) {
 		return output.Alarm(health)
 	}
 	return health
@@ -109,16 +112,20 @@ func overviewOf(ctx context.Context, s *program.Session, store objstore.Store, n
 	if err == nil {
 		m, err = t.Latest(ctx)
 	}
-	var h jobs.Health
+	var h jobs.State
 	if err == nil {
-		h, err = runner(s).HealthOf(ctx, t, m)
+		h, err = runner(s).StateOf(ctx, t, m, reports)
+	}
+	var stored jobs.Stored
+	if err == nil && h.State != jobs.Damaged {
+		stored, err = jobs.StoredBy(ctx, m)
 	}
 	if err != nil {
 		return overview{Topic: name, Health: "failed", err: err}
 	}
-	h = h.WithSources(reports.StatusOf(m, s.Now()).Sources)
 	o := overview{
 		Topic: name, Health: h.State, Doubts: h.Doubts, LastRun: m.CompactedAt,
+		Rows: h.Rows, Synced: h.Synced, messages: jobs.MessagesOf(m), stored: stored.Bytes,
 		Originals: tierOf(m.OriginalTotals()), Compacted: tierOf(m.CompactedTotals()),
 	}
 	o.Compacted.LiveRows = new(m.CompactedTotals().Live)

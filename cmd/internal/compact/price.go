@@ -22,6 +22,11 @@ const (
 // monthlyPrice is what it costs to store some bytes for a month.
 func monthlyPrice(bytes int64) float64 { return rounded(float64(bytes) / (1 << 30) * perGiBMonth) }
 
+// requestPrice is what some requests cost.
+func requestPrice(gets, puts int64) float64 {
+	return rounded(float64(gets)*perGet + float64(puts)*perPut)
+}
+
 // price is the highest possible cost of a plan.
 type price struct {
 	Prices   string `json:"prices"`
@@ -32,7 +37,7 @@ type price struct {
 }
 
 func priceOf(c compactor.Cost) *price {
-	return &price{Prices: priceName, Requests: c.Requests(), Cost: c, Dollars: rounded(float64(c.Gets)*perGet + float64(c.Puts)*perPut)}
+	return &price{Prices: priceName, Requests: c.Requests(), Cost: c, Dollars: requestPrice(c.Gets, c.Puts)}
 }
 
 // rounded returns x with six digits, for JSON.

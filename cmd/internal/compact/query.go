@@ -14,12 +14,12 @@ import (
 )
 
 // printQuery is status --query. It prints nothing but the snippet, so that the output can be piped into an engine.
-func printQuery(ctx context.Context, s *program.Session) error {
+func printQuery(ctx context.Context, s *program.Session, topic string) error {
 	engine := query.Engine(s.Flags.String("query"))
 	if !slices.Contains(query.Engines, engine) {
 		return program.Usagef("--query must be duckdb, polars, spark or sql")
 	}
-	t, err := s.Topic(ctx, s.Args[0])
+	t, err := s.Topic(ctx, topic)
 	if err != nil {
 		return err
 	}

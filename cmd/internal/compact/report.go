@@ -16,6 +16,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 )
 
 func report() program.Command {
@@ -129,7 +131,11 @@ func reportOn(ctx context.Context, s *program.Session, t *manifest.Topic) (*topi
 		}
 		m = next
 	}
-	if r.topicStatus, err = statusOf(ctx, s, t, m); err != nil {
+	reports, err := lag.Read(ctx, t.Objects())
+	if err != nil {
+		return nil, err
+	}
+	if r.topicStatus, err = statusOf(ctx, s, t, m, reports); err != nil {
 		return nil, err
 	}
 	r.Footprint = compactor.FootprintOf(m)

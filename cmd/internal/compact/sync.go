@@ -62,8 +62,8 @@ Run the command from a scheduler, or with --every. Cycles can overlap or be kill
 duplicating messages. If one source fails, the others continue, and the exit code reports the
 failure.
 
-After you correct the options of a source, or if its topic is suspect, --resync TOPIC makes the
-topic match the source again. Add --dry-run to only count the differences.`,
+If a topic fails or is suspect, run compact repair. One of its remedies is --resync TOPIC, which
+makes the topic match its source again.`,
 		Run: func(ctx context.Context, s *program.Session) error {
 			shard, err := pipeline.ParseShard(s.Flags.String("shard"))
 			if err != nil {
@@ -124,6 +124,11 @@ func syncerOfCommand(ctx context.Context, s *program.Session, format TableFormat
 		return nil, program.Usagef("there is no %s in this folder", pipeline.DefaultFile).
 			WithHint("`compact init SOURCE` writes one, and `%s sync FILE` reads another sync file", s.Program)
 	}
+	return defaultSyncer(ctx, s, format)
+}
+
+// defaultSyncer returns the syncer for the default file.
+func defaultSyncer(ctx context.Context, s *program.Session, format TableFormat) (*syncer, error) {
 	y, err := newSyncer(ctx, s, pipeline.DefaultFile, format)
 	if err != nil || s.IsTyped("store") {
 		return y, err
@@ -360,7 +365,7 @@ func newSyncTable(s *program.Session, isPlan bool) *output.Table {
 	if isPlan {
 		return output.NewTable(s.Out, "topic", "state", "source", "new", "steps", "settings", "health")
 	}
-	return output.NewTable(s.Out, "topic", "state", "messages", "rows", "requests", "table", "health")
+	return output.NewTable(s.Out, "topic", "state", "added", "rows", "requests", "table", "health")
 }
 
 func syncRow(r pipeline.Result, isPlan bool) []any {

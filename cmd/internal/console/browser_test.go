@@ -124,6 +124,10 @@ func TestAPersonFindsAMessage(t *testing.T) {
 	step("the history of the key", click("a", "All messages of this key"), waitFor(".foot", "3 messages"))
 	step("a text in the values", chromedp.SendKeys(chromedp.CSS("input[name=text]"), "PAID"+kb.Enter), waitFor(".foot", "1 message,"))
 
+	step("the rows are a grid", click(".tabs a", "Rows"), waitFor("table.grid td", script), waitFor(".foot", "1 row,"))
+	step("a history marks what has changed", click("table.grid a", script), waitFor("table.grid td", "12345678901234567890"), waitFor("table.grid mark", "paid"),
+		waitUntil("![...document.querySelectorAll('mark')].some(e => e.textContent === 'new')"))
+
 	file := filepath.Join(t.TempDir(), "report.html")
 	page, err := newConsole(objects).Report(t.Context(), []string{"orders"})
 	if err == nil {

@@ -30,6 +30,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 // Console describes the topics of a store. All fields but StoreFlag must be set.
@@ -40,15 +42,19 @@ type Console struct {
 	Now       func() time.Time
 	ParseTime func(string) (time.Time, error)
 
-	// State returns the health of the latest version of a topic in a word, as compact topics shows it, and
-	// whether it has looked for missing objects. For a large topic that takes too many requests.
-	State func(context.Context, *manifest.Topic, *manifest.Manifest) (state string, hasLooked bool, err error)
+	// State returns the state of the latest version of a topic, as compact status shows it.
+	State func(context.Context, *manifest.Topic, *manifest.Manifest, lag.Reports) (jobs.State, error)
 
 	// Tables returns the published tables of a topic.
 	Tables func(context.Context, *manifest.Topic) ([]query.Table, error)
 
 	// MonthlyPrice returns what it costs to store some bytes for a month, in dollars.
 	MonthlyPrice func(bytes int64) float64
+
+	// RequestPrice returns what some requests cost, in dollars.
+	RequestPrice func(gets, puts int64) float64
+
+	isReport bool
 }
 
 //go:embed page
@@ -117,6 +123,9 @@ func (c *Console) answers() http.Handler {
 	})
 	answer("/api/messages", func(ctx context.Context, t *manifest.Topic, q url.Values) (any, error) {
 		query, err := c.query(q)
+		if err == nil && q.Get("view") == "rows" {
+			query.View, err = viewOfRows(ctx, t)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -276,11 +285,23 @@ func (c *Console) lineOf(ctx context.Context, name string, reports lagReports) (
 		return l, err
 	}
 	health, err := c.healthOf(ctx, t, m, reports)
+	if err == nil {
+		health.Cycles = nil // only the page of a topic shows them
+	}
 	return line{Topic: name, Summary: &summary, Health: health}, err
 }
 
 func failed(name string, err error) line {
 	return line{Topic: name, Health: &Health{State: "failed"}, Problem: program.ProblemOf(err)}
+}
+
+// viewOfRows returns the view that has the rows of a topic's table.
+func viewOfRows(ctx context.Context, t *manifest.Topic) (readerlib.View, error) {
+	m, err := t.Latest(ctx)
+	if err == nil && m.IsEventTable() {
+		return readerlib.Compacted, nil
+	}
+	return readerlib.Latest, err
 }
 
 // query reads the parameters of a query for messages.

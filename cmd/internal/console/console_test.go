@@ -43,9 +43,8 @@ func newConsole(objects objstore.Store) *console.Console {
 		Tables: func(ctx context.Context, t *manifest.Topic) ([]query.Table, error) {
 			return query.Find(ctx, &jobs.Runner{Address: "/<b>store"}, t)
 		},
-		State: func(context.Context, *manifest.Topic, *manifest.Manifest) (string, bool, error) {
-			return "ok", true, nil
-		},
+		RequestPrice: func(gets, puts int64) float64 { return float64(gets + puts) },
+		State:        new(jobs.Runner).StateOf,
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 // Summary is the row of a topic in the list of all topics. It comes from the manifest alone.
@@ -28,6 +30,7 @@ type Summary struct {
 	Dollars     float64         `json:"dollars"` // a month, for Stored
 	DayMessages int64           `json:"day_messages"`
 	DayBytes    int64           `json:"day_bytes"`
+	DaysSeen    int             `json:"days_seen"`      // over which these two are averaged; with 0 they are not known
 	Days        []int64         `json:"days,omitempty"` // bytes of each of the last 30 days
 	LastMessage segments.Millis `json:"last_message,omitempty"`
 	LastRun     segments.Millis `json:"last_run,omitempty"`
@@ -72,13 +75,13 @@ func (c *Console) summaryOf(ctx context.Context, m *manifest.Manifest, parts []m
 	if err != nil {
 		return Summary{}, err
 	}
-	state, shared, err := compactedState(ctx, m)
+	stored, err := jobs.StoredBy(ctx, m)
 	if err != nil {
 		return Summary{}, err
 	}
 	s := Summary{
-		Topic: m.Name, State: state + messagesOf(waiting), NewMessages: messagesOf(waiting),
-		Stored: bytesOf(originals) + bytesOf(compacted) - shared,
+		Topic: m.Name, State: stored.Latest + messagesOf(waiting), NewMessages: messagesOf(waiting),
+		Stored: stored.Bytes,
 	}
 	s.Messages = messagesOf(originals)
 	if m.RetainedAfter.IsNone() && s.Messages > 0 {
@@ -97,38 +100,6 @@ func (c *Console) summaryOf(ctx context.Context, m *manifest.Manifest, parts []m
 	}
 	s.growth(parts, segments.MillisOf(c.Now()))
 	return s, nil
-}
-
-func bytesOf(t manifest.Totals) int64 { return t.Bytes + t.IndexBytes + t.DeletionBytes }
-
-// compactedState returns how many messages of the latest state are in compacted segments, and the bytes
-// that these share with originals, because a compaction has not copied them. It looks at the newest segments,
-// and estimates the others.
-func compactedState(ctx context.Context, m *manifest.Manifest) (messages, sharedBytes int64, err error) {
-	const most = 100
-	var seen, live, tombstones, bytes, shared int64
-	for s, err := range m.CompactedBackward(ctx) {
-		if err != nil {
-			return 0, 0, err
-		}
-		live, tombstones = live+s.LiveRows(), tombstones+s.LiveTombstones
-		size := s.Info.Bytes + s.Info.Index.Bytes
-		if bytes += size; s.Moved && !s.Range.After.Before(m.RetainedAfter) {
-			shared += size
-		}
-		if s.LiveIndex != nil {
-			bytes += s.LiveIndex.Info.Bytes
-		}
-		if seen++; seen == most {
-			break
-		}
-	}
-	all := m.CompactedTotals()
-	part := func(of, n, in int64) int64 { return int64(float64(of)*float64(n)/float64(max(1, in)) + 0.5) }
-	if m.IsEventTable() {
-		return all.Live, part(all.Bytes+all.IndexBytes, shared, bytes), nil
-	}
-	return max(0, all.Live-part(all.Live, tombstones, live)-all.Counts.Keyless), part(all.Bytes+all.IndexBytes, shared, bytes), nil
 }
 
 const day = segments.Millis(24 * time.Hour / time.Millisecond)
@@ -150,18 +121,20 @@ func (s *Summary) growth(parts []manifest.Part, now segments.Millis) {
 			perDay[i].bytes += share * float64(p.Bytes)
 		})
 	}
+	// The day of the first message has the initial load, which says nothing about growth.
+	s.DaysSeen = int(min(recent, (now-first)/day))
 	var rows, bytes, most float64
 	for i, d := range perDay {
 		s.Days = append(s.Days, int64(d.bytes))
 		most = max(most, d.bytes)
-		if i >= days-recent {
+		if i >= days-s.DaysSeen {
 			rows, bytes = rows+d.rows, bytes+d.bytes
 		}
 	}
 	if most == 0 {
 		s.Days = nil
 	}
-	over := min(recent, max(1, float64(now-first)/float64(day)))
+	over := float64(max(1, s.DaysSeen))
 	s.DayMessages, s.DayBytes = int64(rows/over), int64(bytes/over)
 }
 

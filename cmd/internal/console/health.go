@@ -4,20 +4,25 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Health says what is wrong with a topic, and what to type.
 type Health struct {
-	State string `json:"health"` // as compact topics shows it, or the state of a source that is worse
+	State string `json:"health"` // as compact topics shows it
 	Notes []Note `json:"notes,omitempty"`
 	lag.Status
+
+	Rows     *int64       `json:"rows,omitempty"` // of the table
+	Requests *RequestCost `json:"request_cost,omitempty"`
 
 	Audits []string `json:"audits,omitempty"` // a sentence for each table that was proved right
 
@@ -25,6 +30,8 @@ type Health struct {
 
 	// IsUnknown says that there may be missing objects, since it would take too long to look for them.
 	IsUnknown bool `json:"is_unknown,omitempty"`
+
+	commands commandline.Sync
 }
 
 // Note is something that is wrong, or that waits.
@@ -35,36 +42,66 @@ type Note struct {
 	Command string `json:"command,omitempty"` // that helps
 }
 
-// healthOf returns the health of m, the latest version of t. The worst comes first.
-func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lagReports) (*Health, error) {
-	state, hasLooked, err := c.State(ctx, t, m)
+// lagReports reads the lag of the store once for all topics of an answer.
+type lagReports func() (lag.Reports, error)
+
+func (c *Console) lagReports(ctx context.Context) lagReports {
+	return sync.OnceValues(func() (lag.Reports, error) { return lag.Read(ctx, c.Store) })
+}
+
+// healthAndTableOf is healthOf for the page of a topic, which also shows its tables.
+func (c *Console) healthAndTableOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lagReports) (*Health, error) {
+	h, err := c.healthOf(ctx, t, m, reports)
 	if err != nil {
 		return nil, err
 	}
+	h.Tables, err = c.Tables(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	texts, err := jobs.TextColumnsOf(ctx, t, m, h.commands)
+	if err != nil && h.State != jobs.Damaged {
+		return nil, err
+	}
+	for _, column := range texts {
+		if c.isReport { // which has no data
+			column.Key, column.Value = nil, ""
+		}
+		h.Notes = append(h.Notes, c.noteOf("wait", column.Problem(h.commands.Repair(m.Name)), h.commands))
+	}
+	return h, h.FindTable(ctx, t)
+}
+
+// noteOf returns the note for a problem of compact status.
+func (c *Console) noteOf(level string, p jobs.Problem, commands commandline.Sync) Note {
+	n := Note{Level: level, Title: p.Title, Text: p.Text, Command: p.Command}
+	if p.Remedy != "" {
+		n.Text += " " + strings.ToUpper(p.Remedy[:1]) + p.Remedy[1:] + "."
+	}
+	if c.StoreFlag != "" && commands.File == "" { // a sync file names the store
+		n.Command += " --store " + quoted(c.StoreFlag)
+	}
+	return n
+}
+
+// healthOf returns the health of m, the latest version of t. The worst comes first.
+func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lagReports) (*Health, error) {
 	all, err := reports()
 	if err != nil {
 		return nil, err
 	}
-	h := &Health{State: state, IsUnknown: !hasLooked, Status: all.StatusOf(m, c.Now())}
-	for _, q := range m.Quarantined {
-		h.Notes = append(h.Notes, Note{
-			"bad", "A segment is missing or damaged, and compaction stops",
-			fmt.Sprintf("It has the messages %s: %s. Restore it from a backup, and then check the topic:", spanOf(q.Range), q.Cause),
-			c.command("compact verify", m.Name),
-		})
+	state, err := c.State(ctx, t, m, all)
+	if err != nil {
+		return nil, err
 	}
-	if state == "damaged" {
-		h.Notes = append(h.Notes, Note{
-			"bad", "Objects are missing, so some messages or a table cannot be read", "To see which ones, and what to do:", c.command("compact status", m.Name),
-		})
-	}
-	c.noteSources(h, m.Name)
-	for _, d := range jobs.DoubtsOf(m, "") {
-		h.Notes = append(h.Notes, Note{
-			"bad", "The topic may differ from its source",
-			fmt.Sprintf("First seen %s: %s. To repair it, %s. To accept it as it is:", output.Ago(d.Since, c.Now()), d.Reason, d.Remedy),
-			c.command("compact acknowledge", m.Name, string(d.Kind)),
-		})
+	h := &Health{State: state.State, IsUnknown: state.Damaged == nil, Status: state.Status, Rows: state.Rows, commands: state.Commands()}
+	h.Requests = c.requestCostOf(state.Usage)
+	for _, p := range state.Problems {
+		level := "bad"
+		if p.Kind == lag.Behind {
+			level = "wait"
+		}
+		h.Notes = append(h.Notes, c.noteOf(level, p, h.commands))
 	}
 	open, err := m.OpenTransactions(ctx)
 	if err != nil {
@@ -94,19 +131,12 @@ func (c *Console) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.M
 			h.Audits = append(h.Audits, fmt.Sprintf("An audit last found the %s table equal to its %s %s.", format, a.Against, output.Ago(a.Proved, c.Now())))
 		}
 	}
-	if !hasLooked {
+	if h.IsUnknown {
 		h.Notes = append(h.Notes, Note{
 			"new", "It is not known whether objects are missing", "It takes a while to look for them in so large a topic:", c.command("compact verify", m.Name) + " --quick",
 		})
 	}
 	return h, nil
-}
-
-func spanOf(r segments.Range) string {
-	if r.After.IsNone() {
-		return "through " + r.Through.String()
-	}
-	return "after " + r.After.String() + " through " + r.Through.String()
 }
 
 // command returns a command line for a topic, as a shell reads it.

@@ -12,7 +12,7 @@ import (
 
 func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
 	objects, _ := newTopics(t, "orders")
-	board, now := lag.Open(t.Context(), objects, "file"), newConsole(objects).Now()
+	board, now := lag.Open(t.Context(), objects, "file", lag.Schedule{}), newConsole(objects).Now()
 	board.Imported("orders", "kafka://broker/orders", now, lag.Backlog{IsKnown: true, Records: 17, Retained: 3 << 30}, kafka.ErrLost)
 	board.Published("orders", now)
 	if _, err := board.Save(t.Context(), now); err != nil {
@@ -20,7 +20,7 @@ func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
 	}
 	url := serve(t, objects, "127.0.0.1:8080", "").URL
 	_, _, body := get(t, url+"/api/health?topic=orders")
-	for _, want := range []string{`"health":"failing"`, `"lag_records":17`, `"retained_wal_bytes":3221225472`, `"age_seconds":`, "A source cannot be imported"} {
+	for _, want := range []string{`"health":"failing"`, `"lag_records":17`, `"retained_wal_bytes":3221225472`, `"age_seconds":`, "The sync fails"} {
 		if !strings.Contains(body, want) {
 			t.Errorf("no %s in %s", want, body)
 		}

@@ -27,6 +27,8 @@ type frozenData struct {
 // Report returns the page for some topics as one file, which shows them as they are now. A topic that
 // cannot be read is on the page with its error, which is also returned.
 func (c *Console) Report(ctx context.Context, names []string) ([]byte, error) {
+	c = new(*c)
+	c.isReport = true
 	type result struct {
 		name     string
 		detail   *Detail

@@ -18,6 +18,8 @@ type List struct {
 	w     io.Writer
 	now   time.Time
 	lines [][2]string
+
+	omitted string
 }
 
 // NewList returns a list that is printed to w.
@@ -28,6 +30,9 @@ func (l *List) At(now time.Time) *List {
 	l.now = now
 	return l
 }
+
+// Omit makes AddFields leave out the plain values with a name.
+func (l *List) Omit(name string) { l.omitted = name }
 
 // Add adds a line.
 func (l *List) Add(name string, value any) {
@@ -96,7 +101,7 @@ func (l *List) addValue(indent, name string, d *jsontext.Decoder) error {
 		return err
 	}
 	value, err := d.ReadToken()
-	if err != nil {
+	if err != nil || name == l.omitted {
 		return err
 	}
 	text := value.String()

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -26,6 +27,9 @@ type Table struct {
 	numbers []bool // whether all cells of a column are numbers; these are right-aligned
 	window  int    // columns of the terminal, or 0
 	most    int    // columns of a cell, or 0 for any number
+
+	omission string // see OmitColumns
+	shown    int    // columns
 }
 
 // NewTable makes a table with a column for each name. A table without rows prints
@@ -33,7 +37,7 @@ type Table struct {
 func NewTable(w io.Writer, names ...string) *Table {
 	t := &Table{w: w, widths: make([]int, len(names)), numbers: slices.Repeat([]bool{true}, len(names))}
 	t.window = windowOf(w)
-	t.most = t.window
+	t.most, t.shown = t.window, len(names)
 	header := make([]string, len(names))
 	for i, name := range names {
 		header[i] = strings.ToUpper(name)
@@ -42,6 +46,9 @@ func NewTable(w io.Writer, names ...string) *Table {
 	t.header = [][]string{header}
 	return t
 }
+
+// OmitColumns lets the table leave out its last columns if a row does not fit the window otherwise. It then says so, with a hint.
+func (t *Table) OmitColumns(hint string) { t.omission = hint }
 
 // Row adds a row of one cell for each column. Times and positions are shown as Text does.
 func (t *Table) Row(cells ...any) error {
@@ -85,13 +92,22 @@ const separator = "  "
 // has the name of the row, and columns as narrow as a time stay whole, so some tables remain wider.
 func (t *Table) fit() {
 	const narrow = len("2006-01-02T15:04:05.000Z")
-	total := len(separator) * (len(t.widths) - 1)
-	for _, width := range t.widths {
-		total += width
+	total, least := -len(separator), -len(separator)
+	for i, width := range t.widths[:t.shown] {
+		if i > 0 {
+			least += len(separator) + min(width, narrow)
+		} else {
+			least += len(separator) + width
+		}
+		if i > 0 && t.omission != "" && t.window > 0 && least > t.window {
+			t.shown = i
+			break
+		}
+		total += len(separator) + width
 	}
 	for ; t.window > 0 && total > t.window; total-- {
 		widest := 0
-		for i, width := range t.widths {
+		for i, width := range t.widths[:t.shown] {
 			if i > 0 && width > narrow && (widest == 0 || width > t.widths[widest]) {
 				widest = i
 			}
@@ -108,9 +124,14 @@ func (t *Table) Close() error {
 	if len(t.rows) == 0 {
 		return nil
 	}
+	shownBefore := t.shown
 	t.fit()
 	var page strings.Builder
+	if t.shown < shownBefore {
+		fmt.Fprintf(&page, "(%d of %d columns; %s)\n", t.shown, len(t.widths), t.omission)
+	}
 	for n, row := range slices.Concat(t.header, t.rows) {
+		row = row[:t.shown]
 		for i, cell := range row {
 			align := text.AlignLeft
 			if t.numbers[i] {

@@ -61,7 +61,7 @@ var ErrSyncFileExists = errors.New(pipeline.DefaultFile + " already exists")
 // Hints that several errors share. A command that commits more than once may have done
 // so before it failed.
 const (
-	hintRestore = "other stored data is kept. `compact verify TOPIC --repair` rebuilds key indexes (x/). Restore other objects from a backup; see docs/reference/operations.md"
+	hintRestore = "other stored data is kept. `compact repair TOPIC --verify` rebuilds key indexes (x/). Restore other objects from a backup; see docs/reference/operations.md"
 	hintFull    = "earlier commits are kept, and nothing else was changed. Free some space, for example with `compact trim` and `compact gc`, or make the store writable; then run the same command again"
 	hintRetry   = "no data is lost; run the same command again"
 )
@@ -93,7 +93,7 @@ var outcomes = []struct {
 	{ingest.ErrFormat, Usage, ""},
 	{reading.ErrContradicts, Usage, "nothing was added. Leave out the conflicting options, or use another topic. To use the new options from now on, add {reset-reading true}; existing messages do not change"},
 	{source.ErrRebound, Corrupt, "nothing was added, and the table stays as it is"},
-	{audit.ErrDifferent, Corrupt, "the topic has a doubt, and `compact status` of the topic shows what repairs it"},
+	{audit.ErrDifferent, Corrupt, "the topic has a doubt; run `compact repair TOPIC`"},
 	{audit.ErrNoTable, NotFound, "`compact sync` or `compact publish TOPIC` makes one; compact-iceberg audits an Iceberg table"},
 	{resync.ErrRefused, Corrupt, "no differences were added"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
@@ -135,9 +135,9 @@ var outcomes = []struct {
 	{restore.ErrUnknownState, NotFound, "nothing was changed. `reader versions TOPIC` lists the versions that are kept; `compact tag` keeps one for good"},
 
 	// It is a publish.ErrOtherTable, too.
-	{publish.ErrOtherHistory, Failed, "the table was not changed, and may have rows that this store lacks. If another copy of the store publishes to it, give this one a table of its own. Otherwise run `compact publish` once with --rebuild, which gives it the rows of this store"},
+	{publish.ErrOtherHistory, Failed, "the table was not changed, and may have rows that this store lacks. If another copy of the store publishes to it, give this one a table of its own. Otherwise run `compact repair TOPIC`, which gives it the rows of this store"},
 	{publish.ErrInconsistent, Retryable, "the table was not changed, because it would show half of a transaction. Let `compact sync` catch up; then run the same command again"},
-	{publish.ErrDamaged, Corrupt, "no message is lost: a table can be written again from its topic; see docs/reference/tables.md"},
+	{publish.ErrDamaged, Corrupt, "no message is lost: `compact repair TOPIC --verify` writes the table again from its topic"},
 	{publish.ErrOtherTable, Conflict, "nothing was changed. Publish to another folder, or delete this one if nobody needs the table"},
 	{publish.ErrUsedFolder, Conflict, "nothing was changed. Give the table a folder of its own, as in {to FOLDER/TOPIC}"},
 	{publish.ErrKept, Conflict, "the table is up to date, and only what its owner keeps is left. Drop the tag or branch, or change the property, with an engine; then run the same command again"},

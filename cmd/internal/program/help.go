@@ -12,7 +12,22 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/wrap"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
 )
+
+// Everyday is the group of the commands that the help of a large program lists without --all.
+const Everyday = "Everyday commands"
+
+const testOptions = "Options for tests"
+
+// RareOptions is the group of the flags that few people need, apart from those for tests and dumps.
+const RareOptions = "Rare options"
+
+// isRare reports whether the help lists a section of flags only with --all.
+func isRare(s Section) bool {
+	return s.Title == testOptions || s.Title == RareOptions || s.Title == source.GroupPulsarFiles
+}
 
 // Group gives commands the heading under which the help lists them.
 func Group(title string, commands ...Command) []Command {
@@ -105,28 +120,42 @@ Exit codes:
   130, 143  stopped by a signal`
 
 // help returns the overview of a program.
-func (p *Program) help(width int) string {
+func (p *Program) help(width int, all bool) string {
+	const manyCommands = 20
 	h := helpPage{width: width}
 	h.prose(p.Name + ": " + p.Usage)
 	h.prose("USAGE\n  " + p.Name + " COMMAND [arguments] [options]")
 	h.prose(p.Detail)
-	h.sections(CommandSections(p.allCommands()))
-	h.prose("Run `" + p.Name + " help COMMAND` for examples and options. " + programHelp)
+	sections, hint := CommandSections(p.allCommands()), "Run `"+p.Name+" help COMMAND` for examples and options"
+	if !all && len(p.Commands) > manyCommands {
+		h.sections(slices.DeleteFunc(sections, func(s Section) bool { return s.Title != Everyday }))
+		h.prose(hint + ", and `" + p.Name + " help --all` for the other commands and the exit codes.")
+		return h.String()
+	}
+	h.sections(sections)
+	h.prose(hint + ". " + programHelp)
 	return h.String()
 }
 
 // help returns the help of a command of a program.
-func (c *Command) help(program string, width int) string {
+func (c *Command) help(program string, width int, all bool) string {
 	name := program + " " + c.Name
 	flags := c.allFlags()
 	h := helpPage{width: width}
 	h.prose(name + ": " + c.Usage)
 	h.prose("USAGE\n  " + strings.TrimSpace(name+" "+c.Args) + " [options]")
 	h.prose(c.Detail)
-	h.sections(FlagSections(flags))
+	sections := FlagSections(flags)
+	if !all {
+		sections = slices.DeleteFunc(sections, isRare)
+	}
+	h.sections(sections)
 	variables := "Each option has an environment variable, such as LEDGERFOLD_LOG_LEVEL for --log-level"
 	if len(c.Explicit) > 0 {
 		variables += ", except --" + strings.Join(c.Explicit, ", --")
+	}
+	if !all {
+		variables += ". `" + program + " help " + c.Name + " --all` also lists the rare options"
 	}
 	h.prose(variables + ".")
 	return h.String()

@@ -103,6 +103,10 @@ func (p *Program) Run(ctx context.Context, words []string, streams Streams) Code
 	if _, yes := interrupted(ctx); yes {
 		err = fmt.Errorf("stopped by a signal; what was committed before stays: %w", err)
 	}
+	if s.Log != nil && s.Flags.String("log-format") == formatJSON {
+		logFailure(s.Log, err)
+		return code
+	}
 	name := p.Name + ":"
 	if output.IsTerminal(streams.Err) {
 		name = text.Colors{text.Bold, text.FgRed}.Sprint(name)
@@ -117,11 +121,7 @@ func (p *Program) Run(ctx context.Context, words []string, streams Streams) Code
 // explain prints an error after the name of the program, and then its hint. Text from errors is escaped, and every line
 // but the first is indented, so that text from data cannot look like a message of the program.
 func explain(w io.Writer, name string, err error) {
-	errs := []error{err}
-	if failures := (*Failures)(nil); errors.As(err, &failures) {
-		errs = failures.errs
-	}
-	for _, err := range errs {
+	for _, err := range eachFailure(err) {
 		prefix := name + " "
 		for line := range strings.SplitSeq(strings.TrimRight(err.Error(), "\n"), "\n") {
 			fmt.Fprintln(w, prefix+output.Escape(tidy(line)))
@@ -135,6 +135,14 @@ func explain(w io.Writer, name string, err error) {
 			fmt.Fprintln(w, "  "+output.Escape(hint))
 		}
 	}
+}
+
+// eachFailure returns the errors that err collects, or err.
+func eachFailure(err error) []error {
+	if failures, ok := errors.AsType[*Failures](err); ok {
+		return failures.errs
+	}
+	return []error{err}
 }
 
 // emptyResponse matches how the AWS SDK describes the response to a request that it could not send.
@@ -212,14 +220,14 @@ func (p *Program) run(ctx context.Context, words []string, s *Session) error {
 	case len(args) == 0 && !help:
 		return Usagef("a command is missing").WithHint("`%s help` lists the commands", p.Name)
 	case len(args) == 0:
-		_, err = io.WriteString(s.Out, p.help(helpWidth(s.Out.Columns())))
+		_, err = io.WriteString(s.Out, p.help(helpWidth(s.Out.Columns()), s.IsTyped("all")))
 		return err
 	case app.Command(args[0]) == nil:
 		return p.unknownCommand(args[0])
 	case help:
 		commands := p.allCommands()
 		c := commands[slices.IndexFunc(commands, func(c Command) bool { return c.Name == args[0] })]
-		_, err = io.WriteString(s.Out, c.help(p.Name, helpWidth(s.Out.Columns())))
+		_, err = io.WriteString(s.Out, c.help(p.Name, helpWidth(s.Out.Columns()), s.IsTyped("all")))
 		return err
 	}
 	words = slices.Concat([]string{p.Name, args[0]}, flags, []string{"--"}, args[1:])
@@ -241,7 +249,7 @@ func (p *Program) unknownCommand(word string) error {
 	for _, c := range p.Commands {
 		names = append(names, c.Name)
 	}
-	return err.WithHint("%s`%s help` lists the commands", didYouMean("`"+p.Name+" %s`", word, names), p.Name)
+	return err.WithHint("%s`%s help --all` lists the commands", didYouMean("`"+p.Name+" %s`", word, names), p.Name)
 }
 
 // splitFlags separates the flags of a command line, with their values, from the
@@ -348,8 +356,9 @@ func CommonFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "store", Category: category, Usage: "where topics and tables are stored: a folder, s3://bucket/prefix or minio://ALIAS/bucket/prefix"},
 		&cli.StringFlag{Name: "output", Category: category, Aliases: []string{"o"}, Usage: "output format: table, json, or one that the command describes (default: table on a terminal, otherwise json)"},
-		&cli.StringFlag{Name: "now", Category: category, Usage: "use this as the current time"},
+		&cli.StringFlag{Name: "now", Category: testOptions, Usage: "use this as the current time"},
 		&cli.StringFlag{Name: "log-level", Category: category, Usage: "debug, info, warn or error (default: warn)"},
+		&cli.StringFlag{Name: "log-format", Category: category, Usage: "text or json (default: sentences on a terminal, otherwise text)"},
 		&cli.BoolFlag{Name: "quiet", Category: category, Aliases: []string{"q"}, Usage: "show no progress, and log errors only"},
 		&cli.StringFlag{Name: "cpuprofile", Usage: "write a CPU profile to this file", Hidden: true},
 	}

@@ -113,7 +113,10 @@ func (s *Session) begin(cc *cli.Context, c *Command) error {
 		level = slog.LevelError
 	}
 	s.Progress = s.Progress && !cc.Bool("quiet")
-	s.Log = slog.New(slog.NewTextHandler(s.Err, &slog.HandlerOptions{Level: level}))
+	s.Log, err = newLog(s.Err, cc.String("log-format"), output.IsTerminal(s.console.w), level)
+	if err != nil {
+		return err
+	}
 	if !c.NoStore {
 		if _, err := s.StoreAddress(cc.Context); err != nil {
 			return err

@@ -5,6 +5,9 @@ import (
 	"runtime/debug"
 )
 
+// Release is the version of this source. It is the first one in CHANGELOG.md.
+const Release = "0.5.0"
+
 // Build is what the Go tool recorded about this binary.
 type Build struct {
 	Program  string `json:"program"`
@@ -17,15 +20,12 @@ type Build struct {
 
 // ThisBuild returns the Build of a program.
 func ThisBuild(program string) Build {
-	b := Build{Program: program, Version: "(devel)"}
+	b := Build{Program: program, Version: Release}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
 	}
 	b.Go = info.GoVersion
-	if info.Main.Version != "" {
-		b.Version = info.Main.Version
-	}
 	for _, setting := range info.Settings {
 		switch setting.Key {
 		case "vcs.revision":

@@ -24,16 +24,16 @@ var Engines = []Engine{DuckDB, SQL, Polars, Spark}
 // snippets returns code that prints the first rows of a table. The code reads its keys from the environment when it
 // runs. It has only printable characters and line breaks, so it is safe to show on a terminal. Python understands
 // the escapes of Go's %q.
-func snippets(format Format, at location) map[Engine]string {
+func snippets(format Format, at location, o order) map[Engine]string {
 	return map[Engine]string{
-		DuckDB: duckDBPython(format, at),
-		SQL:    duckDBShell(format, at),
-		Polars: polars(format, at),
-		Spark:  spark(format, at),
+		DuckDB: duckDBPython(format, at, o),
+		SQL:    duckDBShell(format, at, o),
+		Polars: polars(format, at, o),
+		Spark:  spark(format, at, o),
 	}
 }
 
-func duckDBPython(format Format, at location) string {
+func duckDBPython(format Format, at location, o order) string {
 	code := "import duckdb  # pip install duckdb\n" + at.pythonCredentials()
 	if at.bucket != "" {
 		parameters := ""
@@ -43,24 +43,24 @@ func duckDBPython(format Format, at location) string {
 		secret := strconv.Quote(duckDBSecret(at, func(int) string { return "?" }))
 		code += fmt.Sprintf("duckdb.execute(\"\"%s\"\"%s)\n", strings.ReplaceAll(secret, `\n    `, "\n    "), parameters)
 	}
-	return code + fmt.Sprintf("duckdb.sql(%q).show()\n", duckDBSelect(format, at))
+	return code + fmt.Sprintf("duckdb.sql(%q).show()\n", duckDBSelect(format, at, o))
 }
 
-func duckDBShell(format Format, at location) string {
+func duckDBShell(format Format, at location, o order) string {
 	code := ""
 	if at.bucket != "" {
 		code = duckDBSecret(at, func(i int) string {
 			return fmt.Sprintf("regexp_extract(getenv(%s), '://([^:]*):([^:]*):?(.*)@', %d)", sqlString(at.variable), i+1)
 		}) + ";\n"
 	}
-	return code + duckDBSelect(format, at) + ";\n"
+	return code + duckDBSelect(format, at, o) + ";\n"
 }
 
-func duckDBSelect(format Format, at location) string {
+func duckDBSelect(format Format, at location, o order) string {
 	if format == Delta && at.bucket == "" && strings.Contains(at.address, "%") { // DuckDB unescapes plain paths, too
 		at.address = (&url.URL{Scheme: "file", Path: at.address}).String()
 	}
-	return fmt.Sprintf("select * from %s_scan(%s) limit 10", format, sqlString(at.address))
+	return fmt.Sprintf("select %s from %s_scan(%s) limit 10", o.sql(), format, sqlString(at.address))
 }
 
 // duckDBSecret returns the statement that gives access to the bucket. Its name and scope are those of the bucket, so
@@ -102,9 +102,9 @@ func sqlString(text string) string {
 	return "'" + b.String() + "'"
 }
 
-func polars(format Format, at location) string {
+func polars(format Format, at location, o order) string {
 	if format == Iceberg {
-		return polarsIceberg(at)
+		return polarsIceberg(at, o)
 	}
 	arguments := strconv.Quote(at.address)
 	if at.bucket != "" {
@@ -119,10 +119,10 @@ func polars(format Format, at location) string {
 		arguments += ", storage_options=" + options.String()
 	}
 	return "import polars as pl  # pip install polars deltalake\n" + at.pythonCredentials() +
-		"table = pl.scan_delta(" + arguments + ")\nprint(table.head(10).collect())\n"
+		"table = pl.scan_delta(" + arguments + ")\nprint(table" + o.polars() + ".head(10).collect())\n"
 }
 
-func polarsIceberg(at location) string {
+func polarsIceberg(at location, o order) string {
 	code := "import polars as pl  # pip install polars pyiceberg pyarrow\nfrom pyiceberg.table import StaticTable\n" + at.pythonCredentials()
 	arguments := strconv.Quote(at.address)
 	reader := ""
@@ -133,7 +133,7 @@ func polarsIceberg(at location) string {
 		arguments += ", " + options.String()
 		reader = `, reader_override="pyiceberg"` // the native reader would need all options a second time
 	}
-	return code + "table = StaticTable.from_metadata(" + arguments + ")\nprint(pl.scan_iceberg(table" + reader + ").head(10).collect())\n"
+	return code + "table = StaticTable.from_metadata(" + arguments + ")\nprint(pl.scan_iceberg(table" + reader + ")" + o.polars() + ".head(10).collect())\n"
 }
 
 // The Maven packages that fit Spark 4.1.
@@ -143,7 +143,7 @@ const (
 	sparkS3      = "org.apache.hadoop:hadoop-aws:3.4.2"
 )
 
-func spark(format Format, at location) string {
+func spark(format Format, at location, o order) string {
 	var options dict
 	packages := sparkIceberg
 	if format == Delta {
@@ -165,7 +165,7 @@ func spark(format Format, at location) string {
 	}
 	options.set("spark.jars.packages", packages)
 	return "from pyspark.sql import SparkSession  # pip install 'pyspark==4.1.*'; needs Java 17\n" + at.pythonCredentials() +
-		fmt.Sprintf("spark = SparkSession.builder.config(map=%s).getOrCreate()\nspark.read.format(%q).load(%q).show(10)\n", options, format, at.address)
+		fmt.Sprintf("spark = SparkSession.builder.config(map=%s).getOrCreate()\ntable = spark.read.format(%q).load(%q)\n%s.show(10)\n", options, format, at.address, o.spark())
 }
 
 // credentialNames are the Python variables that pythonCredentials sets.

@@ -45,12 +45,17 @@ type Table struct {
 // Describe returns the table at an address, which has the form of a store's address. It does not open the
 // table, so the result has no columns. env is like os.Getenv.
 func Describe(ctx context.Context, kind manifest.PlaceKind, address string, env func(string) string) Table {
+	return describe(ctx, kind, address, env, nil)
+}
+
+// describe is Describe for a table whose columns may be known.
+func describe(ctx context.Context, kind manifest.PlaceKind, address string, env func(string) string, columns []Column) Table {
 	format := formats[kind]
 	at, err := locate(ctx, address, env)
 	if err != nil {
 		return Table{Format: format, Address: Address(address), Note: program.Redact(err)}
 	}
-	table := Table{Format: format, Address: at.address, Endpoint: at.endpoint, Region: at.region, Queries: snippets(format, at)}
+	table := Table{Format: format, Address: at.address, Endpoint: at.endpoint, Region: at.region, Queries: snippets(format, at, orderOf(columns))}
 	if part := misreadInPath().FindString(filepath.ToSlash(at.address)); part != "" && format == Delta {
 		table.Note = "DuckDB and Polars cannot read a Delta table with " + part + " in its path; rename the folder, or use `compact publish --to` with another one"
 	}
@@ -101,7 +106,7 @@ func inspect(ctx context.Context, j *jobs.Runner, t *manifest.Topic, p manifest.
 	case found.columns == nil:
 		return Table{}, false
 	}
-	table := Describe(ctx, p.Kind, j.PlaceAddress(t.Name(), p), os.Getenv)
+	table := describe(ctx, p.Kind, j.PlaceAddress(t.Name(), p), os.Getenv, found.columns)
 	table.Columns = found.columns
 	table.Updated = found.updated.UTC()
 	if table.Note == "" {

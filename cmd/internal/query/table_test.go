@@ -20,7 +20,7 @@ func TestColumnsNeedNoSecondReadOfTheLog(t *testing.T) {
 	folder := objstore.Below(w.Store, manifest.TableFolder(manifest.PlaceDelta, testtopic.Name))
 	_, err = publish.Run(ctx, w.Topic, folder, publish.Options{})
 	w.Must(err)
-	health, err := j.HealthOf(ctx, w.Topic, w.Head())
+	health, err := j.StateOf(ctx, w.Topic, w.Head(), nil)
 	w.Must(err)
 	w.Must(folder.Delete(ctx, "_delta_log/00000000000000000000.json"))
 	tables, err := FindWith(ctx, j, w.Topic, health.Schemas)

@@ -64,7 +64,7 @@ func read() program.Command {
   reader read orders --from -10 --follow
   reader read orders --from @2h --to @1h --grep '"city":"Berlin"'
 
-On a terminal it prints a table. Otherwise it prints one JSON line for each message, which compact
+On a terminal it prints a table, which with --latest has a column for each field. Otherwise it prints one JSON line for each message, which compact
 ingest accepts. -o raw prints only the values, and -o csv comma-separated values. -o arrow and
 -o parquet write files. With --typed or --select, it prints rows that have a column for each field of
 the values. The column _op marks deletes; in CSV, Arrow and Parquet, add it with --select '*,_op':
@@ -153,8 +153,17 @@ values, headers and times. If it is stopped, run it again: each message is writt
 			if o.View == readerlib.Latest && sel.key == nil && !sel.byPrefix {
 				warnOfKeyless(s, r.Snapshot())
 			}
+			showsRows, err := prefersRows(ctx, s, r, o, *sel)
+			if err != nil {
+				return r.checkLost(ctx, err)
+			}
 			var out printer = plain
 			switch {
+			case showsRows:
+				out, err = glancePrinter(ctx, s, r, follow)
+				if err != nil {
+					return r.checkLost(ctx, err)
+				}
 			case isTyped(s):
 				rows := rowSource{source: r, options: o, preview: sel.preview(ctx, r, o.Start), isChanges: o.View != readerlib.Latest, follows: follow}
 				out, err = rows.printer(ctx, s)

@@ -14,16 +14,16 @@ func Program() *program.Program {
 		Usage: "read topics in object storage",
 		Other: "compact",
 		OtherCommands: []string{
-			"init", "sync", "status", "console", "demo", "ingest", "run", "publish", "trim", "gc", "create", "set", "defaults", "tag", "restore", "erase",
-			"unsubscribe", "delete", "doctor", "verify", "audit", "report", "acknowledge", "rebuild", "quarantine", "rewrite", "upgrade", "serve", "lambda",
-			"plan", "task", "commit",
+			"init", "sync", "status", "repair", "console", "audit", "restore", "erase", "demo", "ingest", "run", "publish", "trim", "gc", "create", "set",
+			"defaults", "tag", "unsubscribe", "delete", "doctor", "verify", "report", "acknowledge", "rebuild", "quarantine", "rewrite", "upgrade", "serve",
+			"lambda", "plan", "task", "commit",
 		},
 		Detail: `Get started:
   reader read orders           print every message
   reader read orders --latest  print the latest value of each key
   reader get orders 42         print the value of one key`,
 		Commands: slices.Concat(
-			program.Group("Everyday commands", read(), get(), changes(), program.ListCommand()),
+			program.Group(program.Everyday, read(), get(), changes(), program.ListCommand()),
 			program.Group("Inspect a topic", versions(), stats(), lastMessageID(), hasMessage(), fetchRange()),
 			program.Group("Process messages with workers", consumeTopic(), groups(), group(), deadLetters()),
 		),

@@ -20,6 +20,7 @@ type rowPrinter struct {
 	session  *program.Session
 	selected []string         // nil: all columns
 	widener  *columns.Widener // of a follower, whose later messages can bring new columns; else nil
+	isGlance bool             // the table leaves out the columns that do not fit the window
 
 	schema columns.Schema
 	rows   *columns.JSONWriter
@@ -57,6 +58,9 @@ func (p *rowPrinter) begin(schema columns.Schema) {
 	emit := func(cells [][]byte) error { return s.Out.Object(names, cells) }
 	if !s.JSON() {
 		p.table = output.NewTable(s.Out, names...)
+		if p.isGlance {
+			p.table.OmitColumns("--select chooses columns, and --typed shows all")
+		}
 		emit = p.addToTable
 	}
 	p.schema = schema

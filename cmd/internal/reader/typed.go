@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -24,6 +25,29 @@ func selectFlag() cli.Flag {
 
 // isTyped reports whether a command prints rows instead of messages.
 func isTyped(s *program.Session) bool { return s.Flags.Bool("typed") || s.Flags.IsSet("select") }
+
+// prefersRows reports whether a person looks at the latest state of a topic whose values are JSON objects. Positions and JSON would be
+// in the way then.
+func prefersRows(ctx context.Context, s *program.Session, r *source, o readerlib.Options, sel selection) (isObject bool, _ error) {
+	isForPerson := s.Out.IsTerminal() && s.Format == "table" && !s.Flags.IsSet("fields") && !s.Flags.IsSet("typed") && !isTyped(s)
+	if !isForPerson || o.View != readerlib.Latest {
+		return false, nil
+	}
+	sel.limit = min(sel.limit, 1)
+	err := sel.preview(ctx, r, o.Start)(func(m *segments.Message) { isObject = bytes.HasPrefix(m.Value, []byte("{")) })
+	return isObject, err
+}
+
+// glancePrinter returns the printer for prefersRows. It begins at once, and adds columns when it meets them.
+func glancePrinter(ctx context.Context, s *program.Session, r *source, showsDeletes bool) (printer, error) {
+	schema, err := r.Snapshot().TableColumns(ctx)
+	if showsDeletes {
+		schema = schema.WithOp()
+	}
+	p := &rowPrinter{session: s, widener: &columns.Widener{Schema: schema.Clone()}, isGlance: true}
+	p.begin(schema)
+	return p, err
+}
 
 // selectedNames returns the names of --select, or nil.
 func selectedNames(s *program.Session) ([]string, error) {

@@ -52,11 +52,15 @@ type advisor struct {
 	sample  source.Sample
 	records []source.SampledRecord // of all parts of the sample
 
-	isMessageFile bool // its lines are messages with a key and a value, and not rows
+	conventions   []string // sentences about the options of adviseCSV
+	isMessageFile bool     // its lines are messages with a key and a value, and not rows
 }
 
 func (a *advisor) advise(ctx context.Context) (advice, error) {
 	if err := a.detectEncoding(ctx); err != nil {
+		return advice{}, err
+	}
+	if err := a.adviseCSV(ctx); err != nil {
 		return advice{}, err
 	}
 	var err error
@@ -75,6 +79,7 @@ func (a *advisor) advise(ctx context.Context) (advice, error) {
 	if err == nil && a.keepsAll && a.hasDeletes() {
 		err = source.Usagef("snapshots and deletes need a key, and no column is clearly the key").WithHint("add {key COLUMN}")
 	}
+	a.evidence = append(a.evidence, a.conventions...)
 	for _, warning := range a.sample.Warnings {
 		a.note("Warning: %s.", warning)
 	}
@@ -97,6 +102,9 @@ func (a *advisor) read(ctx context.Context, more ...Option) error {
 	}
 	return a.readWith(ctx, o)
 }
+
+// readRows is read for plain rows, which need no key.
+func (a *advisor) readRows(ctx context.Context) error { return a.read(ctx, option("value", ".")) }
 
 func (a *advisor) readWith(ctx context.Context, o source.Options) error {
 	sampler, ok := a.match.Source.(source.Sampler)
@@ -151,7 +159,7 @@ func (a *advisor) detectEncoding(ctx context.Context) error {
 	}
 	switch {
 	case hasRows:
-		return a.read(ctx, option("value", "."))
+		return a.readRows(ctx)
 	case a.anyValue(isChangeEvent):
 		a.options = append(a.options, option("value", format.Debezium))
 	case given.Unwrapped || a.anyValue(isUnwrappedEvent):
@@ -238,7 +246,7 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 		return errEventsNeedKey
 	}
 	// A pattern also stands for future topics, whose columns are unknown.
-	if keyless := a.countKeyless(); keyless < len(a.records) || names.IsPattern(a.source.Name) {
+	if keyless := a.countKeyless(); keyless < len(a.records) || (names.IsPattern(a.source.Name) && a.source.IsBroker) {
 		a.note("Found %s without a key in %s.", count(keyless, "record"), a.describeSample())
 		a.keepAll()
 		return nil
@@ -267,6 +275,9 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 			return a.adviseKeyedRows(ctx)
 		}
 	}
+	if isDone, err := a.adviseExports(ctx, subject); isDone || err != nil {
+		return err
+	}
 	if hasTitle {
 		return source.Usagef("the file has a title above its header, and no column is clearly the key").WithHint("add {key COLUMN} or {header-line NUMBER}")
 	}
@@ -280,6 +291,29 @@ func (a *advisor) adviseKeyless(ctx context.Context) error {
 		a.note("The files have different columns. If they are different tables, give each a source of its own.")
 	}
 	return a.readAsEvents(ctx)
+}
+
+// adviseExports looks for a key that each dated export has once, and reports whether these are exports of the whole table.
+func (a *advisor) adviseExports(ctx context.Context, subject string) (bool, error) {
+	exports := exportsOf(a.sample)
+	if exports == nil || a.hasDeletes() || exports[0].deleteCondition() != "" {
+		return false, nil
+	}
+	key := exports[len(exports)-1].key(subject)
+	if key == nil {
+		return false, nil
+	}
+	err := a.read(ctx, option("key", key.path()))
+	if err != nil && !errors.Is(err, format.ErrBadInput) {
+		return false, err
+	}
+	if err != nil || !a.areFullExports() {
+		a.alternatives = append(a.alternatives, alternative{"newest: true", "with key instead of set, if each file is a full export"})
+		return false, a.readRows(ctx)
+	}
+	a.options = append(a.options, option("key", key.path()))
+	a.note("%s is unique and never empty in each export of %s.", key.path(), a.describeSample())
+	return true, a.adviseKeyedRows(ctx)
 }
 
 // readAsEvents returns the error with which a sync would refuse files without a key, such as a doubtful header.
@@ -327,6 +361,12 @@ func (a *advisor) adviseKeyedRows(ctx context.Context) error {
 		a.options = append(a.options, option("delete-when", condition))
 		a.note("The rows look like a change log, in which %s deletes a row.", condition)
 		return a.read(ctx)
+	}
+	if a.mayHaveRows() && a.areFullExports() {
+		a.options = append(a.options, option("newest", "true"))
+		a.note("Each dated file repeats the rows of the one before, so each is a full export. The table follows the newest, and loses the rows that it lacks. " +
+			"If the files have only changes, remove newest.")
+		return nil
 	}
 	if a.mayHaveRows() {
 		a.alternatives = append(a.alternatives, alternative{"snapshot: true", "if the source is a full export that gets overwritten"})

@@ -27,6 +27,9 @@ type column struct {
 	filled int             // rows in which it is a number, a boolean or a text that is not blank
 	values map[string]bool // of those rows
 	parts  map[int]bool    // that have the column
+
+	isObjectID bool // it has ids of MongoDB, whose texts count as its values
+	isNested   bool // it has other objects or lists, so it cannot be the key
 }
 
 func profileOf(sample source.Sample) (p profile) {
@@ -59,8 +62,17 @@ func profileOf(sample source.Sample) (p profile) {
 	return p
 }
 
+// objectID is the one member of an id in the extended JSON of MongoDB.
+const objectID = "$oid"
+
 func (c *column) add(part int, value jsontext.Value) {
 	c.parts[part] = true
+	if value.Kind() == '{' {
+		if fields := fieldsOf(value); len(fields) == 1 && fields[objectID] != nil {
+			value, c.isObjectID = fields[objectID], true
+		}
+	}
+	c.isNested = c.isNested || value.Kind() == '{' || value.Kind() == '['
 	text := strings.Trim(string(value), `" `)
 	if kind := value.Kind(); kind != 'n' && kind != '{' && kind != '[' && text != "" {
 		c.filled++
@@ -124,7 +136,7 @@ func (p profile) candidates(subject string, chosen *column) []string {
 		}
 		text := c.path() + " (" + evidence + ")"
 		switch {
-		case c == chosen:
+		case c == chosen, c.isNested:
 		case c.isIDOf(subject):
 			own = append(own, text)
 		case identifierName().MatchString(c.name):
@@ -164,25 +176,13 @@ func (c *column) isIDOf(subject string) bool {
 
 // path returns the column as the option key takes it.
 func (c *column) path() string {
+	if c.isObjectID {
+		return mapping.Path{c.name, objectID}.Text()
+	}
 	if plainColumn().MatchString(c.name) {
 		return c.name
 	}
 	return mapping.Path{c.name}.Text()
-}
-
-// deleteCondition returns the option delete-when for the marker column of AWS DMS or of Debezium, or "".
-func (p profile) deleteCondition() string {
-	for _, c := range p.columns {
-		switch {
-		case strings.EqualFold(c.name, "Op") && c.hasOnly("I", "U", "D"):
-			return c.name + "=D"
-		case c.name == "__deleted" && c.hasOnly("true", "false"):
-			return "__deleted=true"
-		case c.name == "__op" && c.hasOnly("c", "r", "u", "d"):
-			return "__op=d"
-		}
-	}
-	return ""
 }
 
 func (c *column) hasOnly(values ...string) bool {

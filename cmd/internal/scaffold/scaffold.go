@@ -3,6 +3,8 @@
 //	scaffold.go   finds the topics or tables of the source, and makes the entries of the file
 //	advice.go     decides how one of them is read
 //	columns.go    judges which columns could be the key
+//	conventions.go recognizes delete markers, daily exports and the spelling of nulls and numbers
+//	tables.go     finds out whether a folder has several tables
 //	yaml.go       writes the file, without secrets
 package scaffold
 
@@ -66,6 +68,7 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 		return nil, err
 	}
 	o.MergePartitions = drivers.Outline(o).HasPartitions && !o.Format.Partition.Valid
+	o.EachEntry = strings.Contains(r.Topic, "*")
 	d, err := drivers.Describe(o)
 	if err != nil {
 		return nil, err
@@ -79,6 +82,22 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
+	var tables []series
+	if isFiles := d.Parent != ""; isFiles && r.Topic == "" {
+		tables, err = tablesIn(ctx, o, &shared)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if tables != nil {
+		matches = nil
+		for _, s := range tables {
+			matches = append(matches, s.match(r.From))
+		}
+		if !slices.ContainsFunc(tables, func(s series) bool { return !s.isSingle() }) {
+			r.Topic, d.Name = "*", "*"
+		}
+	}
 	if len(matches) == 0 {
 		return nil, source.Missing(fmt.Errorf("the source has no topic or table that matches %q", d.Name))
 	}
@@ -86,6 +105,9 @@ func New(ctx context.Context, r Request) (*Draft, error) {
 	for _, match := range matches {
 		a := advisor{match: match, source: d, limit: max(minSampleSize, sampleSize/len(matches))}
 		e := entry{name: match.Name, from: r.From, topic: d.TopicFor(r.Topic, match.Name)}
+		if isEntry := d.Contains != nil && match.Options.From != r.From; isEntry {
+			e.from, e.isEntry = match.Options.From, true
+		}
 		e.advice, err = a.advise(ctx)
 		if errors.Is(err, format.ErrBadInput) { // the usual hint is about an import that has begun
 			err = source.Usagef("%v", err).WithHint("no file was written. `compact init --help` lists the flags that say how to read the source")
@@ -157,6 +179,7 @@ func withOptions(o source.Options, list []Option) (source.Options, error) {
 type entry struct {
 	name        string // in the source's own system
 	from, topic string
+	isEntry     bool // from is a part of the folder of the request
 	advice
 }
 
@@ -182,14 +205,16 @@ func (r Request) underPattern(entries []entry) []entry {
 			listed = append(listed, e.topic+": "+e.evidence[0])
 			continue
 		}
-		service, _ := path.Split(r.From)
-		e.from = service + path.Base(e.name)
+		if !e.isEntry {
+			service, _ := path.Split(r.From)
+			e.from = service + path.Base(e.name)
+		}
 		exceptions = append(exceptions, e)
 	}
 	if len(listed) > maxListed {
 		listed = append(listed[:maxListed], fmt.Sprintf("... and %d more.", len(listed)-maxListed))
 	}
-	common.topic = r.Topic
+	common.from, common.topic = r.From, r.Topic
 	common.evidence = append(listed, common.evidence[1:]...)
 	return append([]entry{common}, exceptions...)
 }

@@ -59,13 +59,14 @@ func (w *writer) entry(e entry, given []Option) {
 	}
 	if e.keepsAll {
 		w.line("    set: {fold: all}")
-		return
+	} else {
+		e.alternatives = append(slices.Clip(e.alternatives), alternative{"history: true", "also keep a table with every change"})
 	}
 	if e.isTimed {
 		w.line("    set: {order: event_time}  # the newest row of a key wins; remove this line to use fold: all")
 	}
-	for _, a := range append(e.alternatives, alternative{"history: true", "also keep a table with every change"}) {
-		w.line("    # %-15s # %s", a.line, a.effect)
+	for _, a := range e.alternatives {
+		w.line("    # %-15s # %s", a.line, printable(a.effect))
 	}
 }
 

@@ -82,9 +82,9 @@ func params(t *testing.T, f facts) testscript.Params {
 		},
 		Cmds: map[string]func(*script, bool, []string){
 			"help": func(s *script, _ bool, args []string) {
-				s.Check(s.Exec(args[0], "help"))
+				s.Check(s.Exec(args[0], "help", "--all"))
 				for _, command := range commandsOf(s.ReadFile("stdout")) {
-					s.Check(s.Exec(args[0], "help", command))
+					s.Check(s.Exec(args[0], "help", command, "--all"))
 					f.addHelp(args[0]+" "+command, s.ReadFile("stdout"))
 				}
 			},

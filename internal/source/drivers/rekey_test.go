@@ -86,7 +86,7 @@ func (w *world) stops(text, name string, options ...string) {
 	w.Helper()
 	_, err := w.try(name, options...)
 	if !errors.Is(err, source.ErrKeyChanged) || !errors.Is(err, ingest.ErrBadInput) || errors.Is(err, ingest.ErrBadRecord) ||
-		!strings.Contains(err.Error(), text) || !strings.Contains(err.Error(), "`compact sync FILE --resync t`") {
+		!strings.Contains(err.Error(), text) || !strings.Contains(err.Error(), "`compact repair t`") {
 		w.Fatalf("%s %v: got %v and the state %s, want a stop with %q", name, options, err, w.state(), text)
 	}
 }

@@ -62,10 +62,14 @@ func (Driver) Describe(o source.Options) (source.Description, error) {
 	if err := CheckAddress(o.From); err != nil {
 		return source.Description{}, err
 	}
-	return source.Description{
-		Name: lastName(o.From), Service: o.From,
+	d := source.Description{
+		Name: lastName(o.From), Service: o.From, Parent: parentOf(o.From),
 		Contains: func(address string, isFile bool) bool { return contains(o.From, address, isFile) },
-	}, o.CheckFormat()
+	}
+	if o.EachEntry {
+		d.Name, d.Service, d.Parent = "*", Below(o.From, ""), ""
+	}
+	return d, o.CheckFormat()
 }
 
 // CheckAddress returns an error unless from names a place with files that can be read again and again.
@@ -77,7 +81,10 @@ func CheckAddress(from string) error {
 	return nil
 }
 
-func (d Driver) Discover(_ context.Context, o source.Options, _ *source.Shared) ([]*source.Match, error) {
+func (d Driver) Discover(ctx context.Context, o source.Options, shared *source.Shared) ([]*source.Match, error) {
+	if o.EachEntry {
+		return d.entriesOf(ctx, o, shared)
+	}
 	return []*source.Match{{Name: lastName(o.From), Options: o, Source: d}}, nil
 }
 

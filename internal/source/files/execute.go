@@ -7,13 +7,17 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // addFiles plans the import of a listing, and executes that plan. Reading ends with ctx, and the commits with working.
@@ -218,7 +222,7 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 			err = cmp.Or(e.raceBehind(ctx, f, cursor, result, err), err)
 			err = e.explain(&e.plan.steps[i], f.blame(err))
 			if isSplit := e.whole != nil; e.listing.isSet && !isSplit {
-				err = option.Errorf("%w\n%s", err, leftOver(e.listing.Files, i, messagesBefore, isTracked))
+				err = withLeftOver(err, e.listing.Files, i, messagesBefore, isTracked)
 			}
 			return err
 		}
@@ -309,17 +313,26 @@ func (t *target) explain(s *step, err error) error {
 		return fmt.Errorf("%w\nan event table keeps the rows that %s had. Rename the file if all its rows are new, or restore or remove it. "+
 			"To replace its rows, %s", err, s.file.Name, doubt.ReloadAdvice(t.Topic.Name()))
 	}
-	return fmt.Errorf("%w\nif %s was overwritten, rename it only if all its rows are new: a renamed file is imported from its first row. "+
-		"If it was corrected, run `compact sync FILE --resync %s`. Otherwise restore the rows that were added, and append the new ones",
-		err, s.file.Name, shell.Quote(t.Topic.Name()))
+	return option.Errorf("%w\nif %s was corrected, run %w. If each export replaces the last one, first add {snapshot true}, for which the repair "+
+		"runs `compact sync FILE --resync TOPIC`. If all its rows are new, rename it: a renamed file is imported from its first row. "+
+		"Otherwise restore the rows that were added, and append the new ones", err, s.file.Name, commandline.Resync(t.Topic.Name()))
 }
 
-// leftOver says what a run did with the files around that of an error, and how to go on.
-func leftOver(files []*File, failed int, messages int64, hasSource bool) option.Phrase {
-	text := option.Sprintf("the %d files before it are in the topic, with %d new messages; the %d after it were not read",
-		failed, messages, len(files)-failed-1)
+// withLeftOver adds what a run did with the files around that of an error, and how to go on.
+func withLeftOver(err error, files []*File, failed int, messages int64, hasSource bool) error {
+	if len(files) == 1 {
+		return err
+	}
+	var facts []string
+	if failed > 0 {
+		facts = append(facts, fmt.Sprintf("the topic has the %s before it, with %s", english.Plural(failed, "file", ""), english.Plural(int(messages), "new message", "")))
+	}
+	if after := len(files) - failed - 1; after > 0 {
+		facts = append(facts, "the import has not reached the "+english.Plural(after, "file", "")+" after it")
+	}
+	text := option.Sprintf("%s", strings.Join(facts, "; "))
 	if !hasSource && messages > 0 {
 		text = option.Sprintf("%s. There is no {source}, so begin with %s the next time", text, files[failed].Name)
 	}
-	return text
+	return option.Errorf("%w\n%s", err, text)
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	records "github.com/ledgerfold/ledgerfold/internal/record"
+
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -109,7 +111,7 @@ func (f *File) format() string {
 // blame adds the name of the file to an error of its contents.
 func (f *File) blame(err error) error {
 	if f.Name != "" && (errors.Is(err, ingest.ErrBadInput) || errors.As(err, new(limits.NeedsMemory))) {
-		return fmt.Errorf("%s: %w", f.Name, err)
+		return &records.InFile{Name: f.Name, Err: err}
 	}
 	return err
 }

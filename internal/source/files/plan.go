@@ -90,11 +90,12 @@ type planSettings struct {
 	fileOrder source.FileOrder
 	isCSV     bool // the options name that format
 
-	topic        string
-	last         segments.Position // of the topic
-	isEventTable bool
-	hasKeys      bool // the options or the topic's memory name a key
-	columns      int  // the most that the topic remembers of files without a header
+	topic         string
+	last          segments.Position // of the topic
+	isEventTable  bool
+	mergesColumns bool // its fold is partial
+	hasKeys       bool // the options or the topic's memory name a key
+	columns       int  // the most that the topic remembers of files without a header
 }
 
 // planSettings returns those of the import.
@@ -102,7 +103,8 @@ func (t *target) planSettings() planSettings {
 	s := planSettings{
 		folder: t.job().inputFolder(), fileOrder: t.FileOrder, isCSV: t.Format.Name == "csv",
 		topic: t.Topic.Name(), last: t.Latest.Last, isEventTable: t.Latest.IsEventTable(),
-		hasKeys: t.Format.Key != "" || len(t.Saved.Ways) > 0,
+		mergesColumns: t.Latest.Settings.Fold == manifest.FoldPartial,
+		hasKeys:       t.Format.Key != "" || len(t.Saved.Ways) > 0,
 	}
 	for _, way := range t.Saved.Ways {
 		s.columns = max(s.columns, len(way.Columns))
@@ -223,7 +225,11 @@ func makePlan(listing []*File, inv *inventory, settings planSettings, probe prob
 	if err := order.findDoubts(pending, p.steps, p.reload); err != nil {
 		return nil, err
 	}
-	return p.plan, nil
+	mixed, err := p.findOtherTable(pending)
+	if mixed.Kind != "" {
+		p.doubts = append(p.doubts, mixed)
+	}
+	return p.plan, err
 }
 
 // findPending begins a step for each file, and returns those of the files that the topic does not have to their ends.

@@ -30,6 +30,10 @@ type probe interface {
 	// keys reads about so many keys of a file at most. Those of bad records do not count.
 	keys(f *File, limit int) (keySet, error)
 
+	// columns returns the members of the first rows of a file, and topicColumns those of the rows of the topic.
+	columns(f *File) ([]string, error)
+	topicColumns() ([]string, error)
+
 	// tally opens a file as the import reads it, and lets look follow its lines.
 	tally(f *File, look func(*cursor.Tally) error) error
 

@@ -155,7 +155,7 @@ func (p *planner) planReload() error {
 	}
 	if other != "" {
 		p.refusal = fmt.Errorf("%w: %s is a new full load, but the topic also has rows of %s; with all of its files in one source, run "+
-			"`compact sync FILE --resync %s --missing delete`, or use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other, shell.Quote(p.topic))
+			"`compact repair %s --missing delete`, or use a new topic", ingest.ErrDeletes, r.parts[0].file.Name, other, shell.Quote(p.topic))
 		return nil
 	}
 	p.addReload(r)

@@ -30,6 +30,7 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 	}
 	count := min(len(files), maxSampledFiles)
 	sample.IsPartial = count < len(files)
+	areDated := true
 	for i := range count {
 		f := files[i*(len(files)-1)/max(1, count-1)]
 		in, err := f.open(ctx)
@@ -41,6 +42,12 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 		if err := sample.ReadInput(ctx, j.Job, limit/count+1, in, settings); err != nil {
 			return sample, f.blame(err)
 		}
+		export := boundsOf(f.ID[len(routeOf(f).root):]).byDate
+		sample.Exports = append(sample.Exports, export)
+		areDated = areDated && (datePart().MatchString(export) || isoDate().MatchString(export) || yearLastDate().MatchString(export))
+	}
+	if !areDated {
+		sample.Exports = nil
 	}
 	return sample, nil
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Driver is the source.Driver for kafka:// addresses. A topic's partitions are merged, or each is a source of its own.
@@ -147,5 +148,5 @@ func adviseResync(err error, to *source.Import) error {
 	default:
 		return err
 	}
-	return fmt.Errorf("%w; `compact sync FILE --resync %s` %s", err, shell.Quote(to.Topic.Name()), effect)
+	return fmt.Errorf("%w; %w %s", err, commandline.Resync(to.Topic.Name()), effect)
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -16,25 +17,26 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-const (
-	heartbeat   = 10 * time.Minute    // how often a report without news is written
-	forgetAfter = 30 * 24 * time.Hour // for sources and reports that no cycle has touched
-)
+const forgetAfter = 30 * 24 * time.Hour // for sources and reports that no cycle has touched
 
 // Board collects what one cycle sees. It costs a LIST and a GET, and with news a PUT and a DELETE, for any number of
 // topics. It is safe for concurrent use.
 type Board struct {
-	store  objstore.Store
-	writer string
-	listed []object
-	err    error // of Open
+	store    objstore.Store
+	writer   string
+	schedule Schedule
+	listed   []object
+	err      error // of Open
 
 	last    report  // of the writer
+	before  report  // last, or if there is none the last one before the sync file was edited
 	earlier Reports // of other writers, if this one is new
 
 	mu        sync.Mutex
 	sources   map[pair]Source
 	unmatched []Pending
+	records   map[string]record // by topic
+	announced map[string]string
 	hasNews   bool
 }
 
@@ -42,12 +44,18 @@ type pair struct{ topic, from string }
 
 // Open begins a cycle. Cycles with the same sources and topics must have the same id, and others another one.
 // Save returns its error.
-func Open(ctx context.Context, store objstore.Store, id string) *Board {
-	b := &Board{store: store, writer: fmt.Sprintf("%.8x", sha256.Sum256([]byte(id))), sources: make(map[pair]Source)}
+func Open(ctx context.Context, store objstore.Store, id string, schedule Schedule) *Board {
+	b := &Board{store: store, writer: fmt.Sprintf("%.8x", sha256.Sum256([]byte(id))), schedule: schedule, sources: make(map[pair]Source)}
 	b.listed, b.earlier, b.err = load(ctx, store, b.writer)
 	if own, ok := b.earlier[b.writer]; ok {
 		b.last, b.earlier = own, nil
 	}
+	b.before = b.last
+	if b.before.At.IsZero() {
+		b.before = b.earlier.predecessor(schedule)
+	}
+	b.records, b.announced = make(map[string]record), b.before.Announced
+	maps.Copy(b.records, b.before.Records)
 	for _, s := range b.last.Sources {
 		b.sources[pair{s.Topic, s.From}] = s
 	}
@@ -73,7 +81,7 @@ func (b *Board) Last(topic, from string, now time.Time) Source {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s, _ := b.known(pair{topic, from}, now)
-	return s.at(now, StuckAfter)
+	return s.at(now, math.MaxInt64) // a cycle is running
 }
 
 // known returns what the board, or else an earlier report, has of a source. isOwn says that the board has it.
@@ -107,14 +115,16 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	next := report{Began: cmp.Or(b.last.Began, now.UTC()), Previous: b.last.At, At: now.UTC(), Unmatched: b.unmatched}
+	next.Schedule, next.Gaps = b.schedule, b.before.nextGaps(now)
+	next.Records, next.Announced = bounded(b.records, now), b.announced
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
 	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {
 		if now.Sub(s.Checked) < forgetAfter {
 			next.Sources = append(next.Sources, s.at(now, next.staleAfter()))
 		}
 	}
-	hasNews := b.hasNews || !slices.Equal(next.Unmatched, b.last.Unmatched)
-	if b.err != nil || !hasNews && now.Sub(b.last.At).Abs() < heartbeat {
+	hasNews := b.hasNews || !slices.Equal(next.Unmatched, b.last.Unmatched) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
+	if b.err != nil || !hasNews && now.Sub(b.last.At).Abs() < b.schedule.heartbeat() {
 		return next.Sources, b.err
 	}
 	return next.Sources, b.write(ctx, next)

@@ -6,15 +6,10 @@ package lag
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/kafka"
-	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -44,7 +39,7 @@ const (
 	Behind  = "behind"  // the last import has left records
 	Failing = "failing" // an import has failed, and none has succeeded or made progress since
 	Stuck   = "stuck"   // imports have made no progress for StuckAfter
-	Stale   = "stale"   // there was no import for StuckAfter, and for twice the time between the last two
+	Stale   = "stale"   // there was no import for longer than the Schedule allows
 )
 
 // Source is how far a topic is behind one of its sources.
@@ -94,7 +89,7 @@ func (s Source) after(now time.Time, left Backlog, err error) Source {
 	if left.IsKnown || left.Retained > 0 {
 		s.Retained = left.Retained
 	}
-	switch cause := causeOf(err); {
+	switch cause := CauseOf(err); {
 	case cause != "":
 		s.Failing = cmp.Or(s.Failing, now)
 		s.Cause = cause
@@ -104,25 +99,6 @@ func (s Source) after(now time.Time, left Backlog, err error) Source {
 	}
 	return s
 }
-
-// causeOf names the kind of a failure, or is empty if an import has only run out of time. The text of an error is not
-// stored: it can quote a secret, or a key that is erased later.
-func causeOf(err error) string {
-	if bad, ok := errors.AsType[*format.Error](err); ok {
-		return "bad input at " + bad.Place
-	}
-	for _, kind := range append([]error{kafka.ErrUnreachable, kafka.ErrDenied, kafka.ErrNoTopic, kafka.ErrLost, kafka.ErrRemoved, ingest.ErrDeletes, objstore.ErrDenied}, failure.Kinds...) {
-		if errors.Is(err, kind) {
-			return kind.Error()
-		}
-	}
-	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return ""
-	}
-	return otherCause
-}
-
-const otherCause = "the log of the import has the error"
 
 // at returns the source as it is at a time, if it should be read at least so often.
 func (s Source) at(now time.Time, staleAfter time.Duration) Source {

@@ -22,12 +22,14 @@ type world struct {
 	*testing.T
 	store mem.Store
 	now   time.Time
+
+	schedule Schedule
 }
 
 // cycle runs one after some time.
 func (w *world) cycle(after time.Duration, id string, work func(*Board)) {
 	w.now = w.now.Add(after)
-	b := Open(w.Context(), &w.store, id)
+	b := Open(w.Context(), &w.store, id, w.schedule)
 	work(b)
 	if _, err := b.Save(w.Context(), w.now); err != nil {
 		w.Fatal(err)

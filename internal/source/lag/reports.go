@@ -38,12 +38,12 @@ type report struct {
 	At       time.Time `json:"at"`
 	Sources  []Source  `json:"sources"` // in the order of their topics
 
-	Unmatched []Pending `json:"unmatched,omitempty"` // only for display, so older releases may ignore it
-}
-
-// staleAfter allows for schedules that are slower than StuckAfter.
-func (r report) staleAfter() time.Duration {
-	return max(StuckAfter, 2*r.At.Sub(cmp.Or(r.Previous, r.At)))
+	// These are only for display and alarms, so older releases may ignore them.
+	Unmatched []Pending         `json:"unmatched,omitempty"`
+	Schedule  Schedule          `json:"schedule,omitzero"`
+	Gaps      []time.Duration   `json:"gaps_ns,omitempty"`   // between the last reports
+	Records   map[string]record `json:"records,omitempty"`   // by topic
+	Announced map[string]string `json:"announced,omitempty"` // see Board.Announced
 }
 
 func (r report) of(topic string) []Source {
@@ -108,9 +108,9 @@ func loadOnce(ctx context.Context, store objstore.Store, writer string) (listed 
 	return listed, reports, nil
 }
 
-// of returns the sources of a topic. A file that was edited is a new writer: it replaces those that have not
-// read the topic's sources since.
-func (all Reports) of(topic string, now time.Time) (sources []Source) {
+// about returns the reports that count for a topic, the newest first. A file that was edited is a new writer: it replaces those that
+// have not read the topic's sources since.
+func (all Reports) about(topic string) (current []report) {
 	var newest time.Time
 	for _, r := range all {
 		if len(r.of(topic)) > 0 && r.Began.After(newest) {
@@ -118,10 +118,20 @@ func (all Reports) of(topic string, now time.Time) (sources []Source) {
 		}
 	}
 	for _, r := range all {
+		_, hasRecord := r.Records[topic] // a history has no source
+		if (hasRecord || len(r.of(topic)) > 0) && !r.At.Before(newest) {
+			current = append(current, r)
+		}
+	}
+	slices.SortFunc(current, func(a, b report) int { return b.At.Compare(a.At) })
+	return current
+}
+
+// of returns the sources of a topic. Those that were removed from their sync file do not count.
+func (all Reports) of(topic string, now time.Time) (sources []Source) {
+	for _, r := range slices.DeleteFunc(all.about(topic), all.isReplaced) {
 		for _, s := range r.of(topic) {
-			if !r.At.Before(newest) {
-				sources = append(sources, s.at(now, r.staleAfter()))
-			}
+			sources = append(sources, s.at(now, r.staleAfter()))
 		}
 	}
 	slices.SortFunc(sources, func(a, b Source) int { return cmp.Or(cmp.Compare(a.From, b.From), b.Checked.Compare(a.Checked)) })
@@ -132,6 +142,16 @@ func (all Reports) of(topic string, now time.Time) (sources []Source) {
 type Status struct {
 	Sources []Source `json:"sources,omitempty"`
 	Table   *Table   `json:"table,omitempty"` // nil: none is known
+
+	Cycles []Cycle `json:"cycles,omitempty"` // the last ones that had work or failed, the newest first
+
+	// These are zero unless a sync reads the topic.
+	Usage    Usage     `json:"-"`
+	Schedule Schedule  `json:"-"`
+	Synced   time.Time `json:"synced_at,omitzero"` // about when the last cycle ended
+
+	// FreshFor is how far the topic may be behind.
+	FreshFor time.Duration `json:"-"`
 }
 
 // Table says when a table got its last version.
@@ -143,7 +163,23 @@ type Table struct {
 // StatusOf returns the lag of the topic whose latest version is m. If no sync reads it, that is what imports of
 // merged partitions have noted in m.
 func (all Reports) StatusOf(m *manifest.Manifest, now time.Time) (st Status) {
+	st.FreshFor = StuckAfter
+	if reports := all.about(m.Name); len(reports) > 0 {
+		r := reports[0]
+		st.Cycles, st.Usage = r.Records[m.Name].Cycles, r.Records[m.Name].Usage
+		st.Schedule, st.FreshFor = r.Schedule, r.staleAfter()
+		if len(r.of(m.Name)) == 0 {
+			st.Synced = r.At
+		}
+	}
+	isImporting := m.Kind == "append" && now.Sub(m.Time) < st.FreshFor // a long cycle reports only at its end
 	for _, s := range all.of(m.Name, now) {
+		if s.State == Stale && isImporting && m.Time.After(s.Checked) {
+			s = s.at(now, math.MaxInt64)
+		}
+		if s.Checked.After(st.Synced) {
+			st.Synced = s.Checked
+		}
 		st.published(s.Published, now)
 		s.Topic, s.Published = "", time.Time{}
 		st.Sources = append(st.Sources, s)
@@ -163,7 +199,7 @@ func (all Reports) StatusOf(m *manifest.Manifest, now time.Time) (st Status) {
 			s.Since = cmp.Or(l.Failing, l.At)
 		}
 		if !l.Failing.IsZero() {
-			s.Cause = otherCause
+			s.Cause = OtherCause
 		}
 		st.Sources = append(st.Sources, s.at(now, math.MaxInt64)) // these imports leave no trace while they are idle
 	}

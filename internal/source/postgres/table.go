@@ -198,7 +198,7 @@ func (t *table) check(drop, dropped []string) error {
 		switch now := t.newNameOf(name, drop); {
 		case now != "":
 			return source.Usagef("the column %q of {drop} is now called %q in %s, and would be stored", name, now, t.definition.Name).
-				WithHint("put the new name into {drop}, and run `compact sync FILE --resync %s`", shell.Quote(t.Topic))
+				WithHint("put the new name into {drop}, and run `compact repair %s`", shell.Quote(t.Topic))
 		case slices.Contains(t.definition.Key, name):
 			return source.Usagef("{drop} has the column %q, which is a part of the key of %s", name, t.definition.Name)
 		case slices.Contains(t.unknownDrops, name) && !slices.Contains(dropped, name):

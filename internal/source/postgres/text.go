@@ -9,8 +9,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Text arrives in the encoding of the database. A row with a value that cannot be converted is a bad record: it stops its own topic,
@@ -79,13 +80,13 @@ func (r *importer) addRow(ctx context.Context, omission *format.Omission) error 
 	}
 	cause := r.badText.err
 	if !r.run.KeepsRejects() {
-		remedy := fmt.Sprintf("correct the row and run `compact sync FILE --resync %s`", shell.Quote(r.Topic))
+		remedy := fmt.Errorf("correct the row and run %w", commandline.Resync(r.Topic))
 		if r.IsGone() {
-			remedy = "add the topic to exclude"
+			remedy = errors.New("add the topic to exclude")
 		} else if r.state.cursor == nil {
-			remedy = "correct the row"
+			remedy = errors.New("correct the row")
 		}
-		cause = fmt.Errorf("in the row with the key %.100q, %w; %s, or set such rows aside with rejects", r.key, cause, remedy)
+		cause = fmt.Errorf("in the row with the key %.100q, %w; %w, or set such rows aside with rejects", r.key, cause, remedy)
 	}
 	rejected := format.Record{Line: r.line, Messages: []segments.Message{{BatchSize: 1, Key: r.key, Value: r.value, PublishTime: format.Untimed}}}
 	place := fmt.Sprintf("column %q of %s", r.badText.column, r.definition.Name)

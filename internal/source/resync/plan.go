@@ -3,6 +3,7 @@ package resync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -168,27 +169,26 @@ func (p *plan) refusal(d ingest.Differences) error {
 	if p.Missing != "" {
 		return nil
 	}
-	const choices = "add --missing keep to keep them, or --missing delete to delete them"
 	live := d.Changed + d.Unchanged + d.Deleted + d.Absent
-	goOn := "add --missing keep"
+	goOn := errors.New("add --missing keep")
 	if d.Absent > 0 {
-		goOn = fmt.Sprintf("say what becomes of the %d rows that it has no record of: %s", d.Absent, choices)
+		goOn = fmt.Errorf("say what becomes of the %d rows that it has no record of: %w", d.Absent, ErrUndecided)
 	}
 	switch why := p.incomplete(); {
 	case p.mayUnerase():
 		return fmt.Errorf("%w: keys were erased, and the options that made them were reset, so their rows would come back with other keys. "+
-			"To take the rows of the source and erase them again, %s", ErrRefused, goOn)
+			"To take the rows of the source and erase them again, %w", ErrRefused, goOn)
 	case p.risk(d) != "":
-		return fmt.Errorf("%w: %s; correct the source or let it send a new snapshot. To take its rows all the same, %s", ErrRefused, p.risk(d), goOn)
+		return fmt.Errorf("%w: %s; correct the source or let it send a new snapshot. To take its rows all the same, %w", ErrRefused, p.risk(d), goOn)
 	case d.Absent == 0:
 	case why != "":
-		return fmt.Errorf("%w: the source has no record of %d of %d rows, which may be right because %s; restore what it lacks or let it send a new snapshot, or %s",
-			ErrRefused, d.Absent, live, why, choices)
+		return fmt.Errorf("%w: the source has no record of %d of %d rows, which may be right because %s; restore what it lacks or let it send a new snapshot, or %w",
+			ErrRefused, d.Absent, live, why, ErrUndecided)
 	case p.scratch.rejected > 0:
-		return fmt.Errorf("%w: the source has no good record of %d of %d rows, which may be among its %d rejects; correct these, or %s",
-			ErrRefused, d.Absent, live, p.scratch.rejected, choices)
+		return fmt.Errorf("%w: the source has no good record of %d of %d rows, which may be among its %d rejects; correct these, or %w",
+			ErrRefused, d.Absent, live, p.scratch.rejected, ErrUndecided)
 	case d.Absent-d.Added > live/2 && !p.match.Options.AllowMassDelete: // new keys replace the old ones
-		return fmt.Errorf("%w: the source has no record of %d of %d rows, which is more than half; %s", ErrRefused, d.Absent, live, choices)
+		return fmt.Errorf("%w: the source has no record of %d of %d rows, which is more than half; %w", ErrRefused, d.Absent, live, ErrUndecided)
 	}
 	return nil
 }
@@ -222,6 +222,11 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	}
 	if err := p.refusal(d); err != nil {
 		return ingest.Decision{}, err
+	}
+	if p.Confirm != nil && !p.DryRun {
+		if err := p.Confirm(*r); err != nil {
+			return ingest.Decision{}, err
+		}
 	}
 	decision := ingest.Decision{IsDryRun: p.DryRun, DeletesAbsent: !keeps, Takeover: p.takeover(r.Kept > 0)}
 	decision.Takeover.LogGap = p.logGap(d)

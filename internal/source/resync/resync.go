@@ -41,6 +41,10 @@ const (
 type Options struct {
 	Missing Missing
 	DryRun  bool
+
+	// Confirm gets the counts before any difference is added, and its error stops the resync. It is called again if another
+	// writer changes the topic meanwhile. It can be nil.
+	Confirm func(Result) error
 }
 
 // Result counts keys. After a dry run it is what would be done.
@@ -62,6 +66,9 @@ type Result struct {
 
 // ErrRefused says that a resync could delete or overwrite rows that are right. It has added no differences.
 var ErrRefused = errors.New("the resync is refused")
+
+// ErrUndecided is wrapped beside ErrRefused if the refusal is about rows that the source lacks. Either value of Missing ends it.
+var ErrUndecided = errors.New("add --missing keep to keep them, or --missing delete to delete them")
 
 // maxTries bounds the comparisons if other writers keep changing the topic.
 const maxTries = 10

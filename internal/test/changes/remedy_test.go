@@ -1,10 +1,19 @@
 package changes_test
 
 import (
+	"context"
+	"errors"
 	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/repair"
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // repair does what a cycle has advised, as a user would who reads nothing but its text. It acknowledges only erased_rows
@@ -38,17 +47,13 @@ func (w *world) repair(r ledgerfold.Synced, round int) {
 		_, err := w.topic().Acknowledge(w.Context(), manifest.DoubtRemovedFile)
 		w.must(err)
 		w.tell("acknowledge removed_file")
-	case names("compact rebuild"):
+	case names("compact repair"), names("--resync"):
 		if names("order=event_time") {
 			w.order = "event_time"
-			w.cycle(ledgerfold.SyncOptions{})
-		}
-		w.rebuild()
-	case names("--resync"):
-		if resends {
+		} else if resends {
 			w.feed.resend()
 		}
-		w.resync(advice)
+		w.runRemedy(advice)
 	case names("use a new `source`"):
 		w.entry["source"] = w.newName()
 	case resends:
@@ -58,42 +63,52 @@ func (w *world) repair(r ledgerfold.Synced, round int) {
 	}
 }
 
-func (w *world) rebuild() {
-	_, err := w.topic().Rebuild(w.Context(), ledgerfold.RebuildOptions{})
-	w.tell("rebuild: %v", err)
-	if err != nil && strings.Contains(err.Error(), "--resync") {
-		w.resync(err.Error())
-		return
+// runRemedy runs the command that an advice names, perhaps after one that was killed. If it is refused, the source first gets back what it
+// lacks. Then the user knows that it is complete, and may say that the other rows are deleted.
+func (w *world) runRemedy(advice string) {
+	missing := ""
+	if strings.Contains(advice, "--missing delete`") {
+		missing = "delete"
 	}
-	w.must(err)
-}
-
-// resync runs one, perhaps after one that was killed. If it is refused, the source first gets back what it lacks. Then the
-// user knows that it is complete, and may say that the other rows are deleted.
-func (w *world) resync(advice string) {
-	o := ledgerfold.SyncOptions{Resync: "t"}
-	if strings.Contains(advice, "--resync t --missing delete") {
-		o.Missing = "delete"
+	run := func() error {
+		if strings.Contains(advice, "compact repair") {
+			return w.runRepair(w.Context(), w.store, missing)
+		}
+		return w.cycle(ledgerfold.SyncOptions{Resync: "t", Missing: missing}).Err
 	}
 	if w.oneIn(3) {
-		w.kill(o)
+		w.dieWithin(150, func(ctx context.Context, store objstore.Store) { _ = w.runRepair(ctx, store, missing) })
 	}
-	r := w.cycle(o)
-	failsWith := func(text string) bool { return r.Err != nil && strings.Contains(r.Err.Error(), text) }
+	err := run()
+	failsWith := func(text string) bool { return err != nil && strings.Contains(err.Error(), text) }
 	if failsWith("`newest: true`") {
 		w.entry["newest"] = "true"
-		r = w.cycle(o)
+		err = run()
 	}
 	if failsWith("new snapshot") || failsWith("send all rows again") || failsWith("there are no such files") {
 		w.feed.resend()
-		r = w.cycle(o)
+		err = run()
 	}
 	if failsWith("--missing delete") {
-		o.Missing = "delete"
-		w.cycle(o)
+		missing = "delete"
+		_ = run() // the next cycle shows what is left
 	} else if failsWith("--missing keep") {
 		// A partition that retention has emptied does not tell that the snapshot is later than its records.
-		o.Missing = "keep"
-		w.cycle(o)
+		missing = "keep"
+		_ = run()
 	}
+}
+
+// runRepair is compact repair --yes.
+func (w *world) runRepair(ctx context.Context, store objstore.Store, missing string) error {
+	file, err := pipeline.Parse(w.path("sync.yaml"), []byte(w.syncFile()), pipeline.ParseOptions{})
+	w.must(err)
+	job := repair.Job{
+		File: file, Env: pipeline.Env{Store: store, Jobs: new(jobs.Runner), Missing: resync.Missing(missing)},
+		Announce: func(string, repair.Step) {}, Confirm: func(string) error { return nil }, Choose: func(error) resync.Missing { return "" },
+	}
+	var result repair.Result
+	err = job.Run(ctx, "t", func(r repair.Result) { result = r })
+	w.tell("repair %s with %s: %+v %v", missing, w.syncFile(), result, err)
+	return errors.Join(err, result.Err)
 }

@@ -171,10 +171,19 @@ func (w *world) cycle(o ledgerfold.SyncOptions) ledgerfold.Synced {
 
 // kill runs a cycle or a resync whose process dies at one of its requests.
 func (w *world) kill(o ledgerfold.SyncOptions) {
+	w.dieWithin(60, func(ctx context.Context, store objstore.Store) {
+		r, _ := w.sync(ctx, store, o) // nobody sees the error of a process that was killed
+		w.tell("resync %q: %s, %d messages, %v %v", o.Resync, r.State, r.Messages, r.Doubts, r.Err)
+	})
+}
+
+// dieWithin runs a job whose process dies at one of its first requests.
+func (w *world) dieWithin(requests int, job func(context.Context, objstore.Store)) {
 	ctx, cancel := context.WithCancel(w.Context())
 	defer cancel()
-	at, last := int64(w.rand.IntN(60)), pick(w, fault.Before, fault.After)
-	dying := fault.New(w.store, func(op fault.Op) fault.Fault {
+	at, last := int64(w.rand.IntN(requests)), pick(w, fault.Before, fault.After)
+	w.tell("kill the next job at request %d", at)
+	job(ctx, fault.New(w.store, func(op fault.Op) fault.Fault {
 		if op.N < at {
 			return fault.None
 		}
@@ -183,9 +192,7 @@ func (w *world) kill(o ledgerfold.SyncOptions) {
 		}
 		cancel()
 		return fault.Before
-	})
-	r, _ := w.sync(ctx, dying, o) // nobody sees the error of a process that was killed
-	w.tell("kill at request %d, resync %q: %s, %d messages, %v %v", at, o.Resync, r.State, r.Messages, r.Doubts, r.Err)
+	}))
 }
 
 func (w *world) topic() *ledgerfold.Topic {

@@ -153,7 +153,7 @@ func (w *world) wantDamagedTable() {
 	if v, err := w.jobs.Verify(ctx, w.Topic.Topic, jobs.VerifyOptions{Quick: true}); !errors.Is(err, publish.ErrDamaged) {
 		fail("verify came to %+v, %v, want a damaged table", v.Findings, err)
 	}
-	h, err := w.jobs.HealthOf(ctx, w.Topic.Topic, w.Head())
+	h, err := w.jobs.StateOf(ctx, w.Topic.Topic, w.Head(), nil)
 	must(err)
 	same("the health", h.State, "damaged")
 }

@@ -8,11 +8,7 @@ import (
 
 // Publish returns the command that publishes a topic to the table at a place, with one more flag.
 func Publish(topic string, table manifest.Place, flag string) string {
-	program := "compact"
-	if table.Kind == manifest.PlaceIceberg {
-		program = "compact-iceberg"
-	}
-	command := program + " publish " + shell.Quote(topic) + " " + flag
+	command := ProgramFor(table.Kind) + " publish " + shell.Quote(topic) + " " + flag
 	switch {
 	case table.Catalog != "":
 		return command + " " + table.Catalog

@@ -1,8 +1,9 @@
 "use strict";
-// The page of the console. It has three views, which the part of the address after # selects:
+// The page of the console. It has four views, which the part of the address after # selects:
 //
 //	#/                        all topics
 //	#/topic/NAME              a topic: five answers, the axis of time, compactions, groups
+//	#/topic/NAME/rows?...     its rows as a grid, or with a key the history of one row
 //	#/topic/NAME/messages?... its messages
 //
 // Text from data only gets into the page as text nodes, never as HTML. In a report, the element "data" has
@@ -153,12 +154,6 @@ function days(list, width = 84, height = 22) {
 		list.map((n, i) => n > 0 && s("rect", {x: i * step, width: Math.max(1, step - 1), y: height - Math.max(1.5, n / most * height), height: Math.max(1.5, n / most * height)})));
 }
 
-function meter(share) {
-	const bar = h("i");
-	bar.style.width = share * 100 + "%";
-	return h("span", {class: "meter", "aria-hidden": "true"}, bar);
-}
-
 function command(text) {
 	const button = h("button", {type: "button", click: async () => {
 		try {
@@ -176,16 +171,20 @@ function command(text) {
 
 const list = {names: [], pending: [], known: new Map(), at: 0, find: "", by: "health", down: false, most: 200};
 
+// monthly is the cost of a topic's storage and requests, as far as they are known.
+const monthly = t => (t.dollars || 0) + (t.request_cost?.dollars || 0);
+const lastSync = t => Date.parse(t.synced_at) || 0;
+
 const columns = [
 	{id: "topic", name: "Topic", key: t => t.topic},
 	{id: "health", name: "Health", key: t => healthOf(t.health).rank},
+	{id: "rows", name: "Rows", right: true, key: t => t.rows ?? -1, down: true},
 	{id: "messages", name: "Messages", right: true, key: t => t.messages, down: true},
 	{id: "stored", name: "Size", right: true, key: t => t.stored, down: true},
 	{id: "growth", name: "Growth a day", right: true, key: t => t.day_bytes, down: true},
-	{id: "saved", name: "Saved", right: true, key: t => t.saved ?? -1, down: true},
-	{id: "cost", name: "Cost a month", right: true, key: t => t.dollars, down: true},
+	{id: "cost", name: "Cost a month", right: true, key: monthly, down: true},
 	{id: "last", name: "Last message", right: true, key: t => t.last_message || 0, down: true},
-	{id: "run", name: "Last run", right: true, key: t => t.last_run || 0, down: true},
+	{id: "sync", name: "Last sync", right: true, key: lastSync, down: true},
 ];
 
 function topicRow(name) {
@@ -197,13 +196,13 @@ function topicRow(name) {
 	return h("tr", {class: "row"},
 		h("td", {class: "wide"}, link),
 		h("td", {class: "health"}, pill(t.health)),
+		cell("Rows", false, t.rows == null ? h("span", {class: "soft", title: "The topic has no table"}, "–") : h("a", {href: topicLink(name, "/rows"), title: "Show the rows"}, short(t.rows))),
 		cell("Messages", false, h("a", {href: topicLink(name, "/messages"), title: "Show the messages"}, short(t.messages))),
 		cell("Size", false, bytes(t.stored)),
-		cell("A day", false, h("span", {class: "trend"}, t.days && days(t.days), h("span", {class: t.day_bytes ? null : "soft"}, t.day_bytes ? "+" + bytes(t.day_bytes) : "0"))),
-		cell("Saved", true, t.saved == null ? h("span", {class: "soft", title: t.messages === 0 ? "There are no messages" : "Old messages were deleted, so their number is not known"}, "–") : [percent(t.saved), meter(t.saved)]),
-		cell("Cost", true, dollars(t.dollars)),
+		cell("A day", false, h("span", {class: "trend"}, t.days && days(t.days), h("span", {class: t.day_bytes ? null : "soft"}, t.day_bytes ? "+" + bytes(t.day_bytes) : t.days_seen ? "0" : "too early"))),
+		cell("Cost", true, dollars(monthly(t))),
 		cell("Last", false, shortTime(t.last_message)),
-		cell("Run", true, shortTime(t.last_run)));
+		cell("Sync", true, shortTime(lastSync(t))));
 }
 
 function sorted() {
@@ -234,14 +233,16 @@ function totals() {
 	if (!isAll) return [h("h1", null, title), h("p", {class: "facts"}, `Reading them: ${count(all.length)} of ${count(list.names.length)}`)];
 	return [
 		h("h1", null, title),
-		h("p", {class: "facts"}, h("b", null, short(sum("messages"))), " messages, ", h("b", null, bytes(sum("stored"))), ", growing by ", h("b", null, bytes(sum("day_bytes"))),
-			" a day, for about ", h("b", null, dollars(sum("dollars"))), " a month"),
+		h("p", {class: "facts"}, h("b", null, short(sum("messages"))), " messages, ", h("b", null, bytes(sum("stored"))),
+			all.some(t => t.days_seen) && [", growing by ", h("b", null, bytes(sum("day_bytes"))), " a day"],
+			", for ", h("b", null, dollars(all.reduce((n, t) => n + monthly(t), 0))), " a month",
+			all.some(t => t.request_cost?.dollars == null) ? " and the requests that are not known yet" : " and the requests of idle cycles"),
 	];
 }
 
 // pendingSources shows the sources that have no topic yet.
 const pendingSources = () => list.pending.map(({source, cause}) => noteBox(cause ?
-	{level: "bad", title: "A source cannot be imported", text: `${source} has no topic yet: ${cause}. compact sync prints the whole error.`} :
+	{level: "bad", title: "A source cannot be imported", text: `${source} has no topic yet: ${cause}.`, command: "compact repair"} :
 	{level: "wait", title: "A source is waiting for data", text: `${source} has nothing to import yet. If it should have, check its address in the sync file.`}));
 
 const engines = {duckdb: "DuckDB", sql: "DuckDB shell", polars: "Polars", spark: "Spark"};
@@ -347,6 +348,7 @@ function topicHead(name, tab, health) {
 		h("div", {class: "title"}, h("h1", null, plain(name)), health && pill(health)),
 		h("nav", {class: "tabs", "aria-label": "Topic"},
 			h("a", {href: topicLink(name), "aria-current": tab === "overview" && "page"}, "Overview"),
+			h("a", {href: topicLink(name, "/rows"), "aria-current": tab === "rows" && "page"}, "Rows"),
 			h("a", {href: topicLink(name, "/messages"), "aria-current": tab === "messages" && "page"}, "Messages")),
 	];
 }
@@ -358,13 +360,25 @@ function answers(d, wrong) {
 		answer("What is in here?", null, [short(d.state), h("small", null, d.state === 1 ? " message" : " messages")],
 			d.messages === 0 ? "The topic is empty." : `in the latest state, of ${short(d.messages)} in all.`,
 			d.messages > 0 && d.last_message > 0 && ` The last one came ${ago(d.last_message)}.`),
-		answer("How does it grow?", null, d.day_bytes ? ["+" + bytes(d.day_bytes), h("small", null, " a day")] : "Not now",
-			d.day_bytes ? `${messages(d.day_messages)} a day, over the last week.` : "No messages came in the last week."),
+		answer("How does it grow?", null, !d.days_seen ? "Too early" : d.day_bytes ? ["+" + bytes(d.day_bytes), h("small", null, " a day")] : "Not now",
+			!d.days_seen ? "It takes a day after the first load to tell." : d.day_bytes ? `${messages(d.day_messages)} a day, over the last ${lastDays(d.days_seen)}.` : `No messages came in the last ${lastDays(d.days_seen)}.`),
 		answer("What did it save?", null, d.saved == null ? "–" : percent(d.saved),
 			d.messages === 0 ? "There is nothing to compact." : d.saved == null ? `Old messages were deleted. Readers of the state read ${bytes(d.state_bytes)}.` :
 				`of the messages. Readers of the state read ${bytes(d.state_bytes)}, not ${bytes(d.originals.bytes)}.`),
 		wrong,
-		answer("What does it cost?", null, [dollars(d.dollars), h("small", null, " a month")], `to store ${bytes(d.stored)} on S3 Standard.`));
+		cost(d));
+}
+
+const lastDays = n => n === 1 ? "day" : n + " days";
+
+// cost answers what a topic costs. The requests come with its health.
+function cost(t) {
+	const requests = t.request_cost;
+	const storage = `to store ${bytes(t.stored)} on S3 Standard`;
+	const text = !requests ? `${storage}, without requests.` :
+		requests.dollars == null ? `${storage}, plus requests: ${count(requests.requests)} since the first load, too early for an estimate.` :
+			`or more: ${dollars(t.dollars)} ${storage}, and ${dollars(requests.dollars)} for the requests of cycles with changes. Idle cycles cost extra.`;
+	return answer("What does it cost?", "cost", [dollars(monthly(t)), h("small", null, " a month")], text);
 }
 
 // wrong answers whether anything is wrong. The server needs longer for it, so it comes later.
@@ -373,7 +387,7 @@ function wrong(d, health) {
 	if (!health) return answer(question, null, "…", "Looking at the objects in the store.");
 	const worst = (health.notes || [])[0], level = worst ? worst.level : healthOf(health.health).level;
 	if (level === "bad") return answer(question, "bad", "Yes", (worst ? plain(worst.title) : plain(health.health)) + ".");
-	if (level === "wait") return answer(question, "wait", "It waits", plain(worst.title) + ".");
+	if (level === "wait") return answer(question, "wait", health.health === "waiting" ? "It waits" : "Take a look", plain(worst.title) + ".");
 	return answer(question, null, health.is_unknown ? "Not known" : "No", health.is_unknown && "Missing objects were not looked for. ", d.new_messages ? `${short(d.new_messages)} new ${d.new_messages === 1 ? "message waits" : "messages wait"} for the next compaction.` : "All messages are compacted.",
 		d.last_run ? ` The last compaction was ${ago(d.last_run)}.` : "");
 }
@@ -514,6 +528,28 @@ function runsTable(activity) {
 			h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("When", false), head("Messages"), head("Kept"), head("Replaced"), head("Deleted"), head("Of older ones replaced"), head("Compacted size"))), h("tbody", null, rows))));
 }
 
+// cyclesTable shows the last cycles that had work or failed.
+function cyclesTable({cycles}) {
+	if (!cycles) return null;
+	const head = (name, right = true) => h("th", {scope: "col", class: right && "right"}, name);
+	const result = c => c.cause ? [pill("failing"), " ", plain(c.cause), c.until && h("span", {class: "soft"}, ", last ", time(Date.parse(c.until)))] : pill("ok");
+	return h("section", {class: "card section cycles"}, h("header", null, h("h2", null, "Recent cycles"), h("span", {class: "soft"}, "without idle ones")),
+		h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("When", false), head("Result", false), head("Added"), head("Rows"), head("Requests"), head("Seconds"))),
+			h("tbody", null, cycles.map(c => h("tr", null, h("td", {class: "even"}, time(Date.parse(c.at))), h("td", null, result(c)),
+				h("td", {class: "right"}, short(c.added)), h("td", {class: "right"}, c.rows == null ? "" : short(c.rows)),
+				h("td", {class: "right"}, count(c.requests.gets + c.requests.puts)), h("td", {class: "right"}, c.seconds.toFixed(2))))))));
+}
+
+// firstRows shows a few rows, with a link to the others.
+function firstRows(name) {
+	const section = h("div");
+	if (frozen) return section;
+	get("api/messages", {topic: name, view: "rows"}).then(page => page.messages.length && section.append(h("section", {class: "card section"},
+		h("header", null, h("h2", null, "Latest rows"), h("a", {href: topicLink(name, "/rows")}, "All rows")), grid(name, page.messages.slice(0, 6)))),
+	error => section.append(problem(error, "The rows cannot be read") || ""));
+	return section;
+}
+
 function groupsTable(activity) {
 	if (activity.groups.length === 0) return null;
 	const head = (name, right = true) => h("th", {scope: "col", class: right && "right"}, name);
@@ -528,7 +564,7 @@ function groupsTable(activity) {
 async function showTopic(name) {
 	document.title = plain(name) + " – Ledgerfold";
 	const known = list.known.get(name);
-	const later = h("div"), notes = h("div");
+	const later = h("div"), notes = h("div"), tables = h("div");
 	let answered = wrong(null, null);
 	main.replaceChildren(...topicHead(name, "overview", known && known.health), h("p", {class: "loading"}, "Reading the topic…"));
 	try {
@@ -536,21 +572,22 @@ async function showTopic(name) {
 		health.catch(() => {}); // it is awaited below
 		const d = await get("api/topic", {topic: name});
 		const [chart, mark] = d.axis.bins ? axis(d) : [h("p", {class: "card section empty"}, "There are no messages yet."), () => {}];
-		main.replaceChildren(...topicHead(name, "overview", known && known.health), answers(d, answered), notes, chart, later);
+		main.replaceChildren(...topicHead(name, "overview", known && known.health), answers(d, answered), notes, firstRows(name), tables, chart, later);
 		const state = await health;
 		list.known.set(name, {...d, ...state});
 		main.replaceChildren(...topicHead(name, "overview", state.health), ...[...main.children].slice(3));
 		const all = state.notes || [];
 		const next = wrong(d, state);
 		answered.replaceWith(next);
-		notes.replaceChildren(...all.filter(n => n.level !== "new").map(noteBox), ...tablePanels(state),
-			...(state.audits || []).map(text => h("p", {class: "soft"}, text)));
+		main.querySelector(".answers .cost").replaceWith(cost({...d, ...state}));
+		notes.replaceChildren(...all.filter(n => n.level !== "new").map(noteBox));
+		tables.replaceChildren(...tablePanels(state), ...(state.audits || []).map(text => h("p", {class: "soft"}, text)));
 		say(plain(name) + ": " + [...main.querySelectorAll(".answers > div")].map(part => part.textContent).join(" "));
 		later.replaceChildren(h("p", {class: "loading"}, "Reading past compactions…"));
 		const activity = await get("api/activity", {topic: name});
 		mark(activity);
 		const letters = activity.groups.filter(g => g.letters).map(g => noteBox({level: "wait", title: `The group ${g.name} has ${plural(g.letters, "dead letter")}`, text: "Its workers could not process these messages. To list them:", command: g.command}));
-		later.replaceChildren(...[...letters, ...all.filter(n => n.level === "new").map(noteBox), sourcesTable(state), groupsTable(activity), runsTable(activity)].filter(Boolean),
+		later.replaceChildren(...[...letters, ...all.filter(n => n.level === "new").map(noteBox), sourcesTable(state), cyclesTable(state), groupsTable(activity), runsTable(activity)].filter(Boolean),
 			h("section", {class: "card section"}, h("header", null, h("h2", null, "Settings"), h("span", {class: "soft"}, "Change them with ", h("code", null, "compact set"))),
 				h("div", {class: "settings"}, d.settings.map(text => h("code", null, plain(text))))));
 	} catch (error) {
@@ -649,7 +686,7 @@ function messageDetail(name, m) {
 			if (full.value.is_cut) value.append(h("p", {class: "soft"}, `These are the first ${bytes(4 << 20)} of ${bytes(full.value.size)}.`));
 		}, error => value.append(problem(error, "The rest of the value cannot be read") || ""));
 	}
-	return [fields, value, m.key && !m.key.is_cut && !m.key.binary && h("p", null, h("a", {href: topicLink(name, "/messages?" + new URLSearchParams({key: m.key.text}))}, "All messages of this key"))];
+	return [fields, value, m.key && !m.key.is_cut && !m.key.binary && h("p", null, h("a", {href: topicLink(name, "/messages?" + new URLSearchParams({key: m.key.text}))}, "All messages of this key"), " · ", h("a", {href: historyLink(name, m)}, "Its changes, field by field"))];
 }
 
 function messageRow(name, m) {
@@ -719,6 +756,114 @@ async function showMessages(name, parameters) {
 	await load();
 }
 
+// ---- Rows ----
+
+// members returns the members of the JSON object of a message, as a Map from names to JSON texts. Like json, it changes no digit. Another
+// value is the one member "value". Of a value that was cut, the last member ends with "…".
+function members(m) {
+	const found = new Map();
+	if (!m.value || m.tombstone) return found;
+	const text = m.value.text || "";
+	if (!/^\s*\{\s*["}]/.test(text)) return found.set("value", JSON.stringify(m.value.binary ? bytes(m.value.size) + " of binary data" : text));
+	let depth = 0, name = null, from = 0;
+	for (const {0: token, index} of text.matchAll(/"(?:[^"\\]|\\.)*"?|[[\]{},:]/gs)) {
+		if (depth === 1 && name === null && token[0] === '"') name = unquote(token);
+		else if (depth === 1 && token === ":") from = index + 1;
+		else if (depth === 1 && name !== null && (token === "," || token === "}")) {
+			found.set(name, text.slice(from, index).trim());
+			name = null;
+		}
+		if (token === "{" || token === "[") depth++;
+		else if (token === "}" || token === "]") depth--;
+	}
+	if (name !== null && from > 0) found.set(name, text.slice(from).trim() + "…");
+	return found;
+}
+
+function unquote(token) {
+	try { return JSON.parse(token); } catch { return token; }
+}
+
+// gridCell shows the JSON text of a member. was is its earlier text, null if it had none, or undefined if it has not changed.
+function gridCell(text, was) {
+	const shown = json => json === undefined ? "" : json[0] === '"' ? unquote(json) : json;
+	const kinds = [text === "null" && "soft", /^-?\d/.test(text) && "right", was !== undefined && "changed"];
+	const title = was === undefined ? shown(text).length > 30 && shown(text).slice(0, 1000) : "was " + (was === null ? "missing" : shown(was).slice(0, 1000));
+	const content = plain(shown(text).slice(0, 200));
+	return h("td", {class: kinds.filter(Boolean).join(" ") || null, title: title && plain(title)}, was === undefined ? content : h("mark", null, content || "–"));
+}
+
+const hasTextKey = m => m.key && !m.key.is_cut && !m.key.binary && m.key.size > 0;
+const historyLink = (name, m) => topicLink(name, "/rows?" + new URLSearchParams({key: m.key.text}));
+
+// changes returns, for the rows of one key with the newest first, a Map from each changed member to its earlier text, or to null if it had
+// none. With isPartial, a row that lacks a member leaves it as it was.
+function changes(list, rows, isPartial) {
+	const all = [];
+	let state = null;
+	for (let i = rows.length - 1; i >= 0; i--) {
+		all[i] = new Map();
+		const next = list[i].tombstone ? null : new Map([...isPartial && state || [], ...rows[i]]);
+		for (const name of state && next ? new Set([...state.keys(), ...next.keys()]) : []) {
+			if (state.get(name) !== next.get(name)) all[i].set(name, state.get(name) ?? null);
+		}
+		state = next;
+	}
+	return all;
+}
+
+// grid shows messages with a column for each member. history is missing, or says how the messages of one key are compared.
+function grid(name, list, history) {
+	const most = 200; // columns
+	const rows = list.map(members);
+	const all = [...new Set(rows.flatMap(row => [...row.keys()]))], names = all.slice(0, most);
+	const changed = history ? changes(list, rows, history.isPartial) : [];
+	const isNumeric = column => rows.some(row => /^-?\d/.test(row.get(column)));
+	const first = m => history ? [h("td", {class: "even soft"}, utc(m.time)), h("td", {class: "soft"}, m.position)] :
+		h("td", null, hasTextKey(m) ? h("a", {href: historyLink(name, m), title: "Show the history of this key"}, brief(m.key)) : brief(m.key, h("span", {class: "tag"}, "no key")));
+	const head = (text, right) => h("th", {scope: "col", class: right && "right"}, text);
+	return h("div", {class: "table", tabindex: "0"}, h("table", {class: "grid"},
+		h("thead", null, h("tr", null, history ? [head("Published, UTC"), head("Position")] : head("Key"), names.map(column => head(plain(column), isNumeric(column))),
+			all.length > most && head(`and ${count(all.length - most)} more`))),
+		h("tbody", null, list.map((m, i) => h("tr", null, first(m),
+			m.tombstone ? h("td", {colspan: Math.max(1, names.length)}, gone()) : names.map(column => gridCell(rows[i].get(column), changed[i]?.get(column))))))));
+}
+
+async function showRows(name, parameters) {
+	document.title = plain(name) + ", rows – Ledgerfold";
+	const head = topicHead(name, "rows", list.known.get(name)?.health);
+	if (frozen) {
+		main.replaceChildren(...head, h("div", {class: "card empty"}, "A report has no rows. To look at them, type:", h("br"), h("code", null, "compact console")));
+		return;
+	}
+	const key = parameters.get("key"), text = parameters.get("text");
+	const input = (field, title, placeholder) => h("label", null, h("span", null, title), h("input", {type: "search", name: field, value: parameters.get(field) || "", placeholder, autocomplete: "off", spellcheck: "false"}));
+	const form = h("form", {class: "filters", submit: event => {
+		event.preventDefault();
+		const next = new URLSearchParams([...new FormData(form)].filter(([, value]) => value !== ""));
+		location.hash = topicLink(name, "/rows" + (next.size ? "?" + next : ""));
+	}}, input("key", "History of a key", "order-7"), key === null && input("text", "Text in the row", "any case"), h("button", {class: "main"}, "Search"));
+	const body = h("div"), foot = h("div", {class: "foot"});
+	main.replaceChildren(...head, form, h("div", {class: "card"}, body, foot));
+	const query = key !== null ? {topic: name, key} : {topic: name, view: "rows", ...text && {text}};
+	const found = [];
+	const load = async next => {
+		foot.replaceChildren("Searching…");
+		try {
+			const [page, topic] = await Promise.all([get("api/messages", next ? {...query, next} : query), key !== null && get("api/topic", {topic: name})]);
+			found.push(...page.messages);
+			body.replaceChildren(found.length ? grid(name, found, topic && {isPartial: topic.settings.includes("fold=partial")}) : "");
+			const sum = found.length ? plural(found.length, topic ? "message" : "row") + ", the newest first." + (topic ? " Changed fields are marked." : "") : page.more ? "Nothing found yet." : "There are none.";
+			foot.replaceChildren(sum, page.more ? h("button", {type: "button", click: () => load(page.next)}, "Show more") : "");
+			say(sum);
+		} catch (error) {
+			const box = problem(error, "The rows cannot be read");
+			if (box) foot.replaceChildren(box);
+		}
+	};
+	await load();
+}
+
 // ---- Views ----
 
 function show() {
@@ -729,6 +874,7 @@ function show() {
 	if (!kind && frozen && frozen.list.topics.length === 1) [kind, name] = ["topic", encodeURIComponent(frozen.list.topics[0])];
 	scrollTo(0, 0);
 	if (kind === "topic" && tab === "messages") showMessages(decodeURIComponent(name), new URLSearchParams(search));
+	else if (kind === "topic" && tab === "rows") showRows(decodeURIComponent(name), new URLSearchParams(search));
 	else if (kind === "topic") showTopic(decodeURIComponent(name));
 	else showTopics();
 }

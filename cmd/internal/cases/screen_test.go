@@ -1,0 +1,83 @@
+//go:build unix
+
+package cases
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+)
+
+func TestTheSecondDayFitsATerminal(t *testing.T) {
+	t.Parallel()
+	p, dir := newPrograms(t), t.TempDir()
+	p.env = append(p.env, "NO_COLOR=1")
+	put := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	start := func(words ...string) *terminal {
+		cmd := p.command(words...)
+		cmd.Dir = dir
+		return openTerminal(t, 80, cmd)
+	}
+	want := func(pattern string, mostLines int, words ...string) {
+		t.Helper()
+		s := start(words...)
+		s.await("")
+		if got := s.screen(); !regexp.MustCompile(pattern).MatchString(got) || strings.Count(got, "\n") > mostLines {
+			t.Errorf("%v: want %s in at most %d lines, got:\n%s", words, pattern, mostLines, got)
+		}
+	}
+	long := strings.Repeat("x", 40)
+	put("orders.csv", "id,amount,a,b,c,d\n1,5,"+strings.Repeat(long+",", 3)+"d\n2,6,a,b,c,d\n")
+	put("ledgerfold.yaml", "sources: [{from: orders.csv, key: id}]")
+	want(`orders +synced`, 2, "compact", "sync")
+	want(`(?s)health +ok\nrows +2\n.*last error +none`, 14, "compact", "status")
+	want(`max_read_position`, 120, "compact", "status", "--details")
+	want(`\(\d of 8 columns.*\n_KEY +ID +AMOUNT`, 4, "reader", "read", "orders", "--latest")
+	want(`(?s)repair .*help --all`, 25, "compact", "help")
+
+	put("ledgerfold.yaml", "sources: [{from: orders.csv, key: id, delete-when: amount=6}, {from: none.csv, key: id}]")
+	want(`failed`, 20, "compact", "sync")
+	want(`(?s)health +failing.*Next: compact repair orders\nwarning: a source fails`, 24, "compact", "status")
+	for _, answer := range []string{"no", "yes"} {
+		s := start("compact", "repair", "orders")
+		s.await("deletes 1 rows")
+		s.write(answer + "\n")
+		s.await("")
+		if isRepaired := strings.Contains(s.screen(), "repaired"); isRepaired != (answer == "yes") {
+			t.Errorf("after %s:\n%s", answer, s.screen())
+		}
+	}
+}
+
+func TestLogsAndErrorsCanBeJSON(t *testing.T) {
+	t.Parallel()
+	out, _ := newPrograms(t).command("compact", "verify", "--all", "none", "--log-format", "json").CombinedOutput()
+	var line struct {
+		Level, Err string
+		Code       int `json:"exit_code"`
+	}
+	if err := json.Unmarshal(out, &line); err != nil || line.Level != "ERROR" || line.Code != 2 || line.Err == "" {
+		t.Errorf("got %s: %v", out, err)
+	}
+}
+
+func TestProgramsPrintTheVersionOfTheChangelog(t *testing.T) {
+	t.Parallel()
+	changelog, err := os.ReadFile("../../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := regexp.MustCompile(`(?m)^## (\S+)`).FindSubmatch(changelog)
+	if got := newPrograms(t).run("", "compact", "version"); string(first[1]) != program.Release || !strings.Contains(got, `"version":"`+program.Release+`"`) {
+		t.Errorf("the changelog begins with %s, and the program says %s", first[1], got)
+	}
+}

@@ -1,0 +1,218 @@
+package compact
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	sizes "github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/repair"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+)
+
+// RepairCommand returns the command that repairs topics and their tables of a format.
+func RepairCommand(format TableFormat) program.Command {
+	return program.Command{
+		Name:     "repair",
+		Usage:    "choose and run the remedy for a topic that is not healthy",
+		Args:     "[TOPIC]",
+		NoStore:  true,
+		Explicit: []string{"yes", "missing"},
+		Flags: slices.Concat([]cli.Flag{
+			stringFlag("sync", "sync file with the source of the topic (default: ./"+pipeline.DefaultFile+")"),
+			boolFlag("dry-run", "show the steps, and how many rows a resync would change"),
+			boolFlag("yes", "do not ask before rows are deleted"),
+			stringFlag("missing", "keep or delete rows that are not in the source, even if the source is incomplete"),
+			boolFlag("verify", "also read all stored data, to find corrupt key indexes and table files"),
+			memoryFlag(),
+		}, format.Flags),
+		Detail: `Examples:
+  compact repair
+  compact repair orders --dry-run
+
+Runs a sync cycle, and then whatever the topic still needs:
+  index    make missing key indexes again
+  rebuild  compact the log again after a change of fold or order
+  resync   read the source again, and apply the differences
+  types    give a column its type back, once no value makes it text
+  table    write a damaged table again from its topic
+
+It names each step before it begins, and asks before it deletes rows. Without a terminal, it stops
+there unless you add --yes. If only a person can help, it says how, and exits with a code other
+than 0. Without a topic, it repairs all of them.`,
+		Run: func(ctx context.Context, s *program.Session) error { return runRepair(ctx, s, format) },
+	}
+}
+
+// repairSyncer returns the syncer of the file that the command should use. Its file is empty if there is none.
+func repairSyncer(ctx context.Context, s *program.Session, format TableFormat) (_ *syncer, hasFile bool, _ error) {
+	if name := s.Flags.String("sync"); name != "" {
+		y, err := newSyncer(ctx, s, name, format)
+		return y, true, err
+	}
+	if _, err := os.Stat(pipeline.DefaultFile); err == nil {
+		y, err := defaultSyncer(ctx, s, format)
+		return y, true, err
+	}
+	if _, err := s.StoreAddress(ctx); err != nil {
+		return nil, false, err
+	}
+	y := &syncer{s: s, format: format, file: pipeline.Empty()}
+	return y, false, y.open(ctx)
+}
+
+func runRepair(ctx context.Context, s *program.Session, format TableFormat) error {
+	env := pipeline.Env{DryRun: s.Flags.Bool("dry-run"), Missing: resync.Missing(s.Flags.String("missing")), Lifetime: ctx}
+	topic := cmp.Or(s.Args...)
+	switch {
+	case len(s.Args) > 0 && topic == "":
+		return program.Usagef("the topic is empty").WithHint("is a variable not set? Nothing was done")
+	case env.Missing != "" && topic == "":
+		return program.Usagef("--missing needs a topic")
+	case env.Missing != "" && env.Missing != resync.Keep && env.Missing != resync.Delete:
+		return program.Usagef("--missing is %q, want keep or delete", env.Missing)
+	}
+	y, hasFile, err := repairSyncer(ctx, s, format)
+	if err != nil {
+		return err
+	}
+	y.limits.Duration = 0 // that of the file is for scheduled cycles
+	s.Log = slog.New(withoutDoubts{s.Log.Handler()})
+	env, _ = y.prepare(env)
+	r := repairPrinter{s: s, isDryRun: env.DryRun}
+	job := repair.Job{Env: env, Memory: y.limits.Memory, Announce: r.announce, Confirm: func(question string) error { return confirmRepair(ctx, s, question) }}
+	job.Choose = func(refusal error) resync.Missing { return chooseMissing(ctx, s, refusal) }
+	job.Verifies = s.Flags.Bool("verify")
+	if hasFile {
+		job.File = y.file
+	}
+	err = job.Run(sizes.WithMemory(ctx, job.Memory), topic, r.done)
+	if errors.Is(err, repair.ErrOtherProgram) {
+		return program.Usagef("%w", err)
+	}
+	r.failures.Add(err)
+	if r.healthy > 0 && !s.JSON() {
+		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", cmp.Or(output.Escape(topic), countOf(r.healthy, "topic")))
+	}
+	if r.needPerson > 0 && !env.DryRun {
+		r.failures.Add(fmt.Errorf("%s cannot be repaired without you", countOf(r.needPerson, "topic")))
+	}
+	return r.failures.Err()
+}
+
+// withoutDoubts drops the warnings about doubts, which a repair either ends or prints itself.
+type withoutDoubts struct{ slog.Handler }
+
+func (h withoutDoubts) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == jobs.DoubtWarning {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func confirmRepair(ctx context.Context, s *program.Session, question string) error {
+	_ = s.Out.Flush() // the program reports errors of the output at its end
+	switch {
+	case s.Flags.Bool("yes"):
+		return nil
+	case !s.Interactive:
+		return program.Usagef("the repair needs your consent. %s", question).WithHint("add --yes to go on. That step has changed nothing")
+	case s.Ask(ctx, question+" Type yes to go on: ") != "yes":
+		return program.Usagef("the answer was not yes").WithHint("that step has changed nothing")
+	}
+	return nil
+}
+
+// chooseMissing lets a person decide about the rows that an incomplete source lacks. --yes does not: the rows may well be right.
+func chooseMissing(ctx context.Context, s *program.Session, refusal error) resync.Missing {
+	if !s.Interactive {
+		return ""
+	}
+	_, reason, _ := strings.Cut(program.Redact(refusal), resync.ErrRefused.Error()+": ")
+	reason = strings.Replace(reason, resync.ErrUndecided.Error(), "choose here", 1)
+	answer := resync.Missing(s.Ask(ctx, "The resync has stopped: "+reason+". Type keep or delete, or nothing to stop: "))
+	if answer != resync.Keep && answer != resync.Delete {
+		return ""
+	}
+	return answer
+}
+
+// repairPrinter prints the steps of a repair as they begin, and its results.
+type repairPrinter struct {
+	s        *program.Session
+	isDryRun bool
+
+	healthy, needPerson int // topics
+	failures            program.Failures
+}
+
+func (p *repairPrinter) say(topic, format string, args ...any) {
+	p.s.Out.Paragraph(topic+": ", fmt.Sprintf(format, args...))
+	_ = p.s.Out.Flush() // the program reports errors of the output at its end
+}
+
+func (p *repairPrinter) announce(topic string, step repair.Step) {
+	switch {
+	case p.s.JSON():
+	case p.isDryRun:
+		p.say(topic, "would %s.", step.Text)
+	default:
+		p.say(topic, "going to %s.", step.Text)
+	}
+}
+
+func (p *repairPrinter) done(r repair.Result) {
+	p.failures.Add(r.Err)
+	if len(r.Problems) > 0 && r.Err == nil {
+		p.needPerson++
+	}
+	if p.s.JSON() {
+		answer := struct {
+			repair.Result
+			*program.Problem
+			IsDryRun bool `json:"dry_run,omitempty"`
+		}{Result: r, IsDryRun: p.isDryRun}
+		if r.Err != nil {
+			answer.Problem = program.ProblemOf(r.Err)
+		}
+		_ = p.s.Out.JSON(answer)
+		_ = p.s.Out.Flush()
+		return
+	}
+	for _, step := range r.Steps {
+		switch {
+		case step.Resync == nil:
+		case p.isDryRun:
+			p.say(r.Topic, "that would leave %s.", resyncCounts(step.Resync))
+		default:
+			p.say(r.Topic, "%s.", resyncCounts(step.Resync))
+		}
+	}
+	if r.WasStale {
+		p.say(r.Topic, "no sync had run for too long. Check the schedule, or the topic will be stale again.")
+	}
+	for _, problem := range r.Problems {
+		problem.Command = ""
+		printProblem(p.s.Out, r.Topic, problem)
+	}
+	switch {
+	case r.Err != nil, len(r.Problems) > 0:
+	case len(r.Steps) == 0 && !r.WasFailing && !r.WasStale:
+		p.healthy++
+	case !p.isDryRun:
+		p.say(r.Topic, "repaired; its health is %s.", r.Health)
+	case len(r.Steps) == 0:
+		p.say(r.Topic, "would run a cycle, for which the dry run has found no error.")
+	}
+}

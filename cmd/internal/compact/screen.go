@@ -1,0 +1,168 @@
+package compact
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+)
+
+// printScreen prints the status of a topic for a terminal: a few lines, its problems, and what to type next.
+func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
+	line := func(name, format string, args ...any) {
+		out.Paragraph(fmt.Sprintf("%-12s", name), fmt.Sprintf(format, args...))
+	}
+	line("topic", "%s", st.Topic)
+	out.Highlight(fmt.Sprintf("%-12s", "health"), st.State.State, !jobs.IsHealthy(st.State.State))
+	if st.Rows != nil {
+		line("rows", "%s", humanize.Comma(*st.Rows))
+	}
+	line("messages", "%s", humanize.Comma(st.messages))
+	for _, table := range st.Tables {
+		if table.Updated.IsZero() {
+			line("table", "%s", table.Address)
+		} else {
+			line("table", "%s, updated %s", table.Address, output.Ago(table.Updated, now))
+		}
+	}
+	if len(st.Tables) == 0 {
+		line("table", "none")
+	}
+	if !st.Synced.IsZero() {
+		line("last sync", "%s", output.Ago(st.Synced, now))
+	}
+	for _, source := range st.Sources {
+		line("source", "%s", source.From)
+		line("lag", "%s", lagText(source, now))
+		if source.Retained > 0 {
+			line("WAL", "Postgres retains %s", size(source.Retained))
+		}
+	}
+	if st.Backfill != nil {
+		line("backfill", "unfinished; --details shows its tasks")
+	}
+	for _, note := range st.Notes {
+		line("note", "%s", note)
+	}
+	if failed := st.LastError(); failed != nil {
+		line("last error", "%s: %s", output.Ago(failed.Ended(), now), failed.Cause)
+	} else if !st.Synced.IsZero() {
+		line("last error", "none")
+	}
+	problems := st.allProblems()
+	for _, p := range problems {
+		fmt.Fprintln(out)
+		p.Command = ""
+		printProblem(out, "", p)
+	}
+	fmt.Fprintln(out)
+	topic := shell.Quote(st.Topic)
+	switch {
+	case len(problems) > 0:
+		out.Command("Next: ", problems[0].Command)
+	case len(st.Tables) > 0:
+		out.Command("To query it: ", "compact status "+topic+" --query duckdb | python3")
+	default:
+		out.Command("To read it: ", "reader read "+topic)
+	}
+}
+
+// allProblems returns the problems of the topic, and then its text columns.
+func (st *topicStatus) allProblems() []jobs.Problem {
+	problems := append([]jobs.Problem{}, st.Problems...)
+	for _, c := range st.TextColumns {
+		problems = append(problems, c.Problem(st.Commands().Repair(st.Topic)))
+	}
+	return problems
+}
+
+// printProblem prints a problem in sentences. subject can be empty.
+func printProblem(out *output.Writer, subject string, p jobs.Problem) {
+	if subject != "" {
+		subject += ": "
+	}
+	out.Highlight("", subject+p.Title+".", true)
+	out.Paragraph("  ", p.Text)
+	if p.Remedy != "" {
+		out.Paragraph("  ", strings.ToUpper(p.Remedy[:1])+p.Remedy[1:]+".")
+	}
+	if p.Command != "" {
+		out.Command("  Next: ", p.Command)
+	}
+}
+
+// lagText says how far a topic is behind a source.
+func lagText(s lag.Source, now time.Time) string {
+	age := strings.TrimSpace(humanize.RelTime(s.Since, now, "", ""))
+	switch {
+	case s.Since.IsZero():
+		return "none"
+	case s.State == lag.Stale:
+		return "up to " + age
+	case s.Seconds == 0:
+		age = "a moment"
+	}
+	switch {
+	case s.Files > 0:
+		return age + ", " + countOf(int(s.Files), "file")
+	case s.Records.V > 0:
+		return age + ", " + countOf(int(s.Records.V), "record")
+	}
+	return age
+}
+
+func countOf(n int, noun string) string {
+	return humanize.Comma(int64(n)) + " " + english.PluralWord(n, noun, "")
+}
+
+// printScreens prints the status of several topics for a terminal: a row for each, and the worst problem of the first ones that have any.
+func printScreens(out *output.Writer, all []*topicStatus, now time.Time) error {
+	const maxExplained = 5
+	table := output.NewTable(out, "topic", "rows", "table updated", "last sync", "lag", "health")
+	var troubled []*topicStatus
+	for _, st := range all {
+		var updated time.Time
+		if st.Table != nil {
+			updated = st.Table.Published
+		}
+		var worst lag.Source
+		for _, source := range st.Sources {
+			if source.Seconds >= worst.Seconds {
+				worst = source
+			}
+		}
+		behind, _, _ := strings.Cut(lagText(worst, now), ",")
+		if err := table.Row(st.Topic, rowsCell(st.Rows), output.Ago(updated, now), output.Ago(st.Synced, now), behind, healthCell(st.State.State)); err != nil {
+			return err
+		}
+		if len(st.allProblems()) > 0 {
+			troubled = append(troubled, st)
+		}
+	}
+	if err := table.Close(); err != nil {
+		return err
+	}
+	for _, st := range troubled[:min(len(troubled), maxExplained)] {
+		fmt.Fprintln(out)
+		printProblem(out, st.Topic, st.allProblems()[0])
+	}
+	if more := len(troubled) - maxExplained; more > 0 {
+		fmt.Fprintln(out)
+		out.Paragraph("", fmt.Sprintf("There are problems in %d more. `compact status TOPIC` shows those of one.", more))
+	}
+	return nil
+}
+
+func rowsCell(rows *int64) string {
+	if rows == nil {
+		return ""
+	}
+	return humanize.Comma(*rows)
+}

@@ -1,0 +1,53 @@
+package scaffold
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
+	const customers, orders = "id,name,city\n1,Ann,Bonn\n2,Bob,Ulm\n3,Cy,Kiel\n", "id,customer_id,total\n1,1,9.5\n2,1,3\n"
+	const fiveIDs = "id,v\n1,%d1\n2,%[1]d2\n3,%[1]d3\n4,%[1]d4\n5,%[1]d5\n"
+	for name, tt := range map[string]struct {
+		files      []string // names and contents
+		want, rows string
+	}{
+		"Fivetran":            {[]string{"a.csv", "id,_FIVETRAN_DELETED\n1,False\n2,True\n"}, "\n    delete-when: _FIVETRAN_DELETED=True\n", "in:1"},
+		"Airbyte":             {[]string{"a.csv", "id,_ab_cdc_deleted_at\n1,\n2,2026-03-01T00:00:00Z\n"}, "\n    delete-when: '_ab_cdc_deleted_at!='\n", "in:1"},
+		"MySQL":               {[]string{"a.tsv", "id\tn\n1\t\\N\n2\t5\n"}, "\n    null-text: '\\N'\n", "in:2"},
+		"decimal commas":      {[]string{"a.csv", "id;price\n1;19,99\n2;1.200,5\n"}, "\n    decimal-mark: comma\n", "in:2"},
+		"commas and points":   {[]string{"a.csv", "id;price;rate\n1;19,99;1.5\n"}, "# decimal-mark: comma", "in:1"},
+		"thousands":           {[]string{"a.csv", "id;n\n1;1,200\n"}, "\n    key: id\n    # snapshot", "in:1"},
+		"a word for null":     {[]string{"a.csv", "id,n\n1,n/a\n2,5\n"}, "# null-text: 'n/a'", "in:2"},
+		"mongoexport":         {[]string{"a.json", `{"_id":{"$oid":"a"}}` + "\n" + `{"_id":{"$oid":"b"}}` + "\n"}, "$oid", "in:2"},
+		"daily exports":       {[]string{"2026-03-01.csv", customers, "2026-03-02.csv", customers + "4,Di,Hof\n"}, "\n    newest: true\n", "in:4"},
+		"exports in folders":  {[]string{"2026-03-01/a.csv", customers, "2026-03-02/a.csv", customers}, "\n    newest: true\n", "in:3"},
+		"ids of lines":        {[]string{"2026-03-01.csv", fmt.Sprintf(fiveIDs, 1), "2026-03-02.csv", fmt.Sprintf(fiveIDs, 2)}, keepsAll, "in:10"},
+		"daily changes":       {[]string{"2026-03-01.csv", customers, "2026-03-02.csv", "id,name,city\n1,Ann,Hof\n7,Ed,Ulm\n8,Flo,Ulm\n"}, keepsAll, "in:6"},
+		"a file per table":    {[]string{"customers.csv", customers, "orders.csv", orders}, "\n    topic: '*'\n", "customers:3 orders:2"},
+		"a folder per table":  {[]string{"customers/1.csv", customers, "orders/1.csv", orders}, "\n    topic: '*'\n", "customers:3 orders:2"},
+		"tables with own ids": {[]string{"a.csv", customers, "b.csv", orders, "items.csv", "item_id,size\n1,2\n"}, "\n    key: item_id\n", "a:3 b:2 items:1"},
+		"a series per table": {
+			[]string{"customers_2026-03-01.csv", customers, "customers_2026-03-02.csv", customers, "orders_2026-03-01.csv", orders},
+			"from: in/orders_*.csv\n", "customers:3 orders:2",
+		},
+		"parts of one table": {[]string{"north.csv", customers, "south.csv", "id,name,city\n9,Ed,Ulm\n"}, "\n    key: id\n", "in:4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			for file := range slices.Chunk(tt.files, 2) {
+				path := filepath.Join("in", file[0])
+				must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+				must(t, os.WriteFile(path, []byte(file[1]), 0o600))
+			}
+			text, rows := draftAndSync(t, Request{From: "in"})
+			if got := fmt.Sprint(rows); !strings.Contains(text, tt.want) || got != "map["+tt.rows+"]" {
+				t.Errorf("the tables have %s rows; want %s, and %q in the file", got, tt.rows, tt.want)
+			}
+		})
+	}
+}

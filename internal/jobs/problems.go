@@ -1,0 +1,147 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// Problem is one reason why a topic is not healthy or not fresh. The command line and the console show the same ones.
+type Problem struct {
+	Kind    string `json:"kind"`             // a state of health, behind, or text_column
+	Title   string `json:"title"`            // a sentence without a full stop
+	Text    string `json:"text,omitempty"`   // the details, in sentences
+	Remedy  string `json:"remedy,omitempty"` // what a person must do first, or instead of Command
+	Command string `json:"command"`          // to type next
+
+	Doubt manifest.DoubtKind `json:"doubt,omitempty"` // if the kind is suspect
+}
+
+// State is all that is known of how well a topic follows its sources.
+type State struct {
+	Health
+	lag.Status
+	Problems []Problem `json:"problems,omitempty"` // the worst first
+}
+
+// StateOf returns the state of m, the latest version of t. It reads no messages.
+func (j *Runner) StateOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lag.Reports) (State, error) {
+	st := State{Status: reports.StatusOf(m, t.Now())}
+	h, err := j.healthOf(ctx, t, m, st.Commands())
+	if err != nil {
+		return st, err
+	}
+	st.Health = h.withSources(st.Sources)
+	st.Problems = problemsOf(&st, m, t.Now())
+	if st.State != h.State {
+		worst := st.Problems[0]
+		st.Advice = fmt.Sprintf("%s Run `%s`", worst.Text, worst.Command)
+	}
+	return st, nil
+}
+
+// Commands says how the commands for the topic are written.
+func (st *State) Commands() commandline.Sync {
+	return commandline.Sync{Program: st.Schedule.Program, File: st.Schedule.File}
+}
+
+// severity has the kinds of problems, the worst first.
+var severity = []string{Quarantined, Damaged, Failing, Suspect, Stale, lag.Behind}
+
+func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) {
+	const restore = "restore the objects from a backup; see docs/reference/operations.md#restore-lost-or-damaged-objects"
+	repair := st.Commands().Repair(m.Name)
+	for _, q := range m.Quarantined {
+		text := fmt.Sprintf("It has the messages through %s: %s.", q.Range.Through, q.Cause)
+		all = append(all, Problem{Kind: Quarantined, Title: "A segment is missing or damaged, and compaction stops", Text: text, Remedy: restore, Command: repair})
+	}
+	if len(st.Damaged) > 0 {
+		p := Problem{Kind: Damaged, Title: "Objects are missing, so some messages cannot be read", Remedy: restore, Command: repair}
+		p.Text = countObjects(len(st.Damaged), st.Damaged[0].Object)
+		if st.LacksOnlyIndexes() {
+			p.Title, p.Remedy = "Key indexes are missing, but no message is lost", ""
+		}
+		all = append(all, p)
+	}
+	for _, table := range st.DamagedTables {
+		p := Problem{Kind: Damaged, Title: "A table is damaged, but no message is lost", Command: table.repairCommand(m.Name, st.Commands())}
+		if table.IsOtherHistory {
+			p.Title = "A table is of another history of the topic"
+			p.Text = table.Table + " may have rows that this store lacks, as after a restore or a copy of the store."
+			p.Remedy = "make sure that no other store publishes to it"
+		} else {
+			p.Text = fmt.Sprintf("Missing or damaged files of %s: %d.", table.Table, len(table.Damaged))
+		}
+		all = append(all, p)
+	}
+	for _, s := range st.Sources {
+		all = append(all, sourceProblems(s, st, m.Name, now)...)
+	}
+	for _, d := range st.Doubts {
+		p := Problem{Kind: Suspect, Title: "The topic may differ from its source", Command: repair, Doubt: d.Kind}
+		p.Text = fmt.Sprintf("First seen %s: %s (%s).", ago(d.Since, now), d.Reason, d.Kind)
+		if d.Remedy != "run `"+repair+"`" {
+			p.Remedy = d.Remedy
+		}
+		all = append(all, p)
+	}
+	slices.SortStableFunc(all, func(a, b Problem) int {
+		return cmp.Compare(slices.Index(severity, a.Kind), slices.Index(severity, b.Kind))
+	})
+	return all
+}
+
+func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all []Problem) {
+	repair := st.Commands().Repair(topic)
+	switch {
+	case s.Cause != "":
+		text := fmt.Sprintf("First seen %s: %s (source %s).", ago(s.Failing, now), s.Cause, s.From)
+		all = append(all, Problem{Kind: Failing, Title: "The sync fails", Text: text, Command: repair})
+	case s.State == lag.Stuck:
+		text := fmt.Sprintf("The source %s last made progress %s. A transaction may be open, a last line incomplete, or max-duration too short.", s.From, ago(s.Progress, now))
+		all = append(all, Problem{Kind: Failing, Title: "A source is stuck", Text: text, Command: repair})
+	case s.State == lag.Behind && time.Duration(s.Seconds)*time.Second > st.FreshFor:
+		text := fmt.Sprintf("The source %s has records from %s that are not imported yet.", s.From, ago(s.Since, now))
+		remedy := "wait, or give the cycles more time with max-duration"
+		all = append(all, Problem{Kind: lag.Behind, Title: "The topic is far behind its source", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
+	}
+	if s.State == lag.Stale {
+		remedy := "check the schedule. If it is meant to be slower, set stale-after in the sync file. If the topic is retired, run `compact acknowledge " +
+			shell.Quote(topic) + " stale`"
+		text := fmt.Sprintf("The source %s was last read %s.", s.From, ago(s.Checked, now))
+		all = append(all, Problem{Kind: Stale, Title: "No sync is running", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
+	}
+	return all
+}
+
+// repairCommand names the program that can write the table.
+func (d DamagedTable) repairCommand(topic string, synced commandline.Sync) string {
+	program := commandline.ProgramFor(d.Place.Kind)
+	if cmp.Or(synced.Program, "compact") != program {
+		synced = commandline.Sync{Program: program}
+	}
+	return synced.Repair(topic)
+}
+
+func countObjects(n int, first string) string {
+	if n == 1 {
+		return first + " is missing or damaged."
+	}
+	return fmt.Sprintf("%s and %d more are missing or damaged.", first, n-1)
+}
+
+func ago(t, now time.Time) string {
+	if now.Sub(t) < time.Second {
+		return "just now"
+	}
+	return humanize.RelTime(t, now, "ago", "from now")
+}

@@ -1,0 +1,193 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
+	"github.com/ledgerfold/ledgerfold/internal/misfit"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// TextColumn is a column of a table that a value has turned into text. Queries that compute with it fail.
+type TextColumn struct {
+	Column string    `json:"column"`
+	Was    string    `json:"was"` // its earlier type
+	Since  time.Time `json:"since"`
+
+	// Position is that of the message with the value, or none. The key and the value are read from there, so they are
+	// missing after an erasure or a trim.
+	Position   segments.Position `json:"position"`
+	Key        *string           `json:"key,omitempty"`
+	Value      string            `json:"value,omitempty"`    // its beginning, as JSON
+	IsReplaced bool              `json:"replaced,omitempty"` // the table no longer has that row
+
+	Remedy string `json:"remedy"`
+}
+
+// Problem describes the column for people. command is that of a repair.
+func (c TextColumn) Problem(command string) Problem {
+	p := Problem{Kind: "text_column", Title: "A column has become text", Text: c.cause(), Command: command}
+	if !c.IsReplaced {
+		p.Remedy = c.Remedy
+	}
+	return p
+}
+
+func (c TextColumn) cause() string {
+	row := "the message at " + c.Position.String()
+	if c.Key != nil {
+		row = fmt.Sprintf("the row with the key %q", *c.Key)
+	}
+	value := cmp.Or(c.Value, "a value of another type")
+	switch {
+	case c.Position.IsNone():
+		return fmt.Sprintf("%s was %s, and is text because inputs have different types for it.", c.Column, c.Was)
+	case c.IsReplaced:
+		return fmt.Sprintf("%s was %s, and is text because %s had %s. That row is gone.", c.Column, c.Was, row, value)
+	}
+	return fmt.Sprintf("%s was %s, and is text because %s has %s.", c.Column, c.Was, row, value)
+}
+
+// TextColumnsOf returns the columns of a version that have become text. It reads one message for each.
+func TextColumnsOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync) ([]TextColumn, error) {
+	recorded, err := m.TextColumns(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return describeText(ctx, t, m, recorded, synced)
+}
+
+func describeText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, recorded []manifest.TextColumn, synced commandline.Sync) (all []TextColumn, _ error) {
+	for _, r := range recorded {
+		field, was := earlierType(r)
+		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, m.Name, synced)}
+		for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
+			row, err := messageAt(ctx, t, m, view, r.Row)
+			if err != nil {
+				return nil, err
+			}
+			if row != nil {
+				c.Value = memberOf(row.Value, field)
+				if row.Key != nil {
+					c.Key = new(shorten(string(row.Key)))
+				}
+				break
+			}
+			c.IsReplaced = !r.Row.IsNone()
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// earlierType returns the field of a column, and the name of the type that it had.
+func earlierType(c manifest.TextColumn) (field, typeName string) {
+	was, err := columns.Decode(c.Was)
+	if err != nil || len(was.Columns()) == 0 {
+		return c.Name, "of another type"
+	}
+	return was.Describe(0)
+}
+
+func textRemedy(c manifest.TextColumn, topic string, synced commandline.Sync) string {
+	remedy := "correct the value in the source, then run `" + synced.Repair(topic) + "`"
+	_, was := earlierType(c)
+	if _, err := columns.Parse(c.Name + " " + was); err != nil { // not every type can be given
+		was = "string"
+	}
+	return remedy + fmt.Sprintf(". Or fix the type with `set: {schema: '%s %s, *'}` in the sync file; other values then go into _rest", c.Name, was)
+}
+
+// messageAt returns the message that a view has at a position, or nil.
+func messageAt(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, view readerlib.View, p segments.Position) (*segments.Message, error) {
+	if p.IsNone() {
+		return nil, nil
+	}
+	r, err := readerlib.Open(ctx, t, readerlib.Options{View: view, Start: readerlib.At(p), Version: readerlib.Numbered(m.Version)})
+	if errors.Is(err, readerlib.ErrTrimmed) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for message, err := range r.Messages(ctx) {
+		if err != nil || message.Position != p {
+			return nil, err
+		}
+		return &message, nil
+	}
+	return nil, nil
+}
+
+// memberOf returns the beginning of a member of a JSON object, or "".
+func memberOf(object []byte, name string) string {
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal(object, &members) // other values have none
+	if value, isExact := members[name]; isExact {
+		return shorten(string(value))
+	}
+	for other, value := range members {
+		if colname.Same(other, name) {
+			return shorten(string(value))
+		}
+	}
+	return ""
+}
+
+func shorten(text string) string {
+	const most = 60
+	if len(text) <= most {
+		return text
+	}
+	return strings.ToValidUTF8(text[:most], "") + "…"
+}
+
+// CheckText looks for rows that keep the text columns of a version from their earlier types. It may read all compacted rows. It returns the
+// columns that have such a row, and the names of the others.
+func CheckText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync) (blocked []TextColumn, free []string, _ error) {
+	recorded, err := m.TextColumns(ctx)
+	if err == nil {
+		err = misfit.Find(ctx, t, m, recorded)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, c := range recorded {
+		if c.Row.IsNone() {
+			free = append(free, c.Name)
+		}
+	}
+	blocked, err = describeText(ctx, t, m, slices.DeleteFunc(recorded, func(c manifest.TextColumn) bool { return c.Row.IsNone() }), synced)
+	return blocked, free, err
+}
+
+// ResetText makes the next publish infer the types of some columns again. The other columns keep theirs.
+func ResetText(ctx context.Context, t *manifest.Topic, names []string) error {
+	m, err := t.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	s, err := m.TableColumns(ctx)
+	if err != nil {
+		return err
+	}
+	var fields []string
+	for i, c := range s.Columns() {
+		if field, _ := s.Describe(i); slices.Contains(names, c.Name) {
+			fields = append(fields, field)
+		}
+	}
+	_, err = t.Commit(ctx, manifest.Change{Edit: manifest.ResetFields{Fields: fields}})
+	return err
+}

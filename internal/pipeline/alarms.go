@@ -1,0 +1,175 @@
+package pipeline
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+)
+
+// Alarms has the URLs that cycles call. Each is a secret, or empty.
+type Alarms struct {
+	Notify    string // gets a message when the health of topics has changed
+	Heartbeat string // is called after each healthy cycle
+}
+
+// alarmTimeout bounds each call.
+const alarmTimeout = 5 * time.Second
+
+func alarmKey(name, usage string, field func(*Alarms) *string) Key {
+	return Key{name, usage, func(f *File, text string) error {
+		*field(&f.Alarms) = text
+		if u, err := url.Parse(text); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+			return errors.New("want a URL that begins with http:// or https://")
+		}
+		return nil
+	}}
+}
+
+// healthChange is an entry of a notification.
+type healthChange struct {
+	Topic   string `json:"topic,omitempty"` // empty for a source that has none yet
+	Source  string `json:"source"`
+	Health  string `json:"health"`
+	Was     string `json:"was"`
+	Cause   string `json:"cause,omitempty"`
+	Command string `json:"command,omitempty"`
+}
+
+// alarmHealth returns the health of a result as alarms see it: all healthy states are ok. It is empty if the cycle has not learned it.
+func (r *Result) alarmHealth() string {
+	switch {
+	case r.Health != "" && !jobs.IsHealthy(r.Health):
+		return r.Health
+	case r.Cause != "":
+		return jobs.Failing
+	case r.Err != nil:
+		return ""
+	}
+	return jobs.OK
+}
+
+// healthChanges compares the results of a cycle with what was announced before, and updates that.
+func (c *cycle) healthChanges(results []Result, announced map[string]string) (changes []healthChange) {
+	isSeen := make(map[string]bool)
+	compare := func(name string, change healthChange) {
+		change.Was = cmp.Or(announced[name], jobs.OK)
+		isFirst := !isSeen[name]
+		isSeen[name] = true
+		if !isFirst || change.Health == "" || change.Health == change.Was {
+			return
+		}
+		changes = append(changes, change)
+		announced[name] = change.Health
+		if change.Health == jobs.OK {
+			delete(announced, name)
+		}
+	}
+	const sourcePrefix = "\x00" // no topic has it
+	for _, r := range results {
+		change := healthChange{Topic: r.Topic, Source: r.Source, Health: r.alarmHealth(), Cause: r.Cause}
+		if change.Cause == "" && len(r.Doubts) > 0 {
+			change.Cause = r.Doubts[0].Reason
+		}
+		if change.Health != jobs.OK {
+			change.Command = c.commands().Repair(r.Topic)
+		}
+		compare(cmp.Or(r.Topic, sourcePrefix+r.Source), change)
+	}
+	for _, r := range results { // a source that has got topics works again
+		compare(sourcePrefix+r.Source, healthChange{Source: r.Source, Health: jobs.OK})
+	}
+	for name := range announced {
+		if !isSeen[name] && c.Only == "" { // it has left the sync file
+			delete(announced, name)
+		}
+	}
+	return changes
+}
+
+// notify posts one message with all changes of health. If that fails, the next cycle tries again.
+func (c *cycle) notify(ctx context.Context, results []Result) {
+	announced := c.board().Announced()
+	if changes := c.healthChanges(results, announced); len(changes) > 0 {
+		if err := call(ctx, http.MethodPost, c.file.Alarms.Notify, notification(changes)); err != nil {
+			c.log.Warn("the notification was not sent; the next cycle tries again", "err", err)
+			return
+		}
+	}
+	c.board().SetAnnounced(announced)
+}
+
+// slackEscapes keep the name of a file from becoming a link or a mention.
+var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+
+// notification returns the body of a message. Chat programs show its member text, and ignore the others.
+func notification(changes []healthChange) []byte {
+	const maxLines = 10
+	var lines []string
+	for _, change := range changes[:min(len(changes), maxLines)] {
+		line := fmt.Sprintf("Ledgerfold: %s is %s", cmp.Or(change.Topic, change.Source), change.Health)
+		if change.Health == jobs.OK {
+			line += " again."
+		} else {
+			line += fmt.Sprintf(": %s. Run `%s`.", cmp.Or(change.Cause, "it needs attention"), change.Command)
+		}
+		lines = append(lines, slackEscapes.Replace(line))
+	}
+	if more := len(changes) - maxLines; more > 0 {
+		lines = append(lines, fmt.Sprintf("The health of %d more has changed. Run `compact status`.", more))
+	}
+	body, _ := json.Marshal(struct { // it has only texts
+		Text    string         `json:"text"`
+		Changes []healthChange `json:"changes"`
+	}{strings.Join(lines, "\n"), changes})
+	return body
+}
+
+// beat calls the heartbeat if a whole cycle has left all its topics healthy.
+func (c *cycle) beat(ctx context.Context, results []Result) {
+	isUnhealthy := func(r Result) bool { return r.Err != nil || r.alarmHealth() != jobs.OK }
+	wasInterrupted := c.Lifetime.Err() == context.Canceled
+	if c.file.Alarms.Heartbeat == "" || c.Only != "" || c.IsByHand || wasInterrupted || slices.ContainsFunc(results, isUnhealthy) {
+		return
+	}
+	if err := call(ctx, http.MethodGet, c.file.Alarms.Heartbeat, nil); err != nil {
+		c.log.Warn("the heartbeat was not sent", "err", err)
+	}
+}
+
+// call makes one request. Its error does not have the address.
+func call(ctx context.Context, method, address string, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, alarmTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
+	if err != nil {
+		return errors.New("the URL is not valid")
+	}
+	request.Close = true
+	var client http.Client
+	if body != nil {
+		request.Header.Set("Content-Type", "application/json")
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // a redirect would drop the body
+	}
+	response, err := client.Do(request)
+	if withAddress, ok := errors.AsType[*url.Error](err); ok {
+		return withAddress.Err
+	}
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("the server has answered with status %d", response.StatusCode)
+	}
+	return nil
+}

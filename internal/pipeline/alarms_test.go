@@ -1,0 +1,94 @@
+package pipeline
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// hooks is a server that notes the requests of alarms.
+type hooks struct {
+	*httptest.Server
+	mu     sync.Mutex
+	calls  []string
+	status int
+}
+
+func newHooks(t *testing.T) *hooks {
+	h := &hooks{status: http.StatusOK}
+	h.Server = httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		var message struct{ Text string }
+		_ = json.Unmarshal(body, &message) // a heartbeat has none
+		if strings.Contains(string(body), "private") {
+			t.Errorf("a secret, a key or a value was sent: %s", body)
+		}
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.calls = append(h.calls, strings.TrimSpace(r.Method+" "+message.Text))
+		out.WriteHeader(h.status)
+	}))
+	t.Cleanup(h.Close)
+	return h
+}
+
+// after runs a cycle whose requests get a status, and returns them.
+func (h *hooks) after(w *world, status int, env Env) string {
+	h.mu.Lock()
+	h.calls, h.status = nil, status
+	h.mu.Unlock()
+	_, err := w.try(w.Context(), env)
+	w.ok(err)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return strings.Join(h.calls, "; ")
+}
+
+func TestAlarmsFollowTheHealth(t *testing.T) {
+	h := newHooks(t)
+	w := newWorld(t, "{notify: "+h.URL+"/private-a, heartbeat: "+h.URL+"/private-b, sources: [{from: 's3://in/${FOLDER}/', topic: t, key: id}]}")
+	w.variables["FOLDER"] = "private-folder"
+	w.putText("private-folder/1.csv", "id,v\n1,a\n")
+	w.equal("a dry run", h.after(w, 200, Env{DryRun: true}), "")
+	w.equal("a healthy cycle", h.after(w, 200, Env{}), "GET")
+	w.equal("a cycle by hand", h.after(w, 200, Env{IsByHand: true}), "")
+
+	w.putText("private-folder/2.csv", "id,v\nprivate-key,private-value,more\n")
+	const failing = "POST Ledgerfold: t is failing: bad input at line 2 of s3://in/${FOLDER}/2.csv. Run `compact repair t --sync f.yaml`."
+	w.equal("a failure", h.after(w, 500, Env{}), failing)
+	w.equal("the next try", h.after(w, 200, Env{}), failing)
+	w.equal("the same failure", h.after(w, 200, Env{}), "")
+
+	w.putText("private-folder/2.csv", "id,v\n2,b\n")
+	w.equal("the recovery", h.after(w, 200, Env{}), "POST Ledgerfold: t is ok again.; GET")
+	w.equal("a heartbeat that fails", h.after(w, 404, Env{}), "GET")
+	h.Close()
+	w.sync("t:up_to_date")
+	if log := w.log.String(); strings.Contains(log, "private-a") || strings.Contains(log, "private-b") || !strings.Contains(log, "the heartbeat was not sent") {
+		t.Errorf("the log is %s", log)
+	}
+}
+
+func TestAFailureOfManyTopicsIsOneMessage(t *testing.T) {
+	h := newHooks(t)
+	w := newWorld(t, "{notify: "+h.URL+", sources: [{from: s3://in/dump/, topic: '*', key: id}]}")
+	for _, name := range strings.Fields("a b c d e f g h i j k l") {
+		w.putText("dump/"+name+".csv", "id\n1,2\n")
+	}
+	got := h.after(w, 200, Env{})
+	if strings.Count(got, "POST") != 1 || strings.Count(got, "is failing") != 10 || !strings.Contains(got, "2 more") {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestANameCannotMentionAChannel(t *testing.T) {
+	var message struct{ Text string }
+	body := notification([]healthChange{{Topic: "<!channel>", Health: "ok"}})
+	if err := json.Unmarshal(body, &message); err != nil || message.Text != "Ledgerfold: &lt;!channel&gt; is ok again." {
+		t.Errorf("got %s, %v", body, err)
+	}
+}

@@ -1,0 +1,439 @@
+// Package repair is "compact repair". It chooses among the jobs that make a topic healthy again:
+//
+//	cycle        a failure may have ended, and a cycle shows the error of one that has not
+//	index        key indexes are missing or may be damaged
+//	rebuild      the table of doubts names it: the fold or the order has changed
+//	resync       the table of doubts names it, or the error of the cycle is a commandline.ErrResync
+//	types        a column has become text, and no row needs that any more
+//	table        a table is damaged, or an audit has found it wrong
+//
+// Each job runs at most once, in this order, and the state of the topic is read again before the next one is chosen. All of them can be
+// killed and repeated, so a repair can be, too. What is left at the end needs a person.
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/erase"
+
+	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/repairs"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/publish"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// Job repairs the topics of one store.
+type Job struct {
+	File   *pipeline.File // nil: there is no sync file, so no source is read
+	Env    pipeline.Env   // its Store, Jobs, Topics, DryRun and Missing count also without a file
+	Memory int64          // limit in bytes, or 0
+
+	// Verifies reads all data of the topics and their tables. Otherwise a repair finds only objects that are missing or have another size.
+	Verifies bool
+
+	// Announce is called before each step. Confirm is called before one that deletes rows, and its error prevents that.
+	Announce func(topic string, step Step)
+	Confirm  func(question string) error
+
+	// Choose is called with the refusal of a resync about rows that the source lacks. It returns what becomes of them, or "".
+	Choose func(refusal error) resync.Missing
+}
+
+// Step is a job that a repair has run, or that a dry run would.
+type Step struct {
+	Action string         `json:"action"` // index, rebuild, resync, types or table
+	Text   string         `json:"text"`   // what it does and why, for people
+	Resync *resync.Result `json:"resync,omitempty"`
+}
+
+// Result is the repair of a topic, or of a source that has none.
+type Result struct {
+	Topic  string `json:"topic,omitempty"`
+	Source string `json:"source,omitempty"` // empty unless the sync file has the topic
+	Steps  []Step `json:"steps"`
+	Health string `json:"health,omitempty"` // at the end; empty if the topic does not exist
+
+	// WasStale says that no cycle had run for too long. The repair has run one, but the schedule needs a person.
+	WasStale bool `json:"was_stale,omitempty"`
+
+	// WasFailing says that the last cycle before the repair had failed.
+	WasFailing bool `json:"was_failing,omitempty"`
+
+	// Problems are what is left for a person, apart from Err. After a dry run they lack those that its steps may end.
+	Problems []jobs.Problem `json:"problems,omitempty"`
+	Err      error          `json:"-"`
+}
+
+// Run repairs some topics, and passes each result to done. Without a name, it takes the topics of the store and the sources of the
+// file. The error is about the store as a whole.
+func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
+	before, err := lag.Read(ctx, j.Env.Store)
+	if err != nil {
+		return err
+	}
+	names := []string{only}
+	if only == "" {
+		listing, err := manifest.List(ctx, j.Env.Store)
+		if err != nil {
+			return err
+		}
+		names = listing.Names()
+	}
+	if err := j.checkProgram(before, names); err != nil {
+		return err
+	}
+	results, err := j.cycle(ctx, func(env *pipeline.Env) { env.Only = only })
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(results, func(r pipeline.Result) bool { return r.Topic == name }) {
+			results = append(results, pipeline.Result{Topic: name})
+		}
+	}
+	for _, synced := range results {
+		r := &run{Job: j, synced: synced, result: Result{Topic: synced.Topic, Source: synced.Source, Steps: []Step{}}}
+		err := r.repair(ctx, before)
+		r.result.Err = cmp.Or(err, r.synced.Err)
+		done(r.result)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// ErrOtherProgram says that a sync file belongs to the program for another kind of table.
+var ErrOtherProgram = errors.New("another program syncs this file")
+
+// checkProgram keeps a repair from giving the topics of a file a second table in another format.
+func (j *Job) checkProgram(reports lag.Reports, topics []string) error {
+	if j.File == nil {
+		return nil
+	}
+	programs := reports.ProgramsOf(topics)
+	if len(programs) == 0 || slices.Contains(programs, j.commands().Program) {
+		return nil
+	}
+	return fmt.Errorf("%w; run `%s`", ErrOtherProgram, commandline.Sync{Program: programs[0], File: j.File.Name}.Repair(""))
+}
+
+func (j *Job) commands() commandline.Sync {
+	s := commandline.Sync{Program: commandline.ProgramFor(j.Env.Jobs.Tables.Kind)}
+	if j.File != nil {
+		s.File = j.File.Name
+	}
+	return s
+}
+
+// cycle runs one cycle of the file. It has no results if there is no file, or that does not have the topic.
+func (j *Job) cycle(ctx context.Context, choose func(*pipeline.Env)) ([]pipeline.Result, error) {
+	if j.File == nil {
+		return nil, nil
+	}
+	env := j.Env
+	env.IsByHand = true
+	choose(&env)
+	if env.Resync == "" {
+		env.Missing = ""
+	}
+	report, err := j.File.Sync(ctx, env)
+	if errors.Is(err, manifest.ErrTopicNotFound) {
+		return nil, nil
+	}
+	return report.Results, err
+}
+
+// run is the repair of one topic.
+type run struct {
+	*Job
+	synced pipeline.Result // of its last cycle; it has no Source if the file lacks the topic
+	result Result
+
+	topic *manifest.Topic
+	m     *manifest.Manifest
+	state jobs.State
+
+	planned         []repairs.Job // by a dry run
+	needsResync     bool          // because a rebuild is impossible
+	needsPublish    bool
+	hasResyncFailed bool // its error says more than that of another cycle would
+	hasActed        bool
+}
+
+func (r *run) repair(ctx context.Context, before lag.Reports) (err error) {
+	if r.synced.Topic == "" {
+		return nil
+	}
+	r.topic, err = manifest.Open(ctx, r.Env.Store, r.synced.Topic, r.Env.Topics)
+	if errors.Is(err, manifest.ErrTopicNotFound) && r.synced.Source != "" {
+		return nil // its source has nothing yet, or fails
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.look(ctx); err != nil {
+		return err
+	}
+	isStale := func(s lag.Source) bool { return s.State == lag.Stale }
+	sources := before.StatusOf(r.m, r.topic.Now()).Sources
+	r.result.WasStale = r.hasSource() && slices.ContainsFunc(sources, isStale)
+	r.result.WasFailing = r.hasSource() && slices.ContainsFunc(sources, lag.Source.IsFailing)
+	for _, remedy := range []func(context.Context) error{r.index, r.rebuild, r.resync, r.types, r.tables, r.finish} {
+		steps := len(r.result.Steps)
+		err = remedy(ctx)
+		if !r.Env.DryRun && len(r.result.Steps) > steps {
+			err = cmp.Or(err, r.look(ctx))
+		}
+		if err != nil {
+			break
+		}
+	}
+	r.result.Health = r.state.State
+	r.result.Problems = append(r.problemsLeft(), r.result.Problems...)
+	return err
+}
+
+// hasSource reports whether the sync file has a source for the topic. A history has none.
+func (r *run) hasSource() bool { return r.synced.Source != "" && r.synced.HistoryOf == "" }
+
+// look reads the state of the topic.
+func (r *run) look(ctx context.Context) error {
+	m, err := r.topic.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	reports, err := lag.Read(ctx, r.Env.Store)
+	if err != nil {
+		return err
+	}
+	state, err := r.Env.Jobs.StateOf(ctx, r.topic, m, reports)
+	if err == nil {
+		r.m, r.state = m, state
+	}
+	return err
+}
+
+// begin announces a step, and reports whether to do it.
+func (r *run) begin(action, format string, args ...any) bool {
+	step := Step{Action: action, Text: fmt.Sprintf(format, args...)}
+	r.result.Steps = append(r.result.Steps, step)
+	r.Announce(r.synced.Topic, step)
+	r.hasActed = !r.Env.DryRun
+	return r.hasActed
+}
+
+// doubtsFor names the doubts that a job may end.
+func (r *run) doubtsFor(job repairs.Job) string {
+	var kinds []string
+	for _, d := range r.m.Doubts {
+		if r.m.RepairFor(d.Kind) == job {
+			kinds = append(kinds, string(d.Kind))
+		}
+	}
+	return strings.Join(kinds, ", ")
+}
+
+func (r *run) index(ctx context.Context) error {
+	mayBeCorrupt := r.Verifies || len(r.m.Quarantined) > 0 || errors.Is(r.synced.Err, segments.ErrCorrupt)
+	if !mayBeCorrupt && !r.state.LacksOnlyIndexes() {
+		return nil
+	}
+	if !r.begin("index", "check the segments, and make missing or damaged key indexes again") {
+		return nil
+	}
+	r.needsPublish = r.Verifies
+	_, err := r.Env.Jobs.Verify(ctx, r.topic, jobs.VerifyOptions{Repair: true, SkipTables: true})
+	if errors.Is(err, erase.ErrHeld) {
+		return nil // only a run of erase can finish that
+	}
+	return err
+}
+
+func (r *run) rebuild(ctx context.Context) error {
+	doubts := r.doubtsFor(repairs.Rebuild)
+	if doubts == "" {
+		return nil
+	}
+	r.planned = append(r.planned, repairs.Rebuild)
+	if !r.begin("rebuild", "compact the log again with the current fold and order (%s)", doubts) {
+		return nil
+	}
+	if slices.Contains(r.m.Folds, manifest.FoldAll) && !r.m.IsEventTable() {
+		if err := r.Confirm("The rebuild of " + r.m.Name + " deletes all rows of each key but one from the table."); err != nil {
+			return err
+		}
+	}
+	_, err := r.Env.Jobs.Rebuild(ctx, r.topic, compactor.Policy{Memory: r.Memory})
+	r.needsResync = errors.Is(err, compactor.ErrCannotRebuild) && r.hasSource()
+	r.needsPublish = r.needsPublish || err == nil
+	if r.needsResync {
+		return nil
+	}
+	return err
+}
+
+func (r *run) resync(ctx context.Context) error {
+	reason := r.doubtsFor(repairs.Resync)
+	switch {
+	case !r.hasSource():
+		return nil
+	case errors.Is(r.synced.Err, commandline.ErrResync), r.synced.Err != nil && r.Env.Missing != "":
+		reason = cmp.Or(r.synced.Cause, "the import has stopped")
+	case r.needsResync:
+		reason = "a rebuild lacks messages"
+	case reason == "", r.synced.Cause != "": // a source that fails for another reason cannot be read again
+		return nil
+	}
+	r.planned = append(r.planned, repairs.Resync)
+	r.begin("resync", "read the source again, and apply the differences (%s)", reason)
+	err := r.sync(ctx, func(env *pipeline.Env) { env.Resync, env.Confirm = r.m.Name, r.confirmResync(0) })
+	if err == nil && errors.Is(r.synced.Err, resync.ErrUndecided) && !r.Env.DryRun {
+		if missing, counted := r.Choose(r.synced.Err), r.synced.Resync; missing != "" {
+			err = r.sync(ctx, func(env *pipeline.Env) {
+				env.Resync, env.Missing, env.Confirm = r.m.Name, missing, r.confirmResync(counted.Deleted)
+			})
+		}
+	}
+	if errors.Is(r.synced.Err, resync.ErrRefused) {
+		r.synced.Resync = nil // it has only counted
+	}
+	r.result.Steps[len(r.result.Steps)-1].Resync = r.synced.Resync
+	r.hasResyncFailed = r.synced.Err != nil
+	return err
+}
+
+// confirmResync returns what asks before a resync deletes more rows than were allowed, or undoes a restore.
+func (r *run) confirmResync(allowed int64) func(resync.Result) error {
+	undoesRestore := r.m.HasDoubt(manifest.DoubtRestored)
+	return func(counts resync.Result) error {
+		question := fmt.Sprintf("The resync of %s deletes %d rows, changes %d and adds %d.", r.m.Name, counts.Deleted, counts.Changed, counts.Added)
+		switch {
+		case undoesRestore && counts.Deleted+counts.Changed+counts.Added > 0:
+			question += " That undoes a restore."
+		case counts.Deleted <= allowed:
+			return nil
+		}
+		allowed, undoesRestore = counts.Deleted, false
+		return r.Confirm(question)
+	}
+}
+
+// sync runs a cycle for the topic alone, and keeps its result.
+func (r *run) sync(ctx context.Context, choose func(*pipeline.Env)) error {
+	results, err := r.cycle(ctx, choose)
+	if i := slices.IndexFunc(results, func(other pipeline.Result) bool { return other.Topic == r.m.Name }); i >= 0 {
+		r.synced = results[i]
+	}
+	return err
+}
+
+func (r *run) types(ctx context.Context) error {
+	blocked, free, err := jobs.CheckText(ctx, r.topic, r.m, r.commands())
+	if err != nil {
+		return err
+	}
+	for _, c := range blocked {
+		r.result.Problems = append(r.result.Problems, c.Problem(r.commands().Repair(r.m.Name)))
+	}
+	if len(free) == 0 || !r.begin("types", "infer the type of %s again, and rewrite the table", strings.Join(free, ", ")) {
+		return nil
+	}
+	r.needsPublish = true
+	return jobs.ResetText(ctx, r.topic, free)
+}
+
+// isOwn reports whether this program writes a table.
+func (r *run) isOwn(p manifest.Place) bool {
+	return commandline.ProgramFor(p.Kind) == r.commands().Program
+}
+
+func (r *run) publish(ctx context.Context, p manifest.Place, isNew bool) error {
+	o := jobs.PublishOptions{To: p.Address, Rebuild: isNew}
+	o.Policy.Memory = r.Memory
+	if r.Verifies {
+		o.Check = publish.CheckContents
+	}
+	_, err := r.Env.Jobs.Publish(ctx, r.topic, o)
+	return err
+}
+
+func (r *run) tables(ctx context.Context) error {
+	if len(r.state.Damaged)+len(r.m.Quarantined) > 0 && !r.Env.DryRun {
+		return nil // the table may have the only copy of some rows
+	}
+	for _, table := range r.state.DamagedTables {
+		if !r.isOwn(table.Place) || !r.begin("table", "write the table %s again from the topic", table.Table) {
+			continue
+		}
+		if table.IsOtherHistory {
+			if err := r.Confirm(table.Table + " is of another history of the topic, and loses the rows that this store lacks."); err != nil {
+				return err
+			}
+		}
+		if err := r.publish(ctx, table.Place, true); err != nil {
+			return err
+		}
+	}
+	if doubts := r.doubtsFor(repairs.Publish); doubts != "" {
+		r.planned = append(r.planned, repairs.Publish)
+		r.needsPublish = r.begin("table", "write the tables again from the topic (%s)", doubts)
+	}
+	return nil
+}
+
+// finish brings the tables up to date after the other steps, and lets a cycle show whether they have ended its failure.
+func (r *run) finish(ctx context.Context) error {
+	if !r.hasActed {
+		return nil
+	}
+	for _, p := range r.state.Places {
+		if r.needsPublish && r.isOwn(p) {
+			if err := r.publish(ctx, p, false); err != nil {
+				return err
+			}
+		}
+	}
+	if r.hasSource() && !r.hasResyncFailed {
+		if err := r.sync(ctx, func(env *pipeline.Env) { env.Only = r.m.Name }); err != nil {
+			return err
+		}
+	}
+	return r.look(ctx)
+}
+
+// problemsLeft returns the problems of the state that neither Result.Err nor the steps of a dry run stand for.
+func (r *run) problemsLeft() (left []jobs.Problem) {
+	repairsDamage := r.Env.DryRun && slices.ContainsFunc(r.result.Steps, func(s Step) bool { return s.Action == "index" || s.Action == "table" })
+	for _, p := range r.state.Problems {
+		isAboutSource := p.Kind == jobs.Failing || p.Kind == jobs.Stale
+		needsSource := p.Kind == jobs.Failing || r.m.RepairFor(p.Doubt) == repairs.Resync
+		switch {
+		case isAboutSource && r.hasSource() && (r.synced.Err != nil || r.Env.DryRun):
+			continue
+		case r.Env.DryRun && slices.Contains(r.planned, r.m.RepairFor(p.Doubt)), repairsDamage && p.Kind == jobs.Damaged && p.Remedy == "":
+			continue
+		case needsSource && !r.hasSource() && r.state.Schedule.File != "":
+			p.Remedy = "this needs the sync file of the topic, so run `" + p.Command + "`"
+		case needsSource && !r.hasSource():
+			p.Remedy = "this needs the source of the topic. Name its sync file with --sync; without one, import the source into a new topic"
+		case p.Doubt != "":
+			p.Remedy = cmp.Or(p.Remedy, "check the table against its source, then run `compact acknowledge TOPIC "+string(p.Doubt)+"`")
+			p.Remedy = r.commands().Complete(p.Remedy, r.m.Name)
+		}
+		left = append(left, p)
+	}
+	return left
+}

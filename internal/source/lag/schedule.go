@@ -1,0 +1,112 @@
+package lag
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/objstore"
+)
+
+// Schedule describes the cycles that write a report. The zero value knows nothing of them.
+type Schedule struct {
+	Program string `json:"program,omitempty"` // compact or compact-iceberg
+	File    string `json:"file,omitempty"`    // the absolute path of the sync file, on the machine of the cycles
+	Shard   string `json:"shard,omitempty"`
+
+	// StaleAfter is how long after the last cycle its sources are Stale. With 0 it follows from the times between the cycles.
+	StaleAfter time.Duration `json:"stale_after_ns,omitempty"`
+}
+
+// isSameAs reports whether two schedules run the same sync file, which may have been edited in between.
+func (s Schedule) isSameAs(other Schedule) bool {
+	return s.File != "" && s.File == other.File && s.Program == other.Program && s.Shard == other.Shard
+}
+
+// heartbeat returns how often a report without news is written.
+func (s Schedule) heartbeat() time.Duration {
+	return min(10*time.Minute, cmp.Or(s.StaleAfter, StuckAfter)/6)
+}
+
+// keptGaps is odd, so that the gaps have a median.
+const keptGaps = 3
+
+// nextGaps returns the Gaps of the report that follows r at a time.
+func (r report) nextGaps(now time.Time) []time.Duration {
+	if r.At.IsZero() {
+		return nil
+	}
+	gaps := append(r.gaps(), max(0, now.Sub(r.At)))
+	return gaps[max(0, len(gaps)-keptGaps):]
+}
+
+func (r report) gaps() []time.Duration {
+	if len(r.Gaps) == 0 && !r.Previous.IsZero() { // an earlier release has written it
+		return []time.Duration{r.At.Sub(r.Previous)}
+	}
+	return slices.Clone(r.Gaps)
+}
+
+// staleAfter allows for schedules that are slower than StuckAfter. It takes the median of the gaps, so that a cycle by hand after an
+// outage does not make the outage pass for the schedule.
+func (r report) staleAfter() time.Duration {
+	gaps := r.gaps()
+	if r.Schedule.StaleAfter > 0 || len(gaps) == 0 {
+		return cmp.Or(r.Schedule.StaleAfter, StuckAfter)
+	}
+	slices.Sort(gaps)
+	return max(StuckAfter, 2*gaps[(len(gaps)-1)/2])
+}
+
+// isReplaced reports whether the sync file of a report was edited, and only the new one has run since.
+func (all Reports) isReplaced(r report) bool {
+	for _, other := range all {
+		if other.Schedule.isSameAs(r.Schedule) && other.Began.After(r.At) {
+			return true
+		}
+	}
+	return false
+}
+
+// predecessor returns the newest report of a schedule, which is zero if there is none.
+func (all Reports) predecessor(s Schedule) (newest report) {
+	for _, r := range all {
+		if r.Schedule.isSameAs(s) && r.At.After(newest.At) {
+			newest = r
+		}
+	}
+	return newest
+}
+
+// Retire removes the stale sources of a topic from the reports, because no sync is meant to read them any more. It reports
+// whether there were any. A cycle that reads them again brings them back.
+func Retire(ctx context.Context, store objstore.Store, topic string, now time.Time) (hasRetired bool, _ error) {
+	listed, reports, err := load(ctx, store, "")
+	if err != nil {
+		return false, err
+	}
+	for writer, r := range reports {
+		left := slices.DeleteFunc(slices.Clone(r.Sources), func(s Source) bool { return s.Topic == topic && s.at(now, r.staleAfter()).State == Stale })
+		if len(left) == len(r.Sources) {
+			continue
+		}
+		r.Sources, hasRetired = left, true
+		if err := (&Board{store: store, writer: writer, listed: listed}).write(ctx, r); err != nil {
+			return hasRetired, err
+		}
+	}
+	return hasRetired, nil
+}
+
+// ProgramsOf returns the programs that sync some topics, as far as the reports know them.
+func (all Reports) ProgramsOf(topics []string) (programs []string) {
+	for _, r := range all {
+		hasTopic := slices.ContainsFunc(topics, func(topic string) bool { return len(r.of(topic)) > 0 })
+		if hasTopic && r.Schedule.Program != "" {
+			programs = append(programs, r.Schedule.Program)
+		}
+	}
+	slices.Sort(programs)
+	return slices.Compact(programs)
+}

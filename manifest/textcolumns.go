@@ -1,0 +1,77 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/hidden"
+	"github.com/ledgerfold/ledgerfold/segments"
+)
+
+// TextColumn records that a column of the topic's tables had another type, until a value made it one of strings. It is optional state,
+// and has no key or value.
+type TextColumn struct {
+	Name  string            `json:"name"`
+	Was   string            `json:"was"` // the column with its earlier type, for columns.Decode
+	Row   segments.Position `json:"row"` // of a message with such a value, or none if inputs have declared different types
+	Since time.Time         `json:"since"`
+}
+
+var textColumnsRecord = hidden.ManifestJSON[[]TextColumn]("text_columns")
+
+// maxTextColumns bounds the record. The newest entries stay.
+const maxTextColumns = 32
+
+// TextColumns returns the columns that have become text, and still are. It may read a node of the manifest.
+func (m *Manifest) TextColumns(ctx context.Context) ([]TextColumn, error) {
+	stored, err := textColumnsRecord.Load(m.hiddenItems(ctx), segments.ErrCorrupt)
+	if !stored.IsStored {
+		return nil, err
+	}
+	s, err := m.TableColumns(ctx)
+	return slices.DeleteFunc(stored.V, func(c TextColumn) bool { return !s.IsText(c.Name) }), err
+}
+
+// addTextColumns replaces the entries of some columns.
+func (m *Manifest) addTextColumns(ctx context.Context, added []TextColumn) error {
+	stored, err := textColumnsRecord.Load(m.hiddenItems(ctx), segments.ErrCorrupt)
+	if err != nil {
+		return err
+	}
+	all := slices.DeleteFunc(stored.V, func(c TextColumn) bool {
+		return slices.ContainsFunc(added, func(other TextColumn) bool { return other.Name == c.Name })
+	})
+	all = append(all, added...)
+	s, err := hiddenSource(textColumnsRecord, all[max(0, len(all)-maxTextColumns):])
+	if err != nil {
+		return err
+	}
+	return changeList(ctx, m, &m.lists.Sources, "sources", put(s))
+}
+
+// ResetFields is ResetTypes for the columns of some fields. It is for the jobs of this module.
+type ResetFields struct{ Fields []string }
+
+func (ResetFields) kind() string { return ResetTypes{}.kind() }
+
+func (e ResetFields) apply(ctx context.Context, m *Manifest) error {
+	t, err := m.types(ctx)
+	if err != nil || !m.isTyped(t) {
+		return cmp.Or(err, ErrUntyped)
+	}
+	isMeant := func(field string) bool { return slices.Contains(e.Fields, field) }
+	emptied := t.Declared.Emptied().Fields
+	t.Declared.Fields = slices.Clone(t.Declared.Fields)
+	for i, f := range emptied {
+		if isMeant(f.Name) && !t.wasReplaced() { // replaced types follow their source anyway
+			t.Declared.Fields[i] = f
+		}
+	}
+	changes, err := m.forget(t, isMeant)
+	if err != nil {
+		return err
+	}
+	return changeList(ctx, m, &m.lists.Sources, "sources", changes...)
+}
