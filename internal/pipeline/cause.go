@@ -52,8 +52,12 @@ func causeOf(err error) string {
 		return "the source is gone"
 	}
 	cause := lag.CauseOf(err, failureKinds...)
-	if cause == lag.OtherCause && errors.Is(err, segments.ErrCorrupt) {
+	switch {
+	case cause != lag.OtherCause:
+	case errors.Is(err, segments.ErrCorrupt):
 		return "stored data is corrupt"
+	case errors.As(err, new(*source.UsageError)):
+		return "the source or its options are not set up as they must be"
 	}
 	return cause
 }

@@ -19,10 +19,13 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/repair"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // RepairCommand returns the command that repairs topics and their tables of a format.
 func RepairCommand(format TableFormat) program.Command {
+	name := commandline.ProgramFor(format.Kind)
 	return program.Command{
 		Name:     "repair",
 		Usage:    "choose and run the remedy for a topic that is not healthy",
@@ -38,8 +41,8 @@ func RepairCommand(format TableFormat) program.Command {
 			memoryFlag(),
 		}, format.Flags),
 		Detail: `Examples:
-  compact repair
-  compact repair orders --dry-run
+  ` + name + ` repair
+  ` + name + ` repair orders --dry-run
 
 Runs a sync cycle, and then whatever the topic still needs:
   index    make missing key indexes again
