@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/declared"
+
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/misfit"
@@ -154,22 +156,49 @@ func shorten(text string) string {
 }
 
 // CheckText looks for rows that keep the text columns of a version from their earlier types. It may read all compacted rows. It returns the
-// columns that have such a row, and the names of the others.
-func CheckText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync) (blocked []TextColumn, free []string, _ error) {
-	recorded, err := m.TextColumns(ctx)
+// columns that have such a row, and the names of the others. With isReadAnew it also looks at the columns that have always been text, since
+// an option such as decimal-mark can turn them into numbers.
+func CheckText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync, isReadAnew bool) (blocked []TextColumn, free []string, _ error) {
+	list, err := m.TextColumns(ctx)
+	recorded := len(list)
+	if err == nil && isReadAnew {
+		list, err = withOtherText(ctx, m, list)
+	}
 	if err == nil {
-		err = misfit.Find(ctx, t, m, recorded)
+		err = misfit.Find(ctx, t, m, list)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, c := range recorded {
+	for _, c := range list {
 		if c.Row.IsNone() {
 			free = append(free, c.Name)
 		}
 	}
-	blocked, err = describeText(ctx, t, m, slices.DeleteFunc(recorded, func(c manifest.TextColumn) bool { return c.Row.IsNone() }), synced)
+	blocked, err = describeText(ctx, t, m, slices.DeleteFunc(list[:recorded], func(c manifest.TextColumn) bool { return c.Row.IsNone() }), synced)
 	return blocked, free, err
+}
+
+// withOtherText adds the text columns of CSV files to a list, as columns that had no type before.
+func withOtherText(ctx context.Context, m *manifest.Manifest, list []manifest.TextColumn) ([]manifest.TextColumn, error) {
+	s, err := m.TableColumns(ctx)
+	if err != nil {
+		return nil, err
+	}
+	row, err := m.DeclaredTypes(ctx)
+	for i, c := range s.Columns() {
+		field, _ := s.Describe(i)
+		at := slices.IndexFunc(row.Fields, func(f declared.Field) bool { return f.Name == field && f.Type.Kind == declared.Cell })
+		isListed := slices.ContainsFunc(list, func(other manifest.TextColumn) bool { return other.Name == c.Name })
+		if at < 0 || isListed || !s.IsTyped() || !s.IsText(c.Name) {
+			continue
+		}
+		untyped := new(columns.Schema).WithDeclared(declared.Type{Kind: declared.Struct, Fields: row.Fields[at : at+1]})
+		if untyped.Columns() != nil && untyped.Columns()[0].Name == c.Name {
+			list = append(list, manifest.TextColumn{Name: c.Name, Was: untyped.Encode()})
+		}
+	}
+	return list, err
 }
 
 // ResetText makes the next publish infer the types of some columns again. The other columns keep theirs.

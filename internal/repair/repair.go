@@ -170,6 +170,7 @@ type run struct {
 	needsResync     bool          // because a rebuild is impossible
 	needsPublish    bool
 	hasResyncFailed bool // its error says more than that of another cycle would
+	isReadAnew      bool // a resync has changed rows
 	hasActed        bool
 }
 
@@ -312,6 +313,7 @@ func (r *run) resync(ctx context.Context) error {
 	}
 	r.result.Steps[len(r.result.Steps)-1].Resync = r.synced.Resync
 	r.hasResyncFailed = r.synced.Err != nil
+	r.isReadAnew = !r.Env.DryRun && r.synced.Resync != nil && r.synced.Resync.Changed > 0
 	return err
 }
 
@@ -341,7 +343,7 @@ func (r *run) sync(ctx context.Context, choose func(*pipeline.Env)) error {
 }
 
 func (r *run) types(ctx context.Context) error {
-	blocked, free, err := jobs.CheckText(ctx, r.topic, r.m, r.commands())
+	blocked, free, err := jobs.CheckText(ctx, r.topic, r.m, r.commands(), r.isReadAnew)
 	if err != nil {
 		return err
 	}

@@ -138,7 +138,7 @@ func postgresGuide(t *testing.T) pagetest.Guide {
 	host := regexp.MustCompile(`@([^/]+)`).FindStringSubmatch(db.Address())[1]
 	isCreated := false
 	return pagetest.Guide{
-		Replace: []string{"localhost:5432", host, "{publication: lake}", "{publication: lake, slot: for_another_store}"},
+		Replace: []string{"localhost:5432", host, "{publication: lake}", "{publication: lake, slot: for_another_store}", "mv ledgerfold.yaml", "compact sync; compact status --check; mv ledgerfold.yaml"},
 		Env:     []string{"PGPASSWORD=PASSWORD"},
 		SQL: func(text string) {
 			if isCreated {

@@ -298,7 +298,7 @@ func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
 			t.Errorf("the table does not have %s", name)
 		}
 	}
-	others := []string{"console", "demo", "init", "lambda", "serve", "repair"} // init opens no store; the rest need the rights of other commands
+	others := []string{"console", "demo", "init", "lambda", "serve", "audit", "repair"} // init opens no store; the rest need the rights of other commands
 	for _, c := range compact.Program().Commands {
 		if name := "compact " + c.Name; !commands[name] && !slices.Contains(others, c.Name) {
 			t.Errorf("the table does not have %s", name)

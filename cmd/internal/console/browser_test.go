@@ -118,7 +118,7 @@ func TestAPersonFindsAMessage(t *testing.T) {
 	// Unlike a keyboard, the browser's protocol types the slash into the field that it selects.
 	step("the search finds a topic", chromedp.KeyEvent("/"), evaluate("document.activeElement.value = ''"), chromedp.KeyEvent("ord"), waitUntil("document.querySelectorAll('a.name').length === 1"))
 	step("the arrows and Enter open it", chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.Enter))
-	step("the topic has its answers", waitFor(".answers", "1 message"), waitFor(".answers", "No"), waitFor("h2", "Compactions"), chromedp.WaitVisible(chromedp.CSS(".axis svg rect.live")))
+	step("the topic has its answers", waitFor(".answers", "1 row"), waitFor(".answers", "No"), waitFor("h2", "Compactions"), chromedp.WaitVisible(chromedp.CSS(".axis svg rect.live")))
 	step("the messages are one click away", click(".tabs a", "Messages"), waitFor("td.v", "deleted"), waitFor("td.k", script), waitFor(".foot", "6 messages"))
 	step("a value is shown as JSON, with all digits", click("td.v button", "new"), waitFor("pre.value", "  \"total\": 12345678901234567890\n"))
 	step("the history of the key", click("a", "All messages of this key"), waitFor(".foot", "3 messages"))
@@ -136,7 +136,7 @@ func TestAPersonFindsAMessage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	step("a report shows the same from a file", chromedp.Navigate("file://"+file), waitFor("h1", "orders"), waitFor(".answers", "1 message"), waitFor("h2", "Compactions"))
+	step("a report shows the same from a file", chromedp.Navigate("file://"+file), waitFor("h1", "orders"), waitFor(".answers", "1 row"), waitFor("h2", "Compactions"))
 
 	scripts, err := chromedp.Run(ctx, chromedp.Evaluate[int]("document.querySelectorAll('main script, main img').length"))
 	if err != nil || scripts != 0 {

@@ -3,6 +3,9 @@ package console_test
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold"
 
 	"github.com/chromedp/chromedp"
 
@@ -32,4 +35,32 @@ func TestAFailingSourceIsShownWithItsLag(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestAYoungTopicGetsNoEstimates(t *testing.T) {
+	objects, topics := newTopics(t, "orders")
+	if err := topics[0].Append(t.Context(), ledgerfold.Message{Key: []byte("k"), Value: []byte("v")}); err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	board := lag.Open(t.Context(), objects, "file", lag.Schedule{})
+	for range 2 {
+		board.Record("orders", lag.Cycle{At: began, Added: 1, Requests: lag.Requests{Gets: 3, Puts: 1}})
+	}
+	if _, err := board.Save(t.Context(), began); err != nil {
+		t.Fatal(err)
+	}
+	for age, wants := range map[time.Duration][]string{
+		time.Minute:    {`"days_seen":0`, `"day_messages":0`, `"request_cost":{"requests":4,"seconds":60}`},
+		48 * time.Hour: {`"day_messages":0`, `"request_cost":{"requests":4,"seconds":172800,"dollars":60}`},
+	} {
+		c := newConsole(objects)
+		c.Now = func() time.Time { return began.Add(age) }
+		page, err := c.Report(t.Context(), []string{"orders"})
+		for _, want := range wants {
+			if err != nil || !strings.Contains(string(page), want) {
+				t.Errorf("after %s: no %s, %v", age, want, err)
+			}
+		}
+	}
 }

@@ -277,7 +277,7 @@ function sourcesTable({sources}) {
 	const hasSlot = sources.some(from => from.retained_wal_bytes) || null;
 	return h("section", {class: "card section"},
 		h("header", null, h("h2", null, "Sources")),
-		h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("Source", false), head("State", false), head("Behind"), head("Seconds behind"), hasSlot && head("Retained WAL"), head("Read"))),
+		h("div", {class: "table"}, h("table", null, h("thead", null, h("tr", null, head("Source", false), head("State", false), head("Backlog"), head("Lag in seconds"), hasSlot && head("Retained WAL"), head("Last sync"))),
 			h("tbody", null, sources.map(from => h("tr", null, h("td", null, plain(from.source)), h("td", null, pill(from.state)),
 				h("td", {class: "right even"}, left(from)), h("td", {class: "right"}, count(from.lag_seconds)),
 				hasSlot && h("td", {class: "right even"}, bytes(from.retained_wal_bytes || 0)), h("td", {class: "right even"}, time(Date.parse(from.checked_at)))))))));
@@ -357,8 +357,8 @@ const answer = (question, level, big, ...rest) => h("div", {class: level}, h("dt
 
 function answers(d, wrong) {
 	return h("dl", {class: "card answers"},
-		answer("What is in here?", null, [short(d.state), h("small", null, d.state === 1 ? " message" : " messages")],
-			d.messages === 0 ? "The topic is empty." : `in the latest state, of ${short(d.messages)} in all.`,
+		answer("What is in here?", null, [short(d.state), h("small", null, d.state === 1 ? " row" : " rows")],
+			d.messages === 0 ? "The topic is empty." : `in the latest state, from ${messages(d.messages)}.`,
 			d.messages > 0 && d.last_message > 0 && ` The last one came ${ago(d.last_message)}.`),
 		answer("How does it grow?", null, !d.days_seen ? "Too early" : d.day_bytes ? ["+" + bytes(d.day_bytes), h("small", null, " a day")] : "Not now",
 			!d.days_seen ? "It takes a day after the first load to tell." : d.day_bytes ? `${messages(d.day_messages)} a day, over the last ${lastDays(d.days_seen)}.` : `No messages came in the last ${lastDays(d.days_seen)}.`),
@@ -707,6 +707,19 @@ function messageRow(name, m) {
 	return row;
 }
 
+// searchForm makes a form whose fields become the parameters of a tab.
+function searchForm(name, tab, ...fields) {
+	return h("form", {class: "filters of-" + tab, submit: event => {
+		event.preventDefault();
+		const next = new URLSearchParams([...new FormData(event.target)].filter(([, value]) => value !== ""));
+		location.hash = topicLink(name, "/" + tab + (next.size ? "?" + next : ""));
+	}}, fields);
+}
+
+// searchField returns what makes the fields of a searchForm, with the values that some parameters have.
+const searchField = parameters => (field, title, placeholder) =>
+	h("label", null, h("span", null, title), h("input", {type: "search", name: field, value: parameters.get(field) || "", placeholder, autocomplete: "off", spellcheck: "false"}));
+
 async function showMessages(name, parameters) {
 	document.title = plain(name) + ", messages – Ledgerfold";
 	const known = list.known.get(name);
@@ -717,13 +730,8 @@ async function showMessages(name, parameters) {
 	const is = (field, value) => (parameters.get(field) || "") === value;
 	const choice = (field, options) => h("div", {class: "choice", role: "radiogroup"}, options.map(([value, text]) =>
 		h("label", null, h("input", {type: "radio", name: field, value, checked: is(field, value), change: () => form.requestSubmit()}), h("span", null, text))));
-	const input = (field, title, placeholder) => h("label", null, h("span", null, title), h("input", {type: "search", name: field, value: parameters.get(field) || "", placeholder, autocomplete: "off", spellcheck: "false"}));
-	const form = h("form", {class: "filters", submit: event => {
-		event.preventDefault();
-		const next = new URLSearchParams([...new FormData(form)].filter(([, value]) => value !== ""));
-		location.hash = topicLink(name, "/messages" + (next.size ? "?" + next : ""));
-	}},
-	choice("view", [["", "All messages"], ["latest", "Latest state"]]),
+	const input = searchField(parameters);
+	const form = searchForm(name, "messages", choice("view", [["", "All messages"], ["latest", "Latest state"]]),
 	input("key", "Key", "order-7, or order-*"), input("text", "Text in the value", "any case"), input("from", "From", "time, 2h, or position 3:0"),
 	choice("order", [["", "Newest"], ["oldest", "Oldest"]]), h("button", {class: "main"}, "Search"));
 	const body = h("tbody"), foot = h("div", {class: "foot"});
@@ -837,12 +845,8 @@ async function showRows(name, parameters) {
 		return;
 	}
 	const key = parameters.get("key"), text = parameters.get("text");
-	const input = (field, title, placeholder) => h("label", null, h("span", null, title), h("input", {type: "search", name: field, value: parameters.get(field) || "", placeholder, autocomplete: "off", spellcheck: "false"}));
-	const form = h("form", {class: "filters", submit: event => {
-		event.preventDefault();
-		const next = new URLSearchParams([...new FormData(form)].filter(([, value]) => value !== ""));
-		location.hash = topicLink(name, "/rows" + (next.size ? "?" + next : ""));
-	}}, input("key", "History of a key", "order-7"), key === null && input("text", "Text in the row", "any case"), h("button", {class: "main"}, "Search"));
+	const input = searchField(parameters);
+	const form = searchForm(name, "rows", input("key", "History of a key", "order-7"), key === null && input("text", "Text in the row", "any case"), h("button", {class: "main"}, "Search"));
 	const body = h("div"), foot = h("div", {class: "foot"});
 	main.replaceChildren(...head, form, h("div", {class: "card"}, body, foot));
 	const query = key !== null ? {topic: name, key} : {topic: name, view: "rows", ...text && {text}};
