@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -18,7 +19,8 @@ var (
 
 	// Three digits behind a mark may be thousands.
 	clearComma = lazy.Regexp(`(,(\d{1,2}|\d{4,})|\.\d{3},\d+)$`)
-	clearPoint = lazy.Regexp(`^[-+]?\d+\.(\d{1,2}|\d{4,})$`)
+
+	listName = lazy.Regexp(`(?i)(ids|list|tags|codes)$`) // "3,10" is then two numbers
 )
 
 // mysqlNull is how MySQL, Hive and the text format of Postgres write NULL. No real value looks like it.
@@ -43,10 +45,10 @@ func (a *advisor) adviseCSV(ctx context.Context) error {
 		delete(c.values, escapedNull)
 	}
 	hasPoints := slices.ContainsFunc(p.columns, func(c *column) bool {
-		return c.allMatch(plainNumber().MatchString) && c.anyMatch(clearPoint().MatchString)
+		return c.allMatch(plainNumber().MatchString) && c.anyMatch(func(value string) bool { return strings.Contains(value, ".") })
 	})
 	for _, c := range p.columns {
-		if given.DecimalMark != "" || !c.allMatch(commaNumber().MatchString) || !c.anyMatch(clearComma().MatchString) {
+		if given.DecimalMark != "" || listName().MatchString(c.name) || !c.allMatch(commaNumber().MatchString) || !c.anyMatch(clearComma().MatchString) {
 			continue
 		}
 		if hasPoints {
@@ -125,7 +127,7 @@ func exportsOf(sample source.Sample) (exports []profile) {
 // areFullExports reports whether each dated export of the sample has the whole table. The records must have keys.
 //
 // Taking files of changes for exports would delete most rows, so the evidence must be strong: an export has each key once, and nearly all
-// keys of the one before it. Most of these rows must also keep a value, which they do not if ids only number the lines of each file.
+// keys of the one before it. Half of these rows must also be unchanged. Daily facts, such as the sales of each shop, repeat only their keys.
 func (a *advisor) areFullExports() bool {
 	const leastRows = 3
 	var earlier map[string][]byte
@@ -149,33 +151,16 @@ func (a *advisor) areFullExports() bool {
 	return false
 }
 
-// repeats reports whether later has most keys of earlier, and whether a column beside the key tells their rows apart and mostly stays the same.
+// repeats reports whether later has most keys of earlier, and at least half of these with the same row.
 func repeats(earlier, later map[string][]byte) bool {
-	shared := 0
-	same := make(map[string]map[string]int) // by column and value
-	for key, value := range earlier {
-		if later[key] == nil {
-			continue
+	shared, unchanged := 0, 0
+	for key, row := range earlier {
+		if later[key] != nil {
+			shared++
 		}
-		shared++
-		now := fieldsOf(later[key])
-		for name, was := range fieldsOf(value) {
-			if string(was) != string(now[name]) || strings.Trim(string(was), `"`) == key {
-				continue
-			}
-			if same[name] == nil {
-				same[name] = make(map[string]int)
-			}
-			same[name][string(was)]++
+		if bytes.Equal(later[key], row) {
+			unchanged++
 		}
 	}
-	staysSame := false
-	for _, values := range same {
-		rows := 0
-		for _, n := range values {
-			rows += n
-		}
-		staysSame = staysSame || (len(values) > 1 && 3*rows >= 2*shared)
-	}
-	return staysSame && 5*shared >= 4*len(earlier)
+	return 2*unchanged >= shared && 5*shared >= 4*len(earlier)
 }

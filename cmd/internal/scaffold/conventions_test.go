@@ -20,6 +20,8 @@ func TestADraftFollowsTheConventionsOfExports(t *testing.T) {
 		"Airbyte":             {[]string{"a.csv", "id,_ab_cdc_deleted_at\n1,\n2,2026-03-01T00:00:00Z\n"}, "\n    delete-when: '_ab_cdc_deleted_at!='\n", "in:1"},
 		"MySQL":               {[]string{"a.tsv", "id\tn\n1\t\\N\n2\t5\n"}, "\n    null-text: '\\N'\n", "in:2"},
 		"decimal commas":      {[]string{"a.csv", "id;price\n1;19,99\n2;1.200,5\n"}, "\n    decimal-mark: comma\n", "in:2"},
+		"three decimals":      {[]string{"a.csv", "id;price;weight\n1;19,99;1.250\n"}, "# decimal-mark: comma", "in:1"},
+		"daily facts":         {[]string{"2026-03-01.csv", "id,shop,sold\n1,A,5\n2,B,6\n3,C,7\n", "2026-03-02.csv", "id,shop,sold\n1,A,8\n2,B,9\n3,C,2\n"}, "# newest: true", "in:6"},
 		"commas and points":   {[]string{"a.csv", "id;price;rate\n1;19,99;1.5\n"}, "# decimal-mark: comma", "in:1"},
 		"thousands":           {[]string{"a.csv", "id;n\n1;1,200\n"}, "\n    key: id\n    # snapshot", "in:1"},
 		"a word for null":     {[]string{"a.csv", "id,n\n1,n/a\n2,5\n"}, "# null-text: 'n/a'", "in:2"},
