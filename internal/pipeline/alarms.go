@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/objstore/file"
 )
 
 // Alarms has the URLs that cycles call. Each is a secret, or empty.
@@ -65,7 +66,8 @@ func (c *cycle) healthChanges(results []Result, announced map[string]string) (ch
 		change.Was = cmp.Or(announced[name], jobs.OK)
 		isFirst := !isSeen[name]
 		isSeen[name] = true
-		if !isFirst || change.Health == "" || change.Health == change.Was {
+		isBeingRepaired := c.IsByHand && change.Health != jobs.OK
+		if !isFirst || change.Health == "" || change.Health == change.Was || isBeingRepaired {
 			return
 		}
 		changes = append(changes, change)
@@ -98,6 +100,9 @@ func (c *cycle) healthChanges(results []Result, announced map[string]string) (ch
 
 // notify posts one message with all changes of health. If that fails, the next cycle tries again.
 func (c *cycle) notify(ctx context.Context, results []Result) {
+	if c.file.Alarms.Notify == "" {
+		return
+	}
 	announced := c.board().Announced()
 	if changes := c.healthChanges(results, announced); len(changes) > 0 {
 		if err := call(ctx, http.MethodPost, c.file.Alarms.Notify, notification(changes)); err != nil {
@@ -105,7 +110,9 @@ func (c *cycle) notify(ctx context.Context, results []Result) {
 			return
 		}
 	}
-	c.board().SetAnnounced(announced)
+	if err := c.board().SaveAnnounced(file.WithReserve(ctx), announced); err != nil {
+		c.log.Warn("the next cycle may repeat the notification", "err", err)
+	}
 }
 
 // slackEscapes keep the name of a file from becoming a link or a mention.
@@ -162,7 +169,10 @@ func call(ctx context.Context, method, address string, body []byte) error {
 	}
 	response, err := client.Do(request)
 	if withAddress, ok := errors.AsType[*url.Error](err); ok {
-		return withAddress.Err
+		err = withAddress.Err
+	}
+	if err != nil && ctx.Err() != nil {
+		return errors.New("the server has not answered in time")
 	}
 	if err != nil {
 		return err

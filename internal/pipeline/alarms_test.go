@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 )
 
 // hooks is a server that notes the requests of alarms.
@@ -16,6 +18,8 @@ type hooks struct {
 	mu     sync.Mutex
 	calls  []string
 	status int
+
+	onCall func() // can be nil
 }
 
 func newHooks(t *testing.T) *hooks {
@@ -29,6 +33,9 @@ func newHooks(t *testing.T) *hooks {
 		}
 		h.mu.Lock()
 		defer h.mu.Unlock()
+		if h.onCall != nil {
+			h.onCall()
+		}
 		h.calls = append(h.calls, strings.TrimSpace(r.Method+" "+message.Text))
 		out.WriteHeader(h.status)
 	}))
@@ -59,6 +66,7 @@ func TestAlarmsFollowTheHealth(t *testing.T) {
 
 	w.putText("private-folder/2.csv", "id,v\nprivate-key,private-value,more\n")
 	const failing = "POST Ledgerfold: t is failing: bad input at line 2 of s3://in/${FOLDER}/2.csv. Run `compact repair t --sync f.yaml`."
+	w.equal("a failure during a repair", h.after(w, 200, Env{IsByHand: true}), "")
 	w.equal("a failure", h.after(w, 500, Env{}), failing)
 	w.equal("the next try", h.after(w, 200, Env{}), failing)
 	w.equal("the same failure", h.after(w, 200, Env{}), "")
@@ -90,5 +98,22 @@ func TestANameCannotMentionAChannel(t *testing.T) {
 	body := notification([]healthChange{{Topic: "<!channel>", Health: "ok"}})
 	if err := json.Unmarshal(body, &message); err != nil || message.Text != "Ledgerfold: &lt;!channel&gt; is ok again." {
 		t.Errorf("got %s, %v", body, err)
+	}
+}
+
+func TestAFailureIsStoredBeforeASlowServerCanTakeTheTime(t *testing.T) {
+	h := newHooks(t)
+	w := newWorld(t, "{notify: "+h.URL+", sources: [{from: s3://in/t/, key: id}]}")
+	w.putText("t/1.csv", "id,v\n1,a\n")
+	h.after(w, 200, Env{})
+	w.putText("t/2.csv", "id,v\n1,a,more\n")
+	var stored []byte
+	h.onCall = func() {
+		reports, _ := lag.Read(t.Context(), w.store)
+		stored, _ = json.Marshal(reports)
+	}
+	h.after(w, 200, Env{})
+	if !strings.Contains(string(stored), "failing_since") {
+		t.Errorf("during the notification, the store has %s", stored)
 	}
 }

@@ -252,9 +252,6 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 	}
 	hasWritten := !c.DryRun && !c.PlansBackfill && (c.Only == "" || results.count > 0)
 	if hasWritten {
-		if f.Alarms.Notify != "" { // otherwise the board is saved while the last topics write their marks
-			c.notify(closing, results.all())
-		}
 		report.Sources, err = c.board().Save(file.WithReserve(closing), c.Topics.Now())
 		if err != nil {
 			c.log.Warn("the lag of the sources is not stored", "err", err)
@@ -265,6 +262,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		return report, fmt.Errorf("%w: no source of %s has the topic %q", manifest.ErrTopicNotFound, f.Name, c.Only)
 	}
 	if hasWritten {
+		c.notify(closing, report.Results) // after the board, so that a slow server cannot keep a failure out of the store
 		c.forgetDeleted(work)
 		c.beat(closing, report.Results)
 	}
@@ -315,7 +313,7 @@ func (c *cycle) list(ctx context.Context) error {
 
 // schedule describes the cycles of the file for the board.
 func (c *cycle) schedule() lag.Schedule {
-	s := lag.Schedule{Program: c.commands().Program, StaleAfter: c.file.staleAfter}
+	s := lag.Schedule{Program: c.commands().Program, StaleAfter: c.file.staleAfter, IsByHand: c.IsByHand}
 	if info, err := os.Stat(c.file.Name); err == nil && info.Mode().IsRegular() {
 		s.File, _ = filepath.Abs(c.file.Name) // or it stays unknown
 	}

@@ -382,6 +382,7 @@ func (t *task) noteLag() {
 	r, board := &t.result, t.board()
 	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
+	t.remaining.IsGone = t.backlog.IsGone
 	if t.needs.ingest && t.importErr == nil && !t.DryRun { // the time ended before the import did
 		t.importErr = context.DeadlineExceeded
 	}

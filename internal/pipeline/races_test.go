@@ -67,8 +67,13 @@ func racedSources() []racedSource {
 			w.ok(errors.Join(err, f.Close()))
 		})},
 		{"dated exports", "key: id, snapshot: true", inFolder(func(w *world, folder string, n int) {
-			w.ok(os.RemoveAll(filepath.Join(folder, fmt.Sprint(n-1, ".ndjson"))))
-			w.ok(os.WriteFile(filepath.Join(folder, fmt.Sprint(n, ".ndjson")), []byte(rowsOf(n)), 0o600))
+			// Other goroutines of the frozen cycle go on, so the folder must have one whole export at any time.
+			written, export := filepath.Join(w.TempDir(), "next"), filepath.Join(folder, fmt.Sprint(n, ".ndjson"))
+			w.ok(os.WriteFile(written, []byte(rowsOf(n)), 0o600))
+			if n > 1 {
+				w.ok(os.Rename(filepath.Join(folder, fmt.Sprint(n-1, ".ndjson")), export))
+			}
+			w.ok(os.Rename(written, export))
 		})},
 		{"a replaced export", "key: id, snapshot: true", func(w *world) (string, func(int)) {
 			return "s3://in/t.csv", func(n int) { w.put("t.csv", fmt.Sprintf("U,0,%d U,1,%[1]d", n)) }

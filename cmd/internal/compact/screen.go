@@ -2,6 +2,7 @@ package compact
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,7 +53,11 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 		line("note", "%s", note)
 	}
 	if failed := st.LastError(); failed != nil {
-		line("last error", "%s: %s", output.Ago(failed.Ended(), now), failed.Cause)
+		when := output.Ago(failed.Ended(), now)
+		if !slices.ContainsFunc(st.Sources, lag.Source.IsFailing) {
+			when += ", since resolved"
+		}
+		line("last error", "%s: %s", when, failed.Cause)
 	} else if !st.Synced.IsZero() {
 		line("last error", "none")
 	}
@@ -102,6 +107,8 @@ func printProblem(out *output.Writer, subject string, p jobs.Problem) {
 func lagText(s lag.Source, now time.Time) string {
 	age := strings.TrimSpace(humanize.RelTime(s.Since, now, "", ""))
 	switch {
+	case s.IsGone:
+		return "source gone"
 	case s.Since.IsZero():
 		return "none"
 	case s.State == lag.Stale:

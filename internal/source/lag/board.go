@@ -38,6 +38,7 @@ type Board struct {
 	records   map[string]record // by topic
 	announced map[string]string
 	hasNews   bool
+	saved     report // by Save, even if it was not worth a request
 }
 
 type pair struct{ topic, from string }
@@ -116,6 +117,9 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	defer b.mu.Unlock()
 	next := report{Began: cmp.Or(b.last.Began, now.UTC()), Previous: b.last.At, At: now.UTC(), Unmatched: b.unmatched}
 	next.Schedule, next.Gaps = b.schedule, b.before.nextGaps(now)
+	if b.schedule.IsByHand || b.before.Schedule.IsByHand {
+		next.Gaps, next.Previous = b.before.gaps(), time.Time{}
+	}
 	next.Records, next.Announced = bounded(b.records, now), b.announced
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
 	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {
@@ -123,6 +127,7 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 			next.Sources = append(next.Sources, s.at(now, next.staleAfter()))
 		}
 	}
+	b.saved = next
 	hasNews := b.hasNews || !slices.Equal(next.Unmatched, b.last.Unmatched) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
 	if b.err != nil || !hasNews && now.Sub(b.last.At).Abs() < b.schedule.heartbeat() {
 		return next.Sources, b.err
@@ -147,6 +152,7 @@ func (b *Board) write(ctx context.Context, r report) error {
 	if err == nil {
 		err = objstore.PutOnce(ctx, b.store, own.key(), body)
 	}
+	b.listed = []object{own} // which a second write replaces
 	for i := 0; i < len(old) && err == nil; i++ {
 		err = b.store.Delete(ctx, old[i].key())
 	}

@@ -21,6 +21,9 @@ func (c Cause) Error() string { return string(c) }
 // OtherCause stands for a failure of no known kind.
 const OtherCause = "the log of the import has the error"
 
+// GoneCause says that a pattern no longer finds the source of a topic.
+const GoneCause = "the source is gone, or no longer published or readable"
+
 // CauseOf names the kind of a failure and its place, or is empty if an import has only run out of time. more has further kinds. The text
 // of an error is not stored: it can quote a secret, or a key that is erased later.
 func CauseOf(err error, more ...error) string {

@@ -17,6 +17,7 @@ import (
 type Backlog struct {
 	IsKnown  bool
 	HasMoved bool // the import has added something
+	IsGone   bool // a table was dropped or renamed, which is no fault
 
 	Records int64 // offsets of Kafka, or entries of Pulsar
 	Files   int64 // that are new or changed; their records are not counted before they are read
@@ -57,7 +58,9 @@ type Source struct {
 	Files   int64                `json:"lag_files,omitempty"`
 	Bytes   int64                `json:"lag_bytes,omitempty"`
 
-	Retained int64 `json:"retained_wal_bytes,omitempty"` // of that Backlog, too
+	// These are of that Backlog, too.
+	Retained int64 `json:"retained_wal_bytes,omitempty"`
+	IsGone   bool  `json:"gone,omitempty"`
 
 	Checked  time.Time `json:"checked_at"`            // by the last import
 	Progress time.Time `json:"progress_at,omitzero"`  // when one last added something, or found nothing to add
@@ -85,6 +88,7 @@ func (s Source) after(now time.Time, left Backlog, err error) Source {
 	}
 	if left.IsKnown {
 		s.Records, s.Files, s.Bytes = segments.Null[int64]{V: left.Records, Valid: left.Files == 0}, left.Files, left.Bytes
+		s.IsGone = left.IsGone
 	}
 	if left.IsKnown || left.Retained > 0 {
 		s.Retained = left.Retained

@@ -2,6 +2,7 @@ package lag
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -127,10 +128,13 @@ func (b *Board) Announced() map[string]string {
 	return announced
 }
 
-// SetAnnounced replaces what Announced returns.
-func (b *Board) SetAnnounced(announced map[string]string) {
+// SaveAnnounced replaces what Announced returns. It is called after Save, and writes the report again if there is a change.
+func (b *Board) SaveAnnounced(ctx context.Context, announced map[string]string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.hasNews = b.hasNews || !maps.Equal(announced, b.announced)
-	b.announced = announced
+	if b.err != nil || maps.Equal(announced, b.announced) {
+		return nil
+	}
+	b.announced, b.saved.Announced = announced, announced
+	return b.write(ctx, b.saved)
 }

@@ -101,3 +101,23 @@ func TestASourceThatHasLeftItsSyncFileIsNotStale(t *testing.T) {
 		}
 	}
 }
+
+func TestARepairDoesNotPassForTheSchedule(t *testing.T) {
+	w := &world{T: t, now: start}
+	for range 4 {
+		w.cycle(24*time.Hour, "file", w.imports("k", None, nil))
+	}
+	w.schedule.IsByHand = true
+	for _, gap := range []time.Duration{3 * time.Hour, time.Second, time.Second} {
+		w.cycle(gap, "file", w.imports("k", Backlog{IsKnown: true, HasMoved: true}, nil))
+	}
+	w.now = w.now.Add(40 * time.Hour)
+	w.want("k ok 0 0")
+}
+
+func TestAnUnrelatedFileAtTheSamePathHidesNoStoppedSync(t *testing.T) {
+	w := &world{T: t, now: start, schedule: Schedule{File: "/app/ledgerfold.yaml"}}
+	w.cycle(0, "one", w.imports("k", None, nil))
+	w.cycle(2*time.Hour, "another", func(b *Board) { b.Imported("other", "p", w.now, None, nil) })
+	w.want("k stale 0 7200")
+}

@@ -17,6 +17,9 @@ type Schedule struct {
 
 	// StaleAfter is how long after the last cycle its sources are Stale. With 0 it follows from the times between the cycles.
 	StaleAfter time.Duration `json:"stale_after_ns,omitempty"`
+
+	// IsByHand says that a person has run the cycle, so the times before and after it are no gaps of the schedule.
+	IsByHand bool `json:"by_hand,omitempty"`
 }
 
 // isSameAs reports whether two schedules run the same sync file, which may have been edited in between.
@@ -62,11 +65,20 @@ func (r report) staleAfter() time.Duration {
 // isReplaced reports whether the sync file of a report was edited, and only the new one has run since.
 func (all Reports) isReplaced(r report) bool {
 	for _, other := range all {
-		if other.Schedule.isSameAs(r.Schedule) && other.Began.After(r.At) {
+		if other.Schedule.isSameAs(r.Schedule) && other.Began.After(r.At) && other.overlaps(r) {
 			return true
 		}
 	}
 	return false
+}
+
+// overlaps reports whether two reports share a topic or a source. Containers can have unrelated sync files at the same path.
+func (r report) overlaps(other report) bool {
+	isRead := make(map[string]bool)
+	for _, s := range other.Sources {
+		isRead[s.From] = true
+	}
+	return slices.ContainsFunc(r.Sources, func(s Source) bool { return len(other.of(s.Topic)) > 0 || isRead[s.From] })
 }
 
 // predecessor returns the newest report of a schedule, which is zero if there is none.
