@@ -32,6 +32,7 @@ const (
 	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
 	DoubtChanges       DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
 	DoubtRemovedFile   DoubtKind = "removed_file"      // a file was removed before all its rows were imported
+	DoubtOtherColumns  DoubtKind = "other_columns"     // a file seems to be of another table
 	DoubtWrongTable    DoubtKind = "wrong_table"       // an audit has found that a table differs from its topic
 	DoubtWrongRows     DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
 )
@@ -109,8 +110,7 @@ var doubtRules = []doubtRule{
 		"let the source send all rows again if it still has rows of erased keys, then run `compact acknowledge TOPIC erased_rows`"},
 
 	{DoubtLogGap, ofLog, []settles{byResyncUnlessEventTable}, nil,
-		"missing or wrong changes in the log cannot be repaired, so run `compact acknowledge TOPIC log_gap`; " +
-			"if sync reads Postgres directly, it repairs the current rows by itself"},
+		"missing or wrong changes in the topic's log cannot be repaired, so run `compact acknowledge TOPIC log_gap`"},
 
 	// The rows stay under their new keys, which no erasure names.
 	{DoubtUnerased, ofLog, nil, nil, "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"},
@@ -121,6 +121,11 @@ var doubtRules = []doubtRule{
 
 	// Neither the topic nor the source may have had any row of that file.
 	{DoubtRemovedFile, ofLog, nil, nil, "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"},
+
+	// A resync would only confirm the file's rows as long as the source has it.
+	{DoubtOtherColumns, ofLog, []settles{by(repairs.Resync)}, nil,
+		"if the file is wrong, correct or remove it, and run `compact repair TOPIC --missing delete`; " +
+			"if it is right, run `compact acknowledge TOPIC other_columns`"},
 
 	// It ends with the last Audit.WrongIn.
 	{DoubtWrongTable, ofRows, nil, always(repairs.Publish), runRepair + ", or wait for the next publish"},

@@ -412,7 +412,7 @@ func (n needingKeys) Next(rec *Record) error {
 	err := n.format.Next(rec)
 	for i := range rec.Messages {
 		if m := &rec.Messages[i]; m.Key == nil && m.Value != nil {
-			rec.Unsure = "a record has no key, so the table has no row for it; the source needs the option key, or publish: false"
+			rec.Unsure = "a record has no key, so the table has no row for it; the source needs the option key, or `set: {publish: false}` if you want no table"
 		}
 	}
 	return err

@@ -17,7 +17,7 @@ import (
 func DoubtOfStart(partition string, next, start int64, isFirstImport bool) manifest.Doubt {
 	removed := fmt.Sprintf("Kafka had removed offsets %s of %s", manifest.Offsets{First: next, End: start}, cmp.Or(partition, "the partition"))
 	if isFirstImport {
-		return manifest.Doubt{Kind: manifest.DoubtBeginning, Reason: removed + " before the first import, so rows may be missing"}
+		return manifest.Doubt{Kind: manifest.DoubtBeginning, Reason: removed + " when it was read from its start, so rows may be missing"}
 	}
 	return manifest.Doubt{Kind: manifest.DoubtMissedRecords, Reason: removed + " before they were read, so changes are missing"}
 }

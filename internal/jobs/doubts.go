@@ -40,8 +40,22 @@ func DoubtsOf(m *manifest.Manifest, synced commandline.Sync) []Doubt {
 		if m.IsEventTable() && m.Postgres == nil && m.RepairFor(d.Kind) == repairs.Resync {
 			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
 		}
+		if d.Kind == manifest.DoubtLogGap && m.Postgres != nil {
+			doubts[i].Remedy = rowsAfterGap(m) + doubts[i].Remedy
+		}
 	}
 	return doubts
+}
+
+// rowsAfterGap begins the remedy for a gap in the log of a Postgres table with what has become of its rows.
+func rowsAfterGap(m *manifest.Manifest) string {
+	switch {
+	case m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst:
+		return ""
+	case m.Postgres.Copy.IsActive:
+		return "the next cycles repair the current rows; "
+	}
+	return "the sync has repaired the current rows, unless their table is gone; "
 }
 
 // DoubtWarning is the message of WarnOfDoubts. The alarm of deploy/lambda.yaml looks for it.

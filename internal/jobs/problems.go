@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -24,6 +25,19 @@ type Problem struct {
 	Command string `json:"command"`          // to type next
 
 	Doubt manifest.DoubtKind `json:"doubt,omitempty"` // if the kind is suspect
+}
+
+// WithAcknowledge returns the remedy for a doubt that no repair ends by itself. The last way out is always to accept it. TOPIC stands for
+// the topic.
+func (p Problem) WithAcknowledge() string {
+	accept := "if you have checked the rows and accept them, run `compact acknowledge TOPIC " + string(p.Doubt) + "`"
+	switch {
+	case p.Remedy == "":
+		return accept
+	case strings.Contains(p.Remedy, "compact acknowledge"):
+		return p.Remedy
+	}
+	return p.Remedy + "; or, " + accept
 }
 
 // State is all that is known of how well a topic follows its sources.
@@ -92,6 +106,13 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 		if d.Remedy != "run `"+repair+"`" {
 			p.Remedy = d.Remedy
 		}
+		if p.Remedy != "" {
+			p.Remedy = st.Commands().Complete(p.WithAcknowledge(), m.Name)
+		}
+		acknowledge := "compact acknowledge " + shell.Quote(m.Name) + " " + string(d.Kind)
+		if strings.HasSuffix(d.Remedy, ", so run `"+acknowledge+"`") {
+			p.Command = acknowledge // nothing else ends it
+		}
 		all = append(all, p)
 	}
 	slices.SortStableFunc(all, func(a, b Problem) int {
@@ -105,13 +126,17 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 	switch {
 	case s.Cause != "":
 		text := fmt.Sprintf("First seen %s: %s (source %s).", ago(s.Failing, now), s.Cause, s.From)
-		all = append(all, Problem{Kind: Failing, Title: "The sync fails", Text: text, Command: repair})
+		p := Problem{Kind: Failing, Title: "The sync fails", Text: text, Command: repair}
+		if s.Cause == lag.GoneCause {
+			p.Remedy = "bring it back, or add the topic to exclude in the sync file"
+		}
+		all = append(all, p)
 	case s.State == lag.Stuck:
 		text := fmt.Sprintf("The source %s last made progress %s. A transaction may be open, a last line incomplete, or max-duration too short.", s.From, ago(s.Progress, now))
 		all = append(all, Problem{Kind: Failing, Title: "A source is stuck", Text: text, Command: repair})
 	case s.State == lag.Behind && time.Duration(s.Seconds)*time.Second > st.FreshFor:
 		text := fmt.Sprintf("The source %s has records from %s that are not imported yet.", s.From, ago(s.Since, now))
-		remedy := "wait, or give the cycles more time with max-duration"
+		remedy := "wait, or give the cycles more time with max-duration. A transaction that is open in the source holds back all later records"
 		all = append(all, Problem{Kind: lag.Behind, Title: "The topic is far behind its source", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
 	}
 	if s.State == lag.Stale {

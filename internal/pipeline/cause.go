@@ -41,6 +41,7 @@ func (t *task) failure() error {
 // that has left a doubt.
 func causeOf(err error) string {
 	var memory limits.NeedsMemory
+	var overwritten source.Overwritten
 	switch {
 	case errors.Is(err, ingest.ErrRejected), errors.Is(err, audit.ErrDifferent), errors.Is(err, resync.ErrRefused):
 		return ""
@@ -48,8 +49,10 @@ func causeOf(err error) string {
 		return ""
 	case errors.As(err, &memory):
 		return memory.Error()
+	case errors.As(err, &overwritten):
+		return overwritten.File + " has changed after it was imported"
 	case err == fs.ErrNotExist:
-		return "the source is gone"
+		return lag.GoneCause
 	}
 	cause := lag.CauseOf(err, failureKinds...)
 	switch {

@@ -19,6 +19,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ledgerfold/ledgerfold/erase"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
@@ -32,6 +34,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/segments"
+
+	"github.com/ledgerfold/ledgerfold/internal/source"
 )
 
 // Job repairs the topics of one store.
@@ -53,7 +57,7 @@ type Job struct {
 
 // Step is a job that a repair has run, or that a dry run would.
 type Step struct {
-	Action string         `json:"action"` // index, rebuild, resync, types or table
+	Action string         `json:"action"` // index, rebuild, resync, types or table; in a dry run also set
 	Text   string         `json:"text"`   // what it does and why, for people
 	Resync *resync.Result `json:"resync,omitempty"`
 }
@@ -170,8 +174,11 @@ type run struct {
 	needsResync     bool          // because a rebuild is impossible
 	needsPublish    bool
 	hasResyncFailed bool // its error says more than that of another cycle would
-	isReadAnew      bool // a resync has changed rows
+	isReadAnew      bool // a resync with other options has changed rows
 	hasActed        bool
+	isDeclined      bool // a question was not answered with yes
+
+	overwritten source.Overwritten // the reason for the resync, or zero
 }
 
 func (r *run) repair(ctx context.Context, before lag.Reports) (err error) {
@@ -192,6 +199,9 @@ func (r *run) repair(ctx context.Context, before lag.Reports) (err error) {
 	sources := before.StatusOf(r.m, r.topic.Now()).Sources
 	r.result.WasStale = r.hasSource() && slices.ContainsFunc(sources, isStale)
 	r.result.WasFailing = r.hasSource() && slices.ContainsFunc(sources, lag.Source.IsFailing)
+	if r.Env.DryRun && len(r.synced.Set) > 0 {
+		r.begin("set", "change the settings to %s, after which the topic may need a rebuild", strings.Join(r.synced.Set, " "))
+	}
 	for _, remedy := range []func(context.Context) error{r.index, r.rebuild, r.resync, r.types, r.tables, r.finish} {
 		steps := len(r.result.Steps)
 		err = remedy(ctx)
@@ -236,6 +246,12 @@ func (r *run) begin(action, format string, args ...any) bool {
 	return r.hasActed
 }
 
+func (r *run) confirm(question string) error {
+	err := r.Confirm(question)
+	r.isDeclined = err != nil
+	return err
+}
+
 // doubtsFor names the doubts that a job may end.
 func (r *run) doubtsFor(job repairs.Job) string {
 	var kinds []string
@@ -272,8 +288,8 @@ func (r *run) rebuild(ctx context.Context) error {
 	if !r.begin("rebuild", "compact the log again with the current fold and order (%s)", doubts) {
 		return nil
 	}
-	if slices.Contains(r.m.Folds, manifest.FoldAll) && !r.m.IsEventTable() {
-		if err := r.Confirm("The rebuild of " + r.m.Name + " deletes all rows of each key but one from the table."); err != nil {
+	if r.m.Unfolded && r.m.Settings.Fold != manifest.FoldAll {
+		if err := r.confirm("The rebuild of " + r.m.Name + " deletes all rows of each key but one from the table."); err != nil {
 			return err
 		}
 	}
@@ -293,12 +309,16 @@ func (r *run) resync(ctx context.Context) error {
 		return nil
 	case errors.Is(r.synced.Err, commandline.ErrResync), r.synced.Err != nil && r.Env.Missing != "":
 		reason = cmp.Or(r.synced.Cause, "the import has stopped")
+	case r.Env.Missing != "":
+		reason = cmp.Or(reason, "as --missing asks")
 	case r.needsResync:
 		reason = "a rebuild lacks messages"
 	case reason == "", r.synced.Cause != "": // a source that fails for another reason cannot be read again
 		return nil
 	}
 	r.planned = append(r.planned, repairs.Resync)
+	r.overwritten, _ = errors.AsType[source.Overwritten](r.synced.Err)
+	hasOtherOptions := errors.Is(r.synced.Err, commandline.ErrResync) && r.overwritten.File == ""
 	r.begin("resync", "read the source again, and apply the differences (%s)", reason)
 	err := r.sync(ctx, func(env *pipeline.Env) { env.Resync, env.Confirm = r.m.Name, r.confirmResync(0) })
 	if err == nil && errors.Is(r.synced.Err, resync.ErrUndecided) && !r.Env.DryRun {
@@ -313,23 +333,30 @@ func (r *run) resync(ctx context.Context) error {
 	}
 	r.result.Steps[len(r.result.Steps)-1].Resync = r.synced.Resync
 	r.hasResyncFailed = r.synced.Err != nil
-	r.isReadAnew = !r.Env.DryRun && r.synced.Resync != nil && r.synced.Resync.Changed > 0
+	r.isReadAnew = hasOtherOptions && !r.Env.DryRun && r.synced.Resync != nil && r.synced.Resync.Changed > 0
 	return err
 }
 
-// confirmResync returns what asks before a resync deletes more rows than were allowed, or undoes a restore.
+// confirmResync returns what asks before a resync deletes more rows than were allowed, undoes a restore, or may undo
+// the changes that an overwritten file had.
 func (r *run) confirmResync(allowed int64) func(resync.Result) error {
-	undoesRestore := r.m.HasDoubt(manifest.DoubtRestored)
+	var undoes string
+	switch {
+	case r.m.HasDoubt(manifest.DoubtRestored):
+		undoes = " That undoes a restore."
+	case r.overwritten.File != "":
+		undoes = " That undoes what " + r.overwritten.File + " had before it was overwritten. If it has new changes and no corrections, rename it instead."
+	}
 	return func(counts resync.Result) error {
-		question := fmt.Sprintf("The resync of %s deletes %d rows, changes %d and adds %d.", r.m.Name, counts.Deleted, counts.Changed, counts.Added)
+		question := fmt.Sprintf("The resync of %s deletes %s, changes %d and adds %d.", r.m.Name, english.Plural(int(counts.Deleted), "row", ""), counts.Changed, counts.Added)
 		switch {
-		case undoesRestore && counts.Deleted+counts.Changed+counts.Added > 0:
-			question += " That undoes a restore."
+		case undoes != "" && counts.Deleted+counts.Changed+counts.Added > 0:
+			question += undoes
 		case counts.Deleted <= allowed:
 			return nil
 		}
-		allowed, undoesRestore = counts.Deleted, false
-		return r.Confirm(question)
+		allowed, undoes = counts.Deleted, ""
+		return r.confirm(question)
 	}
 }
 
@@ -381,7 +408,7 @@ func (r *run) tables(ctx context.Context) error {
 			continue
 		}
 		if table.IsOtherHistory {
-			if err := r.Confirm(table.Table + " is of another history of the topic, and loses the rows that this store lacks."); err != nil {
+			if err := r.confirm(table.Table + " is of another history of the topic, and loses the rows that this store lacks."); err != nil {
 				return err
 			}
 		}
@@ -425,6 +452,8 @@ func (r *run) problemsLeft() (left []jobs.Problem) {
 		switch {
 		case isAboutSource && r.hasSource() && (r.synced.Err != nil || r.Env.DryRun):
 			continue
+		case r.isDeclined && slices.Contains(r.planned, r.m.RepairFor(p.Doubt)): // its error says how to go on
+			continue
 		case r.Env.DryRun && slices.Contains(r.planned, r.m.RepairFor(p.Doubt)), repairsDamage && p.Kind == jobs.Damaged && p.Remedy == "":
 			continue
 		case needsSource && !r.hasSource() && r.state.Schedule.File != "":
@@ -432,8 +461,7 @@ func (r *run) problemsLeft() (left []jobs.Problem) {
 		case needsSource && !r.hasSource():
 			p.Remedy = "this needs the source of the topic. Name its sync file with --sync; without one, import the source into a new topic"
 		case p.Doubt != "":
-			p.Remedy = cmp.Or(p.Remedy, "check the table against its source, then run `compact acknowledge TOPIC "+string(p.Doubt)+"`")
-			p.Remedy = r.commands().Complete(p.Remedy, r.m.Name)
+			p.Remedy = r.commands().Complete(p.WithAcknowledge(), r.m.Name)
 		}
 		left = append(left, p)
 	}

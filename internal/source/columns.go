@@ -6,6 +6,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 )
 
 // Columns returns the names of the members that the values of a sample have, in the order of the alphabet.
@@ -26,20 +28,41 @@ func (s *Sample) Columns() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// AreDifferentTables reports whether rows with some columns and rows with others are unlikely to belong to one table: each side has
-// columns of its own, and they share at most half of all. A table that gains or loses columns stays the same.
-func AreDifferentTables(a, b []string) bool {
-	const inA, inB = 1, 2
-	sides := make(map[string]int)
-	for _, name := range a {
-		sides[colname.Key(name)] |= inA
+// commonColumn matches the names of columns that tables of any kind have.
+var commonColumn = lazy.Regexp(`(?i)^(_.*|id|op|.*_at|(created|updated|modified|deleted).*|timestamp)$`)
+
+// ColumnOverlap counts the columns that only one of two sets of rows has, and those that both have.
+type ColumnOverlap struct{ OnlyFirst, OnlySecond, Both int }
+
+// OverlapOf compares the names of columns. It leaves out those that say nothing about a table, such as updated_at, and the ignored ones.
+func OverlapOf(first, second []string, ignored ...string) (o ColumnOverlap) {
+	telling := func(names []string) map[string]bool {
+		set := make(map[string]bool)
+		for _, name := range names {
+			if !commonColumn().MatchString(name) {
+				set[colname.Key(name)] = true
+			}
+		}
+		for _, name := range ignored {
+			delete(set, colname.Key(name))
+		}
+		return set
 	}
-	for _, name := range b {
-		sides[colname.Key(name)] |= inB
+	inFirst, inSecond := telling(first), telling(second)
+	for name := range inFirst {
+		if inSecond[name] {
+			o.Both++
+		}
 	}
-	var counts [1 + (inA | inB)]int
-	for _, side := range sides {
-		counts[side]++
-	}
-	return counts[inA] > 0 && counts[inB] > 0 && 2*counts[inA|inB] <= len(sides)
+	o.OnlyFirst, o.OnlySecond = len(inFirst)-o.Both, len(inSecond)-o.Both
+	return o
 }
+
+// IsSmall reports whether the rows are unlikely to belong to one table: each side has columns of its own, and they share less than half
+// of all. A table that gains or loses columns stays the same.
+func (o ColumnOverlap) IsSmall() bool {
+	return o.OnlyFirst > 0 && o.OnlySecond > 0 && o.Both < o.OnlyFirst+o.OnlySecond
+}
+
+// IsEmpty reports whether each side has columns, and they share none.
+func (o ColumnOverlap) IsEmpty() bool { return o.IsSmall() && o.Both == 0 }

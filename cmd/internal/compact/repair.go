@@ -36,7 +36,7 @@ func RepairCommand(format TableFormat) program.Command {
 			stringFlag("sync", "sync file with the source of the topic (default: ./"+pipeline.DefaultFile+")"),
 			boolFlag("dry-run", "show the steps, and how many rows a resync would change"),
 			boolFlag("yes", "do not ask before rows are deleted"),
-			stringFlag("missing", "keep or delete rows that are not in the source, even if the source is incomplete"),
+			stringFlag("missing", "run a resync, and keep or delete the rows that are not in the source"),
 			boolFlag("verify", "also read all stored data, to find corrupt key indexes and table files"),
 			memoryFlag(),
 		}, format.Flags),
@@ -51,9 +51,10 @@ Runs a sync cycle, and then whatever the topic still needs:
   types    give a column its type back, once no value makes it text
   table    write a damaged table again from its topic
 
-It names each step before it begins, and asks before it deletes rows. Without a terminal, it stops
-there unless you add --yes. If only a person can help, it says how, and exits with a code other
-than 0. Without a topic, it repairs all of them.`,
+It names each step before it begins. It asks before a resync deletes rows or undoes an overwritten
+file, and before a rebuild ends fold=all. Without a terminal, it stops there unless you add --yes.
+If only a person can help, it says how, and exits with a code other than 0. Without a topic, it
+repairs all of them.`,
 		Run: func(ctx context.Context, s *program.Session) error { return runRepair(ctx, s, format) },
 	}
 }
@@ -64,7 +65,7 @@ func repairSyncer(ctx context.Context, s *program.Session, format TableFormat) (
 		y, err := newSyncer(ctx, s, name, format)
 		return y, true, err
 	}
-	if _, err := os.Stat(pipeline.DefaultFile); err == nil {
+	if _, err := os.Stat(pipeline.DefaultFile); err == nil && !namesOtherStore(ctx, s) {
 		y, err := defaultSyncer(ctx, s, format)
 		return y, true, err
 	}
@@ -75,6 +76,12 @@ func repairSyncer(ctx context.Context, s *program.Session, format TableFormat) (
 	return y, false, y.open(ctx)
 }
 
+// namesOtherStore reports whether --store is another store than that of the default file, whose sources then do not belong there.
+func namesOtherStore(ctx context.Context, s *program.Session) bool {
+	address, err := pipeline.StoreOf(ctx, pipeline.DefaultFile)
+	return s.IsTyped("store") && err == nil && address != "" && !program.IsSameStore(address, s.Flags.String("store"))
+}
+
 func runRepair(ctx context.Context, s *program.Session, format TableFormat) error {
 	env := pipeline.Env{DryRun: s.Flags.Bool("dry-run"), Missing: resync.Missing(s.Flags.String("missing")), Lifetime: ctx}
 	topic := cmp.Or(s.Args...)
@@ -82,7 +89,7 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	case len(s.Args) > 0 && topic == "":
 		return program.Usagef("the topic is empty").WithHint("is a variable not set? Nothing was done")
 	case env.Missing != "" && topic == "":
-		return program.Usagef("--missing needs a topic")
+		return program.Usagef("--missing needs a topic").WithHint("name one, as in `%s repair TOPIC --missing %s`", s.Program, env.Missing)
 	case env.Missing != "" && env.Missing != resync.Keep && env.Missing != resync.Delete:
 		return program.Usagef("--missing is %q, want keep or delete", env.Missing)
 	}

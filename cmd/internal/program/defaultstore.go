@@ -56,7 +56,7 @@ func defaultStore(ctx context.Context) (string, error) {
 // sync file. A sync prefers its file and all other commands prefer the variable, so they would not see the same topics.
 func CheckStoreVariable(address string) error {
 	variable := os.Getenv(variableOf("store"))
-	if variable == "" || canonicalStore(variable) == canonicalStore(address) {
+	if variable == "" || IsSameStore(variable, address) {
 		return nil
 	}
 	return Usagef("the store of %s is %s, but LEDGERFOLD_STORE makes other commands use %s", pipeline.DefaultFile, address, variable).
@@ -77,3 +77,6 @@ func canonicalStore(address string) string {
 	}
 	return folder
 }
+
+// IsSameStore reports whether two addresses name one store.
+func IsSameStore(a, b string) bool { return canonicalStore(a) == canonicalStore(b) }

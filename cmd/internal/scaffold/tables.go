@@ -60,7 +60,7 @@ func tablesIn(ctx context.Context, o source.Options, shared *source.Shared) ([]s
 			return nil, err
 		}
 		columns := a.sample.Columns()
-		if slices.ContainsFunc(seen, func(other []string) bool { return source.AreDifferentTables(columns, other) }) {
+		if slices.ContainsFunc(seen, func(other []string) bool { return source.OverlapOf(columns, other).IsSmall() }) {
 			return all, nil
 		}
 		seen = append(seen, columns)

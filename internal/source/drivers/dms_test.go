@@ -202,7 +202,7 @@ func TestAReloadDeletesNoRowsOfAnotherTable(t *testing.T) {
 		f.put("eu/"+load1, "1,a|", "eu/"+change1, "U,1,a2|", "us/"+load1, "2,b|", "us/"+change1, "U,2,b2|")
 		f.cycle("1=a2 2=b2")
 		f.put("eu/"+load1, "1,x|")
-		f.refuses("--resync", f.from, f.options...)
+		f.refuses("compact repair", f.from, f.options...)
 	})
 	inDMS(t, func(f *folder) {
 		f.put(load1, "1,a|")

@@ -209,6 +209,9 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 		}
 	}
 	readAhead(ctx, files)
+	if n := len(batch); n > 0 && isTracked && !e.plan.steps[batch[n-1]].isBegun() {
+		e.doubtMisfit(ctx, files[n-1])
+	}
 	results, err := ingest.RunAll(working, e.Topic, inputs)
 	for n := range results {
 		f, i, result := files[n], batch[n], &results[n]
@@ -309,12 +312,13 @@ func (t *target) explain(s *step, err error) error {
 	if !wasOverwritten {
 		return err
 	}
+	err = source.Overwritten{File: s.file.Name, Err: err}
 	if t.Latest.IsEventTable() && !t.Format.HasEvents() {
 		return fmt.Errorf("%w\nan event table keeps the rows that %s had. Rename the file if all its rows are new, or restore or remove it. "+
 			"To replace its rows, %s", err, s.file.Name, doubt.ReloadAdvice(t.Topic.Name()))
 	}
-	return option.Errorf("%w\nif %s was corrected, run %w. If each export replaces the last one, first add {snapshot true}, for which the repair "+
-		"runs `compact sync FILE --resync TOPIC`. If all its rows are new, rename it: a renamed file is imported from its first row. "+
+	return option.Errorf("%w\nif %s was overwritten with corrections, run %w. If each export replaces the last one, first add {snapshot true}; the repair "+
+		"is then `compact sync FILE --resync TOPIC`. If all its rows are new, rename it: a renamed file is imported from its first row. "+
 		"Otherwise restore the rows that were added, and append the new ones", err, s.file.Name, commandline.Resync(t.Topic.Name()))
 }
 

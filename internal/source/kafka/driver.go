@@ -144,7 +144,7 @@ func adviseResync(err error, to *source.Import) error {
 	case errors.Is(err, kafka.ErrLost):
 		effect = "makes the topic equal to what Kafka has now"
 	case errors.Is(err, kafka.ErrRemoved):
-		effect = "goes on without them"
+		effect = "goes on without them, once you choose to keep or delete the rows that Kafka no longer has"
 	default:
 		return err
 	}

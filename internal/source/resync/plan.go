@@ -225,7 +225,7 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	}
 	if p.Confirm != nil && !p.DryRun {
 		if err := p.Confirm(*r); err != nil {
-			return ingest.Decision{}, err
+			return ingest.Decision{}, declined{err}
 		}
 	}
 	decision := ingest.Decision{IsDryRun: p.DryRun, DeletesAbsent: !keeps, Takeover: p.takeover(r.Kept > 0)}

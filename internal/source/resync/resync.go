@@ -47,6 +47,11 @@ type Options struct {
 	Confirm func(Result) error
 }
 
+// declined is an error of Confirm. It is an ErrRefused, too.
+type declined struct{ error }
+
+func (d declined) Unwrap() []error { return []error{d.error, ErrRefused} }
+
 // Result counts keys. After a dry run it is what would be done.
 type Result struct {
 	Added     int64 `json:"added"`
