@@ -1,7 +1,9 @@
 package source
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -24,6 +26,9 @@ type Sample struct {
 	IsCSV     bool              // the last file has that format
 	Exports   []string          // for each part, the dated file or folder that it belongs to; nil unless all have one
 	Warnings  []string          // that an import would give; they quote no data
+
+	// MayUseCommas says that the last file is CSV, and that nothing shows another delimiter than the comma.
+	MayUseCommas bool
 
 	// A database declares its keys, so no records are read. PrimaryKey is empty for a table without one.
 	IsDeclared bool
@@ -83,7 +88,15 @@ func (j *Job) OpenSample(ctx context.Context, in io.Reader, s format.Settings) (
 // ReadInput is Read for a whole input, which it closes.
 func (s *Sample) ReadInput(ctx context.Context, job *Job, limit int, in io.ReadCloser, settings format.Settings) error {
 	defer in.Close()
-	records, err := job.OpenSample(ctx, in, settings)
+	input := io.Reader(in)
+	s.MayUseCommas = false
+	if settings.Name == format.CSV {
+		buffered := bufio.NewReader(in)
+		head, _ := buffered.Peek(buffered.Size()) // a failed file fails again in the next read
+		line, _, _ := bytes.Cut(head, []byte("\n"))
+		input, s.MayUseCommas = buffered, cmp.Or(settings.Delimiter, ",") == "," && !bytes.ContainsAny(line, ";\t|")
+	}
+	records, err := job.OpenSample(ctx, input, settings)
 	if err != nil {
 		return err
 	}

@@ -47,13 +47,17 @@ func (a *advisor) adviseCSV(ctx context.Context) error {
 	hasPoints := slices.ContainsFunc(p.columns, func(c *column) bool {
 		return c.allMatch(plainNumber().MatchString) && c.anyMatch(func(value string) bool { return strings.Contains(value, ".") })
 	})
+	hasList := slices.ContainsFunc(p.columns, func(c *column) bool { return listName().MatchString(c.name) && c.hasDecimalCommas() })
 	for _, c := range p.columns {
-		if given.DecimalMark != "" || listName().MatchString(c.name) || !c.allMatch(commaNumber().MatchString) || !c.anyMatch(clearComma().MatchString) {
+		if given.DecimalMark != "" || !c.hasDecimalCommas() {
 			continue
 		}
-		if hasPoints {
+		switch {
+		case hasPoints:
 			a.alternatives = append(a.alternatives, alternative{"decimal-mark: comma", c.path() + " has decimal commas, but another column has points"})
-		} else {
+		case hasList, a.sample.MayUseCommas:
+			a.alternatives = append(a.alternatives, alternative{"decimal-mark: comma", "if " + c.path() + " has decimal commas, and no column has lists"})
+		default:
 			a.options = append(a.options, option("decimal-mark", "comma"))
 			a.conventions = append(a.conventions, c.path()+" has numbers with a decimal comma.")
 		}
@@ -79,6 +83,10 @@ func (a *advisor) offerNullWord(p profile) {
 			}
 		}
 	}
+}
+
+func (c *column) hasDecimalCommas() bool {
+	return c.allMatch(commaNumber().MatchString) && c.anyMatch(clearComma().MatchString)
 }
 
 func (c *column) allMatch(matches func(string) bool) bool {
@@ -131,6 +139,7 @@ func exportsOf(sample source.Sample) (exports []profile) {
 func (a *advisor) areFullExports() bool {
 	const leastRows = 3
 	var earlier map[string][]byte
+	var first string // of its keys; a window that moves on loses it
 	for from, to := 0, 1; to <= len(a.sample.Exports); to++ {
 		if to < len(a.sample.Exports) && a.sample.Exports[to] == a.sample.Exports[from] {
 			continue
@@ -140,13 +149,13 @@ func (a *advisor) areFullExports() bool {
 		for _, r := range records {
 			rows[string(r.Key)] = r.Value
 		}
-		if len(rows) < max(leastRows, len(records)) || (earlier != nil && !repeats(earlier, rows)) {
+		if len(rows) < max(leastRows, len(records)) || (earlier != nil && (rows[first] == nil || !repeats(earlier, rows))) {
 			return false
 		}
 		if from > 0 && to == len(a.sample.Exports) {
 			return true
 		}
-		earlier, from = rows, to
+		earlier, first, from = rows, string(records[0].Key), to
 	}
 	return false
 }
