@@ -305,6 +305,8 @@ func (r *run) rebuild(ctx context.Context) error {
 func (r *run) resync(ctx context.Context) error {
 	reason := r.doubtsFor(repairs.Resync)
 	switch {
+	case !r.hasSource() && r.Env.Missing != "":
+		return source.Usagef("--missing needs the source of %s, so name its sync file with --sync", r.m.Name)
 	case !r.hasSource():
 		return nil
 	case errors.Is(r.synced.Err, commandline.ErrResync), r.synced.Err != nil && r.Env.Missing != "":

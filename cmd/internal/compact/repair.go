@@ -65,7 +65,10 @@ func repairSyncer(ctx context.Context, s *program.Session, format TableFormat) (
 		y, err := newSyncer(ctx, s, name, format)
 		return y, true, err
 	}
-	if _, err := os.Stat(pipeline.DefaultFile); err == nil && !namesOtherStore(ctx, s) {
+	if _, err := os.Stat(pipeline.DefaultFile); err == nil {
+		if err := checkOwnStore(ctx, s); err != nil {
+			return nil, false, err
+		}
 		y, err := defaultSyncer(ctx, s, format)
 		return y, true, err
 	}
@@ -76,10 +79,14 @@ func repairSyncer(ctx context.Context, s *program.Session, format TableFormat) (
 	return y, false, y.open(ctx)
 }
 
-// namesOtherStore reports whether --store is another store than that of the default file, whose sources then do not belong there.
-func namesOtherStore(ctx context.Context, s *program.Session) bool {
+// checkOwnStore refuses --store if that is not the store of the default file. The file's sources would replace the rows of that store.
+func checkOwnStore(ctx context.Context, s *program.Session) error {
 	address, err := pipeline.StoreOf(ctx, pipeline.DefaultFile)
-	return s.IsTyped("store") && err == nil && address != "" && !program.IsSameStore(address, s.Flags.String("store"))
+	if !s.IsTyped("store") || err != nil || address == "" || program.IsSameStore(address, s.Flags.String("store")) {
+		return nil // reading the file reports that error
+	}
+	return program.Usagef("the store of %s is %s, and not that of --store", pipeline.DefaultFile, address).
+		WithHint("name the sync file that fills that store with --sync, or run the repair in a folder without one")
 }
 
 func runRepair(ctx context.Context, s *program.Session, format TableFormat) error {
