@@ -122,10 +122,10 @@ var doubtRules = []doubtRule{
 	// Neither the topic nor the source may have had any row of that file.
 	{DoubtRemovedFile, ofLog, nil, nil, "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"},
 
-	// A resync would only confirm the file's rows as long as the source has it.
+	// A resync raises it again as long as the source has the file, so a person must act first.
 	{DoubtOtherColumns, ofLog, []settles{by(repairs.Resync)}, nil,
-		"if the file is wrong, correct or remove it, and run `compact repair TOPIC --missing delete`; " +
-			"if it is right, run `compact acknowledge TOPIC other_columns`"},
+		"if the file is wrong, correct or remove it, bring back any other imported file that was removed, and run " +
+			"`compact repair TOPIC --missing delete`; if it is right, run `compact acknowledge TOPIC other_columns`"},
 
 	// It ends with the last Audit.WrongIn.
 	{DoubtWrongTable, ofRows, nil, always(repairs.Publish), runRepair + ", or wait for the next publish"},

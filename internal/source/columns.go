@@ -32,19 +32,20 @@ func (s *Sample) Columns() []string {
 var commonColumn = lazy.Regexp(`(?i)^(_.*|id|op|.*_at|(created|updated|modified|deleted).*|timestamp)$`)
 
 // ColumnOverlap counts the columns that only one of two sets of rows has, and those that both have.
-type ColumnOverlap struct{ OnlyFirst, OnlySecond, Both int }
+type ColumnOverlap struct {
+	OnlyFirst, OnlySecond, Both int
 
-// OverlapOf compares the names of columns. It leaves out those that say nothing about a table, such as updated_at, and the ignored ones.
-func OverlapOf(first, second []string, ignored ...string) (o ColumnOverlap) {
+	IsSparse bool // the rows may leave columns out, so one of its own says little about a side
+}
+
+// OverlapOf compares the names of columns. It leaves out those that say nothing about a table, such as updated_at.
+func OverlapOf(first, second []string) (o ColumnOverlap) {
 	telling := func(names []string) map[string]bool {
 		set := make(map[string]bool)
 		for _, name := range names {
 			if !commonColumn().MatchString(name) {
 				set[colname.Key(name)] = true
 			}
-		}
-		for _, name := range ignored {
-			delete(set, colname.Key(name))
 		}
 		return set
 	}
@@ -59,10 +60,11 @@ func OverlapOf(first, second []string, ignored ...string) (o ColumnOverlap) {
 }
 
 // IsSmall reports whether the rows are unlikely to belong to one table: each side has columns of its own, and they share less than half
-// of all. A table that gains or loses columns stays the same.
+// of all. A table that gains columns, loses some or renames one stays the same.
 func (o ColumnOverlap) IsSmall() bool {
-	return o.OnlyFirst > 0 && o.OnlySecond > 0 && o.Both < o.OnlyFirst+o.OnlySecond
+	fewest, own := min(o.OnlyFirst, o.OnlySecond), o.OnlyFirst+o.OnlySecond
+	return (fewest > 1 || fewest == 1 && !o.IsSparse) && own > max(2, o.Both)
 }
 
-// IsEmpty reports whether each side has columns, and they share none.
+// IsEmpty reports whether the overlap is small, and they share no column at all.
 func (o ColumnOverlap) IsEmpty() bool { return o.IsSmall() && o.Both == 0 }

@@ -209,8 +209,8 @@ func (e *execution) addBatch(ctx, working context.Context, batch []int, done []s
 		}
 	}
 	readAhead(ctx, files)
-	if n := len(batch); n > 0 && isTracked && !e.plan.steps[batch[n-1]].isBegun() {
-		e.doubtMisfit(ctx, files[n-1])
+	if first := slices.IndexFunc(batch, func(i int) bool { return !e.plan.steps[i].isBegun() }); first >= 0 && isTracked {
+		e.doubtMisfits(ctx, e.listing.Files[:batch[first]], files[first:])
 	}
 	results, err := ingest.RunAll(working, e.Topic, inputs)
 	for n := range results {

@@ -1,24 +1,16 @@
 package files
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/ingest"
-	"github.com/ledgerfold/ledgerfold/ingest/format"
-	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
-	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
-
-	"github.com/ledgerfold/ledgerfold/internal/colname"
 )
 
-// If the files of several tables share a topic, the rows of one replace those of another. Two checks raise a doubt about that. Files with
-// different names must have similar columns, and the last new file must have at least one column of the topic, whatever its name.
+// If the files of several tables share a topic, the rows of one replace those of another. A plan compares the files whose names
+// differ, and raises a doubt if they share keys but few columns. misfit.go has the check for files of any name.
 
 // findOtherTable returns a doubt if a new file seems to be of another table than the others, and else the zero value.
 func (p *planner) findOtherTable(pending []*step) (manifest.Doubt, error) {
@@ -78,45 +70,6 @@ func (p *planner) pairsOfSeries(pending []*step) (pairs [][2]*File) {
 	return pairs
 }
 
-// doubtMisfit raises a doubt if the columns of a file do not fit the topic. A renamed column of delete-when would turn its deletes
-// into rows, so that counts, too. Errors are left to the import, which reads the same objects next.
-func (t *target) doubtMisfit(ctx context.Context, f *File) {
-	p := fileProbe{ctx, t}
-	if t.Latest.IsEventTable() || t.Latest.Settings.Fold == manifest.FoldPartial || t.Format.Key == "" || t.Format.HasEvents() {
-		return
-	}
-	known, err := p.topicColumns()
-	if err != nil || len(known) == 0 {
-		return
-	}
-	names, err := p.columns(f)
-	if err != nil || len(names) == 0 {
-		return
-	}
-	keys, _ := mapping.ParseKey(t.Format.Key) // the import reports these errors
-	conditions, _ := mapping.ParseConditions(t.Format.DeleteWhen)
-	var ignored []string
-	for _, key := range keys {
-		ignored = append(ignored, key.String())
-	}
-	for _, c := range conditions {
-		ignored = append(ignored, c.Path.String())
-	}
-	overlap := source.OverlapOf(known, names, ignored...)
-	if overlap.IsEmpty() {
-		t.raise(otherColumns("%s has none of the usual columns of the topic, so it seems to be of another table", f.Name))
-	}
-	name := t.job().formatOf(ctx, f).Name
-	hasFixedColumns := name != "" && name != format.NDJSON // JSON may have the marker only in its deletes
-	for _, marker := range ignored[len(keys):] {
-		isMarker := func(column string) bool { return colname.Same(column, marker) }
-		isRenamed := overlap.OnlySecond > 0 && slices.ContainsFunc(known, isMarker) && !slices.ContainsFunc(names, isMarker)
-		if isRenamed && hasFixedColumns && !f.isFullLoad() {
-			t.raise(otherColumns("%s has a new column, but lacks %q, which marks deletes. So its deletes may be stored as rows", f.Name, marker))
-		}
-	}
-}
-
 // neighbours returns the adjacent files of the listing of which one is new. A file that is listed alone follows the high-water mark.
 func (p *planner) neighbours(pending []*step) (pairs [][2]*File) {
 	isNew := make(map[*File]bool)
@@ -145,7 +98,7 @@ func seriesOf(f *File) string {
 // areDifferentTables compares two files. If the first is no longer listed, the columns of the topic stand for it.
 func (p *planner) areDifferentTables(first, second *File) (bool, error) {
 	isListed := slices.Contains(p.listing, first)
-	var columns [2][]string
+	var columns [2]heading
 	var err error
 	if isListed {
 		columns[0], err = p.probe.columns(first)
@@ -155,7 +108,7 @@ func (p *planner) areDifferentTables(first, second *File) (bool, error) {
 	if err == nil {
 		columns[1], err = p.probe.columns(second)
 	}
-	if err != nil || !source.OverlapOf(columns[0], columns[1]).IsSmall() {
+	if err != nil || !columns[0].overlap(columns[1]).IsSmall() {
 		return false, err
 	}
 	if !isListed {
@@ -169,43 +122,4 @@ func (p *planner) areDifferentTables(first, second *File) (bool, error) {
 		}
 	}
 	return keys[0].countShared(keys[1]) > 0 || !keys[0].isWhole || !keys[1].isWhole, nil
-}
-
-func (p fileProbe) columns(f *File) ([]string, error) {
-	const sampled = 200 // records
-	if f.stream != nil {
-		return nil, nil
-	}
-	in, settings, err := p.open(f)
-	if err != nil {
-		return nil, unlessOfInput(err)
-	}
-	defer in.Close()
-	settings.Format.Findings = new(mapping.Findings) // the import warns only of what it is the first to find
-	records, err := ingest.Records(p.ctx, p.target.Latest, in, settings)
-	if err != nil {
-		return nil, unlessOfInput(err)
-	}
-	defer records.Close()
-	var sample source.Sample
-	err = sample.Read(&source.Job{Options: source.Options{Rejects: "none"}}, sampled, records.Next)
-	return sample.Columns(), unlessOfInput(err)
-}
-
-// unlessOfInput drops an error that the import reports itself.
-func unlessOfInput(err error) error {
-	if err == io.EOF || endsComparison(err) {
-		return nil
-	}
-	return err
-}
-
-func (p fileProbe) topicColumns() (names []string, _ error) {
-	s, err := p.target.Latest.TableColumns(p.ctx)
-	for i, c := range s.Columns() {
-		if field, _ := s.Describe(i); !s.IsMetadata(c.Name) {
-			names = append(names, field)
-		}
-	}
-	return names, err
 }

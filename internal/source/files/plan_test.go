@@ -82,11 +82,11 @@ type testProbe struct {
 	opened int
 }
 
-func (p *testProbe) isGone(string) bool              { return true }
-func (p *testProbe) isUnchanged(*File) bool          { return true }
-func (p *testProbe) columns(*File) ([]string, error) { return nil, nil }
-func (p *testProbe) topicColumns() ([]string, error) { return nil, nil }
-func (p *testProbe) prefetch(files []*File) []*File  { return files }
+func (p *testProbe) isGone(string) bool             { return true }
+func (p *testProbe) isUnchanged(*File) bool         { return true }
+func (p *testProbe) columns(*File) (heading, error) { return heading{}, nil }
+func (p *testProbe) topicColumns() (heading, error) { return heading{}, nil }
+func (p *testProbe) prefetch(files []*File) []*File { return files }
 
 func (p *testProbe) read(f *File, look func(*format.Reader) error) error {
 	p.opened++

@@ -31,8 +31,8 @@ type probe interface {
 	keys(f *File, limit int) (keySet, error)
 
 	// columns returns the members of the first rows of a file, and topicColumns those of the rows of the topic.
-	columns(f *File) ([]string, error)
-	topicColumns() ([]string, error)
+	columns(f *File) (heading, error)
+	topicColumns() (heading, error)
 
 	// tally opens a file as the import reads it, and lets look follow its lines.
 	tally(f *File, look func(*cursor.Tally) error) error

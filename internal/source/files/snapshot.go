@@ -54,7 +54,7 @@ func (t *target) addSnapshot(ctx, working context.Context, in Found) error {
 		t.Warn(p.warning)
 	}
 	t.raise(p.doubt)
-	t.doubtMisfit(ctx, p.files[0])
+	t.doubtMisfits(ctx, nil, p.files[:1])
 	_, err = t.applySnapshot(ctx, working, p.files, settings, in.isSet)
 	return err
 }

@@ -1,0 +1,167 @@
+package files
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/manifest"
+
+	"github.com/ledgerfold/ledgerfold/internal/colname"
+)
+
+// A new file must continue the one before it: they share a column, and it keeps the column that marks deletes. The rule needs no stored
+// state, so a resync raises the doubt again as long as the source has both files. The columns of the topic stand for a file that is gone.
+
+// heading has the columns of the first rows of a file, or those of a topic.
+type heading struct {
+	name     string   // for messages
+	columns  []string // without the key, the markers and the columns from folder names
+	markers  []string // the columns of delete-when that it has
+	isSparse bool     // its rows may leave columns out, as in JSON
+}
+
+func (h heading) overlap(later heading) source.ColumnOverlap {
+	o := source.OverlapOf(h.columns, later.columns)
+	o.IsSparse = h.isSparse || later.isSparse
+	return o
+}
+
+// tells reports whether the heading has a column by which a table can be known. A file of deletes may have none.
+func (h heading) tells() bool { return source.OverlapOf(h.columns, nil).OnlyFirst > 0 }
+
+// misfit returns a doubt if a later file does not continue this one, and else the zero value.
+func (h heading) misfit(later heading) manifest.Doubt {
+	if h.overlap(later).IsEmpty() {
+		return otherColumns("%s has none of the columns of %s, so it seems to be of another table", later.name, h.name)
+	}
+	hasNewColumn := slices.ContainsFunc(later.columns, func(name string) bool { return !hasColumn(h.columns, name) })
+	for _, marker := range h.markers {
+		if hasNewColumn && !later.isSparse && !hasColumn(later.markers, marker) {
+			return otherColumns("%s has a new column, but lacks %q, which marks deletes. So its deletes may be stored as rows", later.name, marker)
+		}
+	}
+	return manifest.Doubt{}
+}
+
+func hasColumn(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(other string) bool { return colname.Same(other, name) })
+}
+
+// doubtMisfits raises a doubt if one of some new files does not continue the one before it. earlier has the files before them all. Errors
+// are left to the import, which reads the same objects next.
+func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
+	if t.Latest.IsEventTable() || t.Latest.Settings.Fold == manifest.FoldPartial || t.Format.Key == "" || t.Format.HasEvents() {
+		return
+	}
+	p := fileProbe{ctx, t}
+	last, _ := p.topicColumns()
+	if !last.tells() && len(earlier)+len(files) < 2 {
+		return
+	}
+	for _, f := range t.filesToCompare(files) {
+		next, _ := p.columns(f)
+		if !next.tells() {
+			continue
+		}
+		// The topic also has the columns of files that were wrong. A file that has them all needs no request for the one before it.
+		if !last.tells() || last.overlap(next).OnlyFirst > 0 {
+			last = p.lastHeading(earlier, last)
+		}
+		if !f.isFullLoad() {
+			t.raise(last.misfit(next))
+		}
+		last, earlier = next, nil
+	}
+}
+
+// filesToCompare picks some files at even distances, so that a load of many small files does not open each twice. A resync ends doubts,
+// so it takes all.
+func (t *target) filesToCompare(files []*File) (picked []*File) {
+	const most = 16
+	if len(files) <= most || t.Env.ResyncOf != nil {
+		return files
+	}
+	for i := range most {
+		picked = append(picked, files[i*(len(files)-1)/(most-1)])
+	}
+	return picked
+}
+
+// lastHeading returns the last heading of some files that tells anything, or else a fallback. It opens only a few.
+func (p fileProbe) lastHeading(files []*File, fallback heading) heading {
+	const most = 3
+	for _, f := range slices.Backward(files[max(0, len(files)-most):]) {
+		if h, _ := p.columns(f); h.tells() {
+			return h
+		}
+	}
+	return fallback
+}
+
+// headingOf sorts the members of some rows into a heading.
+func (t *target) headingOf(name string, members []string, constants []format.Constant) heading {
+	keys, _ := mapping.ParseKey(t.Format.Key) // the import reports these errors
+	conditions, _ := mapping.ParseConditions(t.Format.DeleteWhen)
+	h := heading{name: name}
+	for _, member := range members {
+		isKey := func(key mapping.Path) bool { return hasColumn(key[:min(1, len(key))], member) }
+		isConstant := func(c format.Constant) bool { return colname.Same(c.Name, member) }
+		isMarker := func(c mapping.Condition) bool { return colname.Same(c.Path.String(), member) }
+		switch {
+		case slices.ContainsFunc(conditions, isMarker):
+			if t.Format.Value == "" && !hasColumn(t.Format.Drop, member) { // otherwise a stored row does not tell what its file has
+				h.markers = append(h.markers, member)
+			}
+		case !slices.ContainsFunc(keys, isKey) && !slices.ContainsFunc(constants, isConstant):
+			h.columns = append(h.columns, member)
+		}
+	}
+	return h
+}
+
+func (p fileProbe) columns(f *File) (heading, error) {
+	const sampled = 200 // records
+	if f.stream != nil {
+		return heading{}, nil
+	}
+	in, settings, err := p.open(f)
+	if err != nil {
+		return heading{}, unlessOfInput(err)
+	}
+	defer in.Close()
+	settings.Format.Findings = new(mapping.Findings) // the import warns only of what it is the first to find
+	records, err := ingest.Records(p.ctx, p.target.Latest, in, settings)
+	if err != nil {
+		return heading{}, unlessOfInput(err)
+	}
+	defer records.Close()
+	var sample source.Sample
+	err = sample.Read(&source.Job{Options: source.Options{Rejects: "none"}}, sampled, records.Next)
+	h := p.target.headingOf(f.Name, sample.Columns(), settings.Format.Constants)
+	h.isSparse = settings.Format.Name == "" || settings.Format.Name == format.NDJSON
+	return h, unlessOfInput(err)
+}
+
+// unlessOfInput drops an error that the import reports itself.
+func unlessOfInput(err error) error {
+	if err == io.EOF || endsComparison(err) {
+		return nil
+	}
+	return err
+}
+
+func (p fileProbe) topicColumns() (heading, error) {
+	s, err := p.target.Latest.TableColumns(p.ctx)
+	var members []string
+	for i, c := range s.Columns() {
+		if field, _ := s.Describe(i); !s.IsMetadata(c.Name) {
+			members = append(members, field)
+		}
+	}
+	return p.target.headingOf("the topic", members, nil), err
+}
