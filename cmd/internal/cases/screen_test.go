@@ -49,7 +49,7 @@ func TestTheSecondDayFitsATerminal(t *testing.T) {
 	want(`(?s)health +failing.*Next: compact repair orders\nwarning: a source fails`, 24, "compact", "status")
 	for _, answer := range []string{"no", "yes"} {
 		s := start("compact", "repair", "orders")
-		s.await("deletes 1 rows")
+		s.await("deletes 1 row,")
 		s.write(answer + "\n")
 		s.await("")
 		if isRepaired := strings.Contains(s.screen(), "repaired"); isRepaired != (answer == "yes") {
