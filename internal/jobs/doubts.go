@@ -55,7 +55,7 @@ func rowsAfterGap(m *manifest.Manifest) string {
 	case m.Postgres.Copy.IsActive:
 		return "the next cycles repair the current rows; "
 	}
-	return "the sync has repaired the current rows, unless their table is gone; "
+	return "the sync has repaired the current rows, unless their table was dropped or renamed; "
 }
 
 // DoubtWarning is the message of WarnOfDoubts. The alarm of deploy/lambda.yaml looks for it.
