@@ -34,9 +34,10 @@ func SyncCommand(format TableFormat) program.Command {
 		Usage:    "load the sources in a sync file into topics and tables",
 		Args:     "[FILE]",
 		NoStore:  true,
-		Explicit: []string{"resync", "missing"},
+		Explicit: []string{"resync", "missing", "sync"},
 		Flags: slices.Concat([]cli.Flag{
 			boolFlag("dry-run", "check the sync file and the connections, and show the plan without changing anything"),
+			stringFlag("sync", "the same as FILE, in the spelling of repair and the other commands"),
 			stringFlag("every", "keep running, and start a cycle at this interval, such as 1m"),
 			stringFlag("shard", "sync only shard I/N of the topics, from 0/N"),
 			stringFlag("resync", "read this topic's source again and apply the differences; other topics are skipped"),
@@ -116,9 +117,16 @@ type syncer struct {
 
 // syncerOfCommand returns the syncer for the file on the command line, or else for the default file.
 func syncerOfCommand(ctx context.Context, s *program.Session, format TableFormat) (*syncer, error) {
+	name := s.Flags.String("sync")
+	if len(s.Args) > 0 && name != "" {
+		return nil, program.Usagef("give the sync file either as an argument or with --sync")
+	}
 	if len(s.Args) > 0 {
 		y, err := newSyncer(ctx, s, s.Args[0], format)
 		return y, withSourceHint(err, s.Args[0])
+	}
+	if name != "" {
+		return newSyncer(ctx, s, name, format)
 	}
 	if _, err := os.Stat(pipeline.DefaultFile); errors.Is(err, fs.ErrNotExist) {
 		return nil, program.Usagef("there is no %s in this folder", pipeline.DefaultFile).
