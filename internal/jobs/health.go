@@ -53,6 +53,9 @@ func (h Health) LacksOnlyIndexes() bool {
 	return len(h.Damaged) > 0 && !slices.ContainsFunc(h.Damaged, isNoIndex)
 }
 
+// restoreAdvice is the remedy for objects that cannot be made again.
+const restoreAdvice = "restore the objects from a backup; see docs/reference/operations.md#restore-lost-or-damaged-objects"
+
 // lookRequests is how many requests a command takes at most to look for missing objects. They are
 // enough for some 8,000 segments.
 const lookRequests = 100
@@ -80,7 +83,7 @@ func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 	case h.LacksOnlyIndexes():
 		h.Advice = "no message is lost; `compact repair TOPIC` makes the key indexes again"
 	case len(damaged)+len(m.Quarantined) > 0:
-		h.Advice = "restore the objects from a backup; see docs/reference/operations.md#restore-lost-or-damaged-objects"
+		h.Advice = restoreAdvice
 	case len(tables.damaged) > 0 && tables.damaged[0].IsOtherHistory:
 		h.Advice = "a table is of another history of the topic, as after a restore or a copy of the store; if no other store publishes to it, `" + tables.damaged[0].repairCommand(m.Name, synced) + "` gives it the rows of this one"
 	case len(tables.damaged) > 0:

@@ -72,14 +72,13 @@ func (st *State) Commands() commandline.Sync {
 var severity = []string{Quarantined, Damaged, Failing, Suspect, Stale, lag.Behind}
 
 func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) {
-	const restore = "restore the objects from a backup; see docs/reference/operations.md#restore-lost-or-damaged-objects"
 	repair := st.Commands().Repair(m.Name)
 	for _, q := range m.Quarantined {
 		text := fmt.Sprintf("It has the messages through %s: %s.", q.Range.Through, q.Cause)
-		all = append(all, Problem{Kind: Quarantined, Title: "A segment is missing or damaged, and compaction stops", Text: text, Remedy: restore, Command: repair})
+		all = append(all, Problem{Kind: Quarantined, Title: "A segment is missing or damaged, and compaction stops", Text: text, Remedy: restoreAdvice, Command: repair})
 	}
 	if len(st.Damaged) > 0 {
-		p := Problem{Kind: Damaged, Title: "Objects are missing, so some messages cannot be read", Remedy: restore, Command: repair}
+		p := Problem{Kind: Damaged, Title: "Objects are missing, so some messages cannot be read", Remedy: restoreAdvice, Command: repair}
 		p.Text = countObjects(len(st.Damaged), st.Damaged[0].Object)
 		if st.LacksOnlyIndexes() {
 			p.Title, p.Remedy = "Key indexes are missing, but no message is lost", ""

@@ -175,7 +175,6 @@ type run struct {
 	needsPublish    bool
 	hasResyncFailed bool // its error says more than that of another cycle would
 	isReadAnew      bool // a resync with other options has changed rows
-	hasActed        bool
 	isDeclined      bool // a question was not answered with yes
 
 	overwritten source.Overwritten // the reason for the resync, or zero
@@ -242,8 +241,7 @@ func (r *run) begin(action, format string, args ...any) bool {
 	step := Step{Action: action, Text: fmt.Sprintf(format, args...)}
 	r.result.Steps = append(r.result.Steps, step)
 	r.Announce(r.synced.Topic, step)
-	r.hasActed = !r.Env.DryRun
-	return r.hasActed
+	return !r.Env.DryRun
 }
 
 func (r *run) confirm(question string) error {
@@ -427,7 +425,7 @@ func (r *run) tables(ctx context.Context) error {
 
 // finish brings the tables up to date after the other steps, and lets a cycle show whether they have ended its failure.
 func (r *run) finish(ctx context.Context) error {
-	if !r.hasActed {
+	if r.Env.DryRun || len(r.result.Steps) == 0 {
 		return nil
 	}
 	for _, p := range r.state.Places {

@@ -81,15 +81,12 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 
 // filesToCompare picks some files at even distances, so that a load of many small files does not open each twice. A resync ends doubts,
 // so it takes all.
-func (t *target) filesToCompare(files []*File) (picked []*File) {
+func (t *target) filesToCompare(files []*File) []*File {
 	const most = 16
-	if len(files) <= most || t.Env.ResyncOf != nil {
+	if t.Env.ResyncOf != nil {
 		return files
 	}
-	for i := range most {
-		picked = append(picked, files[i*(len(files)-1)/(most-1)])
-	}
-	return picked
+	return pickEvenly(files, most)
 }
 
 // lastHeading returns the last heading of some files that tells anything, or else a fallback. It opens only a few.

@@ -28,18 +28,17 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 		exports := j.groupExports(found, func(b exportBounds) (string, string) { return b.byDate, b.byDate })
 		files = exports[len(exports)-1].files
 	}
-	count := min(len(files), maxSampledFiles)
-	sample.IsPartial = count < len(files)
+	picked := pickEvenly(files, maxSampledFiles)
+	sample.IsPartial = len(picked) < len(files)
 	areDated := true
-	for i := range count {
-		f := files[i*(len(files)-1)/max(1, count-1)]
+	for _, f := range picked {
 		in, err := f.open(ctx)
 		if err != nil {
 			return sample, err
 		}
 		settings := j.formatOf(ctx, f)
 		settings.IsFullLoad, settings.MayBeNarrow = f.isFullLoad(), new(target).mayBeNarrow(f)
-		if err := sample.ReadInput(ctx, j.Job, limit/count+1, in, settings); err != nil {
+		if err := sample.ReadInput(ctx, j.Job, limit/len(picked)+1, in, settings); err != nil {
 			return sample, f.blame(err)
 		}
 		export := boundsOf(f.ID[len(routeOf(f).root):]).byDate
@@ -50,4 +49,13 @@ func (d Driver) Sample(ctx context.Context, sourceJob *source.Job, limit int) (s
 		sample.Exports = nil
 	}
 	return sample, nil
+}
+
+// pickEvenly returns at most so many files: the first, the last, and others at even distances between them.
+func pickEvenly(files []*File, most int) []*File {
+	picked := make([]*File, min(len(files), most))
+	for i := range picked {
+		picked[i] = files[i*(len(files)-1)/max(1, len(picked)-1)]
+	}
+	return picked
 }
