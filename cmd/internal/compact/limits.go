@@ -9,6 +9,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/urfave/cli/v2"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/heap/hugepages"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -79,7 +80,9 @@ func memory(s *program.Session) (int64, error) {
 		n = int64(limit)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(min(n-n/10, max(n-codeMemory, leastHeap))) // of little memory, the code takes more than a tenth
+		heapBytes := min(n-n/10, max(n-codeMemory, leastHeap)) // of little memory, the code takes more than a tenth
+		debug.SetMemoryLimit(heapBytes)
+		hugepages.Limit(heapBytes)
 	}
 	if n < 2*coreMemory {
 		s.Log.Warn("a limit of memory below 128 MiB holds only for small inputs or a small segment_bytes", "max_memory", n)

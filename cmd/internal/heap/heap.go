@@ -1,5 +1,5 @@
 // Package heap tunes the garbage collector for a program that runs one job and ends. It imports little, so it
-// is initialized before most other packages. It leaves the collector alone if GOGC is set.
+// is initialized before most other packages. It leaves the collector alone if GOGC is set, and the pages if GOMEMLIMIT is.
 package heap
 
 import (
@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+
+	"github.com/ledgerfold/ledgerfold/cmd/internal/heap/hugepages"
 )
 
 const (
@@ -19,6 +21,9 @@ const (
 )
 
 func init() {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		hugepages.Request()
+	}
 	if os.Getenv("GOGC") != "" {
 		return
 	}

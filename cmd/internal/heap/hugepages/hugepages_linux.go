@@ -1,0 +1,65 @@
+package hugepages
+
+import (
+	"bytes"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// hugeBytes is how much of the heap gets huge pages. It is about what a task of a backfill uses, and a longer job reuses its pages.
+const hugeBytes = 192 << 20
+
+// The addresses that have the advice. They are no pointer, because the collector must take the memory back.
+var hugeFrom, hugeTo uintptr
+
+// Request asks for the pages. Call it once, before the program allocates much.
+//
+// The runtime drops any advice when it maps new memory. So this lets it map a block, gives the advice, and frees the block, which
+// later allocations use first. Nothing writes to the block here, so it takes no memory yet.
+func Request() {
+	if !givesHugePagesOnRequest() || !hasRoomFor(hugeBytes) {
+		return
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // one collection is enough
+	block := make([]byte, hugeBytes)
+	if unix.Madvise(block, unix.MADV_HUGEPAGE) == nil {
+		hugeFrom = uintptr(unsafe.Pointer(&block[0]))
+		hugeTo = hugeFrom + hugeBytes
+	}
+	runtime.GC()
+}
+
+func givesHugePagesOnRequest() bool {
+	mode, _ := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
+	return bytes.Contains(mode, []byte("[madvise]"))
+}
+
+// hasRoomFor reports whether the kernel will surely map so many bytes. If it refuses, the runtime ends the program.
+func hasRoomFor(size uint64) bool {
+	const strictOvercommit = "2"
+	overcommit, err := os.ReadFile("/proc/sys/vm/overcommit_memory")
+	if err != nil || string(bytes.TrimSpace(overcommit)) == strictOvercommit {
+		return false
+	}
+	for _, resource := range []int{unix.RLIMIT_AS, unix.RLIMIT_DATA} {
+		var limit unix.Rlimit
+		if unix.Getrlimit(resource, &limit) != nil || limit.Cur != unix.RLIM_INFINITY {
+			return false
+		}
+	}
+	var machine unix.Sysinfo_t
+	return unix.Sysinfo(&machine) == nil && uint64(machine.Totalram)*uint64(machine.Unit) >= 4*size
+}
+
+// Limit adapts the request to a heap of at most so many bytes. The runtime does not count the free parts of a huge page, so only half of
+// that heap keeps the advice.
+func Limit(heapBytes int64) {
+	from := hugeFrom + uintptr(min(heapBytes/2, hugeBytes))&^uintptr(os.Getpagesize()-1)
+	if from < hugeTo {
+		_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, hugeTo-from, unix.MADV_NOHUGEPAGE) // it is only advice
+	}
+}

@@ -1,0 +1,48 @@
+package hugepages
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+	"unsafe"
+
+	"github.com/stretchr/testify/require"
+)
+
+// advised returns how many bytes of this process have the advice, and whether an address does.
+func advised(t *testing.T, address uintptr) (size uintptr, hasAddress bool) {
+	maps, err := os.ReadFile("/proc/self/smaps")
+	require.NoError(t, err)
+	var from, to uintptr
+	for line := range strings.Lines(string(maps)) {
+		var a, b uintptr
+		if _, err := fmt.Sscanf(line, "%x-%x ", &a, &b); err == nil {
+			from, to = a, b
+		}
+		if strings.HasPrefix(line, "VmFlags:") && strings.Contains(line, " hg") {
+			size += to - from
+			hasAddress = hasAddress || (from <= address && address < to)
+		}
+	}
+	return size, hasAddress
+}
+
+func TestLaterAllocationsHaveTheAdviceUntilALimitWithdrawsIt(t *testing.T) {
+	before, _ := advised(t, 0)
+	Request()
+	block := make([]byte, 16<<20)
+	defer runtime.KeepAlive(block)
+	size, hasBlock := advised(t, uintptr(unsafe.Pointer(&block[len(block)-1])))
+	if !givesHugePagesOnRequest() || !hasRoomFor(hugeBytes) {
+		require.Equal(t, before, size)
+		return
+	}
+	require.True(t, hasBlock)
+	require.GreaterOrEqual(t, size-before, uintptr(hugeBytes))
+
+	Limit(64 << 20)
+	limited, _ := advised(t, 0)
+	require.EqualValues(t, hugeBytes-32<<20, size-limited)
+}
