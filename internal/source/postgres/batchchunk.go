@@ -105,14 +105,14 @@ func newBatchMaker(l *layout, fields []field, rows int) *batchMaker {
 // addKeys adds the keys of the group, and reports whether their values are well formed.
 func (m *batchMaker) addKeys() bool {
 	keys, first, columns := &m.keys, &m.keyFields[0], len(m.fields)+1
-	isInteger := len(m.keyFields) == 1 && first.isBinary && first.typ.IsInteger()
+	isInteger := isBinaryInteger(m.keyFields)
 	for row := range m.group.ids {
 		for i := range m.keyFields {
 			at := m.keyFields[i].at
 			m.values[at] = m.group.data.Value(m.group.cells[row*columns+at])
 		}
 		var err error
-		if value := m.values[first.at]; isInteger && value != nil { // its text is its JSON
+		if value := m.values[first.at]; isInteger && value != nil {
 			keys.Data, err = first.typ.AppendText(keys.Data, value)
 		} else if err = setTexts(m.row, m.keyFields, m.values, &m.room); err == nil {
 			keys.Data = m.layout.appendKey(keys.Data, m.row)

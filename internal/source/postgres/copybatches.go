@@ -88,23 +88,24 @@ func (c *partCopy) filtered(ctx context.Context, takes func(*scannedRow) (bool, 
 	var parsed rowChunk
 	row, last := newScannedRow(c.layout, c.fields), c.last
 	return func(rows server.Rows, _ int) error {
-		size, count := 0, 0 // of the rows at the front that are taken
-		err := parsed.each(c.definition.Name, rows, c.fields, &last, func(id uint64, values [][]byte) error {
-			row.id, row.values = id, values
+		parsed.data = rows
+		if err := parsed.parse(c.fields, &last); err != nil {
+			return fmt.Errorf("%s: %w", c.definition.Name, err)
+		}
+		first := 0 // of the rows that are taken and not added yet
+		addBefore := func(end int) error { return c.add(ctx, parsed.rows(first, end), end-first) }
+		for i := range parsed.ids {
+			row.moveTo(&parsed, i)
 			isTaken, err := takes(row)
-			next := rows[size:].FirstBytes()
-			if err != nil {
+			if isTaken && err == nil {
+				continue
+			}
+			if err := cmp.Or(addBefore(i), err); err != nil {
 				return err
 			}
-			if isTaken {
-				size, count = size+next, count+1
-				return nil
-			}
-			taken, takenCount := rows[:size], count
-			rows, size, count = rows[size+next:], 0, 0
-			return c.add(ctx, taken, takenCount)
-		})
-		return cmp.Or(c.add(ctx, rows[:size], count), err)
+			first = i + 1
+		}
+		return addBefore(len(parsed.ids))
 	}
 }
 

@@ -68,6 +68,17 @@ func (c *rowChunk) each(table string, rows server.Rows, fields []field, last *ui
 	return nil
 }
 
+// rows returns the rows from one index to before another.
+func (c *rowChunk) rows(from, to int) server.Rows {
+	start := func(row int) int32 { // a row ends with its id, which is never null
+		if row == 0 {
+			return 0
+		}
+		return c.cells[row*(len(c.cells)/len(c.ids))-1].To
+	}
+	return c.data[start(from):start(to)]
+}
+
 // appendRow adds the values of a row, without its id.
 func (c *rowChunk) appendRow(values [][]byte, row int) [][]byte {
 	columns := len(c.cells) / len(c.ids)

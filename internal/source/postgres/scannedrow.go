@@ -1,6 +1,8 @@
 package postgres
 
 import (
+	"bytes"
+
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 )
 
@@ -10,26 +12,65 @@ type scannedRow struct {
 	id     uint64
 	values [][]byte // as the server has sent them
 
+	// If chunk is set, the row is the one with this index in it, and values has only what was asked for.
+	chunk *rowChunk
+	index int
+
 	layout            *layout
 	fields, keyFields []field // with the forms in which they are fetched
 	texts             []pgoutput.Value
 	room, json        []byte
+
+	lastFound [][]byte // of each field, the last value for which has was true
 }
 
 func newScannedRow(l *layout, fields []field) *scannedRow {
-	return &scannedRow{layout: l, fields: fields, keyFields: l.keyAmong(fields), texts: make([]pgoutput.Value, len(fields))}
+	return &scannedRow{
+		values: make([][]byte, len(fields)), layout: l, fields: fields, keyFields: l.keyAmong(fields),
+		texts: make([]pgoutput.Value, len(fields)), lastFound: make([][]byte, len(fields)),
+	}
+}
+
+// moveTo makes r a row of a parsed chunk.
+func (r *scannedRow) moveTo(chunk *rowChunk, index int) {
+	r.id = chunk.ids[index]
+	r.chunk, r.index = chunk, index
+}
+
+// sent returns the value of the field with an index, as the server has sent it.
+func (r *scannedRow) sent(at int) []byte {
+	if r.chunk == nil {
+		return r.values[at]
+	}
+	return r.chunk.data.Value(r.chunk.cells[r.index*(len(r.fields)+1)+at])
+}
+
+// convert sets the texts of some fields.
+func (r *scannedRow) convert(fields []field) error {
+	for i := range fields {
+		r.values[fields[i].at] = r.sent(fields[i].at)
+	}
+	return setTexts(r.texts, fields, r.values, &r.room)
 }
 
 func (r *scannedRow) key() ([]byte, error) {
-	if err := setTexts(r.texts, r.keyFields, r.values, &r.room); err != nil {
+	if err := r.convert(r.keyFields); err != nil {
 		return nil, err
+	}
+	if isBinaryInteger(r.keyFields) && r.texts[r.keyFields[0].at].Text != nil {
+		return r.texts[r.keyFields[0].at].Text, nil
 	}
 	r.json = r.layout.appendKey(r.json[:0], r.texts)
 	return r.json, nil
 }
 
+// isBinaryInteger reports whether a key is one integer in binary form. Its text is then the key of the row.
+func isBinaryInteger(key []field) bool {
+	return len(key) == 1 && key[0].isBinary && key[0].typ.IsInteger()
+}
+
 func (r *scannedRow) value() ([]byte, error) {
-	if err := setTexts(r.texts, r.fields, r.values, &r.room); err != nil {
+	if err := r.convert(r.fields); err != nil {
 		return nil, err
 	}
 	r.json = r.layout.appendValue(r.json[:0], r.texts)
@@ -38,9 +79,17 @@ func (r *scannedRow) value() ([]byte, error) {
 
 // has reports whether the JSON of the field with an index is not null.
 func (r *scannedRow) has(at int) (bool, error) {
-	if err := setTexts(r.texts, r.fields[at:at+1], r.values, &r.room); err != nil {
+	value := r.sent(at)
+	if len(value) > 0 && bytes.Equal(value, r.lastFound[at]) { // most rows have the default of a new column
+		return true, nil
+	}
+	if err := r.convert(r.fields[at : at+1]); err != nil {
 		return false, err
 	}
 	r.json = r.fields[at].typ.AppendJSON(r.json[:0], r.texts[at].Text)
-	return string(r.json) != "null", nil
+	if string(r.json) == "null" {
+		return false, nil
+	}
+	r.lastFound[at] = append(r.lastFound[at][:0], value...)
+	return true, nil
 }
