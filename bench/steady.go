@@ -106,9 +106,7 @@ func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
 				used[k], sums[k] = append(used[k], u), sums[k].then(u)
 			}
 		}
-		if err := os.RemoveAll(young.dir); err != nil {
-			return r, err
-		}
+		// The young topic stays: for seconds after a deletion, ext4 skips the freed inodes one by one whenever it creates a file.
 	}
 	for k, around := range []int{window, cycles} {
 		r.add(fmt.Sprint("around ", around), sums[k].cpu/(topics*window), medianUsage(used[k]).cpu)

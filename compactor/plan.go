@@ -68,7 +68,10 @@ const pageMemory = 80 << 10
 
 // A deletion vector in an object costs a PUT, and a GET for each run, table and reader. One in the manifest costs its
 // bytes for all that list the segments. So the segments share inlineTotal bytes, and each gets at most inlineMost.
-const inlineTotal, inlineMost = 128 << 10, 9 << 10 // the bitmap of 65,536 rows fits
+const (
+	inlineMost  = 9 << 10               // the bitmap of 65,536 rows fits
+	inlineTotal = joinMost * inlineMost // for all the segments that frequent runs leave before they are joined
+)
 
 // takesSteps reports whether originals that do not fit into the memory together are left to later steps, instead of being shuffled.
 func (p Policy) takesSteps() bool { return p.FoldBytes != 0 || p.lacksDisk }

@@ -115,14 +115,16 @@ func DecodeVector(stored []byte) (*roaring64.Bitmap, error) {
 // Add adds the deleted rows of a file, of which there must be one.
 func (v *Vectors) Add(rows *roaring64.Bitmap) (*Vector, error) {
 	rows.RunOptimize()
-	bitmap, err := rows.ToBytes()
-	if err != nil {
+	const sizeBytes = 4
+	at := v.body.Len()
+	v.body.Write(make([]byte, sizeBytes))
+	v.body.Write(binary.LittleEndian.AppendUint32(nil, vectorMagic))
+	if _, err := rows.WriteTo(&v.body); err != nil {
+		v.body.Truncate(at)
 		return nil, fmt.Errorf("deletion vector: %w", err)
 	}
-	data := append(binary.LittleEndian.AppendUint32(nil, vectorMagic), bitmap...)
-	at := v.body.Len()
-	v.body.Write(binary.BigEndian.AppendUint32(nil, uint32(len(data))))
-	v.body.Write(data)
+	data := v.body.Bytes()[at+sizeBytes:]
+	binary.BigEndian.PutUint32(v.body.Bytes()[at:], uint32(len(data)))
 	v.body.Write(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(data)))
 	return &Vector{
 		Storage: "u", Path: encode85(v.uuid[:]), Offset: int32(at), Bytes: int32(len(data)), Cardinality: int64(rows.GetCardinality()),

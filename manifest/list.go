@@ -115,6 +115,14 @@ const (
 func (n *nodes) nodeBytes() int   { return cmp.Or(n.topic.env.NodeBytes, nodeBytes) }
 func (n *nodes) inlineBytes() int { return n.nodeBytes() * inlineBytes / nodeBytes }
 
+// bytesOf is nodeBytes for a list. Those of sorted sources are smaller: each import of a file reads some and rewrites one, for a single item.
+func (n *nodes) bytesOf(list string) int {
+	if list == sortedSourcesList {
+		return n.nodeBytes() / 4
+	}
+	return n.nodeBytes()
+}
+
 // loaded is a node that was read.
 type loaded[T item] struct {
 	items   []T
@@ -362,7 +370,7 @@ func withChanges[T item](ctx context.Context, n *nodes, l list[T], name string, 
 		// One node is replaced, and those after it as long as too few items are left for one.
 		r := change[node]{from: changes[0].from, to: changes[0].from}
 		var items []T
-		for isFew := true; isFew && r.to.before(l.begin(endKey)); isFew = len(items) > 0 && sizeOf(items) < n.nodeBytes()/4 {
+		for isFew := true; isFew && r.to.before(l.begin(endKey)); isFew = len(items) > 0 && !exceeds(items, n.bytesOf(name)/4) {
 			ref, next, err := itemAt(ctx, n, *l.Nodes, r.to, l.begin(endKey))
 			if err != nil {
 				return l, err
@@ -410,7 +418,7 @@ func withChanges[T item](ctx context.Context, n *nodes, l list[T], name string, 
 // shortenList moves items into a node if they are too many for the manifest. The last one
 // stays, so that the next append changes no node.
 func shortenList[T item](ctx context.Context, n *nodes, l list[T], name string) (list[T], error) {
-	if sizeOf(l.Items) > n.inlineBytes() && len(l.Items) >= leastMoved {
+	if len(l.Items) >= leastMoved && exceeds(l.Items, n.inlineBytes()) {
 		moved := l.Items[:len(l.Items)-1]
 		c := change[node]{from: moved[0].key(), to: endKey}
 		if !l.Nodes.isEmpty() {
@@ -418,7 +426,7 @@ func shortenList[T item](ctx context.Context, n *nodes, l list[T], name string) 
 			if err != nil {
 				return l, err
 			}
-			if last.Bytes < int64(n.nodeBytes()/2) {
+			if last.Bytes < int64(n.bytesOf(name)/2) {
 				items, err := loadToChange[T](ctx, n, last)
 				if err != nil {
 					return l, err
@@ -444,13 +452,16 @@ func shortenList[T item](ctx context.Context, n *nodes, l list[T], name string) 
 	return l, nil
 }
 
-// sizeOf is the size of items as they are stored.
-func sizeOf[T item](items []T) (size int) {
+// exceeds reports whether items take more than some bytes as they are stored.
+func exceeds[T item](items []T, size int) bool {
 	for _, it := range items {
 		text, _ := json.Marshal(it) // who stores it gets the error
-		size += len(text)
+		size -= len(text)
+		if size < 0 {
+			return true
+		}
 	}
-	return size
+	return false
 }
 
 // add makes new nodes of items, of about the same size.
@@ -467,7 +478,7 @@ func add[T item](n *nodes, name string, items []T) ([]node, error) {
 	}
 	var refs []node
 	for begin := 0; begin < len(items); {
-		share := left / (left/n.nodeBytes() + 1)
+		share := left / (left/n.bytesOf(name) + 1)
 		end, size := begin, 0
 		var sum Totals
 		for end < len(items) && (end == begin || size+len(texts[end])/2 <= share) {

@@ -187,7 +187,9 @@ const InlineDeletions = 256
 // set was made.
 func NewDeletions(rows *roaring.Bitmap, inline int, key func() string) (DeletionVector, *bytes.Reader, error) {
 	rows.RunOptimize()
-	body, err := rows.ToBytes()
+	serialized := bytes.NewBuffer(make([]byte, 0, rows.GetSerializedSizeInBytes()))
+	_, err := rows.WriteTo(serialized)
+	body := serialized.Bytes()
 	vector := DeletionVector{Rows: int64(rows.GetCardinality())}
 	if len(body) <= inline {
 		vector.Inline = body

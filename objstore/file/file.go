@@ -22,6 +22,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/staged"
@@ -31,6 +32,9 @@ import (
 // Store is an objstore.Store in a folder.
 type Store struct {
 	dir string // absolute
+
+	// Linux creates one file of a folder at a time, and the threads that wait for that spin. Goroutines that wait here sleep.
+	creating sync.Mutex
 }
 
 var _ objstore.Uploader = (*Store)(nil)

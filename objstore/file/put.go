@@ -98,11 +98,7 @@ var writeBuffers = sync.Pool{New: func() any { return new([writeBytes]byte) }}
 // writeTemporary writes body to a new file and syncs it. The caller removes the
 // file, also after an error.
 func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Body) (path string, err error) {
-	dir := filepath.Join(s.dir, tmp)
-	if err := makeDir(dir, syncParent); err != nil {
-		return "", err
-	}
-	f, err := os.CreateTemp(dir, temporaryName(key)) // 0600
+	f, err := s.createTemporary(key)
 	if err != nil {
 		return "", err
 	}
@@ -114,6 +110,21 @@ func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Bo
 		err = f.Sync()
 	}
 	return f.Name(), errors.Join(err, f.Close())
+}
+
+// createTemporary makes the folder only if it is missing, because even a mkdir that fails locks the store's folder.
+func (s *Store) createTemporary(key string) (*os.File, error) {
+	dir := filepath.Join(s.dir, tmp)
+	s.creating.Lock()
+	defer s.creating.Unlock()
+	f, err := os.CreateTemp(dir, temporaryName(key)) // 0600
+	if !errors.Is(err, fs.ErrNotExist) {
+		return f, err
+	}
+	if err := makeDir(dir, syncParent); err != nil {
+		return nil, err
+	}
+	return os.CreateTemp(dir, temporaryName(key))
 }
 
 // copyBody writes a body through a buffer, and returns how many bytes it has had.

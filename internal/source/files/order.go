@@ -114,6 +114,42 @@ func padded(name string) string {
 
 // sortFiles puts the files of one folder or pattern into their order.
 func sortFiles(files []*File) {
+	if isPlainSeries(files) {
+		return
+	}
+	sortByAllRules(files)
+}
+
+// isPlainSeries reports whether files are in one folder and in order, and their names differ only in digits that mean nothing but that
+// order. No rule moves such files, and a feed that has left thousands is listed in each cycle.
+func isPlainSeries(files []*File) bool {
+	if len(files) == 0 {
+		return true
+	}
+	first := files[0]
+	folder := first.folder()
+	for i, f := range files[1:] {
+		if f.ID <= files[i].ID || !strings.HasPrefix(f.ID, folder) || !differOnlyInDigits(first.ID, f.ID) {
+			return false
+		}
+	}
+	return !yearLastDate().MatchString(routeOf(first).rest) && !slices.ContainsFunc(files, func(f *File) bool { return randomGroupOf(f) != "" })
+}
+
+func differOnlyInDigits(a, b string) bool {
+	isDigit := func(c byte) bool { return '0' <= c && c <= '9' }
+	if len(a) != len(b) {
+		return false
+	}
+	for i := range len(a) {
+		if a[i] != b[i] && (!isDigit(a[i]) || !isDigit(b[i])) {
+			return false
+		}
+	}
+	return true
+}
+
+func sortByAllRules(files []*File) {
 	hasFiles := make(map[string]bool)
 	for _, f := range files {
 		hasFiles[f.folder()] = true
