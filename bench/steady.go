@@ -13,7 +13,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 )
 
@@ -21,7 +20,7 @@ import (
 type feed struct {
 	dir, inbox string
 	keys       int
-	store      objstore.Store
+	store      *inodeKeeper
 	now        time.Time
 	files      int
 	row        int // the next one
@@ -35,10 +34,11 @@ func (f *feed) config() []byte {
 // newFeed returns a feed whose clock reaches the present after some cycles.
 func newFeed(dir string, keys, cycles int) (f *feed, err error) {
 	f = &feed{dir: dir, inbox: filepath.Join(dir, "inbox"), keys: keys, now: time.Now().Add(-time.Duration(cycles) * time.Minute)}
-	if err := os.MkdirAll(f.inbox, 0o755); err != nil {
+	f.store = &inodeKeeper{root: filepath.Join(dir, "store"), links: filepath.Join(dir, "deleted")}
+	if err := cmp.Or(os.MkdirAll(f.inbox, 0o755), os.MkdirAll(f.store.links, 0o755)); err != nil {
 		return nil, err
 	}
-	f.store, err = file.Open(filepath.Join(dir, "store"))
+	f.store.Store, err = file.Open(f.store.root)
 	return f, cmp.Or(err, os.WriteFile(filepath.Join(dir, "sync.yaml"), f.config(), 0o644))
 }
 
@@ -96,17 +96,16 @@ func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
 		}
 		for range window {
 			for k, f := range []*feed{young, old} {
-				if err := f.addFile(changes); err != nil {
+				if err := cmp.Or(f.addFile(changes), f.store.keepReplaced()); err != nil {
 					return r, err
 				}
-				u, err := finish(exec.CommandContext(ctx, program, "sync", filepath.Join(f.dir, "sync.yaml"), "--store", filepath.Join(f.dir, "store"), "--quiet"))
+				u, err := finish(exec.CommandContext(ctx, program, "sync", filepath.Join(f.dir, "sync.yaml"), "--store", f.store.root, "--quiet"))
 				if err != nil {
 					return r, err
 				}
 				used[k], sums[k] = append(used[k], u), sums[k].then(u)
 			}
 		}
-		// The young topic stays: for seconds after a deletion, ext4 skips the freed inodes one by one whenever it creates a file.
 	}
 	for k, around := range []int{window, cycles} {
 		r.add(fmt.Sprint("around ", around), sums[k].cpu/(topics*window), medianUsage(used[k]).cpu)
