@@ -322,7 +322,7 @@ func messages(ctx context.Context, list []read, parallel int, copies segments.Co
 			}
 		}
 		into.Copies = copies
-		if len(r.from.deleteTimes) > 0 { // which changes rows
+		if len(r.from.deleteTimes) > 0 || memory.IsLarge(r.largest) { // those change rows, and a batch has copies of its ends
 			into.Copies = segments.Copies{}
 		}
 		err := into.Read(ctx, r.from.file, r.rows)
@@ -427,7 +427,9 @@ func (o *output) fill(ctx context.Context, rows iter.Seq2[picked, error]) error 
 			return err
 		}
 		entry := m.Position.EntryPosition()
-		if entry != last && o.isComplete(w) {
+		// Half a segment is enough before a large value. With less, the next run would join it again.
+		needsRoom := w.Bytes() > o.bytes/2 && m.batch == nil && memory.IsLarge(m.Bytes())
+		if entry != last && (needsRoom || o.isComplete(w)) {
 			o.seal(ctx, w, segments.Range{After: rest.After, Through: last})
 			rest.After = last
 			w = o.newWriter()

@@ -165,6 +165,7 @@ func (r *run) build(ctx context.Context, from *segments.File, missing *roaring.B
 			}
 			if s, isWider := b.Needed(); isWider {
 				wider = &columns.Widener{Schema: s}
+				*b = columns.Builder{} // its rows are of no use, and may be large
 			} else if b.Bytes() >= batchBytes {
 				if err := cmp.Or(ctx.Err(), to.write(b)); err != nil {
 					return nil, err

@@ -171,15 +171,23 @@ func (e *encoder) array(length, nulls, width int, codec byte, buffers ...[]byte)
 	a := encodedArray{length: length, nulls: nulls}
 	for i := range buffers {
 		e.body.Reset()
+		isLarge := len(buffers[i]) > 2*reusedBytes
+		if isLarge { // growing by steps would take several times its size
+			e.body.Grow(len(buffers[i]) + len(buffers[i])/64)
+		}
 		if err := e.addArray(elementsAt(buffers, i, width), codec); err != nil {
 			return a, err
 		}
 		size := e.body.Len()
 		e.body.Write(zeros[:-size&7])
-		a.buffers = append(a.buffers, &encodedBuffer{bytes.Clone(e.body.Bytes()), size})
-	}
-	if e.body.Cap() > 2*reusedBytes {
-		e.body = bytes.Buffer{}
+		stored := e.body.Bytes()
+		if !isLarge || len(stored) < cap(stored)/2 {
+			stored = bytes.Clone(stored)
+		}
+		if isLarge {
+			e.body = bytes.Buffer{}
+		}
+		a.buffers = append(a.buffers, &encodedBuffer{stored, size})
 	}
 	return a, nil
 }

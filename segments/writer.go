@@ -130,6 +130,9 @@ func (w *Writer) Append(m *Message) error {
 	w.last = m.Position
 	w.rows++
 	w.bytes += size
+	if size > max(b.limit, largeRowBytes) { // no other row fits, and its copies must be free before the next one is read
+		w.closeBatch()
+	}
 	return nil
 }
 
@@ -190,6 +193,9 @@ func (w *Writer) noteLastRow() {
 // the memory of the process.
 func (w *Writer) encodingBytes() int64 { return max(8<<20, w.bytes/2) }
 
+// largeRowBytes is the size of a row from which its copies matter for the memory of the process.
+const largeRowBytes = 8 << 20
+
 func (w *Writer) closeBatch() {
 	w.noteLastRow()
 	w.beginEncoding(w.filling)
@@ -209,7 +215,7 @@ func (w *Writer) beginEncoding(b *batch) {
 	}
 	b.window = w.window
 	cores := runtime.GOMAXPROCS(0)
-	if cores == 1 || w.sealed || b.bytes < chunkBytes { // a goroutine would gain nothing
+	if cores == 1 || w.sealed || b.bytes < chunkBytes || (b.Rows == 1 && b.bytes > largeRowBytes) { // a goroutine would gain nothing
 		w.encode(b, w.sealed && len(w.batches) == 1)
 		return
 	}

@@ -146,6 +146,7 @@ func (f *keyedRows) next(rec *Record) (hasMore bool, err error) {
 	m := &f.message[0]
 	*m = segments.Message{} // a literal with fields would be built beside it, and copied
 	m.Position, m.BatchSize, m.PublishTime = segments.None, 1, Untimed
+	f.former[0].Key, f.former[0].Value = nil, nil // they would keep the memory of a large row
 	r, err := f.results.Next()
 	if err != nil {
 		*rec = Record{}

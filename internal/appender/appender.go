@@ -227,6 +227,7 @@ func (a *Appender) makeRoomInMemory(ctx context.Context, rec *Record) error {
 		if err := limits.MemoryOf(ctx).MakeRoom(size); err != nil {
 			return fmt.Errorf("the record with the key %.100q: %w", rec.Messages[i].Key, err)
 		}
+		a.segment.withLargeValue = a.segment.writer
 	}
 	return nil
 }
@@ -405,6 +406,9 @@ func (a *Appender) doubtUnsure(rec *Record) {
 // holds something of each row, or the run must commit soon.
 func (a *Appender) isFull() bool {
 	s := &a.segment
+	if s.withLargeValue == s.writer && s.writer.Bytes() > limits.AlwaysFits { // unless that was a duplicate
+		return true
+	}
 	if s.writer.Bytes() < a.SegmentBytes() {
 		return false
 	}

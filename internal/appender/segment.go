@@ -19,6 +19,8 @@ type segment struct {
 	parts  []part            // that are sealed; see parts.go
 	writer *segments.Writer  // of the rows behind them
 
+	withLargeValue *segments.Writer // the last one that was given a value of which the memory holds no two; or nil
+
 	limit    segmentsize.Limit
 	timeLeft time.Duration // of the run, when the segment began
 

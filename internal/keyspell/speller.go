@@ -90,6 +90,7 @@ func isInteger(text []byte) bool {
 func (w *Speller) spell(k Key) ([]byte, bool) {
 	if w.Shape == "" {
 		w.Spelling = w.spellingOf(k)
+		w.forgetKey()
 		return k.Bytes, true
 	}
 	if !k.IsJSON && w.KeepsAll(false) || w.KeepsAll(true) && isInteger(k.Bytes) || w.Shape == mixed {
@@ -177,6 +178,7 @@ func (w *Speller) isForeign(format string) bool {
 
 // Doubt says why a key that was spelled may still differ from the topic's key of the same row, or returns "".
 func (w *Speller) Doubt(key []byte, format string) string {
+	defer w.forgetKey()
 	if w.split(w.Stored(key)); len(w.values) != len(w.Parts) {
 		return ""
 	}
@@ -216,6 +218,9 @@ func (w *Speller) find(k Key, part int) *value {
 	}
 	return nil
 }
+
+// forgetKey lets go of the first key. Most later ones are not split, and it can lie in the memory of a large row.
+func (w *Speller) forgetKey() { clear(w.values) }
 
 // split sets w.values to the parts of a key, and returns its shape.
 func (w *Speller) split(k Key) shape {

@@ -16,6 +16,7 @@ type Memory int64
 
 const (
 	valueCopies = 6
+	safeCopies  = 8        // if such values follow each other, or the job rewrites them
 	baseBytes   = 64 << 20 // that a job takes without its data
 )
 
@@ -48,7 +49,16 @@ func (m Memory) Check(valueBytes int64) error {
 	if valueBytes <= m.ValueBytes() {
 		return nil
 	}
-	return NeedsMemory{valueBytes, m}
+	return NeedsMemory{ValueBytes: valueBytes, Limit: m}
+}
+
+// CheckPage is Check for a page of Parquet with large values. It takes half as many copies as a value, unless one value is nearly all of it.
+// The error names a limit that is enough in both cases.
+func (m Memory) CheckPage(pageBytes int64) error {
+	if pageBytes/2 <= m.ValueBytes() {
+		return nil
+	}
+	return NeedsMemory{ValueBytes: pageBytes, Limit: m, IsPage: true}
 }
 
 // IsLarge reports whether a value takes so much of the memory that jobs must finish with it before they take the next one.
@@ -74,6 +84,7 @@ func (m Memory) MakeRoom(valueBytes int64) error {
 type NeedsMemory struct {
 	ValueBytes int64
 	Limit      Memory
+	IsPage     bool // ValueBytes is the size of a page of several values
 }
 
 func (e NeedsMemory) Error() string { return e.Spell(option.Flag) }
@@ -82,7 +93,11 @@ func (e NeedsMemory) Error() string { return e.Spell(option.Flag) }
 func (e NeedsMemory) Spell(s option.Style) string {
 	const step = 64 << 20
 	size := e.ValueBytes + e.ValueBytes/64 + 2<<20 // with the rows of its block, and the names of its columns
-	needed := (baseBytes + valueCopies*size + step - 1) / step * step
-	return fmt.Sprintf("a value of %d bytes does not fit into the memory limit of %d MiB; it needs %s",
-		e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")))
+	needed := (baseBytes + safeCopies*size + step - 1) / step * step
+	what := "a value"
+	if e.IsPage {
+		what = "a page"
+	}
+	return fmt.Sprintf("%s of %d bytes does not fit into the memory limit of %d MiB; it needs %s",
+		what, e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")))
 }

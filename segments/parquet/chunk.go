@@ -288,5 +288,19 @@ func (e *encoder) compress(c *chunk, elements stride.Array, h format.PageHeader)
 	header, err := thrift.Marshal(new(thrift.CompactProtocol), &h)
 	c.TotalUncompressedSize += int64(len(header) + len(e.page))
 	c.TotalCompressedSize += int64(len(header) + len(e.packed))
-	return [][]byte{header, slices.Clone(e.packed)}, err
+	return [][]byte{header, e.takePacked()}, err
+}
+
+// takePacked returns the compressed page in memory of its own. The encoder keeps no memory of a page with a large value.
+func (e *encoder) takePacked() []byte {
+	const reusedBytes = 8 << 20
+	packed := e.packed
+	if len(e.page) <= reusedBytes {
+		return slices.Clone(packed)
+	}
+	e.page, e.packed = nil, nil
+	if len(packed) < cap(packed)/2 {
+		return slices.Clone(packed)
+	}
+	return packed
 }

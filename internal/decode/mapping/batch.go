@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/eventtime"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
@@ -220,6 +221,10 @@ func (d *batchDecoder) fromRows(chunk rows.Chunk) *Batch {
 	var r Result
 	var m segments.Message
 	for room := []byte(nil); chunk.Next(&row, &room); room = room[:0] {
+		if int64(len(row.JSON)) > max(d.MostBytes, limits.AlwaysFits) { // before the mapper copies it
+			b.Release()
+			return nil
+		}
 		mapper.Reset()
 		mapper.Decode(&r, &row, &room)
 		isBadText := r.WasBad

@@ -124,6 +124,9 @@ func (p *Pipeline[T]) TakeBatch() {
 func (p *Pipeline[T]) advance() {
 	done := p.current
 	p.current, p.results = nil, nil
+	if done != nil && done.isLarge() { // its memory must be free while the next chunk is read
+		*done = part[T]{decoder: p.newDecoder()}
+	}
 	switch {
 	case p.pool != nil:
 		if done != nil {
@@ -176,7 +179,7 @@ func (p *Pipeline[T]) startNext() bool {
 
 // read returns a part with the next chunk, or nil. It may reuse one that is done.
 func (p *Pipeline[T]) read(b *part[T]) *part[T] {
-	if b == nil || b.bytes >= aheadBytes || cap(b.room) >= 2*partBytes {
+	if b == nil {
 		b = &part[T]{decoder: p.newDecoder()}
 	}
 	if b.chunk, p.err = p.file.Next(b.chunk); p.err != nil {
@@ -209,6 +212,9 @@ type part[T any] struct {
 	triedBy BatchDecoder
 	batch   Batch // of the whole chunk; nil if triedBy has made none
 }
+
+// isLarge reports whether the part holds too much memory to be reused.
+func (b *part[T]) isLarge() bool { return b.bytes >= aheadBytes || cap(b.room) >= 2*partBytes }
 
 func (b *part[T]) tryBatch(d BatchDecoder) {
 	b.dropBatch()

@@ -179,6 +179,9 @@ func (b *buffer) resize(n, rows, members, extraBytes int) {
 	if b.Batching.IsOn() {
 		rowBytes := n/max(rows, 1) + 1
 		b.ChunkBytes = rowBytes * b.Batching.Rows(rowBytes+extraBytes, members)
+		if rowBytes > partBytes { // such rows make no batch, and the memory for the next one can wait
+			b.ChunkBytes = chunkBytes
+		}
 	}
 }
 
@@ -210,6 +213,9 @@ func (b *buffer) take(p *piece, n, lines int) {
 	*p = piece{text: b.rest[:n:n], line: b.line, all: b.rest[:n:n], firstLine: b.line, masks: b.masks}
 	b.masks, b.marked = freeMasks, 0
 	b.rest, b.line = b.rest[n:], b.line+int64(lines)
+	if n > aheadBytes && len(b.rest) < n/2 { // the next chunks must not keep the memory of a large value
+		b.rest = bytes.Clone(b.rest)
+	}
 	if len(b.rest) > b.ChunkBytes/2 || b.err != nil {
 		b.own = nil
 		return

@@ -143,6 +143,10 @@ type headers struct {
 	nextAt   int64             // where it begins in the file
 }
 
+// longValueBytes is the mean size from which a page is large because of its values. Arrow ends a page only after 1,024 of them. DuckDB
+// writes pages of 100 MB for any values, and these are read under any limit.
+const longValueBytes = 64 << 10
+
 // check returns an error if the next page of a column, or the dictionary before it, is too large.
 func (h *headers) check(c *column) error {
 	if h.buffer == nil {
@@ -172,6 +176,11 @@ func (h *headers) check(c *column) error {
 		}
 		if size/max(values, 1) > h.memory.ValueBytes() {
 			return h.memory.Check(size) // one of the values may be nearly all of the page
+		}
+		if size/max(values, 1) >= longValueBytes {
+			if err := h.memory.CheckPage(size); err != nil {
+				return err
+			}
 		}
 		if c.newBytes += int(size); page.Type != format.DictionaryPage {
 			h.next, h.hasNext = page, true
