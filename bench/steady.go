@@ -23,7 +23,8 @@ type feed struct {
 	store      *inodeKeeper
 	now        time.Time
 	files      int
-	row        int // the next one
+	row        int  // the next one
+	isTidy     bool // each file is removed before the next one comes
 }
 
 // config returns the sync file.
@@ -49,9 +50,26 @@ func (f *feed) addFile(rows int) error {
 		text = fmt.Appendf(text, "%d,%d,%x\n", keyOf(f.row), draw(f.row, 4, 1e6), draw(f.row, 5, 1<<60))
 		f.row++
 	}
-	name := filepath.Join(f.inbox, fmt.Sprintf("%06d.csv", f.files))
+	if f.isTidy && f.files > 0 {
+		last := f.fileName(f.files - 1)
+		if err := cmp.Or(f.store.keep(last), os.Remove(last)); err != nil {
+			return err
+		}
+	}
+	name := f.fileName(f.files)
 	f.files++
 	return cmp.Or(os.WriteFile(name, text, 0o644), os.Chtimes(name, f.now, f.now))
+}
+
+func (f *feed) fileName(n int) string { return filepath.Join(f.inbox, fmt.Sprintf("%06d.csv", n)) }
+
+// measure adds a file, and runs a cycle with the program.
+func (f *feed) measure(ctx context.Context, program string, rows int) (usage, error) {
+	f.now = f.now.Add(time.Millisecond) // a file with the time of an earlier one may be that one, renamed
+	if err := cmp.Or(f.addFile(rows), f.store.keepReplaced()); err != nil {
+		return usage{}, err
+	}
+	return finish(exec.CommandContext(ctx, program, "sync", filepath.Join(f.dir, "sync.yaml"), "--store", f.store.root, "--quiet"))
 }
 
 // cycle adds a file, and runs a cycle in this process, a minute after the last one.
@@ -66,10 +84,17 @@ func (f *feed) cycle(ctx context.Context, rows int) (count.Snapshot, error) {
 	return counted.Snapshot(), err
 }
 
-// runSteady simulates a cycle a minute with 1,000 changes to a million keys, whose files stay in their folder. Then it measures the
-// program in the cycles around the last one, in turn with those around the twentieth of other topics. The ratio is that of their mean CPU
-// times.
 func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
+	return compareCycles(ctx, dir, cycles, false)
+}
+
+func runSteadyTidy(ctx context.Context, dir string, cycles int) (report, error) {
+	return compareCycles(ctx, dir, cycles, true)
+}
+
+// compareCycles simulates a cycle a minute with 1,000 changes to a million keys. Then it measures the program in the cycles around the
+// last one, in turn with the cycles 11 to 30 of other topics. The ratio is that of their mean CPU times.
+func compareCycles(ctx context.Context, dir string, cycles int, isTidy bool) (report, error) {
 	const keys, changes, window, topics = 1_000_000, 1000, 20, 13
 	r := report{columns: []string{"cycles", "mean processor", "median"}}
 	program, err := build(ctx, dir, "cmd/compact")
@@ -78,6 +103,10 @@ func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
 	}
 	begin := func(name string, cycles int) (*feed, error) {
 		f, err := newFeed(filepath.Join(dir, name), keys, cycles+1)
+		if err != nil {
+			return nil, err
+		}
+		f.isTidy = isTidy
 		for rows := keys; err == nil && f.files <= cycles; rows = changes {
 			_, err = f.cycle(ctx, rows)
 		}
@@ -87,32 +116,33 @@ func runSteady(ctx context.Context, dir string, cycles int) (report, error) {
 	if err != nil {
 		return r, err
 	}
-	var used [2][]usage
-	var sums [2]usage
+	var early, late []usage
 	for i := range topics {
 		young, err := begin(fmt.Sprint(i), window/2)
 		if err != nil {
 			return r, err
 		}
 		for range window {
-			for k, f := range []*feed{young, old} {
-				if err := cmp.Or(f.addFile(changes), f.store.keepReplaced()); err != nil {
-					return r, err
-				}
-				u, err := finish(exec.CommandContext(ctx, program, "sync", filepath.Join(f.dir, "sync.yaml"), "--store", f.store.root, "--quiet"))
-				if err != nil {
-					return r, err
-				}
-				used[k], sums[k] = append(used[k], u), sums[k].then(u)
+			a, errA := young.measure(ctx, program, changes)
+			b, errB := old.measure(ctx, program, changes)
+			if err := cmp.Or(errA, errB); err != nil {
+				return r, err
 			}
+			early, late = append(early, a), append(late, b)
 		}
 	}
-	for k, around := range []int{window, cycles} {
-		r.add(fmt.Sprint("around ", around), sums[k].cpu/(topics*window), medianUsage(used[k]).cpu)
-	}
-	r.ratio = float64(ratio(sums[1].cpu, sums[0].cpu))
-	r.add("ratio", factor(r.ratio), ratio(medianUsage(used[1]).cpu, medianUsage(used[0]).cpu))
+	r.add(fmt.Sprint("around ", window), meanCPU(early), medianUsage(early).cpu)
+	r.add(fmt.Sprint("around ", cycles), meanCPU(late), medianUsage(late).cpu)
+	r.ratio = float64(ratio(meanCPU(late), meanCPU(early)))
+	r.add("ratio", factor(r.ratio), ratio(medianUsage(late).cpu, medianUsage(early).cpu))
 	return r, nil
+}
+
+func meanCPU(list []usage) (sum seconds) {
+	for _, u := range list {
+		sum += u.cpu
+	}
+	return sum / seconds(len(list))
 }
 
 // runChanges loads more and more keys, and counts what the next cycles read for 1,000 changes each. The ratio is the most bytes that
