@@ -59,6 +59,9 @@ func (r *run) deleted(ctx context.Context, s *manifest.Segment, f *File) (*roari
 	if now.AndNot(missing); now.IsEmpty() {
 		return roaring64.New(), nil
 	}
+	if missing.IsEmpty() {
+		return roaring64.Roaring32AsRoaring64(now), nil
+	}
 	isMissing := grow.Table[uint64](int(max(missing.DenseSize(), now.DenseSize())))
 	missing.WriteDenseTo(isMissing)
 	isDeleted := grow.Table[uint64](len(isMissing) + 1)

@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
+	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
 
@@ -35,6 +36,7 @@ type task struct {
 
 	grouped *manifest.Manifest // the version that its group or its origin has read, until the look takes it; can be nil
 	looked  *manifest.Manifest // the version of the look, until a turn takes it; can be nil
+	opened  *manifest.Topic    // that has read that version; nil if there is none, or if a group has read it
 
 	absence    error // why there is no match, if its group knows
 	holdsGroup bool  // it could not be asked for the source of the topic, so it must keep the topic's records
@@ -153,8 +155,11 @@ func (t *task) look(ctx context.Context) {
 	t.planHistory(ctx, m)
 	if t.hasReadMuch() {
 		t.store.bypass()
-	} else if t.needs.ingest {
+	}
+	if t.needs.ingest && !t.hasReadMuch() {
 		t.looked = m
+	} else {
+		t.opened = nil
 	}
 	t.rank = t.mark.turn
 	t.wasEmpty = m == nil || m.Last.IsNone()
@@ -191,6 +196,9 @@ func (t *task) latest(ctx context.Context) (*manifest.Manifest, error) {
 		return nil, err
 	}
 	m, err := topic.Latest(ctx)
+	if err == nil && t.source.Group == "" {
+		t.opened = topic
+	}
 	_, err = jobs.Deleted(ctx, t.store, topic.Name(), err)
 	return m, err
 }
@@ -268,7 +276,8 @@ func (t *task) checksTable() bool { return t.source.publishes && t.Catalog == ""
 // beginTableCheck returns isTableAsMarked. If most likely nothing is new, the answer will be needed, and the request begins at once.
 // end cancels it, because a table that does not answer must not stop the import.
 func (t *task) beginTableCheck(ctx context.Context) (isSame func() bool, end func()) {
-	if t.mark.settled <= updatePending || !t.checksTable() {
+	// A folder answers at once, but has to read the names of all commits, so there the question waits until it is needed.
+	if t.mark.settled <= updatePending || !t.checksTable() || storeurl.IsFolder(t.Jobs.Address) {
 		return func() bool { return t.isTableAsMarked(ctx) }, func() {}
 	}
 	checking, cancel := context.WithCancel(ctx)

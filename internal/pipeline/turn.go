@@ -203,9 +203,12 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 		t.mark.mark = mark{kept: instantOf(t.Topics.Now())}
 		t.isNew = true
 		t.result.State = Synced
+	case t.opened != nil: // it knows the latest version, unless the turn has had to wait
+		t.topic = t.opened
 	default:
 		t.topic, err = t.open(ctx)
 	}
+	t.opened = nil
 	if err == nil {
 		err = t.stopHistory(ctx) // the new settings may not allow one
 	}

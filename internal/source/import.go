@@ -216,7 +216,7 @@ func (j *Job) begin(ctx context.Context, topic *manifest.Topic) (t *Import, err 
 		t.Doubts.Warn = func(text string) { t.Warn(strings.ReplaceAll(text, "TOPIC", shell.Quote(topic.Name()))) }
 	}
 	t.Doubts.Found = t.noteDoubt
-	if t.Latest, err = topic.Latest(ctx); err != nil {
+	if t.Latest, err = topic.Recent(ctx); err != nil {
 		return nil, err
 	}
 	if t.Saved, err = reading.Begin(ctx, topic, t.Latest, j.ResetReading); err != nil {

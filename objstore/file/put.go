@@ -164,8 +164,11 @@ func (s *Store) link(ctx context.Context, file, path string) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err = makeDir(dir, s.forget); err == nil {
-			err = os.Link(file, path)
+		err = os.Link(file, path)
+		if errors.Is(err, fs.ErrNotExist) {
+			if err = makeDir(dir, s.forget); err == nil {
+				err = os.Link(file, path)
+			}
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
 			break

@@ -42,6 +42,12 @@ func Check(rawURL string) error {
 	return err
 }
 
+// IsFolder reports whether an address is that of a folder.
+func IsFolder(rawURL string) bool {
+	m := schemePattern.FindStringSubmatch(rawURL)
+	return rawURL != "" && (m == nil || strings.EqualFold(m[1]+m[2], "file"))
+}
+
 type s3Opener func(s3.Settings) (objstore.Store, error)
 
 func open(rawURL string, bucket s3Opener, minio MinioOpener) (objstore.Store, error) {
