@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -182,8 +183,8 @@ func (b *Builder) Unfit() int64 { return b.unfit }
 // UnfitField returns the name of the first field that went into _rest, cut to 100 characters.
 func (b *Builder) UnfitField() string { return b.example }
 
-// Unparsed returns how many of the added messages have a value that begins like a JSON object, and is none. Such
-// a value fills no columns of fields: it is whole in the column value, or in _rest.
+// Unparsed returns how many of the added messages have a value that is no JSON object, although it begins like one or the schema has
+// columns of fields. Such a value fills none of them: it is whole in the column value, or in _rest.
 func (b *Builder) Unparsed() int64 { return b.unparsed }
 
 // Len returns the number of rows since the last Batch.
@@ -271,7 +272,8 @@ func (b *Builder) endRow(m *segments.Message, columns []*vector) {
 
 // addScalar adds a value that is no object. A binary column gets its very bytes, also if they happen to be JSON.
 func (b *Builder) addScalar(value []byte) {
-	if bytes.HasPrefix(jsonscan.TrimStart(value), []byte("{")) {
+	isField := func(c Column) bool { return c.Name != declared.ValueName && !b.schema.IsMetadata(c.Name) }
+	if bytes.HasPrefix(jsonscan.TrimStart(value), []byte("{")) || slices.ContainsFunc(b.schema.columns, isField) {
 		b.unparsed++
 	}
 	if b.hasBytes {

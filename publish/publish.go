@@ -149,7 +149,8 @@ type Result struct {
 	// UnfitField is the name of one of the fields that the run has written to _rest.
 	UnfitField string `json:"-"`
 
-	// Unparsed counts the written rows whose value begins like a JSON object and is none, so that it fills no columns of fields.
+	// Unparsed counts the written rows whose value is no JSON object, although it begins like one or the table has columns of fields.
+	// Such a value fills none of them.
 	Unparsed int64 `json:"unparsed,omitempty"`
 
 	// KeepsFormat says that the table was made before table_mode=copy-on-write, and old readers still refuse it.

@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -126,8 +127,11 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 	case s.Cause != "":
 		text := fmt.Sprintf("First seen %s: %s (source %s).", ago(s.Failing, now), s.Cause, s.From)
 		p := Problem{Kind: Failing, Title: "The sync fails", Text: text, Command: repair}
-		if s.Cause == lag.GoneCause {
+		switch s.Cause {
+		case lag.GoneCause:
 			p.Remedy = "bring it back, or add the topic to exclude in the sync file"
+		case kafka.ErrNoTopic.Error():
+			p.Remedy = "create it again, or remove its source from the sync file if it is retired. The topic and its table stay"
 		}
 		all = append(all, p)
 	case s.State == lag.Stuck:

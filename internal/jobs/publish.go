@@ -179,7 +179,8 @@ func (j *Runner) warnOfTable(r publish.Result) {
 		j.log().Warn("some fields do not fit the columns; they are in the column _rest", "topic", r.Topic, "messages", r.Wrote.Unfit, "first_field", r.UnfitField)
 	}
 	if r.Unparsed > 0 {
-		j.log().Warn("some values begin like a JSON object and cannot be parsed; each is whole in the column value or _rest", "topic", r.Topic, "messages", r.Unparsed)
+		j.log().Warn("some values are no valid JSON objects, so their rows have null in the other columns; each is whole in the column value or _rest. "+
+			"Send those keys again with a correct value", "topic", r.Topic, "messages", r.Unparsed)
 	}
 	if r.Surprises != "" {
 		details := []any{"topic", r.Topic, "columns", r.Surprises}

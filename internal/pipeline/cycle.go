@@ -68,6 +68,9 @@ type Env struct {
 	// IsByHand says that a person runs the cycle, so it proves nothing about the schedule.
 	IsByHand bool
 
+	// ChecksTables makes the cycle look for lost files in each table, as otherwise only the upkeep does. That costs a few requests for each.
+	ChecksTables bool
+
 	// Confirm is resync.Options.Confirm.
 	Confirm func(resync.Result) error
 

@@ -265,7 +265,7 @@ func (t *task) lookAtTopic(m *manifest.Manifest, isTableSame func() bool) (err e
 	n.collect, n.verify = t.file.Upkeep.due(t.mark.mark, m.Settings, now)
 	n.update = n.any() || t.mark.settled != t.settledDigest(m) || t.mark.source != t.source.id() ||
 		t.mark.due != 0 && t.mark.due < instantOf(now) || compactor.IsDue(m, time.UnixMilli(int64(t.mark.turn)), now)
-	if !n.update && t.checksTable() && !isTableSame() {
+	if t.checksTable() && ((t.ChecksTables && !t.DryRun) || (!n.update && !isTableSame())) {
 		n.update, n.check = true, true
 	}
 	return nil
@@ -391,7 +391,7 @@ func (t *task) noteLag() {
 	r, board := &t.result, t.board()
 	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
-	t.remaining.IsGone = t.backlog.IsGone
+	t.remaining.IsGone = t.backlog.IsGone                  // the import does not report that
 	if t.needs.ingest && t.importErr == nil && !t.DryRun { // the time ended before the import did
 		t.importErr = context.DeadlineExceeded
 	}
@@ -462,6 +462,10 @@ func (t *task) finish() Result {
 		r.State = Planned
 	case t.needs.any():
 		r.State = Behind
+	case r.State == UpToDate && t.source.IsBroker && t.remaining.Records > 0:
+		r.State = Behind
+		t.log.Warn("records wait behind an open transaction of the source; they are imported when its producer commits or aborts it",
+			"topic", r.Topic, "records", t.remaining.Records)
 	}
 	if r.State == Synced || r.State == UpToDate {
 		r.SourcePosition = t.backlog.Position

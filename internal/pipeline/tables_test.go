@@ -44,6 +44,16 @@ func TestADamagedTableShowsAndIsRebuilt(t *testing.T) {
 	}
 }
 
+func TestACycleThatChecksTablesRepairsThemAtOnce(t *testing.T) {
+	w := newWorld(t, "sources: ["+stock+"]")
+	w.put("stock/1.csv", "I,a,1 I,b,1")
+	w.sync("stock:synced")
+	w.syncWith(Env{ChecksTables: true}, "stock:up_to_date")
+	w.ok(w.store.Delete(t.Context(), slices.Max(slices.Collect(maps.Keys(w.objects("tables/stock/d/"))))))
+	w.equal("repaired objects", w.syncWith(Env{ChecksTables: true}, "stock:synced")[0].Repaired, 1)
+	w.has("stock", "a=1 b=1")
+}
+
 func TestUpkeepRemovesWhatAKilledPublishWroteAfterAnErasure(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/1.csv", "I,a,1 I,customer-17,1")

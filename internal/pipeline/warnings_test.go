@@ -194,3 +194,37 @@ func TestRecordsWithoutTheKeysOfTheirRowsAreADoubtUnlessPartitionsAreMerged(t *t
 		w.wantDoubts(Env{}, c.want)
 	}
 }
+
+func TestRecordsBehindAnOpenTransactionAreNotUpToDate(t *testing.T) {
+	for _, merges := range []string{"true", "false"} {
+		w := newWorld(t, "sources: [{from: 'kafka://${KAFKA}/t', value: debezium, merge-partitions: "+merges+"}]")
+		b := w.startBroker("KAFKA")
+		b.create(1, "t")
+		b.send("t", 1, 1)
+		w.sync("t:synced")
+		producer, err := kgo.NewClient(kgo.SeedBrokers(w.variables["KAFKA"]), kgo.TransactionalID("open"))
+		w.ok(err)
+		t.Cleanup(producer.Close)
+		w.ok(producer.BeginTransaction())
+		w.ok(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte(`{"id":0}`)}).FirstErr())
+		b.send("t", 2, 2)
+		w.sync("t:behind")
+		w.equal("the log has the reason", strings.Contains(w.log.String(), "open transaction"), true)
+		w.ok(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		w.sync("t:synced")
+		w.sync("t:up_to_date")
+	}
+}
+
+func TestAValueThatIsNoObjectGetsAWarningInATableWithFields(t *testing.T) {
+	for first, wantsWarning := range map[string]bool{`{"n":1}`: true, "plain": false} {
+		w := newWorld(t, "sources: [{from: 'kafka://${KAFKA}/t'}]")
+		b := w.startBroker("KAFKA")
+		b.create(1, "t")
+		for _, value := range []string{first, "not JSON"} {
+			w.ok(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)}).FirstErr())
+			w.sync("t:synced")
+		}
+		w.equal("a warning", strings.Contains(w.log.String(), "no valid JSON objects"), wantsWarning)
+	}
+}

@@ -340,24 +340,29 @@ func (r *run) resync(ctx context.Context) error {
 // confirmResync returns what asks before a resync deletes more rows than were allowed, undoes a restore, or may undo
 // the changes that an overwritten file had.
 func (r *run) confirmResync(allowed int64) func(resync.Result) error {
-	var undoes string
-	switch {
-	case r.m.HasDoubt(manifest.DoubtRestored):
-		undoes = " That undoes a restore."
-	case r.overwritten.File != "":
-		undoes = " That undoes what " + r.overwritten.File + " had before it was overwritten. If it has new changes and no corrections, rename it instead."
-	}
+	hasAsked := false
 	return func(counts resync.Result) error {
 		question := fmt.Sprintf("The resync of %s deletes %s, changes %d and adds %d.", r.m.Name, english.Plural(int(counts.Deleted), "row", ""), counts.Changed, counts.Added)
-		switch {
-		case undoes != "" && counts.Deleted+counts.Changed+counts.Added > 0:
-			question += undoes
+		switch undoes := r.undoes(counts); {
+		case undoes != "" && !hasAsked && counts.Deleted+counts.Changed+counts.Added > 0:
+			question += " " + undoes
 		case counts.Deleted <= allowed:
 			return nil
 		}
-		allowed, undoes = counts.Deleted, ""
+		allowed, hasAsked = counts.Deleted, true
 		return r.confirm(question)
 	}
+}
+
+// undoes says what a resync may undo apart from the rows that it deletes, or returns "".
+func (r *run) undoes(counts resync.Result) string {
+	switch file := cmp.Or(r.overwritten.File, counts.Overwritten); {
+	case r.m.HasDoubt(manifest.DoubtRestored):
+		return "That undoes a restore."
+	case file != "":
+		return "That undoes what " + file + " had before it was overwritten. If it has new changes and no corrections, rename it instead."
+	}
+	return ""
 }
 
 // sync runs a cycle for the topic alone, and keeps its result.

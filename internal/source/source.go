@@ -147,7 +147,6 @@ type Backlog struct {
 	lag.Backlog
 	HasWork bool   // an import has something to add, to note or to refuse
 	IsEmpty bool   // the source has nothing so far, as a folder without files
-	IsGone  bool   // the source no longer exists, or not under this name, and that is no fault
 	State   string // stays the same as long as the source does
 
 	Absence  string // why it is empty, unless it is a folder

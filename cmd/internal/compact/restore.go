@@ -7,6 +7,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/restore"
 )
 
@@ -53,7 +54,7 @@ interrupted, run it again.`,
 				return err
 			}
 			for _, warning := range result.Warnings() {
-				s.Log.Warn(warning, "topic", t.Name())
+				s.Log.Warn(commandline.Sync{}.Complete(warning, t.Name()), "topic", t.Name())
 			}
 			return s.Answer(result)
 		},

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
@@ -77,6 +78,7 @@ makes the topic match its source again.`,
 					return program.Usagef("--every: %q is not a duration of at least 10ms (want 10s, 5m)", text)
 				}
 			}
+			env.ChecksTables = s.Interactive && env.Every == 0 // a person may run it because something seems wrong
 			env.Resync, env.Missing = s.Flags.String("resync"), resync.Missing(s.Flags.String("missing"))
 			if err := env.CheckResync(); err != nil {
 				return program.Usagef("%w", err)
@@ -331,10 +333,11 @@ func (y *syncer) run(ctx context.Context, env pipeline.Env, asJSON bool, sync fu
 func resyncCounts(r *resync.Result) string {
 	var parts []string
 	if r.Rekeyed > 0 {
-		parts = append(parts, fmt.Sprintf("%d rows re-keyed", r.Rekeyed))
+		parts = append(parts, english.Plural(int(r.Rekeyed), "row", "")+" re-keyed")
 	}
 	if r.Rekeyed == 0 || r.Added+r.Changed+r.Deleted+r.Unchanged+r.Kept > 0 {
-		parts = append(parts, fmt.Sprintf("%d rows added, %d changed, %d deleted, %d unchanged, %d kept without a record", r.Added, r.Changed, r.Deleted, r.Unchanged, r.Kept))
+		added := english.Plural(int(r.Added), "row", "")
+		parts = append(parts, fmt.Sprintf("%s added, %d changed, %d deleted, %d unchanged, %d kept without a record", added, r.Changed, r.Deleted, r.Unchanged, r.Kept))
 	}
 	return strings.Join(parts, "; then ")
 }
@@ -385,9 +388,9 @@ func syncRow(r pipeline.Result, isPlan bool) []any {
 		rows = *r.Rows
 	}
 	if b := r.Backlog; b.Files > 0 {
-		news = fmt.Sprintf("%d files, %s", b.Files, size(b.Bytes))
+		news = english.Plural(int(b.Files), "file", "") + ", " + size(b.Bytes)
 	} else if b.Records > 0 {
-		news = fmt.Sprintf("%d records", b.Records)
+		news = english.Plural(int(b.Records), "record", "")
 	}
 	if isPlan {
 		return []any{r.Topic, state, r.Source, news, strings.Join(r.Steps, " "), strings.Join(r.Set, " "), healthCell(r.Health)}

@@ -109,6 +109,11 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 	if gaps.ReadThrough, err = g.readThrough(); err != nil {
 		return gaps, err
 	}
+	for _, f := range g.listing {
+		if end, hasChanged := gaps.ReadThrough[g.set.cursor(f.ID)]; hasChanged && end == 0 {
+			gaps.Overwritten = cmp.Or(gaps.Overwritten, f.Name)
+		}
+	}
 	if r := g.reload; r != nil && len(r.older) > 0 {
 		gaps.Lost, gaps.HasHoles = mixedLoads(r.older[0]), true
 		return gaps, nil

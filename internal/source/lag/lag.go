@@ -17,7 +17,7 @@ import (
 type Backlog struct {
 	IsKnown  bool
 	HasMoved bool // the import has added something
-	IsGone   bool // a table was dropped or renamed, which is no fault
+	IsGone   bool // the source no longer exists, or not under this name, and that is no fault
 
 	Records int64 // offsets of Kafka, or entries of Pulsar
 	Files   int64 // that are new or changed; their records are not counted before they are read

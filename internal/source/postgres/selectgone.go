@@ -42,7 +42,7 @@ func (goneTable) IsGone() bool { return true }
 
 func (g goneTable) Backlog(_ context.Context, _ *source.Job, m *manifest.Manifest, _ func(string) bool) (source.Backlog, error) {
 	lacksNote := m != nil && m.Postgres != nil && !slices.Contains(m.Postgres.Table.Notes, g.note)
-	return source.Backlog{Backlog: lag.None, IsGone: true, HasWork: lacksNote}, nil
+	return source.Backlog{Backlog: lag.Backlog{IsKnown: true, IsGone: true}, HasWork: lacksNote}, nil
 }
 
 func (goneTable) DryRun(context.Context, *source.Job, *source.Import) error { return nil }

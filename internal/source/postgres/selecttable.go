@@ -79,7 +79,7 @@ func (t *selectedTable) Backlog(ctx context.Context, job *source.Job, m *manifes
 		return b, err
 	}
 	p := t.plan(s)
-	b.Backlog = lag.Backlog{IsKnown: true, Retained: t.feed.retained}
+	b.Backlog = lag.Backlog{IsKnown: true, IsGone: b.IsGone, Retained: t.feed.retained}
 	b.Position = t.group.point.At.String()
 	if p.isAhead {
 		b.Position = s.cursor.Position.String()

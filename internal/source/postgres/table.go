@@ -229,7 +229,7 @@ func (t *table) beginBacklog(ctx context.Context, job *source.Job, m *manifest.M
 
 func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manifest, _ func(string) bool) (source.Backlog, error) {
 	if t.isRetired() {
-		return source.Backlog{Backlog: lag.None, IsGone: t.IsGone()}, nil
+		return source.Backlog{Backlog: lag.Backlog{IsKnown: true, IsGone: t.IsGone()}}, nil
 	}
 	b, s, err := t.beginBacklog(ctx, job, m)
 	if err != nil || b.IsEmpty {
@@ -237,6 +237,7 @@ func (t *table) Backlog(ctx context.Context, job *source.Job, m *manifest.Manife
 	}
 	p := t.plan(s)
 	b.Backlog = t.backlog(&p)
+	b.IsGone = t.IsGone()
 	b.HasWork = !p.isAhead && (p.mustCommit || t.lane.hasChangesFrom(p.next.Position) || t.feed.isCut)
 	b.Position = max(t.feed.window.end, p.next.Position).String()
 	if t.needsSnapshot(&p) && !p.isAhead {

@@ -67,6 +67,8 @@ type Result struct {
 	Rejected int64 `json:"rejected,omitempty"` // records, not keys
 
 	Messages int64 `json:"-"` // that were appended, also by the import that has come first
+
+	Overwritten string `json:"-"` // see source.Gaps
 }
 
 // ErrRefused says that a resync could delete or overwrite rows that are right. It has added no differences.
