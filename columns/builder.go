@@ -117,9 +117,9 @@ type Builder struct {
 	unfit   int64
 	example string // see UnfitField
 
-	unparsed int64
-	textKeys *vector // the column of the keys, if it has strings
-	hasBytes bool    // the column of values that are no objects is binary
+	unparsed, nonObjects int64
+	textKeys             *vector // the column of the keys, if it has strings
+	hasBytes             bool    // the column of values that are no objects is binary
 
 	strangers map[string]bool // see hasNoColumn
 
@@ -183,9 +183,12 @@ func (b *Builder) Unfit() int64 { return b.unfit }
 // UnfitField returns the name of the first field that went into _rest, cut to 100 characters.
 func (b *Builder) UnfitField() string { return b.example }
 
-// Unparsed returns how many of the added messages have a value that is no JSON object, although it begins like one or the schema has
-// columns of fields. Such a value fills none of them: it is whole in the column value, or in _rest.
+// Unparsed returns how many of the added messages have a value that begins like a JSON object, and is none. Such
+// a value fills no columns of fields: it is whole in the column value, or in _rest.
 func (b *Builder) Unparsed() int64 { return b.unparsed }
+
+// NonObjects is Unparsed, but also counts any other value that is no object, if the schema has columns of fields.
+func (b *Builder) NonObjects() int64 { return b.nonObjects }
 
 // Len returns the number of rows since the last Batch.
 func (b *Builder) Len() int { return b.rows }
@@ -272,9 +275,13 @@ func (b *Builder) endRow(m *segments.Message, columns []*vector) {
 
 // addScalar adds a value that is no object. A binary column gets its very bytes, also if they happen to be JSON.
 func (b *Builder) addScalar(value []byte) {
-	isField := func(c Column) bool { return c.Name != declared.ValueName && !b.schema.IsMetadata(c.Name) }
-	if bytes.HasPrefix(jsonscan.TrimStart(value), []byte("{")) || slices.ContainsFunc(b.schema.columns, isField) {
+	isUnparsed := bytes.HasPrefix(jsonscan.TrimStart(value), []byte("{"))
+	if isUnparsed {
 		b.unparsed++
+	}
+	isField := func(c Column) bool { return c.Name != declared.ValueName && !b.schema.IsMetadata(c.Name) }
+	if isUnparsed || slices.ContainsFunc(b.schema.columns, isField) {
+		b.nonObjects++
 	}
 	if b.hasBytes {
 		b.field = textField(valueName, value)

@@ -22,7 +22,7 @@ import (
 var (
 	// ErrLost says that a partition has lost records that are in the topic: a broker has failed, or
 	// somebody has deleted the topic of Kafka and created it again.
-	ErrLost = errors.New("the log has lost records that were ingested")
+	ErrLost = errors.New("the topic in Kafka has lost records that were ingested, or was created again")
 
 	// ErrRemoved says that the retention of Kafka has removed records before an import has read them.
 	ErrRemoved = errors.New("the retention of Kafka has removed records that were not ingested yet")

@@ -108,6 +108,7 @@ func (r *run) take(ctx context.Context, d *draft) {
 	r.result.Wrote.Rows += d.made.Rows
 	r.result.Wrote.Unfit += d.unfit
 	r.result.Unparsed += d.unparsed
+	r.result.NonObjects += d.nonObjects
 	r.result.UnfitField = cmp.Or(r.result.UnfitField, d.field)
 }
 

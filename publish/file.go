@@ -57,7 +57,7 @@ type draftResult struct {
 	unfit int64
 	field string // see Result.UnfitField
 
-	unparsed int64 // see Result.Unparsed
+	unparsed, nonObjects int64 // see Result
 }
 
 // newDraft returns the draft of the nth file of a run. inFile is r.columns(), which drafts share.
@@ -114,7 +114,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 		return err
 	}
 	d.body, d.unfit, d.field = body, b.Unfit(), b.UnfitField()
-	d.unparsed = b.Unparsed()
+	d.unparsed, d.nonObjects = b.Unparsed(), b.NonObjects()
 	d.made = &File{
 		Path: d.path, Size: body.Size(), Rows: from.Info().Counts.Rows() - int64(missing.GetCardinality()),
 		Statistics: statisticsOf(file, d.columns, len(d.schema.Columns()), r.snapshot.Measure), missing: missingText,

@@ -149,9 +149,11 @@ type Result struct {
 	// UnfitField is the name of one of the fields that the run has written to _rest.
 	UnfitField string `json:"-"`
 
-	// Unparsed counts the written rows whose value is no JSON object, although it begins like one or the table has columns of fields.
-	// Such a value fills none of them.
+	// Unparsed counts the written rows whose value begins like a JSON object and is none, so that it fills no columns of fields.
 	Unparsed int64 `json:"unparsed,omitempty"`
+
+	// NonObjects counts these rows, and in a table with columns of fields all others whose value is no object.
+	NonObjects int64 `json:"-"`
 
 	// KeepsFormat says that the table was made before table_mode=copy-on-write, and old readers still refuse it.
 	KeepsFormat bool `json:"keeps_format,omitempty"`

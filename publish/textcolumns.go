@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/misfit"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -12,19 +13,22 @@ import (
 // newTextColumns returns the columns that this run turns into text, unless the topic has recorded that for another table. was is the
 // schema of the table until now.
 func (r *run) newTextColumns(ctx context.Context, was *columns.Schema) (found []manifest.TextColumn, _ error) {
-	changed := r.schema.BecameText(was)
-	if len(changed) == 0 || was.Detects() != r.schema.Detects() { // then a setting has changed the types
+	for _, column := range r.schema.BecameText(was) {
+		found = append(found, manifest.TextColumn{Name: column.Columns()[0].Name, Was: column.Encode(), Since: r.topic.Now().UTC()})
+	}
+	isValueNew := r.schema.IsText(declared.ValueName) && !slices.Contains(was.Names(), declared.ValueName)
+	if r.result.NonObjects > 0 && isValueNew && was.IsTyped() { // it is for values that are no objects, and had no type before
+		found = append(found, manifest.TextColumn{Name: declared.ValueName, Was: "*", Since: r.topic.Now().UTC()})
+	}
+	if len(found) == 0 || was.Detects() != r.schema.Detects() { // then a setting has changed the types
 		return nil, nil
 	}
 	known, err := r.m.TextColumns(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, column := range changed {
-		c := manifest.TextColumn{Name: column.Columns()[0].Name, Was: column.Encode(), Since: r.topic.Now().UTC()}
-		if !slices.ContainsFunc(known, func(other manifest.TextColumn) bool { return other.Name == c.Name }) {
-			found = append(found, c)
-		}
-	}
+	found = slices.DeleteFunc(found, func(c manifest.TextColumn) bool {
+		return slices.ContainsFunc(known, func(other manifest.TextColumn) bool { return other.Name == c.Name })
+	})
 	return found, misfit.Find(ctx, r.topic, r.m, found)
 }

@@ -64,8 +64,8 @@ const lookRequests = 100
 const tablePatience = 5 * time.Second
 
 // healthOf returns the health of m, the latest version of t, and of its tables. It reads no messages.
-// The sources are not in the manifest: see withSources.
-func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync) (Health, error) {
+// The sources are not in the manifest: see withSources. wasPublished says that a sync has made a table.
+func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync, wasPublished bool) (Health, error) {
 	damaged, isKnown, err := t.FindDamage(ctx, m, lookRequests)
 	if err != nil {
 		return Health{}, err
@@ -75,6 +75,9 @@ func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 		if tables, err = j.checkTables(ctx, t, publish.CheckSizes, tablePatience); err != nil {
 			return Health{}, err
 		}
+	}
+	if wasPublished && !m.CompactedAt.IsZero() { // a topic that was just created again has no table yet
+		tables.damaged = append(tables.damaged, j.missingTable(m.Name, tables, synced.Program)...)
 	}
 	h := Health{State: stateOf(m, len(damaged)+len(tables.damaged) > 0), Damaged: damaged, DamagedTables: tables.damaged}
 	h.Doubts = DoubtsOf(m, synced)

@@ -10,8 +10,10 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -19,7 +21,7 @@ import (
 
 // Problem is one reason why a topic is not healthy or not fresh. The command line and the console show the same ones.
 type Problem struct {
-	Kind    string `json:"kind"`             // a state of health, behind, or text_column
+	Kind    string `json:"kind"`             // a state of health, behind, renamed or text_column
 	Title   string `json:"title"`            // a sentence without a full stop
 	Text    string `json:"text,omitempty"`   // the details, in sentences
 	Remedy  string `json:"remedy,omitempty"` // what a person must do first, or instead of Command
@@ -51,7 +53,7 @@ type State struct {
 // StateOf returns the state of m, the latest version of t. It reads no messages.
 func (j *Runner) StateOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lag.Reports) (State, error) {
 	st := State{Status: reports.StatusOf(m, t.Now())}
-	h, err := j.healthOf(ctx, t, m, st.Commands())
+	h, err := j.healthOf(ctx, t, m, st.Commands(), st.Table != nil)
 	if err != nil {
 		return st, err
 	}
@@ -69,8 +71,11 @@ func (st *State) Commands() commandline.Sync {
 	return commandline.Sync{Program: st.Schedule.Program, File: st.Schedule.File}
 }
 
+// renamed is the kind of problem of a topic that has stopped because its table has another name now.
+const renamed = "renamed"
+
 // severity has the kinds of problems, the worst first.
-var severity = []string{Quarantined, Damaged, Failing, Suspect, Stale, lag.Behind}
+var severity = []string{Quarantined, Damaged, Failing, Suspect, Stale, lag.Behind, renamed}
 
 func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) {
 	repair := st.Commands().Repair(m.Name)
@@ -88,17 +93,21 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 	}
 	for _, table := range st.DamagedTables {
 		p := Problem{Kind: Damaged, Title: "A table is damaged, but no message is lost", Command: table.repairCommand(m.Name, st.Commands())}
-		if table.IsOtherHistory {
+		switch {
+		case table.isMissing:
+			p.Text = "The folder " + table.Table + " is missing or empty."
+		case table.IsOtherHistory:
 			p.Title = "A table is of another history of the topic"
 			p.Text = table.Table + " may have rows that this store lacks, as after a restore or a copy of the store."
 			p.Remedy = "make sure that no other store publishes to it"
-		} else {
+		default:
 			p.Text = fmt.Sprintf("Missing or damaged files of %s: %d.", table.Table, len(table.Damaged))
 		}
 		all = append(all, p)
 	}
 	for _, s := range st.Sources {
 		all = append(all, sourceProblems(s, st, m.Name, now)...)
+		all = append(all, renameProblems(s, m)...)
 	}
 	for _, d := range st.Doubts {
 		p := Problem{Kind: Suspect, Title: "The topic may differ from its source", Command: repair, Doubt: d.Kind}
@@ -125,11 +134,15 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 	repair := st.Commands().Repair(topic)
 	switch {
 	case s.Cause != "":
-		text := fmt.Sprintf("First seen %s: %s (source %s).", ago(s.Failing, now), s.Cause, s.From)
+		text := fmt.Sprintf("The cause: %s (source %s). The first failure was %s.", s.Cause, s.From, ago(s.Failing, now))
 		p := Problem{Kind: Failing, Title: "The sync fails", Text: text, Command: repair}
 		switch s.Cause {
 		case lag.GoneCause:
-			p.Remedy = "bring it back, or add the topic to exclude in the sync file"
+			p.Remedy = "bring it back as the warning of a cycle says, or add " + excludeAdvice(topic)
+			p.Command = st.Commands().Cycle()
+		case kafka.ErrUnreachable.Error(), failure.ErrUnreachable.Error():
+			p.Remedy = "make sure that the server is running, and that this machine reaches it"
+			p.Command = st.Commands().Cycle()
 		case kafka.ErrNoTopic.Error():
 			p.Remedy = "create it again, or remove its source from the sync file if it is retired. The topic and its table stay"
 		}
@@ -143,12 +156,32 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 		all = append(all, Problem{Kind: lag.Behind, Title: "The topic is far behind its source", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
 	}
 	if s.State == lag.Stale {
-		remedy := "check the schedule. If it is meant to be slower, set stale-after in the sync file. If the topic is retired, run `compact acknowledge " +
+		remedy := "check the schedule. If it is meant to be slower, put a line such as `stale-after: 26h` at the top of the sync file. If the topic is retired, run `compact acknowledge " +
 			shell.Quote(topic) + " stale`"
 		text := fmt.Sprintf("The source %s was last read %s.", s.From, ago(s.Checked, now))
 		all = append(all, Problem{Kind: Stale, Title: "No sync is running", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
 	}
 	return all
+}
+
+// renameProblems tells of a table that readers still find under its old name, although it no longer changes. A dropped one misleads nobody.
+func renameProblems(s lag.Source, m *manifest.Manifest) []Problem {
+	if !s.IsGone || m.Postgres == nil {
+		return nil
+	}
+	at := slices.IndexFunc(m.Postgres.Table.Notes, names.IsRenameNote)
+	if at < 0 {
+		return nil
+	}
+	return []Problem{{
+		Kind: renamed, Title: "The table no longer changes", Text: "In Postgres, " + m.Postgres.Table.Notes[at] + ".",
+		Remedy:  "move your queries to the topic with the new name. Then add " + excludeAdvice(m.Name) + " to keep these rows, or delete this topic",
+		Command: "compact status",
+	}}
+}
+
+func excludeAdvice(topic string) string {
+	return "`exclude: [" + topic + "]` to its source in the sync file"
 }
 
 // repairCommand names the program that can write the table.

@@ -25,6 +25,7 @@ type DamagedTable struct {
 	Command        string           `json:"command"`                 // that repairs it
 	Place          manifest.Place   `json:"-"`
 
+	isMissing    bool // as a whole
 	isOfOriginal bool // it is intact and newer than the topic, and this store may be a backup of the one that writes it
 }
 
@@ -35,6 +36,7 @@ type tablesHealth struct {
 	schemas   DeltaSchemas
 	places    []manifest.Place // that have a table of the topic
 	rows      *int64           // of the first of them
+	recorded  []manifest.Place // all that were checked; nil if a catalog has one
 }
 
 // DeltaSchemas has the JSON schemas of Delta tables by the Address of their places.
@@ -53,6 +55,20 @@ func (j *Runner) PlaceAddress(topic string, p manifest.Place) string {
 	return cmp.Or(p.Address, j.addressOf(manifest.TableFolder(p.Kind, topic)))
 }
 
+// missingTable returns the table that a program has published, if the check has found none at all.
+func (j *Runner) missingTable(topic string, h tablesHealth, program string) []DamagedTable {
+	if len(h.places)+len(h.damaged)+len(h.unchecked) > 0 {
+		return nil
+	}
+	for _, p := range slices.Backward(h.recorded) {
+		if commandline.ProgramFor(p.Kind) == cmp.Or(program, "compact") {
+			lost := []publish.Damage{{Object: ".", Cause: "the folder is missing or empty"}}
+			return []DamagedTable{{Table: j.PlaceAddress(topic, p), Place: p, Damaged: lost, Command: commandline.Publish(topic, p, "--rebuild"), isMissing: true}}
+		}
+	}
+	return nil
+}
+
 // checkTables checks the tables of a topic that are in folders: those in its store, and those that it has
 // recorded. A table outside the store gets the time patience, or any time with 0.
 func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publish.Depth, patience time.Duration) (h tablesHealth, err error) {
@@ -61,6 +77,9 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 		return h, err
 	}
 	h.schemas = make(DeltaSchemas)
+	if !slices.ContainsFunc(places, func(p manifest.Place) bool { return p.Catalog != "" }) {
+		h.recorded = places
+	}
 	for _, p := range places {
 		if p.Catalog != "" {
 			continue

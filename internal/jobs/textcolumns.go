@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/misfit"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -37,9 +38,15 @@ type TextColumn struct {
 	Remedy string `json:"remedy"`
 }
 
+// noColumn is TextColumn.Was for the column that only values which are no objects need.
+const noColumn = "none"
+
 // Problem describes the column for people. command is that of a repair.
 func (c TextColumn) Problem(command string) Problem {
 	p := Problem{Kind: "text_column", Title: "A column has become text", Text: c.cause(), Command: command}
+	if c.Was == noColumn {
+		p.Title = "A value is no JSON object"
+	}
 	if !c.IsReplaced {
 		p.Remedy = c.Remedy
 	}
@@ -53,10 +60,14 @@ func (c TextColumn) cause() string {
 	}
 	value := cmp.Or(c.Value, "a value of another type")
 	switch {
+	case c.Was == noColumn && c.IsReplaced:
+		return fmt.Sprintf("The table has the column %s because of %s, whose value was replaced since.", c.Column, row)
+	case c.Was == noColumn:
+		return fmt.Sprintf("All fields of %s are null, and its value is in the column %s.", row, c.Column)
 	case c.Position.IsNone():
 		return fmt.Sprintf("%s was %s, and is text because inputs have different types for it.", c.Column, c.Was)
 	case c.IsReplaced:
-		return fmt.Sprintf("%s was %s, and is text because %s had %s. That row is gone.", c.Column, c.Was, row, value)
+		return fmt.Sprintf("%s was %s, and is text because %s had %s. That value was replaced or deleted since.", c.Column, c.Was, row, value)
 	}
 	return fmt.Sprintf("%s was %s, and is text because %s has %s.", c.Column, c.Was, row, value)
 }
@@ -73,7 +84,7 @@ func TextColumnsOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest,
 func describeText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, recorded []manifest.TextColumn, synced commandline.Sync) (all []TextColumn, _ error) {
 	for _, r := range recorded {
 		field, was := earlierType(r)
-		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, m.Name, synced)}
+		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, m, synced)}
 		for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
 			row, err := messageAt(ctx, t, m, view, r.Row)
 			if err != nil {
@@ -96,19 +107,30 @@ func describeText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, 
 // earlierType returns the field of a column, and the name of the type that it had.
 func earlierType(c manifest.TextColumn) (field, typeName string) {
 	was, err := columns.Decode(c.Was)
-	if err != nil || len(was.Columns()) == 0 {
+	if err != nil {
 		return c.Name, "of another type"
+	}
+	if len(was.Columns()) == 0 {
+		return c.Name, noColumn
 	}
 	return was.Describe(0)
 }
 
-func textRemedy(c manifest.TextColumn, topic string, synced commandline.Sync) string {
-	remedy := "correct the value in the source, then run `" + synced.Repair(topic) + "`"
+// textRemedy advises a command for this topic alone, because a setting in the sync file holds for all topics of a pattern.
+func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.Sync) string {
+	remedy := "correct the value in the source, then run `" + synced.Repair(m.Name) + "`"
 	_, was := earlierType(c)
-	if _, err := columns.Parse(c.Name + " " + was); err != nil { // not every type can be given
-		was = "string"
+	if was == noColumn {
+		return remedy
 	}
-	return remedy + fmt.Sprintf(". Or fix the type with `set: {schema: '%s %s, *'}` in the sync file; other values then go into _rest", c.Name, was)
+	set := func(typeName string) string {
+		return "`compact set " + shell.Quote(m.Name) + " " + shell.Quote("schema="+c.Name+" "+typeName+", "+cmp.Or(m.Settings.Schema, "*")) + "`"
+	}
+	remedy += ". If the column is meant to be text now, run " + set("string")
+	if _, err := columns.Parse(c.Name + " " + was); err == nil { // not every type can be given
+		remedy += ". To keep its type, and move other values into _rest, run " + set(was)
+	}
+	return remedy
 }
 
 // messageAt returns the message that a view has at a position, or nil.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/audit"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -132,6 +134,9 @@ func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ 
 		return err
 	})
 	result.Table = c.file.Hide(result.Table)
+	if s := c.sourceOf(name); err == nil && s != nil && c.board().Last(name, s.from, c.Topics.Now()).Cause == lag.GoneCause {
+		err = source.Missing(errors.New(lag.GoneCause + ", so the table may be out of date; `compact status` says what to do"))
+	}
 	return result, err
 }
 

@@ -495,7 +495,12 @@ func (c *cycle) claim(s *spec, topic string) error {
 // published and trimmed. A source without any topic gets a task that only reports that.
 func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 	for _, topic := range c.listing.Names() {
-		if c.wasOf(s, topic) && !f.topics[topic] && c.owners[topic] == nil && c.takes(s, topic) {
+		isUnread := c.wasOf(s, topic) && c.owners[topic] == nil && c.takes(s, topic)
+		switch {
+		case !isUnread:
+		case s.excludes(topic) && (f.topics[topic] || f.err != nil): // nothing about its source is an alarm
+			c.board().Imported(topic, s.from, c.Topics.Now(), lag.Excluded, nil)
+		case !f.topics[topic]:
 			tasks = append(tasks, c.newTask(s, topic, nil, f.err))
 		}
 	}

@@ -55,6 +55,7 @@ type task struct {
 	memory   int64       // that its turn may take, in bytes
 	isNew    bool        // the topic is not in the listing of the cycle
 	wasEmpty bool        // it had no messages at the look
+	hadTable bool        // the last turn has left one in the place where this one publishes
 
 	hasBackfill bool // that was unfinished at the look
 
@@ -107,7 +108,7 @@ func (t *task) look(ctx context.Context) {
 		t.log.Warn("no topic matches the pattern yet", "source", t.source.from)
 	case t.match == nil && t.result.HistoryOf == "":
 		t.result.State = Gone
-		t.remaining = lag.None
+		t.remaining = lag.Excluded
 		if t.source.excludes(t.result.Topic) {
 			break
 		}
@@ -117,7 +118,7 @@ func (t *task) look(ctx context.Context) {
 		if t.absence != nil {
 			warning = t.absence.Error()
 		}
-		t.log.Warn(warning+" If that is intended, add the topic's name to exclude", "topic", t.result.Topic, "source", t.source.from)
+		t.log.Warn(warning+" If that is intended, add `exclude: ["+t.result.Topic+"]` to its source", "topic", t.result.Topic, "source", t.source.from)
 	}
 	if t.result.Topic == "" {
 		return
@@ -261,6 +262,7 @@ func (t *task) lookAtTopic(m *manifest.Manifest, isTableSame func() bool) (err e
 		return err
 	}
 	now, n := t.Topics.Now(), &t.needs
+	t.hadTable = t.mark.table > 0 && t.mark.settled == t.settledDigest(m)
 	n.set = len(t.result.Set) > 0
 	n.collect, n.verify = t.file.Upkeep.due(t.mark.mark, m.Settings, now)
 	n.update = n.any() || t.mark.settled != t.settledDigest(m) || t.mark.source != t.source.id() ||
@@ -412,7 +414,7 @@ func (t *task) noteLag() {
 		return
 	}
 	r.Health, r.Doubts = t.health(from)
-	if !t.published.IsZero() {
+	if !t.published.IsZero() || !t.source.publishes {
 		board.Published(r.Topic, t.published)
 	}
 	if cause != "" || r.Messages > 0 || !t.published.IsZero() {

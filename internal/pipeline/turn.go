@@ -401,6 +401,11 @@ func (t *task) note(r jobs.RunResult) {
 		t.result.Rows = &table.Rows
 	}
 	t.result.Repaired += table.Repaired
+	if t.hadTable && t.checksTable() && table.State == publish.StatePublished && table.TableVersion == 0 && table.Repaired == 0 {
+		t.result.Repaired++
+		t.log.Warn("the table was missing, and is written again from the topic", "topic", t.result.Topic)
+	}
+	t.hadTable = false
 	t.mark.due = instantOf(table.Due)
 	t.mark.table = uint64(table.LogVersion + 1)
 	if table.State == publish.StatePublished {

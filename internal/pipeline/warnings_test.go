@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -227,4 +228,23 @@ func TestAValueThatIsNoObjectGetsAWarningInATableWithFields(t *testing.T) {
 		}
 		w.equal("a warning", strings.Contains(w.log.String(), "no valid JSON objects"), wantsWarning)
 	}
+}
+
+func TestAnExcludedTopicHasNoAlarmAfterAnOutage(t *testing.T) {
+	w := newWorld(t, "sources: [{from: 'kafka://${KAFKA}/*', value: debezium}]")
+	b := w.startBroker("KAFKA")
+	b.create(1, "a", "b")
+	b.send("a", 1, 1)
+	b.send("b", 1, 1)
+	w.sync("a:synced b:synced")
+	w.text = "sources: [{from: 'kafka://${KAFKA}/*', value: debezium, exclude: [b]}]"
+	w.sync("a:up_to_date")
+	b.Close()
+	report, err := w.try(t.Context(), Env{})
+	w.ok(err)
+	var states []string
+	for _, s := range report.Sources {
+		states = append(states, fmt.Sprint(s.Topic, " ", s.State, " ", s.IsExcluded))
+	}
+	w.equal("sources", strings.Join(states, ", "), "a failing false, b ok true")
 }

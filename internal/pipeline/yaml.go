@@ -142,6 +142,9 @@ func (d *document) unknown(e entry, kind string, known []string) {
 	if nearest := names.Nearest(e.key, known); nearest != "" {
 		advice = "did you mean " + nearest + "?"
 	}
+	if slices.Contains(namesOf(FileKeys), e.key) {
+		advice = "it belongs at the top of the file, beside sources"
+	}
 	if isNull(e.value) && e.value.Value == "" {
 		advice += " (between braces, write a value with commas as [a, b] or in quotes)"
 	}

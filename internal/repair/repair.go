@@ -75,6 +75,9 @@ type Result struct {
 	// WasFailing says that the last cycle before the repair had failed.
 	WasFailing bool `json:"was_failing,omitempty"`
 
+	// Repaired counts the lost objects of the table that the first cycle has replaced.
+	Repaired int `json:"repaired_objects,omitempty"`
+
 	// Problems are what is left for a person, apart from Err. After a dry run they lack those that its steps may end.
 	Problems []jobs.Problem `json:"problems,omitempty"`
 	Err      error          `json:"-"`
@@ -108,7 +111,7 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 		}
 	}
 	for _, synced := range results {
-		r := &run{Job: j, synced: synced, result: Result{Topic: synced.Topic, Source: synced.Source, Steps: []Step{}}}
+		r := &run{Job: j, synced: synced, result: Result{Topic: synced.Topic, Source: synced.Source, Repaired: synced.Repaired, Steps: []Step{}}}
 		err := r.repair(ctx, before)
 		r.result.Err = cmp.Or(err, r.synced.Err)
 		done(r.result)
@@ -266,7 +269,11 @@ func (r *run) index(ctx context.Context) error {
 	if !mayBeCorrupt && !r.state.LacksOnlyIndexes() {
 		return nil
 	}
-	if !r.begin("index", "check the segments, and make missing or damaged key indexes again") {
+	what := "the segments, and make missing or damaged key indexes again"
+	if r.Verifies {
+		what = "the segments and tables, and make damaged key indexes and table files again"
+	}
+	if !r.begin("index", "check %s", what) {
 		return nil
 	}
 	r.needsPublish = r.Verifies
@@ -360,7 +367,7 @@ func (r *run) undoes(counts resync.Result) string {
 	case r.m.HasDoubt(manifest.DoubtRestored):
 		return "That undoes a restore."
 	case file != "":
-		return "That undoes what " + file + " had before it was overwritten. If it has new changes and no corrections, rename it instead."
+		return "That undoes what " + file + " had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead."
 	}
 	return ""
 }

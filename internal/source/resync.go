@@ -27,7 +27,7 @@ type Gaps struct {
 	// which that part ends now, or 0 if an edit has made that unknown.
 	ReadThrough map[string]int64
 
-	// Overwritten names a file that no longer has the last line that the topic has read of it, or is empty.
+	// Overwritten names a file that no longer has all that the topic has read of it, or is empty.
 	Overwritten string
 
 	// HasReadRemoved reports whether the cursors of the topic have passed all records that a log has removed by now.

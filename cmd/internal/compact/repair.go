@@ -121,6 +121,9 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	r.failures.Add(err)
 	if r.healthy > 0 && !s.JSON() {
 		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", cmp.Or(output.Escape(topic), countOf(r.healthy, "topic")))
+		if !job.Verifies {
+			fmt.Fprintln(s.Out, "If a query fails, add --verify, which also reads the stored data.")
+		}
 	}
 	if r.needPerson > 0 && !env.DryRun {
 		r.failures.Add(fmt.Errorf("%s cannot be repaired without you", countOf(r.needPerson, "topic")))
@@ -145,7 +148,7 @@ func confirmRepair(ctx context.Context, s *program.Session, question string) err
 		return nil
 	case !s.Interactive:
 		return program.Usagef("the repair needs your consent. %s", question).WithHint("add --yes to go on. That step has changed nothing")
-	case s.Ask(ctx, question+" Type yes to go on: ") != "yes":
+	case !slices.Contains([]string{"yes", "y"}, strings.ToLower(s.Ask(ctx, question+" Type yes to go on: "))):
 		return program.Usagef("the answer was not yes").WithHint("that step has changed nothing")
 	}
 	return nil
@@ -158,7 +161,7 @@ func chooseMissing(ctx context.Context, s *program.Session, refusal error) resyn
 	}
 	_, reason, _ := strings.Cut(program.Redact(refusal), resync.ErrRefused.Error()+": ")
 	reason = strings.Replace(reason, resync.ErrUndecided.Error(), "choose here", 1)
-	answer := resync.Missing(s.Ask(ctx, "The resync has stopped: "+reason+". Type keep or delete, or nothing to stop: "))
+	answer := resync.Missing(s.Ask(ctx, "The resync has stopped: "+reason+". Type keep to keep those rows, delete to delete them, or nothing to stop: "))
 	if answer != resync.Keep && answer != resync.Delete {
 		return ""
 	}
@@ -190,7 +193,10 @@ func (p *repairPrinter) announce(topic string, step repair.Step) {
 }
 
 func (p *repairPrinter) done(r repair.Result) {
-	p.failures.Add(r.Err)
+	isRepeated := r.Err != nil && slices.ContainsFunc(p.failures.Unwrap(), func(err error) bool { return err.Error() == r.Err.Error() })
+	if !isRepeated { // all topics of a server that is down have the same
+		p.failures.Add(r.Err)
+	}
 	if len(r.Problems) > 0 && r.Err == nil {
 		p.needPerson++
 	}
@@ -225,7 +231,7 @@ func (p *repairPrinter) done(r repair.Result) {
 	}
 	switch {
 	case r.Err != nil, len(r.Problems) > 0:
-	case len(r.Steps) == 0 && !r.WasFailing && !r.WasStale:
+	case len(r.Steps) == 0 && !r.WasFailing && !r.WasStale && r.Repaired == 0:
 		p.healthy++
 	case !p.isDryRun:
 		p.say(r.Topic, "repaired; its health is %s.", r.Health)

@@ -107,6 +107,8 @@ func printProblem(out *output.Writer, subject string, p jobs.Problem) {
 func lagText(s lag.Source, now time.Time) string {
 	age := strings.TrimSpace(humanize.RelTime(s.Since, now, "", ""))
 	switch {
+	case s.IsExcluded:
+		return "excluded"
 	case s.IsGone:
 		return "source gone"
 	case s.Since.IsZero():
@@ -156,15 +158,36 @@ func printScreens(out *output.Writer, all []*topicStatus, now time.Time) error {
 	if err := table.Close(); err != nil {
 		return err
 	}
-	for _, st := range troubled[:min(len(troubled), maxExplained)] {
+	groups := byProblem(troubled)
+	more := len(troubled)
+	for _, group := range groups[:min(len(groups), maxExplained)] {
+		subject := group[0].Topic
+		if len(group) > 1 {
+			subject += fmt.Sprintf(" and %d more", len(group)-1)
+		}
 		fmt.Fprintln(out)
-		printProblem(out, st.Topic, st.allProblems()[0])
+		printProblem(out, subject, group[0].allProblems()[0])
+		more -= len(group)
 	}
-	if more := len(troubled) - maxExplained; more > 0 {
+	if more > 0 {
 		fmt.Fprintln(out)
 		out.Paragraph("", fmt.Sprintf("There are problems in %d more. `compact status TOPIC` shows those of one.", more))
 	}
 	return nil
+}
+
+// byProblem groups the topics whose worst problems are the same, as when their server is down.
+func byProblem(troubled []*topicStatus) (groups [][]*topicStatus) {
+	at := make(map[jobs.Problem]int)
+	for _, st := range troubled {
+		worst := st.allProblems()[0]
+		if _, isKnown := at[worst]; !isKnown {
+			at[worst] = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[at[worst]] = append(groups[at[worst]], st)
+	}
+	return groups
 }
 
 func rowsCell(rows *int64) string {

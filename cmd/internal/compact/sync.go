@@ -62,7 +62,7 @@ runs trim, gc and verify when they are due. It never deletes a topic.
 
 Run the command from a scheduler, or with --every. Cycles can overlap or be killed without losing or
 duplicating messages. If one source fails, the others continue, and the exit code reports the
-failure.
+failure. A source that is gone is only a warning here; compact status --check fails for it.
 
 If a topic fails or is suspect, run compact repair. One of its remedies is --resync TOPIC, which
 makes the topic match its source again.`,

@@ -98,7 +98,7 @@ func (s *sentenceWriter) say(text string) error {
 		clear(s.said)
 	}
 	s.said[text] = time.Now()
-	_, err := fmt.Fprintln(s.w, text)
+	_, err := fmt.Fprintln(s.w, fitted(s.w, text))
 	return err
 }
 

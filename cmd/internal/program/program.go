@@ -124,7 +124,7 @@ func explain(w io.Writer, name string, err error) {
 	for _, err := range eachFailure(err) {
 		prefix := name + " "
 		for line := range strings.SplitSeq(strings.TrimRight(err.Error(), "\n"), "\n") {
-			fmt.Fprintln(w, prefix+output.Escape(tidy(line)))
+			fmt.Fprintln(w, fitted(w, prefix+output.Escape(tidy(line))))
 			prefix = "  "
 		}
 		_, hint := outcomeOf(err)
@@ -132,7 +132,7 @@ func explain(w io.Writer, name string, err error) {
 			hint = absent.suggestion() + hint
 		}
 		if hint != "" {
-			fmt.Fprintln(w, "  "+output.Escape(hint))
+			fmt.Fprintln(w, fitted(w, "  "+output.Escape(hint)))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 )
 
@@ -119,4 +120,20 @@ func (r *Redactor) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// fitted returns a message as it fits the terminal to which a Redactor writes, or as it is for any other writer. It removes the secrets
+// first, because one that a line break has divided would not be found.
+func fitted(w io.Writer, message string) string {
+	r, isRedactor := w.(*Redactor)
+	if !isRedactor {
+		return message
+	}
+	to, isConsole := r.w.(*console)
+	if !isConsole || !output.IsTerminal(to.w) {
+		return message
+	}
+	var redacted strings.Builder
+	_, _ = io.WriteString(&Redactor{w: &redacted, hide: r.hide}, message) // a Builder does not fail
+	return output.Fit(redacted.String(), output.Columns(to.w))
 }

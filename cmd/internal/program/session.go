@@ -77,7 +77,7 @@ func (s *Session) Answer(v any) error {
 // Ask asks a question on the terminal, and returns the line that was typed. The end of the input, and that of
 // ctx, are an empty answer.
 func (s *Session) Ask(ctx context.Context, question string) string {
-	fmt.Fprint(s.Err, output.Escape(question))
+	fmt.Fprint(s.Err, fitted(s.Err, output.Escape(question)))
 	line, _ := blocking.Call(ctx, func() (string, error) { return bufio.NewReader(s.In).ReadString('\n') })
 	return strings.TrimSpace(line)
 }

@@ -123,7 +123,7 @@ func (f *rowFile) close() error {
 		f.log.Warn("some fields do not fit the columns; they are in the column _rest", "messages", n)
 	}
 	if n := f.rows.Unparsed(); n > 0 {
-		f.log.Warn("some values are no valid JSON objects, so their rows have null in the other columns; each is whole in the column value or _rest", "messages", n)
+		f.log.Warn("some values begin like a JSON object and cannot be parsed; each is whole in the column value or _rest", "messages", n)
 	}
 	return f.rows.Close()
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -308,11 +309,16 @@ func (t *target) doubtIfShrunk(f *File, lacks int64, waits bool) manifest.Doubt 
 
 // explain adds the way out to the error of a file that was read before.
 func (t *target) explain(s *step, err error) error {
+	hasEarlierFiles := !t.Latest.Last.IsNone() || t.Env.ResyncOf != nil
+	if hasEarlierFiles && errors.As(err, new(*mapping.MissingError)) {
+		return option.Errorf("%w\nall files of a topic must have the same name for this column. If it was renamed, keep the options as they were, and change "+
+			"the name in the new files. Or let a new topic read the new files from a folder of their own", err)
+	}
 	wasOverwritten := s.wasRead && errors.Is(err, ingest.ErrBadInput) && !errors.Is(err, ingest.ErrBadRecord)
 	if !wasOverwritten {
 		return err
 	}
-	err = source.Overwritten{File: s.file.Name, Err: err}
+	err = source.Overwritten{File: s.file.Name, Err: err, IsOfSync: t.From != ""}
 	if t.Latest.IsEventTable() && !t.Format.HasEvents() {
 		return fmt.Errorf("%w\nan event table keeps the rows that %s had. Rename the file if all its rows are new, or restore or remove it. "+
 			"To replace its rows, %s", err, s.file.Name, doubt.ReloadAdvice(t.Topic.Name()))

@@ -110,7 +110,7 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 		return gaps, err
 	}
 	for _, f := range g.listing {
-		if end, hasChanged := gaps.ReadThrough[g.set.cursor(f.ID)]; hasChanged && end == 0 {
+		if end, hasChanged := gaps.ReadThrough[g.set.cursor(f.ID)]; hasChanged && (end < g.known.listed[f].cursor.Lines || f.Size < g.known.listed[f].state.Lines) {
 			gaps.Overwritten = cmp.Or(gaps.Overwritten, f.Name)
 		}
 	}

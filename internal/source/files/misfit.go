@@ -2,6 +2,7 @@ package files
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 
@@ -37,7 +38,7 @@ func (h heading) tells() bool { return source.OverlapOf(h.columns, nil).OnlyFirs
 // misfit returns a doubt if a later file does not continue this one, and else the zero value.
 func (h heading) misfit(later heading) manifest.Doubt {
 	if h.overlap(later).IsEmpty() {
-		return otherColumns("%s has none of the columns of %s, so it seems to be of another table", later.name, h.name)
+		return otherColumns("%s shares only the key with %s, so it seems to be of another table", later.name, h.name)
 	}
 	hasNewColumn := slices.ContainsFunc(later.columns, func(name string) bool { return !hasColumn(h.columns, name) })
 	for _, marker := range h.markers {
@@ -73,10 +74,27 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 			last = p.lastHeading(earlier, last)
 		}
 		if !f.isFullLoad() {
-			t.raise(last.misfit(next))
+			doubt := last.misfit(next)
+			t.raise(doubt)
+			if doubt.Kind == "" && t.Env.ResyncOf == nil {
+				t.warnOfRename(last, next)
+			}
 		}
 		last, earlier = next, nil
 	}
+}
+
+// warnOfRename warns if a file has a column in place of another. That is no doubt, because the table has what the files have.
+func (t *target) warnOfRename(last, next heading) {
+	lacking := func(of, in heading) []string {
+		return slices.DeleteFunc(slices.Clone(of.columns), func(name string) bool { return hasColumn(in.columns, name) })
+	}
+	gone, added := lacking(last, next), lacking(next, last)
+	if len(gone) == 0 || len(added) == 0 || last.isSparse || next.isSparse {
+		return
+	}
+	reason := fmt.Sprintf("%s has %s, but not %s, which is null in its rows", next.name, added[0], gone[0])
+	t.Warn("a column seems to be renamed, and the table will have both names; check your queries", "reason", reason)
 }
 
 // filesToCompare picks some files at even distances, so that a load of many small files does not open each twice. A resync ends doubts,

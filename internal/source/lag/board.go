@@ -99,12 +99,12 @@ func (b *Board) known(p pair, now time.Time) (s Source, isOwn bool) {
 	return s, false
 }
 
-// Published notes that the table of a topic has got a version.
+// Published notes when the table of a topic has got a version. The zero time says that the cycles keep no table.
 func (b *Board) Published(topic string, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for p, s := range b.sources {
-		if p.topic == topic {
+		if p.topic == topic && !s.Published.Equal(now) {
 			s.Published = now.UTC()
 			b.sources[p], b.hasNews = s, true
 		}

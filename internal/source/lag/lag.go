@@ -19,6 +19,8 @@ type Backlog struct {
 	HasMoved bool // the import has added something
 	IsGone   bool // the source no longer exists, or not under this name, and that is no fault
 
+	IsExcluded bool // the sync file leaves the topic out, so the rest is not known
+
 	Records int64 // offsets of Kafka, or entries of Pulsar
 	Files   int64 // that are new or changed; their records are not counted before they are read
 	Bytes   int64 // of these files
@@ -30,6 +32,9 @@ type Backlog struct {
 
 // None is the Backlog of an import that has reached the end of its source.
 var None = Backlog{IsKnown: true}
+
+// Excluded is the Backlog of a topic that its sync file leaves out.
+var Excluded = Backlog{IsKnown: true, IsExcluded: true}
 
 // StuckAfter is how long a source may make no progress. deploy/alerts.yaml has the same limit.
 const StuckAfter = time.Hour
@@ -59,8 +64,9 @@ type Source struct {
 	Bytes   int64                `json:"lag_bytes,omitempty"`
 
 	// These are of that Backlog, too.
-	Retained int64 `json:"retained_wal_bytes,omitempty"`
-	IsGone   bool  `json:"gone,omitempty"`
+	Retained   int64 `json:"retained_wal_bytes,omitempty"`
+	IsGone     bool  `json:"gone,omitempty"`
+	IsExcluded bool  `json:"excluded,omitempty"`
 
 	Checked  time.Time `json:"checked_at"`            // by the last import
 	Progress time.Time `json:"progress_at,omitzero"`  // when one last added something, or found nothing to add
@@ -89,6 +95,7 @@ func (s Source) after(now time.Time, left Backlog, err error) Source {
 	if left.IsKnown {
 		s.Records, s.Files, s.Bytes = segments.Null[int64]{V: left.Records, Valid: left.Files == 0}, left.Files, left.Bytes
 		s.IsGone = left.IsGone
+		s.IsExcluded = left.IsExcluded
 	}
 	if left.IsKnown || left.Retained > 0 {
 		s.Retained = left.Retained

@@ -182,7 +182,7 @@ func (p *plan) refusal(d ingest.Differences) error {
 		return fmt.Errorf("%w: %s; correct the source or let it send a new snapshot. To take its rows all the same, %w", ErrRefused, p.risk(d), goOn)
 	case d.Absent == 0:
 	case why != "":
-		return fmt.Errorf("%w: the source has no record of %d of %d rows, which may be right because %s; restore what it lacks or let it send a new snapshot, or %w",
+		return fmt.Errorf("%w: the source has no record of %d of %d rows. They may still be valid, because %s; give the source back what it lacks, or %w",
 			ErrRefused, d.Absent, live, why, ErrUndecided)
 	case p.scratch.rejected > 0:
 		return fmt.Errorf("%w: the source has no good record of %d of %d rows, which may be among its %d rejects; correct these, or %w",
