@@ -19,7 +19,7 @@ func TestAdviceNamesOptionsAsTheCallerSetsThem(t *testing.T) {
 		options      []string
 		inGo, inSync string
 	}{
-		{"a.ndjson", []string{"{\"id\":1,\"n\":1}\n", "{\"id\":1,\"n\":2}\n"}, []string{"source=s"}, `use "snapshot"`, "use `snapshot: true`"},
+		{"a.ndjson", []string{"{\"id\":1,\"n\":1}\n", "{\"id\":1,\"n\":2}\n"}, []string{"source=s"}, `use "snapshot"`, "`snapshot: true`"},
 		{"a.csv", []string{"id\n1\n2\n3\n", "id\n1\n"}, []string{"snapshot=true"}, `add "allow-mass-delete"`, "add `allow-mass-delete: true`"},
 		{"a.csv", []string{"{\"id\":1}\n"}, []string{"format=csv"}, `use "format=ndjson"`, "use `format: ndjson`"},
 		{"a.ndjson", []string{"{\"id\":\"" + strings.Repeat("x", 5000) + "\"}\n"}, []string{"max-line=2KiB"}, `"max-line" allows`, "`max-line` allows"},

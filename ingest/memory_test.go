@@ -48,17 +48,17 @@ func TestAParquetPageWithOneLargeValueIsRefusedBeforeItIsRead(t *testing.T) {
 	for i := range list {
 		list[i].ID = int64(i)
 	}
-	list[len(list)-1].V = strings.Repeat("x", 24<<20)
+	list[len(list)-1].V = strings.Repeat("x", 44<<20)
 	var file bytes.Buffer
 	if err := parquet.Write(&file, list); err != nil {
 		t.Fatal(err)
 	}
 	topic, settings := testtopic.New(t).Topic, ingest.Settings{Format: format.Settings{Name: format.Parquet, Key: "id"}}
 	_, err := ingest.Run(limits.WithMemory(t.Context(), 128<<20), topic, bytes.NewReader(file.Bytes()), settings)
-	if needs, _ := errors.AsType[limits.NeedsMemory](err); !needs.IsPage || !strings.Contains(err.Error(), "--max-memory 320MiB") {
+	if needs, _ := errors.AsType[limits.NeedsMemory](err); !needs.IsPage || !strings.Contains(err.Error(), "--max-memory 448MiB") {
 		t.Errorf("in 128 MiB: %v", err)
 	}
-	r, err := ingest.Run(limits.WithMemory(t.Context(), 320<<20), topic, bytes.NewReader(file.Bytes()), settings)
+	r, err := ingest.Run(limits.WithMemory(t.Context(), 448<<20), topic, bytes.NewReader(file.Bytes()), settings)
 	if err != nil || r.Messages != int64(len(list)) {
 		t.Errorf("with that limit: %+v, %v", r, err)
 	}

@@ -9,8 +9,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
-
-	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 // Health says whether a topic can be read and compacted, and whether it follows its sources.
@@ -64,8 +62,9 @@ const lookRequests = 100
 const tablePatience = 5 * time.Second
 
 // healthOf returns the health of m, the latest version of t, and of its tables. It reads no messages.
-// The sources are not in the manifest: see withSources. wasPublished says that a sync has made a table.
-func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, synced commandline.Sync, wasPublished bool) (Health, error) {
+// The sources are not in the manifest: see withSources.
+func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, st *State) (Health, error) {
+	synced := st.Commands()
 	damaged, isKnown, err := t.FindDamage(ctx, m, lookRequests)
 	if err != nil {
 		return Health{}, err
@@ -76,8 +75,8 @@ func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 			return Health{}, err
 		}
 	}
-	if wasPublished && !m.CompactedAt.IsZero() { // a topic that was just created again has no table yet
-		tables.damaged = append(tables.damaged, j.missingTable(m.Name, tables, synced.Program)...)
+	if !m.CompactedAt.IsZero() { // a topic that was just created again has no table yet
+		tables.damaged = append(tables.damaged, j.missingTables(m.Name, tables, st.Status)...)
 	}
 	h := Health{State: stateOf(m, len(damaged)+len(tables.damaged) > 0), Damaged: damaged, DamagedTables: tables.damaged}
 	h.Doubts = DoubtsOf(m, synced)

@@ -53,7 +53,7 @@ type State struct {
 // StateOf returns the state of m, the latest version of t. It reads no messages.
 func (j *Runner) StateOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lag.Reports) (State, error) {
 	st := State{Status: reports.StatusOf(m, t.Now())}
-	h, err := j.healthOf(ctx, t, m, st.Commands(), st.Table != nil)
+	h, err := j.healthOf(ctx, t, m, &st)
 	if err != nil {
 		return st, err
 	}

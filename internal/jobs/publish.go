@@ -157,6 +157,12 @@ func (j *Runner) publishTo(ctx context.Context, t *manifest.Topic, at TablePlace
 	return Published{result, at.Address}, err
 }
 
+// RecordedAddress returns the address under which a topic records the table in a folder. It is empty for the usual folder.
+func RecordedAddress(to string) string {
+	p, _ := placeOf("", to, TablePlace{}) // a publish reports the error
+	return p.Address
+}
+
 // placeOf returns how a process in another working directory finds a table.
 func placeOf(kind manifest.PlaceKind, to string, at TablePlace) (p manifest.Place, err error) {
 	p = manifest.Place{Kind: kind, Catalog: at.Catalog}
@@ -180,7 +186,7 @@ func (j *Runner) warnOfTable(r publish.Result) {
 	}
 	if count := max(r.NonObjects, r.Unparsed); count > 0 { // the files of a backfill have only the second
 		j.log().Warn("some values are no valid JSON objects, so their rows have null in the other columns; each is whole in the column value or _rest. "+
-			"Send those keys again with a correct value; `compact status` shows one", "topic", r.Topic, "messages", count)
+			"Send those keys again with a correct value", "topic", r.Topic, "messages", count)
 	}
 	if r.Surprises != "" {
 		details := []any{"topic", r.Topic, "columns", r.Surprises}

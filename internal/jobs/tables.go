@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -36,7 +37,7 @@ type tablesHealth struct {
 	schemas   DeltaSchemas
 	places    []manifest.Place // that have a table of the topic
 	rows      *int64           // of the first of them
-	recorded  []manifest.Place // all that were checked; nil if a catalog has one
+	empty     []manifest.Place // that have none
 }
 
 // DeltaSchemas has the JSON schemas of Delta tables by the Address of their places.
@@ -55,18 +56,18 @@ func (j *Runner) PlaceAddress(topic string, p manifest.Place) string {
 	return cmp.Or(p.Address, j.addressOf(manifest.TableFolder(p.Kind, topic)))
 }
 
-// missingTable returns the table that a program has published, if the check has found none at all.
-func (j *Runner) missingTable(topic string, h tablesHealth, program string) []DamagedTable {
-	if len(h.places)+len(h.damaged)+len(h.unchecked) > 0 {
-		return nil
-	}
-	for _, p := range slices.Backward(h.recorded) {
-		if commandline.ProgramFor(p.Kind) == cmp.Or(program, "compact") {
-			lost := []publish.Damage{{Object: ".", Cause: "the folder is missing or empty"}}
-			return []DamagedTable{{Table: j.PlaceAddress(topic, p), Place: p, Damaged: lost, Command: commandline.Publish(topic, p, "--rebuild"), isMissing: true}}
+// missingTables returns the tables that syncs keep, and of which the check has found nothing.
+func (j *Runner) missingTables(topic string, h tablesHealth, st lag.Status) (missing []DamagedTable) {
+	for _, p := range h.empty {
+		isKept := func(s lag.Source) bool { return s.Table == cmp.Or(p.Address, lag.InStore) }
+		if commandline.ProgramFor(p.Kind) == st.Schedule.Program && slices.ContainsFunc(st.Sources, isKept) {
+			missing = append(missing, DamagedTable{
+				Table: j.PlaceAddress(topic, p), Place: p, Command: commandline.Publish(topic, p, "--rebuild"),
+				Damaged: []publish.Damage{{Object: ".", Cause: "the folder is missing or empty"}}, isMissing: true,
+			})
 		}
 	}
-	return nil
+	return missing
 }
 
 // checkTables checks the tables of a topic that are in folders: those in its store, and those that it has
@@ -77,9 +78,6 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 		return h, err
 	}
 	h.schemas = make(DeltaSchemas)
-	if !slices.ContainsFunc(places, func(p manifest.Place) bool { return p.Catalog != "" }) {
-		h.recorded = places
-	}
 	for _, p := range places {
 		if p.Catalog != "" {
 			continue
@@ -100,6 +98,8 @@ func (j *Runner) checkTables(ctx context.Context, t *manifest.Topic, depth publi
 				Table: address, Place: p, Damaged: found.Damage, IsOtherHistory: found.IsOtherHistory, Command: commandline.Publish(t.Name(), p, "--rebuild"),
 				isOfOriginal: found.IsAhead && len(found.Damage) == 0 && p.Address != "" && p.Store != j.location(),
 			})
+		case !found.Rows.Valid:
+			h.empty = append(h.empty, p)
 		}
 	}
 	return h, nil

@@ -124,11 +124,14 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 		return remedy
 	}
 	set := func(typeName string) string {
-		return "`compact set " + shell.Quote(m.Name) + " " + shell.Quote("schema="+c.Name+" "+typeName+", "+cmp.Or(m.Settings.Schema, "*")) + "`"
+		if m.Settings.Schema != "" { // a sync file that has it would undo a command
+			return "add `" + c.Name + " " + typeName + "` to the setting schema"
+		}
+		return "run `compact set " + shell.Quote(m.Name) + " " + shell.Quote("schema="+c.Name+" "+typeName+", *") + "`"
 	}
-	remedy += ". If the column is meant to be text now, run " + set("string")
+	remedy += ". If the column is meant to be text now, " + set("string")
 	if _, err := columns.Parse(c.Name + " " + was); err == nil { // not every type can be given
-		remedy += ". To keep its type, and move other values into _rest, run " + set(was)
+		remedy += ". To keep its type, and move other values into _rest, " + set(was)
 	}
 	return remedy
 }

@@ -17,6 +17,7 @@ type Memory int64
 const (
 	valueCopies = 6
 	safeCopies  = 8        // if such values follow each other, or the job rewrites them
+	pageCopies  = 3        // of a page of Parquet: as it was read, decompressed, and as values
 	baseBytes   = 64 << 20 // that a job takes without its data
 )
 
@@ -52,10 +53,10 @@ func (m Memory) Check(valueBytes int64) error {
 	return NeedsMemory{ValueBytes: valueBytes, Limit: m}
 }
 
-// CheckPage is Check for a page of Parquet with large values. It takes half as many copies as a value, unless one value is nearly all of it.
-// The error names a limit that is enough in both cases.
+// CheckPage is Check for a page of Parquet with large values. It refuses only one whose copies alone exceed the limit. One value may be
+// nearly all of it, so the error names a limit that is enough for that.
 func (m Memory) CheckPage(pageBytes int64) error {
-	if pageBytes/2 <= m.ValueBytes() {
+	if m <= 0 || pageCopies*pageBytes <= int64(m) {
 		return nil
 	}
 	return NeedsMemory{ValueBytes: pageBytes, Limit: m, IsPage: true}
@@ -94,10 +95,11 @@ func (e NeedsMemory) Spell(s option.Style) string {
 	const step = 64 << 20
 	size := e.ValueBytes + e.ValueBytes/64 + 2<<20 // with the rows of its block, and the names of its columns
 	needed := (baseBytes + safeCopies*size + step - 1) / step * step
-	what := "a value"
 	if e.IsPage {
-		what = "a page"
+		even := (baseBytes + pageCopies*size + step - 1) / step * step
+		return fmt.Sprintf("a page of %d bytes does not fit into the memory limit of %d MiB; it needs %s, or %d MiB if its values have about the same size",
+			e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")), even>>20)
 	}
-	return fmt.Sprintf("%s of %d bytes does not fit into the memory limit of %d MiB; it needs %s",
-		what, e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")))
+	return fmt.Sprintf("a value of %d bytes does not fit into the memory limit of %d MiB; it needs %s",
+		e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")))
 }

@@ -131,14 +131,16 @@ func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ 
 		if err == nil {
 			result, err = audit.Run(ctx, job)
 		}
+		if err == nil && job.NoMatch == sourceIsGone && c.board().Last(name, c.sourceOf(name).from, c.Topics.Now()).Cause == lag.GoneCause {
+			err = source.Missing(errors.New(lag.GoneCause + ", so the table may be out of date; `compact status` says what to do"))
+		}
 		return err
 	})
 	result.Table = c.file.Hide(result.Table)
-	if s := c.sourceOf(name); err == nil && s != nil && c.board().Last(name, s.from, c.Topics.Now()).Cause == lag.GoneCause {
-		err = source.Missing(errors.New(lag.GoneCause + ", so the table may be out of date; `compact status` says what to do"))
-	}
 	return result, err
 }
+
+const sourceIsGone = "the source is gone"
 
 // findAudited returns the job for a topic, with its source if that can be read again. s can be nil.
 func (c *cycle) findAudited(ctx context.Context, topic *manifest.Topic, s *spec) (audit.Job, error) {
@@ -162,7 +164,7 @@ func (c *cycle) findAudited(ctx context.Context, topic *manifest.Topic, s *spec)
 	}
 	found := c.find(ctx, s)
 	if len(found.tasks) == 0 {
-		job.NoMatch = "the source is gone"
+		job.NoMatch = sourceIsGone
 		return job, found.err
 	}
 	t = c.readGroup(ctx, s, found.tasks)[0]

@@ -498,9 +498,9 @@ func (c *cycle) withoutMatches(s *spec, f find) (tasks []*task) {
 		isUnread := c.wasOf(s, topic) && c.owners[topic] == nil && c.takes(s, topic)
 		switch {
 		case !isUnread:
-		case s.excludes(topic) && (f.topics[topic] || f.err != nil): // nothing about its source is an alarm
-			c.board().Imported(topic, s.from, c.Topics.Now(), lag.Excluded, nil)
-		case !f.topics[topic]:
+		case f.topics[topic], s.excludes(topic) && f.err != nil: // it is left out, so nothing about its source is an alarm
+			c.board().Exclude(topic, s.from, c.Topics.Now())
+		default:
 			tasks = append(tasks, c.newTask(s, topic, nil, f.err))
 		}
 	}

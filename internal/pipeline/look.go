@@ -393,6 +393,9 @@ func (t *task) noteLag() {
 	r, board := &t.result, t.board()
 	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
+	if t.checksTable() && t.mark.table > 0 && !t.remaining.IsExcluded {
+		t.remaining.Table = t.file.Hide(cmp.Or(jobs.RecordedAddress(t.source.tableFor(r.Topic)), lag.InStore))
+	}
 	t.remaining.IsGone = t.backlog.IsGone                  // the import does not report that
 	if t.needs.ingest && t.importErr == nil && !t.DryRun { // the time ended before the import did
 		t.importErr = context.DeadlineExceeded
@@ -414,7 +417,7 @@ func (t *task) noteLag() {
 		return
 	}
 	r.Health, r.Doubts = t.health(from)
-	if !t.published.IsZero() || !t.source.publishes {
+	if !t.published.IsZero() {
 		board.Published(r.Topic, t.published)
 	}
 	if cause != "" || r.Messages > 0 || !t.published.IsZero() {

@@ -246,5 +246,5 @@ func TestAnExcludedTopicHasNoAlarmAfterAnOutage(t *testing.T) {
 	for _, s := range report.Sources {
 		states = append(states, fmt.Sprint(s.Topic, " ", s.State, " ", s.IsExcluded))
 	}
-	w.equal("sources", strings.Join(states, ", "), "a failing false, b ok true")
+	w.equal("sources", strings.Join(states, ", "), "a failing false")
 }

@@ -330,8 +330,12 @@ func (r *run) resync(ctx context.Context) error {
 	err := r.sync(ctx, func(env *pipeline.Env) { env.Resync, env.Confirm = r.m.Name, r.confirmResync(0) })
 	if err == nil && errors.Is(r.synced.Err, resync.ErrUndecided) && !r.Env.DryRun {
 		if missing, counted := r.Choose(r.synced.Err), r.synced.Resync; missing != "" {
+			var allowed int64 // the question was only about these rows
+			if missing == resync.Delete {
+				allowed = counted.Absent
+			}
 			err = r.sync(ctx, func(env *pipeline.Env) {
-				env.Resync, env.Missing, env.Confirm = r.m.Name, missing, r.confirmResync(counted.Deleted)
+				env.Resync, env.Missing, env.Confirm = r.m.Name, missing, r.confirmResync(allowed)
 			})
 		}
 	}

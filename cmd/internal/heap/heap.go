@@ -1,5 +1,5 @@
 // Package heap tunes the garbage collector for a program that runs one job and ends. It imports little, so it
-// is initialized before most other packages. It leaves the collector alone if GOGC is set, and the pages if GOMEMLIMIT is.
+// is initialized before most other packages. It does nothing if GOGC is set, and asks for no huge pages if GOMEMLIMIT is.
 package heap
 
 import (
@@ -21,11 +21,11 @@ const (
 )
 
 func init() {
-	if os.Getenv("GOMEMLIMIT") == "" {
-		hugepages.Request()
-	}
 	if os.Getenv("GOGC") != "" {
 		return
+	}
+	if os.Getenv("GOMEMLIMIT") == "" {
+		hugepages.Request()
 	}
 	const percent = 100 * firstCollectionBytes / usualFirstBytes
 	debug.SetGCPercent(percent)

@@ -310,9 +310,9 @@ func (t *target) doubtIfShrunk(f *File, lacks int64, waits bool) manifest.Doubt 
 // explain adds the way out to the error of a file that was read before.
 func (t *target) explain(s *step, err error) error {
 	hasEarlierFiles := !t.Latest.Last.IsNone() || t.Env.ResyncOf != nil
-	if hasEarlierFiles && errors.As(err, new(*mapping.MissingError)) {
-		return option.Errorf("%w\nall files of a topic must have the same name for this column. If it was renamed, keep the options as they were, and change "+
-			"the name in the new files. Or let a new topic read the new files from a folder of their own", err)
+	if hasEarlierFiles && s.file.format() != "" && errors.As(err, new(*mapping.MissingError)) {
+		return option.Errorf("%w\nif only newer files have another name for this column, keep the options as they were, and change "+
+			"the name in the new files. Or let a new topic read those from a folder of their own", err)
 	}
 	wasOverwritten := s.wasRead && errors.Is(err, ingest.ErrBadInput) && !errors.Is(err, ingest.ErrBadRecord)
 	if !wasOverwritten {

@@ -109,11 +109,7 @@ func (g gapFinder) find(topic manifest.Settings) (gaps source.Gaps, err error) {
 	if gaps.ReadThrough, err = g.readThrough(); err != nil {
 		return gaps, err
 	}
-	for _, f := range g.listing {
-		if end, hasChanged := gaps.ReadThrough[g.set.cursor(f.ID)]; hasChanged && (end < g.known.listed[f].cursor.Lines || f.Size < g.known.listed[f].state.Lines) {
-			gaps.Overwritten = cmp.Or(gaps.Overwritten, f.Name)
-		}
-	}
+	gaps.Overwritten = g.overwritten(gaps.ReadThrough)
 	if r := g.reload; r != nil && len(r.older) > 0 {
 		gaps.Lost, gaps.HasHoles = mixedLoads(r.older[0]), true
 		return gaps, nil
@@ -178,6 +174,21 @@ func (g gapFinder) readThrough() (map[string]int64, error) {
 		}
 	}
 	return ends, nil
+}
+
+// overwritten returns Gaps.Overwritten.
+func (g gapFinder) overwritten(readThrough map[string]int64) string {
+	for _, f := range g.listing {
+		k := g.known.listed[f]
+		if k == nil || k.IsSuperseded {
+			continue
+		}
+		end, hasChanged := readThrough[g.set.cursor(f.ID)]
+		if f.Size < k.state.Lines || (hasChanged && end < k.cursor.Lines) { // the Lines of a state are its bytes
+			return f.Name
+		}
+	}
+	return ""
 }
 
 // lostFiles names a file that is gone, and reports whether a first import would leave rows that are older than those of the

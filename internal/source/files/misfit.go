@@ -26,6 +26,9 @@ type heading struct {
 	isSparse bool     // its rows may leave columns out, as in JSON
 }
 
+// ofTopic is the name of the heading of a topic.
+const ofTopic = "the topic"
+
 func (h heading) overlap(later heading) source.ColumnOverlap {
 	o := source.OverlapOf(h.columns, later.columns)
 	o.IsSparse = h.isSparse || later.isSparse
@@ -90,7 +93,7 @@ func (t *target) warnOfRename(last, next heading) {
 		return slices.DeleteFunc(slices.Clone(of.columns), func(name string) bool { return hasColumn(in.columns, name) })
 	}
 	gone, added := lacking(last, next), lacking(next, last)
-	if len(gone) == 0 || len(added) == 0 || last.isSparse || next.isSparse {
+	if len(gone) == 0 || len(added) == 0 || last.isSparse || next.isSparse || last.name == ofTopic { // a topic also has the columns of long ago
 		return
 	}
 	reason := fmt.Sprintf("%s has %s, but not %s, which is null in its rows", next.name, added[0], gone[0])
@@ -178,5 +181,5 @@ func (p fileProbe) topicColumns() (heading, error) {
 			members = append(members, field)
 		}
 	}
-	return p.target.headingOf("the topic", members, nil), err
+	return p.target.headingOf(ofTopic, members, nil), err
 }

@@ -99,12 +99,22 @@ func (b *Board) known(p pair, now time.Time) (s Source, isOwn bool) {
 	return s, false
 }
 
-// Published notes when the table of a topic has got a version. The zero time says that the cycles keep no table.
+// Exclude ends the alarms of a source that the sync file leaves out. It adds none to the board, because another file may read that.
+func (b *Board) Exclude(topic, from string, now time.Time) {
+	b.mu.Lock()
+	_, isOwn := b.sources[pair{topic, from}]
+	b.mu.Unlock()
+	if isOwn {
+		b.Imported(topic, from, now, Excluded, nil)
+	}
+}
+
+// Published notes that the table of a topic has got a version.
 func (b *Board) Published(topic string, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for p, s := range b.sources {
-		if p.topic == topic && !s.Published.Equal(now) {
+		if p.topic == topic {
 			s.Published = now.UTC()
 			b.sources[p], b.hasNews = s, true
 		}

@@ -21,6 +21,9 @@ type Backlog struct {
 
 	IsExcluded bool // the sync file leaves the topic out, so the rest is not known
 
+	// Table is where the cycles have made the table of the topic: InStore, or the address of a folder. It is empty if they keep none there.
+	Table string
+
 	Records int64 // offsets of Kafka, or entries of Pulsar
 	Files   int64 // that are new or changed; their records are not counted before they are read
 	Bytes   int64 // of these files
@@ -32,6 +35,9 @@ type Backlog struct {
 
 // None is the Backlog of an import that has reached the end of its source.
 var None = Backlog{IsKnown: true}
+
+// InStore is the Backlog.Table of a table in its usual folder.
+const InStore = "."
 
 // Excluded is the Backlog of a topic that its sync file leaves out.
 var Excluded = Backlog{IsKnown: true, IsExcluded: true}
@@ -64,9 +70,10 @@ type Source struct {
 	Bytes   int64                `json:"lag_bytes,omitempty"`
 
 	// These are of that Backlog, too.
-	Retained   int64 `json:"retained_wal_bytes,omitempty"`
-	IsGone     bool  `json:"gone,omitempty"`
-	IsExcluded bool  `json:"excluded,omitempty"`
+	Retained   int64  `json:"retained_wal_bytes,omitempty"`
+	IsGone     bool   `json:"gone,omitempty"`
+	IsExcluded bool   `json:"excluded,omitempty"`
+	Table      string `json:"table,omitempty"`
 
 	Checked  time.Time `json:"checked_at"`            // by the last import
 	Progress time.Time `json:"progress_at,omitzero"`  // when one last added something, or found nothing to add
@@ -96,6 +103,7 @@ func (s Source) after(now time.Time, left Backlog, err error) Source {
 		s.Records, s.Files, s.Bytes = segments.Null[int64]{V: left.Records, Valid: left.Files == 0}, left.Files, left.Bytes
 		s.IsGone = left.IsGone
 		s.IsExcluded = left.IsExcluded
+		s.Table = left.Table
 	}
 	if left.IsKnown || left.Retained > 0 {
 		s.Retained = left.Retained

@@ -217,6 +217,7 @@ func (p *plan) decide(d ingest.Differences) (ingest.Decision, error) {
 	r := &p.result
 	r.Added, r.Changed, r.Unchanged, r.Deleted, r.Kept = d.Added, d.Changed, d.Unchanged, d.Deleted+d.Absent, 0
 	r.Rejected = p.scratch.rejected
+	r.Absent = d.Absent
 	r.Overwritten = p.gaps.Overwritten
 	if keeps {
 		r.Deleted, r.Kept = d.Deleted, d.Absent

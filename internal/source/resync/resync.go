@@ -68,6 +68,7 @@ type Result struct {
 
 	Messages int64 `json:"-"` // that were appended, also by the import that has come first
 
+	Absent      int64  `json:"-"` // rows that the source has no record of, whatever becomes of them
 	Overwritten string `json:"-"` // see source.Gaps
 }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -19,7 +20,8 @@ var hugeFrom, hugeTo uintptr
 // Request asks for the pages. Call it once, before the program allocates much.
 //
 // The runtime drops any advice when it maps new memory. So this lets it map a block, gives the advice, and frees the block, which
-// later allocations use first. Nothing writes to the block here, so it takes no memory yet.
+// later allocations use first. The block takes no memory yet, unless it begins on a page that was freed before: the runtime
+// then clears it all.
 func Request() {
 	if !givesHugePagesOnRequest() || !hasRoomFor(hugeBytes) {
 		return
@@ -38,7 +40,7 @@ func givesHugePagesOnRequest() bool {
 	return bytes.Contains(mode, []byte("[madvise]"))
 }
 
-// hasRoomFor reports whether the kernel will surely map so many bytes. If it refuses, the runtime ends the program.
+// hasRoomFor reports whether the kernel will surely map so many bytes, and the container could hold them. Otherwise the program would end.
 func hasRoomFor(size uint64) bool {
 	const strictOvercommit = "2"
 	overcommit, err := os.ReadFile("/proc/sys/vm/overcommit_memory")
@@ -48,6 +50,12 @@ func hasRoomFor(size uint64) bool {
 	for _, resource := range []int{unix.RLIMIT_AS, unix.RLIMIT_DATA} {
 		var limit unix.Rlimit
 		if unix.Getrlimit(resource, &limit) != nil || limit.Cur != unix.RLIM_INFINITY {
+			return false
+		}
+	}
+	for _, file := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
+		text, _ := os.ReadFile(file)
+		if limit, err := strconv.ParseUint(string(bytes.TrimSpace(text)), 10, 64); err == nil && limit < 2*size {
 			return false
 		}
 	}
