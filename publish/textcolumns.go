@@ -17,7 +17,7 @@ func (r *run) newTextColumns(ctx context.Context, was *columns.Schema) (found []
 		found = append(found, manifest.TextColumn{Name: column.Columns()[0].Name, Was: column.Encode(), Since: r.topic.Now().UTC()})
 	}
 	isValueNew := r.schema.IsText(declared.ValueName) && !slices.Contains(was.Names(), declared.ValueName)
-	if r.result.NonObjects > 0 && isValueNew && was.IsTyped() { // it is for values that are no objects, and had no type before
+	if r.result.NonObjects > 0 && isValueNew && len(was.Columns()) > 0 { // it is for values that are no objects, and had no type before
 		found = append(found, manifest.TextColumn{Name: declared.ValueName, Was: "*", Since: r.topic.Now().UTC()})
 	}
 	if len(found) == 0 || was.Detects() != r.schema.Detects() { // then a setting has changed the types
