@@ -323,8 +323,8 @@ func (t *target) explain(s *step, err error) error {
 		return fmt.Errorf("%w\nan event table keeps the rows that %s had. Rename the file if all its rows are new, or restore or remove it. "+
 			"To replace its rows, %s", err, s.file.Name, doubt.ReloadAdvice(t.Topic.Name()))
 	}
-	return option.Errorf("%w\nif %s was overwritten with corrections, run %w. If each export replaces the last one, add {snapshot true} first. "+
-		"If all its rows are new, rename it: a renamed file is imported from its first row", err, s.file.Name, commandline.Resync(t.Topic.Name()))
+	return option.Errorf("%w\nif %s was overwritten with corrections, run %w. If each export replaces the last one, add {snapshot true} "+
+		"and run `compact sync FILE --resync TOPIC`. If all its rows are new, rename it: a renamed file is imported from its first row", err, s.file.Name, commandline.Resync(t.Topic.Name()))
 }
 
 // withLeftOver adds what a run did with the files around that of an error, and how to go on.
