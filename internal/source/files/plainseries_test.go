@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/stretchr/testify/require"
 )
 
 func TestNoRuleMovesAPlainSeries(t *testing.T) {
@@ -35,7 +33,11 @@ func TestNoRuleMovesAPlainSeries(t *testing.T) {
 		plain++
 		sorted := slices.Clone(files)
 		sortByAllRules(sorted)
-		require.Equal(t, files, sorted)
+		if !slices.Equal(files, sorted) {
+			t.Fatalf("the rules move files of the series that begins with %s", files[0].ID)
+		}
 	}
-	require.Greater(t, plain, 1000)
+	if plain < 1000 {
+		t.Errorf("only %d series were plain", plain)
+	}
 }

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 	"unsafe"
-
-	"github.com/stretchr/testify/require"
 )
 
 // advised returns how many bytes of this process have the advice, and whether an address does.
 func advised(t *testing.T, address uintptr) (size uintptr, hasAddress bool) {
 	maps, err := os.ReadFile("/proc/self/smaps")
-	require.NoError(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	var from, to uintptr
 	for line := range strings.Lines(string(maps)) {
 		var a, b uintptr
@@ -36,13 +36,18 @@ func TestLaterAllocationsHaveTheAdviceUntilALimitWithdrawsIt(t *testing.T) {
 	defer runtime.KeepAlive(block)
 	size, hasBlock := advised(t, uintptr(unsafe.Pointer(&block[len(block)-1])))
 	if !givesHugePagesOnRequest() || !hasRoomFor(hugeBytes) {
-		require.Equal(t, before, size)
+		if size != before {
+			t.Errorf("%d bytes have got the advice, want none on this machine", size-before)
+		}
 		return
 	}
-	require.True(t, hasBlock)
-	require.GreaterOrEqual(t, size-before, uintptr(hugeBytes))
+	if !hasBlock || size-before < hugeBytes {
+		t.Fatalf("%d bytes have got the advice, and the block has it: %v", size-before, hasBlock)
+	}
 
 	Limit(64 << 20)
 	limited, _ := advised(t, 0)
-	require.EqualValues(t, hugeBytes-32<<20, size-limited)
+	if want := uintptr(hugeBytes - 32<<20); size-limited != want {
+		t.Errorf("%d bytes have lost the advice, want %d", size-limited, want)
+	}
 }
