@@ -94,12 +94,11 @@ func (e NeedsMemory) Error() string { return e.Spell(option.Flag) }
 func (e NeedsMemory) Spell(s option.Style) string {
 	const step = 64 << 20
 	size := e.ValueBytes + e.ValueBytes/64 + 2<<20 // with the rows of its block, and the names of its columns
-	needed := (baseBytes + safeCopies*size + step - 1) / step * step
+	mibFor := func(copies int64) int64 { return (baseBytes + copies*size + step - 1) / step * step >> 20 }
+	needed := s.Option("max-memory", fmt.Sprint(mibFor(safeCopies), "MiB"))
 	if e.IsPage {
-		even := (baseBytes + pageCopies*size + step - 1) / step * step
 		return fmt.Sprintf("a page of %d bytes does not fit into the memory limit of %d MiB; it needs %s, or %d MiB if its values have about the same size",
-			e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")), even>>20)
+			e.ValueBytes, e.Limit>>20, needed, mibFor(pageCopies))
 	}
-	return fmt.Sprintf("a value of %d bytes does not fit into the memory limit of %d MiB; it needs %s",
-		e.ValueBytes, e.Limit>>20, s.Option("max-memory", fmt.Sprint(needed>>20, "MiB")))
+	return fmt.Sprintf("a value of %d bytes does not fit into the memory limit of %d MiB; it needs %s", e.ValueBytes, e.Limit>>20, needed)
 }

@@ -108,8 +108,8 @@ func (t *task) look(ctx context.Context) {
 		t.log.Warn("no topic matches the pattern yet", "source", t.source.from)
 	case t.match == nil && t.result.HistoryOf == "":
 		t.result.State = Gone
-		t.remaining = lag.Excluded
 		if t.source.excludes(t.result.Topic) {
+			t.remaining = lag.Excluded
 			break
 		}
 		t.remaining = lag.Backlog{}
@@ -154,12 +154,13 @@ func (t *task) look(ctx context.Context) {
 		return
 	}
 	t.planHistory(ctx, m)
-	if t.hasReadMuch() {
+	switch {
+	case t.hasReadMuch():
 		t.store.bypass()
-	}
-	if t.needs.ingest && !t.hasReadMuch() {
+		t.opened = nil
+	case t.needs.ingest:
 		t.looked = m
-	} else {
+	default:
 		t.opened = nil
 	}
 	t.rank = t.mark.turn

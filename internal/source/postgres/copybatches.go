@@ -88,9 +88,8 @@ func (c *partCopy) filtered(ctx context.Context, takes func(*scannedRow) (bool, 
 	var parsed rowChunk
 	row, last := newScannedRow(c.layout, c.fields), c.last
 	return func(rows server.Rows, _ int) error {
-		parsed.data = rows
-		if err := parsed.parse(c.fields, &last); err != nil {
-			return fmt.Errorf("%s: %w", c.definition.Name, err)
+		if err := parsed.load(c.definition.Name, rows, c.fields, &last); err != nil {
+			return err
 		}
 		first := 0 // of the rows that are taken and not added yet
 		addBefore := func(end int) error { return c.add(ctx, parsed.rows(first, end), end-first) }

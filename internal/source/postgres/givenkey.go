@@ -16,8 +16,8 @@ func (r *importer) eachRow(ctx context.Context, from scans, rows region, l *layo
 	fields := r.fetched(l)
 	row := newScannedRow(l, fields)
 	var parsed rowChunk
-	useRow := func(_ uint64, values [][]byte) error {
-		row.values = values
+	useRow := func(index int) error {
+		row.moveTo(&parsed, index)
 		key, err := row.key()
 		if err != nil {
 			return err
@@ -30,7 +30,15 @@ func (r *importer) eachRow(ctx context.Context, from scans, rows region, l *layo
 	for i, part := range rows.parts {
 		last := rows.lastBefore(i)
 		err := from.scan(ctx, part, last, fields, func(data server.Rows, _ int) error {
-			return parsed.each(r.definition.Name, data, fields, &last, useRow)
+			if err := parsed.load(r.definition.Name, data, fields, &last); err != nil {
+				return err
+			}
+			for index := range parsed.ids {
+				if err := useRow(index); err != nil {
+					return err
+				}
+			}
+			return nil
 		})
 		if err != nil {
 			return pauseAfterDDL(err)

@@ -53,11 +53,19 @@ func (c *rowChunk) parse(fields []field, last *uint64) (err error) {
 	return err
 }
 
-// each calls use for each of some rows of a table, whose values are valid during the call. fields and last are those of parse.
-func (c *rowChunk) each(table string, rows server.Rows, fields []field, last *uint64, use func(id uint64, values [][]byte) error) error {
+// load makes c some rows of a table, and parses them.
+func (c *rowChunk) load(table string, rows server.Rows, fields []field, last *uint64) error {
 	c.data = rows
 	if err := c.parse(fields, last); err != nil {
 		return fmt.Errorf("%s: %w", table, err)
+	}
+	return nil
+}
+
+// each calls use for each of some rows of a table, whose values are valid during the call. fields and last are those of parse.
+func (c *rowChunk) each(table string, rows server.Rows, fields []field, last *uint64, use func(id uint64, values [][]byte) error) error {
+	if err := c.load(table, rows, fields, last); err != nil {
+		return err
 	}
 	for row, id := range c.ids {
 		c.values = c.appendRow(c.values[:0], row)

@@ -9,15 +9,13 @@ import (
 // scannedRow is a row of a scan whose texts are UTF-8. It converts only the values that are asked for. What its methods return is valid until
 // the next call.
 type scannedRow struct {
-	id     uint64
-	values [][]byte // as the server has sent them
-
-	// If chunk is set, the row is the one with this index in it, and values has only what was asked for.
+	id    uint64
 	chunk *rowChunk
-	index int
+	index int // in the chunk
 
 	layout            *layout
-	fields, keyFields []field // with the forms in which they are fetched
+	fields, keyFields []field  // with the forms in which they are fetched
+	values            [][]byte // as the server has sent them; only those that were converted
 	texts             []pgoutput.Value
 	room, json        []byte
 
@@ -39,9 +37,6 @@ func (r *scannedRow) moveTo(chunk *rowChunk, index int) {
 
 // sent returns the value of the field with an index, as the server has sent it.
 func (r *scannedRow) sent(at int) []byte {
-	if r.chunk == nil {
-		return r.values[at]
-	}
 	return r.chunk.data.Value(r.chunk.cells[r.index*(len(r.fields)+1)+at])
 }
 
