@@ -15,7 +15,7 @@ import (
 // Writer.AppendBatch takes the same short time for any number of rows. Like Row, it is for the packages of this module.
 //
 // It is not safe for concurrent use. Its messages are no markers, and belong to no batched entry. If one belongs to a transaction, all do.
-// A batch of Picks.Batches is the exception: it has any rows of one ledger, with their positions.
+// A batch of Picks.Batches is the exception: it has any rows, with their positions.
 type Batch struct {
 	// IsOfSnapshot says that the rows are a copy of a table. Few of them will be superseded soon, so a compaction will keep their segment
 	// as it is, and needs the pages of its key index for good.
@@ -25,6 +25,7 @@ type Batch struct {
 	tally       tally
 	bytes       int64
 	first, last Message
+	ledgers     []Ledger // of its rows, once they have positions
 }
 
 // NewBatch returns a batch without rows. Call Add for each, and then Finish.
@@ -150,13 +151,37 @@ func (w *Writer) AppendBatch(rows *Batch, first Position, published Millis) erro
 		head.PublishTime, tail.PublishTime = published, published
 		rows.tally.minPublish, rows.tally.maxPublish = published, published
 	}
+	rows.ledgers = []Ledger{ledgerOf(head, tail, rows.tally.maxPublish)}
 	if err := w.appendBatch(rows); err != nil {
 		return fmt.Errorf("append rows at %s: %w", first, err)
 	}
 	return nil
 }
 
-// appendBatch adds a batch whose ends have their positions, in one ledger. Its columns may lack them.
+// ledgerOf describes the rows from first through last, which are of one ledger.
+func ledgerOf(first, last *Message, maxPublish Millis) Ledger {
+	l := Ledger{
+		Ledger: first.Position.Ledger, First: first.Position.Entry, MaxPublish: maxPublish,
+		Last: last.Position.Entry, LastAt: max(last.Position.Batch, 0), LastRow: FingerprintOf(last),
+	}
+	if first.Position.Batch <= 0 {
+		l.FirstRow = FingerprintOf(first)
+	}
+	return l
+}
+
+// appendLedger adds later rows to a list of ledgers.
+func appendLedger(list []Ledger, later Ledger) []Ledger {
+	if len(list) == 0 || list[len(list)-1].Ledger != later.Ledger {
+		return append(list, later)
+	}
+	l := &list[len(list)-1]
+	l.Last, l.LastAt, l.LastRow = later.Last, later.LastAt, later.LastRow
+	l.MaxPublish = max(l.MaxPublish, later.MaxPublish)
+	return list
+}
+
+// appendBatch adds a batch that has its ledgers, and whose ends have their positions. Its columns may lack them.
 func (w *Writer) appendBatch(rows *Batch) error {
 	head, tail := &rows.first, &rows.last
 	if err := errors.Join(w.check(head, rows.bytes), tail.check(All)); err != nil {
@@ -168,12 +193,9 @@ func (w *Writer) appendBatch(rows *Batch) error {
 	if w.filling != nil {
 		w.closeBatch()
 	}
-	w.addToLedger(head)
-	w.last = head.Position
-	w.addToLedger(tail)
-	ledger := &w.ledgers[len(w.ledgers)-1]
-	ledger.LastRow, ledger.MaxPublish = FingerprintOf(tail), max(ledger.MaxPublish, rows.tally.maxPublish)
-
+	for _, l := range rows.ledgers {
+		w.ledgers = appendLedger(w.ledgers, l)
+	}
 	b := &batch{
 		Block: Block{FirstRow: w.rows, Rows: uint32(rows.Len()), First: head.Position, MaxPublish: rows.tally.maxPublish},
 		bytes: rows.bytes, contents: rows.contents,

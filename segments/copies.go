@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
@@ -19,8 +20,8 @@ type Copies struct {
 //
 // A batch becomes a block of its own, and small blocks compress badly. So few rows are left to Writer.Append, which joins them with others.
 func (c Copies) batchRows(f *File, blocks []int, picked int) int {
-	first, last := f.blocks[blocks[0]].First, f.blocks[blocks[len(blocks)-1]].Last
-	if c == (Copies{}) || first.Ledger != last.Ledger || slices.ContainsFunc(blocks, func(b int) bool { return !f.blocks[b].IsShredded }) {
+	const enoughRows = 4096
+	if c == (Copies{}) || slices.ContainsFunc(blocks, func(b int) bool { return !f.blocks[b].IsShredded }) {
 		return 0
 	}
 	var rows, values int64
@@ -31,7 +32,7 @@ func (c Copies) batchRows(f *File, blocks []int, picked int) int {
 	valueBytes := values / rows
 	size := min(shred.BatchBytes(c.BatchBytes, int(valueBytes), len(f.values.Load().fields)), c.MostBytes/2)
 	most := int(max(size/(shred.HeaderBytes+valueBytes), 1))
-	if 2*picked < most {
+	if 2*picked < most && picked < enoughRows {
 		return 0
 	}
 	batches := (picked + most - 1) / most
@@ -62,6 +63,7 @@ func (c *copier) add(block *Rows) error {
 			c.filling, c.values = NewBatch(), new(shred.Gatherer)
 		}
 		some := picked[:min(len(picked), c.rowsEach-c.filling.Len())]
+		some = inFirstLedger(block, some)
 		picked = picked[len(some):]
 		if err := c.addRows(block, some); err != nil {
 			return err
@@ -76,21 +78,30 @@ func (c *copier) add(block *Rows) error {
 	return nil
 }
 
-func (c *copier) addRows(block *Rows, rows []int) (err error) {
+// inFirstLedger returns those of some rows of a block that are of the ledger of the first.
+func inFirstLedger(block *Rows, rows []int) []int {
+	ledger := block.Position(rows[0]).Ledger
+	return rows[:sort.Search(len(rows), func(i int) bool { return block.Position(rows[i]).Ledger != ledger })]
+}
+
+// addRows copies rows of one ledger.
+func (c *copier) addRows(block *Rows, rows []int) error {
 	b := c.filling
-	if b.Len() == 0 {
-		b.first, err = c.whole(block, rows[0])
-		if err != nil {
-			return err
-		}
+	first, err := c.whole(block, rows[0])
+	if err != nil {
+		return err
 	}
 	b.last, err = c.whole(block, rows[len(rows)-1])
 	if err != nil {
 		return err
 	}
+	if b.Len() == 0 {
+		b.first = first
+	}
 	if !c.values.Add(block.shapes, rows) {
 		return errNoCopy
 	}
+	var added tally
 	for _, row := range rows {
 		var m Message
 		block.fill(row, &m)
@@ -98,9 +109,11 @@ func (c *copier) addRows(block *Rows, rows []int) (err error) {
 			m.Value = nil
 		}
 		b.columns.add(&m)
-		b.tally.add(&m)
+		added.add(&m)
 		b.bytes += m.Bytes()
 	}
+	b.tally.addBatch(&added)
+	b.ledgers = appendLedger(b.ledgers, ledgerOf(&first, &b.last, added.maxPublish))
 	return nil
 }
 

@@ -39,7 +39,7 @@ func TestRowsThatAreCopiedByColumnsStayTheSame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		r, rows := rand.New(rand.NewPCG(seed, 0)), jsonRows(seed, 400)
-		if r.IntN(4) > 0 { // one ledger
+		if r.IntN(2) > 0 { // one ledger
 			for i := range rows {
 				at := &rows[i].Position
 				at.Ledger, at.Entry = 0, at.Ledger<<20+at.Entry
