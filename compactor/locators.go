@@ -31,7 +31,6 @@ var (
 const (
 	levelRatio    = 4
 	leastNewShare = 2 // each step reads the indexes that no locator has, so half of leastLocated is worth making one again
-	shardBytes    = 32 << 20
 	lookupsAtOnce = 64
 )
 
@@ -230,10 +229,16 @@ func nextLocator(used []located, rest []*manifest.Segment, keys int64) (kept []l
 	return kept, list
 }
 
+// shardBytesFor returns the size of the shards of a locator. Small ones need little memory, but the manifest names each.
+func shardBytesFor(entries int64) int64 {
+	const least, most, shards = 4 << 20, 32 << 20, 16
+	return min(max(least, entries*entryBytes/shards), most)
+}
+
 // writeLocator reads the key indexes of some segments once, side by side, and puts one shard after the other.
 func (w *worker) writeLocator(ctx context.Context, list []*manifest.Segment) (manifest.Locator, error) {
 	entries := total(list, entriesOf)
-	shape := locator.ShapeFor(entries, min(shardBytes, w.policy.Memory/16))
+	shape := locator.ShapeFor(entries, min(shardBytesFor(entries), w.policy.Memory/16))
 	l := manifest.Locator{Homes: shape.Homes, Entries: entries}
 	readBytes := w.policy.Memory / 16 / int64(len(list))
 	cursors := make([]pageCursor, len(list))
@@ -242,6 +247,7 @@ func (w *worker) writeLocator(ctx context.Context, list []*manifest.Segment) (ma
 		cursors[i].next, cursors[i].stop = iter.Pull2(w.allPages(ctx, s, readBytes))
 		defer cursors[i].stop()
 	}
+	var body []byte
 	for shard := range shape.Shards {
 		pages := make([][]segments.IndexPage, len(list))
 		err := inParallel(ctx, len(list), w.policy.smallRequests(), func(_ context.Context, i int) (err error) {
@@ -251,7 +257,8 @@ func (w *worker) writeLocator(ctx context.Context, list []*manifest.Segment) (ma
 		if err != nil {
 			return l, err
 		}
-		body, key := shape.Encode(shard, pages), manifest.LocatorKey(w.objects.job, w.objects.name())
+		body = shape.Encode(body, shard, pages)
+		key := manifest.LocatorKey(w.objects.job, w.objects.name())
 		if err := w.objects.put(ctx, key, bytes.NewReader(body)); err != nil {
 			return l, err
 		}

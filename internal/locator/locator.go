@@ -78,8 +78,8 @@ func (s Shape) Split(page segments.IndexPage, shard int) (in, rest segments.Inde
 	return page[:n*entryBytes], page[n*entryBytes:]
 }
 
-// Encode returns a shard. pages has its entries for each segment.
-func (s Shape) Encode(shard int, pages [][]segments.IndexPage) []byte {
+// Encode returns a shard, in the memory of body if that is large enough. pages has its entries for each segment.
+func (s Shape) Encode(body []byte, shard int, pages [][]segments.IndexPage) []byte {
 	next := make([]int64, s.Homes) // the number of entries of each home, and then its next slot
 	for _, list := range pages {
 		for _, page := range list {
@@ -95,7 +95,9 @@ func (s Shape) Encode(shard int, pages [][]segments.IndexPage) []byte {
 		next[home] = max(end, int64(home)*blockSlots)
 		end = next[home] + entries
 	}
-	body := make([]byte, max(s.Homes, end/blockSlots+1)*blockBytes)
+	size := int(max(s.Homes, end/blockSlots+1) * blockBytes)
+	body = slices.Grow(body[:0], size)[:size]
+	clear(body)
 	for segment, list := range pages {
 		for _, page := range list {
 			for ; len(page) >= entryBytes; page = page[entryBytes:] {

@@ -52,7 +52,7 @@ func store(digests [][]segments.Digest, shardBytes int64) *stored {
 			pages[i] = make([]segments.IndexPage, 1)
 			pages[i][0], indexes[i] = s.Split(indexes[i], shard)
 		}
-		body := s.Encode(shard, pages)
+		body := s.Encode(bytes.Repeat([]byte{0xff}, 3*blockBytes), shard, pages)
 		s.shards = append(s.shards, Shard{memory{body: body, reads: &s.reads}, "shard", int64(len(body))})
 	}
 	return s
