@@ -20,6 +20,9 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 )
 
 // Spelling says how a topic writes its keys. It has names of columns, and no values. The zero value
@@ -150,4 +153,25 @@ func (s Spelling) Candidates(typed []byte) [][]byte {
 // the digits of numbers as they are.
 func Canonicalize(key *jsontext.Value) error {
 	return key.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
+}
+
+// Advice says how to write a key if a typed one does not have the columns of this spelling. Otherwise it returns "".
+func (s Spelling) Advice(typed []byte) string {
+	names := s.Names()
+	var members map[string]jsontext.Value
+	isObject := json.Unmarshal(typed, &members) == nil && members != nil
+	isKnown := func(member string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return colname.Same(name, member) })
+	}
+	fits := len(members) == len(names)
+	for member := range members {
+		fits = fits && isKnown(member)
+	}
+	switch {
+	case fits, len(names) == 0, len(names) == 1 && !isObject:
+		return ""
+	case len(names) == 1:
+		return "the key of this topic is the column " + names[0] + ", so give only its value"
+	}
+	return `the key of this topic has several columns, so write it as '{"` + strings.Join(names, `":…,"`) + `":…}'`
 }

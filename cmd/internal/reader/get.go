@@ -60,7 +60,8 @@ can be in any order.`,
 				return err
 			}
 			var values []segments.Message
-			var missing []string
+			var missing [][]byte
+			var names []string // of these, as they were typed
 			var failures program.Failures
 			for i, key := range keys {
 				var m segments.Message
@@ -74,7 +75,8 @@ can be in any order.`,
 				case err != nil:
 					failures.Add(fmt.Errorf("key %q: %w", s.Args[1+i], r.checkLost(ctx, err)))
 				case !ok:
-					missing = append(missing, fmt.Sprintf("%q", s.Args[1+i]))
+					missing = append(missing, key)
+					names = append(names, fmt.Sprintf("%q", s.Args[1+i]))
 				default:
 					values = append(values, m)
 				}
@@ -100,7 +102,8 @@ can be in any order.`,
 				return err
 			}
 			if missing != nil {
-				failures.Add(program.Missing(fmt.Errorf("topic %q: %w: %s", s.Args[0], errKeyNotFound, strings.Join(missing, ", "))))
+				failures.Add(r.warnOfShape(ctx, s, missing...))
+				failures.Add(program.Missing(fmt.Errorf("topic %q: %w: %s", s.Args[0], errKeyNotFound, strings.Join(names, ", "))))
 			}
 			return failures.Err()
 		},

@@ -74,3 +74,18 @@ func meantKey(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	}
 	return key, nil
 }
+
+// warnOfShape tells how to write a key if one of some typed keys has other columns than those of the topic, as after a change of the primary key.
+func (src *source) warnOfShape(ctx context.Context, s *program.Session, typed ...[]byte) error {
+	if s.Flags.Bool("key-base64") {
+		return nil
+	}
+	spelling, err := reading.Spelling(ctx, src.topic, src.Snapshot())
+	for _, key := range typed {
+		if advice := spelling.Advice(key); advice != "" {
+			s.Log.Warn(advice)
+			break
+		}
+	}
+	return err
+}

@@ -146,6 +146,9 @@ values, headers and times. If it is stopped, run it again: each message is writt
 				return err
 			}
 			if sel.key != nil {
+				if err := r.warnOfShape(ctx, s, sel.key); err != nil {
+					return r.checkLost(ctx, err)
+				}
 				if sel.key, err = meantKey(ctx, s, r.topic, r.Snapshot(), r.StoredVersion(), sel.key); err != nil {
 					return r.checkLost(ctx, err)
 				}
