@@ -40,6 +40,7 @@ type preparedList struct {
 	Unfit      int64  `json:"unfit,omitempty"` // see Result
 	UnfitField string `json:"unfit_field,omitempty"`
 	Unparsed   int64  `json:"unparsed,omitempty"`
+	NonObjects int64  `json:"non_objects,omitempty"`
 }
 
 type preparedFile struct {
@@ -133,7 +134,7 @@ func (r *run) prepare(ctx context.Context, compacted []manifest.Segment) (list p
 	}
 	list = preparedList{
 		TableVersion: r.snapshot.Version + 1, IsEventTable: r.m.IsEventTable(), Schema: r.schema.Encode(),
-		Unfit: r.result.Wrote.Unfit, UnfitField: r.result.UnfitField, Unparsed: r.result.Unparsed,
+		Unfit: r.result.Wrote.Unfit, UnfitField: r.result.UnfitField, Unparsed: r.result.Unparsed, NonObjects: r.result.NonObjects,
 	}
 	for _, p := range pairs {
 		f := preparedFile{Path: p.file.Path, Size: p.file.Size, Rows: p.file.Rows, Deletions: deletionsOf(p.segment), Statistics: p.file.Statistics.stored()}
@@ -243,6 +244,7 @@ func (r *run) takeList(list *preparedList, schema *columns.Schema) {
 	}
 	r.result.Wrote.Unfit += list.Unfit
 	r.result.Unparsed += list.Unparsed
+	r.result.NonObjects += list.NonObjects
 	r.result.UnfitField = cmp.Or(r.result.UnfitField, list.UnfitField)
 }
 

@@ -184,9 +184,9 @@ func (j *Runner) warnOfTable(r publish.Result) {
 	if r.Wrote.Unfit > 0 {
 		j.log().Warn("some fields do not fit the columns; they are in the column _rest", "topic", r.Topic, "messages", r.Wrote.Unfit, "first_field", r.UnfitField)
 	}
-	if count := max(r.NonObjects, r.Unparsed); count > 0 { // the files of a backfill have only the second
+	if r.NonObjects > 0 {
 		j.log().Warn("some values are no valid JSON objects, so their rows have null in the other columns; each is whole in the column value or _rest. "+
-			"Send those keys again with a correct value", "topic", r.Topic, "messages", count)
+			"Send those keys again with a correct value", "topic", r.Topic, "messages", r.NonObjects)
 	}
 	if r.Surprises != "" {
 		details := []any{"topic", r.Topic, "columns", r.Surprises}
