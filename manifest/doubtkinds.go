@@ -62,7 +62,7 @@ type settles func(r repairs.Report, m *Manifest, d Doubt) bool
 
 const (
 	runRepair = "run `compact repair TOPIC`"
-	sendAgain = "let the source send all rows again, as with a new blocking snapshot of Debezium"
+	sendAgain = "let the source send all rows again (for Debezium, with a new blocking snapshot)"
 )
 
 var doubtRules = []doubtRule{

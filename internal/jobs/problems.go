@@ -118,9 +118,8 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 		if p.Remedy != "" {
 			p.Remedy = st.Commands().Complete(p.WithAcknowledge(), m.Name)
 		}
-		acknowledge := "compact acknowledge " + shell.Quote(m.Name) + " " + string(d.Kind)
-		if strings.HasSuffix(d.Remedy, ", so run `"+acknowledge+"`") {
-			p.Command = acknowledge // nothing else ends it
+		if d.Kind == manifest.DoubtLogGap { // nothing else ends it
+			p.Command = "compact acknowledge " + shell.Quote(m.Name) + " " + string(d.Kind)
 		}
 		all = append(all, p)
 	}

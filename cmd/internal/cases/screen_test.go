@@ -38,11 +38,16 @@ func TestTheSecondDayFitsATerminal(t *testing.T) {
 	long := strings.Repeat("x", 40)
 	put("orders.csv", "id,amount,a,b,c,d\n1,5,"+strings.Repeat(long+",", 3)+"d\n2,6,a,b,c,d\n")
 	put("ledgerfold.yaml", "sources: [{from: orders.csv, key: id}]")
+	put("wide.yaml", "{store: other, sources: [{from: orders.csv, key: id, topic: orders-of-a-shop-in-2026}]}")
 	want(`orders +synced`, 2, "compact", "sync")
 	want(`(?s)health +ok\nrows +2\n.*last error +none`, 14, "compact", "status")
 	want(`max_read_position`, 120, "compact", "status", "--details")
 	want(`\(\d of 8 columns.*\n_KEY +ID +AMOUNT`, 4, "reader", "read", "orders", "--latest")
 	want(`(?s)repair .*help --all`, 25, "compact", "help")
+
+	want(`the key of this topic is the column id`, 4, "reader", "get", "orders", `{"id":1,"a":2}`)
+	want(`^orders: nothing to acknowledge`, 1, "compact", "acknowledge", "orders")
+	want(`-2026 +synced .*… +ok`, 2, "compact", "sync", "wide.yaml")
 
 	put("ledgerfold.yaml", "sources: [{from: orders.csv, key: id, delete-when: amount=6}, {from: none.csv, key: id}]")
 	want(`failed`, 20, "compact", "sync")

@@ -3,9 +3,13 @@ package compact
 import (
 	"context"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -37,9 +41,37 @@ topic becomes suspect again. The kind stale says that no sync is meant to read t
 				if err != nil {
 					return nil, err
 				}
+				if s.Out.IsTerminal() && !s.JSON() {
+					printAcknowledged(s.Out, result)
+					return nil, nil
+				}
 				return nil, s.Answer(result)
 			})
 		},
+	}
+}
+
+// printAcknowledged says in sentences what acknowledge has done.
+func printAcknowledged(out *output.Writer, a jobs.Acknowledged) {
+	kindsOf := func(doubts []jobs.Doubt) string {
+		var kinds []string
+		for _, d := range doubts {
+			kinds = append(kinds, string(d.Kind))
+		}
+		return english.WordSeries(kinds, "and")
+	}
+	if len(a.Removed) > 0 {
+		out.Paragraph("", a.Topic+": acknowledged "+kindsOf(a.Removed)+". No row has changed.")
+	}
+	if a.IsRetired {
+		out.Paragraph("", a.Topic+": no sync is expected any more.")
+	}
+	if len(a.Removed) == 0 && !a.IsRetired {
+		out.Paragraph("", a.Topic+": nothing to acknowledge.")
+	}
+	if len(a.Doubts) > 0 {
+		out.Paragraph("", a.Topic+" is still suspect because of "+kindsOf(a.Doubts)+".")
+		out.Command("Next: ", "compact status "+shell.Quote(a.Topic))
 	}
 }
 

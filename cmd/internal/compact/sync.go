@@ -62,7 +62,7 @@ runs trim, gc and verify when they are due. It never deletes a topic.
 
 Run the command from a scheduler, or with --every. Cycles can overlap or be killed without losing or
 duplicating messages. If one source fails, the others continue, and the exit code reports the
-failure. A source that is gone is only a warning here; compact status --check fails for it.
+failure. A source that is gone is only a warning here, and compact status shows it.
 
 If a topic fails or is suspect, run compact repair. One of its remedies is --resync TOPIC, which
 makes the topic match its source again.`,
@@ -395,5 +395,5 @@ func syncRow(r pipeline.Result, isPlan bool) []any {
 	if isPlan {
 		return []any{r.Topic, state, r.Source, news, strings.Join(r.Steps, " "), strings.Join(r.Set, " "), healthCell(r.Health)}
 	}
-	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), query.Address(r.Table), healthCell(r.Health)}
+	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), output.Path(query.Address(r.Table)), healthCell(r.Health)}
 }

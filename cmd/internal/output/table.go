@@ -15,6 +15,9 @@ const pageRows = 100
 // Alarm is a cell that a person should notice. A terminal shows it in red, unless NO_COLOR is set.
 type Alarm string
 
+// Path is a cell with an address. Its column gives way first if a row does not fit the window.
+type Path string
+
 // Table prints rows in columns, a page at a time: a long table starts at once and
 // takes little memory. Columns never get narrower from one page to the next.
 // Cells are escaped. Long texts are cut so that a row fits into the window.
@@ -28,6 +31,7 @@ type Table struct {
 	window  int    // columns of the terminal, or 0
 	most    int    // columns of a cell, or 0 for any number
 
+	paths    int    // the column with Path cells, or 0
 	omission string // see OmitColumns
 	shown    int    // columns
 }
@@ -57,6 +61,9 @@ func (t *Table) Row(cells ...any) error {
 	for i := range row {
 		if text, is := cells[i].(Alarm); is {
 			alarm, cells[i] = i+1, string(text)
+		}
+		if text, is := cells[i].(Path); is {
+			t.paths, cells[i] = i, string(text)
 		}
 		row[i] = Escape(Text(cells[i]))
 		if t.most > 0 {
@@ -104,6 +111,12 @@ func (t *Table) fit() {
 			break
 		}
 		total += len(separator) + width
+	}
+	if t.window > 0 && t.paths > 0 {
+		const shortestPath = 8
+		spare := max(0, min(total-t.window, t.widths[t.paths]-shortestPath))
+		t.widths[t.paths] -= spare
+		total -= spare
 	}
 	for ; t.window > 0 && total > t.window; total-- {
 		widest := 0
