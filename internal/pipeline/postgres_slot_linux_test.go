@@ -353,6 +353,27 @@ func TestARestoredDatabaseIsRepaired(t *testing.T) {
 	d.cycleWithGap("t", 1, "restore of the database")
 }
 
+// The positions of the restored server stay behind those that the topic had.
+func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgres(t))
+	d.begin()
+	backup := t.TempDir() + "/backup"
+	d.db.Stop()
+	d.ok(exec.Command("cp", "-a", d.db.Data, backup).Run())
+	d.db.Start()
+	d.sql("create table other as select generate_series(1, 100000)", "insert into t values (4, 'lost')")
+	d.cycle("t", 1)
+	d.db.Stop()
+	d.ok(errors.Join(os.RemoveAll(d.db.Data), os.Rename(backup, d.db.Data)))
+	d.db.Start()
+	d.cycleWithGap("t", 1, "restore of the database")
+	for i := range 4 {
+		d.sql(fmt.Sprintf("create table unpublished%d (id int)", i))
+		d.cycle("t", 0)
+	}
+}
+
 func TestAnInvalidatedSlotIsReplaced(t *testing.T) {
 	t.Parallel()
 	for _, release := range []string{peers.OldestPostgres, peers.NewestPostgres} {

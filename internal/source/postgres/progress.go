@@ -18,7 +18,7 @@ import (
 // progress is what a store knows of a slot. The topic of an idle table commits nothing, so its cursor falls behind the slot, just as it
 // does in a restored store. What tells the two apart is a record of how far each topic was found complete.
 //
-// A cycle writes its record before it advances the slot. Records are never changed, and all that they say stays true. So a cycle joins
+// A cycle writes its record before it advances the slot. Records are never changed, and all that they say stays true of their log. So a cycle joins
 // all that it finds, and deletes only those that it has read. A lost record costs a repair, and never a row.
 // Only Drops and Pending can change: each cycle writes them again from the options and the cursors.
 type progress struct {
@@ -178,6 +178,12 @@ func (r *record) add(f fact) {
 	} else {
 		r.Topics = slices.Insert(r.Topics, i, f)
 	}
+}
+
+// forgetAfter drops what is known of a topic beyond the position at which it goes on after a gap. That is of a log which the server no
+// longer has, as after a restore of the database, and would hide the facts of the new one.
+func (r *record) forgetAfter(topic manifest.TopicID, at manifest.LSN) {
+	r.Topics = slices.DeleteFunc(r.Topics, func(f fact) bool { return f.Topic == topic && f.Through > at })
 }
 
 // throughOf returns how far a topic with a last transaction is known to be complete, or 0.

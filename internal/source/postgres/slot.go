@@ -196,6 +196,9 @@ func (f *feed) Acknowledge(ctx context.Context) error {
 	}
 	for _, t := range f.members {
 		through = min(through, t.needsFrom())
+		if t.loaded.cursor != nil && f.window.gapOf(t.loaded) != "" {
+			f.progress.forgetAfter(t.loaded.topic, f.window.confirmed)
+		}
 		if t.reached.Topic != "" {
 			f.progress.add(t.reached)
 		}
