@@ -2,11 +2,14 @@ package pipeline
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -73,4 +76,19 @@ func withStoreOnly(root *yaml.Node) *yaml.Node {
 		}
 	}
 	return &kept
+}
+
+// MistakesOf returns the mistakes for which any sync would refuse a file, whatever the variables that are not set here. It returns none if
+// the file cannot be read. flags are those of ParseOptions.
+func MistakesOf(ctx context.Context, name string, flags []string) []string {
+	mistakesWith := func(unset string) []string {
+		getenv := func(variable string) string { return cmp.Or(os.Getenv(variable), unset) }
+		_, err := Read(ctx, name, ParseOptions{Getenv: getenv, Flags: flags})
+		if !errors.Is(err, ErrFile) {
+			return nil
+		}
+		return strings.Split(err.Error(), "\n")[1:]
+	}
+	others := mistakesWith("value-of-a-variable")
+	return slices.DeleteFunc(mistakesWith(""), func(mistake string) bool { return !slices.Contains(others, mistake) })
 }

@@ -46,6 +46,7 @@ func TestTheSecondDayFitsATerminal(t *testing.T) {
 	want(`(?s)repair .*help --all`, 25, "compact", "help")
 
 	want(`the key of this topic is the column id`, 4, "reader", "get", "orders", `{"id":1,"a":2}`)
+	want(`1 topic: nothing to repair`, 4, "compact", "repair", "--verify")
 	want(`^orders: nothing to acknowledge`, 1, "compact", "acknowledge", "orders")
 	want(`-2026 +synced .*… +ok`, 2, "compact", "sync", "wide.yaml")
 
@@ -84,5 +85,38 @@ func TestProgramsPrintTheVersionOfTheChangelog(t *testing.T) {
 	first := regexp.MustCompile(`(?m)^## (\S+)`).FindSubmatch(changelog)
 	if got := newPrograms(t).run("", "compact", "version"); string(first[1]) != program.Release || !strings.Contains(got, `"version":"`+program.Release+`"`) {
 		t.Errorf("the changelog begins with %s, and the program says %s", first[1], got)
+	}
+}
+
+func TestTheCheckFailsIfNoSyncCanReadItsFile(t *testing.T) {
+	t.Parallel()
+	p, dir := newPrograms(t), t.TempDir()
+	run := func(source string, words ...string) (string, error) {
+		t.Helper()
+		text := "store: " + filepath.Join(dir, "store") + "\nsources: [" + source + "]"
+		for name, text := range map[string]string{"ledgerfold.yaml": text, "t.csv": "id\n1\n"} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cmd := p.command(append(words, "--store", filepath.Join(dir, "store"))...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	if out, err := run("{from: t.csv, key: id}", "compact", "sync"); err != nil {
+		t.Fatal(out, err)
+	}
+	for source, isWrong := range map[string]bool{
+		"{from: t.csv, key: id}":                   false,
+		"{from: '${ONLY_CRON_HAS_IT}', key: id}":   false,
+		"{from: t.csv, kye: id}":                   true,
+		"{from: t.csv, key: '${NOT_SET}', kye: 1}": true,
+		"{from: t.csv":                             true,
+	} {
+		out, err := run(source, "compact", "status", "--check")
+		if (err != nil) != isWrong || strings.Contains(out, "no sync can run") != isWrong {
+			t.Errorf("%s: %v\n%s", source, err, out)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,8 +16,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/query"
 	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 
@@ -181,10 +184,33 @@ func runStatus(ctx context.Context, s *program.Session) error {
 	if err := printStatuses(s, all, pending); err != nil {
 		return err
 	}
-	if s.Flags.Bool("check") {
-		failures.Add(cmp.Or(lagErr, checkStatuses(all, pending, len(names))))
+	fileErr := checkDefaultFile(ctx, s.Flags.String("store"), reports.ProgramsOf(names))
+	switch {
+	case s.Flags.Bool("check"):
+		failures.Add(cmp.Or(fileErr, lagErr, checkStatuses(all, pending, len(names))))
+	case fileErr != nil:
+		s.Log.Warn(fileErr.Error())
 	}
 	return failures.Err()
+}
+
+// checkDefaultFile returns an error if the default sync file is that of the store, and has a mistake. A sync cannot record that in the
+// store. programs are those that sync its topics; the files of another one have other keys.
+func checkDefaultFile(ctx context.Context, store string, programs []string) error {
+	if len(programs) > 0 && !slices.Contains(programs, commandline.ProgramFor(deltaTables.Kind)) {
+		return nil
+	}
+	if info, err := os.Stat(pipeline.DefaultFile); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	address, _ := pipeline.StoreOf(ctx, pipeline.DefaultFile) // without one, the file may be of any store
+	if address == "" || !program.IsSameStore(address, store) {
+		return nil
+	}
+	if mistakes := pipeline.MistakesOf(ctx, pipeline.DefaultFile, parseOptionsFor(deltaTables).Flags); len(mistakes) > 0 {
+		return errors.New("no sync can run: " + mistakes[0])
+	}
+	return nil
 }
 
 // namedOrAllTopics returns the topics that the arguments name or match, or without arguments all topics.

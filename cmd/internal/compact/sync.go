@@ -106,6 +106,13 @@ makes the topic match its source again.`,
 // FileFlags are the flags of sync that its file can have beside pipeline.FileKeys.
 func FileFlags(format TableFormat) []cli.Flag { return append(metricsFlags(), format.Flags...) }
 
+func parseOptionsFor(format TableFormat) (o pipeline.ParseOptions) {
+	for _, f := range FileFlags(format) {
+		o.Flags = append(o.Flags, f.Names()[0])
+	}
+	return o
+}
+
 // syncer runs the cycles of a file, for the command, serve and lambda.
 type syncer struct {
 	s       *program.Session
@@ -169,10 +176,7 @@ func withSourceHint(err error, name string) error {
 
 // newSyncer reads a file, and gives its values to the flags that were not typed.
 func newSyncer(ctx context.Context, s *program.Session, name string, format TableFormat) (_ *syncer, err error) {
-	y := &syncer{s: s, format: format, metrics: newMetrics(s, "sync")}
-	for _, f := range FileFlags(format) {
-		y.options.Flags = append(y.options.Flags, f.Names()[0])
-	}
+	y := &syncer{s: s, format: format, options: parseOptionsFor(format), metrics: newMetrics(s, "sync")}
 	y.file, err = y.readFirst(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, program.Missing(err)
