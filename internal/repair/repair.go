@@ -75,7 +75,10 @@ type Result struct {
 	// WasFailing says that the last cycle before the repair had failed.
 	WasFailing bool `json:"was_failing,omitempty"`
 
-	// Repaired counts the lost objects of the table that the first cycle has replaced.
+	// WasSuspect says that the topic had doubts before the repair. Its first cycle ends some kinds.
+	WasSuspect bool `json:"was_suspect,omitempty"`
+
+	// Repaired counts the lost or damaged objects that the first cycle or a check has replaced.
 	Repaired int `json:"repaired_objects,omitempty"`
 
 	// Problems are what is left for a person, apart from Err. After a dry run they lack those that its steps may end.
@@ -101,6 +104,7 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	if err := j.checkProgram(before, names); err != nil {
 		return err
 	}
+	wasSuspect := j.suspectOf(ctx, names)
 	results, err := j.cycle(ctx, func(env *pipeline.Env) { env.Only = only })
 	if err != nil {
 		return err
@@ -112,6 +116,7 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	}
 	for _, synced := range results {
 		r := &run{Job: j, synced: synced, result: Result{Topic: synced.Topic, Source: synced.Source, Repaired: synced.Repaired, Steps: []Step{}}}
+		r.result.WasSuspect = wasSuspect[synced.Topic]
 		err := r.repair(ctx, before)
 		r.result.Err = cmp.Or(err, r.synced.Err)
 		done(r.result)
@@ -120,6 +125,20 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 		}
 	}
 	return nil
+}
+
+// suspectOf returns which of some topics have doubts. It leaves errors to their repairs.
+func (j *Job) suspectOf(ctx context.Context, topics []string) map[string]bool {
+	isSuspect := make(map[string]bool)
+	for _, name := range topics {
+		t, err := manifest.Open(ctx, j.Env.Store, name, j.Env.Topics)
+		if err != nil {
+			continue
+		}
+		m, err := t.Latest(ctx)
+		isSuspect[name] = err == nil && len(m.Doubts) > 0
+	}
+	return isSuspect
 }
 
 // ErrOtherProgram says that a sync file belongs to the program for another kind of table.
@@ -277,7 +296,8 @@ func (r *run) index(ctx context.Context) error {
 		return nil
 	}
 	r.needsPublish = r.Verifies
-	_, err := r.Env.Jobs.Verify(ctx, r.topic, jobs.VerifyOptions{Repair: true, SkipTables: true})
+	verified, err := r.Env.Jobs.Verify(ctx, r.topic, jobs.VerifyOptions{Repair: true, SkipTables: true})
+	r.result.Repaired += len(verified.Repaired)
 	if errors.Is(err, erase.ErrHeld) {
 		return nil // only a run of erase can finish that
 	}
@@ -411,7 +431,8 @@ func (r *run) publish(ctx context.Context, p manifest.Place, isNew bool) error {
 	if r.Verifies {
 		o.Check = publish.CheckContents
 	}
-	_, err := r.Env.Jobs.Publish(ctx, r.topic, o)
+	published, err := r.Env.Jobs.Publish(ctx, r.topic, o)
+	r.result.Repaired += published.Repaired
 	return err
 }
 

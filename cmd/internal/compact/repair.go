@@ -107,10 +107,10 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	y.limits.Duration = 0 // that of the file is for scheduled cycles
 	s.Log = slog.New(withoutDoubts{s.Log.Handler()})
 	env, _ = y.prepare(env)
-	r := repairPrinter{s: s, isDryRun: env.DryRun}
+	r := repairPrinter{s: s, isDryRun: env.DryRun, verifies: s.Flags.Bool("verify")}
 	job := repair.Job{Env: env, Memory: y.limits.Memory, Announce: r.announce, Confirm: func(question string) error { return confirmRepair(ctx, s, question) }}
 	job.Choose = func(refusal error) resync.Missing { return chooseMissing(ctx, s, refusal) }
-	job.Verifies = s.Flags.Bool("verify")
+	job.Verifies = r.verifies
 	if hasFile {
 		job.File = y.file
 	}
@@ -120,7 +120,11 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	}
 	r.failures.Add(err)
 	if r.healthy > 0 && !s.JSON() {
-		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", cmp.Or(output.Escape(topic), countOf(r.healthy, "topic")))
+		noun := "topic"
+		if r.healthy < r.topics {
+			noun = "other topic"
+		}
+		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", cmp.Or(output.Escape(topic), countOf(r.healthy, noun)))
 		if !job.Verifies {
 			fmt.Fprintln(s.Out, "If a query fails, add --verify, which also reads the stored data.")
 		}
@@ -172,9 +176,10 @@ func chooseMissing(ctx context.Context, s *program.Session, refusal error) resyn
 type repairPrinter struct {
 	s        *program.Session
 	isDryRun bool
+	verifies bool
 
-	healthy, needPerson int // topics
-	failures            program.Failures
+	topics, healthy, needPerson int
+	failures                    program.Failures
 }
 
 func (p *repairPrinter) say(topic, format string, args ...any) {
@@ -229,9 +234,12 @@ func (p *repairPrinter) done(r repair.Result) {
 		problem.Command = ""
 		printProblem(p.s.Out, r.Topic, problem)
 	}
+	wasHealthy := !r.WasFailing && !r.WasStale && !r.WasSuspect && r.Repaired == 0
+	hasOnlyChecked := p.verifies && !p.isDryRun && len(r.Steps) == 1
+	p.topics++
 	switch {
 	case r.Err != nil, len(r.Problems) > 0:
-	case len(r.Steps) == 0 && !r.WasFailing && !r.WasStale && r.Repaired == 0:
+	case wasHealthy && (len(r.Steps) == 0 || hasOnlyChecked):
 		p.healthy++
 	case !p.isDryRun:
 		p.say(r.Topic, "repaired; its health is %s.", r.Health)
