@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/keyspell"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -80,7 +81,7 @@ func (src *source) warnOfShape(ctx context.Context, s *program.Session, typed ..
 	if s.Flags.Bool("key-base64") {
 		return nil
 	}
-	spelling, err := reading.Spelling(ctx, src.topic, src.Snapshot())
+	spelling, err := src.currentSpelling(ctx)
 	for _, key := range typed {
 		if advice := spelling.Advice(key); advice != "" {
 			s.Log.Warn(advice)
@@ -88,4 +89,22 @@ func (src *source) warnOfShape(ctx context.Context, s *program.Session, typed ..
 		}
 	}
 	return err
+}
+
+// currentSpelling returns the spelling of the topic's keys. A topic of Postgres remembers none, and its log can have the keys of several
+// primary keys, so there it is that of a row.
+func (src *source) currentSpelling(ctx context.Context) (keyspell.Spelling, error) {
+	if src.Snapshot().Postgres == nil {
+		return reading.Spelling(ctx, src.topic, src.Snapshot())
+	}
+	r, err := readerlib.Open(ctx, src.topic, readerlib.Options{View: readerlib.Compacted, Version: readerlib.Numbered(src.StoredVersion()), HeadersOnly: true})
+	if err != nil {
+		return keyspell.Spelling{}, err
+	}
+	for m, err := range r.Messages(ctx) {
+		if err != nil || m.Kind == segments.KindMessage {
+			return keyspell.Infer(slices.Values([][]byte{m.Key})), err
+		}
+	}
+	return keyspell.Spelling{}, nil
 }
