@@ -115,3 +115,16 @@ func TestOnlyFilesOfAnotherTableRaiseItsDoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestAFileOfASimilarTableIsNamed(t *testing.T) {
+	for name, isNamed := range map[string]bool{"t/orders-2.csv": false, "t/refunds-2.csv": true} {
+		w := newWorld(t, "sources: [{from: s3://in/t/, key: id, file-order: name}]")
+		w.putText("t/orders-1.csv", "id,customer,amount\n1,c,5\n")
+		w.sync("")
+		w.putText(name, "id,customer,amount,reason\n1,c,-5,broken\n")
+		w.sync("")
+		if strings.Contains(w.log.String(), "another kind of name") != isNamed {
+			t.Errorf("after %s, the log is:\n%s", name, &w.log)
+		}
+	}
+}
