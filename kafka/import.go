@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -156,6 +157,7 @@ func (c *Client) check(ctx context.Context, id string, had map[int32]manifest.Pa
 	if err != nil {
 		return nil, err
 	}
+	var removed []string
 	for _, p := range numbers {
 		next, first, last := had[p].Next, starts[p].Offset, ends[p].Log
 		if found, ok := epochs[c.Address.Topic][p]; ok && found.EndOffset >= 0 {
@@ -165,8 +167,15 @@ func (c *Client) check(ctx context.Context, id string, had map[int32]manifest.Pa
 		case last < next:
 			return nil, fmt.Errorf("partition %d: %w: offsets %s", p, ErrLost, manifest.Offsets{First: last, End: next})
 		case first > next && !allowRemoved:
-			return nil, fmt.Errorf("partition %d: %w: offsets %s", p, ErrRemoved, manifest.Offsets{First: next, End: first})
+			removed = append(removed, fmt.Sprintf("offsets %s of partition %d", manifest.Offsets{First: next, End: first}, p))
 		}
+	}
+	const mostNamed = 3
+	if len(removed) > mostNamed {
+		removed = append(removed[:mostNamed], fmt.Sprintf("and some of %d more", len(removed)-mostNamed))
+	}
+	if len(removed) > 0 {
+		return nil, fmt.Errorf("%w: %s", ErrRemoved, strings.Join(removed, ", "))
 	}
 	return starts, nil
 }

@@ -66,7 +66,8 @@ const (
 )
 
 var doubtRules = []doubtRule{
-	{DoubtBeginning, ofLog, []settles{by(repairs.Resync), byAny(repairs.ConnectorSnapshot)}, nil, sendAgain},
+	{DoubtBeginning, ofLog, []settles{by(repairs.Resync), byAny(repairs.ConnectorSnapshot)}, nil,
+		sendAgain + ". Only such a snapshot ends the doubt by itself; after any other, or if no row is missing, run `compact acknowledge TOPIC missing_beginning`"},
 	{DoubtMissedRecords, ofLog, []settles{by(repairs.Resync)}, resync,
 		"let the source send all rows again unless it still has them, then " + runRepair},
 	{DoubtLostValue, ofLog, []settles{by(repairs.Resync), by(repairs.Comparison), bySnapshotUnlessMarked, byLastMark}, nil,
@@ -125,7 +126,7 @@ var doubtRules = []doubtRule{
 	// A resync raises it again as long as the source has the file, so a person must act first.
 	{DoubtOtherColumns, ofLog, []settles{by(repairs.Resync)}, nil,
 		"if the file is wrong, correct or remove it, bring back any other imported file that was removed, and run " +
-			"`compact repair TOPIC --missing delete`; if it is right, run `compact acknowledge TOPIC other_columns`"},
+			"`compact repair TOPIC --missing delete`, after which its columns hold only nulls; if it is right, run `compact acknowledge TOPIC other_columns`"},
 
 	// It ends with the last Audit.WrongIn.
 	{DoubtWrongTable, ofRows, nil, always(repairs.Publish), runRepair + ", or wait for the next publish"},

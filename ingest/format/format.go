@@ -412,7 +412,8 @@ func (n needingKeys) Next(rec *Record) error {
 	err := n.format.Next(rec)
 	for i := range rec.Messages {
 		if m := &rec.Messages[i]; m.Key == nil && m.Value != nil {
-			rec.Unsure = "a record has no key, so the table has no row for it; the source needs the option key, or `set: {publish: false}` if you want no table"
+			rec.Unsure = "a record has no key, so the table has no row for it. If that is an exception, send it again with a key, and acknowledge the doubt. " +
+				"If no record has one, the source needs the option key, or `set: {publish: false}` if you want no table"
 		}
 	}
 	return err

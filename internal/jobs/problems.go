@@ -107,7 +107,7 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 	}
 	for _, s := range st.Sources {
 		all = append(all, sourceProblems(s, st, m.Name, now)...)
-		all = append(all, renameProblems(s, m)...)
+		all = append(all, renameProblems(s, st, m)...)
 	}
 	for _, d := range st.Doubts {
 		p := Problem{Kind: Suspect, Title: "The topic may differ from its source", Command: repair, Doubt: d.Kind}
@@ -137,7 +137,8 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 		p := Problem{Kind: Failing, Title: "The sync fails", Text: text, Command: repair}
 		switch s.Cause {
 		case lag.GoneCause:
-			p.Remedy = "bring it back as the warning of a cycle says, or add " + excludeAdvice(topic)
+			p.Title = "The source is gone"
+			p.Remedy = "bring it back; the warning of a cycle says what is missing. If it is retired, add " + excludeAdvice(topic)
 			p.Command = st.Commands().Cycle()
 		case kafka.ErrUnreachable.Error(), failure.ErrUnreachable.Error():
 			p.Remedy = "make sure that the server is running, and that this machine reaches it"
@@ -164,7 +165,7 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 }
 
 // renameProblems tells of a table that readers still find under its old name, although it no longer changes. A dropped one misleads nobody.
-func renameProblems(s lag.Source, m *manifest.Manifest) []Problem {
+func renameProblems(s lag.Source, st *State, m *manifest.Manifest) []Problem {
 	if !s.IsGone || m.Postgres == nil {
 		return nil
 	}
@@ -175,7 +176,7 @@ func renameProblems(s lag.Source, m *manifest.Manifest) []Problem {
 	return []Problem{{
 		Kind: renamed, Title: "The table no longer changes", Text: "In Postgres, " + m.Postgres.Table.Notes[at] + ".",
 		Remedy:  "move your queries to the topic with the new name. Then add " + excludeAdvice(m.Name) + " to keep these rows, or delete this topic",
-		Command: "compact status",
+		Command: st.Commands().Cycle(),
 	}}
 }
 

@@ -108,7 +108,7 @@ func TestAResyncRollsNoRowBackForAReject(t *testing.T) {
 	w.reads("from: s3://in/t/, key: id")
 	w.sync("t:synced")
 	w.reads("from: s3://in/t/, key: id, event-time: n, rejects: bad")
-	w.fails(Env{Resync: "t"}, resync.ErrRefused, "1 records are rejected")
+	w.fails(Env{Resync: "t"}, resync.ErrRefused, "has 1 rejected record,")
 	w.has("t", "a=soon")
 }
 

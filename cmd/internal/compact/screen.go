@@ -181,6 +181,9 @@ func byProblem(troubled []*topicStatus) (groups [][]*topicStatus) {
 	at := make(map[jobs.Problem]int)
 	for _, st := range troubled {
 		worst := st.allProblems()[0]
+		if worst.Kind == jobs.Stale { // one schedule runs them all
+			worst = jobs.Problem{Kind: worst.Kind, Command: worst.Command}
+		}
 		if _, isKnown := at[worst]; !isKnown {
 			at[worst] = len(groups)
 			groups = append(groups, nil)

@@ -32,6 +32,7 @@ func CauseOf(err error, more ...error) string {
 	}
 	var place string
 	bad, isBad := errors.AsType[*format.Error](err)
+	isBad = isBad && bad.Place != "input" // that is all of it
 	file, isInFile := errors.AsType[*inputs.InFile](err)
 	switch {
 	case isBad && isInFile:

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
@@ -144,7 +145,7 @@ func (p *plan) risk(d ingest.Differences) string {
 	case d.Inexact > 0:
 		return "the source has no value for some unsent columns, which the topic may still have"
 	case p.scratch.rejected > 0:
-		return fmt.Sprintf("%d records are rejected, so the rows of the source may be older than those of the topic", p.scratch.rejected)
+		return fmt.Sprintf("the source has %s, so its rows may be older than those of the topic", english.Plural(int(p.scratch.rejected), "rejected record", ""))
 	case needsHistory && lacksBeginning:
 		return p.incomplete() + ", which the topic's fold needs"
 	case needsHistory && p.gaps.IsCompacted:

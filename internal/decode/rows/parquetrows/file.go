@@ -64,7 +64,7 @@ func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *
 	f.file, err = parquet.OpenFile(io.NewSectionReader(&f.in, 0, size), size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
 		parquet.ReadBufferSize(64<<10), parquet.FileCompressionCodecs(codecs()...))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("it may be incomplete, or no Parquet file: %w", err)
 	}
 	t := tree{maxBytes: maxBytes}
 	if f.fields, err = t.nodes(f.file.Root().Columns(), 0, 0); err != nil {
