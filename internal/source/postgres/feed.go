@@ -311,7 +311,7 @@ func (f *feed) stream(ctx context.Context) error {
 	for _, t := range f.members {
 		t.checkHistory()
 	}
-	return nil
+	return f.saveDivergence(ctx)
 }
 
 func (f *feed) newRouter(ctx context.Context) *router {

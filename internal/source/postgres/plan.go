@@ -71,6 +71,7 @@ func stateOf(ctx context.Context, m *manifest.Manifest, p *progress) (s state, _
 	s.hasOtherRows = len(m.Points) > 0 && m.Points[len(m.Points)-1].Source == ""
 	if s.cursor != nil {
 		s.through = p.throughOf(m.Topic, s.cursor.Last)
+		s.isDiverged = p.isDiverged(m.Topic, s.turn())
 	}
 	var txns txnfilter.State
 	s.txn.Most = coordinator
@@ -304,12 +305,15 @@ func (p *plan) repairReason(was manifest.PostgresTable, table fingerprint, isUpg
 	return "some changes could not be applied to the stored rows"
 }
 
+// divergesFrom reports whether a topic has read another log than the window's, although its cluster is the same.
+func (w *window) divergesFrom(s state) bool { return s.position() > w.flushed || s.isDiverged }
+
 // gapOf says why the window does not continue a cursor, or returns "".
 func (w *window) gapOf(s state) string {
 	switch at := s.position(); {
 	case !w.continues(s.cursor):
 		return "the table is now read from another cluster of Postgres"
-	case at > w.flushed, s.isDiverged:
+	case w.divergesFrom(s):
 		return "the log of Postgres is not the one that the topic has read, as after a restore of the database"
 	case at < w.confirmed && s.left() != 0 && !w.isNewSlot:
 		return "the topic has not followed the table while that had another name, or was a partition"

@@ -49,6 +49,10 @@ type record struct {
 	Drops map[uint32]tableDrop `json:"drops,omitempty"`
 
 	Pending map[string]pendingDrop `json:"pending,omitempty"` // by the name of the topic
+
+	// Diverged has the turns of the cursors that are of another log than the server's. It stays until the topic has recorded its gap,
+	// because positions no longer show that once the server has written more.
+	Diverged map[manifest.TopicID]int64 `json:"diverged,omitempty"`
 }
 
 // fact says that a topic whose last transaction is Last lacks no change that commits before Through.
@@ -147,6 +151,9 @@ func (r *record) join(other record) {
 	for _, f := range other.Topics {
 		r.add(f)
 	}
+	for topic, turn := range other.Diverged {
+		r.noteDiverged(topic, turn)
+	}
 	for oid, d := range other.Drops {
 		r.setDrop(oid, d)
 	}
@@ -180,10 +187,22 @@ func (r *record) add(f fact) {
 	}
 }
 
-// forgetAfter drops what is known of a topic beyond the position at which it goes on after a gap. That is of a log which the server no
-// longer has, as after a restore of the database, and would hide the facts of the new one.
-func (r *record) forgetAfter(topic manifest.TopicID, at manifest.LSN) {
-	r.Topics = slices.DeleteFunc(r.Topics, func(f fact) bool { return f.Topic == topic && f.Through > at })
+// noteDiverged records that the cursor of a topic at a turn is of a log that the server no longer has, as after a restore of the database.
+func (r *record) noteDiverged(topic manifest.TopicID, turn int64) {
+	if r.Diverged == nil {
+		r.Diverged = make(map[manifest.TopicID]int64)
+	}
+	r.Diverged[topic] = max(r.Diverged[topic], turn)
+}
+
+func (r *record) isDiverged(topic manifest.TopicID, turn int64) bool {
+	at, isNoted := r.Diverged[topic]
+	return isNoted && at == turn
+}
+
+// forget drops the facts of a topic.
+func (r *record) forget(topic manifest.TopicID) {
+	r.Topics = slices.DeleteFunc(r.Topics, func(f fact) bool { return f.Topic == topic })
 }
 
 // throughOf returns how far a topic with a last transaction is known to be complete, or 0.

@@ -36,6 +36,17 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 		return source.Usagef("the replication slot %s exists, and this store has not created it. Two stores must not share a slot, because each would miss "+
 			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)
 	}
+	isAhead := func(t *table) bool { return t.loaded.position() > f.window.flushed }
+	if slices.ContainsFunc(f.members, isAhead) { // another cycle has been there since, or the server has gone back in time
+		now, err := f.conn.Identify(ctx)
+		if err != nil {
+			return err
+		}
+		f.window.flushed = now.Flushed
+	}
+	if err := f.saveDivergence(ctx); err != nil {
+		return err
+	}
 	isUseless := slot.IsLost || (f.useless != nil && f.useless.Confirmed == slot.Confirmed)
 	if slot.Exists && !isUseless {
 		f.window.formerSystem = f.progress.FormerSystem
@@ -50,12 +61,6 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 	f.window.confirmed = slot.Confirmed
 	if slot.Restart != 0 && slot.Restart < f.window.end {
 		f.retained = int64(f.window.end - slot.Restart)
-	}
-	isAhead := func(t *table) bool { return t.loaded.position() > f.window.flushed }
-	if slices.ContainsFunc(f.members, isAhead) { // another cycle has been there since, or the server has gone back in time
-		now, err := f.conn.Identify(ctx)
-		f.window.flushed = now.Flushed
-		return err
 	}
 	return nil
 }
@@ -179,6 +184,31 @@ func (f *feed) explainStream(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", errSlotUseless, err)
 }
 
+// saveDivergence stores which topics have read another log than the server has now, before the cycle changes anything. It drops their
+// facts, which are of that log, and would hide those of the new one.
+func (f *feed) saveDivergence(ctx context.Context) error {
+	if f.pass.IsDryRun || f.pass.IsAudit || !f.ownsSlot() {
+		return nil
+	}
+	isNews := false
+	for _, t := range f.members {
+		s := &t.loaded
+		switch {
+		case s.cursor == nil || f.progress.isDiverged(s.topic, s.turn()):
+		case f.window.continues(s.cursor) && f.window.divergesFrom(*s):
+			f.progress.noteDiverged(s.topic, s.turn())
+			f.progress.forget(s.topic)
+			s.isDiverged, isNews = true, true
+		default:
+			delete(f.progress.Diverged, s.topic)
+		}
+	}
+	if !isNews {
+		return nil
+	}
+	return f.progress.save(ctx)
+}
+
 // Acknowledge is that of source.Group. It advances the slot as far as all topics have come.
 func (f *feed) Acknowledge(ctx context.Context) error {
 	f.copiers.close() // the role may have no further connection
@@ -196,9 +226,6 @@ func (f *feed) Acknowledge(ctx context.Context) error {
 	}
 	for _, t := range f.members {
 		through = min(through, t.needsFrom())
-		if t.loaded.cursor != nil && f.window.gapOf(t.loaded) != "" {
-			f.progress.forgetAfter(t.loaded.topic, f.window.confirmed)
-		}
 		if t.reached.Topic != "" {
 			f.progress.add(t.reached)
 		}
