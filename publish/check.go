@@ -28,6 +28,7 @@ const (
 	CheckNothing  Depth = iota
 	CheckSizes          // the log is complete, and a listing has all files with their sizes
 	CheckContents       // the footers of Parquet files and the deletion vectors can be read
+	CheckPages          // all pages of the Parquet files have their checksums; this reads the whole table
 )
 
 // Health is what Check has found.
@@ -86,7 +87,7 @@ func checkOnce(ctx context.Context, t *manifest.Topic, objects objstore.Store, l
 		h.Rows.V += f.LiveRows()
 	}
 	causes, err := findDamage(ctx, objects, s, depth)
-	if err == nil && len(causes) == 0 && depth == CheckContents && lineage == unproven {
+	if err == nil && len(causes) == 0 && depth >= CheckContents && lineage == unproven {
 		h.IsOtherHistory, err = hidesRowsOf(ctx, t, m, objects, s)
 	}
 	if err != nil || len(causes) == 0 {
@@ -221,9 +222,9 @@ func findDamage(ctx context.Context, objects objstore.Store, s *Snapshot, depth 
 			return objects.ReadAt(ctx, key, make([]byte, 1), max(0, wanted[key].bytes-1))
 		}})
 	}
-	if depth == CheckContents {
+	if depth >= CheckContents {
 		for _, f := range s.Files {
-			reads = append(reads, contentProbes(objects, f)...)
+			reads = append(reads, contentProbes(objects, f, depth)...)
 		}
 	}
 	reads = slices.DeleteFunc(reads, func(p probe) bool { return wanted[p.key] == wantedSize{} })
@@ -257,10 +258,14 @@ type probe struct {
 	read func(context.Context) error
 }
 
-func contentProbes(objects objstore.Store, f *File) (all []probe) {
+func contentProbes(objects objstore.Store, f *File, depth Depth) (all []probe) {
 	if SegmentOf(f.Path) != "" { // other engines can write other formats
 		all = append(all, probe{f.object(), func(ctx context.Context) error {
-			_, err := parquet.ReadFooter(objstore.NewReader(ctx, objects, f.object(), f.Size), f.Size)
+			file := objstore.NewReader(ctx, objects, f.object(), f.Size)
+			if depth >= CheckPages {
+				return parquet.CheckPages(file, f.Size)
+			}
+			_, err := parquet.ReadFooter(file, f.Size)
 			return err
 		}})
 	}

@@ -51,7 +51,7 @@ func (j *Runner) Verify(ctx context.Context, t *manifest.Topic, o VerifyOptions)
 
 // verifyTables adds the damage of tables to v. A table that this process cannot reach only gets a warning.
 func (j *Runner) verifyTables(ctx context.Context, t *manifest.Topic, o VerifyOptions, v *Verified) error {
-	depth, kind := publish.CheckContents, segments.ErrCorrupt
+	depth, kind := publish.CheckPages, segments.ErrCorrupt
 	if o.Quick {
 		depth, kind = publish.CheckSizes, manifest.ErrDamaged
 	}

@@ -429,7 +429,7 @@ func (r *run) publish(ctx context.Context, p manifest.Place, isNew bool) error {
 	o := jobs.PublishOptions{To: p.Address, Rebuild: isNew}
 	o.Policy.Memory = r.Memory
 	if r.Verifies {
-		o.Check = publish.CheckContents
+		o.Check = publish.CheckPages
 	}
 	published, err := r.Env.Jobs.Publish(ctx, r.topic, o)
 	r.result.Repaired += published.Repaired

@@ -19,26 +19,9 @@ type Footer struct {
 // ReadFooter reads the end of a file of size bytes, mostly with one read. The error is ErrFile if
 // it is no Parquet file, or else that of the read.
 func ReadFooter(file io.ReaderAt, size int64) (Footer, error) {
-	const trailer = 8 // the length of the footer, and the magic number
-	if size < trailer {
-		return Footer{}, fmt.Errorf("%w: it has %d bytes", ErrFile, size)
-	}
-	end, err := readEnd(file, size, min(size, 64<<10))
+	m, err := readMetadata(file, size)
 	if err != nil {
 		return Footer{}, err
-	}
-	length := int64(binary.LittleEndian.Uint32(end[len(end)-trailer:])) + trailer
-	if string(end[len(end)-4:]) != magic || length > size {
-		return Footer{}, fmt.Errorf("%w: it has no footer", ErrFile)
-	}
-	if length > int64(len(end)) {
-		if end, err = readEnd(file, size, length); err != nil {
-			return Footer{}, err
-		}
-	}
-	var m format.FileMetaData
-	if err := thrift.Unmarshal(new(thrift.CompactProtocol), end[int64(len(end))-length:len(end)-trailer], &m); err != nil {
-		return Footer{}, fmt.Errorf("%w: its footer: %w", ErrFile, err)
 	}
 	f := Footer{Metadata: make(map[string]string), FieldIDs: make(map[string]string)}
 	for _, pair := range m.KeyValueMetadata {
@@ -72,4 +55,29 @@ func Metadata(file io.ReaderAt, size int64) (lookup func(key string) (string, bo
 		value, ok := f.Metadata[key]
 		return value, ok
 	}, nil
+}
+
+func readMetadata(file io.ReaderAt, size int64) (*format.FileMetaData, error) {
+	const trailer = 8 // the length of the footer, and the magic number
+	if size < trailer {
+		return nil, fmt.Errorf("%w: it has %d bytes", ErrFile, size)
+	}
+	end, err := readEnd(file, size, min(size, 64<<10))
+	if err != nil {
+		return nil, err
+	}
+	length := int64(binary.LittleEndian.Uint32(end[len(end)-trailer:])) + trailer
+	if string(end[len(end)-4:]) != magic || length > size {
+		return nil, fmt.Errorf("%w: it has no footer", ErrFile)
+	}
+	if length > int64(len(end)) {
+		if end, err = readEnd(file, size, length); err != nil {
+			return nil, err
+		}
+	}
+	var m format.FileMetaData
+	if err := thrift.Unmarshal(new(thrift.CompactProtocol), end[int64(len(end))-length:len(end)-trailer], &m); err != nil {
+		return nil, fmt.Errorf("%w: its footer: %w", ErrFile, err)
+	}
+	return &m, nil
 }

@@ -32,6 +32,9 @@ func writeValues(t *testing.T, w messageWriter, body *bytes.Buffer, values ...st
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+	if err := parquet.CheckPages(bytes.NewReader(body.Bytes()), int64(body.Len())); err != nil {
+		t.Fatal(err)
+	}
 	f, err := parquetgo.OpenFile(bytes.NewReader(body.Bytes()), int64(body.Len()))
 	if err != nil {
 		t.Fatal(err)

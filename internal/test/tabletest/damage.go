@@ -29,7 +29,7 @@ func (w *world) run(to objstore.Store, o publish.Options) (publish.Result, error
 // health checks the table as compact verify does.
 func (w *world) health(in objstore.Store) publish.Health {
 	w.Helper()
-	h, err := publish.Check(context.Background(), w.Topic.Topic, in, w.format.Checked(in), publish.CheckContents)
+	h, err := publish.Check(context.Background(), w.Topic.Topic, in, w.format.Checked(in), publish.CheckPages)
 	w.Must(err)
 	return h
 }
@@ -116,6 +116,21 @@ func DamageIsFoundAndRepaired(t *testing.T, format Format) {
 	}
 
 	w := newMarkedWorld(t, format, 1)
+	changed := w.objects()
+	for key, body := range changed {
+		if strings.HasPrefix(key, "d/") {
+			changed[key] = slices.Clone(body)
+			clear(changed[key][4:40])
+		}
+	}
+	w.table = w.storeOf(changed)
+	found := len(w.health(w.table).Damage)
+	if r, err := w.run(w.table, publish.Options{Check: publish.CheckPages}); err != nil || found == 0 || r.Repaired != found {
+		t.Errorf("%d files with changed pages were found; the run came to %+v, %v", found, r, err)
+	}
+	w.check("after pages were changed")
+
+	w = newMarkedWorld(t, format, 1)
 	w.add("later=1")
 	w.mustPublish()
 	files := w.objects()
