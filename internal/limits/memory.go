@@ -53,10 +53,11 @@ func (m Memory) Check(valueBytes int64) error {
 	return NeedsMemory{ValueBytes: valueBytes, Limit: m}
 }
 
-// CheckPage is Check for a page of Parquet with large values. It refuses only one whose copies alone exceed the limit. One value may be
-// nearly all of it, so the error names a limit that is enough for that.
+// CheckPage is Check for a page of Parquet with large values. One value may be nearly all of it, so the error names a limit
+// that is enough for that.
 func (m Memory) CheckPage(pageBytes int64) error {
-	if m <= 0 || pageCopies*pageBytes <= int64(m) {
+	needed := max(pageCopies*pageBytes, baseBytes+pageBytes*9/4) // near its limit, the runtime frees most of one copy in time
+	if m <= 0 || pageBytes <= AlwaysFits || needed <= int64(m) {
 		return nil
 	}
 	return NeedsMemory{ValueBytes: pageBytes, Limit: m, IsPage: true}
