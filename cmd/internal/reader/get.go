@@ -102,7 +102,7 @@ can be in any order.`,
 				return err
 			}
 			if missing != nil {
-				failures.Add(r.warnOfShape(ctx, s, missing...))
+				r.warnOfShape(ctx, s, missing...)
 				failures.Add(program.Missing(fmt.Errorf("topic %q: %w: %s", s.Args[0], errKeyNotFound, strings.Join(names, ", "))))
 			}
 			return failures.Err()

@@ -76,19 +76,19 @@ func meantKey(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 	return key, nil
 }
 
-// warnOfShape tells how to write a key if one of some typed keys has other columns than those of the topic, as after a change of the primary key.
-func (src *source) warnOfShape(ctx context.Context, s *program.Session, typed ...[]byte) error {
+// warnOfShape tells how to write a key if one of some keys without a value has other columns than those of the topic, as after a change of the
+// primary key.
+func (src *source) warnOfShape(ctx context.Context, s *program.Session, keys ...[]byte) {
 	if s.Flags.Bool("key-base64") {
-		return nil
+		return
 	}
-	spelling, err := src.currentSpelling(ctx)
-	for _, key := range typed {
+	spelling, _ := src.currentSpelling(ctx) // without it there is no advice, and the answer stands
+	for _, key := range keys {
 		if advice := spelling.Advice(key); advice != "" {
 			s.Log.Warn(advice)
-			break
+			return
 		}
 	}
-	return err
 }
 
 // currentSpelling returns the spelling of the topic's keys. A topic of Postgres remembers none, and its log can have the keys of several

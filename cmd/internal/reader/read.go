@@ -146,9 +146,6 @@ values, headers and times. If it is stopped, run it again: each message is writt
 				return err
 			}
 			if sel.key != nil {
-				if err := r.warnOfShape(ctx, s, sel.key); err != nil {
-					return r.checkLost(ctx, err)
-				}
 				if sel.key, err = meantKey(ctx, s, r.topic, r.Snapshot(), r.StoredVersion(), sel.key); err != nil {
 					return r.checkLost(ctx, err)
 				}
@@ -197,8 +194,16 @@ values, headers and times. If it is stopped, run it again: each message is writt
 					return wait(ctx, pause, updates)
 				})
 			}
-			if err := sel.each(messages, out.print); err != nil {
+			endsWithValue := false
+			err = sel.each(messages, func(m *segments.Message) error {
+				endsWithValue = m.Kind == segments.KindMessage
+				return out.print(m)
+			})
+			if err != nil {
 				return r.checkLost(ctx, err)
+			}
+			if sel.key != nil && !endsWithValue {
+				r.warnOfShape(ctx, s, sel.key)
 			}
 			return out.close()
 		},
