@@ -117,14 +117,25 @@ func TestOnlyFilesOfAnotherTableRaiseItsDoubt(t *testing.T) {
 }
 
 func TestAFileOfASimilarTableIsNamed(t *testing.T) {
-	for name, isNamed := range map[string]bool{"t/orders-2.csv": false, "t/refunds-2.csv": true} {
+	for _, c := range []struct {
+		name, id         string
+		removes, isNamed bool
+	}{
+		{name: "t/orders-2.csv", id: "1"},
+		{name: "t/refunds-2.csv", id: "2"},
+		{name: "t/refunds-2.csv", id: "1", isNamed: true},
+		{name: "t/refunds-2.csv", id: "1", removes: true, isNamed: true},
+	} {
 		w := newWorld(t, "sources: [{from: s3://in/t/, key: id, file-order: name}]")
 		w.putText("t/orders-1.csv", "id,customer,amount\n1,c,5\n")
 		w.sync("")
-		w.putText(name, "id,customer,amount,reason\n1,c,-5,broken\n")
+		if c.removes {
+			w.ok(w.in.Delete(w.Context(), "t/orders-1.csv"))
+		}
+		w.putText(c.name, "id,customer,amount,reason\n"+c.id+",c,-5,broken\n")
 		w.sync("")
-		if strings.Contains(w.log.String(), "another kind of name") != isNamed {
-			t.Errorf("after %s, the log is:\n%s", name, &w.log)
+		if strings.Contains(w.log.String(), "another kind of name") != c.isNamed {
+			t.Errorf("after %+v, the log is:\n%s", c, &w.log)
 		}
 	}
 }

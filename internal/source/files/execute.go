@@ -103,6 +103,7 @@ func (e *execution) prepare(ctx, working context.Context) error {
 		}
 	}
 	e.raise(e.plan.doubts...)
+	e.warnOfSimilar(e.plan.similar)
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 
 	"github.com/ledgerfold/ledgerfold/internal/colname"
@@ -68,10 +67,6 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 	if !last.tells() && len(earlier)+len(files) < 2 {
 		return
 	}
-	var before *File
-	if len(earlier) > 0 {
-		before = earlier[len(earlier)-1]
-	}
 	for _, f := range t.filesToCompare(files) {
 		next, _ := p.columns(f)
 		if !next.tells() {
@@ -86,10 +81,9 @@ func (t *target) doubtMisfits(ctx context.Context, earlier, files []*File) {
 			t.raise(doubt)
 			if doubt.Kind == "" && t.Env.ResyncOf == nil {
 				t.warnOfRename(last, next)
-				t.warnOfOtherName(before, f, last.overlap(next))
 			}
 		}
-		last, earlier, before = next, nil, f
+		last, earlier = next, nil
 	}
 }
 
@@ -104,16 +98,6 @@ func (t *target) warnOfRename(last, next heading) {
 	}
 	reason := fmt.Sprintf("%s has %s, but not %s, which is null in its rows", next.name, added[0], gone[0])
 	t.Warn("a column seems to be renamed, and the table will have both names; check your queries", "reason", reason)
-}
-
-// warnOfOtherName warns if a file differs from the one before it, which can be nil, in both the pattern of its name and its columns. That is
-// no doubt, because a full load and its changes can differ in the same way.
-func (t *target) warnOfOtherName(before, f *File, o source.ColumnOverlap) {
-	if before == nil || seriesOf(before) == seriesOf(f) || f.isChangeFile() || o.IsSparse || o.Both == 0 || o.OnlyFirst+o.OnlySecond == 0 {
-		return
-	}
-	t.Warn("a file has another kind of name and other columns than the one before it, and its rows replace those with the same keys", "file", f.Name,
-		"remedy", "if it is of another table, move it away, and run `compact repair "+shell.Quote(t.Latest.Name)+" --missing delete`")
 }
 
 // filesToCompare picks some files at even distances, so that a load of many small files does not open each twice. A resync ends doubts,

@@ -6,28 +6,51 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // If the files of several tables share a topic, the rows of one replace those of another. A plan compares the files whose names
 // differ, and raises a doubt if they share keys but few columns. misfit.go has the check for files of any name.
 
-// findOtherTable returns a doubt if a new file seems to be of another table than the others, and else the zero value.
+// likeness says how well two files of different series fit into one topic.
+type likeness int
+
+const (
+	fitting likeness = iota
+	similar          // the later one has a column of its own, and replaces rows of the other. So can the changes after a full load
+	foreign          // they share few columns, too
+)
+
+// findOtherTable returns a doubt if a new file seems to be of another table than the others, and else the zero value. It sets plan.similar.
 func (p *planner) findOtherTable(pending []*step) (manifest.Doubt, error) {
 	if p.isEventTable || p.mergesColumns || !p.hasKeys {
 		return manifest.Doubt{}, nil
 	}
 	for _, pair := range p.pairsOfSeries(pending) {
-		areDifferent, err := p.areDifferentTables(pair[0], pair[1])
-		if err != nil {
+		found, err := p.likenessOf(pair[0], pair[1])
+		switch {
+		case err != nil:
 			return manifest.Doubt{}, err
-		}
-		if areDifferent {
+		case found == similar:
+			p.similar = pair[1]
+		case found == foreign:
+			p.similar = nil
 			return otherColumns("%s has different columns than %s, so they seem to be different tables whose rows replace each other; "+
 				"`topic: '*'` gives each file or subfolder a topic of its own", pair[1].Name, path.Base(pair[0].ID)), nil
 		}
 	}
 	return manifest.Doubt{}, nil
+}
+
+// warnOfSimilar warns of plan.similar.
+func (t *target) warnOfSimilar(f *File) {
+	if f == nil || t.Env.ResyncOf != nil {
+		return
+	}
+	t.Warn("a file has another kind of name and other columns than the one before it, and its rows replace those with the same keys", "file", f.Name,
+		"remedy", "if it is of another table, move it away, bring back any imported file that was removed, and run `compact repair "+
+			shell.Quote(t.Latest.Name)+" --missing delete`")
 }
 
 func otherColumns(format string, args ...any) manifest.Doubt {
@@ -95,8 +118,8 @@ func seriesOf(f *File) string {
 	return strings.Join(labels, "") + "/" + shapeOf(name)
 }
 
-// areDifferentTables compares two files. If the first is no longer listed, the columns of the topic stand for it.
-func (p *planner) areDifferentTables(first, second *File) (bool, error) {
+// likenessOf compares two files. If the first is no longer listed, the columns of the topic stand for it.
+func (p *planner) likenessOf(first, second *File) (likeness, error) {
 	isListed := slices.Contains(p.listing, first)
 	var columns [2]heading
 	var err error
@@ -108,18 +131,27 @@ func (p *planner) areDifferentTables(first, second *File) (bool, error) {
 	if err == nil {
 		columns[1], err = p.probe.columns(second)
 	}
-	if err != nil || !columns[0].overlap(columns[1]).IsSmall() {
-		return false, err
+	var found likeness
+	switch o := columns[0].overlap(columns[1]); {
+	case err != nil:
+		return fitting, err
+	case o.IsSmall():
+		found = foreign
+	case o.OnlySecond > 0 && o.Both > 0 && !o.IsSparse:
+		found = similar
 	}
-	if !isListed {
-		return true, nil
+	if found == fitting || !isListed {
+		return found, nil
 	}
 	var keys [2]keySet
 	for i, f := range []*File{first, second} {
 		keys[i], err = p.probe.keys(f, comparedKeys)
 		if err != nil {
-			return false, err
+			return fitting, err
 		}
 	}
-	return keys[0].countShared(keys[1]) > 0 || !keys[0].isWhole || !keys[1].isWhole, nil
+	if keys[0].countShared(keys[1]) == 0 && keys[0].isWhole && keys[1].isWhole {
+		return fitting, nil
+	}
+	return found, nil
 }
