@@ -78,9 +78,9 @@ func withStoreOnly(root *yaml.Node) *yaml.Node {
 	return &kept
 }
 
-// MistakesOf returns the mistakes for which any sync would refuse a file, whatever the variables that are not set here. It returns none if
-// the file cannot be read. flags are those of ParseOptions.
-func MistakesOf(ctx context.Context, name string, flags []string) []string {
+// HasMistake reports whether any sync would refuse a file, whatever the variables that are not set here. It is false if the file cannot
+// be read. flags are those of ParseOptions.
+func HasMistake(ctx context.Context, name string, flags []string) bool {
 	mistakesWith := func(unset string) []string {
 		getenv := func(variable string) string { return cmp.Or(os.Getenv(variable), unset) }
 		_, err := Read(ctx, name, ParseOptions{Getenv: getenv, Flags: flags})
@@ -90,5 +90,5 @@ func MistakesOf(ctx context.Context, name string, flags []string) []string {
 		return strings.Split(err.Error(), "\n")[1:]
 	}
 	others := mistakesWith("value-of-a-variable")
-	return slices.DeleteFunc(mistakesWith(""), func(mistake string) bool { return !slices.Contains(others, mistake) })
+	return slices.ContainsFunc(mistakesWith(""), func(mistake string) bool { return slices.Contains(others, mistake) })
 }

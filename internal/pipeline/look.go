@@ -395,7 +395,7 @@ func (t *task) noteLag() {
 	r.RetainedWAL = t.remaining.Retained
 	t.remaining.HasMoved = r.Messages > 0
 	if t.checksTable() && t.mark.table > 0 && !t.remaining.IsExcluded {
-		t.remaining.Table = t.file.Hide(cmp.Or(jobs.RecordedAddress(t.source.tableFor(r.Topic)), lag.InStore))
+		t.remaining.Table = cmp.Or(jobs.RecordedAddress(t.source.tableFor(r.Topic)), lag.InStore) // as the manifest has it
 	}
 	t.remaining.IsGone = t.backlog.IsGone                  // the import does not report that
 	if t.needs.ingest && t.importErr == nil && !t.DryRun { // the time ended before the import did

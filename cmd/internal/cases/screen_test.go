@@ -88,6 +88,25 @@ func TestProgramsPrintTheVersionOfTheChangelog(t *testing.T) {
 	}
 }
 
+func TestTheCheckFailsForADeletedTableWhoseAddressHasAVariable(t *testing.T) {
+	t.Parallel()
+	p, dir := newPrograms(t), t.TempDir()
+	p.env = append(p.env, "LAKE="+filepath.Join(dir, "lake"))
+	for name, text := range map[string]string{"f.yaml": "sources: [{from: t.csv, key: id, to: '${LAKE}/t'}]", "t.csv": "id\n1\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.run("", "compact", "sync", filepath.Join(dir, "f.yaml"))
+	p.run("", "compact", "status", "--check")
+	if err := os.RemoveAll(filepath.Join(dir, "lake")); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := p.command("compact", "status", "--check").CombinedOutput(); err == nil || !strings.Contains(string(out), "t is damaged") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestTheCheckFailsIfNoSyncCanReadItsFile(t *testing.T) {
 	t.Parallel()
 	p, dir := newPrograms(t), t.TempDir()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -184,7 +183,7 @@ func runStatus(ctx context.Context, s *program.Session) error {
 	if err := printStatuses(s, all, pending); err != nil {
 		return err
 	}
-	fileErr := checkDefaultFile(ctx, s.Flags.String("store"), reports.ProgramsOf(names))
+	fileErr := checkDefaultFile(ctx, all)
 	switch {
 	case s.Flags.Bool("check"):
 		failures.Add(cmp.Or(fileErr, lagErr, checkStatuses(all, pending, len(names))))
@@ -194,21 +193,14 @@ func runStatus(ctx context.Context, s *program.Session) error {
 	return failures.Err()
 }
 
-// checkDefaultFile returns an error if the default sync file is that of the store, and has a mistake. A sync cannot record that in the
-// store. programs are those that sync its topics; the files of another one have other keys.
-func checkDefaultFile(ctx context.Context, store string, programs []string) error {
-	if len(programs) > 0 && !slices.Contains(programs, commandline.ProgramFor(deltaTables.Kind)) {
-		return nil
+// checkDefaultFile returns an error if this program syncs one of some topics with the default file, and that has a mistake. A sync cannot
+// record that in the store. The error does not quote the file, which can have secrets.
+func checkDefaultFile(ctx context.Context, all []*topicStatus) error {
+	isOfFile := func(st *topicStatus) bool {
+		return st.Schedule.Program == commandline.ProgramFor(deltaTables.Kind) && commandline.IsDefaultFile(st.Schedule.File)
 	}
-	if info, err := os.Stat(pipeline.DefaultFile); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	address, _ := pipeline.StoreOf(ctx, pipeline.DefaultFile) // without one, the file may be of any store
-	if address == "" || !program.IsSameStore(address, store) {
-		return nil
-	}
-	if mistakes := pipeline.MistakesOf(ctx, pipeline.DefaultFile, parseOptionsFor(deltaTables).Flags); len(mistakes) > 0 {
-		return errors.New("no sync can run: " + mistakes[0])
+	if slices.ContainsFunc(all, isOfFile) && pipeline.HasMistake(ctx, pipeline.DefaultFile, parseOptionsFor(deltaTables).Flags) {
+		return errors.New("no sync can run, because " + pipeline.DefaultFile + " has a mistake; `compact sync --dry-run` shows it")
 	}
 	return nil
 }

@@ -38,12 +38,7 @@ func ProgramFor(kind manifest.PlaceKind) string {
 
 // file returns the sync file as a command must name it, which is "" for the default file.
 func (s Sync) file() string {
-	if s.File == "" || s.File == DefaultFile {
-		return ""
-	}
-	own, ownErr := os.Stat(s.File)
-	usual, usualErr := os.Stat(DefaultFile)
-	if ownErr == nil && usualErr == nil && os.SameFile(own, usual) {
+	if s.File == "" || s.File == DefaultFile || IsDefaultFile(s.File) {
 		return ""
 	}
 	return shell.Quote(s.File)
@@ -81,4 +76,11 @@ func (s Sync) Complete(text, topic string) string {
 		repair+" --missing", "`"+s.Repair(topic)+" --missing",
 		"`compact sync FILE", "`"+s.Cycle(),
 	).Replace(text)
+}
+
+// IsDefaultFile reports whether a path is that of the default file of the current folder, and that is a regular file.
+func IsDefaultFile(path string) bool {
+	own, ownErr := os.Stat(path)
+	usual, usualErr := os.Stat(DefaultFile)
+	return ownErr == nil && usualErr == nil && usual.Mode().IsRegular() && os.SameFile(own, usual)
 }
