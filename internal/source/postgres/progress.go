@@ -200,9 +200,9 @@ func (r *record) isDiverged(topic manifest.TopicID, turn int64) bool {
 	return isNoted && at == turn
 }
 
-// forget drops the facts of a topic.
-func (r *record) forget(topic manifest.TopicID) {
-	r.Topics = slices.DeleteFunc(r.Topics, func(f fact) bool { return f.Topic == topic })
+// forgetFrom drops the facts of a topic whose last transaction is at a position or later.
+func (r *record) forgetFrom(topic manifest.TopicID, last manifest.LSN) {
+	r.Topics = slices.DeleteFunc(r.Topics, func(f fact) bool { return f.Topic == topic && f.Last.LSN >= last })
 }
 
 // throughOf returns how far a topic with a last transaction is known to be complete, or 0.

@@ -197,10 +197,11 @@ func (f *feed) saveDivergence(ctx context.Context) error {
 		case s.cursor == nil || f.progress.isDiverged(s.topic, s.turn()):
 		case f.window.continues(s.cursor) && f.window.divergesFrom(*s):
 			f.progress.noteDiverged(s.topic, s.turn())
-			f.progress.forget(s.topic)
+			f.progress.forgetFrom(s.topic, 0)
 			s.isDiverged, isNews = true, true
 		default:
 			delete(f.progress.Diverged, s.topic)
+			f.progress.forgetFrom(s.topic, s.cursor.Last.LSN+1) // the record was read first, so these are of another log, too
 		}
 	}
 	if !isNews {
