@@ -370,7 +370,7 @@ func (d *differences) check(ctx context.Context, base *manifest.Manifest) error 
 	case mayBeCut:
 		return refuse("and its last row has no line end, so it may be cut off; if it is whole, add {allow-incomplete true}")
 	case d.deletes > d.live/2 && !d.AllowMassDelete:
-		return refuse("which is more than half; if that is right, add {allow-mass-delete true}")
+		return refuse("which is more than half; if that is right, add {allow-mass-delete true}, and if not, export it again")
 	}
 	if d.repeated > 0 && d.CheckRepeated == nil {
 		d.warn("%d keys are in several files, which together are taken for one snapshot; of several exports name only the newest", d.repeated)

@@ -189,13 +189,17 @@ func (j *Runner) warnOfTable(r publish.Result) {
 			"Send those keys again with a correct value", "topic", r.Topic, "messages", r.NonObjects)
 	}
 	if r.Surprises != "" {
+		details := []any{"topic", r.Topic, "columns", r.Surprises}
 		commands := commandline.Sync{Program: commandline.ProgramFor(j.Tables.Kind)}
-		remedy := "if wrong values have changed a type, correct them, then run `" + commands.Program + " publish TOPIC --reset-types`"
-		if r.HasNewText {
-			remedy = "`compact status TOPIC` shows the row that has made a column text. Correct it, then run `compact repair TOPIC`"
+		switch {
+		case r.HasNewText:
+			const remedy = "`compact status TOPIC` shows the row that has made a column text. Correct it, then run `compact repair TOPIC`"
+			details = append(details, "remedy", commands.Complete(remedy, r.Topic))
+		case strings.Contains(r.Surprises, "was long and is double"):
+			remedy := "if wrong values have caused that, correct them, then run `" + commands.Program + " publish TOPIC --reset-types`"
+			details = append(details, "remedy", commands.Complete(remedy, r.Topic))
 		}
-		j.log().Warn("columns of the table were removed, renamed or changed their type; check your queries",
-			"topic", r.Topic, "columns", r.Surprises, "remedy", commands.Complete(remedy, r.Topic))
+		j.log().Warn("columns of the table were removed, renamed or changed their type; check your queries", details...)
 	}
 	if r.Rows == 0 && r.Keyless > 0 {
 		j.log().Warn("the table is empty, because it has a row for each key, and the messages have no keys; the option key of their import names the column, or fold=all gives each message a row", "topic", r.Topic, "messages", r.Keyless)

@@ -187,7 +187,7 @@ func (w *Speller) Doubt(key []byte, format string) string {
 		hasOtherDigits := has.Digits != want.Digits && !has.IsUnsure && !want.IsUnsure && !w.isForeign(format)
 		switch {
 		case jsonscan.IsNumber(v.text) && has.Zeros != want.Zeros && min(has.Zeros, want.Zeros) >= 0:
-			return "as texts, 17.0 does not replace 17"
+			return "as texts, a key such as 17.0 does not replace 17"
 		case want.Time != "" && jsonscan.IsNumber(v.text):
 			return "a number does not replace a date"
 		case has.Time != "" && want.IsLiteral:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -87,7 +86,14 @@ func auditAnswerOf(a pipeline.Audited) any {
 	return a.Result
 }
 
-func printAudit(out io.Writer, r *audit.Result) {
+func printAudit(out *output.Writer, r *audit.Result) {
+	detail := func(text string) {
+		if out.IsTerminal() {
+			out.Paragraph("  ", text)
+		} else {
+			fmt.Fprintln(out, "  "+output.Escape(text))
+		}
+	}
 	verdict := "equals"
 	if r.State != "equal" {
 		verdict = "differs from"
@@ -98,7 +104,7 @@ func printAudit(out io.Writer, r *audit.Result) {
 	}
 	fmt.Fprintf(out, "%s: %s %s its %s (%s %s)\n", output.Escape(r.Topic), subject, verdict, r.Against, humanize.Comma(r.Rows), english.PluralWord(int(r.Rows), "row", ""))
 	if r.Reason != "" {
-		fmt.Fprintf(out, "  the source was not read: %s\n", output.Escape(r.Reason))
+		detail("the source was not read: " + r.Reason)
 	}
 	for _, c := range []struct {
 		count      int64
@@ -118,9 +124,9 @@ func printAudit(out io.Writer, r *audit.Result) {
 		}
 	}
 	for _, text := range r.Damage {
-		fmt.Fprintf(out, "  damaged: %s\n", output.Escape(text))
+		detail("damaged: " + text)
 	}
 	for _, kind := range r.Doubts {
-		fmt.Fprintf(out, "  to repair %s, %s\n", kind, strings.NewReplacer(" FILE", "", "TOPIC", output.Escape(shell.Quote(r.Topic))).Replace(kind.Remedy()))
+		detail(fmt.Sprintf("to repair %s, %s", kind, strings.NewReplacer(" FILE", "", "TOPIC", shell.Quote(r.Topic)).Replace(kind.Remedy())))
 	}
 }

@@ -397,7 +397,7 @@ func syncRow(r pipeline.Result, isPlan bool) []any {
 		news = english.Plural(int(b.Records), "record", "")
 	}
 	if isPlan {
-		return []any{r.Topic, state, r.Source, news, strings.Join(r.Steps, " "), strings.Join(r.Set, " "), healthCell(r.Health)}
+		return []any{r.Topic, state, output.Path(r.Source), news, strings.Join(r.Steps, " "), strings.Join(r.Set, " "), healthCell(r.Health)}
 	}
 	return []any{cmp.Or(r.Topic, r.Source), state, r.Messages, rows, r.Actual.Requests(), output.Path(query.Address(r.Table)), healthCell(r.Health)}
 }
