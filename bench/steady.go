@@ -93,9 +93,10 @@ func runSteadyTidy(ctx context.Context, dir string, cycles int) (report, error) 
 }
 
 // compareCycles simulates a cycle a minute with 1,000 changes to a million keys. Then it measures the program in the cycles around the
-// last one, in turn with the cycles 11 to 30 of other topics. The ratio is that of their mean CPU times.
+// last one, in turn with the cycles 11 to 30 of other topics. The ratio is that of their mean CPU times. It takes 500 cycles, because the
+// largest merge comes once in about as many.
 func compareCycles(ctx context.Context, dir string, cycles int, isTidy bool) (report, error) {
-	const keys, changes, window, topics = 1_000_000, 1000, 20, 13
+	const keys, changes, window, topics = 1_000_000, 1000, 20, 25
 	r := report{columns: []string{"cycles", "mean processor", "median"}}
 	program, err := build(ctx, dir, "cmd/compact")
 	if err != nil {
