@@ -353,68 +353,6 @@ func TestARestoredDatabaseIsRepaired(t *testing.T) {
 	d.cycleWithGap("t", 1, "restore of the database")
 }
 
-// The first cycle after a restore fails at some of its writes. Then the server stays behind the positions of the topic, or passes them.
-func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
-	t.Parallel()
-	server := peers.StartPostgres(t)
-	d := newDatabase(t, server)
-	d.sql("create table t (id int primary key, v text); insert into t values (1, 'a'), (2, 'b'); create publication lake for table t")
-	backup := t.TempDir() + "/backup"
-	server.Stop()
-	d.ok(exec.Command("cp", "-a", server.Data, backup).Run())
-	restore := func() {
-		d.ok(errors.Join(os.RemoveAll(server.Data), exec.Command("cp", "-a", backup, server.Data).Run()))
-		server.Start()
-	}
-	for _, c := range []struct {
-		records           int // of the slot that can be written
-		commits, isPassed bool
-	}{
-		{records: 1, isPassed: true},
-		{records: 9},
-		{records: 9, isPassed: true},
-		{records: 2, commits: true},
-	} {
-		restore()
-		d := newDatabase(t, server)
-		d.sql("create table other as select generate_series(1, 10000)", "delete from t where id = 1")
-		d.cycle("t", 1)
-		d.sql("create table idle (id int)")
-		d.cycle("t", 0)
-		server.Stop()
-		restore()
-
-		records := 0
-		var mu sync.Mutex
-		_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
-			mu.Lock()
-			defer mu.Unlock()
-			isRecord := strings.HasPrefix(op.Key, "slots/")
-			if op.Verb == fault.Put && isRecord {
-				records++
-			}
-			if op.Verb == fault.Put && (records > c.records || !isRecord && !c.commits) {
-				return fault.Denied
-			}
-			return fault.None
-		})})
-		if c.isPassed {
-			d.sql("create table passing as select generate_series(1, 30000)")
-		}
-		d.sync("")
-		d.matches("t", "select * from t")
-		m := d.latest("public.t")
-		d.equal(fmt.Sprintf("the gap with %+v", c), m.HasDoubt(manifest.DoubtLogGap), true)
-		_, err := d.topic("public.t").Commit(d.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
-		d.ok(err)
-		for i := range 3 {
-			d.sql(fmt.Sprintf("create table unpublished%d (id int)", i))
-			d.cycle("t", 0)
-		}
-		server.Stop()
-	}
-}
-
 func TestAnInvalidatedSlotIsReplaced(t *testing.T) {
 	t.Parallel()
 	for _, release := range []string{peers.OldestPostgres, peers.NewestPostgres} {

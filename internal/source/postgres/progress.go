@@ -200,6 +200,11 @@ func (r *record) isDiverged(topic manifest.TopicID, turn int64) bool {
 	return isNoted && at == turn
 }
 
+// hasFactAfter reports whether a topic was found complete beyond a position.
+func (r *record) hasFactAfter(at manifest.LSN) bool {
+	return slices.ContainsFunc(r.Topics, func(f fact) bool { return f.Through > at })
+}
+
 // forgetFrom drops the facts of a topic whose last transaction is at a position or later.
 func (r *record) forgetFrom(topic manifest.TopicID, last manifest.LSN) {
 	r.Topics = slices.DeleteFunc(r.Topics, func(f fact) bool { return f.Topic == topic && f.Last.LSN >= last })

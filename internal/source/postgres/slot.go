@@ -37,7 +37,7 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)
 	}
 	isAhead := func(t *table) bool { return t.loaded.position() > f.window.flushed }
-	if slices.ContainsFunc(f.members, isAhead) { // another cycle has been there since, or the server has gone back in time
+	if slices.ContainsFunc(f.members, isAhead) || f.progress.hasFactAfter(f.window.flushed) { // another cycle has been there since, or the server has gone back in time
 		now, err := f.conn.Identify(ctx)
 		if err != nil {
 			return err
@@ -182,32 +182,6 @@ func (f *feed) explainStream(ctx context.Context, err error) error {
 	}
 	f.useless = &slot
 	return fmt.Errorf("%w: %w", errSlotUseless, err)
-}
-
-// saveDivergence stores which topics have read another log than the server has now, before the cycle changes anything. It drops their
-// facts, which are of that log, and would hide those of the new one.
-func (f *feed) saveDivergence(ctx context.Context) error {
-	if f.pass.IsDryRun || f.pass.IsAudit || !f.ownsSlot() {
-		return nil
-	}
-	isNews := false
-	for _, t := range f.members {
-		s := &t.loaded
-		switch {
-		case s.cursor == nil || f.progress.isDiverged(s.topic, s.turn()):
-		case f.window.continues(s.cursor) && f.window.divergesFrom(*s):
-			f.progress.noteDiverged(s.topic, s.turn())
-			f.progress.forgetFrom(s.topic, 0)
-			s.isDiverged, isNews = true, true
-		default:
-			delete(f.progress.Diverged, s.topic)
-			f.progress.forgetFrom(s.topic, s.cursor.Last.LSN+1) // the record was read first, so these are of another log, too
-		}
-	}
-	if !isNews {
-		return nil
-	}
-	return f.progress.save(ctx)
 }
 
 // Acknowledge is that of source.Group. It advances the slot as far as all topics have come.

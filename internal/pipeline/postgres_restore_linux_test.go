@@ -1,0 +1,139 @@
+package pipeline
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+)
+
+// restores is a random history of a database that is restored from copies of its files.
+type restores struct {
+	*database
+	*rand.Rand
+	backup string
+	rows   int
+	steps  []string
+}
+
+var restoredTables = []string{"a", "b"}
+
+func (r *restores) did(format string, args ...any) {
+	r.steps = append(r.steps, fmt.Sprintf(format, args...))
+}
+
+func (r *restores) backUp() {
+	r.did("back up")
+	r.db.Stop()
+	r.ok(errors.Join(os.RemoveAll(r.backup), exec.Command("cp", "-a", r.db.Data, r.backup).Run()))
+	r.db.Start()
+}
+
+func (r *restores) restore() {
+	r.did("restore")
+	r.db.Stop()
+	r.ok(errors.Join(os.RemoveAll(r.db.Data), exec.Command("cp", "-a", r.backup, r.db.Data).Run()))
+	r.db.Start()
+}
+
+// write changes some tables, after so many rows of WAL that no topic reads.
+func (r *restores) write(unread int) {
+	r.did("write %d", unread)
+	r.sql(fmt.Sprintf("insert into unpublished select generate_series(1, %d)", unread))
+	for _, table := range restoredTables {
+		if r.rows++; r.IntN(3) > 0 {
+			r.sql(fmt.Sprintf("insert into %s values (%d)", table, r.rows))
+		}
+	}
+}
+
+// anyCycle runs a cycle of all topics or of one. It may lose its commits, or all but the first record of the slot.
+func (r *restores) anyCycle() {
+	env := []Env{{}, {}, {Only: "public.a"}, {Resync: "public.a"}}[r.IntN(4)]
+	records, commits := []int{1, 2, 99, 99}[r.IntN(4)], r.IntN(3) > 0
+	r.did("cycle of %q, resync of %q, with %d records and commits %v", env.Only, env.Resync, records, commits)
+	var mu sync.Mutex
+	env.Store = fault.New(r.store, func(op fault.Op) fault.Fault {
+		mu.Lock()
+		defer mu.Unlock()
+		isRecord := strings.HasPrefix(op.Key, "slots/")
+		if op.Verb == fault.Put && isRecord {
+			records--
+		}
+		if op.Verb == fault.Put && (records < 0 || !isRecord && !commits) {
+			return fault.Denied
+		}
+		return fault.None
+	})
+	_, _ = r.try(r.Context(), env) // the next clean cycle must make up for any failure
+}
+
+// settle runs a clean cycle, after which each table is right. It acknowledges the gaps, and returns how many there were.
+func (r *restores) settle() (gaps int) {
+	r.did("clean cycle")
+	r.sync("")
+	for _, table := range restoredTables {
+		r.matches(table, "select * from "+table)
+		if m := r.latest("public." + table); m.HasDoubt(manifest.DoubtLogGap) {
+			gaps++
+			_, err := r.topic(m.Name).Commit(r.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
+			r.ok(err)
+		}
+	}
+	return gaps
+}
+
+// The oracle: if any cycle has seen the restored server, the next clean one makes all tables right and raises a gap, however much the
+// server has written in between. No other cycle raises one.
+func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
+	t.Parallel()
+	for seed := range tier.Depth(t, 4, 16) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := &restores{database: newDatabase(t, peers.StartPostgres(t)), Rand: rand.New(rand.NewPCG(uint64(seed), 65)), backup: t.TempDir() + "/backup"}
+			defer func() {
+				if t.Failed() {
+					t.Log(strings.Join(r.steps, "\n"))
+				}
+			}()
+			wantNoGap := func() {
+				t.Helper()
+				r.equal("the gaps without a restore", r.settle(), 0)
+			}
+			r.sql("create table unpublished (n int); create table a (id int primary key); create table b (id int primary key)",
+				"insert into a values (0); insert into b values (0); create publication lake for table a, b")
+			if seed%2 == 0 { // the backup has the slot
+				wantNoGap()
+			}
+			for round := range 3 {
+				if round == 0 || r.IntN(2) == 0 {
+					r.backUp()
+				}
+				r.write(5000)
+				wantNoGap()
+				r.restore()
+				r.anyCycle()
+				for range r.IntN(3) {
+					r.write([]int{10, 50_000}[r.IntN(2)])
+					if r.IntN(2) == 0 {
+						r.anyCycle()
+					}
+				}
+				r.equal("whether the restore is a gap", r.settle() > 0, true)
+				for range 2 {
+					r.write(10)
+					r.anyCycle()
+					wantNoGap()
+				}
+			}
+		})
+	}
+}
