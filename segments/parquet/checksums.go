@@ -2,6 +2,7 @@ package parquet
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -10,7 +11,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// pieceBytes is how much CheckPages reads at once. The header of a page is far smaller.
+// pieceBytes is how much CheckPages reads at once.
 const pieceBytes = 1 << 20
 
 // CheckPages reads a whole file of size bytes, and compares its pages with their checksums, if they have any. The error is ErrFile
@@ -20,7 +21,7 @@ func CheckPages(file io.ReaderAt, size int64) error {
 	if err != nil {
 		return err
 	}
-	in := bufio.NewReaderSize(nil, pieceBytes)
+	in, watched := bufio.NewReaderSize(nil, pieceBytes), &watchedFile{ReaderAt: file}
 	for _, group := range m.RowGroups {
 		for _, column := range group.Columns {
 			c := &column.MetaData
@@ -31,42 +32,46 @@ func CheckPages(file io.ReaderAt, size int64) error {
 			if begin < 0 || c.TotalCompressedSize < 0 || c.TotalCompressedSize > size-begin {
 				return fmt.Errorf("%w: a column lies outside of it", ErrFile)
 			}
-			in.Reset(io.NewSectionReader(file, begin, c.TotalCompressedSize))
+			in.Reset(io.NewSectionReader(watched, begin, c.TotalCompressedSize))
 			if err := checkChunk(in, c.NumValues); err != nil {
-				return err
+				return cmp.Or(watched.err, err)
 			}
 		}
 	}
 	return nil
 }
 
-// checkChunk checks the pages of a column chunk that has so many values.
+// checkChunk checks the pages of a column chunk that has so many values. A read that fails looks like damage.
 func checkChunk(in *bufio.Reader, values int64) error {
-	const mostHeaderBytes = 64 << 10
-	for {
-		front, err := in.Peek(mostHeaderBytes)
-		switch {
-		case err != nil && err != io.EOF:
-			return err
-		case len(front) == 0 && values != 0:
-			return fmt.Errorf("%w: its pages do not have the values that its footer counts", ErrFile)
-		case len(front) == 0:
-			return nil
-		}
+	headers := thrift.NewDecoder(new(thrift.CompactProtocol).NewReader(in))
+	for values > 0 {
 		var h format.PageHeader
-		header := new(thrift.CompactProtocol).NewReaderFromBytes(front)
-		if err := thrift.NewDecoder(header).Decode(&h); err != nil {
-			return fmt.Errorf("%w: the header of a page: %w", ErrFile, err)
+		if err := headers.Decode(&h); err != nil {
+			return fmt.Errorf("%w: the header of a page: %v", ErrFile, err)
 		}
-		_, _ = in.Discard(header.BytesRead()) // they are buffered
 		sum := crc32.NewIEEE()
-		_, err = io.CopyN(sum, in, int64(h.CompressedPageSize))
-		switch {
-		case err != nil && err != io.EOF:
-			return err
-		case err != nil, h.CRC != 0 && uint32(h.CRC) != sum.Sum32():
+		_, err := io.CopyN(sum, in, int64(h.CompressedPageSize))
+		if err != nil || h.CRC != 0 && uint32(h.CRC) != sum.Sum32() {
 			return fmt.Errorf("%w: a page does not have its checksum", ErrFile)
 		}
 		values -= int64(h.DataPageHeader.V.NumValues) + int64(h.DataPageHeaderV2.V.NumValues)
 	}
+	if values < 0 {
+		return fmt.Errorf("%w: its pages have more values than its footer counts", ErrFile)
+	}
+	return nil
+}
+
+// watchedFile keeps the error of a read, which a decoder would pass off as its own.
+type watchedFile struct {
+	io.ReaderAt
+	err error
+}
+
+func (f *watchedFile) ReadAt(p []byte, at int64) (int, error) {
+	n, err := f.ReaderAt.ReadAt(p, at)
+	if n < len(p) {
+		f.err = err
+	}
+	return n, err
 }
