@@ -116,26 +116,28 @@ func TestOnlyFilesOfAnotherTableRaiseItsDoubt(t *testing.T) {
 	}
 }
 
+// The oracle: a file is named if both its kind of name and its columns differ, and it may replace a row.
 func TestAFileOfASimilarTableIsNamed(t *testing.T) {
-	for _, c := range []struct {
-		name, id         string
-		removes, isNamed bool
-	}{
-		{name: "t/orders-2.csv", id: "1"},
-		{name: "t/refunds-2.csv", id: "2"},
-		{name: "t/refunds-2.csv", id: "1", isNamed: true},
-		{name: "t/refunds-2.csv", id: "1", removes: true, isNamed: true},
-	} {
-		w := newWorld(t, "sources: [{from: s3://in/t/, key: id, file-order: name}]")
-		w.putText("t/orders-1.csv", "id,customer,amount\n1,c,5\n")
-		w.sync("")
-		if c.removes {
-			w.ok(w.in.Delete(w.Context(), "t/orders-1.csv"))
-		}
-		w.putText(c.name, "id,customer,amount,reason\n"+c.id+",c,-5,broken\n")
-		w.sync("")
-		if strings.Contains(w.log.String(), "another kind of name") != c.isNamed {
-			t.Errorf("after %+v, the log is:\n%s", c, &w.log)
+	const usual, more, fewer = "id,customer,city,amount", "id,customer,city,amount,reason", "id,customer,city"
+	for _, name := range []string{"orders-2.csv", "refunds-2.csv", "credits-2.csv"} {
+		for _, header := range []string{usual, more, fewer} {
+			for _, c := range []struct{ sharesKey, isFirstRemoved bool }{{}, {true, false}, {true, true}} {
+				w := newWorld(t, "sources: [{from: s3://in/t/, key: id, file-order: name}]")
+				w.putText("t/orders-1.csv", usual+"\n1,c,x,5\n")
+				w.sync("")
+				if c.isFirstRemoved {
+					w.ok(w.in.Delete(w.Context(), "t/orders-1.csv"))
+				}
+				key := map[bool]string{true: "1", false: "2"}[c.sharesKey]
+				w.putText("t/"+name, header+"\n"+key+strings.Repeat(",7", strings.Count(header, ","))+"\n")
+				w.sync("")
+				differs := header == more || header == fewer && !c.isFirstRemoved // the topic does not tell which columns a file had
+				want := name != "orders-2.csv" && differs && c.sharesKey
+				_, warning, _ := strings.Cut(w.log.String(), "differ in their kind of name")
+				if strings.Contains(warning, name) != want {
+					t.Errorf("after %s with %s and %+v, the log is:\n%s", name, header, c, &w.log)
+				}
+			}
 		}
 	}
 }

@@ -18,7 +18,7 @@ type likeness int
 
 const (
 	fitting likeness = iota
-	similar          // the later one has a column of its own, and replaces rows of the other. So can the changes after a full load
+	similar          // they share keys, and differ in a few columns. So can a full load and its changes
 	foreign          // they share few columns, too
 )
 
@@ -33,7 +33,7 @@ func (p *planner) findOtherTable(pending []*step) (manifest.Doubt, error) {
 		case err != nil:
 			return manifest.Doubt{}, err
 		case found == similar:
-			p.similar = pair[1]
+			p.similar = pair[:]
 		case found == foreign:
 			p.similar = nil
 			return otherColumns("%s has different columns than %s, so they seem to be different tables whose rows replace each other; "+
@@ -44,12 +44,13 @@ func (p *planner) findOtherTable(pending []*step) (manifest.Doubt, error) {
 }
 
 // warnOfSimilar warns of plan.similar.
-func (t *target) warnOfSimilar(f *File) {
-	if f == nil || t.Env.ResyncOf != nil {
+func (t *target) warnOfSimilar(pair []*File) {
+	if pair == nil || t.Env.ResyncOf != nil {
 		return
 	}
-	t.Warn("a file has another kind of name and other columns than the one before it, and its rows replace those with the same keys", "file", f.Name,
-		"remedy", "if it is of another table, move it away, bring back any imported file that was removed, and run `compact repair "+
+	t.Warn("two files differ in their kind of name and in their columns, and the rows of one replace those of the other",
+		"files", path.Base(pair[0].ID)+" and "+path.Base(pair[1].ID),
+		"remedy", "if one is of another table, move that away, bring back any imported file that was removed, and run `compact repair "+
 			shell.Quote(t.Latest.Name)+" --missing delete`")
 }
 
@@ -137,7 +138,8 @@ func (p *planner) likenessOf(first, second *File) (likeness, error) {
 		return fitting, err
 	case o.IsSmall():
 		found = foreign
-	case o.OnlySecond > 0 && o.Both > 0 && !o.IsSparse:
+	case o.Both == 0, o.IsSparse:
+	case o.OnlySecond > 0, o.OnlyFirst > 0 && isListed: // a topic also has the columns of long ago
 		found = similar
 	}
 	if found == fitting || !isListed {

@@ -30,7 +30,7 @@ type plan struct {
 	reload *reload // nil unless a full load replaces the rows of the topic
 
 	doubts     []manifest.Doubt // that belong to no step and not to the reload
-	similar    *File            // a new file that may be of another table, although most of its columns fit; or nil
+	similar    []*File          // two that may be of different tables, although most of their columns fit; or nil
 	partlyRead partlyReadList   // with the changes that the reload does not store
 	summary    summary          // as it is before the files are added
 	width      width            // likewise
