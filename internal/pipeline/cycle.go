@@ -316,7 +316,7 @@ func (c *cycle) list(ctx context.Context) error {
 
 // schedule describes the cycles of the file for the board.
 func (c *cycle) schedule() lag.Schedule {
-	s := lag.Schedule{Program: c.commands().Program, StaleAfter: c.file.staleAfter, IsByHand: c.IsByHand, IsWatched: c.IsByHand || c.ChecksTables}
+	s := lag.Schedule{Program: c.commands().Program, StaleAfter: c.file.staleAfter, IsByHand: c.IsByHand}
 	if info, err := os.Stat(c.file.Name); err == nil && info.Mode().IsRegular() {
 		s.File, _ = filepath.Abs(c.file.Name) // or it stays unknown
 	}

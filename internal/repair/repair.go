@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -109,6 +110,11 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 	if err != nil {
 		return err
 	}
+	if only == "" {
+		if err := j.forgetPending(ctx, names, results); err != nil {
+			return err
+		}
+	}
 	for _, name := range names {
 		if !slices.ContainsFunc(results, func(r pipeline.Result) bool { return r.Topic == name }) {
 			results = append(results, pipeline.Result{Topic: name})
@@ -125,6 +131,19 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 		}
 	}
 	return nil
+}
+
+// forgetPending ends the alarms about sources without a topic, if a cycle of the whole file has had no error.
+func (j *Job) forgetPending(ctx context.Context, topics []string, cycle []pipeline.Result) error {
+	hasFailed := func(r pipeline.Result) bool { return r.Err != nil }
+	if j.File == nil || j.Env.DryRun || slices.ContainsFunc(cycle, hasFailed) {
+		return nil
+	}
+	file, err := filepath.Abs(j.File.Name)
+	if err != nil {
+		return err
+	}
+	return lag.ForgetPending(ctx, j.Env.Store, file, topics)
 }
 
 // suspectOf returns which of some topics have doubts. It leaves errors to their repairs.

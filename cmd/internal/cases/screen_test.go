@@ -107,16 +107,17 @@ func TestTheCheckFailsForADeletedTableWhoseAddressHasAVariable(t *testing.T) {
 	}
 }
 
-func TestTheCheckFailsIfNoSyncCanReadItsFile(t *testing.T) {
+func TestTheCheckFollowsEditsOfTheSyncFile(t *testing.T) {
 	t.Parallel()
 	p, dir := newPrograms(t), t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "t.csv"), []byte("id\n1\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	run := func(source string, words ...string) (string, error) {
 		t.Helper()
 		text := "store: " + filepath.Join(dir, "store") + "\nsources: [" + source + "]"
-		for name, text := range map[string]string{"ledgerfold.yaml": text, "t.csv": "id\n1\n"} {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
+		if err := os.WriteFile(filepath.Join(dir, "ledgerfold.yaml"), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
 		}
 		cmd := p.command(append(words, "--store", filepath.Join(dir, "store"))...)
 		cmd.Dir = dir
@@ -125,6 +126,18 @@ func TestTheCheckFailsIfNoSyncCanReadItsFile(t *testing.T) {
 	}
 	if out, err := run("{from: t.csv, key: id}", "compact", "sync"); err != nil {
 		t.Fatal(out, err)
+	}
+	// An edit is undone. Its failure ends with a repair, and returns if it is made again.
+	for range 2 {
+		_, _ = run("{from: t.csv, key: id}, {from: none.csv, key: id}", "compact", "sync")
+		if out, err := run("{from: t.csv, key: id}", "compact", "status", "--check"); err == nil {
+			t.Errorf("a source without a topic fails, and the check says:\n%s", out)
+		}
+		for _, words := range [][]string{{"compact", "repair"}, {"compact", "status", "--check"}} {
+			if out, err := run("{from: t.csv, key: id}", words...); err != nil {
+				t.Errorf("%v after the edit was undone: %v\n%s", words, err, out)
+			}
+		}
 	}
 	for source, isWrong := range map[string]bool{
 		"{from: t.csv, key: id}":                   false,

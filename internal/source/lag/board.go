@@ -47,19 +47,13 @@ type pair struct{ topic, from string }
 // Save returns its error.
 func Open(ctx context.Context, store objstore.Store, id string, schedule Schedule) *Board {
 	b := &Board{store: store, writer: fmt.Sprintf("%.8x", sha256.Sum256([]byte(id))), schedule: schedule, sources: make(map[pair]Source)}
-	only := b.writer
-	if schedule.IsWatched {
-		only = "" // other cycles do not pay for the reports of other writers, and leave those of an undone edit to expire
-	}
-	b.listed, b.earlier, b.err = load(ctx, store, only)
-	b.before = b.earlier.predecessor(schedule)
+	b.listed, b.earlier, b.err = load(ctx, store, b.writer)
 	if own, ok := b.earlier[b.writer]; ok {
 		b.last, b.earlier = own, nil
-		if b.before.At.After(own.At) { // the file was another in between, so this one begins again
-			b.last.Began, b.hasNews = time.Time{}, true
-		} else {
-			b.before = own
-		}
+	}
+	b.before = b.last
+	if b.before.At.IsZero() {
+		b.before = b.earlier.predecessor(schedule)
 	}
 	b.records, b.announced = make(map[string]record), b.before.Announced
 	maps.Copy(b.records, b.before.Records)

@@ -2,8 +2,11 @@ package lag
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
+
+	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // Pending is a source that has no topic yet: a folder without files, a pattern without a match, or a source
@@ -53,4 +56,26 @@ func (all Reports) Pending(topics []string, now time.Time) (pending []Pending) {
 func sortPending(list []Pending) []Pending {
 	slices.SortFunc(list, func(a, b Pending) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.Cause, b.Cause)) })
 	return slices.Compact(list)
+}
+
+// ForgetPending removes the sources without one of some topics from the reports of a sync file, because a cycle of that file has had no
+// error. Its writer is not new if an edit was undone, so the report of the edit would still count. A sync that still fails brings its
+// sources back with its next cycle.
+func ForgetPending(ctx context.Context, store objstore.Store, file string, topics []string) error {
+	listed, reports, err := load(ctx, store, "")
+	if err != nil {
+		return err
+	}
+	for writer, r := range reports {
+		had := len(r.Sources) + len(r.Unmatched)
+		r.Sources = slices.DeleteFunc(r.Sources, func(s Source) bool { return s.Cause != "" && !slices.Contains(topics, s.Topic) })
+		r.Unmatched = slices.DeleteFunc(r.Unmatched, func(p Pending) bool { return p.Cause != "" })
+		if r.Schedule.File != file || len(r.Sources)+len(r.Unmatched) == had {
+			continue
+		}
+		if err := (&Board{store: store, writer: writer, listed: listed}).write(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -31,23 +31,3 @@ func TestAPatternIsPendingUntilItMatchesOrIsCorrected(t *testing.T) {
 		}
 	}
 }
-
-func TestUndoingAnEditEndsItsFailure(t *testing.T) {
-	store, now := new(mem.Store), time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
-	for i, file := range []string{"right", "wrong", "right", "wrong", "right"} {
-		now = now.Add(time.Second)
-		board := Open(t.Context(), store, file, Schedule{File: "/sync.yaml", IsWatched: true})
-		if file == "wrong" {
-			board.Unmatched("acounts", now, Cause("input not found"))
-		} else {
-			board.Imported("accounts", "accounts", now, Backlog{}, nil)
-		}
-		if _, err := board.Save(t.Context(), now); err != nil {
-			t.Fatal(err)
-		}
-		reports, err := Read(t.Context(), store)
-		if pending := reports.Pending([]string{"accounts"}, now); err != nil || (len(pending) > 0) != (file == "wrong") {
-			t.Errorf("cycle %d of the %s file: %v is pending, %v", i, file, pending, err)
-		}
-	}
-}

@@ -20,9 +20,6 @@ type Schedule struct {
 
 	// IsByHand says that a person has run the cycle, so the times before and after it are no gaps of the schedule.
 	IsByHand bool `json:"by_hand,omitempty"`
-
-	// IsWatched says that a person waits for the cycle, as after undoing an edit of the sync file. It is not stored.
-	IsWatched bool `json:"-"`
 }
 
 // isSameAs reports whether two schedules run the same sync file, which may have been edited in between.
