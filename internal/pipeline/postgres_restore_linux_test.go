@@ -110,19 +110,19 @@ func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 			}
 			r.sql("create table unpublished (n int); create table a (id int primary key); create table b (id int primary key)",
 				"insert into a values (0); insert into b values (0); create publication lake for table a, b")
-			if seed%2 == 0 { // the backup has the slot
+			if seed%3 == 0 { // the backup has the slot
 				wantNoGap()
 			}
 			for round := range 3 {
-				if round == 0 || r.IntN(2) == 0 {
+				if round == 0 || r.IntN(4) == 0 {
 					r.backUp()
 				}
 				r.write(5000)
 				wantNoGap()
 				r.restore()
 				r.anyCycle()
-				for range r.IntN(3) {
-					r.write([]int{10, 50_000}[r.IntN(2)])
+				for range 1 + r.IntN(2) {
+					r.write([]int{10, 50_000, 50_000}[r.IntN(3)])
 					if r.IntN(2) == 0 {
 						r.anyCycle()
 					}
