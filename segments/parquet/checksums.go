@@ -9,6 +9,8 @@ import (
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/ledgerfold/ledgerfold/internal/decode/rows/parquetrows"
 )
 
 // pieceBytes is how much CheckPages reads at once.
@@ -21,7 +23,7 @@ func CheckPages(file io.ReaderAt, size int64) error {
 	if err != nil {
 		return err
 	}
-	in, watched := bufio.NewReaderSize(nil, pieceBytes), &watchedFile{ReaderAt: file}
+	in, watched := bufio.NewReaderSize(nil, pieceBytes), &parquetrows.Watched{ReaderAt: file}
 	for _, group := range m.RowGroups {
 		for _, column := range group.Columns {
 			c := &column.MetaData
@@ -34,7 +36,7 @@ func CheckPages(file io.ReaderAt, size int64) error {
 			}
 			in.Reset(io.NewSectionReader(watched, begin, c.TotalCompressedSize))
 			if err := checkChunk(in, c.NumValues); err != nil {
-				return cmp.Or(watched.err, err)
+				return cmp.Or(watched.Err, err)
 			}
 		}
 	}
@@ -60,18 +62,4 @@ func checkChunk(in *bufio.Reader, values int64) error {
 		return fmt.Errorf("%w: its pages have more values than its footer counts", ErrFile)
 	}
 	return nil
-}
-
-// watchedFile keeps the error of a read, which a decoder would pass off as its own.
-type watchedFile struct {
-	io.ReaderAt
-	err error
-}
-
-func (f *watchedFile) ReadAt(p []byte, at int64) (int, error) {
-	n, err := f.ReaderAt.ReadAt(p, at)
-	if n < len(p) {
-		f.err = err
-	}
-	return n, err
 }

@@ -20,7 +20,8 @@ import (
 //
 // A cycle writes its record before it advances the slot. Records are never changed, and all that they say stays true of their log. So a cycle joins
 // all that it finds, and deletes only those that it has read. A lost record costs a repair, and never a row.
-// Only Drops and Pending can change: each cycle writes them again from the options and the cursors.
+// Only Drops and Pending can change: each cycle writes them again from the options and the cursors. After a restore of the database,
+// facts give way to Diverged; see diverged.go.
 type progress struct {
 	record
 

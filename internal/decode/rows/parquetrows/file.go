@@ -25,7 +25,7 @@ var ErrFile = errors.New("the Parquet file cannot be read")
 
 // File is a rows.File.
 type File struct {
-	in       watched
+	in       Watched
 	file     *parquet.File
 	maxBytes int
 	batching rows.Batching
@@ -40,26 +40,26 @@ type File struct {
 	salts   []uint64 // see saltOf
 }
 
-// watched remembers an error of reading, to tell it from a file that is wrong.
-type watched struct {
+// Watched remembers an error of reading, to tell it from a file that is wrong.
+type Watched struct {
 	io.ReaderAt
 	mu  sync.Mutex // one read at a time: the input may be a stream that reads ahead
-	err error
+	Err error
 }
 
-func (w *watched) ReadAt(p []byte, at int64) (int, error) {
+func (w *Watched) ReadAt(p []byte, at int64) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n, err := w.ReaderAt.ReadAt(p, at)
 	if err != nil && err != io.EOF {
-		w.err = err
+		w.Err = err
 	}
 	return n, err
 }
 
 // Open reads a file of a size in bytes. The JSON of a row may have maxBytes. The errors are those of Next.
 func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *File, err error) {
-	f := &File{in: watched{ReaderAt: in}, maxBytes: maxBytes, batching: batching}
+	f := &File{in: Watched{ReaderAt: in}, maxBytes: maxBytes, batching: batching}
 	defer f.blame(0, &err)
 	f.file, err = parquet.OpenFile(io.NewSectionReader(&f.in, 0, size), size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
 		parquet.ReadBufferSize(64<<10), parquet.FileCompressionCodecs(codecs()...))
@@ -108,8 +108,8 @@ func (f *File) blame(row int64, err *error) {
 		*err = fmt.Errorf("%v", p)
 	}
 	switch {
-	case f.in.err != nil:
-		*err = f.in.err
+	case f.in.Err != nil:
+		*err = f.in.Err
 	case errors.As(*err, new(limits.NeedsMemory)): // no fault of the file
 	case *err != nil && (*err != io.EOF || row == 0):
 		*err = wrong(row, *err)
