@@ -39,7 +39,7 @@ func (k *inodeKeeper) keep(file string) error {
 
 // keepReplaced prepares for a cycle of another process, which replaces its marks and those of the table.
 func (k *inodeKeeper) keepReplaced() error {
-	for _, pattern := range []string{"sync/*/*/*", "lag/*/*", "notices/*/*/*", "tables/*/_ledgerfold/*", "tables/*/_delta_log/_last_checkpoint"} {
+	for _, pattern := range []string{"sync/*/*/*", "lag/*/*", "tables/*/_ledgerfold/*", "tables/*/_delta_log/_last_checkpoint"} {
 		files, _ := fs.Glob(os.DirFS(k.root), pattern) // the patterns are valid
 		for _, file := range files {
 			if err := k.keep(filepath.Join(k.root, file)); err != nil {
