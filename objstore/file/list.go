@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/readdir"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -34,10 +35,10 @@ type walk struct {
 	yield         func(objstore.Entry, error) bool
 }
 
-// name is the key of a file, or the prefix that all keys in a folder have.
+// name is a regular file or a folder.
 type name struct {
-	fs.DirEntry
-	key string
+	key      string // of the file, or the prefix that all keys in the folder have
+	isFolder bool
 }
 
 // folder yields the objects in dir, whose keys begin with base. It reports whether
@@ -49,40 +50,25 @@ func (w walk) folder(dir, base string) bool {
 	if err := w.ctx.Err(); err != nil {
 		return w.fail(err)
 	}
-	after, isBelow := strings.CutPrefix(w.after, base)
-	if !isBelow {
-		after = ""
-	}
-	found, err := readDir(dir, after)
+	names, err := w.namesIn(dir, base)
 	if missing(err) {
 		return true // never made, or removed by a Delete
 	}
 	if err != nil {
 		return w.fail(err)
 	}
-	var names []name
-	for _, d := range found {
-		if n := (name{d, base + d.Name()}); objstore.CheckKey(n.key) == nil { // leaves out tmp~
-			if d.IsDir() {
-				n.key += "/"
-			}
-			if w.wants(n) {
-				names = append(names, n)
-			}
-		}
-	}
-	slices.SortFunc(names, func(a, b name) int { return strings.Compare(a.key, b.key) })
 
 	isStale := false // an object was deleted since ReadDir, and none after it was found
 	for _, n := range names {
-		if n.IsDir() {
-			if !w.folder(filepath.Join(dir, n.Name()), n.key) {
+		path := filepath.Join(dir, n.key[len(base):])
+		if n.isFolder {
+			if !w.folder(path, n.key) {
 				return false
 			}
 			isStale = false
 			continue
 		}
-		info, err := n.Info()
+		info, err := os.Lstat(path)
 		if isStale = missing(err); isStale {
 			continue
 		}
@@ -101,10 +87,38 @@ func (w walk) folder(dir, base string) bool {
 	return w.folder(dir, base)
 }
 
+// namesIn returns the wanted names of a folder, in order.
+//
+// A job lists the end of a log several times, and a folder cannot be read from a name on. So this allocates nothing for the thousands
+// of names before that end.
+func (w walk) namesIn(dir, base string) (names []name, _ error) {
+	after, isBelow := strings.CutPrefix(w.after, base)
+	if !isBelow {
+		after = ""
+	}
+	err := readdir.Each(dir, func(found []byte, kind readdir.Kind) {
+		if kind == readdir.Other || kind == readdir.Regular && string(found) <= after {
+			return
+		}
+		n := name{base + string(found), kind == readdir.Folder}
+		if objstore.CheckKey(n.key) != nil { // leaves out tmp~
+			return
+		}
+		if n.isFolder {
+			n.key += "/"
+		}
+		if w.wants(n) {
+			names = append(names, n)
+		}
+	})
+	slices.SortFunc(names, func(a, b name) int { return strings.Compare(a.key, b.key) })
+	return names, err
+}
+
 // wants reports whether n is an object of the range or a folder that may have one.
 func (w walk) wants(n name) bool {
-	if !n.IsDir() {
-		return n.Type().IsRegular() && strings.HasPrefix(n.key, w.prefix) && n.key > w.after
+	if !n.isFolder {
+		return strings.HasPrefix(n.key, w.prefix) && n.key > w.after
 	}
 	inPrefix := strings.HasPrefix(n.key, w.prefix) || strings.HasPrefix(w.prefix, n.key)
 	return inPrefix && (n.key > w.after || strings.HasPrefix(w.after, n.key))

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -127,8 +128,13 @@ func (s *Store) createTemporary(key string) (*os.File, error) {
 	return os.CreateTemp(dir, temporaryName(key))
 }
 
-// copyBody writes a body through a buffer, and returns how many bytes it has had.
+// copyBody writes a body, through a buffer unless it is a small slice, and returns how many bytes it has had.
 func copyBody(ctx context.Context, f *os.File, body objstore.Body) (int64, error) {
+	if inMemory, ok := body.(*bytes.Reader); ok && body.Size() <= 4*writeBytes {
+		whole := *inMemory // others may read the body at the same time
+		_, _ = whole.Seek(0, io.SeekStart)
+		return whole.WriteTo(f)
+	}
 	var buffer []byte
 	if body.Size() < writeBytes/8 {
 		buffer = make([]byte, body.Size()+1)

@@ -1,9 +1,6 @@
 package files
 
 import (
-	"io/fs"
-	"syscall"
-
 	"golang.org/x/sys/unix"
 )
 
@@ -18,12 +15,4 @@ func hasOurClock(path string) bool {
 		return true
 	}
 	return false
-}
-
-// changeTimeOf is ChangeTime for a file that os.Stat has just described.
-func changeTimeOf(name string, info fs.FileInfo) uint64 {
-	if s, ok := info.Sys().(*syscall.Stat_t); ok {
-		return uint64(s.Ctim.Nano())
-	}
-	return ChangeTime(name)
 }

@@ -150,6 +150,7 @@ func (e *execution) addAll(ctx, working context.Context) error {
 		e.Result.Files = results
 	}
 	firstToAdd := slices.IndexFunc(e.plan.steps, func(s step) bool { return s.action == addFile })
+	skipped := e.Nothing(ingest.AlreadyIngested)
 	var batch []int
 	var size int64
 	for i, f := range files {
@@ -165,7 +166,7 @@ func (e *execution) addAll(ctx, working context.Context) error {
 		if e.plan.steps[i].action == addFile {
 			batch, size = append(batch, i), size+min(f.Size, smallBytes)
 		} else {
-			e.Add(new(e.Nothing(ingest.AlreadyIngested)))
+			e.Add(&skipped)
 			e.Progress(f.Size)
 		}
 		isLast := i == len(files)-1

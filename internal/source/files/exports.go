@@ -322,7 +322,7 @@ func markersOf(pattern string) string {
 
 // addLocalMarker notes a marker of this machine, unless it has just been removed.
 func (in *Found) addLocalMarker(name string) error {
-	info, err := os.Stat(name)
+	info, err := stat(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	} else if err != nil {

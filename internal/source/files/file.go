@@ -30,9 +30,12 @@ type File struct {
 	ID    string // an absolute path with slashes, or an address
 	Depth int    // folders between it and the one that was named
 
+	isLocal    bool // it is a regular file of this machine
 	isOfSet    bool // it was found in a folder or by a pattern
 	isCounted  bool // the topic has lines of it, or it is only compared with a cursor
 	isReplayed bool // it has changes that are applied again after a full load
+
+	hasSuccessor bool // the import may add rows of a later file
 
 	resolved, fromShell string // other spellings of ID; see resolver
 
@@ -42,8 +45,8 @@ type File struct {
 
 	modified time.Time // zero for a stream
 
-	info  fs.FileInfo // of a regular local file; else nil
-	found time.Time   // when info was read
+	inode inode     // of a local file
+	found time.Time // when its status was read, or soon after
 
 	store  objstore.Store // of an object
 	key    string
@@ -51,38 +54,39 @@ type File struct {
 	stream func() (io.ReadCloser, error) // opens what can be read only once
 
 	piece *piece // nil unless only that is read
-
-	hasSuccessor bool // the import may add rows of a later file
 }
 
 // localFile describes a file of this machine.
-func localFile(name string, info fs.FileInfo) *File {
-	id, err := filepath.Abs(name)
-	if err != nil { // the current folder was deleted
-		id = name
-	}
-	f := &File{Name: name, ID: filepath.ToSlash(id)}
-	if info.Mode().IsRegular() {
-		f.Size, f.stamp, f.changed = info.Size(), uint64(info.ModTime().UnixNano()), changeTimeOf(name, info)
-		f.modified, f.info, f.found = info.ModTime(), info, time.Now()
+func localFile(name string, s status) *File {
+	f := localFileAt(idOf(name), name, s)
+	f.found = time.Now()
+	return f
+}
+
+// localFileAt is localFile for a caller that knows the ID, and sets found itself.
+func localFileAt(id, name string, s status) *File {
+	f := &File{Name: name, ID: id, isLocal: s.isRegular}
+	if s.isRegular {
+		f.Size, f.stamp, f.changed = s.size, uint64(s.modified.UnixNano()), s.changed
+		f.modified, f.inode = s.modified, s.inode
 	} else {
 		f.stream = func() (io.ReadCloser, error) { return os.Open(name) } // of a named pipe this waits for a writer
 	}
 	return f
 }
 
+// idOf returns the ID of a local file.
+func idOf(name string) string {
+	id, err := filepath.Abs(name)
+	if err != nil { // the current folder was deleted
+		id = name
+	}
+	return filepath.ToSlash(id)
+}
+
 // Object describes an object of a known size that is never replaced.
 func Object(store objstore.Store, key string, size int64) *File {
 	return &File{Name: key, store: store, key: key, Size: size}
-}
-
-// stat describes a local file. The error says if there is none.
-func stat(name string) (fs.FileInfo, error) {
-	info, err := os.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = source.Missing(fmt.Errorf("%s: %w", name, errors.Unwrap(err))) // without the name of the system call
-	}
-	return info, err
 }
 
 // Base returns the last part of the file's name.

@@ -21,6 +21,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/util/readdir"
 )
 
 // Found are the files that arguments name.
@@ -81,7 +82,7 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		return Found{Files: []*File{{stream: func() (io.ReadCloser, error) { return io.NopCloser(j.Env.Stdin), nil }}}}, nil
 	}
 	all.markers = make(map[string]time.Time)
-	var seen map[string]bool
+	mayRepeat := len(args) > 1
 	paths := newResolver()
 	for _, arg := range args {
 		some, err := j.findOne(ctx, arg)
@@ -91,21 +92,20 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		if some.Folder != "" && j.log != nil && j.log.IsPart == nil && len(args) > 1 {
 			return all, source.Usagef("%s is a folder; the folder of a partition must be the only input", arg)
 		}
-		if seen == nil {
-			seen = make(map[string]bool, len(some.Files))
-		}
 		for _, f := range some.Files {
 			paths.complete(f)
 			f.isOfSet = some.isSet
-			if !seen[f.resolved] {
-				seen[f.resolved] = true
-				all.Files = append(all.Files, f)
-			}
 		}
+		mayRepeat = mayRepeat || some.Folder == "" // a pattern can match a folder and a link to it
+		all.Files = append(all.Files, some.Files...)
 		all.unfinished = append(all.unfinished, some.unfinished...)
 		maps.Copy(all.markers, some.markers)
-		all.isSet, all.Folder = all.isSet || some.isSet || len(all.Files) > 1, some.Folder
+		all.isSet, all.Folder = all.isSet || some.isSet, some.Folder
 	}
+	if mayRepeat {
+		all.Files = withoutRepeats(all.Files)
+	}
+	all.isSet = all.isSet || len(all.Files) > 1
 	if all.isSet {
 		all.Files = inOrderOfDMS(all.Files)
 		err = refuseTables(ctx, all.Files)
@@ -117,6 +117,16 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		all.digests = digestsOf(all.Files)
 	}
 	return all, err
+}
+
+// withoutRepeats keeps the first of the paths that lead to the same file. It changes files.
+func withoutRepeats(files []*File) []*File {
+	seen := make(map[string]bool, len(files))
+	return slices.DeleteFunc(files, func(f *File) bool {
+		isRepeated := seen[f.resolved]
+		seen[f.resolved] = true
+		return isRepeated
+	})
 }
 
 func (j *job) findOne(ctx context.Context, arg string) (some Found, err error) {
@@ -155,13 +165,13 @@ func findLocal(ctx context.Context, arg string) (some Found, err error) {
 	var names []string
 	root := arg
 	switch info, statErr := stat(arg); {
-	case statErr == nil && !info.IsDir():
+	case statErr == nil && !info.isFolder:
 		return Found{Files: []*File{localFile(arg, info)}}, nil
 	case statErr == nil:
 		some.Folder = arg
 		names, err = some.filesBelow(ctx, arg)
 	case !strings.ContainsAny(arg, wildcards):
-		return some, statErr
+		return some, asMissing(arg, statErr)
 	default:
 		if err = checkPattern(filepath.ToSlash(arg)); err == nil {
 			names, err = glob(ctx, arg)
@@ -181,30 +191,54 @@ func findLocal(ctx context.Context, arg string) (some Found, err error) {
 		root = filepath.Dir(arg[:strings.IndexAny(arg, wildcards)+1])
 		names = slices.DeleteFunc(names, func(name string) bool { return filepath.Base(name)[0] == '.' }) // as shells do
 	}
-	lastFolder, depth := "", 0
-	for _, name := range names {
+	files, statErr := statAll(ctx, names, root, some.Folder != "")
+	if statErr != nil {
+		return some, statErr
+	}
+	some.Files, some.isSet = files, true
+	return some, err
+}
+
+// statAll returns the files with some names below root. It leaves out folders, which are an error if the names were found in one.
+func statAll(ctx context.Context, names []string, root string, isOfFolder bool) ([]*File, error) {
+	var open openFolder
+	defer open.close()
+	files := make([]*File, 0, len(names))
+	var lastFolder, folderID string
+	var depth int
+	for i, name := range names {
 		if err := causeOf(ctx); err != nil {
-			return some, err
+			return nil, err
 		}
-		switch info, err := stat(name); {
-		case errors.Is(err, source.ErrMissing) && !isLink(name):
-			return some, errChanged(name) // it was renamed or removed after its folder was read
+		folder, base := filepath.Split(name)
+		if i == 0 || folder != lastFolder {
+			open.open(folder)
+			below, _ := filepath.Rel(root, name)
+			lastFolder, depth = folder, strings.Count(below, string(filepath.Separator))
+			folderID = strings.TrimSuffix(idOf(folder+"x"), "x")
+		}
+		switch info, err := open.stat(name); {
+		case errors.Is(err, fs.ErrNotExist) && !isLink(name):
+			return nil, errChanged(name) // it was renamed or removed after its folder was read
 		case err != nil:
-			return some, err
-		case info.IsDir() && some.Folder != "":
-			return some, source.Usagef("%s is a link to a folder, want a file", name)
-		case !info.IsDir():
-			f := localFile(name, info)
-			if folder, _ := filepath.Split(name); folder != lastFolder {
-				below, _ := filepath.Rel(root, name)
-				lastFolder, depth = folder, strings.Count(below, string(filepath.Separator))
+			return nil, asMissing(name, err)
+		case info.isFolder && isOfFolder:
+			return nil, source.Usagef("%s is a link to a folder, want a file", name)
+		case !info.isFolder:
+			id := name
+			if folderID != folder {
+				id = folderID + base
 			}
+			f := localFileAt(id, name, info)
 			f.Depth = depth
-			some.Files = append(some.Files, f)
+			files = append(files, f)
 		}
 	}
-	some.isSet = true
-	return some, err
+	now := time.Now()
+	for _, f := range files {
+		f.found = now
+	}
+	return files, nil
 }
 
 func isLink(name string) bool {
@@ -226,20 +260,20 @@ func checkPattern(pattern string) error {
 
 // filesBelow returns the files with data in a folder and in those below it, and notes what the others tell.
 func (in *Found) filesBelow(ctx context.Context, folder string) (files []string, err error) {
-	entries, err := os.ReadDir(folder + string(filepath.Separator))
+	prefix := strings.TrimSuffix(filepath.Join(folder, "x"), "x") // so that no name has to be cleaned
+	entries, err := readFolder(folder, prefix)
 	if err := cmp.Or(causeOf(ctx), err); err != nil {
 		return nil, err
 	}
-	prefix := strings.TrimSuffix(filepath.Join(folder, "x"), "x") // so that no name has to be cleaned
 	files = make([]string, 0, len(entries))
 	for _, e := range entries {
-		switch name := prefix + e.Name(); {
-		case isUnfinishedName(e.Name()):
+		switch name, base := e.path, e.path[len(prefix):]; {
+		case isUnfinishedName(base):
 			in.addUnfinished(name)
-		case e.Name() == successName && !e.IsDir():
+		case base == successName && !e.isFolder:
 			err = in.addLocalMarker(name)
-		case isNoData(e.Name()):
-		case e.IsDir():
+		case isNoData(base):
+		case e.isFolder:
 			var below []string
 			below, err = in.filesBelow(ctx, name)
 			if errors.Is(err, fs.ErrNotExist) {
@@ -256,10 +290,24 @@ func (in *Found) filesBelow(ctx context.Context, folder string) (files []string,
 	return files, nil
 }
 
+// folderEntry is a file or a folder. A link to a folder is no folder.
+type folderEntry struct {
+	path     string
+	isFolder bool
+}
+
+// readFolder returns the entries of a folder in order of their names. Their paths are those names after a prefix.
+func readFolder(folder, prefix string) (entries []folderEntry, _ error) {
+	err := readdir.Each(folder+string(filepath.Separator), func(name []byte, kind readdir.Kind) {
+		entries = append(entries, folderEntry{prefix + string(name), kind == readdir.Folder})
+	})
+	slices.SortFunc(entries, func(a, b folderEntry) int { return strings.Compare(a.path[len(prefix):], b.path[len(prefix):]) })
+	return entries, err
+}
+
 // addUnfinished notes a file or a folder of this machine that is still written.
 func (in *Found) addUnfinished(name string) {
-	id, _ := filepath.Abs(name) // without a current folder, no file is found
-	in.unfinished = append(in.unfinished, &File{Name: name, ID: filepath.ToSlash(id)})
+	in.unfinished = append(in.unfinished, &File{Name: name, ID: idOf(name)})
 }
 
 // isNoData reports whether programs give such a name to files that have no data, or are not complete. The

@@ -45,7 +45,7 @@ func (r *resolver) folder(name string) string {
 // complete sets the other paths of a file.
 func (r *resolver) complete(f *File) {
 	f.resolved, f.fromShell = f.ID, f.ID
-	if f.info == nil {
+	if !f.isLocal {
 		return // an object or a stream
 	}
 	if folder := f.folder(); folder != r.plainFolder {

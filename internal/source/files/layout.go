@@ -89,7 +89,10 @@ func refuseMark(id string) error {
 // refuseTables returns an error if files belong to a table, also if only a part of its folder was named.
 func refuseTables(ctx context.Context, files []*File) error {
 	seen := make(map[string]bool)
-	for _, f := range files {
+	for i, f := range files {
+		if i > 0 && f.folder() == files[i-1].folder() && f.Depth == files[i-1].Depth && differOnlyInDigits(f.Base(), files[i-1].Base()) {
+			continue // the result would be the same
+		}
 		if err := refuseMark(f.ID); err != nil {
 			return err
 		}

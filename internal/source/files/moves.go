@@ -130,7 +130,7 @@ func (m moveFinder) recognize(s *step, contents *File, isNext bool) (best match,
 // relationOf returns what a new file is, if it has the contents of a known one. at is its stand-in.
 func (m moveFinder) relationOf(s *step, at *File, k *knownPath, isNext bool) relation {
 	was, hasVanished := k.delivery.first, m.vanished[k.delivery]
-	keepsTime := s.file.info != nil && k.state.Last.Digest == s.file.stamp // as in a rename
+	keepsTime := s.file.isLocal && k.state.Last.Digest == s.file.stamp // as in a rename
 	switch {
 	case areSiblings(was, at):
 		if hasVanished && keepsTime {

@@ -253,8 +253,11 @@ func (p *planner) findPending() (pending []*step, _ error) {
 
 // openSet makes the source a set, unless it is one. A file that was ingested alone under that source keeps its cursor.
 func (p *planner) openSet(pending []*step) error {
+	if hasSummary := p.summary.revision > 0; hasSummary || len(pending) == 0 { // only a set has one
+		return nil
+	}
 	_, isSet, err := p.inv.stored.get(p.set.marker())
-	if err != nil || isSet || len(pending) == 0 {
+	if err != nil || isSet {
 		return err
 	}
 	p.opening = []manifest.Source{{Name: p.set.marker(), Lines: 1}}
@@ -287,7 +290,7 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 		return false, nil // an import that was killed, for example, has not raised the mark
 	}
 	var stateOfMark manifest.Source
-	if !p.inv.isIntact && pending[0].file.info != nil {
+	if !p.inv.isIntact && pending[0].file.isLocal {
 		var err error
 		if stateOfMark, _, err = p.inv.stored.get(p.set.state(p.summary.Mark)); err != nil {
 			return false, err
@@ -304,7 +307,7 @@ func (p *planner) areNext(pending []*step) (bool, error) {
 		at := p.folder.standIn(f.resolved)
 		isSibling := areSiblings(mark, at)
 		mayBeFiledAway := routeOf(at).isArchived || (!isSibling && isFiledAway(mark, at))
-		isOlderThanMark := f.info != nil && f.stamp <= stateOfMark.Last.Digest
+		isOlderThanMark := f.isLocal && f.stamp <= stateOfMark.Last.Digest
 		mayBeRenamed := !p.inv.isIntact && (!isSibling || hasOtherWord(mark.Base(), at.Base()) || isOlderThanMark)
 		if s.isLate() || mayBeFiledAway || mayBeRenamed {
 			return false, nil

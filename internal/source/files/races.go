@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -46,19 +45,19 @@ func (t *target) raceBehind(ctx context.Context, f *File, source string, result 
 // isReplaced reports whether a local file was removed, replaced or truncated since it was found. One that has only
 // grown is not: a bad line in a busy log must still be reported.
 func (f *File) isReplaced() bool {
-	if f.info == nil {
+	if !f.isLocal {
 		return false
 	}
-	now, err := os.Stat(f.Name)
-	return errors.Is(err, fs.ErrNotExist) || err == nil && (!os.SameFile(now, f.info) || now.Size() < f.Size)
+	now, err := stat(f.Name)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && (!now.inode.is(f.inode) || now.size < f.Size)
 }
 
 // isUnchanged reports whether a file is still as it was found. An object that has changed cannot be read.
 func (f *File) isUnchanged() bool {
-	if f.info == nil {
+	if !f.isLocal {
 		return true
 	}
-	now, err := os.Stat(f.Name)
+	now, err := stat(f.Name)
 	return err == nil && f.isSameAs(localFile(f.Name, now))
 }
 
@@ -87,7 +86,7 @@ const fineTick, coarseTick = 16 * time.Millisecond, 2 * time.Second
 // awaitTick waits until the tick is over in which a local file was last changed. What is read afterwards includes all
 // writes that have left its times as they were found, so these times identify it.
 func (f *File) awaitTick(ctx context.Context) error {
-	if f.info == nil {
+	if !f.isLocal {
 		return nil
 	}
 	changed := f.modified

@@ -19,7 +19,7 @@ const (
 // isBeingWritten reports whether a local file is likely to grow: it has grown since the last import, ends where a buffer
 // does, or changes while it is watched. source counts its lines. After an error it returns true, so the next import decides.
 func (t *target) isBeingWritten(ctx context.Context, f *File, source string) bool {
-	if f.info == nil {
+	if !f.isLocal {
 		return false
 	}
 	if f.hasSuccessor && !t.Latest.IsEventTable() {
