@@ -115,10 +115,13 @@ const (
 func (n *nodes) nodeBytes() int   { return cmp.Or(n.topic.env.NodeBytes, nodeBytes) }
 func (n *nodes) inlineBytes() int { return n.nodeBytes() * inlineBytes / nodeBytes }
 
-// bytesOf is nodeBytes for a list. Those of sorted sources are smaller: each import of a file reads some and rewrites one, for a single item.
+// bytesOf is nodeBytes for a list.
 func (n *nodes) bytesOf(list string) int {
-	if list == sortedSourcesList {
+	switch list {
+	case sortedSourcesList: // each import of a file reads some and rewrites one, for a single item
 		return n.nodeBytes() / 4
+	case "compacted": // each compaction reads all, and rewrites nearly all for their deletion vectors
+		return n.nodeBytes() * 4
 	}
 	return n.nodeBytes()
 }
@@ -370,7 +373,8 @@ func withChanges[T item](ctx context.Context, n *nodes, l list[T], name string, 
 		// One node is replaced, and those after it as long as too few items are left for one.
 		r := change[node]{from: changes[0].from, to: changes[0].from}
 		var items []T
-		for isFew := true; isFew && r.to.before(l.begin(endKey)); isFew = len(items) > 0 && !exceeds(items, n.bytesOf(name)/4) {
+		isFew := func() bool { return len(items) > 0 && !exceeds(items, n.bytesOf(name)/4) }
+		for isFirst := true; r.to.before(l.begin(endKey)) && (isFirst || isFew()); isFirst = false {
 			ref, next, err := itemAt(ctx, n, *l.Nodes, r.to, l.begin(endKey))
 			if err != nil {
 				return l, err
@@ -495,6 +499,9 @@ func add[T item](n *nodes, name string, items []T) ([]node, error) {
 			Object: fmt.Sprintf("p/%s/%s_%x_%s_%x", n.job, name, first.short(), n.commit, digest[:4]),
 		}
 		n.fresh[ref.Object] = body
+		if made := items[begin:end:end]; len(n.unknown) == 0 && checkItems(made) == nil { // the next job of a cycle need not parse it
+			n.cache.put(ref.Object, loaded[T]{items: made}, ref.Bytes)
+		}
 		refs = append(refs, ref)
 		left -= size
 		begin = end

@@ -281,3 +281,21 @@ func TestAChangeOfALongListIsCheap(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatWasJustWrittenIsNotReadAgain(t *testing.T) {
+	ctx := context.Background()
+	topic := &Topic{store: new(mem.Store), env: env(), id: "T1"}
+	var items []number
+	for n := range uint64(1000) {
+		items = append(items, number{N: n, Text: strings.Repeat(".", 200)})
+	}
+	writer := opened(topic, "C")
+	l, err := withChanges(ctx, writer, list[number]{}, "numbers", change[number]{key{}, endKey, items})
+	if err != nil || l.Nodes == nil {
+		t.Fatal(l, err)
+	}
+	clear(writer.fresh) // they are not stored either
+	if got := collected(t, scanList(ctx, writer, l, key{}, endKey, nil)); !slices.Equal(got, items) {
+		t.Errorf("the list has %d items, want %d", len(got), len(items))
+	}
+}

@@ -67,7 +67,8 @@ func (r *recent) set(key string, body objstore.Body) {
 	delete(r.objects, key)
 	// Tables replace some of their objects, and other programs write there.
 	isTable := strings.HasPrefix(key, manifest.TableFolder(manifest.PlaceDelta, "")) || strings.HasPrefix(key, manifest.TableFolder(manifest.PlaceIceberg, ""))
-	if r.objects == nil || body == nil || isTable || body.Size() > min(recentObjectBytes, recentBytes-r.bytes) {
+	isNode := strings.Contains(key, "/p/") // the topic keeps those of its lists, decoded
+	if r.objects == nil || body == nil || isTable || isNode || body.Size() > min(recentObjectBytes, recentBytes-r.bytes) {
 		return
 	}
 	b := make([]byte, body.Size())
