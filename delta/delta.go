@@ -18,6 +18,8 @@ package delta
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
+	"strings"
 )
 
 // File is a Parquet file of a table, with a deletion vector if rows of it are deleted.
@@ -55,6 +57,13 @@ func (f *File) Rows() (rows int64) {
 func (f *File) HasRows() bool { return f.stats().Rows != nil }
 
 func (f *File) stats() (s stats) {
+	// Writers put the number first. The bounds of all columns follow, which take long to read.
+	if rest, isFirst := strings.CutPrefix(f.Stats, `{"numRecords":`); isFirst {
+		digits, _, isWhole := strings.Cut(rest, ",")
+		if n, err := strconv.ParseInt(digits, 10, 64); err == nil && isWhole {
+			return stats{Rows: &n}
+		}
+	}
 	_ = json.Unmarshal([]byte(f.Stats), &s) // they are optional
 	return s
 }
@@ -91,7 +100,7 @@ func (v *Vector) id() string {
 	if v == nil {
 		return ""
 	}
-	return fmt.Sprintf(" %s%s@%d", v.Storage, v.Path, v.Offset)
+	return " " + v.Storage + v.Path + "@" + strconv.Itoa(int(v.Offset))
 }
 
 // metadata describes the table.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
@@ -286,6 +287,29 @@ const infoActions = "ledgerfoldActions"
 // decodeCommit returns the actions of a commit, or with an error those before the damage. Valid JSON of
 // an unexpected shape is ErrUnsupported.
 func decodeCommit(body []byte) (actions []action, err error) {
+	if actions, err = decodeActions(body); err != nil {
+		return actions, err
+	}
+	if len(actions) == 0 {
+		return nil, errors.New("it is empty")
+	}
+	if want, _ := actions[0].Info[infoActions].(float64); len(actions) < int(want) {
+		return actions, fmt.Errorf("it has %d of %d lines", len(actions), int(want))
+	}
+	return actions, nil
+}
+
+// decodeActions returns the JSON values of a text, or with an error those before the damage.
+func decodeActions(body []byte) (actions []action, _ error) {
+	// With legacy errors, each line would be read twice. From the first line that fails on, the decoder below tells why.
+	options := jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+	for line := range bytes.Lines(body) {
+		var a action
+		if jsonv2.Unmarshal(line, &a, options) != nil {
+			break
+		}
+		actions, body = append(actions, a), body[len(line):]
+	}
 	for d := json.NewDecoder(bytes.NewReader(body)); d.More(); {
 		var a action
 		err := d.Decode(&a)
@@ -296,12 +320,6 @@ func decodeCommit(body []byte) (actions []action, err error) {
 			return actions, err
 		}
 		actions = append(actions, a)
-	}
-	if len(actions) == 0 {
-		return nil, errors.New("it is empty")
-	}
-	if want, _ := actions[0].Info[infoActions].(float64); len(actions) < int(want) {
-		return actions, fmt.Errorf("it has %d of %d lines", len(actions), int(want))
 	}
 	return actions, nil
 }

@@ -86,10 +86,19 @@ func (s *State) neededRemoves(all []*removed) []*removed {
 		isNamed[f.Path] = true
 	}
 	all = slices.Clone(all)
-	slices.SortFunc(all, func(a, b *removed) int { return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(a.id(), b.id())) })
+	slices.SortFunc(all, func(a, b *removed) int {
+		if a.Time != b.Time {
+			return cmp.Compare(b.Time, a.Time)
+		}
+		if a.Path != b.Path {
+			return cmp.Compare(a.Path, b.Path)
+		}
+		return cmp.Compare(a.Vector.id(), b.Vector.id())
+	})
 	all = slices.DeleteFunc(all, func(r *removed) bool {
-		isRepeated := isNamed[r.Path] && r.Vector.Key() != "" && isNamed[r.Vector.Key()]
-		isNamed[r.Path], isNamed[r.Vector.Key()] = true, true
+		vectors := r.Vector.Key()
+		isRepeated := isNamed[r.Path] && vectors != "" && isNamed[vectors]
+		isNamed[r.Path], isNamed[vectors] = true, true
 		return isRepeated
 	})
 	slices.Reverse(all)

@@ -47,7 +47,20 @@ func (s *State) NewVectors(id string) *Vectors {
 	copy(v.uuid[:6], binary.BigEndian.AppendUint64(nil, uint64(s.Version+1))[2:])
 	v.uuid[6] = 0x80 | v.uuid[6]&0x0f
 	s.sign(v.uuid[:], versionedSalt)
+	v.body.Grow(s.likelyVectorBytes())
 	return v
+}
+
+// likelyVectorBytes guesses the size of the next object. A few changes at random keys touch nearly all files of a small table.
+func (s *State) likelyVectorBytes() int {
+	const most = 1 << 20
+	var sum int
+	for _, f := range s.Files {
+		if f.Vector != nil {
+			sum += max(0, int(f.Vector.Bytes))
+		}
+	}
+	return min(sum+sum/8, most)
 }
 
 // The salts of checksums. Release 4eccab7 and earlier wrote names without a version.
