@@ -28,8 +28,19 @@ func (p Policy) reclaimable(tier []segmentSize, s manifest.Settings) []group {
 }
 
 // rollUps finds the originals that are joined.
+//
+// Frequent runs always leave a few tiny ones at the end. The medium ones before them still wait for more, because no run opens
+// them, so that their rows are written once less.
 func (p Policy) rollUps(originals []segmentSize, s manifest.Settings) []group {
-	return p.withTiny(reclaimable(originals, 1, s.SegmentBytes), originals, s)
+	groups := reclaimable(originals, 1, s.SegmentBytes)
+	if p.Frequent {
+		groups = slices.DeleteFunc(groups, func(g group) bool {
+			n, _, size := sum(originals[g.from:g.to])
+			first := originals[g.from].size
+			return g.to == len(originals) && first >= mediumBytes && n < joinMost && size+size/int64(n) <= s.SegmentBytes
+		})
+	}
+	return p.withTiny(groups, originals, s)
 }
 
 // withTiny adds the groups of Frequent: three tiny segments are joined already, with each one before them that has
