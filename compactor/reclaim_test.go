@@ -193,3 +193,42 @@ func TestFilesThatStayAnywayAreSpared(t *testing.T) {
 		}
 	}
 }
+
+func TestFrequentRunsJoinOldSparseFilesThatWereSpared(t *testing.T) {
+	defer func(was int64) { spareBytes = was }(spareBytes)
+	spareBytes = 0
+	const spared, joined = "2/10 2/10", "4/4"
+	for _, c := range []struct {
+		isFrequent bool
+		age        time.Duration
+		live       int
+		want       string
+	}{
+		{true, sparseAge, 3, joined},
+		{true, sparseAge, 4, "3/10 3/10"},
+		{true, sparseAge - time.Minute, 3, spared},
+		{false, sparseAge, 3, spared},
+	} {
+		w := newWorld(t, "segment_bytes=1500", "tombstone_retention=0s", "retention=forever")
+		w.policy.Frequent = c.isFrequent
+		for ledger, live := range []int{c.live, c.live, 10, 10, 10} {
+			var rows []string
+			for row := range 10 {
+				rows = append(rows, fmt.Sprintf("%d:%d k%d%d=1", ledger, row, ledger, row%live))
+			}
+			w.Add(rows...)
+		}
+		w.run()
+		w.Now = w.Now.Add(c.age)
+		w.add("5:0 k00=2\n5:1 k10=2")
+		w.run()
+		var got string
+		for _, s := range withRows(testtopic.Tier(w.Head().Compacted).All()) {
+			got += fmt.Sprintf("%d/%d ", s.LiveRows(), s.Info.Counts.Rows())
+		}
+		if want := c.want + " 10/10 10/10 10/10 2/2 "; got != want {
+			t.Errorf("%+v: the tier is %s, want %s", c, got, want)
+		}
+		w.verify()
+	}
+}

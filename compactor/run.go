@@ -405,6 +405,9 @@ func (w *worker) foldSources(ctx context.Context, sources []*source) (*folded, e
 		return nil, err
 	}
 	f.spare(w.plan.Range(), w.m)
+	if w.policy.Frequent {
+		f.stopSparingSparse(w.now, w.m.Settings.SegmentBytes)
+	}
 	return f, checkAccount(f.report.Rows)
 }
 

@@ -3,6 +3,7 @@ package compactor
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -69,6 +70,49 @@ func (f *folded) spare(r segments.Range, m *version) {
 	for _, s := range f.sources {
 		s.isSpared = objects[s.segment.Object]
 	}
+}
+
+// A spared file costs a deletion vector in each run that deletes a row of it. After sparseAge of frequent runs, that is more than
+// writing the rest of its rows again, if these are few.
+const (
+	sparseAge  = 12 * time.Hour
+	sparseRows = 4 // at most one of so many rows is live
+)
+
+// stopSparingSparse stops sparing the first neighbours that have all lost rows in the fold, are old and sparse, and fit into one segment.
+func (f *folded) stopSparingSparse(now time.Time, segmentBytes int64) {
+	sizes := make([]segmentSize, len(f.sources))
+	for i, s := range f.sources {
+		sizes[i] = sizeOf(s.segment, 0)
+		if s.older {
+			sizes[i] = sizeOf(s.segment, s.segment.LiveRows()-int64(f.died[i].GetCardinality()))
+		}
+	}
+	isWorn := func(i int) bool {
+		s := f.sources[i]
+		return s.older && s.isSpared && !f.died[i].IsEmpty() && now.Sub(s.segment.CompactedAt) >= sparseAge
+	}
+	if g, ok := firstSparse(sizes, isWorn, segmentBytes); ok {
+		for _, s := range f.sources[g.from:g.to] {
+			s.isSpared = false
+		}
+	}
+}
+
+// firstSparse returns the first group of several neighbours that are in, are sparse as a whole, and fit into one segment.
+func firstSparse(tier []segmentSize, in func(int) bool, segmentBytes int64) (group, bool) {
+	for _, g := range neighbours(tier, in) {
+		for _, part := range g.parts(tier, segmentBytes) {
+			var rows int64
+			for _, s := range tier[part.from:part.to] {
+				rows += s.rows
+			}
+			if n, live, _ := sum(tier[part.from:part.to]); n > 1 && live*sparseRows <= rows {
+				return part, true
+			}
+		}
+	}
+	return group{}, false
 }
 
 // sizes are those of the compacted segments before a fold.
