@@ -27,6 +27,18 @@ type restores struct {
 
 var restoredTables = []string{"a", "b"}
 
+func newRestores(t *testing.T, seed int) *restores {
+	r := &restores{database: newDatabase(t, peers.StartPostgres(t)), Rand: rand.New(rand.NewPCG(uint64(seed), 65)), backup: t.TempDir() + "/backup"}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(strings.Join(r.steps, "\n"))
+		}
+	})
+	r.sql("create table unpublished (n int); create table a (id int primary key); create table b (id int primary key)",
+		"insert into a values (0); insert into b values (0); create publication lake for table a, b")
+	return r
+}
+
 func (r *restores) did(format string, args ...any) {
 	r.steps = append(r.steps, fmt.Sprintf(format, args...))
 }
@@ -42,6 +54,12 @@ func (r *restores) restore() {
 	r.did("restore")
 	r.db.Stop()
 	r.ok(errors.Join(os.RemoveAll(r.db.Data), exec.Command("cp", "-a", r.backup, r.db.Data).Run()))
+	r.db.Start()
+}
+
+func (r *restores) restart() {
+	r.did("restart")
+	r.db.Stop()
 	r.db.Start()
 }
 
@@ -98,18 +116,11 @@ func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 	t.Parallel()
 	for seed := range tier.Depth(t, 4, 16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := &restores{database: newDatabase(t, peers.StartPostgres(t)), Rand: rand.New(rand.NewPCG(uint64(seed), 65)), backup: t.TempDir() + "/backup"}
-			defer func() {
-				if t.Failed() {
-					t.Log(strings.Join(r.steps, "\n"))
-				}
-			}()
+			r := newRestores(t, seed)
 			wantNoGap := func() {
 				t.Helper()
 				r.equal("the gaps without a restore", r.settle(), 0)
 			}
-			r.sql("create table unpublished (n int); create table a (id int primary key); create table b (id int primary key)",
-				"insert into a values (0); insert into b values (0); create publication lake for table a, b")
 			if seed%3 == 0 { // the backup has the slot
 				wantNoGap()
 			}
@@ -134,6 +145,33 @@ func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 					wantNoGap()
 				}
 			}
+		})
+	}
+}
+
+// The oracle: the tables are right after a restore that no cycle has seen in time, also those that have had only a snapshot.
+func TestARestoreThatPositionsDoNotShowIsRepaired(t *testing.T) {
+	t.Parallel()
+	for seed := range tier.Depth(t, 4, 16) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := newRestores(t, seed)
+			_, err := r.try(t.Context(), Env{Only: "public.a"})
+			r.ok(err)
+			r.backUp()
+			r.sql("insert into b values (-1)")
+			r.write(5000)
+			r.settle()
+			r.restore()
+			r.write(50_000)
+			for range seed % 4 {
+				r.anyCycle()
+				if r.IntN(2) == 0 {
+					r.restart()
+				}
+			}
+			r.settle()
+			r.restart()
+			r.equal("the gaps after a restart", r.settle(), 0)
 		})
 	}
 }

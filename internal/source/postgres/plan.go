@@ -43,6 +43,7 @@ type state struct {
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
 
+	isUnproven   bool // see unproven.go
 	hasOtherRows bool // another writer has appended last, as a restore does
 
 	// What the stream has shown.
@@ -230,7 +231,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	hasUnknownDeletes := len(s.truncated) > 0 && !p.appliesTruncates
 	lacksValue := s.hasLostValue && !s.cursor.Copy.IsActive
 	wouldMiscount := hasOtherParts && next.Changes > 0 // the changes of other parts would be counted
-	if p.gap != "" || isUpgraded || hasOtherValues || hasUnknownDeletes || mayHaveHitOthers || lacksValue || wouldMiscount {
+	if p.gap != "" || isUpgraded || s.isUnproven || hasOtherValues || hasUnknownDeletes || mayHaveHitOthers || lacksValue || wouldMiscount {
 		repair(next)
 		p.comparesAll = true
 	}
@@ -238,7 +239,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.noteMigrated(s, was.PostgresTable, table)
 		p.notePartStates(s, was.PostgresTable, table, isUpgraded)
 		next.Copy.Unaltered = unalteredColumns(s.cursor, was, table)
-		p.repair = p.repairReason(was.PostgresTable, table, isUpgraded)
+		p.repair = p.repairReason(s, was.PostgresTable, table, isUpgraded)
 	} else if s.isCut && !slices.Equal(was.ColumnVersions, table.ColumnVersions) {
 		next.Table.ColumnVersions = was.ColumnVersions // the DDL may be in the rest of the window
 		next.Table.Definition = was.Definition
@@ -246,7 +247,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 			table.record.storeIn(&next.Table)
 		}
 	}
-	if !s.cursor.Copy.IsActive && p.gap == "" {
+	if !s.cursor.Copy.IsActive && p.gap == "" && !s.isUnproven {
 		p.current = slices.Concat(was.PartOIDs, next.FormerParts)
 		hasUnknownRows := func(oid uint32) bool { // among the changes that arrive under the name of the table
 			_, hasChanges := s.writes.firstChange[oid]
@@ -281,7 +282,7 @@ func isSameTable(a, b *manifest.PostgresTable) bool {
 }
 
 // repairReason returns the main reason for the copy in the next cursor, or "" if that only continues the first snapshot.
-func (p *plan) repairReason(was manifest.PostgresTable, table fingerprint, isUpgraded bool) string {
+func (p *plan) repairReason(s state, was manifest.PostgresTable, table fingerprint, isUpgraded bool) string {
 	switch {
 	case !p.next.Copy.Compares:
 		return ""
@@ -289,6 +290,8 @@ func (p *plan) repairReason(was manifest.PostgresTable, table fingerprint, isUpg
 		return "the log has a gap"
 	case isUpgraded:
 		return "the cluster was upgraded"
+	case s.isUnproven:
+		return "the server has restarted with its slot before the snapshot of the table"
 	case p.rekeys:
 		return "the columns of the key or their types have changed"
 	case !slices.Equal(was.ColumnShapes, table.ColumnShapes):

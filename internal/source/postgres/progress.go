@@ -30,6 +30,8 @@ type progress struct {
 	keys   []string // of the records that were read
 	stored []byte   // the only one of them, or nil
 
+	hasRestarted bool // the server may have, since the last record was written
+
 	isClaimed bool   // the slot belongs to this store, although no record is known to be of these topics
 	doubtful  []fact // of the records that may be of this slot; see reader.mayOwn
 }
@@ -54,6 +56,9 @@ type record struct {
 	// Diverged has the turns of the cursors that are of another log than the server's. It stays until the topic has recorded its gap,
 	// because positions no longer show that once the server has written more.
 	Diverged map[manifest.TopicID]int64 `json:"diverged,omitempty"`
+
+	// Unproven has the turns of the cursors whose snapshots may be of another log. It stays until the topic begins a repair; see unproven.go.
+	Unproven map[manifest.TopicID]int64 `json:"unproven,omitempty"`
 }
 
 // fact says that a topic whose last transaction is Last lacks no change that commits before Through.
@@ -134,8 +139,10 @@ func (p *progress) load(ctx context.Context, me reader) error {
 		}
 		p.keys = append(p.keys, e.Key)
 		p.stored = data
+		p.hasRestarted = p.hasRestarted || r.Started != me.started
 		p.join(r)
 	}
+	p.hasRestarted = p.hasRestarted || !p.exists()
 	if len(p.keys) > 1 {
 		p.stored = nil
 	}
@@ -154,6 +161,9 @@ func (r *record) join(other record) {
 	}
 	for topic, turn := range other.Diverged {
 		r.noteDiverged(topic, turn)
+	}
+	for topic, turn := range other.Unproven {
+		r.setUnproven(topic, max(r.Unproven[topic], turn))
 	}
 	for oid, d := range other.Drops {
 		r.setDrop(oid, d)

@@ -111,6 +111,7 @@ func (t *table) plan(s state) plan {
 		return t.planToRetire(s)
 	}
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
+	s.isUnproven = t.loaded.isUnproven && s.turn() == t.loaded.turn()
 	s.misfit, s.relabeled = t.lane.misfit, t.lane.relabeled
 	s.misnamed, s.mayShareKeys, s.evidence = t.lane.misnamed, t.lane.mayShareKeys, t.evidence
 	if t.lane.hasChangesFrom(s.position()) {

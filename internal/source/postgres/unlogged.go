@@ -39,7 +39,7 @@ func (p *plan) notePartStates(s state, was manifest.PostgresTable, table fingerp
 		switch {
 		case isExplained:
 			state = manifest.PartUnread
-		case isSame && isUpgraded && state == "": // nothing else would show that the store was restored before the upgrade
+		case isSame && (isUpgraded || s.isUnproven) && state == "": // nothing else would show that the store or the database was restored
 			state = manifest.PartRewritten
 		case isSame, state == manifest.PartUnread:
 		case isKnown, part.IsRewritten:
