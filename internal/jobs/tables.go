@@ -59,8 +59,7 @@ func (j *Runner) PlaceAddress(topic string, p manifest.Place) string {
 // missingTables returns the tables that syncs keep, and of which the check has found nothing.
 func (j *Runner) missingTables(topic string, h tablesHealth, st lag.Status) (missing []DamagedTable) {
 	for _, p := range h.empty {
-		isKept := func(s lag.Source) bool { return s.Table == cmp.Or(p.Address, lag.InStore) }
-		if commandline.ProgramFor(p.Kind) == st.Schedule.Program && slices.ContainsFunc(st.Sources, isKept) {
+		if commandline.ProgramFor(p.Kind) == st.Schedule.Program && st.KeepsTable(cmp.Or(p.Address, lag.InStore)) {
 			missing = append(missing, DamagedTable{
 				Table: j.PlaceAddress(topic, p), Place: p, Command: commandline.Publish(topic, p, "--rebuild"),
 				Damaged: []publish.Damage{{Object: ".", Cause: "the folder is missing or empty"}}, isMissing: true,

@@ -424,6 +424,11 @@ func (t *task) noteLag() {
 	if cause != "" || r.Messages > 0 || !t.published.IsZero() {
 		board.Record(r.Topic, t.recorded(now, cause))
 	}
+	if r.HistoryOf != "" {
+		board.KeepsHistory(r.Topic, t.remaining.Table)
+	} else if t.historyName != "" && t.history == nil { // it is switched off
+		board.KeepsHistory(t.historyName, "")
+	}
 }
 
 // recorded returns the entry for the record of recent cycles.

@@ -36,6 +36,7 @@ type Board struct {
 	sources   map[pair]Source
 	unmatched []Pending
 	records   map[string]record // by topic
+	histories map[string]string // see report.Histories
 	announced map[string]string
 	hasNews   bool
 	saved     report // by Save, even if it was not worth a request
@@ -57,6 +58,8 @@ func Open(ctx context.Context, store objstore.Store, id string, schedule Schedul
 	}
 	b.records, b.announced = make(map[string]record), b.before.Announced
 	maps.Copy(b.records, b.before.Records)
+	b.histories = make(map[string]string)
+	maps.Copy(b.histories, b.last.Histories)
 	for _, s := range b.last.Sources {
 		b.sources[pair{s.Topic, s.From}] = s
 	}
@@ -121,6 +124,18 @@ func (b *Board) Published(topic string, now time.Time) {
 	}
 }
 
+// KeepsHistory notes the Backlog.Table of a history, which has no source.
+func (b *Board) KeepsHistory(topic, table string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.hasNews = b.hasNews || b.histories[topic] != table
+	if table == "" {
+		delete(b.histories, topic)
+	} else {
+		b.histories[topic] = table
+	}
+}
+
 // Save ends the cycle. It returns the sources in the order of their topics, also with an error.
 func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	b.mu.Lock()
@@ -131,6 +146,7 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 		next.Gaps, next.Previous = b.before.gaps(), time.Time{}
 	}
 	next.Records, next.Announced = bounded(b.records, now), b.announced
+	next.Histories = b.histories
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
 	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {
 		if now.Sub(s.Checked) < forgetAfter {

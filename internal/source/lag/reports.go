@@ -43,6 +43,7 @@ type report struct {
 	Schedule  Schedule          `json:"schedule,omitzero"`
 	Gaps      []time.Duration   `json:"gaps_ns,omitempty"`   // between the last reports
 	Records   map[string]record `json:"records,omitempty"`   // by topic
+	Histories map[string]string `json:"histories,omitempty"` // the Backlog.Table of each history that has one
 	Announced map[string]string `json:"announced,omitempty"` // see Board.Announced
 }
 
@@ -152,6 +153,8 @@ type Status struct {
 
 	// FreshFor is how far the topic may be behind.
 	FreshFor time.Duration `json:"-"`
+
+	historyTables []string // see report.Histories
 }
 
 // Table says when a table got its last version.
@@ -170,6 +173,11 @@ func (all Reports) StatusOf(m *manifest.Manifest, now time.Time) (st Status) {
 		st.Schedule, st.FreshFor = r.Schedule, r.staleAfter()
 		if len(r.of(m.Name)) == 0 {
 			st.Synced = r.At
+		}
+	}
+	for _, r := range all {
+		if table, isKept := r.Histories[m.Name]; isKept && !all.isReplaced(r) {
+			st.historyTables = append(st.historyTables, table)
 		}
 	}
 	isImporting := m.Kind == "append" && now.Sub(m.Time) < st.FreshFor // a long cycle reports only at its end
@@ -223,4 +231,9 @@ func (st *Status) FindTable(ctx context.Context, t *manifest.Topic) error {
 		return nil
 	}
 	return err
+}
+
+// KeepsTable reports whether syncs keep a table of the topic at a Backlog.Table.
+func (st *Status) KeepsTable(table string) bool {
+	return slices.Contains(st.historyTables, table) || slices.ContainsFunc(st.Sources, func(s Source) bool { return s.Table == table })
 }
