@@ -244,3 +244,13 @@ func TestTopicsOfPartitionsShareACopyByKey(t *testing.T) {
 		t.Errorf("after deletes by a producer: %s", got)
 	}
 }
+
+func TestADoubtNamesTheOffsetOfItsRecord(t *testing.T) {
+	c := newCluster(t)
+	from, topic := c.create(2, forever), testtopic.New(t)
+	c.put(nil, from, "0 1 a 1", "1 2 b 2", "0 3 c 3", "1 4 - 4")
+	c.must(c.merge(from, topic.Topic, ingest.Settings{Format: format.Settings{NeedsKeys: true}}, MergeSettings{}))
+	if got := fmt.Sprint(topic.Head().Doubts); !strings.Contains(got, "partition 1, offset 1: a record has no key") {
+		t.Errorf("the doubts are %s", got)
+	}
+}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"fmt"
 	"strconv"
 	"unsafe"
 
@@ -42,6 +43,9 @@ func (m *merger) keep(d *decoder, l *load, q placed) int64 {
 
 	q.record = &memory.records.Make(1)[0]
 	*q.record = *from
+	if from.Unsure != "" {
+		q.record.UnsureAt = fmt.Sprintf("partition %d, offset %d", q.from.number, q.offset)
+	}
 	place := d.maker.withPlace(nil, q)
 	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, memory.messages.Clone(from.Messages, place...)
 	for i := range q.record.Messages {

@@ -80,6 +80,9 @@ type Record struct {
 	// record is new to its topic. So the old lines of a file that grows do not bring back a doubt that was acknowledged.
 	Unsure string
 
+	// UnsureAt names the place of such a record for people, if Line does not.
+	UnsureAt string
+
 	// HasBareNull says that a message is a null value among change events, as Debezium sends after each delete event.
 	// A topic with fold=all leaves it out if its key is deleted already.
 	HasBareNull bool
