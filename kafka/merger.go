@@ -77,7 +77,7 @@ const (
 func (m *merger) Open(ctx context.Context, known manifest.Merged, pieces *format.Fetched, reader *format.Reader) error {
 	m.source, m.decoder, m.twins = known, decoder{pieces: pieces, reader: reader}, newTwins(pieces)
 	if known.Topic != "" && known.Topic != m.Address.Topic {
-		return &format.Error{Place: "topic " + m.Address.Topic, Err: option.Errorf("source %q is the topic %s of Kafka; to add this one too, use a new {source}", known.Name, known.Topic)}
+		return &format.Error{Place: "topic " + m.Address.Topic, Err: option.Errorf("source %q is the topic %s of Kafka; to add this one too, use a new {source NAME}", known.Name, known.Topic)}
 	}
 	goals, err := m.Ends(ctx, m.now)
 	if err != nil {

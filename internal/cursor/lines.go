@@ -49,7 +49,7 @@ type lines struct {
 	lacks     int64 // counted lines that the input is too short to have
 }
 
-const adviceForLines option.Text = "if this is a new file, or its options have changed, use a new {source}, which adds all of its lines again; " +
+const adviceForLines option.Text = "if this is a new file, or its options have changed, use a new {source NAME}, which adds all of its lines again; " +
 	"if it is a new full export, use {snapshot true}"
 
 func newLines(s *Settings) *lines {

@@ -28,7 +28,7 @@ type offsets struct {
 	legacy *legacyOffsets    // nil unless release 7f1263a has created the topic
 }
 
-const adviceForOffsets option.Text = "if this is a new file, or a topic that was created again, use a new {source}"
+const adviceForOffsets option.Text = "if this is a new file, or a topic that was created again, use a new {source NAME}"
 
 func newOffsets(s *Settings) *offsets {
 	return &offsets{counted: counted{settings: s}, view: view{Log: s.Log, inTxn: make(map[uint64]bool)}}

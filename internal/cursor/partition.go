@@ -125,7 +125,7 @@ func (p *partition) add(rec *appender.Record) {
 }
 
 const (
-	addAnew option.Text = "to add the whole input behind what the topic has, use a new {source}"
+	addAnew option.Text = "to add the whole input behind what the topic has, use a new {source NAME}"
 	goOn    option.Text = "{allow-incomplete} goes on without them"
 )
 

@@ -210,7 +210,7 @@ func (c *lines) without(ctx context.Context, cut *unended, rec *appender.Record,
 	}
 	if !isKnown && !(wasErased && held.Key == nil) {
 		err = c.settings.Unit.Bad(rec, option.Errorf("it was added while it was half written, as %q, and what that row has replaced is trimmed; "+
-			"delete its key, and add the file again with a new {source}, or use {snapshot true}", rec.Raw[:cut.Bytes]))
+			"delete its key, and add the file again with a new {source NAME}, or use {snapshot true}", rec.Raw[:cut.Bytes]))
 	}
 	return held, want, err
 }

@@ -125,7 +125,7 @@ var outcomes = []struct {
 	{kafka.ErrRegistry, Retryable, "no data is lost, and earlier commits are kept. Check {registry} and LEDGERFOLD_REGISTRY_SECRET; then run the same command again"},
 	{kafka.ErrNotEmpty, Conflict, "nothing was written. Use an empty topic"},
 	{kafka.ErrExpired, Usage, "messages that were committed before stay. Keep them: `kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type topics --entity-name TOPIC --add-config retention.ms=-1`; then run the same command again"},
-	{kafka.ErrLost, Corrupt, "nothing was added. To append everything that Kafka has now, use a new {source}"},
+	{kafka.ErrLost, Corrupt, "nothing was added. To append everything that Kafka has now, use a new {source NAME}"},
 	{kafka.ErrRemoved, Corrupt, "nothing was added after them. If they are lost, {allow-incomplete} goes on without them, too. Ingest more often, or let Kafka keep records for longer (retention.ms)"},
 	{kafka.ErrTakenOver, Conflict, "no data is lost, and the other run continues"},
 

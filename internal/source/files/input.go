@@ -65,7 +65,7 @@ func (t *target) warnOf(f *File, result *ingest.Result) {
 	}
 	if result.Lacks > 0 {
 		t.warnAbout(f, "the input is shorter than what this source has already delivered, so nothing was added; "+
-			"if the file was rotated, use a new --source; if it has the whole state, use --snapshot", "source", t.Source, "lines", result.Lacks)
+			"if the file was rotated, use a new --source NAME; if it has the whole state, use --snapshot", "source", t.Source, "lines", result.Lacks)
 	}
 	if result.Ahead > 0 {
 		t.Warn("a message has a publish time in the future, so its age is not known; compaction and trim do not wait for it",

@@ -54,7 +54,7 @@ func (w *world) repair(r ledgerfold.Synced, round int) {
 			w.feed.resend()
 		}
 		w.runRemedy(advice)
-	case names("use a new `source`"):
+	case names("use a new `source: NAME`"):
 		w.entry["source"] = w.newName()
 	case resends:
 		w.feed.resend()

@@ -141,5 +141,5 @@ func (p *partition) keepsLedger(ctx context.Context, ledger int64, written segme
 // errReplaced is the error for a topic of Pulsar that does not continue the cursor.
 func errReplaced(name, why string) error {
 	return option.Errorf("%w: %s is not the topic that was read before: %s. %w makes the topic equal to "+
-		"what Pulsar has now; to add all of that behind what the topic has instead, use a new {source}", failure.ErrLost, name, why, commandline.ErrResync)
+		"what Pulsar has now; to add all of that behind what the topic has instead, use a new {source NAME}", failure.ErrLost, name, why, commandline.ErrResync)
 }

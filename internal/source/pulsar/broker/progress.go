@@ -87,7 +87,7 @@ func sourceName(job *source.Job) string { return cmp.Or(job.Source, defaultSourc
 func (t *topic) storedIn(ctx context.Context, job *source.Job, m *manifest.Manifest) (manifest.Merged, error) {
 	known, ok, err := m.MergedSource(ctx, sourceName(job))
 	if err == nil && (!ok || known.Topic != "" && known.Topic != t.name) {
-		err = &format.Error{Place: t.name, Err: option.Errorf("the topic has read %s as its source %q; to add this one too, use a new {source}",
+		err = &format.Error{Place: t.name, Err: option.Errorf("the topic has read %s as its source %q; to add this one too, use a new {source NAME}",
 			cmp.Or(known.Topic, "another input"), known.Name)}
 	}
 	return known, err
