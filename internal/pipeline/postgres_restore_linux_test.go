@@ -149,21 +149,41 @@ func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 	}
 }
 
-// The oracle: the tables are right after a restore that no cycle has seen in time, also those that have had only a snapshot.
+// anyChange changes the rows of table b, or adds a partition to it.
+func (r *restores) anyChange() {
+	r.rows++
+	statement := []string{
+		fmt.Sprintf("insert into b values (%d)", r.rows),
+		fmt.Sprintf("update b set id = %d where id = (select min(id) from b)", r.rows),
+		fmt.Sprintf("create table b%d partition of b for values from (-%[1]d0) to (-%[1]d0 + 1)", r.rows),
+	}[r.IntN(3)]
+	r.did("%s", statement)
+	r.sql(statement)
+}
+
+// The oracle: the tables are right after a restore that no cycle has seen in time, whatever they have had before and since.
 func TestARestoreThatPositionsDoNotShowIsRepaired(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Depth(t, 4, 16) {
+	for seed := range tier.Depth(t, 8, 32) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newRestores(t, seed)
-			_, err := r.try(t.Context(), Env{Only: "public.a"})
+			r.sql("drop table b; create table b (id int primary key) partition by range (id)",
+				"create table b0 partition of b for values from (0) to (1000); insert into b values (0); alter publication lake add table b")
+			_, err := r.try(t.Context(), Env{Only: []string{"public.a", ""}[seed%2]}) // b gets its snapshot after the backup, or before
 			r.ok(err)
 			r.backUp()
-			r.sql("insert into b values (-1)")
-			r.write(5000)
-			r.settle()
+			for range 1 + r.IntN(2) {
+				r.anyChange()
+				r.anyChange()
+				r.write(5000)
+				r.settle()
+			}
 			r.restore()
+			for range r.IntN(3) {
+				r.anyChange()
+			}
 			r.write(50_000)
-			for range seed % 4 {
+			for range r.IntN(4) {
 				r.anyCycle()
 				if r.IntN(2) == 0 {
 					r.restart()
@@ -174,4 +194,20 @@ func TestARestoreThatPositionsDoNotShowIsRepaired(t *testing.T) {
 			r.equal("the gaps after a restart", r.settle(), 0)
 		})
 	}
+}
+
+func TestATableOfInsertsGetsAGapIfItsSnapshotMayBeOfADiscardedLog(t *testing.T) {
+	t.Parallel()
+	r := newRestores(t, 0)
+	r.read("set: {fold: all}")
+	r.sql("alter publication lake set (publish = 'insert')")
+	_, err := r.try(t.Context(), Env{Only: "public.a"})
+	r.ok(err)
+	r.backUp()
+	r.sql("insert into b values (1)")
+	r.sync("")
+	r.restore()
+	r.sql("insert into unpublished select generate_series(1, 50000)")
+	r.sync("")
+	r.equal("whether b has a gap", r.latest("public.b").HasDoubt(manifest.DoubtLogGap), true)
 }

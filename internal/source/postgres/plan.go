@@ -291,7 +291,7 @@ func (p *plan) repairReason(s state, was manifest.PostgresTable, table fingerpri
 	case isUpgraded:
 		return "the cluster was upgraded"
 	case s.isUnproven:
-		return "the server has restarted with its slot before the snapshot of the table"
+		return "the server has restarted with its slot before the topic, and may have been restored"
 	case p.rekeys:
 		return "the columns of the key or their types have changed"
 	case !slices.Equal(was.ColumnShapes, table.ColumnShapes):

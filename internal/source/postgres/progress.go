@@ -57,8 +57,8 @@ type record struct {
 	// because positions no longer show that once the server has written more.
 	Diverged map[manifest.TopicID]int64 `json:"diverged,omitempty"`
 
-	// Unproven has the turns of the cursors whose snapshots may be of another log. It stays until the topic begins a repair; see unproven.go.
-	Unproven map[manifest.TopicID]int64 `json:"unproven,omitempty"`
+	// Unproven has the topics that may be of another log, until the stream refutes that or they begin a repair; see unproven.go.
+	Unproven map[manifest.TopicID]proofNeed `json:"unproven,omitempty"`
 }
 
 // fact says that a topic whose last transaction is Last lacks no change that commits before Through.
@@ -162,8 +162,8 @@ func (r *record) join(other record) {
 	for topic, turn := range other.Diverged {
 		r.noteDiverged(topic, turn)
 	}
-	for topic, turn := range other.Unproven {
-		r.setUnproven(topic, max(r.Unproven[topic], turn))
+	for topic, need := range other.Unproven {
+		r.addProofNeed(topic, need)
 	}
 	for oid, d := range other.Drops {
 		r.setDrop(oid, d)

@@ -44,7 +44,7 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 		}
 		f.window.flushed = now.Flushed
 	}
-	f.noteUnproven(slot.Confirmed)
+	f.noteProofNeeds(slot.Confirmed)
 	if err := f.saveDivergence(ctx); err != nil {
 		return err
 	}

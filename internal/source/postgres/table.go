@@ -144,12 +144,15 @@ func (t *table) takenParts(former []uint32) []uint32 {
 // backup, slot included, has others at the same positions.
 func (t *table) checkHistory() {
 	c, w := t.loaded.cursor, &t.feed.window
-	if c == nil || !t.isReadable() || t.lane.from > w.end || t.lane.wasDiverted {
+	if c == nil || !t.isReadable() {
 		return
 	}
-	if p := t.plan(t.loaded); p.gap == "" && p.next.PartsFrom <= w.confirmed && t.lane.contradicts(c.Last, w.confirmed) {
+	p := t.plan(t.loaded)
+	isComparable := t.lane.from <= w.end && !t.lane.wasDiverted && p.gap == "" && p.next.PartsFrom <= w.confirmed
+	if isComparable && t.lane.contradicts(c.Last, w.confirmed) {
 		t.loaded.isDiverged = true
 	}
+	t.noteProof(isComparable)
 }
 
 // note remembers how far a topic is complete, which decides how far the slot may advance.

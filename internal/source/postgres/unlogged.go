@@ -145,5 +145,9 @@ func (r *importer) mayNameRewrittenPart(key []byte) bool {
 // doubtUnlogged raises the doubt, and ends the search for more such changes.
 func (r *importer) doubtUnlogged() {
 	r.audit.suspect, r.audit.rewritten = nil, nil
+	if r.loaded.isUnproven {
+		r.doubtLog(forEachChange, "rows differ from the topic after a restart of Postgres, as after a restore of the database")
+		return
+	}
 	r.doubtLog(forEachChange, "rows may have changed without being logged, as by ALTER ... USING, in an unlogged table or in a newly attached partition")
 }
