@@ -13,6 +13,12 @@ import (
 // Segments are joined if their tombstones are of the same half of the retention. Else a run a minute, each with
 // a delete, would keep 1,440 segments. The other rule is that of withTiny. With fold=all the age of tombstones does not matter.
 func (p Policy) reclaimable(tier []segmentSize, s manifest.Settings) []group {
+	tier = p.withJoinableAges(tier, s)
+	return p.withTiny(reclaimable(tier, s.MaxDeadShare, s.SegmentBytes), tier, s)
+}
+
+// withJoinableAges returns a tier in which the segments that may be joined have the same age.
+func (p Policy) withJoinableAges(tier []segmentSize, s manifest.Settings) []segmentSize {
 	if s.Fold == manifest.FoldAll {
 		tier = slices.Clone(tier)
 		for i := range tier {
@@ -24,20 +30,19 @@ func (p Policy) reclaimable(tier []segmentSize, s manifest.Settings) []group {
 			tier[i].age = tier[i].age.Truncate(time.Duration(s.TombstoneRetention / 2))
 		}
 	}
-	return p.withTiny(reclaimable(tier, s.MaxDeadShare, s.SegmentBytes), tier, s)
+	return tier
 }
 
 // rollUps finds the originals that are joined.
 //
-// Frequent runs always leave a few tiny ones at the end. The medium ones before them still wait for more, because no run opens
-// them, so that their rows are written once less.
+// Frequent runs always leave tiny ones at the end, which lower the mean size in waitsForMore. So here the size of the first one decides.
+// Waiting costs little, because no run opens a folded original.
 func (p Policy) rollUps(originals []segmentSize, s manifest.Settings) []group {
 	groups := reclaimable(originals, 1, s.SegmentBytes)
 	if p.Frequent {
 		groups = slices.DeleteFunc(groups, func(g group) bool {
 			n, _, size := sum(originals[g.from:g.to])
-			first := originals[g.from].size
-			return g.to == len(originals) && first >= mediumBytes && n < joinMost && size+size/int64(n) <= s.SegmentBytes
+			return g.to == len(originals) && originals[g.from].size >= mediumBytes && hasRoomForMore(n, size, s.SegmentBytes)
 		})
 	}
 	return p.withTiny(groups, originals, s)

@@ -113,8 +113,11 @@ func reclaimable(tier []segmentSize, maxDeadShare float64, segmentBytes int64) [
 // waitsForMore reports whether n small segments at the end of a list, which have a size together, are
 // better joined later: they are large enough to be read cheaply, and another one still fits.
 func waitsForMore(n int, size, segmentBytes int64) bool {
-	mean := size / int64(n)
-	return n < joinMost && mean >= mediumBytes && size+mean <= segmentBytes
+	return size/int64(n) >= mediumBytes && hasRoomForMore(n, size, segmentBytes)
+}
+
+func hasRoomForMore(n int, size, segmentBytes int64) bool {
+	return n < joinMost && size+size/int64(n) <= segmentBytes
 }
 
 // isWaste reports whether so many rows are deleted that the segment is written again.

@@ -406,7 +406,7 @@ func (w *worker) foldSources(ctx context.Context, sources []*source) (*folded, e
 	}
 	f.spare(w.plan.Range(), w.m)
 	if w.policy.Frequent {
-		f.stopSparingSparse(w.now, w.m.Settings.SegmentBytes)
+		w.stopSparingSparse(f)
 	}
 	return f, checkAccount(f.report.Rows)
 }

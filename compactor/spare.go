@@ -12,6 +12,7 @@ import (
 // A moved segment has the file of its original. If the topic keeps its originals forever, writing the live
 // rows again frees nothing, and stores them twice. It only saves readers the deleted rows. So for these files
 // max_dead_share bounds the compacted tier as a whole: the fullest are spared while its share stays below.
+// Frequent runs make an exception; see sparseAge.
 //
 //	live rows, of 10     1   1   2     3   4      6   8
 //	                  (  written    | spared  | no waste ]    19 of 44 stored rows are deleted
@@ -79,28 +80,24 @@ const (
 	sparseRows = 4 // at most one of so many rows is live
 )
 
-// stopSparingSparse stops sparing the first neighbours that have all lost rows in the fold, are old and sparse, and fit into one segment.
-func (f *folded) stopSparingSparse(now time.Time, segmentBytes int64) {
-	sizes := make([]segmentSize, len(f.sources))
-	for i, s := range f.sources {
-		sizes[i] = sizeOf(s.segment, 0)
-		if s.older {
-			sizes[i] = sizeOf(s.segment, s.segment.LiveRows()-int64(f.died[i].GetCardinality()))
-		}
-	}
+// stopSparingSparse stops sparing the first neighbours that have all lost rows in a fold, are old and sparse, and can become one segment.
+func (w *worker) stopSparingSparse(f *folded) {
+	tier := w.m.compacted
+	sizes := w.policy.withJoinableAges(sizesOf(tier, f), w.m.Settings)
 	isWorn := func(i int) bool {
-		s := f.sources[i]
-		return s.older && s.isSpared && !f.died[i].IsEmpty() && now.Sub(s.segment.CompactedAt) >= sparseAge
+		_, died := f.of(tier[i].Object)
+		return sizes[i].isSpared && !died.IsEmpty() && w.now.Sub(tier[i].CompactedAt) >= sparseAge
 	}
-	if g, ok := firstSparse(sizes, isWorn, segmentBytes); ok {
-		for _, s := range f.sources[g.from:g.to] {
-			s.isSpared = false
+	g := firstSparse(sizes, isWorn, w.m.Settings.SegmentBytes)
+	for _, s := range tier[g.from:g.to] {
+		if from, _ := f.of(s.Object); from != nil {
+			from.isSpared = false
 		}
 	}
 }
 
-// firstSparse returns the first group of several neighbours that are in, are sparse as a whole, and fit into one segment.
-func firstSparse(tier []segmentSize, in func(int) bool, segmentBytes int64) (group, bool) {
+// firstSparse returns the first group of several neighbours that are in, are sparse as a whole, and fit into one segment. It may be empty.
+func firstSparse(tier []segmentSize, in func(int) bool, segmentBytes int64) group {
 	for _, g := range neighbours(tier, in) {
 		for _, part := range g.parts(tier, segmentBytes) {
 			var rows int64
@@ -108,11 +105,11 @@ func firstSparse(tier []segmentSize, in func(int) bool, segmentBytes int64) (gro
 				rows += s.rows
 			}
 			if n, live, _ := sum(tier[part.from:part.to]); n > 1 && live*sparseRows <= rows {
-				return part, true
+				return part
 			}
 		}
 	}
-	return group{}, false
+	return group{}
 }
 
 // sizes are those of the compacted segments before a fold.

@@ -43,8 +43,8 @@ Settings, each with its default value first:
   segment_bytes=64MiB             target size of a segment
   batch_bytes=1MiB                target size of a record batch; use 128KiB for frequent lookups by key
   max_dead_share=0.5              fraction of obsolete rows at which a segment is rewritten; higher values
-                                  write less and read more. Large files that the log also uses wait until
-                                  the whole compacted view reaches this fraction
+                                  write less and read more. Large files that the log also uses can wait
+                                  until the whole compacted view reaches this fraction
 
 After changing fold or order, run compact rebuild to apply the change to compacted messages. Write
 durations as 90s, 15m, 24h, 7d or forever.`
