@@ -302,7 +302,7 @@ func readFolder(folder, prefix string) (entries []folderEntry, _ error) {
 		entries = append(entries, folderEntry{prefix + string(name), kind == readdir.Folder})
 	})
 	slices.SortFunc(entries, func(a, b folderEntry) int { return strings.Compare(a.path[len(prefix):], b.path[len(prefix):]) })
-	return entries, err
+	return slices.Compact(entries), err // a name that is replaced meanwhile can be read twice
 }
 
 // addUnfinished notes a file or a folder of this machine that is still written.

@@ -253,7 +253,7 @@ func (p *planner) findPending() (pending []*step, _ error) {
 
 // openSet makes the source a set, unless it is one. A file that was ingested alone under that source keeps its cursor.
 func (p *planner) openSet(pending []*step) error {
-	if hasSummary := p.summary.revision > 0; hasSummary || len(pending) == 0 { // only a set has one
+	if hasSummary := p.summary.revision > 0; hasSummary || len(pending) == 0 { // a summary is stored after the marker
 		return nil
 	}
 	_, isSet, err := p.inv.stored.get(p.set.marker())
