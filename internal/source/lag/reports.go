@@ -120,7 +120,8 @@ func (all Reports) about(topic string) (current []report) {
 	}
 	for _, r := range all {
 		_, hasRecord := r.Records[topic] // a history has no source
-		if (hasRecord || len(r.of(topic)) > 0) && !r.At.Before(newest) {
+		_, hasHistory := r.Histories[topic]
+		if (hasRecord || hasHistory || len(r.of(topic)) > 0) && !r.At.Before(newest) {
 			current = append(current, r)
 		}
 	}
