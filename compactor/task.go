@@ -424,7 +424,7 @@ func Do(ctx context.Context, t *manifest.Topic, plan manifest.JobID, index int, 
 		return Done{Topic: t.Name(), Plan: plan, Index: index, State: "already_done"}, nil
 	}
 	if tasks := len(w.plan.Tasks) + w.plan.HashTasks; index < 0 || index >= tasks {
-		return Done{}, fmt.Errorf("plan %s: task %d: %w: it has %d, from 0", plan, index, ErrNoTask, tasks)
+		return Done{}, fmt.Errorf("plan %s: task %d: %w: its tasks are 0 to %d", plan, index, ErrNoTask, tasks-1)
 	}
 	done := Done{Topic: t.Name(), Plan: plan, Index: index, Kind: TaskHash, State: "done"}
 	if index < len(w.plan.Tasks) {

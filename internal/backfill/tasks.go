@@ -31,7 +31,7 @@ func (w *Work) Do(ctx context.Context, index int) (compactor.Done, error) {
 		return done, nil
 	}
 	if tasks := len(rounds) * w.Plan.Tasks; index < 0 || index >= tasks {
-		return compactor.Done{}, fmt.Errorf("plan %s: task %d: %w: it has %d, from 0", w.Plan.ID, index, compactor.ErrNoTask, tasks)
+		return compactor.Done{}, fmt.Errorf("plan %s: task %d: %w: its tasks are 0 to %d", w.Plan.ID, index, compactor.ErrNoTask, tasks-1)
 	}
 	round := rounds[index/w.Plan.Tasks]
 	done.Kind = compactor.TaskKind(round)

@@ -410,7 +410,7 @@ func (r *run) undoes(counts resync.Result) string {
 	case r.m.HasDoubt(manifest.DoubtRestored):
 		return "That undoes a restore."
 	case file != "":
-		return "That undoes what " + file + " had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead."
+		return "That includes any new files. It undoes what " + file + " had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead."
 	}
 	return ""
 }

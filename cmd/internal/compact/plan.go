@@ -42,7 +42,9 @@ The JSON has these numbers as "rounds". A plan covers all new messages, in any m
 With --backfill, the tasks also import the topic's source in the sync file: files, or the first
 snapshot of a Postgres table. The rounds are import, hash, resolve and write. On one machine:
   PLAN=$(compact plan orders --backfill --tasks 8 -o json | jq -r .plan)
-  for first in 0 8 16 24; do seq $first $((first + 7)) | xargs -P 8 -n 1 compact task $PLAN; done
+  for first in 0 8 16 24; do
+    seq $first $((first + 7)) | xargs -P 8 -n 1 compact task $PLAN || break
+  done
   compact commit $PLAN
 Give the plan the --max-memory that each task has. docs/large-tables.md has the details.`,
 		Run: func(ctx context.Context, s *program.Session) error {

@@ -339,7 +339,7 @@ func withLeftOver(err error, files []*File, failed int, messages int64, hasSourc
 		facts = append(facts, fmt.Sprintf("the topic has the %s before it, with %s", english.Plural(failed, "file", ""), english.Plural(int(messages), "new message", "")))
 	}
 	if after := len(files) - failed - 1; after > 0 {
-		facts = append(facts, "the import has not reached the "+english.Plural(after, "file", "")+" after it")
+		facts = append(facts, "this run has not checked the "+english.Plural(after, "file", "")+" after it")
 	}
 	text := option.Sprintf("%s", strings.Join(facts, "; "))
 	if !hasSource && messages > 0 {
