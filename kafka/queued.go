@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -44,7 +45,7 @@ func (m *merger) keep(d *decoder, l *load, q placed) int64 {
 	q.record = &memory.records.Make(1)[0]
 	*q.record = *from
 	if from.Unsure != "" {
-		q.record.UnsureAt = fmt.Sprintf("partition %d, offset %d", q.from.number, q.offset)
+		record.NotesOf(q.record).UnsureAt = fmt.Sprintf("partition %d, offset %d", q.from.number, q.offset)
 	}
 	place := d.maker.withPlace(nil, q)
 	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, memory.messages.Clone(from.Messages, place...)

@@ -18,8 +18,8 @@ func RejectReason(input string, err error) string {
 
 // UnsureReason is the reason of manifest.DoubtInput for a record that is Unsure.
 func UnsureReason(input string, unit record.Unit, rec *Record) string {
-	if rec.UnsureAt != "" {
-		return placeIn(input, rec.UnsureAt+": "+rec.Unsure)
+	if place := record.NotesOf(rec).UnsureAt; place != "" {
+		return placeIn(input, place+": "+rec.Unsure)
 	}
 	return placeIn(input, unit.Bad(rec, errors.New(rec.Unsure)).Error())
 }

@@ -80,9 +80,6 @@ type Record struct {
 	// record is new to its topic. So the old lines of a file that grows do not bring back a doubt that was acknowledged.
 	Unsure string
 
-	// UnsureAt names the place of such a record for people, if Line does not.
-	UnsureAt string
-
 	// HasBareNull says that a message is a null value among change events, as Debezium sends after each delete event.
 	// A topic with fold=all leaves it out if its key is deleted already.
 	HasBareNull bool
@@ -155,6 +152,8 @@ type Notes struct {
 	IsTimeCut    bool // the event time seems to be half written
 	HasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
 	MayBeEmpty   bool // its schema is that of strings, so an empty value can be meant as one
+
+	UnsureAt string // names the place of a record that is Unsure for people, if its Line does not
 }
 
 // NotesOf returns the notes of a record. They are no exported field, since each of those is a part of the public API.
