@@ -60,9 +60,18 @@ type Postgres struct {
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`
 
+	// Copied says from which snapshot rows were last copied or compared. It is optional: release 8874cbe keeps it without updating it.
+	Copied PostgresSnapshot `json:"copied,omitzero"`
+
 	// Select is nil for replication. For the method select it describes the last snapshot, in a form that only the source reads.
 	// Position is then where the log ended at that snapshot, and Slot names no slot. It is shared between clones, and must not be changed.
 	Select jsontext.Value `json:"select,omitempty"`
+}
+
+// PostgresSnapshot identifies a state of the database.
+type PostgresSnapshot struct {
+	LSN     LSN    `json:"lsn"`     // it has the transactions that commit before
+	Started string `json:"started"` // differs after a restart of the server
 }
 
 // PostgresCommit identifies a transaction.
@@ -111,6 +120,9 @@ type PostgresCopy struct {
 
 	Compares bool `json:"compares,omitzero"` // the topic may have the rows already, so only differences are added
 	Sweeps   bool `json:"sweeps,omitzero"`   // the topic may have rows that the table lacks
+
+	// IsUnproven says that the database may have been restored from a backup, so any difference is a change that the log lacks.
+	IsUnproven bool `json:"unproven,omitzero"`
 
 	// HasLaterRows says that the tasks of a backfill have copied the rows, each at some time after Position. The topic equals the table
 	// only once it has the changes through a snapshot that was taken after their commit.

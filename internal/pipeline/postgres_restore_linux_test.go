@@ -149,14 +149,15 @@ func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 	}
 }
 
-// anyChange changes the rows of table b, or adds a partition to it.
+// anyChange changes the rows of table b, or adds a partition or a column to it.
 func (r *restores) anyChange() {
 	r.rows++
 	statement := []string{
 		fmt.Sprintf("insert into b values (%d)", r.rows),
 		fmt.Sprintf("update b set id = %d where id = (select min(id) from b)", r.rows),
 		fmt.Sprintf("create table b%d partition of b for values from (-%[1]d0) to (-%[1]d0 + 1)", r.rows),
-	}[r.IntN(3)]
+		fmt.Sprintf("alter table b add if not exists c int default %d", r.rows),
+	}[r.IntN(4)]
 	r.did("%s", statement)
 	r.sql(statement)
 }
@@ -196,18 +197,67 @@ func TestARestoreThatPositionsDoNotShowIsRepaired(t *testing.T) {
 	}
 }
 
-func TestATableOfInsertsGetsAGapIfItsSnapshotMayBeOfADiscardedLog(t *testing.T) {
+// Each case is a history that the random one seldom has. The backup has the slot, and the discarded log has only what the case says.
+func TestADiscardedSnapshotIsRepairedOrAGap(t *testing.T) {
 	t.Parallel()
-	r := newRestores(t, 0)
-	r.read("set: {fold: all}")
-	r.sql("alter publication lake set (publish = 'insert')")
-	_, err := r.try(t.Context(), Env{Only: "public.a"})
-	r.ok(err)
-	r.backUp()
-	r.sql("insert into b values (1)")
-	r.sync("")
-	r.restore()
-	r.sql("insert into unpublished select generate_series(1, 50000)")
-	r.sync("")
-	r.equal("whether b has a gap", r.latest("public.b").HasDoubt(manifest.DoubtLogGap), true)
+	const partitioned = `drop table b; create table b (id int primary key, v int) partition by range (id);
+		create table b0 partition of b for values from (0) to (10); insert into b values (0); alter publication lake add table b;`
+	for name, c := range map[string]struct {
+		options, setup, discarded, afterwards  string
+		isSnapshotFirst, losesRecord, wantsGap bool
+	}{
+		"another default": {
+			discarded: "alter table b add c int default 666", afterwards: "alter table b add c int default 2", isSnapshotFirst: true,
+		},
+		"no fact": {discarded: "insert into b values (2, 666)", losesRecord: true},
+		"first values": {
+			options: "set: {fold: first}", discarded: "insert into b values (2, 666)", afterwards: "insert into b values (2, 2)", wantsGap: true,
+		},
+		"only inserts": {
+			options: "set: {fold: all}", setup: "alter publication lake set (publish = 'insert')", discarded: "insert into b values (2)", wantsGap: true,
+		},
+		"events of a partition": {
+			options: "set: {fold: all}", isSnapshotFirst: true, wantsGap: true,
+			discarded: "create table b1 partition of b for values from (10) to (20); insert into b values (12)",
+		},
+		"events through the root": {
+			options: "set: {fold: all}", setup: "alter publication lake set (publish_via_partition_root)", discarded: "insert into b values (2)", wantsGap: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRestores(t, 0)
+			if c.options != "" {
+				r.read(c.options)
+			}
+			r.sql(partitioned + c.setup)
+			cycleOfA := func() {
+				_, err := r.try(t.Context(), Env{Only: "public.a"})
+				r.ok(err)
+			}
+			cycleOfA()
+			if c.isSnapshotFirst {
+				r.sync("")
+			}
+			r.backUp()
+			cycleOfA()
+			r.sql(c.discarded, "insert into unpublished select generate_series(1, 5000)")
+			_, _ = r.try(t.Context(), Env{Store: fault.New(r.store, func(op fault.Op) fault.Fault {
+				if c.losesRecord && op.Verb == fault.Put && strings.HasPrefix(op.Key, "slots/") {
+					return fault.Denied
+				}
+				return fault.None
+			})})
+			r.equal("whether b has read the discarded log", r.latest("public.b").Postgres.Copied.LSN > 0, true)
+			r.restore()
+			if c.losesRecord {
+				cycleOfA()
+			}
+			r.sql(c.afterwards, "insert into unpublished select generate_series(1, 50000)")
+			r.sync("")
+			r.equal("whether b has a gap", r.latest("public.b").HasDoubt(manifest.DoubtLogGap), c.wantsGap)
+			if !c.wantsGap {
+				r.matches("b", "select * from b")
+			}
+		})
+	}
 }

@@ -14,8 +14,8 @@ func (r *importer) raiseDoubts() {
 	if r.plan.retires {
 		return
 	}
-	if r.loaded.isUnproven && r.state.turn() == r.loaded.turn() && len(r.definition.Unpublished) > 0 { // no comparison can find its surplus rows
-		r.doubtLog(forAllUses, "Postgres has restarted with its slot before the topic; if it was restored, the topic may have rows that the restore has discarded")
+	if r.cursor.Copy.IsUnproven && len(r.definition.Unpublished) > 0 { // no comparison can find its surplus rows
+		r.doubtRestored()
 	}
 	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting
 	if r.lane.hasFormerChanges && !isRoutedExactly {

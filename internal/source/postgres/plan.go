@@ -15,6 +15,7 @@ import (
 // window is the part of a log that a cycle can read: the transactions that commit from confirmed on, and before end.
 type window struct {
 	system, slot   string
+	started        string // see catalog.Setup
 	confirmed, end manifest.LSN
 	flushed        manifest.LSN // the end of the log after the topics were read
 	isNewSlot      bool
@@ -25,6 +26,11 @@ type window struct {
 // continues reports whether the positions of a cursor are those of the window's log.
 func (w *window) continues(c *manifest.Postgres) bool {
 	return c.System == w.system || (c.System == w.formerSystem && c.System != "")
+}
+
+// snapshot returns the one at the end of the window, from which a cycle copies.
+func (w *window) snapshot() manifest.PostgresSnapshot {
+	return manifest.PostgresSnapshot{LSN: w.end, Started: w.started}
 }
 
 // state is what a plan needs to know of a topic. The zero value is that of a topic that does not exist.
@@ -177,6 +183,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
 		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
 		p.next.Copy.Unaltered = table.definition.ColumnNames()
+		p.next.Copied = w.snapshot()
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		if s.hasRows {
 			p.repair = "the topic had rows before its first snapshot"
@@ -236,10 +243,12 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.comparesAll = true
 	}
 	if next.Copy.IsActive {
+		next.Copied = w.snapshot()
+		next.Copy.IsUnproven = next.Copy.IsUnproven || s.isUnproven && p.gap == ""
 		p.noteMigrated(s, was.PostgresTable, table)
 		p.notePartStates(s, was.PostgresTable, table, isUpgraded)
 		next.Copy.Unaltered = unalteredColumns(s.cursor, was, table)
-		p.repair = p.repairReason(s, was.PostgresTable, table, isUpgraded)
+		p.repair = p.repairReason(was.PostgresTable, table, isUpgraded)
 	} else if s.isCut && !slices.Equal(was.ColumnVersions, table.ColumnVersions) {
 		next.Table.ColumnVersions = was.ColumnVersions // the DDL may be in the rest of the window
 		next.Table.Definition = was.Definition
@@ -282,7 +291,7 @@ func isSameTable(a, b *manifest.PostgresTable) bool {
 }
 
 // repairReason returns the main reason for the copy in the next cursor, or "" if that only continues the first snapshot.
-func (p *plan) repairReason(s state, was manifest.PostgresTable, table fingerprint, isUpgraded bool) string {
+func (p *plan) repairReason(was manifest.PostgresTable, table fingerprint, isUpgraded bool) string {
 	switch {
 	case !p.next.Copy.Compares:
 		return ""
@@ -290,7 +299,7 @@ func (p *plan) repairReason(s state, was manifest.PostgresTable, table fingerpri
 		return "the log has a gap"
 	case isUpgraded:
 		return "the cluster was upgraded"
-	case s.isUnproven:
+	case p.next.Copy.IsUnproven:
 		return "the server has restarted with its slot before the topic, and may have been restored"
 	case p.rekeys:
 		return "the columns of the key or their types have changed"

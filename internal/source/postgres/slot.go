@@ -31,7 +31,7 @@ const maxOvertaken = 2
 
 // openWindow makes sure that this store has a slot of its own, and notes what the cycle can read through it.
 func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
-	f.window = window{system: f.identity.System, slot: f.slot, end: f.identity.Flushed, flushed: f.identity.Flushed}
+	f.window = window{system: f.identity.System, slot: f.slot, started: f.started, end: f.identity.Flushed, flushed: f.identity.Flushed}
 	if slot.Exists && !f.ownsSlot() {
 		return source.Usagef("the replication slot %s exists, and this store has not created it. Two stores must not share a slot, because each would miss "+
 			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)

@@ -152,7 +152,8 @@ func (t *table) checkHistory() {
 	if isComparable && t.lane.contradicts(c.Last, w.confirmed) {
 		t.loaded.isDiverged = true
 	}
-	t.noteProof(isComparable)
+	isRepeated := c.Last.Micros != 0 && t.lane.before == c.Last
+	t.noteProof(isComparable || isRepeated)
 }
 
 // note remembers how far a topic is complete, which decides how far the slot may advance.

@@ -39,7 +39,7 @@ func (p *plan) notePartStates(s state, was manifest.PostgresTable, table fingerp
 		switch {
 		case isExplained:
 			state = manifest.PartUnread
-		case isSame && (isUpgraded || s.isUnproven) && state == "": // nothing else would show that the store or the database was restored
+		case isSame && isUpgraded && state == "": // nothing else would show that the store was restored before the upgrade
 			state = manifest.PartRewritten
 		case isSame, state == manifest.PartUnread:
 		case isKnown, part.IsRewritten:
@@ -78,6 +78,8 @@ type audit struct {
 
 	// A row with a key has changed only if it differs in a column that was not migrated. kept has these.
 	kept *layout
+
+	hasDoubtedRestore bool
 }
 
 // beginAudit prepares the audit of the copy that the cursor describes.
@@ -92,7 +94,7 @@ func (r *importer) beginAudit() {
 			a.rewritten = append(a.rewritten, oid)
 		}
 	}
-	if len(a.suspect) == 0 || len(r.layout.key) == 0 {
+	if len(a.suspect) == 0 && !job.IsUnproven || len(r.layout.key) == 0 {
 		return
 	}
 	a.kept = &layout{fields: slices.DeleteFunc(slices.Clone(r.layout.fields), func(f field) bool { return slices.Contains(job.Migrated, f.name) })}
@@ -103,6 +105,8 @@ func (r *importer) auditRow(part uint32, how difference) {
 	switch {
 	case how == rowMigrated:
 	case how == rowAbsent && r.start.Settings.ValueRetention != manifest.Forever: // it may have expired
+	case r.cursor.Copy.IsUnproven:
+		r.doubtRestored()
 	case how == rowChanged && r.state.keepsFirst: // that fold ignores updates, also in its history
 		r.doubtLog(forEvents, "a repair under fold=first has recorded updated rows again")
 	case r.audit.suspect[part]:
@@ -113,6 +117,10 @@ func (r *importer) auditRow(part uint32, how difference) {
 // auditDeletes takes the keys of rows that the table no longer has. Postgres tells whether one belongs into a rewritten partition. The
 // others were in a partition that has left the table or was truncated.
 func (r *importer) auditDeletes(ctx context.Context, keys [][]byte) error {
+	if r.cursor.Copy.IsUnproven && len(keys) > 0 {
+		r.doubtRestored()
+		return nil
+	}
 	if len(r.audit.rewritten) == 0 || len(keys) == 0 {
 		return nil
 	}
@@ -145,9 +153,5 @@ func (r *importer) mayNameRewrittenPart(key []byte) bool {
 // doubtUnlogged raises the doubt, and ends the search for more such changes.
 func (r *importer) doubtUnlogged() {
 	r.audit.suspect, r.audit.rewritten = nil, nil
-	if r.loaded.isUnproven {
-		r.doubtLog(forEachChange, "rows differ from the topic after a restart of Postgres, as after a restore of the database")
-		return
-	}
 	r.doubtLog(forEachChange, "rows may have changed without being logged, as by ALTER ... USING, in an unlogged table or in a newly attached partition")
 }

@@ -19,7 +19,7 @@ type proofNeed struct {
 func (f *feed) noteProofNeeds(confirmed manifest.LSN) {
 	p := f.progress
 	earlier := p.Unproven
-	p.Unproven = nil // a topic that has no fact and is no member gets a gap when the slot advances
+	p.Unproven = nil // a topic without a fact gets a gap if the slot passes it, and until then its cursor tells of the restart
 	isNew := func(position manifest.LSN) bool { return p.hasRestarted && confirmed != 0 && position > confirmed }
 	for _, other := range p.furthest() {
 		if need, isNoted := earlier[other.Topic]; isNoted {
@@ -38,13 +38,29 @@ func (f *feed) noteProofNeeds(confirmed manifest.LSN) {
 		if need, isNoted := earlier[s.topic]; isNoted && (need.Turn == 0 || need.Turn == s.turn()) {
 			p.addProofNeed(s.topic, proofNeed{s.turn(), need.From})
 		}
-		if isNew(s.position()) {
+		hasBareSnapshot := confirmed != 0 && endsWithSnapshot(s.cursor, confirmed)
+		if started := s.cursor.Copied.Started; isNew(s.position()) || hasBareSnapshot && started != "" && started != f.started {
 			p.addProofNeed(s.topic, proofNeed{s.turn(), confirmed})
 		}
 		need, isNoted := p.Unproven[s.topic]
-		hasNoTransaction := s.cursor.Last.Micros == 0 && s.cursor.Last.LSN > confirmed // as after a snapshot
-		s.isUnproven = isNoted && (need.From != confirmed || hasNoTransaction)
+		s.isUnproven = isNoted && (need.From != confirmed || hasBareSnapshot)
 	}
+}
+
+// endsWithSnapshot reports whether a topic has rows of a snapshot after a position, and no later transaction that could prove them.
+func endsWithSnapshot(c *manifest.Postgres, after manifest.LSN) bool {
+	if c.Last.Micros == 0 {
+		return max(c.Last.LSN, c.Copied.LSN) > after
+	}
+	return c.Copied.LSN > max(c.Last.LSN, after)
+}
+
+// doubtRestored reports that the repair of an unproven topic has found a difference, or cannot find one.
+func (r *importer) doubtRestored() {
+	if !r.audit.hasDoubtedRestore {
+		r.doubtLog(forAllUses, "Postgres has restarted with its slot before the topic, and the topic may have changes that a restore of the database has discarded")
+	}
+	r.audit.hasDoubtedRestore = true
 }
 
 // noteProof ends the need of a topic, or makes it unproven if the stream could not be compared with it.
