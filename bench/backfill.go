@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 )
@@ -59,20 +60,17 @@ func runBackfill(ctx context.Context, dir string, rows int) (report, error) {
 // backfillSteps are the parts of a backfill, and their sum.
 var backfillSteps = []string{"plan", "import", "hash", "resolve", "write", "commit", "backfill"}
 
-// backfillAndSync returns the medians of backfillSteps and of "sync". All tables must have the same rows.
-func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]usage, error) {
-	folder, want := filepath.Join(b.dir, "store"), ""
-	sync := func() (map[string]stepCost, error) {
-		u, err := b.commands(folder, nil, []string{"sync", config, "--max-memory", "512MiB"})
-		return map[string]stepCost{"sync": {usage: u}}, err
-	}
-	all := make(map[string][]usage)
+// backfillAndSync returns backfillSteps and "sync" of the round with the median ratio. All tables must have the same rows.
+func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]stepCost, error) {
+	backfilled, synced := filepath.Join(b.dir, "store"), filepath.Join(b.dir, "synced")
+	var rounds []map[string]stepCost
+	var want string
 	for range jobRounds {
-		for _, load := range []func() (map[string]stepCost, error){sync, func() (map[string]stepCost, error) { return b.backfill(folder, config, tasks) }} {
-			steps, err := load()
-			if err != nil {
-				return nil, err
-			}
+		steps, err := b.backfillInTurnWithSync(backfilled, synced, config, tasks)
+		if err != nil {
+			return nil, err
+		}
+		for _, folder := range []string{backfilled, synced} {
 			_, got, err := b.sql(fmt.Sprintf("from delta_scan('%s/tables/t') select count(*), sum(hash(id, seq::bigint, address))", folder), "delta")
 			if err := cmp.Or(err, os.RemoveAll(folder)); err != nil {
 				return nil, err
@@ -80,16 +78,30 @@ func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]usage, 
 			if want = cmp.Or(want, got); got != want {
 				return nil, fmt.Errorf("one table has %s, and another %s", want, got)
 			}
-			for name, u := range steps {
-				all[name] = append(all[name], u.usage)
-			}
 		}
+		rounds = append(rounds, steps)
 	}
-	medians := make(map[string]usage)
-	for name, list := range all {
-		medians[name] = medianUsage(list)
+	slices.SortFunc(rounds, func(x, y map[string]stepCost) int {
+		return cmp.Compare(x["backfill"].cpu/x["sync"].cpu, y["backfill"].cpu/y["sync"].cpu)
+	})
+	return rounds[len(rounds)/2], nil
+}
+
+// backfillInTurnWithSync fills two stores. After each command of the backfill the sync gets a turn, so that both end at about the same time.
+func (b *jobBench) backfillInTurnWithSync(backfilled, synced, config string, tasks int) (map[string]stepCost, error) {
+	const turnShare = 0.65 // of the command's time
+	sync, err := startPaused(exec.CommandContext(b.ctx, b.compact, "sync", config, "--max-memory", "512MiB", "--store", synced, "--quiet"))
+	if err != nil {
+		return nil, err
 	}
-	return medians, nil
+	giveTurn := func(u usage) { sync.runFor(time.Duration(turnShare * float64(u.wall) * float64(time.Second))) }
+	steps, err := b.backfill(backfilled, config, tasks, giveTurn)
+	u, syncErr := sync.runToEnd()
+	if err := cmp.Or(err, syncErr); err != nil {
+		return nil, err
+	}
+	steps["sync"] = stepCost{usage: u}
+	return steps, nil
 }
 
 // stepCost is what some processes have used, and their requests to the store.
@@ -102,8 +114,8 @@ func (s stepCost) plus(u usage, c compactor.Cost) stepCost {
 	return stepCost{s.then(u), compactor.Cost{Gets: s.Gets + c.Gets, Puts: s.Puts + c.Puts, ReadBytes: s.ReadBytes + c.ReadBytes, WriteBytes: s.WriteBytes + c.WriteBytes}}
 }
 
-// backfill returns what each of backfillSteps has used.
-func (b *jobBench) backfill(folder, config string, tasks int, env ...string) (map[string]stepCost, error) {
+// backfill returns what each of backfillSteps has used. It calls after when a command has ended.
+func (b *jobBench) backfill(folder, config string, tasks int, after func(usage), env ...string) (map[string]stepCost, error) {
 	steps := make(map[string]stepCost)
 	var out bytes.Buffer
 	run := func(step string, args ...string) error {
@@ -118,6 +130,7 @@ func (b *jobBench) backfill(folder, config string, tasks int, env ...string) (ma
 		for _, name := range []string{step, "backfill"} {
 			steps[name] = steps[name].plus(u, answer.Actual)
 		}
+		after(u)
 		return nil
 	}
 	if err := run("plan", "plan", "t", "--backfill", "--tasks", strconv.Itoa(tasks)); err != nil {

@@ -53,7 +53,7 @@ func runBucketBackfill(ctx context.Context, dir string, rows int) (r report, err
 	if err := os.WriteFile(config, fmt.Appendf(nil, "sources: [{from: %q, topic: t, key: id}]", server.PrefixURL("in/")), 0o644); err != nil {
 		return r, err
 	}
-	steps, err := b.backfill(server.PrefixURL("store"), config, tasks, append(server.Env(), "AWS_ENDPOINT_URL="+server.Endpoint())...)
+	steps, err := b.backfill(server.PrefixURL("store"), config, tasks, func(usage) {}, append(server.Env(), "AWS_ENDPOINT_URL="+server.Endpoint())...)
 	if err != nil {
 		return r, err
 	}

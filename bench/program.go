@@ -32,11 +32,24 @@ type usage struct {
 // The kernel's own peak of an ended process is of no use: it counts the memory of this
 // process, which the child shares until its program is loaded.
 func finish(cmd *exec.Cmd) (usage, error) {
+	wait, err := start(cmd)
+	if err != nil {
+		return usage{}, err
+	}
+	return wait()
+}
+
+// start starts cmd, and returns the function that waits for its end.
+func start(cmd *exec.Cmd) (wait func() (usage, error), _ error) {
 	cmd.Stderr = os.Stderr
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
-		return usage{}, fmt.Errorf("%v: %w", cmd.Args, err)
+		return nil, fmt.Errorf("%v: %w", cmd.Args, err)
 	}
+	return func() (usage, error) { return await(cmd, began) }, nil
+}
+
+func await(cmd *exec.Cmd, began time.Time) (usage, error) {
 	stop, peak := make(chan struct{}), make(chan size)
 	go func() { peak <- watchPeak(cmd.Process.Pid, stop) }()
 	err := cmd.Wait()
