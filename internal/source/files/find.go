@@ -82,7 +82,6 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 		return Found{Files: []*File{{stream: func() (io.ReadCloser, error) { return io.NopCloser(j.Env.Stdin), nil }}}}, nil
 	}
 	all.markers = make(map[string]time.Time)
-	mayRepeat := len(args) > 1
 	paths := newResolver()
 	for _, arg := range args {
 		some, err := j.findOne(ctx, arg)
@@ -96,13 +95,12 @@ func (j *job) find(ctx context.Context, args []string) (all Found, err error) {
 			paths.complete(f)
 			f.isOfSet = some.isSet
 		}
-		mayRepeat = mayRepeat || some.Folder == "" // a pattern can match a folder and a link to it
 		all.Files = append(all.Files, some.Files...)
 		all.unfinished = append(all.unfinished, some.unfinished...)
 		maps.Copy(all.markers, some.markers)
 		all.isSet, all.Folder = all.isSet || some.isSet, some.Folder
 	}
-	if mayRepeat {
+	if isOneFolder := len(args) == 1 && all.Folder != ""; !isOneFolder { // a pattern can match a folder and a link to it
 		all.Files = withoutRepeats(all.Files)
 	}
 	all.isSet = all.isSet || len(all.Files) > 1

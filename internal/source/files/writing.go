@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"os"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -33,6 +32,6 @@ func (t *target) isBeingWritten(ctx context.Context, f *File, source string) boo
 	if age < watchTime && manifest.Sleep(ctx, watchTime-age) != nil {
 		return true
 	}
-	now, err := os.Stat(f.Name)
-	return err != nil || now.Size() != f.Size
+	now, err := stat(f.Name)
+	return err != nil || now.size != f.Size
 }
