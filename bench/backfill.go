@@ -88,14 +88,16 @@ func (b *jobBench) backfillAndSync(config string, tasks int) (map[string]stepCos
 }
 
 // backfillInTurnWithSync fills two stores. After each command of the backfill the sync gets a turn, so that both end at about the same time.
-func (b *jobBench) backfillInTurnWithSync(backfilled, synced, config string, tasks int) (map[string]stepCost, error) {
+func (b *jobBench) backfillInTurnWithSync(backfilled, synced, config string, tasks int, env ...string) (map[string]stepCost, error) {
 	const turnShare = 0.65 // of the command's time
-	sync, err := startPaused(exec.CommandContext(b.ctx, b.compact, "sync", config, "--max-memory", "512MiB", "--store", synced, "--quiet"))
+	cmd := exec.CommandContext(b.ctx, b.compact, "sync", config, "--max-memory", "512MiB", "--store", synced, "--quiet")
+	cmd.Env = append(os.Environ(), env...)
+	sync, err := startPaused(cmd)
 	if err != nil {
 		return nil, err
 	}
 	giveTurn := func(u usage) { sync.runFor(time.Duration(turnShare * float64(u.wall) * float64(time.Second))) }
-	steps, err := b.backfill(backfilled, config, tasks, giveTurn)
+	steps, err := b.backfill(backfilled, config, tasks, giveTurn, env...)
 	u, syncErr := sync.runToEnd()
 	if err := cmp.Or(err, syncErr); err != nil {
 		return nil, err

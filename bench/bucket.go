@@ -15,7 +15,7 @@ import (
 )
 
 // runBucketBackfill loads Parquet files of a bucket into a table in that bucket, by 16 tasks in 512 MiB. DuckDB compares the table with the
-// files. The ratio is the highest peak of memory against that limit.
+// files. The ratio is the CPU time against that of one sync.
 func runBucketBackfill(ctx context.Context, dir string, rows int) (r report, err error) {
 	const files, tasks = 50, 16
 	r.columns = []string{"step", "processor", "wall", "peak memory", "GET and LIST", "PUT", "read", "written"}
@@ -53,7 +53,8 @@ func runBucketBackfill(ctx context.Context, dir string, rows int) (r report, err
 	if err := os.WriteFile(config, fmt.Appendf(nil, "sources: [{from: %q, topic: t, key: id}]", server.PrefixURL("in/")), 0o644); err != nil {
 		return r, err
 	}
-	steps, err := b.backfill(server.PrefixURL("store"), config, tasks, func(usage) {}, append(server.Env(), "AWS_ENDPOINT_URL="+server.Endpoint())...)
+	env := append(server.Env(), "AWS_ENDPOINT_URL="+server.Endpoint())
+	steps, err := b.backfillInTurnWithSync(server.PrefixURL("store"), server.PrefixURL("synced"), config, tasks, env...)
 	if err != nil {
 		return r, err
 	}
@@ -61,6 +62,8 @@ func runBucketBackfill(ctx context.Context, dir string, rows int) (r report, err
 		s := steps[name]
 		r.add(name, s.cpu, s.wall, s.peak, s.Gets, s.Puts, size(s.ReadBytes), size(s.WriteBytes))
 	}
+	sync := steps["sync"]
+	r.add("sync", sync.cpu, "", sync.peak, "", "", "", "")
 	tableFiles, tableBytes, err := download(ctx, bucket, "store/tables/t/", dir)
 	if err != nil {
 		return r, err
@@ -71,7 +74,7 @@ func runBucketBackfill(ctx context.Context, dir string, rows int) (r report, err
 	}
 	r.add(fmt.Sprintf("%s of files; the table has %d objects of %s, and equals them: %s", input, tableFiles, tableBytes, got), "", "", "", "", "", "", "")
 	r.atMost("peak memory", int64(steps["backfill"].peak), 512<<20)
-	r.ratio = float64(steps["backfill"].peak) / (512 << 20)
+	r.ratio = float64(ratio(steps["backfill"].cpu, sync.cpu))
 	return r, err
 }
 
