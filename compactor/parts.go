@@ -318,13 +318,10 @@ func (p *partFold) addBefore(s *slot, c candidate, row fold.Row) {
 
 // listWinners reports whether any of them has donors.
 func (p *partFold) listWinners() (hasMerged bool) {
-	b := 0 // the batch of the last winner
 	for i, h := range p.held {
 		best := p.keys.slots[i].best
 		if original := p.originalAt(best.place); original >= 0 {
-			if original < p.batches[b].from || original >= p.batches[b].to {
-				b = p.batchOf(original)
-			}
+			b := p.batchOf[original]
 			p.sections[b] = appendMarkedRow(p.sections[b], best, h.first != best)
 			hasMerged = hasMerged || h.first != best
 		}
@@ -340,7 +337,7 @@ func (p *partFold) addIfDonor(e runEntry) {
 }
 
 func (p *partFold) addDonor(winner, donor candidate) {
-	section := &p.sections[len(p.batches)+p.batchOf(p.originalAt(winner.place))]
+	section := &p.sections[len(p.batches)+p.batchOf[p.originalAt(winner.place)]]
 	*section = appendLinks(*section, []link{{winner, donor}})
 }
 

@@ -32,6 +32,7 @@ type shuffle struct {
 	older     []*source
 	originals []*manifest.Segment // their places follow those of the older segments
 	batches   []group             // of originals
+	batchOf   []int               // by original
 	parts     []segments.DigestRange
 
 	runSections [][]byte // of the last run
@@ -126,8 +127,9 @@ func (w *worker) newShuffle() *shuffle {
 	}
 	sh.older, sh.originals = w.olderSources(), overlapping(w.m.originals, w.plan.Range())
 	from := 0
-	for _, originals := range w.plan.Batches {
+	for batch, originals := range w.plan.Batches {
 		sh.batches = append(sh.batches, group{from, from + originals})
+		sh.batchOf = append(sh.batchOf, slices.Repeat([]int{batch}, originals)...)
 		from += originals
 	}
 	for _, task := range w.plan.Tasks[:w.plan.of(TaskResolve)] {
@@ -151,12 +153,7 @@ func (sh *shuffle) originalAt(place int32) int { return int(place) - len(sh.olde
 
 // batchesOf returns the batches that have some originals.
 func (sh *shuffle) batchesOf(originals group) group {
-	return group{sh.batchOf(originals.from), sh.batchOf(originals.to-1) + 1}
-}
-
-func (sh *shuffle) batchOf(original int) int {
-	b, _ := slices.BinarySearchFunc(sh.batches, original+1, func(g group, to int) int { return g.to - to })
-	return b
+	return group{sh.batchOf[originals.from], sh.batchOf[originals.to-1] + 1}
 }
 
 // resolveAll returns the verdict of all parts. A process that shares the plan loads it, and any other does the first two rounds.

@@ -120,6 +120,11 @@ func (f *File) hashKeys(ctx context.Context, r DigestRange) ([]indexPart, error)
 	var keys int64
 	err := f.eachBlock(ctx, func(block *indexPart) {
 		keys += int64(len(block.entries))
+		if r == AllDigests() {
+			parts = append(parts, *block)
+			*block = indexPart{} // the next block gets other memory
+			return
+		}
 		inRange := slices.DeleteFunc(block.entries, func(e entry) bool { return e.hasLowerDigest(&first) || last.hasLowerDigest(&e) })
 		parts = append(parts, indexPart{entries: slices.Clone(inRange), tombstones: slices.Clone(block.tombstones)})
 	})
