@@ -17,6 +17,7 @@ type Progress struct {
 	// Round is the first one that has tasks left, and TasksDone counts the others of it. After the last round it is "commit".
 	Round     Round `json:"round"`
 	TasksDone int   `json:"tasks_done"`
+	TasksLeft []int `json:"tasks_left,omitempty"` // their numbers, in order
 
 	// UpdatedAt is when a task has last saved a result, or else when the plan was made, by the store's clock.
 	UpdatedAt time.Time `json:"updated_at"`
@@ -55,7 +56,7 @@ func ProgressOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (*
 	for round, tasks := range slices.Backward(s.Plan.Rounds()) {
 		left := slices.DeleteFunc(tasks, func(index int) bool { return done[taskName(index)] })
 		if len(left) > 0 && !(rounds[round] == Hash && hasResolved) {
-			p.Round, p.TasksDone = rounds[round], p.Tasks-len(left)
+			p.Round, p.TasksDone, p.TasksLeft = rounds[round], p.Tasks-len(left), left
 		}
 		hasResolved = hasResolved || (rounds[round] == Resolve && len(left) < p.Tasks)
 	}

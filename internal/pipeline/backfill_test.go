@@ -346,7 +346,7 @@ func (w *world) progress(topic string) string {
 	if p == nil {
 		return "none"
 	}
-	return fmt.Sprintf("%s %d, splits %d of %d", p.Round, p.TasksDone, p.SplitsDone, p.Splits)
+	return fmt.Sprintf("%s %d, left %v, splits %d of %d", p.Round, p.TasksDone, p.TasksLeft, p.SplitsDone, p.Splits)
 }
 
 func (w *world) wantError(err, want error) {
@@ -358,17 +358,17 @@ func (w *world) wantError(err, want error) {
 
 func TestABackfillIsInvisibleUntilItsCommit(t *testing.T) {
 	w, p := newBackfillWorld(t)
-	w.equal("the progress", w.progress("stock"), "import 0, splits 0 of 2")
+	w.equal("the progress", w.progress("stock"), "import 0, left [0 1], splits 0 of 2")
 	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 2), compactor.ErrNotDone)
 	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 8), compactor.ErrNoTask)
 	w.ok(w.tryTask(t.Context(), nil, "stock", p, 1))
-	w.equal("the progress", w.progress("stock"), "import 1, splits 1 of 2")
+	w.equal("the progress", w.progress("stock"), "import 1, left [0], splits 1 of 2")
 	w.tasks("stock", p, 0, 2) // the hash round is optional
-	w.equal("the progress", w.progress("stock"), "write 0, splits 2 of 2")
+	w.equal("the progress", w.progress("stock"), "write 0, left [6 7], splits 2 of 2")
 	_, err := w.tryCommit(t.Context(), nil, "stock", p)
 	w.wantError(err, compactor.ErrNotDone)
 	w.tasks("stock", p, 3)
-	w.equal("the progress", w.progress("stock"), "commit 0, splits 2 of 2")
+	w.equal("the progress", w.progress("stock"), "commit 0, left [], splits 2 of 2")
 	w.equal("the messages and the log of the table", []any{w.messages("stock"), len(w.objects("tables/stock/_delta_log/"))}, []any{0, 0})
 
 	r := w.commit("stock", p)

@@ -64,6 +64,35 @@ func TestTheSecondDayFitsATerminal(t *testing.T) {
 	}
 }
 
+func TestStatusSaysWhatABackfillWaitsFor(t *testing.T) {
+	t.Parallel()
+	p, dir := newPrograms(t), t.TempDir()
+	file := filepath.Join(dir, "f.yaml")
+	p.env = append(p.env, "NO_COLOR=1", "LEDGERFOLD_SYNC="+file)
+	for name, text := range map[string]string{"f.yaml": "sources: [{from: t.csv, key: id}]", "t.csv": "id\n1\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var saved struct{ Plan string }
+	if err := json.Unmarshal([]byte(p.run("", "compact", "plan", "t", "--backfill", "--tasks", "3")), &saved); err != nil {
+		t.Fatal(err)
+	}
+	wantAfter := func(tasks, want string) {
+		t.Helper()
+		for _, task := range strings.Fields(tasks) {
+			p.run("", "compact", "task", saved.Plan, task)
+		}
+		s := openTerminal(t, 80, p.command("compact", "status", "t"))
+		s.await("")
+		if got := strings.Join(strings.Fields(s.screen()), " "); !strings.Contains(got, want) || !strings.Contains(got, saved.Plan) {
+			t.Errorf("want the plan and %q, got:\n%s", want, s.screen())
+		}
+	}
+	wantAfter("1", "1 of 3 import tasks are done; left: 0 2")
+	wantAfter("0 2 6 7 8 9 10 11", "only its commit is left")
+}
+
 func TestLogsAndErrorsCanBeJSON(t *testing.T) {
 	t.Parallel()
 	out, _ := newPrograms(t).command("compact", "verify", "--all", "none", "--log-format", "json").CombinedOutput()

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/output"
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
@@ -47,7 +48,7 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 		}
 	}
 	if st.Backfill != nil {
-		line("backfill", "unfinished; --details shows its tasks")
+		line("backfill", "%s", backfillText(st.Backfill, now))
 	}
 	for _, note := range st.Notes {
 		line("note", "%s", note)
@@ -198,4 +199,18 @@ func rowsCell(rows *int64) string {
 		return ""
 	}
 	return humanize.Comma(*rows)
+}
+
+// backfillText says what an unfinished backfill waits for.
+func backfillText(p *backfill.Progress, now time.Time) string {
+	const mostTasks = 8
+	text := fmt.Sprintf("plan %s, last progress %s; ", p.ID, output.Ago(p.UpdatedAt, now))
+	if len(p.TasksLeft) == 0 {
+		return text + "only its commit is left"
+	}
+	text += fmt.Sprintf("%d of %d %s tasks are done", p.TasksDone, p.Tasks, p.Round)
+	if len(p.TasksLeft) > mostTasks {
+		return text
+	}
+	return text + "; left: " + strings.Trim(fmt.Sprint(p.TasksLeft), "[]")
 }

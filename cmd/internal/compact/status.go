@@ -301,7 +301,7 @@ func printDetails(s *program.Session, st *topicStatus) error {
 	fields := *st
 	fields.Tables = nil
 	list := output.NewList(s.Out).At(s.Now())
-	if len(st.Tables) > 0 && !st.Settings.Publish {
+	if (len(st.Tables) > 0 || st.Backfill != nil) && !st.Settings.Publish {
 		list.Omit("publish") // it only says whether compact run publishes, too
 	}
 	if err := cmp.Or(list.AddFields(&fields), list.Close()); err != nil {
