@@ -60,18 +60,14 @@ type Postgres struct {
 	// Copy is what is left to do of a snapshot or a repair. It is zero while the topic equals the table at Position.
 	Copy PostgresCopy `json:"copy,omitzero"`
 
-	// Copied says from which snapshot rows were last copied or compared. It is optional: release 8874cbe keeps it without updating it.
-	Copied PostgresSnapshot `json:"copied,omitzero"`
+	// Copied is the position of the last snapshot that rows were copied from or compared with. Started identifies the run of the server
+	// that the cursor was last compared with. Both are optional: release 8874cbe keeps them without updating them.
+	Copied  LSN    `json:"copied_at,omitzero"`
+	Started string `json:"started,omitempty"`
 
 	// Select is nil for replication. For the method select it describes the last snapshot, in a form that only the source reads.
 	// Position is then where the log ended at that snapshot, and Slot names no slot. It is shared between clones, and must not be changed.
 	Select jsontext.Value `json:"select,omitempty"`
-}
-
-// PostgresSnapshot identifies a state of the database.
-type PostgresSnapshot struct {
-	LSN     LSN    `json:"lsn"`     // it has the transactions that commit before
-	Started string `json:"started"` // differs after a restart of the server
 }
 
 // PostgresCommit identifies a transaction.

@@ -247,7 +247,7 @@ func TestADiscardedSnapshotIsRepairedOrAGap(t *testing.T) {
 				}
 				return fault.None
 			})})
-			r.equal("whether b has read the discarded log", r.latest("public.b").Postgres.Copied.LSN > 0, true)
+			r.equal("whether b has read the discarded log", r.latest("public.b").Postgres.Copied > 0, true)
 			r.restore()
 			if c.losesRecord {
 				cycleOfA()

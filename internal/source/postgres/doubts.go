@@ -14,7 +14,8 @@ func (r *importer) raiseDoubts() {
 	if r.plan.retires {
 		return
 	}
-	if r.cursor.Copy.IsUnproven && len(r.definition.Unpublished) > 0 { // no comparison can find its surplus rows
+	// A comparison finds no surplus rows unless deletes are published, and none that a change has replaced since.
+	if r.cursor.Copy.IsUnproven && (len(r.definition.Unpublished) > 0 || r.lane.hasChangesFrom(r.plan.next.Position)) {
 		r.doubtRestored()
 	}
 	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting

@@ -28,11 +28,6 @@ func (w *window) continues(c *manifest.Postgres) bool {
 	return c.System == w.system || (c.System == w.formerSystem && c.System != "")
 }
 
-// snapshot returns the one at the end of the window, from which a cycle copies.
-func (w *window) snapshot() manifest.PostgresSnapshot {
-	return manifest.PostgresSnapshot{LSN: w.end, Started: w.started}
-}
-
 // state is what a plan needs to know of a topic. The zero value is that of a topic that does not exist.
 type state struct {
 	topic   manifest.TopicID
@@ -183,7 +178,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		sweeps := s.hasRows || s.isCut // the rest of a cut window can bring rows that the catalog no longer explains
 		p.next.Copy = manifest.PostgresCopy{IsActive: true, Parts: table.Parts, Compares: s.hasRows, Sweeps: sweeps, PartStates: unreadParts(table.PartOIDs)}
 		p.next.Copy.Unaltered = table.definition.ColumnNames()
-		p.next.Copied = w.snapshot()
+		p.next.Copied, p.next.Started = w.end, w.started
 		p.mustCommit, p.comparesAll = true, s.hasRows
 		if s.hasRows {
 			p.repair = "the topic had rows before its first snapshot"
@@ -243,7 +238,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 		p.comparesAll = true
 	}
 	if next.Copy.IsActive {
-		next.Copied = w.snapshot()
+		next.Copied = w.end
 		next.Copy.IsUnproven = next.Copy.IsUnproven || s.isUnproven && p.gap == ""
 		p.noteMigrated(s, was.PostgresTable, table)
 		p.notePartStates(s, was.PostgresTable, table, isUpgraded)
@@ -268,7 +263,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	isAltered := !isSameTable(&s.cursor.Table, &next.Table)
 	p.mustCommit = next.Copy.IsActive || s.isOpen || isAltered || next.Slot != w.slot
-	next.System, next.Slot = w.system, w.slot
+	next.System, next.Slot, next.Started = w.system, w.slot, w.started
 	return p
 }
 

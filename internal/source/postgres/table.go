@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
@@ -151,6 +152,10 @@ func (t *table) checkHistory() {
 	isComparable := t.lane.from <= w.end && !t.lane.wasDiverted && p.gap == "" && p.next.PartsFrom <= w.confirmed
 	if isComparable && t.lane.contradicts(c.Last, w.confirmed) {
 		t.loaded.isDiverged = true
+	}
+	if c.Changes > 0 { // the cursor has the time of that transaction only in milliseconds
+		t.noteProof(t.lane.first.LSN == c.Position && segments.Millis(t.lane.first.Micros/1000) == c.EventTime)
+		return
 	}
 	isRepeated := c.Last.Micros != 0 && t.lane.before == c.Last
 	t.noteProof(isComparable || isRepeated)

@@ -105,6 +105,7 @@ func (r *importer) auditRow(part uint32, how difference) {
 	switch {
 	case how == rowMigrated:
 	case how == rowAbsent && r.start.Settings.ValueRetention != manifest.Forever: // it may have expired
+	case how == rowAbsent && r.cursor.Copy.PartStates[part] == manifest.PartUnread: // its first copy was unfinished
 	case r.cursor.Copy.IsUnproven:
 		r.doubtRestored()
 	case how == rowChanged && r.state.keepsFirst: // that fold ignores updates, also in its history

@@ -1,13 +1,15 @@
 package postgres
 
 import (
+	"math"
+
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // A server that has restarted with its slot before a topic may have been restored from a backup, or may only have forgotten an
 // acknowledgement. Such a topic needs a proof that it has read the server's log. The stream gives one if it begins where the slot was
-// after the restart, and agrees with the topic's last transaction; see checkHistory. Without a proof, for whatever reason, the topic is
-// compared with its table.
+// after the restart, and has the transaction with which the topic ends; see checkHistory. Without a proof, for whatever reason, the topic
+// is compared with its table. Each commit stores the run of the server in the cursor, so a topic is judged once for a restart.
 
 // proofNeed is what a record keeps of such a topic.
 type proofNeed struct {
@@ -32,30 +34,45 @@ func (f *feed) noteProofNeeds(confirmed manifest.LSN) {
 	for _, t := range f.members {
 		s := &t.loaded
 		delete(p.Unproven, s.topic)
-		if s.cursor == nil {
+		if s.cursor == nil || s.cursor.Started == f.started {
 			continue
 		}
 		if need, isNoted := earlier[s.topic]; isNoted && (need.Turn == 0 || need.Turn == s.turn()) {
 			p.addProofNeed(s.topic, proofNeed{s.turn(), need.From})
 		}
-		hasBareSnapshot := confirmed != 0 && endsWithSnapshot(s.cursor, confirmed)
-		if started := s.cursor.Copied.Started; isNew(s.position()) || hasBareSnapshot && started != "" && started != f.started {
+		isBeyondSlot := s.cursor.Started != "" && confirmed != 0 && max(s.cursor.Position, snapshotOf(s.cursor)) > confirmed
+		if isNew(s.position()) || isBeyondSlot {
 			p.addProofNeed(s.topic, proofNeed{s.turn(), confirmed})
 		}
 		need, isNoted := p.Unproven[s.topic]
-		s.isUnproven = isNoted && (need.From != confirmed || hasBareSnapshot)
+		endsWithSnapshot := confirmed != 0 && snapshotOf(s.cursor) > max(confirmed, provableThrough(s.cursor))
+		s.isUnproven = isNoted && (need.From != confirmed || endsWithSnapshot)
 	}
 }
 
-// endsWithSnapshot reports whether a topic has rows of a snapshot after a position, and no later transaction that could prove them.
-func endsWithSnapshot(c *manifest.Postgres, after manifest.LSN) bool {
-	if c.Last.Micros == 0 {
-		return max(c.Last.LSN, c.Copied.LSN) > after
+// snapshotOf returns a position before which the copied rows of a topic were committed.
+func snapshotOf(c *manifest.Postgres) manifest.LSN {
+	switch {
+	case c.Copy.HasLaterRows:
+		return math.MaxUint64
+	case c.Last.Micros == 0:
+		return max(c.Last.LSN, c.Copied)
 	}
-	return c.Copied.LSN > max(c.Last.LSN, after)
+	return c.Copied
 }
 
-// doubtRestored reports that the repair of an unproven topic has found a difference, or cannot find one.
+// provableThrough returns the position of the last transaction of a topic that the stream can repeat, or 0. It may have only a part of it.
+func provableThrough(c *manifest.Postgres) manifest.LSN {
+	switch {
+	case c.Changes > 0:
+		return c.Position
+	case c.Last.Micros != 0:
+		return c.Last.LSN
+	}
+	return 0
+}
+
+// doubtRestored reports that the repair of an unproven topic has found a difference, or could miss one.
 func (r *importer) doubtRestored() {
 	if !r.audit.hasDoubtedRestore {
 		r.doubtLog(forAllUses, "Postgres has restarted with its slot before the topic, and the topic may have changes that a restore of the database has discarded")

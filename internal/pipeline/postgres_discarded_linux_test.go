@@ -1,0 +1,219 @@
+package pipeline
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/objstore/fault"
+	"github.com/ledgerfold/ledgerfold/readerlib"
+)
+
+// discards is a history in which the values of table b say whether a restore has discarded them. Their keys are used again afterwards.
+type discards struct {
+	*restores
+	era     string
+	firstID int
+	plan    *backfill.Plan
+}
+
+func newDiscards(t *testing.T, seed int, fold string) *discards {
+	d := &discards{restores: newRestores(t, seed), era: "kept", firstID: 1}
+	d.read("set: {segment_bytes: 64KiB, batch_bytes: 16KiB, fold: " + fold + "}")
+	d.sql("alter table b add v text")
+	return d
+}
+
+// insert adds rows in one transaction. 2,000 fill several segments.
+func (d *discards) insert(rows int) {
+	d.did("insert %d rows that are %s", rows, d.era)
+	d.sql(fmt.Sprintf("insert into b select g, '%s ' || md5(g::text) from generate_series(%d, %d) g", d.era, d.firstID, d.firstID+rows-1))
+	d.firstID += rows
+}
+
+func (d *discards) change() {
+	if rows := []int{0, 1, 2000}[d.IntN(3)]; rows > 0 {
+		d.insert(rows)
+		return
+	}
+	d.did("update a row")
+	d.sql(fmt.Sprintf("update b set v = '%s' where id = 0", d.era))
+}
+
+// killedCycle ends a cycle once the cursor of b has a property.
+func (d *discards) killedCycle(when string, isReached func(*manifest.Postgres) bool) {
+	d.did("cycle that is killed %s", when)
+	ctx, kill := context.WithCancel(d.Context())
+	defer kill()
+	_, _ = d.try(ctx, Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+		if op.Verb != fault.Put {
+			return fault.None
+		}
+		if c := d.cursor(); c == nil || !isReached(c) {
+			return fault.None
+		}
+		kill()
+		return fault.Denied
+	})})
+}
+
+// cursor returns that of b, or nil.
+func (d *discards) cursor() *manifest.Postgres {
+	topic, err := manifest.Open(d.Context(), d.store, "public.b", Env{}.Topics)
+	if err != nil {
+		return nil
+	}
+	m, err := topic.Latest(d.Context())
+	if err != nil {
+		return nil
+	}
+	return m.Postgres
+}
+
+func (d *discards) cycleThatIsKilledHalfway() {
+	d.killedCycle("in a transaction or a snapshot", func(c *manifest.Postgres) bool { return c.Changes > 0 || c.Copy.Row > 0 })
+}
+
+// anyJob runs a job that may fail, or be refused.
+func (d *discards) anyJob() {
+	switch job := d.IntN(6); {
+	case job < 2 && d.plan != nil:
+		d.did("all tasks, and the commit: %v", job == 0)
+		for index := range 4 * d.plan.Tasks {
+			_ = d.tryTask(d.Context(), nil, "public.b", *d.plan, index)
+		}
+		if job == 0 {
+			_, _ = d.tryCommit(d.Context(), nil, "public.b", *d.plan)
+		}
+	case job < 3:
+		d.cycleThatIsKilledHalfway()
+	case job == 3:
+		d.did("two cycles at once")
+		var cycles sync.WaitGroup
+		for range 2 {
+			cycles.Go(func() { _, _ = d.try(d.Context(), Env{}) })
+		}
+		cycles.Wait()
+	default:
+		d.anyCycle()
+	}
+}
+
+func (d *discards) hasDiscardedValue() bool {
+	r, err := readerlib.Open(d.Context(), d.topic("public.b"), readerlib.Options{View: readerlib.Raw})
+	d.ok(err)
+	isFound := false
+	for m, err := range r.Messages(d.Context()) {
+		d.ok(err)
+		isFound = isFound || bytes.Contains(m.Value, []byte("discarded"))
+	}
+	return isFound
+}
+
+// The oracle, whatever jobs have run and however they have ended: a log with a discarded value has a gap, the latest rows are those of
+// the database, and one repair is enough.
+func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
+	t.Parallel()
+	for seed := range tier.Depth(t, 12, 48) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			fold := []string{"last", "all"}[seed%2]
+			d := newDiscards(t, seed, fold)
+			d.insert(2000)
+			switch seed / 2 % 3 {
+			case 0:
+				d.settle()
+			case 1:
+				_, err := d.try(t.Context(), Env{Only: "public.a"})
+				d.ok(err)
+			case 2:
+				d.plan = new(d.world.plan("public.b", 2))
+				d.cycleWithoutCommits()
+			}
+			d.backUp()
+			firstID := d.firstID
+			d.era = "discarded"
+			for range 1 + d.IntN(2) {
+				d.change()
+				d.anyJob()
+			}
+			d.restore()
+			d.era, d.firstID = "real", firstID
+			d.sql("insert into unpublished select generate_series(1, 50000)")
+			for range d.IntN(3) {
+				if d.IntN(2) == 0 {
+					d.change()
+				} else {
+					d.anyJob()
+				}
+			}
+			d.syncUntilIdle()
+
+			m := d.latest("public.b")
+			hasGap := m.HasDoubt(manifest.DoubtLogGap) || fold == "last" && len(m.LatentGaps) > 0
+			if d.hasDiscardedValue() && !hasGap {
+				t.Error("the log has a discarded value, and no gap")
+			}
+			if fold == "last" {
+				d.matches("b", "select * from b")
+			}
+			d.equal("the repair of a further cycle", d.resultOf("b", d.sync("")).Repair, "")
+		})
+	}
+}
+
+// cycleWithoutCommits advances the slot, and changes no topic.
+func (d *discards) cycleWithoutCommits() {
+	_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+		if op.Verb == fault.Put && !strings.HasPrefix(op.Key, "slots/") {
+			return fault.Denied
+		}
+		return fault.None
+	})})
+}
+
+// syncUntilIdle runs two cycles, because the one that completes a backfill leaves the later changes to the next.
+func (d *discards) syncUntilIdle() {
+	d.sync("")
+	d.sync("")
+}
+
+func TestARestartIsNoGapForAnUnfinishedImport(t *testing.T) {
+	t.Parallel()
+	for name, begin := range map[string]func(*discards){
+		"snapshot": func(d *discards) {
+			d.insert(2000)
+			d.cycleThatIsKilledHalfway()
+			d.equal("whether the snapshot is unfinished", d.cursor().Copy.Row > 0, true)
+		},
+		"transaction": func(d *discards) {
+			d.settle()
+			d.insert(2000)
+			d.cycleThatIsKilledHalfway()
+			d.equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
+		},
+		"backfill": func(d *discards) {
+			d.insert(2000)
+			p := d.world.plan("public.b", 2)
+			d.tasks("public.b", p, 0, 1, 2, 3)
+			d.restart()
+			d.commit("public.b", p)
+			d.equal("the repair after that of the commit", d.resultOf("b", d.sync("")).Repair, "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDiscards(t, 0, "all")
+			begin(d)
+			d.restart()
+			r := d.resultOf("b", d.sync(""))
+			d.equal("the health and the rows", []any{r.Health, len(d.tableRows("public.b"))}, []any{"ok", 2001})
+		})
+	}
+}
