@@ -120,7 +120,7 @@ func (d *discards) hasDiscardedValue() bool {
 // the database, and one repair is enough.
 func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Depth(t, 12, 48) {
+	for seed := range tier.Depth(t, 24, 48) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			fold := []string{"last", "all"}[seed%2]
@@ -182,6 +182,21 @@ func (d *discards) cycleWithoutCommits() {
 func (d *discards) syncUntilIdle() {
 	d.sync("")
 	d.sync("")
+}
+
+// The random history seldom ends so.
+func TestHalfOfADiscardedTransactionIsRepaired(t *testing.T) {
+	t.Parallel()
+	d := newDiscards(t, 0, "last")
+	d.settle()
+	d.backUp()
+	d.insert(2000)
+	d.cycleThatIsKilledHalfway()
+	d.equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
+	d.restore()
+	d.sql("insert into unpublished select generate_series(1, 50000)")
+	d.sync("")
+	d.matches("b", "select * from b")
 }
 
 func TestARestartIsNoGapForAnUnfinishedImport(t *testing.T) {
