@@ -38,12 +38,17 @@ func (d *discards) insert(rows int) {
 }
 
 func (d *discards) change() {
-	if rows := []int{0, 1, 2000}[d.IntN(3)]; rows > 0 {
+	if rows := []int{0, 0, 1, 2000}[d.IntN(4)]; rows > 0 {
 		d.insert(rows)
 		return
 	}
-	d.did("update a row")
-	d.sql(fmt.Sprintf("update b set v = '%s' where id = 0", d.era))
+	statement := fmt.Sprintf([]string{
+		"update b set v = '%s' where id = 0",
+		"insert into b values (-1, '%s'); delete from b where id = -1",
+		"alter table b add if not exists c text default '%s'",
+	}[d.IntN(3)], d.era)
+	d.did("%s", statement)
+	d.sql(statement)
 }
 
 // killedCycle ends a cycle once the cursor of b has a property.
@@ -143,9 +148,8 @@ func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
 				d.change()
 				d.anyJob()
 			}
-			d.restore()
+			d.restoreUnseen()
 			d.era, d.firstID = "real", firstID
-			d.sql("insert into unpublished select generate_series(1, 50000)")
 			for range d.IntN(3) {
 				if d.IntN(2) == 0 {
 					d.change()
@@ -193,8 +197,7 @@ func TestHalfOfADiscardedTransactionIsRepaired(t *testing.T) {
 	d.insert(2000)
 	d.cycleThatIsKilledHalfway()
 	d.equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
-	d.restore()
-	d.sql("insert into unpublished select generate_series(1, 50000)")
+	d.restoreUnseen()
 	d.sync("")
 	d.matches("b", "select * from b")
 }
@@ -229,6 +232,134 @@ func TestARestartIsNoGapForAnUnfinishedImport(t *testing.T) {
 			d.restart()
 			r := d.resultOf("b", d.sync(""))
 			d.equal("the health and the rows", []any{r.Health, len(d.tableRows("public.b"))}, []any{"ok", 2001})
+		})
+	}
+}
+
+const partitionedB = `drop table b; create table b (id int primary key, v text) partition by range (id);
+	create table b0 partition of b for values from (0) to (1000); insert into b values (0); alter publication lake add table b`
+
+const nextPartition = "create table b1 partition of b for values from (1000) to (2000)"
+
+func (d *discards) restoreUnseen() {
+	d.restore()
+	d.sql("insert into unpublished select generate_series(1, 50000)")
+}
+
+// In each case the latest rows do not show what was discarded.
+func TestADiscardedEventThatNoComparisonFindsIsAGap(t *testing.T) {
+	t.Parallel()
+	const undone = "insert into b values (1, 'discarded'); delete from b where id = 1;"
+	for name, c := range map[string]struct {
+		setup, discarded, afterwards string
+		isKilled                     bool
+	}{
+		"a column":              {discarded: "alter table b add c text default 'discarded'"},
+		"before a partition":    {setup: partitionedB, discarded: undone, afterwards: nextPartition},
+		"half of a transaction": {setup: "insert into b select g, md5(g::text) from generate_series(2, 2000) g", discarded: undone + "update b set v = v", isKilled: true},
+		"a dropped table":       {discarded: "alter table b add c text default 'discarded'", afterwards: "drop table b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDiscards(t, 0, "all")
+			d.sql(c.setup)
+			d.settle()
+			d.backUp()
+			d.sql(c.discarded)
+			if c.isKilled {
+				d.cycleThatIsKilledHalfway()
+			} else {
+				d.sync("")
+			}
+			d.restoreUnseen()
+			d.sql(c.afterwards)
+			d.sync("")
+			d.equal("whether there is a gap", d.latest("public.b").HasDoubt(manifest.DoubtLogGap), true)
+		})
+	}
+}
+
+// stalledCycle starts a cycle that waits before its first put for b. The result lets it go on, and waits for its end.
+func (d *discards) stalledCycle() (finish func()) {
+	reached, goOn := make(chan struct{}), make(chan struct{})
+	noteReached := sync.OnceFunc(func() { close(reached) })
+	var cycle sync.WaitGroup
+	cycle.Go(func() {
+		defer noteReached()
+		_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+			if op.Verb == fault.Put && strings.Contains(op.Key, "public.b") {
+				noteReached()
+				<-goOn
+			}
+			return fault.None
+		})})
+	})
+	<-reached
+	return func() {
+		close(goOn)
+		cycle.Wait()
+	}
+}
+
+func TestACycleThatCommitsAfterARestoreIsRepaired(t *testing.T) {
+	t.Parallel()
+	d := newDiscards(t, 0, "last")
+	d.settle()
+	d.backUp()
+	d.insert(1)
+	finishEarlier := d.stalledCycle()
+	d.restoreUnseen()
+	d.insert(1)
+	finishLater := d.stalledCycle()
+	finishEarlier()
+	finishLater()
+	d.sync("")
+	d.matches("b", "select * from b")
+}
+
+func TestARestartIsNoGapIfTheStreamAgrees(t *testing.T) {
+	t.Parallel()
+	holdSlotBack := func(d *discards) {
+		d.sql("insert into a values (1)", "insert into unpublished values (1)")
+		_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+			if op.Verb == fault.Put && strings.Contains(op.Key, "public.a") {
+				return fault.Denied
+			}
+			return fault.None
+		})})
+	}
+	for name, run := range map[string]func(*discards){
+		"with a new partition": func(d *discards) {
+			d.sql(partitionedB)
+			d.settle()
+			holdSlotBack(d)
+			d.restart()
+			d.sql(nextPartition)
+		},
+		"after a cycle of another topic": func(d *discards) {
+			d.settle()
+			d.insert(1)
+			holdSlotBack(d)
+			d.restart()
+			_, err := d.try(d.Context(), Env{Only: "public.a"})
+			d.ok(err)
+		},
+		"with half of a transaction that is older than the last event": func(d *discards) {
+			d.settle()
+			d.sql("select pg_replication_origin_create('o')", `select pg_replication_origin_session_setup('o');
+				select pg_replication_origin_xact_setup('0/1', now() - interval '1 minute');
+				insert into b select g, md5(g::text) from generate_series(100, 2100) g`)
+			d.cycleThatIsKilledHalfway()
+			d.equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
+			d.restart()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDiscards(t, 0, "all")
+			run(d)
+			d.insert(1)
+			d.equal("the health", d.resultOf("b", d.sync("")).Health, "ok")
 		})
 	}
 }

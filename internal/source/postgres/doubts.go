@@ -14,8 +14,7 @@ func (r *importer) raiseDoubts() {
 	if r.plan.retires {
 		return
 	}
-	// A comparison finds no surplus rows unless deletes are published, and none that a change has replaced since.
-	if r.cursor.Copy.IsUnproven && (len(r.definition.Unpublished) > 0 || r.lane.hasChangesFrom(r.plan.next.Position)) {
+	if r.cursor.Copy.IsUnproven && !r.canRuleOutRestore() {
 		r.doubtRestored()
 	}
 	isRoutedExactly := r.definition.IsViaRoot && !r.definition.HasLateRouting

@@ -44,7 +44,7 @@ type state struct {
 	txn    segments.TxnID // the open one of this source, or its next one
 	isOpen bool
 
-	isUnproven   bool // see unproven.go
+	proof
 	hasOtherRows bool // another writer has appended last, as a restore does
 
 	// What the stream has shown.
@@ -157,6 +157,7 @@ type plan struct {
 	comparesAll bool   // a repair of the whole table begins
 
 	mayHaveStrayChanges bool // see state.mayPrecedeAttach
+	hasUnprovenChanges  bool // see proof
 
 	appliesTruncates bool // the TRUNCATE of a partition deletes its rows at its place in the log; see truncate.go
 
@@ -239,6 +240,7 @@ func (w *window) plan(s state, table fingerprint) (p plan) {
 	}
 	if next.Copy.IsActive {
 		next.Copied = w.end
+		p.hasUnprovenChanges = s.hasUnprovenChanges
 		next.Copy.IsUnproven = next.Copy.IsUnproven || s.isUnproven && p.gap == ""
 		p.noteMigrated(s, was.PostgresTable, table)
 		p.notePartStates(s, was.PostgresTable, table, isUpgraded)
@@ -295,7 +297,7 @@ func (p *plan) repairReason(was manifest.PostgresTable, table fingerprint, isUpg
 	case isUpgraded:
 		return "the cluster was upgraded"
 	case p.next.Copy.IsUnproven:
-		return "the server has restarted with its slot before the topic, and may have been restored"
+		return "Postgres has restarted, and its log cannot rule out a restore from a backup"
 	case p.rekeys:
 		return "the columns of the key or their types have changed"
 	case !slices.Equal(was.ColumnShapes, table.ColumnShapes):
@@ -309,7 +311,7 @@ func (p *plan) repairReason(was manifest.PostgresTable, table fingerprint, isUpg
 	case !p.comparesAll:
 		return "an earlier repair was unfinished"
 	}
-	return "some changes could not be applied to the stored rows"
+	return "the changes alone do not determine all rows"
 }
 
 // divergesFrom reports whether a topic has read another log than the window's, although its cluster is the same.

@@ -18,7 +18,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
-	"github.com/ledgerfold/ledgerfold/segments"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 )
@@ -112,7 +111,7 @@ func (t *table) plan(s state) plan {
 		return t.planToRetire(s)
 	}
 	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
-	s.isUnproven = t.loaded.isUnproven && s.turn() == t.loaded.turn()
+	s.proof = t.proofOf(s)
 	s.misfit, s.relabeled = t.lane.misfit, t.lane.relabeled
 	s.misnamed, s.mayShareKeys, s.evidence = t.lane.misnamed, t.lane.mayShareKeys, t.evidence
 	if t.lane.hasChangesFrom(s.position()) {
@@ -153,12 +152,9 @@ func (t *table) checkHistory() {
 	if isComparable && t.lane.contradicts(c.Last, w.confirmed) {
 		t.loaded.isDiverged = true
 	}
-	if c.Changes > 0 { // the cursor has the time of that transaction only in milliseconds
-		t.noteProof(t.lane.first.LSN == c.Position && segments.Millis(t.lane.first.Micros/1000) == c.EventTime)
-		return
-	}
-	isRepeated := c.Last.Micros != 0 && t.lane.before == c.Last
-	t.noteProof(isComparable || isRepeated)
+	isRepeated := t.lane.repeatsEndOf(c)
+	hasAllParts := isComparable || t.lane.from <= w.end && !t.lane.wasDiverted && len(p.next.FormerParts) == 0
+	t.noteProof(isRepeated, c.Changes == 0 && hasAllParts && !t.lane.contradicts(c.Last, w.confirmed))
 }
 
 // note remembers how far a topic is complete, which decides how far the slot may advance.

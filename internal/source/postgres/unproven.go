@@ -4,12 +4,21 @@ import (
 	"math"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
+	"github.com/ledgerfold/ledgerfold/segments"
 )
 
 // A server that has restarted with its slot before a topic may have been restored from a backup, or may only have forgotten an
 // acknowledgement. Such a topic needs a proof that it has read the server's log. The stream gives one if it begins where the slot was
 // after the restart, and has the transaction with which the topic ends; see checkHistory. Without a proof, for whatever reason, the topic
-// is compared with its table. Each commit stores the run of the server in the cursor, so a topic is judged once for a restart.
+// is compared with its table. Each commit stores the run of the server in the cursor, so a restart costs one repair at most.
+//
+// The repair makes the latest rows right. The log gets a gap too, except in the one case in which a comparison shows all: see canRuleOutRestore.
+
+// proof is what a cycle knows about the origin of a topic. The zero value is that of a topic which needs no proof.
+type proof struct {
+	isUnproven         bool
+	hasUnprovenChanges bool // it has transactions from after the slot's position, and the stream has not repeated them
+}
 
 // proofNeed is what a record keeps of such a topic.
 type proofNeed struct {
@@ -47,6 +56,7 @@ func (f *feed) noteProofNeeds(confirmed manifest.LSN) {
 		need, isNoted := p.Unproven[s.topic]
 		endsWithSnapshot := confirmed != 0 && snapshotOf(s.cursor) > max(confirmed, provableThrough(s.cursor))
 		s.isUnproven = isNoted && (need.From != confirmed || endsWithSnapshot)
+		s.hasUnprovenChanges = isNoted && provableThrough(s.cursor) >= need.From
 	}
 }
 
@@ -72,21 +82,50 @@ func provableThrough(c *manifest.Postgres) manifest.LSN {
 	return 0
 }
 
+// repeatsEndOf reports whether the stream has the last transaction of a cursor. Of one that is unfinished, the cursor has only a time
+// that is not before its commit.
+func (l *lane) repeatsEndOf(c *manifest.Postgres) bool {
+	if c.Changes > 0 {
+		return l.first.LSN == c.Position && segments.Millis(l.first.Micros/1000) <= c.EventTime
+	}
+	return c.Last.Micros != 0 && l.before == c.Last
+}
+
+// proofOf returns the proof of the state that an import begins with. Another job may have committed since the cycle has loaded the topic.
+func (t *table) proofOf(s state) proof {
+	switch {
+	case s.turn() == t.loaded.turn():
+		return t.loaded.proof
+	case s.cursor == nil || s.cursor.Started == "" || s.cursor.Started == t.feed.started:
+		return proof{}
+	}
+	return proof{isUnproven: true, hasUnprovenChanges: true} // that job has read another run of the server
+}
+
+// canRuleOutRestore reports whether the log of an unproven topic is right if its repair finds no difference. That holds if only a
+// snapshot is in question, and nothing has happened to the table since that could hide a discarded row.
+func (r *importer) canRuleOutRestore() bool {
+	isUntouched := isSameTable(&r.state.cursor.Table, &r.cursor.Table) && !r.lane.hasChangesFrom(r.plan.next.Position)
+	return isUntouched && !r.plan.hasUnprovenChanges && len(r.definition.Unpublished) == 0
+}
+
 // doubtRestored reports that the repair of an unproven topic has found a difference, or could miss one.
 func (r *importer) doubtRestored() {
 	if !r.audit.hasDoubtedRestore {
-		r.doubtLog(forAllUses, "Postgres has restarted with its slot before the topic, and the topic may have changes that a restore of the database has discarded")
+		r.doubtLog(forAllUses, "Postgres has restarted, and its log cannot rule out a restore from a backup; if it was restored, the topic may have changes that the database has lost")
 	}
 	r.audit.hasDoubtedRestore = true
 }
 
-// noteProof ends the need of a topic, or makes it unproven if the stream could not be compared with it.
-func (t *table) noteProof(wasCompared bool) {
+// noteProof ends the need of a topic, or makes it unproven. The stream may have repeated the topic's last transaction, or may agree with
+// a topic that has none to repeat.
+func (t *table) noteProof(isRepeated, agrees bool) {
 	p, s := t.feed.progress, &t.loaded
+	s.hasUnprovenChanges = s.hasUnprovenChanges && !isRepeated
 	if _, isNoted := p.Unproven[s.topic]; !isNoted || s.isUnproven {
 		return
 	}
-	if wasCompared {
+	if isRepeated || agrees {
 		delete(p.Unproven, s.topic)
 	} else {
 		s.isUnproven = true
