@@ -1,6 +1,7 @@
 package compact
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -49,7 +50,7 @@ rounds it needs have ended has exit code 4. Then run it again.`,
 			}
 			l := output.NewList(s.Out)
 			l.Add("topic", done.Topic)
-			l.Add("task", fmt.Sprintf("%d (%s)", done.Index, done.Kind))
+			l.Add("task", fmt.Sprintf("%d (%s)", done.Index, cmp.Or(done.Kind, "its plan is committed")))
 			l.Add("state", done.State)
 			return l.Close()
 		},

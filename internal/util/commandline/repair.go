@@ -46,10 +46,15 @@ func (s Sync) file() string {
 
 // Repair returns the command that repairs a topic, or all topics if that is "".
 func (s Sync) Repair(topic string) string {
-	command := cmp.Or(s.Program, "compact") + " repair"
-	if topic != "" {
-		command += " " + shell.Quote(topic)
+	if topic == "" {
+		return s.Command("repair")
 	}
+	return s.Command("repair " + shell.Quote(topic))
+}
+
+// Command returns a command of the program that takes the sync file as a flag. Its words are quoted already.
+func (s Sync) Command(words string) string {
+	command := cmp.Or(s.Program, "compact") + " " + words
 	if file := s.file(); file != "" {
 		command += " --sync " + file
 	}
