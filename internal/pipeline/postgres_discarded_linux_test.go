@@ -172,14 +172,25 @@ func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
 	}
 }
 
-// cycleWithoutCommits advances the slot, and changes no topic.
-func (d *discards) cycleWithoutCommits() {
+// cycleWithout runs a cycle whose puts of some keys are denied.
+func (d *discards) cycleWithout(isDenied func(key string) bool) {
 	_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
-		if op.Verb == fault.Put && !strings.HasPrefix(op.Key, "slots/") {
+		if op.Verb == fault.Put && isDenied(op.Key) {
 			return fault.Denied
 		}
 		return fault.None
 	})})
+}
+
+// cycleWithoutCommits advances the slot, and changes no topic.
+func (d *discards) cycleWithoutCommits() {
+	d.cycleWithout(func(key string) bool { return !strings.HasPrefix(key, "slots/") })
+}
+
+// holdSlotBack runs a cycle that takes b beyond the slot, because a fails.
+func (d *discards) holdSlotBack() {
+	d.sql("insert into a values (1)", "insert into unpublished values (1)")
+	d.cycleWithout(func(key string) bool { return strings.Contains(key, "public.a") })
 }
 
 // syncUntilIdle runs two cycles, because the one that completes a backfill leaves the later changes to the next.
@@ -251,13 +262,18 @@ func TestADiscardedEventThatNoComparisonFindsIsAGap(t *testing.T) {
 	t.Parallel()
 	const undone = "insert into b values (1, 'discarded'); delete from b where id = 1;"
 	for name, c := range map[string]struct {
-		setup, discarded, afterwards string
-		isKilled                     bool
+		setup, earlier, discarded, afterwards string // earlier is discarded too, and has a cycle of its own
+		isKilled                              bool
 	}{
 		"a column":              {discarded: "alter table b add c text default 'discarded'"},
 		"before a partition":    {setup: partitionedB, discarded: undone, afterwards: nextPartition},
 		"half of a transaction": {setup: "insert into b select g, md5(g::text) from generate_series(2, 2000) g", discarded: undone + "update b set v = v", isKilled: true},
-		"a dropped table":       {discarded: "alter table b add c text default 'discarded'", afterwards: "drop table b"},
+		"a partition that has come and gone": {
+			setup:     partitionedB + "; create table b1 (id int primary key, v text)",
+			earlier:   "insert into b1 values (1000, 'discarded'); alter table b attach partition b1 for values from (1000) to (2000)",
+			discarded: "alter table b detach partition b1",
+		},
+		"a dropped table": {discarded: "alter table b add c text default 'discarded'", afterwards: "drop table b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -265,6 +281,10 @@ func TestADiscardedEventThatNoComparisonFindsIsAGap(t *testing.T) {
 			d.sql(c.setup)
 			d.settle()
 			d.backUp()
+			if c.earlier != "" {
+				d.sql(c.earlier)
+				d.sync("")
+			}
 			d.sql(c.discarded)
 			if c.isKilled {
 				d.cycleThatIsKilledHalfway()
@@ -319,27 +339,18 @@ func TestACycleThatCommitsAfterARestoreIsRepaired(t *testing.T) {
 
 func TestARestartIsNoGapIfTheStreamAgrees(t *testing.T) {
 	t.Parallel()
-	holdSlotBack := func(d *discards) {
-		d.sql("insert into a values (1)", "insert into unpublished values (1)")
-		_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
-			if op.Verb == fault.Put && strings.Contains(op.Key, "public.a") {
-				return fault.Denied
-			}
-			return fault.None
-		})})
-	}
 	for name, run := range map[string]func(*discards){
 		"with a new partition": func(d *discards) {
 			d.sql(partitionedB)
 			d.settle()
-			holdSlotBack(d)
+			d.holdSlotBack()
 			d.restart()
 			d.sql(nextPartition)
 		},
 		"after a cycle of another topic": func(d *discards) {
 			d.settle()
 			d.insert(1)
-			holdSlotBack(d)
+			d.holdSlotBack()
 			d.restart()
 			_, err := d.try(d.Context(), Env{Only: "public.a"})
 			d.ok(err)
@@ -362,4 +373,18 @@ func TestARestartIsNoGapIfTheStreamAgrees(t *testing.T) {
 			d.equal("the health", d.resultOf("b", d.sync("")).Health, "ok")
 		})
 	}
+}
+
+func TestAnUnprovenTableThatIsDroppedKeepsItsLastChanges(t *testing.T) {
+	t.Parallel()
+	d := newDiscards(t, 0, "last")
+	d.settle()
+	d.sql("insert into a values (2)", "alter table b add c int default 1")
+	d.holdSlotBack()
+	d.restart()
+	d.insert(2000)
+	d.sql("drop table b")
+	d.cycleThatIsKilledHalfway()
+	d.syncUntilIdle()
+	d.equal("the rows, and whether there is a gap", []any{len(d.tableRows("public.b")), d.latest("public.b").HasDoubt(manifest.DoubtLogGap)}, []any{2001, true})
 }

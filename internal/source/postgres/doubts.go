@@ -14,6 +14,9 @@ func (r *importer) raiseDoubts() {
 	if r.plan.retires {
 		return
 	}
+	if r.plan.staysUnproven {
+		r.to.Doubts.Raise(manifest.DoubtLogGap, "Postgres has restarted, its log cannot rule out a restore from a backup, and %s is gone", r.definition.Name)
+	}
 	if r.cursor.Copy.IsUnproven && !r.canRuleOutRestore() {
 		r.doubtRestored()
 	}

@@ -93,7 +93,8 @@ func (r *importer) Load(ctx context.Context, a *appender.Appender) error {
 	}
 	r.noteIfOwn(r.state)
 	r.plan = r.table.plan(r.state)
-	if r.current.isRemembered && !r.plan.retires && !r.plan.next.Copy.IsUnproven { // that ends as a gap
+	if r.current.isRemembered && !r.plan.retires {
+		r.plan.staysUnproven = r.plan.next.Copy.IsUnproven
 		r.plan.next.Copy = manifest.PostgresCopy{} // there is nothing left to compare with
 	}
 	r.cursor, r.turn = *r.plan.next.Clone(), r.state.turn()

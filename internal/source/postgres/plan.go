@@ -158,6 +158,7 @@ type plan struct {
 
 	mayHaveStrayChanges bool // see state.mayPrecedeAttach
 	hasUnprovenChanges  bool // see proof
+	staysUnproven       bool // the table is gone, so no repair can follow a restart
 
 	appliesTruncates bool // the TRUNCATE of a partition deletes its rows at its place in the log; see truncate.go
 

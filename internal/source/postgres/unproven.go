@@ -17,7 +17,7 @@ import (
 // proof is what a cycle knows about the origin of a topic. The zero value is that of a topic which needs no proof.
 type proof struct {
 	isUnproven         bool
-	hasUnprovenChanges bool // it has transactions from after the slot's position, and the stream has not repeated them
+	hasUnprovenChanges bool // it has transactions or other parts from after the slot's position, and the stream has not confirmed them
 }
 
 // proofNeed is what a record keeps of such a topic.
@@ -56,7 +56,7 @@ func (f *feed) noteProofNeeds(confirmed manifest.LSN) {
 		need, isNoted := p.Unproven[s.topic]
 		endsWithSnapshot := confirmed != 0 && snapshotOf(s.cursor) > max(confirmed, provableThrough(s.cursor))
 		s.isUnproven = isNoted && (need.From != confirmed || endsWithSnapshot)
-		s.hasUnprovenChanges = isNoted && provableThrough(s.cursor) >= need.From
+		s.hasUnprovenChanges = isNoted && (provableThrough(s.cursor) >= need.From || s.cursor.PartsFrom > need.From)
 	}
 }
 
@@ -121,7 +121,9 @@ func (r *importer) doubtRestored() {
 // a topic that has none to repeat.
 func (t *table) noteProof(isRepeated, agrees bool) {
 	p, s := t.feed.progress, &t.loaded
-	s.hasUnprovenChanges = s.hasUnprovenChanges && !isRepeated
+	if isRepeated && provableThrough(s.cursor) >= s.cursor.PartsFrom {
+		s.hasUnprovenChanges = false
+	}
 	if _, isNoted := p.Unproven[s.topic]; !isNoted || s.isUnproven {
 		return
 	}
