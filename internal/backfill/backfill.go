@@ -31,6 +31,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -39,6 +40,8 @@ import (
 type Env struct {
 	// Entry identifies the source and its options. A plan that was made for another entry is void.
 	Entry string
+
+	Commands commandline.Sync // that a new plan is made with
 
 	// Match opens the source with a name. Only the import round calls it.
 	Match  func(ctx context.Context, name string) (*source.Match, error)
@@ -91,6 +94,9 @@ type saved struct {
 	Basis  string `json:"basis"`            // see basisOf
 	Memory int64  `json:"memory,omitempty"` // that the compaction is sized for, in bytes
 
+	Program string `json:"program,omitempty"` // see Env.Commands
+	File    string `json:"file,omitempty"`
+
 	// Seed is what the first records have shown about the way of reading, such as the spelling of keys. Each split begins with it.
 	Seed manifest.Reading `json:"seed"`
 }
@@ -132,6 +138,7 @@ func New(ctx context.Context, t *manifest.Topic, env Env, match *source.Match, t
 	w.saved = saved{
 		Plan:   Plan{ID: t.NewJobID(m), Tasks: cmp.Or(tasks, min(len(splits), MaxTasks)), Splits: len(splits)},
 		Source: match.Name, Entry: env.Entry, Memory: env.Job.Policy.Memory,
+		Program: env.Commands.Program, File: env.Commands.File,
 	}
 	for _, s := range splits {
 		w.Plan.Bytes += s.Bytes

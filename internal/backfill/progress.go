@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -21,6 +22,8 @@ type Progress struct {
 
 	// UpdatedAt is when a task has last saved a result, or else when the plan was made, by the store's clock.
 	UpdatedAt time.Time `json:"updated_at"`
+
+	Commands commandline.Sync `json:"-"` // that the plan was made with
 }
 
 // ProgressOf returns the progress of the unfinished backfill of a version, or nil if it has none. Otherwise it costs a GET and a LIST.
@@ -36,7 +39,7 @@ func ProgressOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (*
 	if basis, err := basisOf(ctx, m); basis != s.Basis || err != nil {
 		return nil, err
 	}
-	p := &Progress{Plan: s.Plan, Round: "commit"}
+	p := &Progress{Plan: s.Plan, Round: "commit", Commands: commandline.Sync{Program: s.Program, File: s.File}}
 	done := make(map[string]bool)
 	for e, err := range t.Objects().List(ctx, string(t.ID())+"/"+manifest.CheckpointKey(id, ""), "") {
 		if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -53,7 +54,9 @@ func (t *turn) backfillEnv() backfill.Env {
 // planBackfill takes the place of the import in a cycle with Env.PlansBackfill.
 func (t *turn) planBackfill(ctx context.Context) error {
 	t.store.bypass()
-	plan, err := backfill.New(ctx, t.topic, t.backfillEnv(), t.match, t.Tasks)
+	env, schedule := t.backfillEnv(), t.schedule()
+	env.Commands = commandline.Sync{Program: schedule.Program, File: schedule.File}
+	plan, err := backfill.New(ctx, t.topic, env, t.match, t.Tasks)
 	if err != nil {
 		return err
 	}

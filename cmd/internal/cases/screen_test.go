@@ -90,7 +90,7 @@ func TestStatusSaysWhatABackfillWaitsFor(t *testing.T) {
 		}
 	}
 	wantAfter("1", "1 of 3 import tasks are done; left: 0 2")
-	wantAfter("0 2 6 7 8 9 10 11", "Next: compact commit "+saved.Plan)
+	wantAfter("0 2 6 7 8 9 10 11", "Next: compact commit "+saved.Plan+" --sync /")
 }
 
 func TestLogsAndErrorsCanBeJSON(t *testing.T) {

@@ -74,9 +74,9 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 	case len(problems) > 0:
 		out.Command("Next: ", problems[0].Command)
 	case st.Backfill != nil && len(st.Backfill.TasksLeft) > 0:
-		out.Command("Unless it is running: ", st.Commands().Command(fmt.Sprintf("task %s %d", st.Backfill.ID, st.Backfill.TasksLeft[0])))
+		out.Command("Unless it is running: ", st.Backfill.Commands.Command(fmt.Sprintf("task %s %d", st.Backfill.ID, st.Backfill.TasksLeft[0])))
 	case st.Backfill != nil:
-		out.Command("Next: ", st.Commands().Command("commit "+string(st.Backfill.ID)))
+		out.Command("Next: ", st.Backfill.Commands.Command("commit "+string(st.Backfill.ID)))
 	case len(st.Tables) > 0:
 		out.Command("To query it: ", "compact status "+topic+" --query duckdb | python3")
 	default:
