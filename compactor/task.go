@@ -73,7 +73,8 @@ func basisOf(m *version, p *Plan) (string, error) {
 	for _, s := range overlapping(m.originals, p.Range()) {
 		list = append(list, segment{Object: s.Object})
 	}
-	basis := []any{m.Topic, m.Horizon, p.To, list, m.Quarantined, m.Settings.AsStored()}
+	settings := m.Manifest.Settings // those of the version depend on the memory of this process
+	basis := []any{m.Topic, m.Horizon, p.To, list, m.Quarantined, settings.AsStored()}
 	if p.isShuffled() {
 		basis = append(basis, "shuffle") // so the plan is void for a release that would misread its results
 	}

@@ -281,3 +281,26 @@ func TestARunThatWasResumedDeletesNothing(t *testing.T) {
 	}
 	w.verify()
 }
+
+// A process with little memory writes smaller segments than the settings say.
+func TestAPlanIsValidInAnyMemory(t *testing.T) {
+	whole := wideWorld(t)
+	whole.run()
+	for _, planned := range []int64{0, 128 << 20} {
+		w := wideWorld(t)
+		w.Set("segment_bytes=64MiB")
+		w.policy.Memory = planned
+		plan, p := w.savePlan(2)
+		for _, i := range slices.Concat(p.Rounds()...) {
+			w.policy.Memory = []int64{128 << 20, 0, 64 << 20}[i%3]
+			_, err := w.do(plan, i)
+			w.Must(err)
+		}
+		_, err := w.finish(plan)
+		w.Must(err)
+		if !slices.Equal(w.rows(), whole.rows()) {
+			t.Errorf("planned for %d bytes: the rows differ from those of one run", planned)
+		}
+		w.verify()
+	}
+}
