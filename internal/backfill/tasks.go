@@ -24,7 +24,7 @@ type taskResult struct {
 func taskName(index int) string { return "done-" + strconv.Itoa(index) }
 
 // Do does a task, unless it is done. Its errors are compactor.ErrNoTask, compactor.ErrNotDone for a task whose round must wait,
-// ErrVoid, and those of the source.
+// ErrNeedsMemory, ErrVoid, and those of the source.
 func (w *Work) Do(ctx context.Context, index int) (compactor.Done, error) {
 	done := compactor.Done{Topic: w.topic.Name(), Plan: w.Plan.ID, Index: index, State: "already_done"}
 	if w.IsCommitted() {
@@ -65,6 +65,9 @@ func (w *Work) explain(ctx context.Context, err error) error {
 func (w *Work) doTask(ctx context.Context, round Round, task int) (result taskResult, err error) {
 	if round == Import {
 		return result, w.importSplits(ctx, task)
+	}
+	if limit := w.env.Job.Policy.Memory; limit > 0 && limit < w.plannedMemory()/2 { // the rows of a task take about a quarter
+		return result, w.errNeedsMemory()
 	}
 	staged, m, err := w.stageAll(ctx)
 	if err != nil || w.joined.Compaction == "" {
@@ -280,18 +283,26 @@ func (w *Work) hasOlderRows(ctx context.Context) (bool, error) {
 // ErrNeedsMemory says that a process has less memory than the tasks of a plan were sized for.
 var ErrNeedsMemory = errors.New("the tasks of the backfill need more memory than this process has")
 
+// defaultMemory is what tasks are sized for without a limit, in bytes.
+const defaultMemory = 512 << 20
+
+func (w *Work) plannedMemory() int64 { return cmp.Or(w.Memory, defaultMemory) }
+
+func (w *Work) errNeedsMemory() error {
+	return fmt.Errorf("%w: they were planned for --max-memory %dMiB", ErrNeedsMemory, w.plannedMemory()>>20)
+}
+
 // Complete does all tasks that are not done, and commits. It takes the tasks of each round from the last, because schedulers begin with the
 // first.
 func (w *Work) Complete(ctx context.Context) (Result, error) {
-	const defaultMemory = 512 << 20
-	hasMemory := cmp.Or(w.env.Job.Policy.Memory, defaultMemory) >= cmp.Or(w.Memory, defaultMemory)
+	hasMemory := cmp.Or(w.env.Job.Policy.Memory, defaultMemory) >= w.plannedMemory()
 	for round, tasks := range w.Plan.Rounds() {
 		for _, index := range slices.Backward(tasks) {
 			if w.IsCommitted() || w.done[taskName(index)] {
 				continue
 			}
 			if rounds[round] != Import && !hasMemory {
-				return Result{}, ErrNeedsMemory
+				return Result{}, w.errNeedsMemory()
 			}
 			if _, err := w.Do(ctx, index); err != nil {
 				return Result{}, err

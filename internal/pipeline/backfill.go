@@ -86,7 +86,7 @@ func (t *turn) joinBackfill(ctx context.Context) phase {
 			work = nil
 			return nil
 		case errors.Is(err, backfill.ErrNeedsMemory), isCut(ctx, err): // its own tasks may well be running
-			t.log.Warn("the topic waits for its backfill", "topic", t.topic.Name(), "plan", work.Plan.ID)
+			t.log.Warn("the topic waits for its backfill", "topic", t.topic.Name(), "plan", work.Plan.ID, "reason", err)
 			return errLater
 		}
 		return err

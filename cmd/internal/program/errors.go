@@ -107,6 +107,7 @@ var outcomes = []struct {
 	{compactor.ErrNoPlan, NotFound, "nothing was changed. If the plan was committed, `compact status TOPIC` shows the result. Otherwise make another with `compact plan TOPIC --save`"},
 	{compactor.ErrNoTask, Usage, ""},
 	{compactor.ErrNotDone, Retryable, "no data is lost. Run these tasks with `compact task PLAN INDEX`, then run the same command again"},
+	{backfill.ErrNeedsMemory, Usage, "no data is lost. Give the task that much memory, or make another plan with the --max-memory of the tasks"},
 	{backfill.ErrVoid, Conflict, "no data is lost. Make another plan with `compact plan TOPIC --backfill`, or let `compact sync` import the source"},
 	{compactor.ErrVoid, Conflict, "no data is lost: another run compacted the topic, or its settings have changed. Make another plan with `compact plan TOPIC --save`"},
 	{compactor.ErrCannotRebuild, NotFound, "the compacted view was not replaced. Without a sync file, ingest the source into a new topic. If the rows are right as they are, and the settings are meant only for new messages, run `compact acknowledge TOPIC changed_fold`"},
