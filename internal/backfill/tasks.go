@@ -56,7 +56,11 @@ func (w *Work) explain(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil || errors.Is(err, manifest.ErrUnknown) {
 		return err
 	}
-	if endErr := w.refresh(ctx); errors.Is(endErr, ErrVoid) || (endErr == nil && w.IsCommitted()) {
+	endErr := w.refresh(ctx)
+	if errors.Is(endErr, ErrVoid) || (endErr == nil && w.IsCommitted()) {
+		return endErr
+	}
+	if endErr != nil && errors.Is(err, manifest.ErrMissing) { // that is damage only if the plan is still valid
 		return endErr
 	}
 	return err
