@@ -313,7 +313,7 @@ func TestTheSlotOfPostgres(t *testing.T) {
 			d.syncWith(Env{Resync: "public.t"}, "")
 			d.cycle("t", 0)
 			d.read("drop: v")
-			d.fails(Env{}, "--resync")
+			d.fails(Env{}, "compact repair public.t")
 			d.syncWith(Env{Resync: "public.t"}, "")
 			d.sql("insert into t values (5, 'v5')")
 			d.equal("the health", d.sync("")[0].Health, "ok")

@@ -85,7 +85,7 @@ func (w *world) runRemedy(advice string) {
 		w.entry["newest"] = "true"
 		err = run()
 	}
-	if failsWith("new snapshot") || failsWith("send all rows again") || failsWith("there are no such files") {
+	if failsWith("new snapshot") || failsWith("send all rows again") || failsWith("give the source back") || failsWith("there are no such files") {
 		w.feed.resend()
 		err = run()
 	}
