@@ -345,6 +345,7 @@ type slot struct {
 	dirty int64            // rows of new originals that have lost
 	older atomic.Int64     // rows of older segments that have lost
 	taken bool             // there is a best one
+	tail  uint8            // nothing writes it, so any goroutine may read it to bring the end of the slot into the cache
 
 	listed uint32 // of the joiner histories: the row that was added last
 }

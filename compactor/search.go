@@ -231,7 +231,7 @@ func (l *lookups) load(p partition, page segments.IndexPage, i, end int) int {
 	var loaded uint64
 	for _, number := range l.numbers[:n] {
 		slot := &p.slots[max(number, 1)-1]
-		loaded += slot.hi + uint64(slot.listed)
+		loaded += slot.hi + uint64(slot.tail)
 	}
 	l.n, l.loaded = n, loaded
 	return i
