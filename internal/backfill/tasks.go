@@ -67,11 +67,13 @@ func (w *Work) explain(ctx context.Context, err error) error {
 }
 
 func (w *Work) doTask(ctx context.Context, round Round, task int) (result taskResult, err error) {
+	if limit := w.env.Job.Policy.Memory; limit > 0 {
+		if err := w.checkMemory(2 * limit); err != nil { // half will do, because the rows of a task take about a quarter
+			return result, err
+		}
+	}
 	if round == Import {
 		return result, w.importSplits(ctx, task)
-	}
-	if limit := w.env.Job.Policy.Memory; limit > 0 && limit < w.plannedMemory()/2 { // the rows of a task take about a quarter
-		return result, w.errNeedsMemory()
 	}
 	staged, m, err := w.stageAll(ctx)
 	if err != nil || w.joined.Compaction == "" {
@@ -290,23 +292,27 @@ var ErrNeedsMemory = errors.New("the tasks of the backfill need more memory than
 // defaultMemory is what tasks are sized for without a limit, in bytes.
 const defaultMemory = 512 << 20
 
-func (w *Work) plannedMemory() int64 { return cmp.Or(w.Memory, defaultMemory) }
-
-func (w *Work) errNeedsMemory() error {
-	return fmt.Errorf("%w: they were planned for --max-memory %dMiB", ErrNeedsMemory, w.plannedMemory()>>20)
+// checkMemory returns ErrNeedsMemory if the plan was made for more bytes. An import task could run in less, but the error should come
+// before that work is done.
+func (w *Work) checkMemory(available int64) error {
+	planned := cmp.Or(w.Memory, defaultMemory)
+	if available < planned {
+		return fmt.Errorf("%w: they were planned for --max-memory %dMiB", ErrNeedsMemory, planned>>20)
+	}
+	return nil
 }
 
 // Complete does all tasks that are not done, and commits. It takes the tasks of each round from the last, because schedulers begin with the
 // first.
 func (w *Work) Complete(ctx context.Context) (Result, error) {
-	hasMemory := cmp.Or(w.env.Job.Policy.Memory, defaultMemory) >= w.plannedMemory()
-	for round, tasks := range w.Plan.Rounds() {
+	for _, tasks := range w.Plan.Rounds() {
 		for _, index := range slices.Backward(tasks) {
 			if w.IsCommitted() || w.done[taskName(index)] {
 				continue
 			}
-			if rounds[round] != Import && !hasMemory {
-				return Result{}, w.errNeedsMemory()
+			// Nobody has chosen this process for the tasks, so it takes them only if it surely has their memory.
+			if err := w.checkMemory(cmp.Or(w.env.Job.Policy.Memory, defaultMemory)); err != nil {
+				return Result{}, err
 			}
 			if _, err := w.Do(ctx, index); err != nil {
 				return Result{}, err

@@ -35,8 +35,7 @@ func TestTheTasksOfABackfillNeedTheMemoryOfItsPlan(t *testing.T) {
 		}
 	}
 	large := plan("2GiB")
-	want(0, `"done"`, "compact", "task", large, "0")
-	want(2, "--max-memory 2048MiB", "compact", "task", large, "1")
+	want(2, "--max-memory 2048MiB", "compact", "task", large, "0")
 	want(0, "--max-memory 2048MiB", "compact", "sync", file)
 
 	small := plan("128MiB")
