@@ -306,13 +306,13 @@ func (d *discards) stalledCycle() (finish func()) {
 	var cycle sync.WaitGroup
 	cycle.Go(func() {
 		defer noteReached()
-		_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
-			if op.Verb == fault.Put && strings.Contains(op.Key, "public.b") {
+		d.cycleWithout(func(key string) bool {
+			if strings.Contains(key, "public.b") {
 				noteReached()
 				<-goOn
 			}
-			return fault.None
-		})})
+			return false
+		})
 	})
 	<-reached
 	return func() {

@@ -48,7 +48,6 @@ type state struct {
 	hasOtherRows bool // another writer has appended last, as a restore does
 
 	// What the stream has shown.
-	isDiverged    bool            // the log has other transactions before the cursor than the topic has got
 	misfit        manifest.LSN    // see lane.misfit
 	truncated     map[uint32]bool // see lane.truncated
 	truncatesSome bool            // see lane.truncatesSome

@@ -110,7 +110,6 @@ func (t *table) plan(s state) plan {
 	if t.isRetiring() && s.turn() == t.loaded.turn() {
 		return t.planToRetire(s)
 	}
-	s.isDiverged = t.loaded.isDiverged && s.turn() == t.loaded.turn()
 	s.proof = t.proofOf(s)
 	s.misfit, s.relabeled = t.lane.misfit, t.lane.relabeled
 	s.misnamed, s.mayShareKeys, s.evidence = t.lane.misnamed, t.lane.mayShareKeys, t.evidence

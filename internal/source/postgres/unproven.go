@@ -16,6 +16,7 @@ import (
 
 // proof is what a cycle knows about the origin of a topic. The zero value is that of a topic which needs no proof.
 type proof struct {
+	isDiverged         bool // the log has other transactions before the cursor than the topic has got
 	isUnproven         bool
 	hasUnprovenChanges bool // it has transactions or other parts from after the slot's position, and the stream has not confirmed them
 }
