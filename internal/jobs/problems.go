@@ -148,20 +148,38 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 		}
 		all = append(all, p)
 	case s.State == lag.Stuck:
-		text := fmt.Sprintf("The source %s last made progress %s. A transaction may be open, a last line incomplete, or max-duration too short.", s.From, ago(s.Progress, now))
-		all = append(all, Problem{Kind: Failing, Title: "A source is stuck", Text: text, Command: repair})
+		text := fmt.Sprintf("The source %s last made progress %s.", s.From, ago(s.Progress, now))
+		all = append(all, Problem{Kind: Failing, Title: "A source is stuck", Text: text, Remedy: backlogRemedy(s), Command: repair})
 	case s.State == lag.Behind && time.Duration(s.Seconds)*time.Second > st.FreshFor:
 		text := fmt.Sprintf("The source %s has records from %s that are not imported yet.", s.From, ago(s.Since, now))
-		remedy := "wait, or give the cycles more time with max-duration. A transaction that is open in the source holds back all later records"
-		all = append(all, Problem{Kind: lag.Behind, Title: "The topic is far behind its source", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
+		all = append(all, Problem{Kind: lag.Behind, Title: "The topic is far behind its source", Text: text, Remedy: backlogRemedy(s), Command: st.Commands().Cycle()})
 	}
-	if s.State == lag.Stale {
-		remedy := "check the schedule. If it is meant to be slower, put a line such as `stale-after: 26h` at the top of the sync file. If the topic is retired, run `compact acknowledge " +
-			shell.Quote(topic) + " stale`"
-		text := fmt.Sprintf("The source %s was last read %s.", s.From, ago(s.Checked, now))
-		all = append(all, Problem{Kind: Stale, Title: "No sync is running", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
+	text := fmt.Sprintf("The source %s was last read %s.", s.From, ago(s.Checked, now))
+	switch {
+	case s.IsRemoved:
+		all = append(all, Problem{Kind: Stale, Title: "The sync file no longer has this topic", Text: text, Remedy: RemovedRemedy(topic), Command: st.Commands().Cycle()})
+	case s.State == lag.Stale:
+		remedy := "check the schedule, and that its sync file has the topic. If the schedule is meant to be slower, put a line such as " +
+			"`stale-after: 26h` at the top of that file. If the topic is retired, run `compact acknowledge " + shell.Quote(topic) + " stale`"
+		all = append(all, Problem{Kind: Stale, Title: "No sync reads the topic", Text: text, Remedy: remedy, Command: st.Commands().Cycle()})
 	}
 	return all
+}
+
+// backlogRemedy says what may keep the backlog of a source from being imported.
+func backlogRemedy(s lag.Source) string {
+	const moreTime = "Otherwise, give the cycles more time with max-duration"
+	if s.Files > 0 {
+		return "if a cycle warns that a file or an export is not complete, deliver all of it again. " + moreTime
+	}
+	return "end any transaction that is open in the source, because it holds back all later records. " + moreTime
+}
+
+// RemovedRemedy says what to do about a topic that an edit has taken out of its sync file.
+func RemovedRemedy(topic string) string {
+	name := shell.Quote(topic)
+	return "correct the sync file if that is a mistake. Otherwise, keep the topic as it is with `compact acknowledge " + name +
+		" stale`, or delete it with `compact delete " + name + "`"
 }
 
 // renameProblems tells of a table that readers still find under its old name, although it no longer changes. A dropped one misleads nobody.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 )
 
@@ -59,8 +60,25 @@ func (r *Result) alarmHealth() string {
 	return jobs.OK
 }
 
+// removedCause is why a topic is stale after an edit.
+const removedCause = "the sync file no longer has the topic"
+
+// warnOfRemoved logs and returns the topics that an edit has just taken out of the sync file. That may be a typing mistake.
+func (c *cycle) warnOfRemoved() []lag.Source {
+	removed := c.board().Removed(c.Topics.Now())
+	if len(removed) == 0 {
+		return nil
+	}
+	topics := c.listing.Names()
+	removed = slices.DeleteFunc(removed, func(s lag.Source) bool { return !slices.Contains(topics, s.Topic) })
+	for _, s := range removed {
+		c.log.Warn(removedCause+", so it is stale", "topic", s.Topic, "remedy", jobs.RemovedRemedy(s.Topic))
+	}
+	return removed
+}
+
 // healthChanges compares the results of a cycle with what was announced before, and updates that.
-func (c *cycle) healthChanges(results []Result, announced map[string]string) (changes []healthChange) {
+func (c *cycle) healthChanges(results []Result, removed []lag.Source, announced map[string]string) (changes []healthChange) {
 	isSeen := make(map[string]bool)
 	compare := func(name string, change healthChange) {
 		change.Was = cmp.Or(announced[name], jobs.OK)
@@ -90,8 +108,11 @@ func (c *cycle) healthChanges(results []Result, announced map[string]string) (ch
 	for _, r := range results { // a source that has got topics works again
 		compare(sourcePrefix+r.Source, healthChange{Source: r.Source, Health: jobs.OK})
 	}
-	for name := range announced {
-		if !isSeen[name] && c.Only == "" { // it has left the sync file
+	for _, s := range removed {
+		compare(s.Topic, healthChange{Topic: s.Topic, Source: s.From, Health: jobs.Stale, Cause: removedCause, Command: c.commands().Repair(s.Topic)})
+	}
+	for name, health := range announced {
+		if !isSeen[name] && c.Only == "" && health != jobs.Stale { // a stale topic is announced again if it returns to the sync file
 			delete(announced, name)
 		}
 	}
@@ -99,12 +120,12 @@ func (c *cycle) healthChanges(results []Result, announced map[string]string) (ch
 }
 
 // notify posts one message with all changes of health. If that fails, the next cycle tries again.
-func (c *cycle) notify(ctx context.Context, results []Result) {
+func (c *cycle) notify(ctx context.Context, results []Result, removed []lag.Source) {
 	if c.file.Alarms.Notify == "" {
 		return
 	}
 	announced := c.board().Announced()
-	if changes := c.healthChanges(results, announced); len(changes) > 0 {
+	if changes := c.healthChanges(results, removed, announced); len(changes) > 0 {
 		if err := call(ctx, http.MethodPost, c.file.Alarms.Notify, notification(changes)); err != nil {
 			c.log.Warn("the notification was not sent; the next cycle tries again", "err", err)
 			return

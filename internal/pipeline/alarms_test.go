@@ -2,12 +2,14 @@ package pipeline
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 )
@@ -116,4 +118,36 @@ func TestAFailureIsStoredBeforeASlowServerCanTakeTheTime(t *testing.T) {
 	if !strings.Contains(string(stored), "failing_since") {
 		t.Errorf("during the notification, the store has %s", stored)
 	}
+}
+
+func TestATopicThatLeavesTheFileIsAnnouncedUntilItIsBack(t *testing.T) {
+	h := newHooks(t)
+	right := "{notify: " + h.URL + ", sources: [{from: s3://in/t/, topic: orders, key: id}]}"
+	w := newWorld(t, right)
+	w.putText("t/1.csv", "id,v\n1,a\n")
+	w.equal("the first cycle", h.after(w, 200, Env{}), "")
+
+	w.text = strings.Replace(right, "orders", "ordrs", 1)
+	const stale = " is stale: the sync file no longer has the topic. Run `compact repair %s --sync f.yaml`."
+	w.equal("a typing mistake", h.after(w, 200, Env{}), "POST Ledgerfold: orders"+fmt.Sprintf(stale, "orders"))
+	w.equal("its warning", strings.Count(w.log.String(), "compact acknowledge orders stale"), 1)
+	w.equal("the next cycle", h.after(w, 200, Env{}), "")
+
+	w.text = right
+	w.equal("its correction", h.after(w, 200, Env{}), "POST Ledgerfold: orders is ok again.\nLedgerfold: ordrs"+fmt.Sprintf(stale, "ordrs"))
+	w.equal("the next cycle", h.after(w, 200, Env{}), "")
+}
+
+func TestAnExcludedTopicIsNotStale(t *testing.T) {
+	h := newHooks(t)
+	w := newWorld(t, "{notify: "+h.URL+", sources: [{from: s3://in/dump/, topic: '*', key: id}]}")
+	w.putText("dump/a.csv", "id\n1\n")
+	w.putText("dump/b.csv", "id\n1\n")
+	h.after(w, 200, Env{})
+	w.text = strings.Replace(w.text, "key: id", "key: id, exclude: [b]", 1)
+	w.advance(2 * time.Hour)
+	w.equal("the notification", h.after(w, 200, Env{}), "")
+	reports, err := lag.Read(t.Context(), w.store)
+	w.ok(err)
+	w.equal("its sources", reports.StatusOf(w.latest("b"), w.now()).Sources, "[]")
 }

@@ -265,7 +265,8 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		return report, fmt.Errorf("%w: no source of %s has the topic %q", manifest.ErrTopicNotFound, f.Name, c.Only)
 	}
 	if hasWritten {
-		c.notify(closing, report.Results) // after the board, so that a slow server cannot keep a failure out of the store
+		removed := c.warnOfRemoved()
+		c.notify(closing, report.Results, removed) // after the board, so that a slow server cannot keep a failure out of the store
 		c.forgetDeleted(work)
 		c.beat(closing, report.Results)
 	}
@@ -316,7 +317,7 @@ func (c *cycle) list(ctx context.Context) error {
 
 // schedule describes the cycles of the file for the board.
 func (c *cycle) schedule() lag.Schedule {
-	s := lag.Schedule{Program: c.commands().Program, StaleAfter: c.file.staleAfter, IsByHand: c.IsByHand}
+	s := lag.Schedule{Program: c.commands().Program, StaleAfter: c.file.staleAfter, IsByHand: c.IsByHand, IsPartial: c.Only != ""}
 	if info, err := os.Stat(c.file.Name); err == nil && info.Mode().IsRegular() {
 		s.File, _ = filepath.Abs(c.file.Name) // or it stays unknown
 	}

@@ -340,7 +340,7 @@ const wordsHelp = `ROWS counts the rows of the table, and MESSAGES those of the 
 const healthHelp = `  ok           all messages are compacted
   new          there are messages to compact
   waiting      an open transaction holds back compaction
-  stale        no sync has run for an hour, or for twice the usual time between cycles
+  stale        no sync has read it for too long, or it has left the sync file
   suspect      the topic may differ from its source
   failing      the last cycle failed, or imports make no progress
   quarantined  a damaged segment blocks compaction

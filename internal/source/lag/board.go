@@ -20,7 +20,7 @@ import (
 const forgetAfter = 30 * 24 * time.Hour // for sources and reports that no cycle has touched
 
 // Board collects what one cycle sees. It costs a LIST and a GET, and with news a PUT and a DELETE, for any number of
-// topics. It is safe for concurrent use.
+// topics. It reads other reports only if they are news to it (see edits.go). It is safe for concurrent use.
 type Board struct {
 	store    objstore.Store
 	writer   string
@@ -28,14 +28,17 @@ type Board struct {
 	listed   []object
 	err      error // of Open
 
-	last    report  // of the writer
-	before  report  // last, or if there is none the last one before the sync file was edited
-	earlier Reports // of other writers, if this one is new
+	loaded Reports // that of the writer, and those that are news to it
+	hasAll bool    // loaded has all reports
+	last   report  // of the writer
+	before report  // last, or if there is none the last one before the sync file was edited
 
 	mu        sync.Mutex
 	sources   map[pair]Source
 	unmatched []Pending
 	records   map[string]record // by topic
+	inherited map[string]record // by topic, of other versions of the sync file
+	excluded  map[string]bool
 	histories map[string]string // see report.Histories
 	announced map[string]string
 	hasNews   bool
@@ -48,16 +51,18 @@ type pair struct{ topic, from string }
 // Save returns its error.
 func Open(ctx context.Context, store objstore.Store, id string, schedule Schedule) *Board {
 	b := &Board{store: store, writer: fmt.Sprintf("%.8x", sha256.Sum256([]byte(id))), schedule: schedule, sources: make(map[pair]Source)}
-	b.listed, b.earlier, b.err = load(ctx, store, b.writer)
-	if own, ok := b.earlier[b.writer]; ok {
-		b.last, b.earlier = own, nil
-	}
+	var found listing
+	found, b.err = load(ctx, store, b.writer)
+	b.listed, b.loaded, b.hasAll = found.objects, found.reports, found.isAll
+	b.last = b.loaded[b.writer]
 	b.before = b.last
-	if b.before.At.IsZero() {
-		b.before = b.earlier.predecessor(schedule)
-	}
-	b.records, b.announced = make(map[string]record), b.before.Announced
-	maps.Copy(b.records, b.before.Records)
+	b.records, b.inherited = make(map[string]record), make(map[string]record)
+	maps.Copy(b.records, b.last.Records)
+	b.announced = make(map[string]string)
+	maps.Copy(b.announced, b.last.Announced)
+	b.takeOver()
+	b.excluded = make(map[string]bool)
+	maps.Copy(b.excluded, b.last.Excluded)
 	b.histories = make(map[string]string)
 	maps.Copy(b.histories, b.last.Histories)
 	for _, s := range b.last.Sources {
@@ -72,11 +77,13 @@ func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err er
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := pair{topic, from}
-	was, isKnown := b.known(p, now)
+	b.inherit(topic)
+	was, isKnown := b.known(p)
 	s := was.after(now.UTC(), left, err)
+	isOld := now.Sub(was.Checked) >= b.schedule.heartbeat() // the last report may be of a cycle that has left it out
 	was.Checked, was.Progress = s.Checked, s.Progress
 	was.Retained = s.Retained // it changes with each write to the database, so it waits for the heartbeat
-	b.sources[p], b.hasNews = s, b.hasNews || !isKnown || left.HasMoved || s != was
+	b.sources[p], b.hasNews = s, b.hasNews || !isKnown || isOld || left.HasMoved || s != was
 	return s.at(now, StuckAfter)
 }
 
@@ -84,28 +91,27 @@ func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err er
 func (b *Board) Last(topic, from string, now time.Time) Source {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s, _ := b.known(pair{topic, from}, now)
+	s, _ := b.known(pair{topic, from})
 	return s.at(now, math.MaxInt64) // a cycle is running
 }
 
 // known returns what the board, or else an earlier report, has of a source. isOwn says that the board has it.
-func (b *Board) known(p pair, now time.Time) (s Source, isOwn bool) {
+func (b *Board) known(p pair) (s Source, isOwn bool) {
 	if s, isOwn = b.sources[p]; isOwn {
 		return s, true
 	}
-	s = Source{Topic: p.topic, From: p.from}
-	for _, earlier := range b.earlier.of(p.topic, now) {
-		if earlier.From == p.from {
-			s = earlier
-		}
+	if s, _, _ = b.loaded.lastRead(p.topic); s.From == p.from {
+		return s, false
 	}
-	return s, false
+	return Source{Topic: p.topic, From: p.from}, false
 }
 
 // Exclude ends the alarms of a source that the sync file leaves out. It adds none to the board, because another file may read that.
 func (b *Board) Exclude(topic, from string, now time.Time) {
 	b.mu.Lock()
 	_, isOwn := b.sources[pair{topic, from}]
+	b.hasNews = b.hasNews || !b.excluded[topic]
+	b.excluded[topic] = true
 	b.mu.Unlock()
 	if isOwn {
 		b.Imported(topic, from, now, Excluded, nil)
@@ -128,6 +134,7 @@ func (b *Board) Published(topic string, now time.Time) {
 func (b *Board) KeepsHistory(topic, table string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.inherit(topic)
 	b.hasNews = b.hasNews || b.histories[topic] != table
 	if table == "" {
 		delete(b.histories, topic)
@@ -140,11 +147,17 @@ func (b *Board) KeepsHistory(topic, table string) {
 func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	next := report{Began: cmp.Or(b.last.Began, now.UTC()), Previous: b.last.At, At: now.UTC(), Unmatched: b.unmatched}
+	next := report{writer: b.writer, Began: cmp.Or(b.last.Began, now.UTC()), Previous: b.last.At, At: b.after(now), Unmatched: b.unmatched}
 	next.Schedule, next.Gaps = b.schedule, b.before.nextGaps(now)
 	if b.schedule.IsByHand || b.before.Schedule.IsByHand {
 		next.Gaps, next.Previous = b.before.gaps(), time.Time{}
 	}
+	if b.schedule.IsPartial {
+		next.Unmatched = sortPending(slices.Concat(b.unmatched, b.last.Unmatched))
+	}
+	isOvertaken := b.last.At.IsZero() || b.last.Schedule.IsPartial || len(b.loaded.since(b.last)) > 0
+	next.Schedule.IsPartial = b.schedule.IsPartial && isOvertaken
+	next.Excluded = b.excluded
 	next.Records, next.Announced = bounded(b.records, now), b.announced
 	next.Histories = b.histories
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
@@ -153,12 +166,24 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 			next.Sources = append(next.Sources, s.at(now, next.staleAfter()))
 		}
 	}
+	next.Peers = b.peersOf(next)
 	b.saved = next
-	hasNews := b.hasNews || !slices.Equal(next.Unmatched, b.last.Unmatched) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
+	hasNews := b.hasNews || isOvertaken || !slices.Equal(next.Unmatched, b.last.Unmatched) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
 	if b.err != nil || !hasNews && now.Sub(b.last.At).Abs() < b.schedule.heartbeat() {
 		return next.Sources, b.err
 	}
 	return next.Sources, b.write(ctx, next)
+}
+
+// Removed returns the sources of the topics that an edit has taken out of the sync file, in the first whole cycle after that edit.
+// It is called after Save.
+func (b *Board) Removed(now time.Time) []Source {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.hasAll {
+		return nil
+	}
+	return b.loaded.removedBy(b.saved, now)
 }
 
 // write stores a report, and deletes those that it replaces or that are forgotten.

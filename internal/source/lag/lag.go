@@ -7,6 +7,7 @@ package lag
 import (
 	"cmp"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
@@ -51,7 +52,7 @@ const (
 	Behind  = "behind"  // the last import has left records
 	Failing = "failing" // an import has failed, and none has succeeded or made progress since
 	Stuck   = "stuck"   // imports have made no progress for StuckAfter
-	Stale   = "stale"   // there was no import for longer than the Schedule allows
+	Stale   = "stale"   // there was no import for longer than the Schedule allows, or see Source.IsRemoved
 )
 
 // Source is how far a topic is behind one of its sources.
@@ -63,6 +64,9 @@ type Source struct {
 	State   string `json:"state"`
 	Seconds int64  `json:"lag_seconds"`
 	IsStuck bool   `json:"-"` // Stuck or Stale
+
+	// IsRemoved says that the source is Stale because an edit has taken its topic out of the sync file.
+	IsRemoved bool `json:"removed,omitempty"`
 
 	// The Backlog of the last import that could look. Records is null while files wait.
 	Records segments.Null[int64] `json:"lag_records"`
@@ -134,6 +138,15 @@ func (s Source) at(now time.Time, staleAfter time.Duration) Source {
 		s.State = OK
 	}
 	s.IsStuck, s.Seconds = s.State == Stale || s.State == Stuck, secondsBetween(cmp.Or(s.Since, now), now)
+	return s
+}
+
+// removed is at for a source whose topic has left its sync file.
+func (s Source) removed(now time.Time) Source {
+	s = s.at(now, math.MinInt64)
+	s.IsRemoved = true
+	s.Failing = time.Time{} // no cycle tries it any more
+	s.Cause = ""
 	return s
 }
 

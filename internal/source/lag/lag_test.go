@@ -119,7 +119,7 @@ func TestAnEditedFileTakesOverItsSources(t *testing.T) {
 	w.cycle(time.Minute, "moved", w.imports("new", None, nil))
 	w.want("new ok 0 0")
 	w.cycle(time.Minute, "first", w.imports("k", None, nil))
-	w.want("k ok 0 0; new ok 0 0")
+	w.want("k ok 0 0")
 }
 
 func TestIdleCyclesSeldomWriteAndLeaveOneObject(t *testing.T) {
@@ -129,7 +129,8 @@ func TestIdleCyclesSeldomWriteAndLeaveOneObject(t *testing.T) {
 	written := make(map[object]bool)
 	for range 30 {
 		w.cycle(time.Minute, "file", w.imports("k", None, nil))
-		listed, _, err := load(t.Context(), &w.store, "")
+		found, err := load(t.Context(), &w.store, "")
+		listed := found.objects
 		if len(listed) != 1 {
 			t.Fatal(listed, err)
 		}

@@ -25,22 +25,14 @@ func (b *Board) Unmatched(from string, now time.Time, err error) {
 }
 
 // Pending returns the sources of running syncs that have none of the given topics.
-//
-// An edited sync file is a new writer, and the report of the old file stays. So a report counts only if it was written
-// after the newest writer began. Other syncs that still run are back with their next heartbeat.
 func (all Reports) Pending(topics []string, now time.Time) (pending []Pending) {
 	exists := make(map[string]bool, len(topics))
 	for _, topic := range topics {
 		exists[topic] = true
 	}
-	var newest time.Time
 	for _, r := range all {
-		if r.Began.After(newest) {
-			newest = r.Began
-		}
-	}
-	for _, r := range all {
-		if r.At.Before(newest) || now.Sub(r.At) > r.staleAfter() {
+		isEdited := slices.ContainsFunc(all.since(r), func(later report) bool { return later.follows(r) })
+		if isEdited || now.Sub(r.At) > r.staleAfter() {
 			continue
 		}
 		pending = append(pending, r.Unmatched...)
@@ -59,21 +51,21 @@ func sortPending(list []Pending) []Pending {
 }
 
 // ForgetPending removes the sources without one of some topics from the reports of a sync file, because a cycle of that file has had no
-// error. Its writer is not new if an edit was undone, so the report of the edit would still count. A sync that still fails brings its
-// sources back with its next cycle.
+// error. A mistake that was made twice looks like a sync of its own (see edits.go), so its report would count until it is stale. A sync
+// that still fails brings its sources back with its next cycle.
 func ForgetPending(ctx context.Context, store objstore.Store, file string, topics []string) error {
-	listed, reports, err := load(ctx, store, "")
+	found, err := load(ctx, store, "")
 	if err != nil {
 		return err
 	}
-	for writer, r := range reports {
+	for _, r := range found.reports {
 		had := len(r.Sources) + len(r.Unmatched)
 		r.Sources = slices.DeleteFunc(r.Sources, func(s Source) bool { return s.Cause != "" && !slices.Contains(topics, s.Topic) })
 		r.Unmatched = slices.DeleteFunc(r.Unmatched, func(p Pending) bool { return p.Cause != "" })
 		if r.Schedule.File != file || len(r.Sources)+len(r.Unmatched) == had {
 			continue
 		}
-		if err := (&Board{store: store, writer: writer, listed: listed}).write(ctx, r); err != nil {
+		if err := found.replace(ctx, store, r); err != nil {
 			return err
 		}
 	}

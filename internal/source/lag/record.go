@@ -53,6 +53,7 @@ func (b *Board) Record(topic string, c Cycle) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.At = c.At.UTC()
+	b.inherit(topic)
 	r, isKnown := b.records[topic]
 	r.Cycles = slices.Clone(r.Cycles)
 	if !isKnown || len(r.Cycles) == 0 {

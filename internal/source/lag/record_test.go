@@ -86,14 +86,15 @@ func TestWhenASourceIsStale(t *testing.T) {
 	}
 }
 
-func TestASourceThatHasLeftItsSyncFileIsNotStale(t *testing.T) {
-	for file, want := range map[string]int{"/a.yaml": 0, "/b.yaml": 1} {
+func TestATopicThatHasLeftItsSyncFileIsStaleUntilItIsRetired(t *testing.T) {
+	for file, isRemoved := range map[string]bool{"/a.yaml": true, "/b.yaml": false} {
 		w := &world{T: t, now: start, schedule: Schedule{File: "/a.yaml"}}
 		w.cycle(0, "before", w.imports("k", None, nil))
 		w.schedule.File = file
 		w.cycle(2*time.Hour, "after", func(b *Board) { b.Imported("other", "k", w.now, None, nil) })
-		if got := len(w.status("orders").Sources); got != want {
-			t.Errorf("after a cycle of %s, the topic has %d sources, want %d", file, got, want)
+		w.want("k stale 0 7200")
+		if st := w.status("orders"); st.Sources[0].IsRemoved != isRemoved || !st.Synced.Equal(start) {
+			t.Errorf("after a cycle of %s: %+v", file, st)
 		}
 		hasRetired, err := Retire(t.Context(), &w.store, "orders", w.now)
 		if !hasRetired || err != nil || len(w.status("orders").Sources) != 0 || len(w.status("other").Sources) != 1 {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -33,6 +34,8 @@ func (o object) key() string { return fmt.Sprintf("%s%s/%020d", folder, o.writer
 
 // report is what a Board stores.
 type report struct {
+	writer string
+
 	Began    time.Time `json:"began"`             // At of the writer's first report
 	Previous time.Time `json:"previous,omitzero"` // At of the one before this
 	At       time.Time `json:"at"`
@@ -45,6 +48,10 @@ type report struct {
 	Records   map[string]record `json:"records,omitempty"`   // by topic
 	Histories map[string]string `json:"histories,omitempty"` // the Backlog.Table of each history that has one
 	Announced map[string]string `json:"announced,omitempty"` // see Board.Announced
+	Excluded  map[string]bool   `json:"excluded,omitempty"`  // the topics that the sync file leaves out on purpose
+
+	// Peers has the writers after whose reports this one has come back. It is true for those that read one of its topics.
+	Peers map[string]bool `json:"peers,omitempty"`
 }
 
 func (r report) of(topic string) []Source {
@@ -61,83 +68,87 @@ type Reports map[string]report
 
 // Read costs a LIST, and a GET for each file and shard that is synced. Without the permission it finds no reports.
 func Read(ctx context.Context, store objstore.Store) (Reports, error) {
-	_, reports, err := load(ctx, store, "")
+	found, err := load(ctx, store, "")
 	if errors.Is(err, objstore.ErrDenied) {
 		return nil, nil
 	}
-	return reports, err
+	return found.reports, err
 }
 
-// load lists all reports. It reads the last one of a writer, or if that has none the last one of each.
-func load(ctx context.Context, store objstore.Store, writer string) (listed []object, reports Reports, err error) {
+// listing is what load has found.
+type listing struct {
+	objects []object
+	reports Reports
+	isAll   bool // reports has the last one of each writer
+}
+
+// load lists all reports. It reads the last one of a writer and those that are news to it, or if it has none the last one of each.
+func load(ctx context.Context, store objstore.Store, writer string) (found listing, err error) {
 	for range 4 {
-		if listed, reports, err = loadOnce(ctx, store, writer); !errors.Is(err, objstore.ErrNotFound) { // else it was replaced
+		if found, err = loadOnce(ctx, store, writer); !errors.Is(err, objstore.ErrNotFound) { // else it was replaced
 			break
 		}
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("read the lag of the sources: %w", err)
+		return listing{}, fmt.Errorf("read the lag of the sources: %w", err)
 	}
-	return listed, reports, nil
+	return found, nil
 }
 
-func loadOnce(ctx context.Context, store objstore.Store, writer string) (listed []object, _ Reports, _ error) {
+func loadOnce(ctx context.Context, store objstore.Store, writer string) (found listing, _ error) {
 	last := make(map[string]object)
 	for e, err := range store.List(ctx, folder, "") {
 		if err != nil {
-			return nil, nil, err
+			return found, err
 		}
 		name, digits, _ := strings.Cut(strings.TrimPrefix(e.Key, folder), "/")
 		millis, _ := strconv.ParseInt(digits, 10, 64)
 		if o := (object{name, millis}); o.key() == e.Key {
-			listed, last[name] = append(listed, o), o
+			found.objects, last[name] = append(found.objects, o), o
 		}
 	}
-	if own, ok := last[writer]; ok {
-		last = map[string]object{writer: own}
-	}
-	reports := make(Reports)
-	for name, o := range last {
-		body, err := store.Get(ctx, o.key(), maxReportBytes)
-		if err != nil {
-			return nil, nil, err
+	found.reports = make(Reports)
+	if o, ok := last[writer]; ok {
+		if err := found.reports.read(ctx, store, o); err != nil {
+			return found, err
 		}
-		if r := (report{}); json.Unmarshal(body, &r) == nil { // the next cycle replaces a damaged one
-			reports[name] = r
+		delete(last, writer)
+	}
+	others := slices.Collect(maps.Keys(last))
+	found.isAll = true
+	if own, ok := found.reports[writer]; ok {
+		others, found.isAll = own.news(last)
+	}
+	for _, other := range others {
+		if err := found.reports.read(ctx, store, last[other]); err != nil {
+			return found, err
 		}
 	}
-	return listed, reports, nil
+	return found, nil
 }
 
-// about returns the reports that count for a topic, the newest first. A file that was edited is a new writer: it replaces those that
-// have not read the topic's sources since.
-func (all Reports) about(topic string) (current []report) {
-	var newest time.Time
-	for _, r := range all {
-		if len(r.of(topic)) > 0 && r.Began.After(newest) {
-			newest = r.Began
-		}
+// read adds a report, unless it is damaged. The next cycle of its writer replaces that.
+func (all Reports) read(ctx context.Context, store objstore.Store, o object) error {
+	body, err := store.Get(ctx, o.key(), maxReportBytes)
+	if r := (report{writer: o.writer}); err == nil && json.Unmarshal(body, &r) == nil {
+		all[o.writer] = r
 	}
-	for _, r := range all {
-		_, hasRecord := r.Records[topic] // a history has no source
+	return err
+}
+
+// lastAbout returns the report of the last cycle that has had a topic, and when that was.
+func (all Reports) lastAbout(topic string) (last report, at time.Time) {
+	if s, r, isFound := all.lastRead(topic); isFound {
+		return r, s.Checked
+	}
+	for _, r := range all { // a history has no source
+		_, hasRecord := r.Records[topic]
 		_, hasHistory := r.Histories[topic]
-		if (hasRecord || hasHistory || len(r.of(topic)) > 0) && !r.At.Before(newest) {
-			current = append(current, r)
+		if (hasRecord || hasHistory) && r.At.After(last.At) {
+			last = r
 		}
 	}
-	slices.SortFunc(current, func(a, b report) int { return b.At.Compare(a.At) })
-	return current
-}
-
-// of returns the sources of a topic. Those that were removed from their sync file do not count.
-func (all Reports) of(topic string, now time.Time) (sources []Source) {
-	for _, r := range slices.DeleteFunc(all.about(topic), all.isReplaced) {
-		for _, s := range r.of(topic) {
-			sources = append(sources, s.at(now, r.staleAfter()))
-		}
-	}
-	slices.SortFunc(sources, func(a, b Source) int { return cmp.Or(cmp.Compare(a.From, b.From), b.Checked.Compare(a.Checked)) })
-	return slices.CompactFunc(sources, func(a, b Source) bool { return a.From == b.From })
+	return last, last.At
 }
 
 // Status is the lag of one topic.
@@ -155,7 +166,7 @@ type Status struct {
 	// FreshFor is how far the topic may be behind.
 	FreshFor time.Duration `json:"-"`
 
-	historyTables []string // see report.Histories
+	historyTable string // see report.Histories
 }
 
 // Table says when a table got its last version.
@@ -167,33 +178,20 @@ type Table struct {
 // StatusOf returns the lag of the topic whose latest version is m. If no sync reads it, that is what imports of
 // merged partitions have noted in m.
 func (all Reports) StatusOf(m *manifest.Manifest, now time.Time) (st Status) {
-	st.FreshFor = StuckAfter
-	if reports := all.about(m.Name); len(reports) > 0 {
-		r := reports[0]
-		st.Cycles, st.Usage = r.Records[m.Name].Cycles, r.Records[m.Name].Usage
-		st.Schedule, st.FreshFor = r.Schedule, r.staleAfter()
-		if len(r.of(m.Name)) == 0 {
-			st.Synced = r.At
-		}
+	last, synced := all.lastAbout(m.Name)
+	st.Cycles, st.Usage = last.Records[m.Name].Cycles, last.Records[m.Name].Usage
+	st.Schedule, st.FreshFor, st.Synced = last.Schedule, last.staleAfter(), synced
+	if table, isKept := last.Histories[m.Name]; isKept && len(all.successors(last)) == 0 {
+		st.historyTable = table
 	}
-	for _, r := range all {
-		if table, isKept := r.Histories[m.Name]; isKept && !all.isReplaced(r) {
-			st.historyTables = append(st.historyTables, table)
-		}
-	}
-	isImporting := m.Kind == "append" && now.Sub(m.Time) < st.FreshFor // a long cycle reports only at its end
-	for _, s := range all.of(m.Name, now) {
-		if s.State == Stale && isImporting && m.Time.After(s.Checked) {
+	if s, isFound := all.sourceOf(m.Name, now); isFound {
+		isImporting := m.Kind == "append" && now.Sub(m.Time) < st.FreshFor // a long cycle reports only at its end
+		if s.State == Stale && !s.IsRemoved && isImporting && m.Time.After(s.Checked) {
 			s = s.at(now, math.MaxInt64)
-		}
-		if s.Checked.After(st.Synced) {
-			st.Synced = s.Checked
 		}
 		st.published(s.Published, now)
 		s.Topic, s.Published = "", time.Time{}
-		st.Sources = append(st.Sources, s)
-	}
-	if len(st.Sources) > 0 {
+		st.Sources = []Source{s}
 		return st
 	}
 	for _, merged := range m.Merged {
@@ -236,5 +234,5 @@ func (st *Status) FindTable(ctx context.Context, t *manifest.Topic) error {
 
 // KeepsTable reports whether syncs keep a table of the topic at a Backlog.Table.
 func (st *Status) KeepsTable(table string) bool {
-	return slices.Contains(st.historyTables, table) || slices.ContainsFunc(st.Sources, func(s Source) bool { return s.Table == table })
+	return st.historyTable == table || slices.ContainsFunc(st.Sources, func(s Source) bool { return s.Table == table })
 }

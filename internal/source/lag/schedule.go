@@ -20,11 +20,14 @@ type Schedule struct {
 
 	// IsByHand says that a person has run the cycle, so the times before and after it are no gaps of the schedule.
 	IsByHand bool `json:"by_hand,omitempty"`
+
+	// IsPartial says that the cycle takes only one topic. A report has it until its writer has had a whole cycle after all other writers.
+	IsPartial bool `json:"partial,omitempty"`
 }
 
-// isSameAs reports whether two schedules run the same sync file, which may have been edited in between.
+// isSameAs reports whether two schedules seem to run the same sync file, which may have been edited in between.
 func (s Schedule) isSameAs(other Schedule) bool {
-	return s.File != "" && s.File == other.File && s.Program == other.Program && s.Shard == other.Shard
+	return s.File == other.File && s.Program == other.Program && s.Shard == other.Shard
 }
 
 // heartbeat returns how often a report without news is written.
@@ -62,53 +65,33 @@ func (r report) staleAfter() time.Duration {
 	return max(StuckAfter, 2*gaps[(len(gaps)-1)/2])
 }
 
-// isReplaced reports whether the sync file of a report was edited, and only the new one has run since.
-func (all Reports) isReplaced(r report) bool {
-	for _, other := range all {
-		if other.Schedule.isSameAs(r.Schedule) && other.Began.After(r.At) && other.overlaps(r) {
-			return true
-		}
-	}
-	return false
-}
-
-// overlaps reports whether two reports share a topic or a source. Containers can have unrelated sync files at the same path.
-func (r report) overlaps(other report) bool {
-	isRead := make(map[string]bool)
-	for _, s := range other.Sources {
-		isRead[s.From] = true
-	}
-	return slices.ContainsFunc(r.Sources, func(s Source) bool { return len(other.of(s.Topic)) > 0 || isRead[s.From] })
-}
-
-// predecessor returns the newest report of a schedule, which is zero if there is none.
-func (all Reports) predecessor(s Schedule) (newest report) {
-	for _, r := range all {
-		if r.Schedule.isSameAs(s) && r.At.After(newest.At) {
-			newest = r
-		}
-	}
-	return newest
-}
-
-// Retire removes the stale sources of a topic from the reports, because no sync is meant to read them any more. It reports
-// whether there were any. A cycle that reads them again brings them back.
+// Retire removes a stale topic from the reports, because no sync is meant to read it any more. It reports whether the topic was
+// stale. A cycle that reads it again brings it back.
 func Retire(ctx context.Context, store objstore.Store, topic string, now time.Time) (hasRetired bool, _ error) {
-	listed, reports, err := load(ctx, store, "")
+	found, err := load(ctx, store, "")
 	if err != nil {
 		return false, err
 	}
-	for writer, r := range reports {
-		left := slices.DeleteFunc(slices.Clone(r.Sources), func(s Source) bool { return s.Topic == topic && s.at(now, r.staleAfter()).State == Stale })
-		if len(left) == len(r.Sources) {
+	if s, isFound := found.reports.sourceOf(topic, now); !isFound || s.State != Stale {
+		return false, nil
+	}
+	for _, r := range found.reports.since(report{}) {
+		_, hasRecord := r.Records[topic]
+		if len(r.of(topic)) == 0 && !hasRecord {
 			continue
 		}
-		r.Sources, hasRetired = left, true
-		if err := (&Board{store: store, writer: writer, listed: listed}).write(ctx, r); err != nil {
-			return hasRetired, err
+		r.Sources = slices.DeleteFunc(r.Sources, func(s Source) bool { return s.Topic == topic })
+		delete(r.Records, topic)
+		if err := found.replace(ctx, store, r); err != nil {
+			return false, err
 		}
 	}
-	return hasRetired, nil
+	return true, nil
+}
+
+// replace stores a changed report in the name of its writer.
+func (l listing) replace(ctx context.Context, store objstore.Store, r report) error {
+	return (&Board{store: store, writer: r.writer, listed: l.objects}).write(ctx, r)
 }
 
 // ProgramsOf returns the programs that sync some topics, as far as the reports know them.
