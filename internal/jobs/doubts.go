@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,11 +41,23 @@ func DoubtsOf(m *manifest.Manifest, synced commandline.Sync) []Doubt {
 		if m.IsEventTable() && m.Postgres == nil && m.RepairFor(d.Kind) == repairs.Resync {
 			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
 		}
+		if d.Kind == manifest.DoubtFold {
+			doubts[i].Remedy += ". If the change is a mistake, set the earlier fold and order again first: a setting that you only remove from the sync file keeps its value"
+		}
 		if d.Kind == manifest.DoubtLogGap && m.Postgres != nil {
 			doubts[i].Remedy = rowsAfterGap(m) + doubts[i].Remedy
 		}
 	}
 	return doubts
+}
+
+// FoldOf returns the fold and the order of a topic as assignments.
+func FoldOf(s manifest.Settings) string {
+	order := "position"
+	if s.EventTimeOrder {
+		order = "event_time"
+	}
+	return fmt.Sprintf("fold=%s order=%s", cmp.Or(s.Fold, "last"), order)
 }
 
 // rowsAfterGap begins the remedy for a gap in the log of a Postgres table with what has become of its rows.

@@ -235,7 +235,7 @@ func (r *run) repair(ctx context.Context, before lag.Reports) (err error) {
 	if err := r.look(ctx); err != nil {
 		return err
 	}
-	isStale := func(s lag.Source) bool { return s.State == lag.Stale }
+	isStale := func(s lag.Source) bool { return s.State == lag.Stale && !s.IsRemoved }
 	sources := before.StatusOf(r.m, r.topic.Now()).Sources
 	r.result.WasStale = r.hasSource() && slices.ContainsFunc(sources, isStale)
 	r.result.WasFailing = r.hasSource() && slices.ContainsFunc(sources, lag.Source.IsFailing)
@@ -329,7 +329,7 @@ func (r *run) rebuild(ctx context.Context) error {
 		return nil
 	}
 	r.planned = append(r.planned, repairs.Rebuild)
-	if !r.begin("rebuild", "compact the log again with the current fold and order (%s)", doubts) {
+	if !r.begin("rebuild", "compact the log again with the topic's settings %s (%s)", jobs.FoldOf(r.m.Settings), doubts) {
 		return nil
 	}
 	if r.m.Unfolded && r.m.Settings.Fold != manifest.FoldAll {

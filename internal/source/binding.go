@@ -237,7 +237,7 @@ func (t *Import) bind(ctx context.Context, m *Match) error {
 	}
 	if r.isOtherSource() {
 		r.Next.HasOthers = r.Next.HasOthers || !t.Snapshot
-		t.Doubts.Raise(manifest.DoubtOtherSource, "it was filled from %s, and now from %s", r.Stored.From, r.Next.From)
+		t.Doubts.Raise(manifest.DoubtOtherSource, "it was filled from %s, and then from %s", r.Stored.From, r.Next.From)
 	}
 	if len(r.Changed) > 0 {
 		r.Next.HasOtherKeys = r.Next.HasOtherKeys || r.HasOtherKeys()

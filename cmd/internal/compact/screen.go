@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // printScreen prints the status of a topic for a terminal: a few lines, its problems, and what to type next.
@@ -27,6 +28,9 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 		line("rows", "%s", humanize.Comma(*st.Rows))
 	}
 	line("messages", "%s", humanize.Comma(st.messages))
+	if !st.Settings.FoldsAs(manifest.Settings{}) { // they outlive their lines in the sync file
+		line("settings", "%s", jobs.FoldOf(st.Settings))
+	}
 	for _, table := range st.Tables {
 		if table.Updated.IsZero() {
 			line("table", "%s", table.Address)

@@ -323,7 +323,7 @@ func (y *syncer) run(ctx context.Context, env pipeline.Env, asJSON bool, sync fu
 			fmt.Fprintf(s.Out, "repair of %s: %s\n", r.Topic, r.Repair)
 		}
 		if r.Resync != nil && !asJSON {
-			fmt.Fprintln(s.Out, "resync:", resyncCounts(r.Resync))
+			s.Out.Paragraph("resync: ", resyncCounts(r.Resync))
 		}
 		if r.Audit != nil && !asJSON {
 			printAudit(s.Out, r.Audit)

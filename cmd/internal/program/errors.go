@@ -95,7 +95,7 @@ var outcomes = []struct {
 	{source.ErrRebound, Corrupt, "nothing was added, and the table stays as it is"},
 	{audit.ErrDifferent, Corrupt, "the topic is suspect now; run `compact repair`"},
 	{audit.ErrNoTable, NotFound, "`compact sync` or `compact publish TOPIC` makes one; compact-iceberg audits an Iceberg table"},
-	{resync.ErrRefused, Corrupt, "no differences were added"},
+	{resync.ErrRefused, Corrupt, "the resync has changed no row"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
 	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how"},
