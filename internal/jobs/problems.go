@@ -178,7 +178,7 @@ func backlogRemedy(s lag.Source) string {
 // RemovedRemedy says what to do about a topic that an edit has taken out of its sync file.
 func RemovedRemedy(topic string) string {
 	name := shell.Quote(topic)
-	return "correct the sync file if that is a mistake. Otherwise, keep the topic as it is with `compact acknowledge " + name +
+	return "if that is a mistake, correct the sync file and sync again. Otherwise, keep the topic as it is with `compact acknowledge " + name +
 		" stale`, or delete it with `compact delete " + name + "`"
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -63,6 +64,9 @@ func (r *Result) alarmHealth() string {
 // removedCause is why a topic is stale after an edit.
 const removedCause = "the sync file no longer has the topic"
 
+// removedPrefix begins the entry of Board.Announced that keeps the source of a removed topic until that is announced. No topic has it.
+const removedPrefix = "\x01"
+
 // warnOfRemoved logs and returns the topics that an edit has just taken out of the sync file. That may be a typing mistake.
 func (c *cycle) warnOfRemoved() []lag.Source {
 	removed := c.board().Removed(c.Topics.Now())
@@ -78,13 +82,13 @@ func (c *cycle) warnOfRemoved() []lag.Source {
 }
 
 // healthChanges compares the results of a cycle with what was announced before, and updates that.
-func (c *cycle) healthChanges(results []Result, removed []lag.Source, announced map[string]string) (changes []healthChange) {
+func (c *cycle) healthChanges(results []Result, announced map[string]string) (changes []healthChange) {
 	isSeen := make(map[string]bool)
 	compare := func(name string, change healthChange) {
 		change.Was = cmp.Or(announced[name], jobs.OK)
 		isFirst := !isSeen[name]
 		isSeen[name] = true
-		isBeingRepaired := c.IsByHand && change.Health != jobs.OK
+		isBeingRepaired := c.IsByHand && change.Health != jobs.OK && change.Health != jobs.Stale
 		if !isFirst || change.Health == "" || change.Health == change.Was || isBeingRepaired {
 			return
 		}
@@ -108,8 +112,11 @@ func (c *cycle) healthChanges(results []Result, removed []lag.Source, announced 
 	for _, r := range results { // a source that has got topics works again
 		compare(sourcePrefix+r.Source, healthChange{Source: r.Source, Health: jobs.OK})
 	}
-	for _, s := range removed {
-		compare(s.Topic, healthChange{Topic: s.Topic, Source: s.From, Health: jobs.Stale, Cause: removedCause, Command: c.commands().Repair(s.Topic)})
+	for _, name := range slices.Sorted(maps.Keys(announced)) {
+		if topic, isRemoved := strings.CutPrefix(name, removedPrefix); isRemoved {
+			compare(topic, healthChange{Topic: topic, Source: announced[name], Health: jobs.Stale, Cause: removedCause, Command: c.commands().Repair(topic)})
+			delete(announced, name)
+		}
 	}
 	for name, health := range announced {
 		if !isSeen[name] && c.Only == "" && health != jobs.Stale { // a stale topic is announced again if it returns to the sync file
@@ -124,11 +131,15 @@ func (c *cycle) notify(ctx context.Context, results []Result, removed []lag.Sour
 	if c.file.Alarms.Notify == "" {
 		return
 	}
-	announced := c.board().Announced()
-	if changes := c.healthChanges(results, removed, announced); len(changes) > 0 {
+	before := c.board().Announced()
+	for _, s := range removed {
+		before[removedPrefix+s.Topic] = s.From
+	}
+	announced := maps.Clone(before)
+	if changes := c.healthChanges(results, announced); len(changes) > 0 {
 		if err := call(ctx, http.MethodPost, c.file.Alarms.Notify, notification(changes)); err != nil {
 			c.log.Warn("the notification was not sent; the next cycle tries again", "err", err)
-			return
+			announced = before
 		}
 	}
 	if err := c.board().SaveAnnounced(file.WithReserve(ctx), announced); err != nil {

@@ -129,7 +129,8 @@ func TestATopicThatLeavesTheFileIsAnnouncedUntilItIsBack(t *testing.T) {
 
 	w.text = strings.Replace(right, "orders", "ordrs", 1)
 	const stale = " is stale: the sync file no longer has the topic. Run `compact repair %s --sync f.yaml`."
-	w.equal("a typing mistake", h.after(w, 200, Env{}), "POST Ledgerfold: orders"+fmt.Sprintf(stale, "orders"))
+	w.equal("a typing mistake", h.after(w, 500, Env{IsByHand: true}), "POST Ledgerfold: orders"+fmt.Sprintf(stale, "orders"))
+	w.equal("the next try", h.after(w, 200, Env{}), "POST Ledgerfold: orders"+fmt.Sprintf(stale, "orders"))
 	w.equal("its warning", strings.Count(w.log.String(), "compact acknowledge orders stale"), 1)
 	w.equal("the next cycle", h.after(w, 200, Env{}), "")
 
@@ -140,14 +141,20 @@ func TestATopicThatLeavesTheFileIsAnnouncedUntilItIsBack(t *testing.T) {
 
 func TestAnExcludedTopicIsNotStale(t *testing.T) {
 	h := newHooks(t)
-	w := newWorld(t, "{notify: "+h.URL+", sources: [{from: s3://in/dump/, topic: '*', key: id}]}")
+	w := newWorld(t, "{notify: "+h.URL+", stale-after: 1h, sources: [{from: s3://in/dump/, topic: '*', key: id}]}")
 	w.putText("dump/a.csv", "id\n1\n")
 	w.putText("dump/b.csv", "id\n1\n")
 	h.after(w, 200, Env{})
-	w.text = strings.Replace(w.text, "key: id", "key: id, exclude: [b]", 1)
-	w.advance(2 * time.Hour)
-	w.equal("the notification", h.after(w, 200, Env{}), "")
-	reports, err := lag.Read(t.Context(), w.store)
-	w.ok(err)
-	w.equal("its sources", reports.StatusOf(w.latest("b"), w.now()).Sources, "[]")
+	whole := w.text
+	for range 2 {
+		w.text = strings.Replace(whole, "key: id", "key: id, exclude: [b]", 1)
+		w.equal("the notification", h.after(w, 200, Env{}), "")
+		w.advance(2 * time.Hour)
+		reports, err := lag.Read(t.Context(), w.store)
+		w.ok(err)
+		s := reports.StatusOf(w.latest("b"), w.now()).Sources[0]
+		w.equal("its source", []any{s.State, s.IsExcluded}, []any{lag.OK, true})
+		w.text = whole
+		h.after(w, 200, Env{})
+	}
 }

@@ -268,6 +268,7 @@ func (f *File) Sync(ctx context.Context, env Env) (report Report, _ error) {
 		removed := c.warnOfRemoved()
 		c.notify(closing, report.Results, removed) // after the board, so that a slow server cannot keep a failure out of the store
 		c.forgetDeleted(work)
+		_ = c.board().Forget(work, c.listing.Names(), c.Topics.Now()) // or the next cycle does
 		c.beat(closing, report.Results)
 	}
 	return report, nil
@@ -323,6 +324,9 @@ func (c *cycle) schedule() lag.Schedule {
 	}
 	if c.Shard.Count > 0 {
 		s.Shard = fmt.Sprintf("%d/%d", c.Shard.Index, c.Shard.Count)
+		for _, source := range c.file.sources {
+			s.Froms = append(s.Froms, source.from)
+		}
 	}
 	return s
 }

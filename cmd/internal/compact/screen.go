@@ -122,6 +122,8 @@ func lagText(s lag.Source, now time.Time) string {
 		return "source gone"
 	case s.Since.IsZero():
 		return "none"
+	case s.IsRemoved:
+		return "not read"
 	case s.State == lag.Stale:
 		return "up to " + age
 	case s.Seconds == 0:
@@ -157,7 +159,11 @@ func printScreens(out *output.Writer, all []*topicStatus, now time.Time) error {
 			}
 		}
 		behind, _, _ := strings.Cut(lagText(worst, now), ",")
-		if err := table.Row(st.Topic, rowsCell(st.Rows), output.Ago(updated, now), output.Ago(st.Synced, now), behind, healthCell(st.State.State)); err != nil {
+		synced := output.Ago(st.Synced, now)
+		if st.Synced.IsZero() && len(st.Sources) == 0 {
+			synced, behind = "no sync", ""
+		}
+		if err := table.Row(st.Topic, rowsCell(st.Rows), output.Ago(updated, now), synced, behind, healthCell(st.State.State)); err != nil {
 			return err
 		}
 		if len(st.allProblems()) > 0 {

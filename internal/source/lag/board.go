@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -13,25 +11,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
-const forgetAfter = 30 * 24 * time.Hour // for sources and reports that no cycle has touched
-
 // Board collects what one cycle sees. It costs a LIST and a GET, and with news a PUT and a DELETE, for any number of
-// topics. It reads other reports only if they are news to it (see edits.go). It is safe for concurrent use.
+// topics. It reads other reports only if they are news to it (see peers.go). It is safe for concurrent use.
 type Board struct {
 	store    objstore.Store
 	writer   string
 	schedule Schedule
-	listed   []object
-	err      error // of Open
+	found    listing // with the report of the writer, and those that are news to it
+	err      error   // of Open
 
-	loaded Reports // that of the writer, and those that are news to it
-	hasAll bool    // loaded has all reports
-	last   report  // of the writer
-	before report  // last, or if there is none the last one before the sync file was edited
+	last   report // of the writer
+	before report // last, or a later one of another version of the sync file
 
 	mu        sync.Mutex
 	sources   map[pair]Source
@@ -51,10 +44,8 @@ type pair struct{ topic, from string }
 // Save returns its error.
 func Open(ctx context.Context, store objstore.Store, id string, schedule Schedule) *Board {
 	b := &Board{store: store, writer: fmt.Sprintf("%.8x", sha256.Sum256([]byte(id))), schedule: schedule, sources: make(map[pair]Source)}
-	var found listing
-	found, b.err = load(ctx, store, b.writer)
-	b.listed, b.loaded, b.hasAll = found.objects, found.reports, found.isAll
-	b.last = b.loaded[b.writer]
+	b.found, b.err = load(ctx, store, b.writer)
+	b.last = b.found.reports[b.writer]
 	b.before = b.last
 	b.records, b.inherited = make(map[string]record), make(map[string]record)
 	maps.Copy(b.records, b.last.Records)
@@ -78,7 +69,7 @@ func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err er
 	defer b.mu.Unlock()
 	p := pair{topic, from}
 	b.inherit(topic)
-	was, isKnown := b.known(p)
+	was, isKnown := b.known(p, now)
 	s := was.after(now.UTC(), left, err)
 	isOld := now.Sub(was.Checked) >= b.schedule.heartbeat() // the last report may be of a cycle that has left it out
 	was.Checked, was.Progress = s.Checked, s.Progress
@@ -91,16 +82,16 @@ func (b *Board) Imported(topic, from string, now time.Time, left Backlog, err er
 func (b *Board) Last(topic, from string, now time.Time) Source {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s, _ := b.known(pair{topic, from})
+	s, _ := b.known(pair{topic, from}, now)
 	return s.at(now, math.MaxInt64) // a cycle is running
 }
 
 // known returns what the board, or else an earlier report, has of a source. isOwn says that the board has it.
-func (b *Board) known(p pair) (s Source, isOwn bool) {
+func (b *Board) known(p pair, now time.Time) (s Source, isOwn bool) {
 	if s, isOwn = b.sources[p]; isOwn {
 		return s, true
 	}
-	if s, _, _ = b.loaded.lastRead(p.topic); s.From == p.from {
+	if s, _, _ = b.found.reports.lastRead(p.topic, now); s.From == p.from {
 		return s, false
 	}
 	return Source{Topic: p.topic, From: p.from}, false
@@ -155,60 +146,23 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	if b.schedule.IsPartial {
 		next.Unmatched = sortPending(slices.Concat(b.unmatched, b.last.Unmatched))
 	}
-	isOvertaken := b.last.At.IsZero() || b.last.Schedule.IsPartial || len(b.loaded.since(b.last)) > 0
-	next.Schedule.IsPartial = b.schedule.IsPartial && isOvertaken
+	hasReadOthers := b.found.isAll || len(b.others()) > 0
+	next.Schedule.IsPartial = b.schedule.IsPartial && hasReadOthers
 	next.Excluded = b.excluded
 	next.Records, next.Announced = bounded(b.records, now), b.announced
 	next.Histories = b.histories
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
 	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {
-		if now.Sub(s.Checked) < forgetAfter {
+		if now.Sub(s.Checked) < forgetAfter || b.schedule.IsPartial {
 			next.Sources = append(next.Sources, s.at(now, next.staleAfter()))
 		}
 	}
 	next.Peers = b.peersOf(next)
+	next.Follows = b.predecessorsOf(next)
 	b.saved = next
-	hasNews := b.hasNews || isOvertaken || !slices.Equal(next.Unmatched, b.last.Unmatched) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
+	hasNews := b.hasNews || hasReadOthers || !slices.Equal(next.Unmatched, b.last.Unmatched) || next.Schedule.StaleAfter != b.last.Schedule.StaleAfter
 	if b.err != nil || !hasNews && now.Sub(b.last.At).Abs() < b.schedule.heartbeat() {
 		return next.Sources, b.err
 	}
-	return next.Sources, b.write(ctx, next)
-}
-
-// Removed returns the sources of the topics that an edit has taken out of the sync file, in the first whole cycle after that edit.
-// It is called after Save.
-func (b *Board) Removed(now time.Time) []Source {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.hasAll {
-		return nil
-	}
-	return b.loaded.removedBy(b.saved, now)
-}
-
-// write stores a report, and deletes those that it replaces or that are forgotten.
-func (b *Board) write(ctx context.Context, r report) error {
-	ctx = staged.With(ctx)
-	own := object{b.writer, max(0, r.At.UnixMilli())}
-	var old []object
-	for _, o := range b.listed {
-		if o.writer == b.writer {
-			own.millis = max(own.millis, o.millis+1) // whatever the clocks say
-		}
-		if o.writer == b.writer || r.At.Sub(time.UnixMilli(o.millis)) > forgetAfter {
-			old = append(old, o)
-		}
-	}
-	body, err := json.Marshal(r)
-	if err == nil {
-		err = objstore.PutOnce(ctx, b.store, own.key(), body)
-	}
-	b.listed = []object{own} // which a second write replaces
-	for i := 0; i < len(old) && err == nil; i++ {
-		err = b.store.Delete(ctx, old[i].key())
-	}
-	if err != nil && !errors.Is(err, objstore.ErrExists) { // that is the report of a cycle at the same time
-		return fmt.Errorf("save the lag of the sources: %w", err)
-	}
-	return nil
+	return next.Sources, b.found.replace(ctx, b.store, next, next.At)
 }

@@ -3,6 +3,7 @@ package lag
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 )
@@ -14,22 +15,45 @@ import (
 //
 // The second rule recognizes an edit, so that a topic that has left its file is stale at once, and a corrected source stops failing. It
 // is a guess: containers can run unrelated files at one path, and variables give one file several meanings. Such writers take turns,
-// so the rule ends for a writer that has come back after the other.
+// so the rule does not apply to a writer that has come back after the other (see peers.go).
 
-// follows reports whether r seems to be of a later version of the sync file of another report.
-func (r report) follows(earlier report) bool {
-	_, takesTurns := earlier.Peers[r.writer]
-	return r.Schedule.isSameAs(earlier.Schedule) && r.At.After(earlier.At) && !r.Schedule.IsPartial && !takesTurns
+// predecessor is a report that a whole cycle has taken for that of an earlier version of its sync file.
+type predecessor struct {
+	At       time.Time `json:"at"`                 // of the report; the next one of its writer is no predecessor
+	Overlaps bool      `json:"overlaps,omitempty"` // the two share a topic or a source
 }
 
-// successors returns the reports that follow r, and share a topic or a source with it.
-func (all Reports) successors(r report) (later []report) {
+// follows reports whether another report is a predecessor of r.
+func (r report) follows(earlier report) bool {
+	p, isKnown := r.Follows[earlier.writer]
+	return isKnown && p.At.Equal(earlier.At)
+}
+
+// isEdited reports whether another report follows r, and shares a topic or a source with it.
+func (all Reports) isEdited(r report) bool {
 	for _, other := range all {
-		if other.follows(r) && other.overlaps(r) {
-			later = append(later, other)
+		if other.follows(r) && other.Follows[r.writer].Overlaps {
+			return true
 		}
 	}
-	return later
+	return false
+}
+
+// predecessorsOf returns the Follows of the report that ends this cycle.
+func (b *Board) predecessorsOf(next report) map[string]predecessor {
+	follows := make(map[string]predecessor)
+	for writer := range b.found.last {
+		if p, isKnown := b.last.Follows[writer]; isKnown {
+			follows[writer] = p
+		}
+	}
+	for _, r := range b.others() {
+		_, takesTurns := r.Peers[b.writer]
+		if !b.schedule.IsPartial && r.Schedule.isSameAs(b.schedule) && !takesTurns && !b.last.follows(r) {
+			follows[r.writer] = predecessor{r.At, next.overlaps(r)}
+		}
+	}
+	return follows
 }
 
 func (r report) sharesTopic(other report) bool {
@@ -49,6 +73,9 @@ func (r report) overlaps(other report) bool {
 
 func (r report) froms() map[string]bool {
 	froms := make(map[string]bool)
+	for _, from := range r.Schedule.Froms {
+		froms[from] = true
+	}
 	for _, s := range r.Sources {
 		froms[s.From] = true
 	}
@@ -58,11 +85,21 @@ func (r report) froms() map[string]bool {
 	return froms
 }
 
+// maxSkew is how far the clock of a cycle may be ahead before its report loses to all others.
+const maxSkew = 5 * time.Minute
+
 // lastRead returns the source of a topic as it was read last, and the report that has it.
-func (all Reports) lastRead(topic string) (last Source, in report, isFound bool) {
+func (all Reports) lastRead(topic string, now time.Time) (last Source, in report, isFound bool) {
+	trust := func(s Source) int {
+		if s.Checked.Sub(now) > maxSkew {
+			return 0
+		}
+		return 1
+	}
 	for _, r := range all {
 		for _, s := range r.of(topic) {
-			if !isFound || cmp.Or(s.Checked.Compare(last.Checked), r.At.Compare(in.At), cmp.Compare(r.writer, in.writer)) > 0 {
+			order := cmp.Or(trust(s)-trust(last), s.Checked.Compare(last.Checked), r.At.Compare(in.At), cmp.Compare(r.writer, in.writer))
+			if !isFound || order > 0 {
 				last, in, isFound = s, r, true
 			}
 		}
@@ -70,41 +107,42 @@ func (all Reports) lastRead(topic string) (last Source, in report, isFound bool)
 	return last, in, isFound
 }
 
-// sourceOf returns the source of a topic as it is at a time. A topic has none if no sync has read it, or an edit has excluded it.
+// sourceOf returns the source of a topic as it is at a time. A topic has none if no sync has read it.
 func (all Reports) sourceOf(topic string, now time.Time) (_ Source, isFound bool) {
-	s, r, isFound := all.lastRead(topic)
+	s, r, isFound := all.lastRead(topic, now)
 	if !isFound {
 		return s, false
 	}
-	later := all.successors(r)
-	excludes := func(other report) bool { return other.Excluded[topic] }
-	switch {
-	case len(later) == 0:
-		return s.at(now, r.staleAfter()), true
-	case s.IsExcluded, slices.ContainsFunc(later, excludes):
-		return s, false
+	s = s.at(now, r.staleAfter())
+	if all.isEdited(r) {
+		s = s.removed(now)
 	}
-	return s.removed(now), true
+	excludes := func(later report) bool { return later.Excluded[topic] && later.Schedule.isSameAs(r.Schedule) }
+	if s.State == Stale && (s.IsExcluded || slices.ContainsFunc(all.since(r), excludes)) {
+		return Source{Topic: topic, From: s.From, Checked: s.Checked, Published: s.Published, IsExcluded: true}.at(now, math.MaxInt64), true
+	}
+	return s, true
 }
 
-// removedBy returns the sources that are removed if a writer stores a report, and were not before.
-func (all Reports) removedBy(next report, now time.Time) (removed []Source) {
-	after := maps.Clone(all)
-	after[next.writer] = next
+// Removed returns the sources of the topics that an edit has taken out of the sync file, in the first whole cycle after that edit.
+// It is called after Save.
+func (b *Board) Removed(now time.Time) (removed []Source) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.found.isAll {
+		return nil
+	}
 	topics := make(map[string]bool)
-	for _, r := range all {
-		if !next.follows(r) {
-			continue
-		}
-		for _, s := range r.Sources {
-			topics[s.Topic] = len(next.of(s.Topic)) == 0
+	for _, r := range b.others() {
+		if b.saved.follows(r) {
+			for _, s := range r.Sources {
+				topics[s.Topic] = true
+			}
 		}
 	}
+	after := b.withSaved()
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
-		if !topics[topic] {
-			continue
-		}
-		was, _ := all.sourceOf(topic, now)
+		was, _ := b.found.reports.sourceOf(topic, now)
 		if s, _ := after.sourceOf(topic, now); s.IsRemoved && !was.IsRemoved {
 			removed = append(removed, s)
 		}
@@ -112,62 +150,31 @@ func (all Reports) removedBy(next report, now time.Time) (removed []Source) {
 	return removed
 }
 
-// news returns the other writers whose reports r must read, given the last object of each of them. As a rule there are none. isAll says that
-// r has met a new writer, or has not had a whole cycle yet.
-func (r report) news(last map[string]object) (writers []string, isAll bool) {
-	isAll = r.Schedule.IsPartial
-	var newest object
-	for writer, o := range last {
-		writers = append(writers, writer)
-		isRelated, isKnown := r.Peers[writer]
-		switch {
-		case o.millis <= r.At.UnixMilli():
-		case !isKnown:
-			isAll = true
-		case isRelated && o.millis > newest.millis:
-			newest = o
-		}
-	}
-	switch {
-	case isAll:
-		return writers, true
-	case newest.writer != "":
-		return []string{newest.writer}, false
-	}
-	return nil, false
-}
-
-// since returns the reports of other writers that are newer than r, the oldest first.
-func (all Reports) since(r report) (later []report) {
-	for _, other := range all {
-		if other.At.After(r.At) {
-			later = append(later, other)
-		}
-	}
-	slices.SortFunc(later, func(a, b report) int { return a.At.Compare(b.At) })
-	return later
-}
-
 // takeOver continues what other versions of the sync file have recorded and announced since the last report of this one.
 func (b *Board) takeOver() {
-	for _, r := range b.loaded.since(report{}) {
-		if r.writer == b.writer || !r.Schedule.isSameAs(b.schedule) {
+	for _, r := range b.others() {
+		if !r.Schedule.isSameAs(b.schedule) {
 			continue
 		}
 		maps.Copy(b.inherited, r.Records)
+		isNew := b.last.At.IsZero()
+		_, takesTurns := b.last.Peers[r.writer]
 		switch {
-		case b.last.At.IsZero():
-			b.before = r
-			b.announced = make(map[string]string)
+		case isNew:
+			clear(b.announced)
 			maps.Copy(b.announced, r.Announced)
 		case r.At.After(b.last.At):
-			b.takeAnnounced(r)
+			b.takeAnnounced(r, takesTurns)
+		default:
+			continue
+		}
+		if isNew && r.Schedule.File != "" || r.overlaps(b.last) && !takesTurns {
+			b.before = r
 		}
 	}
 }
 
-func (b *Board) takeAnnounced(r report) {
-	_, takesTurns := b.last.Peers[r.writer]
+func (b *Board) takeAnnounced(r report, takesTurns bool) {
 	for _, s := range b.last.Sources {
 		health, isAnnounced := r.Announced[s.Topic]
 		hasRead := len(r.of(s.Topic)) > 0
@@ -187,34 +194,4 @@ func (b *Board) inherit(topic string) {
 	if len(other.Cycles) > 0 && (len(own.Cycles) == 0 || !other.Cycles[0].Ended().Before(own.Cycles[0].Ended())) {
 		b.records[topic] = other
 	}
-}
-
-// peersOf returns the Peers of the report that ends this cycle.
-func (b *Board) peersOf(next report) map[string]bool {
-	peers := make(map[string]bool)
-	for _, o := range b.listed {
-		if isRelated, isKnown := b.last.Peers[o.writer]; isKnown {
-			peers[o.writer] = isRelated
-		}
-	}
-	if b.last.At.IsZero() || next.Schedule.IsPartial {
-		return peers
-	}
-	for _, r := range b.loaded.since(b.last) {
-		if !r.Schedule.IsPartial {
-			peers[r.writer] = r.Schedule.Program == next.Schedule.Program && r.sharesTopic(next)
-		}
-	}
-	return peers
-}
-
-// after returns the time of the report that ends this cycle. It is later than those that the cycle has read, also on a coarse clock.
-func (b *Board) after(now time.Time) time.Time {
-	at := now.UTC()
-	for _, r := range b.loaded.since(report{}) {
-		if ahead := r.At.Sub(at); r.writer != b.writer && ahead > -time.Millisecond && ahead < time.Second {
-			at = r.At.Add(time.Millisecond)
-		}
-	}
-	return at
 }

@@ -29,7 +29,8 @@ type reading struct {
 	at   time.Time
 	by   *syncFile
 
-	version int
+	version   int
+	isRemoved bool // the status has said so
 }
 
 // editWorld runs edited sync files against an oracle of when each topic was really read.
@@ -93,10 +94,13 @@ func (w *editWorld) sync(f *syncFile, only string) (removed []Source) {
 			b.Unmatched(from, w.now, failureOf(from))
 		default:
 			b.Imported(topic, from, w.now, None, failureOf(from))
-			w.read[topic] = reading{from, w.now, f, f.now}
+			w.read[topic] = reading{from, w.now, f, f.now, false}
 		}
 	}
 	if _, err := b.Save(w.Context(), w.now); err != nil {
+		w.Fatal(err)
+	}
+	if err := b.Forget(w.Context(), editedTopics, w.now); err != nil {
 		w.Fatal(err)
 	}
 	return b.Removed(w.now)
@@ -125,9 +129,13 @@ func (w *editWorld) check() {
 			w.fail("%s is %s, although it was read %s ago", topic, s.State, age)
 		case isInFile && (s.IsRemoved || s.State == Stale && age < time.Hour-heartbeat):
 			w.fail("%s is stale, although it was read %s ago", topic, age)
+		case last.isRemoved && s.State != Stale:
+			w.fail("the alarm of %s has ended, although nothing has read it", topic)
 		case s.State != Stale && s.IsFailing() != (failureOf(last.from) != nil):
 			w.fail("%s is %s with the source %s", topic, s.State, last.from)
 		}
+		last.isRemoved = s.IsRemoved && last.by.now != last.version
+		w.read[topic] = last
 	}
 }
 
@@ -214,7 +222,7 @@ func (w *editWorld) step() {
 	case n < 17:
 		w.retire(topic)
 	default:
-		w.now = w.now.Add(pick(w.random, time.Minute, 7*time.Minute, 25*time.Minute, 2*time.Hour))
+		w.now = w.now.Add(pick(w.random, time.Minute, 7*time.Minute, 25*time.Minute, 2*time.Hour, forgetAfter))
 	}
 }
 
@@ -275,4 +283,49 @@ func TestSyncsThatLookLikeEditsAreHealthyAndCheapOnceTheyTakeTurns(t *testing.T)
 			t.Errorf("%s: %+v", topic, s)
 		}
 	}
+}
+
+func TestAReportFromTheFutureHidesNoFailure(t *testing.T) {
+	w := &world{T: t, now: start}
+	w.cycle(24*time.Hour, "ahead", w.imports("k", None, nil))
+	w.cycle(-24*time.Hour, "edited", w.imports("p", Backlog{}, Cause("down")))
+	w.want("p failing 0 0 down")
+}
+
+func TestAnUndoneEditKeepsThePaceOfTheSchedule(t *testing.T) {
+	w := &world{T: t, now: start, schedule: Schedule{File: "/a.yaml"}}
+	w.cycle(0, "first", w.imports("k", None, nil))
+	for range 20 {
+		w.cycle(20*time.Minute, "edited", w.imports("k", None, nil))
+	}
+	w.cycle(20*time.Minute, "first", w.imports("k", None, nil))
+	w.now = w.now.Add(2 * time.Hour)
+	w.want("k stale 0 7200")
+}
+
+func TestAnEditIsRecognizedAgainLater(t *testing.T) {
+	w := &world{T: t, now: start, schedule: Schedule{File: "/a.yaml"}}
+	for range 3 {
+		for range 9 {
+			w.cycle(10*time.Minute, "right", w.imports("k", None, nil))
+		}
+		w.want("k ok 0 0")
+		w.cycle(time.Minute, "mistaken", func(b *Board) { b.Imported("ordrs", "k", w.now, None, nil) })
+		w.want("k stale 0 60")
+	}
+}
+
+func TestAShardNoticesThatItsOnlyTopicIsRemoved(t *testing.T) {
+	w := &world{T: t, now: start, schedule: Schedule{File: "/a.yaml", Shard: "0/2", Froms: []string{"k", "p"}}}
+	w.cycle(0, "first", w.imports("k", None, nil))
+	w.schedule.Froms = []string{"p"}
+	w.cycle(time.Minute, "edited", func(*Board) {})
+	w.want("k stale 0 60")
+}
+
+func TestReportsWithoutAScheduleAreNoEdits(t *testing.T) {
+	w := &world{T: t, now: start}
+	w.cycle(0, "one shard", w.imports("k", None, nil))
+	w.cycle(time.Minute, "another", func(b *Board) { b.Imported("other", "k", w.now, None, nil) })
+	w.want("k ok 0 0")
 }

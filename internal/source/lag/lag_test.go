@@ -34,6 +34,9 @@ func (w *world) cycle(after time.Duration, id string, work func(*Board)) {
 	if _, err := b.Save(w.Context(), w.now); err != nil {
 		w.Fatal(err)
 	}
+	if err := b.Forget(w.Context(), []string{"orders"}, w.now); err != nil {
+		w.Fatal(err)
+	}
 }
 
 func (w *world) imports(from string, left Backlog, err error) func(*Board) {

@@ -30,8 +30,9 @@ func (all Reports) Pending(topics []string, now time.Time) (pending []Pending) {
 	for _, topic := range topics {
 		exists[topic] = true
 	}
-	for _, r := range all {
-		isEdited := slices.ContainsFunc(all.since(r), func(later report) bool { return later.follows(r) })
+	reports := all.since(report{})
+	for _, r := range reports {
+		isEdited := slices.ContainsFunc(reports, func(later report) bool { return later.follows(r) })
 		if isEdited || now.Sub(r.At) > r.staleAfter() {
 			continue
 		}
@@ -65,7 +66,7 @@ func ForgetPending(ctx context.Context, store objstore.Store, file string, topic
 		if r.Schedule.File != file || len(r.Sources)+len(r.Unmatched) == had {
 			continue
 		}
-		if err := found.replace(ctx, store, r); err != nil {
+		if err := found.replace(ctx, store, r, r.At); err != nil {
 			return err
 		}
 	}

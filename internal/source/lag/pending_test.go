@@ -11,7 +11,7 @@ func TestAPatternIsPendingUntilItMatchesOrIsCorrected(t *testing.T) {
 	store, now := new(mem.Store), time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	for i, cycle := range []struct{ file, pattern string }{{"first", "shpo.*"}, {"edited", "shop.*"}, {"edited", ""}} {
 		now = now.Add(time.Second)
-		board := Open(t.Context(), store, cycle.file, Schedule{})
+		board := Open(t.Context(), store, cycle.file, Schedule{Program: "compact"})
 		if cycle.pattern != "" {
 			board.Unmatched(cycle.pattern, now, nil)
 		}

@@ -137,5 +137,5 @@ func (b *Board) SaveAnnounced(ctx context.Context, announced map[string]string) 
 		return nil
 	}
 	b.announced, b.saved.Announced = announced, announced
-	return b.write(ctx, b.saved)
+	return b.found.replace(ctx, b.store, b.saved, b.saved.At)
 }

@@ -3,14 +3,9 @@ package lag
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"maps"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/delta"
@@ -18,19 +13,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
-
-const (
-	folder         = "lag/"
-	maxReportBytes = 64 << 20
-)
-
-// object names a report. The last one of each writer counts.
-type object struct {
-	writer string
-	millis int64
-}
-
-func (o object) key() string { return fmt.Sprintf("%s%s/%020d", folder, o.writer, o.millis) }
 
 // report is what a Board stores.
 type report struct {
@@ -50,8 +32,8 @@ type report struct {
 	Announced map[string]string `json:"announced,omitempty"` // see Board.Announced
 	Excluded  map[string]bool   `json:"excluded,omitempty"`  // the topics that the sync file leaves out on purpose
 
-	// Peers has the writers after whose reports this one has come back. It is true for those that read one of its topics.
-	Peers map[string]bool `json:"peers,omitempty"`
+	Peers   map[string]peer        `json:"peers,omitempty"`   // by writer
+	Follows map[string]predecessor `json:"follows,omitempty"` // by writer
 }
 
 func (r report) of(topic string) []Source {
@@ -75,70 +57,9 @@ func Read(ctx context.Context, store objstore.Store) (Reports, error) {
 	return found.reports, err
 }
 
-// listing is what load has found.
-type listing struct {
-	objects []object
-	reports Reports
-	isAll   bool // reports has the last one of each writer
-}
-
-// load lists all reports. It reads the last one of a writer and those that are news to it, or if it has none the last one of each.
-func load(ctx context.Context, store objstore.Store, writer string) (found listing, err error) {
-	for range 4 {
-		if found, err = loadOnce(ctx, store, writer); !errors.Is(err, objstore.ErrNotFound) { // else it was replaced
-			break
-		}
-	}
-	if err != nil {
-		return listing{}, fmt.Errorf("read the lag of the sources: %w", err)
-	}
-	return found, nil
-}
-
-func loadOnce(ctx context.Context, store objstore.Store, writer string) (found listing, _ error) {
-	last := make(map[string]object)
-	for e, err := range store.List(ctx, folder, "") {
-		if err != nil {
-			return found, err
-		}
-		name, digits, _ := strings.Cut(strings.TrimPrefix(e.Key, folder), "/")
-		millis, _ := strconv.ParseInt(digits, 10, 64)
-		if o := (object{name, millis}); o.key() == e.Key {
-			found.objects, last[name] = append(found.objects, o), o
-		}
-	}
-	found.reports = make(Reports)
-	if o, ok := last[writer]; ok {
-		if err := found.reports.read(ctx, store, o); err != nil {
-			return found, err
-		}
-		delete(last, writer)
-	}
-	others := slices.Collect(maps.Keys(last))
-	found.isAll = true
-	if own, ok := found.reports[writer]; ok {
-		others, found.isAll = own.news(last)
-	}
-	for _, other := range others {
-		if err := found.reports.read(ctx, store, last[other]); err != nil {
-			return found, err
-		}
-	}
-	return found, nil
-}
-
-// read adds a report, unless it is damaged. The next cycle of its writer replaces that.
-func (all Reports) read(ctx context.Context, store objstore.Store, o object) error {
-	body, err := store.Get(ctx, o.key(), maxReportBytes)
-	if r := (report{writer: o.writer}); err == nil && json.Unmarshal(body, &r) == nil {
-		all[o.writer] = r
-	}
-	return err
-}
-
 // lastAbout returns the report of the last cycle that has had a topic, and when that was.
-func (all Reports) lastAbout(topic string) (last report, at time.Time) {
-	if s, r, isFound := all.lastRead(topic); isFound {
+func (all Reports) lastAbout(topic string, now time.Time) (last report, at time.Time) {
+	if s, r, isFound := all.lastRead(topic, now); isFound {
 		return r, s.Checked
 	}
 	for _, r := range all { // a history has no source
@@ -178,10 +99,10 @@ type Table struct {
 // StatusOf returns the lag of the topic whose latest version is m. If no sync reads it, that is what imports of
 // merged partitions have noted in m.
 func (all Reports) StatusOf(m *manifest.Manifest, now time.Time) (st Status) {
-	last, synced := all.lastAbout(m.Name)
+	last, synced := all.lastAbout(m.Name, now)
 	st.Cycles, st.Usage = last.Records[m.Name].Cycles, last.Records[m.Name].Usage
 	st.Schedule, st.FreshFor, st.Synced = last.Schedule, last.staleAfter(), synced
-	if table, isKept := last.Histories[m.Name]; isKept && len(all.successors(last)) == 0 {
+	if table, isKept := last.Histories[m.Name]; isKept && !all.isEdited(last) {
 		st.historyTable = table
 	}
 	if s, isFound := all.sourceOf(m.Name, now); isFound {

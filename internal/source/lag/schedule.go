@@ -15,19 +15,23 @@ type Schedule struct {
 	File    string `json:"file,omitempty"`    // the absolute path of the sync file, on the machine of the cycles
 	Shard   string `json:"shard,omitempty"`
 
+	// Froms has the from of each source of a file with shards. They show that it was edited, also in a shard that has no topic left.
+	Froms []string `json:"froms,omitempty"`
+
 	// StaleAfter is how long after the last cycle its sources are Stale. With 0 it follows from the times between the cycles.
 	StaleAfter time.Duration `json:"stale_after_ns,omitempty"`
 
 	// IsByHand says that a person has run the cycle, so the times before and after it are no gaps of the schedule.
 	IsByHand bool `json:"by_hand,omitempty"`
 
-	// IsPartial says that the cycle takes only one topic. A report has it until its writer has had a whole cycle after all other writers.
+	// IsPartial says that the cycle takes only one topic. In a report, it makes the next cycle read all others again.
 	IsPartial bool `json:"partial,omitempty"`
 }
 
 // isSameAs reports whether two schedules seem to run the same sync file, which may have been edited in between.
 func (s Schedule) isSameAs(other Schedule) bool {
-	return s.File == other.File && s.Program == other.Program && s.Shard == other.Shard
+	isKnown := s.Program != "" || s.File != "" // the release 8874cbe stores neither
+	return isKnown && s.File == other.File && s.Program == other.Program && s.Shard == other.Shard
 }
 
 // heartbeat returns how often a report without news is written.
@@ -82,16 +86,11 @@ func Retire(ctx context.Context, store objstore.Store, topic string, now time.Ti
 		}
 		r.Sources = slices.DeleteFunc(r.Sources, func(s Source) bool { return s.Topic == topic })
 		delete(r.Records, topic)
-		if err := found.replace(ctx, store, r); err != nil {
+		if err := found.replace(ctx, store, r, r.At); err != nil {
 			return false, err
 		}
 	}
 	return true, nil
-}
-
-// replace stores a changed report in the name of its writer.
-func (l listing) replace(ctx context.Context, store objstore.Store, r report) error {
-	return (&Board{store: store, writer: r.writer, listed: l.objects}).write(ctx, r)
 }
 
 // ProgramsOf returns the programs that sync some topics, as far as the reports know them.
