@@ -54,12 +54,16 @@ type Settle struct {
 
 	// Through is the version that the user or the job has seen. A doubt with a later case stays.
 	Through Version
+
+	// Doubts are raised afterwards, so they can replace the reason of a settled one.
+	Doubts []Doubt
 }
 
 func (Settle) kind() string { return "settle" }
 
 func (e Settle) apply(_ context.Context, m *Manifest) error {
 	m.settle(e)
+	m.raise(e.Doubts)
 	return nil
 }
 

@@ -11,30 +11,31 @@ type DoubtKind string
 
 // The kinds of doubts.
 const (
-	DoubtBeginning     DoubtKind = "missing_beginning" // the source had lost its first records before they were read
-	DoubtMissedRecords DoubtKind = "missed_records"    // the source may have removed later records before they were read
-	DoubtLostValue     DoubtKind = "lost_value"        // an update lacked a value, and the topic had no older one
-	DoubtLateFile      DoubtKind = "late_file"         // rows of a file may have replaced those of a later file
-	DoubtOlderRow      DoubtKind = "older_row"         // a row has replaced one with a newer event time
-	DoubtFold          DoubtKind = "changed_fold"      // rows were compacted under another fold or order
-	DoubtUntimed       DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
-	DoubtInput         DoubtKind = "unsure_input"      // an input may have been misread
-	DoubtRejects       DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
-	DoubtOtherSource   DoubtKind = "other_source"      // the topic was filled from two sources
-	DoubtResync        DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
-	DoubtLaterTime     DoubtKind = "later_time"        // rows keep a later event time than their source has for them
-	DoubtReusedColumn  DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
-	DoubtRestored      DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
-	DoubtDeleteColumn  DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
-	DoubtFileOrder     DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
-	DoubtErasedRows    DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
-	DoubtLogGap        DoubtKind = "log_gap"           // the log lacks changes of a database, or has inexact ones
-	DoubtUnerased      DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
-	DoubtChanges       DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
-	DoubtRemovedFile   DoubtKind = "removed_file"      // a file was removed before all its rows were imported
-	DoubtOtherColumns  DoubtKind = "other_columns"     // a file seems to be of another table
-	DoubtWrongTable    DoubtKind = "wrong_table"       // an audit has found that a table differs from its topic
-	DoubtWrongRows     DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
+	DoubtBeginning      DoubtKind = "missing_beginning" // the source had lost its first records before they were read
+	DoubtMissedRecords  DoubtKind = "missed_records"    // the source may have removed later records before they were read
+	DoubtLostValue      DoubtKind = "lost_value"        // an update lacked a value, and the topic had no older one
+	DoubtLateFile       DoubtKind = "late_file"         // rows of a file may have replaced those of a later file
+	DoubtOlderRow       DoubtKind = "older_row"         // a row has replaced one with a newer event time
+	DoubtFold           DoubtKind = "changed_fold"      // rows were compacted under another fold or order
+	DoubtUntimed        DoubtKind = "untimed_rows"      // rows lack the event time by which the topic is ordered
+	DoubtInput          DoubtKind = "unsure_input"      // an input may have been misread
+	DoubtRejects        DoubtKind = "rejected_records"  // records were rejected, so their changes are missing
+	DoubtOtherSource    DoubtKind = "other_source"      // the topic was filled from two sources
+	DoubtResync         DoubtKind = "partial_resync"    // a resync was interrupted, or has kept rows that it could not check
+	DoubtLaterTime      DoubtKind = "later_time"        // rows keep a later event time than their source has for them
+	DoubtReusedColumn   DoubtKind = "reused_column"     // rows have values of a dropped column whose name is used again
+	DoubtRestored       DoubtKind = "restored"          // a restore has undone changes that the source of a sync has sent
+	DoubtDeleteColumn   DoubtKind = "no_delete_column"  // no input has had the column that marks deletes
+	DoubtFileOrder      DoubtKind = "unknown_order"     // files share keys, and nothing tells which of them is newer
+	DoubtErasedRows     DoubtKind = "erased_rows"       // a resync has left out rows of erased keys that the source may have sent again
+	DoubtLogGap         DoubtKind = "log_gap"           // the log lacks changes of a database, or has inexact ones
+	DoubtUnerased       DoubtKind = "unerased_rows"     // a repair may have added erased rows under other keys
+	DoubtChanges        DoubtKind = "suspect_changes"   // a history has copied a log that was in doubt
+	DoubtRemovedFile    DoubtKind = "removed_file"      // a file was removed before all its rows were imported
+	DoubtRemovedSetting DoubtKind = "removed_setting"   // a setting has left the sync file, and the topic still has its value
+	DoubtOtherColumns   DoubtKind = "other_columns"     // a file seems to be of another table
+	DoubtWrongTable     DoubtKind = "wrong_table"       // an audit has found that a table differs from its topic
+	DoubtWrongRows      DoubtKind = "wrong_rows"        // an audit has found that the topic differs from its source
 )
 
 // doubtRule is all that the program knows of a kind of doubt.
@@ -122,6 +123,10 @@ var doubtRules = []doubtRule{
 
 	// Neither the topic nor the source may have had any row of that file.
 	{DoubtRemovedFile, ofLog, nil, nil, "restore the file if you can, and import it; then run `compact acknowledge TOPIC removed_file`"},
+
+	// The sync settles it when the setting is back in its file, or has its default.
+	{DoubtRemovedSetting, ofRows, nil, nil,
+		"put the setting into the sync file with the value that you want, and sync; or keep the value with `compact acknowledge TOPIC removed_setting`"},
 
 	// A resync raises it again as long as the source has the file, so a person must act first.
 	{DoubtOtherColumns, ofLog, []settles{by(repairs.Resync)}, nil,

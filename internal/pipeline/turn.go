@@ -220,6 +220,9 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 			t.log.Warn("applied the sync file's settings to the topic", "topic", name, "set", strings.Join(changes, " "))
 		}
 	}
+	if err == nil && t.result.HistoryOf == "" {
+		err = t.noteSettings(ctx)
+	}
 	if err == nil {
 		err = t.startHistory(ctx)
 	}

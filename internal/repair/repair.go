@@ -325,7 +325,8 @@ func (r *run) index(ctx context.Context) error {
 
 func (r *run) rebuild(ctx context.Context) error {
 	doubts := r.doubtsFor(repairs.Rebuild)
-	if doubts == "" {
+	mayBeMistaken := slices.ContainsFunc(r.synced.Doubts, func(d jobs.Doubt) bool { return d.Kind == manifest.DoubtRemovedSetting })
+	if doubts == "" || mayBeMistaken {
 		return nil
 	}
 	r.planned = append(r.planned, repairs.Rebuild)

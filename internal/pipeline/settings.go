@@ -1,0 +1,93 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+// A setting that leaves the sync file keeps its value, because a return to the default can drop rows. But whoever removes a mistaken line
+// expects to have undone it. So the mark of a topic remembers which settings the file had, and a removed one raises a doubt.
+
+// rowSettings decide which rows and values a topic keeps. Each is listed with its default. The order is that of the bits in marks.
+var rowSettings = []string{
+	"fold=last", "order=position", "value_retention=forever", "retention=forever", "schema=inferred", "keyless=keep", "empty_is_tombstone=false",
+}
+
+// settingSet has a bit for each of rowSettings.
+type settingSet uint64
+
+func settingsWhere(has func(name, byDefault string) bool) (set settingSet) {
+	for i, assignment := range rowSettings {
+		name, byDefault, _ := strings.Cut(assignment, "=")
+		if has(name, byDefault) {
+			set |= 1 << i
+		}
+	}
+	return set
+}
+
+// namedSettings returns those that the file has for the source.
+func (s *spec) namedSettings() settingSet {
+	return settingsWhere(func(name, _ string) bool {
+		return slices.ContainsFunc(s.settings, func(assignment string) bool { return strings.HasPrefix(assignment, name+"=") })
+	})
+}
+
+// removedSettings returns those that have left the file, and that a version still has with another value than the default.
+func (t *task) removedSettings(m *manifest.Manifest) settingSet {
+	were := t.mark.named
+	if m.HasDoubt(manifest.DoubtRemovedSetting) { // else they were acknowledged
+		were |= t.mark.removed
+	}
+	if were &^= t.source.namedSettings(); were == 0 {
+		return 0
+	}
+	return were & settingsWhere(func(name, byDefault string) bool {
+		reset, err := m.Settings.With(name + "=" + byDefault)
+		return err != nil || reset != m.Settings
+	})
+}
+
+// doubt returns the doubt about a set of removed settings.
+func (set settingSet) doubt() manifest.Doubt {
+	var reasons []string
+	for i, assignment := range rowSettings {
+		if name, byDefault, _ := strings.Cut(assignment, "="); set&(1<<i) != 0 {
+			reasons = append(reasons, fmt.Sprintf("%s has left the sync file, but the topic keeps its value until you set `%s: %s`", name, name, byDefault))
+		}
+	}
+	return manifest.Doubt{Kind: manifest.DoubtRemovedSetting, Reason: strings.Join(reasons, "; ")}
+}
+
+// noteSettings raises or settles the doubt about removed settings, and gives the mark those of the file.
+func (t *turn) noteSettings(ctx context.Context) error {
+	named := t.source.namedSettings()
+	if t.mark.named&^named == 0 && t.mark.removed == 0 {
+		t.mark.named = named
+		return nil
+	}
+	m, err := t.topic.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	removed := t.removedSettings(m)
+	var doubted settingSet
+	if m.HasDoubt(manifest.DoubtRemovedSetting) {
+		doubted = t.mark.removed
+	}
+	if removed != doubted {
+		edit := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtRemovedSetting}, Through: m.Version}
+		if removed != 0 {
+			edit.Doubts = []manifest.Doubt{removed.doubt()}
+		}
+		if _, err := t.topic.Commit(ctx, manifest.Change{Base: m, Edit: edit}); err != nil {
+			return err
+		}
+	}
+	t.mark.named, t.mark.removed = named, removed
+	return nil
+}
