@@ -34,7 +34,7 @@ func (f *feed) openWindow(ctx context.Context, slot server.Slot) (err error) {
 	f.window = window{system: f.identity.System, slot: f.slot, started: f.started, end: f.identity.Flushed, flushed: f.identity.Flushed}
 	if slot.Exists && !f.ownsSlot() {
 		return source.Usagef("the replication slot %s exists, and this store has not created it. Two stores must not share a slot, because each would miss "+
-			"the changes that the other has read", f.slot).WithHint("name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)
+			"the changes that the other has read", f.slot).WithHint("check that the store and the database are the right ones, or name another with {slot}; if nothing reads it any more, drop it with `compact unsubscribe --from ADDRESS --slot %s`", f.slot)
 	}
 	isAhead := func(t *table) bool { return t.loaded.position() > f.window.flushed }
 	if slices.ContainsFunc(f.members, isAhead) || f.progress.hasFactAfter(f.window.flushed) { // another cycle has been there since, or the server has gone back in time
