@@ -41,6 +41,9 @@ type TextColumn struct {
 // noColumn is TextColumn.Was for the column that only values which are no objects need.
 const noColumn = "none"
 
+// HasLostType reports whether the column had another type. Otherwise it was added for values that are no JSON objects.
+func (c TextColumn) HasLostType() bool { return c.Was != noColumn }
+
 // Problem describes the column for people. command is that of a repair.
 func (c TextColumn) Problem(command string) Problem {
 	p := Problem{Kind: "text_column", Title: "A column has become text", Text: c.cause(), Command: command}

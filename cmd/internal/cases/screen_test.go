@@ -181,3 +181,48 @@ func TestTheCheckFollowsEditsOfTheSyncFile(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
+	t.Parallel()
+	p, dir := newPrograms(t), t.TempDir()
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run := func(fails bool, want string, words ...string) {
+		t.Helper()
+		cmd := p.command(append(append([]string{"compact"}, words...), "--store", filepath.Join(dir, "store"))...)
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); (err != nil) != fails || !strings.Contains(string(out), want) {
+			t.Fatalf("%v: %v, want %q in:\n%s", words, err, want, out)
+		}
+	}
+	sync := func(options, want string) {
+		t.Helper()
+		write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: id, "+options+"}]")
+		run(false, want, "sync")
+	}
+	write("1.jsonl", `{"id":1,"n":1}`+"\n")
+	sync("topic: orders", "")
+	sync("topic: ordrs", "the sync file no longer has the topic")
+	run(true, "orders is stale", "status", "--check")
+	sync("topic: orders", "compact delete ordrs")
+	run(false, "", "delete", "ordrs")
+	run(false, "", "status", "--check")
+
+	sync("topic: orders, set: {fold: first}", "")
+	write("2.jsonl", `{"id":1,"n":2}`+"\n")
+	sync("topic: orders", "fold: last")
+	run(true, `"steps":[]`, "repair", "--yes")
+	sync("topic: orders, set: {fold: last}", "")
+	run(false, "", "repair")
+	run(false, "", "status", "--check")
+
+	write("3.jsonl", `{"id":1,"n":"many"}`+"\n")
+	sync("topic: orders", "")
+	run(true, "has become text", "status", "--check")
+	write("4.jsonl", `{"id":1,"n":4}`+"\n")
+	run(false, "", "repair")
+	run(false, "", "status", "--check")
+}

@@ -316,6 +316,8 @@ func checkStatuses(all []*topicStatus, pending []lag.Pending, topics int) error 
 	for _, st := range all {
 		if len(st.Problems) > 0 {
 			faults = append(faults, st.Topic+" is "+st.Problems[0].Kind)
+		} else if slices.ContainsFunc(st.TextColumns, jobs.TextColumn.HasLostType) {
+			faults = append(faults, st.Topic+" has a column that has become text")
 		}
 	}
 	for _, source := range pending {
@@ -340,7 +342,7 @@ const wordsHelp = `ROWS counts the rows of the table, and MESSAGES those of the 
 const healthHelp = `  ok           all messages are compacted
   new          there are messages to compact
   waiting      an open transaction holds back compaction
-  stale        no sync has read it for too long, or it has left the sync file
+  stale        the topic was not read for too long, or has left its sync file
   suspect      the topic may differ from its source
   failing      the last cycle failed, or imports make no progress
   quarantined  a damaged segment blocks compaction

@@ -322,7 +322,7 @@ func (y *syncer) run(ctx context.Context, env pipeline.Env, asJSON bool, sync fu
 		if r.Repair != "" && !asJSON {
 			fmt.Fprintf(s.Out, "repair of %s: %s\n", r.Topic, r.Repair)
 		}
-		if r.Resync != nil && !asJSON {
+		if r.Resync != nil && !asJSON && !errors.Is(r.Err, resync.ErrRefused) { // its error has the counts that matter
 			s.Out.Paragraph("resync: ", resyncCounts(r.Resync))
 		}
 		if r.Audit != nil && !asJSON {
