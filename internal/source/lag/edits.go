@@ -20,7 +20,7 @@ import (
 // predecessor is a report that a whole cycle has taken for that of an earlier version of its sync file.
 type predecessor struct {
 	At       time.Time `json:"at"`                 // of the report; the next one of its writer is no predecessor
-	Overlaps bool      `json:"overlaps,omitempty"` // the two share a topic or a source
+	Overlaps bool      `json:"overlaps,omitempty"` // the two share a topic or a source, and the cycle has found all its topics
 }
 
 // follows reports whether another report is a predecessor of r.
@@ -47,10 +47,11 @@ func (b *Board) predecessorsOf(next report) map[string]predecessor {
 			follows[writer] = p
 		}
 	}
+	lacksTopics := slices.ContainsFunc(next.Unmatched, func(p Pending) bool { return p.Cause != "" }) // they may be those of a source that fails
 	for _, r := range b.others() {
 		_, takesTurns := r.Peers[b.writer]
 		if !b.schedule.IsPartial && r.Schedule.isSameAs(b.schedule) && !takesTurns && !b.last.follows(r) {
-			follows[r.writer] = predecessor{r.At, next.overlaps(r)}
+			follows[r.writer] = predecessor{r.At, next.overlaps(r) && !lacksTopics}
 		}
 	}
 	return follows
@@ -107,9 +108,28 @@ func (all Reports) lastRead(topic string, now time.Time) (last Source, in report
 	return last, in, isFound
 }
 
+// current is lastRead, unless another sync that is still running fails at the topic. The status would flap otherwise.
+func (all Reports) current(topic string, now time.Time) (Source, report, bool) {
+	last, in, isFound := all.lastRead(topic, now)
+	if !isFound || last.at(now, in.staleAfter()).IsFailing() {
+		return last, in, isFound
+	}
+	for _, r := range all {
+		for _, s := range r.of(topic) {
+			s = s.at(now, r.staleAfter())
+			runsBeside := r.Schedule.isKnown() && !r.Schedule.isSameAs(in.Schedule) && !s.Checked.Before(in.Began) && s.State != Stale
+			readsLater := func(later report) bool { return later.Schedule.isSameAs(r.Schedule) && len(later.of(topic)) > 0 }
+			if runsBeside && s.IsFailing() && !all.isEdited(r) && !slices.ContainsFunc(all.since(r), readsLater) {
+				return s, r, true
+			}
+		}
+	}
+	return last, in, true
+}
+
 // sourceOf returns the source of a topic as it is at a time. A topic has none if no sync has read it.
 func (all Reports) sourceOf(topic string, now time.Time) (_ Source, isFound bool) {
-	s, r, isFound := all.lastRead(topic, now)
+	s, r, isFound := all.current(topic, now)
 	if !isFound {
 		return s, false
 	}

@@ -17,10 +17,13 @@ import (
 type syncFile struct {
 	path     string
 	versions []map[string]string
-	now      int          // index of the current version
-	last     int          // index of the version of the last whole cycle, or -1
-	runs     map[int]int  // how often the cycles of each version have begun after those of another
-	hasRun   map[int]bool // a cycle of any kind
+	now      int                // index of the current version
+	last     int                // index of the version of the last whole cycle, or -1
+	runs     map[int]int        // how often the cycles of each version have begun after those of another
+	began    map[int]time.Time  // when each version had its first cycle of any kind
+	ran      map[int]time.Time  // and its last one
+	resumed  map[int]time.Time  // after a pause in which its report may have been forgotten
+	read     map[string]reading // the last import of each topic by this file
 }
 
 // reading is what the oracle knows of a topic: its last import.
@@ -57,7 +60,7 @@ func failureOf(from string) error {
 func pick[T any](random *rand.Rand, list ...T) T { return list[random.IntN(len(list))] }
 
 func (w *editWorld) note(format string, args ...any) {
-	w.steps = append(w.steps, w.now.Format(time.TimeOnly)+" "+fmt.Sprintf(format, args...))
+	w.steps = append(w.steps, w.now.Format(time.DateTime)+" "+fmt.Sprintf(format, args...))
 }
 
 func (w *editWorld) fail(format string, args ...any) {
@@ -85,6 +88,13 @@ func (w *editWorld) edit(f *syncFile) {
 func (w *editWorld) sync(f *syncFile, only string) (removed []Source) {
 	version := f.versions[f.now]
 	w.now = w.now.Add(time.Second)
+	if f.began[f.now].IsZero() {
+		f.began[f.now] = w.now
+	}
+	if w.now.Sub(f.ran[f.now]) >= forgetAfter {
+		f.resumed[f.now] = w.now
+	}
+	f.ran[f.now] = w.now
 	w.note("sync %s, version %d: %v %s", f.path, f.now, version, only)
 	b := Open(w.Context(), &w.store, fmt.Sprint(f.path, version), Schedule{File: f.path, StaleAfter: time.Hour, IsPartial: only != ""})
 	for topic, from := range version {
@@ -95,6 +105,7 @@ func (w *editWorld) sync(f *syncFile, only string) (removed []Source) {
 		default:
 			b.Imported(topic, from, w.now, None, failureOf(from))
 			w.read[topic] = reading{from, w.now, f, f.now, false}
+			f.read[topic] = w.read[topic]
 		}
 	}
 	if _, err := b.Save(w.Context(), w.now); err != nil {
@@ -119,6 +130,13 @@ func (w *editWorld) check() {
 			w.fail("%s has the sources %+v, and was read as %+v", topic, st.Sources, last)
 		}
 		s, age := st.Sources[0], w.now.Sub(last.at)
+		mayFail, mustFail := w.failsBeside(topic, last)
+		if mustFail && !s.IsFailing() && s.State != Stale {
+			w.fail("%s is %s, although another file fails at it", topic, s.State)
+		}
+		if mayFail && s.IsFailing() {
+			continue
+		}
 		isInFile := last.by.now == last.version && last.by.last == last.version
 		switch {
 		case s.From != last.from:
@@ -139,12 +157,26 @@ func (w *editWorld) check() {
 	}
 }
 
+// failsBeside reports whether the status may or must show the failure of another file than the one that has read a topic last.
+func (w *editWorld) failsBeside(topic string, last reading) (may, must bool) {
+	for _, f := range w.files {
+		other, isRead := f.read[topic]
+		age := w.now.Sub(other.at)
+		if f == last.by || !isRead || failureOf(other.from) == nil || age > time.Hour || other.at.Before(last.by.began[last.version]) {
+			continue
+		}
+		may = true
+		must = must || age < time.Hour-(Schedule{}).heartbeat() && f.last == other.version && other.at.After(last.by.resumed[last.version])
+	}
+	return may, must
+}
+
 // wholeCycle runs one, and checks what it must reveal at once. A version that comes back twice may be a sync of its own, so only
 // check applies to it.
 func (w *editWorld) wholeCycle(f *syncFile) {
 	before, version := f.last, f.versions[f.now]
-	isNew := !f.hasRun[f.now]
-	f.last, f.hasRun[f.now] = f.now, true
+	isNew := f.began[f.now].IsZero()
+	f.last = f.now
 	if before != f.now {
 		f.runs[f.now]++
 	}
@@ -154,12 +186,13 @@ func (w *editWorld) wholeCycle(f *syncFile) {
 			w.fail("%s is reported as removed", s.Topic)
 		}
 	}
-	if before < 0 || before == f.now {
+	if before < 0 || before == f.now || version[noTopic] != "" { // a source that fails may have the missing topics
 		return
 	}
 	for topic, last := range w.read {
 		isDropped := last.by == f && last.version == before && shareASource(version, f.versions[before])
-		if isDropped && (isNew || f.runs[before] == 1) && !w.status(topic).Sources[0].IsRemoved {
+		isFailing, _ := w.failsBeside(topic, last)
+		if isDropped && !isFailing && (isNew || f.runs[before] == 1) && !w.status(topic).Sources[0].IsRemoved {
 			w.fail("%s has left its file unnoticed", topic)
 		}
 	}
@@ -199,6 +232,9 @@ func (w *editWorld) retire(topic string) {
 	}
 	if hasRetired {
 		delete(w.read, topic)
+		for _, f := range w.files {
+			delete(f.read, topic)
+		}
 	}
 }
 
@@ -217,7 +253,6 @@ func (w *editWorld) step() {
 			f.last = -1
 			f.runs[f.now]++
 		}
-		f.hasRun[f.now] = true
 		w.sync(f, topic)
 	case n < 17:
 		w.retire(topic)
@@ -232,7 +267,10 @@ func TestTheStatusFollowsEditedSyncFiles(t *testing.T) {
 			w := &editWorld{world: &world{T: t, now: start}, random: rand.New(rand.NewPCG(seed, 0)), read: make(map[string]reading)}
 			for _, topic := range editedTopics[:1+seed%2] {
 				versions := []map[string]string{{topic: "k", "e": "k"}}
-				w.files = append(w.files, &syncFile{path: "/" + topic, versions: versions, last: -1, runs: map[int]int{}, hasRun: map[int]bool{}})
+				w.files = append(w.files, &syncFile{
+					path: "/" + topic, versions: versions, last: -1, runs: map[int]int{},
+					began: map[int]time.Time{}, ran: map[int]time.Time{}, resumed: map[int]time.Time{}, read: map[string]reading{},
+				})
 			}
 			for range 50 {
 				w.step()

@@ -10,6 +10,7 @@ import (
 type peer struct {
 	IsRelated  bool          `json:"related,omitempty"` // it reads one of the same topics
 	StaleAfter time.Duration `json:"stale_after_ns"`    // after which it has stopped, and is no peer any more
+	Seen       int64         `json:"seen"`              // the time in the key of its report that was read last
 }
 
 // news returns the other writers whose reports r must read, given the last object of each of them. As a rule there are none.
@@ -22,7 +23,7 @@ func (r report) news(last map[string]object) (writers []string, isAll bool) {
 		switch ahead := time.Duration(o.millis-r.At.UnixMilli()) * time.Millisecond; {
 		case ahead < -forgetAfter:
 			isAll = true // see Board.Forget
-		case ahead <= 0:
+		case ahead <= 0, isKnown && o.millis == p.Seen: // its clock may be ahead
 		case !isKnown, ahead > r.staleAfter():
 			isAll = true
 		case p.IsRelated && o.millis > newest.millis:
@@ -75,7 +76,7 @@ func (b *Board) peersOf(next report) map[string]peer {
 	}
 	for _, r := range b.found.reports.since(b.last) {
 		if !r.Schedule.IsPartial {
-			peers[r.writer] = peer{r.Schedule.Program == next.Schedule.Program && r.sharesTopic(next), r.staleAfter()}
+			peers[r.writer] = peer{r.Schedule.Program == next.Schedule.Program && r.sharesTopic(next), r.staleAfter(), b.found.last[r.writer].millis}
 		}
 	}
 	return peers

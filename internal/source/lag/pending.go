@@ -25,6 +25,8 @@ func (b *Board) Unmatched(from string, now time.Time, err error) {
 }
 
 // Pending returns the sources of running syncs that have none of the given topics.
+//
+// A new writer may be a sync file that has moved, so it ends the earlier reports. Syncs that still run are back with their next cycle.
 func (all Reports) Pending(topics []string, now time.Time) (pending []Pending) {
 	exists := make(map[string]bool, len(topics))
 	for _, topic := range topics {
@@ -32,7 +34,7 @@ func (all Reports) Pending(topics []string, now time.Time) (pending []Pending) {
 	}
 	reports := all.since(report{})
 	for _, r := range reports {
-		isEdited := slices.ContainsFunc(reports, func(later report) bool { return later.follows(r) })
+		isEdited := slices.ContainsFunc(reports, func(later report) bool { return later.follows(r) || later.Began.After(r.At) })
 		if isEdited || now.Sub(r.At) > r.staleAfter() {
 			continue
 		}

@@ -59,7 +59,7 @@ func Read(ctx context.Context, store objstore.Store) (Reports, error) {
 
 // lastAbout returns the report of the last cycle that has had a topic, and when that was.
 func (all Reports) lastAbout(topic string, now time.Time) (last report, at time.Time) {
-	if s, r, isFound := all.lastRead(topic, now); isFound {
+	if s, r, isFound := all.current(topic, now); isFound {
 		return r, s.Checked
 	}
 	for _, r := range all { // a history has no source

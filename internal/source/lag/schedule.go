@@ -28,10 +28,12 @@ type Schedule struct {
 	IsPartial bool `json:"partial,omitempty"`
 }
 
+// isKnown is false in the reports of the release 8874cbe.
+func (s Schedule) isKnown() bool { return s.Program != "" || s.File != "" }
+
 // isSameAs reports whether two schedules seem to run the same sync file, which may have been edited in between.
 func (s Schedule) isSameAs(other Schedule) bool {
-	isKnown := s.Program != "" || s.File != "" // the release 8874cbe stores neither
-	return isKnown && s.File == other.File && s.Program == other.Program && s.Shard == other.Shard
+	return s.isKnown() && s.File == other.File && s.Program == other.Program && s.Shard == other.Shard
 }
 
 // heartbeat returns how often a report without news is written.
