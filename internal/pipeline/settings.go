@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -39,10 +40,7 @@ func (s *spec) namedSettings() settingSet {
 
 // removedSettings returns those that have left the file, and that a version still has with another value than the default.
 func (t *task) removedSettings(m *manifest.Manifest) settingSet {
-	were := t.mark.named
-	if m.HasDoubt(manifest.DoubtRemovedSetting) { // else they were acknowledged
-		were |= t.mark.removed
-	}
+	were := t.mark.named | doubtedSettings(m.Doubts...)
 	if were &^= t.source.namedSettings(); were == 0 {
 		return 0
 	}
@@ -52,12 +50,30 @@ func (t *task) removedSettings(m *manifest.Manifest) settingSet {
 	})
 }
 
+// hasLeft begins the part of a doubt's reason that is about a setting. Later cycles find the setting by it.
+func hasLeft(name string) string { return "`" + name + "` has left the sync file" }
+
+// doubtedSettings returns the removed settings that some doubts are about.
+func doubtedSettings(doubts ...manifest.Doubt) settingSet {
+	return settingsWhere(func(name, _ string) bool {
+		return slices.ContainsFunc(doubts, func(d manifest.Doubt) bool {
+			return d.Kind == manifest.DoubtRemovedSetting && strings.Contains(d.Reason, hasLeft(name))
+		})
+	})
+}
+
+// HasLostFold reports whether the fold or the order of the topic has left its sync file, so that it may be a mistake.
+func (r Result) HasLostFold() bool {
+	foldAndOrder := settingsWhere(func(name, _ string) bool { return name == "fold" || name == "order" })
+	return slices.ContainsFunc(r.Doubts, func(d jobs.Doubt) bool { return doubtedSettings(d.Doubt)&foldAndOrder != 0 })
+}
+
 // doubt returns the doubt about a set of removed settings.
 func (set settingSet) doubt() manifest.Doubt {
 	var reasons []string
 	for i, assignment := range rowSettings {
 		if name, byDefault, _ := strings.Cut(assignment, "="); set&(1<<i) != 0 {
-			reasons = append(reasons, fmt.Sprintf("%s has left the sync file, but the topic keeps its value until you set `%s: %s`", name, name, byDefault))
+			reasons = append(reasons, fmt.Sprintf("%s, but the topic keeps its value until you set `%s: %s`", hasLeft(name), name, byDefault))
 		}
 	}
 	return manifest.Doubt{Kind: manifest.DoubtRemovedSetting, Reason: strings.Join(reasons, "; ")}
@@ -66,7 +82,8 @@ func (set settingSet) doubt() manifest.Doubt {
 // noteSettings raises or settles the doubt about removed settings, and gives the mark those of the file.
 func (t *turn) noteSettings(ctx context.Context) error {
 	named := t.source.namedSettings()
-	if t.mark.named&^named == 0 && t.mark.removed == 0 {
+	isDoubted := t.seen != nil && doubtedSettings(t.seen.Doubts...) != 0
+	if t.mark.named&^named == 0 && !isDoubted {
 		t.mark.named = named
 		return nil
 	}
@@ -75,11 +92,7 @@ func (t *turn) noteSettings(ctx context.Context) error {
 		return err
 	}
 	removed := t.removedSettings(m)
-	var doubted settingSet
-	if m.HasDoubt(manifest.DoubtRemovedSetting) {
-		doubted = t.mark.removed
-	}
-	if removed != doubted {
+	if removed != doubtedSettings(m.Doubts...) {
 		edit := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtRemovedSetting}, Through: m.Version}
 		if removed != 0 {
 			edit.Doubts = []manifest.Doubt{removed.doubt()}
@@ -88,6 +101,6 @@ func (t *turn) noteSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	t.mark.named, t.mark.removed = named, removed
+	t.mark.named = named
 	return nil
 }

@@ -28,6 +28,9 @@ func TestARemovedSettingIsADoubtUntilItIsDecided(t *testing.T) {
 				syncWith("", false)
 				syncWith(mistake, false)
 				syncWith("", true)
+				if i%2 == 0 {
+					w.replace("sync/", nil) // marks are safe to delete
+				}
 				var err error
 				switch decision {
 				case "acknowledge":

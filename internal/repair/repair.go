@@ -325,8 +325,7 @@ func (r *run) index(ctx context.Context) error {
 
 func (r *run) rebuild(ctx context.Context) error {
 	doubts := r.doubtsFor(repairs.Rebuild)
-	mayBeMistaken := slices.ContainsFunc(r.synced.Doubts, func(d jobs.Doubt) bool { return d.Kind == manifest.DoubtRemovedSetting })
-	if doubts == "" || mayBeMistaken {
+	if doubts == "" || r.synced.HasLostFold() {
 		return nil
 	}
 	r.planned = append(r.planned, repairs.Rebuild)
