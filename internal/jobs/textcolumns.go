@@ -126,6 +126,9 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 	if was == noColumn {
 		return remedy
 	}
+	if m.IsHistory() { // it keeps corrected values, and takes its schema from its main topic
+		return "give the column its type in the schema of the main topic, as in `schema: '" + c.Name + " " + was + ", *'`"
+	}
 	set := func(typeName string) string {
 		if m.Settings.Schema != "" { // a sync file that has it would undo a command
 			return "add `" + c.Name + " " + typeName + "` to the setting schema"

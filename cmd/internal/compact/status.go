@@ -54,7 +54,8 @@ type topicStatus struct {
 
 	Tables []query.Table `json:"tables,omitempty"`
 
-	messages int64
+	messages  int64
+	isHistory bool // it keeps the values that were corrected
 }
 
 // tierStatus has the totals of the segments of a tier.
@@ -103,6 +104,7 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 		Topic:            m.Name,
 		State:            state,
 		messages:         jobs.MessagesOf(m),
+		isHistory:        m.IsHistory(),
 		Audits:           m.Audits,
 		Folder:           m.Topic,
 		Version:          m.Version,
@@ -316,7 +318,7 @@ func checkStatuses(all []*topicStatus, pending []lag.Pending, topics int) error 
 	for _, st := range all {
 		if len(st.Problems) > 0 {
 			faults = append(faults, st.Topic+" is "+st.Problems[0].Kind)
-		} else if slices.ContainsFunc(st.TextColumns, jobs.TextColumn.HasLostType) {
+		} else if !st.isHistory && slices.ContainsFunc(st.TextColumns, jobs.TextColumn.HasLostType) {
 			faults = append(faults, st.Topic+" has a column that has become text")
 		}
 	}
