@@ -192,7 +192,8 @@ func (w *editWorld) wholeCycle(f *syncFile) {
 	for topic, last := range w.read {
 		isDropped := last.by == f && last.version == before && shareASource(version, f.versions[before])
 		isFailing, _ := w.failsBeside(topic, last)
-		if isDropped && !isFailing && (isNew || f.runs[before] == 1) && !w.status(topic).Sources[0].IsRemoved {
+		isRecent := w.now.Sub(last.at) < forgetAfter // an older report keeps too little to show an edit, and is stale anyway
+		if isDropped && isRecent && !isFailing && (isNew || f.runs[before] == 1) && !w.status(topic).Sources[0].IsRemoved {
 			w.fail("%s has left its file unnoticed", topic)
 		}
 	}
