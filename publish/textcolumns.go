@@ -23,6 +23,7 @@ func (r *run) newTextColumns(ctx context.Context, was *columns.Schema) (found []
 	if len(found) == 0 || was.Detects() != r.schema.Detects() { // then a setting has changed the types
 		return nil, nil
 	}
+	found = r.withoutGiven(ctx, found)
 	known, err := r.m.TextColumns(ctx)
 	if err != nil {
 		return nil, err
@@ -31,4 +32,14 @@ func (r *run) newTextColumns(ctx context.Context, was *columns.Schema) (found []
 		return slices.ContainsFunc(known, func(other manifest.TextColumn) bool { return other.Name == c.Name })
 	})
 	return found, misfit.Find(ctx, r.topic, r.m, found)
+}
+
+// withoutGiven removes the columns whose earlier type came from the setting schema. A change of that has made them text, and no value.
+func (r *run) withoutGiven(ctx context.Context, found []manifest.TextColumn) []manifest.TextColumn {
+	basis, err := r.topic.At(ctx, manifest.Version(r.snapshot.Basis.Version))
+	if err != nil || basis.Settings.Schema == "" { // that version may have expired
+		return found
+	}
+	given, err := columns.Parse(basis.Settings.Schema)
+	return slices.DeleteFunc(found, func(c manifest.TextColumn) bool { return err == nil && slices.Contains(given.Names(), c.Name) })
 }

@@ -219,6 +219,11 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	run(false, "", "repair")
 	run(false, "", "status", "--check")
 
+	write("2b.jsonl", `{"id":2,"n":2,"zip":"01001"}`+"\n")
+	sync("topic: orders, set: {schema: 'zip long, *'}", "")
+	sync("topic: orders, set: {schema: inferred}", "")
+	run(false, "", "status", "--check")
+
 	write("3.jsonl", `{"id":1,"n":"many"}`+"\n")
 	sync("topic: orders", "")
 	run(true, "has become text", "status", "--check")
