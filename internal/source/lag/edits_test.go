@@ -192,8 +192,7 @@ func (w *editWorld) wholeCycle(f *syncFile) {
 	for topic, last := range w.read {
 		isDropped := last.by == f && last.version == before && shareASource(version, f.versions[before])
 		isFailing, _ := w.failsBeside(topic, last)
-		isRecent := w.now.Sub(last.at) < forgetAfter // an older report keeps too little to show an edit, and is stale anyway
-		if isDropped && isRecent && !isFailing && (isNew || f.runs[before] == 1) && !w.status(topic).Sources[0].IsRemoved {
+		if isDropped && !isFailing && (isNew || f.runs[before] == 1) && w.status(topic).Sources[0].State != Stale {
 			w.fail("%s has left its file unnoticed", topic)
 		}
 	}
