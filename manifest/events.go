@@ -24,7 +24,7 @@ func (m *Manifest) CheckCompactable() error {
 		return nil
 	}
 	return fmt.Errorf("%w: the topic was changed from fold=all to %s, and still has a row for each message; "+
-		"run `compact rebuild` to keep one for each key, or set fold=all again", ErrSetting, m.Settings.foldText())
+		"run `compact repair` to keep one for each key, or set fold=all again", ErrSetting, m.Settings.foldText())
 }
 
 // checkCanLeaveEvents refuses settings that need a rebuild which the topic no longer has the originals for.

@@ -41,9 +41,6 @@ func DoubtsOf(m *manifest.Manifest, synced commandline.Sync) []Doubt {
 		if m.IsEventTable() && m.Postgres == nil && m.RepairFor(d.Kind) == repairs.Resync {
 			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
 		}
-		if d.Kind == manifest.DoubtRemovedSetting && m.Settings.ValueRetention > 0 && m.Settings.ValueRetention != manifest.Forever {
-			doubts[i].Remedy += synced.Complete(". If rows have expired by mistake, `compact sync FILE --resync TOPIC` then brings them back", m.Name)
-		}
 		if d.Kind == manifest.DoubtLogGap && m.Postgres != nil {
 			doubts[i].Remedy = rowsAfterGap(m) + doubts[i].Remedy
 		}

@@ -118,7 +118,7 @@ func (t *task) look(ctx context.Context) {
 		if t.absence != nil {
 			warning = t.absence.Error()
 		}
-		t.log.Warn(warning+" If that is intended, add `exclude: ["+t.result.Topic+"]` to its source", "topic", t.result.Topic, "source", t.source.from)
+		t.log.Warn(warning+" To retire the topic instead, add `exclude: ["+t.result.Topic+"]` to its source", "topic", t.result.Topic, "source", t.source.from)
 	}
 	if t.result.Topic == "" {
 		return
@@ -399,7 +399,7 @@ func (t *task) clock() func() {
 func (t *task) noteLag() {
 	r, board := &t.result, t.board()
 	r.RetainedWAL = t.remaining.Retained
-	t.remaining.HasMoved = r.Messages > 0
+	t.remaining.HasMoved = r.Messages > 0 || t.DryRun && t.needs.ingest // a dry run does not try, so it shows no source as stuck
 	if t.checksTable() && t.mark.table > 0 && !t.remaining.IsExcluded {
 		t.remaining.Table = cmp.Or(jobs.RecordedAddress(t.source.tableFor(r.Topic)), lag.InStore) // as the manifest has it
 	}

@@ -1,15 +1,16 @@
 package pipeline
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
-	addHistory := func(d *database, reason string) {
+	addHistory := func(d *database, reason string, options ...string) {
 		d.Helper()
-		d.read("history: true")
+		d.read(strings.Join(append(options, "history: true"), ", "))
 		d.cycleWithGap("t", 0, reason)
 		d.doubtsOf("public.t_history", manifest.DoubtChanges)
 	}
@@ -57,7 +58,7 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.read("set: {value_retention: 30d}")
 			d.beginWithPartitions("table t")
 			d.repairs([]string{"alter table low set unlogged", "update t set n = 7", "alter table low set logged"})
-			addHistory(d, "without being logged")
+			addHistory(d, "without being logged", "set: {value_retention: 30d}")
 		},
 		"a resync without a key": func(d *database) {
 			d.repairs([]string{"create table t (n int); insert into t values (1), (2); create publication lake for table t"})

@@ -213,11 +213,13 @@ func (t *turn) prepare(ctx context.Context) (err error) {
 		err = t.stopHistory(ctx) // the new settings may not allow one
 	}
 	if err == nil && t.needs.set {
+		var m *manifest.Manifest
 		var changes []string
-		_, changes, err = t.Jobs.Set(ctx, t.topic, t.source.settings)
+		m, changes, err = t.Jobs.Set(ctx, t.topic, t.source.settings)
 		if len(changes) > 0 {
 			t.changed()
 			t.log.Warn("applied the sync file's settings to the topic", "topic", name, "set", strings.Join(changes, " "))
+			t.warnOfExpired(m, changes)
 		}
 	}
 	if err == nil && t.result.HistoryOf == "" {

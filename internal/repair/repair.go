@@ -508,6 +508,8 @@ func (r *run) problemsLeft() (left []jobs.Problem) {
 		switch {
 		case isAboutSource && r.hasSource() && (r.synced.Err != nil || r.Env.DryRun):
 			continue
+		case r.synced.HasLostFold() && r.m.RepairFor(p.Doubt) == repairs.Rebuild: // the doubt about the setting says how to go on
+			continue
 		case r.isDeclined && slices.Contains(r.planned, r.m.RepairFor(p.Doubt)): // its error says how to go on
 			continue
 		case r.Env.DryRun && slices.Contains(r.planned, r.m.RepairFor(p.Doubt)), repairsDamage && p.Kind == jobs.Damaged && p.Remedy == "":
