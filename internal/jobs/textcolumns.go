@@ -135,9 +135,16 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 		}
 		return "run `compact set " + shell.Quote(m.Name) + " " + shell.Quote("schema="+c.Name+" "+typeName+", *") + "`"
 	}
-	remedy += ". If the column is meant to be text now, " + set("string")
+	if m.IsEventTable() { // it keeps the value, also after a correction
+		remedy = "if the column is meant to be text now, " + set("string")
+	} else {
+		remedy += ". If the column is meant to be text now, " + set("string")
+	}
 	if _, err := columns.Parse(c.Name + " " + was); err == nil { // not every type can be given
 		remedy += ". To keep its type, and move other values into _rest, " + set(was)
+	}
+	if m.Settings.Schema == "" {
+		remedy += ". If the sync file has `schema: inferred`, remove that first"
 	}
 	return remedy
 }

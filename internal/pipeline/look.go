@@ -268,7 +268,7 @@ func (t *task) lookAtTopic(m *manifest.Manifest, isTableSame func() bool) (err e
 	n.collect, n.verify = t.file.Upkeep.due(t.mark.mark, m.Settings, now)
 	n.update = n.any() || t.mark.settled != t.settledDigest(m) || t.mark.source != t.source.id() ||
 		t.mark.due != 0 && t.mark.due < instantOf(now) || compactor.IsDue(m, time.UnixMilli(int64(t.mark.turn)), now)
-	if t.result.HistoryOf == "" && t.mark.named != t.source.namedSettings() {
+	if t.result.HistoryOf == "" && t.hasOtherSettings() {
 		n.update = true
 		if removed := t.removedSettings(m); removed != 0 {
 			t.noteDoubt(removed.doubt())

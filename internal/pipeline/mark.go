@@ -18,7 +18,7 @@ import (
 // mark, each job finds out by itself what is left to do. All of it is in the key of an object, so one listing
 // reads the marks of a thousand topics:
 //
-//	sync/<kind of table>/<escaped name>/<version>.<turn>.<kept>.<verified>.<due>.<source>.<read>.<settled>.<table>.<named>
+//	sync/<kind of table>/<escaped name>/<version>.<turn>.<kept>.<verified>.<due>.<source>.<read>.<settled>.<table>.<named>.<named by>
 type mark struct {
 	version uint64 // that the topic had
 
@@ -32,7 +32,8 @@ type mark struct {
 	settled uint64 // digest of that version and of its table, if it is compacted and published; or 0, or updatePending
 	table   uint64 // 1 + the version with which the log of its table ended then; 0: not known
 
-	named settingSet // by the sync file, at the last turn
+	named   settingSet // by the sync file, at the last turn
+	namedBy uint64     // see task.fileID
 }
 
 // updatePending is set when a cycle hit its deadline before it could compact and publish. The next cycle does that first.
@@ -50,13 +51,13 @@ func (i instant) isOlder(age time.Duration, now time.Time) bool {
 	return age != time.Duration(manifest.Forever) && (passed >= age || passed < -time.Hour)
 }
 
-const markFormat = "%016x.%016x.%016x.%016x.%016x.%016x.%016x.%016x.%016x.%x"
+const markFormat = "%016x.%016x.%016x.%016x.%016x.%016x.%016x.%016x.%016x.%x.%x"
 
 // oldMarkFields is the number of fields that release 4eccab7 writes. It ignores further ones.
 const oldMarkFields = 8
 
 func (m mark) String() string {
-	return fmt.Sprintf(markFormat, m.version, m.turn, m.kept, m.verified, m.due, m.source, m.read, m.settled, m.table, m.named)
+	return fmt.Sprintf(markFormat, m.version, m.turn, m.kept, m.verified, m.due, m.source, m.read, m.settled, m.table, m.named, m.namedBy)
 }
 
 // marks are those of one topic. Cycles that run at once can leave several, and the last one counts.
@@ -74,7 +75,7 @@ func listMarks(ctx context.Context, store objstore.Store, folder string) (map[st
 		}
 		var m mark
 		topic, name := path.Split(e.Key)
-		fields, _ := fmt.Sscanf(name, markFormat, &m.version, &m.turn, &m.kept, &m.verified, &m.due, &m.source, &m.read, &m.settled, &m.table, &m.named)
+		fields, _ := fmt.Sscanf(name, markFormat, &m.version, &m.turn, &m.kept, &m.verified, &m.due, &m.source, &m.read, &m.settled, &m.table, &m.named, &m.namedBy)
 		if fields >= oldMarkFields {
 			all[topic] = marks{m, append(all[topic].keys, e.Key)}
 		}

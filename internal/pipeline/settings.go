@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -38,9 +39,34 @@ func (s *spec) namedSettings() settingSet {
 	})
 }
 
+// fileID tells the sync file from others that read the same topics. It leaves out the folder, which can change with each deployment.
+func (t *task) fileID() uint64 { return digest(filepath.Base(t.file.Name)) }
+
+// namedBefore returns the settings that the file had at the last turn of the topic, as far as the mark knows.
+func (t *task) namedBefore() settingSet {
+	if t.mark.namedBy != t.fileID() {
+		return 0
+	}
+	return t.mark.named
+}
+
+// hasOtherSettings reports whether the mark needs a turn to learn the settings of the file. It does not compete with another file for it.
+func (t *task) hasOtherSettings() bool {
+	isOfOtherFile := t.mark.named != 0 && t.mark.namedBy != t.fileID()
+	return !isOfOtherFile && t.mark.named != t.source.namedSettings()
+}
+
+// markSettings gives the mark the settings of the file, unless that would only erase those of another one.
+func (t *task) markSettings() {
+	if named := t.source.namedSettings(); named != 0 || t.mark.namedBy == t.fileID() {
+		t.mark.named = named
+		t.mark.namedBy = t.fileID()
+	}
+}
+
 // removedSettings returns those that have left the file, and that a version still has with another value than the default.
 func (t *task) removedSettings(m *manifest.Manifest) settingSet {
-	were := t.mark.named | doubtedSettings(m.Doubts...)
+	were := t.namedBefore() | doubtedSettings(m.Doubts...)
 	if were &^= t.source.namedSettings(); were == 0 {
 		return 0
 	}
@@ -81,10 +107,9 @@ func (set settingSet) doubt() manifest.Doubt {
 
 // noteSettings raises or settles the doubt about removed settings, and gives the mark those of the file.
 func (t *turn) noteSettings(ctx context.Context) error {
-	named := t.source.namedSettings()
 	isDoubted := t.seen != nil && doubtedSettings(t.seen.Doubts...) != 0
-	if t.mark.named&^named == 0 && !isDoubted {
-		t.mark.named = named
+	if t.namedBefore()&^t.source.namedSettings() == 0 && !isDoubted {
+		t.markSettings()
 		return nil
 	}
 	m, err := t.topic.Latest(ctx)
@@ -101,7 +126,7 @@ func (t *turn) noteSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	t.mark.named = named
+	t.markSettings()
 	return nil
 }
 

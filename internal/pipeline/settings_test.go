@@ -55,3 +55,25 @@ func TestASettingThatTheFileNeverHadIsNoDoubt(t *testing.T) {
 	w.ok(err)
 	w.equal("its health", w.sync("")[0].Health, "ok")
 }
+
+func TestASettingOfAnotherFileIsNotRemoved(t *testing.T) {
+	w := newWorld(t, "")
+	w.put("stock/1.csv", "I,1,1")
+	for round := range 3 {
+		for _, name := range []string{"with.yaml", "without.yaml"} {
+			w.text = "{sources: [" + stock + "]}"
+			if name == "with.yaml" {
+				w.text = "{defaults: {retention: 7d}, sources: [" + stock + "]}"
+			}
+			f, env, err := w.open(Env{})
+			w.ok(err)
+			f.Name = name
+			report, err := f.Sync(t.Context(), env)
+			w.ok(err)
+			w.equal("the health", report.Results[0].Health, "ok")
+			if round > 0 {
+				w.equal("the steps", report.Results[0].Steps, "[]")
+			}
+		}
+	}
+}

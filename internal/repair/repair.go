@@ -523,5 +523,10 @@ func (r *run) problemsLeft() (left []jobs.Problem) {
 		}
 		left = append(left, p)
 	}
+	for _, d := range r.synced.Doubts {
+		if d.Kind == manifest.DoubtRemovedSetting && !r.m.HasDoubt(d.Kind) { // a dry run has not stored it
+			left = append(left, jobs.Problem{Kind: jobs.Suspect, Title: "A setting has left the sync file", Text: d.Reason + ".", Remedy: d.Remedy, Command: r.commands().Cycle(), Doubt: d.Kind})
+		}
+	}
 	return left
 }
