@@ -118,8 +118,12 @@ func (all Reports) current(topic string, now time.Time) (Source, report, bool) {
 		for _, s := range r.of(topic) {
 			s = s.at(now, r.staleAfter())
 			runsBeside := r.Schedule.isKnown() && !r.Schedule.isSameAs(in.Schedule) && !s.Checked.Before(in.Began) && s.State != Stale
-			readsLater := func(later report) bool { return later.Schedule.isSameAs(r.Schedule) && len(later.of(topic)) > 0 }
-			if runsBeside && s.IsFailing() && !all.isEdited(r) && !slices.ContainsFunc(all.since(r), readsLater) {
+			if !runsBeside || !s.IsFailing() || all.isEdited(r) {
+				continue
+			}
+			versions := maps.Clone(all)
+			maps.DeleteFunc(versions, func(_ string, other report) bool { return !other.Schedule.isSameAs(r.Schedule) })
+			if _, newest, _ := versions.lastRead(topic, now); newest.writer == r.writer {
 				return s, r, true
 			}
 		}

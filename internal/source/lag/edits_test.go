@@ -262,7 +262,11 @@ func (w *editWorld) step() {
 }
 
 func TestTheStatusFollowsEditedSyncFiles(t *testing.T) {
+	seeds := []uint64{1917, 3285, 3371} // rare histories in which two files read one topic
 	for seed := range uint64(300) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &editWorld{world: &world{T: t, now: start}, random: rand.New(rand.NewPCG(seed, 0)), read: make(map[string]reading)}
 			for _, topic := range editedTopics[:1+seed%2] {

@@ -27,6 +27,7 @@ func (b *Board) Forget(ctx context.Context, topics []string, now time.Time) erro
 		}
 		r := all[o.writer]
 		r.Records = nil
+		r.Schedule.IsPartial = true
 		r.Sources = slices.DeleteFunc(slices.Clone(r.Sources), func(s Source) bool {
 			_, in, _ := all.lastRead(s.Topic, now)
 			current, _ := all.sourceOf(s.Topic, now)

@@ -24,7 +24,8 @@ type Schedule struct {
 	// IsByHand says that a person has run the cycle, so the times before and after it are no gaps of the schedule.
 	IsByHand bool `json:"by_hand,omitempty"`
 
-	// IsPartial says that the cycle takes only one topic. In a report, it makes the next cycle read all others again.
+	// IsPartial says that the cycle takes only one topic. In a report, it says that topics of the writer may be missing, so
+	// the next cycle reads all other reports again, and other writers do not take it for a peer.
 	IsPartial bool `json:"partial,omitempty"`
 }
 
@@ -88,6 +89,7 @@ func Retire(ctx context.Context, store objstore.Store, topic string, now time.Ti
 		}
 		r.Sources = slices.DeleteFunc(r.Sources, func(s Source) bool { return s.Topic == topic })
 		delete(r.Records, topic)
+		r.Schedule.IsPartial = true
 		if err := found.replace(ctx, store, r, r.At); err != nil {
 			return false, err
 		}
