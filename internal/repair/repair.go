@@ -216,6 +216,7 @@ type run struct {
 	needsPublish    bool
 	hasResyncFailed bool // its error says more than that of another cycle would
 	isReadAnew      bool // a resync with other options has changed rows
+	isReplaced      bool // another source has filled the topic since that of the sync file
 	isDeclined      bool // a question was not answered with yes
 
 	overwritten source.Overwritten // the reason for the resync, or zero
@@ -353,7 +354,7 @@ func (r *run) resync(ctx context.Context) error {
 		return source.Usagef("--missing needs the source of %s, so name its sync file with --sync", r.m.Name)
 	case !r.hasSource():
 		return nil
-	case errors.Is(r.synced.Err, commandline.ErrResync), r.synced.Err != nil && r.Env.Missing != "":
+	case errors.Is(r.synced.Err, commandline.ErrResync), errors.Is(r.synced.Err, source.ErrReplaced), r.synced.Err != nil && r.Env.Missing != "":
 		reason = cmp.Or(r.synced.Cause, "the import has stopped")
 	case r.Env.Missing != "":
 		reason = cmp.Or(reason, "as --missing asks")
@@ -363,6 +364,7 @@ func (r *run) resync(ctx context.Context) error {
 		return nil
 	}
 	r.planned = append(r.planned, repairs.Resync)
+	r.isReplaced = errors.Is(r.synced.Err, source.ErrReplaced)
 	r.overwritten, _ = errors.AsType[source.Overwritten](r.synced.Err)
 	hasOtherOptions := errors.Is(r.synced.Err, commandline.ErrResync) && r.overwritten.File == ""
 	r.begin("resync", "read the source again, and apply the differences (%s)", reason)
@@ -409,6 +411,8 @@ func (r *run) undoes(counts resync.Result) string {
 	switch file := cmp.Or(r.overwritten.File, counts.Overwritten); {
 	case r.m.HasDoubt(manifest.DoubtRestored):
 		return "That undoes a restore."
+	case r.isReplaced:
+		return "That undoes what another source has added since this one was read."
 	case file != "":
 		return "That includes any new files. It undoes what " + file + " had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead."
 	}

@@ -200,9 +200,12 @@ func (r *Rebinding) AllowsResync(o *Options, version *manifest.Manifest) bool {
 	return !version.IsEventTable() || o.Snapshot || version.Postgres != nil || r.Memory.HasEvents()
 }
 
+// ErrReplaced ends the refusal of a source that another one has replaced. A repair cannot know which of them is right, so it asks.
+var ErrReplaced = errors.New("run `compact sync FILE --resync TOPIC` to go back to this one")
+
 // refusal returns the ErrRebound with which an ordinary import stops, or nil.
 func (r *Rebinding) refusal(o *Options, version *manifest.Manifest) error {
-	goBack := errors.New("run `compact sync FILE --resync TOPIC` to go back to this one") // a repair cannot know which is right
+	goBack := ErrReplaced
 	reread := fmt.Errorf("run %w to read the source again, or undo the change", commandline.Resync(version.Name))
 	if !r.AllowsResync(o, version) {
 		goBack = errors.New("remove this one")
