@@ -41,9 +41,6 @@ type TextColumn struct {
 // noColumn is TextColumn.Was for the column that only values which are no objects need.
 const noColumn = "none"
 
-// HasLostType reports whether the column had another type. Otherwise it was added for values that are no JSON objects.
-func (c TextColumn) HasLostType() bool { return c.Was != noColumn }
-
 // Problem describes the column for people. command is that of a repair.
 func (c TextColumn) Problem(command string) Problem {
 	p := Problem{Kind: "text_column", Title: "A column has become text", Text: c.cause(), Command: command}
@@ -123,10 +120,10 @@ func earlierType(c manifest.TextColumn) (field, typeName string) {
 func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.Sync) string {
 	remedy := "correct the value in the source, then run `" + synced.Repair(m.Name) + "`"
 	_, was := earlierType(c)
-	if was == noColumn {
-		return remedy
-	}
 	if m.IsHistory() { // it keeps corrected values, and takes its schema from its main topic
+		if was == noColumn {
+			was = "string"
+		}
 		return "give the column its type in the schema of the main topic, as in `schema: '" + c.Name + " " + was + ", *'`"
 	}
 	set := func(typeName string) string {
@@ -135,12 +132,16 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 		}
 		return "run `compact set " + shell.Quote(m.Name) + " " + shell.Quote("schema="+c.Name+" "+typeName+", *") + "`"
 	}
-	if m.IsEventTable() { // it keeps the value, also after a correction
-		remedy = "if the column is meant to be text now, " + set("string")
-	} else {
-		remedy += ". If the column is meant to be text now, " + set("string")
+	accept := "the column is meant to be text now, " + set("string")
+	if was == noColumn {
+		accept = "such values are expected, " + set("string")
 	}
-	if _, err := columns.Parse(c.Name + " " + was); err == nil { // not every type can be given
+	if m.IsEventTable() { // it keeps the value, also after a correction
+		remedy = "if " + accept
+	} else {
+		remedy += ". If " + accept
+	}
+	if _, err := columns.Parse(c.Name + " " + was); err == nil && was != noColumn { // not every type can be given
 		remedy += ". To keep its type, and move other values into _rest, " + set(was)
 	}
 	if m.Settings.Schema == "" {

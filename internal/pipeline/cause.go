@@ -22,7 +22,7 @@ import (
 var failureKinds = []error{
 	source.ErrRebound, source.ErrKeyChanged, source.ErrEmpty, source.ErrMissing, ErrFile, objstore.ErrFull,
 	publish.ErrOtherHistory, publish.ErrDamaged, publish.ErrOtherTable, publish.ErrUsedFolder, publish.ErrUnsupported,
-	compactor.ErrQuarantined, manifest.ErrDamaged, manifest.ErrMissing, manifest.ErrUnsupported, fs.ErrPermission,
+	compactor.ErrQuarantined, manifest.ErrDamaged, manifest.ErrMissing, manifest.ErrUnsupported, manifest.ErrSetting, fs.ErrPermission,
 }
 
 // failure returns what the board should learn of the cycle's errors: a lag.Cause, or else the error of the import, which can be nil.

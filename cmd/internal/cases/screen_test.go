@@ -226,8 +226,16 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 
 	write("3.jsonl", `{"id":1,"n":"many"}`+"\n")
 	sync("topic: orders", "")
-	run(true, "has become text", "status", "--check")
+	run(true, "does not fit its table", "status", "--check")
 	write("4.jsonl", `{"id":1,"n":4}`+"\n")
 	run(false, "", "repair")
+	run(false, "", "status", "--check")
+
+	write("staging.json", `{"id":9,"n":9}`+"\n")
+	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: staging.json, key: id, topic: orders}]")
+	run(false, "other_source", "sync")
+	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: id, topic: orders}]")
+	run(true, `"action":"resync"`, "repair")
+	run(false, "", "repair", "orders", "--missing", "delete", "--yes")
 	run(false, "", "status", "--check")
 }

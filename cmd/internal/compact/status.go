@@ -318,8 +318,8 @@ func checkStatuses(all []*topicStatus, pending []lag.Pending, topics int) error 
 	for _, st := range all {
 		if len(st.Problems) > 0 {
 			faults = append(faults, st.Topic+" is "+st.Problems[0].Kind)
-		} else if !st.isHistory && slices.ContainsFunc(st.TextColumns, jobs.TextColumn.HasLostType) {
-			faults = append(faults, st.Topic+" has a column that has become text")
+		} else if !st.isHistory && len(st.TextColumns) > 0 {
+			faults = append(faults, st.Topic+" has a value that does not fit its table")
 		}
 	}
 	for _, source := range pending {

@@ -79,6 +79,9 @@ func (s *Session) Answer(v any) error {
 func (s *Session) Ask(ctx context.Context, question string) string {
 	fmt.Fprint(s.Err, fitted(s.Err, output.Escape(question)))
 	line, _ := blocking.Call(ctx, func() (string, error) { return bufio.NewReader(s.In).ReadString('\n') })
+	if !strings.HasSuffix(line, "\n") { // the next message needs a line of its own
+		fmt.Fprintln(s.Err)
+	}
 	return strings.TrimSpace(line)
 }
 
