@@ -216,7 +216,6 @@ type run struct {
 	needsPublish    bool
 	hasResyncFailed bool // its error says more than that of another cycle would
 	isReadAnew      bool // a resync with other options has changed rows
-	isReplaced      bool // another source has filled the topic since that of the sync file
 	isDeclined      bool // a question was not answered with yes
 
 	overwritten source.Overwritten // the reason for the resync, or zero
@@ -364,10 +363,15 @@ func (r *run) resync(ctx context.Context) error {
 		return nil
 	}
 	r.planned = append(r.planned, repairs.Resync)
-	r.isReplaced = errors.Is(r.synced.Err, source.ErrReplaced)
 	r.overwritten, _ = errors.AsType[source.Overwritten](r.synced.Err)
 	hasOtherOptions := errors.Is(r.synced.Err, commandline.ErrResync) && r.overwritten.File == ""
 	r.begin("resync", "read the source again, and apply the differences (%s)", reason)
+	if errors.Is(r.synced.Err, source.ErrReplaced) && r.Env.Missing == "" && !r.Env.DryRun {
+		question := fmt.Sprintf("Another source has filled %s since %s did. The resync returns to %[2]s, and any sync of the other source then fails.", r.m.Name, r.synced.Source)
+		if err := r.confirm(question); err != nil {
+			return err
+		}
+	}
 	err := r.sync(ctx, func(env *pipeline.Env) { env.Resync, env.Confirm = r.m.Name, r.confirmResync(0) })
 	if err == nil && errors.Is(r.synced.Err, resync.ErrUndecided) && !r.Env.DryRun {
 		if missing, counted := r.Choose(r.synced.Err), r.synced.Resync; missing != "" {
@@ -411,8 +415,6 @@ func (r *run) undoes(counts resync.Result) string {
 	switch file := cmp.Or(r.overwritten.File, counts.Overwritten); {
 	case r.m.HasDoubt(manifest.DoubtRestored):
 		return "That undoes a restore."
-	case r.isReplaced:
-		return "That undoes what another source has added since this one was read."
 	case file != "":
 		return "That includes any new files. It undoes what " + file + " had before it was overwritten, which is right if you have corrected it. If it has new changes, rename it instead."
 	}

@@ -235,7 +235,8 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: staging.json, key: id, topic: orders}]")
 	run(false, "other_source", "sync")
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: id, topic: orders}]")
-	run(true, `"action":"resync"`, "repair")
+	run(true, "Another source has filled orders", "repair")
+	run(true, "--missing delete", "repair", "--yes")
 	run(false, "", "repair", "orders", "--missing", "delete", "--yes")
 	run(false, "", "status", "--check")
 }
