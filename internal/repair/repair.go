@@ -366,7 +366,7 @@ func (r *run) resync(ctx context.Context) error {
 	r.overwritten, _ = errors.AsType[source.Overwritten](r.synced.Err)
 	hasOtherOptions := errors.Is(r.synced.Err, commandline.ErrResync) && r.overwritten.File == ""
 	r.begin("resync", "read the source again, and apply the differences (%s)", reason)
-	if errors.Is(r.synced.Err, source.ErrReplaced) && r.Env.Missing == "" && !r.Env.DryRun {
+	if errors.Is(r.synced.Err, source.ErrReplaced) && !r.Env.DryRun {
 		question := fmt.Sprintf("Another source has filled %s since %s did. The resync returns to %[2]s, and any sync of the other source then fails.", r.m.Name, r.synced.Source)
 		if err := r.confirm(question); err != nil {
 			return err

@@ -236,6 +236,7 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	run(false, "other_source", "sync")
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: id, topic: orders}]")
 	run(true, "Another source has filled orders", "repair")
+	run(true, "Another source has filled orders", "repair", "orders", "--missing", "keep")
 	run(true, "--missing delete", "repair", "--yes")
 	run(false, "", "repair", "orders", "--missing", "delete", "--yes")
 	run(false, "", "status", "--check")
