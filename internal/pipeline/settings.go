@@ -88,8 +88,8 @@ func doubtedSettings(doubts ...manifest.Doubt) settingSet {
 	})
 }
 
-// HasLostFold reports whether the fold or the order of the topic has left its sync file, so that it may be a mistake.
-func (r Result) HasLostFold() bool {
+// HasLostFold reports whether the fold or the order of the topic of a result has left its sync file, so that it may be a mistake.
+func HasLostFold(r Result) bool {
 	foldAndOrder := settingsWhere(func(name, _ string) bool { return name == "fold" || name == "order" })
 	return slices.ContainsFunc(r.Doubts, func(d jobs.Doubt) bool { return doubtedSettings(d.Doubt)&foldAndOrder != 0 })
 }

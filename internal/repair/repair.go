@@ -325,7 +325,7 @@ func (r *run) index(ctx context.Context) error {
 
 func (r *run) rebuild(ctx context.Context) error {
 	doubts := r.doubtsFor(repairs.Rebuild)
-	if doubts == "" || r.synced.HasLostFold() {
+	if doubts == "" || pipeline.HasLostFold(r.synced) {
 		return nil
 	}
 	r.planned = append(r.planned, repairs.Rebuild)
@@ -514,7 +514,7 @@ func (r *run) problemsLeft() (left []jobs.Problem) {
 		switch {
 		case isAboutSource && r.hasSource() && (r.synced.Err != nil || r.Env.DryRun):
 			continue
-		case r.synced.HasLostFold() && r.m.RepairFor(p.Doubt) == repairs.Rebuild: // the doubt about the setting says how to go on
+		case pipeline.HasLostFold(r.synced) && r.m.RepairFor(p.Doubt) == repairs.Rebuild: // the doubt about the setting says how to go on
 			continue
 		case r.isDeclined && slices.Contains(r.planned, r.m.RepairFor(p.Doubt)): // its error says how to go on
 			continue
