@@ -70,6 +70,7 @@ type overview struct {
 
 func listTopics(ctx context.Context, s *program.Session, store objstore.Store, names []string) error {
 	table := output.NewTable(s.Out, "topic", "rows", "messages", "size", "last message", "last sync", "health")
+	table.MayHide("last message", "size", "messages")
 	reports, err := lag.Read(ctx, store)
 	if err != nil {
 		s.Log.Warn("it is not known whether sources are failing", "err", err)

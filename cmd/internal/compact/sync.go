@@ -378,9 +378,13 @@ func (y *syncer) measure(ctx context.Context, shard pipeline.Shard, report pipel
 
 func newSyncTable(s *program.Session, isPlan bool) *output.Table {
 	if isPlan {
-		return output.NewTable(s.Out, "topic", "state", "source", "new", "steps", "settings", "health")
+		table := output.NewTable(s.Out, "topic", "state", "source", "new", "steps", "settings", "health")
+		table.MayHide("source", "new", "steps")
+		return table
 	}
-	return output.NewTable(s.Out, "topic", "state", "added", "rows", "requests", "table", "health")
+	table := output.NewTable(s.Out, "topic", "state", "added", "rows", "requests", "table", "health")
+	table.MayHide("table", "requests")
+	return table
 }
 
 func syncRow(r pipeline.Result, isPlan bool) []any {

@@ -60,7 +60,7 @@ func Fit(message string, columns int) string {
 
 // Highlight prints a label and a line, which is red on a terminal if it is an alarm.
 func (w *Writer) Highlight(label, line string, isAlarm bool) {
-	line = Escape(line)
+	line = Fit(Escape(line), w.Columns()-len(label))
 	if isAlarm && w.terminal {
 		line = text.FgRed.Sprint(line)
 	}

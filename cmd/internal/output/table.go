@@ -34,12 +34,16 @@ type Table struct {
 	paths    int    // the column with Path cells, or 0
 	omission string // see OmitColumns
 	shown    int    // columns
+
+	optional []string // see MayHide
+	isHidden []bool   // by column
 }
 
 // NewTable makes a table with a column for each name. A table without rows prints
 // nothing.
 func NewTable(w io.Writer, names ...string) *Table {
 	t := &Table{w: w, widths: make([]int, len(names)), numbers: slices.Repeat([]bool{true}, len(names))}
+	t.isHidden = make([]bool, len(names))
 	t.window = windowOf(w)
 	t.most, t.shown = t.window, len(names)
 	header := make([]string, len(names))
@@ -53,6 +57,9 @@ func NewTable(w io.Writer, names ...string) *Table {
 
 // OmitColumns lets the table leave out its last columns if a row does not fit the window otherwise. It then says so, with a hint.
 func (t *Table) OmitColumns(hint string) { t.omission = hint }
+
+// MayHide names columns that the table leaves out, in this order, until its first page can fit the window.
+func (t *Table) MayHide(names ...string) { t.optional = names }
 
 // Row adds a row of one cell for each column. Times and positions are shown as Text does.
 func (t *Table) Row(cells ...any) error {
@@ -95,12 +102,41 @@ func cut(cell string, width int) string {
 // separator is between two columns.
 const separator = "  "
 
+// A cell is not cut to fewer columns than these.
+const (
+	narrow       = len("2006-01-02T15:04:05.000Z")
+	shortestPath = 8
+)
+
+// hide leaves out optional columns while fit could not make a row narrow enough.
+func (t *Table) hide() {
+	for _, name := range t.optional {
+		least := t.widths[0]
+		for i, width := range t.widths {
+			switch {
+			case i == 0, t.isHidden[i]:
+			case i == t.paths:
+				least += len(separator) + min(width, shortestPath)
+			default:
+				least += len(separator) + min(width, narrow)
+			}
+		}
+		if least <= t.window {
+			return
+		}
+		t.isHidden[slices.Index(t.header[0], strings.ToUpper(name))] = true
+	}
+}
+
 // fit makes the widest columns narrower until a row fits into the window. The first column, which
 // has the name of the row, and columns as narrow as a time stay whole, so some tables remain wider.
 func (t *Table) fit() {
-	const narrow = len("2006-01-02T15:04:05.000Z")
 	total, least := -len(separator), -len(separator)
 	for i, width := range t.widths[:t.shown] {
+		if t.isHidden[i] {
+			t.widths[i] = 0
+			continue
+		}
 		if i > 0 {
 			least += len(separator) + min(width, narrow)
 		} else {
@@ -113,7 +149,6 @@ func (t *Table) fit() {
 		total += len(separator) + width
 	}
 	if t.window > 0 && t.paths > 0 {
-		const shortestPath = 8
 		spare := max(0, min(total-t.window, t.widths[t.paths]-shortestPath))
 		t.widths[t.paths] -= spare
 		total -= spare
@@ -138,24 +173,31 @@ func (t *Table) Close() error {
 		return nil
 	}
 	shownBefore := t.shown
+	if t.window > 0 && len(t.header) > 0 {
+		t.hide()
+	}
 	t.fit()
 	var page strings.Builder
 	if t.shown < shownBefore {
 		fmt.Fprintf(&page, "(%d of %d columns; %s)\n", t.shown, len(t.widths), t.omission)
 	}
 	for n, row := range slices.Concat(t.header, t.rows) {
-		row = row[:t.shown]
-		for i, cell := range row {
+		var cells []string
+		for i, cell := range row[:t.shown] {
+			if t.isHidden[i] {
+				continue
+			}
 			align := text.AlignLeft
 			if t.numbers[i] {
 				align = text.AlignRight
 			}
-			row[i] = align.Apply(cut(cell, t.widths[i]), t.widths[i])
+			cell = align.Apply(cut(cell, t.widths[i]), t.widths[i])
 			if t.window > 0 && n >= len(t.header) && t.alarms[n-len(t.header)] == i+1 {
-				row[i] = text.FgRed.Sprint(row[i])
+				cell = text.FgRed.Sprint(cell)
 			}
+			cells = append(cells, cell)
 		}
-		line := strings.TrimRight(strings.Join(row, separator), " ")
+		line := strings.TrimRight(strings.Join(cells, separator), " ")
 		if t.window > 0 && n < len(t.header) {
 			line = text.Bold.Sprint(line)
 		}
