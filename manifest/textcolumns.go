@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/hidden"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -17,6 +18,17 @@ type TextColumn struct {
 	Was   string            `json:"was"` // the column with its earlier type, for columns.Decode
 	Row   segments.Position `json:"row"` // of a message with such a value, or none if inputs have declared different types
 	Since time.Time         `json:"since"`
+}
+
+// IsIn reports whether a schema still has the column as the value has left it. If Was has no column, the value was no JSON object and has
+// added one, whose type does not matter.
+func (c TextColumn) IsIn(s *columns.Schema) bool {
+	if c.Was != "*" {
+		return s.IsText(c.Name)
+	}
+	return slices.ContainsFunc(s.Columns(), func(other columns.Column) bool {
+		return other.Name == c.Name && other.Type != columns.None && !other.IsGiven
+	})
 }
 
 var textColumnsRecord = hidden.ManifestJSON[[]TextColumn]("text_columns")
@@ -31,7 +43,7 @@ func (m *Manifest) TextColumns(ctx context.Context) ([]TextColumn, error) {
 		return nil, err
 	}
 	s, err := m.TableColumns(ctx)
-	return slices.DeleteFunc(stored.V, func(c TextColumn) bool { return !s.IsText(c.Name) }), err
+	return slices.DeleteFunc(stored.V, func(c TextColumn) bool { return !c.IsIn(&s) }), err
 }
 
 // addTextColumns replaces the entries of some columns.

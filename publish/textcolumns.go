@@ -16,9 +16,10 @@ func (r *run) newTextColumns(ctx context.Context, was *columns.Schema) (found []
 	for _, column := range r.schema.BecameText(was) {
 		found = append(found, manifest.TextColumn{Name: column.Columns()[0].Name, Was: column.Encode(), Since: r.topic.Now().UTC()})
 	}
-	isValueNew := r.schema.IsText(declared.ValueName) && !slices.Contains(was.Names(), declared.ValueName)
+	value := manifest.TextColumn{Name: declared.ValueName, Was: "*", Since: r.topic.Now().UTC()}
+	isValueNew := value.IsIn(&r.schema) && !slices.Contains(was.Names(), declared.ValueName)
 	if r.result.NonObjects > 0 && isValueNew && len(was.Columns()) > 0 { // it is for values that are no objects, and had no type before
-		found = append(found, manifest.TextColumn{Name: declared.ValueName, Was: "*", Since: r.topic.Now().UTC()})
+		found = append(found, value)
 	}
 	if len(found) == 0 || was.Detects() != r.schema.Detects() { // then a setting has changed the types
 		return nil, nil

@@ -31,7 +31,7 @@ func Find(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, list []m
 		err := eachRow(ctx, t, m, s, func(row *segments.Message) bool {
 			for i, w := range left {
 				w.Add(row)
-				if w.Schema.IsText(list[i].Name) {
+				if list[i].IsIn(&w.Schema) {
 					list[i].Row = row.Position
 					delete(left, i)
 				}
