@@ -65,7 +65,8 @@ func rowsAfterGap(m *manifest.Manifest) string {
 	case m.Postgres.Copy.IsActive:
 		return "the next cycles repair the current rows; "
 	}
-	return "the sync has repaired the current rows, unless their table was dropped or renamed; "
+	return "the topic now has the rows that Postgres publishes, unless their table was dropped or renamed. If it lacks rows, correct the " +
+		"publication or its row filter, and sync again. Apart from that, "
 }
 
 // DoubtWarning is the message of WarnOfDoubts. The alarm of deploy/lambda.yaml looks for it.
