@@ -106,7 +106,7 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 		all = append(all, p)
 	}
 	for _, s := range st.Sources {
-		all = append(all, sourceProblems(s, st, m.Name, now)...)
+		all = append(all, sourceProblems(s, st, cmp.Or(st.HistoryOf, m.Name), now)...)
 		all = append(all, renameProblems(s, st, m)...)
 	}
 	for _, d := range st.Doubts {
@@ -129,6 +129,7 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 	return all
 }
 
+// sourceProblems returns those of a source. topic is the one that reads it, which for a history is its main topic.
 func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all []Problem) {
 	repair := st.Commands().Repair(topic)
 	switch {

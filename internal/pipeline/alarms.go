@@ -51,6 +51,8 @@ type healthChange struct {
 // alarmHealth returns the health of a result as alarms see it: all healthy states are ok. It is empty if the cycle has not learned it.
 func (r *Result) alarmHealth() string {
 	switch {
+	case r.HistoryOf != "" && r.Health == jobs.Failing && r.Cause == "": // the alarm of its main topic is enough
+		return ""
 	case r.Health != "" && !jobs.IsHealthy(r.Health):
 		return r.Health
 	case r.Cause != "":
@@ -106,6 +108,9 @@ func (c *cycle) healthChanges(results []Result, announced map[string]string) (ch
 		}
 		if change.Health != jobs.OK {
 			change.Command = c.commands().Repair(r.Topic)
+		}
+		if change.Health == jobs.Failing && r.HistoryOf != "" {
+			change.Command = c.commands().Repair(r.HistoryOf)
 		}
 		compare(cmp.Or(r.Topic, sourcePrefix+r.Source), change)
 	}

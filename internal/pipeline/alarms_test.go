@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // hooks is a server that notes the requests of alarms.
@@ -81,6 +83,48 @@ func TestAlarmsFollowTheHealth(t *testing.T) {
 	if log := w.log.String(); strings.Contains(log, "private-a") || strings.Contains(log, "private-b") || !strings.Contains(log, "the heartbeat was not sent") {
 		t.Errorf("the log is %s", log)
 	}
+}
+
+func TestAHistoryHasAnAlarmOnlyForItsOwnFailure(t *testing.T) {
+	h := newHooks(t)
+	w := newWorld(t, "{notify: "+h.URL+", sources: [{from: s3://in/t/, key: id, history: true}]}")
+	w.putText("t/1.csv", "id,v\n1,a\n")
+	w.equal("the first cycle", h.after(w, 200, Env{}), "")
+
+	w.putText("t/2.csv", "id,v\n1,a,more\n")
+	w.equal("a bad file", h.after(w, 200, Env{}), "POST Ledgerfold: t is failing: bad input at line 2 of s3://in/t/2.csv. Run `compact repair t --sync f.yaml`.")
+	w.equal("the history", w.healthWithLag("t_history"), "failing")
+	w.putText("t/2.csv", "id,v\n1,b\n")
+	w.equal("the recovery", h.after(w, 200, Env{}), "POST Ledgerfold: t is ok again.")
+
+	w.putText("t/3.csv", "id,v\n1,c\n")
+	got := h.after(w, 200, Env{Store: withoutPuts{w.store, "tables/t_history/"}})
+	w.equal("a table that cannot be written", got, "POST Ledgerfold: t_history is failing: "+objstore.ErrDenied.Error()+". Run `compact repair t --sync f.yaml`.")
+	w.equal("the two topics", w.healthWithLag("t")+" "+w.healthWithLag("t_history"), "ok failing")
+	w.equal("the next cycle", h.after(w, 200, Env{}), "POST Ledgerfold: t_history is ok again.")
+	w.equal("the history at the end", w.healthWithLag("t_history"), "ok")
+}
+
+func (w *world) healthWithLag(name string) string {
+	w.Helper()
+	reports, err := lag.Read(w.Context(), w.store)
+	w.ok(err)
+	st, err := w.runner.StateOf(w.Context(), w.topic(name), w.latest(name), reports)
+	w.ok(err)
+	return st.State
+}
+
+// withoutPuts refuses to write the objects with a prefix.
+type withoutPuts struct {
+	objstore.Store
+	prefix string
+}
+
+func (s withoutPuts) Put(ctx context.Context, key string, body objstore.Body) error {
+	if strings.HasPrefix(key, s.prefix) {
+		return objstore.ErrDenied
+	}
+	return s.Store.Put(ctx, key, body)
 }
 
 func TestAFailureOfManyTopicsIsOneMessage(t *testing.T) {

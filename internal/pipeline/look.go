@@ -411,7 +411,8 @@ func (t *task) noteLag() {
 	cause, _ := errors.AsType[lag.Cause](failure)
 	from := lag.Source{Cause: string(cause)}
 	switch {
-	case r.HistoryOf != "": // it has no source of its own
+	case r.HistoryOf != "":
+		from = board.KeepsHistory(r.Topic, r.Source, now, t.remaining.Table, cause)
 	case t.needs.resync: // no import has followed it, so a source that was failing still is
 		from = board.Last(r.Topic, r.Source, now)
 	case r.Topic != "":
@@ -420,6 +421,9 @@ func (t *task) noteLag() {
 		board.Unmatched(r.Source, now, failure)
 	}
 	r.Cause = from.Cause
+	if r.HistoryOf != "" { // the result of the main topic has the cause that a history shares
+		r.Cause = string(cause)
+	}
 	if r.Topic == "" {
 		return
 	}
@@ -430,10 +434,8 @@ func (t *task) noteLag() {
 	if cause != "" || r.Messages > 0 || !t.published.IsZero() {
 		board.Record(r.Topic, t.recorded(now, cause))
 	}
-	if r.HistoryOf != "" {
-		board.KeepsHistory(r.Topic, t.remaining.Table)
-	} else if t.historyName != "" && t.history == nil { // it is switched off
-		board.KeepsHistory(t.historyName, "")
+	if t.historyState == manifest.HistoryOff {
+		board.StopsHistory(t.historyName, r.Source)
 	}
 }
 

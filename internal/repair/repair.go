@@ -238,7 +238,7 @@ func (r *run) repair(ctx context.Context, before lag.Reports) (err error) {
 	isStale := func(s lag.Source) bool { return s.State == lag.Stale && !s.IsRemoved }
 	sources := before.StatusOf(r.m, r.topic.Now()).Sources
 	r.result.WasStale = r.hasSource() && slices.ContainsFunc(sources, isStale)
-	r.result.WasFailing = r.hasSource() && slices.ContainsFunc(sources, lag.Source.IsFailing)
+	r.result.WasFailing = r.synced.Source != "" && slices.ContainsFunc(sources, lag.Source.IsFailing)
 	if r.Env.DryRun && len(r.synced.Set) > 0 {
 		r.begin("set", "change the settings to %s, after which the topic may need a rebuild", strings.Join(r.synced.Set, " "))
 	}
@@ -514,6 +514,10 @@ func (r *run) problemsLeft() (left []jobs.Problem) {
 		switch {
 		case isAboutSource && r.hasSource() && (r.synced.Err != nil || r.Env.DryRun):
 			continue
+		case isAboutSource && r.synced.HistoryOf != "": // its own error, or the result of its main topic, stands for it
+			continue
+		case isAboutSource && r.state.HistoryOf != "":
+			p.Remedy = cmp.Or(p.Remedy, "run `"+p.Command+"`, because the cycles of the main topic fill its history")
 		case pipeline.HasLostFold(r.synced) && r.m.RepairFor(p.Doubt) == repairs.Rebuild: // the doubt about the setting says how to go on
 			continue
 		case r.isDeclined && slices.Contains(r.planned, r.m.RepairFor(p.Doubt)): // its error says how to go on

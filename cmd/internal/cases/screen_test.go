@@ -4,11 +4,13 @@ package cases
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 )
@@ -49,6 +51,12 @@ func TestTheSecondDayFitsATerminal(t *testing.T) {
 	want(`1 topic: nothing to repair`, 4, "compact", "repair", "--verify")
 	want(`^orders: nothing to acknowledge`, 1, "compact", "acknowledge", "orders")
 	want(`-2026 +synced .*… +ok`, 2, "compact", "sync", "wide.yaml")
+
+	put("long.yaml", "{store: long, sources: [{from: orders.csv, key: id, history: true, set: {retention: 30d}, topic: warehouse.order-items-of-a-shop}]}")
+	want(`-shop_history +planned`, 3, "compact", "sync", "long.yaml", "--dry-run")
+	want(`-shop_history +synced`, 3, "compact", "sync", "long.yaml")
+	want(`-shop_history +2 .*ok`, 3, "compact", "topics", "--store", "long")
+	want(`-shop_history +2 .*stale`, 12, "compact", "status", "--store", "long", "--now", time.Now().Add(72*time.Hour).Format(time.RFC3339))
 
 	put("ledgerfold.yaml", "sources: [{from: orders.csv, key: id, delete-when: amount=6}, {from: none.csv, key: id}]")
 	want(`failed`, 20, "compact", "sync")
@@ -182,15 +190,15 @@ func TestTheCheckFollowsEditsOfTheSyncFile(t *testing.T) {
 	}
 }
 
-func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
-	t.Parallel()
-	p, dir := newPrograms(t), t.TempDir()
-	write := func(name, text string) {
+// inFolder returns functions that write a file into a folder, and that run compact there with the store in that folder.
+func inFolder(t *testing.T, dir string) (write func(name, text string), run func(fails bool, want string, words ...string)) {
+	p := newPrograms(t)
+	write = func(name, text string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	run := func(fails bool, want string, words ...string) {
+	run = func(fails bool, want string, words ...string) {
 		t.Helper()
 		cmd := p.command(append(append([]string{"compact"}, words...), "--store", filepath.Join(dir, "store"))...)
 		cmd.Dir = dir
@@ -198,6 +206,47 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 			t.Fatalf("%v: %v, want %q in:\n%s", words, err, want, out)
 		}
 	}
+	return write, run
+}
+
+func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write, run := inFolder(t, dir)
+	sync := func(fails bool, options string) {
+		t.Helper()
+		write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.csv', key: id, "+options+"}]")
+		run(fails, "", "sync")
+	}
+	later := time.Now().Add(72 * time.Hour).Format(time.RFC3339)
+	write("1.csv", "id\n1\n")
+	sync(false, "topic: t, history: true")
+	run(false, `"history_of":"t"`, "status", "t_history", "--check")
+	run(true, "compact acknowledge t stale", "status", "t_history", "--check", "--now", later)
+
+	write("2.csv", "id\n2,too many\n")
+	sync(true, "topic: t, history: true")
+	run(true, "t_history is failing", "status", "t_history", "--check")
+	run(true, "run `compact repair t`, because", "repair", "t_history")
+	write("2.csv", "id\n2\n")
+	run(false, "", "repair", "t")
+	run(false, "", "status", "--check")
+
+	sync(false, "topic: t, history: false")
+	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
+	sync(false, "topic: t, history: true")
+	run(true, "t_history is stale", "status", "t_history", "--check", "--now", later)
+
+	sync(false, "topic: renamed")
+	run(true, "The sync file no longer has this topic", "status", "t_history", "--check")
+	run(false, "", "acknowledge", "t", "stale")
+	run(false, "", "status", "--check")
+}
+
+func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write, run := inFolder(t, dir)
 	sync := func(options, want string) {
 		t.Helper()
 		write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: id, "+options+"}]")
@@ -230,6 +279,20 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	write("4.jsonl", `{"id":1,"n":4}`+"\n")
 	run(false, "", "repair")
 	run(false, "", "status", "--check")
+
+	for i, value := range []string{`7`, `"seven"`, `true`, `[7]`} {
+		lines := fmt.Sprintf("values%d.lines", i)
+		write(lines, `{"key":"a","value":{"n":1}}`+"\n")
+		write("values.yaml", fmt.Sprintf("store: %s\nsources: [{from: %s, format: ndjson, topic: values%d}]", filepath.Join(dir, "store"), lines, i))
+		run(false, "", "sync", "values.yaml")
+		write(lines, `{"key":"a","value":{"n":1}}`+"\n"+`{"key":"a","value":`+value+"}\n")
+		run(false, "", "sync", "values.yaml")
+		run(true, "does not fit its table", "status", "--check")
+		write(lines, `{"key":"a","value":{"n":1}}`+"\n"+`{"key":"a","value":`+value+"}\n"+`{"key":"a","value":{"n":2}}`+"\n")
+		run(false, "", "repair", "--sync", "values.yaml")
+		run(false, "", "status", "--check")
+		run(false, "", "delete", fmt.Sprint("values", i))
+	}
 
 	write("staging.json", `{"id":9,"n":9}`+"\n")
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: staging.json, key: id, topic: orders}]")

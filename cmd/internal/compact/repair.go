@@ -239,6 +239,7 @@ func (p *repairPrinter) done(r repair.Result) {
 	p.topics++
 	switch {
 	case r.Err != nil, len(r.Problems) > 0:
+	case !p.isDryRun && r.Health == jobs.Failing: // a history, whose main topic has the error
 	case wasHealthy && (len(r.Steps) == 0 || hasOnlyChecked):
 		p.healthy++
 	case !p.isDryRun:

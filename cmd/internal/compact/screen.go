@@ -24,6 +24,11 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 	}
 	line("topic", "%s", st.Topic)
 	out.Highlight(fmt.Sprintf("%-12s", "health"), st.State.State, !jobs.IsHealthy(st.State.State))
+	if st.IsSwitchedOff {
+		line("history of", "%s, switched off", st.HistoryOf)
+	} else if st.HistoryOf != "" {
+		line("history of", "%s", st.HistoryOf)
+	}
 	if st.Rows != nil {
 		line("rows", "%s", humanize.Comma(*st.Rows))
 	}
@@ -146,6 +151,7 @@ func countOf(n int, noun string) string {
 func printScreens(out *output.Writer, all []*topicStatus, now time.Time) error {
 	const maxExplained = 5
 	table := output.NewTable(out, "topic", "rows", "table updated", "last sync", "lag", "health")
+	table.MayHide("table updated", "last sync")
 	var troubled []*topicStatus
 	for _, st := range all {
 		var updated time.Time

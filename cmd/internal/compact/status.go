@@ -54,8 +54,7 @@ type topicStatus struct {
 
 	Tables []query.Table `json:"tables,omitempty"`
 
-	messages  int64
-	isHistory bool // it keeps the values that were corrected
+	messages int64
 }
 
 // tierStatus has the totals of the segments of a tier.
@@ -104,7 +103,6 @@ func statusOf(ctx context.Context, s *program.Session, t *manifest.Topic, m *man
 		Topic:            m.Name,
 		State:            state,
 		messages:         jobs.MessagesOf(m),
-		isHistory:        m.IsHistory(),
 		Audits:           m.Audits,
 		Folder:           m.Topic,
 		Version:          m.Version,
@@ -318,7 +316,7 @@ func checkStatuses(all []*topicStatus, pending []lag.Pending, topics int) error 
 	for _, st := range all {
 		if len(st.Problems) > 0 {
 			faults = append(faults, st.Topic+" is "+st.Problems[0].Kind)
-		} else if !st.isHistory && len(st.TextColumns) > 0 {
+		} else if st.HistoryOf == "" && len(st.TextColumns) > 0 { // a history keeps the values that were corrected
 			faults = append(faults, st.Topic+" has a value that does not fit its table")
 		}
 	}

@@ -44,6 +44,7 @@ func TestAYoungTopicGetsNoEstimates(t *testing.T) {
 	}
 	began := time.Now()
 	board := lag.Open(t.Context(), objects, "file", lag.Schedule{})
+	board.Imported("orders", "orders.csv", began, lag.None, nil)
 	for range 2 {
 		board.Record("orders", lag.Cycle{At: began, Added: 1, Requests: lag.Requests{Gets: 3, Puts: 1}})
 	}

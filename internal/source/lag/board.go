@@ -32,7 +32,6 @@ type Board struct {
 	records   map[string]record // by topic
 	inherited map[string]record // by topic, of other versions of the sync file
 	excluded  map[string]bool
-	histories map[string]string // see report.Histories
 	announced map[string]string
 	hasNews   bool
 	saved     report // by Save, even if it was not worth a request
@@ -54,8 +53,6 @@ func Open(ctx context.Context, store objstore.Store, id string, schedule Schedul
 	b.takeOver()
 	b.excluded = make(map[string]bool)
 	maps.Copy(b.excluded, b.last.Excluded)
-	b.histories = make(map[string]string)
-	maps.Copy(b.histories, b.last.Histories)
 	for _, s := range b.last.Sources {
 		b.sources[pair{s.Topic, s.From}] = s
 	}
@@ -121,19 +118,6 @@ func (b *Board) Published(topic string, now time.Time) {
 	}
 }
 
-// KeepsHistory notes the Backlog.Table of a history, which has no source.
-func (b *Board) KeepsHistory(topic, table string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.inherit(topic)
-	b.hasNews = b.hasNews || b.histories[topic] != table
-	if table == "" {
-		delete(b.histories, topic)
-	} else {
-		b.histories[topic] = table
-	}
-}
-
 // Save ends the cycle. It returns the sources in the order of their topics, also with an error.
 func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	b.mu.Lock()
@@ -150,7 +134,6 @@ func (b *Board) Save(ctx context.Context, now time.Time) ([]Source, error) {
 	next.Schedule.IsPartial = b.schedule.IsPartial && hasReadOthers
 	next.Excluded = b.excluded
 	next.Records, next.Announced = bounded(b.records, now), b.announced
-	next.Histories = b.histories
 	byName := func(a, b Source) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.From, b.From)) }
 	for _, s := range slices.SortedFunc(maps.Values(b.sources), byName) {
 		if now.Sub(s.Checked) < forgetAfter || b.schedule.IsPartial {

@@ -131,11 +131,11 @@ func (all Reports) current(topic string, now time.Time) (Source, report, bool) {
 	return last, in, true
 }
 
-// sourceOf returns the source of a topic as it is at a time. A topic has none if no sync has read it.
-func (all Reports) sourceOf(topic string, now time.Time) (_ Source, isFound bool) {
+// sourceOf returns the source of a topic as it is at a time, and the report that has it. A topic has none if no sync has read it.
+func (all Reports) sourceOf(topic string, now time.Time) (_ Source, _ report, isFound bool) {
 	s, r, isFound := all.current(topic, now)
 	if !isFound {
-		return s, false
+		return s, r, false
 	}
 	s = s.at(now, r.staleAfter())
 	if all.isEdited(r) {
@@ -143,9 +143,10 @@ func (all Reports) sourceOf(topic string, now time.Time) (_ Source, isFound bool
 	}
 	excludes := func(later report) bool { return later.Excluded[topic] && later.Schedule.isSameAs(r.Schedule) }
 	if s.State == Stale && (s.IsExcluded || slices.ContainsFunc(all.since(r), excludes)) {
-		return Source{Topic: topic, From: s.From, Checked: s.Checked, Published: s.Published, IsExcluded: true}.at(now, math.MaxInt64), true
+		s = Source{Topic: topic, From: s.From, Checked: s.Checked, Published: s.Published, IsExcluded: true, History: history{IsOff: s.History.IsOff}}
+		s = s.at(now, math.MaxInt64)
 	}
-	return s, true
+	return s, r, true
 }
 
 // Removed returns the sources of the topics that an edit has taken out of the sync file, in the first whole cycle after that edit.
@@ -166,8 +167,8 @@ func (b *Board) Removed(now time.Time) (removed []Source) {
 	}
 	after := b.withSaved()
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
-		was, _ := b.found.reports.sourceOf(topic, now)
-		if s, _ := after.sourceOf(topic, now); s.IsRemoved && !was.IsRemoved {
+		was, _, _ := b.found.reports.sourceOf(topic, now)
+		if s, _, _ := after.sourceOf(topic, now); s.IsRemoved && !was.IsRemoved {
 			removed = append(removed, s)
 		}
 	}

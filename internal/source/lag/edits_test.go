@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
@@ -43,6 +44,44 @@ type editWorld struct {
 	files  []*syncFile
 	read   map[string]reading
 	steps  []string
+}
+
+// noteHistory gives a topic the history that goes with its source: one that is off, one that fails, or one that works.
+func (w *editWorld) noteHistory(b *Board, topic, from string) {
+	switch name := topic + manifest.HistorySuffix; {
+	case from == "p" && topic < "c":
+		b.StopsHistory(name, from)
+	case from == "p":
+		b.KeepsHistory(name, from, w.now, InStore, "no room for the table")
+	default:
+		b.KeepsHistory(name, from, w.now, InStore, "")
+	}
+}
+
+// checkHistory compares the status of a history with that of its main topic.
+func (w *editWorld) checkHistory(topic string, main Status) {
+	reports, err := Read(w.Context(), &w.store)
+	if err != nil {
+		w.Fatal(err)
+	}
+	var m manifest.Manifest
+	m.Name = topic + manifest.HistorySuffix
+	m.Origin.Topic = "main"
+	st := reports.StatusOf(&m, w.now)
+	if len(main.Sources) == 0 || main.Sources[0].From == "p" && topic < "c" {
+		if len(st.Sources) > 0 || st.IsSwitchedOff != (len(main.Sources) > 0) {
+			w.fail("no sync fills the history of %s, but it has the status %+v", topic, st)
+		}
+		return
+	}
+	if len(st.Sources) != 1 || !st.Synced.Equal(main.Synced) {
+		w.fail("the history of %s has the status %+v, and the topic %+v", topic, st, main)
+	}
+	got, want := st.Sources[0], main.Sources[0]
+	fails := want.IsFailing() || want.From == "p" && !want.IsRemoved
+	if (got.State == Stale) != (want.State == Stale) || got.IsRemoved != want.IsRemoved || got.IsFailing() != fails {
+		w.fail("the history of %s has the source %+v, and the topic %+v", topic, got, want)
+	}
 }
 
 var editedTopics = []string{"a", "b", "c", "d", "e"}
@@ -104,6 +143,7 @@ func (w *editWorld) sync(f *syncFile, only string) (removed []Source) {
 			b.Unmatched(from, w.now, failureOf(from))
 		default:
 			b.Imported(topic, from, w.now, None, failureOf(from))
+			w.noteHistory(b, topic, from)
 			w.read[topic] = reading{from, w.now, f, f.now, false}
 			f.read[topic] = w.read[topic]
 		}
@@ -122,6 +162,7 @@ func (w *editWorld) check() {
 	heartbeat := Schedule{}.heartbeat()
 	for _, topic := range editedTopics {
 		st := w.status(topic)
+		w.checkHistory(topic, st)
 		last, isRead := w.read[topic]
 		if len(st.Sources) == 0 && !isRead && st.Synced.IsZero() {
 			continue

@@ -30,7 +30,7 @@ func (b *Board) Forget(ctx context.Context, topics []string, now time.Time) erro
 		r.Schedule.IsPartial = true
 		r.Sources = slices.DeleteFunc(slices.Clone(r.Sources), func(s Source) bool {
 			_, in, _ := all.lastRead(s.Topic, now)
-			current, _ := all.sourceOf(s.Topic, now)
+			current, _, _ := all.sourceOf(s.Topic, now)
 			return in.writer != o.writer || current.IsExcluded || !slices.Contains(topics, s.Topic)
 		})
 		var err error

@@ -86,6 +86,8 @@ type Source struct {
 	Cause    string    `json:"cause,omitempty"`
 
 	Published time.Time `json:"published_at,omitzero"` // when the table of the topic last got a version
+
+	History history `json:"history,omitzero"` // only in reports
 }
 
 // IsFailing reports whether a failure has not ended yet (see Failing), or imports make no progress.

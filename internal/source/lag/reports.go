@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/delta"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -28,7 +29,6 @@ type report struct {
 	Schedule  Schedule          `json:"schedule,omitzero"`
 	Gaps      []time.Duration   `json:"gaps_ns,omitempty"`   // between the last reports
 	Records   map[string]record `json:"records,omitempty"`   // by topic
-	Histories map[string]string `json:"histories,omitempty"` // the Backlog.Table of each history that has one
 	Announced map[string]string `json:"announced,omitempty"` // see Board.Announced
 	Excluded  map[string]bool   `json:"excluded,omitempty"`  // the topics that the sync file leaves out on purpose
 
@@ -57,21 +57,6 @@ func Read(ctx context.Context, store objstore.Store) (Reports, error) {
 	return found.reports, err
 }
 
-// lastAbout returns the report of the last cycle that has had a topic, and when that was.
-func (all Reports) lastAbout(topic string, now time.Time) (last report, at time.Time) {
-	if s, r, isFound := all.current(topic, now); isFound {
-		return r, s.Checked
-	}
-	for _, r := range all { // a history has no source
-		_, hasRecord := r.Records[topic]
-		_, hasHistory := r.Histories[topic]
-		if (hasRecord || hasHistory) && r.At.After(last.At) {
-			last = r
-		}
-	}
-	return last, last.At
-}
-
 // Status is the lag of one topic.
 type Status struct {
 	Sources []Source `json:"sources,omitempty"`
@@ -87,7 +72,9 @@ type Status struct {
 	// FreshFor is how far the topic may be behind.
 	FreshFor time.Duration `json:"-"`
 
-	historyTable string // see report.Histories
+	// HistoryOf names the main topic of a history, whose Sources it shares unless it is switched off.
+	HistoryOf     string `json:"history_of,omitempty"`
+	IsSwitchedOff bool   `json:"switched_off,omitempty"`
 }
 
 // Table says when a table got its last version.
@@ -99,19 +86,26 @@ type Table struct {
 // StatusOf returns the lag of the topic whose latest version is m. If no sync reads it, that is what imports of
 // merged partitions have noted in m.
 func (all Reports) StatusOf(m *manifest.Manifest, now time.Time) (st Status) {
-	last, synced := all.lastAbout(m.Name, now)
-	st.Cycles, st.Usage = last.Records[m.Name].Cycles, last.Records[m.Name].Usage
-	st.Schedule, st.FreshFor, st.Synced = last.Schedule, last.staleAfter(), synced
-	if table, isKept := last.Histories[m.Name]; isKept && !all.isEdited(last) {
-		st.historyTable = table
+	topic := m.Name
+	if m.IsHistory() {
+		topic, _ = names.Origin(m.Name)
+		st.HistoryOf = topic
 	}
-	if s, isFound := all.sourceOf(m.Name, now); isFound {
+	s, last, isFound := all.sourceOf(topic, now)
+	st.Cycles, st.Usage = last.Records[m.Name].Cycles, last.Records[m.Name].Usage
+	st.Schedule, st.FreshFor = last.Schedule, last.staleAfter()
+	st.IsSwitchedOff = m.IsHistory() && s.History.IsOff
+	if isFound && !st.IsSwitchedOff {
 		isImporting := m.Kind == "append" && now.Sub(m.Time) < st.FreshFor // a long cycle reports only at its end
 		if s.State == Stale && !s.IsRemoved && isImporting && m.Time.After(s.Checked) {
 			s = s.at(now, math.MaxInt64)
 		}
+		if m.IsHistory() {
+			s = s.ofHistory()
+		}
+		st.Synced = s.Checked
 		st.published(s.Published, now)
-		s.Topic, s.Published = "", time.Time{}
+		s.Topic, s.Published, s.History = "", time.Time{}, history{}
 		st.Sources = []Source{s}
 		return st
 	}
@@ -155,5 +149,5 @@ func (st *Status) FindTable(ctx context.Context, t *manifest.Topic) error {
 
 // KeepsTable reports whether syncs keep a table of the topic at a Backlog.Table.
 func (st *Status) KeepsTable(table string) bool {
-	return st.historyTable == table || slices.ContainsFunc(st.Sources, func(s Source) bool { return s.Table == table })
+	return slices.ContainsFunc(st.Sources, func(s Source) bool { return s.Table == table })
 }

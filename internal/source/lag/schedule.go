@@ -79,7 +79,7 @@ func Retire(ctx context.Context, store objstore.Store, topic string, now time.Ti
 	if err != nil {
 		return false, err
 	}
-	if s, isFound := found.reports.sourceOf(topic, now); !isFound || s.State != Stale {
+	if s, _, isFound := found.reports.sourceOf(topic, now); !isFound || s.State != Stale {
 		return false, nil
 	}
 	for _, r := range found.reports.since(report{}) {
