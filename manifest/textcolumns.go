@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/hidden"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -20,10 +21,12 @@ type TextColumn struct {
 	Since time.Time         `json:"since"`
 }
 
-// IsIn reports whether a schema still has the column as the value has left it. If Was has no column, the value was no JSON object and has
-// added one, whose type does not matter.
+// NoColumn is the Was of a column that was added for a value that is no JSON object. The type of that column does not matter.
+const NoColumn = "*"
+
+// IsIn reports whether a schema still has the column as the value has left it.
 func (c TextColumn) IsIn(s *columns.Schema) bool {
-	if c.Was != "*" {
+	if c.Was != NoColumn {
 		return s.IsText(c.Name)
 	}
 	return slices.ContainsFunc(s.Columns(), func(other columns.Column) bool {
@@ -48,14 +51,18 @@ func (m *Manifest) TextColumns(ctx context.Context) ([]TextColumn, error) {
 
 // addTextColumns replaces the entries of some columns.
 func (m *Manifest) addTextColumns(ctx context.Context, added []TextColumn) error {
-	stored, err := textColumnsRecord.Load(m.hiddenItems(ctx), segments.ErrCorrupt)
-	if err != nil {
-		return err
-	}
-	all := slices.DeleteFunc(stored.V, func(c TextColumn) bool {
+	return m.replaceTextColumns(ctx, added, func(c TextColumn) bool {
 		return slices.ContainsFunc(added, func(other TextColumn) bool { return other.Name == c.Name })
 	})
-	all = append(all, added...)
+}
+
+// replaceTextColumns removes the entries that pass a test, and adds others.
+func (m *Manifest) replaceTextColumns(ctx context.Context, added []TextColumn, isRemoved func(TextColumn) bool) error {
+	stored, err := textColumnsRecord.Load(m.hiddenItems(ctx), segments.ErrCorrupt)
+	if err != nil || len(added) == 0 && !slices.ContainsFunc(stored.V, isRemoved) {
+		return err
+	}
+	all := append(slices.DeleteFunc(stored.V, isRemoved), added...)
 	s, err := hiddenSource(textColumnsRecord, all[max(0, len(all)-maxTextColumns):])
 	if err != nil {
 		return err
@@ -85,5 +92,10 @@ func (e ResetFields) apply(ctx context.Context, m *Manifest) error {
 	if err != nil {
 		return err
 	}
-	return changeList(ctx, m, &m.lists.Sources, "sources", changes...)
+	if err := changeList(ctx, m, &m.lists.Sources, "sources", changes...); err != nil {
+		return err
+	}
+	return m.replaceTextColumns(ctx, nil, func(c TextColumn) bool { // a field of objects may keep such a column
+		return c.Was == NoColumn && slices.ContainsFunc(e.Fields, func(field string) bool { return colname.Same(field, c.Name) })
+	})
 }

@@ -16,8 +16,8 @@ func (r *run) newTextColumns(ctx context.Context, was *columns.Schema) (found []
 	for _, column := range r.schema.BecameText(was) {
 		found = append(found, manifest.TextColumn{Name: column.Columns()[0].Name, Was: column.Encode(), Since: r.topic.Now().UTC()})
 	}
-	value := manifest.TextColumn{Name: declared.ValueName, Was: "*", Since: r.topic.Now().UTC()}
-	isValueNew := value.IsIn(&r.schema) && !slices.Contains(was.Names(), declared.ValueName)
+	value := manifest.TextColumn{Name: declared.ValueName, Was: manifest.NoColumn, Since: r.topic.Now().UTC()}
+	isValueNew := value.IsIn(&r.schema) && !value.IsIn(was)
 	if r.result.NonObjects > 0 && isValueNew && len(was.Columns()) > 0 { // it is for values that are no objects, and had no type before
 		found = append(found, value)
 	}

@@ -3,9 +3,11 @@ package misfit
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"github.com/ledgerfold/ledgerfold/columns"
+	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -31,7 +33,11 @@ func Find(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, list []m
 		err := eachRow(ctx, t, m, s, func(row *segments.Message) bool {
 			for i, w := range left {
 				w.Add(row)
-				if list[i].IsIn(&w.Schema) {
+				switch {
+				case !list[i].IsIn(&w.Schema):
+				case list[i].Was == manifest.NoColumn && hasField(row.Value, list[i].Name): // an object, so it has not added the column
+					w.Schema, _ = columns.Decode(list[i].Was) // that has succeeded before
+				default:
 					list[i].Row = row.Position
 					delete(left, i)
 				}
@@ -43,6 +49,18 @@ func Find(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, list []m
 		}
 	}
 	return nil
+}
+
+// hasField reports whether a value is a JSON object with a field for a column.
+func hasField(value []byte, column string) bool {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(value, &fields) // other values have none
+	for name := range fields {
+		if colname.Same(name, column) {
+			return true
+		}
+	}
+	return false
 }
 
 // eachRow passes the messages of a compacted segment that tables show to a function, until that returns false.
