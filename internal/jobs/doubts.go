@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
 // ErrDoubtKind says that a name is not a kind of doubt.
@@ -90,6 +91,20 @@ type Acknowledged struct {
 	IsRetired bool `json:"retired,omitempty"`
 }
 
+// retire is lag.Retire. A history is stale only with its main topic, whose alarm it must not end.
+func (j *Runner) retire(ctx context.Context, t *manifest.Topic, m *manifest.Manifest) (hasRetired bool, _ error) {
+	if !m.IsHistory() {
+		return lag.Retire(ctx, t.Objects(), t.Name(), t.Now())
+	}
+	reports, err := lag.Read(ctx, t.Objects())
+	st := lagOf(ctx, t, m, reports)
+	if slices.ContainsFunc(st.Sources, func(s lag.Source) bool { return s.State == lag.Stale }) {
+		remedy := "run `compact acknowledge " + shell.Quote(st.HistoryOf) + " stale`"
+		j.log().Warn("a history stays stale until its main topic is retired", "topic", t.Name(), "remedy", remedy)
+	}
+	return false, err
+}
+
 // Acknowledge removes the doubts of some kinds, or all if no kind is given. It changes no row. A doubt that gets
 // a new case meanwhile stays. The kind Stale is no doubt, and counts only if it is named: see lag.Retire.
 func (j *Runner) Acknowledge(ctx context.Context, t *manifest.Topic, kinds []manifest.DoubtKind) (Acknowledged, error) {
@@ -104,7 +119,7 @@ func (j *Runner) Acknowledge(ctx context.Context, t *manifest.Topic, kinds []man
 		}
 	}
 	if slices.Contains(kinds, Stale) {
-		hasRetired, err = lag.Retire(ctx, t.Objects(), t.Name(), t.Now())
+		hasRetired, err = j.retire(ctx, t, seen)
 		if err != nil {
 			return Acknowledged{}, err
 		}

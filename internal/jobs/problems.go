@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,7 +53,7 @@ type State struct {
 
 // StateOf returns the state of m, the latest version of t. It reads no messages.
 func (j *Runner) StateOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lag.Reports) (State, error) {
-	st := State{Status: reports.StatusOf(m, t.Now())}
+	st := State{Status: lagOf(ctx, t, m, reports)}
 	h, err := j.healthOf(ctx, t, m, &st)
 	if err != nil {
 		return st, err
@@ -64,6 +65,19 @@ func (j *Runner) StateOf(ctx context.Context, t *manifest.Topic, m *manifest.Man
 		st.Advice = fmt.Sprintf("%s Run `%s`", worst.Text, worst.Command)
 	}
 	return st, nil
+}
+
+// lagOf is Reports.StatusOf, except that a history which has outlived its main topic follows no other topic with that name.
+func lagOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, reports lag.Reports) lag.Status {
+	st := reports.StatusOf(m, t.Now())
+	if st.HistoryOf == "" {
+		return st
+	}
+	main, err := t.Sibling(ctx, st.HistoryOf)
+	if errors.Is(err, manifest.ErrTopicNotFound) || err == nil && main.ID() != m.Origin.Topic {
+		return lag.Status{HistoryOf: st.HistoryOf, IsSwitchedOff: true}
+	}
+	return st // also after another error, which must not hide an alarm
 }
 
 // Commands says how the commands for the topic are written.

@@ -239,8 +239,16 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 
 	sync(false, "topic: renamed")
 	run(true, "The sync file no longer has this topic", "status", "t_history", "--check")
+	run(false, "compact acknowledge t stale", "acknowledge", "t_history", "stale")
 	run(false, "", "acknowledge", "t", "stale")
 	run(false, "", "status", "--check")
+
+	// A history outlives its main topic, and has nothing to do with the next one of that name.
+	sync(false, "topic: t, history: true")
+	run(false, "", "delete", "t")
+	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
+	sync(false, "topic: t")
+	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
 }
 
 func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
@@ -280,20 +288,6 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	run(false, "", "repair")
 	run(false, "", "status", "--check")
 
-	for i, value := range []string{`7`, `"seven"`, `true`, `[7]`} {
-		lines := fmt.Sprintf("values%d.lines", i)
-		write(lines, `{"key":"a","value":{"n":1}}`+"\n")
-		write("values.yaml", fmt.Sprintf("store: %s\nsources: [{from: %s, format: ndjson, topic: values%d}]", filepath.Join(dir, "store"), lines, i))
-		run(false, "", "sync", "values.yaml")
-		write(lines, `{"key":"a","value":{"n":1}}`+"\n"+`{"key":"a","value":`+value+"}\n")
-		run(false, "", "sync", "values.yaml")
-		run(true, "does not fit its table", "status", "--check")
-		write(lines, `{"key":"a","value":{"n":1}}`+"\n"+`{"key":"a","value":`+value+"}\n"+`{"key":"a","value":{"n":2}}`+"\n")
-		run(false, "", "repair", "--sync", "values.yaml")
-		run(false, "", "status", "--check")
-		run(false, "", "delete", fmt.Sprint("values", i))
-	}
-
 	write("staging.json", `{"id":9,"n":9}`+"\n")
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: staging.json, key: id, topic: orders}]")
 	run(false, "other_source", "sync")
@@ -303,4 +297,29 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	run(true, "--missing delete", "repair", "--yes")
 	run(false, "", "repair", "orders", "--missing", "delete", "--yes")
 	run(false, "", "status", "--check")
+}
+
+func TestTheCheckFailsWhileAValueIsNoObject(t *testing.T) {
+	t.Parallel()
+	for _, value := range []string{`7`, `"seven"`, `true`, `[7]`} {
+		dir := t.TempDir()
+		write, run := inFolder(t, dir)
+		write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: t.lines, format: ndjson, topic: t}]")
+		var lines string
+		add := func(key, value string) {
+			lines += fmt.Sprintf(`{"key":%q,"value":%s}`+"\n", key, value)
+			write("t.lines", lines)
+			run(false, "", "sync")
+		}
+		add("a", `{"n":1}`)
+		for _, other := range []string{`{"n":3}`, `{"n":3,"value":3}`} {
+			add("a", value)
+			add("b", other)
+			run(true, "does not fit its table", "status", "--check")
+			run(true, `the key \"a\" are null`, "repair")
+			add("a", `{"n":2}`)
+			run(false, "", "repair")
+			run(false, "", "status", "--check")
+		}
+	}
 }
