@@ -369,6 +369,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("create table t (id int primary key, v text, secret text); insert into t select g, 'v', 's' from generate_series(1, 4) g",
 				"create publication lake for table t (id, v) where (id > 2)")
 			d.sync("")
+			d.hasLogged("the table lacks the rows that the row filter of the publication")
 			d.sql("update t set id = 9 where id = 1; update t set id = 0 where id = 3; alter table t add other int default 1")
 			d.equal("the messages", d.sync("")[0].Messages, 2)
 			d.matches("t", "select id, v from t where id > 2")

@@ -56,6 +56,10 @@ func (r *reader) omissions(root *relation, t *Table) (list []Omission) {
 		list = append(list, Omission{Column: a.Name, Text: fmt.Sprintf("the table lacks the generated column %q. %s", a.Name, remedy)})
 	}
 
+	if t.HasFilter() { // the text is stored, and the condition can have keys
+		list = append(list, Omission{Text: fmt.Sprintf("the table lacks the rows that the row filter of the publication %s leaves out", publication)})
+	}
+
 	var published, unpublished []string
 	for _, c := range r.children[root.OID] {
 		if r.relations[c.OID] != nil {
