@@ -19,7 +19,11 @@ func (w *Writer) Paragraph(label, paragraph string) {
 	label = Escape(label)
 	indent := strings.Repeat(" ", min(text.StringWidth(label), longestIndent))
 	width := min(cmp.Or(w.Columns(), usualWidth), widestProse)
-	for _, line := range proseLines(Escape(paragraph), max(width-text.StringWidth(label), width/2)) {
+	if text.StringWidth(label) > width/2 {
+		fmt.Fprintln(w, Fit(label+Escape(paragraph), width))
+		return
+	}
+	for _, line := range proseLines(Escape(paragraph), width-text.StringWidth(label)) {
 		fmt.Fprintln(w, label+line)
 		label = indent
 	}
