@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -43,7 +44,7 @@ func DoubtsOf(m *manifest.Manifest, synced commandline.Sync) []Doubt {
 			doubts[i].Remedy += " (with fold=all only for Debezium and snapshots); for other events, " + doubt.ReloadAdvice(m.Name)
 		}
 		if d.Kind == manifest.DoubtLogGap && m.Postgres != nil {
-			doubts[i].Remedy = rowsAfterGap(m) + doubts[i].Remedy
+			doubts[i].Remedy = rowsAfterGap(m, d.Reason) + doubts[i].Remedy + ", or for all topics `compact acknowledge --all log_gap`"
 		}
 	}
 	return doubts
@@ -59,15 +60,17 @@ func FoldOf(s manifest.Settings) string {
 }
 
 // rowsAfterGap begins the remedy for a gap in the log of a Postgres table with what has become of its rows.
-func rowsAfterGap(m *manifest.Manifest) string {
+func rowsAfterGap(m *manifest.Manifest, reason string) string {
 	switch {
 	case m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst:
 		return ""
 	case m.Postgres.Copy.IsActive:
 		return "the next cycles repair the current rows; "
+	case strings.Contains(reason, "publication"):
+		return "the topic now has the rows that Postgres publishes. If it lacks rows, correct the publication or its row filter, " +
+			"and sync again. Apart from that, "
 	}
-	return "the topic now has the rows that Postgres publishes, unless their table was dropped or renamed. If it lacks rows, correct the " +
-		"publication or its row filter, and sync again. Apart from that, "
+	return "the sync has repaired the current rows, unless their table was dropped or renamed; "
 }
 
 // DoubtWarning is the message of WarnOfDoubts. The alarm of deploy/lambda.yaml looks for it.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
@@ -132,7 +133,7 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 		if p.Remedy != "" {
 			p.Remedy = st.Commands().Complete(p.WithAcknowledge(), m.Name)
 		}
-		if d.Kind == manifest.DoubtLogGap { // nothing else ends it
+		if d.Kind == manifest.DoubtLogGap || d.Kind == manifest.DoubtChanges { // nothing else ends them
 			p.Command = "compact acknowledge " + shell.Quote(m.Name) + " " + string(d.Kind)
 		}
 		all = append(all, p)
@@ -160,6 +161,9 @@ func sourceProblems(s lag.Source, st *State, topic string, now time.Time) (all [
 			p.Command = st.Commands().Cycle()
 		case kafka.ErrNoTopic.Error():
 			p.Remedy = "create it again, or remove its source from the sync file if it is retired. The topic and its table stay"
+		}
+		if strings.HasPrefix(s.Cause, source.ErrRebound.Error()) {
+			p.Remedy = "if that edit of the sync file is a mistake, undo it first. A repair makes the topic follow the file as it is"
 		}
 		all = append(all, p)
 	case s.State == lag.Stuck:

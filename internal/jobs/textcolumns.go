@@ -124,7 +124,7 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 		if was == noColumn {
 			was = "string"
 		}
-		return "give the column its type in the schema of the main topic, as in `schema: '" + c.Name + " " + was + ", *'`"
+		return "give the column its type in the schema of the main topic, as in `set: {schema: '" + c.Name + " " + was + ", *'}`"
 	}
 	set := func(typeName string) string {
 		if m.Settings.Schema != "" { // a sync file that has it would undo a command

@@ -42,6 +42,7 @@ func (t *task) failure() error {
 func causeOf(err error) string {
 	var memory limits.NeedsMemory
 	var overwritten source.Overwritten
+	var changed source.ChangedOptions
 	switch {
 	case errors.Is(err, ingest.ErrRejected), errors.Is(err, audit.ErrDifferent), errors.Is(err, resync.ErrRefused):
 		return ""
@@ -51,6 +52,8 @@ func causeOf(err error) string {
 		return memory.Error()
 	case errors.As(err, &overwritten):
 		return overwritten.File + " has changed after it was imported"
+	case errors.As(err, &changed):
+		return changed.Error()
 	case err == fs.ErrNotExist:
 		return lag.GoneCause
 	}

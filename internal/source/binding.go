@@ -70,6 +70,15 @@ func parseBinding(text string, m *manifest.Manifest) (b Binding, _ error) {
 // ErrRebound says that a topic was filled from another source or with other options than its sync file has now.
 var ErrRebound = errors.New("the topic does not match the sync file")
 
+// ChangedOptions is the ErrRebound for options that have changed. It has only their names, so its text may be stored.
+type ChangedOptions string
+
+func (c ChangedOptions) Error() string {
+	return ErrRebound.Error() + ": its rows were read with another " + string(c)
+}
+
+func (ChangedOptions) Unwrap() error { return ErrRebound }
+
 // Rebinding is the comparison of a Match with a version of its topic.
 type Rebinding struct {
 	Stored  Binding // zero if the topic has none
@@ -216,8 +225,7 @@ func (r *Rebinding) refusal(o *Options, version *manifest.Manifest) error {
 		return fmt.Errorf("%w: another source, %s, has filled it since this one did; give each source a topic of its own, or %w",
 			ErrRebound, r.Stored.From, goBack)
 	case len(r.Changed) > 0 && !o.ResetReading:
-		return fmt.Errorf("%w: its rows were read with another %s; %w. "+
-			"If the change is meant only for new records, run one cycle with `reset-reading: true`", ErrRebound, r.ChangedKeys(), reread)
+		return fmt.Errorf("%w; %w. If the change is meant only for new records, run one cycle with `reset-reading: true`", ChangedOptions(r.ChangedKeys()), reread)
 	}
 	return nil
 }

@@ -288,6 +288,13 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	run(false, "", "repair")
 	run(false, "", "status", "--check")
 
+	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: n, topic: orders}]")
+	run(true, "read with another `key`", "sync")
+	run(true, "is a mistake, undo it first", "status", "--check")
+	run(true, "differences (the topic does not match the sync file: its rows were read with another `key`)", "repair")
+	sync("topic: orders", "")
+	run(false, "", "status", "--check")
+
 	write("staging.json", `{"id":9,"n":9}`+"\n")
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: staging.json, key: id, topic: orders}]")
 	run(false, "other_source", "sync")

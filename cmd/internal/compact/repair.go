@@ -125,7 +125,7 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 			noun = "other topic"
 		}
 		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", cmp.Or(output.Escape(topic), countOf(r.healthy, noun)))
-		if !job.Verifies {
+		if !job.Verifies && r.failures.Err() == nil && r.needPerson == 0 {
 			fmt.Fprintln(s.Out, "If a query fails, add --verify, which also reads the stored data.")
 		}
 	}
