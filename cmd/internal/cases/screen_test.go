@@ -288,7 +288,7 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	run(false, "", "repair")
 	run(false, "", "status", "--check")
 
-	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: n, topic: orders}]")
+	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: [id, n], topic: orders}]")
 	run(true, "read with another `key`", "sync")
 	run(true, "is a mistake, undo it first", "status", "--check")
 	run(true, "differences (the topic does not match the sync file: its rows were read with another `key`)", "repair")
