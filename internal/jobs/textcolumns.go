@@ -38,12 +38,15 @@ type TextColumn struct {
 	Remedy string `json:"remedy"`
 }
 
+// TextColumnKind is the kind of the Problem of a TextColumn. It is no state of health, but alarms report it like one.
+const TextColumnKind = "text_column"
+
 // noColumn is TextColumn.Was for the column that only values which are no objects need.
 const noColumn = "none"
 
 // Problem describes the column for people. command is that of a repair.
 func (c TextColumn) Problem(command string) Problem {
-	p := Problem{Kind: "text_column", Title: "A column has become text", Text: c.cause(), Command: command}
+	p := Problem{Kind: TextColumnKind, Title: "A column has become text", Text: c.cause(), Command: command}
 	if c.Was == noColumn {
 		p.Title = "A value is no JSON object"
 	}

@@ -48,7 +48,8 @@ type healthChange struct {
 	Command string `json:"command,omitempty"`
 }
 
-// alarmHealth returns the health of a result as alarms see it: all healthy states are ok. It is empty if the cycle has not learned it.
+// alarmHealth returns the health of a result as alarms see it: all healthy states are ok, unless a column has become text. It is empty if
+// the cycle has not learned it.
 func (r *Result) alarmHealth() string {
 	switch {
 	case r.HistoryOf != "" && r.Health == jobs.Failing && r.Cause == "": // the alarm of its main topic is enough
@@ -57,8 +58,10 @@ func (r *Result) alarmHealth() string {
 		return r.Health
 	case r.Cause != "":
 		return jobs.Failing
-	case r.Err != nil:
+	case r.Err != nil, r.isTextUnknown:
 		return ""
+	case r.hasTextColumn:
+		return jobs.TextColumnKind
 	}
 	return jobs.OK
 }
@@ -160,11 +163,14 @@ func notification(changes []healthChange) []byte {
 	const maxLines = 10
 	var lines []string
 	for _, change := range changes[:min(len(changes), maxLines)] {
-		line := fmt.Sprintf("Ledgerfold: %s is %s", cmp.Or(change.Topic, change.Source), change.Health)
-		if change.Health == jobs.OK {
-			line += " again."
-		} else {
-			line += fmt.Sprintf(": %s. Run `%s`.", cmp.Or(change.Cause, "it needs attention"), change.Command)
+		line := "Ledgerfold: " + cmp.Or(change.Topic, change.Source)
+		switch change.Health {
+		case jobs.OK:
+			line += " is ok again."
+		case jobs.TextColumnKind:
+			line += fmt.Sprintf(" has a value that does not fit its table. Run `%s`.", change.Command)
+		default:
+			line += fmt.Sprintf(" is %s: %s. Run `%s`.", change.Health, cmp.Or(change.Cause, "it needs attention"), change.Command)
 		}
 		lines = append(lines, slackEscapes.Replace(line))
 	}

@@ -85,6 +85,23 @@ func TestAlarmsFollowTheHealth(t *testing.T) {
 	}
 }
 
+func TestAValueThatDoesNotFitRaisesTheAlarms(t *testing.T) {
+	h := newHooks(t)
+	right := "{notify: " + h.URL + ", heartbeat: " + h.URL + ", sources: [{from: s3://in/t/, key: id, history: true}]}"
+	w := newWorld(t, right)
+	w.putText("t/1.csv", "id,v\n1,5\n")
+	w.equal("the first cycle", h.after(w, 200, Env{}), "GET")
+
+	w.putText("t/2.csv", "id,v\n1,private\n")
+	const misfit = "POST Ledgerfold: t has a value that does not fit its table. Run `compact repair t --sync f.yaml`."
+	w.equal("the value", h.after(w, 500, Env{}), misfit)
+	w.equal("the next try", h.after(w, 200, Env{}), misfit)
+	w.equal("an idle cycle", h.after(w, 200, Env{}), "")
+
+	w.text = strings.Replace(right, "key: id", "key: id, set: {schema: 'v string, *'}", 1)
+	w.equal("the column is meant to be text", h.after(w, 200, Env{}), "POST Ledgerfold: t is ok again.; GET")
+}
+
 func TestAHistoryHasAnAlarmOnlyForItsOwnFailure(t *testing.T) {
 	h := newHooks(t)
 	w := newWorld(t, "{notify: "+h.URL+", sources: [{from: s3://in/t/, key: id, history: true}]}")

@@ -205,7 +205,7 @@ func (t *task) auditAsUpkeep(ctx context.Context) {
 			t.result.Audit = &result
 		}
 		m, _ := topic.Latest(t.closing) // after an error, the health is that of the last version that was read
-		t.see(m)
+		t.see(ctx, m)
 	}
 	switch {
 	case err == nil, errors.Is(err, audit.ErrNoTable):

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
@@ -9,13 +10,19 @@ import (
 )
 
 // see keeps what decides the health of a version, which may be nil. A thousand tasks may wait, so it does not keep the lists.
-func (t *task) see(m *manifest.Manifest) {
-	if m != nil {
-		t.seen = &manifest.Manifest{
-			Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, Quarantined: m.Quarantined, Doubts: m.Doubts,
-			Unfolded: m.IsEventTable(), Postgres: m.Postgres, // they decide the remedies
-			Audits: m.Audits,
-		}
+func (t *task) see(ctx context.Context, m *manifest.Manifest) {
+	if m == nil {
+		return
+	}
+	t.seen = &manifest.Manifest{
+		Last: m.Last, MaxRead: m.MaxRead, Horizon: m.Horizon, Quarantined: m.Quarantined, Doubts: m.Doubts,
+		Unfolded: m.IsEventTable(), Postgres: m.Postgres, // they decide the remedies
+		Audits: m.Audits,
+	}
+	if t.file.Alarms != (Alarms{}) && !m.IsHistory() { // a history keeps the values that were corrected
+		texts, err := m.TextColumns(ctx)
+		t.result.hasTextColumn = len(texts) > 0
+		t.result.isTextUnknown = err != nil
 	}
 }
 

@@ -134,7 +134,7 @@ func (t *task) look(ctx context.Context) {
 		t.errs = append(t.errs, err)
 		return
 	}
-	t.see(m)
+	t.see(ctx, m)
 	switch {
 	case t.Resync != "" && m != nil && t.result.HistoryOf == "":
 		t.step(ctx, "the source", func() error { return t.lookForResync(ctx) })

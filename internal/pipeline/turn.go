@@ -264,7 +264,7 @@ func (t *turn) end(ctx context.Context) {
 	t.saveMark()
 	if t.update != updateComplete { // the import may have stored doubts
 		m, _ := t.topic.Recent(t.closing) // after an error, the health is that of the last version that was read
-		t.see(m)
+		t.see(t.closing, m)
 	}
 }
 
@@ -392,7 +392,7 @@ func (t *turn) compactAndPublish(ctx context.Context) updateState {
 
 // note adds what a run has done to the result.
 func (t *task) note(r jobs.RunResult) {
-	t.see(r.Manifest)
+	t.see(t.closing, r.Manifest)
 	t.mark.due = 0
 	if r.State == compactor.StateCompacted {
 		t.changed()
