@@ -30,7 +30,7 @@ func (c TextColumn) IsIn(s *columns.Schema) bool {
 		return s.IsText(c.Name)
 	}
 	return slices.ContainsFunc(s.Columns(), func(other columns.Column) bool {
-		return other.Name == c.Name && other.Type != columns.None && !other.IsGiven
+		return colname.Same(other.Name, c.Name) && other.Type != columns.None && !other.IsGiven
 	})
 }
 
