@@ -36,6 +36,8 @@ type TextColumn struct {
 	IsReplaced bool              `json:"replaced,omitempty"` // the table no longer has that row
 
 	Remedy string `json:"remedy"`
+
+	isOfHistory bool
 }
 
 // TextColumnKind is the kind of the Problem of a TextColumn. It is no state of health, but alarms report it like one.
@@ -44,8 +46,12 @@ const TextColumnKind = "text_column"
 // noColumn is TextColumn.Was for the column that only values which are no objects need.
 const noColumn = "none"
 
-// Problem describes the column for people. command is that of a repair.
-func (c TextColumn) Problem(command string) Problem {
+// Problem describes a column of a topic for people.
+func (c TextColumn) Problem(synced commandline.Sync, topic string) Problem {
+	command := synced.Repair(topic)
+	if c.isOfHistory { // only the setting that its remedy names helps
+		command = synced.Cycle()
+	}
 	p := Problem{Kind: TextColumnKind, Title: "A column has become text", Text: c.cause(), Command: command}
 	if c.Was == noColumn {
 		p.Title = "A value is no JSON object"
@@ -87,7 +93,7 @@ func TextColumnsOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest,
 func describeText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, recorded []manifest.TextColumn, synced commandline.Sync) (all []TextColumn, _ error) {
 	for _, r := range recorded {
 		field, was := earlierType(r)
-		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, m, synced)}
+		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, m, synced), isOfHistory: m.IsHistory()}
 		for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
 			row, err := messageAt(ctx, t, m, view, r.Row)
 			if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/audit"
+	"github.com/ledgerfold/ledgerfold/internal/history"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
@@ -20,7 +21,7 @@ import (
 
 // failureKinds are the errors whose own texts are stored as causes, beside those that package lag knows.
 var failureKinds = []error{
-	source.ErrRebound, source.ErrKeyChanged, source.ErrEmpty, source.ErrMissing, ErrFile, objstore.ErrFull,
+	source.ErrRebound, source.ErrKeyChanged, source.ErrEmpty, source.ErrMissing, ErrFile, objstore.ErrFull, history.ErrRefused,
 	publish.ErrOtherHistory, publish.ErrDamaged, publish.ErrOtherTable, publish.ErrUsedFolder, publish.ErrUnsupported,
 	compactor.ErrQuarantined, manifest.ErrDamaged, manifest.ErrMissing, manifest.ErrUnsupported, manifest.ErrSetting, fs.ErrPermission,
 }

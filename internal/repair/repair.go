@@ -85,6 +85,9 @@ type Result struct {
 	// Problems are what is left for a person, apart from Err. After a dry run they lack those that its steps may end.
 	Problems []jobs.Problem `json:"problems,omitempty"`
 	Err      error          `json:"-"`
+
+	// Notes are the text columns of a history. It keeps corrected values, so they are no failure of the repair, nor of a check.
+	Notes []jobs.Problem `json:"notes,omitempty"`
 }
 
 // Run repairs some topics, and passes each result to done. Without a name, it takes the topics of the store and the sources of the
@@ -436,7 +439,12 @@ func (r *run) types(ctx context.Context) error {
 		return err
 	}
 	for _, c := range blocked {
-		r.result.Problems = append(r.result.Problems, c.Problem(r.commands().Repair(r.m.Name)))
+		p := c.Problem(r.commands(), r.m.Name)
+		if r.m.IsHistory() {
+			r.result.Notes = append(r.result.Notes, p)
+		} else {
+			r.result.Problems = append(r.result.Problems, p)
+		}
 	}
 	if len(free) == 0 || !r.begin("types", "infer the type of %s again, and rewrite the table", strings.Join(free, ", ")) {
 		return nil

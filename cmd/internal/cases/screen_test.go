@@ -232,6 +232,15 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 	run(false, "", "repair", "t")
 	run(false, "", "status", "--check")
 
+	write("3.csv", "id,n\n3,1\n")
+	sync(false, "topic: t, history: true")
+	write("4.csv", "id,n\n3,many\n")
+	sync(false, "topic: t, history: true")
+	write("5.csv", "id,n\n3,2\n")
+	run(false, "set: {schema: 'n long, *'}", "repair", "t")
+	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
+	sync(false, "topic: t, history: true, set: {schema: inferred}")
+
 	sync(false, "topic: t, history: false")
 	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
 	sync(false, "topic: t, history: true")
@@ -248,6 +257,8 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 	run(false, "", "delete", "t")
 	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
 	sync(false, "topic: t")
+	sync(true, "topic: t, history: true")
+	run(true, "The cause: the history cannot be kept", "status", "t", "--check")
 	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
 }
 
@@ -319,9 +330,9 @@ func TestTheCheckFailsWhileAValueIsNoObject(t *testing.T) {
 			run(false, "", "sync")
 		}
 		add("a", `{"n":1}`)
-		for _, other := range []string{`{"n":3}`, `{"n":3,"value":3}`} {
+		for _, other := range []string{`{"n":3}`, `{"n":3,"Value":3}`} {
+			lines += fmt.Sprintf(`{"key":"b","value":%s}`+"\n", other)
 			add("a", value)
-			add("b", other)
 			run(true, "does not fit its table", "status", "--check")
 			run(true, `the key \"a\" are null`, "repair")
 			add("a", `{"n":2}`)

@@ -230,7 +230,7 @@ func (p *repairPrinter) done(r repair.Result) {
 	if r.WasStale {
 		p.say(r.Topic, "no sync had run for too long. Check the schedule, or the topic will be stale again.")
 	}
-	for _, problem := range r.Problems {
+	for _, problem := range slices.Concat(r.Problems, r.Notes) {
 		problem.Command = ""
 		printProblem(p.s.Out, r.Topic, problem)
 	}
@@ -238,7 +238,7 @@ func (p *repairPrinter) done(r repair.Result) {
 	hasOnlyChecked := p.verifies && !p.isDryRun && len(r.Steps) == 1
 	p.topics++
 	switch {
-	case r.Err != nil, len(r.Problems) > 0:
+	case r.Err != nil, len(r.Problems)+len(r.Notes) > 0:
 	case !p.isDryRun && r.Health == jobs.Failing: // a history, whose main topic has the error
 	case wasHealthy && (len(r.Steps) == 0 || hasOnlyChecked):
 		p.healthy++

@@ -25,7 +25,7 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 	line("topic", "%s", st.Topic)
 	out.Highlight(fmt.Sprintf("%-12s", "health"), st.State.State, !jobs.IsHealthy(st.State.State))
 	if st.IsSwitchedOff {
-		line("history of", "%s, switched off", st.HistoryOf)
+		line("history of", "%s; it gets no more rows", st.HistoryOf)
 	} else if st.HistoryOf != "" {
 		line("history of", "%s", st.HistoryOf)
 	}
@@ -97,7 +97,7 @@ func printScreen(out *output.Writer, st *topicStatus, now time.Time) {
 func (st *topicStatus) allProblems() []jobs.Problem {
 	problems := append([]jobs.Problem{}, st.Problems...)
 	for _, c := range st.TextColumns {
-		problems = append(problems, c.Problem(st.Commands().Repair(st.Topic)))
+		problems = append(problems, c.Problem(st.Commands(), st.Topic))
 	}
 	return problems
 }

@@ -67,7 +67,7 @@ func (c *Console) healthAndTableOf(ctx context.Context, t *manifest.Topic, m *ma
 		if c.isReport { // which has no data
 			column.Key, column.Value = nil, ""
 		}
-		h.Notes = append(h.Notes, c.noteOf("wait", column.Problem(h.commands.Repair(m.Name)), h.commands))
+		h.Notes = append(h.Notes, c.noteOf("wait", column.Problem(h.commands, m.Name), h.commands))
 	}
 	return h, h.FindTable(ctx, t)
 }
