@@ -49,7 +49,7 @@ const noColumn = "none"
 // Problem describes a column of a topic for people.
 func (c TextColumn) Problem(synced commandline.Sync, topic string) Problem {
 	command := synced.Repair(topic)
-	if c.isOfHistory { // only the setting that its remedy names helps
+	if c.isOfHistory { // no repair changes it
 		command = synced.Cycle()
 	}
 	p := Problem{Kind: TextColumnKind, Title: "A column has become text", Text: c.cause(), Command: command}
@@ -131,9 +131,11 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 	_, was := earlierType(c)
 	if m.IsHistory() { // it keeps corrected values, and takes its schema from its main topic
 		if was == noColumn {
-			was = "string"
+			return "a history keeps earlier values, so correcting the source does not change this, and it raises no alarm"
 		}
-		return "give the column its type in the schema of the main topic, as in `set: {schema: '" + c.Name + " " + was + ", *'}`"
+		return "a history keeps earlier values, so correcting the source does not change this, and it raises no alarm. To give the column " +
+			"its type, add `set: {schema: '" + c.Name + " " + was + ", *'}` to the source in the sync file. That also holds for the " +
+			"main topic: the column comes first, and values that do not fit it then get only a warning"
 	}
 	set := func(typeName string) string {
 		if m.Settings.Schema != "" { // a sync file that has it would undo a command

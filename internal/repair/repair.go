@@ -365,6 +365,9 @@ func (r *run) resync(ctx context.Context) error {
 	case reason == "", r.synced.Cause != "": // a source that fails for another reason cannot be read again
 		return nil
 	}
+	if errors.As(r.synced.Err, new(source.ChangedOptions)) {
+		reason += "; if that edit is a mistake, do not go on, but undo it"
+	}
 	r.planned = append(r.planned, repairs.Resync)
 	r.overwritten, _ = errors.AsType[source.Overwritten](r.synced.Err)
 	hasOtherOptions := errors.Is(r.synced.Err, commandline.ErrResync) && r.overwritten.File == ""

@@ -302,7 +302,7 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: [id, n], topic: orders}]")
 	run(true, "read with another `key`", "sync")
 	run(true, "is a mistake, undo it first", "status", "--check")
-	run(true, "differences (the topic does not match the sync file: its rows were read with another `key`)", "repair")
+	run(true, "another `key`; if that edit is a mistake, do not go on", "repair")
 	sync("topic: orders", "")
 	run(false, "", "status", "--check")
 

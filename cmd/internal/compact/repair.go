@@ -120,11 +120,11 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	}
 	r.failures.Add(err)
 	if r.healthy > 0 && !s.JSON() {
-		noun := "topic"
+		subject := cmp.Or(output.Escape(topic), countOf(r.healthy, "topic"))
 		if r.healthy < r.topics {
-			noun = "other topic"
+			subject = countOf(r.healthy, "other topic")
 		}
-		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", cmp.Or(output.Escape(topic), countOf(r.healthy, noun)))
+		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", subject)
 		if !job.Verifies && r.failures.Err() == nil && r.needPerson == 0 {
 			fmt.Fprintln(s.Out, "If a query fails, add --verify, which also reads the stored data.")
 		}
