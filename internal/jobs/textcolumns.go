@@ -93,6 +93,9 @@ func TextColumnsOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest,
 func describeText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, recorded []manifest.TextColumn, synced commandline.Sync) (all []TextColumn, _ error) {
 	for _, r := range recorded {
 		field, was := earlierType(r)
+		if was == noColumn && m.IsHistory() { // it shows what the main topic once had, and there is nothing to do
+			continue
+		}
 		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, m, synced), isOfHistory: m.IsHistory()}
 		for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
 			row, err := messageAt(ctx, t, m, view, r.Row)
@@ -130,12 +133,9 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 	remedy := "correct the value in the source, then run `" + synced.Repair(m.Name) + "`"
 	_, was := earlierType(c)
 	if m.IsHistory() { // it keeps corrected values, and takes its schema from its main topic
-		if was == noColumn {
-			return "a history keeps earlier values, so correcting the source does not change this, and it raises no alarm"
-		}
-		return "a history keeps earlier values, so correcting the source does not change this, and it raises no alarm. To give the column " +
-			"its type, add `set: {schema: '" + c.Name + " " + was + ", *'}` to the source in the sync file. That also holds for the " +
-			"main topic: the column comes first, and values that do not fit it then get only a warning"
+		return "this raises no alarm. A history keeps earlier values, so a correction does not change it. To give the column its type, put `" +
+			c.Name + " " + was + "` into the source's setting schema, as in `set: {schema: '" + c.Name + " " + was + ", *'}`. The setting also " +
+			"applies to the main topic: the column comes first, and a value that does not fit moves into _rest with only a warning"
 	}
 	set := func(typeName string) string {
 		if m.Settings.Schema != "" { // a sync file that has it would undo a command

@@ -366,7 +366,7 @@ func (r *run) resync(ctx context.Context) error {
 		return nil
 	}
 	if errors.As(r.synced.Err, new(source.ChangedOptions)) {
-		reason += "; if that edit is a mistake, do not go on, but undo it"
+		reason += "; if that change is a mistake, undo it and repair again"
 	}
 	r.planned = append(r.planned, repairs.Resync)
 	r.overwritten, _ = errors.AsType[source.Overwritten](r.synced.Err)

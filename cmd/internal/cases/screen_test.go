@@ -238,6 +238,7 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 	sync(false, "topic: t, history: true")
 	write("5.csv", "id,n\n3,2\n")
 	run(false, "set: {schema: 'n long, *'}", "repair", "t")
+	run(false, "t: nothing to repair", "repair", "t", "-o", "table")
 	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
 	sync(false, "topic: t, history: true, set: {schema: inferred}")
 
@@ -302,7 +303,7 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 	write("ledgerfold.yaml", "store: "+filepath.Join(dir, "store")+"\nsources: [{from: '*.jsonl', key: [id, n], topic: orders}]")
 	run(true, "read with another `key`", "sync")
 	run(true, "is a mistake, undo it first", "status", "--check")
-	run(true, "another `key`; if that edit is a mistake, do not go on", "repair")
+	run(true, "another `key`; if that change is a mistake, undo it", "repair")
 	sync("topic: orders", "")
 	run(false, "", "status", "--check")
 

@@ -121,7 +121,11 @@ func runRepair(ctx context.Context, s *program.Session, format TableFormat) erro
 	r.failures.Add(err)
 	if r.healthy > 0 && !s.JSON() {
 		subject := cmp.Or(output.Escape(topic), countOf(r.healthy, "topic"))
-		if r.healthy < r.topics {
+		switch {
+		case r.healthy == r.topics:
+		case topic != "": // it has a history, and one of the two is healthy
+			subject = output.Escape(r.lastHealthy)
+		default:
 			subject = countOf(r.healthy, "other topic")
 		}
 		fmt.Fprintf(s.Out, "%s: nothing to repair.\n", subject)
@@ -179,6 +183,7 @@ type repairPrinter struct {
 	verifies bool
 
 	topics, healthy, needPerson int
+	lastHealthy                 string
 	failures                    program.Failures
 }
 
@@ -242,6 +247,7 @@ func (p *repairPrinter) done(r repair.Result) {
 	case !p.isDryRun && r.Health == jobs.Failing: // a history, whose main topic has the error
 	case wasHealthy && (len(r.Steps) == 0 || hasOnlyChecked):
 		p.healthy++
+		p.lastHealthy = r.Topic
 	case !p.isDryRun:
 		p.say(r.Topic, "repaired; its health is %s.", r.Health)
 	case len(r.Steps) == 0:
