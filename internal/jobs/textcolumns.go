@@ -133,9 +133,12 @@ func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.
 	remedy := "correct the value in the source, then run `" + synced.Repair(m.Name) + "`"
 	_, was := earlierType(c)
 	if m.IsHistory() { // it keeps corrected values, and takes its schema from its main topic
-		return "this raises no alarm. A history keeps earlier values, so a correction does not change it. To give the column its type, put `" +
-			c.Name + " " + was + "` into the source's setting schema, as in `set: {schema: '" + c.Name + " " + was + ", *'}`. The setting also " +
-			"applies to the main topic: the column comes first, and a value that does not fit moves into _rest with only a warning"
+		edit := "add `set: {schema: '" + c.Name + " " + was + ", *'}` to its source in the sync file, with all such columns in one list"
+		if m.Settings.Schema != "" {
+			edit = "add `" + c.Name + " " + was + "` to the setting schema in the sync file"
+		}
+		return "this raises no alarm. A history keeps earlier values, so the column stays text after a correction. To give it its type, " + edit +
+			". The setting also applies to the main topic: the column comes first, and a value that does not fit moves into _rest with only a warning"
 	}
 	set := func(typeName string) string {
 		if m.Settings.Schema != "" { // a sync file that has it would undo a command

@@ -240,6 +240,12 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 	run(false, "set: {schema: 'n long, *'}", "repair", "t")
 	run(false, "t: nothing to repair", "repair", "t", "-o", "table")
 	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
+	write("6.csv", "id,m\n3,1\n")
+	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
+	write("7.csv", "id,m\n3,many\n")
+	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
+	write("8.csv", "id,m\n3,2\n")
+	run(false, "add `m long` to the setting schema in the sync file", "repair", "t")
 	sync(false, "topic: t, history: true, set: {schema: inferred}")
 
 	sync(false, "topic: t, history: false")
