@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/colname"
 	"github.com/ledgerfold/ledgerfold/internal/misfit"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -96,7 +97,7 @@ func describeText(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, 
 		if was == noColumn && m.IsHistory() { // it shows what the main topic once had, and there is nothing to do
 			continue
 		}
-		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, m, synced), isOfHistory: m.IsHistory()}
+		c := TextColumn{Column: r.Name, Was: was, Since: r.Since, Position: r.Row, Remedy: textRemedy(r, recorded, m, synced), isOfHistory: m.IsHistory()}
 		for _, view := range []readerlib.View{readerlib.Compacted, readerlib.Raw} {
 			row, err := messageAt(ctx, t, m, view, r.Row)
 			if err != nil {
@@ -128,40 +129,50 @@ func earlierType(c manifest.TextColumn) (field, typeName string) {
 	return was.Describe(0)
 }
 
-// textRemedy advises a command for this topic alone, because a setting in the sync file holds for all topics of a pattern.
-func textRemedy(c manifest.TextColumn, m *manifest.Manifest, synced commandline.Sync) string {
-	remedy := "correct the value in the source, then run `" + synced.Repair(m.Name) + "`"
-	_, was := earlierType(c)
-	if m.IsHistory() { // it keeps corrected values, and takes its schema from its main topic
-		edit := "add `set: {schema: '" + c.Name + " " + was + ", *'}` to its source in the sync file, with all such columns in one list"
-		if m.Settings.Schema != "" {
-			edit = "add `" + c.Name + " " + was + "` to the setting schema in the sync file"
+// textRemedy advises a command for this topic alone, because a setting in the sync file holds for all topics of a pattern. all has the
+// text columns of the version.
+func textRemedy(c manifest.TextColumn, all []manifest.TextColumn, m *manifest.Manifest, synced commandline.Sync) string {
+	const inFile = ". If the sync file sets schema, put that value there instead"
+	if m.IsHistory() { // it takes its schema from its main topic
+		const harmless = "this raises no alarm. A history keeps earlier values, so the column stays text after a correction"
+		if len(withEarlierTypes(c)) == 0 {
+			return harmless
 		}
-		return "this raises no alarm. A history keeps earlier values, so the column stays text after a correction. To give it its type, " + edit +
-			". The setting also applies to the main topic: the column comes first, and a value that does not fit moves into _rest with only a warning"
+		main, _ := names.Origin(m.Name)
+		return harmless + ". To give it its type, " + setSchema(main, m, withEarlierTypes(all...)) + inFile +
+			". In both tables, those columns then come first, and a value that does not fit moves into _rest with only a warning"
 	}
-	set := func(typeName string) string {
-		if m.Settings.Schema != "" { // a sync file that has it would undo a command
-			return "add `" + c.Name + " " + typeName + "` to the setting schema"
-		}
-		return "run `compact set " + shell.Quote(m.Name) + " " + shell.Quote("schema="+c.Name+" "+typeName+", *") + "`"
+	accept := "the column is meant to be text now, "
+	if c.Was == manifest.NoColumn {
+		accept = "such values are expected, "
 	}
-	accept := "the column is meant to be text now, " + set("string")
-	if was == noColumn {
-		accept = "such values are expected, " + set("string")
-	}
+	accept += setSchema(m.Name, m, []string{c.Name + " string"})
+	remedy := "correct the value in the source, then run `" + synced.Repair(m.Name) + "`. If " + accept
 	if m.IsEventTable() { // it keeps the value, also after a correction
 		remedy = "if " + accept
-	} else {
-		remedy += ". If " + accept
 	}
-	if _, err := columns.Parse(c.Name + " " + was); err == nil && was != noColumn { // not every type can be given
-		remedy += ". To keep its type, and move other values into _rest, " + set(was)
+	if typed := withEarlierTypes(c); len(typed) > 0 {
+		remedy += ". To keep its type, and move other values into _rest, " + setSchema(m.Name, m, typed)
 	}
-	if m.Settings.Schema == "" {
-		remedy += ". If the sync file has `schema: inferred`, remove that first"
+	return remedy + inFile
+}
+
+// withEarlierTypes returns some columns as a schema lists them. It leaves out those whose type cannot be given.
+func withEarlierTypes(list ...manifest.TextColumn) (typed []string) {
+	for _, c := range list {
+		_, was := earlierType(c)
+		if _, err := columns.Parse(c.Name + " " + was); err == nil && was != noColumn {
+			typed = append(typed, c.Name+" "+was)
+		}
 	}
-	return remedy
+	return typed
+}
+
+// setSchema advises the command that adds some columns to the schema of a version. It has the whole value, because the setting is
+// replaced, and one without "*" would drop the other columns.
+func setSchema(topic string, m *manifest.Manifest, added []string) string {
+	schema := strings.Join(added, ", ") + ", " + cmp.Or(m.Settings.Schema, "*")
+	return "run `compact set " + shell.Quote(topic) + " " + shell.Quote("schema="+schema) + "`"
 }
 
 // messageAt returns the message that a view has at a position, or nil.

@@ -232,21 +232,18 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 	run(false, "", "repair", "t")
 	run(false, "", "status", "--check")
 
-	write("3.csv", "id,n\n3,1\n")
-	sync(false, "topic: t, history: true")
-	write("4.csv", "id,n\n3,many\n")
-	sync(false, "topic: t, history: true")
-	write("5.csv", "id,n\n3,2\n")
-	run(false, "set: {schema: 'n long, *'}", "repair", "t")
-	run(false, "t: nothing to repair", "repair", "t", "-o", "table")
-	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
-	write("6.csv", "id,m\n3,1\n")
-	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
-	write("7.csv", "id,m\n3,many\n")
-	sync(false, "topic: t, history: true, set: {schema: 'n long, *'}")
-	write("8.csv", "id,m\n3,2\n")
-	run(false, "add `m long` to the setting schema in the sync file", "repair", "t")
-	sync(false, "topic: t, history: true, set: {schema: inferred}")
+	// The advice for its text columns has the whole schema, so following it undoes no earlier one.
+	for i, wrong := range []string{"many,many,1,1", "1,1,many,many"} {
+		for j, row := range []string{"1,1,1,1", wrong, "2,2,2,2"} {
+			write(fmt.Sprintf("3%d%d.csv", i, j), "id,a,b,c,d\n3,"+row+"\n")
+			sync(false, "topic: t, history: true")
+		}
+		schema := []string{"schema=a long, b long, *", "schema=c long, d long, a long, b long, *"}[i]
+		run(false, "compact set t '"+schema+"'", "repair", "t")
+		run(false, "t: nothing to repair", "repair", "t", "-o", "table")
+		run(false, "", "set", "t", schema)
+		run(false, `"topic":"t_history","source":"*.csv","steps":[],"health":"ok"}`, "repair", "t")
+	}
 
 	sync(false, "topic: t, history: false")
 	run(false, `"switched_off":true`, "status", "t_history", "--check", "--now", later)
