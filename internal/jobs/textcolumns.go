@@ -129,10 +129,10 @@ func earlierType(c manifest.TextColumn) (field, typeName string) {
 	return was.Describe(0)
 }
 
-// textRemedy advises a command for this topic alone, because a setting in the sync file holds for all topics of a pattern. all has the
-// text columns of the version.
+// textRemedy advises a command for this topic alone, because a setting in the sync file holds for all topics of a pattern. Each command has
+// all text columns of the version, so that it does not undo the command for another one.
 func textRemedy(c manifest.TextColumn, all []manifest.TextColumn, m *manifest.Manifest, synced commandline.Sync) string {
-	const inFile = ". If the sync file sets schema, put that value there instead"
+	const inFile = ". If the sync file has the setting schema, a sync undoes such a command, so put the new schema into that file instead"
 	if m.IsHistory() { // it takes its schema from its main topic
 		const harmless = "this raises no alarm. A history keeps earlier values, so the column stays text after a correction"
 		if len(withEarlierTypes(c)) == 0 {
@@ -146,13 +146,17 @@ func textRemedy(c manifest.TextColumn, all []manifest.TextColumn, m *manifest.Ma
 	if c.Was == manifest.NoColumn {
 		accept = "such values are expected, "
 	}
-	accept += setSchema(m.Name, m, []string{c.Name + " string"})
+	var asText []string
+	for _, other := range all {
+		asText = append(asText, other.Name+" string")
+	}
+	accept += setSchema(m.Name, m, asText)
 	remedy := "correct the value in the source, then run `" + synced.Repair(m.Name) + "`. If " + accept
 	if m.IsEventTable() { // it keeps the value, also after a correction
 		remedy = "if " + accept
 	}
-	if typed := withEarlierTypes(c); len(typed) > 0 {
-		remedy += ". To keep its type, and move other values into _rest, " + setSchema(m.Name, m, typed)
+	if len(withEarlierTypes(c)) > 0 {
+		remedy += ". To keep its type, and move other values into _rest, " + setSchema(m.Name, m, withEarlierTypes(all...))
 	}
 	return remedy + inFile
 }

@@ -234,11 +234,14 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 
 	// The advice for its text columns has the whole schema, so following it undoes no earlier one.
 	for i, wrong := range []string{"many,many,1,1", "1,1,many,many"} {
+		schema := []string{"schema=a long, b long, *", "schema=c long, d long, a long, b long, *"}[i]
 		for j, row := range []string{"1,1,1,1", wrong, "2,2,2,2"} {
 			write(fmt.Sprintf("3%d%d.csv", i, j), "id,a,b,c,d\n3,"+row+"\n")
 			sync(false, "topic: t, history: true")
+			if row == wrong {
+				run(true, "into _rest, run `compact set t '"+schema+"'", "status", "t", "--check")
+			}
 		}
-		schema := []string{"schema=a long, b long, *", "schema=c long, d long, a long, b long, *"}[i]
 		run(false, "compact set t '"+schema+"'", "repair", "t")
 		run(false, "t: nothing to repair", "repair", "t", "-o", "table")
 		run(false, "", "set", "t", schema)
