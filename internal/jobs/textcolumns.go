@@ -158,6 +158,9 @@ func textRemedy(c manifest.TextColumn, all []manifest.TextColumn, m *manifest.Ma
 	if len(withEarlierTypes(c)) > 0 {
 		remedy += ". To keep its type, and move other values into _rest, " + setSchema(m.Name, m, withEarlierTypes(all...))
 	}
+	if len(all) > 1 {
+		remedy += ". These commands list every column that has become text, so check each type before you run one"
+	}
 	return remedy + inFile
 }
 

@@ -240,6 +240,7 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 			sync(false, "topic: t, history: true")
 			if row == wrong {
 				run(true, "into _rest, run `compact set t '"+schema+"'", "status", "t", "--check")
+				run(true, "check each type before you run one", "status", "t", "--check")
 			}
 		}
 		run(false, "compact set t '"+schema+"'", "repair", "t")
