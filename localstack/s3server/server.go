@@ -104,6 +104,7 @@ func (s *Server) run() error {
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread()
+		defer runtime.UnlockOSThread() // or the thread would end, and take with it any other process that it has started
 		err := s.cmd.Start()
 		started <- err
 		if err == nil {
