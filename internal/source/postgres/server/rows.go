@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -107,6 +108,9 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use UseRow
 		}
 		c.messages.divertRows(query, func(rows Rows, count int) {
 			if useErr == nil {
+				useErr = c.checkHolder(ctx) // a part of a scan can be committed
+			}
+			if useErr == nil {
 				useErr = use(rows, count)
 			}
 			if useErr != nil {
@@ -116,6 +120,6 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use UseRow
 		if useErr != nil {
 			return useErr
 		}
-		return explain(ctx, err)
+		return cmp.Or(c.checkHolder(ctx), explain(ctx, err)) // a removed large value looks like corruption
 	})
 }

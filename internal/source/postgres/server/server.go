@@ -11,6 +11,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json/v2"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,9 +43,14 @@ type Conn struct {
 	minor    int
 	patience time.Duration // see patienceFor
 	same     Address       // leads to this server, even if the connection string has several
+	entered  Snapshot      // by the transaction; zero if that has its own
 
 	turn         chan struct{} // has an element while a statement runs
 	endHeartbeat func()
+
+	lifetime    context.Context // until Close
+	endLifetime func()
+	checks      sync.WaitGroup // that other connections run on this one; see checkHolder
 }
 
 // OldestVersion is the first one that can scan a range of row ids.
@@ -104,6 +111,7 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	}
 	c := &Conn{conn: conn, messages: messages, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
 	c.patience = patienceFor(ctx)
+	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
 	mustNotCancel.Store(a.isLocal)
 	if err := c.prepare(ctx); err != nil {
 		c.Close()
@@ -122,6 +130,8 @@ func (c *Conn) IsStandby() bool { return c.conn.ParameterStatus("in_hot_standby"
 // Close ends the connection, with its transaction and its temporary slots.
 func (c *Conn) Close() {
 	c.endHeartbeat()
+	c.endLifetime()
+	c.checks.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = c.conn.Close(ctx) // the socket is closed in any case
@@ -191,7 +201,7 @@ func Select[T any](ctx context.Context, c *Conn, sql string, arguments ...string
 	var result *pgconn.Result
 	err := c.inTurn(ctx, func() error {
 		result = c.conn.ExecParams(ctx, "select to_json(result) from ("+sql+") result", texts, nil, nil, nil).Read()
-		return explain(ctx, result.Err)
+		return cmp.Or(c.checkHolder(ctx), explain(ctx, result.Err))
 	})
 	if err != nil {
 		return nil, err

@@ -151,6 +151,8 @@ type Snapshot struct {
 	At   manifest.LSN // it has exactly the transactions that commit before this position
 	Time time.Time
 	name string
+
+	standbyHolder *Conn // nil on a primary; see Conn.checkHolder
 }
 
 // TakeSnapshot makes c read the database as it is now, until c is closed or calls EndReading. It needs a temporary slot for a moment,
@@ -182,28 +184,37 @@ func (c *Conn) TakeLooseSnapshot(ctx context.Context, at manifest.LSN) (Snapshot
 
 func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 	type exported struct {
-		Name string
-		Time time.Time
+		Name      string
+		Time      time.Time
+		IsStandby bool
 	}
-	rows, err := Select[exported](ctx, c, "select pg_export_snapshot() as name, now() as time")
+	rows, err := Select[exported](ctx, c, "select pg_export_snapshot() as name, now() as time, pg_is_in_recovery() as isStandby")
 	if err != nil {
 		return Snapshot{}, err
 	}
-	return Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name}, nil
+	s := Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name}
+	if rows[0].IsStandby {
+		s.standbyHolder = c
+	}
+	return s, nil
 }
 
 // Enter makes c read a snapshot that another connection holds. The server refuses that if it has ended the other one, as a standby does
-// after a conflict with its recovery. The next cycle has a new snapshot, so the error is transient.
+// after a conflict with its recovery.
 func (c *Conn) Enter(ctx context.Context, s Snapshot) error {
 	err := c.begin(ctx, "set transaction snapshot "+Literal(s.name))
+	c.entered = s
 	if err == nil || ctx.Err() != nil || errors.Is(err, failure.ErrUnreachable) {
 		return err
 	}
-	return fmt.Errorf("%w: the snapshot of the cycle has ended: %v", failure.ErrUnreachable, err)
+	return snapshotEnded(err)
 }
 
 // BeginReading makes c read the database as it is at the next query.
-func (c *Conn) BeginReading(ctx context.Context) error { return c.begin(ctx, "") }
+func (c *Conn) BeginReading(ctx context.Context) error {
+	c.entered = Snapshot{}
+	return c.begin(ctx, "")
+}
 
 // EndReading ends the snapshot that c reads, so that vacuum can remove its rows.
 func (c *Conn) EndReading(ctx context.Context) error { return c.Exec(ctx, "rollback") }
