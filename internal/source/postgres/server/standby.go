@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -44,5 +45,6 @@ func (s Snapshot) checkHeld() error {
 
 // snapshotEnded returns the error for a snapshot whose holder is gone. It is transient, because the next cycle has a new snapshot.
 func snapshotEnded(cause error) error {
-	return fmt.Errorf("%w: the snapshot of the cycle has ended: %v", failure.ErrUnreachable, cause)
+	reason := strings.TrimPrefix(cause.Error(), failure.ErrUnreachable.Error()+": ")
+	return fmt.Errorf("%w: the snapshot of the cycle has ended (on a standby, hot_standby_feedback prevents that): %s", failure.ErrUnreachable, reason)
 }
