@@ -107,6 +107,29 @@ func TestTheSlotOfAnotherClusterWithTheSameTablesIsNotTaken(t *testing.T) {
 	staging.fails(Env{}, "this store has not created it")
 }
 
+func TestAStandbyCanHaveTheSlot(t *testing.T) {
+	t.Parallel()
+	primary := peers.StartPostgres(t)
+	primary.Query("create table t (id int primary key, n int); insert into t values (1, 0), (2, 0); create publication lake for table t")
+	standby := primary.Standby("standby", "hot_standby_feedback=on")
+	await(primary, "select xmin is not null from pg_replication_slots")
+	logger := primary.Command("psql", "-Xq") // a new slot on a standby waits for such a record
+	logger.Stdin = strings.NewReader(`select pg_log_standby_snapshot() \watch 0.05`)
+	if err := logger.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = logger.Process.Kill(), logger.Wait() }()
+
+	d := newDatabase(t, standby)
+	d.read("history: true")
+	d.cycle("t", 2)
+	primary.Query("update t set n = 1 where id = 1; delete from t where id = 2")
+	await(standby, "select count(*) = 1 from t")
+	d.cycle("t", 2)
+	d.hasHistory("public.t", "1=0 2=0 1=1 -2")
+	await(standby, "select count(*) = 0 from pg_stat_activity where application_name like 'ledgerfold%'")
+}
+
 func TestClonesOfOneBackupAreTwoSources(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, peers.StartPostgres(t))

@@ -108,7 +108,7 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use UseRow
 		}
 		c.messages.divertRows(query, func(rows Rows, count int) {
 			if useErr == nil {
-				useErr = c.checkHolder(ctx) // a part of a scan can be committed
+				useErr = c.checkGuard(ctx) // a part of a scan can be committed
 			}
 			if useErr == nil {
 				useErr = use(rows, count)
@@ -120,6 +120,6 @@ func (c *Conn) Scan(ctx context.Context, sql string, isBinary []bool, use UseRow
 		if useErr != nil {
 			return useErr
 		}
-		return cmp.Or(c.checkHolder(ctx), explain(ctx, err)) // a removed large value looks like corruption
+		return cmp.Or(c.checkGuard(ctx), explain(ctx, err)) // a removed large value looks like corruption
 	})
 }

@@ -45,12 +45,14 @@ type Conn struct {
 	same     Address       // leads to this server, even if the connection string has several
 	entered  Snapshot      // by the transaction; zero if that has its own
 
+	guardConn *Conn // see openGuard
+
 	turn         chan struct{} // has an element while a statement runs
 	endHeartbeat func()
 
 	lifetime    context.Context // until Close
 	endLifetime func()
-	checks      sync.WaitGroup // that other connections run on this one; see checkHolder
+	checks      sync.WaitGroup // that other connections run on this one; see checkGuard
 }
 
 // OldestVersion is the first one that can scan a range of row ids.
@@ -129,6 +131,7 @@ func (c *Conn) IsStandby() bool { return c.conn.ParameterStatus("in_hot_standby"
 
 // Close ends the connection, with its transaction and its temporary slots.
 func (c *Conn) Close() {
+	c.closeGuard()
 	c.endHeartbeat()
 	c.endLifetime()
 	c.checks.Wait()
@@ -201,7 +204,7 @@ func Select[T any](ctx context.Context, c *Conn, sql string, arguments ...string
 	var result *pgconn.Result
 	err := c.inTurn(ctx, func() error {
 		result = c.conn.ExecParams(ctx, "select to_json(result) from ("+sql+") result", texts, nil, nil, nil).Read()
-		return cmp.Or(c.checkHolder(ctx), explain(ctx, result.Err))
+		return cmp.Or(c.checkGuard(ctx), explain(ctx, result.Err))
 	})
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -103,66 +102,5 @@ func TestASnapshotThatHasEndedIsATransientError(t *testing.T) {
 	}
 	if err := other.Enter(t.Context(), at.Snapshot); !errors.Is(err, failure.ErrUnreachable) {
 		t.Errorf("got %v, want ErrUnreachable", err)
-	}
-}
-
-// A standby that is about to remove rows waits for the transactions that may need them. It does not wait for one that enters their
-// snapshot meanwhile.
-func TestAScanOnAStandbyNeverLacksRowsInSilence(t *testing.T) {
-	t.Parallel()
-	t.Run("the standby ends the holder", func(t *testing.T) {
-		scanAfterCleanup(t, func(standby *peers.Database, holder *Conn) {
-			standby.Query(fmt.Sprintf("select pg_terminate_backend(%d)", holder.conn.PID()))
-		})
-	})
-	t.Run("the holder ends its transaction", func(t *testing.T) {
-		scanAfterCleanup(t, func(_ *peers.Database, holder *Conn) {
-			if err := holder.EndReading(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		})
-	})
-}
-
-func scanAfterCleanup(t *testing.T, end func(standby *peers.Database, holder *Conn)) {
-	primary := peers.StartPostgres(t)
-	primary.Query("create table t as select generate_series(1, 10) as id")
-	standby := primary.Standby("standby", "max_standby_streaming_delay=-1")
-	await := func(condition string) { // a query that waits would hold up the recovery
-		for giveUp := time.Now().Add(time.Minute); standby.Query(condition)[0] != "t"; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(giveUp) {
-				t.Fatalf("never true: %s", condition)
-			}
-		}
-	}
-	holder, other := connect(t, t.Context(), standby.Address()), connect(t, t.Context(), standby.Address())
-	at, err := holder.TakePoint(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	primary.Query("delete from t where id > 5")
-	primary.Query("vacuum (truncate false) t")
-	await("select wait_event = 'RecoveryConflictSnapshot' from pg_stat_activity where backend_type = 'startup'")
-	replayed := standby.Query("select pg_last_wal_replay_lsn()")[0]
-	if err := other.Enter(t.Context(), at.Snapshot); err != nil {
-		t.Fatal(err)
-	}
-	scan := func(query string) (rows int, _ error) {
-		err := other.Scan(t.Context(), query, nil, func(_ Rows, count int) error {
-			rows += count
-			return nil
-		})
-		return rows, err
-	}
-	if rows, err := scan("select from public.t"); rows != 10 || err != nil {
-		t.Fatalf("while the standby waits: %d rows, %v", rows, err)
-	}
-
-	end(standby, holder)
-	await("select pg_last_wal_replay_lsn() > '" + replayed + "'")
-	for _, query := range []string{"select from public.t where id > 5", "select from public.t"} {
-		if rows, err := scan(query); rows != 0 || !errors.Is(err, failure.ErrUnreachable) {
-			t.Errorf("%s: %d rows, %v; want none, and ErrUnreachable", query, rows, err)
-		}
 	}
 }

@@ -106,7 +106,7 @@ func (c *Conn) CreateSlot(ctx context.Context, name string) error {
 }
 
 var errIdlePrimary = fmt.Errorf("%w until the primary of this standby has ended its open transactions and has logged that; "+
-	"if the primary is idle, run there during a cycle: SELECT pg_log_standby_snapshot();", failure.ErrBlocked)
+	"the standby needs hot_standby_feedback, and if the primary is idle, run there during a cycle: SELECT pg_log_standby_snapshot();", failure.ErrBlocked)
 
 func (c *Conn) createSlot(ctx context.Context, arguments string) ([][]byte, error) {
 	if err := c.limitWaits(ctx); err != nil {
@@ -152,13 +152,27 @@ type Snapshot struct {
 	Time time.Time
 	name string
 
-	standbyHolder *Conn // nil on a primary; see Conn.checkHolder
+	guard *guard // nil on a primary
 }
 
 // TakeSnapshot makes c read the database as it is now, until c is closed or calls EndReading. It needs a temporary slot for a moment,
-// because only that tells the position of a snapshot in the log.
-func (c *Conn) TakeSnapshot(ctx context.Context) (s Snapshot, _ error) {
-	err := c.withSender(ctx, func(sender *Conn) error {
+// because only that tells the position of a snapshot in the log. On a standby, it also keeps a further connection open.
+func (c *Conn) TakeSnapshot(ctx context.Context) (Snapshot, error) {
+	s, err := c.takeSlotSnapshot(ctx)
+	if err != nil && c.guardConn != nil {
+		_ = c.EndReading(ctx) // the next statement meets the same fault
+	}
+	return s, err
+}
+
+func (c *Conn) takeSlotSnapshot(ctx context.Context) (s Snapshot, err error) {
+	if c.IsStandby() {
+		s.guard, err = c.openGuard(ctx)
+		if err != nil {
+			return s, err
+		}
+	}
+	err = c.withSender(ctx, func(sender *Conn) error {
 		row, err := sender.createSlot(ctx, "ledgerfold_snapshot_"+strings.ToLower(manifest.NewID())+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
 		if err != nil {
 			return err
@@ -166,7 +180,7 @@ func (c *Conn) TakeSnapshot(ctx context.Context) (s Snapshot, _ error) {
 		if err := s.At.UnmarshalText(row[1]); err != nil {
 			return err
 		}
-		return c.Enter(ctx, Snapshot{name: string(row[2])})
+		return c.Enter(ctx, Snapshot{name: string(row[2]), guard: s.guard})
 	})
 	if err != nil {
 		return s, err
@@ -192,9 +206,9 @@ func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 	if err != nil {
 		return Snapshot{}, err
 	}
-	s := Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name}
-	if rows[0].IsStandby {
-		s.standbyHolder = c
+	s := Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name, guard: c.entered.guard}
+	if rows[0].IsStandby && s.guard == nil { // the transaction has taken the snapshot itself
+		s.guard = &guard{conn: c, began: s.Time}
 	}
 	return s, nil
 }
@@ -217,4 +231,7 @@ func (c *Conn) BeginReading(ctx context.Context) error {
 }
 
 // EndReading ends the snapshot that c reads, so that vacuum can remove its rows.
-func (c *Conn) EndReading(ctx context.Context) error { return c.Exec(ctx, "rollback") }
+func (c *Conn) EndReading(ctx context.Context) error {
+	c.closeGuard()
+	return c.Exec(ctx, "rollback")
+}

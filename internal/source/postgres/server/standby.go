@@ -10,18 +10,46 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 )
 
-// Before a standby removes rows, it lists the transactions that may need them, and waits until these end or it has cancelled them. A
-// connection that enters an exported snapshot during that wait is not on the list, so it can lose rows without an error. But the holder
-// of the snapshot is. So whatever a connection has read is right if the holder's transaction is still open afterwards.
+// Before a standby removes rows, it lists the transactions that may need them, and waits until these end or it has cancelled them. That
+// does not protect a connection that enters an exported snapshot during the wait, nor the snapshot of a slot, which is as of a position
+// that the standby has replayed already. Both can lack rows without an error. But a transaction that has been open since the snapshot's
+// position is on every list that matters. So whatever a connection has read is right if such a transaction is still open afterwards.
 
-// checkHolder returns a transient error if the rows that c has read so far may be incomplete. It costs a round trip, but only on a standby.
-func (c *Conn) checkHolder(ctx context.Context) error {
-	s := c.entered
-	if s.standbyHolder == nil {
+// guard is a transaction on a standby whose own snapshot is at least as old as the one that it vouches for.
+type guard struct {
+	conn  *Conn
+	began time.Time
+}
+
+// openGuard begins a guard for later snapshots on a further connection, which c owns until EndReading or Close.
+func (c *Conn) openGuard(ctx context.Context) (*guard, error) {
+	conn, err := c.same.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.guardConn = conn
+	s, err := conn.TakeLooseSnapshot(ctx, 0)
+	return &guard{conn: conn, began: s.Time}, err
+}
+
+// closeGuard closes the connection of openGuard, if there is one.
+func (c *Conn) closeGuard() {
+	if c.guardConn == nil {
+		return
+	}
+	c.guardConn.Close()
+	c.guardConn = nil
+	c.entered = Snapshot{}
+}
+
+// checkGuard returns a transient error if the rows that c has read so far may be incomplete. It costs a round trip, but only on a standby.
+func (c *Conn) checkGuard(ctx context.Context) error {
+	g := c.entered.guard
+	if g == nil {
 		return nil
 	}
 	answer := make(chan error, 1)
-	s.standbyHolder.checks.Go(func() { answer <- s.checkHeld() })
+	g.conn.checks.Go(func() { answer <- g.check() })
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -30,10 +58,9 @@ func (c *Conn) checkHolder(ctx context.Context) error {
 	}
 }
 
-// checkHeld takes no context from a scan, because a cancelled statement would end the snapshot of all tables.
-func (s Snapshot) checkHeld() error {
-	holder := s.standbyHolder
-	same, err := Select[struct{}](holder.lifetime, holder, "select where now() = $1::timestamptz", s.Time.Format(time.RFC3339Nano))
+// check takes no context from a scan, because a cancelled statement would end the snapshot of all tables.
+func (g *guard) check() error {
+	same, err := Select[struct{}](g.conn.lifetime, g.conn, "select where now() = $1::timestamptz", g.began.Format(time.RFC3339Nano))
 	switch {
 	case err != nil:
 		return snapshotEnded(err)
@@ -43,8 +70,8 @@ func (s Snapshot) checkHeld() error {
 	return nil
 }
 
-// snapshotEnded returns the error for a snapshot whose holder is gone. It is transient, because the next cycle has a new snapshot.
+// snapshotEnded returns the error for a snapshot whose holder or guard is gone. It is transient, because the next cycle has a new snapshot.
 func snapshotEnded(cause error) error {
 	reason := strings.TrimPrefix(cause.Error(), failure.ErrUnreachable.Error()+": ")
-	return fmt.Errorf("%w: the snapshot of the cycle has ended (on a standby, hot_standby_feedback prevents that): %s", failure.ErrUnreachable, reason)
+	return fmt.Errorf("%w: the snapshot of the cycle has ended (on a standby, hot_standby_feedback keeps vacuum from causing that): %s", failure.ErrUnreachable, reason)
 }
