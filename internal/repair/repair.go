@@ -352,6 +352,8 @@ func (r *run) rebuild(ctx context.Context) error {
 func (r *run) resync(ctx context.Context) error {
 	reason := r.doubtsFor(repairs.Resync)
 	switch {
+	case r.synced.HistoryOf != "": // --missing is for its main topic, whose resync fills it
+		return nil
 	case !r.hasSource() && r.Env.Missing != "":
 		return source.Usagef("--missing needs the source of %s, so name its sync file with --sync", r.m.Name)
 	case !r.hasSource():
