@@ -86,7 +86,7 @@ var doubtRules = []doubtRule{
 	{DoubtInput, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync, "correct the input or the options for reading it, then " + runRepair},
 	{DoubtRejects, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync,
 		"correct the input or the options for reading it, then " + runRepair +
-			"; or ingest the corrected rejects, then run `compact acknowledge TOPIC rejected_records`"},
+			"; or, if the input cannot be edited, send or ingest the corrected rejects, then run `compact acknowledge TOPIC rejected_records`"},
 	{DoubtOtherSource, ofLog, []settles{by(repairs.Resync)}, resync, runRepair},
 
 	// Every long resync has it until its last commit. One that keeps rows raises it again.
@@ -118,7 +118,7 @@ var doubtRules = []doubtRule{
 	{DoubtUnerased, ofLog, nil, nil, "delete the erased rows in the database, erase their new keys, then run `compact acknowledge TOPIC unerased_rows`"},
 
 	{DoubtChanges, ofLog, nil, nil,
-		"repair the main topic, which adds its corrections to the history; earlier rows stay as they are, so then run " +
+		"if the main topic is not ok, repair it, which adds its corrections to the history; earlier rows stay as they are, so then run " +
 			"`compact acknowledge TOPIC suspect_changes`"},
 
 	// Neither the topic nor the source may have had any row of that file.

@@ -52,7 +52,8 @@ func (h Health) LacksOnlyIndexes() bool {
 }
 
 // restoreAdvice is the remedy for objects that cannot be made again.
-const restoreAdvice = "restore the objects from a backup; see docs/reference/operations.md#restore-lost-or-damaged-objects"
+const restoreAdvice = "restore the objects from a backup. Without one, give the source another `topic` in the sync file, which imports what the " +
+	"source still has and keeps this topic. See docs/reference/operations.md#restore-lost-or-damaged-objects"
 
 // lookRequests is how many requests a command takes at most to look for missing objects. They are
 // enough for some 8,000 segments.
