@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 )
 
@@ -61,14 +62,16 @@ func FoldOf(s manifest.Settings) string {
 
 // rowsAfterGap begins the remedy for a gap in the log of a Postgres table with what has become of its rows.
 func rowsAfterGap(m *manifest.Manifest, reason string) string {
+	filter := noteOf(m, names.IsRowFilterNote)
 	switch {
 	case m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst:
 		return ""
 	case m.Postgres.Copy.IsActive:
 		return "the next cycles repair the current rows; "
+	case strings.Contains(reason, "publication") && filter != "":
+		return filter + ", and the sync has deleted any that it had. If that is a mistake, remove the filter, and sync again. Apart from that, "
 	case strings.Contains(reason, "publication"):
-		return "the topic now has the rows that Postgres publishes. If it lacks rows, correct the publication or its row filter, " +
-			"and sync again. Apart from that, "
+		return "the topic now has the rows that Postgres publishes. If it lacks rows, correct the publication, and sync again. Apart from that, "
 	}
 	return "the sync has repaired the current rows, unless their table was dropped or renamed; "
 }

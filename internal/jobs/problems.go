@@ -86,11 +86,11 @@ func (st *State) Commands() commandline.Sync {
 	return commandline.Sync{Program: st.Schedule.Program, File: st.Schedule.File}
 }
 
-// renamed is the kind of problem of a topic that has stopped because its table has another name now.
-const renamed = "renamed"
+// Renamed is the kind of problem of a topic that has stopped because its table has another name now.
+const Renamed = "renamed"
 
 // severity has the kinds of problems, the worst first.
-var severity = []string{Quarantined, Damaged, Failing, Suspect, Stale, lag.Behind, renamed}
+var severity = []string{Quarantined, Damaged, Failing, Suspect, Stale, lag.Behind, Renamed}
 
 func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) {
 	repair := st.Commands().Repair(m.Name)
@@ -201,20 +201,35 @@ func RemovedRemedy(topic string) string {
 		" stale`, or delete it with `compact delete " + name + "`"
 }
 
-// renameProblems tells of a table that readers still find under its old name, although it no longer changes. A dropped one misleads nobody.
-func renameProblems(s lag.Source, st *State, m *manifest.Manifest) []Problem {
-	if !s.IsGone || m.Postgres == nil {
-		return nil
+// RenameOf returns the note about a table that readers still find under its old name, although it no longer changes, or "". A dropped
+// one misleads nobody.
+func RenameOf(s lag.Source, m *manifest.Manifest) string {
+	if !s.IsGone {
+		return ""
 	}
-	at := slices.IndexFunc(m.Postgres.Table.Notes, names.IsRenameNote)
+	return noteOf(m, names.IsRenameNote)
+}
+
+// noteOf returns the first note of a kind about the Postgres table of a topic, or "".
+func noteOf(m *manifest.Manifest, isOfKind func(string) bool) string {
+	if m.Postgres == nil {
+		return ""
+	}
+	at := slices.IndexFunc(m.Postgres.Table.Notes, isOfKind)
 	if at < 0 {
+		return ""
+	}
+	return m.Postgres.Table.Notes[at]
+}
+
+func renameProblems(s lag.Source, st *State, m *manifest.Manifest) []Problem {
+	note := RenameOf(s, m)
+	if note == "" {
 		return nil
 	}
-	return []Problem{{
-		Kind: renamed, Title: "The table no longer changes", Text: "In Postgres, " + m.Postgres.Table.Notes[at] + ".",
-		Remedy:  "move your queries to the topic with the new name. Then add " + excludeAdvice(m.Name) + " to keep these rows, or delete this topic",
-		Command: st.Commands().Cycle(),
-	}}
+	remedy := "move your queries to the topic with the new name. Then add " + excludeAdvice(m.Name) + " to keep these rows, or delete this topic. " +
+		"If that source names only this table, remove it from the file instead"
+	return []Problem{{Kind: Renamed, Title: "The table no longer changes", Text: "In Postgres, " + note + ".", Remedy: remedy, Command: st.Commands().Cycle()}}
 }
 
 func excludeAdvice(topic string) string {

@@ -48,8 +48,8 @@ type healthChange struct {
 	Command string `json:"command,omitempty"`
 }
 
-// alarmHealth returns the health of a result as alarms see it: all healthy states are ok, unless a column has become text. It is empty if
-// the cycle has not learned it.
+// alarmHealth returns the health of a result as alarms see it: all healthy states are ok, unless a column has become text or the table
+// was renamed. It is empty if the cycle has not learned it.
 func (r *Result) alarmHealth() string {
 	switch {
 	case r.HistoryOf != "" && r.Health == jobs.Failing && r.Cause == "": // the alarm of its main topic is enough
@@ -60,6 +60,8 @@ func (r *Result) alarmHealth() string {
 		return jobs.Failing
 	case r.Err != nil, r.isTextUnknown:
 		return ""
+	case r.rename != "":
+		return jobs.Renamed
 	case r.hasTextColumn:
 		return jobs.TextColumnKind
 	}
@@ -108,6 +110,9 @@ func (c *cycle) healthChanges(results []Result, announced map[string]string) (ch
 		change := healthChange{Topic: r.Topic, Source: r.Source, Health: r.alarmHealth(), Cause: r.Cause}
 		if change.Cause == "" && len(r.Doubts) > 0 {
 			change.Cause = r.Doubts[0].Reason
+		}
+		if change.Health == jobs.Renamed {
+			change.Cause = r.rename
 		}
 		if change.Health != jobs.OK {
 			change.Command = c.commands().Repair(r.Topic)
@@ -169,6 +174,8 @@ func notification(changes []healthChange) []byte {
 			line += " is ok again."
 		case jobs.TextColumnKind:
 			line += fmt.Sprintf(" has a value that does not fit its table. Run `%s`.", change.Command)
+		case jobs.Renamed:
+			line += fmt.Sprintf(" no longer changes: %s. Run `%s`.", change.Cause, change.Command)
 		default:
 			line += fmt.Sprintf(" is %s: %s. Run `%s`.", change.Health, cmp.Or(change.Cause, "it needs attention"), change.Command)
 		}

@@ -159,7 +159,8 @@ type Result struct {
 
 	Backfill *backfill.Plan `json:"-"` // that the cycle has planned, or nil
 
-	hasTextColumn, isTextUnknown bool // only if the file has alarms
+	hasTextColumn, isTextUnknown bool   // only if the file has alarms
+	rename                       string // see jobs.RenameOf
 
 	Actual jobs.Actual `json:"actual"`
 	Err    error       `json:"-"`

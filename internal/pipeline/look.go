@@ -428,6 +428,9 @@ func (t *task) noteLag() {
 		return
 	}
 	r.Health, r.Doubts = t.health(from)
+	if t.seen != nil {
+		r.rename = jobs.RenameOf(from, t.seen)
+	}
 	if !t.published.IsZero() {
 		board.Published(r.Topic, t.published)
 	}

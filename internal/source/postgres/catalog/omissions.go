@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/util/names"
 )
 
 // Omission is something that SELECT * returns of a table, and that its changes do not have.
@@ -57,7 +58,7 @@ func (r *reader) omissions(root *relation, t *Table) (list []Omission) {
 	}
 
 	if t.HasFilter() { // the text is stored, and the condition can have keys
-		list = append(list, Omission{Text: fmt.Sprintf("the table lacks the rows that the row filter of the publication %s leaves out", publication)})
+		list = append(list, Omission{Text: names.RowFilterNote(publication)})
 	}
 
 	var published, unpublished []string
