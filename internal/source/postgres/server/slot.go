@@ -171,6 +171,9 @@ func (c *Conn) takeSlotSnapshot(ctx context.Context) (s Snapshot, err error) {
 		if err != nil {
 			return s, err
 		}
+		var stop func()
+		ctx, stop = s.guard.yieldToReplay(ctx)
+		defer stop()
 	}
 	err = c.withSender(ctx, func(sender *Conn) error {
 		row, err := sender.createSlot(ctx, "ledgerfold_snapshot_"+strings.ToLower(manifest.NewID())+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // Before a standby removes rows, it lists the transactions that may need them, and waits until these end or it has cancelled them. That
@@ -40,6 +42,36 @@ func (c *Conn) closeGuard() {
 	c.guardConn.Close()
 	c.guardConn = nil
 	c.entered = Snapshot{}
+}
+
+// yieldToReplay returns a context that ends if the guard seems to hold up the replay of a standby without feedback. A new slot waits for
+// the replay, so each would wait for the other until the standby cancels the guard. The caller calls stop once the slot exists.
+func (g *guard) yieldToReplay(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	g.conn.checks.Go(func() { cancel(g.awaitStall(ctx)) })
+	return ctx, func() { cancel(nil) }
+}
+
+// awaitStall returns an error once the replay has stood still for a second, the guard is gone, or ctx has ended.
+func (g *guard) awaitStall(ctx context.Context) error {
+	type backlog struct{ Replayed manifest.LSN }
+	var last []backlog
+	for moved := time.Now(); time.Since(moved) < time.Second; {
+		if err := manifest.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
+		}
+		now, err := Select[backlog](g.conn.lifetime, g.conn, `
+			select pg_last_wal_replay_lsn() as replayed
+			where pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn() and not current_setting('hot_standby_feedback')::bool`)
+		if err != nil {
+			return snapshotEnded(err)
+		}
+		if len(now) == 0 || !slices.Equal(now, last) {
+			moved = time.Now()
+		}
+		last = now
+	}
+	return snapshotEnded(errors.New("it was given up, so that the standby's replay can go on"))
 }
 
 // checkGuard returns a transient error if the rows that c has read so far may be incomplete. It costs a round trip, but only on a standby.

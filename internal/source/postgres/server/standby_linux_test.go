@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -147,4 +148,32 @@ func scanSlotAfterCleanup(t *testing.T, feedback string) (rows int, _ error) {
 	}
 	rows, err = countRows(t, other, "select from public.t")
 	return rows, errors.Join(err, holder.EndReading(t.Context()))
+}
+
+func TestANewSlotDoesNotHoldUpTheReplayOfAStandby(t *testing.T) {
+	t.Parallel()
+	primary := peers.StartPostgresRelease(t, peers.NewestPostgres, "autovacuum=off")
+	primary.Query("create table t as select generate_series(1, 10) as id")
+	standby := primary.Standby("standby", "max_standby_streaming_delay=-1")
+	open := connect(t, t.Context(), primary.Address())
+	if err := open.Exec(t.Context(), "begin; delete from public.t where id > 5"); err != nil { // the slot waits for it
+		t.Fatal(err)
+	}
+	holder := connect(t, t.Context(), standby.Address())
+	taken := make(chan error, 1)
+	go func() {
+		_, err := holder.TakeSnapshot(t.Context())
+		taken <- err
+	}()
+	await(t, standby, "select count(*) = 1 from pg_replication_slots where restart_lsn is not null")
+	if err := open.Exec(t.Context(), "commit; begin; select pg_current_xact_id()"); err != nil {
+		t.Fatal(err)
+	}
+	primary.Query("vacuum (truncate false) t")
+	end := primary.Query("select pg_logical_emit_message(false, 'test', '', true)")[0]
+
+	if err := <-taken; !errors.Is(err, failure.ErrUnreachable) || !strings.Contains(err.Error(), "replay can go on") {
+		t.Errorf("got %v; want ErrUnreachable, for the sake of the replay", err)
+	}
+	await(t, standby, "select pg_last_wal_replay_lsn() >= '"+end+"'")
 }
