@@ -62,16 +62,14 @@ func FoldOf(s manifest.Settings) string {
 
 // rowsAfterGap begins the remedy for a gap in the log of a Postgres table with what has become of its rows.
 func rowsAfterGap(m *manifest.Manifest, reason string) string {
-	filter := noteOf(m, names.IsRowFilterNote)
 	switch {
 	case m.IsEventTable() || m.Settings.Fold == manifest.FoldFirst:
 		return ""
 	case m.Postgres.Copy.IsActive:
 		return "the next cycles repair the current rows; "
-	case strings.Contains(reason, "publication") && filter != "":
-		return filter + ", and the sync has deleted any that it had. If that is a mistake, remove the filter, and sync again. Apart from that, "
 	case strings.Contains(reason, "publication"):
-		return "the topic now has the rows that Postgres publishes. If it lacks rows, correct the publication, and sync again. Apart from that, "
+		state := cmp.Or(noteOf(m, names.IsRowFilterNote), "the topic now has the rows that Postgres publishes")
+		return state + ". If it should have more rows, correct the publication, and sync again. Apart from that, "
 	}
 	return "the sync has repaired the current rows, unless their table was dropped or renamed; "
 }

@@ -51,9 +51,14 @@ func (h Health) LacksOnlyIndexes() bool {
 	return len(h.Damaged) > 0 && !slices.ContainsFunc(h.Damaged, isNoIndex)
 }
 
-// restoreAdvice is the remedy for objects that cannot be made again.
-const restoreAdvice = "restore the objects from a backup. Without one, give the source another `topic` in the sync file, which imports what the " +
-	"source still has and keeps this topic. See docs/reference/operations.md#restore-lost-or-damaged-objects"
+// restoreAdvice returns the remedy for objects that cannot be made again.
+func restoreAdvice(m *manifest.Manifest) string {
+	advice := "restore the objects from a backup"
+	if !m.IsHistory() {
+		advice += ". Without one, give the source another `topic`, which imports what it still has, including any keys that you have erased"
+	}
+	return advice + "; see docs/reference/operations.md#restore-lost-or-damaged-objects"
+}
 
 // lookRequests is how many requests a command takes at most to look for missing objects. They are
 // enough for some 8,000 segments.
@@ -86,7 +91,7 @@ func (j *Runner) healthOf(ctx context.Context, t *manifest.Topic, m *manifest.Ma
 	case h.LacksOnlyIndexes():
 		h.Advice = "no message is lost; `compact repair TOPIC` makes the key indexes again"
 	case len(damaged)+len(m.Quarantined) > 0:
-		h.Advice = restoreAdvice
+		h.Advice = restoreAdvice(m)
 	case len(tables.damaged) > 0 && tables.damaged[0].IsOtherHistory:
 		h.Advice = "a table is of another history of the topic, as after a restore or a copy of the store; if no other store publishes to it, `" + tables.damaged[0].repairCommand(m.Name, synced) + "` gives it the rows of this one"
 	case len(tables.damaged) > 0:

@@ -96,10 +96,10 @@ func problemsOf(st *State, m *manifest.Manifest, now time.Time) (all []Problem) 
 	repair := st.Commands().Repair(m.Name)
 	for _, q := range m.Quarantined {
 		text := fmt.Sprintf("It has the messages through %s: %s.", q.Range.Through, q.Cause)
-		all = append(all, Problem{Kind: Quarantined, Title: "A segment is missing or damaged, and compaction stops", Text: text, Remedy: restoreAdvice, Command: repair})
+		all = append(all, Problem{Kind: Quarantined, Title: "A segment is missing or damaged, and compaction stops", Text: text, Remedy: restoreAdvice(m), Command: repair})
 	}
 	if len(st.Damaged) > 0 {
-		p := Problem{Kind: Damaged, Title: "Objects are missing, so some messages cannot be read", Remedy: restoreAdvice, Command: repair}
+		p := Problem{Kind: Damaged, Title: "Objects are missing, so some messages cannot be read", Remedy: restoreAdvice(m), Command: repair}
 		p.Text = countObjects(len(st.Damaged), st.Damaged[0].Object)
 		if st.LacksOnlyIndexes() {
 			p.Title, p.Remedy = "Key indexes are missing, but no message is lost", ""
@@ -227,8 +227,8 @@ func renameProblems(s lag.Source, st *State, m *manifest.Manifest) []Problem {
 	if note == "" {
 		return nil
 	}
-	remedy := "move your queries to the topic with the new name. Then add " + excludeAdvice(m.Name) + " to keep these rows, or delete this topic. " +
-		"If that source names only this table, remove it from the file instead"
+	remedy := "move your queries to the topic with the new name, if there is one. Then add " + excludeAdvice(m.Name) + " to keep these rows, or delete " +
+		"this topic. If that source names only this table, remove it from the file instead, sync, and run `compact acknowledge " + shell.Quote(m.Name) + " stale`"
 	return []Problem{{Kind: Renamed, Title: "The table no longer changes", Text: "In Postgres, " + note + ".", Remedy: remedy, Command: st.Commands().Cycle()}}
 }
 

@@ -32,7 +32,7 @@ func TestARenamedTableRaisesTheAlarms(t *testing.T) {
 func TestTheRemedyNamesARowFilter(t *testing.T) {
 	t.Parallel()
 	d := beginWithHistory(t, peers.StartPostgres(t))
-	for _, step := range []struct{ filter, want string }{{"where (id > 1)", "If that is a mistake, remove the filter"}, {"", "correct the publication"}} {
+	for _, step := range []struct{ filter, want string }{{"where (id > 1)", "lacks the rows that the row filter"}, {"", "has the rows that Postgres publishes"}} {
 		d.sql("alter publication lake set table t " + step.filter)
 		doubts := d.resultOf("t", d.sync("")).Doubts
 		if len(doubts) != 1 || !strings.Contains(doubts[0].Remedy, step.want) {

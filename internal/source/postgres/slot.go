@@ -141,8 +141,12 @@ func (f *feed) replaceSlot(ctx context.Context, old server.Slot) (server.Slot, e
 		return old, err
 	}
 	if old.IsLost {
-		f.pass.Env.Log.Warn("Postgres has invalidated the replication slot, so it is replaced. To prevent that, sync more often, "+
-			"or raise max_slot_wal_keep_size and idle_replication_slot_timeout", "slot", f.slot)
+		warning := "Postgres has invalidated the replication slot, so it is replaced. To prevent that, sync more often, " +
+			"or raise max_slot_wal_keep_size and idle_replication_slot_timeout"
+		if f.conn.IsStandby() {
+			warning += ". A standby also needs hot_standby_feedback and primary_slot_name"
+		}
+		f.pass.Env.Log.Warn(warning, "slot", f.slot)
 	}
 	if old.Exists {
 		if err := f.conn.DropSlotIfSame(ctx, f.slot, old); err != nil && !errors.Is(err, server.ErrUndefined) {
