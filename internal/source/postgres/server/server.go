@@ -45,7 +45,8 @@ type Conn struct {
 	same     Address       // leads to this server, even if the connection string has several
 	entered  Snapshot      // by the transaction; zero if that has its own
 
-	guardConn *Conn // see openGuard
+	guardConn *Conn       // see openGuard
+	isStandby atomic.Bool // as of the last statement
 
 	turn         chan struct{} // has an element while a statement runs
 	endHeartbeat func()
@@ -127,7 +128,7 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 }
 
 // IsStandby reports whether the server is in recovery.
-func (c *Conn) IsStandby() bool { return c.conn.ParameterStatus("in_hot_standby") == "on" }
+func (c *Conn) IsStandby() bool { return c.isStandby.Load() }
 
 // Close ends the connection, with its transaction and its temporary slots.
 func (c *Conn) Close() {
@@ -148,7 +149,9 @@ func (c *Conn) inTurn(ctx context.Context, use func() error) error {
 		return context.Cause(ctx)
 	}
 	defer func() { <-c.turn }()
-	return use()
+	err := use()
+	c.isStandby.Store(c.conn.ParameterStatus("in_hot_standby") == "on")
+	return err
 }
 
 var errSilent = fmt.Errorf("%w: Postgres has sent nothing for %v", failure.ErrUnreachable, maxPatience)

@@ -106,7 +106,7 @@ func (c *Conn) CreateSlot(ctx context.Context, name string) error {
 }
 
 var errIdlePrimary = fmt.Errorf("%w until the primary of this standby has ended its open transactions and has logged that; "+
-	"the standby needs hot_standby_feedback, and if the primary is idle, run there during a cycle: SELECT pg_log_standby_snapshot();", failure.ErrBlocked)
+	"if the primary is idle, run there during a cycle: SELECT pg_log_standby_snapshot();", failure.ErrBlocked)
 
 func (c *Conn) createSlot(ctx context.Context, arguments string) ([][]byte, error) {
 	if err := c.limitWaits(ctx); err != nil {
@@ -156,26 +156,21 @@ type Snapshot struct {
 }
 
 // TakeSnapshot makes c read the database as it is now, until c is closed or calls EndReading. It needs a temporary slot for a moment,
-// because only that tells the position of a snapshot in the log. On a standby, it also keeps a further connection open.
+// because only that tells the position of a snapshot in the log. On a standby, it may keep a further connection open.
 func (c *Conn) TakeSnapshot(ctx context.Context) (Snapshot, error) {
-	s, err := c.takeSlotSnapshot(ctx)
-	if err != nil && c.guardConn != nil {
+	if !c.IsStandby() {
+		return c.takeSlotSnapshot(ctx, nil)
+	}
+	s, err := c.takeStandbySnapshot(ctx)
+	if err != nil {
 		_ = c.EndReading(ctx) // the next statement meets the same fault
 	}
 	return s, err
 }
 
-func (c *Conn) takeSlotSnapshot(ctx context.Context) (s Snapshot, err error) {
-	if c.IsStandby() {
-		s.guard, err = c.openGuard(ctx)
-		if err != nil {
-			return s, err
-		}
-		var stop func()
-		ctx, stop = s.guard.yieldToReplay(ctx)
-		defer stop()
-	}
-	err = c.withSender(ctx, func(sender *Conn) error {
+// takeSlotSnapshot takes a guard that is older than the slot, or nil.
+func (c *Conn) takeSlotSnapshot(ctx context.Context, g *guard) (s Snapshot, _ error) {
+	err := c.withSender(ctx, func(sender *Conn) error {
 		row, err := sender.createSlot(ctx, "ledgerfold_snapshot_"+strings.ToLower(manifest.NewID())+" TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT")
 		if err != nil {
 			return err
@@ -183,7 +178,7 @@ func (c *Conn) takeSlotSnapshot(ctx context.Context) (s Snapshot, err error) {
 		if err := s.At.UnmarshalText(row[1]); err != nil {
 			return err
 		}
-		return c.Enter(ctx, Snapshot{name: string(row[2]), guard: s.guard})
+		return c.Enter(ctx, Snapshot{name: string(row[2]), guard: g})
 	})
 	if err != nil {
 		return s, err
@@ -210,7 +205,7 @@ func (c *Conn) export(ctx context.Context, at manifest.LSN) (Snapshot, error) {
 		return Snapshot{}, err
 	}
 	s := Snapshot{At: at, Time: rows[0].Time, name: rows[0].Name, guard: c.entered.guard}
-	if rows[0].IsStandby && s.guard == nil { // the transaction has taken the snapshot itself
+	if rows[0].IsStandby && s.guard == nil {
 		s.guard = &guard{conn: c, began: s.Time}
 	}
 	return s, nil

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
-	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // Before a standby removes rows, it lists the transactions that may need them, and waits until these end or it has cancelled them. That
@@ -22,6 +20,35 @@ type guard struct {
 	conn  *Conn
 	began time.Time
 }
+
+// takeStandbySnapshot is TakeSnapshot on a standby. Without feedback, a guard that is older than the slot would hold up the replay, for
+// which the slot waits. So c is then its own guard, which is enough if nothing was replayed since the snapshot's position:
+// a row of the snapshot can be removed only after a later commit.
+func (c *Conn) takeStandbySnapshot(ctx context.Context) (Snapshot, error) {
+	feedback, err := Select[struct{}](ctx, c, "select where current_setting('hot_standby_feedback')::bool")
+	if err != nil {
+		return Snapshot{}, err
+	}
+	if len(feedback) > 0 {
+		g, err := c.openGuard(ctx)
+		if err != nil {
+			return Snapshot{}, err
+		}
+		return c.takeSlotSnapshot(ctx, g)
+	}
+	s, err := c.takeSlotSnapshot(ctx, nil)
+	if err != nil {
+		return s, err
+	}
+	quiet, err := Select[struct{}](ctx, c, "select where pg_last_wal_replay_lsn() = $1::pg_lsn", s.At.String())
+	if err == nil && len(quiet) == 0 {
+		return s, errNoFeedback
+	}
+	return s, err
+}
+
+var errNoFeedback = fmt.Errorf("%w: the primary has written while its standby took a snapshot, so vacuum may have removed rows; set hot_standby_feedback on the standby",
+	failure.ErrBlocked)
 
 // openGuard begins a guard for later snapshots on a further connection, which c owns until EndReading or Close.
 func (c *Conn) openGuard(ctx context.Context) (*guard, error) {
@@ -42,36 +69,6 @@ func (c *Conn) closeGuard() {
 	c.guardConn.Close()
 	c.guardConn = nil
 	c.entered = Snapshot{}
-}
-
-// yieldToReplay returns a context that ends if the guard seems to hold up the replay of a standby without feedback. A new slot waits for
-// the replay, so each would wait for the other until the standby cancels the guard. The caller calls stop once the slot exists.
-func (g *guard) yieldToReplay(ctx context.Context) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	g.conn.checks.Go(func() { cancel(g.awaitStall(ctx)) })
-	return ctx, func() { cancel(nil) }
-}
-
-// awaitStall returns an error once the replay has stood still for a second, the guard is gone, or ctx has ended.
-func (g *guard) awaitStall(ctx context.Context) error {
-	type backlog struct{ Replayed manifest.LSN }
-	var last []backlog
-	for moved := time.Now(); time.Since(moved) < time.Second; {
-		if err := manifest.Sleep(ctx, 100*time.Millisecond); err != nil {
-			return err
-		}
-		now, err := Select[backlog](g.conn.lifetime, g.conn, `
-			select pg_last_wal_replay_lsn() as replayed
-			where pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn() and not current_setting('hot_standby_feedback')::bool`)
-		if err != nil {
-			return snapshotEnded(err)
-		}
-		if len(now) == 0 || !slices.Equal(now, last) {
-			moved = time.Now()
-		}
-		last = now
-	}
-	return snapshotEnded(errors.New("it was given up, so that the standby's replay can go on"))
 }
 
 // checkGuard returns a transient error if the rows that c has read so far may be incomplete. It costs a round trip, but only on a standby.

@@ -3,8 +3,8 @@ package server
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -80,100 +80,114 @@ func scanAfterCleanup(t *testing.T, end func(standby *peers.Database, holder *Co
 }
 
 // A slot's snapshot is as of a position that the standby has replayed already, so a slow walsender can export one whose rows are gone.
+// The primary updates and vacuums at random before and after that position.
 func TestTheSnapshotOfASlotOnAStandbyNeverLacksRowsInSilence(t *testing.T) {
 	t.Parallel()
-	t.Run("without feedback", func(t *testing.T) {
-		if rows, err := scanSlotAfterCleanup(t, "off"); rows != 0 || !errors.Is(err, failure.ErrUnreachable) {
-			t.Errorf("%d rows, %v; want none, and ErrUnreachable", rows, err)
-		}
-	})
-	t.Run("with feedback", func(t *testing.T) {
-		if rows, err := scanSlotAfterCleanup(t, "on"); rows != 10 || err != nil {
-			t.Errorf("%d rows, %v; want 10", rows, err)
-		}
-	})
+	for _, feedback := range []string{"on", "off"} {
+		t.Run("feedback "+feedback, func(t *testing.T) {
+			t.Parallel()
+			p := startPair(t, feedback)
+			exact := 0
+			for round := range 10 {
+				rows, err := p.scanSlowSnapshot(round%2 == 0)
+				isRefused := feedback == "off" && errors.Is(err, errNoFeedback)
+				switch {
+				case rows == 10 && err == nil:
+					exact++
+				case !isRefused:
+					t.Fatalf("round %d: %d rows of 10, %v", round, rows, err)
+				}
+				// The guard is gone, and the tables that need no snapshot can go on.
+				await(t, p.standby, "select count(*) = 2 from pg_stat_activity where application_name = 'ledgerfold'")
+				if rows, err := countRows(t, p.holder, fmt.Sprint("select from public.t where n = ", p.n)); rows != 10 || err != nil {
+					t.Fatalf("after round %d: %d rows of 10, %v", round, rows, err)
+				}
+			}
+			if exact == 0 {
+				t.Error("no snapshot was taken, although the primary was quiet in some rounds")
+			}
+		})
+	}
 }
 
-// scanSlotAfterCleanup reads a slot's snapshot of ten rows. The primary deletes five of them and vacuums before the walsender exports it.
-func scanSlotAfterCleanup(t *testing.T, feedback string) (rows int, _ error) {
-	primary := peers.StartPostgresRelease(t, peers.NewestPostgres, "autovacuum=off")
-	primary.Query("create table t as select generate_series(1, 10) as id")
-	standby := primary.Standby("standby", "max_standby_streaming_delay=0", "hot_standby_feedback="+feedback)
+// pair is a primary with ten rows, and a standby that waits without a limit for a transaction that holds up its replay.
+type pair struct {
+	*testing.T
+	primary, standby *peers.Database
+	holder, other    *Conn // to the standby
+	open             *Conn // to the primary
+	random           *rand.Rand
+	n                int // the value of all rows
+}
+
+func startPair(t *testing.T, feedback string) *pair {
+	p := &pair{T: t, primary: peers.StartPostgresRelease(t, peers.NewestPostgres, "autovacuum=off", "wal_writer_delay=1ms"), random: rand.New(rand.NewPCG(1, 65))}
+	p.primary.Query("create table t as select 0 as n from generate_series(1, 10)")
+	p.standby = p.primary.Standby("standby", "max_standby_streaming_delay=-1", "hot_standby_feedback="+feedback)
 	if feedback == "on" {
-		await(t, primary, "select xmin is not null from pg_replication_slots")
+		await(t, p.primary, "select xmin is not null from pg_replication_slots")
 	}
-	holder, other := connect(t, t.Context(), standby.Address()), connect(t, t.Context(), standby.Address())
-	open := connect(t, t.Context(), primary.Address()) // the slot waits for it, whenever the primary logs its running transactions
-	if err := open.Exec(t.Context(), "begin; select pg_current_xact_id()"); err != nil {
-		t.Fatal(err)
+	p.holder = connect(t, t.Context(), p.standby.Address())
+	p.other = connect(t, t.Context(), p.standby.Address())
+	p.open = connect(t, t.Context(), p.primary.Address())
+	return p
+}
+
+func (p *pair) ok(err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
 	}
+}
+
+// write updates or vacuums a few times, and waits until the standby has replayed that.
+func (p *pair) write() {
+	for range 1 + p.random.IntN(4) {
+		if p.random.IntN(2) == 0 {
+			p.primary.Query("vacuum (truncate false) t")
+			continue
+		}
+		p.n++
+		p.primary.Query(fmt.Sprint("update t set n = ", p.n))
+	}
+	p.awaitReplay("select pg_logical_emit_message(false, 'test', '', true)")
+}
+
+// awaitReplay runs a statement on the primary that returns a position, and waits until the standby has replayed that.
+func (p *pair) awaitReplay(statement string) {
+	await(p.T, p.standby, "select pg_last_wal_replay_lsn() >= '"+p.primary.Query(statement)[0]+"'")
+}
+
+// scanSlowSnapshot takes a snapshot whose walsender is frozen for a while, and counts the rows that have the right value in it.
+func (p *pair) scanSlowSnapshot(writesAfter bool) (rows int, _ error) {
+	// The slot waits for this transaction, whenever the primary logs the running ones.
+	p.ok(p.open.Exec(p.Context(), "begin; select pg_current_xact_id()"))
 	var snapshot Snapshot
 	taken := make(chan error, 1)
 	go func() {
 		var err error
-		snapshot, err = holder.TakeSnapshot(t.Context())
+		snapshot, err = p.holder.TakeSnapshot(p.Context())
 		taken <- err
 	}()
-	await(t, standby, "select count(*) = 1 from pg_replication_slots where restart_lsn is not null")
-	sender, err := strconv.Atoi(standby.Query("select active_pid from pg_replication_slots")[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Kill(sender, syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	await(p.T, p.standby, "select count(*) = 1 from pg_replication_slots where restart_lsn is not null")
+	sender, err := strconv.Atoi(p.standby.Query("select active_pid from pg_replication_slots")[0])
+	p.ok(err)
+	p.ok(syscall.Kill(sender, syscall.SIGSTOP))
 	resume := sync.OnceFunc(func() { _ = syscall.Kill(sender, syscall.SIGCONT) })
 	defer resume()
-	if err := open.Exec(t.Context(), "commit"); err != nil {
-		t.Fatal(err)
-	}
-	primary.Query("select pg_log_standby_snapshot()")
-	primary.Query("delete from t where id > 5")
-	primary.Query("vacuum (truncate false) t")
-	end := primary.Query("select pg_logical_emit_message(false, 'test', '', true)")[0]
-	await(t, standby, "select pg_last_wal_replay_lsn() >= '"+end+"'")
-	resume()
 
-	defer func() { // the tables that need no snapshot go on
-		await(t, standby, "select count(*) = 2 from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()")
-		if rows, err := Select[struct{}](t.Context(), holder, "select from public.t"); len(rows) != 5 || err != nil {
-			t.Errorf("after the snapshot: %d rows, %v; want the 5 that are left", len(rows), err)
-		}
-	}()
+	p.write()
+	p.ok(p.open.Exec(p.Context(), "commit"))
+	p.awaitReplay("select pg_log_standby_snapshot()")
+	want := p.n
+	if writesAfter {
+		p.write()
+	}
+	resume()
 	if err := <-taken; err != nil {
 		return 0, err
 	}
-	if err := other.Enter(t.Context(), snapshot); err != nil {
-		t.Fatal(err)
-	}
-	rows, err = countRows(t, other, "select from public.t")
-	return rows, errors.Join(err, holder.EndReading(t.Context()))
-}
-
-func TestANewSlotDoesNotHoldUpTheReplayOfAStandby(t *testing.T) {
-	t.Parallel()
-	primary := peers.StartPostgresRelease(t, peers.NewestPostgres, "autovacuum=off")
-	primary.Query("create table t as select generate_series(1, 10) as id")
-	standby := primary.Standby("standby", "max_standby_streaming_delay=-1")
-	open := connect(t, t.Context(), primary.Address())
-	if err := open.Exec(t.Context(), "begin; delete from public.t where id > 5"); err != nil { // the slot waits for it
-		t.Fatal(err)
-	}
-	holder := connect(t, t.Context(), standby.Address())
-	taken := make(chan error, 1)
-	go func() {
-		_, err := holder.TakeSnapshot(t.Context())
-		taken <- err
-	}()
-	await(t, standby, "select count(*) = 1 from pg_replication_slots where restart_lsn is not null")
-	if err := open.Exec(t.Context(), "commit; begin; select pg_current_xact_id()"); err != nil {
-		t.Fatal(err)
-	}
-	primary.Query("vacuum (truncate false) t")
-	end := primary.Query("select pg_logical_emit_message(false, 'test', '', true)")[0]
-
-	if err := <-taken; !errors.Is(err, failure.ErrUnreachable) || !strings.Contains(err.Error(), "replay can go on") {
-		t.Errorf("got %v; want ErrUnreachable, for the sake of the replay", err)
-	}
-	await(t, standby, "select pg_last_wal_replay_lsn() >= '"+end+"'")
+	p.ok(p.other.Enter(p.Context(), snapshot))
+	rows, err = countRows(p.T, p.other, fmt.Sprint("select from public.t where n = ", want))
+	return rows, errors.Join(err, p.other.EndReading(p.Context()), p.holder.EndReading(p.Context()))
 }
