@@ -16,9 +16,7 @@ import (
 // would end the stream of all tables, now and in every later cycle. So rows and changes arrive as they are stored, and a Decoder
 // converts them.
 
-func (c *Conn) encoding() string { return c.conn.ParameterStatus("server_encoding") }
-
-func (c *Conn) isUTF8() bool { return c.encoding() == "UTF8" }
+func (c *Conn) isUTF8() bool { return c.encoding == "UTF8" }
 
 // ErrEncoding says that a text has no equivalent in UTF-8.
 var ErrEncoding = errors.New("cannot be converted to UTF-8")
@@ -38,7 +36,7 @@ func (c *Conn) Decoder() *Decoder {
 	if c.isUTF8() {
 		return nil
 	}
-	return &Decoder{conn: c, encoding: c.encoding(), characters: make(map[string]string)}
+	return &Decoder{conn: c, encoding: c.encoding, characters: make(map[string]string)}
 }
 
 // Decode returns a text in UTF-8, which may be the argument itself. Errors are ErrEncoding and those of the connection.

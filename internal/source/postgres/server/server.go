@@ -41,6 +41,7 @@ type Conn struct {
 	conn     *pgconn.PgConn
 	messages *messageReader
 	minor    int
+	encoding string        // of the database
 	patience time.Duration // see patienceFor
 	same     Address       // leads to this server, even if the connection string has several
 	entered  Snapshot      // by the transaction; zero if that has its own
@@ -114,6 +115,7 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	}
 	c := &Conn{conn: conn, messages: messages, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
 	c.patience = patienceFor(ctx)
+	c.encoding = conn.ParameterStatus("server_encoding")
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
 	mustNotCancel.Store(a.isLocal)
 	if err := c.prepare(ctx); err != nil {

@@ -106,7 +106,7 @@ func (c *Conn) CreateSlot(ctx context.Context, name string) error {
 }
 
 var errIdlePrimary = fmt.Errorf("%w until the primary of this standby has ended its open transactions and has logged that; "+
-	"if the primary is idle, run there during a cycle: SELECT pg_log_standby_snapshot();", failure.ErrBlocked)
+	"in a cascade, every standby needs hot_standby_feedback; if the primary is idle, run there during a cycle: SELECT pg_log_standby_snapshot();", failure.ErrBlocked)
 
 func (c *Conn) createSlot(ctx context.Context, arguments string) ([][]byte, error) {
 	if err := c.limitWaits(ctx); err != nil {
@@ -158,10 +158,15 @@ type Snapshot struct {
 // TakeSnapshot makes c read the database as it is now, until c is closed or calls EndReading. It needs a temporary slot for a moment,
 // because only that tells the position of a snapshot in the log. On a standby, it may keep a further connection open.
 func (c *Conn) TakeSnapshot(ctx context.Context) (Snapshot, error) {
-	if !c.IsStandby() {
+	type standby struct{ HasFeedback bool } // IsStandby depends on a parameter that a proxy can drop
+	rows, err := Select[standby](ctx, c, "select current_setting('hot_standby_feedback')::bool as hasFeedback where pg_is_in_recovery()")
+	switch {
+	case err != nil:
+		return Snapshot{}, err
+	case len(rows) == 0:
 		return c.takeSlotSnapshot(ctx, nil)
 	}
-	s, err := c.takeStandbySnapshot(ctx)
+	s, err := c.takeStandbySnapshot(ctx, rows[0].HasFeedback)
 	if err != nil {
 		_ = c.EndReading(ctx) // the next statement meets the same fault
 	}

@@ -22,14 +22,10 @@ type guard struct {
 }
 
 // takeStandbySnapshot is TakeSnapshot on a standby. Without feedback, a guard that is older than the slot would hold up the replay, for
-// which the slot waits. So c is then its own guard, which is enough if nothing was replayed since the snapshot's position:
-// a row of the snapshot can be removed only after a later commit.
-func (c *Conn) takeStandbySnapshot(ctx context.Context) (Snapshot, error) {
-	feedback, err := Select[struct{}](ctx, c, "select where current_setting('hot_standby_feedback')::bool")
-	if err != nil {
-		return Snapshot{}, err
-	}
-	if len(feedback) > 0 {
+// which the slot waits. So c is then its own guard, which is enough if the standby has seen no transaction that the snapshot lacks: only
+// such a transaction can make a row of the snapshot removable.
+func (c *Conn) takeStandbySnapshot(ctx context.Context, hasFeedback bool) (Snapshot, error) {
+	if hasFeedback {
 		g, err := c.openGuard(ctx)
 		if err != nil {
 			return Snapshot{}, err
@@ -40,7 +36,7 @@ func (c *Conn) takeStandbySnapshot(ctx context.Context) (Snapshot, error) {
 	if err != nil {
 		return s, err
 	}
-	quiet, err := Select[struct{}](ctx, c, "select where pg_last_wal_replay_lsn() = $1::pg_lsn", s.At.String())
+	quiet, err := Select[struct{}](ctx, c, "select where age(pg_snapshot_xmin(pg_current_snapshot())::xid) = 0")
 	if err == nil && len(quiet) == 0 {
 		return s, errNoFeedback
 	}

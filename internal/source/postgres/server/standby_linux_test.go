@@ -83,18 +83,16 @@ func scanAfterCleanup(t *testing.T, end func(standby *peers.Database, holder *Co
 // The primary updates and vacuums at random before and after that position.
 func TestTheSnapshotOfASlotOnAStandbyNeverLacksRowsInSilence(t *testing.T) {
 	t.Parallel()
-	for _, feedback := range []string{"on", "off"} {
+	for _, feedback := range []string{"on", "off", "lost"} {
 		t.Run("feedback "+feedback, func(t *testing.T) {
 			t.Parallel()
 			p := startPair(t, feedback)
-			exact := 0
 			for round := range 10 {
-				rows, err := p.scanSlowSnapshot(round%2 == 0)
-				isRefused := feedback == "off" && errors.Is(err, errNoFeedback)
-				switch {
-				case rows == 10 && err == nil:
-					exact++
-				case !isRefused:
+				writesAfter := round%2 == 0
+				rows, err := p.scanSlowSnapshot(writesAfter)
+				isRefused := feedback == "off" && errors.Is(err, errNoFeedback) || feedback == "lost" && errors.Is(err, failure.ErrUnreachable)
+				isExact := rows == 10 && err == nil
+				if !isExact && (!writesAfter || !isRefused) {
 					t.Fatalf("round %d: %d rows of 10, %v", round, rows, err)
 				}
 				// The guard is gone, and the tables that need no snapshot can go on.
@@ -103,14 +101,11 @@ func TestTheSnapshotOfASlotOnAStandbyNeverLacksRowsInSilence(t *testing.T) {
 					t.Fatalf("after round %d: %d rows of 10, %v", round, rows, err)
 				}
 			}
-			if exact == 0 {
-				t.Error("no snapshot was taken, although the primary was quiet in some rounds")
-			}
 		})
 	}
 }
 
-// pair is a primary with ten rows, and a standby that waits without a limit for a transaction that holds up its replay.
+// pair is a primary with ten rows, and a standby. Unless its feedback is lost, a transaction that holds up its replay does so forever.
 type pair struct {
 	*testing.T
 	primary, standby *peers.Database
@@ -123,7 +118,11 @@ type pair struct {
 func startPair(t *testing.T, feedback string) *pair {
 	p := &pair{T: t, primary: peers.StartPostgresRelease(t, peers.NewestPostgres, "autovacuum=off", "wal_writer_delay=1ms"), random: rand.New(rand.NewPCG(1, 65))}
 	p.primary.Query("create table t as select 0 as n from generate_series(1, 10)")
-	p.standby = p.primary.Standby("standby", "max_standby_streaming_delay=-1", "hot_standby_feedback="+feedback)
+	if feedback == "lost" { // on its way to the primary
+		p.standby = p.primary.Standby("middle").Standby("standby", "max_standby_streaming_delay=0", "hot_standby_feedback=on")
+	} else {
+		p.standby = p.primary.Standby("standby", "max_standby_streaming_delay=-1", "hot_standby_feedback="+feedback)
+	}
 	if feedback == "on" {
 		await(t, p.primary, "select xmin is not null from pg_replication_slots")
 	}
@@ -182,6 +181,8 @@ func (p *pair) scanSlowSnapshot(writesAfter bool) (rows int, _ error) {
 	want := p.n
 	if writesAfter {
 		p.write()
+	} else {
+		p.awaitReplay("select pg_log_standby_snapshot()") // a record that changes no row
 	}
 	resume()
 	if err := <-taken; err != nil {
