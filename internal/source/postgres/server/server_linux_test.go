@@ -104,3 +104,26 @@ func TestASnapshotThatHasEndedIsATransientError(t *testing.T) {
 		t.Errorf("got %v, want ErrUnreachable", err)
 	}
 }
+
+func TestTheEncodingIsNotTakenFromAPooler(t *testing.T) {
+	t.Parallel()
+	db := peers.StartPostgres(t)
+	pooler := db.Pooler()
+	pooler.Name = "shop"
+	a, err := Parse(pooler.Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, encoding := range []string{"SQL_ASCII", "LATIN1", "UTF8"} {
+		db.Query("drop database if exists shop with (force)")
+		db.Query("create database shop template template0 encoding '" + encoding + "'")
+		c, err := a.WithoutSession().Connect(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Close()
+		if c.encoding != encoding {
+			t.Errorf("got %s, want %s", c.encoding, encoding)
+		}
+	}
+}

@@ -87,10 +87,11 @@ func (c *Conn) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w: it has version %s, and %d or later is needed; read older versions through Debezium", ErrSetup, version, OldestVersion)
 	}
 	if c.same.isLocal {
-		row, err := c.command(ctx, "select pg_catalog.current_setting('lc_monetary'), pg_catalog.pg_backend_pid()", 2)
+		row, err := c.command(ctx, "select pg_catalog.current_setting('lc_monetary'), pg_catalog.pg_backend_pid(), pg_catalog.getdatabaseencoding()", 3)
 		if err == nil {
 			c.isPooled = string(row[1]) != fmt.Sprint(c.conn.PID())
 			c.same.monetary = cmp.Or(c.same.monetary, string(row[0]))
+			c.encoding = string(row[2]) // a pooler reports that of its first login, although the database may be a new one
 		}
 		return err
 	}

@@ -87,12 +87,12 @@ func TestTheSnapshotOfASlotOnAStandbyNeverLacksRowsInSilence(t *testing.T) {
 		t.Run("feedback "+feedback, func(t *testing.T) {
 			t.Parallel()
 			p := startPair(t, feedback)
-			for round := range 10 {
-				writesAfter := round%2 == 0
-				rows, err := p.scanSlowSnapshot(writesAfter)
+			for round := range 12 {
+				after := activity(round % 3)
+				rows, err := p.scanSlowSnapshot(after)
 				isRefused := feedback == "off" && errors.Is(err, errNoFeedback) || feedback == "lost" && errors.Is(err, failure.ErrUnreachable)
 				isExact := rows == 10 && err == nil
-				if !isExact && (!writesAfter || !isRefused) {
+				if !isExact && (after == idles || !isRefused) {
 					t.Fatalf("round %d: %d rows of 10, %v", round, rows, err)
 				}
 				// The guard is gone, and the tables that need no snapshot can go on.
@@ -105,14 +105,23 @@ func TestTheSnapshotOfASlotOnAStandbyNeverLacksRowsInSilence(t *testing.T) {
 	}
 }
 
+// activity is what a primary does after the position of a snapshot.
+type activity int
+
+const (
+	writes  activity = iota
+	idles            // it logs only records that change no row
+	commits          // an update that was open at that position
+)
+
 // pair is a primary with ten rows, and a standby. Unless its feedback is lost, a transaction that holds up its replay does so forever.
 type pair struct {
 	*testing.T
-	primary, standby *peers.Database
-	holder, other    *Conn // to the standby
-	open             *Conn // to the primary
-	random           *rand.Rand
-	n                int // the value of all rows
+	primary, standby  *peers.Database
+	holder, other     *Conn // to the standby
+	open, overlapping *Conn // to the primary
+	random            *rand.Rand
+	n                 int // the value of all rows
 }
 
 func startPair(t *testing.T, feedback string) *pair {
@@ -129,6 +138,7 @@ func startPair(t *testing.T, feedback string) *pair {
 	p.holder = connect(t, t.Context(), p.standby.Address())
 	p.other = connect(t, t.Context(), p.standby.Address())
 	p.open = connect(t, t.Context(), p.primary.Address())
+	p.overlapping = connect(t, t.Context(), p.primary.Address())
 	return p
 }
 
@@ -149,7 +159,26 @@ func (p *pair) write() {
 		p.n++
 		p.primary.Query(fmt.Sprint("update t set n = ", p.n))
 	}
-	p.awaitReplay("select pg_logical_emit_message(false, 'test', '', true)")
+	p.awaitReplay(flushLog)
+}
+
+const (
+	flushLog   = "select pg_logical_emit_message(false, 'test', '', true)"
+	logRunning = "select pg_log_standby_snapshot()"
+	beginWrite = "begin; select pg_current_xact_id()"
+)
+
+// beginUpdateAcross ends the transaction that the slot waits for, so that the slot gets its position while an update is open. That takes
+// three records of running transactions, and those of each must end before the next.
+func (p *pair) beginUpdateAcross() {
+	p.awaitReplay(logRunning)
+	p.ok(p.overlapping.Exec(p.Context(), beginWrite))
+	p.ok(p.open.Exec(p.Context(), "commit"))
+	p.awaitReplay(logRunning)
+	p.ok(p.open.Exec(p.Context(), "begin; update public.t set n = n + 1"))
+	p.primary.Query("select pg_current_xact_id()") // so the update is not the newest transaction
+	p.ok(p.overlapping.Exec(p.Context(), "commit"))
+	p.awaitReplay(logRunning)
 }
 
 // awaitReplay runs a statement on the primary that returns a position, and waits until the standby has replayed that.
@@ -158,9 +187,10 @@ func (p *pair) awaitReplay(statement string) {
 }
 
 // scanSlowSnapshot takes a snapshot whose walsender is frozen for a while, and counts the rows that have the right value in it.
-func (p *pair) scanSlowSnapshot(writesAfter bool) (rows int, _ error) {
+func (p *pair) scanSlowSnapshot(after activity) (rows int, _ error) {
 	// The slot waits for this transaction, whenever the primary logs the running ones.
-	p.ok(p.open.Exec(p.Context(), "begin; select pg_current_xact_id()"))
+	p.ok(p.open.Exec(p.Context(), beginWrite))
+	p.awaitReplay(flushLog)
 	var snapshot Snapshot
 	taken := make(chan error, 1)
 	go func() {
@@ -176,13 +206,21 @@ func (p *pair) scanSlowSnapshot(writesAfter bool) (rows int, _ error) {
 	defer resume()
 
 	p.write()
-	p.ok(p.open.Exec(p.Context(), "commit"))
-	p.awaitReplay("select pg_log_standby_snapshot()")
 	want := p.n
-	if writesAfter {
+	if after == commits {
+		p.beginUpdateAcross()
+		p.n++
+	}
+	p.ok(p.open.Exec(p.Context(), "commit"))
+	p.awaitReplay(logRunning)
+	switch after {
+	case writes:
 		p.write()
-	} else {
-		p.awaitReplay("select pg_log_standby_snapshot()") // a record that changes no row
+	case idles:
+		p.awaitReplay(logRunning)
+	case commits:
+		p.primary.Query("vacuum (truncate false) t")
+		p.awaitReplay(flushLog)
 	}
 	resume()
 	if err := <-taken; err != nil {
