@@ -46,8 +46,8 @@ type Conn struct {
 	same     Address       // leads to this server, even if the connection string has several
 	entered  Snapshot      // by the transaction; zero if that has its own
 
-	guardConn *Conn       // see openGuard
-	isStandby atomic.Bool // as of the last statement
+	guardConn *Conn // see openGuard
+	isStandby bool
 
 	turn         chan struct{} // has an element while a statement runs
 	endHeartbeat func()
@@ -115,7 +115,6 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	}
 	c := &Conn{conn: conn, messages: messages, same: a.pinnedTo(reached), turn: make(chan struct{}, 1), endHeartbeat: func() {}}
 	c.patience = patienceFor(ctx)
-	c.encoding = conn.ParameterStatus("server_encoding")
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
 	mustNotCancel.Store(a.isLocal)
 	if err := c.prepare(ctx); err != nil {
@@ -129,8 +128,8 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	return c, nil
 }
 
-// IsStandby reports whether the server is in recovery.
-func (c *Conn) IsStandby() bool { return c.isStandby.Load() }
+// IsStandby reports whether the server was in recovery at the login. It is false for an address from WithoutSession.
+func (c *Conn) IsStandby() bool { return c.isStandby }
 
 // Close ends the connection, with its transaction and its temporary slots.
 func (c *Conn) Close() {
@@ -151,9 +150,7 @@ func (c *Conn) inTurn(ctx context.Context, use func() error) error {
 		return context.Cause(ctx)
 	}
 	defer func() { <-c.turn }()
-	err := use()
-	c.isStandby.Store(c.conn.ParameterStatus("in_hot_standby") == "on")
-	return err
+	return use()
 }
 
 var errSilent = fmt.Errorf("%w: Postgres has sent nothing for %v", failure.ErrUnreachable, maxPatience)

@@ -117,13 +117,15 @@ func TestTheEncodingIsNotTakenFromAPooler(t *testing.T) {
 	for _, encoding := range []string{"SQL_ASCII", "LATIN1", "UTF8"} {
 		db.Query("drop database if exists shop with (force)")
 		db.Query("create database shop template template0 encoding '" + encoding + "'")
-		c, err := a.WithoutSession().Connect(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Close()
-		if c.encoding != encoding {
-			t.Errorf("got %s, want %s", c.encoding, encoding)
+		for _, address := range []Address{a.WithoutSession(), a} {
+			c, err := address.Connect(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Close()
+			if c.encoding != encoding {
+				t.Errorf("got %s, want %s (without a session: %t)", c.encoding, encoding, address.isLocal)
+			}
 		}
 	}
 }

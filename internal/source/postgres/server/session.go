@@ -79,7 +79,8 @@ func (c *Conn) settings(patience time.Duration) map[string]string {
 }
 
 // prepare checks the version, and sets the session up. Some proxies drop the settings of a login, so it uses SET. Some poolers
-// pass each statement to another session, so it reads the settings back.
+// pass each statement to another session, so it reads the settings back. It asks for the encoding, too, because a pooler reports that of its
+// first login, although the database may be a new one.
 func (c *Conn) prepare(ctx context.Context) error {
 	version := c.conn.ParameterStatus("server_version")
 	_, _ = fmt.Sscanf(version, "%d.%d", &c.Version, &c.minor) // 0 is too old
@@ -91,7 +92,7 @@ func (c *Conn) prepare(ctx context.Context) error {
 		if err == nil {
 			c.isPooled = string(row[1]) != fmt.Sprint(c.conn.PID())
 			c.same.monetary = cmp.Or(c.same.monetary, string(row[0]))
-			c.encoding = string(row[2]) // a pooler reports that of its first login, although the database may be a new one
+			c.encoding = string(row[2])
 		}
 		return err
 	}
@@ -102,7 +103,8 @@ func (c *Conn) prepare(ctx context.Context) error {
 		return err
 	}
 
-	results, err := c.run(ctx, "select lower(name), setting from pg_catalog.pg_settings where lower(name) = any('{lc_monetary,"+strings.Join(names, ",")+"}')")
+	asked := strings.Join(slices.Concat(names, []string{"lc_monetary", "server_encoding", "in_hot_standby"}), ",")
+	results, err := c.run(ctx, "select lower(name), setting from pg_catalog.pg_settings where lower(name) = any('{"+asked+"}')")
 	if err != nil {
 		return err
 	}
@@ -120,6 +122,8 @@ func (c *Conn) prepare(ctx context.Context) error {
 		}
 	}
 	c.same.monetary = cmp.Or(c.same.monetary, actual["lc_monetary"])
+	c.encoding = actual["server_encoding"]
+	c.isStandby = actual["in_hot_standby"] == "on"
 	return nil
 }
 

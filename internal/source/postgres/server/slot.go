@@ -158,7 +158,7 @@ type Snapshot struct {
 // TakeSnapshot makes c read the database as it is now, until c is closed or calls EndReading. It needs a temporary slot for a moment,
 // because only that tells the position of a snapshot in the log. On a standby, it may keep a further connection open.
 func (c *Conn) TakeSnapshot(ctx context.Context) (Snapshot, error) {
-	type standby struct{ HasFeedback bool } // IsStandby depends on a parameter that a proxy can drop
+	type standby struct{ HasFeedback bool }
 	rows, err := Select[standby](ctx, c, "select current_setting('hot_standby_feedback')::bool as hasFeedback where pg_is_in_recovery()")
 	switch {
 	case err != nil:
