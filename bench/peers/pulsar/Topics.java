@@ -1,4 +1,5 @@
 import com.fasterxml.jackson.databind.JsonNode;
+import java.nio.channels.ClosedChannelException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -7,6 +8,7 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.apache.bookkeeper.mledger.ManagedCursor;
@@ -73,9 +75,22 @@ class Topics {
 
     Object compact(JsonNode request) throws Exception {
         for (PersistentTopic topic : load(request)) {
-            topic.getTopicCompactionService().compact().get(1, TimeUnit.MINUTES);
+            await("a compaction", () -> tryCompact(topic));
         }
         return null;
+    }
+
+    /** Returns false if the compactor has lost its connection to the broker. A broker would try again at its next interval. */
+    private static boolean tryCompact(PersistentTopic topic) throws Exception {
+        try {
+            topic.getTopicCompactionService().compact().get(1, TimeUnit.MINUTES);
+            return true;
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof ClosedChannelException) {
+                return false;
+            }
+            throw e;
+        }
     }
 
     /** Closes the current ledger unless it is empty. Unlike an unload, this leaves consumers connected. */
