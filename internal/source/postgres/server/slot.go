@@ -95,11 +95,11 @@ func (c *Conn) SettledSlot(ctx context.Context, name string) (slot Slot, _ error
 // CreateSlot creates a permanent slot. That waits for all transactions that have written something. With Postgres 17 and later,
 // standbys can keep a copy of the slot for a failover.
 func (c *Conn) CreateSlot(ctx context.Context, name string) error {
-	options := "NOEXPORT_SNAPSHOT"
-	if c.Version >= 17 && !c.IsStandby() {
-		options = "(SNAPSHOT 'nothing', FAILOVER true)"
-	}
 	return c.withSender(ctx, func(sender *Conn) error {
+		options := "NOEXPORT_SNAPSHOT"
+		if sender.Version >= 17 && !sender.IsStandby() { // it may have been promoted since c logged in
+			options = "(SNAPSHOT 'nothing', FAILOVER true)"
+		}
 		_, err := sender.createSlot(ctx, Quote(name)+" LOGICAL pgoutput "+options)
 		return err
 	})

@@ -230,3 +230,16 @@ func (p *pair) scanSlowSnapshot(after activity) (rows int, _ error) {
 	rows, err = countRows(p.T, p.other, fmt.Sprint("select from public.t where n = ", want))
 	return rows, errors.Join(err, p.other.EndReading(p.Context()), p.holder.EndReading(p.Context()))
 }
+
+func TestASlotOfAPromotedStandbyCanFailOver(t *testing.T) {
+	t.Parallel()
+	standby := peers.StartPostgres(t).Standby("standby")
+	c := connect(t, t.Context(), standby.Address())
+	standby.Query("select pg_promote()")
+	if err := c.CreateSlot(t.Context(), "lake"); err != nil {
+		t.Fatal(err)
+	}
+	if got := standby.Query("select failover from pg_replication_slots")[0]; got != "t" {
+		t.Errorf("failover is %q, want t", got)
+	}
+}
