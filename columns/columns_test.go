@@ -2,6 +2,7 @@ package columns
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/json/jsontext"
@@ -89,6 +90,7 @@ func TestADoubleColumnRoundsNoNumber(t *testing.T) {
 	for text, want := range map[string]bool{
 		"9007199254740992.5": false, "99999999999999.991": false, "9007199254740993e10": false, "9007199254740.993": false,
 		"19.989999999999997": false, "19.989999999999998": true, "1234567890123456.25": true, "0.100000000000000006": true,
+		"9223372036854775808": true, "9223372036854775807": false, "9223372036854775809": false,
 	} {
 		if got := isFloat([]byte(text), 64); got != want {
 			t.Errorf("%s fits: %t, want %t", text, got, want)
@@ -162,6 +164,8 @@ func TestNothingIsLost(t *testing.T) {
 				want = append(fieldsOf(&segments.Message{Key: all[i].Key}), bytesMember("value", all[i].Value)) // its very bytes
 			}
 			got := rowOf(&known.Schema, batch, i)
+			// Match the untyped fields of _rest first: a column's false stands for either member of {"a":0,"a":false}.
+			slices.SortStableFunc(got, func(a, b member) int { return cmp.Compare(a.typ, b.typ) })
 			for _, f := range want {
 				at := slices.IndexFunc(got, func(g member) bool { return g.name == f.name && same(g, f) })
 				if n := known.Schema.find([]byte(f.name)); at < 0 && f.json == `""` && n >= 0 && known.Schema.columns[n].Type != String {
@@ -335,8 +339,11 @@ func same(got, want member) bool {
 	switch got.typ {
 	case Boolean:
 		return got.text == text || got.text == "false" && text == "0"
-	case Int53, Long, Double:
+	case Int53, Long:
 		return isNumber && value.Cmp(number) == 0
+	case Double: // its shortest digits, as for 0.1, or its exact value, as for 2^63
+		double, _ := value.Float64()
+		return isNumber && (value.Cmp(number) == 0 || new(big.Rat).SetFloat64(double).Cmp(number) == 0)
 	case DateDays:
 		return in(time.Microsecond) || want.json[0] == '"' && text == time.Unix(0, 0).AddDate(0, 0, int(value.Num().Int64())).UTC().Format(time.DateOnly)
 	case Date:
