@@ -49,6 +49,32 @@ func TestNoTestLeavesItsTier(t *testing.T) {
 	}
 }
 
+// Without a fixed seed, the test command of the README could pass and fail on the same commit.
+func TestEveryPackageWithPropertiesFixesItsSeed(t *testing.T) {
+	hasProperties := regexp.MustCompile(`(?m)^(import |\t)"(pgregory\.net/rapid|.*/internal/test/tabletest)"$`)
+	fixesSeed := regexp.MustCompile(`(?m)^func init\(\) \{ tier\.(FixSeed|FewerChecks)\(\) \}$`)
+	examples, isSeeded := map[string]string{}, map[string]bool{}
+	for name, text := range sources(t) {
+		if !strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		if hasProperties.MatchString(text) {
+			examples[path.Dir(name)] = name
+		}
+		if fixesSeed.MatchString(text) {
+			isSeeded[path.Dir(name)] = true
+		}
+	}
+	if len(examples) == 0 {
+		t.Fatal("found no package with properties")
+	}
+	for folder, name := range examples {
+		if !isSeeded[folder] {
+			t.Errorf("%s can draw random cases; add func init() { tier.FixSeed() } to the tests of its package", name)
+		}
+	}
+}
+
 func TestNoGoFileNamesAPathAboveTheProject(t *testing.T) {
 	upward := regexp.MustCompile(`"(\.\./[^"]*)"`)
 	for name, text := range sources(t) {

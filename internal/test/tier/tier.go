@@ -120,13 +120,19 @@ func Outside(t testing.TB, pattern string) []string {
 	return names
 }
 
-// FewerChecks makes rapid try each property 10 times with about 10 steps, and only in the third tier 100 times with 30.
-// Call it from init in the tests of a package whose properties are slow. It also fixes the seed. The flags and
-// variables of rapid, as RAPID_SEED, override these; seed 0 is a random one.
-func FewerChecks() {
+// FixSeed makes rapid draw the same cases in every run. Call it, or [FewerChecks], from init in the tests of each
+// package that has properties. The flag -rapid.seed and the variable RAPID_SEED override it; seed 0 is a random one.
+func FixSeed() {
 	if seed := flag.Lookup("rapid.seed"); seed != nil && os.Getenv("RAPID_SEED") == "" {
 		_ = seed.Value.Set("1")
 	}
+}
+
+// FewerChecks makes rapid try each property 10 times with about 10 steps, and only in the third tier 100 times with 30.
+// Call it from init in the tests of a package whose properties are slow. It also calls [FixSeed]. The flags and
+// variables of rapid override these numbers.
+func FewerChecks() {
+	FixSeed()
 	for _, name := range []string{"checks", "steps"} {
 		if count := flag.Lookup("rapid." + name); count != nil && !isThirdTier() && os.Getenv("RAPID_"+strings.ToUpper(name)) == "" {
 			_ = count.Value.Set("10") // it is a number

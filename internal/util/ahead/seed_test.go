@@ -1,0 +1,5 @@
+package ahead
+
+import "github.com/ledgerfold/ledgerfold/internal/test/tier"
+
+func init() { tier.FixSeed() }
