@@ -122,6 +122,7 @@ func Outside(t testing.TB, pattern string) []string {
 
 // FixSeed makes rapid draw the same cases in every run. Call it, or [FewerChecks], from init in the tests of each
 // package that has properties. The flag -rapid.seed and the variable RAPID_SEED override it; seed 0 is a random one.
+// Give go test -count=1 with the variable, which its cache of results does not notice.
 func FixSeed() {
 	if seed := flag.Lookup("rapid.seed"); seed != nil && os.Getenv("RAPID_SEED") == "" {
 		_ = seed.Value.Set("1")
