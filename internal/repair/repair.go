@@ -128,12 +128,20 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 		r.result.WasSuspect = wasSuspect[synced.Topic]
 		err := r.repair(ctx, before)
 		r.result.Err = cmp.Or(err, r.synced.Err)
+		if only == "" && suggestsMissing(r.result.Err) {
+			r.result.Err = fmt.Errorf("%w\n--missing applies to one topic, so add it to `%s`", r.result.Err, j.commands().Repair(synced.Topic))
+		}
 		done(r.result)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+// suggestsMissing reports whether the message of a refused resync tells the user to add --missing.
+func suggestsMissing(err error) bool {
+	return errors.Is(err, resync.ErrRefused) && strings.Contains(err.Error(), "add --missing")
 }
 
 // forgetPending ends the alarms about sources without a topic, if a cycle of the whole file has had no error.
@@ -443,8 +451,14 @@ func (r *run) types(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.hasResyncFailed { // the source may have the correction already, and the error says how to import it
+		blocked = nil
+	}
 	for _, c := range blocked {
 		p := c.Problem(r.commands(), r.m.Name)
+		if r.Env.DryRun && r.hasSource() {
+			p.Text += " A dry run does not see a correction that is not imported yet."
+		}
 		if r.m.IsHistory() {
 			r.result.Notes = append(r.result.Notes, p)
 		} else {
