@@ -31,6 +31,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
 
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -129,7 +130,7 @@ func (j *Job) Run(ctx context.Context, only string, done func(Result)) error {
 		err := r.repair(ctx, before)
 		r.result.Err = cmp.Or(err, r.synced.Err)
 		if only == "" && suggestsMissing(r.result.Err) {
-			r.result.Err = fmt.Errorf("%w\n--missing applies to one topic, so add it to `%s`", r.result.Err, j.commands().Repair(synced.Topic))
+			r.result.Err = fmt.Errorf("%w. That option needs a topic, so also put `%s` after `repair`", r.result.Err, shell.Quote(synced.Topic))
 		}
 		done(r.result)
 		if ctx.Err() != nil {
@@ -451,13 +452,13 @@ func (r *run) types(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.hasResyncFailed { // the source may have the correction already, and the error says how to import it
-		blocked = nil
-	}
 	for _, c := range blocked {
 		p := c.Problem(r.commands(), r.m.Name)
-		if r.Env.DryRun && r.hasSource() {
-			p.Text += " A dry run does not see a correction that is not imported yet."
+		switch {
+		case r.hasResyncFailed:
+			p.Remedy = "resolve the error of the resync first, because the source may have the correction already"
+		case r.Env.DryRun && r.hasSource():
+			p.Text += " A dry run checks only the stored rows, so the repair may end this if you have corrected the source."
 		}
 		if r.m.IsHistory() {
 			r.result.Notes = append(r.result.Notes, p)
