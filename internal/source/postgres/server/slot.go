@@ -80,7 +80,7 @@ func (c *Conn) Slot(ctx context.Context, name string) (Slot, error) {
 	return slots[0], err
 }
 
-// SettledSlot is Slot, but waits a moment for a slot that is being created. Then its error is ErrBusy.
+// SettledSlot is Slot, but waits for a slot that is being created. If that takes too long, its error is ErrBusy.
 func (c *Conn) SettledSlot(ctx context.Context, name string) (slot Slot, _ error) {
 	err := whenFree(ctx, func() (err error) {
 		slot, err = c.Slot(ctx, name)

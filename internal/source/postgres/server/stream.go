@@ -34,10 +34,13 @@ type Stream struct {
 	stalledSince, asked time.Time
 }
 
-// busyFor is how long a slot may be in use before that is an error. Postgres frees it only a moment after its reader has left.
-const busyFor = 3 * time.Second
+// minSlotWait applies however little time is left, because Postgres frees a slot only a moment after its reader has left.
+const minSlotWait = 3 * time.Second
 
-func whenFree(ctx context.Context, use func() error) error { return retry(ctx, ErrBusy, busyFor, use) }
+// whenFree repeats use while another process, such as an audit or an overlapping cycle, has the slot. After WaitLimit it returns ErrBusy.
+func whenFree(ctx context.Context, use func() error) error {
+	return retry(ctx, ErrBusy, max(minSlotWait, WaitLimit(ctx)), use)
+}
 
 // Stream begins to read a slot on a new connection. The stream ends with ctx, and the caller closes it.
 func (c *Conn) Stream(ctx context.Context, slot, publication string, from manifest.LSN) (*Stream, error) {

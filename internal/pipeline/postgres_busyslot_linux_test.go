@@ -1,0 +1,59 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+)
+
+// An audit and a cycle read the same slot, and each holds it for as long as Postgres decodes the pending changes.
+func TestReadersOfASlotWaitForEachOther(t *testing.T) {
+	t.Parallel()
+	const decoding = 8 * time.Second // well beyond the wait for a reader that has left
+	for name, check := range map[string]func(d *database, release func()){
+		"an audit waits": func(d *database, release func()) {
+			defer time.AfterFunc(decoding, release).Stop()
+			d.equal("the pending keys", d.audits("public.t", "source", "").PendingKeys, 1)
+		},
+		"a cycle waits": func(d *database, release func()) {
+			defer time.AfterFunc(decoding, release).Stop()
+			d.cycle("t", 1)
+		},
+		"a cycle names the cause before its time is over": func(d *database, release func()) {
+			ctx, cancel := context.WithTimeout(d.Context(), 24*time.Second)
+			defer cancel()
+			report, err := d.try(ctx, Env{})
+			d.ok(err)
+			if err := d.resultOf("t", report.Results).Err; !errors.Is(err, server.ErrBusy) {
+				d.Fatalf("got %v, want %v", err, server.ErrBusy)
+			}
+			release()
+			d.cycle("t", 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newDatabase(t, peers.StartPostgresRelease(t, peers.NewestPostgres).Create(t))
+			d.begin()
+			d.sql("insert into t values (4, 'v4')")
+			check(d, d.holdSlot())
+		})
+	}
+}
+
+// holdSlot opens a stream that confirms nothing, and keeps it open until release or the end of the test.
+func (d *database) holdSlot() (release func()) {
+	address, err := server.Parse(d.db.Address())
+	d.ok(err)
+	conn, err := address.Connect(d.Context())
+	d.ok(err)
+	d.Cleanup(conn.Close)
+	stream, err := conn.Stream(d.Context(), d.slot("slot_name"), "lake", 0)
+	d.ok(err)
+	d.Cleanup(stream.Close)
+	return stream.Close
+}
