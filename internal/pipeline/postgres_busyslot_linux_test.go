@@ -23,6 +23,13 @@ func TestReadersOfASlotWaitForEachOther(t *testing.T) {
 			defer time.AfterFunc(decoding, release).Stop()
 			d.cycle("t", 1)
 		},
+		"advancing does not wait, because that would delay a cycle's alarms": func(d *database, release func()) {
+			conn, slot := d.connect(), d.slot("slot_name")
+			defer time.AfterFunc(20*time.Second, release).Stop()
+			if err := conn.Advance(d.Context(), slot, "lake", 1); !errors.Is(err, server.ErrBusy) {
+				d.Fatalf("got %v, want %v", err, server.ErrBusy)
+			}
+		},
 		"a cycle names the cause before its time is over": func(d *database, release func()) {
 			ctx, cancel := context.WithTimeout(d.Context(), 24*time.Second)
 			defer cancel()
@@ -45,14 +52,18 @@ func TestReadersOfASlotWaitForEachOther(t *testing.T) {
 	}
 }
 
-// holdSlot opens a stream that confirms nothing, and keeps it open until release or the end of the test.
-func (d *database) holdSlot() (release func()) {
+func (d *database) connect() *server.Conn {
 	address, err := server.Parse(d.db.Address())
 	d.ok(err)
 	conn, err := address.Connect(d.Context())
 	d.ok(err)
 	d.Cleanup(conn.Close)
-	stream, err := conn.Stream(d.Context(), d.slot("slot_name"), "lake", 0)
+	return conn
+}
+
+// holdSlot opens a stream that confirms nothing, and keeps it open until release or the end of the test.
+func (d *database) holdSlot() (release func()) {
+	stream, err := d.connect().Stream(d.Context(), d.slot("slot_name"), "lake", 0)
 	d.ok(err)
 	d.Cleanup(stream.Close)
 	return stream.Close

@@ -82,7 +82,7 @@ func (c *Conn) Slot(ctx context.Context, name string) (Slot, error) {
 
 // SettledSlot is Slot, but waits for a slot that is being created. If that takes too long, its error is ErrBusy.
 func (c *Conn) SettledSlot(ctx context.Context, name string) (slot Slot, _ error) {
-	err := whenFree(ctx, func() (err error) {
+	err := retry(ctx, ErrBusy, readerWait(ctx), func() (err error) {
 		slot, err = c.Slot(ctx, name)
 		if slot.IsUsable && !slot.IsLost && slot.Confirmed == 0 {
 			return ErrBusy

@@ -34,16 +34,21 @@ type Stream struct {
 	stalledSince, asked time.Time
 }
 
-// minSlotWait applies however little time is left, because Postgres frees a slot only a moment after its reader has left.
-const minSlotWait = 3 * time.Second
+// busyFor is the shortest wait for a slot. Postgres frees it only a moment after its reader has left.
+const busyFor = 3 * time.Second
 
-// whenFree repeats use while another process, such as an audit or an overlapping cycle, has the slot. After WaitLimit it returns ErrBusy.
-func whenFree(ctx context.Context, use func() error) error {
-	return retry(ctx, ErrBusy, max(minSlotWait, WaitLimit(ctx)), use)
-}
+func whenFree(ctx context.Context, use func() error) error { return retry(ctx, ErrBusy, busyFor, use) }
+
+// readerWait returns how long a reader of a slot waits for another one, such as an audit or an overlapping cycle.
+func readerWait(ctx context.Context) time.Duration { return max(busyFor, WaitLimit(ctx)) }
 
 // Stream begins to read a slot on a new connection. The stream ends with ctx, and the caller closes it.
+// The error is ErrBusy if another process keeps the slot for too long.
 func (c *Conn) Stream(ctx context.Context, slot, publication string, from manifest.LSN) (*Stream, error) {
+	return c.streamWithin(ctx, readerWait(ctx), slot, publication, from)
+}
+
+func (c *Conn) streamWithin(ctx context.Context, wait time.Duration, slot, publication string, from manifest.LSN) (*Stream, error) {
 	publication, err := c.encode(ctx, publication)
 	if err != nil {
 		return nil, err
@@ -58,7 +63,7 @@ func (c *Conn) Stream(ctx context.Context, slot, publication string, from manife
 	command := fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names %s)", Quote(slot), from, Literal(Quote(publication)))
 	var state Slot
 	if err == nil {
-		err = whenFree(ctx, func() error { return sender.start(ctx, command) })
+		err = retry(ctx, ErrBusy, wait, func() error { return sender.start(ctx, command) })
 	}
 	if err == nil {
 		state, err = c.Slot(ctx, slot)
@@ -198,7 +203,7 @@ func (s *Stream) Close() {
 }
 
 // Advance moves a slot to a position, unless it is there already or beyond. Postgres can then free the log before it.
-// c must not be in a transaction.
+// c must not be in a transaction. It waits only briefly before it returns ErrBusy, because the next cycle can advance the slot instead.
 func (c *Conn) Advance(ctx context.Context, slot, publication string, to manifest.LSN) error {
 	if err := c.confirm(ctx, slot, publication, to); err != nil {
 		return err
@@ -208,7 +213,7 @@ func (c *Conn) Advance(ctx context.Context, slot, publication string, to manifes
 }
 
 func (c *Conn) confirm(ctx context.Context, slot, publication string, to manifest.LSN) error {
-	s, err := c.Stream(ctx, slot, publication, to)
+	s, err := c.streamWithin(ctx, busyFor, slot, publication, to)
 	if err != nil {
 		return err
 	}
