@@ -23,7 +23,7 @@ func TestReadersOfASlotWaitForEachOther(t *testing.T) {
 			defer time.AfterFunc(decoding, release).Stop()
 			d.cycle("t", 1)
 		},
-		"advancing does not wait, because that would delay a cycle's alarms": func(d *database, release func()) {
+		"advancing waits only briefly, because a cycle's alarms follow it": func(d *database, release func()) {
 			conn, slot := d.connect(), d.slot("slot_name")
 			defer time.AfterFunc(20*time.Second, release).Stop()
 			if err := conn.Advance(d.Context(), slot, "lake", 1); !errors.Is(err, server.ErrBusy) {
@@ -50,6 +50,29 @@ func TestReadersOfASlotWaitForEachOther(t *testing.T) {
 			check(d, d.holdSlot())
 		})
 	}
+}
+
+// Creating a slot takes until all open write transactions have ended.
+func TestAReaderWaitsForASlotThatIsBeingCreated(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, peers.StartPostgresRelease(t, peers.NewestPostgres).Create(t))
+	creator, reader := d.connect(), d.connect()
+	commit := d.hold("create table t ()")
+	results := make(chan error, 2)
+	go func() { results <- creator.CreateSlot(t.Context(), "lake") }()
+	for d.slot("slot_name") == "" && len(results) == 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	var slot server.Slot
+	go func() {
+		var err error
+		slot, err = reader.SettledSlot(t.Context(), "lake")
+		results <- err
+	}()
+	time.Sleep(5 * time.Second) // beyond the wait for a reader that has left
+	commit()
+	d.ok(errors.Join(<-results, <-results))
+	d.equal("whether the slot has a position", slot.Confirmed != 0, true)
 }
 
 func (d *database) connect() *server.Conn {
