@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
 // await polls a condition, because a query that waits would hold up the recovery.
@@ -171,14 +172,13 @@ const (
 // beginUpdateAcross ends the transaction that the slot waits for, so that the slot gets its position while an update is open. That takes
 // three records of running transactions, and those of each must end before the next.
 func (p *pair) beginUpdateAcross() {
-	p.awaitReplay(logRunning)
-	p.ok(p.overlapping.Exec(p.Context(), beginWrite))
-	p.ok(p.open.Exec(p.Context(), "commit"))
-	p.awaitReplay(logRunning)
-	p.ok(p.open.Exec(p.Context(), "begin; update public.t set n = n + 1"))
-	p.primary.Query("select pg_current_xact_id()") // so the update is not the newest transaction
-	p.ok(p.overlapping.Exec(p.Context(), "commit"))
-	p.awaitReplay(logRunning)
+	for _, begin := range []string{beginWrite, beginWrite, "begin; update public.t set n = n + 1"} {
+		p.ok(p.overlapping.Exec(p.Context(), begin))
+		p.primary.Query("select pg_current_xact_id()") // so the open transaction is not the newest
+		p.ok(p.open.Exec(p.Context(), "commit"))
+		p.open, p.overlapping = p.overlapping, p.open
+		p.awaitReplay(logRunning)
+	}
 }
 
 // awaitReplay runs a statement on the primary that returns a position, and waits until the standby has replayed that.
@@ -188,9 +188,10 @@ func (p *pair) awaitReplay(statement string) {
 
 // scanSlowSnapshot takes a snapshot whose walsender is frozen for a while, and counts the rows that have the right value in it.
 func (p *pair) scanSlowSnapshot(after activity) (rows int, _ error) {
-	// The slot waits for this transaction, whenever the primary logs the running ones.
+	// The primary also logs its running transactions by itself, every 15 seconds. That must not move the slot's position. A slot ignores
+	// such records while a transaction older than its catalog_xmin is open, so the standby learns of one before the slot is created.
 	p.ok(p.open.Exec(p.Context(), beginWrite))
-	p.awaitReplay(flushLog)
+	p.awaitReplay(logRunning)
 	var snapshot Snapshot
 	taken := make(chan error, 1)
 	go func() {
@@ -198,7 +199,7 @@ func (p *pair) scanSlowSnapshot(after activity) (rows int, _ error) {
 		snapshot, err = p.holder.TakeSnapshot(p.Context())
 		taken <- err
 	}()
-	await(p.T, p.standby, "select count(*) = 1 from pg_replication_slots where restart_lsn is not null")
+	await(p.T, p.standby, "select count(*) = 1 from pg_replication_slots where catalog_xmin is not null")
 	sender, err := strconv.Atoi(p.standby.Query("select active_pid from pg_replication_slots")[0])
 	p.ok(err)
 	p.ok(syscall.Kill(sender, syscall.SIGSTOP))
@@ -209,22 +210,30 @@ func (p *pair) scanSlowSnapshot(after activity) (rows int, _ error) {
 	want := p.n
 	if after == commits {
 		p.beginUpdateAcross()
-		p.n++
+	} else {
+		p.ok(p.open.Exec(p.Context(), "commit"))
+		p.awaitReplay(logRunning)
 	}
-	p.ok(p.open.Exec(p.Context(), "commit"))
-	p.awaitReplay(logRunning)
+	var latest manifest.LSN // up to here, the rows have the wanted value
+	p.ok(latest.UnmarshalText([]byte(p.primary.Query("select pg_current_wal_insert_lsn()")[0])))
 	switch after {
 	case writes:
 		p.write()
 	case idles:
 		p.awaitReplay(logRunning)
 	case commits:
+		p.ok(p.open.Exec(p.Context(), "commit"))
+		p.n++
+		p.awaitReplay(logRunning)
 		p.primary.Query("vacuum (truncate false) t")
 		p.awaitReplay(flushLog)
 	}
 	resume()
 	if err := <-taken; err != nil {
 		return 0, err
+	}
+	if snapshot.At > latest {
+		p.Fatalf("the snapshot is at %s, but the test has arranged for %s at the latest", snapshot.At, latest)
 	}
 	p.ok(p.other.Enter(p.Context(), snapshot))
 	rows, err = countRows(p.T, p.other, fmt.Sprint("select from public.t where n = ", want))
