@@ -170,7 +170,7 @@ const (
 )
 
 // beginUpdateAcross ends the transaction that the slot waits for, so that the slot gets its position while an update is open. That takes
-// three records of running transactions, and those of each must end before the next.
+// three records of running transactions, and the transactions that one record lists must end before the next record.
 func (p *pair) beginUpdateAcross() {
 	for _, begin := range []string{beginWrite, beginWrite, "begin; update public.t set n = n + 1"} {
 		p.ok(p.overlapping.Exec(p.Context(), begin))
@@ -192,6 +192,9 @@ func (p *pair) scanSlowSnapshot(after activity) (rows int, _ error) {
 	// such records while a transaction older than its catalog_xmin is open, so the standby learns of one before the slot is created.
 	p.ok(p.open.Exec(p.Context(), beginWrite))
 	p.awaitReplay(logRunning)
+	// With no record to read, the walsender sleeps, so it holds no lock when it is frozen.
+	p.standby.Query("select pg_wal_replay_pause()")
+	await(p.T, p.standby, "select pg_get_wal_replay_pause_state() = 'paused'")
 	var snapshot Snapshot
 	taken := make(chan error, 1)
 	go func() {
@@ -199,12 +202,13 @@ func (p *pair) scanSlowSnapshot(after activity) (rows int, _ error) {
 		snapshot, err = p.holder.TakeSnapshot(p.Context())
 		taken <- err
 	}()
-	await(p.T, p.standby, "select count(*) = 1 from pg_replication_slots where catalog_xmin is not null")
+	await(p.T, p.standby, "select count(*) = 1 from pg_stat_activity where wait_event = 'WalSenderWaitForWal'")
 	sender, err := strconv.Atoi(p.standby.Query("select active_pid from pg_replication_slots")[0])
 	p.ok(err)
 	p.ok(syscall.Kill(sender, syscall.SIGSTOP))
 	resume := sync.OnceFunc(func() { _ = syscall.Kill(sender, syscall.SIGCONT) })
 	defer resume()
+	p.standby.Query("select pg_wal_replay_resume()")
 
 	p.write()
 	want := p.n
