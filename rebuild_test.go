@@ -101,7 +101,7 @@ func TestChangeEventsKeepTheirUnsentColumnsWhenFoldPartialEnds(t *testing.T) {
 		key = slices.Clone(m.Key)
 	}
 
-	// Release 4eccab7 has stored an update without its unsent column. This one is not compacted yet.
+	// Release 0.3.0 has stored an update without its unsent column. This one is not compacted yet.
 	f.must(topic.Append(ctx, ledgerfold.Message{Key: key, Value: []byte(`{"id":1,"n":2}`)}))
 	runner := new(jobs.Runner)
 	_, _, err = runner.Set(ctx, topic.Manifest(), []string{"min_lag=1h"})

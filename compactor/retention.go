@@ -40,7 +40,7 @@ func planTrim(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, now 
 		if err != nil {
 			return p, err
 		}
-		// Release 6fcb881 does not mark ledgers as continued.
+		// Release 0.2.0 does not mark ledgers as continued.
 		l.Continued = l.Continued || l.Ledger == m.RetainedAfter.Ledger || log.Log != nil && log.Log.Ledger == l.Ledger
 		last := segments.At(l.Ledger, l.Last)
 		mayGo, err := p.mayGo(ctx, last, l.MaxPublish, l.Continued)

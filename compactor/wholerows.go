@@ -14,7 +14,7 @@ import (
 
 // A change event is a whole row under every fold, but its stored message can depend on the fold under which it was added:
 //
-//   - Under fold=partial, release 4eccab7 has stored an update without its unsent columns. Without a merge they are lost.
+//   - Under fold=partial, release 0.3.0 has stored an update without its unsent columns. Without a merge they are lost.
 //   - Under the other folds, nothing marks a field that the source has removed. A merge brings it back.
 //
 // The message does not tell which case it is. The present view does, because it was folded under the right rule. So a

@@ -49,7 +49,7 @@ func TestTheOwnerSaysHowLongTheLogStays(t *testing.T) {
 	}
 }
 
-// unversioned owns the files that begin with "left", whose names have no version, as those of release 4eccab7.
+// unversioned owns the files that begin with "left", whose names have no version, as those of release 0.3.0.
 type unversioned struct{}
 
 func (unversioned) Owns(_ context.Context, e objstore.Entry) (bool, error) {

@@ -63,7 +63,7 @@ func (s *State) likelyVectorBytes() int {
 	return min(sum+sum/8, most)
 }
 
-// The salts of checksums. Release 4eccab7 and earlier wrote names without a version.
+// The salts of checksums. Release 0.3.0 and earlier wrote names without a version.
 const versionedSalt, unversionedSalt = " versioned", ""
 
 // sign makes the end of a UUID a checksum of its beginning and of the id of the table.

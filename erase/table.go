@@ -212,7 +212,7 @@ func (t *table) isIn(ctx context.Context, m *manifest.Manifest, e objstore.Entry
 		return false, err
 	}
 	// A row after the erasure of its key is new. But the folder can have files of a deleted topic with the same name,
-	// whose positions say nothing about that. Files of release 6fcb881 do not name their topic.
+	// whose positions say nothing about that. Files of release 0.2.0 do not name their topic.
 	f := t.finder
 	hasOtherPositions := segment != "" && file.topic != f.topic.ID()
 	name := cmp.Or(segment, e.Key)

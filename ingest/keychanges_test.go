@@ -156,7 +156,7 @@ func TestALostValueOutlastsAChangeOfTheFoldAndBack(t *testing.T) {
 func TestAResyncKeepsAnUnmarkedLostValueThatItsSourceLacksToo(t *testing.T) {
 	w := newWorld(t)
 	w.changes(changeLine("u", 1, `{"n":1}`, 1))
-	lost := manifest.Doubt{Kind: manifest.DoubtLostValue, Reason: "as release 8874cbe stores it"}
+	lost := manifest.Doubt{Kind: manifest.DoubtLostValue, Reason: "as release 0.4.0 stores it"}
 	_, err := w.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: w.latest().Last, Doubts: []manifest.Doubt{lost}}})
 	w.must(ingest.Result{}, err)
 	source := newWorld(t)

@@ -138,7 +138,7 @@ type reconciliation struct {
 	decision   Decision
 }
 
-// isUnmarkedLoss reports whether release 8874cbe or an earlier one has found that rows lack values.
+// isUnmarkedLoss reports whether release 0.4.0 or an earlier one has found that rows lack values.
 func isUnmarkedLoss(d manifest.Doubt) bool {
 	return d.Kind == manifest.DoubtLostValue && !d.Resending.HasMarks
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 )
 
-// The value of a typed row is stored as JSON, and cursors and snapshots compare those bytes. So they must stay as release 8874cbe
+// The value of a typed row is stored as JSON, and cursors and snapshots compare those bytes. So they must stay as release 0.4.0
 // writes them. testdata/typed/record.py has made the inputs, and has recorded the golden files with that release.
-func TestTypedRowsKeepTheBytesOfRelease8874cbe(t *testing.T) {
+func TestTypedRowsKeepTheBytesOfRelease040(t *testing.T) {
 	read := func(name string) []byte {
 		data, err := os.ReadFile("testdata/typed/" + name)
 		if err != nil {

@@ -298,7 +298,7 @@ func TestEventsWithPositionsAreCompletedInPlaceAndRecognizedAgain(t *testing.T) 
 	equal(t, "state", w.state(), []string{`1={"doc":"a","gone":null,"n":1}`, `2={"n":2}`})
 }
 
-// The cursors are those that release 4eccab7 has stored of the first three lines. Without fold=partial it has rejected
+// The cursors are those that release 0.3.0 has stored of the first three lines. Without fold=partial it has rejected
 // the second one.
 func TestAFileWithUnsentColumnsGoesOnAfterAnEarlierRelease(t *testing.T) {
 	lines := []string{

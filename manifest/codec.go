@@ -77,7 +77,7 @@ func checkDigest(object string, body []byte, want string) error {
 }
 
 // The formats of what this package writes. They differ only in that an object of featureFormat names
-// features (see features.go): release 6fcb881 ignores their names, and refuses the number as newer.
+// features (see features.go): release 0.2.0 ignores their names, and refuses the number as newer.
 const (
 	plainFormat   = 1
 	featureFormat = 2

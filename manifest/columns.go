@@ -20,7 +20,7 @@ type ColumnMode string
 const (
 	ColumnsAuto  ColumnMode = ""      // typed, unless a table of the topic was published without types
 	ColumnsTyped ColumnMode = "typed" // from the types that its inputs declare, and else from the values
-	ColumnsJSON  ColumnMode = "json"  // from the JSON of the values alone, as release 6fcb881 does
+	ColumnsJSON  ColumnMode = "json"  // from the JSON of the values alone, as release 0.2.0 does
 
 	// ColumnsDetect is ColumnsTyped, and also infers dates, timestamps, lists and structs from JSON.
 	ColumnsDetect ColumnMode = "detect"
@@ -165,7 +165,7 @@ func (m *Manifest) withoutRespelledGiven(row declared.Type, known *columns.Schem
 }
 
 // HasLostTypes reports whether the topic had typed tables, and then one was published without types, as by
-// release 6fcb881. Its tables stay so until the user sets ColumnsTyped, or they would change with each turn.
+// release 0.2.0. Its tables stay so until the user sets ColumnsTyped, or they would change with each turn.
 func (m *Manifest) HasLostTypes(ctx context.Context) (bool, error) {
 	t, err := m.types(ctx)
 	return m.hasLostTypes(t), err
@@ -214,7 +214,7 @@ func (m *Manifest) valueColumns(ctx context.Context) (columns.Schema, error) {
 		return s.OnlyDeclared(m.columnTypes(t)), err
 	}
 	s = s.WithDeclared(m.columnTypes(t))
-	if s.IsPlain() { // then release 6fcb881 infers the same columns, and may have widened them
+	if s.IsPlain() { // then release 0.2.0 infers the same columns, and may have widened them
 		s = s.Join(&plain)
 	}
 	return s, err
@@ -273,7 +273,7 @@ func (m *Manifest) widenTyped(ctx context.Context, s *columns.Schema) (all colum
 // the error is ErrUntyped.
 type ResetTypes struct{}
 
-// ErrUntyped says that the tables of a topic have the columns of release 6fcb881.
+// ErrUntyped says that the tables of a topic have the columns of release 0.2.0.
 var ErrUntyped = errors.New("only typed columns can be reset; set columns=typed first")
 
 func (ResetTypes) kind() string { return "reset_types" }

@@ -334,7 +334,7 @@ func TestAWriterThatStallsAfterItsCommitHasCommitted(t *testing.T) {
 	}
 }
 
-// deleteAllVersions deletes a topic that has only version 0 as release 4eccab7 did, which left no last version.
+// deleteAllVersions deletes a topic that has only version 0 as release 0.3.0 did, which left no last version.
 func deleteAllVersions(t *testing.T, topic *Topic) {
 	t.Helper()
 	mustDelete(t, topic)

@@ -25,7 +25,7 @@ type Erasure struct {
 	Time     time.Time         `json:"time"`
 	Job      JobID             `json:"job"` // that has erased them, and has the receipt
 
-	// In is the version that the erasure has made. It is 0 if release 4eccab7 or an earlier one has made it.
+	// In is the version that the erasure has made. It is 0 if release 0.3.0 or an earlier one has made it.
 	In Version `json:"in,string,omitempty"`
 
 	// WasDeleted says that the last erased message was a delete from Postgres. So any row that the database has later is a new one.

@@ -27,7 +27,7 @@ type Export struct {
 // ExportRecord is what a topic knows of the last export of a source. It is committed with the export's differences.
 // The zero value is that of a source without exports.
 //
-// It is stored as the Origin of a Source, in a form that release 4eccab7 also understands:
+// It is stored as the Origin of a Source, in a form that release 0.3.0 also understands:
 //
 //	<files> name<hex> <details>... =<outcome> #<sequence> ^<version> @<position>
 //
@@ -36,7 +36,7 @@ type ExportRecord struct {
 	Export
 
 	// These files were first read after version readAfter, and the topic ended at firstRead with their first commit.
-	// Release 4eccab7 knows only the position.
+	// Release 0.3.0 knows only the position.
 	readAfter segments.Null[Version]
 	firstRead segments.Null[segments.Position]
 
@@ -109,7 +109,7 @@ func (m *Manifest) pastExpiry() string {
 // r must be a record of m. It may have more details than e, because a topic remembers how its inputs are read.
 func (r ExportRecord) Equals(e Export, m *Manifest) bool {
 	isUnchanged := r.outcome == m.outcome()+m.pastExpiry()
-	if r.sequence == 0 { // release 4eccab7 has written it, in a commit of its own
+	if r.sequence == 0 { // release 0.3.0 has written it, in a commit of its own
 		isUnchanged = r.firstRead.Valid && r.firstRead.V == m.Last && m.RebuiltIn == 0
 	}
 	lacks := func(detail string) bool { return !slices.Contains(r.Details, detail) }

@@ -8,13 +8,13 @@ import (
 // New state in a manifest is of one of two kinds:
 //
 //	optional    A program that does not know it is right without it. It is just a new member.
-//	            Commits keep it (see unknown.go), but those of release 6fcb881 drop it. So it
+//	            Commits keep it (see unknown.go), but those of release 0.2.0 drop it. So it
 //	            may be missing or out of date, and the code that uses it must notice that.
 //	required    A program that does not know it would answer wrongly, or write something wrong.
 //	            The manifest names a feature, and such a program refuses the topic as newer.
 //
 // A manifest names a feature only while the topic uses it. One that names none has format 1,
-// so a topic that uses nothing new stays usable by all releases since 6fcb881.
+// so a topic that uses nothing new stays usable by all releases since 0.2.0.
 
 // feature is required state. Its name never gets another meaning.
 type feature struct {
@@ -134,7 +134,7 @@ func (m *Manifest) usedFeatures() required {
 }
 
 // Features lists, in order, the features that a program must know to read or change this version.
-// Without any, every release since 6fcb881 can.
+// Without any, every release since 0.2.0 can.
 func (m *Manifest) Features() []string {
 	r := m.usedFeatures()
 	return slices.Sorted(slices.Values(slices.Concat(r.Readers, r.Writers)))

@@ -115,8 +115,8 @@ func TestWhatIsNewerIsRefusedAsNewer(t *testing.T) {
 	}
 }
 
-// Release 6fcb881 calls a manifest corrupt that has another setting than these.
-func TestANewTopicOfRowsHasOnlyTheSettingsOf6fcb881(t *testing.T) {
+// Release 0.2.0 calls a manifest corrupt that has another setting than these.
+func TestANewTopicOfRowsHasOnlyTheSettingsOfRelease020(t *testing.T) {
 	topic := newFormat1Topic(t, new(mem.Store))
 	var stored struct {
 		Format   int

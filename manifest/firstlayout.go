@@ -20,7 +20,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/txnfilter"
 )
 
-// Release 7f1263a wrote the first layout of format 1. Objects never change, so an upgraded topic
+// Release 0.1.0 wrote the first layout of format 1. Objects never change, so an upgraded topic
 // (see upgrade.go) still has its objects, and this file reads them:
 //
 //	versions     are converted in memory when they are loaded

@@ -86,7 +86,7 @@ type Manifest struct {
 	// EventNanos says that an append had event times that are finer than a millisecond.
 	EventNanos bool `json:"event_nanos,omitempty"`
 
-	// ColumnChecksums is zero in topics that were created with layout=rows, or by releases up to 8874cbe.
+	// ColumnChecksums is zero in topics that were created with layout=rows, or by releases up to 0.4.0.
 	ColumnChecksums ColumnChecksums `json:"column_checksums,omitempty"`
 
 	// Folds lists the folds other than FoldLast that compactions may have used.
@@ -155,7 +155,7 @@ type Manifest struct {
 	// to compact (see notice.go).
 	Notice Version `json:"notice,string,omitempty"`
 
-	// Upgraded says that release 7f1263a has created the topic. Its keys of Debezium are spelled as in
+	// Upgraded says that release 0.1.0 has created the topic. Its keys of Debezium are spelled as in
 	// their events, and its sources may have nothing but a count.
 	Upgraded bool `json:"upgraded,omitempty"`
 
@@ -543,7 +543,7 @@ func txnKey(id segments.TxnID) key { return keyOf(id.Most, id.Least) }
 // txnEnd is above the keys of all transactions through id.
 func txnEnd(id segments.TxnID) key { return txnKey(id).next() }
 
-// highestTransaction is the feature of a topic that has had the highest id, which release 6fcb881
+// highestTransaction is the feature of a topic that has had the highest id, which release 0.2.0
 // takes for the end of the list.
 var highestTransaction = feature{name: "highest_transaction", need: byWriters}
 

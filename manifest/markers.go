@@ -10,7 +10,7 @@ import (
 // deletes the others, which would else pile up with each collection and each run.
 
 // keptMarkers is how many markers of a kind a collection leaves of those that it finds. One floor would do,
-// but a folder that release 6fcb881 lists while the next floor replaces it may show neither. The last notice
+// but a folder that release 0.2.0 lists while the next floor replaces it may show neither. The last notice
 // may be one that keeps runs reporting damage.
 const keptMarkers = 2
 

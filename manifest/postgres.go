@@ -61,7 +61,7 @@ type Postgres struct {
 	Copy PostgresCopy `json:"copy,omitzero"`
 
 	// Copied is the position of the last snapshot that rows were copied from or compared with. Started identifies the run of the server
-	// that the cursor was last compared with. Both are optional: release 8874cbe keeps them without updating them.
+	// that the cursor was last compared with. Both are optional: release 0.4.0 keeps them without updating them.
 	Copied  LSN    `json:"copied_at,omitzero"`
 	Started string `json:"started,omitempty"`
 
@@ -95,7 +95,7 @@ type PostgresTable struct {
 	// ColumnVersions has a digest for each published column, which changes with any DDL on that column, and with a new key constraint.
 	ColumnVersions []string `json:"column_versions,omitempty"`
 
-	// Definition has the facts behind the digests, in a form that only the source reads. It is optional: release 8874cbe keeps it
+	// Definition has the facts behind the digests, in a form that only the source reads. It is optional: release 0.4.0 keeps it
 	// without updating it. It is shared between clones, and must not be changed.
 	Definition jsontext.Value `json:"definition,omitempty"`
 

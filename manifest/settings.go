@@ -149,10 +149,10 @@ type setting struct {
 	name string
 	get  func(*Settings) string
 	set  func(*Settings, string) error
-	need need // byNobody: release 6fcb881 has it
+	need need // byNobody: release 0.2.0 has it
 }
 
-// neededBy marks a setting that release 6fcb881 does not have. It is stored only while it differs
+// neededBy marks a setting that release 0.2.0 does not have. It is stored only while it differs
 // from unstoredSettings, and is a feature of its own name then.
 func (s setting) neededBy(n need) setting {
 	s.need = n

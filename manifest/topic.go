@@ -162,7 +162,7 @@ func createTopic(ctx context.Context, s objstore.Store, n NewTopic, origin Topic
 	return t, nil
 }
 
-// Open finds a topic by its name. It costs a LIST and a GET at the same time. A topic of release 7f1263a is ErrUpgrade.
+// Open finds a topic by its name. It costs a LIST and a GET at the same time. A topic of release 0.1.0 is ErrUpgrade.
 func Open(ctx context.Context, s objstore.Store, name string, env Env) (*Topic, error) {
 	env = env.withDefaults()
 	slot, found, err := findTopic(ctx, s, name, env)

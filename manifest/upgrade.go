@@ -10,8 +10,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// ErrUpgrade says that a topic has the layout of release 7f1263a. It opens after Upgrade.
-var ErrUpgrade = errors.New("written by release 7f1263a, and opens after `compact upgrade`")
+// ErrUpgrade says that a topic has the layout of release 0.1.0. It opens after Upgrade.
+var ErrUpgrade = errors.New("written by release 0.1.0, and opens after `compact upgrade`")
 
 // firstLayout is the feature of upgraded topics: see firstlayout.go.
 var firstLayout = feature{"first_layout", byReaders, func(m *Manifest) bool { return m.Upgraded }}
@@ -36,15 +36,15 @@ type UpgradeResult struct {
 	Version Version      `json:"version,string"` // the latest one
 }
 
-// Upgrade makes a topic of release 7f1263a one that Open opens. From then on that release and 6fcb881
+// Upgrade makes a topic of release 0.1.0 one that Open opens. From then on that release and 0.2.0
 // refuse it as newer. It reads no messages, and changes and deletes no object. It creates two things:
 //
 //  1. A version with the content of the last one. It is a commit like any other, so a program of
-//     7f1263a that is still running commits before it, or not at all.
+//     0.1.0 that is still running commits before it, or not at all.
 //  2. An object that gives the name to the same topic again, with the digest secret.
 //
 // So it can be stopped anywhere, be called again, and run twice at once. With dryRun it makes the
-// version and writes nothing. Its errors are those of Open and Commit. A topic that 7f1263a had begun
+// version and writes nothing. Its errors are those of Open and Commit. A topic that 0.1.0 had begun
 // to delete is removed, and is ErrTopicNotFound.
 func Upgrade(ctx context.Context, s objstore.Store, name string, env Env, dryRun bool) (UpgradeResult, error) {
 	result := UpgradeResult{Topic: name, State: StateUpToDate}

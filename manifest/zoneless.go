@@ -9,7 +9,7 @@ import (
 )
 
 // An input can declare timestamps without a zone, as Postgres does for the type timestamp. Their columns have no zone
-// either, so that every engine shows the same date and time. Release 8874cbe and earlier took them as UTC, and a column
+// either, so that every engine shows the same date and time. Release 0.4.0 and earlier took them as UTC, and a column
 // must not change its type unasked. So a topic decides once, in types.IsZoneless: when its first types are declared,
 // and again when the user resets them. A topic whose first types an earlier release has stored keeps UTC,
 // and so does one whose tables have inferred timestamps by then.

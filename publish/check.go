@@ -133,7 +133,7 @@ func checkWithoutLog(ctx context.Context, t *manifest.Topic, objects objstore.St
 	return Health{}, nil
 }
 
-// hidesRowsOf reports whether a table hides rows that m shows. Release 4eccab7 could leave such a table after
+// hidesRowsOf reports whether a table hides rows that m shows. Release 0.3.0 could leave such a table after
 // a restore of the store.
 func hidesRowsOf(ctx context.Context, t *manifest.Topic, m *manifest.Manifest, objects objstore.Store, s *Snapshot) (bool, error) {
 	intact := *s

@@ -14,7 +14,7 @@ import (
 const PropertyErased = "ledgerfold.erased"
 
 // checkErasure turns the run into a purge if an erasure has deleted files of the table and left their bounds,
-// as one of release 6fcb881 does. It returns the erasure that needs no further check, or 0.
+// as one of release 0.2.0 does. It returns the erasure that needs no further check, or 0.
 func (r *run) checkErasure(ctx context.Context) (checked int64, err error) {
 	if r.m.ErasedIn == 0 || r.options.Purge || r.snapshot.HasStaleBounds == nil {
 		return 0, nil

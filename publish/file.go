@@ -104,7 +104,7 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 		file.SetMetadata(metaSchema, d.schema.Encode())
 	} else {
 		file.SetMetadata(metaColumns, d.schema.Encode())
-		file.SetMetadata(metaSchema, metaColumns+" string") // fits no table of release 6fcb881, so that writes the file again
+		file.SetMetadata(metaSchema, metaColumns+" string") // fits no table of release 0.2.0, so that writes the file again
 	}
 	file.SetMetadata(metaUnfit, strconv.FormatInt(b.Unfit(), 10))
 	file.SetMetadata(metaTopic, string(r.topic.ID()))

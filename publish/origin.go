@@ -10,7 +10,7 @@ import (
 // Origin is what the footer of a table's file says about the run that wrote it. It is zero for the file of
 // another program.
 type Origin struct {
-	Topic  manifest.TopicID // "" in files of release 6fcb881
+	Topic  manifest.TopicID // "" in files of release 0.2.0
 	Schema columns.Schema
 }
 

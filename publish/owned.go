@@ -36,7 +36,7 @@ func runID(unique manifest.CommitID, version int64) string {
 }
 
 // VersionOf returns the version of the table that an object was written for. Once the table has that version,
-// the run of the object has committed or never will. Release 4eccab7 and earlier wrote names without a version.
+// the run of the object has committed or never will. Release 0.3.0 and earlier wrote names without a version.
 func VersionOf(key string) (version int64, isKnown bool) {
 	parts := versionedName().FindStringSubmatch(key)
 	if parts == nil {
@@ -70,7 +70,7 @@ func (r *run) Owns(ctx context.Context, e objstore.Entry) (bool, error) {
 		return false, nil // of a table in another format
 	}
 	path, hasPath := footer.Metadata[metaPath]
-	if !hasPath { // release 6fcb881 wrote neither topic nor path
+	if !hasPath { // release 0.2.0 wrote neither topic nor path
 		return footer.Metadata[metaMissing] != "" && ulidFileName().MatchString(e.Key), nil
 	}
 	isOfTopic := footer.Metadata[metaTopic] == string(r.topic.ID())

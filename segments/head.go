@@ -28,7 +28,7 @@ type head struct {
 	Inexact []byte `json:"inexact,omitempty"` // a Roaring bitmap of such rows
 
 	// Secret is that of the topic's Hasher. Only an index without pages has it, so that a File can hash the keys
-	// of the segment. Release 8874cbe neither writes nor reads it.
+	// of the segment. Release 0.4.0 neither writes nor reads it.
 	Secret []byte `json:"digest_secret,omitempty"`
 }
 

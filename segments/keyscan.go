@@ -15,7 +15,7 @@ import (
 // A key index without pages (IndexInfo.HasNoPages) has only the filter. Pages take 20 bytes a row, nearly as much as a shredded row, and an
 // original needs them once, for its compaction. So a File makes them from the column of keys when it is asked for them.
 
-// UseHasher gives the file the hasher of its topic. Only an original that release 8874cbe has written needs it: if its
+// UseHasher gives the file the hasher of its topic. Only an original that release 0.4.0 has written needs it: if its
 // key index has no pages, Lookup, Pages and LiveIndex fail without one. Later indexes bring the hasher themselves.
 // Call it before the file is shared.
 func (f *File) UseHasher(h Hasher) { f.hasher = &h }

@@ -360,7 +360,7 @@ func TestLookupNeedsNoCallButOpen(t *testing.T) {
 	}
 }
 
-func TestAnIndexOf8874cbeWithoutPagesAsksForItsHasher(t *testing.T) {
+func TestAnIndexOfRelease040WithoutPagesAsksForItsHasher(t *testing.T) {
 	s := readGolden(t, filepath.Join("testdata", "golden-v2"))
 	f, err := Open(t.Context(), "object-1", s.data, s.index, s.info)
 	if err != nil {

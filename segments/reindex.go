@@ -22,14 +22,14 @@ func Reindex(ctx context.Context, object string, data Source, info Info, h Hashe
 	}
 	style, secrets := pagesAndFilter, [][]byte{nil}
 	if info.Index.HasNoPages {
-		style, secrets = onlyFilter, [][]byte{h.secret[:], nil} // release 8874cbe has left the secret out
+		style, secrets = onlyFilter, [][]byte{h.secret[:], nil} // release 0.4.0 has left the secret out
 	}
 	for _, outline.Secret = range secrets {
 		index, made, err := writeIndex(r.parts, outline, style)
 		if err != nil {
 			return nil, fmt.Errorf("reindex %s: %w", object, err)
 		}
-		if info.Index.FilterBytes == 0 { // manifests of release 7f1263a do not have it
+		if info.Index.FilterBytes == 0 { // manifests of release 0.1.0 do not have it
 			made.FilterBytes = 0
 		}
 		if made == info.Index {

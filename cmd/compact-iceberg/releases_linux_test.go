@@ -21,30 +21,30 @@ import (
 )
 
 // The other stores of releases are tested in cmd/internal/cases. These need all three programs.
-func TestTheStoreOf6fcb881WithAnIcebergTableOpensWhole(t *testing.T) {
+func TestTheStoreOfRelease020WithAnIcebergTableOpensWhole(t *testing.T) {
 	t.Parallel()
-	releasetest.Unpack(t, "6fcb881-more").Replay()
+	releasetest.Unpack(t, "0.2.0-more").Replay()
 }
 
-func TestTheStoreOf4eccab7OpensWholeAndGoesOnSyncing(t *testing.T) {
+func TestTheStoreOfRelease030OpensWholeAndGoesOnSyncing(t *testing.T) {
 	t.Parallel()
-	withSources(t, releasetest.Unpack(t, "4eccab7")).Replay()
+	withSources(t, releasetest.Unpack(t, "0.3.0")).Replay()
 }
 
-func TestProgramsOf4eccab7TakeTurnsWithTodays(t *testing.T) {
+func TestProgramsOfRelease030TakeTurnsWithTodays(t *testing.T) {
 	tier.Third(t)
 	t.Parallel()
-	old := releasetest.Build(t, "4eccab7", "compact", "compact-iceberg", "reader")
+	old := releasetest.Build(t, "0.3.0", "compact", "compact-iceberg", "reader")
 	for _, turns := range [][]string{{"", old}, {old}, {old, ""}, {"", "", old}} {
-		f := withSources(t, releasetest.Unpack(t, "4eccab7"))
+		f := withSources(t, releasetest.Unpack(t, "0.3.0"))
 		f.Programs = turns
 		f.Replay()
 	}
 }
 
-func TestTablesOf8874cbeAreRepairedAndKeepTheirTypes(t *testing.T) {
+func TestTablesOfRelease040AreRepairedAndKeepTheirTypes(t *testing.T) {
 	t.Parallel()
-	old := releasetest.Build(t, "8874cbe", "compact", "compact-iceberg")
+	old := releasetest.Build(t, "0.4.0", "compact", "compact-iceberg")
 	if got := inEngines(t, "upgrade.py", nil, old); got != "the tables are right\n" {
 		t.Error(got)
 	}

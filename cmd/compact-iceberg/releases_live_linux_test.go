@@ -14,22 +14,22 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
-func TestTheStoreOf8874cbeKeepsItsCursorsAndDoubts(t *testing.T) {
+func TestTheStoreOfRelease040KeepsItsCursorsAndDoubts(t *testing.T) {
 	t.Parallel()
 	unpackLive(t).Replay()
 }
 
 func unpackLive(t *testing.T) *releasetest.Folder {
-	f := releasetest.Unpack(t, "8874cbe-live")
+	f := releasetest.Unpack(t, "0.4.0-live")
 	f.Env = []string{"LEDGERFOLD_STORE=/proc/self/cwd/store"}
 	return f
 }
 
-func TestProgramsOf8874cbeTakeTurnsWithTodays(t *testing.T) {
+func TestProgramsOfRelease040TakeTurnsWithTodays(t *testing.T) {
 	t.Parallel()
-	old := releasetest.Build(t, "8874cbe", "compact", "compact-iceberg", "reader")
+	old := releasetest.Build(t, "0.4.0", "compact", "compact-iceberg", "reader")
 	replay := func(t *testing.T, turns ...string) {
-		for _, f := range []*releasetest.Folder{releasetest.Unpack(t, "8874cbe"), unpackLive(t)} {
+		for _, f := range []*releasetest.Folder{releasetest.Unpack(t, "0.4.0"), unpackLive(t)} {
 			f.Programs = turns
 			f.Replay()
 		}

@@ -172,7 +172,7 @@ type Settings struct {
 	EmptyDeletes bool
 
 	// KeysAsWritten keeps the keys of change events as the input has them, but for blanks and the schema around
-	// them, and the columns of Key in their order. Topics of release 7f1263a have such keys.
+	// them, and the columns of Key in their order. Topics of release 0.1.0 have such keys.
 	KeysAsWritten bool
 
 	// PassesOtherKeys is for a caller that checks the keys of change events itself. Without it, an event is refused if its key

@@ -48,7 +48,7 @@ type Decoded struct {
 	Bare  []byte         // not nil if the schema is "bytes", and these are to be stored instead of the JSON
 	Types *declared.Type // the same pointer for the same schema; nil if there are none
 
-	// IsRevised says that release 6fcb881 makes other JSON of the same data, or that another Style does.
+	// IsRevised says that release 0.2.0 makes other JSON of the same data, or that another Style does.
 	IsRevised bool
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// checksum is what a source knows of its lines. It is stored as JSON in Source.Origin. Release 6fcb881 keeps
+// checksum is what a source knows of its lines. It is stored as JSON in Source.Origin. Release 0.2.0 keeps
 // that member until it counts more lines itself, so a checksum is never out of date.
 type checksum struct {
 	Sum     uint64   `json:"sum,string"`

@@ -15,7 +15,7 @@ import (
 
 // A source keeps fingerprints of its first and its last line, and an input that differs in one of them is
 // another one, such as a log file after its rotation or a topic of Kafka that was made again. All releases
-// since 6fcb881 compare them, so their digest must not change. lines.go covers the lines between them.
+// since 0.2.0 compare them, so their digest must not change. lines.go covers the lines between them.
 
 // counted is the part that the cursors of lines and of offsets share: a manifest.Source with its fingerprints.
 type counted struct {

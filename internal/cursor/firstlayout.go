@@ -10,10 +10,10 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Release 7f1263a kept nothing of a source but its count, and knew records of Kafka also by their producers.
+// Release 0.1.0 kept nothing of a source but its count, and knew records of Kafka also by their producers.
 // The code in this file makes sure that an input which it has added adds nothing now.
 
-// legacyLines returns what release 7f1263a has counted of a source: 0 if it is new, or a later release has counted it.
+// legacyLines returns what release 0.1.0 has counted of a source: 0 if it is new, or a later release has counted it.
 func legacyLines(s manifest.Source) int64 {
 	if s != (manifest.Source{Name: s.Name, Lines: s.Lines}) {
 		return 0
@@ -27,7 +27,7 @@ type legacyOffsets struct {
 	isCompared bool // the first record was compared with the originals
 }
 
-// upgradeOffsets gives a source that release 7f1263a has counted the state of a log.
+// upgradeOffsets gives a source that release 0.1.0 has counted the state of a log.
 func upgradeOffsets(ctx context.Context, m *manifest.Manifest, source *manifest.Source) (*legacyOffsets, error) {
 	legacy := &legacyOffsets{lines: legacyLines(*source)}
 	if legacy.lines == 0 {
@@ -57,7 +57,7 @@ func upgradeOffsets(ctx context.Context, m *manifest.Manifest, source *manifest.
 // producerOfTransaction is the name of the producer of a transaction of Kafka.
 func producerOfTransaction(id segments.TxnID) string { return strconv.FormatUint(id.Most, 10) }
 
-// hasByProducer reports whether release 7f1263a has added a record, by what it has kept of the record's producer.
+// hasByProducer reports whether release 0.1.0 has added a record, by what it has kept of the record's producer.
 func hasByProducer(ctx context.Context, run *appender.Appender, rec *appender.Record) (bool, error) {
 	name := producerOfTransaction(rec.Txn)
 	if !rec.Kind.IsMarker() {
@@ -74,7 +74,7 @@ func hasByProducer(ctx context.Context, run *appender.Appender, rec *appender.Re
 	return rec.Offset.V <= lastOffset && (rec.Kind.IsMarker() || appender.HasSequence(p, &rec.Messages[0])), nil
 }
 
-// compareLegacy returns an error if a record is not the one that 7f1263a has added at its offset.
+// compareLegacy returns an error if a record is not the one that 0.1.0 has added at its offset.
 // That release kept no fingerprints, so the first and the last counted record are looked for in the
 // originals, whose entries are their offsets.
 func (c *offsets) compareLegacy(ctx context.Context, rec *appender.Record) error {

@@ -31,7 +31,7 @@ type lines struct {
 	confirmed manifest.Source // the source without the commit under way
 	sums      runningSums
 	summer                          // of sums; it is settled with their first line
-	formerSum segments.Null[uint64] // as release 4eccab7 has made it, once that differs; see Record.WasRefused
+	formerSum segments.Null[uint64] // as release 0.3.0 has made it, once that differs; see Record.WasRefused
 	hasBad    bool                  // some lines are bad records
 	isChecked bool                  // the input has the lines of the source
 	isOutrun  bool                  // since this run began, another one has counted lines beyond those read here

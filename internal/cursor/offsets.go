@@ -25,7 +25,7 @@ type offsets struct {
 	log    *partition // what the topic knows, with the records that were added since
 
 	late   []appender.Record // markers of open transactions past the end of the log
-	legacy *legacyOffsets    // nil unless release 7f1263a has created the topic
+	legacy *legacyOffsets    // nil unless release 0.1.0 has created the topic
 }
 
 const adviceForOffsets option.Text = "if this is a new file, or a topic that was created again, use a new {source NAME}"

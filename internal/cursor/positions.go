@@ -40,7 +40,7 @@ type positions struct {
 	dropper *mapping.Dropper               // for stored rows; nil until one needs it
 
 	origin      *manifest.Source // that the next commit adds
-	legacyLines int64            // that release 7f1263a has counted of the input
+	legacyLines int64            // that release 0.1.0 has counted of the input
 }
 
 // originSource is the source that keeps the origin of a topic's ledgers.
@@ -115,7 +115,7 @@ func (p *positions) Lookup(ctx context.Context, rec *appender.Record) (v appende
 	case has:
 		v.IsStored = true
 	}
-	// Release 7f1263a counted such inputs by their lines, and kept nothing of trimmed ledgers.
+	// Release 0.1.0 counted such inputs by their lines, and kept nothing of trimmed ledgers.
 	isLegacy := rec.Line <= p.legacyLines && !rec.ID.V.EntryPosition().After(p.run.Version().RetainedAfter)
 	switch {
 	case err != nil || v.IsStored || isLegacy:

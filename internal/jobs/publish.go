@@ -66,7 +66,7 @@ func (j *Runner) Publish(ctx context.Context, t *manifest.Topic, o PublishOption
 		}
 	}
 	if isLost, err := compacted.Manifest.HasLostTypes(ctx); err == nil && isLost {
-		j.log().Warn("the table has lost the types of its inputs, as when release 6fcb881 publishes it; when all programs are updated, set columns=typed", "topic", t.Name())
+		j.log().Warn("the table has lost the types of its inputs, as when release 0.2.0 publishes it; when all programs are updated, set columns=typed", "topic", t.Name())
 	}
 	o.Check = max(o.Check, publish.CheckSizes)
 	result, err := j.publish(ctx, t, o, compacted)

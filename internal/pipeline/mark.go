@@ -53,7 +53,7 @@ func (i instant) isOlder(age time.Duration, now time.Time) bool {
 
 const markFormat = "%016x.%016x.%016x.%016x.%016x.%016x.%016x.%016x.%016x.%x.%x"
 
-// oldMarkFields is the number of fields that release 4eccab7 writes. It ignores further ones.
+// oldMarkFields is the number of fields that release 0.3.0 writes. It ignores further ones.
 const oldMarkFields = 8
 
 func (m mark) String() string {

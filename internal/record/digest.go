@@ -12,7 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Sources store fingerprints and checksums that are made of these digests, and all releases since 6fcb881 compare them. So they
+// Sources store fingerprints and checksums that are made of these digests, and all releases since 0.2.0 compare them. So they
 // must not change.
 
 // Digester makes the digests of records. The zero value is ready to use. It is not safe for concurrent use.

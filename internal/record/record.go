@@ -99,7 +99,7 @@ type Record struct {
 	// Omissions has an entry for each message with such columns.
 	Omissions []Omission
 
-	// WasRefused says that release 4eccab7 has taken the record for a bad one because of such columns. Unlike with
+	// WasRefused says that release 0.3.0 has taken the record for a bad one because of such columns. Unlike with
 	// WasBad, only the checksums of that release and earlier ones have its Text.
 	WasRefused bool
 

@@ -102,7 +102,7 @@ func (b *Batch) Bytes() int {
 	return b.bytes
 }
 
-// AddChecksum sees that the stored shapes have the checksum of the values. Releases up to 8874cbe need it.
+// AddChecksum sees that the stored shapes have the checksum of the values. Releases up to 0.4.0 need it.
 func (b *Batch) AddChecksum() {
 	if !b.hasChecksum {
 		b.Print(func(int, []byte) {})

@@ -94,7 +94,7 @@ func withoutMetrics(e iceberg.ManifestEntry) (iceberg.ManifestEntry, error) {
 }
 
 // hasStaleBounds reports whether the oldest snapshot is after an erasure, and has bounds of files that it
-// removed. A purge of release 6fcb881 leaves such a snapshot.
+// removed. A purge of release 0.2.0 leaves such a snapshot.
 func (l *Log) hasStaleBounds(ctx context.Context, m table.Metadata, erased int64) (bool, error) {
 	oldest := slices.MinFunc(m.Snapshots(), func(a, b table.Snapshot) int { return cmp.Compare(a.SequenceNumber, b.SequenceNumber) })
 	if numberOf(m, publish.PropertyErased, 0) == erased || oldest.Summary == nil || int64(oldest.Summary.Properties.GetInt(propertyVersion, 0)) < erased {

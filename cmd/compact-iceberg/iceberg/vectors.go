@@ -16,7 +16,7 @@ import (
 )
 
 // Each deletion vector has a Puffin file of its own. The format allows many in one file, but DuckDB 1.5 then applies
-// the vector of one data file to another, and returns wrong rows without an error. Release 8874cbe and earlier wrote
+// the vector of one data file to another, and returns wrong rows without an error. Release 0.4.0 and earlier wrote
 // one file for all vectors of a commit, so the next commit copies those vectors apart.
 //
 // The first vector of a run is in d/vectors-<run>.puffin, and the further ones are in d/vectors-<n>.<run>.puffin.

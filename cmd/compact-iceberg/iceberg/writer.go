@@ -132,7 +132,7 @@ func remove(to *iceberg.ManifestWriter, e iceberg.ManifestEntry) (err error) {
 
 // listKey returns the key of the manifest list, once the manifests are written.
 //
-// Release 8874cbe and earlier recognize their own snapshots by this name, and take two shortcuts for them. They keep the
+// Release 0.4.0 and earlier recognize their own snapshots by this name, and take two shortcuts for them. They keep the
 // objects of such a snapshot by name, and would delete all its vectors but the first. And they trust that its files have the
 // columns that they would give the table, so a renamed column would become null. A number in the name makes them
 // treat the snapshot like that of another engine: they read its manifests, and check its files.

@@ -242,7 +242,7 @@ func TestTheDocumentedPermissionsAreEnough(t *testing.T) {
 				case "compact upgrade":
 					topic = "orders"
 					s.mu.Lock()
-					for path, file := range releasetest.Files(t, "7f1263a") {
+					for path, file := range releasetest.Files(t, "0.1.0") {
 						if key, ok := strings.CutPrefix(path, "store/"); ok && (!strings.HasPrefix(key, "topics/") || strings.HasPrefix(key, "topics/orders/")) {
 							s.objects["prefix/"+key] = file.Data
 						}

@@ -21,19 +21,19 @@ import (
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
 
-func TestTheStoreOf6fcb881OpensWhole(t *testing.T) {
+func TestTheStoreOfRelease020OpensWhole(t *testing.T) {
 	t.Parallel()
-	releasetest.Unpack(t, "6fcb881").Replay()
+	releasetest.Unpack(t, "0.2.0").Replay()
 }
 
-func TestTheStoreOf8874cbeOpensWhole(t *testing.T) {
+func TestTheStoreOfRelease040OpensWhole(t *testing.T) {
 	t.Parallel()
-	releasetest.Unpack(t, "8874cbe").Replay()
+	releasetest.Unpack(t, "0.4.0").Replay()
 }
 
-func TestTheStoresOf7f1263aOpenWholeAfterAnUpgrade(t *testing.T) {
+func TestTheStoresOfRelease010OpenWholeAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	for archive, topic := range map[string]string{"7f1263a": "devices", "7f1263a-more": "copy"} {
+	for archive, topic := range map[string]string{"0.1.0": "devices", "0.1.0-more": "copy"} {
 		t.Run(archive, func(t *testing.T) {
 			t.Parallel()
 			f := releasetest.Unpack(t, archive)
@@ -57,7 +57,7 @@ func TestTheStoresOf7f1263aOpenWholeAfterAnUpgrade(t *testing.T) {
 
 func TestAnUpgradedTopicIsPublishedErasedAndDeleted(t *testing.T) {
 	t.Parallel()
-	f := releasetest.Unpack(t, "7f1263a-more")
+	f := releasetest.Unpack(t, "0.1.0-more")
 	for _, command := range []string{"upgrade --all", "publish work", "erase work --key k3", "verify work"} {
 		f.Run(0, strings.Fields("compact "+command)...)
 	}
@@ -69,7 +69,7 @@ func TestAnUpgradedTopicIsPublishedErasedAndDeleted(t *testing.T) {
 
 func TestAnUpgradeReportsATopicThatLostItsVersions(t *testing.T) {
 	t.Parallel()
-	f := releasetest.Unpack(t, "7f1263a")
+	f := releasetest.Unpack(t, "0.1.0")
 	folders, _ := filepath.Glob(filepath.Join(f.Path, "store", "*", "m"))
 	if err := os.RemoveAll(folders[0]); err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func TestAnUpgradeReportsATopicThatLostItsVersions(t *testing.T) {
 
 func TestAnUpgradedSourceRefusesAnotherLog(t *testing.T) {
 	t.Parallel()
-	f := releasetest.Unpack(t, "7f1263a")
+	f := releasetest.Unpack(t, "0.1.0")
 	f.Run(0, "compact", "upgrade", "kafka")
 	for value, code := range map[string]int{"1": 0, "other": 6} {
 		record := fmt.Appendf(nil, `{"topic":"t","partition":0,"offset":0,"ts":1772323200000,"key":"a","payload":%q}`+"\n", value)
@@ -97,7 +97,7 @@ func TestAnUpgradedSourceRefusesAnotherLog(t *testing.T) {
 // fails before or after it takes effect, or takes effect after the next process.
 func TestAnUpgradeCanBeKilledAnywhere(t *testing.T) {
 	t.Parallel()
-	files := releasetest.Files(t, "7f1263a")
+	files := releasetest.Files(t, "0.1.0")
 	oldStore := func() objstore.Store {
 		s := new(mem.Store)
 		for name, file := range files {
@@ -193,11 +193,11 @@ func keptIn(t *testing.T, s objstore.Store, name string) string {
 	return string(text)
 }
 
-func TestProgramsOf6fcb881TakeTurnsWithTodays(t *testing.T) {
+func TestProgramsOfRelease020TakeTurnsWithTodays(t *testing.T) {
 	t.Parallel()
-	old := releasetest.Build(t, "6fcb881", "compact", "reader")
+	old := releasetest.Build(t, "0.2.0", "compact", "reader")
 	for _, turns := range [][]string{{"", old}, {old, ""}, {"", "", old}}[:tier.Depth(t, 1, 3)] {
-		f := releasetest.Unpack(t, "6fcb881")
+		f := releasetest.Unpack(t, "0.2.0")
 		f.Programs = turns
 		f.Replay()
 

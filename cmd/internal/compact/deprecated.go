@@ -14,7 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// The files deprecated*.go have the flags, JSON fields and metrics that only scripts for release 7f1263a
+// The files deprecated*.go have the flags, JSON fields and metrics that only scripts for release 0.1.0
 // need. Answers embed the fields. docs/reference/upgrading.md lists them with their successors.
 
 // describedTopics is how many topics without new messages a run over all topics opens, only to print their

@@ -150,7 +150,7 @@ var outcomes = []struct {
 	{segments.ErrPosition, Usage, ""},
 	{segments.ErrTxnID, Usage, ""},
 
-	{manifest.ErrUpgrade, Failed, "nothing was changed, and no data is lost. Replace all programs of 7f1263a, then run `compact upgrade --all`; see docs/reference/upgrading.md"},
+	{manifest.ErrUpgrade, Failed, "nothing was changed, and no data is lost. Replace all programs of 0.1.0, then run `compact upgrade --all`; see docs/reference/upgrading.md"},
 	{manifest.ErrNoVersions, Corrupt, "restore that folder from a backup or from the versions of the bucket; `compact delete TOPIC` removes what is left of the topic"},
 	{manifest.ErrDamaged, Corrupt, "what was committed is kept, and messages can still be added. `compact status TOPIC` says how to get the objects back"},
 	{manifest.ErrMissing, Corrupt, hintRestore},

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 )
 
-// MarshalJSON adds the name that release 7f1263a had for deletion_bytes.
+// MarshalJSON adds the name that release 0.1.0 had for deletion_bytes.
 func (t tierStats) MarshalJSON() ([]byte, error) {
 	type current tierStats
 	return json.Marshal(struct {

@@ -68,7 +68,7 @@ type Time struct {
 	form   form
 }
 
-// Earlier returns the time that release 4eccab7 has stored for the text, unless its file had a version counter.
+// Earlier returns the time that release 0.3.0 has stored for the text, unless its file had a version counter.
 func (t *Time) Earlier() segments.Millis {
 	if t.IsNumber && t.form != digitDate && t.form != spreadsheet {
 		return t.Former

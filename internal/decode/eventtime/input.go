@@ -55,7 +55,7 @@ type Reading struct {
 	// another unit than theirs. Its source probably has that unit.
 	HasOtherUnit bool
 
-	// WasBad says that release 4eccab7 has refused the number, and that a topic without a unit does. It depends only on
+	// WasBad says that release 0.3.0 has refused the number, and that a topic without a unit does. It depends only on
 	// the input.
 	WasBad bool
 }

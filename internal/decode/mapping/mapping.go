@@ -73,7 +73,7 @@ type Result struct {
 	IsTimeCut                bool // the event time ends an unended row, and looks half written beside that of the row before
 	EventNanos               int32
 
-	// EarlierTime is the event time as release 4eccab7 has stored it. The fingerprints of lines with several rows have it.
+	// EarlierTime is the event time as release 0.3.0 has stored it. The fingerprints of lines with several rows have it.
 	EarlierTime segments.Null[segments.Millis]
 
 	written *writtenTime // nil without Rules.EventTime; may be nil with Err

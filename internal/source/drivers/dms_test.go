@@ -99,7 +99,7 @@ func TestAReloadWithAnUntouchedPartLeavesTheSourceUsable(t *testing.T) {
 			t.Errorf("the topic has a state without a path, or %v", err)
 		}
 
-		// Release 8874cbe has stored the state of the first part without its path here, and took that for the record of a snapshot.
+		// Release 0.4.0 has stored the state of the first part without its path here, and took that for the record of a snapshot.
 		stray := manifest.Source{Name: "s=", Lines: 4, Last: manifest.Fingerprint{Line: 4, Digest: 1}}
 		_, err := f.topic.Commit(t.Context(), manifest.Change{Edit: manifest.Append{After: f.latest().Last, Sources: []manifest.Source{stray}}})
 		f.ok(err)

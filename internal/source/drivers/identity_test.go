@@ -64,7 +64,7 @@ func TestAFileWithoutAnAliasIsFoundFromTheShellsFolder(t *testing.T) {
 	resolved, err := filepath.EvalSymlinks(filepath.Join(w.dir, "release/1.csv"))
 	w.ok(err)
 
-	// Release 4eccab7 stores the same items, but for the alias.
+	// Release 0.3.0 stores the same items, but for the alias.
 	var items []manifest.Source
 	for _, name := range []string{"s:", "s:" + filepath.Join(w.dir, "current/1.csv"), "s=" + filepath.Join(w.dir, "current/1.csv")} {
 		item, isKnown, err := w.latest().Source(t.Context(), name)

@@ -20,9 +20,9 @@ import (
 
 func TestASourceNoticesEveryChange(t *testing.T) {
 	for release, forget := range map[string]func(*manifest.Source){
-		"this":    func(*manifest.Source) {},
-		"6fcb881": func(s *manifest.Source) { s.Origin = "" },
-		"7f1263a": func(s *manifest.Source) { *s = manifest.Source{Name: s.Name, Lines: s.Lines} },
+		"this":  func(*manifest.Source) {},
+		"0.2.0": func(s *manifest.Source) { s.Origin = "" },
+		"0.1.0": func(s *manifest.Source) { *s = manifest.Source{Name: s.Name, Lines: s.Lines} },
 	} {
 		t.Run(release, func(t *testing.T) {
 			w := newWorld(t)

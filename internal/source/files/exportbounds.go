@@ -19,7 +19,7 @@ import (
 //	[17/]region=eu/part-0.csv
 //
 // But a date may also name a partition of an export, as in v7/order_date=2025-03-01/, and a folder without one may be an export,
-// as 2026/week-9/. Release 8874cbe has read these two right: its exports ended at the first folder below a year and a month.
+// as 2026/week-9/. Release 0.4.0 has read these two right: its exports ended at the first folder below a year and a month.
 // Where the two bounds group the files differently, the keys decide, since successive exports share keys and the parts of one
 // export do not.
 //

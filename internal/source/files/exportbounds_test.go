@@ -159,7 +159,7 @@ func TestAMarkerAboveThePartsCompletesTheirExport(t *testing.T) {
 	w.syncs("cd")
 }
 
-// Release 8874cbe has taken the last subfolder for the export, and has left the same record.
+// Release 0.4.0 has taken the last subfolder for the export, and has left the same record.
 func TestATopicWithOnlyAPartOfItsExportGetsTheRestButNoErasedKey(t *testing.T) {
 	w := newExportsWorld(t)
 	w.export("2026/12/region=us/a.csv", "cd")
@@ -172,7 +172,7 @@ func TestATopicWithOnlyAPartOfItsExportGetsTheRestButNoErasedKey(t *testing.T) {
 	}
 }
 
-// Release 8874cbe has taken each day for one export, and has left the same record as the first import here.
+// Release 0.4.0 has taken each day for one export, and has left the same record as the first import here.
 func TestATopicThatHasHadWholeDaysKeepsTheirHoursTogether(t *testing.T) {
 	w := newExportsWorld(t)
 	w.export("dt=2026-12-01/a.csv", "ab")

@@ -169,7 +169,7 @@ func (c exportChooser) isRecorded(e *export) bool {
 }
 
 // hasReadPartBeforeErasure reports whether the topic has taken a part of an export for the whole, and a key was erased since.
-// Release 8874cbe did that with the last subfolder of a monthly export.
+// Release 0.4.0 did that with the last subfolder of a monthly export.
 func (c exportChooser) hasReadPartBeforeErasure(e *export) bool {
 	part := c.record.Name
 	if part == e.name || !strings.HasPrefix(part, e.name) || c.version.ErasedIn == 0 {

@@ -191,7 +191,7 @@ func sortByTimes(files []*File) {
 	})
 }
 
-// inFormerOrder returns the files of a folder or a pattern in the order of release 4eccab7, on which the digests of its
+// inFormerOrder returns the files of a folder or a pattern in the order of release 0.3.0, on which the digests of its
 // exports depend.
 func inFormerOrder(files []*File) (sorted []*File) {
 	files = slices.Clone(files)

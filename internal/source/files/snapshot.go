@@ -106,7 +106,7 @@ func (t *target) refuseSnapshots(ctx context.Context) error {
 		return nil
 	}
 	record, isKnown, err := t.Latest.Source(ctx, t.job().snapshotSource())
-	// With a full load, release 8874cbe could store the state of a file under the same name.
+	// With a full load, release 0.4.0 could store the state of a file under the same name.
 	isFileState := record.Origin == "" || noteOf(record) != (note{})
 	if isKnown && !isFileState {
 		return source.Usagef("source %q has brought snapshots, and without {snapshot} the keys that it lacks would stay", t.Source).

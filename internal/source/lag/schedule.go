@@ -29,7 +29,7 @@ type Schedule struct {
 	IsPartial bool `json:"partial,omitempty"`
 }
 
-// isKnown is false in the reports of the release 8874cbe.
+// isKnown is false in the reports of the release 0.4.0.
 func (s Schedule) isKnown() bool { return s.Program != "" || s.File != "" }
 
 // isSameAs reports whether two schedules seem to run the same sync file, which may have been edited in between.

@@ -60,7 +60,7 @@ func (r *importer) eachChange(ctx context.Context, use func(*change) error) erro
 				return err
 			}
 		}
-		if !r.truncatesParts(&c) { // release 8874cbe does not count these; repeating one before the next change deletes nothing
+		if !r.truncatesParts(&c) { // release 0.4.0 does not count these; repeating one before the next change deletes nothing
 			c.number++
 		}
 		c.index++

@@ -19,7 +19,7 @@ import (
 type definition struct {
 	catalog.Record `json:",embed"`
 
-	// Digests is one of the digests that it was stored with. Release 8874cbe changes those, and leaves the definition as it is.
+	// Digests is one of the digests that it was stored with. Release 0.4.0 changes those, and leaves the definition as it is.
 	Digests string `json:"digests"`
 
 	// Left is the end of the log when the table was first found dropped or renamed, or 0. See former.go.

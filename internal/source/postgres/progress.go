@@ -42,7 +42,7 @@ type record struct {
 	Overtaken int          `json:"overtaken,omitzero"` // cycles in a row that have found it further
 	Topics    []fact       `json:"topics"`
 
-	// Address and Started say where the slot was last read; see reader. Release 8874cbe writes neither.
+	// Address and Started say where the slot was last read; see reader. Release 0.4.0 writes neither.
 	Address string `json:"address,omitempty"`
 	Started string `json:"started,omitempty"`
 

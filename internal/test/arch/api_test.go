@@ -86,7 +86,7 @@ func changesOfMovedTypes(then, now []*types.Package) (messages []string) {
 }
 
 // lastRelease is the release that new names are counted from.
-const lastRelease = "8874cbe"
+const lastRelease = "0.4.0"
 
 // TestEachNewExportedNameIsMeantForUsers keeps the API small, because a release promises each of its names for good.
 func TestEachNewExportedNameIsMeantForUsers(t *testing.T) {
@@ -116,7 +116,7 @@ func TestEachNewExportedNameIsMeantForUsers(t *testing.T) {
 }
 
 func TestNewNamesOfEachKindAreFound(t *testing.T) {
-	added := addedNames(readAPI(t, "testdata/4eccab7.api.gz"), readAPI(t, "testdata/8874cbe.api.gz"))
+	added := addedNames(readAPI(t, "testdata/0.3.0.api.gz"), readAPI(t, "testdata/0.4.0.api.gz"))
 	for _, name := range []string{
 		"scan.Latest", "segments.LayoutColumns", "segments.File.UseHasher", "manifest.Manifest.Postgres", "ledgerfold.Topic.Rebuild",
 		"internal/pipeline.Result.Repair",

@@ -57,19 +57,20 @@ func untar(t *testing.T, in io.Reader) fstest.MapFS {
 
 // Build builds programs of a release from the history of the repository, and returns their
 // folder. It puts the test into the second tier.
-func Build(t *testing.T, commit string, names ...string) string {
+func Build(t *testing.T, release string, names ...string) string {
 	t.Helper()
 	tier.Second(t)
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	must(t, err)
+	commit := commitOf(t, strings.TrimSpace(string(top)), release)
 	source, err := exec.Command("git", "-C", strings.TrimSpace(string(top)), "archive", commit).Output()
 	if err != nil {
 		t.Fatalf("git archive %s: %v; the clone needs its history", commit, err)
 	}
 	programs := t.TempDir()
 	// With the GOFLAGS of the tests, so that the libraries come from the build cache. If these have -trimpath, as in
-	// the gate, so do the packages of the release.
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", programs)
+	// the gate, so do the packages of the release. The build profile would double the time.
+	build := exec.Command("go", "build", "-pgo=off", "-ldflags=-s -w", "-o", programs)
 	for _, name := range names {
 		build.Args = append(build.Args, "./cmd/"+name)
 	}

@@ -42,7 +42,7 @@ func (w *world) holders(text string) (data, log []string) {
 }
 
 // BoundsThatAnErasureHasLeftArePurged tests a Delta table whose old files were deleted without their log,
-// as release 6fcb881 purges.
+// as release 0.2.0 purges.
 func BoundsThatAnErasureHasLeftArePurged(t *testing.T, format Format) {
 	w := newWorld(t, format)
 	w.add("aaron=1", "bob=2")

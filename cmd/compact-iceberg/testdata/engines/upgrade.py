@@ -1,4 +1,4 @@
-"""Lets release 8874cbe and today's programs take turns with the same tables: upgrade.py FOLDER_OF_THE_RELEASE"""
+"""Lets release 0.4.0 and today's programs take turns with the same tables: upgrade.py FOLDER_OF_THE_RELEASE"""
 
 import datetime
 import glob

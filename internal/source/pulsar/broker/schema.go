@@ -20,7 +20,7 @@ type schemas struct {
 	warn     func(string)
 
 	// keepsBytes says that the topic may have stored native Protobuf, or messages without a schema version, as they were sent.
-	// Release 8874cbe did so. If the topic decoded them from now on, it could have the same key in two spellings, and its
+	// Release 0.4.0 did so. If the topic decoded them from now on, it could have the same key in two spellings, and its
 	// readers would get values in two encodings.
 	keepsBytes bool
 
