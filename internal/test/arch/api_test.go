@@ -6,12 +6,14 @@ import (
 	"compress/gzip"
 	"errors"
 	"flag"
+	"fmt"
 	"go/token"
 	"go/types"
 	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +24,7 @@ import (
 )
 
 var (
-	release = flag.String("release", "", "record the API as that of the release with this `name`")
+	release = flag.String("release", "", "record the API as that of the release with this `version`")
 	source  = flag.String("source", "../../..", "`folder` with the source of the release to record")
 )
 
@@ -37,21 +39,95 @@ func TestTheAPIOfEachReleaseStillWorks(t *testing.T) {
 		t.Fatalf("found %q, %v", names, err)
 	}
 	now := publicPackages(t, "../../..")
-	nowInJSON := jsonNames(now)
 	for _, name := range names {
-		then := readAPI(t, name)
-		for _, c := range apidiff.ModuleChanges(&apidiff.Module{Path: top, Packages: then}, &apidiff.Module{Path: top, Packages: now}).Changes {
-			if !c.Compatible && !isOnlyMove(c.Message) {
-				t.Errorf("%s: %s", name, c.Message)
+		for _, message := range incompatibleChanges(readAPI(t, name), now) {
+			if name != "testdata/0.4.0.api.gz" || !lostInRelease050.MatchString(message) {
+				t.Errorf("%s: %s", name, message)
 			}
 		}
-		for _, message := range changesOfMovedTypes(then, now) {
-			t.Errorf("%s: %s", name, message)
+	}
+}
+
+// lostInRelease050 matches a method of 0.4.0 that 0.5.0 was released without, and the internal type of its parameter.
+var lostInRelease050 = regexp.MustCompile(`\bHealth\.WithSources: removed$|^internal/source/lag\.Source\.`)
+
+// incompatibleChanges describes what can break a program that was written for the packages then.
+func incompatibleChanges(then, now []*types.Package) (messages []string) {
+	for _, c := range apidiff.ModuleChanges(&apidiff.Module{Path: top, Packages: then}, &apidiff.Module{Path: top, Packages: now}).Changes {
+		if !c.Compatible && !isOnlyMove(c.Message) {
+			messages = append(messages, c.Message)
 		}
-		for field, was := range jsonNames(then) {
-			if is := nowInJSON[field]; is != was {
-				t.Errorf("%s: %s: its name in JSON changed from %q to %q", name, field, was, is)
+	}
+	was, is := walkAPI(then), walkAPI(now)
+	messages = append(messages, changesOfInternalTypes(was, is)...)
+	for field, name := range was.jsonNames {
+		if is.jsonNames[field] != name {
+			messages = append(messages, fmt.Sprintf("%s: its name in JSON changed from %q to %q", field, name, is.jsonNames[field]))
+		}
+	}
+	return messages
+}
+
+// changesOfInternalTypes returns the incompatible changes of the internal types that an alias, a field or a signature exposes.
+// apidiff compares a type of another package only by its name, so it must be given those packages, too.
+func changesOfInternalTypes(was, is apiWalk) (messages []string) {
+	for name := range was.names {
+		if !is.names[name] {
+			messages = append(messages, name+": removed")
+		}
+	}
+	reports := map[[2]*types.Package]apidiff.Report{}
+	for name, old := range was.types {
+		current := is.types[name]
+		if current == nil || !isInternal(current.Pkg().Path()) {
+			continue
+		}
+		pair := [2]*types.Package{old.Pkg(), current.Pkg()}
+		if _, isKnown := reports[pair]; !isKnown {
+			reports[pair] = apidiff.Changes(pair[0], pair[1])
+		}
+		for _, c := range reports[pair].Changes {
+			subject := strings.FieldsFunc(c.Message, func(r rune) bool { return strings.ContainsRune("(*).:[ ", r) })[0]
+			if subject == old.Name() && !c.Compatible && !isOnlyMove(c.Message) {
+				messages = append(messages, current.Pkg().Path()+": "+c.Message)
 			}
+		}
+	}
+	return messages
+}
+
+func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
+
+func TestAChangeOfAnExposedInternalTypeIsFound(t *testing.T) {
+	const recorded = "testdata/0.5.0.api.gz"
+	then, now := readAPI(t, recorded), readAPI(t, recorded)
+	if found := incompatibleChanges(then, now); len(found) > 0 {
+		t.Fatalf("a release differs from itself: %q", found)
+	}
+
+	result := walkAPI(now).types["internal/pipeline.Result"].Type().(*types.Named)
+	var fields []*types.Var
+	var tags []string
+	for i, field := range slices.Collect(result.Underlying().(*types.Struct).Fields()) {
+		tag := result.Underlying().(*types.Struct).Tag(i)
+		switch field.Name() {
+		case "Repair":
+			continue
+		case "Topic":
+			field = types.NewField(token.NoPos, field.Pkg(), field.Name(), types.Typ[types.Int], false)
+		case "State":
+			tag = `json:"outcome"`
+		}
+		fields, tags = append(fields, field), append(tags, tag)
+	}
+	result.SetUnderlying(types.NewStruct(fields, tags))
+
+	found := strings.Join(incompatibleChanges(then, now), "\n")
+	for _, want := range []string{
+		"Result.Repair: removed", "Result.Topic: changed from string to int", `Result.State: its name in JSON changed from "state" to "outcome"`,
+	} {
+		if !strings.Contains(found, want) {
+			t.Errorf("want %q among the changes, got:\n%s", want, found)
 		}
 	}
 }
@@ -70,23 +146,8 @@ func isOnlyMove(message string) bool {
 	return isChange && before == after
 }
 
-// changesOfMovedTypes returns the incompatible changes of what the new package has taken over.
-func changesOfMovedTypes(then, now []*types.Package) (messages []string) {
-	withPath := func(list []*types.Package, path string) *types.Package {
-		return list[slices.IndexFunc(list, func(p *types.Package) bool { return p.Path() == path })]
-	}
-	moved := types.Unalias(withPath(now, movedFrom).Scope().Lookup("Record").Type()).(*types.Named).Obj().Pkg()
-	for _, c := range apidiff.Changes(withPath(then, movedFrom), moved).Changes {
-		name := strings.FieldsFunc(c.Message, func(r rune) bool { return strings.ContainsRune("(*).:", r) })[0]
-		if !c.Compatible && moved.Scope().Lookup(name) != nil {
-			messages = append(messages, c.Message)
-		}
-	}
-	return messages
-}
-
 // lastRelease is the release that new names are counted from.
-const lastRelease = "0.4.0"
+const lastRelease = "0.5.0"
 
 // TestEachNewExportedNameIsMeantForUsers keeps the API small, because a release promises each of its names for good.
 func TestEachNewExportedNameIsMeantForUsers(t *testing.T) {
@@ -131,17 +192,23 @@ func TestNewNamesOfEachKindAreFound(t *testing.T) {
 }
 
 func addedNames(then, now []*types.Package) map[string]bool {
-	added := exportedNames(now)
-	for name := range exportedNames(then) {
+	added := walkAPI(now).names
+	for name := range walkAPI(then).names {
 		delete(added, name)
 	}
 	return added
 }
 
-// exportedNames returns what other modules can use of some packages, as "manifest.Topic" and "manifest.Topic.Commit". This
-// includes the fields and methods of internal and unexported types, if an alias, a field or a signature leads to them.
-func exportedNames(public []*types.Package) map[string]bool {
-	w := apiWalk{names: map[string]bool{}, seen: map[*types.TypeName]bool{}}
+// apiWalk is what other modules can use of some packages. This includes the fields and methods of internal and unexported
+// types, if an alias, a field or a signature leads to them.
+type apiWalk struct {
+	names     map[string]bool            // such as "manifest.Topic" and "manifest.Topic.Commit"
+	types     map[string]*types.TypeName // the named types of this module
+	jsonNames map[string]string          // that tags give to fields; apidiff ignores tags
+}
+
+func walkAPI(public []*types.Package) apiWalk {
+	w := apiWalk{names: map[string]bool{}, types: map[string]*types.TypeName{}, jsonNames: map[string]string{}}
 	for _, p := range public {
 		for _, name := range p.Scope().Names() {
 			object := p.Scope().Lookup(name)
@@ -151,12 +218,7 @@ func exportedNames(public []*types.Package) map[string]bool {
 			}
 		}
 	}
-	return w.names
-}
-
-type apiWalk struct {
-	names map[string]bool
-	seen  map[*types.TypeName]bool
+	return w
 }
 
 // follow adds the members of a type, and of the types that it leads to. Those of a type without a name count as the owner's.
@@ -172,17 +234,20 @@ func (w apiWalk) follow(owner string, typ types.Type) {
 		typ = typ.Origin()
 		name := typ.Obj()
 		isOurs := name.Pkg() != nil && strings.HasPrefix(name.Pkg().Path(), top)
-		if !isOurs || w.seen[name] {
+		if !isOurs || w.types[qualified(name)] != nil {
 			return
 		}
-		w.seen[name] = true
+		w.types[qualified(name)] = name
 		for method := range typ.Methods() {
 			w.addMember(qualified(name), method)
 		}
 		w.follow(qualified(name), typ.Underlying())
 	case *types.Struct:
-		for field := range typ.Fields() {
+		for i, field := range slices.Collect(typ.Fields()) {
 			w.addMember(owner, field)
+			if tag, _, _ := strings.Cut(reflect.StructTag(typ.Tag(i)).Get("json"), ","); tag != "" && tag != "-" {
+				w.jsonNames[owner+"."+field.Name()] = tag
+			}
 			if field.Embedded() { // its members are promoted, also if its own name is not exported
 				w.follow(owner, field.Type())
 			}
@@ -231,7 +296,7 @@ func publicPackages(t *testing.T, folder string) (public []*types.Package) {
 	var paths []string
 	for _, p := range load(loader.NeedName|loader.NeedFiles, "./...") {
 		_, _ = os.ReadDir(p.Dir) // so that go test does not reuse its result after a file has changed
-		if p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
+		if p.Name != "main" && !isInternal(p.PkgPath) {
 			paths = append(paths, p.PkgPath)
 		}
 	}
@@ -239,25 +304,6 @@ func publicPackages(t *testing.T, folder string) (public []*types.Package) {
 		public = append(public, p.Types)
 	}
 	return public
-}
-
-// jsonNames returns the names that tags give to the fields of exported structs. apidiff ignores tags.
-func jsonNames(list []*types.Package) map[string]string {
-	names := map[string]string{}
-	for _, p := range list {
-		for _, name := range p.Scope().Names() {
-			s, isStruct := p.Scope().Lookup(name).Type().Underlying().(*types.Struct)
-			if !isStruct || !token.IsExported(name) {
-				continue
-			}
-			for i := range s.NumFields() {
-				if tag, _, _ := strings.Cut(reflect.StructTag(s.Tag(i)).Get("json"), ","); tag != "" && tag != "-" {
-					names[p.Path()+"."+name+"."+s.Field(i).Name()] = tag
-				}
-			}
-		}
-	}
-	return names
 }
 
 func writeAPI(t *testing.T, name string, list []*types.Package) {
