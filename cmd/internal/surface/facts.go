@@ -19,6 +19,7 @@ var (
 	flagLine    = regexp.MustCompile(`(?m)^  (--[\w-]+)(?:, (-[\w-]+))?( VALUE)?  .*?( \(repeatable\))?(?: \(default: ([\w.:/-]+)\))?$`)
 	variables   = regexp.MustCompile(`Each option has an environment variable, such as (\w+)LOG_LEVEL for --log-level(.*)\.`)
 	settingLine = regexp.MustCompile(`(?m)^  ([a-z_]+)=(\S+)`)
+	keyLine     = regexp.MustCompile("(?m)^\\| `([a-z.-]+)` \\|")
 	metricType  = regexp.MustCompile(`(?m)^# TYPE (.*)`)
 	series      = regexp.MustCompile(`(?m)^(\w+(?:\{.*\})?) `)
 )
@@ -86,6 +87,17 @@ func (f facts) addSettings(help string) {
 	for _, m := range settingLine.FindAllStringSubmatch(help, -1) {
 		for choice := range strings.SplitSeq(m[2], "|") {
 			f.add("setting %s=%s", m[1], choice)
+		}
+	}
+}
+
+// addKeys adds the keys in the reference of the sync file. Its first table has those of the file, and the others those of a source.
+func (f facts) addKeys(page string) {
+	_, tables, _ := strings.Cut(page, "\n| key |")
+	ofFile, ofSource, _ := strings.Cut(tables, "\n| key |")
+	for place, table := range map[string]string{"file": ofFile, "source": ofSource} {
+		for _, m := range keyLine.FindAllStringSubmatch(table, -1) {
+			f.add("key of a sync %s: %s", place, m[1])
 		}
 	}
 }

@@ -6,10 +6,12 @@
 package surface
 
 import (
+	"errors"
 	"flag"
 	"io"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,22 +31,27 @@ var (
 )
 
 // Check runs testdata/surface.script, and compares its facts with testdata/surface.txt. The test must have
-// called testscript.Main. The script has a store, a free $ADDRESS, and these commands:
+// called testscript.Main. The script has a store, a free $ADDRESS, a $WEBHOOK that keeps its last request in the file
+// webhook.json, and these commands:
 //
 //	help PROGRAM                notes its commands, arguments and flags
 //	settings                    notes the settings in the last output, which is that of compact help set
+//	keys PAGE                   notes the keys of a sync file; a test keeps that page equal to the code
 //	json PROGRAM COMMAND ...    runs it, and notes the fields of the output; after "!" it must fail
 //	fields FILE                 notes the fields of a file of JSON lines
 //	metrics FILE                notes the metrics in a file
 //	route METHOD PATH [BODY]    sends a request to $ADDRESS, and notes the answer
 //	capture NAME PATTERN        sets a variable to the group of a pattern in the last output
-func Check(t *testing.T) {
+func Check(t *testing.T) { CheckScript(t, "surface") }
+
+// CheckScript is Check for testdata/NAME.script and testdata/NAME.txt, with more environment variables as NAME=value.
+func CheckScript(t *testing.T, base string, env ...string) {
 	seen := facts{}
 	// testscript runs in a parallel subtest, which this one waits for.
-	if !t.Run("script", func(t *testing.T) { testscript.Run(t, params(t, seen)) }) {
+	if !t.Run("script", func(t *testing.T) { testscript.Run(t, params(t, seen, base, env)) }) {
 		return
 	}
-	const name = "testdata/surface.txt"
+	name := "testdata/" + base + ".txt"
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -66,14 +73,16 @@ func Check(t *testing.T) {
 
 type script = testscript.TestScript
 
-func params(t *testing.T, f facts) testscript.Params {
+func params(t *testing.T, f facts, base string, vars []string) testscript.Params {
 	address := peers.FreeAddress(t)
 	return testscript.Params{
-		Files:               []string{"testdata/surface.script"},
+		Files:               []string{"testdata/" + base + ".script"},
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("LEDGERFOLD_STORE", filepath.Join(env.WorkDir, "store"))
+			env.Vars = append(env.Vars, vars...)
 			env.Setenv("ADDRESS", address)
+			env.Setenv("WEBHOOK", startWebhook(t, filepath.Join(env.WorkDir, "webhook.json")))
 			env.Setenv("COLUMNS", "1000") // one line of help for each flag
 			if *programs != "" {
 				env.Setenv("PATH", *programs+string(os.PathListSeparator)+env.Getenv("PATH"))
@@ -89,6 +98,11 @@ func params(t *testing.T, f facts) testscript.Params {
 				}
 			},
 			"settings": func(s *script, _ bool, _ []string) { f.addSettings(s.ReadFile("stdout")) },
+			"keys": func(s *script, _ bool, args []string) {
+				page, err := os.ReadFile(args[0])
+				s.Check(err)
+				f.addKeys(string(page))
+			},
 			"json": func(s *script, fails bool, args []string) {
 				if err := s.Exec(args[0], append(args[1:], "-o", "json")...); (err != nil) != fails {
 					s.Fatalf("the command ended with %v", err)
@@ -108,6 +122,21 @@ func params(t *testing.T, f facts) testscript.Params {
 			},
 		},
 	}
+}
+
+// startWebhook returns the URL of a server that writes the body of each POST to a file.
+func startWebhook(t *testing.T, file string) string {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost {
+			return
+		}
+		body, err := io.ReadAll(r.Body)
+		if err := errors.Join(err, os.WriteFile(file, body, 0o600)); err != nil {
+			t.Error(err)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 // route sends a request, as soon as the server has started. The body of the answer becomes the last output.
