@@ -16,20 +16,72 @@ import (
 
 func TestTheStoreOfRelease040KeepsItsCursorsAndDoubts(t *testing.T) {
 	t.Parallel()
-	unpackLive(t).Replay()
+	unpackLive(t, "0.4.0").Replay()
 }
 
-func unpackLive(t *testing.T) *releasetest.Folder {
-	f := releasetest.Unpack(t, "0.4.0-live")
+func TestTheStoreOfRelease050KeepsItsCursorsAndMarks(t *testing.T) {
+	t.Parallel()
+	f := unpackLive(t, "0.5.0")
+	f.WantFeatures("public.orders", "postgres_cursor", "postgres_money", "zoneless_times", "column_checksums")
+	f.WantFeatures("public.orders.changes", "history_name")
+	f.WantFeatures("public.prices", "postgres_select")
+	f.WantFeatures("public.parts", "postgres_backfill")
+	f.WantFeatures("carts", "pulsar_decoding")
+	f.WantFeatures("trips", "column_checksums", "source_sums")
+	f.WantFeatures("docs", "inexact_rows")
+	f.WantFeatures("meters", "replay_base")
+	f.WantFinishedBackfill("trips")
+	f.WantFinishedBackfill("public.stock")
+	f.WantFiles("store/*/j/*/splits")
+	f.WantFiles("store/slots/*/*/*.json")
+	f.WantFiles("store/sync/delta_table/trips/*")
+	f.WantFiles("store/sync/iceberg_table/zones/*")
+	f.Replay()
+}
+
+func unpackLive(t *testing.T, release string) *releasetest.Folder {
+	f := releasetest.Unpack(t, release+"-live")
 	f.Env = []string{"LEDGERFOLD_STORE=/proc/self/cwd/store"}
 	return f
 }
 
 func TestProgramsOfRelease040TakeTurnsWithTodays(t *testing.T) {
 	t.Parallel()
-	old := releasetest.Build(t, "0.4.0", "compact", "compact-iceberg", "reader")
+	old := takeTurnsOnArchives(t, "0.4.0")
+	t.Run("on Postgres and Pulsar", func(t *testing.T) {
+		tier.Third(t)
+		s := startLiveSources(t)
+		s.addPulsar()
+		s.takeTurns(old)
+	})
+}
+
+func TestProgramsOfRelease050TakeTurnsWithTodays(t *testing.T) {
+	t.Parallel()
+	old := takeTurnsOnArchives(t, "0.5.0", "0.5.0-locator")
+	t.Run("on Postgres with both methods", func(t *testing.T) {
+		s := startLiveSources(t)
+		s.addSelect()
+		s.takeTurns(old)
+	})
+	t.Run("on Postgres and Pulsar", func(t *testing.T) {
+		tier.Third(t)
+		s := startLiveSources(t)
+		s.addPulsar()
+		s.takeTurns(old)
+	})
+}
+
+// takeTurnsOnArchives replays the two archives of a release, and any further ones, with its programs and today's in turn.
+// It returns the folder of the release's programs.
+func takeTurnsOnArchives(t *testing.T, release string, further ...string) (old string) {
+	old = releasetest.Build(t, release, "compact", "compact-iceberg", "reader")
 	replay := func(t *testing.T, turns ...string) {
-		for _, f := range []*releasetest.Folder{releasetest.Unpack(t, "0.4.0"), unpackLive(t)} {
+		folders := []*releasetest.Folder{releasetest.Unpack(t, release), unpackLive(t, release)}
+		for _, archive := range further {
+			folders = append(folders, releasetest.Unpack(t, archive))
+		}
+		for _, f := range folders {
 			f.Programs = turns
 			f.Replay()
 		}
@@ -39,54 +91,75 @@ func TestProgramsOfRelease040TakeTurnsWithTodays(t *testing.T) {
 		tier.Third(t)
 		replay(t, old, "")
 	})
-
-	// An archive cannot hold the servers that its cursors belong to, so the release begins these topics here.
-	t.Run("on Postgres and Pulsar", func(t *testing.T) {
-		tier.Third(t)
-		s := startLiveSources(t)
-		for round, programs := range []string{old, old, "", "", old, ""} {
-			s.change(round)
-			s.Programs = []string{programs}
-			s.Run(0, "compact", "sync")
-			s.Programs = []string{old, ""}
-			if s.check(); t.Failed() {
-				t.Fatalf("in round %d, with the programs in %q", round, programs)
-			}
-		}
-	})
+	return old
 }
 
-// liveSources is a folder whose sync file reads two tables and two topics of Pulsar. All four get the same changes.
+// liveSources is a folder whose sync file reads tables of Postgres, and perhaps topics of Pulsar. All get the same changes.
 type liveSources struct {
 	*releasetest.Folder
-	db     *peers.Database
-	topics []*peers.PulsarTopic
+	db           *peers.Database
+	tables       []string
+	pulsarTopics []*peers.PulsarTopic
+
+	syncFile string
+	topics   []string // that the sync file names
+	logs     []string // these, and their histories
 
 	state   map[string]int // the value n of each key
 	changes int
 }
 
-const liveSyncFile = `store: /proc/self/cwd/store
-sources:
-  - {from: "postgres://postgres@${POSTGRES}/postgres", publication: lake, table: orders, topic: orders, history: true}
-  - {from: "postgres://postgres@${POSTGRES}/postgres", publication: lake, table: notes, topic: notes, set: {layout: rows}}
-  - {from: "${PULSAR}/carts", topic: carts, history: true}
-  - {from: "${PULSAR}/clicks", topic: clicks, set: {layout: rows}}
-`
-
+// startLiveSources starts with two tables that are read by replication.
 func startLiveSources(t *testing.T) *liveSources {
-	db, pulsar := peers.StartPostgres(t), peers.Pulsar(t)
-	db.Query(`create table orders (id int primary key, n int); create table notes (like orders including all);
-		create publication lake for table orders, notes`)
-	namespace := pulsar.Namespace(t, "public")
+	db := peers.StartPostgres(t)
 	f := &releasetest.Folder{T: t, Path: t.TempDir(), Env: []string{
 		"LEDGERFOLD_STORE=/proc/self/cwd/store", "POSTGRES=" + db.Host + ":" + db.Port, "PGPASSWORD=" + db.Password,
-		"PULSAR=" + pulsar.Plain + "/" + namespace.Name,
 	}}
-	if err := os.WriteFile(filepath.Join(f.Path, "ledgerfold.yaml"), []byte(liveSyncFile), 0o600); err != nil {
-		t.Fatal(err)
+	s := &liveSources{Folder: f, db: db, syncFile: "store: /proc/self/cwd/store\nsources:\n", state: map[string]int{}}
+	s.addTables("publication: lake", "orders", "notes")
+	db.Query("create publication lake for table orders, notes")
+	return s
+}
+
+func (s *liveSources) addSelect() { s.addTables("method: select", "prices", "rates") }
+
+func (s *liveSources) addTables(options, first, second string) {
+	s.db.Query(fmt.Sprintf("create table %s (id int primary key, n int); create table %s (like %[1]s including all)", first, second))
+	s.tables = append(s.tables, first, second)
+	s.addPair(`from: "postgres://postgres@${POSTGRES}/postgres", `+options+", table: NAME", first, second)
+}
+
+func (s *liveSources) addPulsar() {
+	pulsar := peers.Pulsar(s.T)
+	namespace := pulsar.Namespace(s.T, "public")
+	s.Env = append(s.Env, "PULSAR="+pulsar.Plain+"/"+namespace.Name)
+	s.pulsarTopics = append(s.pulsarTopics, namespace.Create("carts", 2), namespace.Create("clicks", 0))
+	s.addPair(`from: "${PULSAR}/NAME"`, "carts", "clicks")
+}
+
+// addPair adds two sources to the sync file. NAME in their options stands for the topic.
+func (s *liveSources) addPair(options, first, second string) {
+	s.syncFile += strings.ReplaceAll("  - {"+options+", topic: NAME, history: true}\n", "NAME", first)
+	s.syncFile += strings.ReplaceAll("  - {"+options+", topic: NAME, set: {layout: rows}}\n", "NAME", second)
+	s.topics = append(s.topics, first, second)
+	s.logs = append(s.logs, first, first+"_history", second)
+}
+
+// takeTurns lets a release begin the topics, because an archive cannot hold the servers that its cursors belong to. Then
+// the release's programs and today's alternate.
+func (s *liveSources) takeTurns(old string) {
+	if err := os.WriteFile(filepath.Join(s.Path, "ledgerfold.yaml"), []byte(s.syncFile), 0o600); err != nil {
+		s.T.Fatal(err)
 	}
-	return &liveSources{Folder: f, db: db, topics: []*peers.PulsarTopic{namespace.Create("carts", 2), namespace.Create("clicks", 0)}, state: map[string]int{}}
+	for round, programs := range []string{old, old, "", "", old, ""} {
+		s.change(round)
+		s.Programs = []string{programs}
+		s.Run(0, "compact", "sync")
+		s.Programs = []string{old, ""}
+		if s.check(); s.T.Failed() {
+			s.T.Fatalf("in round %d, with the programs in %q", round, programs)
+		}
+	}
 }
 
 // change adds two keys, updates the second key of the round before, and deletes its first.
@@ -105,18 +178,20 @@ func (s *liveSources) change(round int) {
 			statement, value = fmt.Sprintf("delete from TABLE where id = %d;", id), nil
 			delete(s.state, key)
 		}
-		sql.WriteString(strings.Replace(statement, "TABLE", "orders", 1) + strings.Replace(statement, "TABLE", "notes", 1))
+		for _, table := range s.tables {
+			sql.WriteString(strings.Replace(statement, "TABLE", table, 1))
+		}
 		messages = append(messages, peers.PulsarMessage{Key: []byte(key), Value: value})
 	}
 	s.db.Query(sql.String())
-	for _, topic := range s.topics {
+	for _, topic := range s.pulsarTopics {
 		topic.Produce(peers.PulsarSend{Messages: messages})
 	}
 }
 
 // check wants each topic to be healthy, with the right state, and each log and history to have each change once.
 func (s *liveSources) check() {
-	for _, topic := range []string{"orders", "notes", "carts", "clicks"} {
+	for _, topic := range s.topics {
 		for range s.Programs {
 			out, _ := s.Run(0, "reader", "read", topic, "--latest", "--select", "id,n", "-o", "ndjson")
 			got := map[string]int{}
@@ -132,7 +207,7 @@ func (s *liveSources) check() {
 			}
 		}
 	}
-	for _, topic := range []string{"orders", "orders_history", "notes", "carts", "carts_history", "clicks"} {
+	for _, topic := range s.logs {
 		if log, _ := s.Run(0, "reader", "read", topic, "-o", "ndjson"); strings.Count(log, "\n") != s.changes {
 			s.T.Errorf("want %d changes in %s, got\n%s", s.changes, topic, log)
 		}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +30,45 @@ func TestTheStoreOfRelease020OpensWhole(t *testing.T) {
 func TestTheStoreOfRelease040OpensWhole(t *testing.T) {
 	t.Parallel()
 	releasetest.Unpack(t, "0.4.0").Replay()
+}
+
+func TestTheStoreOfRelease050OpensWhole(t *testing.T) {
+	t.Parallel()
+	f := releasetest.Unpack(t, "0.5.0")
+	f.WantFeatures("cargo", "column_checksums", "source_sums")
+	f.WantFeatures("orders", "replay_base")
+	f.WantFeatures("gauges", "replay_base")
+	f.WantFinishedBackfill("cargo")
+	f.WantFiles("store/sync/delta_table/cargo/*")
+	f.Replay()
+}
+
+// A run replaces a locator that it cannot read, and gives the same answers. So the answers alone would not show that
+// today's programs understand the locator.
+func TestRunsUseTheLocatorOfRelease050(t *testing.T) {
+	t.Parallel()
+	const locators = "store/*/x/*/*.locator"
+	f := releasetest.Unpack(t, "0.5.0-locator")
+	shards := f.WantFiles(locators)
+	f.Replay()
+	if now := f.WantFiles(locators); !slices.Equal(now, shards) {
+		t.Errorf("the locator had the shards %q, and now has %q", shards, now)
+	}
+
+	// The locator has not stayed merely because runs ignore it: they notice when it is damaged.
+	for _, shard := range shards {
+		name := filepath.Join(f.Path, shard)
+		body, err := os.ReadFile(name)
+		clear(body)
+		if err := errors.Join(err, os.WriteFile(name, body, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.Run(0, "compact", "ingest", "keys", "inputs/later.ndjson", "--source", "again")
+	f.Run(0, "compact", "run", "keys")
+	if now := f.WantFiles(locators); slices.Equal(now, shards) {
+		t.Error("a run has not replaced the damaged locator")
+	}
 }
 
 func TestTheStoresOfRelease010OpenWholeAfterAnUpgrade(t *testing.T) {

@@ -5,9 +5,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/releasetest"
 )
 
 // TestEveryProgramInstalls checks what go install with a version needs, and that releases have each program.
@@ -43,6 +46,37 @@ func TestEveryProgramInstalls(t *testing.T) {
 		}
 		if !regexp.MustCompile(`COPY.* ` + program + ` `).Match(read("deploy/Dockerfile")) {
 			t.Errorf("the image lacks %s", program)
+		}
+	}
+}
+
+func TestEachReleaseHasItsStoreAndItsAPI(t *testing.T) {
+	commits := releasetest.Commits(t, "../../..")
+	if commits[lastRelease] == "" {
+		t.Errorf("the table in %s lacks release %s", releasetest.TablePage, lastRelease)
+	}
+	for version := range commits {
+		glob(t, "internal/test/releasetest/testdata/"+version+".tar.gz")
+		if version != "0.1.0" { // 0.2.0 has replaced its API
+			glob(t, "internal/test/arch/testdata/"+version+".api.gz")
+		}
+	}
+}
+
+// TestOnlyOneTableNamesTheCommitsOfReleases checks the pages and all Go source, which has the messages of the programs.
+func TestOnlyOneTableNamesTheCommitsOfReleases(t *testing.T) {
+	commits := releasetest.Commits(t, "../../..")
+	if len(commits) < 5 {
+		t.Fatalf("the table in %s has only %v", releasetest.TablePage, commits)
+	}
+	for name, text := range filesWith(t, ".md", ".go", ".txtar") {
+		if name == releasetest.TablePage {
+			text = releasetest.TableRow.ReplaceAllString(text, "")
+		}
+		for version, commit := range commits {
+			if strings.Contains(text, commit[:7]) {
+				t.Errorf("%s names the commit %s; call that release %s", name, commit, version)
+			}
 		}
 	}
 }

@@ -12,7 +12,10 @@ import (
 )
 
 // sources returns the Go files and the scripts of tests, by their paths in the repository.
-func sources(t *testing.T) map[string]string {
+func sources(t *testing.T) map[string]string { return filesWith(t, ".go", ".txtar") }
+
+// filesWith returns the files with some extensions, by their paths in the repository.
+func filesWith(t *testing.T, extensions ...string) map[string]string {
 	t.Helper()
 	root, files := os.DirFS("../../.."), map[string]string{}
 	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -21,7 +24,7 @@ func sources(t *testing.T) map[string]string {
 			return err
 		case entry.IsDir() && name != "." && entry.Name()[0] == '.':
 			return fs.SkipDir
-		case path.Ext(name) != ".go" && path.Ext(name) != ".txtar":
+		case !slices.Contains(extensions, path.Ext(name)):
 			return nil
 		}
 		text, err := fs.ReadFile(root, name)
