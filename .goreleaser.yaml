@@ -15,7 +15,7 @@ builds:
     main: ./cmd/compact
     binary: compact
     env: [CGO_ENABLED=0]
-    flags: [-trimpath]
+    flags: [-trimpath, -pgo=cmd/compact/release.pgo]
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}" # the same source gives the same bytes
     goos: [linux, darwin, windows]
@@ -24,10 +24,12 @@ builds:
     id: reader
     main: ./cmd/reader
     binary: reader
+    flags: [-trimpath]
   - <<: *program
     id: compact-iceberg
     main: ./cmd/compact-iceberg
     binary: compact-iceberg
+    flags: [-trimpath]
   - <<: *program
     id: lambda
     binary: bootstrap # the name that AWS Lambda wants

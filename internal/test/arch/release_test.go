@@ -13,6 +13,24 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/releasetest"
 )
 
+// Go applies a file default.pgo to every build, which then compiles all libraries a second time.
+func TestOnlyReleasesUseTheBuildProfile(t *testing.T) {
+	if found, _ := filepath.Glob("../../../cmd/*/default.pgo"); len(found) > 0 {
+		t.Errorf("rename %q, and name it in .goreleaser.yaml", found)
+	}
+	config, err := os.ReadFile("../../../.goreleaser.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	flag := regexp.MustCompile(`-pgo=([\w/.]+)`).FindSubmatch(config)
+	if flag == nil {
+		t.Fatal(".goreleaser.yaml names no profile")
+	}
+	if _, err := os.Stat("../../../" + string(flag[1])); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestEveryProgramInstalls checks what go install with a version needs, and that releases have each program.
 func TestEveryProgramInstalls(t *testing.T) {
 	read := func(name string) []byte {
