@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -75,7 +76,7 @@ func (c *cycle) auditedTopics(ctx context.Context, only string) (topics []string
 		if s.isSingle() {
 			c.owners[s.topicFor(s.Name)] = s
 		} else if err := c.find(ctx, s).err; err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", place(c.file.Name, s.line), err))
+			errs = append(errs, fmt.Errorf("%s: %w", syncfile.Place(c.file.Name, s.line), err))
 		}
 	}
 	if only != "" && c.sourceOf(only) != nil {

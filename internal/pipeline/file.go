@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,11 +16,19 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/lazy"
 	"github.com/ledgerfold/ledgerfold/internal/util/names"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
+
+// DefaultFile is the sync file that commands look for in the current folder.
+const DefaultFile = commandline.DefaultFile
+
+// ErrFile says that a sync file is wrong. The error has a line for each mistake. Nothing was done.
+var ErrFile = syncfile.ErrFile
 
 // File describes a pipeline. Read and Parse make one.
 type File struct {
@@ -120,7 +127,7 @@ type ParseOptions struct {
 
 // Read reads a file, which can be a pipe. Errors are those of os.ReadFile, the cause of ctx, and ErrFile.
 func Read(ctx context.Context, name string, o ParseOptions) (*File, error) {
-	body, err := readBody(ctx, name)
+	body, err := syncfile.ReadBody(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -130,86 +137,120 @@ func Read(ctx context.Context, name string, o ParseOptions) (*File, error) {
 // Parse checks the text of a file, whose relative paths begin in the folder of its name. It opens nothing.
 // The error is ErrFile.
 func Parse(name string, body []byte, o ParseOptions) (*File, error) {
-	d := &document{name: name, getenv: o.Getenv, secrets: make(map[string]string)}
-	if d.getenv == nil {
-		d.getenv = os.Getenv
+	if o.Getenv == nil {
+		o.Getenv = os.Getenv
 	}
+	d := syncfile.NewDocument(name, o.Getenv)
 	f := Empty()
-	f.Name, f.folder = name, folderOf(name)
-	if root := d.parse(body); root != nil {
-		f.read(d, d.entries(root, "the file"), o.Flags)
+	f.Name, f.folder = name, syncfile.FolderOf(name)
+	if root := d.Parse(body); root != nil {
+		f.read(d, d.Entries(root, "the file"), o.Flags)
 	}
 	for _, address := range []string{f.Alarms.Notify, f.Alarms.Heartbeat} {
 		if strings.Contains(address, "://") {
-			d.hide(address)
+			d.Hide(address)
 		}
 	}
-	f.hider = names.NewHider(d.secrets)
-	if err := d.err(); err != nil {
+	f.hider = names.NewHider(d.Secrets())
+	if err := d.Err(); err != nil {
 		return nil, f.HideIn(err)
 	}
 	return f, nil
 }
 
-func (f *File) read(d *document, top []entry, flags []string) {
+// HasMistake reports whether any sync would refuse a file, whatever the variables that are not set here. It is false if the file cannot
+// be read. flags are those of ParseOptions.
+func HasMistake(ctx context.Context, name string, flags []string) bool {
+	mistakesWith := func(unset string) []string {
+		getenv := func(variable string) string { return cmp.Or(os.Getenv(variable), unset) }
+		_, err := Read(ctx, name, ParseOptions{Getenv: getenv, Flags: flags})
+		if !errors.Is(err, ErrFile) {
+			return nil
+		}
+		return strings.Split(err.Error(), "\n")[1:]
+	}
+	others := mistakesWith("value-of-a-variable")
+	return slices.ContainsFunc(mistakesWith(""), func(mistake string) bool { return slices.Contains(others, mistake) })
+}
+
+func (f *File) read(d *syncfile.Document, top []syncfile.Entry, flags []string) {
 	var defaults keys
 	var sources []*yaml.Node
 	for _, e := range top {
-		switch i := slices.Index(namesOf(FileKeys), e.key); {
-		case e.key == "defaults":
-			defaults = readKeys(d, e.value, true)
-		case e.key == "sources":
-			sources = slices.DeleteFunc(items(e.value), isNull)
+		switch i := slices.Index(namesOf(FileKeys), e.Key); {
+		case e.Key == "defaults":
+			defaults = readKeys(d, e.Value, true)
+		case e.Key == "sources":
+			sources = slices.DeleteFunc(syncfile.Items(e.Value), syncfile.IsNull)
 		case i >= 0:
-			if text := d.text(e); text != "" {
+			if text := d.Text(e); text != "" {
 				if err := FileKeys[i].set(f, text); err != nil {
-					d.wrong(e.line, "%s: %v", e.key, err)
+					d.Wrong(e.Line, "%s: %v", e.Key, err)
 				}
 			}
-		case slices.Contains(flags, e.key):
-			if f.Flags[e.key] = d.text(e); strings.HasSuffix(e.key, "-secret") {
-				d.hide(f.Flags[e.key])
-			} else if strings.HasSuffix(e.key, "-file") {
-				f.Flags[e.key] = source.InFolder(f.folder, f.Flags[e.key])
+		case slices.Contains(flags, e.Key):
+			if f.Flags[e.Key] = d.Text(e); strings.HasSuffix(e.Key, "-secret") {
+				d.Hide(f.Flags[e.Key])
+			} else if strings.HasSuffix(e.Key, "-file") {
+				f.Flags[e.Key] = source.InFolder(f.folder, f.Flags[e.Key])
 			}
-		case strings.HasPrefix(e.key, "x-"): // a place for anchors
-		case e.key == "every", e.key == "shard", e.key == "dry-run":
-			d.wrong(e.line, "%s belongs on the command line, as --%[1]s", e.key)
-		case e.key != "source" && slices.Contains(slices.Concat(sourceKeyNames(), manifest.SettingNames()), e.key):
-			d.wrong(e.line, "%s belongs under defaults, or to a source", e.key)
+		case strings.HasPrefix(e.Key, "x-"): // a place for anchors
+		case e.Key == "every", e.Key == "shard", e.Key == "dry-run":
+			d.Wrong(e.Line, "%s belongs on the command line, as --%[1]s", e.Key)
+		case e.Key != "source" && slices.Contains(slices.Concat(sourceKeyNames(), manifest.SettingNames()), e.Key):
+			d.Wrong(e.Line, "%s belongs under defaults, or to a source", e.Key)
 		default:
-			d.unknown(e, "key", slices.Concat(namesOf(FileKeys), flags))
+			noteUnknown(d, e, "key", slices.Concat(namesOf(FileKeys), flags))
 		}
 	}
 	for _, n := range sources {
-		if d.hasGivenUp {
+		if d.HasGivenUp() {
 			break
 		}
 		own := readKeys(d, n, false)
 		f.sources = append(f.sources, f.readSource(d, n.Line, own, defaults))
 	}
-	if len(d.mistakes) > 0 {
+	if d.HasMistakes() {
 		return // what follows would repeat them in other words
 	}
 	if len(sources) == 0 {
-		d.wrong(0, "it has no sources")
+		d.Wrong(0, "it has no sources")
 	}
-	if len(sources) > maxSources {
-		d.wrong(sources[maxSources].Line, "the file has more than %d sources; use patterns, or several files", maxSources)
+	if len(sources) > syncfile.MaxSources {
+		d.Wrong(sources[syncfile.MaxSources].Line, "the file has more than %d sources; use patterns, or several files", syncfile.MaxSources)
 		return
 	}
 	for i, s := range f.sources {
 		if err := s.check(f.sources[:i]); err != nil {
-			d.wrong(s.line, "%v", err)
+			d.Wrong(s.line, "%v", err)
 		}
 	}
 }
 
-// hide notes a secret, unless it is known as a variable.
-func (d *document) hide(secret string) { d.secrets[secret] = cmp.Or(d.secrets[secret], "***") }
+// noteUnknown notes a key that is none of the known ones.
+func noteUnknown(d *syncfile.Document, e syncfile.Entry, kind string, known []string) {
+	if d.HasGivenUp() {
+		return
+	}
+	const longestShown = 100
+	if len(e.Key) > longestShown {
+		e.Key = e.Key[:longestShown] + "..."
+	}
+	advice := "docs/reference/sync-file.md lists them"
+	if nearest := names.Nearest(e.Key, known); nearest != "" {
+		advice = "did you mean " + nearest + "?"
+	}
+	if slices.Contains(namesOf(FileKeys), e.Key) {
+		advice = "it belongs at the top of the file, beside sources"
+	}
+	if syncfile.IsNull(e.Value) && e.Value.Value == "" {
+		advice += " (between braces, write a value with commas as [a, b] or in quotes)"
+	}
+	d.Wrong(e.Line, "unknown %s %q; %s", kind, e.Key, advice)
+}
 
 // keys are those of a source, or the defaults.
-type keys struct{ options, settings []entry }
+type keys struct{ options, settings []syncfile.Entry }
 
 func sourceKeyNames() []string {
 	list := namesOf(SourceKeys)
@@ -219,63 +260,60 @@ func sourceKeyNames() []string {
 	return list
 }
 
-func readKeys(d *document, n *yaml.Node, areDefaults bool) (k keys) {
+func readKeys(d *syncfile.Document, n *yaml.Node, areDefaults bool) (k keys) {
 	what, known := "a source", sourceKeyNames()
 	if areDefaults {
 		what, known = "defaults", slices.Concat(manifest.SettingNames(), known)
 	}
-	for _, e := range d.entries(n, what) {
-		switch isSetting := slices.Contains(manifest.SettingNames(), e.key); {
-		case e.key == "set":
-			k.settings = append(k.settings, d.entries(e.value, "set")...)
+	for _, e := range d.Entries(n, what) {
+		switch isSetting := slices.Contains(manifest.SettingNames(), e.Key); {
+		case e.Key == "set":
+			k.settings = append(k.settings, d.Entries(e.Value, "set")...)
 		case isSetting && areDefaults:
 			k.settings = append(k.settings, e)
-		case e.key == "columns" && e.value.Value == string(manifest.ColumnsDetect): // as an option, it would name the one column of a CSV file
-			d.wrong(e.line, "columns: detect is a setting of the topic; write set: {columns: detect}")
-		case slices.Contains(known, e.key):
+		case e.Key == "columns" && e.Value.Value == string(manifest.ColumnsDetect): // as an option, it would name the one column of a CSV file
+			d.Wrong(e.Line, "columns: detect is a setting of the topic; write set: {columns: detect}")
+		case slices.Contains(known, e.Key):
 			k.options = append(k.options, e)
 		case isSetting:
-			d.wrong(e.line, "%s is a setting of the topic; write set: {%[1]s: VALUE}", e.key)
+			d.Wrong(e.Line, "%s is a setting of the topic; write set: {%[1]s: VALUE}", e.Key)
 		default:
-			d.unknown(e, "key", slices.Concat(known, manifest.SettingNames()))
+			noteUnknown(d, e, "key", slices.Concat(known, manifest.SettingNames()))
 		}
 	}
 	return k
 }
 
-func (f *File) readSource(d *document, line int, own, defaults keys) *spec {
+func (f *File) readSource(d *syncfile.Document, line int, own, defaults keys) *spec {
 	s := &spec{line: line, publishes: true}
 	s.options.MergePartitions = true
 	var way strings.Builder
-	for _, e := range overlay(defaults.options, own.options) {
-		switch e.key {
+	for _, e := range syncfile.Overlay(defaults.options, own.options) {
+		switch e.Key {
 		case "topic":
-			s.topic = d.text(e)
+			s.topic = d.Text(e)
 		case "to":
-			s.to = source.InFolder(f.folder, d.text(e))
+			s.to = source.InFolder(f.folder, d.Text(e))
 		case "history":
 			s.readHistory(d, e)
 		case "exclude":
-			for _, text := range d.texts(e) {
+			for _, text := range d.Texts(e) {
 				s.exclude = append(s.exclude, text)
 				s.excluded = append(s.excluded, names.Pattern(text))
 			}
 		default:
-			if isSecret := s.setOption(d, e); !isSecret && len(d.mistakes) == 0 { // a wrong list may be huge
-				fmt.Fprintln(&way, e.key, e.written())
+			if isSecret := s.setOption(d, e); !isSecret && !d.HasMistakes() { // a wrong list may be huge
+				fmt.Fprintln(&way, e.Key, e.Written())
 			}
 		}
 	}
 	s.way = way.String()
 	o := &s.options
-	if _, isOwn := lookUp(own.options, "merge-partitions"); !isOwn && (!drivers.Outline(*o).HasPartitions || o.Format.Partition.Valid) {
+	if _, isOwn := syncfile.LookUp(own.options, "merge-partitions"); !isOwn && (!drivers.Outline(*o).HasPartitions || o.Format.Partition.Valid) {
 		o.MergePartitions = false
 	}
-	drivers.Complete(o, f.folder, func(variable string) string {
-		d.hide(d.getenv(variable))
-		return d.getenv(variable)
-	})
-	s.readSettings(d, overlay(defaults.settings, own.settings))
+	drivers.Complete(o, f.folder, d.SecretVariable)
+	s.readSettings(d, syncfile.Overlay(defaults.settings, own.settings))
 	return s
 }
 
@@ -291,26 +329,26 @@ var (
 // isUserOfDatabase reports whether the login of an address is only the name of a role. In other addresses it may be a token.
 func isUserOfDatabase(address string) bool { return userOfDatabase().MatchString(address) }
 
-func (s *spec) setOption(d *document, e entry) (isSecret bool) {
-	definition := drivers.Definitions[slices.IndexFunc(drivers.Definitions, func(o source.Definition) bool { return o.Name == e.key })]
-	if definition.Kind != source.List && d.text(e) == "" {
+func (s *spec) setOption(d *syncfile.Document, e syncfile.Entry) (isSecret bool) {
+	definition := drivers.Definitions[slices.IndexFunc(drivers.Definitions, func(o source.Definition) bool { return o.Name == e.Key })]
+	if definition.Kind != source.List && d.Text(e) == "" {
 		return definition.IsSecret
 	}
-	for _, text := range d.texts(e) {
+	for _, text := range d.Texts(e) {
 		if m := login.FindStringSubmatch(text); definition.IsSecret {
-			d.hide(text)
+			d.Hide(text)
 		} else if m != nil && !isUserOfDatabase(text) {
-			d.hide(m[1])
+			d.Hide(m[1])
 		}
 		for _, m := range passwordParameter().FindAllStringSubmatch(text, -1) {
-			d.hide(strings.Trim(m[2], "'"))
+			d.Hide(strings.Trim(m[2], "'"))
 		}
 		if err := definition.Set(&s.options, text); err != nil {
-			d.wrong(e.line, "%s", option.PlainKey.Respell(err))
+			d.Wrong(e.Line, "%s", option.PlainKey.Respell(err))
 		}
 	}
-	if e.key == "from" {
-		s.from = passwordParameter().ReplaceAllString(e.written(), "${1}***")
+	if e.Key == "from" {
+		s.from = passwordParameter().ReplaceAllString(e.Written(), "${1}***")
 		if !isUserOfDatabase(s.from) {
 			s.from = login.ReplaceAllString(s.from, "://***@")
 		}
@@ -318,55 +356,41 @@ func (s *spec) setOption(d *document, e entry) (isSecret bool) {
 	return definition.IsSecret
 }
 
-func (s *spec) readSettings(d *document, list []entry) {
+func (s *spec) readSettings(d *syncfile.Document, list []syncfile.Entry) {
 	all := manifest.DefaultSettings()
 	for _, e := range list {
-		if !slices.Contains(manifest.SettingNames(), e.key) {
-			d.spend(e.line, len(e.key)) // as a default, it comes again for each source
-			d.unknown(e, "setting", manifest.SettingNames())
+		if !slices.Contains(manifest.SettingNames(), e.Key) {
+			d.Spend(e.Line, len(e.Key)) // as a default, it comes again for each source
+			noteUnknown(d, e, "setting", manifest.SettingNames())
 			continue
 		}
-		text := d.text(e)
-		if e.value.Tag == "!!bool" {
+		text := d.Text(e)
+		if e.Value.Tag == "!!bool" {
 			text = strings.ToLower(text)
 		}
-		next, err := all.With(e.key + "=" + text)
+		next, err := all.With(e.Key + "=" + text)
 		if err = cmp.Or(err, next.Validate()); err == nil {
-			all, s.settings = next, append(s.settings, e.key+"="+text)
+			all, s.settings = next, append(s.settings, e.Key+"="+text)
 		} else if text != "" {
-			d.wrong(e.line, "%v", err)
+			d.Wrong(e.Line, "%v", err)
 		}
-		if e.key == "publish" {
+		if e.Key == "publish" {
 			s.publishes = all.Publish
 		}
 	}
 	if err := all.CheckHistory(); err != nil && s.history == manifest.HistoryOn {
-		d.wrong(s.line, "%v", err)
+		d.Wrong(s.line, "%v", err)
 	}
 }
 
-func (s *spec) readHistory(d *document, e entry) {
-	switch text := d.text(e); strings.ToLower(text) {
+func (s *spec) readHistory(d *syncfile.Document, e syncfile.Entry) {
+	switch text := d.Text(e); strings.ToLower(text) {
 	case "true":
 		s.history = manifest.HistoryOn
 	case "false":
 		s.history = manifest.HistoryOff
 	case "": // reported by text
 	default:
-		d.wrong(e.line, "history: %q is neither true nor false", text)
+		d.Wrong(e.Line, "history: %q is neither true nor false", text)
 	}
-}
-
-// folderOf returns the folder of a file without symbolic links. Inputs are known by their paths, which must not
-// depend on the way by which a shell has come there.
-func folderOf(name string) string {
-	folder := filepath.Dir(name)
-	if folder == "/dev" || folder == "/dev/fd" { // a pipe
-		folder = "."
-	}
-	written, _ := filepath.Abs(folder)
-	if resolved, err := filepath.EvalSymlinks(written); err == nil && resolved != written {
-		return resolved
-	}
-	return folder
 }

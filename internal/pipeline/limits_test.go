@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
 )
 
 // repeated returns n copies of a format, in which %[1]d counts from 1 and %[2]d from 0.
@@ -24,8 +26,8 @@ func TestAFileBeyondALimitIsRefused(t *testing.T) {
 	)
 	long := strings.Repeat("x", 100<<10)
 	for name, c := range map[string]struct{ text, want string }{
-		"the largest file":      {source + strings.Repeat("#", maxFileBytes-len(source)), ""},
-		"one byte more":         {source + strings.Repeat("#", maxFileBytes-len(source)+1), "larger than 1 MiB"},
+		"the largest file":      {source + strings.Repeat("#", syncfile.MaxFileBytes-len(source)), ""},
+		"one byte more":         {source + strings.Repeat("#", syncfile.MaxFileBytes-len(source)+1), "larger than 1 MiB"},
 		"merges of merges":      {first + repeated(12, "x-%[1]d: &a%[1]d {<<: [*a%[2]d, *a%[2]d, *a%[2]d, *a%[2]d]}\n") + "sources: [{from: a, <<: *a12}]", expanded},
 		"merges of nothing":     {"x-0: &a0 {}\n" + repeated(30, "x-%[1]d: &a%[1]d {<<: [*a%[2]d, *a%[2]d]}\n") + "sources: [{from: a, <<: *a30}]", expanded},
 		"lists of lists":        {"x-0: &a0 [x]\n" + repeated(40, "x-%[1]d: &a%[1]d [*a%[2]d, *a%[2]d]\n") + "sources: [{from: a, key: *a40}]", "takes one value"},
@@ -36,10 +38,10 @@ func TestAFileBeyondALimitIsRefused(t *testing.T) {
 		"deep brackets":         {"x-0: " + strings.Repeat("[", 20_000), "invalid YAML"},
 		"a long alias":          {"x-0: &a " + long + "\nsources: [{from: a, exclude: [" + strings.Repeat("x, ", 9) + "x], columns: [" + strings.Repeat("*a, ", 99) + "*a]}]", expanded},
 		"a long default":        {"defaults: {source: " + long + "}\nsources:\n" + repeated(100, "- {from: a%[1]d-%[2]d}\n"), expanded},
-		"a long list":           {"sources: [{from: a, key: [" + strings.Repeat("k, ", maxListValues) + "k]}]", "more than 5000 values"},
+		"a long list":           {"sources: [{from: a, key: [" + strings.Repeat("k, ", syncfile.MaxListValues) + "k]}]", "more than 5000 values"},
 		"many mistakes":         {repeated(20_000, "k%[1]d: %[2]d\n"), "more than 100 mistakes"},
 		"a thousand sources":    {first + "defaults: {retention: 1d}\nsources:\n" + repeated(1000, "- {<<: *a0, from: a%[1]d, to: t%[2]d, set: {fold: partial}}\n"), ""},
-		"more sources than may": {"sources:\n" + repeated(maxSources+1, "- {from: a%[1]d-%[2]d}\n"), "more than 10000 sources"},
+		"more sources than may": {"sources:\n" + repeated(syncfile.MaxSources+1, "- {from: a%[1]d-%[2]d}\n"), "more than 10000 sources"},
 	} {
 		_, err := parse(c.text)
 		if c.want == "" && err != nil || c.want != "" && !(errors.Is(err, ErrFile) && strings.Contains(err.Error(), c.want)) {

@@ -17,6 +17,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/storeurl"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -478,7 +479,7 @@ func (t *task) finish() Result {
 	switch err := errors.Join(t.sourceErr, r.Err); {
 	case err != nil:
 		r.State = Failed
-		err = fmt.Errorf("%s: %w", place(t.file.Name, t.source.line), option.Key.Respell(err))
+		err = fmt.Errorf("%s: %w", syncfile.Place(t.file.Name, t.source.line), option.Key.Respell(err))
 		r.Err = t.file.HideIn(rewordedError{t.commands().Complete(err.Error(), r.Topic), err})
 	case t.needs.any() && t.DryRun:
 		r.State = Planned

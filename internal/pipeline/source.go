@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/files"
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -157,11 +158,11 @@ func (f *File) yields(s *spec, name string) bool {
 
 // checkLoops returns an ErrFile if a source would read what the pipeline writes.
 func (f *File) checkLoops(store string) error {
-	d := document{name: f.Name}
+	d := syncfile.NewDocument(f.Name, nil)
 	for _, s := range f.sources {
 		check := func(what, address string, isFile bool) {
 			if s.Contains != nil && s.Contains(address, isFile) {
-				d.wrong(s.line, "from contains %s, which would be read as input; give the inputs a folder of their own", what)
+				d.Wrong(s.line, "from contains %s, which would be read as input; give the inputs a folder of their own", what)
 			}
 		}
 		check("the store", store, false)
@@ -173,7 +174,7 @@ func (f *File) checkLoops(store string) error {
 			check("its rejects", source.InFolder(f.folder, s.options.Rejects), true)
 		}
 	}
-	return d.err()
+	return d.Err()
 }
 
 // Shard is one of several parts into which topics are divided by their names. The zero value is all topics.

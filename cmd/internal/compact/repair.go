@@ -19,6 +19,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/repair"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
 
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
@@ -81,7 +82,7 @@ func repairSyncer(ctx context.Context, s *program.Session, format TableFormat) (
 
 // checkOwnStore refuses --store if that is not the store of the default file. The file's sources would replace the rows of that store.
 func checkOwnStore(ctx context.Context, s *program.Session) error {
-	address, err := pipeline.StoreOf(ctx, pipeline.DefaultFile)
+	address, err := syncfile.StoreOf(ctx, pipeline.DefaultFile)
 	if !s.IsTyped("store") || err != nil || address == "" || program.IsSameStore(address, s.Flags.String("store")) {
 		return nil // reading the file reports that error
 	}

@@ -7,8 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 )
 
 var errNoStore = Usagef("no store is given").WithHint("add --store FOLDER or --store s3://bucket/prefix, set LEDGERFOLD_STORE, " +
@@ -28,7 +29,7 @@ func (s *Session) StoreAddress(ctx context.Context) (string, error) {
 	}
 	if HasEmptyStoreVariable() {
 		return "", Usagef("LEDGERFOLD_STORE is set but empty").
-			WithHint("give it a value, or unset it to use the store of %s. Nothing was done", pipeline.DefaultFile)
+			WithHint("give it a value, or unset it to use the store of %s. Nothing was done", commandline.DefaultFile)
 	}
 	return address, s.Flags.Set("store", address)
 }
@@ -42,10 +43,10 @@ func HasEmptyStoreVariable() bool {
 
 // defaultStore returns the store of the default sync file, or "" if there is none.
 func defaultStore(ctx context.Context) (string, error) {
-	if info, err := os.Stat(pipeline.DefaultFile); err != nil || !info.Mode().IsRegular() {
+	if info, err := os.Stat(commandline.DefaultFile); err != nil || !info.Mode().IsRegular() {
 		return "", nil
 	}
-	address, err := pipeline.StoreOf(ctx, pipeline.DefaultFile)
+	address, err := syncfile.StoreOf(ctx, commandline.DefaultFile)
 	if err != nil {
 		return "", fmt.Errorf("find the store: %w", err)
 	}
@@ -59,7 +60,7 @@ func CheckStoreVariable(address string) error {
 	if variable == "" || IsSameStore(variable, address) {
 		return nil
 	}
-	return Usagef("the store of %s is %s, but LEDGERFOLD_STORE makes other commands use %s", pipeline.DefaultFile, address, variable).
+	return Usagef("the store of %s is %s, but LEDGERFOLD_STORE makes other commands use %s", commandline.DefaultFile, address, variable).
 		WithHint("unset the variable, or choose one of the two with --store")
 }
 

@@ -18,11 +18,12 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/history"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
-	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/internal/syncfile"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -56,7 +57,7 @@ const (
 )
 
 // ErrSyncFileExists is the error of "compact init", which never overwrites a file.
-var ErrSyncFileExists = errors.New(pipeline.DefaultFile + " already exists")
+var ErrSyncFileExists = errors.New(commandline.DefaultFile + " already exists")
 
 // Hints that several errors share. A command that commits more than once may have done
 // so before it failed.
@@ -82,7 +83,7 @@ var outcomes = []struct {
 	{readerlib.ErrStaleCursor, NotFound, "nothing was printed. Discard what the job has derived from the topic, and read it again from the beginning"},
 	{fetch.ErrTooLarge, Usage, ""},
 
-	{pipeline.ErrFile, Usage, ""},
+	{syncfile.ErrFile, Usage, ""},
 	{history.ErrRefused, Usage, ""},
 	{ErrSyncFileExists, Usage, "nothing was changed. To add a source, run the same command with --dry-run and copy its entry into the file. To start over, delete the file"},
 	{jobs.ErrDoubtKind, Usage, "nothing was changed. `compact status TOPIC` lists the doubts of a topic"},

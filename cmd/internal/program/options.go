@@ -4,7 +4,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
-	kafkasource "github.com/ledgerfold/ledgerfold/internal/source/kafka"
+	"github.com/ledgerfold/ledgerfold/internal/source/connection"
 	"github.com/ledgerfold/ledgerfold/kafka"
 )
 
@@ -51,13 +51,13 @@ func (s *Session) OptionValues(d source.Definition) []string {
 }
 
 // KafkaFlags say how to connect to a kafka:// address.
-func KafkaFlags() []cli.Flag { return OptionFlags(kafkasource.Definitions) }
+func KafkaFlags() []cli.Flag { return OptionFlags(connection.KafkaOptions) }
 
 // KafkaSettings are those of KafkaFlags. A flag replaces the setting of the file.
 func (s *Session) KafkaSettings() (kafka.Settings, error) {
-	o, err := s.Options(kafkasource.Definitions)
+	o, err := s.Options(connection.KafkaOptions)
 	if err != nil {
 		return nil, err
 	}
-	return kafkasource.Settings(&o)
+	return connection.KafkaSettings(&o)
 }

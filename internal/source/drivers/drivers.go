@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/connection"
 	"github.com/ledgerfold/ledgerfold/internal/source/files"
 	"github.com/ledgerfold/ledgerfold/internal/source/kafka"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres"
@@ -95,7 +96,7 @@ func Describe(o source.Options) (source.Description, error) {
 		return source.Description{}, err
 	}
 	d, err := For(&o).Describe(o)
-	d.Account = cmp.Or(d.Account, o.Value(kafka.ConfigOption)) // for any driver, because stored marks have it if it is a default of the file
+	d.Account = cmp.Or(d.Account, o.Value(connection.KafkaConfig)) // for any driver, because stored marks have it if it is a default of the file
 	return d, err
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/connection"
 	"github.com/ledgerfold/ledgerfold/kafka"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -27,7 +28,7 @@ var brokerAddress = regexp.MustCompile(`^(?i:kafka:|[\w.-]+:[0-9]+([,/]|$))`)
 
 func (Driver) Accepts(o *source.Options) bool { return brokerAddress.MatchString(o.From) }
 
-func (Driver) Definitions() []source.Definition { return Definitions }
+func (Driver) Definitions() []source.Definition { return connection.KafkaOptions }
 
 func (Driver) Validate(o *source.Options) error {
 	switch {
@@ -42,7 +43,7 @@ func (Driver) Validate(o *source.Options) error {
 }
 
 func (Driver) Complete(o *source.Options, folder string, getenv func(string) string) {
-	for _, option := range []string{ConfigOption, "kafka-ca"} {
+	for _, option := range []string{connection.KafkaConfig, "kafka-ca"} {
 		if file := o.Value(option); file != "" {
 			o.SetValue(option, source.InFolder(folder, file))
 		}
@@ -56,7 +57,7 @@ func (Driver) Describe(o source.Options) (source.Description, error) {
 	o.Format = liveFormat(o.Format)
 	a, err := patternOf(o.From)
 	return source.Description{
-		Name: a.Topic, Service: "kafka " + cmp.Or(strings.Join(a.Brokers, ","), o.Value(ConfigOption)),
+		Name: a.Topic, Service: "kafka " + cmp.Or(strings.Join(a.Brokers, ","), o.Value(connection.KafkaConfig)),
 		HasPartitions: true, IsBroker: true,
 	}, cmp.Or(o.CheckFormat(), err)
 }

@@ -225,3 +225,24 @@ func TestPagesNameExistingFiles(t *testing.T) {
 		}
 	}
 }
+
+// A driver brings the client library of its system, which every build and every start of reader would pay for.
+func TestReaderLinksNoSourceDriver(t *testing.T) {
+	linkedBy := func(folder string) []string {
+		out, err := exec.Command("go", "list", "-deps", module+folder).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Fields(string(out))
+	}
+	ofCompact, ofReader := linkedBy("cmd/compact"), linkedBy("cmd/reader")
+	for _, driver := range []string{"drivers", "files", "kafka", "postgres", "pulsar"} {
+		isOfDriver := func(path string) bool { return within(path, module+"internal/source/"+driver) }
+		if !slices.ContainsFunc(ofCompact, isOfDriver) {
+			t.Errorf("compact has no package internal/source/%s; correct the list of this test", driver)
+		}
+		if i := slices.IndexFunc(ofReader, isOfDriver); i >= 0 {
+			t.Errorf("reader links %s", ofReader[i])
+		}
+	}
+}
