@@ -1,11 +1,10 @@
-package pipeline
+package pipeline_test
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,37 +12,13 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/audit"
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
-
-	"github.com/ledgerfold/ledgerfold/internal/source/resync"
-
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
-
-func (w *world) audit(topic string) Audited { return w.auditWith(Env{}, topic) }
-
-func (w *world) auditWith(env Env, topic string) (a Audited) {
-	w.Helper()
-	f, env, err := w.open(env)
-	w.ok(err)
-	w.ok(f.Audit(w.Context(), env, topic, func(one Audited) { a = one }))
-	return a
-}
-
-// audits checks what an audit compares with, and the examples that it finds.
-func (w *world) audits(topic, against, want string) Audited {
-	w.Helper()
-	a := w.audit(topic)
-	var found []string
-	for _, e := range a.Examples {
-		found = append(found, strings.TrimSpace(e.Kind+" "+e.Key+" "+strings.Join(e.Columns, " ")))
-	}
-	slices.Sort(found)
-	w.equal(fmt.Sprintf("the audit %+v", a), []any{a.Against, strings.Join(found, ", "), errors.Is(a.Err, audit.ErrDifferent), a.Err != nil}, []any{against, want, want != "", want != ""})
-	return a
-}
 
 func TestAnAuditAccountsForPendingChangesUnderEachSetting(t *testing.T) {
 	t.Parallel()
@@ -53,17 +28,17 @@ func TestAnAuditAccountsForPendingChangesUnderEachSetting(t *testing.T) {
 		t.Run(set, func(t *testing.T) {
 			w := newWorld(t, "sources: [{from: s3://in/t/, key: id, delete-when: op=D, drop: secret, rejects: bad, set: {"+set+"}}]")
 			w.write("t/1.ndjson", `{"id":"a","n":1,"secret":1}|{"id":"b","n":2,"o":{"x":[1]}}|{"id":"c","n":3,"op":"I"}|`)
-			w.sync("")
-			w.audits("t", "source", "")
+			w.Sync("")
+			w.Audits("t", "source", "")
 			w.write("t/2.ndjson", `{"id":"a","m":"x","o":{"y":2}}|{"id":"b","op":"D"}|{"id":|{"id":"d","n":"text"}|`)
-			w.equal("the rejected records", w.audits("t", "source", "").Rejected, 1)
-			w.sync("")
-			w.audits("t", "source", "")
-			_, err := w.runner.Erase(t.Context(), w.topic("t"), [][]byte{[]byte("a")}, jobs.EraseOptions{})
-			w.equal(fmt.Sprint("whether the erasure fails: ", err), err != nil && !errors.Is(err, erase.ErrHeld), false)
-			w.equal("the erased keys", w.audits("t", "source", "").ErasedKeys, 1)
-			w.ok(w.in.Delete(t.Context(), "t/1.ndjson"))
-			w.equal("the reason", strings.Contains(w.audits("t", "log", "").Reason, "1.ndjson"), true)
+			w.Equal("the rejected records", w.Audits("t", "source", "").Rejected, 1)
+			w.Sync("")
+			w.Audits("t", "source", "")
+			_, err := w.Runner.Erase(t.Context(), w.Topic("t"), [][]byte{[]byte("a")}, jobs.EraseOptions{})
+			w.Equal(fmt.Sprint("whether the erasure fails: ", err), err != nil && !errors.Is(err, erase.ErrHeld), false)
+			w.Equal("the erased keys", w.Audits("t", "source", "").ErasedKeys, 1)
+			w.Must(w.In.Delete(t.Context(), "t/1.ndjson"))
+			w.Equal("the reason", strings.Contains(w.Audits("t", "log", "").Reason, "1.ndjson"), true)
 		})
 	}
 }
@@ -71,34 +46,34 @@ func TestAnAuditAccountsForPendingChangesUnderEachSetting(t *testing.T) {
 func TestAnAuditFindsAFileThatWasEdited(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/1.csv", "I,a,1 I,b,2 I,c,3")
-	w.sync("")
+	w.Sync("")
 	w.put("stock/1.csv", "I,a,7 I,b,2 I,d,3")
-	w.equal("the doubts", w.audits("stock", "source", "different a n, extra c, missing d").Doubts, "[wrong_rows]")
-	w.doubtsOf("stock", manifest.DoubtWrongRows)
-	w.syncWith(Env{Resync: "stock", Missing: resync.Delete}, "")
-	w.doubtsOf("stock")
-	w.audits("stock", "source", "")
+	w.Equal("the doubts", w.Audits("stock", "source", "different a n, extra c, missing d").Doubts, "[wrong_rows]")
+	w.DoubtsOf("stock", manifest.DoubtWrongRows)
+	w.SyncWith(pipeline.Env{Resync: "stock", Missing: resync.Delete}, "")
+	w.DoubtsOf("stock")
+	w.Audits("stock", "source", "")
 }
 
 func TestAnAuditAccountsForErasedAndExpiredRows(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/t/, key: id, set: {value_retention: 1h}}]")
 	w.put("t/1.csv", "I,a,1 I,b,2 I,c,3")
-	w.sync("")
+	w.Sync("")
 	w.erase("a")
-	w.equal("the erased keys", w.audits("t", "source", "").ErasedKeys, 1)
-	w.advance(3 * time.Hour)
+	w.Equal("the erased keys", w.Audits("t", "source", "").ErasedKeys, 1)
+	w.Advance(3 * time.Hour)
 	w.put("t/2.csv", "I,c,4")
-	w.sync("")
-	w.equal("the expired rows", w.audits("t", "source", "").ExpiredRows, 1)
+	w.Sync("")
+	w.Equal("the expired rows", w.Audits("t", "source", "").ExpiredRows, 1)
 }
 
 func TestAnAuditLeavesOutKeysThatChangeMeanwhile(t *testing.T) {
 	for n := range 12 {
 		w := newWorld(t, "sources: ["+stock+"]")
 		w.put("stock/1.csv", "I,a,1 I,b,2")
-		w.sync("")
+		w.Sync("")
 		var mu sync.Mutex
-		in := fault.New(w.in, func(fault.Op) fault.Fault {
+		in := fault.New(w.In, func(fault.Op) fault.Fault {
 			mu.Lock()
 			defer mu.Unlock()
 			if n--; n == -1 {
@@ -106,51 +81,51 @@ func TestAnAuditLeavesOutKeysThatChangeMeanwhile(t *testing.T) {
 			}
 			return fault.None
 		})
-		w.ok(w.auditWith(Env{Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}, "stock").Err)
+		w.Must(w.AuditWith(pipeline.Env{Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}, "stock").Err)
 	}
 }
 
 func TestAnAuditNamesSourcesWithoutATable(t *testing.T) {
 	w := newWorld(t, "defaults: {key: id}\nsources: [{from: s3://in/a/}, {from: s3://in/empty/}, {from: s3://in/new/}]")
 	w.put("a/1.csv", "I,a,1")
-	w.sync("")
+	w.Sync("")
 	w.put("new/1.csv", "I,a,1")
-	f, env, err := w.open(Env{})
-	w.ok(err)
+	f, env, err := w.Open(pipeline.Env{})
+	w.Must(err)
 	var outcomes []any
-	w.ok(f.Audit(t.Context(), env, "", func(a Audited) { outcomes = append(outcomes, a.Topic, errors.Is(a.Err, audit.ErrNoTable)) }))
-	w.equal("the outcomes", outcomes, "[a false new true]")
+	w.Must(f.Audit(t.Context(), env, "", func(a pipeline.Audited) { outcomes = append(outcomes, a.Topic, errors.Is(a.Err, audit.ErrNoTable)) }))
+	w.Equal("the outcomes", outcomes, "[a false new true]")
 }
 
 func TestAnAuditFindsAnotherSchemaInTheLog(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/1.csv", "I,a,1")
-	w.sync("")
+	w.Sync("")
 	const first = "tables/stock/_delta_log/00000000000000000000.json"
-	w.replace(first, map[string][]byte{first: bytes.Replace(w.objects(first)[first], []byte(`\"long\"`), []byte(`\"double\"`), 1)})
-	w.equal("the doubts", w.audit("stock").Doubts, "[wrong_table]")
-	w.sync("")
-	w.audits("stock", "source", "")
+	w.Replace(first, map[string][]byte{first: bytes.Replace(w.Objects(first)[first], []byte(`\"long\"`), []byte(`\"double\"`), 1)})
+	w.Equal("the doubts", w.Audit("stock").Doubts, "[wrong_table]")
+	w.Sync("")
+	w.Audits("stock", "source", "")
 }
 
 func TestASyncAuditsWhenThatIsDue(t *testing.T) {
 	w := newWorld(t, "audit: 7d\nsources: [{from: s3://in/t/, key: id, history: true}]")
 	w.put("t/1.csv", "I,a,1")
-	isAudited := func() bool { return w.sync("")[0].Audit != nil }
-	w.equal("the audits of two cycles", []bool{isAudited(), isAudited()}, "[true false]")
-	w.equal("what is proved", w.latest("t").Audits[0].Against, "source")
-	w.audits("t_history", "log", "")
-	w.advance(6 * 24 * time.Hour)
-	w.equal("an audit after 6 days", isAudited(), false)
+	isAudited := func() bool { return w.Sync("")[0].Audit != nil }
+	w.Equal("the audits of two cycles", []bool{isAudited(), isAudited()}, "[true false]")
+	w.Equal("what is proved", w.Latest("t").Audits[0].Against, "source")
+	w.Audits("t_history", "log", "")
+	w.Advance(6 * 24 * time.Hour)
+	w.Equal("an audit after 6 days", isAudited(), false)
 
-	w.advance(2 * 24 * time.Hour)
-	for key := range w.objects("tables/t/d/") {
-		body := w.objects(key)[key]
+	w.Advance(2 * 24 * time.Hour)
+	for key := range w.Objects("tables/t/d/") {
+		body := w.Objects(key)[key]
 		body[10] ^= 1
-		w.replace(key, map[string][]byte{key: body})
+		w.Replace(key, map[string][]byte{key: body})
 	}
-	r := w.sync("t:failed t_history:up_to_date")[0]
-	w.equal("the outcome", []any{r.Health, len(r.Audit.Damage), r.Audit.Doubts}, "[suspect 1 [wrong_table]]")
-	w.equal("the health after the next cycle", w.sync("")[0].Health, "ok")
-	w.audits("t", "source", "")
+	r := w.Sync("t:failed t_history:up_to_date")[0]
+	w.Equal("the outcome", []any{r.Health, len(r.Audit.Damage), r.Audit.Doubts}, "[suspect 1 [wrong_table]]")
+	w.Equal("the health after the next cycle", w.Sync("")[0].Health, "ok")
+	w.Audits("t", "source", "")
 }

@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"bytes"
@@ -9,154 +9,50 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/parquet-go/parquet-go"
+
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
-
-	"github.com/ledgerfold/ledgerfold/readerlib"
-
-	"github.com/RoaringBitmap/roaring/v2/roaring64"
-	"github.com/parquet-go/parquet-go"
-
 	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
-	"github.com/ledgerfold/ledgerfold/publish"
+	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
 var backfillSeeds = flag.Int("backfill-seeds", 0, "cases of TestABackfillEqualsAnOrdinaryImport (default: by the tier)")
-
-// plan plans a backfill.
-func (w *world) plan(topic string, tasks int) backfill.Plan {
-	w.Helper()
-	results := w.syncWith(Env{Only: topic, PlansBackfill: true, Tasks: tasks}, "")
-	if results[0].Backfill == nil {
-		w.Fatalf("there is no plan: %+v", results)
-	}
-	return *results[0].Backfill
-}
-
-// withBackfill calls work as a process of its own would.
-func (w *world) withBackfill(ctx context.Context, store objstore.Store, topic string, p backfill.Plan, work func(*Backfill, Env) error) error {
-	f, env, err := w.open(Env{Store: store})
-	w.ok(err)
-	t, err := manifest.Open(ctx, env.Store, topic, env.Topics)
-	if err != nil {
-		return err
-	}
-	b, err := f.OpenBackfill(ctx, env, t, p.ID)
-	if err != nil {
-		return err
-	}
-	defer b.Close()
-	return work(b, env)
-}
-
-func (w *world) tryTask(ctx context.Context, store objstore.Store, topic string, p backfill.Plan, index int) error {
-	return w.withBackfill(ctx, store, topic, p, func(b *Backfill, _ Env) error {
-		_, err := b.Do(ctx, index)
-		return err
-	})
-}
-
-func (w *world) tryCommit(ctx context.Context, store objstore.Store, topic string, p backfill.Plan) (report Report, _ error) {
-	err := w.withBackfill(ctx, store, topic, p, func(b *Backfill, env Env) (err error) {
-		if err = b.Commit(ctx); err == nil {
-			report, err = b.Publish(ctx, env)
-		}
-		return errors.Join(append(report.Errors(), err)...)
-	})
-	return report, err
-}
-
-// tasks does the tasks of some rounds.
-func (w *world) tasks(topic string, p backfill.Plan, rounds ...int) {
-	w.Helper()
-	for _, round := range rounds {
-		for _, index := range p.Rounds()[round] {
-			w.ok(w.tryTask(w.Context(), nil, topic, p, index))
-		}
-	}
-}
-
-func (w *world) commit(topic string, p backfill.Plan) Result {
-	w.Helper()
-	report, err := w.tryCommit(w.Context(), nil, topic, p)
-	w.ok(err)
-	return report.Results[0]
-}
-
-// killedAt calls work with a store whose requests fail from the nth on, and whose context ends then.
-func (w *world) killedAt(n int64, work func(context.Context, objstore.Store)) {
-	ctx, kill := context.WithCancel(w.Context())
-	defer kill()
-	work(ctx, fault.New(w.store, killed(w, n, kill)))
-}
 
 // contents returns all that must not depend on how a topic was loaded: its log, its state, its doubts and its table.
 func (w *world) contents(name string) (lines []string) {
 	w.Helper()
 	for _, view := range []readerlib.View{readerlib.Raw, readerlib.Compacted} {
-		r, err := readerlib.Open(w.Context(), w.topic(name), readerlib.Options{View: view})
-		w.ok(err)
+		r, err := readerlib.Open(w.Context(), w.Topic(name), readerlib.Options{View: view})
+		w.Must(err)
 		for m, err := range r.Messages(w.Context()) {
-			w.ok(err)
+			w.Must(err)
 			lines = append(lines, fmt.Sprintf("%v %q %q %v", view, m.Key, m.Value, m.EventTime))
 		}
 	}
-	m := w.latest(name)
+	m := w.Latest(name)
 	for _, d := range m.Doubts {
 		lines = append(lines, string(d.Kind))
 	}
 	schema, err := m.TableColumns(w.Context())
-	w.ok(err)
-	v, err := w.runner.Verify(w.Context(), w.topic(name), jobs.VerifyOptions{})
-	w.ok(err)
-	return append(append(lines, schema.Encode(), fmt.Sprint(m.Features(), v.Findings)), w.tableRows(name)...)
-}
-
-// tableRows returns the rows of a Delta table without the columns that have positions and publish times.
-func (w *world) tableRows(name string) (rows []string) {
-	w.Helper()
-	folder := objstore.Below(w.store, manifest.TableFolder(manifest.PlaceDelta, name))
-	snapshot, err := publish.NewDeltaLog(folder).Latest(w.Context())
-	w.ok(err)
-	for _, f := range snapshot.Files {
-		deleted := roaring64.New()
-		if v := f.Vector; v.Key != "" {
-			const sizeAndMagic = 8
-			body := make([]byte, v.Bytes-sizeAndMagic)
-			w.ok(folder.ReadAt(w.Context(), v.Key, body, v.Offset+sizeAndMagic))
-			w.ok(deleted.UnmarshalBinary(body))
-		}
-		body, err := folder.Get(w.Context(), f.Path, f.Size)
-		w.ok(err)
-		file := parquet.NewReader(bytes.NewReader(body))
-		for i := range uint64(f.Rows) {
-			row := make(map[string]any)
-			w.ok(file.Read(&row))
-			maps.DeleteFunc(row, func(column string, value any) bool {
-				return value == nil || (column[0] == '_' && column != "_key" && column != "_op")
-			})
-			if !deleted.Contains(i) {
-				rows = append(rows, fmt.Sprint(row))
-			}
-		}
-	}
-	slices.Sort(rows)
-	return rows
+	w.Must(err)
+	v, err := w.Runner.Verify(w.Context(), w.Topic(name), jobs.VerifyOptions{})
+	w.Must(err)
+	return append(append(lines, schema.Encode(), fmt.Sprint(m.Features(), v.Findings)), w.TableRows(name)...)
 }
 
 func (w *world) equals(other *world, name, when string) {
@@ -164,7 +60,7 @@ func (w *world) equals(other *world, name, when string) {
 	got, want := w.contents(name), other.contents(name)
 	for i := range max(len(got), len(want)) {
 		if i >= min(len(got), len(want)) || got[i] != want[i] {
-			w.Fatalf("%s: line %d of %d is %q, want %d lines with %q\n%s", when, i, len(got), got[min(i, len(got)-1)], len(want), want[min(i, len(want)-1)], &w.log)
+			w.Fatalf("%s: line %d of %d is %q, want %d lines with %q\n%s", when, i, len(got), got[min(i, len(got)-1)], len(want), want[min(i, len(want)-1)], &w.Logged)
 		}
 	}
 }
@@ -260,12 +156,12 @@ func TestABackfillEqualsAnOrdinaryImport(t *testing.T) {
 			s := &randomSource{Rand: rand.New(rand.NewPCG(uint64(seed), 63))}
 			s.keys, s.goesBack, s.hasLines = []int{30, 1000, 1e6}[s.IntN(3)], s.IntN(2) == 0, s.IntN(4) == 0
 			w := newWorld(t, s.text())
-			t.Log(w.text)
-			oracle := newWorld(t, w.text)
-			oracle.in = w.in
+			t.Log(w.Text)
+			oracle := newWorld(t, w.Text)
+			oracle.In = w.In
 			store := func(f *inputFile) {
-				w.ok(w.in.Delete(t.Context(), f.name))
-				w.ok(w.in.Put(t.Context(), f.name, bytes.NewReader(f.encode())))
+				w.Must(w.In.Delete(t.Context(), f.name))
+				w.Must(w.In.Put(t.Context(), f.name, bytes.NewReader(f.encode())))
 			}
 			ending := s.pick(".csv", ".ndjson", ".parquet")
 			add := func(files int) {
@@ -276,27 +172,27 @@ func TestABackfillEqualsAnOrdinaryImport(t *testing.T) {
 			}
 			if s.IntN(4) == 0 {
 				add(2)
-				w.sync("")
-				oracle.sync("")
+				w.Sync("")
+				oracle.Sync("")
 			}
 			add(1 + s.IntN(5))
 			last := s.files[len(s.files)-1]
 			s.addRows(last, 1500)
 			store(last)
 
-			p := w.plan("t", 1+s.IntN(6))
+			p := w.Plan("t", 1+s.IntN(6))
 			for _, round := range p.Rounds() {
 				for _, at := range s.Perm(len(round)) {
 					if s.IntN(3) == 0 {
-						w.killedAt(s.Int64N(40), func(ctx context.Context, store objstore.Store) { _ = w.tryTask(ctx, store, "t", p, round[at]) })
+						w.KilledAt(s.Int64N(40), func(ctx context.Context, store objstore.Store) { _ = w.TryTask(ctx, store, "t", p, round[at]) })
 					}
 					if s.IntN(40) == 0 {
-						w.killedAt(s.Int64N(200), func(ctx context.Context, store objstore.Store) { _, _ = w.try(ctx, Env{Store: store}) })
+						w.KilledAt(s.Int64N(200), func(ctx context.Context, store objstore.Store) { _, _ = w.Try(ctx, pipeline.Env{Store: store}) })
 					}
 					var twins sync.WaitGroup
 					for range 1 + s.IntN(2) {
 						twins.Go(func() {
-							if err := w.tryTask(t.Context(), nil, "t", p, round[at]); err != nil {
+							if err := w.TryTask(t.Context(), nil, "t", p, round[at]); err != nil {
 								t.Error(err)
 							}
 						})
@@ -305,25 +201,25 @@ func TestABackfillEqualsAnOrdinaryImport(t *testing.T) {
 				}
 			}
 			if s.IntN(2) == 0 {
-				w.killedAt(s.Int64N(80), func(ctx context.Context, store objstore.Store) { _, _ = w.tryCommit(ctx, store, "t", p) })
+				w.KilledAt(s.Int64N(80), func(ctx context.Context, store objstore.Store) { _, _ = w.TryCommit(ctx, store, "t", p) })
 			}
-			w.commit("t", p)
-			oracle.sync("")
+			w.Commit("t", p)
+			oracle.Sync("")
 			w.equals(oracle, "t", "after the commit")
-			if !s.hasLines && strings.Contains(w.log.String(), "ended early") {
-				t.Errorf("the backfill was cut:\n%s", &w.log)
+			if !s.hasLines && strings.Contains(w.Logged.String(), "ended early") {
+				t.Errorf("the backfill was cut:\n%s", &w.Logged)
 			}
 
 			// The cursors continue a file that grows, and notice one that is edited.
 			s.addRows(last, 10)
 			store(last)
 			add(1)
-			w.sync("")
-			oracle.sync("")
+			w.Sync("")
+			oracle.Sync("")
 			w.equals(oracle, "t", "after more rows")
 			last.rows[len(last.rows)/2] = inputRow{Op: "U", ID: -1, At: last.rows[0].At, Text: last.rows[len(last.rows)/2].Text}
 			store(last)
-			w.sync("t:failed")
+			w.Sync("t:failed")
 		})
 	}
 }
@@ -334,15 +230,15 @@ func newBackfillWorld(t *testing.T) (*world, backfill.Plan) {
 	for i := range 4 {
 		w.put(fmt.Sprintf("stock/%d.csv", i), fmt.Sprintf("I,key%c,%d U,z,%d", 'a'+i, i, i))
 	}
-	return w, w.plan("stock", 2)
+	return w, w.Plan("stock", 2)
 }
 
 const backfilledStock = "keya=0 keyb=1 keyc=2 keyd=3 z=3"
 
 func (w *world) progress(topic string) string {
 	w.Helper()
-	p, err := backfill.ProgressOf(w.Context(), w.topic(topic), w.latest(topic))
-	w.ok(err)
+	p, err := backfill.ProgressOf(w.Context(), w.Topic(topic), w.Latest(topic))
+	w.Must(err)
 	if p == nil {
 		return "none"
 	}
@@ -358,27 +254,27 @@ func (w *world) wantError(err, want error) {
 
 func TestABackfillIsInvisibleUntilItsCommit(t *testing.T) {
 	w, p := newBackfillWorld(t)
-	w.equal("the progress", w.progress("stock"), "import 0, left [0 1], splits 0 of 2")
-	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 2), compactor.ErrNotDone)
-	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 8), compactor.ErrNoTask)
-	w.ok(w.tryTask(t.Context(), nil, "stock", p, 1))
-	w.equal("the progress", w.progress("stock"), "import 1, left [0], splits 1 of 2")
-	w.tasks("stock", p, 0, 2) // the hash round is optional
-	w.equal("the progress", w.progress("stock"), "write 0, left [6 7], splits 2 of 2")
-	_, err := w.tryCommit(t.Context(), nil, "stock", p)
+	w.Equal("the progress", w.progress("stock"), "import 0, left [0 1], splits 0 of 2")
+	w.wantError(w.TryTask(t.Context(), nil, "stock", p, 2), compactor.ErrNotDone)
+	w.wantError(w.TryTask(t.Context(), nil, "stock", p, 8), compactor.ErrNoTask)
+	w.Must(w.TryTask(t.Context(), nil, "stock", p, 1))
+	w.Equal("the progress", w.progress("stock"), "import 1, left [0], splits 1 of 2")
+	w.Tasks("stock", p, 0, 2) // the hash round is optional
+	w.Equal("the progress", w.progress("stock"), "write 0, left [6 7], splits 2 of 2")
+	_, err := w.TryCommit(t.Context(), nil, "stock", p)
 	w.wantError(err, compactor.ErrNotDone)
-	w.tasks("stock", p, 3)
-	w.equal("the progress", w.progress("stock"), "commit 0, left [], splits 2 of 2")
-	w.equal("the messages and the log of the table", []any{w.messages("stock"), len(w.objects("tables/stock/_delta_log/"))}, []any{0, 0})
+	w.Tasks("stock", p, 3)
+	w.Equal("the progress", w.progress("stock"), "commit 0, left [], splits 2 of 2")
+	w.Equal("the messages and the log of the table", []any{w.messages("stock"), len(w.Objects("tables/stock/_delta_log/"))}, []any{0, 0})
 
-	r := w.commit("stock", p)
-	w.equal("the commit", []any{r.State, r.Messages, *r.Rows}, []any{Synced, 8, 5})
-	w.has("stock", backfilledStock)
-	w.equal("the progress", w.progress("stock"), "none")
-	w.equal("the checkpoints", len(w.objects(string(w.latest("stock").Topic)+"/j/"))+len(w.objects("plans/")), 0)
-	w.equal("a second commit", w.commit("stock", p).State, UpToDate)
-	w.tasks("stock", p, 0, 3)
-	w.sync("stock:up_to_date")
+	r := w.Commit("stock", p)
+	w.Equal("the commit", []any{r.State, r.Messages, *r.Rows}, []any{pipeline.Synced, 8, 5})
+	w.Has("stock", backfilledStock)
+	w.Equal("the progress", w.progress("stock"), "none")
+	w.Equal("the checkpoints", len(w.Objects(string(w.Latest("stock").Topic)+"/j/"))+len(w.Objects("plans/")), 0)
+	w.Equal("a second commit", w.Commit("stock", p).State, pipeline.UpToDate)
+	w.Tasks("stock", p, 0, 3)
+	w.Sync("stock:up_to_date")
 }
 
 func TestThePlanAndTheCommitOfABackfillTouchFewRows(t *testing.T) {
@@ -388,14 +284,14 @@ func TestThePlanAndTheCommitOfABackfillTouchFewRows(t *testing.T) {
 			f := &inputFile{name: "t/all" + ending}
 			s.addRows(f, 30_000)
 			w := newWorld(t, "sources: [{from: s3://in/t/, key: id, set: {segment_bytes: 256KiB, batch_bytes: 32KiB}}]")
-			w.ok(w.in.Put(t.Context(), f.name, bytes.NewReader(f.encode())))
-			p := w.plan("t", 4)
-			w.equal("the splits of one file", p.Splits, 4)
-			w.tasks("t", p, 0, 1, 2, 3)
+			w.Must(w.In.Put(t.Context(), f.name, bytes.NewReader(f.encode())))
+			p := w.Plan("t", 4)
+			w.Equal("the splits of one file", p.Splits, 4)
+			w.Tasks("t", p, 0, 1, 2, 3)
 
 			var touched []string
 			var mu sync.Mutex
-			store := fault.New(w.store, func(op fault.Op) fault.Fault {
+			store := fault.New(w.Store, func(op fault.Op) fault.Fault {
 				isRows := strings.HasSuffix(op.Key, ".arrow") || (strings.HasSuffix(op.Key, ".parquet") && op.Verb == fault.Put)
 				mu.Lock()
 				defer mu.Unlock()
@@ -404,32 +300,32 @@ func TestThePlanAndTheCommitOfABackfillTouchFewRows(t *testing.T) {
 				}
 				return fault.None
 			})
-			report, err := w.tryCommit(t.Context(), store, "t", p)
-			w.ok(err)
-			w.equal("the messages", report.Results[0].Messages, 30_000)
-			w.equal("the objects with rows that the commit has read or written", touched, "[]")
+			report, err := w.TryCommit(t.Context(), store, "t", p)
+			w.Must(err)
+			w.Equal("the messages", report.Results[0].Messages, 30_000)
+			w.Equal("the objects with rows that the commit has read or written", touched, "[]")
 		})
 	}
 }
 
 func TestACycleCompletesAnAbandonedBackfill(t *testing.T) {
 	w, p := newBackfillWorld(t)
-	w.tasks("stock", p, 0)
-	imported := w.objects(string(w.latest("stock").Topic) + "/d/")
+	w.Tasks("stock", p, 0)
+	imported := w.Objects(string(w.Latest("stock").Topic) + "/d/")
 	w.put("stock/4.csv", "U,z,4")
-	w.sync("stock:synced")
-	w.has("stock", "keya=0 keyb=1 keyc=2 keyd=3 z=4")
+	w.Sync("stock:synced")
+	w.Has("stock", "keya=0 keyb=1 keyc=2 keyd=3 z=4")
 	for key := range imported {
-		isNamed, err := w.latest("stock").HasObject(t.Context(), strings.SplitN(key, "/", 2)[1])
-		w.ok(err)
-		w.equal("the topic has "+key, isNamed, true)
+		isNamed, err := w.Latest("stock").HasObject(t.Context(), strings.SplitN(key, "/", 2)[1])
+		w.Must(err)
+		w.Equal("the topic has "+key, isNamed, true)
 	}
-	left, err := w.topic("stock").Checkpoints(t.Context(), p.ID)
-	w.ok(err)
-	w.equal("the checkpoints", left, "[]")
-	w.tasks("stock", p, 1, 2, 3)
-	w.commit("stock", p)
-	w.equal("the messages", w.messages("stock"), 9)
+	left, err := w.Topic("stock").Checkpoints(t.Context(), p.ID)
+	w.Must(err)
+	w.Equal("the checkpoints", left, "[]")
+	w.Tasks("stock", p, 1, 2, 3)
+	w.Commit("stock", p)
+	w.Equal("the messages", w.messages("stock"), 9)
 }
 
 func TestTheRejectsOfAllSplitsCountTogether(t *testing.T) {
@@ -438,32 +334,32 @@ func TestTheRejectsOfAllSplitsCountTogether(t *testing.T) {
 		for i := range 2 {
 			w.write(fmt.Sprint(i, ".ndjson"), fmt.Sprintf(`{"id":%d}|{"id":|{"id":|{"id":9}|`, i))
 		}
-		p := w.plan("t", 2)
-		w.tasks("t", p, 0, 1, 2, 3)
-		w.ok(w.withBackfill(t.Context(), nil, "t", p, func(b *Backfill, _ Env) error {
+		p := w.Plan("t", 2)
+		w.Tasks("t", p, 0, 1, 2, 3)
+		w.Must(w.WithBackfill(t.Context(), nil, "t", p, func(b *pipeline.Backfill, _ pipeline.Env) error {
 			err := b.Commit(t.Context())
 			w.wantError(b.Rejected(), ingest.ErrRejected)
 			return err
 		}))
-		w.equal("a cut", strings.Contains(w.log.String(), "more than 3 records would be rejected"), wantsCut)
+		w.Equal("a cut", strings.Contains(w.Logged.String(), "more than 3 records would be rejected"), wantsCut)
 	}
 }
 
 func TestTheTableFilesOfAnAbandonedBackfillAreCollected(t *testing.T) {
 	w, p := newBackfillWorld(t)
-	w.tasks("stock", p, 0, 1, 2, 3)
-	abandoned := w.objects("tables/stock/")
+	w.Tasks("stock", p, 0, 1, 2, 3)
+	abandoned := w.Objects("tables/stock/")
 	if len(abandoned) == 0 {
 		t.Fatal("the tasks have written no table files")
 	}
-	w.plan("stock", 1)
-	w.sync("stock:synced")
-	w.advance(8 * 24 * time.Hour)
+	w.Plan("stock", 1)
+	w.Sync("stock:synced")
+	w.Advance(8 * 24 * time.Hour)
 	for i := range 11 { // a checkpoint comes with the collection
 		w.put(fmt.Sprintf("stock/later%02d.csv", i), fmt.Sprint("U,z,", i))
-		w.sync("stock:synced")
+		w.Sync("stock:synced")
 	}
-	for key := range w.objects("tables/stock/") {
+	for key := range w.Objects("tables/stock/") {
 		if abandoned[key] != nil {
 			t.Errorf("%s is left", key)
 		}
@@ -473,21 +369,21 @@ func TestTheTableFilesOfAnAbandonedBackfillAreCollected(t *testing.T) {
 func TestGCKeepsABackfillWhileItsTasksMakeProgress(t *testing.T) {
 	w, p := newBackfillWorld(t)
 	collect := func() {
-		keep := manifest.Keep{Since: w.now().Add(-time.Hour), MinJob: manifest.FirstJobID(time.Now().Add(time.Second))} // all jobs are old
-		_, err := w.runner.GC(t.Context(), w.topic("stock"), jobs.GCOptions{Keep: keep})
-		w.ok(err)
+		keep := manifest.Keep{Since: w.Now().Add(-time.Hour), MinJob: manifest.FirstJobID(time.Now().Add(time.Second))} // all jobs are old
+		_, err := w.Runner.GC(t.Context(), w.Topic("stock"), jobs.GCOptions{Keep: keep})
+		w.Must(err)
 	}
-	w.advance(2 * time.Hour)
-	w.tasks("stock", p, 0)
+	w.Advance(2 * time.Hour)
+	w.Tasks("stock", p, 0)
 	collect()
-	w.tasks("stock", p, 1)
-	w.advance(2 * time.Hour)
+	w.Tasks("stock", p, 1)
+	w.Advance(2 * time.Hour)
 	collect()
-	w.wantError(w.tryTask(t.Context(), nil, "stock", p, 4), backfill.ErrVoid)
-	folder := string(w.latest("stock").Topic)
-	w.equal("what is left", len(w.objects(folder+"/d/"))+len(w.objects(folder+"/j/"))+len(w.objects("plans/")), 0)
-	w.sync("stock:synced")
-	w.has("stock", backfilledStock)
+	w.wantError(w.TryTask(t.Context(), nil, "stock", p, 4), backfill.ErrVoid)
+	folder := string(w.Latest("stock").Topic)
+	w.Equal("what is left", len(w.Objects(folder+"/d/"))+len(w.Objects(folder+"/j/"))+len(w.Objects("plans/")), 0)
+	w.Sync("stock:synced")
+	w.Has("stock", backfilledStock)
 }
 
 func TestAnErasureReachesAnUnfinishedBackfill(t *testing.T) {
@@ -495,18 +391,18 @@ func TestAnErasureReachesAnUnfinishedBackfill(t *testing.T) {
 		w := newWorld(t, "sources: [{from: s3://in/stock/, key: id, set: {compression: none}}]")
 		w.put("stock/0.csv", "I,a,0")
 		w.put("stock/1.csv", "I,b,1 I,forget-me,1")
-		p := w.plan("stock", 2)
-		w.tasks("stock", p, []int{0, 1, 2, 3}[:rounds]...)
-		r, err := erase.Keys(t.Context(), w.topic("stock"), [][]byte{[]byte("forget-me")}, erase.Settings{})
-		w.ok(err)
-		w.equal("the state while tasks may run", r.State, erase.Waiting)
-		_, err = w.tryCommit(t.Context(), nil, "stock", p)
+		p := w.Plan("stock", 2)
+		w.Tasks("stock", p, []int{0, 1, 2, 3}[:rounds]...)
+		r, err := erase.Keys(t.Context(), w.Topic("stock"), [][]byte{[]byte("forget-me")}, erase.Settings{})
+		w.Must(err)
+		w.Equal("the state while tasks may run", r.State, erase.Waiting)
+		_, err = w.TryCommit(t.Context(), nil, "stock", p)
 		w.wantError(err, backfill.ErrVoid)
 
-		r, err = erase.Finish(t.Context(), w.topic("stock"), erase.Settings{MinJob: manifest.FirstJobID(time.Now().Add(time.Second))})
-		w.ok(err)
-		w.equal(fmt.Sprint("the state, with ", r.Held), r.State, erase.Erased)
-		for key, body := range w.objects("") {
+		r, err = erase.Finish(t.Context(), w.Topic("stock"), erase.Settings{MinJob: manifest.FirstJobID(time.Now().Add(time.Second))})
+		w.Must(err)
+		w.Equal(fmt.Sprint("the state, with ", r.Held), r.State, erase.Erased)
+		for key, body := range w.Objects("") {
 			if bytes.Contains(body, []byte("forget-me")) || (strings.HasSuffix(key, ".parquet") && strings.Contains(key, ".arrow.")) {
 				t.Errorf("after %d rounds, %s is left", rounds, key)
 			}
@@ -517,36 +413,36 @@ func TestAnErasureReachesAnUnfinishedBackfill(t *testing.T) {
 func TestABackfillWhoseSourceOrOptionsChange(t *testing.T) {
 	t.Run("a removed file cuts it", func(t *testing.T) {
 		w, p := newBackfillWorld(t)
-		w.ok(w.in.Delete(t.Context(), "stock/2.csv"))
-		w.tasks("stock", p, 0, 1, 2, 3)
-		w.commit("stock", p)
-		w.has("stock", "keya=0 keyb=1 keyd=3 z=3")
-		w.equal("the messages", w.messages("stock"), 6)
+		w.Must(w.In.Delete(t.Context(), "stock/2.csv"))
+		w.Tasks("stock", p, 0, 1, 2, 3)
+		w.Commit("stock", p)
+		w.Has("stock", "keya=0 keyb=1 keyd=3 z=3")
+		w.Equal("the messages", w.messages("stock"), 6)
 	})
 	t.Run("a bad file fails its task until it is corrected", func(t *testing.T) {
 		w, p := newBackfillWorld(t)
 		w.put("stock/2.csv", "I,keyc,2,too,many")
-		w.wantError(w.tryTask(t.Context(), nil, "stock", p, 1), ingest.ErrBadInput)
+		w.wantError(w.TryTask(t.Context(), nil, "stock", p, 1), ingest.ErrBadInput)
 		w.put("stock/2.csv", "I,keyc,2")
-		w.tasks("stock", p, 0, 1, 2, 3)
-		w.commit("stock", p)
-		w.has("stock", backfilledStock)
+		w.Tasks("stock", p, 0, 1, 2, 3)
+		w.Commit("stock", p)
+		w.Has("stock", backfilledStock)
 	})
 	t.Run("other options make it void", func(t *testing.T) {
 		w, p := newBackfillWorld(t)
-		w.tasks("stock", p, 0)
-		w.text = "sources: [{from: s3://in/stock/, key: n}]"
-		w.wantError(w.tryTask(t.Context(), nil, "stock", p, 2), backfill.ErrVoid)
-		w.sync("stock:synced")
-		w.has("stock", "z=0 z=1 z=2 z=3")
+		w.Tasks("stock", p, 0)
+		w.Text = "sources: [{from: s3://in/stock/, key: n}]"
+		w.wantError(w.TryTask(t.Context(), nil, "stock", p, 2), backfill.ErrVoid)
+		w.Sync("stock:synced")
+		w.Has("stock", "z=0 z=1 z=2 z=3")
 	})
 	t.Run("a later plan replaces it", func(t *testing.T) {
 		w, first := newBackfillWorld(t)
-		second := w.plan("stock", 1)
-		w.wantError(w.tryTask(t.Context(), nil, "stock", first, 0), backfill.ErrVoid)
-		w.tasks("stock", second, 0, 1, 2, 3)
-		w.commit("stock", second)
-		w.has("stock", backfilledStock)
+		second := w.Plan("stock", 1)
+		w.wantError(w.TryTask(t.Context(), nil, "stock", first, 0), backfill.ErrVoid)
+		w.Tasks("stock", second, 0, 1, 2, 3)
+		w.Commit("stock", second)
+		w.Has("stock", backfilledStock)
 	})
 }
 
@@ -559,16 +455,16 @@ func TestABackfillEndsAtRecordsThatNeedEarlierOnes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "sources: [{from: s3://in/t/, "+c.options+"}]")
-			oracle := newWorld(t, w.text)
-			oracle.in = w.in
-			w.ok(w.in.Put(t.Context(), "t/1.ndjson", strings.NewReader(c.first)))
-			w.ok(w.in.Put(t.Context(), "t/2.ndjson", strings.NewReader(c.second)))
-			p := w.plan("t", 2)
-			w.tasks("t", p, 0, 1, 2, 3)
-			w.commit("t", p)
-			oracle.sync("")
+			oracle := newWorld(t, w.Text)
+			oracle.In = w.In
+			w.Must(w.In.Put(t.Context(), "t/1.ndjson", strings.NewReader(c.first)))
+			w.Must(w.In.Put(t.Context(), "t/2.ndjson", strings.NewReader(c.second)))
+			p := w.Plan("t", 2)
+			w.Tasks("t", p, 0, 1, 2, 3)
+			w.Commit("t", p)
+			oracle.Sync("")
 			w.equals(oracle, "t", "after the commit")
-			w.equal("a warning of the cut", strings.Contains(w.log.String(), "split 2 of 2: its records depend on earlier ones"), true)
+			w.Equal("a warning of the cut", strings.Contains(w.Logged.String(), "split 2 of 2: its records depend on earlier ones"), true)
 		})
 	}
 }
@@ -595,16 +491,16 @@ func TestWhatTheFirstRowsDecideHoldsForAllSplits(t *testing.T) {
 		}),
 	} {
 		w := newWorld(t, "sources: [{from: 's3://in/', topic: t, key: id, rejects: bad}]")
-		oracle := newWorld(t, w.text)
-		oracle.in = w.in
+		oracle := newWorld(t, w.Text)
+		oracle.In = w.In
 		w.write(name, text)
-		p := w.plan("t", 3)
+		p := w.Plan("t", 3)
 		if p.Splits < 3 {
 			t.Fatalf("%s has %d splits", name, p.Splits)
 		}
-		w.tasks("t", p, 0, 1, 2, 3)
-		w.commit("t", p)
-		oracle.sync("")
+		w.Tasks("t", p, 0, 1, 2, 3)
+		w.Commit("t", p)
+		oracle.Sync("")
 		w.equals(oracle, "t", name)
 	}
 }
@@ -612,11 +508,11 @@ func TestWhatTheFirstRowsDecideHoldsForAllSplits(t *testing.T) {
 func TestAnErasureDeletesTheListsOfACommittedBackfill(t *testing.T) {
 	w := newWorld(t, "sources: [{from: 's3://in/', topic: t, key: id}]")
 	w.put("1.csv", "I,a,1 I,secret,2")
-	p := w.plan("t", 1)
-	w.sync("")
-	_, err := erase.Keys(t.Context(), w.topic("t"), [][]byte{[]byte("secret")}, erase.Settings{})
-	w.ok(err)
-	if left, err := w.topic("t").Checkpoints(t.Context(), p.ID); err != nil || len(left) > 0 {
+	p := w.Plan("t", 1)
+	w.Sync("")
+	_, err := erase.Keys(t.Context(), w.Topic("t"), [][]byte{[]byte("secret")}, erase.Settings{})
+	w.Must(err)
+	if left, err := w.Topic("t").Checkpoints(t.Context(), p.ID); err != nil || len(left) > 0 {
 		t.Errorf("the plan still has %v, %v", left, err)
 	}
 }

@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
@@ -14,8 +15,8 @@ import (
 // checksumHistory grows and edits files of CSV or JSON lines, erases keys, changes the layout, and resyncs. It returns what a user sees after each step.
 func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen []string, features []string) {
 	r, w := rand.New(rand.NewPCG(seed, 62)), newWorld(t, "")
-	_, err := manifest.Create(w.Context(), w.store, topic, manifest.Env{Now: w.now})
-	w.ok(err)
+	_, err := manifest.Create(w.Context(), w.Store, topic, manifest.Env{Now: w.Now})
+	w.Must(err)
 	drawLayout := func() {
 		w.reads("from: s3://in/t/, key: id, set: {layout: " + []string{"rows", "columns"}[r.IntN(2)] + "}")
 	}
@@ -35,7 +36,7 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 		w.putText(fmt.Sprintf("t/%02d.ndjson", len(files)), string(lines))
 	}
 	for step := range 14 {
-		var env Env
+		var env pipeline.Env
 		key := string(rune('a' + r.IntN(3)))
 		kind := []int{0, 1, 1, 1, 1, 4, 5, 5, 5, 6, 7}[r.IntN(11)]
 		if step >= 12 { // only the second resync shows what the first one has lost
@@ -59,20 +60,20 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 		default:
 			env.Resync = "t"
 		}
-		report, err := w.try(w.Context(), env)
+		report, err := w.Try(w.Context(), env)
 		line := fmt.Sprint("step ", step, " of kind ", kind, ": ", err != nil, " ", report.Results[0].State)
-		for _, d := range w.latest("t").Doubts {
+		for _, d := range w.Latest("t").Doubts {
 			line += fmt.Sprint(" ", d.Kind)
 		}
-		reader, err := readerlib.Open(w.Context(), w.topic("t"), readerlib.Options{View: readerlib.Latest})
-		w.ok(err)
+		reader, err := readerlib.Open(w.Context(), w.Topic("t"), readerlib.Options{View: readerlib.Latest})
+		w.Must(err)
 		for m, err := range reader.Messages(w.Context()) {
-			w.ok(err)
+			w.Must(err)
 			line += " " + string(m.Value)
 		}
 		seen = append(seen, line)
 	}
-	return seen, w.latest("t").Features()
+	return seen, w.Latest("t").Features()
 }
 
 // A topic without column checksums is the oracle, since its sources have only one kind of checksum.

@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
@@ -26,36 +27,36 @@ const shop = "{from: kafka://${BROKER}/shop.*, value: debezium, set: {fold: part
 func TestAPatternFollowsTheTopicsOfKafka(t *testing.T) {
 	w := newWorld(t, "sources: ["+shop+", "+stock+"]")
 	b := w.startBroker("BROKER")
-	w.sync(":waiting stock:waiting")
+	w.Sync(":waiting stock:waiting")
 	b.create(3, "shop.a", "shopping")
 	b.send("shop.a", 2, 1)
 	w.put("stock/1.csv", "I,a,1")
-	before := w.objects("")
-	plan := w.syncWith(Env{DryRun: true}, "shop.a:planned stock:planned")[0]
-	w.equal("the plan", []any{plan.Backlog.Records, plan.Steps, plan.Set}, "[2 [create ingest compact publish] [fold=partial]]")
-	w.equal("the store after a dry run", w.objects(""), before)
-	w.sync("shop.a:synced stock:synced")
+	before := w.Objects("")
+	plan := w.SyncWith(pipeline.Env{DryRun: true}, "shop.a:planned stock:planned")[0]
+	w.Equal("the plan", []any{plan.Backlog.Records, plan.Steps, plan.Set}, "[2 [create ingest compact publish] [fold=partial]]")
+	w.Equal("the store after a dry run", w.Objects(""), before)
+	w.Sync("shop.a:synced stock:synced")
 
 	b.create(1, "shop.b")
-	w.sync("shop.a:up_to_date shop.b:synced stock:up_to_date")
+	w.Sync("shop.a:up_to_date shop.b:synced stock:up_to_date")
 	b.send("shop.b", 1, 7)
 	_, err := b.admin.DeleteTopic(t.Context(), "shop.a")
-	w.ok(err)
-	w.sync("shop.a:gone shop.b:synced stock:up_to_date")
-	report, err := w.try(t.Context(), Env{})
-	w.ok(err)
-	w.equal("the lag of a source that is gone", report.Sources[0].State, "failing")
-	w.has("shop.a", "0=1 1=1")
-	w.has("shop.b", "0=7")
+	w.Must(err)
+	w.Sync("shop.a:gone shop.b:synced stock:up_to_date")
+	report, err := w.Try(t.Context(), pipeline.Env{})
+	w.Must(err)
+	w.Equal("the lag of a source that is gone", report.Sources[0].State, "failing")
+	w.Has("shop.a", "0=1 1=1")
+	w.Has("shop.b", "0=7")
 
 	b.create(3, "shop.a")
-	w.equal("another topic of that name is refused", errors.Is(w.sync("shop.a:failed shop.b:up_to_date stock:up_to_date")[0].Err, kafka.ErrLost), true)
+	w.Equal("another topic of that name is refused", errors.Is(w.Sync("shop.a:failed shop.b:up_to_date stock:up_to_date")[0].Err, kafka.ErrLost), true)
 	b.Close()
 	w.put("stock/2.csv", "U,a,2")
-	results := w.sync("shop.a:failed shop.b:failed stock:synced")
-	w.has("stock", "a=2")
-	w.equal("errors", len(Report{Results: results}.Errors()), 1)
-	if all := fmt.Sprintf("%v %s %s", results, &w.log, w.objects("")); strings.Contains(all, w.variables["BROKER"]) {
+	results := w.Sync("shop.a:failed shop.b:failed stock:synced")
+	w.Has("stock", "a=2")
+	w.Equal("errors", len(pipeline.Report{Results: results}.Errors()), 1)
+	if all := fmt.Sprintf("%v %s %s", results, &w.Logged, w.Objects("")); strings.Contains(all, w.Variables["BROKER"]) {
 		t.Error("the value of a variable was printed or stored")
 	}
 }
@@ -70,18 +71,18 @@ sources:
 	b, other := w.startBroker("BROKER"), w.startBroker("OTHER")
 	b.create(2, "a", "b", "c", "skipped", "_schemas")
 	b.send("c", 4, 1)
-	w.sync(":waiting a:synced c-partition-0:synced c-partition-1:synced own:synced")
-	w.equal("messages", w.messages("c-partition-0")+w.messages("c-partition-1"), 4)
+	w.Sync(":waiting a:synced c-partition-0:synced c-partition-1:synced own:synced")
+	w.Equal("messages", w.messages("c-partition-0")+w.messages("c-partition-1"), 4)
 	other.create(1, "a")
-	failed := w.sync(":failed a:up_to_date c-partition-0:up_to_date c-partition-1:up_to_date own:up_to_date")[0]
-	w.equal(failed.Err.Error(), strings.Contains(failed.Err.Error(), `line 3 has the topic "a"`), true)
+	failed := w.Sync(":failed a:up_to_date c-partition-0:up_to_date c-partition-1:up_to_date own:up_to_date")[0]
+	w.Equal(failed.Err.Error(), strings.Contains(failed.Err.Error(), `line 3 has the topic "a"`), true)
 }
 
 func TestADryRunFindsAWrongColumn(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/stock/, key: sku}]")
 	w.put("stock/1.csv", "I,a,1")
-	err := w.syncWith(Env{DryRun: true}, "stock:failed")[0].Err
-	w.equal(err.Error(), strings.Contains(err.Error(), "sku"), true)
+	err := w.SyncWith(pipeline.Env{DryRun: true}, "stock:failed")[0].Err
+	w.Equal(err.Error(), strings.Contains(err.Error(), "sku"), true)
 }
 
 func TestADryRunFindsKeysThatTheTopicWouldRefuse(t *testing.T) {
@@ -90,11 +91,11 @@ func TestADryRunFindsKeysThatTheTopicWouldRefuse(t *testing.T) {
 	b.create(2, "a")
 	b.send("a", 1, 1)
 	w.put("stock/1.csv", "I,a,1")
-	w.sync("a:synced stock:synced")
-	w.syncWith(Env{DryRun: true}, "a:up_to_date stock:up_to_date")
-	w.text = "sources: [{from: s3://in/stock/, key: n}, {from: kafka://${BROKER}/a, value: debezium}]"
-	for _, r := range w.syncWith(Env{DryRun: true}, "a:failed stock:failed") {
-		w.equal(r.Err.Error(), errors.Is(r.Err, source.ErrRebound), true)
+	w.Sync("a:synced stock:synced")
+	w.SyncWith(pipeline.Env{DryRun: true}, "a:up_to_date stock:up_to_date")
+	w.Text = "sources: [{from: s3://in/stock/, key: n}, {from: kafka://${BROKER}/a, value: debezium}]"
+	for _, r := range w.SyncWith(pipeline.Env{DryRun: true}, "a:failed stock:failed") {
+		w.Equal(r.Err.Error(), errors.Is(r.Err, source.ErrRebound), true)
 	}
 }
 
@@ -104,28 +105,28 @@ func TestShardsDivideTheTopics(t *testing.T) {
 	w.put("stock/1.csv", "I,a,1")
 	var all []string
 	for i := range 3 {
-		results := w.syncWith(Env{Shard: Shard{i, 3}}, "")
-		w.equal("a shard has a part", len(results) < 6, true)
+		results := w.SyncWith(pipeline.Env{Shard: pipeline.Shard{Index: i, Count: 3}}, "")
+		w.Equal("a shard has a part", len(results) < 6, true)
 		for _, r := range results {
 			all = append(all, r.Topic)
 		}
 	}
-	w.equal("topics", slices.Sorted(slices.Values(all)), "[shop.a shop.b shop.c shop.d shop.e stock]")
+	w.Equal("topics", slices.Sorted(slices.Values(all)), "[shop.a shop.b shop.c shop.d shop.e stock]")
 }
 
 func TestCyclesTakeFewRequests(t *testing.T) {
 	w := newWorld(t, "sources: ["+shop+"]")
 	b := w.startBroker("BROKER")
 	atMost := func(what string, most int64) {
-		store := count.New(w.store)
-		w.syncWith(Env{Store: store}, "")
+		store := count.New(w.Store)
+		w.SyncWith(pipeline.Env{Store: store}, "")
 		if used := store.Snapshot(); used.Requests() > most {
 			t.Errorf("%s: %d requests, want at most %d: %+v", what, used.Requests(), most, used)
 		}
 	}
 	b.create(12, "shop.a")
 	b.send("shop.a", 1000, 0)
-	w.sync("shop.a:synced")
+	w.Sync("shop.a:synced")
 	for n := range 12 { // with roll-ups, and a checkpoint of the table
 		b.send("shop.a", 240, n)
 		atMost("240 changes over 12 partitions", 52)
@@ -134,107 +135,107 @@ func TestCyclesTakeFewRequests(t *testing.T) {
 	for i := range 199 {
 		b.create(1, fmt.Sprint("shop.", i))
 	}
-	w.sync("")
-	w.advance(15 * time.Minute)
+	w.Sync("")
+	w.Advance(15 * time.Minute)
 	atMost("200 idle topics", 200*4+6)
 }
 
 func TestDeletesInEachCycleDoNotPileUpSegments(t *testing.T) {
 	const cycles = 30
 	w := newWorld(t, "sources: ["+stock+"]")
-	store := count.New(w.store)
+	store := count.New(w.Store)
 	for n := range cycles {
 		w.put(fmt.Sprintf("stock/%02d.csv", n), fmt.Sprintf("I,a%d,1 I,b%[1]d,1 D,a%d,1", n, n-1))
-		w.syncWith(Env{Store: store}, "stock:synced")
-		w.advance(time.Minute)
+		w.SyncWith(pipeline.Env{Store: store}, "stock:synced")
+		w.Advance(time.Minute)
 	}
-	if n, mean := w.latest("stock").CompactedTotals().Items, store.Snapshot().Requests()/cycles; n > 9 || mean > 60 {
+	if n, mean := w.Latest("stock").CompactedTotals().Items, store.Snapshot().Requests()/cycles; n > 9 || mean > 60 {
 		t.Errorf("%d segments, and %d requests a cycle", n, mean)
 	}
-	w.advance(23 * time.Hour)
-	w.sync("stock:up_to_date")
-	w.equal("rows with the tombstones", w.latest("stock").CompactedTotals().Live, 2*cycles+1)
-	w.advance(time.Hour)
-	w.sync("stock:synced")
-	w.equal("rows", w.latest("stock").CompactedTotals().Live, cycles+1)
+	w.Advance(23 * time.Hour)
+	w.Sync("stock:up_to_date")
+	w.Equal("rows with the tombstones", w.Latest("stock").CompactedTotals().Live, 2*cycles+1)
+	w.Advance(time.Hour)
+	w.Sync("stock:synced")
+	w.Equal("rows", w.Latest("stock").CompactedTotals().Live, cycles+1)
 }
 
 func TestTheTableFollowsWhatOthersDoToItsTopic(t *testing.T) {
 	w, ctx := newWorld(t, "sources: ["+stock+"]"), t.Context()
 	w.put("stock/1.csv", "I,a,1 I,b,1 I,c,1")
-	w.sync("stock:synced")
-	first := w.latest("stock").Version
+	w.Sync("stock:synced")
+	first := w.Latest("stock").Version
 	w.put("stock/2.csv", "U,a,2 D,b,1")
-	w.sync("stock:synced")
+	w.Sync("stock:synced")
 
-	_, err := w.runner.Restore(ctx, w.topic("stock"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})
-	w.ok(err)
-	_, err = w.runner.Run(ctx, w.topic("stock"), jobs.RunOptions{}) // which does not publish
-	w.ok(err)
-	w.sync("stock:synced")
-	w.has("stock", "a=1 b=1 c=1")
+	_, err := w.Runner.Restore(ctx, w.Topic("stock"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})
+	w.Must(err)
+	_, err = w.Runner.Run(ctx, w.Topic("stock"), jobs.RunOptions{}) // which does not publish
+	w.Must(err)
+	w.Sync("stock:synced")
+	w.Has("stock", "a=1 b=1 c=1")
 
-	_, err = w.runner.Erase(ctx, w.topic("stock"), [][]byte{[]byte("c")}, jobs.EraseOptions{})
-	w.ok(err)
-	w.advance(8 * 24 * time.Hour)
-	w.equal("steps", w.sync("")[0].Steps, "[compact publish trim gc verify]")
-	w.has("stock", "a=1 b=1")
+	_, err = w.Runner.Erase(ctx, w.Topic("stock"), [][]byte{[]byte("c")}, jobs.EraseOptions{})
+	w.Must(err)
+	w.Advance(8 * 24 * time.Hour)
+	w.Equal("steps", w.Sync("")[0].Steps, "[compact publish trim gc verify]")
+	w.Has("stock", "a=1 b=1")
 
-	w.replace("tables/", nil)
-	w.sync("stock:synced")
-	w.replace("sync/", nil)
-	w.sync("stock:up_to_date")
-	w.has("stock", "a=1 b=1")
+	w.Replace("tables/", nil)
+	w.Sync("stock:synced")
+	w.Replace("sync/", nil)
+	w.Sync("stock:up_to_date")
+	w.Has("stock", "a=1 b=1")
 
-	w.ok(w.topic("stock").Delete(ctx, manifest.Change{}))
-	w.sync("stock:synced")
-	w.has("stock", "a=2 c=1")
+	w.Must(w.Topic("stock").Delete(ctx, manifest.Change{}))
+	w.Sync("stock:synced")
+	w.Has("stock", "a=2 c=1")
 
-	w.text = "sources: [{from: s3://in/other/}]"
-	w.sync("other:waiting")
-	w.has("stock", "a=2 c=1")
-	w.ok(w.topic("stock").Delete(ctx, manifest.Change{}))
-	w.sync("other:waiting")
-	w.equal("marks", len(w.objects("sync/")), 0)
+	w.Text = "sources: [{from: s3://in/other/}]"
+	w.Sync("other:waiting")
+	w.Has("stock", "a=2 c=1")
+	w.Must(w.Topic("stock").Delete(ctx, manifest.Change{}))
+	w.Sync("other:waiting")
+	w.Equal("marks", len(w.Objects("sync/")), 0)
 }
 
 func TestTopicsGetTheSettingsOfTheFile(t *testing.T) {
 	w := newWorld(t, "")
-	with := func(defaults string) { w.text = "defaults: {" + defaults + "}\nsources: [" + stock + "]" }
+	with := func(defaults string) { w.Text = "defaults: {" + defaults + "}\nsources: [" + stock + "]" }
 	with("publish: false")
 	w.put("stock/1.csv", "I,a,1")
-	w.sync("stock:synced")
-	w.equal("files of tables", len(w.objects("tables/")), 0)
+	w.Sync("stock:synced")
+	w.Equal("files of tables", len(w.Objects("tables/")), 0)
 
 	with("fold: first, min_lag: 10m, value_retention: 1h")
 	w.put("stock/2.csv", "U,a,2 I,b,2")
-	w.equal("rows within min_lag", *w.sync("stock:synced")[0].Rows, 1)
-	w.advance(11 * time.Minute)
-	w.sync("stock:synced")
-	w.has("stock", "a=1 b=2")
-	w.advance(time.Hour)
-	w.sync("stock:synced")
-	w.has("stock", "")
+	w.Equal("rows within min_lag", *w.Sync("stock:synced")[0].Rows, 1)
+	w.Advance(11 * time.Minute)
+	w.Sync("stock:synced")
+	w.Has("stock", "a=1 b=2")
+	w.Advance(time.Hour)
+	w.Sync("stock:synced")
+	w.Has("stock", "")
 
 	with("order: event_time") // the topic keeps its fold
 	w.put("stock/3.csv", "I,c,3")
-	w.equal("refused", errors.Is(w.sync("stock:failed")[0].Err, manifest.ErrSetting), true)
-	w.equal("messages", w.messages("stock"), 3)
+	w.Equal("refused", errors.Is(w.Sync("stock:failed")[0].Err, manifest.ErrSetting), true)
+	w.Equal("messages", w.messages("stock"), 3)
 }
 
 func TestSnapshotsDeleteOnlyWhatIsMeant(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/all.csv, key: id, snapshot: true}]")
-	w.sync("all:failed")
+	w.Sync("all:failed")
 	w.put("all.csv", "I,a,1 I,b,1 I,c,1 I,d,1")
-	w.sync("all:synced")
+	w.Sync("all:synced")
 	w.put("all.csv", "I,a,2 I,b,1 I,c,1")
-	w.equal("messages", w.sync("all:synced")[0].Messages, 2)
-	w.sync("all:up_to_date")
+	w.Equal("messages", w.Sync("all:synced")[0].Messages, 2)
+	w.Sync("all:up_to_date")
 	w.put("all.csv", "I,a,2")
 	for range 2 {
-		w.equal("refused", errors.Is(w.sync("all:failed")[0].Err, ingest.ErrDeletes), true)
+		w.Equal("refused", errors.Is(w.Sync("all:failed")[0].Err, ingest.ErrDeletes), true)
 	}
-	w.has("all", "a=2 b=1 c=1")
+	w.Has("all", "a=2 b=1 c=1")
 }
 
 func TestABadFileStopsOnlyItsSource(t *testing.T) {
@@ -242,18 +243,18 @@ func TestABadFileStopsOnlyItsSource(t *testing.T) {
 	w.put("stock/1.csv", "I,a,1")
 	w.put("stock/2.csv", "I,b,1 I,c,1,1,1")
 	w.put("stock/3.csv", "U,a,3")
-	w.equal("rejected", w.sync("lax:failed stock:failed")[0].Rejected, 1)
-	w.sync("lax:up_to_date stock:failed")
-	w.has("lax", "a=3 b=1")
-	w.has("stock", "a=1")
+	w.Equal("rejected", w.Sync("lax:failed stock:failed")[0].Rejected, 1)
+	w.Sync("lax:up_to_date stock:failed")
+	w.Has("lax", "a=3 b=1")
+	w.Has("stock", "a=1")
 }
 
 func TestDamageIsReportedUntilItIsRepaired(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/1.csv", "I,a,1")
-	w.sync("stock:synced")
-	folder := string(w.topic("stock").ID()) + "/d/"
-	good, bad := w.objects(folder), w.objects(folder)
+	w.Sync("stock:synced")
+	folder := string(w.Topic("stock").ID()) + "/d/"
+	good, bad := w.Objects(folder), w.Objects(folder)
 	for _, body := range bad {
 		clear(body[len(body)/4 : len(body)/2])
 	}
@@ -261,12 +262,12 @@ func TestDamageIsReportedUntilItIsRepaired(t *testing.T) {
 		objects map[string][]byte
 		after   time.Duration
 	}{{nil, 6 * time.Hour}, {bad, 7 * 24 * time.Hour}} {
-		w.replace(folder, damage.objects)
-		w.advance(damage.after)
-		w.sync("stock:failed")
-		w.sync("stock:failed")
-		w.replace(folder, good)
-		w.sync("stock:up_to_date")
+		w.Replace(folder, damage.objects)
+		w.Advance(damage.after)
+		w.Sync("stock:failed")
+		w.Sync("stock:failed")
+		w.Replace(folder, good)
+		w.Sync("stock:up_to_date")
 	}
 }
 
@@ -277,13 +278,13 @@ func TestTheStoreStopsGrowing(t *testing.T) {
 		var most [2]int // objects in the days 20 to 39, and 40 to 59
 		for day := range 60 {
 			w.put(fmt.Sprintf("stock/%02d.csv", day), fmt.Sprintf("U,a,%d I,%[1]d,1 D,%d,1", day, day-1))
-			w.sync("stock:synced")
+			w.Sync("stock:synced")
 			if time.Sleep(24 * time.Hour); day >= 20 {
-				most[day/40] = max(most[day/40], len(w.objects("")))
+				most[day/40] = max(most[day/40], len(w.Objects("")))
 			}
 		}
-		w.equal(fmt.Sprint("objects ", most), most[1] <= most[0]+most[0]/10, true)
-		w.equal("messages of a week", w.messages("stock") <= 3*8, true)
+		w.Equal(fmt.Sprint("objects ", most), most[1] <= most[0]+most[0]/10, true)
+		w.Equal("messages of a week", w.messages("stock") <= 3*8, true)
 	})
 }
 
@@ -291,51 +292,51 @@ func TestTheRowsOfAnUnchangedSnapshotDoNotExpire(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/all.csv, key: id, snapshot: true, set: {value_retention: 2d}}]")
 	w.put("all.csv", "I,a,1")
 	for range 12 {
-		w.sync("")
-		w.has("all", "a=1")
-		w.advance(9 * time.Hour)
+		w.Sync("")
+		w.Has("all", "a=1")
+		w.Advance(9 * time.Hour)
 	}
 }
 
 func TestAnUnchangedSnapshotBringsNoErasedKeyBack(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/all.csv, key: id, snapshot: true, set: {value_retention: 2d}}]")
 	w.put("all.csv", "I,a,1 I,b,1")
-	w.sync("")
-	_, err := w.runner.Erase(t.Context(), w.topic("all"), [][]byte{[]byte("b")}, jobs.EraseOptions{})
-	w.ok(err)
-	w.text = strings.Replace(w.text, "key: id", "key: id, encoding: utf-8", 1)
+	w.Sync("")
+	_, err := w.Runner.Erase(t.Context(), w.Topic("all"), [][]byte{[]byte("b")}, jobs.EraseOptions{})
+	w.Must(err)
+	w.Text = strings.Replace(w.Text, "key: id", "key: id, encoding: utf-8", 1)
 	for range 4 {
-		w.sync("")
-		w.has("all", "a=1")
-		w.advance(20 * time.Hour)
+		w.Sync("")
+		w.Has("all", "a=1")
+		w.Advance(20 * time.Hour)
 	}
 	w.put("all.csv", "I,a,1 I,b,22")
-	w.sync("")
-	w.has("all", "a=1 b=22")
-	w.advance(72 * time.Hour) // both expire; the erasure is older than the file
-	_, err = w.runner.Run(t.Context(), w.topic("all"), jobs.RunOptions{})
-	w.ok(err)
-	w.sync("")
-	w.has("all", "a=1 b=22")
+	w.Sync("")
+	w.Has("all", "a=1 b=22")
+	w.Advance(72 * time.Hour) // both expire; the erasure is older than the file
+	_, err = w.Runner.Run(t.Context(), w.Topic("all"), jobs.RunOptions{})
+	w.Must(err)
+	w.Sync("")
+	w.Has("all", "a=1 b=22")
 
-	w.text = strings.Replace(w.text, "key: id", "key: id, rejects: bad", 1)
+	w.Text = strings.Replace(w.Text, "key: id", "key: id, rejects: bad", 1)
 	w.put("all.csv", "I,a,1 I,b,22 I,c,3,4")
-	w.sync("all:failed")
-	_, err = w.runner.Erase(t.Context(), w.topic("all"), [][]byte{[]byte("a")}, jobs.EraseOptions{})
-	w.ok(err)
-	w.sync("all:failed")
-	w.has("all", "b=22")
+	w.Sync("all:failed")
+	_, err = w.Runner.Erase(t.Context(), w.Topic("all"), [][]byte{[]byte("a")}, jobs.EraseOptions{})
+	w.Must(err)
+	w.Sync("all:failed")
+	w.Has("all", "b=22")
 }
 
 func TestAnUnfinishedExportInABucketDeletesNothing(t *testing.T) {
 	for _, part := range []string{"all/2.csv.part", "all/_temporary/0/2.csv"} {
 		w := newWorld(t, "defaults: {key: id, snapshot: true}\nsources: [{from: s3://in/all/}, {from: s3://in/all/*.csv, topic: some}]")
 		w.put("all/1.csv", "I,a,1 I,b,1 I,c,1")
-		w.sync("")
+		w.Sync("")
 		w.put("all/1.csv", "I,a,1 I,b,1")
 		w.put(part, "I,c,1")
-		for _, r := range w.sync("all:failed some:failed") {
-			w.equal(r.Err.Error(), errors.Is(r.Err, ingest.ErrDeletes), true)
+		for _, r := range w.Sync("all:failed some:failed") {
+			w.Equal(r.Err.Error(), errors.Is(r.Err, ingest.ErrDeletes), true)
 		}
 	}
 }
@@ -344,14 +345,14 @@ func TestALineOrAnExportThatStaysAwayRaisesTheAlarm(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cut.ndjson")
 	w := newWorld(t, "defaults: {key: id}\nsources: [{from: s3://in/all/, snapshot: true}, {from: '"+file+"'}]")
 	w.put("all/1.csv", "I,a,1")
-	w.ok(os.WriteFile(file, []byte("{\"id\":1}\n{\"id\""), 0o600))
-	w.sync("all:synced cut:synced")
-	w.ok(w.in.Delete(t.Context(), "all/1.csv"))
+	w.Must(os.WriteFile(file, []byte("{\"id\":1}\n{\"id\""), 0o600))
+	w.Sync("all:synced cut:synced")
+	w.Must(w.In.Delete(t.Context(), "all/1.csv"))
 	for _, want := range []string{lag.Behind, lag.Stuck} {
-		w.advance(40 * time.Minute)
-		report, err := w.try(t.Context(), Env{})
-		w.ok(err)
-		w.equal("states", []string{report.Sources[0].State, report.Sources[1].State}, []string{want, want})
+		w.Advance(40 * time.Minute)
+		report, err := w.Try(t.Context(), pipeline.Env{})
+		w.Must(err)
+		w.Equal("states", []string{report.Sources[0].State, report.Sources[1].State}, []string{want, want})
 	}
 }
 
@@ -360,20 +361,20 @@ func TestAnOnlyPartitionKeepsItsTopicWhenOthersCome(t *testing.T) {
 	b := w.startBroker("BROKER")
 	b.create(1, "c")
 	b.send("c", 1, 1)
-	w.sync("c:synced")
+	w.Sync("c:synced")
 	b.send("c", 1, 2)
 	_, err := b.admin.CreatePartitions(t.Context(), 1, "c")
-	w.ok(err)
-	w.sync("c:synced c-partition-1:synced")
-	w.has("c", "0=2")
-	w.equal(w.log.String(), strings.Contains(w.log.String(), "moved"), true)
+	w.Must(err)
+	w.Sync("c:synced c-partition-1:synced")
+	w.Has("c", "0=2")
+	w.Equal(w.Logged.String(), strings.Contains(w.Logged.String(), "moved"), true)
 }
 
 func TestALinkToTheFolderOfTheFileAddsNothingAgain(t *testing.T) {
 	w, folder, link := newWorld(t, "sources: [{from: a.csv, key: id}]"), t.TempDir(), filepath.Join(t.TempDir(), "link")
-	w.ok(errors.Join(os.WriteFile(filepath.Join(folder, "a.csv"), []byte("id,n\na,1\n"), 0o600), os.Symlink(folder, link)))
+	w.Must(errors.Join(os.WriteFile(filepath.Join(folder, "a.csv"), []byte("id,n\na,1\n"), 0o600), os.Symlink(folder, link)))
 	t.Chdir(link)
-	w.sync("a:synced")
+	w.Sync("a:synced")
 	t.Chdir(folder)
-	w.sync("a:up_to_date")
+	w.Sync("a:up_to_date")
 }

@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -26,52 +28,44 @@ func interrupt(t *testing.T, stride int64, at func(w *world, n int64, kill func(
 		{"0=0 1=0 2=0", "a=0 b=0", "a=0 b=0 z=1", "3 3 3"},
 		{"0=1 1=1 2=1", "a=1 c=0", "a=1 c=0 z=1", "6 6 6"},
 	} {
-		w.text = fmt.Sprintf("max-memory: 64MiB\ndefaults: {retention: %dd}\nsources: [%s, %s, {from: s3://in/all.csv, key: id, snapshot: true}]", 20+round, shop, stock)
-		w.advance(time.Duration(round) * 2 * time.Hour)
-		w.text += "\nkeep-age: 1h\nverify-every: 1h"
+		w.Text = fmt.Sprintf("max-memory: 64MiB\ndefaults: {retention: %dd}\nsources: [%s, %s, {from: s3://in/all.csv, key: id, snapshot: true}]", 20+round, shop, stock)
+		w.Advance(time.Duration(round) * 2 * time.Hour)
+		w.Text += "\nkeep-age: 1h\nverify-every: 1h"
 		b.send("shop.a", 3, round)
 		w.put(fmt.Sprintf("stock/%d-1.csv", round), "D,b,0")
 		w.put(fmt.Sprintf("stock/%d-2.csv", round), fmt.Sprintf("U,a,%d I,%c,0", round, 'b'+round))
 		w.put("all.csv", fmt.Sprintf("I,a,%d I,%c,0 I,z,1", round, 'b'+round))
-		before := w.objects("")
+		before := w.Objects("")
 		for n, isReached := int64(0), true; isReached; n += stride {
-			w.replace("", before)
+			w.Replace("", before)
 			ctx, kill := context.WithCancel(t.Context())
-			store := fault.New(w.store, at(w, n, kill))
-			if report, err := w.try(ctx, Env{Store: store}); ctx.Err() == nil {
-				w.ok(errors.Join(append(report.Errors(), err)...))
+			store := fault.New(w.Store, at(w, n, kill))
+			if report, err := w.Try(ctx, pipeline.Env{Store: store}); ctx.Err() == nil {
+				w.Must(errors.Join(append(report.Errors(), err)...))
 			}
 			kill()
 			isReached = store.Calls() > n
-			w.sync("")
-			w.has("shop.a", want.shop)
-			w.has("stock", want.stock)
-			w.has("all", want.all)
-			w.equal(fmt.Sprint("messages after request ", n), fmt.Sprint(w.messages("shop.a"), w.messages("stock"), w.messages("all")), want.messages)
+			w.Sync("")
+			w.Has("shop.a", want.shop)
+			w.Has("stock", want.stock)
+			w.Has("all", want.all)
+			w.Equal(fmt.Sprint("messages after request ", n), fmt.Sprint(w.messages("shop.a"), w.messages("stock"), w.messages("all")), want.messages)
 		}
-	}
-}
-
-func killed(_ *world, n int64, kill func()) fault.Hook {
-	return func(op fault.Op) fault.Fault {
-		if op.N < n {
-			return fault.None
-		}
-		kill()
-		return fault.Before
 	}
 }
 
 func overtaken(w *world, n int64, _ func()) fault.Hook {
 	return func(op fault.Op) fault.Fault {
 		if op.N == n {
-			if report, err := w.try(w.Context(), Env{}); err != nil || report.Errors() != nil {
+			if report, err := w.Try(w.Context(), pipeline.Env{}); err != nil || report.Errors() != nil {
 				w.Errorf("the cycle before %+v of another: %v %v", op, err, report.Errors())
 			}
 		}
 		return fault.None
 	}
 }
+
+func killed(_ *world, n int64, kill func()) fault.Hook { return pipelinetest.Killed(n, kill) }
 
 func TestAKilledCycleLosesAndDoublesNothing(t *testing.T) { interrupt(t, 37, killed) }
 
@@ -109,25 +103,25 @@ sources: [{from: s3://in/hangs/}, {from: s3://in/long/}, {from: s3://in/short/}]
 		}
 		delays := map[string]time.Duration{"hangs/1.csv": time.Hour, "": 500 * time.Millisecond}
 		delay := func(key string) time.Duration { return delays[key] }
-		env := Env{Store: slow{w.store, delay}, Bucket: func(context.Context, string) (objstore.Store, error) { return slow{w.in, delay}, nil }}
+		env := pipeline.Env{Store: slow{w.Store, delay}, Bucket: func(context.Context, string) (objstore.Store, error) { return slow{w.In, delay}, nil }}
 		seen, waited := make(map[string]bool), 0
 		for n := range 14 {
 			w.put(fmt.Sprintf("short/%02d.csv", n), fmt.Sprint("I,a,", n))
 			began := time.Now()
-			report, err := w.try(t.Context(), env)
-			w.ok(err)
-			w.equal("a cycle ends in time", time.Since(began) < time.Minute, true)
+			report, err := w.Try(t.Context(), env)
+			w.Must(err)
+			w.Equal("a cycle ends in time", time.Since(began) < time.Minute, true)
 			for _, r := range report.Results {
 				seen[r.Topic+":"+string(r.State)] = true
 			}
-			if waited++; report.Results[2].State == Synced {
+			if waited++; report.Results[2].State == pipeline.Synced {
 				waited = 0
 			}
-			w.equal("the short one has had a turn", waited < 3, true)
+			w.Equal("the short one has had a turn", waited < 3, true)
 		}
-		w.equal(fmt.Sprint(seen), seen["hangs:failed"] && seen["long:behind"] && !seen["long:failed"], true)
-		w.has("long", "a=2")
-		w.equal("messages", w.messages("long"), 903)
+		w.Equal(fmt.Sprint(seen), seen["hangs:failed"] && seen["long:behind"] && !seen["long:failed"], true)
+		w.Has("long", "a=2")
+		w.Equal("messages", w.messages("long"), 903)
 	})
 }
 
@@ -139,14 +133,14 @@ func TestAFileThatIsRemovedBetweenTwoOfItsTurnsRaisesADoubt(t *testing.T) {
 		tier.Bubble(t, func(t *testing.T) {
 			w := newWorld(t, "max-duration: 1m\nsources: [{from: s3://in/long/, key: id, set: {segment_bytes: 64KiB, compression: none}}]")
 			w.put("long/1.csv", strings.Repeat("I,a,"+strings.Repeat("x", 4000)+" ", 900)+"I,a,1")
-			store := slow{w.store, func(key string) time.Duration { return map[string]time.Duration{"": time.Second}[key] }}
+			store := slow{w.Store, func(key string) time.Duration { return map[string]time.Duration{"": time.Second}[key] }}
 			for range c.cyclesBefore {
-				w.syncWith(Env{Store: store}, "")
+				w.SyncWith(pipeline.Env{Store: store}, "")
 			}
-			w.equal("the file is partly read", w.messages("long") < 901, c.cyclesBefore == 1)
-			w.ok(w.in.Delete(t.Context(), "long/1.csv"))
-			w.sync("")
-			w.doubtsOf("long", c.doubts...)
+			w.Equal("the file is partly read", w.messages("long") < 901, c.cyclesBefore == 1)
+			w.Must(w.In.Delete(t.Context(), "long/1.csv"))
+			w.Sync("")
+			w.DoubtsOf("long", c.doubts...)
 		})
 	}
 }
@@ -155,9 +149,9 @@ func TestImportAndTableDoNotStarveEachOther(t *testing.T) {
 	for _, table := range []time.Duration{30 * time.Second, time.Hour} { // with the import, neither fits into a cycle
 		tier.Bubble(t, func(t *testing.T) {
 			w := newWorld(t, "max-duration: 1m\nsources: ["+stock+"]")
-			in := slow{w.in, func(string) time.Duration { return 30 * time.Second }}
-			env := Env{Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}
-			env.Store = slow{w.store, func(key string) time.Duration {
+			in := slow{w.In, func(string) time.Duration { return 30 * time.Second }}
+			env := pipeline.Env{Bucket: func(context.Context, string) (objstore.Store, error) { return in, nil }}
+			env.Store = slow{w.Store, func(key string) time.Duration {
 				if strings.HasSuffix(key, ".json") {
 					return table
 				}
@@ -165,11 +159,11 @@ func TestImportAndTableDoNotStarveEachOther(t *testing.T) {
 			}}
 			for n := range 7 {
 				w.put(fmt.Sprintf("stock/%d.csv", n), fmt.Sprintf("I,%d,1", n))
-				_, err := w.try(t.Context(), env)
-				w.ok(err)
+				_, err := w.Try(t.Context(), env)
+				w.Must(err)
 			}
-			w.equal("the import goes on", w.messages("stock") >= 6, true)
-			w.equal("the table has versions", len(w.objects("tables/stock/_delta_log/")) >= 2, table < time.Minute)
+			w.Equal("the import goes on", w.messages("stock") >= 6, true)
+			w.Equal("the table has versions", len(w.Objects("tables/stock/_delta_log/")) >= 2, table < time.Minute)
 		})
 	}
 }
@@ -191,20 +185,20 @@ func TestATableThatStopsAnsweringDoesNotStopTheImport(t *testing.T) {
 	tier.Bubble(t, func(t *testing.T) {
 		w := newWorld(t, "max-duration: 1m\nsources: ["+stock+"]")
 		w.put("stock/0.csv", "I,a,1")
-		w.sync("stock:synced")
+		w.Sync("stock:synced")
 		w.put("stock/1.csv", "I,b,1")
-		w.syncWith(Env{Store: silentTables{w.store}}, "stock:failed")
-		w.equal("messages", w.messages("stock"), 2)
+		w.SyncWith(pipeline.Env{Store: silentTables{w.Store}}, "stock:failed")
+		w.Equal("messages", w.messages("stock"), 2)
 	})
 }
 
 func TestAnAnnouncementWhoseReplyIsLostIsWithdrawn(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/0.csv", "I,a,1")
-	store := fault.New(w.store, fault.Rule{Fault: fault.After, Verb: fault.Put, Key: "/publish-"}.Hook())
-	w.syncWith(Env{Store: store}, "stock:synced")
-	w.equal("faults", store.Injected(), 1)
-	left, err := w.topic("stock").Publishings(t.Context())
-	w.ok(err)
-	w.equal("announcements", len(left), 0)
+	store := fault.New(w.Store, fault.Rule{Fault: fault.After, Verb: fault.Put, Key: "/publish-"}.Hook())
+	w.SyncWith(pipeline.Env{Store: store}, "stock:synced")
+	w.Equal("faults", store.Injected(), 1)
+	left, err := w.Topic("stock").Publishings(t.Context())
+	w.Must(err)
+	w.Equal("announcements", len(left), 0)
 }

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -57,7 +58,12 @@ func TestEachMistakeHasItsLine(t *testing.T) {
 }
 
 func TestKeysBecomeOptionsAndSettings(t *testing.T) {
-	w := newWorld(t, "")
+	equal := func(what string, got any, want string) {
+		t.Helper()
+		if fmt.Sprint(got) != want {
+			t.Errorf("%s: got %v, want %s", what, got, want)
+		}
+	}
 	f, err := parse("\ufeff" + strings.ReplaceAll(`store: ${STORE:-./s} # not ${NONE}
 x-login: &login {kafka-user: u, kafka-password: ${PW}}
 defaults: {publish: True, retention: 30d, key: id}
@@ -66,13 +72,15 @@ sources:
   - {from: s3://b/p/*.csv?region=x, key: [a, b], delete-when: 'Op=$${D}'}
   - {from: in/a.b.csv.gz, to: /t/*}
 `, "\n", "\r\n"))
-	w.ok(err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	db, bucket, local := f.sources[0], f.sources[1], f.sources[2]
-	w.equal("store", f.Flags["store"], "etc/s")
-	w.equal("login", []string{db.options.Value("kafka-user"), db.options.Value("kafka-password")}, "[007 se: cret, #1}]")
-	w.equal("Kafka", []any{db.topicFor("db.x.y"), db.options.MergePartitions, db.settings}, "[x_y true [publish=true retention=1d]]")
-	w.equal("bucket", []any{bucket.Name, bucket.options.From, bucket.options.Format.Key, bucket.options.Format.DeleteWhen}, "[p s3://b/p/*.csv?region=x a,b [Op=${D}]]")
-	w.equal("file", []any{local.options.From, local.options.Format.Key, local.tableFor(local.Name)}, "[etc/in/a.b.csv.gz id /t/a.b]")
+	equal("store", f.Flags["store"], "etc/s")
+	equal("login", []string{db.options.Value("kafka-user"), db.options.Value("kafka-password")}, "[007 se: cret, #1}]")
+	equal("Kafka", []any{db.topicFor("db.x.y"), db.options.MergePartitions, db.settings}, "[x_y true [publish=true retention=1d]]")
+	equal("bucket", []any{bucket.Name, bucket.options.From, bucket.options.Format.Key, bucket.options.Format.DeleteWhen}, "[p s3://b/p/*.csv?region=x a,b [Op=${D}]]")
+	equal("file", []any{local.options.From, local.options.Format.Key, local.tableFor(local.Name)}, "[etc/in/a.b.csv.gz id /t/a.b]")
 }
 
 func TestASourceMustNotContainWhatIsWritten(t *testing.T) {

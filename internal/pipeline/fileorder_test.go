@@ -1,9 +1,10 @@
-package pipeline
+package pipeline_test
 
 import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -11,7 +12,7 @@ import (
 
 // putAt writes a file of the folder t/ that has the time of some minute.
 func (w *world) putAt(minute int, name, rows string) {
-	w.in.Now = func() time.Time { return time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC) }
+	w.In.Now = func() time.Time { return time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC) }
 	w.put("t/"+name, rows)
 }
 
@@ -27,15 +28,15 @@ func TestFilesOfUnknownOrderAreADoubtThatFileOrderRepairs(t *testing.T) {
 					w.reads("from: s3://in/t/, key: id")
 					w.putAt(1, names[0], "I,a,old")
 					if arrival == "in turn" {
-						w.sync("t:synced")
+						w.Sync("t:synced")
 					}
 					w.putAt(2, names[1], "U,a,new")
-					w.sync("t:synced")
+					w.Sync("t:synced")
 					w.doubts(manifest.DoubtFileOrder)
-					w.fails(Env{Resync: "t"}, resync.ErrRefused, "file-order")
+					w.fails(pipeline.Env{Resync: "t"}, resync.ErrRefused, "file-order")
 					w.reads("from: s3://in/t/, key: id, file-order: " + order)
 					w.resync("")
-					w.has("t", want)
+					w.Has("t", want)
 					w.doubts()
 				})
 			}
@@ -47,13 +48,13 @@ func TestAnOlderFileWhoseWordSortsLastIsADoubt(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id")
 	w.putAt(2, "apple.csv", "U,a,new")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.putAt(1, "mango.csv", "I,b,1")
 	w.putAt(3, "peach.csv", "U,b,2")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts()
 	w.putAt(1, "zebra.csv", "I,a,old")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts(manifest.DoubtFileOrder)
 }
 
@@ -62,26 +63,26 @@ func TestWithFileOrderTimeOnlyAnOlderFileIsLate(t *testing.T) {
 	w.reads("from: s3://in/t/, key: id, file-order: time")
 	w.putAt(1, "q.csv", "I,a,1")
 	w.putAt(3, "k.csv", "U,a,3")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.putAt(5, "b.csv", "U,a,5")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.putAt(2, "x.csv", "I,b,2")
-	w.sync("t:synced")
-	w.has("t", "a=5 b=2")
+	w.Sync("t:synced")
+	w.Has("t", "a=5 b=2")
 	w.doubts()
 
 	w.putAt(4, "z.csv", "U,a,4")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts(manifest.DoubtLateFile)
 	w.resync("")
-	w.has("t", "a=5 b=2")
+	w.Has("t", "a=5 b=2")
 	w.doubts()
 
-	w.ok(w.in.Delete(w.Context(), "t/b.csv"))
+	w.Must(w.In.Delete(w.Context(), "t/b.csv"))
 	w.putAt(4, "y.csv", "U,b,44")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts(manifest.DoubtLateFile)
-	w.fails(Env{Resync: "t"}, resync.ErrRefused, "b.csv")
+	w.fails(pipeline.Env{Resync: "t"}, resync.ErrRefused, "b.csv")
 }
 
 func TestAKeyThatParallelWritersFirstShareLateIsADoubt(t *testing.T) {
@@ -89,13 +90,13 @@ func TestAKeyThatParallelWritersFirstShareLateIsADoubt(t *testing.T) {
 	w.reads("from: s3://in/t/, key: id")
 	for i, n := range []string{"1", "2", "3", "4", "5"} {
 		w.putAt(2*i, "us/batch-"+n+".csv", "U,us,"+n)
-		w.sync("t:synced")
+		w.Sync("t:synced")
 		w.putAt(2*i+1, "eu/batch-"+n+".csv", "U,eu,"+n)
-		w.sync("t:synced")
+		w.Sync("t:synced")
 	}
 	w.doubts()
 	w.putAt(20, "eu/batch-6.csv", "U,us,0")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts(manifest.DoubtFileOrder)
 }
 
@@ -104,14 +105,14 @@ func TestADryRunReportsALateFileButNoMovedOne(t *testing.T) {
 	w.reads("from: s3://in/t/, key: id")
 	w.putAt(1, "1.csv", "I,a,1")
 	w.putAt(3, "3.csv", "U,a,3")
-	w.sync("t:synced")
-	w.ok(w.in.Delete(w.Context(), "t/1.csv"))
+	w.Sync("t:synced")
+	w.Must(w.In.Delete(w.Context(), "t/1.csv"))
 	w.putAt(4, "done/1.csv", "I,a,1")
-	w.wantDoubts(Env{DryRun: true}, "")
+	w.wantDoubts(pipeline.Env{DryRun: true}, "")
 	w.putAt(5, "2.csv", "U,a,2")
-	version := w.latest("t").Version
-	w.wantDoubts(Env{DryRun: true}, "late_file")
-	w.equal("the version after the dry run", w.latest("t").Version, version)
+	version := w.Latest("t").Version
+	w.wantDoubts(pipeline.Env{DryRun: true}, "late_file")
+	w.Equal("the version after the dry run", w.Latest("t").Version, version)
 }
 
 func TestACorrectedFileOrderIsNoticedWithoutNewFiles(t *testing.T) {
@@ -119,12 +120,12 @@ func TestACorrectedFileOrderIsNoticedWithoutNewFiles(t *testing.T) {
 	w.reads("from: s3://in/t/, key: id, file-order: name")
 	w.putAt(1, "zebra.csv", "I,a,old")
 	w.putAt(2, "apple.csv", "U,a,new")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	for _, c := range []struct{ order, want string }{{"time", "a=new"}, {"name", "a=old"}} {
 		w.reads("from: s3://in/t/, key: id, file-order: " + c.order)
-		w.fails(Env{}, source.ErrRebound, "`file-order`")
+		w.fails(pipeline.Env{}, source.ErrRebound, "`file-order`")
 		w.resync("")
-		w.has("t", c.want)
+		w.Has("t", c.want)
 		w.doubts()
 	}
 }
@@ -141,8 +142,8 @@ func TestNamesThatTellTheOrderNeedNoTimes(t *testing.T) {
 			w.reads("from: s3://in/t/, key: id")
 			w.putAt(2, names[0], "I,a,old") // a copy of the folder has mixed up the times
 			w.putAt(1, names[1], "U,a,new")
-			w.sync("t:synced")
-			w.has("t", "a=new")
+			w.Sync("t:synced")
+			w.Has("t", "a=new")
 			w.doubts()
 		})
 	}

@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"strings"
@@ -12,11 +12,11 @@ func TestAMisspelledDeleteColumnIsADoubtUntilAResync(t *testing.T) {
 		w := newWorld(t, "")
 		w.reads("from: s3://in/t/, key: id, delete-when: " + conditions)
 		w.put("t/1.csv", "I,a,1 I,b,1 D,b,1")
-		w.sync("t:synced")
+		w.Sync("t:synced")
 		w.doubts(manifest.DoubtDeleteColumn)
 		w.reads("from: s3://in/t/, key: id, delete-when: op=D")
 		w.resync("")
-		w.has("t", "a=1")
+		w.Has("t", "a=1")
 		w.doubts()
 	}
 }
@@ -33,15 +33,15 @@ func TestInputsMayLackTheDeleteColumnIfOthersHaveIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "")
 			w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
-			w.ok(w.in.Put(w.Context(), "t/"+c.first, strings.NewReader(c.text)))
-			w.sync("t:synced")
+			w.Must(w.In.Put(w.Context(), "t/"+c.first, strings.NewReader(c.text)))
+			w.Sync("t:synced")
 			w.doubts(c.doubts...)
 			w.put("t/20260101-000000000.csv", "I,b,1 D,a,1")
-			w.sync("t:synced")
+			w.Sync("t:synced")
 			w.doubts()
-			w.ok(w.in.Put(w.Context(), "t/20260102-000000000.csv", strings.NewReader("id,n\nc,1\n")))
-			w.sync("t:synced")
-			w.has("t", "b=1 c=1")
+			w.Must(w.In.Put(w.Context(), "t/20260102-000000000.csv", strings.NewReader("id,n\nc,1\n")))
+			w.Sync("t:synced")
+			w.Has("t", "b=1 c=1")
 			w.doubts()
 		})
 	}
@@ -50,9 +50,9 @@ func TestInputsMayLackTheDeleteColumnIfOthersHaveIt(t *testing.T) {
 func TestAnExportThatComesWithItsChangesIsNeverSuspect(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
-	w.ok(w.in.Put(w.Context(), "t/1.csv", strings.NewReader("id,n\na,1\n")))
+	w.Must(w.In.Put(w.Context(), "t/1.csv", strings.NewReader("id,n\na,1\n")))
 	w.put("t/2.csv", "I,b,1 D,a,1")
-	w.sync("t:synced")
-	w.has("t", "b=1")
-	w.equal("a warning in "+w.log.String(), strings.Contains(w.log.String(), "suspect"), false)
+	w.Sync("t:synced")
+	w.Has("t", "b=1")
+	w.Equal("a warning in "+w.Logged.String(), strings.Contains(w.Logged.String(), "suspect"), false)
 }

@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -94,22 +95,22 @@ func TestOnlyFilesOfAnotherTableRaiseItsDoubt(t *testing.T) {
 				c.writeOwn()
 			}
 			check := func(after string) {
-				if got := w.latest("t").HasDoubt(manifest.DoubtOtherColumns); got != isSuspect {
-					t.Fatalf("seed %d, after the %s of step %d with the strays %v: the doubts are %v", seed, after, step, c.strays, w.latest("t").Doubts)
+				if got := w.Latest("t").HasDoubt(manifest.DoubtOtherColumns); got != isSuspect {
+					t.Fatalf("seed %d, after the %s of step %d with the strays %v: the doubts are %v", seed, after, step, c.strays, w.Latest("t").Doubts)
 				}
 			}
-			w.sync("")
+			w.Sync("")
 			check("sync")
 			if c.IntN(2) == 0 {
 				continue
 			}
 			if c.IntN(3) > 0 {
 				for _, key := range c.strays {
-					w.ok(w.in.Delete(w.Context(), key))
+					w.Must(w.In.Delete(w.Context(), key))
 				}
 				c.strays = nil
 			}
-			w.syncWith(Env{Resync: "t", Missing: resync.Delete}, "")
+			w.SyncWith(pipeline.Env{Resync: "t", Missing: resync.Delete}, "")
 			isSuspect = len(c.strays) > 0
 			check("resync")
 		}
@@ -124,18 +125,18 @@ func TestAFileOfASimilarTableIsNamed(t *testing.T) {
 			for _, c := range []struct{ sharesKey, isFirstRemoved bool }{{}, {true, false}, {true, true}} {
 				w := newWorld(t, "sources: [{from: s3://in/t/, key: id, file-order: name}]")
 				w.putText("t/orders-1.csv", usual+"\n1,c,x,5\n")
-				w.sync("")
+				w.Sync("")
 				if c.isFirstRemoved {
-					w.ok(w.in.Delete(w.Context(), "t/orders-1.csv"))
+					w.Must(w.In.Delete(w.Context(), "t/orders-1.csv"))
 				}
 				key := map[bool]string{true: "1", false: "2"}[c.sharesKey]
 				w.putText("t/"+name, header+"\n"+key+strings.Repeat(",7", strings.Count(header, ","))+"\n")
-				w.sync("")
+				w.Sync("")
 				differs := header == more || header == fewer && !c.isFirstRemoved // the topic does not tell which columns a file had
 				want := name != "orders-2.csv" && differs && c.sharesKey
-				_, warning, _ := strings.Cut(w.log.String(), "differ in their kind of name")
+				_, warning, _ := strings.Cut(w.Logged.String(), "differ in their kind of name")
 				if strings.Contains(warning, name) != want {
-					t.Errorf("after %s with %s and %+v, the log is:\n%s", name, header, c, &w.log)
+					t.Errorf("after %s with %s and %+v, the log is:\n%s", name, header, c, &w.Logged)
 				}
 			}
 		}

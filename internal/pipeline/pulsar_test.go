@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/internal/test/offload"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -25,18 +26,18 @@ func TestAPatternOfPulsarGetsATableForEachTopic(t *testing.T) {
 	b.Send("stock", brokertest.Batch(pulsarRow("a", "1"), pulsarRow("b", "1")), brokertest.Single(brokertest.Text("a", "-")))
 	w := newWorld(t, "sources: [{from: '"+b.Address("*")+"', pulsar-token: "+token+"}]")
 
-	report, err := w.try(t.Context(), Env{DryRun: true})
-	w.ok(err)
-	w.equal("the backlog in entries", []int64{report.Results[0].Backlog.Records, report.Results[1].Backlog.Records}, "[1 2]")
-	w.equal("the subscriptions after a dry run", len(b.Cursors("stock")), 0)
+	report, err := w.Try(t.Context(), pipeline.Env{DryRun: true})
+	w.Must(err)
+	w.Equal("the backlog in entries", []int64{report.Results[0].Backlog.Records, report.Results[1].Backlog.Records}, "[1 2]")
+	w.Equal("the subscriptions after a dry run", len(b.Cursors("stock")), 0)
 
-	w.sync("")
-	w.has("orders", "a=1")
-	w.has("stock", "b=1")
-	version := w.latest("stock").Version
-	w.sync("orders:up_to_date stock:up_to_date")
-	w.equal("the version after an idle cycle", w.latest("stock").Version, version)
-	for key, body := range w.objects("") {
+	w.Sync("")
+	w.Has("orders", "a=1")
+	w.Has("stock", "b=1")
+	version := w.Latest("stock").Version
+	w.Sync("orders:up_to_date stock:up_to_date")
+	w.Equal("the version after an idle cycle", w.Latest("stock").Version, version)
+	for key, body := range w.Objects("") {
 		if bytes.Contains(body, []byte(token)) {
 			t.Errorf("%s has the token", key)
 		}
@@ -54,13 +55,13 @@ func TestASyncGoesFromOffloadedLedgersToTheBrokerWithoutADoubt(t *testing.T) {
 		Position: segments.At(13, 0), Key: first.Key, Value: first.Value, PublishTime: 1767225600001, Producer: segments.Some("p"),
 	}})
 	w := newWorld(t, "sources: [{from: '"+folder+"', format: pulsar-offload, key: id}]")
-	w.ok(os.WriteFile(filepath.Join(folder, "id-ledger-13"), ledger, 0o600))
-	w.ok(os.WriteFile(filepath.Join(folder, "id-ledger-13-index"), offload.Index("public/default/persistent/stock", ledger, 1), 0o600))
-	w.sync("")
-	w.text = strings.Replace(w.text, folder+"', format: pulsar-offload", b.Address("stock")+"'", 1)
-	w.equal("the health", w.sync("")[0].Health, "ok")
-	w.has("stock", "a=1 b=1")
-	w.equal("messages", w.messages("stock"), 2)
+	w.Must(os.WriteFile(filepath.Join(folder, "id-ledger-13"), ledger, 0o600))
+	w.Must(os.WriteFile(filepath.Join(folder, "id-ledger-13-index"), offload.Index("public/default/persistent/stock", ledger, 1), 0o600))
+	w.Sync("")
+	w.Text = strings.Replace(w.Text, folder+"', format: pulsar-offload", b.Address("stock")+"'", 1)
+	w.Equal("the health", w.Sync("")[0].Health, "ok")
+	w.Has("stock", "a=1 b=1")
+	w.Equal("messages", w.messages("stock"), 2)
 }
 
 func TestAnEmptyPayloadInAnOffloadedLedgerDeletesItsRow(t *testing.T) {
@@ -72,8 +73,8 @@ func TestAnEmptyPayloadInAnOffloadedLedgerDeletesItsRow(t *testing.T) {
 	}
 	folder, ledger := t.TempDir(), offload.Ledger(messages)
 	w := newWorld(t, "sources: [{from: '"+folder+"', format: pulsar-offload}]")
-	w.ok(os.WriteFile(filepath.Join(folder, "id-ledger-13"), ledger, 0o600))
-	w.ok(os.WriteFile(filepath.Join(folder, "id-ledger-13-index"), offload.Index("public/default/persistent/stock", ledger, 3), 0o600))
-	w.sync("")
-	w.has("stock", "b=1")
+	w.Must(os.WriteFile(filepath.Join(folder, "id-ledger-13"), ledger, 0o600))
+	w.Must(os.WriteFile(filepath.Join(folder, "id-ledger-13-index"), offload.Index("public/default/persistent/stock", ledger, 3), 0o600))
+	w.Sync("")
+	w.Has("stock", "b=1")
 }

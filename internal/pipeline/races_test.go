@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -62,18 +63,18 @@ func racedSources() []racedSource {
 		}},
 		{"a growing file", "key: id", inFolder(func(w *world, folder string, n int) {
 			f, err := os.OpenFile(filepath.Join(folder, "log.ndjson"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-			w.ok(err)
+			w.Must(err)
 			_, err = f.WriteString(rowsOf(n))
-			w.ok(errors.Join(err, f.Close()))
+			w.Must(errors.Join(err, f.Close()))
 		})},
 		{"dated exports", "key: id, snapshot: true", inFolder(func(w *world, folder string, n int) {
 			// Other goroutines of the frozen cycle go on, so the folder must have one whole export at any time.
 			written, export := filepath.Join(w.TempDir(), "next"), filepath.Join(folder, fmt.Sprint(n, ".ndjson"))
-			w.ok(os.WriteFile(written, []byte(rowsOf(n)), 0o600))
+			w.Must(os.WriteFile(written, []byte(rowsOf(n)), 0o600))
 			if n > 1 {
-				w.ok(os.Rename(filepath.Join(folder, fmt.Sprint(n-1, ".ndjson")), export))
+				w.Must(os.Rename(filepath.Join(folder, fmt.Sprint(n-1, ".ndjson")), export))
 			}
-			w.ok(os.Rename(written, export))
+			w.Must(os.Rename(written, export))
 		})},
 		{"a replaced export", "key: id, snapshot: true", func(w *world) (string, func(int)) {
 			return "s3://in/t.csv", func(n int) { w.put("t.csv", fmt.Sprintf("U,0,%d U,1,%[1]d", n)) }
@@ -102,32 +103,32 @@ func TestAnOvertakenCycleNeverCallsForAPerson(t *testing.T) {
 
 func raceAt(w *world, s racedSource, request int64) (isReached bool) {
 	from, round := s.begin(w)
-	w.text = fmt.Sprintf("keep-age: 1h\nverify-every: 1h\nsources: [{from: '%s', topic: t, %s, set: {segment_bytes: 1KiB, batch_bytes: 1KiB, retention: 1m}}]", from, s.options)
+	w.Text = fmt.Sprintf("keep-age: 1h\nverify-every: 1h\nsources: [{from: '%s', topic: t, %s, set: {segment_bytes: 1KiB, batch_bytes: 1KiB, retention: 1m}}]", from, s.options)
 	round(1)
-	w.sync("")
+	w.Sync("")
 	round(2)
-	w.advance(2 * time.Hour) // upkeep is due
+	w.Advance(2 * time.Hour) // upkeep is due
 	var frozenAt fault.Op
-	store := fault.New(w.store, func(op fault.Op) fault.Fault {
+	store := fault.New(w.Store, func(op fault.Op) fault.Fault {
 		if op.N == request {
 			isReached, frozenAt = true, op
 			w.overtake(round)
 		}
 		return fault.None
 	})
-	report, err := w.try(w.Context(), Env{Store: store})
+	report, err := w.Try(w.Context(), pipeline.Env{Store: store})
 	for _, err := range append(report.Errors(), err) {
 		isRetryable := slices.ContainsFunc(retryable, func(target error) bool { return errors.Is(err, target) })
 		if err != nil && !isRetryable || errors.Is(err, manifest.ErrMissing) && !errors.Is(err, readerlib.ErrSnapshotExpired) {
 			w.Errorf("frozen at %+v: %v", frozenAt, err)
 		}
 	}
-	if strings.Contains(w.log.String(), "--source") {
-		w.Errorf("frozen at %+v, it gives advice: %s", frozenAt, &w.log)
+	if strings.Contains(w.Logged.String(), "--source") {
+		w.Errorf("frozen at %+v, it gives advice: %s", frozenAt, &w.Logged)
 	}
-	w.sync("")
+	w.Sync("")
 	if isReached {
-		w.has("t", "0=3 1=3")
+		w.Has("t", "0=3 1=3")
 	}
 	return isReached
 }
@@ -136,11 +137,11 @@ func raceAt(w *world, s racedSource, request int64) (isReached bool) {
 func (w *world) overtake(round func(int)) {
 	round(3)
 	ctx := context.WithoutCancel(w.Context())
-	_, err := w.try(ctx, Env{})
-	w.ok(err)
-	w.advance(2 * time.Hour)
-	_, err = w.runner.Trim(ctx, w.topic("t"))
-	w.ok(err)
-	_, err = w.runner.GC(ctx, w.topic("t"), jobs.GCOptions{Keep: jobs.Ages{}.At(w.now())})
-	w.ok(err)
+	_, err := w.Try(ctx, pipeline.Env{})
+	w.Must(err)
+	w.Advance(2 * time.Hour)
+	_, err = w.Runner.Trim(ctx, w.Topic("t"))
+	w.Must(err)
+	_, err = w.Runner.GC(ctx, w.Topic("t"), jobs.GCOptions{Keep: jobs.Ages{}.At(w.Now())})
+	w.Must(err)
 }

@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/kafka"
@@ -23,21 +24,21 @@ import (
 )
 
 // reads gives the world a file with one source, for the topic t.
-func (w *world) reads(keys string) { w.text = "sources: [{topic: t, " + keys + "}]" }
+func (w *world) reads(keys string) { w.Text = "sources: [{topic: t, " + keys + "}]" }
 
 // resync resyncs the topic t, checks that the next cycle finds nothing to do, and returns the counts.
 func (w *world) resync(missing resync.Missing) resync.Result {
 	w.Helper()
-	r := *w.syncWith(Env{Resync: "t", Missing: missing}, "")[0].Resync
-	w.sync("t:up_to_date")
+	r := *w.SyncWith(pipeline.Env{Resync: "t", Missing: missing}, "")[0].Resync
+	w.Sync("t:up_to_date")
 	r.Messages = 0
 	return r
 }
 
 // fails checks that a cycle fails with an error that has a text.
-func (w *world) fails(env Env, want error, text string) {
+func (w *world) fails(env pipeline.Env, want error, text string) {
 	w.Helper()
-	if err := w.syncWith(env, "t:failed")[0].Err; !errors.Is(err, want) || !strings.Contains(err.Error(), text) {
+	if err := w.SyncWith(env, "t:failed")[0].Err; !errors.Is(err, want) || !strings.Contains(err.Error(), text) {
 		w.Fatalf("got %v, want %v with %q", err, want, text)
 	}
 }
@@ -45,27 +46,18 @@ func (w *world) fails(env Env, want error, text string) {
 // doubts checks the kinds of doubts that the topic t has.
 func (w *world) doubts(want ...manifest.DoubtKind) {
 	w.Helper()
-	w.doubtsOf("t", want...)
-}
-
-func (w *world) doubtsOf(topic string, want ...manifest.DoubtKind) {
-	w.Helper()
-	var kinds []manifest.DoubtKind
-	for _, d := range w.latest(topic).Doubts {
-		kinds = append(kinds, d.Kind)
-	}
-	w.equal(fmt.Sprint("the doubts ", w.latest(topic).Doubts), kinds, want)
+	w.DoubtsOf("t", want...)
 }
 
 func (w *world) erase(key string) {
-	_, err := w.runner.Erase(w.Context(), w.topic("t"), [][]byte{[]byte(key)}, jobs.EraseOptions{})
-	w.ok(err)
+	_, err := w.Runner.Erase(w.Context(), w.Topic("t"), [][]byte{[]byte(key)}, jobs.EraseOptions{})
+	w.Must(err)
 }
 
 // expire removes the records of the first partition before an offset.
 func (b broker) expire(topic string, before int64) {
 	_, err := b.admin.DeleteRecords(b.w.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: before}}})
-	b.w.ok(err)
+	b.w.Must(err)
 }
 
 func TestACorrectedFileStopsItsTopicUntilAResync(t *testing.T) {
@@ -85,23 +77,23 @@ func TestACorrectedFileStopsItsTopicUntilAResync(t *testing.T) {
 				w.put("t/2.csv", "U,a,2 D,b,1")
 				from := "from: s3://in/t/, set: {" + rule + "}, "
 				w.reads(from + c.before)
-				w.sync("t:synced")
+				w.Sync("t:synced")
 				w.reads(from + c.after)
-				for _, env := range []Env{{}, {DryRun: true}, {}} {
+				for _, env := range []pipeline.Env{{}, {DryRun: true}, {}} {
 					w.fails(env, source.ErrRebound, c.names+"; run `compact repair t --sync f.yaml`")
 				}
-				before := w.objects("")
-				plan := *w.syncWith(Env{Resync: "t", DryRun: true}, "t:planned")[0].Resync
-				w.equal("the store after a dry run", w.objects(""), before)
-				w.equal("the counts", w.resync(""), plan)
-				w.has("t", c.state)
+				before := w.Objects("")
+				plan := *w.SyncWith(pipeline.Env{Resync: "t", DryRun: true}, "t:planned")[0].Resync
+				w.Equal("the store after a dry run", w.Objects(""), before)
+				w.Equal("the counts", w.resync(""), plan)
+				w.Has("t", c.state)
 				w.doubts()
 
 				messages := w.messages("t")
 				w.resync("")
-				w.equal("messages after a second resync", w.messages("t"), messages)
+				w.Equal("messages after a second resync", w.messages("t"), messages)
 				w.put("t/3.csv", "I,d,3")
-				w.equal("messages of the next file", w.sync("t:synced")[0].Messages, 1)
+				w.Equal("messages of the next file", w.Sync("t:synced")[0].Messages, 1)
 			})
 		}
 	}
@@ -111,12 +103,12 @@ func TestAFileThatMeansTheSameNeedsNoResync(t *testing.T) {
 	w := newWorld(t, "")
 	w.put("t/1.csv", "I,a,1")
 	w.reads("from: s3://in/t/, key: id, delete-when: [Op=D, Op=X]")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.reads("from: s3://in/t/, key: id")
-	w.sync("t:failed")
+	w.Sync("t:failed")
 	w.reads("from: s3://in/t/, key: [ID], delete-when: [Op=X, Op=D], rejects: bad")
-	w.syncWith(Env{}, "")
-	w.has("t", "a=1")
+	w.SyncWith(pipeline.Env{}, "")
+	w.Has("t", "a=1")
 	w.doubts()
 }
 
@@ -128,15 +120,15 @@ func TestAResyncOfKafkaGoesOnWhereTheSourceEnds(t *testing.T) {
 		b.send("t", 3, 1)
 		b.send("t", 1, -1)
 		w.reads("from: kafka://${BROKER}/t" + keys)
-		w.sync("t:synced")
+		w.Sync("t:synced")
 		w.reads("from: kafka://${BROKER}/t, value: debezium" + keys)
 		b.send("t", 2, 2)
-		w.fails(Env{}, source.ErrRebound, "`value`")
+		w.fails(pipeline.Env{}, source.ErrRebound, "`value`")
 		w.resync("")
-		w.has("t", "0=2 1=2 2=1")
+		w.Has("t", "0=2 1=2 2=1")
 		b.send("t", 1, 3)
-		w.equal("messages of the next cycle", w.sync("t:synced")[0].Messages, 1)
-		w.has("t", "0=3 1=2 2=1")
+		w.Equal("messages of the next cycle", w.Sync("t:synced")[0].Messages, 1)
+		w.Has("t", "0=3 1=2 2=1")
 		w.doubts()
 	}
 }
@@ -152,17 +144,17 @@ func TestAResyncDeletesNothingBecauseTheBeginningIsGone(t *testing.T) {
 			b.create(1, "t")
 			b.send("t", 3, 1)
 			b.send("t", 1, 2)
-			w.sync("t:synced")
-			w.ok(w.in.Delete(t.Context(), "t/1.csv"))
+			w.Sync("t:synced")
+			w.Must(w.In.Delete(t.Context(), "t/1.csv"))
 			b.expire("t", 3)
-			w.fails(Env{Resync: "t"}, resync.ErrRefused, "no record of 2 of 3 rows")
-			w.has("t", "0=2 1=1 2=1")
+			w.fails(pipeline.Env{Resync: "t"}, resync.ErrRefused, "no record of 2 of 3 rows")
+			w.Has("t", "0=2 1=1 2=1")
 			w.doubts()
 			w.resync(missing)
-			w.has("t", state)
-			w.equal("a doubt about kept rows", w.latest("t").HasDoubt(manifest.DoubtResync), missing == resync.Keep)
+			w.Has("t", state)
+			w.Equal("a doubt about kept rows", w.Latest("t").HasDoubt(manifest.DoubtResync), missing == resync.Keep)
 			lacksRows := missing == resync.Delete && strings.Contains(from, "kafka")
-			w.equal("a doubt about the beginning", w.latest("t").HasDoubt(manifest.DoubtBeginning), lacksRows)
+			w.Equal("a doubt about the beginning", w.Latest("t").HasDoubt(manifest.DoubtBeginning), lacksRows)
 		}
 	}
 }
@@ -174,10 +166,10 @@ func TestTheStopAtRemovedRecordsNamesTheResync(t *testing.T) {
 		b := w.startBroker("BROKER")
 		b.create(1, "t")
 		b.send("t", 1, 1)
-		w.sync("t:synced")
+		w.Sync("t:synced")
 		b.send("t", 2, 2)
 		b.expire("t", 2)
-		for _, env := range []Env{{DryRun: true}, {}} {
+		for _, env := range []pipeline.Env{{DryRun: true}, {}} {
 			w.fails(env, kafka.ErrRemoved, "`compact repair t --sync f.yaml` goes on without them")
 		}
 	}
@@ -194,29 +186,29 @@ func TestAResyncThatSkipsEventsLeavesAGapInAnEventTableAndAHistory(t *testing.T)
 			b := w.startBroker("BROKER")
 			b.create(1, "t")
 			b.send("t", 1, 1)
-			w.sync("")
+			w.Sync("")
 			b.send("t", 1, 2)
 			b.send("t", 1, 3)
 			b.expire("t", removed)
-			w.syncWith(Env{Resync: "t"}, "")
-			w.sync("")
-			w.equal(fmt.Sprint(keys, ", ", removed, " removed: a doubt"), w.latest(c.topic).HasDoubt(c.kind), removed == 2)
+			w.SyncWith(pipeline.Env{Resync: "t"}, "")
+			w.Sync("")
+			w.Equal(fmt.Sprint(keys, ", ", removed, " removed: a doubt"), w.Latest(c.topic).HasDoubt(c.kind), removed == 2)
 		}
 	}
 }
 
 func TestAResyncDoubtsTheBeginningOnlyIfTheTopicMayLackIt(t *testing.T) {
 	restoreFirstRow := func(w *world, first manifest.Version) {
-		_, err := w.runner.Restore(w.Context(), w.topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})
-		w.ok(err)
+		_, err := w.Runner.Restore(w.Context(), w.Topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(first)})
+		w.Must(err)
 	}
 	bindAsEarlierRelease := func(w *world, _ manifest.Version) {
-		m := w.latest("t")
+		m := w.Latest("t")
 		text, err := m.Binding(w.Context())
-		w.ok(err)
+		w.Must(err)
 		edit := manifest.Append{After: m.Last, Reading: manifest.Reading{Binding: strings.Replace(text, `,"from_start":true`, "", 1)}}
-		_, err = w.topic("t").Commit(w.Context(), manifest.Change{Base: m, Edit: edit})
-		w.ok(err)
+		_, err = w.Topic("t").Commit(w.Context(), manifest.Change{Base: m, Edit: edit})
+		w.Must(err)
 	}
 	for _, c := range []struct {
 		name      string
@@ -236,10 +228,10 @@ func TestAResyncDoubtsTheBeginningOnlyIfTheTopicMayLackIt(t *testing.T) {
 				b := w.startBroker("BROKER")
 				b.create(1, "t")
 				b.send("t", 1, 1)
-				w.sync("t:synced")
-				first := w.latest("t").Version
+				w.Sync("t:synced")
+				first := w.Latest("t").Version
 				b.send("t", 2, 2)
-				w.sync("t:synced")
+				w.Sync("t:synced")
 				if c.meanwhile != nil {
 					c.meanwhile(w, first)
 				}
@@ -247,7 +239,7 @@ func TestAResyncDoubtsTheBeginningOnlyIfTheTopicMayLackIt(t *testing.T) {
 				b.send("t", 2, 4)
 				b.expire("t", 3+c.unread)
 				w.resync("")
-				w.has("t", "0=4 1=4")
+				w.Has("t", "0=4 1=4")
 				w.doubts(c.doubts...)
 			})
 		}
@@ -270,15 +262,15 @@ func TestANewFullLoadIsToldFromOneThatAResyncHasForgotten(t *testing.T) {
 				w.reads("from: s3://in/t/, key: id")
 				w.put(load, "I,a,1")
 				w.put(change, "U,a,2 I,c,2")
-				w.sync("t:synced")
-				w.ok(w.in.Delete(t.Context(), load))
+				w.Sync("t:synced")
+				w.Must(w.In.Delete(t.Context(), load))
 				w.reads("from: s3://in/t/, key: id" + keys)
 				w.resync("")
 				w.resync("")
-				w.ok(w.in.Delete(t.Context(), change))
+				w.Must(w.In.Delete(t.Context(), change))
 				w.put(load, c.rows)
-				w.sync("t:synced")
-				w.has("t", c.state)
+				w.Sync("t:synced")
+				w.Has("t", c.state)
 				w.doubts(c.doubts...)
 			})
 		}
@@ -290,22 +282,22 @@ func TestALateFileIsADoubtOnceTheTopicOrdersByPosition(t *testing.T) {
 	const from = "from: s3://in/t/, key: id, event-time: n, "
 	w.reads(from + "set: {order: event_time}")
 	w.put("t/2.csv", "U,a,2")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.put("t/1.csv", "I,a,1")
 	w.put("t/3.csv", "I,b,3")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts()
 	w.reads(from + "set: {order: position}")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts(manifest.DoubtFold, manifest.DoubtLateFile)
 	w.resync("")
 	w.doubts()
 
-	_, err := w.runner.Rebuild(t.Context(), w.topic("t"), compactor.Policy{})
-	w.ok(err)
+	_, err := w.Runner.Rebuild(t.Context(), w.Topic("t"), compactor.Policy{})
+	w.Must(err)
 	w.doubts(manifest.DoubtLateFile)
 	w.resync("")
-	w.has("t", "a=2 b=3")
+	w.Has("t", "a=2 b=3")
 	w.doubts()
 }
 
@@ -313,12 +305,12 @@ func TestAnOlderRowUnderAPartialFoldIsRepairedByAResync(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id, event-time: n, set: {fold: partial}")
 	w.put("t/1.csv", "I,b,1 U,a,2 U,a,1")
-	remedy := w.sync("t:synced")[0].Doubts[0].Remedy
+	remedy := w.Sync("t:synced")[0].Doubts[0].Remedy
 	w.doubts(manifest.DoubtOlderRow)
-	w.equal(remedy, strings.HasSuffix(remedy, "in order, and then `compact sync f.yaml --resync t`"), true)
+	w.Equal(remedy, strings.HasSuffix(remedy, "in order, and then `compact sync f.yaml --resync t`"), true)
 	w.put("t/1.csv", "I,b,1 U,a,1 U,a,2")
 	w.resync("")
-	w.has("t", "a=2 b=1")
+	w.Has("t", "a=2 b=1")
 	w.doubts()
 }
 
@@ -327,12 +319,12 @@ func TestALateRowLosesAgainstADeleteFromBeforeTheKeyHasChanged(t *testing.T) {
 	const from = "from: s3://in/t/, delete-when: Op=D, event-time: n, set: {order: event_time}, "
 	w.reads(from + "key: [id, n]")
 	w.put("t/2.csv", "D,a,2 I,b,2")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.reads(from + "key: id")
 	w.resync("")
 	w.put("t/1.csv", "I,a,1")
-	w.sync("t:synced")
-	w.has("t", "b=2")
+	w.Sync("t:synced")
+	w.Has("t", "b=2")
 	w.doubts()
 }
 
@@ -340,10 +332,10 @@ func TestAResyncOfAnEmptyFolderIsRefused(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id")
 	w.put("t/1.csv", "I,a,1")
-	w.sync("t:synced")
-	w.ok(w.in.Delete(t.Context(), "t/1.csv"))
-	w.fails(Env{Resync: "t"}, resync.ErrRefused, "there are no such files")
-	w.has("t", "a=1")
+	w.Sync("t:synced")
+	w.Must(w.In.Delete(t.Context(), "t/1.csv"))
+	w.fails(pipeline.Env{Resync: "t"}, resync.ErrRefused, "there are no such files")
+	w.Has("t", "a=1")
 }
 
 func TestErasedKeysStayErasedInAResync(t *testing.T) {
@@ -351,17 +343,17 @@ func TestErasedKeysStayErasedInAResync(t *testing.T) {
 		w := newWorld(t, "")
 		w.reads("from: s3://in/t/, key: id")
 		w.put("t/1.csv", "I,a,secret I,b,secret I,c,secret I,d,1")
-		w.sync("t:synced")
+		w.Sync("t:synced")
 		for _, erased := range []string{"a", "b", "c"} {
 			w.erase(erased)
 		}
 		w.put("t/2.csv", "I,b,2")
-		w.sync("t:synced")
+		w.Sync("t:synced")
 		w.put("t/3.csv", "I,c,3")
 		w.reads("from: s3://in/t/, delete-when: Op=D, key: " + key)
 		for range 2 {
 			w.resync("")
-			w.has("t", "b=2 c=3 d=1")
+			w.Has("t", "b=2 c=3 d=1")
 		}
 	}
 }
@@ -370,12 +362,12 @@ func TestAResyncTakesAnErasedKeyFromANewFullLoad(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id")
 	w.put("t/LOAD00000001.csv", "I,a,1 I,b,1")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase("a")
 	w.put("t/LOAD00000001.csv", "I,a,2 I,b,2")
 	w.reads("from: s3://in/t/, key: id, drop: [Op]")
 	w.resync("")
-	w.has("t", "a=2 b=2")
+	w.Has("t", "a=2 b=2")
 	w.doubts()
 }
 
@@ -383,14 +375,14 @@ func TestAResyncKnowsThatADeleteWhichIsARowNowCameAfterTheErasure(t *testing.T) 
 	w := newWorld(t, "")
 	w.reads("from: s3://in/t/, key: id, delete-when: Op=D")
 	w.put("t/1.csv", "I,a,1 I,b,1")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase("a")
 	w.put("t/2.csv", "D,a,2")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.reads("from: s3://in/t/, key: id")
 	for range 2 {
 		w.resync("")
-		w.has("t", "a=2 b=1")
+		w.Has("t", "a=2 b=1")
 		w.doubts()
 	}
 }
@@ -402,15 +394,15 @@ func TestAResyncReadsARowThatWasSentInPartsAfterItsErasure(t *testing.T) {
 	}
 	w.reads("from: s3://in/t/, format: debezium")
 	send("1.json", `"n":1,"doc":"a"`)
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase(`{"id":1}`)
 	send("2.json", `"n":2,"doc":"b"`)
 	send("3.json", `"n":3,"doc":"__debezium_unavailable_value"`)
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.reads("from: s3://in/t/, format: debezium, drop: [n]")
 	for range 2 {
 		w.resync("")
-		w.has("t", "1=<nil>")
+		w.Has("t", "1=<nil>")
 		w.doubts()
 	}
 }
@@ -422,15 +414,15 @@ func TestAResyncLeavesNoOnceErasedRowUnderAnEarlierPrimaryKey(t *testing.T) {
 	}
 	w.reads("from: s3://in/t/, format: debezium")
 	send("1.json", `1`, `"n":1,"doc":"a"`)
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase(`{"id":1}`)
 	send("2.json", `1`, `"n":2,"doc":"b"`)
 	send("3.json", `1`, `"n":3,"doc":"__debezium_unavailable_value"`)
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	send("4.json", `"1"`, `"n":4,"doc":"c"`)
 	w.reads("from: s3://in/t/, format: debezium, drop: [doc]")
 	w.resync("")
-	w.has("t", "1=4")
+	w.Has("t", "1=4")
 	w.doubts()
 }
 
@@ -441,14 +433,14 @@ func TestAResyncMovesALiveRowToAKeyThatWasOnceErased(t *testing.T) {
 	}
 	w.reads("from: s3://in/t/, format: debezium")
 	w.putText("t/1.json", event(`"1"`, 1))
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase(`{"id":"1"}`)
 	w.putText("t/2.json", event(`1`, 2))
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.putText("t/3.json", event(`"2"`, 3))
 	w.reads("from: s3://in/t/, format: debezium, delete-when: n=0")
 	w.resync("")
-	w.has("t", "1=2 2=3")
+	w.Has("t", "1=2 2=3")
 	w.doubts()
 }
 
@@ -457,14 +449,14 @@ func TestALateRowOfAnErasedKeyLosesAgainstItsDeleteInAResync(t *testing.T) {
 	const from = "from: s3://in/t/, key: id, delete-when: Op=D, event-time: n, set: {order: event_time}"
 	w.reads(from)
 	w.put("t/1.csv", "I,a,1 I,b,1")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase("a")
 	w.put("t/3.csv", "D,a,3")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.put("t/2.csv", "U,a,2")
 	w.reads(from + ", null-text: none")
 	w.resync("")
-	w.has("t", "b=1")
+	w.Has("t", "b=1")
 	w.doubts()
 }
 
@@ -473,24 +465,24 @@ func TestTheFilesOfASnapshotAreNotTakenForMovesOfKeysWithTheirNumbers(t *testing
 	w.reads("from: s3://in/t/, key: id, snapshot: true")
 	w.put("t/part-0.csv", "I,0,1 I,1,1 I,2,1")
 	w.put("t/part-1.csv", "I,5,1")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase("5")
 	w.resync("")
-	w.has("t", "0=1 1=1 2=1")
+	w.Has("t", "0=1 1=1 2=1")
 }
 
 func TestAnErasedKeyStaysErasedInAResyncOfASnapshot(t *testing.T) {
 	w := newWorld(t, "")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true")
 	w.put("all.csv", "I,a,1 I,b,1 D,c,1")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.erase("a")
 	w.reads("from: s3://in/all.csv, key: id, snapshot: true, drop: [Op]")
 	w.resync("")
-	w.has("t", "b=1 c=1")
+	w.Has("t", "b=1 c=1")
 	w.put("all.csv", "I,a,2 I,b,1 D,c,1")
-	w.sync("t:synced")
-	w.has("t", "a=2 b=1 c=1")
+	w.Sync("t:synced")
+	w.Has("t", "a=2 b=1 c=1")
 }
 
 func TestAResyncCanBeKilledAtEachRequest(t *testing.T) {
@@ -502,14 +494,14 @@ func TestAResyncCanBeKilledAtEachRequest(t *testing.T) {
 	w.put("t/1.csv", strings.Join(rows, " "))
 	const from = "from: s3://in/t/, set: {segment_bytes: 2KiB, batch_bytes: 1KiB}, "
 	w.reads(from + "key: [id, n]")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.reads(from + "key: id")
-	before, sawPartial := w.objects(""), false
+	before, sawPartial := w.Objects(""), false
 	for at := int64(1); ; at++ {
-		w.replace("", before)
+		w.Replace("", before)
 		ctx, kill := context.WithCancel(t.Context())
 		var puts atomic.Int64
-		store := fault.New(w.store, func(op fault.Op) fault.Fault {
+		store := fault.New(w.Store, func(op fault.Op) fault.Fault {
 			if op.Verb == fault.Put && strings.Contains(op.Key, "/m/") && puts.Add(1) == at {
 				kill()
 				return fault.After
@@ -519,23 +511,23 @@ func TestAResyncCanBeKilledAtEachRequest(t *testing.T) {
 			}
 			return fault.None
 		})
-		_, _ = w.try(ctx, Env{Store: store, Resync: "t"}) // the state afterwards is what counts
+		_, _ = w.Try(ctx, pipeline.Env{Store: store, Resync: "t"}) // the state afterwards is what counts
 		isKilled := ctx.Err() != nil
 		kill()
-		if w.latest("t").HasDoubt(manifest.DoubtResync) {
+		if w.Latest("t").HasDoubt(manifest.DoubtResync) {
 			sawPartial = true
-			w.fails(Env{}, source.ErrRebound, "compact repair")
-			r, _ := w.runner.Erase(t.Context(), w.topic("t"), [][]byte{[]byte("10")}, jobs.EraseOptions{DryRun: true})
-			w.equal("an erasure asks for both keys", slices.ContainsFunc(r.Held, func(h erase.Held) bool { return h.By == "other_key" }), true)
+			w.fails(pipeline.Env{}, source.ErrRebound, "compact repair")
+			r, _ := w.Runner.Erase(t.Context(), w.Topic("t"), [][]byte{[]byte("10")}, jobs.EraseOptions{DryRun: true})
+			w.Equal("an erasure asks for both keys", slices.ContainsFunc(r.Held, func(h erase.Held) bool { return h.By == "other_key" }), true)
 		}
 		w.resync("")
-		w.has("t", strings.Join(state, " "))
+		w.Has("t", strings.Join(state, " "))
 		w.doubts()
 		if !isKilled {
 			break
 		}
 	}
-	w.equal("some kill came between two commits of differences", sawPartial, true)
+	w.Equal("some kill came between two commits of differences", sawPartial, true)
 }
 
 func TestTwoSourcesForOneTopicAreNoticed(t *testing.T) {
@@ -543,22 +535,22 @@ func TestTwoSourcesForOneTopicAreNoticed(t *testing.T) {
 	w.put("one.csv", "I,a,1 I,b,1")
 	w.put("two.csv", "I,a,2 I,b,2")
 	w.reads("from: s3://in/one.csv, key: id, snapshot: true")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.reads("from: s3://in/two.csv, key: id, snapshot: true")
-	w.sync("t:synced")
+	w.Sync("t:synced")
 	w.doubts(manifest.DoubtOtherSource)
 	w.reads("from: s3://in/one.csv, key: id, snapshot: true")
-	w.fails(Env{}, source.ErrRebound, "another source")
-	w.has("t", "a=2 b=2")
+	w.fails(pipeline.Env{}, source.ErrRebound, "another source")
+	w.Has("t", "a=2 b=2")
 	w.resync("")
-	w.has("t", "a=1 b=1")
+	w.Has("t", "a=1 b=1")
 	w.doubts()
 }
 
 func TestAResyncNeedsATopicOfTheFile(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/1.csv", "I,a,1")
-	_, err := w.try(t.Context(), Env{Resync: "stok"})
-	w.equal(fmt.Sprint(err), errors.Is(err, manifest.ErrTopicNotFound), true)
-	w.equal("objects", len(w.objects("")), 0)
+	_, err := w.Try(t.Context(), pipeline.Env{Resync: "stok"})
+	w.Equal(fmt.Sprint(err), errors.Is(err, manifest.ErrTopicNotFound), true)
+	w.Equal("objects", len(w.Objects("")), 0)
 }

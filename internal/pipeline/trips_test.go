@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -35,7 +36,7 @@ func (w *world) putChanges(n int) {
 func (w *world) trips(work func(objstore.Store)) int {
 	const delay = 30 * time.Millisecond
 	began := time.Now()
-	work(fault.New(w.store, func(fault.Op) fault.Fault {
+	work(fault.New(w.Store, func(fault.Op) fault.Fault {
 		time.Sleep(delay)
 		return fault.None
 	}))
@@ -48,19 +49,19 @@ func TestFewRequestsWaitForEachOther(t *testing.T) {
 			w := newWorld(t, "defaults: {layout: "+layout+"}\nsources: ["+stock+"]")
 			for n := range 3 {
 				w.putChanges(n)
-				w.sync("stock:synced")
+				w.Sync("stock:synced")
 			}
 			w.putChanges(3)
-			cycle := w.trips(func(s objstore.Store) { w.syncWith(Env{Store: s}, "stock:synced") })
-			idle := w.trips(func(s objstore.Store) { w.syncWith(Env{Store: s}, "stock:up_to_date") })
+			cycle := w.trips(func(s objstore.Store) { w.SyncWith(pipeline.Env{Store: s}, "stock:synced") })
+			idle := w.trips(func(s objstore.Store) { w.SyncWith(pipeline.Env{Store: s}, "stock:up_to_date") })
 			get := w.trips(func(s objstore.Store) {
 				topic, err := manifest.Open(t.Context(), s, "stock", manifest.Env{})
-				w.ok(err)
+				w.Must(err)
 				r, err := readerlib.Open(t.Context(), topic, readerlib.Options{View: readerlib.Latest})
-				w.ok(err)
+				w.Must(err)
 				_, isFound, err := r.Get(t.Context(), []byte("order-4711"))
-				w.ok(err)
-				w.equal("found", isFound, true)
+				w.Must(err)
+				w.Equal("found", isFound, true)
 			})
 			if cycle > 18 || idle > 4 || get > 7 {
 				t.Errorf("with %s, a cycle waits for %d requests, an idle one for %d, and a lookup for %d; want 18, 4 and 7", layout, cycle, idle, get)
@@ -72,7 +73,7 @@ func TestFewRequestsWaitForEachOther(t *testing.T) {
 // repeater runs cycles as --every does, and counts their reads of the key indexes that the first cycle has written.
 type repeater struct {
 	*world
-	file  *File
+	file  *pipeline.File
 	first map[string][]byte
 
 	mu    sync.Mutex
@@ -81,20 +82,20 @@ type repeater struct {
 }
 
 func newRepeater(t *testing.T) *repeater {
-	r := &repeater{world: newWorld(t, "sources: ["+stock+"]"), file: new(File)}
+	r := &repeater{world: newWorld(t, "sources: ["+stock+"]"), file: new(pipeline.File)}
 	r.cycle(0)
-	r.first = r.objects(string(r.topic("stock").ID()) + "/x/")
+	r.first = r.Objects(string(r.Topic("stock").ID()) + "/x/")
 	return r
 }
 
 func (r *repeater) cycle(n int) (reads int) {
 	r.Helper()
 	r.putChanges(n)
-	file, err := Parse("f.yaml", []byte(r.text), ParseOptions{})
-	r.ok(err)
+	file, err := pipeline.Parse("f.yaml", []byte(r.Text), pipeline.ParseOptions{})
+	r.Must(err)
 	file.Follow(r.file)
 	r.file, r.reads = file, 0
-	store := fault.New(r.store, func(op fault.Op) (f fault.Fault) {
+	store := fault.New(r.Store, func(op fault.Op) (f fault.Fault) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if op.Verb == fault.ReadAt && r.first[op.Key] != nil {
@@ -103,10 +104,10 @@ func (r *repeater) cycle(n int) (reads int) {
 		}
 		return f
 	})
-	report, err := file.Sync(r.Context(), Env{Store: store, Jobs: new(jobs.Runner), Every: time.Minute, Bucket: r.bucket})
-	r.ok(err)
-	r.equal("errors", report.Errors(), "[]")
-	r.equal("rows", *report.Results[0].Rows, manyKeys)
+	report, err := file.Sync(r.Context(), pipeline.Env{Store: store, Jobs: new(jobs.Runner), Every: time.Minute, Bucket: r.Bucket})
+	r.Must(err)
+	r.Equal("errors", report.Errors(), "[]")
+	r.Equal("rows", *report.Results[0].Rows, manyKeys)
 	return r.reads
 }
 
@@ -119,28 +120,11 @@ func TestRepeatedCyclesKeepKeyIndexesInMemory(t *testing.T) {
 	}
 }
 
-func TestKeptKeyIndexesStayWithinTheMemoryLimit(t *testing.T) {
-	const memory = 512 << 20
-	topics, c := []string{"a", "b", "c"}, new(indexCache)
-	c.begin(topics, memory)
-	for _, topic := range topics {
-		if _, room := c.take(topic, memory/10); room > 0 {
-			t.Errorf("%s gets %d bytes that the turns of the cycle have already", topic, room)
-		}
-	}
-	if reserved := c.begin(topics, memory); reserved != memory/cacheShare {
-		t.Errorf("the cache has %d bytes, want %d", reserved, memory/cacheShare)
-	}
-	if reserved := c.begin(nil, memory); reserved > 0 {
-		t.Errorf("deleted topics have %d bytes", reserved)
-	}
-}
-
 func TestWrongBytesOfOneReadAreNotKept(t *testing.T) {
 	r := newRepeater(t)
 	r.cycle(1)
 	r.fault = fault.Wrong
 	r.cycle(2)
 	r.cycle(3)
-	r.equal("quarantined", len(r.latest("stock").Quarantined), 0)
+	r.Equal("quarantined", len(r.Latest("stock").Quarantined), 0)
 }

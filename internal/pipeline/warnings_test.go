@@ -1,4 +1,4 @@
-package pipeline
+package pipeline_test
 
 import (
 	"fmt"
@@ -8,21 +8,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
 // putText writes a file of the bucket as it is.
 func (w *world) putText(key, text string) {
-	w.ok(w.in.Delete(w.Context(), key))
-	w.ok(w.in.Put(w.Context(), key, strings.NewReader(text)))
+	w.Must(w.In.Delete(w.Context(), key))
+	w.Must(w.In.Put(w.Context(), key, strings.NewReader(text)))
 }
 
 // wantDoubts runs a cycle, which may fail, and checks the kinds of the doubts of its only topic. It returns their reasons.
-func (w *world) wantDoubts(env Env, want string) string {
+func (w *world) wantDoubts(env pipeline.Env, want string) string {
 	w.Helper()
-	report, err := w.try(w.Context(), env)
-	w.ok(err)
+	report, err := w.Try(w.Context(), env)
+	w.Must(err)
 	var kinds, reasons []string
 	for _, d := range report.Results[0].Doubts {
 		kinds, reasons = append(kinds, string(d.Kind)), append(reasons, d.Reason)
@@ -35,8 +36,8 @@ func (w *world) wantDoubts(env Env, want string) string {
 
 func (w *world) acknowledge(name string) {
 	w.Helper()
-	_, err := w.runner.Acknowledge(w.Context(), w.topic(name), nil)
-	w.ok(err)
+	_, err := w.Runner.Acknowledge(w.Context(), w.Topic(name), nil)
+	w.Must(err)
 }
 
 func TestOnlyNewRecordsRaiseADoubt(t *testing.T) {
@@ -51,20 +52,20 @@ func TestOnlyNewRecordsRaiseADoubt(t *testing.T) {
 			w := newWorld(t, "sources: [{from: s3://in/t/, "+c.keys+"}]")
 			if c.before != "" {
 				w.putText("t/1."+c.file, c.before)
-				w.wantDoubts(Env{}, "")
+				w.wantDoubts(pipeline.Env{}, "")
 			}
 			file := "t/2." + c.file
 			w.putText(file, c.text)
-			w.wantDoubts(Env{DryRun: true}, c.kind)
-			reason := w.wantDoubts(Env{}, c.kind)
+			w.wantDoubts(pipeline.Env{DryRun: true}, c.kind)
+			reason := w.wantDoubts(pipeline.Env{}, c.kind)
 			if !strings.Contains(reason, file+": line") || strings.Contains(reason, "private") {
 				t.Errorf("the reason is %q, want the place and no value", reason)
 			}
-			w.wantDoubts(Env{}, c.kind)
+			w.wantDoubts(pipeline.Env{}, c.kind)
 			w.acknowledge("t")
 			w.putText(file, c.text+c.more)
-			w.wantDoubts(Env{DryRun: true}, "")
-			w.wantDoubts(Env{}, "")
+			w.wantDoubts(pipeline.Env{DryRun: true}, "")
+			w.wantDoubts(pipeline.Env{}, "")
 		})
 	}
 }
@@ -72,7 +73,7 @@ func TestOnlyNewRecordsRaiseADoubt(t *testing.T) {
 func TestRecordsWithoutKeysAreNoDoubtWithoutATable(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/t/, set: {publish: false}}]")
 	w.putText("t/1.ndjson", `{"value":"a"}`+"\n")
-	w.wantDoubts(Env{}, "")
+	w.wantDoubts(pipeline.Env{}, "")
 }
 
 func TestASkippedNullIsADoubtUnlessDeletesComeAsRows(t *testing.T) {
@@ -81,12 +82,12 @@ func TestASkippedNullIsADoubtUnlessDeletesComeAsRows(t *testing.T) {
 		b := w.startBroker("KAFKA")
 		b.create(1, "t")
 		send := func(value []byte) {
-			w.ok(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("shard-7"), Value: value}).FirstErr())
+			w.Must(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("shard-7"), Value: value}).FirstErr())
 		}
 		send([]byte(`{"id":1,"op":"c"}`))
-		w.wantDoubts(Env{}, "")
+		w.wantDoubts(pipeline.Env{}, "")
 		send(nil)
-		w.wantDoubts(Env{}, want)
+		w.wantDoubts(pipeline.Env{}, want)
 	}
 }
 
@@ -96,48 +97,48 @@ func TestMorePartitionsAreADoubtUnlessTheyAreMerged(t *testing.T) {
 		b := w.startBroker("KAFKA")
 		b.create(1, "t")
 		b.send("t", 2, 1)
-		w.wantDoubts(Env{}, "")
+		w.wantDoubts(pipeline.Env{}, "")
 		_, err := b.admin.UpdatePartitions(t.Context(), 2, "t")
-		w.ok(err)
-		w.wantDoubts(Env{}, want)
+		w.Must(err)
+		w.wantDoubts(pipeline.Env{}, want)
 		w.acknowledge("t")
-		w.wantDoubts(Env{}, "")
+		w.wantDoubts(pipeline.Env{}, "")
 	}
 }
 
 func TestAFileThatHasShrunkIsADoubt(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/1.csv", "I,a,1 I,b,2")
-	w.wantDoubts(Env{}, "")
+	w.wantDoubts(pipeline.Env{}, "")
 	w.put("stock/1.csv", "I,a,1")
-	w.wantDoubts(Env{}, "unsure_input")
+	w.wantDoubts(pipeline.Env{}, "unsure_input")
 	w.acknowledge("stock")
-	w.wantDoubts(Env{}, "")
+	w.wantDoubts(pipeline.Env{}, "")
 }
 
 func TestACleanSnapshotSettlesTheDoubtOfRejectsAndARestoreBringsItBack(t *testing.T) {
 	w := newWorld(t, "sources: [{from: s3://in/t/, key: id, snapshot: true, rejects: bad}]")
 	w.put("t/all.csv", "I,a,1 I,,2")
-	w.wantDoubts(Env{}, "rejected_records")
-	suspect := w.latest("t").Version
-	w.wantDoubts(Env{}, "rejected_records")
+	w.wantDoubts(pipeline.Env{}, "rejected_records")
+	suspect := w.Latest("t").Version
+	w.wantDoubts(pipeline.Env{}, "rejected_records")
 	w.acknowledge("t")
-	w.wantDoubts(Env{}, "")
+	w.wantDoubts(pipeline.Env{}, "")
 
 	w.put("t/all.csv", "I,a,1 I,,22")
-	w.wantDoubts(Env{}, "rejected_records")
+	w.wantDoubts(pipeline.Env{}, "rejected_records")
 	w.put("t/all.csv", "I,a,1")
-	w.wantDoubts(Env{}, "")
+	w.wantDoubts(pipeline.Env{}, "")
 
 	restore := func() int {
-		_, err := w.runner.Restore(t.Context(), w.topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(suspect)})
-		w.ok(err)
-		return len(w.latest("t").Doubts)
+		_, err := w.Runner.Restore(t.Context(), w.Topic("t"), jobs.RestoreOptions{Version: readerlib.Numbered(suspect)})
+		w.Must(err)
+		return len(w.Latest("t").Doubts)
 	}
-	w.equal("doubts after a restore that changes no row", restore(), 0)
+	w.Equal("doubts after a restore that changes no row", restore(), 0)
 	w.put("t/all.csv", "I,a,1 I,b,2")
-	w.wantDoubts(Env{}, "")
-	w.equal("doubts after a restore", restore(), 2)
+	w.wantDoubts(pipeline.Env{}, "")
+	w.Equal("doubts after a restore", restore(), 2)
 	w.doubts(manifest.DoubtRejects, manifest.DoubtRestored)
 }
 
@@ -152,9 +153,9 @@ func TestWarningsNameTheKeysOfTheFile(t *testing.T) {
 	} {
 		w := newWorld(t, "sources: [{from: s3://in/t/, "+c.keys+"}]")
 		w.putText("t/"+c.file, c.text)
-		report, err := w.try(t.Context(), Env{})
-		w.ok(err)
-		said := w.log.String()
+		report, err := w.Try(t.Context(), pipeline.Env{})
+		w.Must(err)
+		said := w.Logged.String()
 		for _, err := range report.Errors() {
 			said += err.Error()
 		}
@@ -167,13 +168,13 @@ func TestWarningsNameTheKeysOfTheFile(t *testing.T) {
 func TestAResyncThatFailsLeavesTheHealthAsItWas(t *testing.T) {
 	w := newWorld(t, "sources: ["+stock+"]")
 	w.put("stock/1.csv", "I,a,1")
-	w.sync("stock:synced")
-	w.ok(w.in.Delete(t.Context(), "stock/1.csv"))
-	w.equal("the health", w.syncWith(Env{Resync: "stock"}, "stock:failed")[0].Health, "ok")
-	w.text = "sources: [{from: s3://in/stock/, key: n}]"
-	w.sync("stock:failed")
-	w.equal("the health", w.syncWith(Env{Resync: "stock"}, "stock:failed")[0].Health, "failing")
-	w.equal("the health after a dry run", w.syncWith(Env{Resync: "stock", DryRun: true}, "stock:failed")[0].Health, "failing")
+	w.Sync("stock:synced")
+	w.Must(w.In.Delete(t.Context(), "stock/1.csv"))
+	w.Equal("the health", w.SyncWith(pipeline.Env{Resync: "stock"}, "stock:failed")[0].Health, "ok")
+	w.Text = "sources: [{from: s3://in/stock/, key: n}]"
+	w.Sync("stock:failed")
+	w.Equal("the health", w.SyncWith(pipeline.Env{Resync: "stock"}, "stock:failed")[0].Health, "failing")
+	w.Equal("the health after a dry run", w.SyncWith(pipeline.Env{Resync: "stock", DryRun: true}, "stock:failed")[0].Health, "failing")
 }
 
 func TestRecordsWithoutTheKeysOfTheirRowsAreADoubtUnlessPartitionsAreMerged(t *testing.T) {
@@ -189,10 +190,10 @@ func TestRecordsWithoutTheKeysOfTheirRowsAreADoubtUnlessPartitionsAreMerged(t *t
 		b := w.startBroker("BROKER")
 		b.create(c.partitions, "t")
 		for range 2 {
-			w.ok(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(`{"id":1}`)}).FirstErr())
+			w.Must(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(`{"id":1}`)}).FirstErr())
 		}
-		w.wantDoubts(Env{}, c.want)
-		w.wantDoubts(Env{}, c.want)
+		w.wantDoubts(pipeline.Env{}, c.want)
+		w.wantDoubts(pipeline.Env{}, c.want)
 	}
 }
 
@@ -202,18 +203,18 @@ func TestRecordsBehindAnOpenTransactionAreNotUpToDate(t *testing.T) {
 		b := w.startBroker("KAFKA")
 		b.create(1, "t")
 		b.send("t", 1, 1)
-		w.sync("t:synced")
-		producer, err := kgo.NewClient(kgo.SeedBrokers(w.variables["KAFKA"]), kgo.TransactionalID("open"))
-		w.ok(err)
+		w.Sync("t:synced")
+		producer, err := kgo.NewClient(kgo.SeedBrokers(w.Variables["KAFKA"]), kgo.TransactionalID("open"))
+		w.Must(err)
 		t.Cleanup(producer.Close)
-		w.ok(producer.BeginTransaction())
-		w.ok(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte(`{"id":0}`)}).FirstErr())
+		w.Must(producer.BeginTransaction())
+		w.Must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte(`{"id":0}`)}).FirstErr())
 		b.send("t", 2, 2)
-		w.sync("t:behind")
-		w.equal("the log has the reason", strings.Contains(w.log.String(), "open transaction"), true)
-		w.ok(producer.EndTransaction(t.Context(), kgo.TryCommit))
-		w.sync("t:synced")
-		w.sync("t:up_to_date")
+		w.Sync("t:behind")
+		w.Equal("the log has the reason", strings.Contains(w.Logged.String(), "open transaction"), true)
+		w.Must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		w.Sync("t:synced")
+		w.Sync("t:up_to_date")
 	}
 }
 
@@ -223,10 +224,10 @@ func TestAValueThatIsNoObjectGetsAWarningInATableWithFields(t *testing.T) {
 		b := w.startBroker("KAFKA")
 		b.create(1, "t")
 		for _, value := range []string{first, "not JSON"} {
-			w.ok(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)}).FirstErr())
-			w.sync("t:synced")
+			w.Must(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)}).FirstErr())
+			w.Sync("t:synced")
 		}
-		w.equal("a warning", strings.Contains(w.log.String(), "no valid JSON objects"), wantsWarning)
+		w.Equal("a warning", strings.Contains(w.Logged.String(), "no valid JSON objects"), wantsWarning)
 	}
 }
 
@@ -236,15 +237,15 @@ func TestAnExcludedTopicHasNoAlarmAfterAnOutage(t *testing.T) {
 	b.create(1, "a", "b")
 	b.send("a", 1, 1)
 	b.send("b", 1, 1)
-	w.sync("a:synced b:synced")
-	w.text = "sources: [{from: 'kafka://${KAFKA}/*', value: debezium, exclude: [b]}]"
-	w.sync("a:up_to_date")
+	w.Sync("a:synced b:synced")
+	w.Text = "sources: [{from: 'kafka://${KAFKA}/*', value: debezium, exclude: [b]}]"
+	w.Sync("a:up_to_date")
 	b.Close()
-	report, err := w.try(t.Context(), Env{})
-	w.ok(err)
+	report, err := w.Try(t.Context(), pipeline.Env{})
+	w.Must(err)
 	var states []string
 	for _, s := range report.Sources {
 		states = append(states, fmt.Sprint(s.Topic, " ", s.State, " ", s.IsExcluded))
 	}
-	w.equal("sources", strings.Join(states, ", "), "a failing false")
+	w.Equal("sources", strings.Join(states, ", "), "a failing false")
 }

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"fmt"
@@ -107,22 +107,22 @@ func TestARepairTellsUnloggedChangesFromItsOtherCauses(t *testing.T) {
 		d.sql("create domain hash as bytea; create table t (id hash primary key) partition by hash (id); create publication lake for table t",
 			"create table low partition of t for values with (modulus 2, remainder 0); create table high partition of t for values with (modulus 2, remainder 1)",
 			"insert into t select sha256(g::text::bytea) from generate_series(1, 20) g")
-		d.sync("")
+		d.Sync("")
 		d.sql("vacuum full low", "drop table high")
-		d.sync("")
-		d.doubtsOf("public.t")
+		d.Sync("")
+		d.DoubtsOf("public.t")
 	}
 	cases["a key of bytes tells the partition"] = func(d *database) {
 		d.read("history: true")
 		d.sql(`create domain hash as bytea; create table t (id hash primary key) partition by list (id); create table low partition of t for values in ('\x01');` +
 			`create table high partition of t for values in ('\xff'); insert into t values ('\x01'), ('\xff'); create publication lake for table t`)
-		d.sync("")
+		d.Sync("")
 		d.sql("vacuum full low", "drop table high")
-		d.sync("")
-		d.doubtsOf("public.t")
+		d.Sync("")
+		d.DoubtsOf("public.t")
 		d.sql("alter table low set unlogged", "delete from low", "alter table low set logged")
-		d.sync("")
-		d.doubtsOf("public.t", manifest.DoubtLogGap)
+		d.Sync("")
+		d.DoubtsOf("public.t", manifest.DoubtLogGap)
 	}
 	cases["a key that does not tell the partition"] = func(d *database) {
 		d.read("history: true")
@@ -189,7 +189,7 @@ func TestRoutineMaintenanceIsNoGapInAHistory(t *testing.T) {
 func (d *database) repairs(statements []string, doubts ...manifest.DoubtKind) {
 	d.Helper()
 	d.sql(statements...)
-	d.sync("")
+	d.Sync("")
 	d.matches("t", "select * from t")
-	d.doubtsOf("public.t", doubts...)
+	d.DoubtsOf("public.t", doubts...)
 }

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -125,7 +126,7 @@ func beginWorkload(d *database, seed uint64) *workload {
 func (w *workload) connect() {
 	var err error
 	w.conn, err = pgconn.Connect(w.Context(), w.db.Address())
-	w.ok(err)
+	w.Must(err)
 	w.Cleanup(func() {
 		_ = w.conn.Close(context.Background())
 		w.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
@@ -319,7 +320,7 @@ func (w *workload) round() {
 func (w *workload) check(worst effect) {
 	w.Helper()
 	w.ran = append(w.ran, "-- cycle")
-	report, err := w.try(w.Context(), Env{})
+	report, err := w.Try(w.Context(), pipeline.Env{})
 	if err = cmp.Or(append(report.Errors(), err)...); err != nil {
 		w.fail("%v", err)
 	}
@@ -328,7 +329,7 @@ func (w *workload) check(worst effect) {
 		if r.Repair != "" && worst == harmless {
 			w.fail("%s is repaired because %s", r.Topic, r.Repair)
 		}
-		if isFormer := r.HistoryOf == "" && r.Topic != topic; isFormer != (r.State == Gone) || r.Health == "failing" {
+		if isFormer := r.HistoryOf == "" && r.Topic != topic; isFormer != (r.State == pipeline.Gone) || r.Health == "failing" {
 			w.fail("%s is %s and %s", r.Topic, r.State, r.Health)
 		}
 		if len(r.Doubts) == 0 {
@@ -338,9 +339,9 @@ func (w *workload) check(worst effect) {
 			w.fail("%s has the doubts %+v", r.Topic, r.Doubts)
 		}
 		isDoubted = true
-		m := w.latest(r.Topic)
-		_, err := w.topic(r.Topic).Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{m.Doubts[0].Kind}, Through: m.Version}})
-		w.ok(err)
+		m := w.Latest(r.Topic)
+		_, err := w.Topic(r.Topic).Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{m.Doubts[0].Kind}, Through: m.Version}})
+		w.Must(err)
 	}
 	w.checkRows(topic)
 	if w.role != "" {
@@ -366,7 +367,7 @@ func (w *workload) checkRows(topic string) {
 	w.Helper()
 	canonical := func(text []byte) string {
 		var row map[string]any
-		w.ok(json.Unmarshal(text, &row))
+		w.Must(json.Unmarshal(text, &row))
 		maps.DeleteFunc(row, func(_ string, value any) bool { return value == nil })
 		return fmt.Sprintf("%.12v", row)
 	}
@@ -374,8 +375,8 @@ func (w *workload) checkRows(topic string) {
 	for _, row := range w.query("select to_json(t) from " + w.table() + " t") {
 		want = append(want, canonical(row[0]))
 	}
-	for m, err := range source.Read(w.Context(), w.topic(topic), readerlib.Options{View: readerlib.Latest}) {
-		w.ok(err)
+	for m, err := range source.Read(w.Context(), w.Topic(topic), readerlib.Options{View: readerlib.Latest}) {
+		w.Must(err)
 		got = append(got, canonical(m.Value))
 	}
 	slices.Sort(got)
@@ -392,10 +393,10 @@ func (w *workload) checkHistories(isDoubted bool) {
 	got := make(map[string][]string)
 	for _, table := range w.tables {
 		topic := "public." + table
-		if _, err := manifest.Open(w.Context(), w.store, topic, manifest.Env{}); err != nil { // no cycle has seen this name
+		if _, err := manifest.Open(w.Context(), w.Store, topic, manifest.Env{}); err != nil { // no cycle has seen this name
 			continue
 		}
-		rows := w.historyRows(topic)
+		rows := w.HistoryRows(topic)
 		for _, m := range rows[w.historySize[topic]:] {
 			got[string(m.Key)] = append(got[string(m.Key)], w.stateOf(m.Value))
 		}
@@ -424,7 +425,7 @@ func (w *workload) stateOf(value []byte) string {
 		return "-"
 	}
 	var row map[string]any
-	w.ok(json.Unmarshal(value, &row))
+	w.Must(json.Unmarshal(value, &row))
 	find := func(role string) string {
 		for _, name := range w.columns[role] {
 			if row[name] != nil {

@@ -1,9 +1,10 @@
-package pipeline
+package postgres
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -12,7 +13,7 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 		d.Helper()
 		d.read(strings.Join(append(options, "history: true"), ", "))
 		d.cycleWithGap("t", 0, reason)
-		d.doubtsOf("public.t_history", manifest.DoubtChanges)
+		d.DoubtsOf("public.t_history", manifest.DoubtChanges)
 	}
 	eachRelease(t, map[string]func(*database){
 		"an unlogged update": func(d *database) {
@@ -62,16 +63,16 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 		},
 		"a resync without a key": func(d *database) {
 			d.repairs([]string{"create table t (n int); insert into t values (1), (2); create publication lake for table t"})
-			d.syncWith(Env{Resync: "public.t"}, "")
-			d.doubtsOf("public.t")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
+			d.DoubtsOf("public.t")
 			addHistory(d, "has no key")
 		},
 		"a lost slot that a resync has repaired": func(d *database) {
 			d.begin()
 			d.sql("update t set v = 'a'", "update t set v = 'b'")
 			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
-			d.syncWith(Env{Resync: "public.t"}, "")
-			d.doubtsOf("public.t")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
+			d.DoubtsOf("public.t")
 			addHistory(d, "was lost")
 		},
 		"a rewrite for another column is no gap": func(d *database) {
@@ -85,10 +86,10 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.beginWithPartitions("table t")
 			d.repairs([]string{"update t set n = 2", "vacuum full low", "alter table t add more int default 7"})
 			d.repairs([]string{"drop table low"})
-			d.syncWith(Env{Resync: "public.t"}, "")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
 			d.read("history: true")
 			d.cycle("t", 0)
-			d.doubtsOf("public.t_history")
+			d.DoubtsOf("public.t_history")
 		},
 	})
 }
@@ -96,9 +97,9 @@ func TestAHistoryThatIsAddedLaterLearnsOfEarlierGaps(t *testing.T) {
 func TestAFoldThatIsChosenLaterLearnsOfEarlierGaps(t *testing.T) {
 	hasGapAs := func(d *database, fold manifest.Fold) {
 		d.Helper()
-		d.doubtsOf("public.t")
+		d.DoubtsOf("public.t")
 		d.setFold(fold)
-		d.doubtsOf("public.t", manifest.DoubtFold, manifest.DoubtLogGap)
+		d.DoubtsOf("public.t", manifest.DoubtFold, manifest.DoubtLogGap)
 	}
 	eachRelease(t, map[string]func(*database){
 		"a new key with a large value from the snapshot": func(d *database) {
@@ -111,9 +112,9 @@ func TestAFoldThatIsChosenLaterLearnsOfEarlierGaps(t *testing.T) {
 			d.begin()
 			const rewrite = "alter table t alter v type text using v || ''"
 			d.sql("update t set v = 'w' where id = 1", rewrite)
-			d.equal("the messages of an update beside a repair", d.resultOf("t", d.sync("")).Messages, 1)
+			d.Equal("the messages of an update beside a repair", d.resultOf("t", d.Sync("")).Messages, 1)
 			d.sql(rewrite)
-			d.equal("the messages of a later repair", d.resultOf("t", d.sync("")).Messages, 1)
+			d.Equal("the messages of a later repair", d.resultOf("t", d.Sync("")).Messages, 1)
 			hasGapAs(d, manifest.FoldAll)
 		},
 	})

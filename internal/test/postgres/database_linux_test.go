@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"encoding/json"
@@ -10,19 +10,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/audit"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/pipelinetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/publish"
 	"github.com/ledgerfold/ledgerfold/readerlib"
-
-	"github.com/ledgerfold/ledgerfold/internal/audit"
 )
 
 // database is a world whose file reads the publication lake of a database of its own.
 type database struct {
-	*world
+	*pipelinetest.World
 	db      *peers.Database
 	isOld   bool // the release has neither column lists nor row filters
 	is18    bool // the release can publish generated columns
@@ -57,10 +58,10 @@ func eachRelease(t *testing.T, cases map[string]func(*database)) {
 
 // raisesNoFalseAlarm audits each table that a cycle finds healthy, in whatever state a case has left it.
 func (d *database) raisesNoFalseAlarm() {
-	report, _ := d.try(d.Context(), Env{})
+	report, _ := d.Try(d.Context(), pipeline.Env{})
 	for _, r := range report.Results {
-		if r.Err == nil && r.Health == "ok" && r.State != Behind {
-			if a := d.audit(r.Topic); errors.Is(a.Err, audit.ErrDifferent) != (d.isWrong && r.HistoryOf == "") {
+		if r.Err == nil && r.Health == "ok" && r.State != pipeline.Behind {
+			if a := d.Audit(r.Topic); errors.Is(a.Err, audit.ErrDifferent) != (d.isWrong && r.HistoryOf == "") {
 				d.Errorf("the audit of a healthy table: %+v", a)
 			}
 		}
@@ -74,16 +75,16 @@ func hasSeedFlag() (has bool) {
 }
 
 func newDatabase(t *testing.T, db *peers.Database) *database {
-	d := &database{world: newWorld(t, ""), db: db, bigText: "(select string_agg(md5(g::text), '') from generate_series(1, 300) g)"}
+	d := &database{World: pipelinetest.NewWorld(t, ""), db: db, bigText: "(select string_agg(md5(g::text), '') from generate_series(1, 300) g)"}
 	d.read("")
 	return d
 }
 
 // read sets further keys of the source.
 func (d *database) read(keys string) {
-	d.text = fmt.Sprintf("sources: [{from: '%s', publication: lake, %s}]", d.db.Address(), keys)
+	d.Text = fmt.Sprintf("sources: [{from: '%s', publication: lake, %s}]", d.db.Address(), keys)
 	if d.role != "" {
-		d.text = fmt.Sprintf("sources: [{from: '%s', method: select, %s}]", strings.Replace(d.db.Address(), "//postgres:", "//"+d.role+":", 1), keys)
+		d.Text = fmt.Sprintf("sources: [{from: '%s', method: select, %s}]", strings.Replace(d.db.Address(), "//postgres:", "//"+d.role+":", 1), keys)
 	}
 }
 
@@ -110,32 +111,32 @@ func (d *database) begin() {
 }
 
 // cycle runs one, after which a table must be right and healthy, and have got so many messages.
-func (d *database) cycle(table string, messages int64) Result {
+func (d *database) cycle(table string, messages int64) pipeline.Result {
 	d.Helper()
-	r := d.resultOf(table, d.sync(""))
+	r := d.resultOf(table, d.Sync(""))
 	d.matches(table, "select * from "+table)
-	d.equal("the health and the messages", []any{r.Health, r.Doubts, r.Messages}, []any{"ok", "[]", messages})
+	d.Equal("the health and the messages", []any{r.Health, r.Doubts, r.Messages}, []any{"ok", "[]", messages})
 	return r
 }
 
 // cycleWithGap is cycle for a topic that must get the doubt log_gap, which it then acknowledges.
 func (d *database) cycleWithGap(table string, messages int64, reason string) {
 	d.Helper()
-	r := d.resultOf(table, d.sync(""))
+	r := d.resultOf(table, d.Sync(""))
 	d.matches(table, "select * from "+table)
-	d.equal("the health and the messages", []any{r.Health, len(r.Doubts), r.Messages}, []any{"suspect", 1, messages})
-	m := d.latest(r.Topic)
+	d.Equal("the health and the messages", []any{r.Health, len(r.Doubts), r.Messages}, []any{"suspect", 1, messages})
+	m := d.Latest(r.Topic)
 	if m.Doubts[0].Kind != manifest.DoubtLogGap || !strings.Contains(m.Doubts[0].Reason, reason) {
 		d.Fatalf("the doubt is %v, want log_gap with %q", m.Doubts[0], reason)
 	}
-	_, err := d.topic(r.Topic).Commit(d.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
-	d.ok(err)
+	_, err := d.Topic(r.Topic).Commit(d.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
+	d.Must(err)
 	d.cycle(table, 0)
 }
 
-func (d *database) resultOf(table string, results []Result) Result {
+func (d *database) resultOf(table string, results []pipeline.Result) pipeline.Result {
 	d.Helper()
-	i := slices.IndexFunc(results, func(r Result) bool { return r.Topic == "public."+table })
+	i := slices.IndexFunc(results, func(r pipeline.Result) bool { return r.Topic == "public."+table })
 	if i < 0 {
 		d.Fatalf("%s has no result among %+v", table, results)
 	}
@@ -143,16 +144,16 @@ func (d *database) resultOf(table string, results []Result) Result {
 }
 
 // fails runs a cycle whose error must have some texts.
-func (d *database) fails(env Env, texts ...string) error {
+func (d *database) fails(env pipeline.Env, texts ...string) error {
 	d.Helper()
-	report, err := d.try(d.Context(), env)
+	report, err := d.Try(d.Context(), env)
 	err = errors.Join(append(report.Errors(), err)...)
 	for _, text := range texts {
 		if err == nil || !strings.Contains(err.Error(), text) {
 			d.Fatalf("the error is %v, want one with %q", err, text)
 		}
 	}
-	if strings.Contains(fmt.Sprint(err, report, d.log.String()), d.db.Password) {
+	if strings.Contains(fmt.Sprint(err, report, d.Logged.String()), d.db.Password) {
 		d.Fatalf("the password is shown: %v", err)
 	}
 	return err
@@ -161,10 +162,10 @@ func (d *database) fails(env Env, texts ...string) error {
 // values returns the state of the topic of a table.
 func (d *database) values(table string) (values []string) {
 	d.Helper()
-	r, err := readerlib.Open(d.Context(), d.topic("public."+table), readerlib.Options{View: readerlib.Latest})
-	d.ok(err)
+	r, err := readerlib.Open(d.Context(), d.Topic("public."+table), readerlib.Options{View: readerlib.Latest})
+	d.Must(err)
 	for m, err := range r.Messages(d.Context()) {
-		d.ok(err)
+		d.Must(err)
 		values = append(values, string(m.Value))
 	}
 	slices.Sort(values)
@@ -177,7 +178,7 @@ func (d *database) matches(table, query string) {
 	withoutNulls := func(rows []string) (plain []string) {
 		for _, text := range slices.DeleteFunc(rows, func(text string) bool { return text == "" }) {
 			var row map[string]any
-			d.ok(json.Unmarshal([]byte(text), &row))
+			d.Must(json.Unmarshal([]byte(text), &row))
 			maps.DeleteFunc(row, func(_ string, value any) bool { return value == nil })
 			plain = append(plain, fmt.Sprintf("%#v", row))
 		}
@@ -185,19 +186,19 @@ func (d *database) matches(table, query string) {
 		return plain
 	}
 	want := withoutNulls(d.db.Query("select to_json(q) from (" + query + ") q"))
-	d.equal("the rows of "+table, withoutNulls(d.values(table)), want)
+	d.Equal("the rows of "+table, withoutNulls(d.values(table)), want)
 
-	types, err := d.latest("public." + table).DeclaredTypes(d.Context())
-	d.ok(err)
+	types, err := d.Latest("public." + table).DeclaredTypes(d.Context())
+	d.Must(err)
 	var columns []string
 	for _, f := range types.Fields {
 		columns = append(columns, f.Name)
 	}
-	d.equal("its columns", columns, d.db.Query("select json_object_keys(to_json(r)) from (select q.* from (select) one left join ("+query+" limit 0) q on true) r"))
+	d.Equal("its columns", columns, d.db.Query("select json_object_keys(to_json(r)) from (select q.* from (select) one left join ("+query+" limit 0) q on true) r"))
 
-	published, err := d.runner.Publish(d.Context(), d.topic("public."+table), jobs.PublishOptions{})
-	d.ok(err)
-	d.equal("its table", []any{published.State, published.Rows}, []any{publish.StateAlreadyPublished, len(want)})
+	published, err := d.Runner.Publish(d.Context(), d.Topic("public."+table), jobs.PublishOptions{})
+	d.Must(err)
+	d.Equal("its table", []any{published.State, published.Rows}, []any{publish.StateAlreadyPublished, len(want)})
 }
 
 // slot returns an expression of the row of the database's only permanent slot.

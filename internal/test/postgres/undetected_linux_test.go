@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"slices"
@@ -32,13 +32,13 @@ func TestEachUndetectedChangeOfTheManualLeavesNoTrace(t *testing.T) {
 		if table == keyed {
 			d.sql("alter table a replica identity default")
 		}
-		d.sync("")
+		d.Sync("")
 	}
 	// shows runs a cycle, which must raise no doubt, and reports whether a row of the history has all of some texts.
 	shows := func(d *database, texts ...string) bool {
-		d.sync("")
-		d.equal("the doubts", slices.Concat(d.latest("public.t").Doubts, d.latest("public.t_history").Doubts), "[]")
-		return slices.ContainsFunc(d.historyRows("public.t"), func(m segments.Message) bool {
+		d.Sync("")
+		d.Equal("the doubts", slices.Concat(d.Latest("public.t").Doubts, d.Latest("public.t_history").Doubts), "[]")
+		return slices.ContainsFunc(d.HistoryRows("public.t"), func(m segments.Message) bool {
 			return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(string(m.Value), text) })
 		})
 	}
@@ -46,7 +46,7 @@ func TestEachUndetectedChangeOfTheManualLeavesNoTrace(t *testing.T) {
 		return func(d *database) {
 			begin(d, table, options)
 			d.sql(steps...)
-			d.equal("whether the history has the change", shows(d, `"n":77`), false)
+			d.Equal("whether the history has the change", shows(d, `"n":77`), false)
 		}
 	}
 	healthyAfter := func(table, options string, steps ...string) func(*database) {
@@ -68,28 +68,28 @@ func TestEachUndetectedChangeOfTheManualLeavesNoTrace(t *testing.T) {
 		"a large value is replaced unlogged": func(d *database) {
 			begin(d, keyed, "")
 			d.sql(unlogged, largeText, logged, "update t set n = 77 where id = 1", "delete from t where id = 1")
-			d.equal("whether the update has the old value", shows(d, `"n":77`, "oldold"), true)
+			d.Equal("whether the update has the old value", shows(d, `"n":77`, "oldold"), true)
 		},
 		"a restore is acknowledged": func(d *database) {
 			begin(d, keyed, "")
 			d.isWrong = true
-			earlier := readerlib.Numbered(d.latest("public.t").Version)
+			earlier := readerlib.Numbered(d.Latest("public.t").Version)
 			d.sql(largeText)
-			d.sync("")
-			_, err := d.runner.Restore(d.Context(), d.topic("public.t"), jobs.RestoreOptions{Version: earlier})
-			d.ok(err)
-			settle := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtRestored}, Through: d.latest("public.t").Version}
-			_, err = d.topic("public.t").Commit(d.Context(), manifest.Change{Edit: settle})
-			d.ok(err)
+			d.Sync("")
+			_, err := d.Runner.Restore(d.Context(), d.Topic("public.t"), jobs.RestoreOptions{Version: earlier})
+			d.Must(err)
+			settle := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtRestored}, Through: d.Latest("public.t").Version}
+			_, err = d.Topic("public.t").Commit(d.Context(), manifest.Change{Edit: settle})
+			d.Must(err)
 			d.sql("update t set n = 77 where id = 1")
-			d.equal("whether the update has the old value", shows(d, `"n":77`, "oldold"), true)
+			d.Equal("whether the update has the old value", shows(d, `"n":77`, "oldold"), true)
 		},
 		"a new partition has unlogged changes": lacks77(keyed, "", outside, attach,
 			"alter table c set unlogged", "insert into t values (5, 77)", "delete from t where id = 5", "alter table c set logged"),
 		"a table has changes before it is attached": func(d *database) {
 			begin(d, keyed, "")
 			d.sql(outside, "insert into c values (5, 77)", "update c set n = 5", attach)
-			d.equal("whether the history has the change", shows(d, `"n":77`), true)
+			d.Equal("whether the history has the change", shows(d, `"n":77`), true)
 		},
 	}
 	eachRelease(t, cases)

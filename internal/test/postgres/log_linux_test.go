@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -17,17 +18,17 @@ const rewriteNumbers = "alter table t alter n type int using n + 0"
 func (d *database) hasDocuments(want string) {
 	d.Helper()
 	var rows []string
-	for _, m := range d.historyRows("public.t") {
+	for _, m := range d.HistoryRows("public.t") {
 		var row struct {
 			N   int
 			Doc string
 		}
 		if m.Value != nil {
-			d.ok(json.Unmarshal(m.Value, &row))
+			d.Must(json.Unmarshal(m.Value, &row))
 			rows = append(rows, fmt.Sprintf("%d%.1s", row.N, row.Doc))
 		}
 	}
-	d.equal("the history", strings.Join(rows, " "), want)
+	d.Equal("the history", strings.Join(rows, " "), want)
 }
 
 // beginWithDocument syncs a table t with one row, whose column doc is stored out of line and begins with a.
@@ -84,9 +85,9 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.sql("create table t (id int, n int, doc text, shared bool, primary key (id)); create unique index i on t (id, shared)",
 				"alter table t alter shared set not null, alter doc set storage external, replica identity using index i",
 				"insert into t values (1, 1, 'a' || "+d.bigText+", true); create publication lake for table t where (shared)")
-			d.sync("")
+			d.Sync("")
 			d.sql("alter table t alter doc type varchar", "update t set n = 2", "update t set shared = false, doc = 's' || doc")
-			d.sync("")
+			d.Sync("")
 			d.hasDocuments("1a 2a")
 		},
 		"a dropped partition gives its last changes": func(d *database) {
@@ -94,14 +95,14 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.beginWithPartitions("table t")
 			d.sql("update t set n = 2", "insert into t values (2, 1); delete from t where id = 2", "drop table low")
 			d.cycleWithGap("t", 5, "left the table")
-			d.hasHistory("public.t", "1=1 10=1 1=2 10=2 2=1 -2 -1")
+			d.HasHistory("public.t", "1=1 10=1 1=2 10=2 2=1 -2 -1")
 		},
 		"a detached partition gives its last changes": func(d *database) {
 			d.read("history: true")
 			d.beginWithPartitions("table t")
 			d.sql("update t set n = 2 where id = 1", "alter table t detach partition low")
 			d.cycleWithGap("t", 2, "left the table")
-			d.hasHistory("public.t", "1=1 10=1 1=2 -1")
+			d.HasHistory("public.t", "1=1 10=1 1=2 -1")
 		},
 		"a new partition and the drop of an idle one are no gap": func(d *database) {
 			d.read("history: true")
@@ -130,7 +131,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 				return
 			}
 			d.cycle("t", 2)
-			d.hasHistory("public.t", "1=1 10=1 1=2 -1")
+			d.HasHistory("public.t", "1=1 10=1 1=2 -1")
 		},
 		"only Postgres 14 leaves out the changes after an attach": func(d *database) {
 			d.read("history: true")
@@ -142,7 +143,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 				return
 			}
 			d.cycle("t", 2)
-			d.hasHistory("public.t", "1=1 10=1 20=2 20=3")
+			d.HasHistory("public.t", "1=1 10=1 20=2 20=3")
 		},
 		"an unlogged partition is a gap under the name of its table too": func(d *database) {
 			d.read("history: true")
@@ -172,8 +173,8 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.read("set: {fold: first}")
 			d.beginWithDocument("")
 			d.sql("update t set id = 2", "update t set doc = 'b' || doc", rewriteNumbers)
-			d.sync("")
-			d.doubtsOf("public.t", manifest.DoubtLogGap)
+			d.Sync("")
+			d.DoubtsOf("public.t", manifest.DoubtLogGap)
 		},
 		"fold first gets the large value of a new key whose old one was not logged": func(d *database) {
 			d.read("set: {fold: first}")
@@ -215,14 +216,14 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 		"fold first has a lost value until the row is inserted again": func(d *database) {
 			d.read("set: {fold: first}")
 			d.beginWithDocument("")
-			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
-			d.ok(err)
+			_, err := d.Runner.Erase(d.Context(), d.Topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
+			d.Must(err)
 			d.sql("update t set n = 2")
 			for range 3 {
-				d.sync("")
-				d.doubtsOf("public.t", manifest.DoubtLostValue)
+				d.Sync("")
+				d.DoubtsOf("public.t", manifest.DoubtLostValue)
 			}
-			d.fails(Env{Resync: "public.t"}, "first values of all rows")
+			d.fails(pipeline.Env{Resync: "public.t"}, "first values of all rows")
 			d.sql("with old as (delete from t returning *) insert into t select * from old")
 			d.cycle("t", 2)
 		},
@@ -230,30 +231,30 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.read("set: {fold: first}")
 			d.beginWithDocument("")
 			d.sql("update t set n = 2", "alter publication lake drop table t", "alter publication lake add table t")
-			d.fails(Env{Resync: "public.t"}, "first values of all rows")
+			d.fails(pipeline.Env{Resync: "public.t"}, "first values of all rows")
 		},
 		"a resync with another drop reports that it replaces first values": func(d *database) {
 			d.read("set: {fold: first}")
 			d.beginWithDocument("")
 			d.sql("update t set n = 2")
 			d.read("set: {fold: first}, drop: doc")
-			d.syncWith(Env{Resync: "public.t"}, "")
-			d.doubtsOf("public.t", manifest.DoubtLogGap)
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
+			d.DoubtsOf("public.t", manifest.DoubtLogGap)
 		},
 		"a resync leaves the gap of an event table": func(d *database) {
 			d.read("set: {fold: all}")
 			d.beginWithPartitions("table t")
 			d.sql("alter publication lake drop table t", "update t set n = 2", "update t set n = 3", "alter publication lake add table t")
-			d.syncWith(Env{Resync: "public.t"}, "")
-			d.doubtsOf("public.t", manifest.DoubtLogGap)
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
+			d.DoubtsOf("public.t", manifest.DoubtLogGap)
 		},
 		"a repair adds nothing to a history with fold first": func(d *database) {
 			d.read("set: {fold: first}, history: true")
 			d.beginWithDocument("")
 			for _, statement := range []string{"update t set n = 2", rewriteNumbers} {
 				d.sql(statement)
-				d.sync("")
-				d.doubtsOf("public.t")
+				d.Sync("")
+				d.DoubtsOf("public.t")
 				d.hasDocuments("1a")
 			}
 		},
@@ -268,7 +269,7 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.beginWithPartitions("all tables")
 			d.sql("alter table t detach partition low", "insert into low values (2, 9)", "drop table low")
 			d.cycleWithGap("t", 1, "left the table")
-			d.hasHistory("public.t", "1=1 10=1 -1")
+			d.HasHistory("public.t", "1=1 10=1 -1")
 		},
 		"a truncated partition is no gap": func(d *database) {
 			d.read("history: true")
@@ -288,17 +289,17 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.cycle("t", 1)
 			d.sql("insert into t values (2, 'b')")
 			d.read("drop: secret")
-			d.syncWith(Env{Resync: "public.t"}, "")
-			d.doubtsOf("public.t")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
+			d.DoubtsOf("public.t")
 			d.matches("t", "select n from t")
 		},
 		"changes of a dropped partition with a dropped column are a gap": func(d *database) {
 			d.beginWithPartitions("table t")
 			d.read("history: true, drop: secret")
-			d.syncWith(Env{Resync: "public.t"}, "")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
 			d.sql("update t set n = 2 where id = 1", "drop table low")
-			d.sync("")
-			d.doubtsOf("public.t", manifest.DoubtLogGap)
+			d.Sync("")
+			d.DoubtsOf("public.t", manifest.DoubtLogGap)
 		},
 		"changes of an unlogged table are a gap": func(d *database) {
 			d.read("history: true")
@@ -315,27 +316,27 @@ func TestTheLogOfPostgresHasEachChangeOrReportsAGap(t *testing.T) {
 			d.cycle("t", 2)
 			d.sql("delete from t where id = 1")
 			d.cycle("t", 1)
-			_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
-			d.ok(err)
+			_, err := d.Runner.Erase(d.Context(), d.Topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
+			d.Must(err)
 			d.sql("alter table t add secret text", "update t set n = 2, secret = 'hidden'", "update t set n = 3", "insert into t values (1, 9, 'hidden')")
 			d.read("history: true, drop: secret")
-			d.syncWith(Env{Resync: "public.t"}, "")
-			d.sync("")
-			d.doubtsOf("public.t")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
+			d.Sync("")
+			d.DoubtsOf("public.t")
 			d.matches("t", "select id, n from t")
-			d.hasHistory("public.t", "2=1 2=2 2=3 1=9")
-			d.equal("the dropped column is stored", strings.Contains(string(d.historyRows("public.t")[1].Value), "hidden"), false)
+			d.HasHistory("public.t", "2=1 2=2 2=3 1=9")
+			d.Equal("the dropped column is stored", strings.Contains(string(d.HistoryRows("public.t")[1].Value), "hidden"), false)
 		},
 		"a resync without cause does not repeat the rows of a table without a key": func(d *database) {
 			d.read("history: true")
 			d.sql("create table t (n int); alter table t replica identity full; insert into t values (1), (1); create publication lake for table t")
 			d.cycle("t", 2)
-			d.fails(Env{Resync: "public.t"}, "has no key")
+			d.fails(pipeline.Env{Resync: "public.t"}, "has no key")
 			d.sql("alter publication lake drop table t", "alter publication lake add table t")
-			d.sync("")
-			d.doubtsOf("public.t", manifest.DoubtLogGap)
-			d.fails(Env{Resync: "public.t"}, "has no key")
-			d.equal("the rows of the history", len(d.historyRows("public.t")), 2)
+			d.Sync("")
+			d.DoubtsOf("public.t", manifest.DoubtLogGap)
+			d.fails(pipeline.Env{Resync: "public.t"}, "has no key")
+			d.Equal("the rows of the history", len(d.HistoryRows("public.t")), 2)
 		},
 		"fold first follows a key to another column": func(d *database) {
 			d.read("set: {fold: first}")

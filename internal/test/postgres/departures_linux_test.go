@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -85,7 +86,7 @@ func (w *departures) newName(prefix string) string {
 
 // editOptions gives the source another id. All patterns match the same tables.
 func (w *departures) editOptions() {
-	w.text = fmt.Sprintf("sources: [{from: '%s%s', publication: lake, table: '%s', history: true}]",
+	w.Text = fmt.Sprintf("sources: [{from: '%s%s', publication: lake, table: '%s', history: true}]",
 		w.db.Address(), w.anyOf("", "?connect_timeout=30"), w.anyOf("public.t*", "*.t*"))
 	w.ran = append(w.ran, "-- options")
 }
@@ -201,7 +202,7 @@ func (w *departures) failingCycle() {
 	var left atomic.Int32
 	left.Store(w.random.Int32N(25))
 	w.ran = append(w.ran, fmt.Sprint("-- a cycle with writes: ", left.Load()))
-	_, _ = w.try(w.Context(), Env{Store: fault.New(w.store, func(op fault.Op) fault.Fault {
+	_, _ = w.Try(w.Context(), pipeline.Env{Store: fault.New(w.Store, func(op fault.Op) fault.Fault {
 		if op.Verb == fault.Put && left.Add(-1) < 0 {
 			return fault.Denied
 		}
@@ -212,22 +213,22 @@ func (w *departures) failingCycle() {
 // overtakenCycle commits a statement while a cycle waits for its snapshot.
 func (w *departures) overtakenCycle(statement string) {
 	other, err := pgconn.Connect(w.Context(), w.db.Address())
-	w.ok(err)
+	w.Must(err)
 	defer other.Close(context.Background())
 	w.ran = append(w.ran, "-- during a cycle: "+statement)
-	w.ok(other.Exec(w.Context(), "begin; "+statement).Close())
+	w.Must(other.Exec(w.Context(), "begin; "+statement).Close())
 	var hasEnded atomic.Bool
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_, _ = w.try(w.Context(), Env{})
+		_, _ = w.Try(w.Context(), pipeline.Env{})
 		hasEnded.Store(true)
 	}()
 	for !hasEnded.Load() && len(w.query("select pg_sleep(0.005); select from pg_locks where not granted and pid in "+
 		"(select pid from pg_stat_activity where datname = current_database())")) == 0 {
 		w.query("select pg_stat_clear_snapshot()")
 	}
-	w.ok(other.Exec(w.Context(), "commit").Close())
+	w.Must(other.Exec(w.Context(), "commit").Close())
 	<-ended
 }
 
@@ -285,7 +286,7 @@ func (w *departures) checkLastChanges(t *departing, inHistories map[string]bool)
 func (w *departures) completeCycle() (isDoubted map[string]bool) {
 	w.Helper()
 	w.ran = append(w.ran, "-- cycle")
-	report, err := w.try(w.Context(), Env{})
+	report, err := w.Try(w.Context(), pipeline.Env{})
 	if err = cmp.Or(append(report.Errors(), err)...); err != nil {
 		w.fail("%v", err)
 	}
@@ -296,8 +297,8 @@ func (w *departures) completeCycle() (isDoubted map[string]bool) {
 		}
 		for _, doubt := range r.Doubts {
 			isDoubted[strings.TrimPrefix(cmp.Or(r.HistoryOf, r.Topic), "public.")] = true
-			_, err := w.topic(r.Topic).Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{doubt.Kind}, Through: w.latest(r.Topic).Version}})
-			w.ok(err)
+			_, err := w.Topic(r.Topic).Commit(w.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{doubt.Kind}, Through: w.Latest(r.Topic).Version}})
+			w.Must(err)
 		}
 	}
 	return isDoubted
@@ -306,7 +307,7 @@ func (w *departures) completeCycle() (isDoubted map[string]bool) {
 // valuesOf returns the sorted values of n in the topic of a table, which need not exist.
 func (w *departures) valuesOf(table string) (values []string) {
 	w.Helper()
-	topic, err := manifest.Open(w.Context(), w.store, "public."+table, manifest.Env{})
+	topic, err := manifest.Open(w.Context(), w.Store, "public."+table, manifest.Env{})
 	if err != nil {
 		return nil
 	}
@@ -315,10 +316,10 @@ func (w *departures) valuesOf(table string) (values []string) {
 		view = readerlib.Compacted
 	}
 	for m, err := range source.Read(w.Context(), topic, readerlib.Options{View: view}) {
-		w.ok(err)
+		w.Must(err)
 		var row struct{ N json.Number }
 		if m.Value != nil {
-			w.ok(json.Unmarshal(m.Value, &row))
+			w.Must(json.Unmarshal(m.Value, &row))
 			values = append(values, row.N.String())
 		}
 	}

@@ -1,29 +1,29 @@
-package pipeline
+package postgres
 
 import (
 	"errors"
 	"sync"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
-
-	"github.com/ledgerfold/ledgerfold/internal/jobs"
 )
 
 func TestAnAuditOfPostgres(t *testing.T) {
 	pending := func(d *database) {
 		d.fill()
 		d.sql("create table k (n int); alter table k replica identity full; insert into k values (1), (1), (2); create publication lake for table t, k")
-		d.sync("")
+		d.Sync("")
 		d.sql("update t set n = 5 where id = 1; delete from t where id = 2; insert into t values (4, 4); delete from k where n = 2; insert into k values (1)")
 		slot := d.slot("confirmed_flush_lsn")
-		d.equal("the pending keys", d.audits("public.t", "source", "").PendingKeys, 3)
-		d.equal("the rows without a key", d.audits("public.k", "source", "").Rows, 3)
+		d.Equal("the pending keys", d.Audits("public.t", "source", "").PendingKeys, 3)
+		d.Equal("the rows without a key", d.Audits("public.k", "source", "").Rows, 3)
 		d.sql("alter table t add m int default 1")
-		d.audits("public.t", "source", "")
-		d.equal("the slot", d.slot("confirmed_flush_lsn"), slot)
+		d.Audits("public.t", "source", "")
+		d.Equal("the slot", d.slot("confirmed_flush_lsn"), slot)
 		d.cycle("t", 0)
 	}
 	eachRelease(t, map[string]func(*database){
@@ -35,11 +35,11 @@ func TestAnAuditOfPostgres(t *testing.T) {
 			d.sql("update pg_publication set pubinsert = false, pubupdate = false, pubdelete = false",
 				"update t set n = 6 where id = 1; delete from t where id = 3; insert into t values (5, 5)",
 				"update pg_publication set pubinsert = true, pubupdate = true, pubdelete = true")
-			d.audits("public.t", "source", "different 1 n, extra 3, missing 5")
-			d.doubtsOf("public.t", manifest.DoubtLogGap, manifest.DoubtWrongRows)
-			d.sync("")
-			d.doubtsOf("public.t", manifest.DoubtLogGap)
-			d.audits("public.t", "source", "")
+			d.Audits("public.t", "source", "different 1 n, extra 3, missing 5")
+			d.DoubtsOf("public.t", manifest.DoubtLogGap, manifest.DoubtWrongRows)
+			d.Sync("")
+			d.DoubtsOf("public.t", manifest.DoubtLogGap)
+			d.Audits("public.t", "source", "")
 		},
 		"pending changes": pending,
 		"pending changes with select": func(d *database) {
@@ -49,29 +49,29 @@ func TestAnAuditOfPostgres(t *testing.T) {
 		"an erased row without a key": func(d *database) {
 			d.sql("create table t (n int); alter table t replica identity full; insert into t values (1), (2); create publication lake for table t")
 			d.read("history: true")
-			d.sync("")
-			d.erases("t", jobs.EraseOptions{}, string(d.historyRows("public.t")[0].Key))
-			d.audits("public.t", "log", "")
+			d.Sync("")
+			d.erases("t", jobs.EraseOptions{}, string(d.HistoryRows("public.t")[0].Key))
+			d.Audits("public.t", "log", "")
 		},
 		"a lost slot": func(d *database) {
 			d.begin()
 			d.whenSlotIsFree("pg_drop_replication_slot(slot_name)")
-			d.equal("the error and the slots", []any{errors.Is(d.audit("public.t").Err, source.ErrMissing), d.slot("slot_name")}, "[true ]")
+			d.Equal("the error and the slots", []any{errors.Is(d.Audit("public.t").Err, source.ErrMissing), d.slot("slot_name")}, "[true ]")
 		},
 		"other cycles": func(d *database) {
 			d.begin()
 			for n := range 30 {
 				var mu sync.Mutex
-				a := d.auditWith(Env{Store: fault.New(d.store, func(fault.Op) fault.Fault {
+				a := d.AuditWith(pipeline.Env{Store: fault.New(d.Store, func(fault.Op) fault.Fault {
 					mu.Lock()
 					defer mu.Unlock()
 					if n--; n == -1 {
 						d.sql("update t set v = v || '+' where id = 1")
-						d.sync("")
+						d.Sync("")
 					}
 					return fault.None
 				})}, "public.t")
-				d.ok(a.Err)
+				d.Must(a.Err)
 			}
 		},
 	})

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -46,14 +47,14 @@ func (r *restores) did(format string, args ...any) {
 func (r *restores) backUp() {
 	r.did("back up")
 	r.db.Stop()
-	r.ok(errors.Join(os.RemoveAll(r.backup), exec.Command("cp", "-a", r.db.Data, r.backup).Run()))
+	r.Must(errors.Join(os.RemoveAll(r.backup), exec.Command("cp", "-a", r.db.Data, r.backup).Run()))
 	r.db.Start()
 }
 
 func (r *restores) restore() {
 	r.did("restore")
 	r.db.Stop()
-	r.ok(errors.Join(os.RemoveAll(r.db.Data), exec.Command("cp", "-a", r.backup, r.db.Data).Run()))
+	r.Must(errors.Join(os.RemoveAll(r.db.Data), exec.Command("cp", "-a", r.backup, r.db.Data).Run()))
 	r.db.Start()
 }
 
@@ -76,11 +77,11 @@ func (r *restores) write(unread int) {
 
 // anyCycle runs a cycle of all topics or of one. It may lose its commits, or all but the first record of the slot.
 func (r *restores) anyCycle() {
-	env := []Env{{}, {}, {Only: "public.a"}, {Resync: "public.a"}}[r.IntN(4)]
+	env := []pipeline.Env{{}, {}, {Only: "public.a"}, {Resync: "public.a"}}[r.IntN(4)]
 	records, commits := []int{1, 2, 99, 99}[r.IntN(4)], r.IntN(3) > 0
 	r.did("cycle of %q, resync of %q, with %d records and commits %v", env.Only, env.Resync, records, commits)
 	var mu sync.Mutex
-	env.Store = fault.New(r.store, func(op fault.Op) fault.Fault {
+	env.Store = fault.New(r.Store, func(op fault.Op) fault.Fault {
 		mu.Lock()
 		defer mu.Unlock()
 		isRecord := strings.HasPrefix(op.Key, "slots/")
@@ -92,19 +93,19 @@ func (r *restores) anyCycle() {
 		}
 		return fault.None
 	})
-	_, _ = r.try(r.Context(), env) // the next clean cycle must make up for any failure
+	_, _ = r.Try(r.Context(), env) // the next clean cycle must make up for any failure
 }
 
 // settle runs a clean cycle, after which each table is right. It acknowledges the gaps, and returns how many there were.
 func (r *restores) settle() (gaps int) {
 	r.did("clean cycle")
-	r.sync("")
+	r.Sync("")
 	for _, table := range restoredTables {
 		r.matches(table, "select * from "+table)
-		if m := r.latest("public." + table); m.HasDoubt(manifest.DoubtLogGap) {
+		if m := r.Latest("public." + table); m.HasDoubt(manifest.DoubtLogGap) {
 			gaps++
-			_, err := r.topic(m.Name).Commit(r.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
-			r.ok(err)
+			_, err := r.Topic(m.Name).Commit(r.Context(), manifest.Change{Edit: manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}})
+			r.Must(err)
 		}
 	}
 	return gaps
@@ -119,7 +120,7 @@ func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 			r := newRestores(t, seed)
 			wantNoGap := func() {
 				t.Helper()
-				r.equal("the gaps without a restore", r.settle(), 0)
+				r.Equal("the gaps without a restore", r.settle(), 0)
 			}
 			if seed%3 == 0 { // the backup has the slot
 				wantNoGap()
@@ -138,7 +139,7 @@ func TestARestoreOfTheDatabaseIsOneGap(t *testing.T) {
 						r.anyCycle()
 					}
 				}
-				r.equal("whether the restore is a gap", r.settle() > 0, true)
+				r.Equal("whether the restore is a gap", r.settle() > 0, true)
 				for range 2 {
 					r.write(10)
 					r.anyCycle()
@@ -170,8 +171,8 @@ func TestARestoreThatPositionsDoNotShowIsRepaired(t *testing.T) {
 			r := newRestores(t, seed)
 			r.sql("drop table b; create table b (id int primary key) partition by range (id)",
 				"create table b0 partition of b for values from (0) to (1000); insert into b values (0); alter publication lake add table b")
-			_, err := r.try(t.Context(), Env{Only: []string{"public.a", ""}[seed%2]}) // b gets its snapshot after the backup, or before
-			r.ok(err)
+			_, err := r.Try(t.Context(), pipeline.Env{Only: []string{"public.a", ""}[seed%2]}) // b gets its snapshot after the backup, or before
+			r.Must(err)
 			r.backUp()
 			for range 1 + r.IntN(2) {
 				r.anyChange()
@@ -192,7 +193,7 @@ func TestARestoreThatPositionsDoNotShowIsRepaired(t *testing.T) {
 			}
 			r.settle()
 			r.restart()
-			r.equal("the gaps after a restart", r.settle(), 0)
+			r.Equal("the gaps after a restart", r.settle(), 0)
 		})
 	}
 }
@@ -231,30 +232,30 @@ func TestADiscardedSnapshotIsRepairedOrAGap(t *testing.T) {
 			}
 			r.sql(partitioned + c.setup)
 			cycleOfA := func() {
-				_, err := r.try(t.Context(), Env{Only: "public.a"})
-				r.ok(err)
+				_, err := r.Try(t.Context(), pipeline.Env{Only: "public.a"})
+				r.Must(err)
 			}
 			cycleOfA()
 			if c.isSnapshotFirst {
-				r.sync("")
+				r.Sync("")
 			}
 			r.backUp()
 			cycleOfA()
 			r.sql(c.discarded, "insert into unpublished select generate_series(1, 5000)")
-			_, _ = r.try(t.Context(), Env{Store: fault.New(r.store, func(op fault.Op) fault.Fault {
+			_, _ = r.Try(t.Context(), pipeline.Env{Store: fault.New(r.Store, func(op fault.Op) fault.Fault {
 				if c.losesRecord && op.Verb == fault.Put && strings.HasPrefix(op.Key, "slots/") {
 					return fault.Denied
 				}
 				return fault.None
 			})})
-			r.equal("whether b has read the discarded log", r.latest("public.b").Postgres.Copied > 0, true)
+			r.Equal("whether b has read the discarded log", r.Latest("public.b").Postgres.Copied > 0, true)
 			r.restore()
 			if c.losesRecord {
 				cycleOfA()
 			}
 			r.sql(c.afterwards, "insert into unpublished select generate_series(1, 50000)")
-			r.sync("")
-			r.equal("whether b has a gap", r.latest("public.b").HasDoubt(manifest.DoubtLogGap), c.wantsGap)
+			r.Sync("")
+			r.Equal("whether b has a gap", r.Latest("public.b").HasDoubt(manifest.DoubtLogGap), c.wantsGap)
 			if !c.wantsGap {
 				r.matches("b", "select * from b")
 			}

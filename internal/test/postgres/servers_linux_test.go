@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -33,7 +34,7 @@ func beginWithHistory(t *testing.T, db *peers.Database) *database {
 
 // moveTo makes the sync file name another server.
 func (d *database) moveTo(db *peers.Database) {
-	d.text = strings.ReplaceAll(d.text, d.db.Password+"@"+d.db.Host+":"+d.db.Port, db.Password+"@"+db.Host+":"+db.Port)
+	d.Text = strings.ReplaceAll(d.Text, d.db.Password+"@"+d.db.Host+":"+d.db.Port, db.Password+"@"+db.Host+":"+db.Port)
 	d.db = db
 }
 
@@ -49,10 +50,10 @@ func TestASlotOutlastsTheRestartOfAStandbyAndItsPromotion(t *testing.T) {
 	position := d.slot("confirmed_flush_lsn")
 	ctx, cancel := context.WithTimeout(d.Context(), 9*time.Second)
 	defer cancel()
-	report, err := d.try(ctx, Env{})
+	report, err := d.Try(ctx, pipeline.Env{})
 	err = errors.Join(append(report.Errors(), err)...)
-	d.equal(fmt.Sprint("whether this is transient, and names the standby: ", err), []bool{errors.Is(err, failure.ErrBlocked), strings.Contains(fmt.Sprint(err), "standby")}, "[true true]")
-	d.equal("the slot", d.slot("confirmed_flush_lsn"), position)
+	d.Equal(fmt.Sprint("whether this is transient, and names the standby: ", err), []bool{errors.Is(err, failure.ErrBlocked), strings.Contains(fmt.Sprint(err), "standby")}, "[true true]")
+	d.Equal("the slot", d.slot("confirmed_flush_lsn"), position)
 
 	standby.Start("hot_standby_feedback=on")
 	d.cycle("t", 3)
@@ -61,7 +62,7 @@ func TestASlotOutlastsTheRestartOfAStandbyAndItsPromotion(t *testing.T) {
 	standby.Stop()
 	standby.Start("hot_standby_feedback=on", "sync_replication_slots=on")
 	for try := 0; standby.Query("select count(*) from pg_replication_slots where synced and not temporary")[0] == "0"; try++ {
-		d.equal("whether the standby has taken too long", try > 200, false)
+		d.Equal("whether the standby has taken too long", try > 200, false)
 		d.sql("select pg_current_xact_id()", "select pg_log_standby_snapshot()", "select pg_sleep(0.1)")
 		d.cycle("t", 0)
 	}
@@ -72,8 +73,8 @@ func TestASlotOutlastsTheRestartOfAStandbyAndItsPromotion(t *testing.T) {
 	d.moveTo(standby)
 	d.sql("update t set n = 5")
 	d.cycle("t", 3)
-	d.hasHistory("public.t", "1=0 1=1 1=2 9=9 -9 1=3 1=4 1=5")
-	d.equal("the records of the slot", len(d.objects("slots/")), 1)
+	d.HasHistory("public.t", "1=0 1=1 1=2 9=9 -9 1=3 1=4 1=5")
+	d.Equal("the records of the slot", len(d.Objects("slots/")), 1)
 }
 
 func TestASlotThatPgUpgradeCarriesOverStaysOurs(t *testing.T) {
@@ -86,13 +87,13 @@ func TestASlotThatPgUpgradeCarriesOverStaysOurs(t *testing.T) {
 			d.cycle("p", 2)
 			d.moveTo(d.db.Upgrade())
 			d.sql("update t set n = 1", "update t set n = 2", "update p set n = 3 where id = 1", "delete from p where id = 2")
-			d.syncWith(Env{DryRun: true}, "")
+			d.SyncWith(pipeline.Env{DryRun: true}, "")
 			d.fails(d.refusing("t"), "access denied") // it must find its way in a later cycle
 			d.cycle("t", 2)
-			d.hasHistory("public.t", "1=0 1=1 1=2")
-			d.hasHistory("public.p", "1=1 2=2 1=3 -2")
-			for _, r := range d.sync("") {
-				d.equal("the state of "+r.Topic, []any{r.State, r.Health, r.Repair}, "[up_to_date ok ]")
+			d.HasHistory("public.t", "1=0 1=1 1=2")
+			d.HasHistory("public.p", "1=1 2=2 1=3 -2")
+			for _, r := range d.Sync("") {
+				d.Equal("the state of "+r.Topic, []any{r.State, r.Health, r.Repair}, "[up_to_date ok ]")
 			}
 		})
 	}
@@ -104,7 +105,7 @@ func TestTheSlotOfAnotherClusterWithTheSameTablesIsNotTaken(t *testing.T) {
 	production.sql("select pg_switch_wal()", "update t set n = 1")
 	production.cycle("t", 1)
 	staging.moveTo(production.db)
-	staging.fails(Env{}, "this store has not created it")
+	staging.fails(pipeline.Env{}, "this store has not created it")
 }
 
 func TestAStandbyCanHaveTheSlot(t *testing.T) {
@@ -126,7 +127,7 @@ func TestAStandbyCanHaveTheSlot(t *testing.T) {
 	primary.Query("update t set n = 1 where id = 1; delete from t where id = 2")
 	await(standby, "select count(*) = 1 from t")
 	d.cycle("t", 2)
-	d.hasHistory("public.t", "1=0 2=0 1=1 -2")
+	d.HasHistory("public.t", "1=0 2=0 1=1 -2")
 	await(standby, "select count(*) = 0 from pg_stat_activity where application_name like 'ledgerfold%'")
 }
 
@@ -145,13 +146,13 @@ func TestClonesOfOneBackupAreTwoSources(t *testing.T) {
 			}
 			d.sql("update t set n = n + 1")
 			d.read("table: 'public.*', topic: '" + name + "_*'")
-			for _, r := range d.sync("") {
-				d.equal("the state of "+r.Topic, []any{r.Health, r.Repair}, "[ok ]")
+			for _, r := range d.Sync("") {
+				d.Equal("the state of "+r.Topic, []any{r.Health, r.Repair}, "[ok ]")
 			}
-			d.has(name+"_t", fmt.Sprint("1=", n+1))
+			d.Has(name+"_t", fmt.Sprint("1=", n+1))
 		}
 	}
-	d.equal("the records of the slots", len(d.objects("slots/")), 2)
+	d.Equal("the records of the slots", len(d.Objects("slots/")), 2)
 }
 
 func TestACycleDoesNoHarmToPostgres(t *testing.T) {
@@ -160,39 +161,39 @@ func TestACycleDoesNoHarmToPostgres(t *testing.T) {
 			d.begin()
 			d.sql("create table other as select repeat('x', 1000) from generate_series(1, 2000)", "update t set v = 'w'", "checkpoint")
 			d.cycle("t", 3)
-			d.equal("whether the slot keeps little", d.slot("confirmed_flush_lsn - restart_lsn < 100000"), "t")
+			d.Equal("whether the slot keeps little", d.slot("confirmed_flush_lsn - restart_lsn < 100000"), "t")
 		},
 		"a topic that cannot begin holds no WAL": func(d *database) {
 			d.begin()
 			d.sql("create table u (id int primary key); alter publication lake add table u")
-			d.text = fmt.Sprintf("defaults: {publication: lake}\nsources: [{from: '%s'}, {from: '%[1]s', table: u, drop: id}]", d.db.Address())
+			d.Text = fmt.Sprintf("defaults: {publication: lake}\nsources: [{from: '%s'}, {from: '%[1]s', table: u, drop: id}]", d.db.Address())
 			d.sql("insert into t values (4, 'v4')")
 			end := d.db.Query("select pg_current_wal_flush_lsn()")[0]
-			d.fails(Env{}, "a part of the key")
-			d.equal("whether the slot has advanced", d.slot("confirmed_flush_lsn >= '"+end+"'"), "t")
+			d.fails(pipeline.Env{}, "a part of the key")
+			d.Equal("whether the slot has advanced", d.slot("confirmed_flush_lsn >= '"+end+"'"), "t")
 		},
 		"but one that another cycle is copying does": func(d *database) {
 			d.begin()
 			d.sql("create table u (id int primary key); insert into u values (1); alter publication lake add table u")
-			copying, failing := d.text, fmt.Sprintf("defaults: {publication: lake}\nsources: [{from: '%s'}, {from: '%[1]s', table: u, drop: id}]", d.db.Address())
+			copying, failing := d.Text, fmt.Sprintf("defaults: {publication: lake}\nsources: [{from: '%s'}, {from: '%[1]s', table: u, drop: id}]", d.db.Address())
 			var once sync.Once
-			d.syncWith(Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+			d.SyncWith(pipeline.Env{Store: fault.New(d.Store, func(op fault.Op) fault.Fault {
 				if op.Verb == fault.Put && strings.Contains(op.Key, "public.u") {
 					once.Do(func() {
 						d.sql("insert into u values (2)")
-						d.text = failing
-						d.fails(Env{}, "a part of the key")
+						d.Text = failing
+						d.fails(pipeline.Env{}, "a part of the key")
 					})
 				}
 				return fault.None
 			})}, "")
-			d.text = copying
+			d.Text = copying
 			d.cycle("u", 1)
 		},
 		"a login that can never succeed is not retried": func(d *database) {
 			for _, words := range []string{"channel_binding=require", "require_auth=md5"} {
-				d.text = fmt.Sprintf("sources: [{from: '%s?%s', publication: lake}]", d.db.Address(), words)
-				d.equal("whether it is denied with "+words, errors.Is(d.fails(Env{}), failure.ErrDenied), true)
+				d.Text = fmt.Sprintf("sources: [{from: '%s?%s', publication: lake}]", d.db.Address(), words)
+				d.Equal("whether it is denied with "+words, errors.Is(d.fails(pipeline.Env{}), failure.ErrDenied), true)
 			}
 		},
 		"copies wait for a connection": func(d *database) {
@@ -202,9 +203,9 @@ func TestACycleDoesNoHarmToPostgres(t *testing.T) {
 				d.sql(fmt.Sprintf("create table t%d as select generate_series(1, 500) id", i))
 			}
 			d.sql("create publication lake for all tables")
-			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
-			for _, r := range d.sync("") {
-				d.equal("the messages of "+r.Topic, r.Messages, 500)
+			d.Text = strings.Replace(d.Text, "//postgres:", "//"+role+":", 1)
+			for _, r := range d.Sync("") {
+				d.Equal("the messages of "+r.Topic, r.Messages, 500)
 			}
 		},
 	})
@@ -226,10 +227,10 @@ func TestMoneyIsAnAmountInTheCurrencyOfTheDatabase(t *testing.T) {
 		d := newDatabase(t, server.Create(t))
 		d.sql(fmt.Sprintf("alter database %s set lc_monetary = '%s.UTF-8'", d.db.Name, name), `create table t (id int primary key, price money, "all" money[])`,
 			"insert into t values (1, 1980::numeric, array[(-1234567.89)::money]); create publication lake for table t")
-		d.sync("")
+		d.Sync("")
 		d.sql(`insert into t select 2, price, "all" from t`)
-		d.sync("")
-		d.equal("the rows in "+name, d.values("t"), []string{`{"id":1,"price":` + want + "}", `{"id":2,"price":` + want + "}"})
-		d.equal("whether older programs are kept out", strings.Contains(fmt.Sprint(d.latest("public.t").Features()), "postgres_money"), true)
+		d.Sync("")
+		d.Equal("the rows in "+name, d.values("t"), []string{`{"id":1,"price":` + want + "}", `{"id":2,"price":` + want + "}"})
+		d.Equal("whether older programs are kept out", strings.Contains(fmt.Sprint(d.Latest("public.t").Features()), "postgres_money"), true)
 	}
 }

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 )
@@ -17,7 +18,7 @@ func TestReadersOfASlotWaitForEachOther(t *testing.T) {
 	for name, check := range map[string]func(d *database, release func()){
 		"an audit waits": func(d *database, release func()) {
 			defer time.AfterFunc(decoding, release).Stop()
-			d.equal("the pending keys", d.audits("public.t", "source", "").PendingKeys, 1)
+			d.Equal("the pending keys", d.Audits("public.t", "source", "").PendingKeys, 1)
 		},
 		"a cycle waits": func(d *database, release func()) {
 			defer time.AfterFunc(decoding, release).Stop()
@@ -33,8 +34,8 @@ func TestReadersOfASlotWaitForEachOther(t *testing.T) {
 		"a cycle names the cause before its time is over": func(d *database, release func()) {
 			ctx, cancel := context.WithTimeout(d.Context(), 24*time.Second)
 			defer cancel()
-			report, err := d.try(ctx, Env{})
-			d.ok(err)
+			report, err := d.Try(ctx, pipeline.Env{})
+			d.Must(err)
 			if err := d.resultOf("t", report.Results).Err; !errors.Is(err, server.ErrBusy) {
 				d.Fatalf("got %v, want %v", err, server.ErrBusy)
 			}
@@ -71,15 +72,15 @@ func TestAReaderWaitsForASlotThatIsBeingCreated(t *testing.T) {
 	}()
 	time.Sleep(5 * time.Second) // beyond the wait for a reader that has left
 	commit()
-	d.ok(errors.Join(<-results, <-results))
-	d.equal("whether the slot has a position", slot.Confirmed != 0, true)
+	d.Must(errors.Join(<-results, <-results))
+	d.Equal("whether the slot has a position", slot.Confirmed != 0, true)
 }
 
 func (d *database) connect() *server.Conn {
 	address, err := server.Parse(d.db.Address())
-	d.ok(err)
+	d.Must(err)
 	conn, err := address.Connect(d.Context())
-	d.ok(err)
+	d.Must(err)
 	d.Cleanup(conn.Close)
 	return conn
 }
@@ -87,7 +88,7 @@ func (d *database) connect() *server.Conn {
 // holdSlot opens a stream that confirms nothing, and keeps it open until release or the end of the test.
 func (d *database) holdSlot() (release func()) {
 	stream, err := d.connect().Stream(d.Context(), d.slot("slot_name"), "lake", 0)
-	d.ok(err)
+	d.Must(err)
 	d.Cleanup(stream.Close)
 	return stream.Close
 }

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/backfill"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -56,7 +57,7 @@ func (d *discards) killedCycle(when string, isReached func(*manifest.Postgres) b
 	d.did("cycle that is killed %s", when)
 	ctx, kill := context.WithCancel(d.Context())
 	defer kill()
-	_, _ = d.try(ctx, Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+	_, _ = d.Try(ctx, pipeline.Env{Store: fault.New(d.Store, func(op fault.Op) fault.Fault {
 		if op.Verb != fault.Put {
 			return fault.None
 		}
@@ -70,7 +71,7 @@ func (d *discards) killedCycle(when string, isReached func(*manifest.Postgres) b
 
 // cursor returns that of b, or nil.
 func (d *discards) cursor() *manifest.Postgres {
-	topic, err := manifest.Open(d.Context(), d.store, "public.b", Env{}.Topics)
+	topic, err := manifest.Open(d.Context(), d.Store, "public.b", pipeline.Env{}.Topics)
 	if err != nil {
 		return nil
 	}
@@ -91,10 +92,10 @@ func (d *discards) anyJob() {
 	case job < 2 && d.plan != nil:
 		d.did("all tasks, and the commit: %v", job == 0)
 		for index := range 4 * d.plan.Tasks {
-			_ = d.tryTask(d.Context(), nil, "public.b", *d.plan, index)
+			_ = d.TryTask(d.Context(), nil, "public.b", *d.plan, index)
 		}
 		if job == 0 {
-			_, _ = d.tryCommit(d.Context(), nil, "public.b", *d.plan)
+			_, _ = d.TryCommit(d.Context(), nil, "public.b", *d.plan)
 		}
 	case job < 3:
 		d.cycleThatIsKilledHalfway()
@@ -102,7 +103,7 @@ func (d *discards) anyJob() {
 		d.did("two cycles at once")
 		var cycles sync.WaitGroup
 		for range 2 {
-			cycles.Go(func() { _, _ = d.try(d.Context(), Env{}) })
+			cycles.Go(func() { _, _ = d.Try(d.Context(), pipeline.Env{}) })
 		}
 		cycles.Wait()
 	default:
@@ -111,11 +112,11 @@ func (d *discards) anyJob() {
 }
 
 func (d *discards) hasDiscardedValue() bool {
-	r, err := readerlib.Open(d.Context(), d.topic("public.b"), readerlib.Options{View: readerlib.Raw})
-	d.ok(err)
+	r, err := readerlib.Open(d.Context(), d.Topic("public.b"), readerlib.Options{View: readerlib.Raw})
+	d.Must(err)
 	isFound := false
 	for m, err := range r.Messages(d.Context()) {
-		d.ok(err)
+		d.Must(err)
 		isFound = isFound || bytes.Contains(m.Value, []byte("discarded"))
 	}
 	return isFound
@@ -135,10 +136,10 @@ func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
 			case 0:
 				d.settle()
 			case 1:
-				_, err := d.try(t.Context(), Env{Only: "public.a"})
-				d.ok(err)
+				_, err := d.Try(t.Context(), pipeline.Env{Only: "public.a"})
+				d.Must(err)
 			case 2:
-				d.plan = new(d.world.plan("public.b", 2))
+				d.plan = new(d.World.Plan("public.b", 2))
 				d.cycleWithoutCommits()
 			}
 			d.backUp()
@@ -159,7 +160,7 @@ func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
 			}
 			d.syncUntilIdle()
 
-			m := d.latest("public.b")
+			m := d.Latest("public.b")
 			hasGap := m.HasDoubt(manifest.DoubtLogGap) || fold == "last" && len(m.LatentGaps) > 0
 			if d.hasDiscardedValue() && !hasGap {
 				t.Error("the log has a discarded value, and no gap")
@@ -167,14 +168,14 @@ func TestNoDiscardedValueStaysWithoutAGap(t *testing.T) {
 			if fold == "last" {
 				d.matches("b", "select * from b")
 			}
-			d.equal("the repair of a further cycle", d.resultOf("b", d.sync("")).Repair, "")
+			d.Equal("the repair of a further cycle", d.resultOf("b", d.Sync("")).Repair, "")
 		})
 	}
 }
 
 // cycleWithout runs a cycle whose puts of some keys are denied.
 func (d *discards) cycleWithout(isDenied func(key string) bool) {
-	_, _ = d.try(d.Context(), Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+	_, _ = d.Try(d.Context(), pipeline.Env{Store: fault.New(d.Store, func(op fault.Op) fault.Fault {
 		if op.Verb == fault.Put && isDenied(op.Key) {
 			return fault.Denied
 		}
@@ -195,8 +196,8 @@ func (d *discards) holdSlotBack() {
 
 // syncUntilIdle runs two cycles, because the one that completes a backfill leaves the later changes to the next.
 func (d *discards) syncUntilIdle() {
-	d.sync("")
-	d.sync("")
+	d.Sync("")
+	d.Sync("")
 }
 
 // The random history seldom ends so.
@@ -207,9 +208,9 @@ func TestHalfOfADiscardedTransactionIsRepaired(t *testing.T) {
 	d.backUp()
 	d.insert(2000)
 	d.cycleThatIsKilledHalfway()
-	d.equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
+	d.Equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
 	d.restoreUnseen()
-	d.sync("")
+	d.Sync("")
 	d.matches("b", "select * from b")
 }
 
@@ -219,21 +220,21 @@ func TestARestartIsNoGapForAnUnfinishedImport(t *testing.T) {
 		"snapshot": func(d *discards) {
 			d.insert(2000)
 			d.cycleThatIsKilledHalfway()
-			d.equal("whether the snapshot is unfinished", d.cursor().Copy.Row > 0, true)
+			d.Equal("whether the snapshot is unfinished", d.cursor().Copy.Row > 0, true)
 		},
 		"transaction": func(d *discards) {
 			d.settle()
 			d.insert(2000)
 			d.cycleThatIsKilledHalfway()
-			d.equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
+			d.Equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
 		},
 		"backfill": func(d *discards) {
 			d.insert(2000)
-			p := d.world.plan("public.b", 2)
-			d.tasks("public.b", p, 0, 1, 2, 3)
+			p := d.World.Plan("public.b", 2)
+			d.Tasks("public.b", p, 0, 1, 2, 3)
 			d.restart()
-			d.commit("public.b", p)
-			d.equal("the repair after that of the commit", d.resultOf("b", d.sync("")).Repair, "")
+			d.Commit("public.b", p)
+			d.Equal("the repair after that of the commit", d.resultOf("b", d.Sync("")).Repair, "")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -241,8 +242,8 @@ func TestARestartIsNoGapForAnUnfinishedImport(t *testing.T) {
 			d := newDiscards(t, 0, "all")
 			begin(d)
 			d.restart()
-			r := d.resultOf("b", d.sync(""))
-			d.equal("the health and the rows", []any{r.Health, len(d.tableRows("public.b"))}, []any{"ok", 2001})
+			r := d.resultOf("b", d.Sync(""))
+			d.Equal("the health and the rows", []any{r.Health, len(d.TableRows("public.b"))}, []any{"ok", 2001})
 		})
 	}
 }
@@ -283,18 +284,18 @@ func TestADiscardedEventThatNoComparisonFindsIsAGap(t *testing.T) {
 			d.backUp()
 			if c.earlier != "" {
 				d.sql(c.earlier)
-				d.sync("")
+				d.Sync("")
 			}
 			d.sql(c.discarded)
 			if c.isKilled {
 				d.cycleThatIsKilledHalfway()
 			} else {
-				d.sync("")
+				d.Sync("")
 			}
 			d.restoreUnseen()
 			d.sql(c.afterwards)
-			d.sync("")
-			d.equal("whether there is a gap", d.latest("public.b").HasDoubt(manifest.DoubtLogGap), true)
+			d.Sync("")
+			d.Equal("whether there is a gap", d.Latest("public.b").HasDoubt(manifest.DoubtLogGap), true)
 		})
 	}
 }
@@ -333,7 +334,7 @@ func TestACycleThatCommitsAfterARestoreIsRepaired(t *testing.T) {
 	finishLater := d.stalledCycle()
 	finishEarlier()
 	finishLater()
-	d.sync("")
+	d.Sync("")
 	d.matches("b", "select * from b")
 }
 
@@ -352,8 +353,8 @@ func TestARestartIsNoGapIfTheStreamAgrees(t *testing.T) {
 			d.insert(1)
 			d.holdSlotBack()
 			d.restart()
-			_, err := d.try(d.Context(), Env{Only: "public.a"})
-			d.ok(err)
+			_, err := d.Try(d.Context(), pipeline.Env{Only: "public.a"})
+			d.Must(err)
 		},
 		"with half of a transaction that is older than the last event": func(d *discards) {
 			d.settle()
@@ -361,7 +362,7 @@ func TestARestartIsNoGapIfTheStreamAgrees(t *testing.T) {
 				select pg_replication_origin_xact_setup('0/1', now() - interval '1 minute');
 				insert into b select g, md5(g::text) from generate_series(100, 2100) g`)
 			d.cycleThatIsKilledHalfway()
-			d.equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
+			d.Equal("whether the transaction is unfinished", d.cursor().Changes > 0, true)
 			d.restart()
 		},
 	} {
@@ -370,7 +371,7 @@ func TestARestartIsNoGapIfTheStreamAgrees(t *testing.T) {
 			d := newDiscards(t, 0, "all")
 			run(d)
 			d.insert(1)
-			d.equal("the health", d.resultOf("b", d.sync("")).Health, "ok")
+			d.Equal("the health", d.resultOf("b", d.Sync("")).Health, "ok")
 		})
 	}
 }
@@ -386,5 +387,5 @@ func TestAnUnprovenTableThatIsDroppedKeepsItsLastChanges(t *testing.T) {
 	d.sql("drop table b")
 	d.cycleThatIsKilledHalfway()
 	d.syncUntilIdle()
-	d.equal("the rows, and whether there is a gap", []any{len(d.tableRows("public.b")), d.latest("public.b").HasDoubt(manifest.DoubtLogGap)}, []any{2001, true})
+	d.Equal("the rows, and whether there is a gap", []any{len(d.TableRows("public.b")), d.Latest("public.b").HasDoubt(manifest.DoubtLogGap)}, []any{2001, true})
 }

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
@@ -58,8 +59,8 @@ func TestSelectIsExactUnderOpenTransactions(t *testing.T) {
 				}
 				t.Log("the cycles in which other rules would have missed rows: ", w.misses)
 				slices.Sort(mustMiss)
-				w.equal("the rules that would have missed rows", slices.Sorted(maps.Keys(w.misses)), mustMiss)
-				w.equal("the full comparisons", w.repairs, 0)
+				w.Equal("the rules that would have missed rows", slices.Sorted(maps.Keys(w.misses)), mustMiss)
+				w.Equal("the full comparisons", w.repairs, 0)
 			})
 		}
 	}
@@ -96,7 +97,7 @@ func beginWriters(t *testing.T, primary *peers.Database, seed uint64) *writers {
 
 func (w *writers) connect(db *peers.Database) *pgconn.PgConn {
 	conn, err := pgconn.Connect(w.Context(), db.Address())
-	w.ok(err)
+	w.Must(err)
 	w.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn
 }
@@ -104,7 +105,7 @@ func (w *writers) connect(db *peers.Database) *pgconn.PgConn {
 // column returns the values of a query with one column.
 func (w *writers) column(conn *pgconn.PgConn, query string) (values []string) {
 	results, err := conn.Exec(w.Context(), query).ReadAll()
-	w.ok(err)
+	w.Must(err)
 	for _, row := range results[0].Rows {
 		values = append(values, string(row[0]))
 	}
@@ -126,7 +127,7 @@ func (w *writers) step() {
 	if conn.TxStatus() == 'I' {
 		sql = "begin; " + sql
 	}
-	w.ok(conn.Exec(w.Context(), sql).Close())
+	w.Must(conn.Exec(w.Context(), sql).Close())
 }
 
 func (w *writers) write(steps int) {
@@ -142,10 +143,10 @@ func (w *writers) write(steps int) {
 func (w *writers) round() {
 	w.write(1 + w.random.IntN(30))
 	if w.rows != nil && w.random.IntN(3) == 0 {
-		w.killedAt(w.random.Int64N(25), func(ctx context.Context, store objstore.Store) { _, _ = w.try(ctx, Env{Store: store}) })
+		w.KilledAt(w.random.Int64N(25), func(ctx context.Context, store objstore.Store) { _, _ = w.Try(ctx, pipeline.Env{Store: store}) })
 		w.write(w.random.IntN(10))
 	}
-	if r := w.resultOf("t", w.sync("")); r.Repair != "" || r.Health != "ok" {
+	if r := w.resultOf("t", w.Sync("")); r.Repair != "" || r.Health != "ok" {
 		w.Logf("%+v", r)
 		w.repairs++
 	}
@@ -157,7 +158,7 @@ func (w *writers) round() {
 	rows := w.column(w.reader, "select "+rowText+" from t")
 	slices.Sort(got)
 	slices.Sort(rows)
-	w.equal("the rows", got, rows)
+	w.Equal("the rows", got, rows)
 	w.checkHistory()
 
 	for name, rule := range wrongRules {
@@ -175,9 +176,9 @@ func (w *writers) round() {
 // checkHistory checks that no state of a row is logged twice, although an open transaction makes it a candidate in many cycles.
 func (w *writers) checkHistory() {
 	last := make(map[string]string)
-	for _, m := range w.historyRows("public.t") {
+	for _, m := range w.HistoryRows("public.t") {
 		state, _, _ := strings.Cut(string(m.Value), `,"at"`)
-		w.equal("whether the history repeats "+string(m.Key)+state, last[string(m.Key)] == state, false)
+		w.Equal("whether the history repeats "+string(m.Key)+state, last[string(m.Key)] == state, false)
 		last[string(m.Key)] = state
 	}
 }

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"regexp"
@@ -28,10 +28,10 @@ func TestACycleSaysWhyItRepairsAPostgresTable(t *testing.T) {
 			{"alter publication lake drop table t; alter publication lake add table t", "the log has a gap"},
 		} {
 			d.sql(step.sql)
-			d.equal("the repair after "+step.sql, d.resultOf("t", d.sync("")).Repair, step.reason)
+			d.Equal("the repair after "+step.sql, d.resultOf("t", d.Sync("")).Repair, step.reason)
 			d.matches("t", "select * from t")
-			d.equal("the repair in the next cycle", d.resultOf("t", d.sync("")).Repair, "")
+			d.Equal("the repair in the next cycle", d.resultOf("t", d.Sync("")).Repair, "")
 		}
-		d.equal("the warnings", regexp.MustCompile(`\w+ is gone`).FindAllString(d.log.String(), -1), []string{"v is gone", "n is gone"})
+		d.Equal("the warnings", regexp.MustCompile(`\w+ is gone`).FindAllString(d.Logged.String(), -1), []string{"v is gone", "n is gone"})
 	}})
 }

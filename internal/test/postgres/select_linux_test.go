@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"encoding/json"
@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -44,7 +45,7 @@ func (d *database) fill() {
 // staysIdle checks that a cycle commits nothing. It may still note that it has looked at the table.
 func (d *database) staysIdle() {
 	d.Helper()
-	d.syncWith(Env{Store: fault.New(d.store, func(op fault.Op) fault.Fault {
+	d.SyncWith(pipeline.Env{Store: fault.New(d.Store, func(op fault.Op) fault.Fault {
 		if op.Verb == fault.Put && !strings.HasPrefix(op.Key, "sync/") {
 			return fault.Denied
 		}
@@ -53,9 +54,9 @@ func (d *database) staysIdle() {
 }
 
 // syncAround runs a cycle, and something else at its nth request to the store. It reports whether the cycle had so many.
-func (d *database) syncAround(n int64, other func()) (report Report, isReached bool) {
+func (d *database) syncAround(n int64, other func()) (report pipeline.Report, isReached bool) {
 	var mu sync.Mutex
-	report, err := d.try(d.Context(), Env{Store: fault.New(d.store, func(fault.Op) fault.Fault {
+	report, err := d.Try(d.Context(), pipeline.Env{Store: fault.New(d.Store, func(fault.Op) fault.Fault {
 		mu.Lock()
 		defer mu.Unlock()
 		if n--; n == -1 {
@@ -63,7 +64,7 @@ func (d *database) syncAround(n int64, other func()) (report Report, isReached b
 		}
 		return fault.None
 	})})
-	d.ok(err)
+	d.Must(err)
 	return report, n < 0
 }
 
@@ -71,7 +72,7 @@ func TestSelectFindsChangesThatWriteNoRow(t *testing.T) {
 	after := func(before, change string, messages int64) func(*database) {
 		return func(d *database) {
 			d.sql(before)
-			d.sync("")
+			d.Sync("")
 			d.sql(change)
 			d.cycle("t", messages)
 			d.staysIdle()
@@ -93,7 +94,7 @@ func TestSelectFindsChangesThatWriteNoRow(t *testing.T) {
 		"a rewrite":            after(plain, "vacuum full t", 0),
 		"frozen changes": func(d *database) {
 			d.sql(plain)
-			d.sync("")
+			d.Sync("")
 			d.sql("update t set n = 0 where id < 3", "vacuum freeze t")
 			d.cycle("t", 2)
 			d.sql("update t set n = 0 where id < 5", "vacuum full t")
@@ -112,22 +113,22 @@ func TestSelectSurvivesWhatOvertakesItsSnapshot(t *testing.T) {
 			d.fill()
 			d.sql("create view v as select * from t")
 			d.read("history: true, " + keys)
-			d.sync("")
+			d.Sync("")
 			for n, isReached := int64(0), true; isReached && n < 14; n++ {
 				d.sql("update t set n = n + 1 where id = 1")
-				var report Report
+				var report pipeline.Report
 				report, isReached = d.syncAround(n, func() { overtake(d) })
 				for _, err := range report.Errors() {
-					d.equal(fmt.Sprint("whether this is a lost race: ", err), errors.Is(err, manifest.ErrConflict), true)
+					d.Equal(fmt.Sprint("whether this is a lost race: ", err), errors.Is(err, manifest.ErrConflict), true)
 				}
-				d.sync("")
+				d.Sync("")
 				d.matches(table, "select * from t")
 			}
 			last := make(map[string]int)
-			for _, m := range d.historyRows("public." + table) {
+			for _, m := range d.HistoryRows("public." + table) {
 				var row struct{ N int }
-				d.ok(json.Unmarshal(m.Value, &row)) // no row was deleted
-				d.equal(fmt.Sprintf("whether %s is new", m.Value), row.N > last[string(m.Key)], true)
+				d.Must(json.Unmarshal(m.Value, &row)) // no row was deleted
+				d.Equal(fmt.Sprintf("whether %s is new", m.Value), row.N > last[string(m.Key)], true)
 				last[string(m.Key)] = row.N
 			}
 		}
@@ -137,7 +138,7 @@ func TestSelectSurvivesWhatOvertakesItsSnapshot(t *testing.T) {
 	}
 	laterCycle := func(d *database) {
 		d.sql("update t set n = n + 1")
-		d.sync("")
+		d.Sync("")
 	}
 	eachSelecting(t, map[string]func(*database){
 		"a truncate":              overtaken("table: t", "t", refill),
@@ -152,9 +153,9 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 		return func(d *database) {
 			d.fill()
 			d.sql("create " + kind + " v as select id, n * 2 as n from t")
-			d.sync("public.t:synced")
+			d.Sync("public.t:synced")
 			d.read("table: v")
-			d.fails(Env{}, "option key")
+			d.fails(pipeline.Env{}, "option key")
 			d.read("table: v, key: id")
 			d.cycle("v", 3)
 			d.staysIdle()
@@ -174,10 +175,10 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 				"create function total() returns bigint language plpgsql stable as 'begin return (select count(*) from t); end'",
 				"create view v as select id, at::date as day, at, total() from t")
 			d.read("table: v, key: id")
-			d.sync("public.v:synced")
-			d.equal("the rows", d.values("v"), `[{"id":1,"day":"2026-01-01","at":"2026-01-02T03:00:00Z","total":1}]`)
+			d.Sync("public.v:synced")
+			d.Equal("the rows", d.values("v"), `[{"id":1,"day":"2026-01-01","at":"2026-01-02T03:00:00Z","total":1}]`)
 			d.sql("alter table t rename to u")
-			d.fails(Env{}, `"t" does not exist`)
+			d.fails(pipeline.Env{}, `"t" does not exist`)
 		},
 		"a view under random settings": func(d *database) {
 			choices := map[string][]string{
@@ -196,31 +197,31 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 					d.sql("alter role " + d.role + " " + setting)
 				}
 				d.sql(session + "delete from copied; insert into copied table v")
-				d.sync("")
-				d.equal("the view after "+session, d.values("v"), d.values("copied"))
+				d.Sync("")
+				d.Equal("the view after "+session, d.values("v"), d.values("copied"))
 			}
 		},
 		"a foreign partition": func(d *database) {
 			file := filepath.Join(d.TempDir(), "rows.csv")
-			d.ok(os.WriteFile(file, []byte("1,03/04/05\n"), 0o600))
+			d.Must(os.WriteFile(file, []byte("1,03/04/05\n"), 0o600))
 			d.sql("alter role "+d.role+" set datestyle = 'ISO, DMY'; create extension file_fdw; create server files foreign data wrapper file_fdw",
 				"create table t (id int, day date) partition by range (id); create foreign table p partition of t default server files options (format 'csv', filename '"+file+"')")
 			d.read("table: t, key: id")
-			d.sync("")
-			d.equal("the rows", d.values("t"), `[{"id":1,"day":"2005-04-03"}]`)
+			d.Sync("")
+			d.Equal("the rows", d.values("t"), `[{"id":1,"day":"2005-04-03"}]`)
 		},
 		"a view of the time": func(d *database) {
 			d.sql("create view v as select 1 as id, now()")
 			d.read("table: v, key: id")
-			d.sync("")
-			d.audits("public.v", "log", "")
+			d.Sync("")
+			d.Audits("public.v", "log", "")
 		},
 		"a view that is created again": func(d *database) {
 			d.sql("create view v as select 1 as id, 'secret' as ssn")
 			d.read("table: v, key: id, drop: ssn")
-			d.sync("")
+			d.Sync("")
 			d.sql("drop view v; create view v as select 1 as id, 'secret' as tax")
-			d.fails(Env{}, "may have those values")
+			d.fails(pipeline.Env{}, "may have those values")
 		},
 		"what a publication has left out": func(d *database) {
 			if d.isOld { // it has neither column lists nor row filters
@@ -231,11 +232,11 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 			d.sql("create table u (like t including all); insert into u table t; create publication lake for table t (id), u where (id = 1)")
 			d.role = ""
 			d.read("")
-			d.sync("")
+			d.Sync("")
 			d.role = role
 			d.read("")
-			d.fails(Env{}, `not sent the column "n"`, "has filtered the rows")
-			d.syncWith(Env{Resync: "public.t"}, "")
+			d.fails(pipeline.Env{}, `not sent the column "n"`, "has filtered the rows")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
 			d.matches("t", "select * from t")
 		},
 		"a key that is none": func(d *database) {
@@ -245,23 +246,23 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 				d.read("table: " + table + ", key: n")
 				d.cycle(table, 3)
 				d.sql("insert into t values (4, 3)")
-				d.fails(Env{}, "is the same in several rows")
+				d.fails(pipeline.Env{}, "is the same in several rows")
 				d.sql("update t set n = null where id = 4")
-				d.fails(Env{}, "is null in a row")
+				d.fails(pipeline.Env{}, "is null in a row")
 				d.sql("delete from t where id = 4")
 				d.cycle(table, 0)
 			}
 			d.read("table: v, key: nope")
-			d.fails(Env{}, `no column "nope"`)
+			d.fails(pipeline.Env{}, `no column "nope"`)
 		},
 		"granted columns": func(d *database) {
 			d.fill()
 			d.sql("alter table t add secret text; revoke all on t from " + d.role + "; grant select (id, n) on t to " + d.role)
-			d.fails(Env{}, "GRANT SELECT")
+			d.fails(pipeline.Env{}, "GRANT SELECT")
 			d.read("drop: secret")
-			d.sync("")
+			d.Sync("")
 			d.sql("update t set n = 5 where id = 1; delete from t where id = 2; update t set secret = 'x'")
-			d.equal("the messages", d.sync("")[0].Messages, 2)
+			d.Equal("the messages", d.Sync("")[0].Messages, 2)
 			d.matches("t", "select id, n from t")
 			d.staysIdle()
 		},
@@ -269,8 +270,8 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 			d.fill()
 			d.cycle("t", 3)
 			d.sql("alter table t enable row level security")
-			d.fails(Env{}, "security")
-			d.has("public.t", "1=1 2=2 3=3")
+			d.fails(pipeline.Env{}, "security")
+			d.Has("public.t", "1=1 2=2 3=3")
 		},
 		"row security under a view": func(d *database) {
 			d.fill()
@@ -278,18 +279,18 @@ func TestSelectReadsWhatTheRoleMaySee(t *testing.T) {
 			d.read("table: v, key: id")
 			d.cycle("v", 3)
 			d.sql("revoke all on v from " + d.role)
-			d.fails(Env{}, "GRANT SELECT")
-			d.has("public.v", "1=1 2=2 3=3")
+			d.fails(pipeline.Env{}, "GRANT SELECT")
+			d.Has("public.v", "1=1 2=2 3=3")
 		},
 		"a renamed and a dropped table": func(d *database) {
 			d.fill()
 			d.cycle("t", 3)
 			d.sql("alter table t rename to u")
-			d.sync("public.t:gone public.u:synced")
-			d.equal("the note "+d.notes("t"), strings.Contains(d.notes("t"), "public.u"), true)
+			d.Sync("public.t:gone public.u:synced")
+			d.Equal("the note "+d.notes("t"), strings.Contains(d.notes("t"), "public.u"), true)
 			d.sql("drop table u")
-			d.sync("public.t:gone public.u:gone")
-			d.has("public.t", "1=1 2=2 3=3")
+			d.Sync("public.t:gone public.u:gone")
+			d.Has("public.t", "1=1 2=2 3=3")
 			d.sql("create table t (id int primary key, n int); insert into t values (1, 1)")
 			d.cycle("t", 2)
 		},
@@ -315,7 +316,7 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 				}
 			})
 			d.matches("t", "select * from t")
-			d.equal("the commit", []any{r.State, r.Health, r.Doubts}, []any{Synced, "ok", "[]"})
+			d.Equal("the commit", []any{r.State, r.Health, r.Doubts}, []any{pipeline.Synced, "ok", "[]"})
 			d.cycle("t", 0)
 		}
 	}
@@ -329,7 +330,7 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 			d.cycle("t", 3)
 			d.staysIdle()
 			commit()
-			d.equal("the scanned rows", d.cycle("t", 1).ScannedRows, 4)
+			d.Equal("the scanned rows", d.cycle("t", 1).ScannedRows, 4)
 		},
 		"a change of the method": func(d *database) {
 			role := d.role
@@ -339,13 +340,13 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 				d.role = now
 				d.read("history: true")
 				d.sql("update t set n = n + 1 where id = 1")
-				d.sync("")
+				d.Sync("")
 				d.matches("t", "select * from t")
 				if i == 2 {
-					d.hasLogged("compact unsubscribe")
+					d.HasLogged("compact unsubscribe")
 				}
 			}
-			d.hasHistory("public.t", "2=2 3=3 1=2 1=3 1=4 1=5")
+			d.HasHistory("public.t", "2=2 3=3 1=2 1=3 1=4 1=5")
 			d.cycle("t", 0)
 		},
 		"an erased row returns only with a write": func(d *database) {
@@ -353,32 +354,32 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 			d.read("history: true")
 			commit := d.hold("create table other ()")
 			d.sql("update t set n = 2 where id = 1")
-			d.sync("")
+			d.Sync("")
 			d.sql("update t set n = n")
 			d.cycle("t", 0)
 			d.erases("t", jobs.EraseOptions{}, "1")
 			for _, change := range []string{"select", "delete from t where id = 3", "alter table t add m int default 1", "vacuum full t"} {
 				d.sql(change)
-				d.sync("")
+				d.Sync("")
 				d.matches("t", "select * from t where id > 1")
 			}
 			commit()
-			d.sync("")
+			d.Sync("")
 			d.sql("update t set n = 7 where id = 1")
 			d.cycle("t", 1)
 		},
 		"a restore": func(d *database) {
 			d.fill()
 			d.cycle("t", 3)
-			version := d.latest("public.t").Version
+			version := d.Latest("public.t").Version
 			d.sql("update t set n = 9 where id = 1; delete from t where id = 2")
 			d.cycle("t", 2)
-			_, err := restore.ToVersion(d.Context(), d.topic("public.t"), readerlib.Numbered(version), restore.Settings{})
-			d.ok(err)
-			d.equal("the health", d.sync("")[0].Health, "suspect")
-			d.has("public.t", "1=1 2=2 3=3")
+			_, err := restore.ToVersion(d.Context(), d.Topic("public.t"), readerlib.Numbered(version), restore.Settings{})
+			d.Must(err)
+			d.Equal("the health", d.Sync("")[0].Health, "suspect")
+			d.Has("public.t", "1=1 2=2 3=3")
 			d.sql("alter table t add m int")
-			d.sync("")
+			d.Sync("")
 			d.sql("insert into t values (4, 4)")
 			d.cycle("t", 3)
 		},
@@ -386,29 +387,29 @@ func TestSelectWorksWithOtherFeatures(t *testing.T) {
 			d.fill()
 			d.cycle("t", 3)
 			d.sql("update t set n = 9 where id = 1")
-			d.syncWith(Env{Resync: "public.t"}, "")
+			d.SyncWith(pipeline.Env{Resync: "public.t"}, "")
 			d.cycle("t", 0)
 		},
 		"a dry run": func(d *database) {
 			d.fill()
-			d.equal("the backlog", d.syncWith(Env{DryRun: true}, "public.t:planned")[0].Backlog.Records > 0, true)
-			d.equal("the objects", len(d.objects("")), 0)
+			d.Equal("the backlog", d.SyncWith(pipeline.Env{DryRun: true}, "public.t:planned")[0].Backlog.Records > 0, true)
+			d.Equal("the objects", len(d.Objects("")), 0)
 		},
 		"each fold": func(d *database) {
 			d.fill()
 			cycle := func() {
 				for _, fold := range []string{"partial", "first", "all"} {
 					d.read(fmt.Sprintf("table: t, topic: %s, set: {fold: %[1]s}", fold))
-					d.sync("")
+					d.Sync("")
 				}
 			}
 			cycle()
 			d.sql("update t set n = null where id = 1; delete from t where id = 2; insert into t values (4, 4)")
 			cycle()
 			cycle()
-			d.has("partial", "1=<nil> 3=3 4=4")
-			d.has("first", "1=1 3=3 4=4")
-			d.equal("the events", len(d.tableRows("all")), 6)
+			d.Has("partial", "1=<nil> 3=3 4=4")
+			d.Has("first", "1=1 3=3 4=4")
+			d.Equal("the events", len(d.TableRows("all")), 6)
 		},
 	})
 }
@@ -428,8 +429,8 @@ func TestSelectNeverGoesBackInTime(t *testing.T) {
 	d.cycle("t", 3)
 
 	d.moveTo(standby)
-	d.equal("the state behind a standby", d.resultOf("t", d.sync("")).State, Behind)
-	d.has("public.t", "1=5 2=2 3=3")
+	d.Equal("the state behind a standby", d.resultOf("t", d.Sync("")).State, pipeline.Behind)
+	d.Has("public.t", "1=5 2=2 3=3")
 	primary.Query("update t set n = 6 where id = 1")
 	d.sql("select pg_wal_replay_resume()")
 	await(standby, "select n = 6 from t where id = 1")
@@ -439,8 +440,8 @@ func TestSelectNeverGoesBackInTime(t *testing.T) {
 	d.sql("select pg_promote()", "update t set n = 7 where id = 1")
 	d.cycle("t", 1)
 	d.moveTo(primary)
-	d.fails(Env{}, "timeline")
-	d.hasHistory("public.t", "2=2 3=3 1=5 1=6 1=7")
+	d.fails(pipeline.Env{}, "timeline")
+	d.HasHistory("public.t", "2=2 3=3 1=5 1=6 1=7")
 }
 
 func TestSelectNoticesACrashOfTheDatabase(t *testing.T) {
@@ -450,11 +451,11 @@ func TestSelectNoticesACrashOfTheDatabase(t *testing.T) {
 	d.fill()
 	d.cycle("t", 3)
 	pid, err := strconv.Atoi(d.db.Query("select pid from pg_stat_activity where backend_type = 'checkpointer'")[0])
-	d.ok(errors.Join(err, syscall.Kill(pid, syscall.SIGKILL)))
+	d.Must(errors.Join(err, syscall.Kill(pid, syscall.SIGKILL)))
 	for d.db.Command("psql", "-Xc", fmt.Sprint("select 1 / count(*) from pg_stat_activity where backend_type = 'checkpointer' and pid <> ", pid)).Run() != nil {
 		time.Sleep(10 * time.Millisecond)
 	}
-	d.equal("whether all rows are compared", d.cycle("t", 0).Repair != "", true)
+	d.Equal("whether all rows are compared", d.cycle("t", 0).Repair != "", true)
 }
 
 // The transactions after a restore get ids that the topic has seen, and the log may soon be as long as it was.
@@ -465,7 +466,7 @@ func TestSelectNoticesARestoreOfTheDatabase(t *testing.T) {
 	d.fill()
 	d.db.Stop()
 	backup := filepath.Join(t.TempDir(), "backup")
-	d.ok(exec.Command("cp", "-a", d.db.Data, backup).Run())
+	d.Must(exec.Command("cp", "-a", d.db.Data, backup).Run())
 	d.db.Start()
 	d.sql("update t set n = 5 where id = 1", "update t set n = 6 where id = 1")
 	d.cycle("t", 3)
@@ -496,11 +497,11 @@ func TestSelectLogsExactlyTheNetChanges(t *testing.T) {
 					}
 					d.sql(fmt.Sprintf("delete from t where abs(hashtext(id || ' %d')) %% 100 = 0", round))
 					want := d.db.Query("select count(*) from t full join other.was w using (id) where t::text is distinct from w::text")[0]
-					d.equal("the messages", d.sync("")[0].Messages, want)
+					d.Equal("the messages", d.Sync("")[0].Messages, want)
 					d.sql("delete from other.was; insert into other.was table t")
 				}
 				d.read("table: t, set: {fold: " + fold + ", min_lag: 0s}")
-				d.equal("the last messages", d.sync("")[0].Messages, 0)
+				d.Equal("the last messages", d.Sync("")[0].Messages, 0)
 				if fold != "all" {
 					d.matches("t", "select * from t")
 				}

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -31,19 +32,19 @@ func (d *database) write(random *rand.Rand) {
 }
 
 // backfill runs a backfill of t, and calls between before each task and the commit.
-func (d *database) backfill(tasks int, between func(step int)) Result {
+func (d *database) backfill(tasks int, between func(step int)) pipeline.Result {
 	d.Helper()
-	p := d.plan("public.t", tasks)
+	p := d.Plan("public.t", tasks)
 	step := 0
 	for _, round := range p.Rounds() {
 		for _, index := range slices.Backward(round) {
 			between(step)
 			step++
-			d.ok(d.tryTask(d.Context(), nil, "public.t", p, index))
+			d.Must(d.TryTask(d.Context(), nil, "public.t", p, index))
 		}
 	}
 	between(step)
-	return d.commit("public.t", p)
+	return d.Commit("public.t", p)
 }
 
 func TestPostgresBackfills(t *testing.T) {
@@ -57,9 +58,9 @@ func TestPostgresBackfills(t *testing.T) {
 				}
 			})
 			d.matches("t", "select * from t")
-			d.equal("the commit", []any{r.State, r.Health, r.Doubts, len(d.tableRows("public.t"))}, []any{Synced, "ok", "[]", len(d.values("t"))})
+			d.Equal("the commit", []any{r.State, r.Health, r.Doubts, len(d.TableRows("public.t"))}, []any{pipeline.Synced, "ok", "[]", len(d.values("t"))})
 			d.cycle("t", 0)
-			d.equal("a cut", strings.Contains(d.log.String(), "ended early"), false)
+			d.Equal("a cut", strings.Contains(d.Logged.String(), "ended early"), false)
 		}
 	}
 	alteredAt := func(step int, statement string) func(*database) {
@@ -86,13 +87,13 @@ func TestPostgresBackfills(t *testing.T) {
 		"a truncate after tasks":  alteredAt(4, "truncate t; insert into t values (1, 'again')"),
 		"an idle table": func(d *database) {
 			d.createLarge("primary key")
-			d.equal("the messages", d.backfill(4, func(int) {}).Messages, 8000)
+			d.Equal("the messages", d.backfill(4, func(int) {}).Messages, 8000)
 			d.cycle("t", 0)
-			d.equal("the files of the table, one of each task", len(d.objects("tables/public.t/d/")), 4)
+			d.Equal("the files of the table, one of each task", len(d.Objects("tables/public.t/d/")), 4)
 		},
 		"an empty table": func(d *database) {
 			d.sql("create table t (id int primary key); create publication lake for table t")
-			d.equal("the rows", *d.backfill(2, func(int) {}).Rows, 0)
+			d.Equal("the rows", *d.backfill(2, func(int) {}).Rows, 0)
 			d.cycle("t", 0)
 		},
 		"partitions": func(d *database) {
@@ -107,25 +108,25 @@ func TestPostgresBackfills(t *testing.T) {
 		},
 		"cycles of other tables keep the log": func(d *database) {
 			d.createLarge("primary key")
-			p := d.plan("public.t", 2)
-			d.tasks("public.t", p, 0)
+			p := d.Plan("public.t", 2)
+			d.Tasks("public.t", p, 0)
 			d.sql("update t set v = 'later' where id = 1", "insert into small values (1)")
-			d.sync("public.small:synced public.t:behind") // it commits the backfill, and its snapshot may be older than the rows
-			d.equal("the table before the changes", len(d.objects("tables/public.t/_delta_log/")), 0)
+			d.Sync("public.small:synced public.t:behind") // it commits the backfill, and its snapshot may be older than the rows
+			d.Equal("the table before the changes", len(d.Objects("tables/public.t/_delta_log/")), 0)
 			d.cycle("t", 1)
-			d.equal("the files of the table: those of the tasks, and one with the change", len(d.objects("tables/public.t/d/")), 3)
-			d.commit("public.t", p)
+			d.Equal("the files of the table: those of the tasks, and one with the change", len(d.Objects("tables/public.t/d/")), 3)
+			d.Commit("public.t", p)
 		},
 		"an event table that is written gets a doubt": func(d *database) {
 			d.createLarge("primary key")
 			d.read("set: {fold: all}")
 			r := d.backfill(1, func(step int) { d.sql(fmt.Sprintf("insert into t values (%d)", -step)) })
-			d.equal("the health", []any{r.Health, r.Doubts[0].Kind}, []any{"suspect", manifest.DoubtLogGap})
+			d.Equal("the health", []any{r.Health, r.Doubts[0].Kind}, []any{"suspect", manifest.DoubtLogGap})
 		},
 		"only a first snapshot": func(d *database) {
 			d.begin()
 			d.sql("insert into t values (4)")
-			d.fails(Env{Only: "public.t", PlansBackfill: true}, "only a first snapshot can be a backfill")
+			d.fails(pipeline.Env{Only: "public.t", PlansBackfill: true}, "only a first snapshot can be a backfill")
 		},
 	})
 }

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 )
@@ -33,7 +34,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 				tables = d.partitionedViaRoot()
 			}
 			d.sql(tables + "create publication lake for table t " + options)
-			d.equal("the topics", len(d.sync("")), 1)
+			d.Equal("the topics", len(d.Sync("")), 1)
 			d.sql("update t set id = 15 where id = 8; update t set v = 'w' where id = 11")
 			d.cycle("t", 3)
 			d.sql("truncate t1")
@@ -45,7 +46,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("alter table t detach partition t2", "update t2 set v = 'x' where id = 12", "alter table t attach partition t2 for values from (10) to (20)")
 			d.cycle("t", 1)
 			d.sql("create table t3 partition of t for values from (20) to (30)", "insert into t values (21, 'gone')", "drop table t3")
-			d.sync("")
+			d.Sync("")
 			d.cycle("t", 0)
 			d.sql("truncate t", "insert into t values (1, 'new')")
 			d.cycle("t", 4)
@@ -54,42 +55,42 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 	eachRelease(t, map[string]func(*database){
 		"the slot is ahead of a restored store": func(d *database) {
 			d.begin()
-			backup := d.objects("")
+			backup := d.Objects("")
 			d.sql("delete from t where id = 1; insert into t values (4, 'skipped')")
 			d.cycle("t", 2)
-			d.replace("", backup)
+			d.Replace("", backup)
 			d.cycleWithGap("t", 2, "restore of the store")
 		},
 		"a second store": func(d *database) {
 			d.begin()
 			other := newDatabase(d.T, d.db)
-			_, isUsage := errors.AsType[*source.UsageError](other.fails(Env{}, "Two stores must not share a slot"))
-			d.equal("a usage error, and the objects", []any{isUsage, len(other.objects("topics/"))}, "[true 0]")
+			_, isUsage := errors.AsType[*source.UsageError](other.fails(pipeline.Env{}, "Two stores must not share a slot"))
+			d.Equal("a usage error, and the objects", []any{isUsage, len(other.Objects("topics/"))}, "[true 0]")
 			other.read("slot: " + d.db.Name)
 			other.cycle("t", 3)
 		},
 		"a copy of the store": func(d *database) {
 			d.begin()
 			other := newDatabase(d.T, d.db)
-			other.replace("", d.objects(""))
+			other.Replace("", d.Objects(""))
 			for i, store := range []*database{d, other, d, other, d} {
 				d.sql(fmt.Sprintf("update t set v = '%d' where id = 1", i))
-				store.sync("")
+				store.Sync("")
 				store.matches("t", "select * from t")
 			}
-			other.fails(Env{}, "keeps advancing the replication slot")
-			other.sync("") // the first one has not run since
+			other.fails(pipeline.Env{}, "keeps advancing the replication slot")
+			other.Sync("") // the first one has not run since
 			other.matches("t", "select * from t")
 		},
 		"a misspelt publication": func(d *database) {
 			d.sql("create table t (id int primary key); create table log (line text); create publication laek for table t")
-			d.fails(Env{}, `the database has "laek"`, "ALTER TABLE public.log REPLICA IDENTITY FULL;", `CREATE PUBLICATION "lake" FOR TABLE public.log, public.t;`)
-			d.equal("the slots", d.slot("slot_name"), "")
+			d.fails(pipeline.Env{}, `the database has "laek"`, "ALTER TABLE public.log REPLICA IDENTITY FULL;", `CREATE PUBLICATION "lake" FOR TABLE public.log, public.t;`)
+			d.Equal("the slots", d.slot("slot_name"), "")
 		},
 		"a publication without deletes": func(d *database) {
 			d.begin()
 			d.sql("alter publication lake set (publish = 'insert, update')", "delete from t where id = 1")
-			d.fails(Env{}, "does not publish delete")
+			d.fails(pipeline.Env{}, "does not publish delete")
 			d.sql("alter publication lake set (publish = 'insert, update, delete')")
 			d.cycleWithGap("t", 1, "its place in the publication")
 			d.sql("truncate t") // which it still lacks
@@ -141,14 +142,14 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 		"a table is dropped, renamed or replaced": func(d *database) {
 			d.begin()
 			d.sql("alter table t rename to u")
-			d.sync("public.t:gone public.u:synced")
+			d.Sync("public.t:gone public.u:synced")
 			d.cycle("u", 0)
 			d.sql("create table t (id int primary key, v text); insert into t values (1, 'v1'); alter publication lake add table t")
 			d.cycleWithGap("t", 2, "the table was replaced")
 			d.sql("drop table t, u")
 			before := d.slot("confirmed_flush_lsn")
-			d.sync("public.t:gone public.u:gone")
-			d.equal("the slot has advanced", d.slot("confirmed_flush_lsn > '"+before+"'"), "t")
+			d.Sync("public.t:gone public.u:gone")
+			d.Equal("the slot has advanced", d.slot("confirmed_flush_lsn > '"+before+"'"), "t")
 		},
 		"a table leaves and joins again": func(d *database) {
 			d.begin()
@@ -162,10 +163,10 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.cycle("t", 5)
 			d.sql("create table t3 (v text, id int not null); alter table t attach partition t3 default", "insert into t values (30, 'a')")
 			if d.isOld {
-				d.fails(Env{}, "public.t3 stores its columns at other positions", "publish_via_partition_root = false")
+				d.fails(pipeline.Env{}, "public.t3 stores its columns at other positions", "publish_via_partition_root = false")
 				d.sql("select pg_drop_replication_slot('"+d.slot("slot_name")+"')", "alter publication lake set (publish_via_partition_root = false)")
 			}
-			_, _ = d.try(d.Context(), Env{})
+			_, _ = d.Try(d.Context(), pipeline.Env{})
 			d.matches("t", "select * from t")
 		},
 		"a partition has dropped a column of another width": func(d *database) {
@@ -175,7 +176,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.cycle("t", 1)
 			d.sql("create table t2 (id int not null, x int, v text); alter table t2 drop x; alter table t attach partition t2 default")
 			if d.isOld {
-				d.fails(Env{}, "public.t2 stores its columns at other positions")
+				d.fails(pipeline.Env{}, "public.t2 stores its columns at other positions")
 			} else {
 				d.cycle("t", 0)
 			}
@@ -184,7 +185,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql(d.partitionedViaRoot() + "create table u (like t including all); insert into u values (21, 'a'); create publication lake for table t, u with (publish_via_partition_root)")
 			d.cycle("u", 1)
 			d.sql("alter table t attach partition u for values from (20) to (30)", "update t set v = 'b' where id = 21", "alter table t detach partition u")
-			d.syncWith(d.refusing("u"), "public.t:synced public.u:failed") // so the slot must keep the only evidence
+			d.SyncWith(d.refusing("u"), "public.t:synced public.u:failed") // so the slot must keep the only evidence
 			d.cycle("u", 1)
 			d.cycle("t", 0)
 		},
@@ -194,7 +195,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			commit := d.hold("do 'begin perform from t; end'")
 			err := d.db.Command("psql", "-X", "-c", "set lock_timeout = 50", "-c", "alter table t detach partition t2 concurrently").Run()
 			commit()
-			d.equal("it has failed, and is pending", []any{err != nil, d.db.Query("select count(*) from pg_inherits where inhdetachpending")}, "[true [1]]")
+			d.Equal("it has failed, and is pending", []any{err != nil, d.db.Query("select count(*) from pg_inherits where inhdetachpending")}, "[true [1]]")
 			d.cycle("t", 3)
 			d.sql("alter table t detach partition t2 finalize")
 			d.cycle("t", 0)
@@ -206,9 +207,9 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			_ = d.db.Command("psql", "-X", "-c", "set lock_timeout = 50", "-c", "alter table t detach partition t2 concurrently").Run()
 			commit()
 			d.sql("update t2 set v = 'p'")
-			d.fails(Env{}, "ALTER TABLE public.t DETACH PARTITION public.t2 FINALIZE;")
+			d.fails(pipeline.Env{}, "ALTER TABLE public.t DETACH PARTITION public.t2 FINALIZE;")
 			d.sql("alter table t detach partition t2 finalize", "select pg_drop_replication_slot('"+d.slot("slot_name")+"')")
-			_, _ = d.try(d.Context(), Env{})
+			_, _ = d.Try(d.Context(), pipeline.Env{})
 			d.matches("t", "select * from t")
 			d.matches("t2", "select * from t2")
 		},
@@ -218,7 +219,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			snapshot := d.values("t")
 			d.sql("update t set n = 1", "update t set n = 0")
 			d.cycle("t", 2)
-			d.equal("the bytes of the value", d.values("t"), snapshot)
+			d.Equal("the bytes of the value", d.values("t"), snapshot)
 			d.sql("update t set id = 2")
 			d.cycle("t", 2)
 			d.sql("insert into t values (5, 'x' || "+d.bigText+", 0)", "update t set id = 6 where id = 5", "update t set id = 5 where id = 2", "update t set id = 2 where id = 6")
@@ -229,7 +230,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("alter table t replica identity full", "update t set v = 'w' where id = 1")
 			d.cycle("t", 1)
 			d.sql("alter table t alter v set not null; create unique index by_v on t (v); alter table t replica identity using index by_v", "update t set id = 9 where id = 2")
-			d.sync("")
+			d.Sync("")
 			d.cycle("t", 0)
 		},
 		"a table without a key": func(d *database) {
@@ -255,9 +256,9 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 		"a key of a type without a built-in operator": func(d *database) {
 			d.sql("create type e as enum ('a'); create domain k as e; create type pair as (a int, b int)",
 				"create table t (id k, p pair, big text, n int, primary key (id, p)); insert into t values ('a', '(1,2)', "+d.bigText+", 0); create publication lake for table t")
-			d.sync("")
+			d.Sync("")
 			d.sql("update t set n = 1", "alter table t alter big type varchar") // so the value is looked up in the snapshot
-			d.sync("")
+			d.Sync("")
 			d.matches("t", "select id, p::text, big, n from t")
 		},
 		"two columns swap their names, and back": func(d *database) {
@@ -276,9 +277,9 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 		},
 		"a generated column": func(d *database) {
 			d.sql("create table t (id int primary key, twice int generated always as (2 * id) stored); insert into t values (1); create publication lake for table t")
-			d.sync("")
+			d.Sync("")
 			d.sql("insert into t values (2)")
-			d.sync("")
+			d.Sync("")
 			d.matches("t", "select id from t")
 			if d.is18 {
 				d.sql("alter publication lake set (publish_generated_columns = stored)", "insert into t values (3)")
@@ -292,7 +293,7 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			}
 			d.sql("create table t (id int primary key, twice int) partition by range (id); create table t1 (id int not null, twice int generated always as (2 * id) stored)",
 				"alter table t attach partition t1 for values from (0) to (10); insert into t values (1); create publication lake for table t")
-			d.fails(Env{}, `public.t1 generates the column "twice"`, "publish_via_partition_root = true")
+			d.fails(pipeline.Env{}, `public.t1 generates the column "twice"`, "publish_via_partition_root = true")
 			d.sql("alter publication lake set (publish_via_partition_root = true)")
 			d.cycle("t", 1)
 			d.sql("insert into t values (2)")
@@ -302,13 +303,13 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			role := d.db.Name
 			d.sql("create role "+role+" login password '"+d.db.Password+"'", partitioned+"create publication lake for table t",
 				"alter table t enable row level security; create policy some_rows on t using (id = 8)")
-			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
-			d.fails(Env{}, "ALTER ROLE "+role+" REPLICATION;")
+			d.Text = strings.Replace(d.Text, "//postgres:", "//"+role+":", 1)
+			d.fails(pipeline.Env{}, "ALTER ROLE "+role+" REPLICATION;")
 			d.sql("alter role " + role + " replication")
-			d.fails(Env{}, "row security would hide rows", "ALTER ROLE "+role+" BYPASSRLS;")
+			d.fails(pipeline.Env{}, "row security would hide rows", "ALTER ROLE "+role+" BYPASSRLS;")
 			d.sql("alter role " + role + " bypassrls")
-			d.equal("it is denied", errors.Is(d.fails(Env{}, "GRANT SELECT ON public.t TO "+role+";"), failure.ErrDenied), true)
-			d.equal("the slots", d.slot("slot_name"), "")
+			d.Equal("it is denied", errors.Is(d.fails(pipeline.Env{}, "GRANT SELECT ON public.t TO "+role+";"), failure.ErrDenied), true)
+			d.Equal("the slots", d.slot("slot_name"), "")
 			d.sql("grant select on t to " + role) // and not on its partitions
 			d.cycle("t", 5)
 		},
@@ -317,8 +318,8 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			d.sql("create role "+role+" login replication password '"+d.db.Password+"'; create schema private; create type private.region as enum ('eu')",
 				"create table t (region private.region primary key) partition by list (region); create table eu partition of t for values in ('eu')",
 				"insert into t values ('eu'); create publication lake for table t; grant select on t to "+role)
-			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
-			d.fails(Env{}, "permission denied for schema private")
+			d.Text = strings.Replace(d.Text, "//postgres:", "//"+role+":", 1)
+			d.fails(pipeline.Env{}, "permission denied for schema private")
 			d.sql("grant usage on schema private to " + role)
 			d.cycle("t", 1)
 			d.sql("revoke usage on schema private from "+role, "grant select on eu to "+role, "alter table t add n int default 1")
@@ -328,11 +329,11 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			role := d.db.Name
 			d.sql("create role "+role+" login replication password '"+d.db.Password+"'",
 				"create table t (id int primary key, v text); insert into t values (1, 'a'); create publication lake for table t; grant select (id, v) on t to "+role)
-			d.text = strings.Replace(d.text, "//postgres:", "//"+role+":", 1)
+			d.Text = strings.Replace(d.Text, "//postgres:", "//"+role+":", 1)
 			grant := "GRANT SELECT (ctid, tableoid) ON public.t TO " + role + ";"
-			d.fails(Env{DryRun: true}, grant)
-			d.fails(Env{}, grant)
-			d.equal("the slots", d.slot("slot_name"), "")
+			d.fails(pipeline.Env{DryRun: true}, grant)
+			d.fails(pipeline.Env{}, grant)
+			d.Equal("the slots", d.slot("slot_name"), "")
 			d.sql(grant)
 			d.cycle("t", 1)
 		},
@@ -344,20 +345,20 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			const row = `'2026-01-02', '2026-01-02 03:04:05.6+00', 0.1::float8 + 0.2::float8, '\x00ff', '1 day', 'é'`
 			d.sql("create table t (id int primary key, d date, at timestamptz, f float8, b bytea, i interval, s text); create publication lake for table t",
 				"insert into t values (1, "+row+")")
-			d.sync("")
+			d.Sync("")
 			d.sql("insert into t values (2, " + row + ")")
-			d.sync("")
+			d.Sync("")
 			const want = `,"d":"2026-01-02","at":"2026-01-02T03:04:05.6Z","f":0.30000000000000004,"b":"AP8=","i":"1 day","s":"é"}`
-			d.equal("the values", d.values("t"), []string{`{"id":1` + want, `{"id":2` + want})
+			d.Equal("the values", d.values("t"), []string{`{"id":1` + want, `{"id":2` + want})
 		},
 		"an unlogged table": func(d *database) {
 			d.sql("create unlogged table t (id int primary key); insert into t values (1); create publication lake for all tables")
-			d.sync("public.t:waiting")
-			d.equal("the warning", strings.Contains(d.log.String(), "public.t is unlogged"), true)
+			d.Sync("public.t:waiting")
+			d.Equal("the warning", strings.Contains(d.Logged.String(), "public.t is unlogged"), true)
 			d.sql("alter table t set logged")
 			d.cycle("t", 1)
 			d.sql("alter table t set unlogged")
-			d.fails(Env{}, "ALTER TABLE public.t SET LOGGED;")
+			d.fails(pipeline.Env{}, "ALTER TABLE public.t SET LOGGED;")
 			d.sql("insert into t values (2)", "alter table t set logged")
 			d.cycleWithGap("t", 1, "left out for a while")
 		},
@@ -368,13 +369,13 @@ func TestTheTrapsOfPostgres(t *testing.T) {
 			}
 			d.sql("create table t (id int primary key, v text, secret text); insert into t select g, 'v', 's' from generate_series(1, 4) g",
 				"create publication lake for table t (id, v) where (id > 2)")
-			d.sync("")
-			d.hasLogged("the table lacks the rows that the row filter of the publication")
+			d.Sync("")
+			d.HasLogged("the table lacks the rows that the row filter of the publication")
 			d.sql("update t set id = 9 where id = 1; update t set id = 0 where id = 3; alter table t add other int default 1")
-			d.equal("the messages", d.sync("")[0].Messages, 2)
+			d.Equal("the messages", d.Sync("")[0].Messages, 2)
 			d.matches("t", "select id, v from t where id > 2")
 			d.sql("update t set v = "+d.bigText+" where id = 2", "update t set id = 20 where id = 2")
-			d.equal("the health", d.sync("")[0].Health, "ok")
+			d.Equal("the health", d.Sync("")[0].Health, "ok")
 			d.matches("t", "select id, v from t where id > 2")
 		},
 	})

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"fmt"
@@ -96,12 +96,12 @@ func TestRoutineChangesOfAPartitionLeaveTheOthersUnread(t *testing.T) {
 			d.read("set: {fold: first}")
 			d.beginWithPartitions(publication)
 			d.sql("update t set n = 5 where id = 1")
-			d.sync("")
+			d.Sync("")
 			d.sql("create table next partition of t for values from (20) to (30); insert into t values (20, 1), (21, 1)", "delete from t where id = 21")
-			d.equal("the messages of a new partition", d.resultOf("t", d.sync("")).Messages, 3)
+			d.Equal("the messages of a new partition", d.resultOf("t", d.Sync("")).Messages, 3)
 			d.sql("insert into t values (22, 1)", "vacuum full next")
-			d.equal("the messages of a rewritten partition", d.resultOf("t", d.sync("")).Messages, 1)
-			d.doubtsOf("public.t")
+			d.Equal("the messages of a rewritten partition", d.resultOf("t", d.Sync("")).Messages, 1)
+			d.DoubtsOf("public.t")
 		}
 	}
 	eachRelease(t, cases)

@@ -1,4 +1,4 @@
-package pipeline
+package postgres
 
 import (
 	"encoding/json"
@@ -57,7 +57,7 @@ func (l *largeRows) run(statements ...string) {
 // summaryOf returns n, and the beginning of each value that is not null.
 func (l *largeRows) summaryOf(value []byte) (n int, summary string) {
 	var row map[string]any
-	l.ok(json.Unmarshal(value, &row))
+	l.Must(json.Unmarshal(value, &row))
 	maps.DeleteFunc(row, func(_ string, value any) bool { return value == nil })
 	return int(row["n"].(float64)), fmt.Sprintf("%.16v", row)
 }
@@ -67,19 +67,19 @@ func (l *largeRows) isExact() bool {
 	l.Helper()
 	updated, ran := l.updated, strings.Join(l.ran, "\n")
 	l.updated, l.ran = make(map[int]string), nil
-	l.sync("")
+	l.Sync("")
 	l.matches("t", "select * from t")
-	if m := l.latest("public.t"); m.HasDoubt(manifest.DoubtLogGap) {
+	if m := l.Latest("public.t"); m.HasDoubt(manifest.DoubtLogGap) {
 		settle := manifest.Settle{Kinds: []manifest.DoubtKind{manifest.DoubtLogGap}, Through: m.Version}
-		_, err := l.topic("public.t").Commit(l.Context(), manifest.Change{Edit: settle})
-		l.ok(err)
+		_, err := l.Topic("public.t").Commit(l.Context(), manifest.Change{Edit: settle})
+		l.Must(err)
 		return false
 	}
-	if l.latest("public.t_history").HasDoubt(manifest.DoubtChanges) && slices.ContainsFunc(l.historyRows("public.t"), isMarked) {
+	if l.Latest("public.t_history").HasDoubt(manifest.DoubtChanges) && slices.ContainsFunc(l.HistoryRows("public.t"), isMarked) {
 		return false
 	}
 	first := make(map[int]string) // a repair can add later versions with the same n
-	for _, m := range slices.Backward(l.historyRows("public.t")) {
+	for _, m := range slices.Backward(l.HistoryRows("public.t")) {
 		if m.Value != nil {
 			n, summary := l.summaryOf(m.Value)
 			first[n] = summary
@@ -114,7 +114,7 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 				l.run(steps...)
 				l.isExact()
 				l.run(insertLargeRows, updateLargeRow)
-				d.equal("whether a cycle without DDL is exact", l.isExact(), true)
+				d.Equal("whether a cycle without DDL is exact", l.isExact(), true)
 			}
 		}
 	}
@@ -130,7 +130,7 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		cases[name] = func(d *database) {
 			l := beginWithLargeRows(d, 0)
 			l.run(steps...)
-			d.equal("whether the cycle is exact", l.isExact(), false)
+			d.Equal("whether the cycle is exact", l.isExact(), false)
 		}
 	}
 	const away, back = "alter table t drop constraint t_pkey, add primary key (other)", "alter table t drop constraint t_pkey, add primary key (id)"
@@ -146,7 +146,7 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 			l.run("alter table t add other int; update t set other = 3 - id; alter table t alter other set not null")
 			l.isExact()
 			l.run(steps...)
-			d.equal("whether the cycle is exact", l.isExact(), false)
+			d.Equal("whether the cycle is exact", l.isExact(), false)
 		}
 	}
 	cases["DDL of an earlier cycle does not count"] = func(d *database) {
@@ -154,31 +154,31 @@ func TestAnUpdateOfALargeRowIsExactOrDoubted(t *testing.T) {
 		l.run("alter table t alter doc set not null")
 		l.isExact()
 		l.run(updateLargeRow, "vacuum full t", addDefault, updateLargeRow)
-		d.equal("whether the cycle is exact", l.isExact(), true)
+		d.Equal("whether the cycle is exact", l.isExact(), true)
 	}
 	cases["a replica identity that always has more columns"] = func(d *database) {
 		l := beginWithLargeRows(d, 0)
 		l.run("alter table t alter n set not null; create unique index i on t (id, n); alter table t replica identity using index i")
 		l.isExact()
 		l.run(updateLargeRow, "update t set doc = 'b'", addDefault)
-		d.equal("whether the cycle is exact", l.isExact(), true)
+		d.Equal("whether the cycle is exact", l.isExact(), true)
 	}
 	cases["a restored row"] = func(d *database) {
 		l := beginWithLargeRows(d, 0)
-		earlier := readerlib.Numbered(d.latest("public.t").Version)
+		earlier := readerlib.Numbered(d.Latest("public.t").Version)
 		l.run("update t set doc = 'b' || doc")
 		l.isExact()
-		_, err := d.runner.Restore(d.Context(), d.topic("public.t"), jobs.RestoreOptions{Version: earlier})
-		d.ok(err)
+		_, err := d.Runner.Restore(d.Context(), d.Topic("public.t"), jobs.RestoreOptions{Version: earlier})
+		d.Must(err)
 		l.run(addDefault, updateLargeRow)
-		d.equal("whether the cycle is exact", l.isExact(), false)
+		d.Equal("whether the cycle is exact", l.isExact(), false)
 	}
 	cases["an erased row"] = func(d *database) {
 		l := beginWithLargeRows(d, 0)
-		_, err := d.runner.Erase(d.Context(), d.topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
-		d.ok(err)
+		_, err := d.Runner.Erase(d.Context(), d.Topic("public.t"), [][]byte{[]byte("1")}, jobs.EraseOptions{})
+		d.Must(err)
 		l.run("update t set n = # where id = 1", deleteAll)
-		d.equal("whether the cycle is exact", l.isExact(), false)
+		d.Equal("whether the cycle is exact", l.isExact(), false)
 	}
 	eachRelease(t, cases)
 }
