@@ -51,6 +51,7 @@ type report struct {
 	subtests map[name]float64  // the seconds that the subtests of such a test have taken
 	seconds  map[name]float64  // of the top-level tests that have ended
 	counts   map[string]int    // of tests and subtests, by their last action
+	usages   map[string]usage  // by package; a cached result has none
 	toSecond tests             // that have left work to the second tier
 	toThird  tests
 	faults   []error
@@ -60,7 +61,7 @@ func newReport(out io.Writer, isStrict bool) *report {
 	return &report{
 		out: out, isStrict: isStrict,
 		logs: map[name][]string{}, subtests: map[name]float64{}, seconds: map[name]float64{}, counts: map[string]int{},
-		toSecond: tests{}, toThird: tests{},
+		usages: map[string]usage{}, toSecond: tests{}, toThird: tests{},
 	}
 }
 
@@ -74,7 +75,9 @@ func (r *report) read(in io.Reader) error {
 		if err != nil {
 			return fmt.Errorf("read the output of go test -json: %w", err)
 		}
-		if e.Test == "" {
+		if used, isUsage := parseUsage(e.Output); isUsage {
+			r.usages[e.Package] = used
+		} else if e.Test == "" {
 			r.addOfPackage(e)
 		} else {
 			r.addOfTest(e)
@@ -90,6 +93,12 @@ func (r *report) addOfPackage(e event) {
 	if e.Output != "PASS\n" {
 		fmt.Fprint(r.out, e.Output)
 	}
+	if isResult := strings.HasPrefix(e.Output, "ok "); isResult && strings.Contains(e.Output, "\t(cached)") {
+		r.forgetTimes(e.Package)
+	}
+	if strings.HasPrefix(e.Output, "testing: warning: no tests to run") {
+		r.faults = append(r.faults, fmt.Errorf("no test of %s matches the filter", e.Package))
+	}
 	if e.Action != "fail" {
 		return
 	}
@@ -100,6 +109,16 @@ func (r *report) addOfPackage(e event) {
 		}
 	}
 	r.faults = append(r.faults, fmt.Errorf("%s has failed", e.Package))
+}
+
+// forgetTimes drops the times of a package, which are those of the run whose result was cached.
+func (r *report) forgetTimes(pkg string) {
+	delete(r.usages, pkg)
+	for n := range r.seconds {
+		if n.pkg == pkg {
+			r.seconds[n] = 0
+		}
+	}
 }
 
 // fewerChecks matches what rapid logs for a property that tier.FewerChecks has shortened from its 100 cases.
@@ -165,7 +184,41 @@ func (r *report) expect(list string) {
 	}
 }
 
+// expectMatches notes a fault for each alternative of a pattern, such as "Cores|AtOnce", that matches no test that has run.
+func (r *report) expectMatches(filter string) {
+	ran := slices.Collect(maps.Keys(r.seconds))
+	for alternative := range strings.SplitSeq(filter, "|") {
+		pattern, err := regexp.Compile(alternative)
+		if err != nil {
+			r.faults = append(r.faults, fmt.Errorf("read the filter: %w", err))
+		} else if alternative != "" && !slices.ContainsFunc(ran, func(n name) bool { return pattern.MatchString(n.test) }) {
+			r.faults = append(r.faults, fmt.Errorf("%s in the filter matches no test", alternative))
+		}
+	}
+}
+
 func (r *report) printSummary() {
+	r.printSlowest()
+	r.printUsages()
+	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.counts["pass"], r.counts["fail"], r.counts["skip"])
+}
+
+func (r *report) printUsages() {
+	costliest := slices.SortedFunc(maps.Keys(r.usages), func(a, b string) int {
+		return cmp.Or(cmp.Compare(r.usages[b].cpu(), r.usages[a].cpu()), strings.Compare(a, b))
+	})
+	var total usage
+	fmt.Fprintf(r.out, "CPU seconds by package, without building and linking:\n%7s %7s %7s\n", "CPU", "system", "elapsed")
+	for _, pkg := range costliest {
+		used := r.usages[pkg]
+		fmt.Fprintf(r.out, "%7.1f %7.1f %7.1f  %s\n", used.cpu(), used.system, used.wall, pkg)
+		total.user += used.user
+		total.system += used.system
+	}
+	fmt.Fprintf(r.out, "%7.1f %7.1f %7s  all %d packages that have run\n", total.cpu(), total.system, "", len(costliest))
+}
+
+func (r *report) printSlowest() {
 	const shown = 20
 	slowest := slices.SortedFunc(maps.Keys(r.seconds), func(a, b name) int {
 		return cmp.Or(cmp.Compare(r.seconds[b], r.seconds[a]), byName(a, b))
@@ -174,7 +227,6 @@ func (r *report) printSummary() {
 	for _, n := range slowest[:min(shown, len(slowest))] {
 		fmt.Fprintf(r.out, "%7.1f s  %s\n", r.seconds[n], n)
 	}
-	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.counts["pass"], r.counts["fail"], r.counts["skip"])
 }
 
 func byName(a, b name) int { return strings.Compare(a.String(), b.String()) }

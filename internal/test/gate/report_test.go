@@ -3,18 +3,37 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
+// TestMain makes the test binary run as the gate if it is started under that name.
+func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "gate" {
+		main()
+		return
+	}
+	m.Run()
+}
+
 // reportOn runs the tests of testdata/sample that match a pattern, with a value of the switch for the tiers.
 func reportOn(t *testing.T, tiers, pattern string) (r *report, printed *strings.Builder) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off", "-count=1", "-run", pattern, "./testdata/sample")
+	return reportWith(t, tiers, "-count=1", "-run", pattern)
+}
+
+func reportWith(t *testing.T, tiers string, flags ...string) (r *report, printed *strings.Builder) {
+	t.Helper()
+	if _, err := os.Stat("testdata/sample/sample_test.go"); err != nil { // so that the cache of results knows this input
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "go", slices.Concat([]string{"test", "-json", "-vet=off"}, flags, []string{"./testdata/sample"})...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "RAPID_") })
 	cmd.Env = append(cmd.Env, "LEDGERFOLD_TEST_PEERS="+tiers)
 	events, err := cmd.Output()
@@ -59,6 +78,47 @@ func TestASkipAFailureAndAMissingTestAreFaults(t *testing.T) {
 		if !strings.Contains(printed.String(), log) {
 			t.Errorf("the report lacks %q:\n%s", log, printed)
 		}
+	}
+}
+
+func TestAFilterThatMatchesNoTestIsAFault(t *testing.T) {
+	r, _ := reportOn(t, "0", "GoodPlain|Renamed")
+	r.expectMatches("GoodPlain|Renamed")
+	if faults := fmt.Sprint(r.faults); faults != "[Renamed in the filter matches no test]" {
+		t.Errorf("with one alternative too many, the faults are %s", faults)
+	}
+	r, _ = reportOn(t, "0", "Renamed")
+	if faults := fmt.Sprint(r.faults); !strings.Contains(faults, "no test of "+sample+"matches the filter") {
+		t.Errorf("without a match in a package, the faults are %s", faults)
+	}
+}
+
+// If a release of Go looks for the log of inputs in another place, this test fails, and the gate only becomes slower.
+func TestMeasuredResultsAreCachedUntilAnInputChanges(t *testing.T) {
+	gate := filepath.Join(t.TempDir(), "gate") // a new path, which is part of the key of a cached result
+	if err := os.Symlink(os.Args[0], gate); err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []struct {
+		tiers    string
+		isCached bool
+	}{{"0", false}, {"0", true}, {"1", false}} {
+		r, printed := reportWith(t, step.tiers, "-exec", gate+" measure", "-run", "GoodPeer")
+		r.printSummary()
+		used, isMeasured := r.usages[strings.TrimSpace(sample)]
+		if strings.Contains(printed.String(), "(cached)") != step.isCached || isMeasured == step.isCached || len(r.faults) > 0 {
+			t.Errorf("run %d has the faults %v, and prints\n%s", i, r.faults, printed)
+		}
+		if isMeasured && used.wall <= 0 {
+			t.Errorf("run %d has used %+v", i, used)
+		}
+		if leavesWork := len(r.toSecond) == 1; leavesWork != (step.tiers == "0") {
+			t.Errorf("run %d leaves %q to the second tier", i, r.toSecond)
+		}
+	}
+	r, _ := reportWith(t, "0", "-exec", gate+" measure", "-run", "BadExit")
+	if len(r.faults) == 0 {
+		t.Error("a measured binary has failed unnoticed")
 	}
 }
 
