@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -9,13 +8,14 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/pagetest"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/reader"
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){
-		"compact":         func() { os.Exit(compact.Program().Main()) },
-		"compact-iceberg": func() { os.Exit(icebergProgram().Main()) },
-		"reader":          func() { os.Exit(reader.Program().Main()) },
+	warm.Main(m, map[string]func() int{
+		"compact":         func() int { return compact.Program().Main() },
+		"compact-iceberg": func() int { return icebergProgram().Main() },
+		"reader":          func() int { return reader.Program().Main() },
 	})
 }
 

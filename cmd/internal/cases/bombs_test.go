@@ -48,14 +48,14 @@ func rle(window byte, n int, bytes ...byte) []byte {
 
 // measuredCompact runs compact, and then prints the status of its process, which has the peak memory. The peak in the resource
 // usage of a child cannot be used: Linux starts it at the peak of the parent, which depends on the other tests.
-func measuredCompact() {
+func measuredCompact() int {
 	code := compact.Program().Main()
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
 		panic(err)
 	}
 	fmt.Printf("%s", status)
-	os.Exit(code)
+	return code
 }
 
 // peakMemory returns the peak in the output of measuredCompact, in bytes.

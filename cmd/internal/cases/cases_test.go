@@ -1,4 +1,4 @@
-// Package cases tests the command lines compact and reader as processes. Each file below
+// Package cases tests the command lines compact and reader. Each file below
 // testdata is one behaviour: a sentence, and a script that shows it. See testdata/README.md.
 package cases
 
@@ -16,6 +16,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/reader"
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 // noExitDelay is a setting of the race detector. By default each process sleeps for a
@@ -23,13 +24,13 @@ import (
 const noExitDelay = "atexit_sleep_ms=0"
 
 // TestMain makes the test binary run as compact or reader if it is started under that name.
-// Scripts and tests start the programs in this way.
+// Tests of the process start the programs in this way. All others use the workers of package warm.
 func TestMain(m *testing.M) {
 	os.Setenv("GORACE", noExitDelay)
-	testscript.Main(m, map[string]func(){
-		"compact": func() { os.Exit(compact.Program().Main()) },
-		"reader":  func() { os.Exit(reader.Program().Main()) },
-		"crash":   func() { os.Exit(crash.Main()) },
+	warm.Main(m, map[string]func() int{
+		"compact": func() int { return compact.Program().Main() },
+		"reader":  func() int { return reader.Program().Main() },
+		"crash":   crash.Main,
 
 		"measured-compact": measuredCompact,
 	})
@@ -66,7 +67,7 @@ func TestCases(t *testing.T) {
 				Cmds:                map[string]func(*testscript.TestScript, bool, []string){"answer-with": answerWith},
 				Setup: func(env *testscript.Env) error {
 					env.Vars = append(env.Vars, "LEDGERFOLD_STORE="+filepath.Join(env.WorkDir, "store"), "GORACE="+noExitDelay)
-					env.Setenv("GOGC", "400") // most of these thousands of processes then end before their first collection
+					env.Setenv("PATH", warm.PATH())
 					return nil
 				},
 			})

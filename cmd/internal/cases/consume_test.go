@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 var kills = flag.Int("consume.kills", 4, "how often the test kills reader consume")
@@ -50,8 +51,8 @@ func (p *programs) command(words ...string) *exec.Cmd {
 
 func (p *programs) run(stdin string, words ...string) string {
 	p.t.Helper()
-	cmd := p.command(words...)
-	cmd.Stdin = strings.NewReader(stdin)
+	cmd := exec.Command(warm.Program(words[0]), words[1:]...)
+	cmd.Env, cmd.Stdin = p.env, strings.NewReader(stdin)
 	var errs strings.Builder
 	cmd.Stderr = &errs
 	out, err := cmd.Output()

@@ -12,12 +12,14 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 // The files in deploy are valid YAML. Their commands, flags and variables exist.
 func TestTheExamplesInDeployAreValid(t *testing.T) {
 	help := func(command string) string {
-		out, err := exec.Command("compact", "help", command).CombinedOutput()
+		out, err := exec.Command(warm.Program("compact"), "help", command).CombinedOutput()
 		if err != nil {
 			t.Errorf("compact help %s: %v\n%s", command, err, out)
 		}

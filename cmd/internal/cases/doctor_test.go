@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 // result has the output and the exit code of a command.
@@ -17,13 +19,13 @@ type result struct {
 	code     int
 }
 
-// try runs a command. Its environment is env, PATH and HOME.
+// try runs a command in a worker. Its environment is env, PATH and HOME.
 func try(t *testing.T, env []string, stdin string, words ...string) result {
 	t.Helper()
-	return tryUntil(t.Context(), t, env, stdin, words...)
+	return tryUntil(t.Context(), t, append([]string{"PATH=" + warm.PATH()}, env...), stdin, append([]string{warm.Program(words[0])}, words[1:]...)...)
 }
 
-// tryUntil runs a command like try, and kills it when ctx ends. The exit code is then -1.
+// tryUntil runs a command like try, but as a process of its own, and kills it when ctx ends. The exit code is then -1.
 func tryUntil(ctx context.Context, t *testing.T, env []string, stdin string, words ...string) result {
 	t.Helper()
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)

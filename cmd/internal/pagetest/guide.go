@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 // Guide says what a page takes for granted.
@@ -35,7 +36,7 @@ func Follow(t *testing.T, page string, g Guide) {
 	}
 	f := &follower{T: t, dir: t.TempDir()}
 	tools := peers.PythonPath(t)
-	f.env = append(os.Environ(), "PYTHONPATH="+tools, "HOME="+f.dir, "PYTHONUTF8=1")
+	f.env = append(os.Environ(), "PYTHONPATH="+tools, "HOME="+f.dir, "PYTHONUTF8=1", "PATH="+warm.PATH())
 	f.env = append(f.env, g.Env...)
 	if err := installExtensions(tools, f.dir); err != nil {
 		t.Fatal(err)

@@ -23,6 +23,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 var (
@@ -84,6 +85,7 @@ func params(t *testing.T, f facts, base string, vars []string) testscript.Params
 			env.Setenv("ADDRESS", address)
 			env.Setenv("WEBHOOK", startWebhook(t, filepath.Join(env.WorkDir, "webhook.json")))
 			env.Setenv("COLUMNS", "1000") // one line of help for each flag
+			env.Setenv("PATH", warm.PATH())
 			if *programs != "" {
 				env.Setenv("PATH", *programs+string(os.PathListSeparator)+env.Getenv("PATH"))
 			}

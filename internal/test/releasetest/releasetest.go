@@ -23,6 +23,7 @@ import (
 	"testing/fstest"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
+	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
 //go:embed testdata/*.tar.gz
@@ -115,7 +116,7 @@ func (f *Folder) Run(code int, words ...string) (stdout, stderr string) {
 		f.turn++
 	}
 	var out, errOut strings.Builder
-	cmd := exec.CommandContext(f.T.Context(), name, words[1:]...)
+	cmd := exec.CommandContext(f.T.Context(), warm.Program(name), words[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = f.Path, append(os.Environ(), "LEDGERFOLD_STORE=./store"), &out, &errOut
 	cmd.Env = append(cmd.Env, f.Env...)
 	if err := cmd.Run(); cmd.ProcessState.ExitCode() != code {
