@@ -155,19 +155,43 @@ func checkSeal(body []byte) error {
 	if format > featureFormat {
 		return fmt.Errorf("format %d, this program knows %d: %w", format, featureFormat, ErrUnsupported)
 	}
-	n := len(body) - sealBytes
-	if format < plainFormat || n < 1 || !bytes.Equal(body, addSeal(append(bytes.Clone(body[:n]), '}'))) {
+	if format < plainFormat || !matchesSeal(body) {
 		return asCorrupt(errSeal)
 	}
 	if format == plainFormat {
 		return nil
 	}
 	// The features come first: an unknown one may give any other member another form.
-	var r required
-	if err := json.Unmarshal(body, &r); err != nil || r.format() != format {
+	r, err := readRequired(body)
+	if err != nil || r.format() != format {
 		return fmt.Errorf("format %d without the names of its features: %w", format, ErrUnsupported)
 	}
 	return checkFeatures("readers", r.Readers)
+}
+
+// matchesSeal reports whether body ends with what addSeal would add to the bytes before.
+func matchesSeal(body []byte) bool {
+	n := len(body) - sealBytes
+	if n < 1 {
+		return false
+	}
+	digest := sha256.New()
+	digest.Write(body[:n])
+	digest.Write([]byte("}"))
+	return string(body[n:]) == sealStart+hex.EncodeToString(digest.Sum(nil))+`"}`
+}
+
+// readRequired returns the features that a sealed object names. They are usually its first members, and then the rest is not parsed.
+func readRequired(body []byte) (r required, _ error) {
+	if last := bytes.LastIndex(body, []byte(`_required"`)); last >= 0 {
+		end := last + bytes.IndexByte(body[last:], ']') + 1
+		if json.Unmarshal(slices.Concat(body[:end], []byte("}")), &r) == nil {
+			return r, nil
+		}
+	}
+	var ofWhole required
+	err := json.Unmarshal(body, &ofWhole)
+	return ofWhole, err
 }
 
 // asCorrupt makes an ErrCorrupt of an error about the content of an object, unless it is ErrUnsupported.

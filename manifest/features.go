@@ -151,8 +151,9 @@ func (m *Manifest) CheckWritable() error {
 
 // checkFeatures returns an ErrUnsupported if this program does not know one of the names.
 func checkFeatures(who string, names []string) error {
+	known := allFeatures()
 	for _, name := range names {
-		if !slices.ContainsFunc(allFeatures(), func(f feature) bool { return f.name == name }) {
+		if !slices.ContainsFunc(known, func(f feature) bool { return f.name == name }) {
 			return fmt.Errorf("%s need the feature %q: %w", who, name, ErrUnsupported)
 		}
 	}

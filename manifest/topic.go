@@ -61,6 +61,8 @@ type Topic struct {
 	recent atomic.Pointer[sighting]
 	tick   atomic.Uint64 // the last one; see Tick
 	cache  cache
+
+	decoded atomic.Pointer[decodedVersion] // the newest one that was read
 }
 
 // NewTopic is what Create makes a topic of.

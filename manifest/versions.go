@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -280,7 +281,7 @@ func (t *Topic) loadWithBody(ctx context.Context, v Version, mayMiss bool) (*Man
 	if t.isFirstLayout(body) {
 		m, err = t.decodeFirst(ctx, body, mayMiss)
 	} else {
-		m, err = decode(body)
+		m, err = t.decodeOnce(body)
 	}
 	if err == nil && (m.Topic != t.id || m.Version != v) {
 		err = fmt.Errorf("%w: it is version %d of %s", segments.ErrCorrupt, m.Version, m.Topic)
@@ -290,6 +291,26 @@ func (t *Topic) loadWithBody(ctx context.Context, v Version, mayMiss bool) (*Man
 	}
 	m.nodes = &nodes{topic: t, cache: &t.cache, mayMiss: mayMiss}
 	return m, body, nil
+}
+
+// decodedVersion is the result of decode, with its input.
+type decodedVersion struct {
+	body     []byte
+	manifest Manifest
+}
+
+// decodeOnce is decode, but parses the newest version only once. Jobs and followers ask for it again and again, and parsing
+// costs more than the rest of a request. The bytes must be equal, so a damaged or replaced object is still noticed.
+func (t *Topic) decodeOnce(body []byte) (*Manifest, error) {
+	known := t.decoded.Load()
+	if known != nil && bytes.Equal(body, known.body) {
+		return new(known.manifest), nil
+	}
+	m, err := decode(body)
+	if err == nil && (known == nil || m.Version >= known.manifest.Version) {
+		t.decoded.Store(&decodedVersion{body, *m})
+	}
+	return m, err
 }
 
 // maxCached bounds the nodes that a topic keeps in memory, in bytes as they are stored. They
