@@ -11,6 +11,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/ndjson"
+	"github.com/ledgerfold/ledgerfold/internal/util/fsync"
 	"github.com/ledgerfold/ledgerfold/internal/util/lockedfile"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -111,7 +112,7 @@ func appendLines(name string, list []segments.Message) error {
 	if _, err := f.Write(lines); err != nil {
 		return err
 	}
-	if err := f.Sync(); err != nil || info.Size() > 0 {
+	if err := fsync.File(f); err != nil || info.Size() > 0 {
 		return err
 	}
 	folder, err := os.Open(filepath.Dir(name))
@@ -119,7 +120,7 @@ func appendLines(name string, list []segments.Message) error {
 		return err
 	}
 	defer folder.Close()
-	return folder.Sync()
+	return fsync.File(folder)
 }
 
 // errRejected returns an error if records were rejected.

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/fsync"
 )
 
 // syncNames syncs the folder of an object, and those above it whose entries may be new. A
@@ -126,5 +128,5 @@ var syncDir = func(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return errors.Join(fsync.File(f), f.Close())
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/ledgerfold/ledgerfold/internal/util/fsync"
 	"github.com/ledgerfold/ledgerfold/internal/util/staged"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -108,7 +109,7 @@ func (s *Store) writeTemporary(ctx context.Context, key string, body objstore.Bo
 		err = fmt.Errorf("body ends after %d of %d bytes: %w", n, body.Size(), io.ErrUnexpectedEOF)
 	}
 	if err == nil {
-		err = f.Sync()
+		err = fsync.File(f)
 	}
 	return f.Name(), errors.Join(err, f.Close())
 }

@@ -13,10 +13,13 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // Main is the body of a TestMain, and does not return. It puts each program on PATH, as [testscript.Main] does, and
-// provides a client for it. A program takes its arguments from os.Args, and returns its exit code.
+// provides a client for it. A program takes its arguments from os.Args, and returns its exit code. The tests and the
+// workers run with [tier.Economize], and the real programs without it.
 func Main(m *testing.M, mains map[string]func() int) {
 	commands := map[string]func(){workerName: func() { work(mains) }}
 	for name, main := range mains {
@@ -32,6 +35,7 @@ type tests struct {
 }
 
 func (t tests) Run() int {
+	tier.Economize()
 	code, err := t.run()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "start the workers for command lines:", err)

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/test/warm/wire"
 )
 
@@ -25,6 +26,7 @@ const (
 
 // work runs commands one after the other, until the pool closes the socket.
 func work(mains map[string]func() int) {
+	tier.Economize()
 	syscall.CloseOnExec(workerSocket)
 	nothing, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	check(err)

@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/ledgerfold/ledgerfold/internal/util/fsync"
 )
 
 // Open is os.OpenFile, but waits until no other caller has the file open. Close releases it.
@@ -51,7 +53,7 @@ func Replace(name string, change func(out io.Writer, in io.Reader) error) error 
 		return err
 	}
 	w := bufio.NewWriter(out)
-	if err = errors.Join(change(w, in), w.Flush(), out.Chmod(info.Mode()), out.Sync(), out.Close()); err == nil {
+	if err = errors.Join(change(w, in), w.Flush(), out.Chmod(info.Mode()), fsync.File(out), out.Close()); err == nil {
 		beforeRename(in)
 		err = os.Rename(next, name)
 	}
