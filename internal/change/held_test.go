@@ -1,0 +1,63 @@
+package change_test
+
+import (
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestADeleteWithoutAnEventTimeTakesThatOfItsRow(t *testing.T) {
+	inEachLayout(t, byEventTime, []event{insert(5, 1, "A"), insert(5, 2, "B"), update(3, 1, "late"), null(2), null(1)}, func(to *topic) {
+		to.wantRows("")
+		to.wantDoubt(manifest.DoubtUntimed, false)
+
+		// So the delete beats exactly the changes that are older than its row.
+		to.send(update(4, 1, "older"), insert(6, 2, "newer"))
+		to.wantRows("2=newer")
+	})
+}
+
+func TestTheNullAfterALateDeleteDoesNotDeleteANewerRow(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	to.send(insert(5, 1, "A"))
+	to.send(remove(3, 1), null(1))
+	to.wantRows("1=A")
+}
+
+func TestUnderAPartialFoldAnEventStillReplacesTheWholeRow(t *testing.T) {
+	events := []event{insert(1, 1, "A").with(`"dropped":1`), update(2, 1, unsent)}
+	inEachLayout(t, []string{"fold=partial"}, events, func(to *topic) {
+		rows := to.rows()
+		if len(rows) != 1 || string(rows[0].Value) != `{"id":1,"doc":"A"}` {
+			to.Fatalf("got %d rows: %s", len(rows), rows[0].Value)
+		}
+	})
+}
+
+func TestUnderAPartialFoldAMessageThatIsMergedIntoAMarkedRowIsMarked(t *testing.T) {
+	to := newTopic(t, "fold=partial")
+	to.send(update(1, 1, unsent).with(`"n":1`), insert(2, 2, "B"))
+	to.Add(`9:0 {"id":1}={"n":2}`, `9:1 {"id":2}={"n":2}`)
+	to.wantRows("1 inexact, 2=B")
+	to.wantDoubt(manifest.DoubtLostValue, true)
+}
+
+func TestUnderFoldFirstOnlyADeleteRemovesAMarkedRow(t *testing.T) {
+	to := newTopic(t, "fold=first")
+	to.send(update(1, 1, unsent))
+	to.send(update(2, 1, "A"), snapshot(3, 1, "A"))
+	to.wantRows("1 inexact")
+	to.wantDoubt(manifest.DoubtLostValue, true)
+
+	to.send(remove(4, 1), insert(5, 1, "A"))
+	to.wantRows("1=A")
+	to.wantDoubt(manifest.DoubtLostValue, false)
+}
+
+func TestAMarkedRowThatLosesRaisesNoDoubt(t *testing.T) {
+	to := newTopic(t, "fold=first")
+	to.send(insert(1, 1, "A"), update(3, 1, "B"))
+	to.send(update(2, 1, unsent))
+	to.wantLog("1=A, 1=B, 1 inexact")
+	to.wantDoubt(manifest.DoubtLostValue, false)
+}

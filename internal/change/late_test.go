@@ -1,0 +1,47 @@
+package change_test
+
+import "testing"
+
+var byEventTime = []string{"order=event_time"}
+
+func TestAChangeBehindALateEventInheritsFromTheNewestRow(t *testing.T) {
+	checkLogs(t, byEventTime, []logCase{
+		{"by change ids", []event{update(2, 1, "B"), insert(1, 1, "A"), update(3, 1, unsent)}, "1=B, 1=A, 1=B"},
+		{"by times", withoutLSNs(update(2, 1, "B"), insert(1, 1, "A"), update(3, 1, unsent)), "1=B, 1=A, 1=B"},
+		{
+			"a snapshot row that agrees with the late event",
+			[]event{snapshot(2, 1, "A"), insert(1, 1, "A"), update(3, 1, unsent)},
+			"1=A, 1=A, 1=A",
+		},
+	})
+}
+
+func TestAChangeBehindALateEventIsMarkedIfNothingProvesItsRow(t *testing.T) {
+	checkLogs(t, byEventTime, []logCase{
+		{
+			// A snapshot row has only the time of its snapshot.
+			"a snapshot row that differs from the late event",
+			[]event{snapshot(2, 1, "B"), insert(1, 1, "A"), update(3, 1, unsent)},
+			"1=B, 1=A, 1 inexact",
+		},
+		{"the newest change is a delete", []event{remove(2, 1), insert(1, 1, "A"), update(4, 1, unsent)}, "1 deleted, 1=A, 1 inexact"},
+		{"the same without ids", withoutLSNs(remove(2, 1), insert(1, 1, "A"), update(4, 1, unsent)), "1 deleted, 1=A, 1 inexact"},
+	})
+}
+
+func TestAKeyUpdateBehindALateEventMovesTheNewestRow(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	to.send(update(2, 1, "B"), insert(1, 1, "A"), remove(3, 1), null(1), insert(3, 2, unsent))
+	to.wantRows("2=B")
+}
+
+func TestAChangeThatLosesByTheTimeOfAColumnStillSetsTheRowBeforeTheNext(t *testing.T) {
+	to := newTopic(t, byEventTime...)
+	to.settings.Format.EventTime = "at"
+	to.send(insert(1, 1, "A").with(`"at":"2026-01-05"`))
+	to.send(update(2, 1, "B").with(`"at":"2026-01-04"`))
+	to.wantRows("1=A")
+
+	to.send(update(3, 1, unsent).with(`"at":"2026-01-06"`))
+	to.wantRows("1=B")
+}
