@@ -180,6 +180,15 @@ func TestTheRowsOfAnUnreadableFileAreMissing(t *testing.T) {
 	}
 }
 
+// The comparison reads the pending rows a second time to find out what differs.
+func TestAPendingEventThatTheSourceLacksIsExtra(t *testing.T) {
+	f := newFixture(t, "fold=all")
+	f.sync(ann)
+	f.write(bob)
+	f.source.reread = []string{ann}
+	f.wantAudit("against=source doubts=[wrong_rows] extra=1 pending_keys=1 rows=2")
+}
+
 func TestAnEventTableIsComparedWithEachRepeatedRow(t *testing.T) {
 	f := newFixture(t, "fold=all")
 	f.sync(ann, ann, deletion(1))

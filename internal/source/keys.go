@@ -9,17 +9,16 @@ import (
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
-// Read yields the messages of a view.
+// Read yields the messages of a view. Each loop over the result opens the view again, and starts at its beginning.
 func Read(ctx context.Context, t *manifest.Topic, o readerlib.Options) iter.Seq2[segments.Message, error] {
-	r, err := readerlib.Open(ctx, t, o)
-	if err != nil {
-		return failing(err)
+	return func(yield func(segments.Message, error) bool) {
+		r, err := readerlib.Open(ctx, t, o)
+		if err != nil {
+			yield(segments.Message{}, err)
+			return
+		}
+		r.Messages(ctx)(yield)
 	}
-	return r.Messages(ctx)
-}
-
-func failing(err error) iter.Seq2[segments.Message, error] {
-	return func(yield func(segments.Message, error) bool) { yield(segments.Message{}, err) }
 }
 
 // allHeaders reads the keys of a topic, also those of open transactions.
