@@ -15,6 +15,42 @@ func ListFlag(name, usage string) *cli.StringSliceFlag {
 	return &cli.StringSliceFlag{Name: name, Usage: usage, KeepSpace: true}
 }
 
+// namesOf is flag.Names, which runs a regular expression for each name. A program has about a thousand flags.
+func namesOf(flag cli.Flag) []string {
+	switch f := flag.(type) {
+	case *cli.StringFlag:
+		return append([]string{f.Name}, f.Aliases...)
+	case *cli.BoolFlag:
+		return append([]string{f.Name}, f.Aliases...)
+	}
+	return flag.Names()
+}
+
+// For each value that it looks up, urfave/cli asks all flags of the command for their names. These types answer quickly. They
+// embed the concrete flags, because urfave/cli also looks for optional methods.
+type (
+	quickStringFlag struct{ *cli.StringFlag }
+	quickBoolFlag   struct{ *cli.BoolFlag }
+)
+
+func (f quickStringFlag) Names() []string { return namesOf(f.StringFlag) }
+
+func (f quickBoolFlag) Names() []string { return namesOf(f.BoolFlag) }
+
+// withQuickNames returns flags for the command that runs.
+func withQuickNames(flags []cli.Flag) (quick []cli.Flag) {
+	for _, flag := range flags {
+		switch f := flag.(type) {
+		case *cli.StringFlag:
+			flag = quickStringFlag{f}
+		case *cli.BoolFlag:
+			flag = quickBoolFlag{f}
+		}
+		quick = append(quick, flag)
+	}
+	return quick
+}
+
 // variableOf returns the name of the environment variable of a flag.
 func variableOf(flag string) string {
 	return "LEDGERFOLD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
@@ -23,7 +59,7 @@ func variableOf(flag string) string {
 // withVariable lets a flag be set by its environment variable, too. An empty variable is
 // not set.
 func withVariable(flag cli.Flag) cli.Flag {
-	name := variableOf(flag.Names()[0])
+	name := variableOf(namesOf(flag)[0])
 	if text, set := os.LookupEnv(name); set && text == "" {
 		return flag
 	}
@@ -37,7 +73,7 @@ func withVariable(flag cli.Flag) cli.Flag {
 	case *cli.StringSliceFlag:
 		f.EnvVars = []string{name}
 	default:
-		panic(fmt.Sprintf("flag %s of type %T has no variable", flag.Names()[0], flag))
+		panic(fmt.Sprintf("flag %s of type %T has no variable", namesOf(flag)[0], flag))
 	}
 	return flag
 }
@@ -49,7 +85,7 @@ func (c *Command) allFlags() []cli.Flag {
 		if f, ok := flag.(*cli.BoolFlag); ok {
 			f.DisableDefaultText = true
 		}
-		if !slices.Contains(c.Explicit, flag.Names()[0]) {
+		if !slices.Contains(c.Explicit, namesOf(flag)[0]) {
 			flags[i] = withVariable(flag)
 		}
 	}
@@ -60,7 +96,7 @@ func (c *Command) allFlags() []cli.Flag {
 // Explicit flags that is no list, because that value would silently replace the first.
 func (s *Session) checkExplicit(c *Command) error {
 	for _, flag := range c.Flags {
-		name := flag.Names()[0]
+		name := namesOf(flag)[0]
 		if !slices.Contains(c.Explicit, name) {
 			continue
 		}

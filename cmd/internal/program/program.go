@@ -231,7 +231,9 @@ func (p *Program) run(ctx context.Context, words []string, s *Session) error {
 		return err
 	}
 	words = slices.Concat([]string{p.Name, args[0]}, flags, []string{"--"}, args[1:])
-	app.Commands = []*cli.Command{app.Command(args[0])} // urfave/cli prepares the help of each, which takes a millisecond
+	command := app.Command(args[0])
+	command.Flags = withQuickNames(command.Flags)
+	app.Commands = []*cli.Command{command} // urfave/cli prepares the help of each, which takes a millisecond
 	return app.RunContext(ctx, words)
 }
 
@@ -286,7 +288,7 @@ func splitFlags(words []string, commands []*cli.Command) (flags, args []string, 
 func takesValue(name string, commands []*cli.Command) bool {
 	for _, c := range commands {
 		for _, f := range c.Flags {
-			if slices.Contains(f.Names(), name) {
+			if slices.Contains(namesOf(f), name) {
 				return f.(cli.DocGenerationFlag).TakesValue()
 			}
 		}
