@@ -56,8 +56,13 @@ func (a *agingTopic) stores(text string) bool {
 
 // No time within the retention may be refused here, whatever expires.
 func TestTimeTravelWorksThroughoutTheRetention(t *testing.T) {
-	for _, rule := range []string{"fold=last", "fold=first", "fold=partial", "fold=all", "order=event_time"} {
-		for _, ttl := range []string{"forever", "5d", "15d"} {
+	isWhole := tier.IsSecond(t)
+	for i, rule := range []string{"fold=last", "fold=first", "fold=partial", "fold=all", "order=event_time"} {
+		ttls := []string{"forever", "5d", "15d"}
+		if !isWhole {
+			ttls = ttls[(i+1)%3:][:1]
+		}
+		for _, ttl := range ttls {
 			for seed := range tier.Depth(t, 1, 10) {
 				t.Run(fmt.Sprint(rule, ",", ttl, ",", seed), func(t *testing.T) {
 					r := rand.New(rand.NewPCG(uint64(seed), 0))

@@ -135,7 +135,7 @@ func TestAnErasureThatFailsDoesNotLie(t *testing.T) {
 	first, ctx := newShop(t), t.Context()
 	first.letter(first.orders, "ann@example")
 	first.letter(first.topic(first.objects, "clients"), "of another topic")
-	step := tier.Depth(t, 29, 1)
+	step := tier.Rounds(t, 87, 29, 1)
 	for n, isHit := int64(0), true; isHit; n += int64(step) {
 		for _, f := range []fault.Fault{fault.Before, fault.After} {
 			s := &shop{T: t, objects: &mem.Store{Now: time.Now}}

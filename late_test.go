@@ -103,7 +103,7 @@ func drawDisorderedStream(r *rand.Rand) disorderedStream {
 }
 
 func TestAnUpdateBehindLosingEventsIsRightOrMarked(t *testing.T) {
-	for seed := range uint64(tier.Depth(t, 150, 2000)) {
+	for seed := range uint64(tier.Rounds(t, 75, 150, 2000)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		stream := drawDisorderedStream(r)
 		options := []string{"format=debezium", "key=id"}

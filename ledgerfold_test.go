@@ -14,6 +14,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -32,6 +33,7 @@ func texts(t *rapid.T, messages func(func(ledgerfold.Message, error) bool)) (lis
 // TestATopicIsAListAndAMap appends random messages, compacts at random times, and compares
 // all that a topic answers with a list and a map.
 func TestATopicIsAListAndAMap(t *testing.T) {
+	tier.FirstChecks(t, 20)
 	rapid.Check(t, func(t *rapid.T) {
 		store := ledgerfold.New(new(mem.Store), manifest.Env{})
 		topic, err := store.Create(ctx, "orders", "segment_bytes=1KiB", "compression=none")

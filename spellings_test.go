@@ -15,6 +15,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/columns"
 	"github.com/ledgerfold/ledgerfold/internal/colname"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/scan"
 )
@@ -147,7 +148,7 @@ func TestOnlyAMergedValueIsClearedByANullInAnotherSpelling(t *testing.T) {
 // A field changes its spelling between the inputs of fold=partial. It is one column, unless a message has had both spellings.
 func TestAMergedFieldHasItsNewestValueInEachOutput(t *testing.T) {
 	names := []string{"user_id", "userId"}
-	for seed := range uint64(120) {
+	for seed := range uint64(tier.Rounds(t, 40, 120, 120)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		settings := pickOne(r, nil, []string{"schema=id long, user_id long"}, []string{"schema=user_id long, *"})
 		s := spelledTopic{newAgingTopic(t, append(settings, "fold=partial", pickOne(r, "publish=true", "publish=false"))...)}

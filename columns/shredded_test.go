@@ -16,6 +16,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/test/jsongen"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -118,6 +119,7 @@ func drawPart(r *rand.Rand, depth, oddEach, nullEach int) (declared.Type, func()
 }
 
 func TestGatheredStructsAreThoseOfTheirJSON(t *testing.T) {
+	tier.FirstChecks(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
 		for range 4 {
 			r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -60,7 +61,8 @@ func (w *world) doRounds(topic *manifest.Topic, tasks int, hashes bool) Result {
 }
 
 func TestAShuffleFoldsAsAJoinDoes(t *testing.T) {
-	for _, rule := range []string{"fold=last", "fold=first", "fold=partial", "fold=all", "order=event_time"} {
+	rules := []string{"order=event_time", "fold=partial", "fold=last", "fold=first", "fold=all"}
+	for _, rule := range rules[:tier.Rounds(t, 2, len(rules), len(rules))] {
 		var worlds [3]*world
 		for i := range worlds {
 			worlds[i] = newPagelessWorld(t, 0, rule)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 )
@@ -142,7 +143,7 @@ func isLate(err error) bool {
 func TestOfTwoProcessesTheFirstCounts(t *testing.T) {
 	whole := wideWorld(t)
 	whole.run()
-	for at, calls := int64(0), int64(1); at < calls; at += 4 {
+	for at, calls := int64(0), int64(1); at < calls; at += int64(tier.Rounds(t, 12, 4, 4)) {
 		w := wideWorld(t)
 		w.policy.Parallel = 1
 		before := w.Head().Version

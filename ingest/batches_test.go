@@ -144,7 +144,7 @@ func (c *batchCase) check(t *testing.T, r *rand.Rand) {
 
 // fuzzBatches checks the files that draw makes of a seed. The fuzzer also puts its own bytes into them.
 func fuzzBatches(f *testing.F, name string, draw func(r *rand.Rand, damage []byte) [][]byte, damages ...string) {
-	for seed := range uint64(tier.Depth(f, 60, 600)) {
+	for seed := range uint64(tier.Rounds(f, 15, 60, 600)) {
 		f.Add(seed, []byte(damages[int(seed)%len(damages)]))
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, damage []byte) {

@@ -40,10 +40,11 @@ func TestEachRowOfBatchesIsInOnceWhicheverCallFails(t *testing.T) {
 		{"a lost answer", fault.At, fault.After}, {"a kill before", killAt, fault.Before},
 	}
 	mishaps = mishaps[:tier.Depth(t, 3, len(mishaps))]
+	step := int64(tier.Rounds(t, 7, 1, 1))
 	eachBulkFile(t, func(t *testing.T, f *bulkFile) {
 		file := f.encode(t, bulkRows)
-		for _, mishap := range mishaps {
-			for n := int64(0); ; n++ {
+		for i, mishap := range mishaps {
+			for n := int64(i) % step; ; n += step {
 				what := fmt.Sprintf("%s at call %d", mishap.name, n)
 				topic := testtopic.New(t, bulkSegments)
 				store := &turning{Store: topic.Store} // the topic is opened before the faults begin

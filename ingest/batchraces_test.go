@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // A run keeps a checksum of its lines, and compares it with that of a source which another run has moved on. The other run's commit
@@ -41,11 +42,12 @@ func TestARunAcceptsARivalThatEndsInsideABatch(t *testing.T) {
 // The rival comes before each commit in turn. It has read the same file when that was shorter, or all of it, or it is another
 // writer. A short one ends inside the segment that is being committed, or inside the one that fills meanwhile.
 func TestEachRowOfBatchesIsInOnceIfTheRunIsOvertaken(t *testing.T) {
+	step := tier.Rounds(t, 4, 1, 1)
 	eachBulkFile(t, func(t *testing.T, f *bulkFile) {
 		file := f.encode(t, bulkRows)
-		for _, rivalRows := range []int{0, 5, 101, longRow + 1, 402, bulkRows - 1, bulkRows} {
+		for i, rivalRows := range []int{0, 5, 101, longRow + 1, 402, bulkRows - 1, bulkRows} {
 			rivalFile := f.encode(t, rivalRows)
-			for commit := range 4 {
+			for commit := i % step; commit < 4; commit += step {
 				what := fmt.Sprintf("a rival with %d rows before commit %d", rivalRows, commit)
 				topic := testtopic.New(t, bulkSegments)
 				var rival ingest.Result
@@ -76,7 +78,7 @@ func TestEachRowOfBatchesIsInOnceIfTheRunIsOvertaken(t *testing.T) {
 func TestEachRowOfBatchesIsInOnceIfTwoRunAtOnce(t *testing.T) {
 	eachBulkFile(t, func(t *testing.T, f *bulkFile) {
 		file := f.encode(t, bulkRows)
-		for round := range 5 {
+		for round := range tier.Rounds(t, 2, 5, 5) {
 			topic := testtopic.New(t, bulkSegments)
 			var runs sync.WaitGroup
 			var added, batches atomic.Int64

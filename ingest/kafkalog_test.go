@@ -18,6 +18,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -439,9 +440,11 @@ func TestTheSameSegmentTwiceAtOnceIsAddedOnce(t *testing.T) {
 		}
 		return list
 	}
+	step := tier.Rounds(t, 4, 1, 1)
 	for _, source := range []string{"", "p0"} {
 		for i, mine := range ends {
-			for j, other := range ends {
+			for j := i % step; j < len(ends); j += step {
+				other := ends[j]
 				w := newWorld(t)
 				topic := w.through(&between{Store: w.store, do: func() { w.must(w.as(format.KafkaLog, log[:other], named(source))) }})
 				s := w.settings()

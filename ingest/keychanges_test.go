@@ -11,6 +11,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -65,7 +66,7 @@ func TestADoubtFollowsAValueThroughKeyChanges(t *testing.T) {
 
 // One row moves through new keys, each in a partition of its own. The partitions are interleaved at random.
 func TestAMovedRowIsInDoubtExactlyIfItIsWrong(t *testing.T) {
-	for seed := range uint64(400) {
+	for seed := range uint64(tier.Rounds(t, 80, 400, 400)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		partitions := [][]string{nil}
 		lastSet := 1

@@ -69,7 +69,7 @@ func TestSeveralSegmentsAreUploadedAtOnceAndCommittedInOrder(t *testing.T) {
 
 func TestSegmentsThatAreOvertakenTogetherAreAddedAgain(t *testing.T) {
 	for _, isSameSource := range []bool{false, true} {
-		for commit := range int64(3) {
+		for commit := range int64(tier.Rounds(t, 1, 3, 3)) {
 			tier.Bubble(t, func(t *testing.T) {
 				w, lines, others := newWorld(t, "segment_bytes=4MiB"), partLines(), 0
 				var commits atomic.Int64

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 )
@@ -157,7 +158,7 @@ func asText(text string) string {
 // brings the events, the last values are the rows.
 func TestATopicOfChangeEventsIsTheTable(t *testing.T) {
 	faults := []fault.Fault{fault.Before, fault.After, fault.Late, fault.Short, fault.Missing, fault.Denied}
-	for seed := range uint64(40) {
+	for seed := range uint64(tier.Rounds(t, 10, 40, 40)) {
 		for name, write := range transports {
 			d := rand.New(rand.NewPCG(seed, 0))
 			db := table{rows: make(map[int]string), hasKey: d.IntN(2) == 0, isUnwrapped: d.IntN(3) == 0}

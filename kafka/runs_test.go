@@ -14,6 +14,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/util/ahead"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -76,10 +77,11 @@ func contentsOf(t *testtopic.Topic) (lines []string) {
 func TestBatchesOfMergedRecordsEqualTheirRows(t *testing.T) {
 	c := newCluster(t)
 	var counter batchCounter
-	for seed := range uint64(12) {
+	seeds := tier.Rounds(t, 3, 12, 12)
+	for seed := range uint64(seeds) {
 		c.compareBatchesWithRows(seed, []byte("no JSON"), &counter)
 	}
-	if counter.batches < 500 {
+	if counter.batches < 500*seeds/12 {
 		t.Errorf("the imports took only %d batches", counter.batches)
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 	"github.com/ledgerfold/ledgerfold/internal/test/jsongen"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // jsonRows is someRows with the values of a seeded producer.
@@ -142,6 +143,7 @@ func readsBackInAllWays(t rapid.TB, s *stored, rows []Message, rnd *rand.Rand) {
 }
 
 func TestShreddedValuesComeBackByteForByte(t *testing.T) {
+	tier.FirstChecks(t, 40)
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		rows := jsonRows(seed, rapid.SampledFrom([]int{1, 5, 60, 400}).Draw(t, "rows"))

@@ -3,3 +3,5 @@ package segments
 import "github.com/ledgerfold/ledgerfold/internal/test/tier"
 
 func init() { tier.FixSeed() }
+
+func init() { tier.Economize() }

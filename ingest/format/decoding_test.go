@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/schema"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
 	"github.com/ledgerfold/ledgerfold/internal/record"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -273,7 +274,7 @@ func varied(random *rand.Rand, text string) string {
 }
 
 func TestDamagedEventsAreDecodedAsByTheOracle(t *testing.T) {
-	for seed := range uint64(140) {
+	for seed := range uint64(tier.Rounds(t, 35, 140, 140)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		bits, samples := uint16(random.Uint32()), jsonSamples
 		if settingsOf(bits).Schemas != nil {

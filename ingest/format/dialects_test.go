@@ -150,7 +150,7 @@ func writeEvents(_ *rand.Rand, table []row, s *settings) string {
 
 // The inputs of a topic come in a random order, and each gets the spelling that the first has left.
 func TestATableHasTheSameKeysAndRowsInEachFormatAndDialect(t *testing.T) {
-	for seed := range uint64(tier.Depth(t, 40, 1000)) {
+	for seed := range uint64(tier.Rounds(t, 15, 40, 1000)) {
 		d := rand.New(rand.NewPCG(seed, 0))
 		n := 1 + d.IntN(20)
 		if seed%250 == 0 {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // eventGenerator writes events of every kind that Debezium sends, for a few keys and tables, so that they meet.
@@ -102,7 +104,7 @@ func (g eventGenerator) record() keyValue {
 }
 
 func TestEventsOfAllKindsAreDecodedAsByTheOracle(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range uint64(tier.Rounds(t, 40, 150, 150)) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		bits := uint16(random.Uint32()) &^ 1 // without Avro
 		g := eventGenerator{random, settingsOf(bits).Unwrapped}

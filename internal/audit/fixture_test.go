@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -17,17 +16,13 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
-// Each comparison allocates megabytes that a tiny table never touches. They cost nothing unless the collector has to clear them for
-// reuse, so it runs only at a limit.
-func init() {
-	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(1 << 30)
-}
+func init() { tier.Economize() }
 
 // fakeSource has JSON lines. Like a database whose log has missed changes, it can give an audit other rows than the topic gets.
 type fakeSource struct {

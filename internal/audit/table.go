@@ -114,7 +114,7 @@ func (t *table) files(ctx context.Context, use func(file) error) error {
 			return err
 		}
 	}
-	room := make([]byte, downloadBytes)
+	room := make([]byte, min(downloadBytes, t.bytes()))
 	for _, f := range t.snapshot.Files {
 		if err := t.useFile(ctx, f, room, use); err != nil {
 			return err

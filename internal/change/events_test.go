@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -25,8 +25,7 @@ import (
 //	1 inexact    the row is marked
 //	1 deleted
 
-// The topics are tiny, so the collector would run all the time.
-func init() { debug.SetGCPercent(800) }
+func init() { tier.Economize() }
 
 // unsent is what Debezium sends for a column that the database has left out.
 const unsent = "__debezium_unavailable_value"

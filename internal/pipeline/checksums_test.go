@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
@@ -78,7 +79,7 @@ func checksumHistory(t *testing.T, seed uint64, topic manifest.NewTopic) (seen [
 
 // A topic without column checksums is the oracle, since its sources have only one kind of checksum.
 func TestTheKindOfChecksumChangesNothingThatUsersSee(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(tier.Rounds(t, 8, 60, 60)) {
 		got, features := checksumHistory(t, seed, manifest.NewTopic{Name: "t"})
 		want, oldFeatures := checksumHistory(t, seed, manifest.NewTopic{Name: "t", WithoutColumnChecksums: true})
 		if !slices.Equal(got, want) {

@@ -277,7 +277,7 @@ func TestEachMatchOfAPatternHasItsHistoryInItsShard(t *testing.T) {
 // atEachRequest runs work from the same objects again and again, with a hook for another one of its requests each time.
 func (w *world) atEachRequest(at func(*world, int64, func()) fault.Hook, work func(context.Context, *fault.Store), check func()) {
 	before := w.Objects("")
-	step := tier.Depth(w.T, 13, 1)
+	step := tier.Rounds(w.T, 39, 13, 1)
 	for n, isReached := int64(0), true; isReached; n += int64(step) {
 		w.Replace("", before)
 		ctx, kill := context.WithCancel(w.Context())

@@ -94,7 +94,7 @@ func TestAnOvertakenCycleNeverCallsForAPerson(t *testing.T) {
 	for _, s := range racedSources() {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			for n, isReached := int64(0), true; isReached; n += tier.Depth[int64](t, 9, 1) {
+			for n, isReached := int64(0), true; isReached; n += int64(tier.Rounds(t, 45, 9, 1)) {
 				isReached = raceAt(newWorld(t, ""), s, n)
 			}
 		})

@@ -3,3 +3,5 @@ package iceberg_test
 import "github.com/ledgerfold/ledgerfold/internal/test/tier"
 
 func init() { tier.FewerChecks() }
+
+func init() { tier.Economize() }

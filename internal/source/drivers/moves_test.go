@@ -371,7 +371,7 @@ func TestGapsAreTheFilesThatAResyncWouldMiss(t *testing.T) {
 // The files have few different rows, so that many are equal.
 func TestAFolderThatBehavesWellIsRightAndNeverSuspect(t *testing.T) {
 	t.Parallel()
-	for seed := range tier.Depth(t, 4, 100) {
+	for seed := range tier.Rounds(t, 2, 4, 100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inFolders(t, func(f *folder) {
 				r := rand.New(rand.NewPCG(uint64(seed), 0))

@@ -34,7 +34,7 @@ func TestASnapshotBecomesTheStateAfterAnyFailureOrRace(t *testing.T) {
 	for seed, rule := range rules {
 		t.Run(rule, func(t *testing.T) {
 			w, r := newWorld(t, rule, "segment_bytes=1024"), rand.New(rand.NewPCG(uint64(seed), 0))
-			for round := range tier.Depth(t, 12, 120) {
+			for round := range tier.Rounds(t, 4, 12, 120) {
 				w.env.MaxMemory = int64(r.IntN(2)) << 13 // with it all is sorted in files
 				before, want := w.state(), drawExport(w, r, "in")
 				drawExport(w, r, "other")

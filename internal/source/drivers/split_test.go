@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
@@ -44,6 +45,7 @@ func (w *world) messages() (all []string) {
 }
 
 func TestAnySplitIntoFilesAndImportsGivesTheSameTopic(t *testing.T) {
+	tier.FirstChecks(t, 20)
 	rapid.Check(t, func(r *rapid.T) {
 		dialect, rule := changeDialects[rapid.IntRange(0, len(changeDialects)-1).Draw(r, "dialect")], rapid.SampledFrom(rules).Draw(r, "rule")
 		options := append([]string{"source=s"}, dialect.options...)

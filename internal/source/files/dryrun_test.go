@@ -17,6 +17,8 @@ import (
 
 func init() { tier.FewerChecks() }
 
+func init() { tier.Economize() }
+
 // layouts name the file with a number, for each kind of folder.
 var layouts = map[string]func(n int) string{
 	"days":    func(n int) string { return fmt.Sprintf("day-%d.csv", n) },

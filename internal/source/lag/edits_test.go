@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
@@ -304,7 +305,7 @@ func (w *editWorld) step() {
 
 func TestTheStatusFollowsEditedSyncFiles(t *testing.T) {
 	seeds := []uint64{1917, 3285, 3371} // rare histories in which two files read one topic
-	for seed := range uint64(300) {
+	for seed := range uint64(tier.Rounds(t, 30, 300, 300)) {
 		seeds = append(seeds, seed)
 	}
 	for _, seed := range seeds {

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/catalog"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
@@ -182,7 +183,7 @@ func (r *replicator) stored() (rows []string) {
 }
 
 func TestSnapshotsAndRepairsPauseAnywhereAndEndWithTheTable(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(tier.Rounds(t, 15, 60, 60)) {
 		random := rand.New(rand.NewPCG(seed, 9))
 		r := newReplicator(t, seed%3 > 0)
 		var shown []string

@@ -88,3 +88,15 @@ func TestNoGoFileNamesAPathAboveTheProject(t *testing.T) {
 		}
 	}
 }
+
+// A program that skipped fsync would lose acknowledged data in a power failure, and no test could notice.
+func TestOnlyTestsSkipFsync(t *testing.T) {
+	skips := regexp.MustCompile(`\b(fsync\.SkipInTests|tier\.Economize)\b`)
+	for name, text := range sources(t) {
+		mayCall := strings.HasSuffix(name, "_test.go") || slices.Contains([]string{"internal/test/tier", "internal/test/warm"}, path.Dir(name))
+		testsDurability := path.Dir(name) == "objstore/file"
+		if found := skips.FindString(text); found != "" && (!mayCall || testsDurability) {
+			t.Errorf("%s calls %s", name, found)
+		}
+	}
+}

@@ -30,7 +30,7 @@ const stepsPerHistory = 24
 func TestATableIsRightOrItsTopicNamesTheRemedy(t *testing.T) {
 	n := *histories
 	if n == 0 {
-		n = tier.Depth(t, 16, 200)
+		n = tier.Rounds(t, 4, 16, 200)
 	}
 	for i := range uint64(n) {
 		seed := *firstSeed + i

@@ -134,7 +134,7 @@ func (r *report) addOfTest(e event) {
 		if strings.Contains(e.Output, tier.MoreInSecond) {
 			r.toSecond[n.topLevel()] = true // subtests may depend on each other, so the second tier repeats the whole test
 		}
-		if strings.Contains(e.Output, tier.MoreInThird) || fewerChecks.MatchString(e.Output) {
+		if strings.Contains(e.Output, tier.MoreInThird) || (fewerChecks.MatchString(e.Output) && !r.toSecond[n.topLevel()]) {
 			r.toThird[n.topLevel()] = true
 		}
 		return

@@ -13,7 +13,7 @@ import (
 // batches: no answer may depend on them.
 func TestHistoriesWithBulkImports(t *testing.T) {
 	const quick, full = 8, 150
-	count, reached := cmp.Or(*histories, tier.Depth(t, quick, full)), map[string]int{}
+	count, reached := cmp.Or(*histories, tier.Rounds(t, 2, quick, full)), map[string]int{}
 	for i := 0; i < count && (*keepGoing || !t.Failed()); i++ {
 		h, prepare := newBulkHistory(*firstSeed + uint64(i))
 		o := lead(h, prepare)

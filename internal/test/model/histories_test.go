@@ -16,8 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
-// Histories are small, and make much garbage.
-func init() { debug.SetGCPercent(400) }
+func init() { tier.Economize() }
 
 var (
 	histories = flag.Int("histories", 0, "random histories that TestHistories leads through the product and the model; 0: as the tier says")
@@ -171,7 +170,7 @@ func report(h *history, wound func(*world)) string {
 
 // TestHistories is the comparison of the product with the model.
 func TestHistories(t *testing.T) {
-	count := cmp.Or(*histories, tier.Depth(t, 40, 500))
+	count := cmp.Or(*histories, tier.Rounds(t, 10, 40, 500))
 	start := time.Now()
 	var all struct {
 		sync.Mutex

@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"errors"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -66,7 +65,6 @@ func (a *actor) collectByAge() {
 // TestRulesLeftOutAreFound breaks one rule of the protocol after the other, and counts
 // how many worlds it takes to find that.
 func TestRulesLeftOutAreFound(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	for _, c := range []struct {
 		name  string
 		rules rules

@@ -40,7 +40,6 @@ import (
 	"maps"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -51,6 +50,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
+
+func init() { tier.Economize() }
 
 var (
 	seeds     = flag.Int("seeds", 0, "worlds that TestSimulation simulates (default: by the tier)")
@@ -91,7 +92,7 @@ func tail(trace string) string {
 
 // TestSimulation runs many worlds, and looks for one that breaks.
 func TestSimulation(t *testing.T) {
-	simulateMany(t, newProfile, cmp.Or(*seeds, tier.Depth(t, 40, 200)))
+	simulateMany(t, newProfile, cmp.Or(*seeds, tier.Rounds(t, 12, 40, 200)))
 }
 
 // TestSimulationWithFiles runs worlds in which most rows come as column batches.
@@ -99,9 +100,9 @@ func TestSimulationWithFiles(t *testing.T) {
 	simulateCorners(t, newProfileWithFiles, 30, batchCorners)
 }
 
-// simulateCorners runs at least quick worlds, unless a flag asks for fewer, and fails if none comes to one of some corners.
+// simulateCorners runs at least quick worlds from the second tier on. With that many, it fails if none comes to one of some corners.
 func simulateCorners(t *testing.T, newProfile func(seed uint64) profile, quick int, corners []string) {
-	worlds := cmp.Or(*seeds, tier.Depth(t, quick, 150))
+	worlds := cmp.Or(*seeds, tier.Rounds(t, quick/8, quick, 150))
 	counts := simulateMany(t, newProfile, worlds)
 	if t.Failed() || worlds < quick {
 		return // too few to come to everything
@@ -116,7 +117,6 @@ func simulateCorners(t *testing.T, newProfile func(seed uint64) profile, quick i
 // simulateMany runs worlds until one breaks, and returns the sums of their counts.
 func simulateMany(t *testing.T, profileOf func(seed uint64) profile, worlds int) map[string]int {
 	test := t.Name()
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // worlds are small, and make much garbage
 	start := time.Now()
 	var all struct {
 		sync.Mutex
@@ -179,7 +179,7 @@ func TestTheSameSeedMakesTheSameTrace(t *testing.T) {
 }
 
 func wantSameTraces(t *testing.T, profileOf func(seed uint64) profile) {
-	worlds, lines := tier.Depth(t, 4, 20), 0
+	worlds, lines := tier.Rounds(t, 1, 4, 20), 0
 	for seed := *firstSeed; seed < *firstSeed+uint64(worlds); seed++ {
 		first, second := new(strings.Builder), new(strings.Builder)
 		simulateWith(t, profileOf, seed, rules{}, first)

@@ -1,8 +1,9 @@
 // Package tier divides the tests into three tiers. Each includes the ones before it.
 //
 // The first tier is plain "go test ./...". It needs only Go and the modules of go.mod. With
-// LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers). Then a test that
-// cannot run fails. LEDGERFOLD_TEST_PEERS=all adds the third tier: the seeded tests at their full depth, and peers
+// LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers), and more
+// rounds of the seeded tests. Then a test that cannot run fails.
+// LEDGERFOLD_TEST_PEERS=all adds the third tier: the seeded tests at their full depth, and peers
 // that take too long for each run of the gate, such as Spark, a browser or an older server.
 //
 // Tests skip only through this package; internal/test/arch checks that. A test that leaves work to a later tier
@@ -89,6 +90,33 @@ func Depth[T any](t testing.TB, quick, full T) T {
 	}
 	t.Log(MoreInThird)
 	return quick
+}
+
+// Rounds returns the number for the tier that runs. It is [Depth] for a test whose rounds in the gate are too many for the
+// first tier. The second tier then runs the test again.
+func Rounds(t testing.TB, first, second, third int) int {
+	t.Helper()
+	switch {
+	case !IsSecond(t):
+		return first
+	case second == third:
+		return second
+	}
+	return Depth(t, second, third)
+}
+
+// FirstChecks makes rapid try the properties of a test only so many times in the first tier, unless a flag or a variable
+// of rapid says otherwise. The test cannot be parallel.
+func FirstChecks(t *testing.T, checks int) {
+	t.Helper()
+	count := flag.Lookup("rapid.checks")
+	before := count.Value.String()
+	if os.Getenv("RAPID_CHECKS") != "" || before != count.DefValue || IsSecond(t) {
+		return
+	}
+	t.Setenv("RAPID_CHECKS", strconv.Itoa(checks)) // panics in a parallel test, which would share the flag with others
+	_ = count.Value.Set(strconv.Itoa(checks))
+	t.Cleanup(func() { _ = count.Value.Set(before) })
 }
 
 // Missing ends a test that this machine cannot run: with a skip in the first tier, and a failure in the second.

@@ -17,5 +17,5 @@ func File(f *os.File) error {
 }
 
 // SkipInTests makes File do nothing for the rest of the process. What is written then still survives a kill, but not a power
-// failure. No flag or variable leads here, and the architecture test allows only package tier to call it.
+// failure. No flag or variable leads here, and the architecture test allows only tests to call it.
 func SkipInTests() { isSkipped.Store(true) }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // sameFrames encodes an array with and without the kernels of the processor, and decodes the frame.
@@ -28,7 +30,7 @@ func randomLetters(r *rand.Rand, count, alphabet int) []byte {
 
 func TestAnyAnchorFitsAnyTexts(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for round := range 1500 {
+	for round := range tier.Rounds(t, 240, 1500, 1500) {
 		alphabet, spread := 1+r.IntN(1<<r.IntN(5)), 1<<r.IntN(7)
 		a := anchor{text: randomLetters(r, minMatch+r.IntN(maxWindow-minMatch+1), alphabet), isFixed: r.IntN(2) == 0, extends: r.IntN(2) == 0}
 		a.offset = r.IntN(1 << r.IntN(7))
@@ -55,7 +57,7 @@ func TestAnyAnchorFitsAnyTexts(t *testing.T) {
 
 func TestAnyWindowFitsAnyElements(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for round := range 1500 {
+	for round := range tier.Rounds(t, 240, 1500, 1500) {
 		width := minMatch + 1 + r.IntN(1+(maxWidth-minMatch-1)>>r.IntN(4))
 		w := window{width: width, first: r.IntN(width), length: minMatch + r.IntN(min(width-1, maxWindow)-minMatch+1)}
 		array := Array{Bytes: randomLetters(r, r.IntN(5), 26)}
@@ -75,7 +77,7 @@ func TestAnyWindowFitsAnyElements(t *testing.T) {
 
 func TestAnyAlphabetGetsTheSameCodes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for round := range 1500 {
+	for round := range tier.Rounds(t, 240, 1500, 1500) {
 		alphabet, skew := r.Perm(128)[:2+r.IntN(64)], r.IntN(4)
 		literals := make([]byte, r.IntN(2*blockBytes>>(round%12)))
 		for i := range literals {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 func decodes(t testing.TB, frame, want []byte) (frameBytes int) {
@@ -126,7 +128,7 @@ func randomRuns(r *rand.Rand, width int) []byte {
 func TestFramesDecodeToTheirArrays(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var e Encoder
-	for seed := range uint64(800) {
+	for seed := range uint64(tier.Rounds(t, 200, 800, 800)) {
 		roundTrip(t, &e, randomRuns(r, 1+r.IntN(40)), seed)
 	}
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -169,6 +170,7 @@ func TestATrimBeforeTheFirstCommitIsADoubtIfItTakesUnreadMessages(t *testing.T) 
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, 0)
+			w.env.Topics.Pause = pauseBriefly
 			w.send(c.read)
 			isDown := c.failingImports > 0
 			w.beforeCommits(func(number int) fault.Fault {
@@ -326,4 +328,12 @@ func TestATrimBeforeAnEmptyPartitionIsSubscribedIsADoubt(t *testing.T) {
 		w.add()
 		w.hasDoubts() // the same loss is reported once
 	}
+}
+
+// pauseBriefly gives up after a few tries, without the 25 seconds that a real import waits for its store.
+func pauseBriefly(_ context.Context, try int) error {
+	if try >= 5 {
+		return errors.New("gave up")
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package restore_test
+package jobs
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/internal/fold/partial"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
@@ -23,7 +24,7 @@ import (
 // After any changes, compactions, collections and other restores, a topic that is restored to a time
 // has the values that it had then.
 func TestARestoredTopicHasItsEarlierValues(t *testing.T) {
-	for seed := range uint64(80) {
+	for seed := range uint64(tier.Rounds(t, 12, 80, 80)) {
 		restoreOften(t, rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("seed ", seed))
 	}
 }

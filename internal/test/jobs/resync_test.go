@@ -1,4 +1,4 @@
-package resync_test
+package jobs
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package testtopic_test
+package jobs
 
 import (
 	"context"

@@ -1,0 +1,5 @@
+package scan_test
+
+import "github.com/ledgerfold/ledgerfold/internal/test/tier"
+
+func init() { tier.Economize() }
