@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/ledgerfold/ledgerfold/internal/shred"
@@ -11,6 +12,7 @@ import (
 type contents struct {
 	columns    *columns
 	isShredded bool
+	isBorrowed bool         // the column of values lies in the memory of a caller, and must not be written to
 	values     *shred.Batch // nil while all values are whole
 }
 
@@ -18,10 +20,18 @@ var freeColumns = sync.Pool{New: func() any { return newColumns() }}
 
 func newContents() contents { return contents{columns: freeColumns.Get().(*columns)} }
 
+// borrow adds the only row, without a copy of its value.
+func (c *contents) borrow(m *Message) {
+	headers := *m
+	headers.Value = m.Value[:0]
+	c.columns.add(&headers)
+	c.columns.arrays[columnValue].data, c.isBorrowed = slices.Clip(m.Value), true
+}
+
 // release frees the memory of rows that had a size (Message.Bytes).
 func (c *contents) release(size int64) {
 	c.values.Release()
-	if size <= reusedBytes {
+	if size <= reusedBytes && !c.isBorrowed {
 		c.columns.reset()
 		freeColumns.Put(c.columns)
 	}
@@ -55,6 +65,9 @@ func (c *contents) shred(o shred.Options) {
 		return
 	}
 	text := all.data
+	if c.isBorrowed {
+		all.data, c.isBorrowed = nil, false
+	}
 	all.reset()
 	for _, row := range c.values.Whole { // each moves towards the beginning of the same memory
 		addText(all, row, text[spans[row].From:spans[row].To])

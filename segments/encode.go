@@ -120,7 +120,9 @@ func encode(c *columns, size int64, compression Compression, window int, layout 
 	e := newEncoder(window)
 	defer encoders.Put(e)
 	if size > reusedBytes {
-		e.body = *bytes.NewBuffer(make([]byte, 0, size+size/64)) // pages that are never written cost nothing
+		values := c.arrays[columnValue].data
+		others := max(0, int(size)-len(values))
+		e.body = *bytes.NewBuffer(make([]byte, 0, others+others/64+roomFor(values, codec)))
 	}
 	if len(c.changes) > 0 {
 		if err := e.addChangeList(c.changes, c.rows, codec); err != nil {
@@ -155,6 +157,14 @@ func encode(c *columns, size int64, compression Compression, window int, layout 
 	return out, nil
 }
 
+// roomFor returns how many bytes to reserve for the stored form of a buffer.
+func roomFor(buffer []byte, codec byte) int {
+	if codec == codecNone {
+		return len(buffer) + len(buffer)/64
+	}
+	return stride.Room(buffer)
+}
+
 // elementsAt describes buffer n of an array, so that package stride can compress it. width is that of the second buffer.
 func elementsAt(buffers [][]byte, n, width int) stride.Array {
 	switch n {
@@ -172,8 +182,8 @@ func (e *encoder) array(length, nulls, width int, codec byte, buffers ...[]byte)
 	for i := range buffers {
 		e.body.Reset()
 		isLarge := len(buffers[i]) > 2*reusedBytes
-		if isLarge { // growing by steps would take several times its size
-			e.body.Grow(len(buffers[i]) + len(buffers[i])/64)
+		if isLarge {
+			e.body.Grow(roomFor(buffers[i], codec))
 		}
 		if err := e.addArray(elementsAt(buffers, i, width), codec); err != nil {
 			return a, err

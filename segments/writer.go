@@ -117,7 +117,12 @@ func (w *Writer) Append(m *Message) error {
 		w.filling.limit = w.batchLimit(m)
 	}
 	b := w.filling
-	b.columns.add(m)
+	isAlone := size > max(b.limit, largeRowBytes) // no other row fits, and its copies must be free before the next one is read
+	if isAlone {
+		b.borrow(m) // the batch is encoded before this call returns
+	} else {
+		b.columns.add(m)
+	}
 	b.Rows++
 	b.MaxPublish = max(b.MaxPublish, m.PublishTime)
 	b.bytes += size
@@ -130,7 +135,7 @@ func (w *Writer) Append(m *Message) error {
 	w.last = m.Position
 	w.rows++
 	w.bytes += size
-	if size > max(b.limit, largeRowBytes) { // no other row fits, and its copies must be free before the next one is read
+	if isAlone {
 		w.closeBatch()
 	}
 	return nil
@@ -215,7 +220,7 @@ func (w *Writer) beginEncoding(b *batch) {
 	}
 	b.window = w.window
 	cores := runtime.GOMAXPROCS(0)
-	if cores == 1 || w.sealed || b.bytes < chunkBytes || (b.Rows == 1 && b.bytes > largeRowBytes) { // a goroutine would gain nothing
+	if cores == 1 || w.sealed || b.bytes < chunkBytes || (b.Rows == 1 && b.bytes > largeRowBytes) { // a goroutine would gain nothing, and a borrowed value must be returned
 		w.encode(b, w.sealed && len(w.batches) == 1)
 		return
 	}

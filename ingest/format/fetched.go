@@ -14,6 +14,7 @@ type Fetched struct {
 
 	log   kafkaLog
 	piece bytes.Reader
+	whole []byte // that piece reads
 	keep  func(*Record) bool
 	drop  func() // forgets what was read ahead; may be nil
 
@@ -27,6 +28,7 @@ func (f *Fetched) Read([]byte) (int, error) { return 0, io.EOF }
 
 func (f *Fetched) open(s *Settings) format {
 	f.log = *newKafkaLog(bufio.NewReader(&f.piece), s).(*kafkaLog)
+	f.log.unread = func() []byte { return f.whole[len(f.whole)-f.piece.Len()-f.log.in.Buffered():] }
 	return fetchedFormat{Fetched: f}
 }
 
@@ -36,6 +38,7 @@ func (f *Fetched) Set(batches []byte, keep func(*Record) bool) {
 	if f.drop != nil {
 		f.drop()
 	}
+	f.whole = batches
 	f.piece.Reset(batches)
 	f.log.in.Reset(&f.piece)
 	f.log.least, f.log.line, f.log.gapEnd, f.log.left, f.keep = 0, 0, 0, 0, keep

@@ -24,10 +24,14 @@ type kafkaLog struct {
 	max      int64 // bytes of a batch
 	inflater inflater
 
+	// unread returns the rest of the input if all of that lies in memory. It is nil otherwise.
+	unread func() []byte
+
 	least   int64 // the lowest offset that may come
 	line    int64 // of the last record
 	gapEnd  int64 // after the last offset below the batch that the input lacks
 	buffer  bytes.Buffer
+	stored  []byte // the batch as the log has it
 	batch   batchHeader
 	records []byte // of the batch, that are not read yet
 	left    int32  // how many those are
@@ -93,7 +97,7 @@ func (f *kafkaLog) Next(rec *Record) error {
 				f.place(rec, f.least-1)
 				return nil
 			case errors.As(err, new(unreadable)):
-				return f.badRest(rec, f.buffer.Bytes(), err)
+				return f.badRest(rec, f.stored, err)
 			case err != nil:
 				return err
 			case f.left == 0 && f.batch.Attributes&isControl != 0:
@@ -187,23 +191,36 @@ func (f *kafkaLog) readBatch() error {
 	case h.FirstOffset < f.least:
 		return f.bad(fmt.Errorf("it lies behind offset %d", f.least-1))
 	}
-	if f.buffer.Reset(); f.buffer.Cap() > keptBytes {
-		f.buffer = bytes.Buffer{}
-	}
-	if _, err := io.CopyN(&f.buffer, f.in, lengthEnd+int64(h.Length)); err == io.EOF {
-		if at, ok := batchInside(f.buffer.Bytes(), h.FirstOffset); ok {
+	if err := f.readStored(lengthEnd + int64(h.Length)); err == io.EOF {
+		if at, ok := batchInside(f.stored, h.FirstOffset); ok {
 			return f.bad(fmt.Errorf("it says it has %d bytes, more than there are, but the batch at offset %d follows", h.Length, at))
 		}
 		return io.EOF
 	} else if err != nil {
 		return readError(f.here(), err)
 	}
-	if err := f.open(f.buffer.Bytes()); errors.As(err, new(unreadable)) {
+	if err := f.open(f.stored); errors.As(err, new(unreadable)) {
 		return err
 	} else if err != nil {
 		return f.bad(err)
 	}
 	return nil
+}
+
+// readStored sets f.stored to so many bytes of the input, or to fewer with io.EOF. It makes no copy of a large batch that lies in memory.
+func (f *kafkaLog) readStored(size int64) error {
+	if size > keptBytes && f.unread != nil {
+		unread := f.unread()
+		n, err := f.in.Discard(int(size))
+		f.stored = unread[:n:n]
+		return err
+	}
+	if f.buffer.Reset(); f.buffer.Cap() > keptBytes {
+		f.buffer = bytes.Buffer{}
+	}
+	_, err := io.CopyN(&f.buffer, f.in, size)
+	f.stored = f.buffer.Bytes()
+	return err
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

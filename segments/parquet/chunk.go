@@ -272,7 +272,11 @@ func (e *encoder) finish(c *chunk, entries *values) error {
 // page has plain values.
 func (e *encoder) compress(c *chunk, elements stride.Array, h format.PageHeader) (parts [][]byte, _ error) {
 	elements.Bytes = e.page
-	room := slices.Grow(e.packed[:0], e.zstd.MaxEncodedSize(len(e.page)))
+	roomBytes := e.zstd.MaxEncodedSize(len(e.page))
+	if len(e.page) > reusedBytes && c.Codec != format.Uncompressed {
+		roomBytes = stride.Room(e.page)
+	}
+	room := slices.Grow(e.packed[:0], roomBytes)
 	if c.Codec == format.Uncompressed {
 		e.packed = append(room, e.page...)
 	} else {
@@ -291,9 +295,11 @@ func (e *encoder) compress(c *chunk, elements stride.Array, h format.PageHeader)
 	return [][]byte{header, e.takePacked()}, err
 }
 
+// reusedBytes is the size of the largest page whose memory is kept for another.
+const reusedBytes = 8 << 20
+
 // takePacked returns the compressed page in memory of its own. The encoder keeps no memory of a page with a large value.
 func (e *encoder) takePacked() []byte {
-	const reusedBytes = 8 << 20
 	packed := e.packed
 	if len(e.page) <= reusedBytes {
 		return slices.Clone(packed)

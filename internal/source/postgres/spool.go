@@ -32,6 +32,7 @@ type queue struct {
 type chunk struct {
 	offset int64
 	size   int
+	isBare bool // it is one large message as it came
 }
 
 func (s *spool) newQueue() *queue {
@@ -49,6 +50,9 @@ func (s *spool) close() {
 }
 
 func (q *queue) add(message []byte) error {
+	if len(message) > bufferedBytes {
+		return q.addLarge(message)
+	}
 	s, before := q.spool, cap(q.buffer)
 	q.buffer = binary.AppendUvarint(q.buffer, uint64(len(message)))
 	q.buffer = append(q.buffer, message...)
@@ -71,24 +75,38 @@ func (q *queue) add(message []byte) error {
 	return nil
 }
 
+// addLarge makes a message a chunk of its own. The buffer and the compression would each take another copy of it.
+func (q *queue) addLarge(message []byte) error {
+	if err := q.flush(); err != nil {
+		return err
+	}
+	return q.write(message, true)
+}
+
 // flush writes the buffer as a chunk, and keeps its memory for the next one.
-func (q *queue) flush() (err error) {
+func (q *queue) flush() error {
 	s := q.spool
 	if len(q.buffer) == 0 {
 		return nil
 	}
+	s.room = s2.Encode(s.room[:cap(s.room)], q.buffer)
+	q.buffer = q.buffer[:0]
+	return q.write(s.room, false)
+}
+
+// write adds a chunk to the file.
+func (q *queue) write(data []byte, isBare bool) (err error) {
+	s := q.spool
 	if s.file == nil {
 		if s.file, err = spill.NewFile(); err != nil {
 			return err
 		}
 	}
-	s.room = s2.Encode(s.room[:cap(s.room)], q.buffer)
-	if _, err := s.file.Write(s.room); err != nil {
+	if _, err := s.file.Write(data); err != nil {
 		return err
 	}
-	q.chunks = append(q.chunks, chunk{s.size, len(s.room)})
-	s.size += int64(len(s.room))
-	q.buffer = q.buffer[:0]
+	q.chunks = append(q.chunks, chunk{s.size, len(data), isBare})
+	s.size += int64(len(data))
 	return nil
 }
 
@@ -109,14 +127,21 @@ func (q *queue) all() iter.Seq2[[]byte, error] {
 		for _, c := range q.chunks {
 			packed = append(packed[:0], make([]byte, c.size)...)
 			_, err := q.spool.file.ReadAt(packed, c.offset)
-			if err == nil {
+			if err == nil && !c.isBare {
 				data, err = s2.Decode(data[:cap(data)], packed)
 			}
 			if err != nil {
 				yield(nil, fmt.Errorf("read the temporary file with the changes: %w", err))
 				return
 			}
-			if !yieldAll(data) {
+			var goesOn bool
+			if c.isBare {
+				goesOn = yield(packed, nil)
+				packed = nil // the next chunks must not keep its memory
+			} else {
+				goesOn = yieldAll(data)
+			}
+			if !goesOn {
 				return
 			}
 		}

@@ -292,7 +292,12 @@ func TestTheSpoolKeepsEachQueueInOrder(t *testing.T) {
 	var s spool
 	defer s.close()
 	queues := []*queue{s.newQueue(), s.newQueue()}
-	message := func(i int) string { return fmt.Sprint(i, strings.Repeat(".", i%5000)) }
+	message := func(i int) string {
+		if i == 2001 {
+			return strings.Repeat("x", bufferedBytes+1) // a chunk of its own
+		}
+		return fmt.Sprint(i, strings.Repeat(".", i%5000))
+	}
 	const count = 4000
 	for i := range count {
 		if err := queues[i%2].add([]byte(message(i))); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/shred"
 )
 
@@ -115,6 +116,9 @@ type codebook struct {
 // of returns the values of the dictionary as strings, or nil if these are not what the column's type becomes.
 func (b *codebook) of(l *leaf) *shred.Codebook {
 	if !slices.Contains([]declared.Kind{declared.String, declared.Date, declared.Timestamp, declared.LocalTimestamp}, l.Kind) {
+		return nil
+	}
+	if b.dictionary.Size() > limits.AlwaysFits { // NewCodebook would refuse it, but only after it has made a copy
 		return nil
 	}
 	b.making.Do(func() {
