@@ -22,7 +22,9 @@ func RunLive(ctx context.Context, t *manifest.Topic, in Live, s Settings) (Resul
 	if err := s.Validate(); err != nil {
 		return Result{}, fmt.Errorf("settings of ingest: %w", err)
 	}
-	added, err := appender.Run(ctx, t, in, s.options(format.Messages, in))
+	o := s.options(format.Messages, in)
+	o.IsOfSource = true
+	added, err := appender.Run(ctx, t, in, o)
 	return resultOf(added, nil, err), withAdvice(err, errRunAgain)
 }
 

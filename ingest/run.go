@@ -284,6 +284,7 @@ func (s Settings) options(unit format.Unit, in decoder) appender.Options {
 		Keys: s.Keys, Reject: s.Reject, MaxRejects: s.MaxRejects, Doubts: s.Doubts, Name: s.Name, Stage: change.NewStage(s.Order, s.MaxMemory),
 	}
 	o.Guards, o.IsSplit, o.ExpectedBytes = s.Guards, s.IsSplit, s.ExpectedBytes
+	o.IsOfSource = unit != format.Messages
 	if unit == format.Messages {
 		o.Skip = s.Skip
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/declared"
 	"github.com/ledgerfold/ledgerfold/internal/fold"
 	"github.com/ledgerfold/ledgerfold/internal/hidden"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
@@ -166,6 +167,7 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 		}
 	}
 	const reportEvery = 4096
+	memory := limits.MemoryOf(ctx)
 	var rec format.Record
 	n := 0
 	for err = records.Next(&rec); err != io.EOF; err = records.Next(&rec) {
@@ -174,6 +176,9 @@ func (s *snapshot) read(ctx context.Context, m *manifest.Manifest, next Input) e
 		}
 		if err == nil && settings.Omit != nil {
 			err = s.omit(ctx, &rec, settings)
+		}
+		if err == nil {
+			err = appender.CheckSize(memory, unit, &rec)
 		}
 		if err == nil {
 			err = s.take(&rec, unit, m.Settings.EmptyIsTombstone)

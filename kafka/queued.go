@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -31,7 +32,8 @@ type queued struct {
 // records are read.
 func (m *merger) keep(d *decoder, l *load, q placed) int64 {
 	from, memory, size := &d.decoded, l.memory, int64(unsafe.Sizeof(*q.queued))
-	if d.pieces.IsBare() && q.err == nil && from.Unsure == "" {
+	needsPlace := record.NeedsPlace(from)
+	if d.pieces.IsBare() && q.err == nil && !needsPlace {
 		message := &from.Messages[0]
 		q.record, q.published = &m.bare, message.PublishTime
 		l.timing, l.hasBare = from.Timing, true
@@ -44,11 +46,18 @@ func (m *merger) keep(d *decoder, l *load, q placed) int64 {
 
 	q.record = &memory.records.Make(1)[0]
 	*q.record = *from
-	if from.Unsure != "" {
-		record.NotesOf(q.record).UnsureAt = fmt.Sprintf("partition %d, offset %d", q.from.number, q.offset)
+	if needsPlace {
+		record.NotesOf(q.record).Place = fmt.Sprintf("partition %d, offset %d", q.from.number, q.offset)
 	}
 	place := d.maker.withPlace(nil, q)
+	var large []byte // lies in the reply, or in memory that the decoder does not use again; a copy might not fit
+	if d.pieces.IsBare() && q.err == nil && len(from.Messages[0].Value) > limits.AlwaysFits {
+		large, from.Messages[0].Value = from.Messages[0].Value, nil
+	}
 	q.record.Offset, q.record.Former, q.record.Messages = segments.Null[int64]{}, nil, memory.messages.Clone(from.Messages, place...)
+	if large != nil {
+		q.record.Messages[0].Value = large
+	}
 	for i := range q.record.Messages {
 		message := &q.record.Messages[i]
 		message.Txn, message.Producer = segments.Null[segments.TxnID]{}, segments.Null[string]{}

@@ -125,17 +125,20 @@ func (r *run) encode(ctx context.Context, d *draft) error {
 // batchBytes is about how much build reads before the next batch. It looks at the builder after each runRows.
 const batchBytes, runRows = 1 << 20, 1024
 
-// checkMemory refuses a segment that has a value which does not fit into the memory. That is so if a block is far larger than its setting.
+// checkMemory refuses a segment that has a value which cannot be read within the memory limit, because an import with more
+// memory has added it. The size of such a value is that by which its block exceeds the setting.
 func checkMemory(ctx context.Context, from *segments.File, missing *roaring.Bitmap, blockBytes int64) error {
+	memory := limits.MemoryOf(ctx)
 	for _, b := range from.Blocks() {
 		size := b.Decoded
 		if b.IsShredded { // as columns and as JSON
 			size /= 2
 		}
-		err := limits.MemoryOf(ctx).MakeRoom(size - blockBytes)
-		if err != nil && missing.CardinalityInRange(uint64(b.FirstRow), uint64(b.FirstRow+b.Rows)) < uint64(b.Rows) {
-			return err
+		size -= blockBytes
+		if size > memory.ReadBytes() && missing.CardinalityInRange(uint64(b.FirstRow), uint64(b.FirstRow+b.Rows)) < uint64(b.Rows) {
+			return limits.NeedsMemory{What: limits.StoredValue, Bytes: size, Limit: memory}
 		}
+		memory.Release(size)
 	}
 	return nil
 }

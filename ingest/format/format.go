@@ -199,7 +199,7 @@ type Settings struct {
 	// Batching lets Reader.PeekBatch return the rows of a file as column batches. Package ingest sets it.
 	Batching opaque.Value[rows.Batching]
 
-	// Memory makes a reader refuse a row that does not fit before it has read all of it. Package ingest sets it.
+	// Memory makes a reader skip a row that cannot fit, as a bad record, before it has read all of it. Package ingest sets it.
 	Memory opaque.Value[limits.Memory]
 
 	MaxLineBytes    int64 // longest line, or batch of a Kafka log; 256 MiB when 0, at most 2 GiB

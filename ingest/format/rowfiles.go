@@ -63,7 +63,7 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 		s.Batching = opaque.Wrap(rows.Batching{})
 	}
 	text := rows.Text{In: in, MaxBytes: int(s.MaxLineBytes), MayWait: whole == nil, ChunkBytes: in.Size(), Batching: opaque.Unwrap(s.Batching)}
-	text.Memory = opaque.Unwrap(s.Memory)
+	text.Memory, text.SkipBytes = opaque.Unwrap(s.Memory), s.skipBytes()
 	guess := &guessed{warn: s.Warn}
 	defer guess.flush()
 	var file rows.File
@@ -129,6 +129,23 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 	}
 	r.onClose(f.results.Close)
 	return guess.over(f), nil
+}
+
+// skipBytes returns the size above which a row is skipped before it is copied, or 0 if none is. A row that may shrink to its record can
+// be larger than a record.
+func (s *Settings) skipBytes() int64 {
+	memory, name := opaque.Unwrap(s.Memory), s.withDefaults().Name
+	hasValuePath := s.hasPaths() && len(s.rules().Value) > 0
+	mayShrink := hasValuePath || !s.hasPaths() || len(s.Drop) > 0 || len(s.DeleteWhen) > 0
+	switch {
+	case memory == 0, name == Parquet && mayShrink: // the page is in memory by then
+		return 0
+	case name == NDJSON && hasValuePath: // the line is never copied
+		return memory.HoldBytes()
+	case name == NDJSON, mayShrink: // white space and escapes shrink, too
+		return memory.ReadBytes()
+	}
+	return memory.RecordBytes()
 }
 
 // guessed takes the warning about an encoding from the goroutine that reads to that of the caller. It also gives
@@ -269,6 +286,7 @@ func (r *Reader) openParquet(in *bufio.Reader, whole *io.SectionReader, text row
 	}
 	r.onClose(f.Close)
 	f.LimitMemory(text.Memory)
+	f.SkipAbove(text.SkipBytes)
 	return f, nil
 }
 

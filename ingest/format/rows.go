@@ -13,6 +13,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/decode/rows"
 	"github.com/ledgerfold/ledgerfold/internal/decode/textfile"
 	"github.com/ledgerfold/ledgerfold/internal/keyspell"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -262,6 +263,9 @@ func (e *rowErrors) ofFile(err error) error {
 func (e *rowErrors) ofRow(rec *Record, place int64, err error) error {
 	if errors.As(err, new(*rows.Error)) {
 		return e.ofFile(err)
+	}
+	if memory, ok := errors.AsType[limits.NeedsMemory](err); ok {
+		record.NotesOf(rec).Skipped = &memory
 	}
 	if rec.Unended {
 		err = cutOff{err}

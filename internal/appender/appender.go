@@ -30,6 +30,9 @@ type Appender struct {
 	mostTime time.Duration // for which a segment grows; 0: no limit
 	deadline time.Time     // of the run, if it has a mostTime
 
+	memory          limits.Memory
+	hasWarnedOfSize bool
+
 	base   *manifest.Manifest
 	baseAt time.Time // when it was the latest version
 	tail   *tail
@@ -79,7 +82,7 @@ func Run(ctx context.Context, t *manifest.Topic, in Reader, o Options) (Result, 
 
 // RunAfter is Run for a caller that has just read a version.
 func RunAfter(ctx context.Context, t *manifest.Topic, base *manifest.Manifest, in Reader, o Options) (Result, error) {
-	a := newAppender(t, base)
+	a := newAppender(ctx, t, base)
 	a.setInput(in, o)
 	if deadline, ends := ctx.Deadline(); ends {
 		a.deadline, a.mostTime = deadline, max(1, time.Until(deadline)/16)
@@ -100,8 +103,8 @@ func RunAfter(ctx context.Context, t *manifest.Topic, base *manifest.Manifest, i
 	return a.result(), err
 }
 
-func newAppender(t *manifest.Topic, base *manifest.Manifest) *Appender {
-	return &Appender{topic: t, settings: base.Settings, now: t.Now(), job: t.NewJobID(base), base: base}
+func newAppender(ctx context.Context, t *manifest.Topic, base *manifest.Manifest) *Appender {
+	return &Appender{topic: t, settings: base.Settings, now: t.Now(), job: t.NewJobID(base), base: base, memory: limits.MemoryOf(ctx)}
 }
 
 func (a *Appender) setInput(in Reader, o Options) {
@@ -201,35 +204,21 @@ func (a *Appender) Take(ctx context.Context, rec *Record) error {
 			return err
 		}
 	}
-	err := a.Add(ctx, rec)
+	var tooLarge error
+	if in.IsOfSource {
+		tooLarge = CheckSize(a.memory, in.Unit, rec)
+	}
+	err := a.addOrRefuse(ctx, rec, tooLarge)
 	if a.upload != nil && errors.Is(err, record.ErrBadRecord) {
 		// The refusal assumes that the upload succeeds. If that meets a conflict, the record may be a duplicate.
 		if err = a.awaitCommit(ctx); err == nil {
-			err = a.Add(ctx, rec)
+			err = a.addOrRefuse(ctx, rec, tooLarge)
 		}
 	}
 	if err == nil {
 		in.line = max(in.line, rec.Line)
 	}
 	return err
-}
-
-// makeRoomInMemory refuses a record that does not fit into the memory. For a large one, it waits until earlier segments are stored.
-func (a *Appender) makeRoomInMemory(ctx context.Context, rec *Record) error {
-	for i := range rec.Messages {
-		size := rec.Messages[i].Bytes()
-		if size <= limits.AlwaysFits || !limits.MemoryOf(ctx).IsLarge(size) {
-			continue
-		}
-		if err := a.awaitCommit(ctx); err != nil {
-			return err
-		}
-		if err := limits.MemoryOf(ctx).MakeRoom(size); err != nil {
-			return fmt.Errorf("the record with the key %.100q: %w", rec.Messages[i].Key, err)
-		}
-		a.segment.withLargeValue = a.segment.writer
-	}
-	return nil
 }
 
 // needsEarlier reports whether the tail or the cursor compares a record with those before it.
@@ -290,7 +279,10 @@ func (a *Appender) makeRoom(ctx context.Context, rec *Record, pair *pair) error 
 }
 
 // Add adds what is new of a record to the current segment, without Cursor.Admit.
-func (a *Appender) Add(ctx context.Context, rec *Record) error {
+func (a *Appender) Add(ctx context.Context, rec *Record) error { return a.addOrRefuse(ctx, rec, nil) }
+
+// addOrRefuse is Add, except that it returns ifNew instead of adding a new record, unless that is nil.
+func (a *Appender) addOrRefuse(ctx context.Context, rec *Record, ifNew error) error {
 	in := a.input
 	verdict, err := in.Lookup(ctx, rec)
 	switch {
@@ -320,6 +312,9 @@ func (a *Appender) Add(ctx context.Context, rec *Record) error {
 		if skip, err := in.Skip(ctx, a.base, &rec.Messages[0]); skip || err != nil {
 			return err
 		}
+	}
+	if ifNew != nil && !a.tail.has(rec) {
+		return ifNew
 	}
 	if rec.IsChange && !a.tail.has(rec) {
 		if err := a.segment.draft.Filter(ctx, rec); err != nil {

@@ -119,6 +119,10 @@ type Options struct {
 	// whose meaning depends on these is an ErrNeedsEarlier.
 	IsSplit bool
 
+	// IsOfSource says that the records are new to the store, so those that cannot fit into the memory are bad records. Jobs that
+	// append what the store has already leave it false.
+	IsOfSource bool
+
 	Events Events
 
 	// Doubts are stored by the next commit. If it is nil, the run keeps its own, and tells them to Events.Warn.

@@ -1,8 +1,11 @@
 package appender
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 )
 
@@ -13,15 +16,21 @@ func RejectReason(input string, err error) string {
 	if bad, ok := errors.AsType[*record.Error](err); ok {
 		place = bad.Place
 	}
-	return placeIn(input, place) + " was rejected, so its change is missing"
+	reason := placeIn(input, place) + " was rejected, so its change is missing"
+	if memory, ok := errors.AsType[limits.NeedsMemory](err); ok {
+		reason += fmt.Sprintf(". The reject lacks its value, because %v", memory)
+	}
+	return reason
 }
 
 // UnsureReason is the reason of manifest.DoubtInput for a record that is Unsure.
 func UnsureReason(input string, unit record.Unit, rec *Record) string {
-	if place := record.NotesOf(rec).UnsureAt; place != "" {
-		return placeIn(input, place+": "+rec.Unsure)
-	}
-	return placeIn(input, unit.Bad(rec, errors.New(rec.Unsure)).Error())
+	return placeIn(input, placeOf(unit, rec)+": "+rec.Unsure)
+}
+
+// placeOf names a record for people.
+func placeOf(unit record.Unit, rec *Record) string {
+	return cmp.Or(record.NotesOf(rec).Place, record.PlaceOf(unit, rec))
 }
 
 func placeIn(input, place string) string {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -91,7 +92,9 @@ func (r *Rejects) Kept() int64 { return r.kept }
 // its messages, as far as they could be read. Producers, sequences and transactions would have a meaning
 // where they are kept, so they have none.
 func rejected(rec *Record, bad *record.Error, topic string) (list []segments.Message) {
-	if rec.Redact != nil {
+	if errors.As(bad.Err, new(limits.NeedsMemory)) {
+		rec = withoutLargeValues(rec)
+	} else if rec.Redact != nil {
 		rec = rec.Redact(rec)
 	}
 	messages := rec.Messages

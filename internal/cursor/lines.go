@@ -32,6 +32,8 @@ type lines struct {
 	sums      runningSums
 	summer                          // of sums; it is settled with their first line
 	formerSum segments.Null[uint64] // as release 0.3.0 has made it, once that differs; see Record.WasRefused
+	skipped   skippedSums           // as runs with less memory have made it
+	unread    error                 // why the first counted line that this run has skipped could not be read, or nil
 	hasBad    bool                  // some lines are bad records
 	isChecked bool                  // the input has the lines of the source
 	isOutrun  bool                  // since this run began, another one has counted lines beyond those read here
@@ -143,7 +145,7 @@ func (c *lines) takesBatches() (takes, areStored bool) {
 	if c.isChecked {
 		return c.run.Line() >= c.source.Lines, false
 	}
-	return c.known != nil && c.passed.isTooLong && !c.formerSum.Valid && c.run.Line() >= c.source.First.Line, true
+	return c.known != nil && c.passed.isTooLong && !c.formerSum.Valid && len(c.skipped) == 0 && c.run.Line() >= c.source.First.Line, true
 }
 
 // isBeforeLast reports whether a batch of counted lines ends before those that have to be compared with the source.
@@ -173,6 +175,9 @@ func (c *lines) addToSum(ctx context.Context, rec *appender.Record, digest uint6
 		return nil
 	}
 	c.addToFormerSum(rec, before, digest)
+	if c.known != nil && c.known.HasBad {
+		c.skipped.add(c.summer, rec, before, digest)
+	}
 	c.sums.forget(rec.Line)
 	if rec.Line <= counted {
 		if err := c.pass(ctx, rec); err != nil || rec.Line < counted {
@@ -183,13 +188,13 @@ func (c *lines) addToSum(ctx context.Context, rec *appender.Record, digest uint6
 	switch {
 	case c.known == nil:
 		return c.findPassed(ctx)
-	case rec.Line == counted && (sum == c.known.Sum || c.formerSum == segments.Some(c.known.Sum)):
+	case rec.Line == counted && (sum == c.known.Sum || c.formerSum == segments.Some(c.known.Sum) || c.skipped.has(c.known.Sum)):
 		c.passed.messages = nil
 		return nil
 	case rec.Line == counted && c.known.Unended.grewTo(rec, before):
 		return c.correct(ctx, rec)
 	}
-	return c.errOtherLines(1, counted)
+	return cmp.Or(c.unread, c.errOtherLines(1, counted))
 }
 
 // addToFormerSum follows the checksum of a release that has rejected the events with unsent columns.
@@ -212,6 +217,12 @@ func (c *lines) Lookup(_ context.Context, rec *appender.Record) (appender.Verdic
 // Reject passes over a bad line that the source has counted: as a reject, or in an earlier release that took it.
 func (c *lines) Reject(ctx context.Context, rec *appender.Record) (bool, error) {
 	isCounted := func() bool { return 0 < rec.Line && rec.Line <= c.source.Lines } // a record of unknown place has no line
+	if memory := record.NotesOf(rec).Skipped; memory != nil && isCounted() {
+		c.unread = cmp.Or(c.unread, fmt.Errorf("%s, which was imported before, cannot be compared: %w", c.placeOf(rec.Line), *memory))
+		if c.known == nil || !c.known.HasBad {
+			return false, c.unread
+		}
+	}
 	if !c.run.KeepsRejects() && !(isCounted() && (c.known == nil || c.known.HasBad)) {
 		return false, nil
 	}

@@ -11,17 +11,29 @@ import (
 
 // Memory is the memory limit of a process in bytes, or 0 if it has none.
 //
-// Most work is divided to fit, but a value cannot be. It lies in memory as it was read, as JSON, in its column and compressed.
+// Most work is divided to fit, but a record cannot be. It lies in memory as it was read, as JSON, in its column and compressed. How
+// many of these copies exist at once depends on its source and on how well it compresses, so sizes fall into ranges:
+//
+//	0 ---------- SafeBytes ---------- RecordBytes ---------->
+//	     fits            is tried, with        is a bad
+//	                     a warning             record
+//
+// The limit defaults to that of the container, so a refusal also stops users who have never chosen one. The sizes above which
+// something is refused therefore assume the best case: they must admit all that any release has loaded within the limit.
 type Memory int64
 
+// The copies of a large record that the process holds at its peak, and what it takes beside them. docs/performance.md has the measurements.
 const (
-	valueCopies = 6
-	safeCopies  = 8        // if such values follow each other, or the job rewrites them
-	pageCopies  = 3        // of a page of Parquet: as it was read, decompressed, and as values
-	baseBytes   = 64 << 20 // that a job takes without its data
+	readCopies  = 2 // at least, to read it and to make a value of it
+	leastCopies = 3 // at least, to store it
+	usualCopies = 6 // to store and publish it, if it does not compress
+	mostCopies  = 8 // if such records follow each other, or a job rewrites them
+
+	leastBaseBytes = 8 << 20 // without the code of the program, which the system can page out
+	usualBaseBytes = 64 << 20
 )
 
-// AlwaysFits is the size of a value that no limit refuses. A very low one is passed then, as it is by other things.
+// AlwaysFits is the size of a record that no limit refuses. A very low one is passed then, as it is by other things.
 const AlwaysFits = 8 << 20
 
 type memoryKey struct{}
@@ -37,34 +49,36 @@ func MemoryOf(ctx context.Context) Memory {
 	return m
 }
 
-// ValueBytes returns the size of the largest value that fits.
-func (m Memory) ValueBytes() int64 {
+// SafeBytes returns the size up to which a record is expected to fit.
+func (m Memory) SafeBytes() int64 { return m.share(usualBaseBytes, usualCopies) }
+
+// RecordBytes returns the size above which a record cannot fit.
+func (m Memory) RecordBytes() int64 { return m.share(leastBaseBytes, leastCopies) }
+
+// ReadBytes returns the size above which a line or a stored value cannot be read. A line can be longer than its record.
+func (m Memory) ReadBytes() int64 { return m.share(leastBaseBytes, readCopies) }
+
+// HoldBytes returns the size above which not even one copy of something fits.
+func (m Memory) HoldBytes() int64 { return m.share(leastBaseBytes, 1) }
+
+// share returns the size of which so many copies fill the memory above a base.
+func (m Memory) share(baseBytes, copies int64) int64 {
 	if m <= 0 {
 		return math.MaxInt64
 	}
-	return max(AlwaysFits, (int64(m)-baseBytes)/valueCopies)
+	return max(AlwaysFits, (int64(m)-baseBytes)/copies)
 }
 
-// Check returns a NeedsMemory unless a value of so many bytes fits.
-func (m Memory) Check(valueBytes int64) error {
-	if valueBytes <= m.ValueBytes() {
+// CheckRecord returns a NeedsMemory if a record of a size cannot fit.
+func (m Memory) CheckRecord(size int64) error {
+	if size <= m.RecordBytes() {
 		return nil
 	}
-	return NeedsMemory{ValueBytes: valueBytes, Limit: m}
-}
-
-// CheckPage is Check for a page of Parquet with large values. One value may be nearly all of it, so the error names a limit
-// that is enough for that.
-func (m Memory) CheckPage(pageBytes int64) error {
-	needed := max(pageCopies*pageBytes, baseBytes+pageBytes*9/4) // near its limit, the runtime frees most of one copy in time
-	if m <= 0 || pageBytes <= AlwaysFits || needed <= int64(m) {
-		return nil
-	}
-	return NeedsMemory{ValueBytes: pageBytes, Limit: m, IsPage: true}
+	return NeedsMemory{What: Record, Bytes: size, Limit: m}
 }
 
 // IsLarge reports whether a value takes so much of the memory that jobs must finish with it before they take the next one.
-func (m Memory) IsLarge(valueBytes int64) bool { return valueBytes > max(AlwaysFits, m.ValueBytes()/4) }
+func (m Memory) IsLarge(valueBytes int64) bool { return valueBytes > max(AlwaysFits, m.SafeBytes()/4) }
 
 // Release gives unused memory back to the system before work on a large value. The runtime does that only after it has passed its limit.
 func (m Memory) Release(valueBytes int64) {
@@ -73,33 +87,35 @@ func (m Memory) Release(valueBytes int64) {
 	}
 }
 
-// MakeRoom is Check, and then Release.
-func (m Memory) MakeRoom(valueBytes int64) error {
-	err := m.Check(valueBytes)
-	if err == nil {
-		m.Release(valueBytes)
-	}
-	return err
+// EnoughFor returns a limit under which records of a size are safe, as a value of the option max-memory.
+func EnoughFor(size int64) string {
+	const step = 64 << 20
+	size += size/64 + 2<<20 // the rows of its block, and the names of its columns
+	steps := (usualBaseBytes + mostCopies*size + step - 1) / step
+	return fmt.Sprint(steps*step>>20, "MiB")
 }
 
-// NeedsMemory is the error of a value that does not fit. It is no fault of its record, so that is never set aside.
+// Indivisible names what must be in memory as a whole.
+type Indivisible string
+
+// The indivisible things.
+const (
+	Record      Indivisible = "record"
+	Page        Indivisible = "Parquet page" // one of its values may be nearly all of it
+	StoredValue Indivisible = "stored value"
+)
+
+// NeedsMemory is the error of something that cannot fit. Its text quotes no data.
 type NeedsMemory struct {
-	ValueBytes int64
-	Limit      Memory
-	IsPage     bool // ValueBytes is the size of a page of several values
+	What  Indivisible
+	Bytes int64
+	Limit Memory
 }
 
 func (e NeedsMemory) Error() string { return e.Spell(option.Flag) }
 
 // Spell implements option.Speller.
 func (e NeedsMemory) Spell(s option.Style) string {
-	const step = 64 << 20
-	size := e.ValueBytes + e.ValueBytes/64 + 2<<20 // with the rows of its block, and the names of its columns
-	mibFor := func(copies int64) int64 { return (baseBytes + copies*size + step - 1) / step * step >> 20 }
-	needed := s.Option("max-memory", fmt.Sprint(mibFor(safeCopies), "MiB"))
-	if e.IsPage {
-		return fmt.Sprintf("a page of %d bytes does not fit into the memory limit of %d MiB; it needs %s, or %d MiB if its values have about the same size",
-			e.ValueBytes, e.Limit>>20, needed, mibFor(pageCopies))
-	}
-	return fmt.Sprintf("a value of %d bytes does not fit into the memory limit of %d MiB; it needs %s", e.ValueBytes, e.Limit>>20, needed)
+	needed := s.Option("max-memory", EnoughFor(e.Bytes))
+	return fmt.Sprintf("a %s of %d bytes does not fit into the memory limit of %d MiB; it needs %s", e.What, e.Bytes, e.Limit>>20, needed)
 }

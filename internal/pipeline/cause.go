@@ -9,7 +9,6 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/audit"
 	"github.com/ledgerfold/ledgerfold/internal/history"
-	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/lag"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
@@ -41,7 +40,6 @@ func (t *task) failure() error {
 // causeOf is lag.CauseOf for any step of a cycle. It is empty for an error that says nothing about the health of the topic, or
 // that has left a doubt.
 func causeOf(err error) string {
-	var memory limits.NeedsMemory
 	var overwritten source.Overwritten
 	var changed source.ChangedOptions
 	switch {
@@ -49,8 +47,6 @@ func causeOf(err error) string {
 		return ""
 	case errors.Is(err, manifest.ErrConflict), errors.Is(err, publish.ErrConflict): // another cycle is doing the work
 		return ""
-	case errors.As(err, &memory):
-		return memory.Error()
 	case errors.As(err, &overwritten):
 		return overwritten.File + " has changed after it was imported"
 	case errors.As(err, &changed):

@@ -59,18 +59,19 @@ func Number(u Unit, line int64) int64 {
 	return line
 }
 
-// Bad is the error for an input that is refused at a record.
-func (u Unit) Bad(rec *Record, err error) error {
+// PlaceOf names a record in a unit, as in "line 3".
+func PlaceOf(u Unit, rec *Record) string {
 	if u == Entries {
-		return &Error{Place: fmt.Sprintf("entry %s", rec.ID.V), Err: err}
+		return fmt.Sprintf("entry %s", rec.ID.V)
 	}
-	return &Error{Place: fmt.Sprintf("%s %d", u, Number(u, rec.Line)), Err: err}
+	return fmt.Sprintf("%s %d", u, Number(u, rec.Line))
 }
 
+// Bad is the error for an input that is refused at a record.
+func (u Unit) Bad(rec *Record, err error) error { return &Error{Place: PlaceOf(u, rec), Err: err} }
+
 // BadRecord is the error for a record that is refused alone.
-func (u Unit) BadRecord(rec *Record, err error) error {
-	return BadAt(u.Bad(rec, err).(*Error).Place, err)
-}
+func (u Unit) BadRecord(rec *Record, err error) error { return BadAt(PlaceOf(u, rec), err) }
 
 // Range names the records from one Line to another.
 func (u Unit) Range(from, to int64) string {

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/ledgerfold/ledgerfold/internal/declared"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -153,7 +154,20 @@ type Notes struct {
 	HasTypedKeys bool // its keys are JSON of a schema or of a change event, which a topic may spell otherwise
 	MayBeEmpty   bool // its schema is that of strings, so an empty value can be meant as one
 
-	UnsureAt string // names the place of a record that is Unsure for people, if its Line does not
+	Place string // names a record that NeedsPlace for people, if its Line does not
+
+	// Skipped is set for a bad row that was not read because it cannot fit into the memory. It has no Text.
+	Skipped *limits.NeedsMemory
+}
+
+// NeedsPlace reports whether the appender may have to say where a record is in its input.
+func NeedsPlace(rec *Record) bool {
+	for i := range rec.Messages {
+		if rec.Messages[i].Bytes() > limits.AlwaysFits/2 { // its source may still add to it
+			return true
+		}
+	}
+	return rec.Unsure != ""
 }
 
 // NotesOf returns the notes of a record. They are no exported field, since each of those is a part of the public API.

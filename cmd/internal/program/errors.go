@@ -18,6 +18,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/backfill"
 	"github.com/ledgerfold/ledgerfold/internal/history"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
@@ -65,6 +66,12 @@ const (
 	hintRestore = "other stored data is kept. `compact repair TOPIC --verify` rebuilds key indexes (x/). Restore other objects from a backup; see docs/reference/operations.md"
 	hintFull    = "earlier commits are kept, and nothing else was changed. Free some space, for example with `compact trim` and `compact gc`, or make the store writable; then run the same command again"
 	hintRetry   = "no data is lost; run the same command again"
+)
+
+// The hints of limits.NeedsMemory.
+const (
+	hintMemory      option.Text = "no data is lost, and earlier commits are kept. Give this and later commands on the topic that much memory, also in their container, and run again"
+	hintLargeRecord option.Text = ". Or add {rejects FILE} to go on without such records; their values are not kept"
 )
 
 // outcomes give each error that callers can tell apart its exit code, and a hint: is the
@@ -199,6 +206,13 @@ func outcomeOf(err error) (Code, string) {
 	}
 	if absent := (missing{}); errors.As(err, &absent) || errors.Is(err, source.ErrMissing) {
 		return NotFound, ""
+	}
+	if errors.As(err, new(limits.NeedsMemory)) {
+		hint := hintMemory
+		if errors.Is(err, ingest.ErrBadRecord) {
+			hint += hintLargeRecord
+		}
+		return Corrupt, hint.Spell(option.StyleOf(err))
 	}
 	for _, o := range outcomes {
 		if errors.Is(err, o.err) {

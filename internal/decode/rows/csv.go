@@ -2,6 +2,7 @@ package rows
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"unicode"
@@ -34,7 +35,6 @@ type CSV struct {
 // are those of File.Next.
 func OpenCSV(t Text, s CSV) (File, error) {
 	f := &csvFile{buffer: newBuffer(t), table: table{CSV: s, maxBytes: t.MaxBytes}}
-	f.endsRowsWithLines, f.quote = true, '"'
 	err := f.begin()
 	f.sets, f.marked = f.masked(), 0
 	return f, err
@@ -91,6 +91,14 @@ func (f *csvFile) Next(done Chunk) (Chunk, error) {
 			return nil, f.tooLong(f.line)
 		case f.err != nil:
 			return nil, f.err
+		case len(f.rest) >= longRowBytes:
+			skipped, err := f.readLongRow(&cellScanner{dialect: f.dialect}, errorAt(f.line, "a long row has no end; is a quote missing?"))
+			if errors.As(err, new(limits.TooLong)) {
+				return nil, f.tooLong(f.line)
+			}
+			if skipped != nil || err != nil {
+				return skipped, err
+			}
 		}
 	}
 }

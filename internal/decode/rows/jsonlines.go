@@ -75,7 +75,6 @@ type jsonLines struct {
 func (f *jsonLines) Types() *declared.Type { return nil }
 
 func (f *jsonLines) Next(done Chunk) (Chunk, error) {
-	f.endsRowsWithLines = true
 	for ; ; f.more() {
 		switch n := f.cut(wholeLines); {
 		case n > 0:
@@ -90,6 +89,10 @@ func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 			return nil, &Error{Place: f.line, Err: limits.TooLong(f.MaxBytes)}
 		case f.err != nil:
 			return nil, f.err
+		case len(f.rest) >= longRowBytes:
+			if skipped, err := f.readLongRow(lineScanner{}, nil); skipped != nil || err != nil {
+				return skipped, err
+			}
 		}
 	}
 }

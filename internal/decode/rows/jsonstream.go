@@ -57,8 +57,24 @@ func (f *jsonStream) Next(done Chunk) (Chunk, error) {
 			return nil, &Error{Place: f.line, Err: errCut, IsCut: true}
 		case f.err != nil:
 			return nil, f.err
+		case len(f.rest) >= longRowBytes:
+			if skipped, err := f.readLongValue(); skipped != nil || err != nil {
+				return skipped, err
+			}
 		}
 	}
+}
+
+// readLongValue is readLongRow for the value with which rest begins.
+func (f *jsonStream) readLongValue() (Chunk, error) {
+	s, place := &valueScanner{column: f.column}, f.line
+	c, err := f.readLongRow(s, &Error{Place: place, Err: errCut, IsCut: true})
+	if c == nil {
+		return nil, err
+	}
+	f.count, f.column = max(f.count+1, place), s.column
+	c.(*skippedChunk).row.Line = f.count
+	return c, nil
 }
 
 // columnOf is how many bytes of its line stand before a place in rest.

@@ -14,8 +14,9 @@ type Text struct {
 	In         io.Reader
 	MaxBytes   int // of a row
 	Memory     limits.Memory
-	MayWait    bool // reading can block, as on a pipe, so rows that have come do not wait for a full chunk
-	ChunkBytes int  // less than the usual size, for a small file; may be 0
+	SkipBytes  int64 // a longer row does not fit into Memory, and is skipped; 0: none is
+	MayWait    bool  // reading can block, as on a pipe, so rows that have come do not wait for a full chunk
+	ChunkBytes int   // less than the usual size, for a small file; may be 0
 	Batching   Batching
 }
 
@@ -29,9 +30,6 @@ type buffer struct {
 	own  []byte // the memory of rest, if it has the usual size and no chunk has a part of it
 	line int64  // with which rest begins
 	err  error  // that follows rest
-
-	endsRowsWithLines bool // unless they are quoted
-	quote             byte // 0: none
 
 	// A chunk is larger than the cache of a core. So the bytes at which it is divided are looked for while it is read.
 	sets   []bytemask.Set
@@ -74,22 +72,9 @@ func (b *buffer) isFull() bool { return len(b.rest) > b.MaxBytes+len("\r\n") }
 // more reads on. Callers look through all of rest each time, so a long one is doubled.
 func (b *buffer) more() {
 	n := len(b.rest)
-	if int64(n) > b.Memory.ValueBytes() && b.err == nil {
-		b.err = b.refuseLongRow()
-		if b.err != nil {
-			return
-		}
-	}
-	most := max(int(min(int64(b.MaxBytes), b.Memory.ValueBytes())), n) + b.ChunkBytes
-	if int64(n) > b.Memory.ValueBytes() { // its rows end otherwise than with lines
-		most = max(b.MaxBytes, n) + b.ChunkBytes
-	}
-	want := min(max(2*n, b.ChunkBytes), most)
+	want := min(max(2*n, b.ChunkBytes), max(b.MaxBytes, n)+b.ChunkBytes)
 	if n == cap(b.rest) {
-		size := 4 * want
-		if 4*size > most { // pages that are never written cost nothing, and one more copy would
-			size = most
-		}
+		size := max(want, min(4*want, longRowBytes))
 		b.rest, b.own = append(make([]byte, 0, size), b.rest...), nil
 	}
 	for want = min(want, cap(b.rest)); b.err == nil && len(b.rest) < want; {
@@ -99,38 +84,6 @@ func (b *buffer) more() {
 			return
 		}
 	}
-}
-
-// refuseLongRow returns nil if rest has a whole row, or if nothing tells where it ends. Otherwise it reads on without keeping anything,
-// to say how much memory that row needs.
-func (b *buffer) refuseLongRow() error {
-	size, isQuoted := 0, false
-	ends := func(text []byte) bool {
-		for _, c := range text {
-			isQuoted = isQuoted != (c == b.quote && c != 0)
-			if c == '\n' && !isQuoted {
-				return true
-			}
-			size++
-		}
-		return false
-	}
-	if !b.endsRowsWithLines || ends(b.rest) {
-		return nil
-	}
-	for room := make([]byte, chunkBytes); size <= b.MaxBytes; {
-		n, err := b.In.Read(room)
-		if err != nil && err != io.EOF {
-			return err
-		}
-		if ends(room[:n]) || err == io.EOF && !isQuoted {
-			return b.Memory.Check(int64(size))
-		}
-		if err == io.EOF {
-			return errorAt(b.line, "a row of %d bytes has no end; is a quote missing?", size)
-		}
-	}
-	return &Error{Place: b.line, Err: limits.TooLong(b.MaxBytes)}
 }
 
 // cut returns how many bytes of rest make the next chunk, or 0 if it has no whole row. wholeRows returns how many bytes of a text

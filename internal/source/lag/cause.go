@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	inputs "github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/kafka"
@@ -41,6 +43,9 @@ func CauseOf(err error, more ...error) string {
 		place = " at " + bad.Place
 	case isInFile:
 		place = " in " + file.Name
+	}
+	if memory, ok := errors.AsType[limits.NeedsMemory](err); ok {
+		return strings.TrimLeft(place+", "+memory.Error(), ", ")
 	}
 	known := []error{kafka.ErrUnreachable, kafka.ErrDenied, kafka.ErrNoTopic, kafka.ErrLost, kafka.ErrRemoved, ingest.ErrDeletes, objstore.ErrDenied}
 	for _, kind := range slices.Concat(known, failure.Kinds, more, []error{ingest.ErrBadInput}) {

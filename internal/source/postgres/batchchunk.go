@@ -29,6 +29,9 @@ func (c *batchChunk) reset() {
 // makeBatch sets the batch with the messages of the rows, whose other headers are those of each. It sets none if partCopy.addEach has to
 // say what is wrong with a row, or if the values do not fit into columns.
 func (c *batchChunk) makeBatch(l *layout, fields []field, each segments.Message, batching rows.Batching) {
+	if c.data.MayHaveOmitted() {
+		return
+	}
 	m := newBatchMaker(l, fields, c.rows)
 	first, last := each, each
 	shredded := c.shred(m, batching.MaxColumns(), func() {

@@ -160,7 +160,7 @@ func (r *importer) addKeyed(ctx context.Context, c *change) error {
 		return err
 	}
 	r.value = l.appendValue(r.value[:0], c.New)
-	if oldKey != nil && r.badText == nil {
+	if oldKey != nil && r.whyBad() == nil {
 		return r.addMove(ctx, oldKey, omission)
 	}
 	if oldKey != nil {

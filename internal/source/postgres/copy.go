@@ -166,7 +166,7 @@ func (r *importer) scan(ctx context.Context, rows region, l *layout, use func(pl
 			for column := range row {
 				row[column].Text = values[column]
 			}
-			r.badText = nil
+			r.bad = nil
 			if err := r.decode(ctx, l.fields, row); err != nil {
 				return err
 			}

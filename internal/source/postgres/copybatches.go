@@ -250,7 +250,7 @@ func (c *partCopy) addOne(ctx context.Context, id uint64, values [][]byte) error
 	if err := setTexts(c.row, c.fields, values, &c.room); err != nil {
 		return err
 	}
-	c.badText = nil
+	c.bad = nil
 	if err := c.decode(ctx, c.fields, c.row); err != nil {
 		return err
 	}
@@ -270,7 +270,7 @@ func setTexts(row []pgoutput.Value, fields []field, values [][]byte, room *[]byt
 	for i := range fields {
 		f := &fields[i]
 		row[f.at].Text = values[f.at]
-		if !f.isBinary || values[f.at] == nil {
+		if !f.isBinary || values[f.at] == nil || server.OmittedBytes(values[f.at]) > 0 {
 			continue
 		}
 		from := len(*room)

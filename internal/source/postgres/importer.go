@@ -10,6 +10,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/primarykey"
 	"github.com/ledgerfold/ledgerfold/internal/repairs"
 	"github.com/ledgerfold/ledgerfold/internal/source"
@@ -53,7 +54,8 @@ type importer struct {
 	candidates   *candidates         // whose stored rows a comparison needs; nil: all
 	leftOut      map[uint32][]uint64 // by part, the ids of the rows that were not added because they are erased; nil: they are not noted
 
-	badText *badText // of the row that was decoded last, or nil
+	memory limits.Memory
+	bad    *format.Error // what decode has found wrong with the last row, or nil
 
 	line     int64
 	bytes    int64
@@ -77,7 +79,7 @@ func (r *importer) loadState(ctx context.Context, a *appender.Appender) (err err
 	if r.run != nil {
 		return ingest.ErrSourceMoved
 	}
-	r.run, r.start = a, a.Version()
+	r.run, r.start, r.memory = a, a.Version(), limits.MemoryOf(ctx)
 	r.state, err = stateOf(ctx, r.start, r.feed.progress)
 	return err
 }

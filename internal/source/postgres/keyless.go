@@ -126,7 +126,7 @@ func (r *importer) addKeyless(ctx context.Context, c *change, known twins) error
 		const noRowID = 0 // so the key differs from those of copied rows
 		r.key = appendRowKey(r.key[:0], digest, c.commit.LSN, uint64(c.Table), noRowID, uint64(c.number))
 	}
-	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins && r.badText == nil {
+	if keys, isWanted := known[digest]; isWanted && len(keys) < maxTwins && r.whyBad() == nil {
 		known[digest] = append(keys, string(r.key))
 	}
 	return r.addRow(ctx, nil)

@@ -25,13 +25,15 @@ var ErrFile = errors.New("the Parquet file cannot be read")
 
 // File is a rows.File.
 type File struct {
-	in       Watched
-	file     *parquet.File
-	maxBytes int
-	batching rows.Batching
-	fields   []*node
-	former   []*node // nil, unless earlier releases have written other JSON
-	types    declared.Type
+	in        Watched
+	file      *parquet.File
+	maxBytes  int
+	memory    limits.Memory
+	skipBytes int64
+	batching  rows.Batching
+	fields    []*node
+	former    []*node // nil, unless earlier releases have written other JSON
+	types     declared.Type
 
 	group   int   // the next one
 	left    int64 // rows of the current group
@@ -84,12 +86,16 @@ func Open(in io.ReaderAt, size int64, maxBytes int, batching rows.Batching) (_ *
 	return f, nil
 }
 
-// LimitMemory makes the file refuse a page of a few large values before it reads that.
+// LimitMemory makes the file refuse a page of large values that cannot fit, before it reads that page.
 func (f *File) LimitMemory(m limits.Memory) {
+	f.memory = m
 	for i := range f.columns {
 		f.columns[i].headers.memory = m
 	}
 }
+
+// SkipAbove makes a row with a value above a size a bad one, whose error is a limits.NeedsMemory. With 0, none is.
+func (f *File) SkipAbove(size int64) { f.skipBytes = size }
 
 // setLevels tells each column whether it is repeated, and at which definition level it has a value.
 func (f *File) setLevels(nodes []*node) {
@@ -249,6 +255,7 @@ type chunk struct {
 	columns [][]parquet.Value // those that are left
 
 	hasValues bool
+	hasLarge  bool // one of the values is too large to be copied
 	cells     cells
 	terms     []uint64 // see addRunDigests
 
@@ -294,7 +301,7 @@ func (c *chunk) begin() (err error) {
 			}
 		}
 	}
-	c.hasValues = true
+	c.hasValues, c.hasLarge = true, c.findLarge()
 	copy(c.columns, c.values)
 	return nil
 }
@@ -312,6 +319,12 @@ func (c *chunk) Next(row *rows.Row, room *[]byte) bool {
 		c.fail(row)
 		return true
 	}
+	if c.hasLarge {
+		row.Err = c.skipIfLarge()
+	}
+	if row.Err != nil {
+		return true
+	}
 	if c.file.former != nil {
 		c.formerColumns = append(c.formerColumns[:0], c.columns...)
 		row.Former, _ = write(&c.formerObject, c.file.former, c.formerColumns, room)
@@ -320,6 +333,38 @@ func (c *chunk) Next(row *rows.Row, room *[]byte) bool {
 		c.fail(row)
 	}
 	return true
+}
+
+func (f *File) isLarge(v parquet.Value) bool {
+	return v.Kind() == parquet.ByteArray && int64(len(v.ByteArray())) > f.skipBytes
+}
+
+func (c *chunk) findLarge() bool {
+	return c.file.skipBytes > 0 && slices.ContainsFunc(c.values, func(column []parquet.Value) bool { return slices.ContainsFunc(column, c.file.isLarge) })
+}
+
+// skipIfLarge passes over the next row if that has a large value, and then returns a limits.NeedsMemory.
+func (c *chunk) skipIfLarge() error {
+	var size int64
+	ends := make([]int, len(c.columns))
+	for i, values := range c.columns {
+		for at, v := range values {
+			if at > 0 && v.RepetitionLevel() == 0 {
+				break
+			}
+			ends[i] = at + 1
+			if c.file.isLarge(v) {
+				size += int64(len(v.ByteArray()))
+			}
+		}
+	}
+	if size == 0 {
+		return nil
+	}
+	for i, end := range ends {
+		c.columns[i] = c.columns[i][end:]
+	}
+	return limits.NeedsMemory{What: limits.Record, Bytes: size, Limit: c.file.memory}
 }
 
 // fail makes a row with an error the last one.

@@ -174,13 +174,8 @@ func (h *headers) check(c *column) error {
 		if size/max(values, 1) > int64(h.maxBytes)+slack {
 			return fmt.Errorf("a value is %w", limits.TooLong(h.maxBytes))
 		}
-		if size/max(values, 1) > h.memory.ValueBytes() {
-			return h.memory.Check(size) // one of the values may be nearly all of the page
-		}
-		if size/max(values, 1) >= longValueBytes {
-			if err := h.memory.CheckPage(size); err != nil {
-				return err
-			}
+		if size/max(values, 1) >= longValueBytes && c.heldBytes(&page) > h.memory.HoldBytes() {
+			return limits.NeedsMemory{What: limits.Page, Bytes: size, Limit: h.memory}
 		}
 		if c.newBytes += int(size); page.Type != format.DictionaryPage {
 			h.next, h.hasNext = page, true
@@ -188,6 +183,19 @@ func (h *headers) check(c *column) error {
 		}
 	}
 	return nil
+}
+
+// heldBytes returns the least memory that it takes to read a page. Both of its forms exist while it is decompressed, and the library
+// copies a dictionary.
+func (c *column) heldBytes(page *format.PageHeader) int64 {
+	stored, size := int64(page.CompressedPageSize), int64(page.UncompressedPageSize)
+	switch {
+	case page.Type == format.DictionaryPage:
+		return 2 * size
+	case c.described.Codec == format.Uncompressed:
+		return size
+	}
+	return stored + size
 }
 
 // codec reads no bytes as no bytes. That is how Spark writes a page of version 2 that has only nulls.

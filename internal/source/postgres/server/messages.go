@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"io"
 	"sync"
 )
@@ -12,6 +13,9 @@ type messageReader struct {
 	buffer *readBuffer
 	unread []byte // lies in buffer, unless it is the beginning of a larger row
 	left   int    // bytes of the current message
+
+	valueBytes int64 // a value above this size is omitted; see omit.go
+	broken     error // has cut a message off while that was done, so nothing behind it can be read
 
 	rows chan<- receivedRows // nil outside of divertRows
 }
@@ -27,8 +31,8 @@ type receivedRows struct {
 	buffer *readBuffer
 }
 
-func newMessageReader(in io.Reader) *messageReader {
-	return &messageReader{in: in, buffer: new(readBuffer)}
+func newMessageReader(in io.Reader, valueBytes int64) *messageReader {
+	return &messageReader{in: in, buffer: new(readBuffer), valueBytes: valueBytes}
 }
 
 // divertRows runs a query on another goroutine, and meanwhile calls use with the rows that it reads. They are valid during the call.
@@ -49,8 +53,14 @@ func (r *messageReader) divertRows(query func(), use func(rows Rows, count int))
 }
 
 func (r *messageReader) Read(p []byte) (int, error) {
+	if r.broken != nil {
+		return 0, r.broken
+	}
 	for r.left == 0 {
 		if err := r.need(headerBytes); err != nil {
+			return 0, err
+		}
+		if err := r.omitLargeValues(); err != nil {
 			return 0, err
 		}
 		if !isRow(r.unread) || r.rows == nil {
@@ -65,6 +75,23 @@ func (r *messageReader) Read(p []byte) (int, error) {
 	n := copy(p, r.unread[:min(len(r.unread), r.left)])
 	r.unread, r.left = r.unread[n:], r.left-n
 	return n, nil
+}
+
+// omitLargeValues reads the next message if it has rows of a table, and is large enough for a value that cannot fit.
+func (r *messageReader) omitLargeValues() error {
+	size := messageBytes(r.unread)
+	hasRows := r.unread[0] == copyData || (r.unread[0] == dataRow && r.rows != nil)
+	if !hasRows || int64(size) <= r.valueBytes {
+		return nil
+	}
+	begun := bytes.NewReader(r.unread)
+	message, err := withoutLargeValues(io.MultiReader(begun, r.in), size, r.valueBytes)
+	if err != nil {
+		r.broken = err
+		return err
+	}
+	r.unread = append(message, r.unread[len(r.unread)-begun.Len():]...)
+	return nil
 }
 
 func isRow(header []byte) bool { return header[0] == dataRow && messageBytes(header) >= headerBytes }

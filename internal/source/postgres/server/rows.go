@@ -21,7 +21,7 @@ type UseRows func(rows Rows, count int) error
 // A message has a byte for its type, and then its length with these four bytes. A DataRow goes on with the number of its values. Each
 // of those has a length, which is -1 for null.
 const (
-	dataRow                     = 'D'
+	dataRow, copyData           = 'D', 'd'
 	lengthBytes, countBytes     = 4, 2
 	headerBytes, rowHeaderBytes = 1 + lengthBytes, 1 + lengthBytes + countBytes
 )

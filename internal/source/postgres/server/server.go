@@ -27,6 +27,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
@@ -106,7 +107,7 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	}
 	var messages *messageReader
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		messages = newMessageReader(r)
+		messages = newMessageReader(r, limits.MemoryOf(ctx).RecordBytes())
 		return pgproto3.NewFrontend(messages, w)
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)

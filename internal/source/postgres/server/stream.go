@@ -138,10 +138,13 @@ func (s *Stream) report(confirmed manifest.LSN) error {
 	return explain(s.ctx, err)
 }
 
+// dataHeader is how many bytes of a CopyData precede its message of pgoutput.
+const dataHeader = 25
+
 // Next returns a message of pgoutput, which is valid until the next call. For a keep-alive it returns nil, and a position: all
 // transactions that commit before it have begun to arrive.
 func (s *Stream) Next() (message []byte, passed manifest.LSN, _ error) {
-	const dataHeader, keepAliveSize = 25, 18
+	const keepAliveSize = 18
 	for {
 		received, err := s.sender.conn.ReceiveMessage(context.Background())
 		if err != nil {

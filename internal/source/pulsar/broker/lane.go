@@ -13,6 +13,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/arena"
+	input "github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -116,6 +117,9 @@ func (m *merger) decode(l *lane) error {
 		}
 		if q.Missing != nil {
 			m.reportIncomplete(l, q)
+		}
+		if input.NeedsPlace(&q.Record) {
+			input.NotesOf(&q.Record).Place = fmt.Sprintf("partition %d, entry %s", l.number, q.ID.V)
 		}
 		if place != nil {
 			place[1].Value = append(place[1].Value[:0], q.ID.V.String()...)

@@ -1,0 +1,95 @@
+package repair
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
+	"github.com/ledgerfold/ledgerfold/manifest"
+)
+
+func TestARowOfPostgresThatCannotFit(t *testing.T) {
+	t.Parallel()
+	server := peers.StartPostgres(t)
+	const docs, byReplication, bySelect = "public.docs", "publication: lake", "method: select, table: 'public.*'"
+	large := fmt.Sprintf("repeat('x', %d)", len(largeText))
+	begin := func(t *testing.T, options string) (*peers.Database, *limitedSync) {
+		db := server.Create(t)
+		db.Query(`create table docs (id int primary key, body text, data bytea); create table other (id int primary key);
+			insert into docs values (1, 'a'); create publication lake for all tables`)
+		return db, newLimitedSync(t, docs, "from: %q, %s", db.Address(), options)
+	}
+
+	for name, options := range map[string]string{"replication": byReplication, "select": bySelect} {
+		t.Run("is a bad record of its table with "+name, func(t *testing.T) {
+			db, s := begin(t, options)
+			s.must(s.sync(lowLimit).Err)
+			db.Query("insert into docs values (2, " + large + "), (3, 'c'); insert into other values (1)")
+			s.wantStop(`column "body" of public.docs`)
+			s.wantRows("public.other", "1")
+			s.rejectOne()
+			s.wantRows(docs, "1 3")
+			s.wantRepair()
+			s.wantRows(docs, "1 2* 3")
+		})
+	}
+
+	t.Run("is not stored by a column batch of a snapshot", func(t *testing.T) {
+		db, s := begin(t, byReplication)
+		db.Query("insert into docs select i, 'a', case i when 3000 then " + large + "::bytea end from generate_series(2, 5000) i")
+		s.wantStop(`column "data" of public.docs`)
+		s.rejectOne()
+	})
+
+	t.Run("can have values that would each fit", func(t *testing.T) {
+		db, s := begin(t, byReplication)
+		s.must(s.sync(lowLimit).Err)
+		db.Query("update docs set id = 2, body = repeat('x', 6000000), data = repeat('x', 3000000)::bytea")
+		s.wantStop("a row of public.docs")
+		s.rejectOne()
+		s.wantRows(docs, "")
+	})
+
+	t.Run("is added if its large column is dropped", func(t *testing.T) {
+		db, s := begin(t, byReplication+", table: public.docs, drop: [body]")
+		s.must(s.sync(lowLimit).Err)
+		db.Query("insert into docs values (2, " + large + ")")
+		s.must(s.sync(lowLimit).Err)
+		s.wantRows(docs, "1 2")
+	})
+
+	t.Run("holds the slot no longer after a delete and a repair", func(t *testing.T) {
+		db, s := begin(t, byReplication)
+		s.must(s.sync(lowLimit).Err)
+		db.Query("insert into docs values (2, " + large + "), (3, 'c')")
+		if r := s.repair(lowLimit); !errors.As(r.Err, new(limits.NeedsMemory)) {
+			t.Fatalf("a repair while the row is there: %v", r.Err)
+		}
+		db.Query("delete from docs where id = 2")
+		written := db.Query("select pg_current_wal_lsn()")[0]
+		s.wantStop(`column "body" of public.docs`)
+		r := s.repair(lowLimit)
+		if r.Err != nil || len(r.Problems) != 1 || r.Problems[0].Doubt != manifest.DoubtLogGap {
+			t.Fatalf("the repair has left %+v: %v", r.Problems, r.Err)
+		}
+		s.wantRows(docs, "1 3")
+		s.must(s.sync(lowLimit).Err) // only a cycle of all tables moves the slot
+		if db.Query("select confirmed_flush_lsn >= '" + written + "' from pg_replication_slots where database = current_database()")[0] != "t" {
+			t.Error("the slot has not passed the row")
+		}
+	})
+
+	t.Run("is not left to a resync that would be refused", func(t *testing.T) {
+		db, s := begin(t, byReplication+", set: {fold: first}")
+		s.must(s.sync(lowLimit).Err)
+		db.Query("insert into docs values (2, " + large + "), (3, 'c')")
+		if err := s.wantStop(`column "body" of public.docs`); errors.Is(err, commandline.ErrResync) {
+			t.Errorf("the error is %v", err)
+		}
+		s.rejectOne()
+		s.wantRows(docs, "1 3")
+	})
+}
