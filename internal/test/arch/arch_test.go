@@ -45,7 +45,7 @@ var onlyIn = map[string][]string{
 	"github.com/apache/arrow-go":       {"segments", "internal/decode/rows/arrowrows", "columns", "delta", "publish", "internal/audit", "readerlib", "scan", top, "bench", "cmd/internal/reader", "cmd/compact-iceberg"},
 	"github.com/apache/iceberg-go":     {"cmd/compact-iceberg"},
 	module + "cmd/compact-iceberg":     {"cmd/compact-iceberg"},
-	"github.com/parquet-go/parquet-go": {"segments/parquet", "internal/decode/rows/parquetrows", "delta", "internal/test/tabletest"},
+	"github.com/parquet-go/parquet-go": {"segments/parquet", "internal/decode/rows/parquetrows", "delta", "internal/test/tabletest", "internal/test/pipelinetest"},
 	module + "segments/parquet":        {"cmd/internal/compact", "cmd/internal/reader", "cmd/compact-iceberg", "publish", "erase", "internal/audit", "internal/test/tabletest"},
 	"github.com/aws/aws-sdk-go-v2":     {"objstore/s3", "kafka"},
 	"github.com/aws/smithy-go":         {"objstore/s3"},
@@ -56,14 +56,14 @@ var onlyIn = map[string][]string{
 	"github.com/bufbuild/protocompile": {"ingest/schema"},
 	"github.com/urfave/cli":            {"cmd"},
 	"github.com/prometheus":            {"cmd", "bench", "localstack"},
-	"log/slog":                         {"internal/jobs", "internal/pipeline", strings.TrimSuffix(module, "/"), "cmd", "bench", "localstack"},
+	"log/slog":                         {"internal/jobs", "internal/pipeline", "internal/test/pipelinetest", strings.TrimSuffix(module, "/"), "cmd", "bench", "localstack"},
 	"log":                              {},
 	"math/rand":                        {"objstore/retry", "cmd", "bench", "localstack", "internal/test/tabletest"},
 	"crypto/rand":                      {"manifest", "cmd", "bench", "localstack", "internal/test/peers"},
 	"github.com/oklog/ulid":            {"objstore/doctor", "manifest", "cmd", "bench", "localstack"},
 	"github.com/vbauerster/mpb":        {"cmd"},
 	"github.com/jedib0t/go-pretty":     {"cmd", "bench"},
-	"github.com/RoaringBitmap/roaring": {"segments", "manifest", "compactor", "readerlib", "delta", "publish", "erase", "internal/audit", "internal/change", "internal/history", "internal/replay", "internal/test/tabletest", "cmd/compact-iceberg"},
+	"github.com/RoaringBitmap/roaring": {"segments", "manifest", "compactor", "readerlib", "delta", "publish", "erase", "internal/audit", "internal/change", "internal/history", "internal/replay", "internal/test/tabletest", "internal/test/pipelinetest", "cmd/compact-iceberg"},
 }
 
 // pkg is a package without its tests, as go list describes it.
