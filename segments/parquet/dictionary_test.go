@@ -14,8 +14,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
-
-	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // stretch is how the batches of a column are made for a while.
@@ -74,7 +72,7 @@ func (s stretch) next(r *rand.Rand, rows int) (texts, numbers arrow.Array, texts
 func TestAnyBatchesAreReadAsTheyWereWritten(t *testing.T) {
 	fields := []arrow.Field{{Name: "key", Type: arrow.BinaryTypes.String}, {Name: "id", Type: arrow.BinaryTypes.String}, {Name: "n", Type: arrow.PrimitiveTypes.Int64}}
 	mixedChunks := 0
-	for seed := range uint64(tier.Rounds(t, 10, 40, 40)) {
+	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var file stdbytes.Buffer
 		w := NewTableWriter(&file, arrow.NewSchema(fields, nil))

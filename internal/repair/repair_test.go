@@ -1,4 +1,4 @@
-package jobs
+package repair
 
 import (
 	"errors"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
-	"github.com/ledgerfold/ledgerfold/internal/repair"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 )
@@ -41,14 +40,14 @@ func TestAChoiceAboutMissingRowsIsNoConsentToOtherDeletes(t *testing.T) {
 
 		var asked string
 		declined := errors.New("no")
-		job := repair.Job{File: fileWith(", delete-when: gone=yes"), Env: env, Announce: func(string, repair.Step) {}}
+		job := Job{File: fileWith(", delete-when: gone=yes"), Env: env, Announce: func(string, Step) {}}
 		job.Choose = func(error) resync.Missing { return choice }
 		job.Confirm = func(question string) error {
 			asked = question
 			return declined
 		}
-		var result repair.Result
-		must(job.Run(t.Context(), "t", func(r repair.Result) { result = r }))
+		var result Result
+		must(job.Run(t.Context(), "t", func(r Result) { result = r }))
 		if !errors.Is(result.Err, declined) || !strings.Contains(asked, deletes) {
 			t.Errorf("after %s: asked %q, want %q; the error is %v", choice, asked, deletes, result.Err)
 		}

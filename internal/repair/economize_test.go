@@ -1,0 +1,5 @@
+package repair
+
+import "github.com/ledgerfold/ledgerfold/internal/test/tier"
+
+func init() { tier.Economize() }
