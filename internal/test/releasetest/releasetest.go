@@ -17,6 +17,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -56,31 +57,32 @@ func untar(t *testing.T, in io.Reader) fstest.MapFS {
 	}
 }
 
-// Build builds programs of a release from the history of the repository, and returns their
-// folder. It puts the test into the second tier.
+// buildScript takes a repository, a commit, the folder for the programs, and their packages. It keeps the GOFLAGS of the tests, so that
+// the libraries come from the build cache. The build profile would double the time.
+const buildScript = `
+repository=$1 commit=$2 programs=$3
+shift 3
+mkdir -p "$programs/source"
+git -C "$repository" archive -o "$programs/source.tar" "$commit" || { echo "the clone needs its history"; exit 1; }
+tar -xf "$programs/source.tar" -C "$programs/source"
+go build -C "$programs/source" -buildvcs=false -pgo=off -ldflags='-s -w' -o "$programs/" "$@"
+rm -r "$programs/source" "$programs/source.tar"`
+
+// Build builds programs of a release from the history of the repository, and returns their folder in the user's cache.
+// It puts the test into the second tier.
 func Build(t *testing.T, release string, names ...string) string {
 	t.Helper()
 	tier.Second(t)
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	must(t, err)
 	commit := commitOf(t, strings.TrimSpace(string(top)), release)
-	source, err := exec.Command("git", "-C", strings.TrimSpace(string(top)), "archive", commit).Output()
-	if err != nil {
-		t.Fatalf("git archive %s: %v; the clone needs its history", commit, err)
-	}
-	programs := t.TempDir()
-	// With the GOFLAGS of the tests, so that the libraries come from the build cache. If these have -trimpath, as in
-	// the gate, so do the packages of the release. The build profile would double the time.
-	build := exec.Command("go", "build", "-pgo=off", "-ldflags=-s -w", "-o", programs)
-	for _, name := range names {
-		build.Args = append(build.Args, "./cmd/"+name)
-	}
-	build.Dir = t.TempDir()
-	must(t, os.CopyFS(build.Dir, untar(t, bytes.NewReader(source))))
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return programs
+	return tier.Installed(t, append([]string{commit, runtime.Version()}, names...), func(folder string) []string {
+		words := []string{"sh", "-ec", buildScript, "sh", strings.TrimSpace(string(top)), commit, folder}
+		for _, name := range names {
+			words = append(words, "./cmd/"+name)
+		}
+		return words
+	})
 }
 
 // Folder is a working folder, whose store is ./store.
