@@ -119,7 +119,7 @@ func TestProgramsPrintTheVersionOfTheChangelog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := regexp.MustCompile(`(?m)^## (\S+)`).FindSubmatch(changelog)
+	first := regexp.MustCompile(`(?m)^## (\d\S+)`).FindSubmatch(changelog) // a section "Unreleased" may come before
 	if got := newPrograms(t).run("", "compact", "version"); string(first[1]) != program.Release || !strings.Contains(got, `"version":"`+program.Release+`"`) {
 		t.Errorf("the changelog begins with %s, and the program says %s", first[1], got)
 	}

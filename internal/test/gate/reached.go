@@ -69,6 +69,8 @@ func classify(packages []pkg, changed []string) change {
 			c.sources[path.Clean(owner)] = true // a helper may embed it
 		case strings.HasSuffix(file, "_test.go"):
 			c.tests[path.Dir(file)] = true
+		case strings.HasPrefix(file, "internal/test/warm/client/"): // package warm builds it, and does not import it
+			c.sources["internal/test/warm"] = true
 		case path.Ext(file) == ".go" || path.Ext(file) == ".s":
 			c.sources[path.Dir(file)] = true
 		case path.Ext(file) == ".md": // tests name the pages that they read

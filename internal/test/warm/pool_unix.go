@@ -56,10 +56,10 @@ func (p *pool) serveClient(conn *net.UnixConn) error {
 		return err
 	}
 	command, err := wire.Receive(client)
-	defer command.Close()
 	if err != nil {
 		return nil // the client was killed
 	}
+	defer command.Close()
 
 	// A client sends nothing after its command, so this read ends when the client does.
 	ctx, cancel := context.WithCancel(context.Background())

@@ -42,7 +42,8 @@ func Receive(socket int) (Command, error) {
 	}
 	body := make([]byte, size)
 	if err := Read(socket, body); err != nil {
-		return Command{Streams: streams}, err
+		Command{Streams: streams}.Close()
+		return Command{}, err
 	}
 	fields := strings.Split(string(body), "\x00")
 	args, err := strconv.Atoi(fields[1])
