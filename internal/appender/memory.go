@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/klauspost/compress/s2"
+
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/record"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -25,7 +27,7 @@ var errOmittedValue = errors.New("it is a reject without its value; import the r
 func CheckSize(memory limits.Memory, unit record.Unit, rec *Record) error {
 	for i := range rec.Messages {
 		m := &rec.Messages[i]
-		if err := memory.CheckRecord(m.Bytes()); err != nil {
+		if err := CheckMessage(memory, m); err != nil {
 			return record.BadAt(placeOf(unit, rec), err)
 		}
 		if bytes.Equal(m.Value, omittedValue) && slices.ContainsFunc(m.Properties, isRejectTopic) {
@@ -34,6 +36,47 @@ func CheckSize(memory limits.Memory, unit record.Unit, rec *Record) error {
 	}
 	return nil
 }
+
+// CheckMessage returns a limits.NeedsMemory if a message cannot fit. A value that does not compress takes more copies.
+func CheckMessage(memory limits.Memory, m *segments.Message) error {
+	size := m.Bytes()
+	if size > memory.IncompressibleBytes() && isIncompressible(m.Value) {
+		return limits.NeedsMemory{What: limits.Record, Bytes: size, Limit: memory}
+	}
+	return memory.CheckRecord(size)
+}
+
+// isIncompressible reports whether none of several samples of a large value shrinks by a tenth. In doubt, a record is tried.
+func isIncompressible(value []byte) bool {
+	const samples, sampleBytes = 8, 512 << 10
+	if len(value) < samples*sampleBytes {
+		return false
+	}
+	for i := range samples {
+		sample := value[i*(len(value)/samples):][:sampleBytes]
+		if size := s2.EstimateBlockSize(sample); 0 <= size && size < sampleBytes*9/10 {
+			return false
+		}
+	}
+	return true
+}
+
+// RequireValues returns a function for Options.Reject that calls keep, except with a reject that lacks its value. The run then ends with
+// the error of that record, and with why it cannot be set aside.
+func RequireValues(keep func(context.Context, []segments.Message) error, why error) func(context.Context, []segments.Message) error {
+	if keep == nil {
+		return nil
+	}
+	return func(ctx context.Context, list []segments.Message) error {
+		if slices.ContainsFunc(list, func(m segments.Message) bool { return bytes.Equal(m.Value, omittedValue) }) {
+			return valueRequired{why}
+		}
+		return keep(ctx, list)
+	}
+}
+
+// valueRequired is the refusal of RequireValues.
+type valueRequired struct{ error }
 
 func isRejectTopic(p segments.Property) bool { return p.Key == rejectTopic }
 

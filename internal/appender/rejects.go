@@ -66,10 +66,15 @@ func (r *Rejects) Add(ctx context.Context, rec *Record, err error) error {
 		r.held = append(r.held, m)
 		r.heldBytes += m.Bytes()
 	}
-	if r.heldBytes > heldRejectBytes {
-		return r.Flush(ctx)
+	lacksValue := errors.As(bad.Err, new(limits.NeedsMemory))
+	if r.heldBytes <= heldRejectBytes && !lacksValue {
+		return nil
 	}
-	return nil
+	err = r.Flush(ctx)
+	if refusal, ok := errors.AsType[valueRequired](err); ok {
+		return &record.Error{Place: bad.Place, Err: fmt.Errorf("%w; %w", bad.Err, refusal.error)}
+	}
+	return err
 }
 
 // Flush makes the rejects durable that have come since the last call.

@@ -26,6 +26,7 @@ type Memory int64
 const (
 	readCopies  = 2 // at least, to read it and to make a value of it
 	leastCopies = 3 // at least, to store it
+	denseCopies = 5 // at least, to store it if it does not compress
 	usualCopies = 6 // to store and publish it, if it does not compress
 	mostCopies  = 8 // if such records follow each other, or a job rewrites them
 
@@ -54,6 +55,9 @@ func (m Memory) SafeBytes() int64 { return m.share(usualBaseBytes, usualCopies) 
 
 // RecordBytes returns the size above which a record cannot fit.
 func (m Memory) RecordBytes() int64 { return m.share(leastBaseBytes, leastCopies) }
+
+// IncompressibleBytes is RecordBytes for a record that does not compress.
+func (m Memory) IncompressibleBytes() int64 { return m.share(leastBaseBytes, denseCopies) }
 
 // ReadBytes returns the size above which a line or a stored value cannot be read. A line can be longer than its record.
 func (m Memory) ReadBytes() int64 { return m.share(leastBaseBytes, readCopies) }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/limits"
+	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/internal/util/commandline"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -34,6 +35,39 @@ func TestARowOfPostgresThatCannotFit(t *testing.T) {
 			s.wantRows(docs, "1 3")
 			s.wantRepair()
 			s.wantRows(docs, "1 2* 3")
+		})
+	}
+
+	for name, options := range map[string]string{"replication": byReplication, "select": bySelect} {
+		t.Run("stays in a table without a key with "+name, func(t *testing.T) {
+			db, s := begin(t, options+", rejects: aside")
+			s.topic = "public.notes"
+			wantCount := func(want int) {
+				t.Helper()
+				if rows := s.rows(s.topic); len(rows) != want {
+					t.Fatalf("the topic has the rows %q, want %d", rows, want)
+				}
+			}
+			db.Query("create table notes (n int, body text); alter table notes replica identity full; insert into notes values (1, " + large + "), (2, " + large + "), (3, 'c')")
+			s.must(s.sync(tightLimit).Err)
+			db.Query("delete from notes where n = 1")
+			s.must(s.sync(lowLimit).Err)
+			wantCount(2)
+
+			// Under this limit not even the digest of a row can be made.
+			db.Query("delete from notes where n = 3; insert into notes values (4, " + large + ")")
+			s.must(s.sync(tightLimit).Err)
+			db.Query("delete from notes where n = 4")
+			r := s.sync(lowLimit / 2)
+			if r.State == pipeline.Behind { // replication leaves the comparison to the next cycle
+				r = s.sync(lowLimit / 2)
+			}
+			if !errors.As(r.Err, new(limits.NeedsMemory)) {
+				t.Fatalf("the cycle ends with %v", r.Err)
+			}
+			wantCount(2)
+			s.must(s.sync(tightLimit).Err)
+			wantCount(1)
 		})
 	}
 

@@ -1,8 +1,10 @@
 package repair
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -104,12 +106,18 @@ func (s *limitedSync) wantRepair() {
 	}
 }
 
-// wantRows checks the keys that have a value. A star follows those with largeText.
 func (s *limitedSync) wantRows(topic, want string) {
+	s.Helper()
+	if got := strings.Join(s.rows(topic), " "); got != want {
+		s.Fatalf("%s has the rows %q, want %q", topic, got, want)
+	}
+}
+
+// rows returns the keys that have a value. A star follows those with largeText.
+func (s *limitedSync) rows(topic string) (keys []string) {
 	s.Helper()
 	t, err := manifest.Open(s.Context(), s.env.Store, topic, manifest.Env{})
 	s.must(err)
-	var keys []string
 	for m, err := range source.Read(s.Context(), t, readerlib.Options{View: readerlib.Compacted}) {
 		s.must(err)
 		switch {
@@ -120,9 +128,7 @@ func (s *limitedSync) wantRows(topic, want string) {
 		}
 	}
 	slices.Sort(keys)
-	if got := strings.Join(keys, " "); got != want {
-		s.Fatalf("%s has the rows %q, want %q", topic, got, want)
-	}
+	return keys
 }
 
 func TestARepairWithMoreMemoryAddsTheRejectedRowOfAnExport(t *testing.T) {
@@ -136,6 +142,35 @@ func TestARepairWithMoreMemoryAddsTheRejectedRowOfAnExport(t *testing.T) {
 	s.wantRows("t", "1 3")
 	s.wantRepair()
 	s.wantRows("t", "1 2* 3")
+}
+
+func TestAnAuditThatCannotReadARowDoesNotCallItWrong(t *testing.T) {
+	t.Parallel()
+	name, written := filepath.Join(t.TempDir(), "log.csv"), time.Now().Add(-time.Hour)
+	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id, rejects: aside", name)
+	s.must(os.WriteFile(name, []byte("id,v\n1,a\n2,"+largeText+"\n3,c\n"), 0o600))
+	s.must(os.Chtimes(name, written, written))
+	s.must(s.sync(tightLimit).Err)
+	var audited pipeline.Audited
+	s.must(s.file(lowLimit).Audit(t.Context(), s.env, "t", func(a pipeline.Audited) { audited = a }))
+	if !errors.As(audited.Err, new(limits.NeedsMemory)) {
+		t.Errorf("the audit ends with %v", audited.Err)
+	}
+	if r := s.sync(tightLimit); r.Health != "ok" {
+		t.Errorf("after the audit, the topic is %s: %v", r.Health, r.Doubts)
+	}
+}
+
+func TestARecordThatDoesNotCompressNeedsMoreMemory(t *testing.T) {
+	t.Parallel()
+	noise := make([]byte, len(largeText)*3/4)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	name := filepath.Join(t.TempDir(), "log.csv")
+	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id", name)
+	s.must(os.WriteFile(name, []byte("id,v\n1,"+largeText+"\n2,"+base64.StdEncoding.EncodeToString(noise)+"\n"), 0o600))
+	if r := s.sync(tightLimit); !errors.As(r.Err, new(limits.NeedsMemory)) || !strings.Contains(r.Cause, "line 3") {
+		t.Errorf("the cause is %q; the error is %v", r.Cause, r.Err)
+	}
 }
 
 func TestRejectsTakeARecordOfKafkaThatCannotFit(t *testing.T) {
@@ -175,6 +210,12 @@ func TestRejectsTakeAMessageOfPulsarThatCannotFit(t *testing.T) {
 	}})
 	s := newLimitedSync(t, "t", "from: '%s/%s', topic: t", cluster.Plain, topic.Name)
 	s.wantStop("partition 0, entry")
+	entry := s.entry
+	s.entry += ", rejects: aside"
+	if r := s.sync(lowLimit); !errors.As(r.Err, new(limits.NeedsMemory)) || r.Rejected > 0 {
+		t.Fatalf("%d messages were rejected, which may be lost once they are acknowledged: %v", r.Rejected, r.Err)
+	}
+	s.entry = entry + ", allow-incomplete: true"
 	s.rejectOne()
 	s.wantRows("t", "1 3")
 	s.wantRepair()

@@ -141,7 +141,7 @@ var Definitions = []Definition{
 	{Name: "rejects-max", Group: groupBadInput, value: number(1, math.MaxInt64, func(o *Options, n int64) { o.MaxRejects = n }),
 		Usage: "with --rejects: maximum number of bad records in one run", Default: "1000"},
 	{Name: "allow-incomplete", Group: groupBadInput, value: onOff(func(o *Options) *bool { return &o.Format.AllowIncomplete }),
-		Usage: "continue although data is missing: removed Kafka offsets, expired Pulsar messages, a truncated ledger, missing chunks, or a snapshot without its final newline or _SUCCESS file"},
+		Usage: "continue although data is missing: removed Kafka offsets, expired Pulsar messages, a truncated ledger, missing chunks, the value of a reject that exceeds the memory, or a snapshot without its final newline or _SUCCESS file"},
 
 	{Name: "unwrapped", Group: groupDebezium, value: onOff(func(o *Options) *bool { return &o.Format.Unwrapped }),
 		Usage: "the Debezium values are plain rows, as written by ExtractNewRecordState"},

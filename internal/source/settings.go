@@ -3,6 +3,7 @@ package source
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
@@ -32,6 +33,15 @@ func (t *Import) LogSettings(ctx context.Context, given format.Settings) (ingest
 	return s, err
 }
 
+// ReadOnlyOnce is for the settings of a source that forgets what was read, such as a pipe. The reject of a record that cannot fit
+// into the memory lacks its value, so that record would be lost. It is therefore set aside only with allow-incomplete.
+func (t *Import) ReadOnlyOnce(s *ingest.Settings) {
+	if !t.Format.AllowIncomplete {
+		why := option.Errorf("a reject cannot keep its value, and the source may not deliver it again; {allow-incomplete} accepts that loss")
+		s.Reject = appender.RequireValues(s.Reject, why)
+	}
+}
+
 // way returns what the options say of how an input is read.
 func (t *Import) way(given format.Settings) reading.Way {
 	w := reading.WayOf(given)
@@ -59,6 +69,9 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 				return err // the rejects would have the column that was meant
 			}
 			return t.rejects.keep(ctx, list)
+		}
+		if other := t.Env.RejectsOf; other != nil && other.NeedsAll {
+			s.Reject = appender.RequireValues(s.Reject, errors.New("the comparison needs every record"))
 		}
 	}
 	if s.Format, err = t.FormatFor(ctx, given, choice.Way); err != nil {

@@ -47,6 +47,9 @@ func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadC
 	if err != nil {
 		return nil, s, errors.Join(err, in.Close())
 	}
+	if f.stream != nil {
+		t.ReadOnlyOnce(&s)
+	}
 	s.Format.IsFullLoad, s.Format.IsReplay = f.isFullLoad(), f.isReplayed
 	for _, text := range choice.Warnings {
 		warn(text)

@@ -40,7 +40,7 @@ func (r *importer) checkOmitted(fields []field, row []pgoutput.Value) {
 // whyBad returns why r.value cannot be added under r.key, or nil.
 func (r *importer) whyBad() *format.Error {
 	m := r.messageOf(r.key, r.value)
-	if err := r.memory.CheckRecord(m.Bytes()); err != nil {
+	if err := appender.CheckMessage(r.memory, &m); err != nil {
 		return &format.Error{Place: "a row of " + r.definition.Name, Err: err, IsRecord: true}
 	}
 	return r.bad

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -43,6 +44,9 @@ type comparison struct {
 	absent    int64         // of these, how many the topic lacks
 
 	stale [][]byte // keys of rows that are yet to be deleted
+
+	// unidentified is why a row of a table without a key was not read whole, or nil. Any stored row may then be that row.
+	unidentified error
 }
 
 // compareParts adds the rows that are left and that the topic lacks, or has with other values.
@@ -218,6 +222,9 @@ func (c *comparison) order(row *storedRow, record *spill.Record, hasRecord bool)
 // noteStale collects keys, so that one query can audit many deletes before a commit has any of them.
 func (c *comparison) noteStale(ctx context.Context, key []byte) error {
 	const batchKeys = 1024
+	if c.unidentified != nil {
+		return fmt.Errorf("%s has no key, so all its rows must be read to find the deleted ones: %w", c.definition.Name, c.unidentified)
+	}
 	c.stale = append(c.stale, bytes.Clone(key))
 	if len(c.stale) < batchKeys {
 		return nil

@@ -3,12 +3,14 @@ package postgres
 import (
 	"bytes"
 	"context"
+	"errors"
 	"runtime"
 	"slices"
 
 	"github.com/zeebo/xxh3"
 
 	"github.com/ledgerfold/ledgerfold/internal/jsonscan"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/reconcile"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/pgoutput"
 	"github.com/ledgerfold/ledgerfold/internal/source/postgres/server"
@@ -125,6 +127,9 @@ func (c *comparison) digestRows(ctx context.Context, use func(*digestedRow) erro
 	}
 	d := c.newDigester(c.columns)
 	return c.scan(ctx, c.region, c.columns, func(at place, row []pgoutput.Value) error {
+		if c.definition.Key == nil && c.bad != nil && errors.As(c.bad.Err, new(limits.NeedsMemory)) {
+			c.unidentified = c.bad.Err
+		}
 		digested := d.ofRow(at, row, &c.value)
 		return use(&digested)
 	})

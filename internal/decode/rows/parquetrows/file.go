@@ -94,7 +94,7 @@ func (f *File) LimitMemory(m limits.Memory) {
 	}
 }
 
-// SkipAbove makes a row with a value above a size a bad one, whose error is a limits.NeedsMemory. With 0, none is.
+// SkipAbove makes a row whose values together exceed a size a bad one, whose error is a limits.NeedsMemory. With 0, none is.
 func (f *File) SkipAbove(size int64) { f.skipBytes = size }
 
 // setLevels tells each column whether it is repeated, and at which definition level it has a value.
@@ -255,7 +255,7 @@ type chunk struct {
 	columns [][]parquet.Value // those that are left
 
 	hasValues bool
-	hasLarge  bool // one of the values is too large to be copied
+	hasLarge  bool // a row may be too large to be copied
 	cells     cells
 	terms     []uint64 // see addRunDigests
 
@@ -301,7 +301,7 @@ func (c *chunk) begin() (err error) {
 			}
 		}
 	}
-	c.hasValues, c.hasLarge = true, c.findLarge()
+	c.hasValues, c.hasLarge = true, c.mayHaveLargeRow()
 	copy(c.columns, c.values)
 	return nil
 }
@@ -335,15 +335,29 @@ func (c *chunk) Next(row *rows.Row, room *[]byte) bool {
 	return true
 }
 
-func (f *File) isLarge(v parquet.Value) bool {
-	return v.Kind() == parquet.ByteArray && int64(len(v.ByteArray())) > f.skipBytes
+// bytesOf returns the size of a text or a binary value, and 0 for the others.
+func bytesOf(v parquet.Value) int64 {
+	if v.Kind() != parquet.ByteArray {
+		return 0
+	}
+	return int64(len(v.ByteArray()))
 }
 
-func (c *chunk) findLarge() bool {
-	return c.file.skipBytes > 0 && slices.ContainsFunc(c.values, func(column []parquet.Value) bool { return slices.ContainsFunc(column, c.file.isLarge) })
+// mayHaveLargeRow reports whether the values of all rows together are too large for one row.
+func (c *chunk) mayHaveLargeRow() bool {
+	if c.file.skipBytes == 0 {
+		return false
+	}
+	var size int64
+	for _, column := range c.values {
+		for _, v := range column {
+			size += bytesOf(v)
+		}
+	}
+	return size > c.file.skipBytes
 }
 
-// skipIfLarge passes over the next row if that has a large value, and then returns a limits.NeedsMemory.
+// skipIfLarge passes over the next row if its values together are too large, and then returns a limits.NeedsMemory.
 func (c *chunk) skipIfLarge() error {
 	var size int64
 	ends := make([]int, len(c.columns))
@@ -353,12 +367,10 @@ func (c *chunk) skipIfLarge() error {
 				break
 			}
 			ends[i] = at + 1
-			if c.file.isLarge(v) {
-				size += int64(len(v.ByteArray()))
-			}
+			size += bytesOf(v)
 		}
 	}
-	if size == 0 {
+	if size <= c.file.skipBytes {
 		return nil
 	}
 	for i, end := range ends {

@@ -76,7 +76,9 @@ func (t *topic) importToEnd(ctx context.Context, to *source.Import, unproven []s
 // settingsOf returns how a topic reads the source. Under the default name that is as it has read offloaded ledgers.
 func settingsOf(ctx context.Context, to *source.Import) (ingest.Settings, error) {
 	to.Saved.HasNamedLog = sourceName(to.Job) != defaultSource
-	return to.LogSettings(ctx, liveFormat(to.Format))
+	s, err := to.LogSettings(ctx, liveFormat(to.Format))
+	to.ReadOnlyOnce(&s) // an acknowledged message is deleted, unless a retention policy keeps it
+	return s, err
 }
 
 // DryRun reads the first new entry of each partition. It makes no durable subscription.
