@@ -92,14 +92,15 @@ func (a *Appender) makeRoomInMemory(ctx context.Context, rec *Record) error {
 		}
 		a.memory.Release(size)
 		a.segment.withLargeValue = a.segment.writer
-		a.warnOfSize(size)
+		a.warnOfSize(&rec.Messages[i])
 	}
 	return nil
 }
 
 // warnOfSize tells once in a run that a record is tried although it may not fit. If the process is killed, its log then has the cause.
-func (a *Appender) warnOfSize(size int64) {
-	if a.hasWarnedOfSize || size <= a.memory.SafeBytes() || size > a.memory.RecordBytes() {
+func (a *Appender) warnOfSize(m *segments.Message) {
+	size := m.Bytes()
+	if a.hasWarnedOfSize || size <= a.memory.SafeBytes() || CheckMessage(a.memory, m) != nil {
 		return
 	}
 	a.hasWarnedOfSize = true
