@@ -12,8 +12,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ledgerfold/ledgerfold/segments/pytools"
 )
@@ -27,7 +30,8 @@ type Database struct {
 
 	t      *testing.T
 	bin    string
-	server *exec.Cmd // nil while it is stopped
+	server *exec.Cmd                     // nil while it is stopped
+	idle   atomic.Pointer[pgconn.PgConn] // see Query
 
 	stopSignal syscall.Signal // 0: SIGINT, with which Postgres ends its connections
 }
@@ -37,12 +41,9 @@ func StartPostgres(t *testing.T) *Database { return StartPostgresRelease(t, Newe
 
 // StartPostgresRelease is StartPostgres for a release, with settings such as "max_wal_senders=50".
 func StartPostgresRelease(t *testing.T, release string, settings ...string) *Database {
-	db, err := launchPostgres(postgresRelease(t, release), t.TempDir(), FreeAddress(t), settings)
-	if err != nil {
-		t.Fatal(err)
-	}
-	db.t = t
-	t.Cleanup(db.Stop)
+	db := (&Database{Name: "postgres", Password: rand.Text(), t: t}).sibling(postgresRelease(t, release))
+	db.createCheaply()
+	db.Start(settings...)
 	return db
 }
 
@@ -59,29 +60,12 @@ func LaunchPostgres(ctx context.Context, dir string, settings ...string) (*Datab
 	if err := free.Close(); err != nil {
 		return nil, err
 	}
-	return launchPostgres(filepath.Join(folder, "bin"), dir, free.Addr().String(), settings)
-}
-
-func launchPostgres(bin, dir, address string, settings []string) (*Database, error) {
-	db := &Database{Name: "postgres", Password: rand.Text(), Data: filepath.Join(dir, "data"), bin: bin}
-	db.Host, db.Port, _ = strings.Cut(address, ":")
+	db := &Database{Name: "postgres", Password: rand.Text(), Data: filepath.Join(dir, "data"), bin: filepath.Join(folder, "bin")}
+	db.Host, db.Port, _ = strings.Cut(free.Addr().String(), ":")
 	if err := db.create(); err != nil {
 		return nil, err
 	}
 	return db, db.start(settings)
-}
-
-// create makes the files of a new cluster.
-func (db *Database) create() error {
-	password := filepath.Join(filepath.Dir(db.Data), "password")
-	if err := os.WriteFile(password, []byte(db.Password), 0o600); err != nil {
-		return err
-	}
-	create := db.Command("initdb", "-D", db.Data, "-U", "postgres", "-A", "scram-sha-256", "--pwfile", password, "-E", "UTF8", "--no-locale", "--no-sync", "--data-checksums")
-	if out, err := create.CombinedOutput(); err != nil {
-		return fmt.Errorf("initdb: %w\n%s", err, out)
-	}
-	return nil
 }
 
 // Command returns a program of the release, such as pgbench, with the variables that lead it to the database. Postgres does not run
@@ -113,6 +97,10 @@ func (db *Database) start(settings []string) error {
 	}
 	server := db.Command("postgres", arguments...)
 	server.Env = db.Env
+	if db.t != nil {
+		// Tests open many short connections, which cost a sixth less if their heaps grow in one step.
+		server.Env = append([]string{"GLIBC_TUNABLES=glibc.malloc.top_pad=16777216"}, db.Env...)
+	}
 	return db.launch(server, "ready to accept")
 }
 
@@ -147,6 +135,7 @@ func (db *Database) PID() int { return db.server.Process.Pid }
 
 // Stop shuts the server down, if it runs.
 func (db *Database) Stop() {
+	db.disconnect()
 	if db.server != nil {
 		_ = db.server.Process.Signal(cmp.Or(db.stopSignal, syscall.SIGINT))
 		_ = db.server.Wait()
@@ -239,21 +228,13 @@ func (db *Database) Create(t *testing.T, options ...string) *Database {
 	other := &Database{Host: db.Host, Port: db.Port, Password: db.Password, Name: db.Name, t: t, bin: db.bin}
 	name := "db" + strings.ToLower(rand.Text()[:12])
 	other.Query("create database " + name + " template template0 " + strings.Join(options, " "))
+	other.disconnect()
 	other.Name = name
+	t.Cleanup(other.disconnect)
 	return other
 }
 
 // Address returns the connection string, with the password.
 func (db *Database) Address() string {
 	return fmt.Sprintf("postgres://postgres:%s@%s:%s/%s", db.Password, db.Host, db.Port, db.Name)
-}
-
-// Query runs statements as one transaction, and returns the lines that they print.
-func (db *Database) Query(sql string) []string {
-	db.t.Helper()
-	out, err := db.Command("psql", "-X", "-v", "ON_ERROR_STOP=1", "-Atqc", sql).CombinedOutput()
-	if err != nil {
-		db.t.Fatalf("%s: %v\n%s", sql, err, out)
-	}
-	return strings.Split(strings.TrimSuffix(string(out), "\n"), "\n")
 }
