@@ -113,6 +113,19 @@ func TestARecordThatCannotFitIsABadRecord(t *testing.T) {
 	}
 }
 
+func TestARowThatShrinksNeedsRoomForOnlyOneCopy(t *testing.T) {
+	t.Parallel()
+	row := `{"id":1,"v":"a","large":"` + largeText + `"}`
+	for _, text := range []string{row + "\n", "[" + row + "]"} {
+		for _, s := range []format.Settings{{Key: "id", Drop: []string{"large"}}, {Key: "id", Value: "v"}} {
+			topic := newLimitedTopic(t)
+			_, err := topic.run(skippingLimit, text, ingest.Settings{Format: s})
+			topic.Must(err)
+			topic.wantKeys("1")
+		}
+	}
+}
+
 func TestAnInputStaysTheSameUnderAnyLimit(t *testing.T) {
 	t.Parallel()
 	text, more := "{\"id\":1}\n{\"id\":2,\"v\":\""+largeText+"\"}\n{\"id\":3}\n", "{\"id\":4}\n"

@@ -140,7 +140,7 @@ func (s *Settings) skipBytes() int64 {
 	switch {
 	case memory == 0, name == Parquet && mayShrink: // the page is in memory by then
 		return 0
-	case name == NDJSON && hasValuePath: // the line is never copied
+	case name == NDJSON && (hasValuePath || len(s.Drop) > 0): // only what stays of the line is copied
 		return memory.HoldBytes()
 	case name == NDJSON, mayShrink: // white space and escapes shrink, too
 		return memory.ReadBytes()
