@@ -76,7 +76,7 @@ type Settings struct {
 	Null      string               // of Pulsar: what a printed null is, "delete" or "text"
 
 	Ledgers         []int64 // of PulsarOffload: those in the input, in order, if it does not say
-	AllowIncomplete bool    // of PulsarOffload: accept that the end of a ledger, or chunks of a message, are missing
+	AllowIncomplete bool    // accept that offsets, the end of a ledger or chunks of a message are missing; other formats ignore it
 
 	// Value says what the values of the messages are, if they are not taken as they are: Debezium for
 	// its change events. The format Debezium has no others. Otherwise it can be the path of the value
@@ -252,7 +252,6 @@ func (s Settings) Validate() error {
 	refuse(s.Null != "" && name != Pulsar, "format %s prints no null", name)
 	refuse(s.Null != "" && s.Null != nullDeletes && s.Null != nullIsText, "null is %q, want %s or %s", s.Null, nullDeletes, nullIsText)
 	refuse(name != PulsarOffload && len(s.Ledgers) > 0, "format %s has no ledgers", name)
-	refuse(s.AllowIncomplete && s.Unit() != Offsets && s.Unit() != Entries, "format %s cannot be incomplete", name)
 	refuse(slices.ContainsFunc(s.Ledgers, func(n int64) bool { return n < 0 }), "ledgers are %d, want 0 or more", s.Ledgers)
 	refuse(s.MaxLineBytes < 0 || s.MaxLineBytes > math.MaxInt32, "the longest line is %d bytes, want at most %d", s.MaxLineBytes, math.MaxInt32)
 	refuse(s.MaxInflateBytes < 0 || s.MaxInflateBytes > math.MaxInt32, "the largest batch is %d bytes, want at most %d", s.MaxInflateBytes, math.MaxInt32)

@@ -232,7 +232,6 @@ var ErrNotMergeable = Usagef("{merge-partitions} needs a broker of Kafka or Puls
 // CheckFormat returns an error if the options fit no input, whatever its name is and its topic remembers.
 func (o *Options) CheckFormat() error {
 	f := o.Format
-	f.AllowIncomplete = f.AllowIncomplete && !o.Snapshot
 	if f.Unwrapped || f.Unavailable != "" {
 		f.Value = cmp.Or(f.Value, format.Debezium)
 	}

@@ -19,7 +19,6 @@ func (j *job) formatOf(ctx context.Context, f *File) format.Settings {
 	given := j.Format
 	given.Interrupt = func(int64) error { return causeOf(ctx) }
 	given.Name, given.Constants = cmp.Or(given.Name, f.format()), f.folderColumns()
-	given.AllowIncomplete = given.AllowIncomplete && !j.Snapshot
 	return given
 }
 
