@@ -20,9 +20,9 @@ import (
 )
 
 // Under these limits, the row with largeText is skipped unread, is read and then refused, and is added with a warning.
-const skippingLimit, refusingLimit, tightLimit = 24 << 20, 32 << 20, 40 << 20
+const skippingLimit, refusingLimit, tightLimit = 24 << 20, 40 << 20, 56 << 20
 
-var largeText = strings.Repeat("x", 9<<20)
+var largeText = strings.Repeat("x", 13<<20)
 
 type textRow struct {
 	ID string `parquet:"id"`
@@ -116,8 +116,12 @@ func TestARecordThatCannotFitIsABadRecord(t *testing.T) {
 func TestARowThatShrinksNeedsRoomForOnlyOneCopy(t *testing.T) {
 	t.Parallel()
 	row := `{"id":1,"v":"a","large":"` + largeText + `"}`
+	indented := newLimitedTopic(t)
+	_, err := indented.run(skippingLimit, `[{"id":1`+strings.Repeat(" ", len(largeText))+`}]`, ingest.Settings{Format: format.Settings{Key: "id"}})
+	indented.Must(err)
+	indented.wantKeys("1")
 	for _, text := range []string{row + "\n", "[" + row + "]"} {
-		for _, s := range []format.Settings{{Key: "id", Drop: []string{"large"}}, {Key: "id", Value: "v"}} {
+		for _, s := range []format.Settings{{Key: "id", Drop: []string{"large"}}, {Key: "id", Value: "v"}, {Key: "id", DeleteWhen: []string{"v=a"}}} {
 			topic := newLimitedTopic(t)
 			_, err := topic.run(skippingLimit, text, ingest.Settings{Format: s})
 			topic.Must(err)

@@ -85,7 +85,7 @@ var doubtRules = []doubtRule{
 	{DoubtUntimed, ofLog, []settles{by(repairs.Resync)}, resync, "name the event time or set order=position, then " + runRepair},
 	{DoubtInput, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync, "correct the input or the options for reading it, then " + runRepair},
 	{DoubtRejects, ofLog, []settles{by(repairs.Resync), by(repairs.Export)}, resync,
-		"correct the input or the options for reading it, then " + runRepair +
+		"correct the input or the options for reading it, or raise max-memory for a record that did not fit, then " + runRepair +
 			"; or, if the input cannot be edited, send or ingest the corrected rejects, then run `compact acknowledge TOPIC rejected_records`"},
 	{DoubtOtherSource, ofLog, []settles{by(repairs.Resync)}, resync, runRepair},
 

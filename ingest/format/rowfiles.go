@@ -135,12 +135,12 @@ func (r *Reader) openRows(in *bufio.Reader, s *Settings) (format, error) {
 // be larger than a record.
 func (s *Settings) skipBytes() int64 {
 	memory, name := opaque.Unwrap(s.Memory), s.withDefaults().Name
-	hasValuePath := s.hasPaths() && len(s.rules().Value) > 0
-	mayShrink := hasValuePath || !s.hasPaths() || len(s.Drop) > 0 || len(s.DeleteWhen) > 0
+	keepsPart := s.hasPaths() && len(s.rules().Value) > 0 || len(s.Drop) > 0 || len(s.DeleteWhen) > 0
+	mayShrink := keepsPart || !s.hasPaths()
 	switch {
 	case memory == 0, name == Parquet && mayShrink: // the page is in memory by then
 		return 0
-	case name == NDJSON && (hasValuePath || len(s.Drop) > 0): // only what stays of the line is copied
+	case name == NDJSON && keepsPart: // only what stays of the line is copied
 		return memory.HoldBytes()
 	case name == NDJSON, mayShrink: // white space and escapes shrink, too
 		return memory.ReadBytes()

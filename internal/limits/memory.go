@@ -59,11 +59,14 @@ func (m Memory) RecordBytes() int64 { return m.share(leastBaseBytes, leastCopies
 // IncompressibleBytes is RecordBytes for a record that does not compress.
 func (m Memory) IncompressibleBytes() int64 { return m.share(leastBaseBytes, denseCopies) }
 
-// ReadBytes returns the size above which a line or a stored value cannot be read. A line can be longer than its record.
-func (m Memory) ReadBytes() int64 { return m.share(leastBaseBytes, readCopies) }
+// ReadBytes returns the size above which a line, a value of a database or a stored value cannot be read. It is half as much again as
+// RecordBytes, which admits the hex form of any bytes that fit in base64.
+func (m Memory) ReadBytes() int64 {
+	return max(AlwaysFits*leastCopies/readCopies, m.share(leastBaseBytes, readCopies))
+}
 
 // HoldBytes returns the size above which not even one copy of something fits.
-func (m Memory) HoldBytes() int64 { return m.share(leastBaseBytes, 1) }
+func (m Memory) HoldBytes() int64 { return max(m.ReadBytes(), m.share(leastBaseBytes, 1)) }
 
 // share returns the size of which so many copies fill the memory above a base.
 func (m Memory) share(baseBytes, copies int64) int64 {

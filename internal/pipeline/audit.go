@@ -131,6 +131,7 @@ func (c *cycle) audit(ctx context.Context, name string) (result audit.Result, _ 
 		job, err := one.findAudited(ctx, topic, c.sourceOf(name))
 		if err == nil {
 			result, err = audit.Run(ctx, job)
+			err = source.OfComparison(err) // it imports the changes of a database first
 		}
 		if err == nil && job.NoMatch == sourceIsGone && c.board().Last(name, c.sourceOf(name).from, c.Topics.Now()).Cause == lag.GoneCause {
 			err = source.Missing(errors.New(lag.GoneCause + ", so the table may be out of date; `compact status` says what to do"))

@@ -51,16 +51,16 @@ func TestARowOfPostgresThatCannotFit(t *testing.T) {
 			db.Query("create table notes (n int, body text); alter table notes replica identity full; insert into notes values (1, " + large + "), (2, " + large + "), (3, 'c')")
 			s.must(s.sync(tightLimit).Err)
 			db.Query("delete from notes where n = 1")
-			s.must(s.sync(lowLimit).Err)
+			s.must(s.sync(40 << 20).Err) // a row can be read, but not stored
 			wantCount(2)
 
 			// Under this limit not even the digest of a row can be made.
 			db.Query("delete from notes where n = 3; insert into notes values (4, " + large + ")")
 			s.must(s.sync(tightLimit).Err)
 			db.Query("delete from notes where n = 4")
-			r := s.sync(lowLimit / 2)
+			r := s.sync(lowLimit)
 			if r.State == pipeline.Behind { // replication leaves the comparison to the next cycle
-				r = s.sync(lowLimit / 2)
+				r = s.sync(lowLimit)
 			}
 			if !errors.As(r.Err, new(limits.NeedsMemory)) {
 				t.Fatalf("the cycle ends with %v", r.Err)
@@ -126,4 +126,29 @@ func TestARowOfPostgresThatCannotFit(t *testing.T) {
 		s.rejectOne()
 		s.wantRows(docs, "1 3")
 	})
+}
+
+// See TestLargeRecordsAreNeverLostAndTheirAdviceWorks. JSON has bytes in base64, which the stream sends in hex.
+func TestLargeRowsOfPostgresAreNeverLostAndTheirAdviceWorks(t *testing.T) {
+	t.Parallel()
+	server := peers.StartPostgresRelease(t, peers.NewestPostgres, "max_replication_slots=1000")
+	for method, options := range map[string]string{"replication": "publication: lake", "select": "method: select"} {
+		for kind, body := range map[string]string{"text": "%s", "bytea": "decode(%s, 'base64')"} {
+			t.Run(method+" with "+kind, func(t *testing.T) {
+				runMemoryHistories(t, func(t *testing.T) (string, func(sizedRow)) {
+					db := server.Create(t)
+					db.Query("create table t (id text primary key, n text, op text, body " + kind + ", junk text); create publication lake for all tables")
+					return fmt.Sprintf("from: %q, table: public.t, %s", db.Address(), options), func(r sizedRow) {
+						if r.Op == "D" {
+							db.Query(fmt.Sprintf("delete from t where id = '%s'", r.ID))
+							return
+						}
+						text := fmt.Sprintf("repeat('x', %d)", len(r.Body))
+						db.Query(fmt.Sprintf(`insert into t values ('%s', '%s', '', %s, repeat('x', %d))
+							on conflict (id) do update set n = excluded.n, body = excluded.body, junk = excluded.junk`, r.ID, r.N, fmt.Sprintf(body, text), len(r.Junk)))
+					}
+				})
+			})
+		}
+	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
@@ -29,7 +30,7 @@ import (
 // A record with largeText cannot fit into lowLimit. Under tightLimit it is tried, although it is not safe.
 const lowLimit, tightLimit = 32 << 20, 48 << 20
 
-var largeText = strings.Repeat("x", 9<<20)
+var largeText = strings.Repeat("x", 13<<20)
 
 // limitedSync is a sync file with one source, whose memory limit and options change.
 type limitedSync struct {
@@ -74,7 +75,12 @@ func (s *limitedSync) sync(limit int64) (result pipeline.Result) {
 func (s *limitedSync) repair(limit int64) (result Result) {
 	s.Helper()
 	job := Job{File: s.file(limit), Env: s.env, Memory: limit, Announce: func(string, Step) {}, Confirm: func(string) error { return nil }}
-	s.must(job.Run(s.Context(), s.topic, func(r Result) { result = r }))
+	job.Choose = func(error) resync.Missing { return "" }
+	s.must(job.Run(s.Context(), s.topic, func(r Result) {
+		if r.Topic == s.topic {
+			result = r
+		}
+	}))
 	return result
 }
 

@@ -82,10 +82,6 @@ type Env struct {
 
 // RejectsOf keeps the rejects of an import as those of another topic, in the store of Env. Without a Topic they are dropped.
 type RejectsOf struct {
-	// NeedsAll makes a record that cannot fit into the memory an error. The topic may have it from a run with more memory, so
-	// an import without it is no basis for a comparison.
-	NeedsAll bool
-
 	Topic *manifest.Topic
 	Env   Env
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/appender"
 	"github.com/ledgerfold/ledgerfold/internal/decode/mapping"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
+	"github.com/ledgerfold/ledgerfold/internal/util/opaque"
 	"github.com/ledgerfold/ledgerfold/internal/util/option"
 	"github.com/ledgerfold/ledgerfold/internal/util/shell"
 	"github.com/ledgerfold/ledgerfold/manifest"
@@ -42,6 +44,15 @@ func (t *Import) ReadOnlyOnce(s *ingest.Settings) {
 	}
 }
 
+// OfComparison returns an error of an import as that of a resync or an audit. These need every record, so one that cannot fit into the
+// memory is no ingest.ErrBadRecord there: rejects would not get them past it.
+func OfComparison(err error) error {
+	if bad, isBad := errors.AsType[*format.Error](err); isBad && errors.As(err, new(limits.NeedsMemory)) {
+		bad.IsRecord = false
+	}
+	return err
+}
+
 // way returns what the options say of how an input is read.
 func (t *Import) way(given format.Settings) reading.Way {
 	w := reading.WayOf(given)
@@ -70,7 +81,7 @@ func (t *Import) settingsFor(ctx context.Context, given format.Settings, choice 
 			}
 			return t.rejects.keep(ctx, list)
 		}
-		if other := t.Env.RejectsOf; other != nil && other.NeedsAll {
+		if t.Env.ResyncOf != nil { // the topic may have a record from a run with more memory
 			s.Reject = appender.RequireValues(s.Reject, errors.New("the comparison needs every record"))
 		}
 	}
@@ -100,6 +111,7 @@ func (t *Import) FormatFor(ctx context.Context, given format.Settings, w reading
 			WithHint("add {registry %s}", shell.Quote(w.Registry))
 	}
 	f = w.In(given)
+	f.Memory = opaque.Wrap(limits.MemoryOf(ctx))
 	f.MayBeUTF8 = f.Encoding != given.Encoding
 	f.MayHaveDecimalPoints = given.DecimalMark == "" && f.DecimalMark == "comma"
 	f.BytesByContent, f.NoNullKeys = t.Saved.Late, !t.Saved.Late

@@ -70,8 +70,9 @@ const (
 
 // The hints of limits.NeedsMemory.
 const (
-	hintMemory      option.Text = "no data is lost, and earlier commits are kept. Give this and later commands on the topic that much memory, also in their container, and run again"
-	hintLargeRecord option.Text = ". Or add {rejects FILE} to go on without such records; their values are not kept"
+	hintMemory      option.Text = "earlier commits are kept. Give this and later commands on the topic that much memory, also in their container, and run again"
+	hintLargeRecord option.Text = ". Or add {rejects FILE} to go on without such records; their values are not kept, so Pulsar and pipes also need {allow-incomplete}"
+	hintLargeRow    option.Text = ". Or shrink or delete that row in its source; a history still has it then"
 )
 
 // outcomes give each error that callers can tell apart its exit code, and a hint: is the
@@ -106,7 +107,7 @@ var outcomes = []struct {
 	{resync.ErrRefused, Corrupt, "the resync has changed no row"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
-	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how. A record that did not fit into the memory must come from its source again, under a higher limit"},
+	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how. If a record did not fit into the memory, copy it from its source instead and raise the limit; with a sync file, raise the limit and run `compact repair`"},
 	{source.ErrKeyChanged, Corrupt, "the events before this one were added, and no row is there twice; see docs/reference/primary-keys.md"},
 	{ingest.ErrBadRecord, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again, or add {rejects FILE} to set bad records aside and continue"},
 	{ingest.ErrBadInput, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again"},
@@ -207,10 +208,13 @@ func outcomeOf(err error) (Code, string) {
 	if absent := (missing{}); errors.As(err, &absent) || errors.Is(err, source.ErrMissing) {
 		return NotFound, ""
 	}
-	if errors.As(err, new(limits.NeedsMemory)) {
+	if memory, ok := errors.AsType[limits.NeedsMemory](err); ok {
 		hint := hintMemory
-		if errors.Is(err, ingest.ErrBadRecord) {
+		switch {
+		case errors.Is(err, ingest.ErrBadRecord):
 			hint += hintLargeRecord
+		case memory.What == limits.StoredValue:
+			hint += hintLargeRow
 		}
 		return Corrupt, hint.Spell(option.StyleOf(err))
 	}

@@ -26,6 +26,9 @@ func OpenJSON(t Text, textOnly bool) File {
 			b.sets = []bytemask.Set{lineFeeds: bytemask.Of('\n')}
 			return &jsonLines{buffer: b, textOnly: textOnly}
 		default:
+			if b.SkipBytes > 0 { // an indented object can be mostly white space
+				b.SkipBytes = b.Memory.HoldBytes()
+			}
 			return &jsonStream{buffer: b, scanner: newScanner()}
 		}
 	}

@@ -59,9 +59,8 @@ func (r *importer) addRow(ctx context.Context, omission *format.Omission) error 
 	return appender.Refuse(ctx, r.run, &rejected, bad)
 }
 
-// withRemedy adds the key of a bad row to its error, and the ways out.
+// withRemedy adds the key of a bad row to its error, and what to do in the database. The hints of the programs name rejects.
 func (r *importer) withRemedy(cause error) error {
-	const orReject = "set such rows aside with rejects"
 	correct := "; correct the row"
 	if errors.As(cause, new(limits.NeedsMemory)) {
 		correct = ". Without more memory, delete or shrink the row"
@@ -69,11 +68,11 @@ func (r *importer) withRemedy(cause error) error {
 	err := fmt.Errorf("in the row with the key %.100q, %w", r.key, cause)
 	switch {
 	case r.IsGone():
-		return fmt.Errorf("%w; add the topic to exclude, or %s", err, orReject)
+		return fmt.Errorf("%w; add the topic to exclude, or set such rows aside with rejects", err)
 	case r.state.cursor == nil, r.feed.method == bySelect: // the next cycle reads the row as it is then
-		return fmt.Errorf("%w%s, or %s", err, correct, orReject)
+		return fmt.Errorf("%w%s", err, correct)
 	case r.state.keepsAll, r.checkResync(r.run.Version(), r.drop) != nil: // the slot keeps the change, and no resync can pass it
-		return fmt.Errorf("%w; to go on without this change, %s", err, orReject)
+		return fmt.Errorf("%w; to go on without this change, set such rows aside with rejects", err)
 	}
-	return fmt.Errorf("%w%s and run %w, or %s", err, correct, commandline.Resync(r.Topic), orReject)
+	return fmt.Errorf("%w%s and run %w", err, correct, commandline.Resync(r.Topic))
 }

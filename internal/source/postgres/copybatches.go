@@ -197,8 +197,11 @@ func (c *partCopy) flush(ctx context.Context) error {
 func (c *partCopy) startBatch() {
 	chunk, each := c.filling, c.messageOf(nil, nil)
 	batching := c.batching()
+	allFit := int64(len(chunk.data)) <= c.memory.IncompressibleBytes()/2 // otherwise addEach checks each row
 	c.making.Start(0, func() *batchChunk {
-		chunk.makeBatch(c.layout, c.fields, each, batching)
+		if allFit {
+			chunk.makeBatch(c.layout, c.fields, each, batching)
+		}
 		return chunk
 	})
 	c.filling = new(batchChunk)

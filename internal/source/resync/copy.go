@@ -57,7 +57,6 @@ func NewCopy(ctx context.Context, env source.Env, match *source.Match, t *manife
 	}
 	r.scratch = s
 	c.scratch, s.env.Omit = s, nil
-	s.env.RejectsOf.NeedsAll = true
 	if base.ErasedIn > 0 && !base.IsEventTable() {
 		s.env.Omit = s.sieve.omits
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/appender/doubt"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/util/conflict"
@@ -282,7 +283,7 @@ func (r *run) findErased(ctx context.Context, s *sieve, binding *source.Rebindin
 	s.isFirst = true
 	_, err = first.fill(ctx)
 	s.isFirst = false
-	if errors.Is(err, ingest.ErrBadInput) {
+	if errors.Is(err, ingest.ErrBadInput) && !errors.As(err, new(limits.NeedsMemory)) {
 		return nil // the topic could not read beyond this place either
 	}
 	return err
@@ -336,7 +337,7 @@ func (s *scratch) fill(ctx context.Context) (*manifest.Manifest, error) {
 	s.hasRekeyed = s.hasRekeyed || added.Rekeyed > 0
 	s.keyChange = cmp.Or(added.KeyChange, s.keyChange)
 	if err != nil && !errors.Is(err, ingest.ErrRejected) {
-		return nil, err
+		return nil, source.OfComparison(err)
 	}
 	s.match.Options.ResetReading = false
 	return s.topic.Latest(ctx)

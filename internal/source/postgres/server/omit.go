@@ -11,18 +11,8 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 )
 
-// A value of Postgres can have 1 GB, and all tables share one stream. So a value that cannot fit into the memory limit is discarded
+// A value of Postgres can have 1 GB, and all tables share one stream. So a value that cannot be read within the memory limit is discarded
 // while it arrives, and a short marker takes its place in the row. Only the table that would store it then has a bad record.
-
-// valueLimits are the sizes in bytes above which a value is omitted. A row without a key is identified by a digest of its values,
-// which takes less memory than storing them. Such a row may have been stored under a higher limit, and must still be found.
-type valueLimits struct {
-	toStore    int64
-	toIdentify int64 // for the old row of a change, and for the scan of a table without a key
-}
-
-// SetKeyless says whether the next scans read a table without a key; see valueLimits.
-func (c *Conn) SetKeyless(isKeyless bool) { c.messages.isKeyless = isKeyless }
 
 // omittedPrefix begins the marker, and the size of the value follows in digits. No text of Postgres has a NUL. The marker is ASCII, so it
 // needs no conversion, and its first byte is rare in binary values, so a search for it is fast.
@@ -43,15 +33,15 @@ func (r Rows) MayHaveOmitted() bool { return bytes.Contains(r, omittedPrefix) }
 
 // omitter copies one message, and replaces its values above a size by markers. After an error it does nothing.
 type omitter struct {
-	in   *io.LimitedReader // has the rest of the message
-	most valueLimits
-	out  []byte
-	err  error
+	in        *io.LimitedReader // has the rest of the message
+	mostBytes int64             // of a value
+	out       []byte
+	err       error
 }
 
 // withoutLargeValues reads a DataRow, or a CopyData of a stream, that has a size.
-func withoutLargeValues(in io.Reader, size int, most valueLimits) ([]byte, error) {
-	o := &omitter{in: &io.LimitedReader{R: in, N: int64(size)}, most: most}
+func withoutLargeValues(in io.Reader, size int, mostBytes int64) ([]byte, error) {
+	o := &omitter{in: &io.LimitedReader{R: in, N: int64(size)}, mostBytes: mostBytes}
 	if o.copy(headerBytes)[0] == dataRow {
 		o.copyDataRow()
 	} else {
@@ -67,7 +57,7 @@ func withoutLargeValues(in io.Reader, size int, most valueLimits) ([]byte, error
 
 func (o *omitter) copyDataRow() {
 	for range binary.BigEndian.Uint16(o.copy(countBytes)) {
-		o.copyValue(o.most.toStore)
+		o.copyValue()
 	}
 }
 
@@ -80,22 +70,19 @@ func (o *omitter) copyChange() {
 	}
 	o.copy(oidBytes)
 	for o.in.N > 0 && o.err == nil {
-		mostBytes := o.most.toIdentify
-		if isNew := o.copy(1)[0] == 'N'; isNew {
-			mostBytes = o.most.toStore
-		}
+		o.copy(1) // whether the row is old or new
 		for range binary.BigEndian.Uint16(o.copy(countBytes)) {
 			if o.copy(1)[0] == 't' {
-				o.copyValue(mostBytes)
+				o.copyValue()
 			}
 		}
 	}
 }
 
 // copyValue copies a length, which is -1 for null, and the bytes behind it.
-func (o *omitter) copyValue(mostBytes int64) {
+func (o *omitter) copyValue() {
 	size := int64(int32(binary.BigEndian.Uint32(o.copy(lengthBytes))))
-	if size <= mostBytes || size > o.in.N {
+	if size <= o.mostBytes || size > o.in.N {
 		o.copy(max(size, 0))
 		return
 	}

@@ -15,14 +15,12 @@ import (
 
 const testValueBytes = 100
 
-var testLimits = valueLimits{toStore: testValueBytes, toIdentify: 2 * testValueBytes}
-
 var fitting, tooLarge = bytes.Repeat([]byte("t"), testValueBytes), bytes.Repeat([]byte("t"), 200<<10)
 
 func TestAScanOmitsOnlyTheValuesThatCannotFit(t *testing.T) {
 	values := [][]byte{[]byte("1"), tooLarge, nil, fitting}
 	row := encoded(t, nil, &pgproto3.DataRow{Values: values})
-	messages := newMessageReader(iotest.HalfReader(bytes.NewReader(slices.Concat(row, row))), testLimits)
+	messages := newMessageReader(iotest.HalfReader(bytes.NewReader(slices.Concat(row, row))), testValueBytes)
 	var got [][]byte
 	var err error
 	messages.divertRows(func() { _, err = io.ReadAll(messages) }, func(rows Rows, _ int) {
@@ -53,7 +51,7 @@ func TestAStreamOmitsOnlyTheValuesThatCannotFit(t *testing.T) {
 	other := slices.Concat(head, []byte("M"), fitting)
 	stream := encoded(t, encoded(t, nil, &pgproto3.CopyData{Data: other}), &pgproto3.CopyData{Data: update})
 	receiver := func(stream []byte) func() ([]byte, error) {
-		frontend := pgproto3.NewFrontend(newMessageReader(bytes.NewReader(stream), testLimits), io.Discard)
+		frontend := pgproto3.NewFrontend(newMessageReader(bytes.NewReader(stream), testValueBytes), io.Discard)
 		return func() ([]byte, error) {
 			m, err := frontend.Receive()
 			if err != nil {
