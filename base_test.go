@@ -56,6 +56,7 @@ func (a *agingTopic) stores(text string) bool {
 
 // No time within the retention may be refused here, whatever expires.
 func TestTimeTravelWorksThroughoutTheRetention(t *testing.T) {
+	tier.Slow(t)
 	isWhole := tier.IsSecond(t)
 	for i, rule := range []string{"fold=last", "fold=first", "fold=partial", "fold=all", "order=event_time"} {
 		ttls := []string{"forever", "5d", "15d"}

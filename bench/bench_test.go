@@ -41,6 +41,7 @@ func TestBenchmarks(t *testing.T) {
 
 // The rows are enough for the lists of a manifest to have nodes, and for a key index to have several pages.
 func TestCountsKeepTheirBounds(t *testing.T) {
+	tier.Slow(t)
 	rounds = 1
 	for name, rows := range map[string]string{"growth": "2000", "news": "30000", "incremental": "10000", "requests": "10000", "small-job": "32000"} {
 		var out bytes.Buffer

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -19,6 +20,7 @@ import (
 // TestManyKeys folds so many keys that a join has several partitions, with and without an
 // older segment, and compares what is left with a map.
 func TestManyKeys(t *testing.T) {
+	tier.Slow(t)
 	const keys = 14_000
 	for _, order := range []string{"position", "event_time"} {
 		w := newWorld(t, "order="+order, "tombstone_retention=forever")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/count"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -22,6 +23,7 @@ func (w *world) originals() []*manifest.Segment {
 // TestOriginalsFollowTheirBytes ingests each minute, and compacts now and then. All rows stay, in
 // few segments. A trim leaves none that is older than the retention and an eighth of it.
 func TestOriginalsFollowTheirBytes(t *testing.T) {
+	tier.Slow(t)
 	const ingests, each = 500, 20
 	w := newWorld(t, "retention=8h")
 	counted := count.New(w.Store)
@@ -94,6 +96,7 @@ func TestADamagedOriginalIsNotRolledUp(t *testing.T) {
 
 // A lifecycle rule of the bucket deletes the oldest objects, and an accident any.
 func TestLostOriginalsCostFewRequests(t *testing.T) {
+	tier.Slow(t)
 	const n = 400
 	for _, c := range []struct {
 		name               string

@@ -61,6 +61,7 @@ func (w *world) doRounds(topic *manifest.Topic, tasks int, hashes bool) Result {
 }
 
 func TestAShuffleFoldsAsAJoinDoes(t *testing.T) {
+	tier.Slow(t)
 	rules := []string{"order=event_time", "fold=partial", "fold=last", "fold=first", "fold=all"}
 	for _, rule := range rules[:tier.Rounds(t, 2, len(rules), len(rules))] {
 		var worlds [3]*world
@@ -105,6 +106,7 @@ func (w *world) counted() (topic *manifest.Topic, data, indexes *atomic.Int64) {
 
 // An original is opened twice. Its keys are read once, and one more read sees that the moved file is whole.
 func TestAShuffleReadsEachOriginalAsOftenInAnyBacklog(t *testing.T) {
+	tier.Slow(t)
 	for _, originals := range []int{4, 40} {
 		for _, tasks := range []int{0, 8} {
 			w := newPagelessWorld(t, originals)

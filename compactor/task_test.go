@@ -208,6 +208,7 @@ func TestAPlanThatWasOvertakenIsRefused(t *testing.T) {
 // A run that was killed at its commit is resumed: what it has written is not written again.
 // If a checkpoint is damaged, the next run begins anew.
 func TestAKilledRunIsResumed(t *testing.T) {
+	tier.Slow(t)
 	whole := wideWorld(t)
 	all := whole.run()
 	killed := func() *world {

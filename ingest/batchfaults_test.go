@@ -75,6 +75,7 @@ func TestEachRowOfBatchesIsInOnceWhicheverCallFails(t *testing.T) {
 
 // A run compares the first 2^19 lines that its source has counted one by one. It passes the others as batches, too.
 func TestBatchesThatAKilledRunHasAddedAreCheckedAndPassedOver(t *testing.T) {
+	tier.Slow(t)
 	const count = 640_000
 	file := []byte("id\n")
 	for i := range count {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
@@ -19,6 +20,7 @@ import (
 // about what is in; then late requests land, and the same input is run again
 // on a store that works. Each line must be in exactly once.
 func TestEachLineIsInOnceWhateverTheStoreDoes(t *testing.T) {
+	tier.Slow(t)
 	sequenced := func(i int) string { return fmt.Sprintf(`{"value":"%d","producer":"p","sequence":"%d"}`, i, i) }
 	plain := func(i int) string { return fmt.Sprintf(`{"value":"%d"}`, i) }
 	placed := func(i int) string { return fmt.Sprintf(`{"id":"0:%d","value":"%d"}`, i, i) }

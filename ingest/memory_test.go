@@ -15,6 +15,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -71,6 +72,7 @@ func (l *limitedTopic) wantKeys(want string) {
 }
 
 func TestARecordThatCannotFitIsABadRecord(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		format.Settings
@@ -114,6 +116,7 @@ func TestARecordThatCannotFitIsABadRecord(t *testing.T) {
 }
 
 func TestARowThatShrinksNeedsRoomForOnlyOneCopy(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	row := `{"id":1,"v":"a","large":"` + largeText + `"}`
 	indented := newLimitedTopic(t)
@@ -195,6 +198,7 @@ func TestAParquetPageIsRefusedOnlyIfItCannotBeHeld(t *testing.T) {
 }
 
 func TestEachLargeValueGetsASegmentOfItsOwn(t *testing.T) {
+	tier.Slow(t)
 	var text strings.Builder
 	for i := range 3 {
 		fmt.Fprintf(&text, "{\"id\":%d,\"v\":%q}\n", i, strings.Repeat("x", 9<<20))

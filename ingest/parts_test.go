@@ -92,6 +92,7 @@ func TestSegmentsThatAreOvertakenTogetherAreAddedAgain(t *testing.T) {
 }
 
 func TestAFailedPutOfOneSegmentLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	for _, put := range []int64{0, 1, 3, 6} {
 		tier.Bubble(t, func(t *testing.T) {
 			w, lines := newWorld(t, "segment_bytes=4MiB"), partLines()

@@ -20,6 +20,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/ingest/ndjson"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -654,6 +655,7 @@ func TestLedgersByteByByte(t *testing.T) {
 
 // TestABombInALedgerIsRefused has entries that hold much, or say that they do.
 func TestABombInALedgerIsRefused(t *testing.T) {
+	tier.Slow(t)
 	zeros := strings.Repeat("\x00", 64<<20)
 	packed := func(codec int, payload []byte) []byte {
 		return offloaded(1<<30, entry(sentBy("p", 0).with(8, codec).with(9, 64<<20), string(payload)))

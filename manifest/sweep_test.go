@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
@@ -248,6 +249,7 @@ var faultsOf = map[fault.Verb][]fault.Fault{
 // operation that succeeds has answered and done the same as without a fault. After one that
 // fails, the next try succeeds, and the result is the same.
 func TestNoFaultMakesAWrongAnswer(t *testing.T) {
+	tier.Slow(t)
 	start := sweepStart(t)
 	for _, op := range operations {
 		t.Run(op.name, func(t *testing.T) {

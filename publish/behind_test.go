@@ -9,12 +9,14 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
 
 // With a spare core, one batch is written while the next is built.
 func TestAFileOfManyBatchesIsTheSameOnAnyNumberOfCores(t *testing.T) {
+	tier.Slow(t)
 	topic := testtopic.New(t, "columns=detect")
 	var messages []string
 	for i := range 60_000 {

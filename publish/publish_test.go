@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/delta"
 	"github.com/ledgerfold/ledgerfold/internal/test/tabletest"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/publish"
@@ -94,6 +95,7 @@ func TestAPurgeComparesNoClocks(t *testing.T) {
 	tabletest.APurgeComparesNoClocks(t, deltaTables)
 }
 func TestAnOvertakenRunLeavesNoErasedKey(t *testing.T) {
+	tier.Slow(t)
 	tabletest.AnOvertakenRunLeavesNoErasedKey(t, deltaTables)
 }
 

@@ -295,6 +295,13 @@ func (h *history) checkVersion(v manifest.Version) {
 				h.t.Fatalf("version %d: get %q is %+v, want %+v", v, key, got, want)
 			}
 		}
+		peeked, err := r.Peek(ctx, allKeys, func(string) bool { return true })
+		h.Must(err)
+		for i, value := range peeked {
+			if value != nil && string(value) != string(found[i].V.Value) {
+				h.t.Fatalf("version %d: a peek at %q gives %q, want nothing or %q", v, allKeys[i], value, found[i].V.Value)
+			}
+		}
 	}
 	for from := h.kept; from <= v; from++ {
 		if h.versions[from] != nil {

@@ -60,6 +60,7 @@ func randomLines(r *rand.Rand, kinds [][]string) (lines []string) {
 
 // The reference is a scan with _rest of layout=rows, which is built from JSON by the code of tables.
 func TestEachLayoutGivesTheColumnsOfTables(t *testing.T) {
+	tier.Slow(t)
 	fit, unfit := 0, 0
 	for seed := range tier.Depth(t, 12, 150) {
 		r := rand.New(rand.NewPCG(uint64(seed), 1))

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/file"
 	"github.com/ledgerfold/ledgerfold/scan"
@@ -59,6 +60,7 @@ func startWorker(t *testing.T, store string, split scan.Split) (finish func() []
 }
 
 func TestSplitsGiveEachRowOnceFromProcessesDuringCompactionAndGC(t *testing.T) {
+	tier.Slow(t)
 	for name, options := range map[string][]scan.Option{"pinned": nil, "replayed": {scan.Unpinned()}} {
 		t.Run(name, func(t *testing.T) {
 			ctx, folder := t.Context(), t.TempDir()

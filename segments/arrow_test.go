@@ -469,6 +469,7 @@ func TestGoodFilesReadAsArrowReadsThem(t *testing.T) {
 
 // TestArrowBoundsHold has bodies, dictionaries and bombs that are too large.
 func TestArrowBoundsHold(t *testing.T) {
+	tier.Slow(t)
 	rows := make([]Message, 64)
 	for i := range rows {
 		rows[i] = Message{Position: At(0, int64(i)), BatchSize: 1, Key: []byte{1}, Value: make([]byte, 1<<20)}

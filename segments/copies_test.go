@@ -9,6 +9,8 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"pgregory.net/rapid"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // copyRows writes some rows of a segment into a new one, a few reads after each other. It returns how many came in batches.
@@ -35,6 +37,7 @@ func copyRows(t rapid.TB, from *stored, picked []uint32, w *Writer, copies Copie
 
 // The rows have all kinds of headers, and values of any shape.
 func TestRowsThatAreCopiedByColumnsStayTheSame(t *testing.T) {
+	tier.Slow(t)
 	inBatches := 0
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // plainRows is n rows with keys of 7 bytes and values of 400.
@@ -31,6 +33,7 @@ func plainRows(n int) []Message {
 // TestAHeaderReadLeavesPayloadsAlone counts the bytes and reads of a scan of
 // headers, of one row, and of one key.
 func TestAHeaderReadLeavesPayloadsAlone(t *testing.T) {
+	tier.Slow(t)
 	rows := plainRows(100000)
 	for _, c := range compressions() {
 		t.Run(string(c), func(t *testing.T) {

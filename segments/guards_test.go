@@ -31,6 +31,7 @@ var arrowGuards = []string{
 // TestMutationsReachEveryGuardOfArrow damages each word of small files in turn. Mutations at random
 // places mostly hit values, and miss the few bytes that a guard looks at.
 func TestMutationsReachEveryGuardOfArrow(t *testing.T) {
+	tier.Slow(t)
 	seeds, _ := arrowSeeds(t)
 	footerOnly, err := os.ReadFile("testdata/javascript.arrow")
 	if err != nil {

@@ -143,6 +143,7 @@ func readsBackInAllWays(t rapid.TB, s *stored, rows []Message, rnd *rand.Rand) {
 }
 
 func TestShreddedValuesComeBackByteForByte(t *testing.T) {
+	tier.Slow(t)
 	tier.FirstChecks(t, 40)
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")

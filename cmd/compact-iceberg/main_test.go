@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/pagetest"
 	"github.com/ledgerfold/ledgerfold/cmd/internal/reader"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
@@ -24,5 +25,6 @@ func TestTheCommandsOfTheIcebergPageWork(t *testing.T) {
 }
 
 func TestStatusShowsTheAgeOfEachTable(t *testing.T) {
+	tier.Slow(t)
 	testscript.Run(t, testscript.Params{Files: []string{"testdata/status.txtar"}, RequireExplicitExec: true})
 }

@@ -22,11 +22,13 @@ import (
 
 // The other stores of releases are tested in cmd/internal/cases. These need all three programs.
 func TestTheStoreOfRelease020WithAnIcebergTableOpensWhole(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	releasetest.Unpack(t, "0.2.0-more").Replay()
 }
 
 func TestTheStoreOfRelease030OpensWholeAndGoesOnSyncing(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	withSources(t, releasetest.Unpack(t, "0.3.0")).Replay()
 }

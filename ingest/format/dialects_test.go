@@ -150,6 +150,7 @@ func writeEvents(_ *rand.Rand, table []row, s *settings) string {
 
 // The inputs of a topic come in a random order, and each gets the spelling that the first has left.
 func TestATableHasTheSameKeysAndRowsInEachFormatAndDialect(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Rounds(t, 15, 40, 1000)) {
 		d := rand.New(rand.NewPCG(seed, 0))
 		n := 1 + d.IntN(20)

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -101,6 +102,7 @@ func TestNearlyEveryLookupIsOneRead(t *testing.T) {
 }
 
 func TestDamageIsNeverAWrongAnswer(t *testing.T) {
+	tier.Slow(t)
 	digests := randomDigests(1, 100, 1<<60)
 	s := store([][]segments.Digest{digests}, 1<<20)
 	body := s.shards[0].Source.(memory).body

@@ -15,12 +15,14 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
 	"github.com/ledgerfold/ledgerfold/internal/pipeline"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/fault"
 )
 
 func TestAnAuditAccountsForPendingChangesUnderEachSetting(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, set := range []string{
 		"fold: last", "fold: first", "fold: partial", "fold: all", "layout: rows", "table_mode: copy-on-write", "min_lag: 1h", "schema: 'n long'", "columns: detect",

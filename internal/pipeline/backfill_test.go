@@ -150,6 +150,7 @@ func (s *randomSource) text() string {
 
 // The oracle is a second store that imports the same bucket by ordinary cycles.
 func TestABackfillEqualsAnOrdinaryImport(t *testing.T) {
+	tier.Slow(t)
 	for seed := range cmp.Or(*backfillSeeds, tier.Rounds(t, 2, 12, 60)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -471,6 +472,7 @@ func TestABackfillEndsAtRecordsThatNeedEarlierOnes(t *testing.T) {
 
 // Each task sees only its own rows, but the topic and its table must be those of a reader that has seen all.
 func TestWhatTheFirstRowsDecideHoldsForAllSplits(t *testing.T) {
+	tier.Slow(t)
 	lines := func(header string, row func(i int) string) string {
 		text := []byte(header)
 		for i := range 30_000 {

@@ -126,6 +126,7 @@ sources: [{from: s3://in/hangs/}, {from: s3://in/long/}, {from: s3://in/short/}]
 }
 
 func TestAFileThatIsRemovedBetweenTwoOfItsTurnsRaisesADoubt(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		cyclesBefore int
 		doubts       []manifest.DoubtKind

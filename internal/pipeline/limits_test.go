@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/syncfile"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // repeated returns n copies of a format, in which %[1]d counts from 1 and %[2]d from 0.
@@ -19,6 +20,7 @@ func repeated(n int, format string) string {
 }
 
 func TestAFileBeyondALimitIsRefused(t *testing.T) {
+	tier.Slow(t)
 	const (
 		first    = "x-0: &a0 {key: id}\n"
 		source   = "sources: [{from: a}]\n"

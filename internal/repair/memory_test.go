@@ -22,6 +22,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/resync"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -138,6 +139,7 @@ func (s *limitedSync) rows(topic string) (keys []string) {
 }
 
 func TestARepairWithMoreMemoryAddsTheRejectedRowOfAnExport(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	name, written := filepath.Join(t.TempDir(), "export.csv"), time.Now().Add(-time.Hour)
 	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id, snapshot: true", name)
@@ -168,6 +170,7 @@ func TestAnAuditThatCannotReadARowDoesNotCallItWrong(t *testing.T) {
 }
 
 func TestARecordThatDoesNotCompressNeedsMoreMemory(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	noise := make([]byte, len(largeText)*3/4)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/objstore/doctor"
 	"github.com/ledgerfold/ledgerfold/objstore/retry"
@@ -104,6 +105,7 @@ func TestOnlyTheLastRequestOfAPutIsConditional(t *testing.T) {
 // Errors mean what they should, and each request is sent once: a client that repeats
 // one would report its own object as that of another writer. No error has a secret.
 func TestEveryRefusalHasItsOutcome(t *testing.T) {
+	tier.Slow(t)
 	eachClient(t, func(t *testing.T, service *service, s objstore.Store) {
 		for _, c := range []struct {
 			status int
@@ -193,6 +195,7 @@ func TestOtherAnswersAreErrorsWithoutSecrets(t *testing.T) {
 // An object was created and the answer lost. The outcome is unknown to the store, and
 // known after a retry.
 func TestALostAnswerIsUnknownAndARetryFindsOut(t *testing.T) {
+	tier.Slow(t)
 	eachClient(t, func(t *testing.T, service *service, s objstore.Store) {
 		lost := map[string]answerer{
 			"500": func(w http.ResponseWriter, r *http.Request) bool {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold"
 	"github.com/ledgerfold/ledgerfold/compactor"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -44,6 +45,7 @@ func page200(kind, body string) answerer {
 }
 
 func TestAPageIsNoReplyOfAStore(t *testing.T) {
+	tier.Slow(t)
 	eachClient(t, func(t *testing.T, service *service, s objstore.Store) {
 		for what, answer := range pages {
 			for name, call := range calls {
@@ -65,6 +67,7 @@ func TestAPageIsNoReplyOfAStore(t *testing.T) {
 
 // A collection finds the tags by a listing. Any one of its requests gets a list of buckets.
 func TestACollectionThatGetsAPageKeepsWhatATagNeeds(t *testing.T) {
+	tier.Slow(t)
 	ctx, service := t.Context(), newService(t)
 	check := func(err error) {
 		t.Helper()

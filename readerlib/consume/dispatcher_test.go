@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -17,6 +18,7 @@ import (
 // a plain record of what became of each message. Messages of a key must be processed in
 // order, no worker may wait in vain, and in the end every message is finished.
 func TestEveryHistoryKeepsTheOrderOfKeys(t *testing.T) {
+	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := &history{t: t}
 		h.settings = Settings{

@@ -14,6 +14,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // stretch is how the batches of a column are made for a while.
@@ -70,6 +72,7 @@ func (s stretch) next(r *rand.Rand, rows int) (texts, numbers arrow.Array, texts
 
 // The values change their kind between batches, so chunks pass through all their states, and the second column stops being a copy of the first.
 func TestAnyBatchesAreReadAsTheyWereWritten(t *testing.T) {
+	tier.Slow(t)
 	fields := []arrow.Field{{Name: "key", Type: arrow.BinaryTypes.String}, {Name: "id", Type: arrow.BinaryTypes.String}, {Name: "n", Type: arrow.PrimitiveTypes.Int64}}
 	mixedChunks := 0
 	for seed := range uint64(40) {

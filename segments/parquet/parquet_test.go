@@ -170,6 +170,7 @@ func TestTheColumnsAreThoseOfASegment(t *testing.T) {
 // TestRowGroupsAreBounded writes more than fits into one, and a message that is
 // larger than one should be.
 func TestRowGroupsAreBounded(t *testing.T) {
+	tier.Slow(t)
 	var list []segments.Message
 	for i := range 60 {
 		list = append(list, segments.Message{Position: segments.At(0, int64(i)), BatchSize: 1, Value: make([]byte, 1<<20)})

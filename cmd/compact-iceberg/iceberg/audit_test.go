@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/compact-iceberg/iceberg"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
@@ -105,6 +106,7 @@ func (a *audited) plant(fault func(c *publish.Change, first *publish.File, write
 }
 
 func TestAnAuditFindsPlantedFaults(t *testing.T) {
+	tier.Slow(t)
 	type fault = func(*publish.Change, *publish.File, func(...string) *publish.File)
 	replace := func(rows ...string) fault {
 		return func(c *publish.Change, first *publish.File, write func(...string) *publish.File) {

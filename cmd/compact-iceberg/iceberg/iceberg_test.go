@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/cmd/internal/compact"
 	"github.com/ledgerfold/ledgerfold/internal/jobs/icebergmeta"
 	"github.com/ledgerfold/ledgerfold/internal/test/tabletest"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 	"github.com/ledgerfold/ledgerfold/publish"
 )
@@ -58,7 +59,10 @@ func TestEnginesReadWhatReadersRead(t *testing.T) { tabletest.Compare(t, iceberg
 func TestTheTableIsACompactedVersion(t *testing.T) {
 	tabletest.TheTableIsACompactedVersion(t, icebergTables)
 }
-func TestOldFilesAreCollected(t *testing.T) { tabletest.OldFilesAreCollected(t, icebergTables) }
+func TestOldFilesAreCollected(t *testing.T) {
+	tier.Slow(t)
+	tabletest.OldFilesAreCollected(t, icebergTables)
+}
 func TestATableOfAnotherTopicIsKept(t *testing.T) {
 	tabletest.ATableOfAnotherTopicIsKept(t, icebergTables)
 }
@@ -81,6 +85,7 @@ func TestCopyOnWriteRewritesOnlyWhatChanged(t *testing.T) {
 	tabletest.CopyOnWriteRewritesOnlyWhatChanged(t, icebergTables)
 }
 func TestDamageIsFoundAndRepaired(t *testing.T) {
+	tier.Slow(t)
 	tabletest.DamageIsFoundAndRepaired(t, icebergTables)
 }
 func TestATableWithoutItsLogIsWrittenAgain(t *testing.T) {
@@ -99,6 +104,7 @@ func TestAPurgeComparesNoClocks(t *testing.T) {
 	tabletest.APurgeComparesNoClocks(t, icebergTables)
 }
 func TestAnOvertakenRunLeavesNoErasedKey(t *testing.T) {
+	tier.Slow(t)
 	tabletest.AnOvertakenRunLeavesNoErasedKey(t, icebergTables)
 }
 

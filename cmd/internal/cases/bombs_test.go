@@ -72,6 +72,7 @@ func peakMemory(t *testing.T, output []byte) int64 {
 // Compressed input is read as a stream. A small file that unpacks to a large one takes no
 // more memory than other inputs, and an error names the line.
 func TestADecompressionBombTakesNoMemory(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		tier.Missing(t, "only Linux reports the peak memory in /proc")

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
@@ -217,6 +218,7 @@ func TestASignalLeavesAConsumerWhereItIs(t *testing.T) {
 // If two processes consume as the same group, the later one continues, and the earlier one
 // stops with exit code 5.
 func TestTheLaterOfTwoConsumersWins(t *testing.T) {
+	tier.Slow(t)
 	p := newPrograms(t)
 	p.run("", "compact", "create", "orders")
 	p.run(strings.Repeat(`{"key":"k","value":"v"}`+"\n", 20), "compact", "ingest", "orders")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/internal/test/warm"
 )
 
@@ -94,6 +95,7 @@ func TestAnUnfitStoreIsRefusedBeforeTheFirstCommit(t *testing.T) {
 
 // compact doctor saves its verdict in the store, and compact create uses it.
 func TestTheVerdictOfTheDoctorIsSaved(t *testing.T) {
+	tier.Slow(t)
 	s := startService(t, dropCondition)
 	env := append(credentials(s), "LEDGERFOLD_STORE=minio://it/bucket")
 	r := try(t, env, "", "compact", "doctor")

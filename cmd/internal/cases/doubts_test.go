@@ -82,6 +82,7 @@ func (w *syncedWorld) raise(t *testing.T, kinds ...manifest.DoubtKind) {
 }
 
 func TestADoubtShowsEverywhereUntilItIsAcknowledged(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	w := newSyncedWorld(t)
 	w.raise(t, manifest.DoubtLateFile, manifest.DoubtInput)

@@ -23,11 +23,13 @@ import (
 )
 
 func TestTheStoreOfRelease020OpensWhole(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	releasetest.Unpack(t, "0.2.0").Replay()
 }
 
 func TestTheStoreOfRelease040OpensWhole(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	releasetest.Unpack(t, "0.4.0").Replay()
 }
@@ -136,6 +138,7 @@ func TestAnUpgradedSourceRefusesAnotherLog(t *testing.T) {
 // Each store call of an upgrade, and of the collection after it, is in turn the last one of its process: it
 // fails before or after it takes effect, or takes effect after the next process.
 func TestAnUpgradeCanBeKilledAnywhere(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	files := releasetest.Files(t, "0.1.0")
 	oldStore := func() objstore.Store {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 func TestTheSecondDayFitsATerminal(t *testing.T) {
@@ -210,6 +211,7 @@ func inFolder(t *testing.T, dir string) (write func(name, text string), run func
 }
 
 func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	write, run := inFolder(t, dir)
@@ -271,6 +273,7 @@ func TestAHistoryIsAsFreshAsItsMainTopic(t *testing.T) {
 }
 
 func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	write, run := inFolder(t, dir)
@@ -326,6 +329,7 @@ func TestTheCheckFailsUntilAMistakeIsReallyUndone(t *testing.T) {
 }
 
 func TestTheCheckFailsWhileAValueIsNoObject(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, value := range []string{`7`, `"seven"`, `true`, `[7]`} {
 		dir := t.TempDir()

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // A signal stops a command that waits for input. Its exit code is 128 and the number of the
@@ -67,6 +68,7 @@ var crash = program.Program{Name: "crash", Commands: []program.Command{
 // Schedulers don't repeat a usage error, whose code is 2. That is also the code with which Go
 // programs crash by default.
 func TestACrashIsNoUsageError(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for command, want := range map[string]string{"panic": "a bug", "memory": "out of memory"} {
 		cmd := exec.Command("crash", command)

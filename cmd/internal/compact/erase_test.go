@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments/parquet"
 )
 
@@ -150,6 +151,7 @@ func addKeys(t *testing.T, topic, value string, keys ...string) {
 }
 
 func TestEraseTakesEverySpellingOfAKeyAndNoOtherKey(t *testing.T) {
+	tier.Slow(t)
 	pairs := []string{`{"id":1,"r":"eu"}`, `{"r":"eu","id":1}`, `{"id":"1","r":"eu"}`, `{"r": "eu", "id": 1.00}`}
 	otherPairs := []string{`{"id":"01","r":"eu"}`, `{"id":"1.0","r":"eu"}`, `{"id":1,"r":"us"}`, `{"no":1,"r":"eu"}`, `{}`}
 	for _, c := range []struct {

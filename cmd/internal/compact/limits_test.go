@@ -13,12 +13,14 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/cmd/internal/program"
 	"github.com/ledgerfold/ledgerfold/internal/jobs"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/objstore"
 )
 
 // The time is over while a command still waits for credentials, for the names of the topics, or
 // for a topic.
 func TestACommandEndsInTimeIfNothingAnswers(t *testing.T) {
+	tier.Slow(t)
 	end := make(chan struct{})
 	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-end }))
 	defer silent.Close()

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -24,6 +25,7 @@ func eventsAt(connector string, events ...string) (lines []string) {
 }
 
 func TestAColumnNameThatIsUsedAgainIsADoubtUntilASnapshot(t *testing.T) {
+	tier.Slow(t)
 	const pg = "postgresql"
 	start := []string{`1 first t 1 {"a":1,"b":1}`, `1 last t 2 {"a":1,"b":1}`}
 	for name, c := range map[string]struct {

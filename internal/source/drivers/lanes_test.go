@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ledgerfold/ledgerfold/erase"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -16,6 +17,7 @@ func uuid(n int) string {
 }
 
 func TestParallelWritersAreRightAndNeverSuspect(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	regions := []string{"eu", "us"}
 	folderColumn := regexp.MustCompile(`,(region|partition):\w+`)

@@ -18,6 +18,7 @@ import (
 )
 
 func TestTheBookkeepingOfSmallFilesIsLinear(t *testing.T) {
+	tier.Slow(t)
 	n := int64(tier.Depth(t, 10_000, 100_000))
 	w, inputs := newWorld(t), new(mem.Store)
 	store := count.New(w.store)

@@ -12,6 +12,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/internal/source"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 )
 
@@ -134,6 +135,7 @@ var keyChanges = []struct {
 }
 
 func TestAChangedPrimaryKeyStopsTheImportUntilTheRowsAreRekeyedOrReplaced(t *testing.T) {
+	tier.Slow(t)
 	for i, c := range keyChanges {
 		for j, input := range []string{"one file", "two files", "partition", "earlier release"} {
 			if input == "earlier release" && (c.name == "int to double" || c.name == "no scale") {

@@ -73,6 +73,7 @@ func TestAChangeIsNoticedBehindTheSameSizeAndTime(t *testing.T) {
 
 // The last column is in turn a value, the key, the event time and the mark of a delete.
 func TestAFileThatGrowsByAnyStepsGivesTheStateOfTheWholeFile(t *testing.T) {
+	tier.Slow(t)
 	for name, text := range map[string]string{
 		"value.csv": `id,op,at,v|1,I,1767323040,100|2,I,1767323041,"a|""é"|1,U,1767323042,1250|3,I,1767323043,é7`,
 		"key.csv":   `op,at,v,id|I,1767323040,a,1|I,1767323041,b,12|I,1767323042,c,1250|D,1767323043,d,125|U,1767323044,e,13`,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
@@ -101,6 +102,7 @@ func TestTimesOfAnotherUnitAreADoubtUnlessItIsNamed(t *testing.T) {
 }
 
 func TestAHalfWrittenTimeDecidesNoUnitAndIsNoOlderRow(t *testing.T) {
+	tier.Slow(t)
 	const whole = "id,v,at|1,a,1772600000123|1,b,1772600000124|"
 	for _, order := range []string{"order=position", "order=event_time"} {
 		for cut := len("id,v,at|1,a,1"); cut < len(whole); cut++ {
@@ -155,6 +157,7 @@ func TestRowsWithoutAnEventTimeAreADoubtWhereItDecides(t *testing.T) {
 
 // The doubt is exact: random imports raise it if and only if a row is older than the one before it with its key.
 func TestAnOlderRowIsADoubtAndNothingElseIs(t *testing.T) {
+	tier.Slow(t)
 	raised := 0
 	const seeds = 40
 	for seed := range uint64(seeds) {

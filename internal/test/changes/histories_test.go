@@ -28,6 +28,7 @@ var (
 const stepsPerHistory = 24
 
 func TestATableIsRightOrItsTopicNamesTheRemedy(t *testing.T) {
+	tier.Slow(t)
 	n := *histories
 	if n == 0 {
 		n = tier.Rounds(t, 4, 16, 200)

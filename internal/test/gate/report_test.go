@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 // TestMain makes the test binary run as the gate if it is started under that name.
@@ -51,6 +53,7 @@ func reportWith(t *testing.T, tiers string, flags ...string) (r *report, printed
 const sample = "github.com/ledgerfold/ledgerfold/internal/test/gate/testdata/sample "
 
 func TestEachTierListsWhatItLeavesToTheNext(t *testing.T) {
+	tier.Slow(t)
 	const third = "TestGoodDepth\nTestGoodProperty\nTestGoodSubtests/expensive\n"
 	for tiers, want := range map[string]string{
 		"0":   "TestGoodPeer\n|" + third,
@@ -82,6 +85,7 @@ func TestASkipAFailureAndAMissingTestAreFaults(t *testing.T) {
 }
 
 func TestAFilterThatMatchesNoTestIsAFault(t *testing.T) {
+	tier.Slow(t)
 	r, _ := reportOn(t, "0", "GoodPlain|Renamed")
 	r.expectMatches("GoodPlain|Renamed")
 	if faults := fmt.Sprint(r.faults); faults != "[Renamed in the filter matches no test]" {
@@ -95,6 +99,7 @@ func TestAFilterThatMatchesNoTestIsAFault(t *testing.T) {
 
 // If a release of Go looks for the log of inputs in another place, this test fails, and the gate only becomes slower.
 func TestMeasuredResultsAreCachedUntilAnInputChanges(t *testing.T) {
+	tier.Slow(t)
 	gate := filepath.Join(t.TempDir(), "gate") // a new path, which is part of the key of a cached result
 	if err := os.Symlink(os.Args[0], gate); err != nil {
 		t.Fatal(err)

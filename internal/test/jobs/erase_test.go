@@ -16,6 +16,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/erase"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
@@ -43,6 +44,7 @@ func viewsOf(t *testtopic.Topic, without string) (all [][]segments.Message) {
 // After any appends, compactions and trims, no object has a key that was erased, and all views show the
 // same messages of the other keys as before.
 func TestAnErasedKeyIsInNoObject(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		topic := testtopic.New(t, "retention=0s", "compression=none", []string{"segment_bytes=1KiB", "segment_bytes=1MiB"}[random.IntN(2)],

@@ -24,6 +24,7 @@ import (
 // After any changes, compactions, collections and other restores, a topic that is restored to a time
 // has the values that it had then.
 func TestARestoredTopicHasItsEarlierValues(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Rounds(t, 12, 80, 80)) {
 		restoreOften(t, rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("seed ", seed))
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/model"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
 
@@ -58,6 +59,7 @@ var shortest = flag.Bool("shortest", false, "TestEveryFaultIsFound logs the shor
 // TestEveryFaultIsFound makes each of the faults, and counts how many histories
 // it takes until one tells the model from the product.
 func TestEveryFaultIsFound(t *testing.T) {
+	tier.Slow(t)
 	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -174,6 +174,7 @@ func simulateMany(t *testing.T, profileOf func(seed uint64) profile, worlds int)
 // TestTheSameSeedMakesTheSameTrace: only then can a failure be repeated. A trace has
 // each request with its answer, and a checksum of each object.
 func TestTheSameSeedMakesTheSameTrace(t *testing.T) {
+	tier.Slow(t)
 	t.Run("without files", func(t *testing.T) { wantSameTraces(t, newProfile) })
 	t.Run("with files", func(t *testing.T) { wantSameTraces(t, newProfileWithFiles) })
 }

@@ -1,7 +1,7 @@
 // Package tier divides the tests into three tiers. Each includes the ones before it.
 //
 // The first tier is plain "go test ./...". It needs only Go and the modules of go.mod. With
-// LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers), and more
+// LEDGERFOLD_TEST_PEERS=1 the second tier runs too: tests with real peers (see package peers), slow tests, and more
 // rounds of the seeded tests. Then a test that cannot run fails.
 // LEDGERFOLD_TEST_PEERS=all adds the third tier: the seeded tests at their full depth, and peers
 // that take too long for each run of the gate, such as Spark, a browser or an older server.
@@ -70,6 +70,15 @@ func Second(t testing.TB) {
 			t.Errorf("with %s, a skip is a failure", switchVariable)
 		}
 	})
+}
+
+// Slow puts a test into the second tier because of its time: it takes about a second or more, and quicker tests reach nearly all
+// the code that it does. It needs no peer, so it also runs in the first tier if the flag -run selects it.
+func Slow(t testing.TB) {
+	t.Helper()
+	if isSwitchedOn() || flag.Lookup("test.run").Value.String() == "" {
+		Second(t)
+	}
 }
 
 // Third puts the rest of a test into the third tier. Call it in a subtest if other parts belong to an earlier tier.

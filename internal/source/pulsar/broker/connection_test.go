@@ -19,6 +19,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/brokertest"
 	"github.com/ledgerfold/ledgerfold/internal/source/pulsar/wire"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 func TestAddresses(t *testing.T) {
@@ -186,6 +187,7 @@ func TestALookupFollowsRedirectsAndProxies(t *testing.T) {
 }
 
 func TestABrokerThatHangsOrSendsGarbageGivesAClearError(t *testing.T) {
+	tier.Slow(t)
 	for _, c := range []struct {
 		at     wire.Command
 		answer string

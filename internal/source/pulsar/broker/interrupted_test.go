@@ -68,6 +68,7 @@ func TestInterruptedImportsAddEachMessageOnce(t *testing.T) {
 
 // Two imports run at once with small segments, and each dies at a random write.
 func TestKilledAndRivalImportsAddEachMessageOnce(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(tier.Depth(t, 12, 100)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		partitions := int(seed % 3)
