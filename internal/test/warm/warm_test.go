@@ -49,7 +49,7 @@ func shell(t *testing.T, script string) string {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", script)
-	cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + PATH()}
+	cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + PATH(), "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)

@@ -33,6 +33,7 @@ func work(mains map[string]func() int) {
 	defer nothing.Close()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // starts the goroutine of package signal, which never ends
 	idleGoroutines, cores, memoryLimit := runtime.NumGoroutine(), runtime.GOMAXPROCS(0), debug.SetMemoryLimit(-1)
+	coverage := os.Getenv("GOCOVERDIR")
 	for {
 		command, err := wire.Receive(workerSocket)
 		if err == io.EOF {
@@ -41,6 +42,7 @@ func work(mains map[string]func() int) {
 		check(err)
 		enter(command)
 		code := mains[command.Args[0]]()
+		check(os.Setenv("GOCOVERDIR", coverage)) // the counters are written at the exit
 		if !settlesAt(idleGoroutines) {
 			os.Exit(code) // as the real program does, so that no goroutine goes on working
 		}
