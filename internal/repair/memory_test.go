@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -141,10 +140,9 @@ func (s *limitedSync) rows(topic string) (keys []string) {
 func TestARepairWithMoreMemoryAddsTheRejectedRowOfAnExport(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	name, written := filepath.Join(t.TempDir(), "export.csv"), time.Now().Add(-time.Hour)
+	name := filepath.Join(t.TempDir(), "export.csv")
 	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id, snapshot: true", name)
-	s.must(os.WriteFile(name, []byte("id,v\n1,a\n2,"+largeText+"\n3,c\n"), 0o600))
-	s.must(os.Chtimes(name, written, written))
+	writeSettled(t, name, "id,v\n1,a\n2,"+largeText+"\n3,c\n")
 	s.wantStop("line 3")
 	s.rejectOne()
 	s.wantRows("t", "1 3")
@@ -154,10 +152,9 @@ func TestARepairWithMoreMemoryAddsTheRejectedRowOfAnExport(t *testing.T) {
 
 func TestAnAuditThatCannotReadARowDoesNotCallItWrong(t *testing.T) {
 	t.Parallel()
-	name, written := filepath.Join(t.TempDir(), "log.csv"), time.Now().Add(-time.Hour)
+	name := filepath.Join(t.TempDir(), "log.csv")
 	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id, rejects: aside", name)
-	s.must(os.WriteFile(name, []byte("id,v\n1,a\n2,"+largeText+"\n3,c\n"), 0o600))
-	s.must(os.Chtimes(name, written, written))
+	writeSettled(t, name, "id,v\n1,a\n2,"+largeText+"\n3,c\n")
 	s.must(s.sync(tightLimit).Err)
 	var audited pipeline.Audited
 	s.must(s.file(lowLimit).Audit(t.Context(), s.env, "t", func(a pipeline.Audited) { audited = a }))
