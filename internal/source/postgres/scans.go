@@ -63,6 +63,7 @@ func (s *sqlScans) scan(ctx context.Context, part catalog.Part, after uint64, fi
 	if err != nil {
 		return err
 	}
+	s.conn.SetKeyless(s.table.Key == nil)
 	var isBinary []bool
 	if hasBinary(fields) {
 		for _, f := range fields {

@@ -14,8 +14,9 @@ type messageReader struct {
 	unread []byte // lies in buffer, unless it is the beginning of a larger row
 	left   int    // bytes of the current message
 
-	mostValueBytes int64 // see omit.go
-	broken         error // has cut a message off while values were omitted, so nothing behind it can be read
+	most      valueLimits // see omit.go
+	isKeyless bool        // the rows of scans are identified by their values
+	broken    error       // has cut a message off while that was done, so nothing behind it can be read
 
 	rows chan<- receivedRows // nil outside of divertRows
 }
@@ -31,8 +32,8 @@ type receivedRows struct {
 	buffer *readBuffer
 }
 
-func newMessageReader(in io.Reader, mostValueBytes int64) *messageReader {
-	return &messageReader{in: in, buffer: new(readBuffer), mostValueBytes: mostValueBytes}
+func newMessageReader(in io.Reader, most valueLimits) *messageReader {
+	return &messageReader{in: in, buffer: new(readBuffer), most: most}
 }
 
 // divertRows runs a query on another goroutine, and meanwhile calls use with the rows that it reads. They are valid during the call.
@@ -81,11 +82,15 @@ func (r *messageReader) Read(p []byte) (int, error) {
 func (r *messageReader) omitLargeValues() error {
 	size := messageBytes(r.unread)
 	hasRows := r.unread[0] == copyData || (r.unread[0] == dataRow && r.rows != nil)
-	if !hasRows || int64(size) <= r.mostValueBytes {
+	if !hasRows || int64(size) <= r.most.toStore {
 		return nil
 	}
+	most := r.most
+	if r.isKeyless && r.unread[0] == dataRow {
+		most.toStore = most.toRead
+	}
 	begun := bytes.NewReader(r.unread)
-	message, err := withoutLargeValues(io.MultiReader(begun, r.in), size, r.mostValueBytes)
+	message, err := withoutLargeValues(io.MultiReader(begun, r.in), size, most)
 	if err != nil {
 		r.broken = err
 		return err

@@ -11,8 +11,21 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/failure"
 )
 
-// A value of Postgres can have 1 GB, and all tables share one stream. So a value that cannot be read within the memory limit is discarded
+// A value of Postgres can have 1 GB, and all tables share one stream. So a value that cannot fit into the memory limit is discarded
 // while it arrives, and a short marker takes its place in the row. Only the table that would store it then has a bad record.
+
+// valueLimits are the sizes in bytes above which a value is omitted. Most values are stored at their size or more. Two kinds may be larger:
+//
+//   - The hex form of a bytea shrinks to base64.
+//   - A row without a key is identified by a digest of its values, which takes less memory than storing them. Such a row may have been
+//     stored under a higher limit, and must still be found. This concerns the old row of a change, and the scan of a table without a key.
+type valueLimits struct {
+	toStore int64
+	toRead  int64 // for these two kinds
+}
+
+// SetKeyless says whether the next scans read a table without a key; see valueLimits.
+func (c *Conn) SetKeyless(isKeyless bool) { c.messages.isKeyless = isKeyless }
 
 // omittedPrefix begins the marker, and the size of the value follows in digits. No text of Postgres has a NUL. The marker is ASCII, so it
 // needs no conversion, and its first byte is rare in binary values, so a search for it is fast.
@@ -33,15 +46,15 @@ func (r Rows) MayHaveOmitted() bool { return bytes.Contains(r, omittedPrefix) }
 
 // omitter copies one message, and replaces its values above a size by markers. After an error it does nothing.
 type omitter struct {
-	in        *io.LimitedReader // has the rest of the message
-	mostBytes int64             // of a value
-	out       []byte
-	err       error
+	in   *io.LimitedReader // has the rest of the message
+	most valueLimits
+	out  []byte
+	err  error
 }
 
 // withoutLargeValues reads a DataRow, or a CopyData of a stream, that has a size.
-func withoutLargeValues(in io.Reader, size int, mostBytes int64) ([]byte, error) {
-	o := &omitter{in: &io.LimitedReader{R: in, N: int64(size)}, mostBytes: mostBytes}
+func withoutLargeValues(in io.Reader, size int, most valueLimits) ([]byte, error) {
+	o := &omitter{in: &io.LimitedReader{R: in, N: int64(size)}, most: most}
 	if o.copy(headerBytes)[0] == dataRow {
 		o.copyDataRow()
 	} else {
@@ -57,7 +70,7 @@ func withoutLargeValues(in io.Reader, size int, mostBytes int64) ([]byte, error)
 
 func (o *omitter) copyDataRow() {
 	for range binary.BigEndian.Uint16(o.copy(countBytes)) {
-		o.copyValue()
+		o.copyValue(o.most.toStore)
 	}
 }
 
@@ -70,26 +83,36 @@ func (o *omitter) copyChange() {
 	}
 	o.copy(oidBytes)
 	for o.in.N > 0 && o.err == nil {
-		o.copy(1) // whether the row is old or new
+		mostBytes := o.most.toRead
+		if isNew := o.copy(1)[0] == 'N'; isNew {
+			mostBytes = o.most.toStore
+		}
 		for range binary.BigEndian.Uint16(o.copy(countBytes)) {
 			if o.copy(1)[0] == 't' {
-				o.copyValue()
+				o.copyValue(mostBytes)
 			}
 		}
 	}
 }
 
 // copyValue copies a length, which is -1 for null, and the bytes behind it.
-func (o *omitter) copyValue() {
+func (o *omitter) copyValue(mostBytes int64) {
+	const hexPrefix = `\x`
+	from := len(o.out)
 	size := int64(int32(binary.BigEndian.Uint32(o.copy(lengthBytes))))
-	if size <= o.mostBytes || size > o.in.N {
+	if size <= mostBytes || size > o.in.N {
 		o.copy(max(size, 0))
 		return
 	}
+	rest := size - int64(len(hexPrefix))
+	if isHex := string(o.copy(size-rest)) == hexPrefix; isHex && size <= o.most.toRead {
+		o.copy(rest)
+		return
+	}
 	marker := strconv.AppendInt(bytes.Clone(omittedPrefix), size, 10)
-	binary.BigEndian.PutUint32(o.out[len(o.out)-lengthBytes:], uint32(len(marker)))
+	o.out = binary.BigEndian.AppendUint32(o.out[:from], uint32(len(marker)))
 	o.out = append(o.out, marker...)
-	_, err := io.CopyN(io.Discard, o.in, size)
+	_, err := io.CopyN(io.Discard, o.in, rest)
 	o.fail(err)
 }
 
@@ -102,7 +125,11 @@ func (o *omitter) copy(size int64) []byte {
 		return make([]byte, dataHeader+1)
 	}
 	from := len(o.out)
-	o.out = slices.Grow(o.out, int(size))[:from+int(size)]
+	if from+int(size) > cap(o.out) {
+		const spareBytes = 1 << 20 // so that the small values behind a large one do not make another copy of it
+		o.out = slices.Grow(o.out, int(min(size+spareBytes, o.in.N)))
+	}
+	o.out = o.out[:from+int(size)]
 	_, err := io.ReadFull(o.in, o.out[from:])
 	o.fail(err)
 	return o.out[from:]

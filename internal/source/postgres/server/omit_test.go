@@ -15,12 +15,14 @@ import (
 
 const testValueBytes = 100
 
+var testLimits = valueLimits{toStore: testValueBytes, toRead: 2 * testValueBytes}
+
 var fitting, tooLarge = bytes.Repeat([]byte("t"), testValueBytes), bytes.Repeat([]byte("t"), 200<<10)
 
 func TestAScanOmitsOnlyTheValuesThatCannotFit(t *testing.T) {
 	values := [][]byte{[]byte("1"), tooLarge, nil, fitting}
 	row := encoded(t, nil, &pgproto3.DataRow{Values: values})
-	messages := newMessageReader(iotest.HalfReader(bytes.NewReader(slices.Concat(row, row))), testValueBytes)
+	messages := newMessageReader(iotest.HalfReader(bytes.NewReader(slices.Concat(row, row))), testLimits)
 	var got [][]byte
 	var err error
 	messages.divertRows(func() { _, err = io.ReadAll(messages) }, func(rows Rows, _ int) {
@@ -42,6 +44,38 @@ func TestAScanOmitsOnlyTheValuesThatCannotFit(t *testing.T) {
 	}
 }
 
+func TestOnlyHexAndRowsWithoutAKeyMayExceedWhatIsStored(t *testing.T) {
+	between := bytes.Repeat([]byte("a"), 2*testValueBytes)
+	hex := slices.Concat([]byte(`\x`), between[2:])
+	for _, c := range []struct {
+		value                []byte
+		isKeyless, isOmitted bool
+	}{
+		{between, false, true},
+		{between, true, false},
+		{hex, false, false},
+		{slices.Concat(hex, []byte("00")), false, true},
+		{tooLarge, true, true},
+	} {
+		messages := newMessageReader(bytes.NewReader(encoded(t, nil, &pgproto3.DataRow{Values: [][]byte{c.value, fitting}})), testLimits)
+		messages.isKeyless = c.isKeyless
+		var got [][]byte
+		messages.divertRows(func() { _, _ = io.ReadAll(messages) }, func(rows Rows, _ int) {
+			cells, _ := rows.AppendCells(nil, 2)
+			for _, cell := range cells {
+				got = append(got, bytes.Clone(rows.Value(cell)))
+			}
+		})
+		if len(got) != 2 || !bytes.Equal(got[1], fitting) {
+			t.Fatalf("%.10s of %d bytes gives %.20q", c.value, len(c.value), got)
+		}
+		isOmitted, isKept := OmittedBytes(got[0]) == int64(len(c.value)), bytes.Equal(got[0], c.value)
+		if isOmitted != c.isOmitted || isKept == c.isOmitted {
+			t.Errorf("%.10s of %d bytes, keyless %t, gives %.40q", c.value, len(c.value), c.isKeyless, got[0])
+		}
+	}
+}
+
 func TestAStreamOmitsOnlyTheValuesThatCannotFit(t *testing.T) {
 	text := func(value []byte) []byte {
 		return append(binary.BigEndian.AppendUint32([]byte("t"), uint32(len(value))), value...)
@@ -51,7 +85,7 @@ func TestAStreamOmitsOnlyTheValuesThatCannotFit(t *testing.T) {
 	other := slices.Concat(head, []byte("M"), fitting)
 	stream := encoded(t, encoded(t, nil, &pgproto3.CopyData{Data: other}), &pgproto3.CopyData{Data: update})
 	receiver := func(stream []byte) func() ([]byte, error) {
-		frontend := pgproto3.NewFrontend(newMessageReader(bytes.NewReader(stream), testValueBytes), io.Discard)
+		frontend := pgproto3.NewFrontend(newMessageReader(bytes.NewReader(stream), testLimits), io.Discard)
 		return func() ([]byte, error) {
 			m, err := frontend.Receive()
 			if err != nil {

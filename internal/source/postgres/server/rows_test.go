@@ -43,7 +43,7 @@ func TestRowsAreTakenOutOfAStreamHoweverItArrives(t *testing.T) {
 	}
 	for name, wrap := range map[string]func(io.Reader) io.Reader{"whole": iotest.DataErrReader, "in halves": iotest.HalfReader, "byte by byte": iotest.OneByteReader} {
 		var got [][]byte
-		messages := newMessageReader(wrap(bytes.NewReader(stream)), math.MaxInt64)
+		messages := newMessageReader(wrap(bytes.NewReader(stream)), valueLimits{math.MaxInt64, math.MaxInt64})
 		var passed []byte
 		var err error
 		messages.divertRows(func() { passed, err = io.ReadAll(messages) }, func(rows Rows, count int) {

@@ -107,7 +107,8 @@ func (a Address) connect(ctx context.Context, replicates bool) (*Conn, error) {
 	}
 	var messages *messageReader
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		messages = newMessageReader(r, limits.MemoryOf(ctx).ReadBytes())
+		memory := limits.MemoryOf(ctx)
+		messages = newMessageReader(r, valueLimits{toStore: memory.RecordBytes(), toRead: memory.ReadBytes()})
 		return pgproto3.NewFrontend(messages, w)
 	}
 	conn, err := pgconn.ConnectConfig(ctx, config)
