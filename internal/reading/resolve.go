@@ -37,6 +37,9 @@ type Choice struct {
 	Way
 	Warnings []string
 
+	// HasNewPaths says that the topic has had other inputs, and none with this key, value and event time. The probe must then have seen rows.
+	HasNewPaths bool
+
 	// refusal is returned before the first commit. So what is wrong with the input itself, as a
 	// mistyped column, is told first, and a command that adds nothing can be repeated.
 	refusal error
@@ -59,6 +62,7 @@ func (m Memory) resolve(given Way, probe Probe) (c Choice) {
 	default:
 		c = m.undecoded(given, probe)
 	}
+	c.HasNewPaths = m.find(c.mapsAs) == nil
 	switch err := m.checkKey(c.Way); {
 	case err == nil:
 	case !m.isRenamed(c.Way, probe):

@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/ingest/format"
 	"github.com/ledgerfold/ledgerfold/internal/decode/textfile"
+	"github.com/ledgerfold/ledgerfold/internal/limits"
 	"github.com/ledgerfold/ledgerfold/internal/reading"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -40,7 +42,7 @@ func (t *target) open(ctx context.Context, f *File, warn func(string)) (io.ReadC
 	}
 	p := &prober{target: t, ctx: ctx, in: in, given: given}
 	s, choice, err := t.Settings(ctx, given, p.first)
-	if err = cmp.Or(err, p.err); err == nil {
+	if err = cmp.Or(err, p.err, p.check(choice)); err == nil {
 		err = checkDecimalMark(in, s.Format)
 	}
 	if err != nil {
@@ -71,6 +73,8 @@ type prober struct {
 	given format.Settings
 	head  bytes.Buffer // what was read of a stream
 	err   error        // of reading. Without it a failed request would look like a missing column
+
+	unread error // the limits.NeedsMemory of a row that a probe has skipped before it found no message
 }
 
 // A probe ends with so many messages, or after so many records.
@@ -87,6 +91,7 @@ func (p *prober) first(w reading.Way) (list []segments.Message) {
 		in = io.NewSectionReader(file, 0, file.Size())
 	}
 	s.Partial = true
+	var skipped error
 	records, err := format.Open(in, s)
 	if err == nil {
 		defer records.Close()
@@ -95,12 +100,26 @@ func (p *prober) first(w reading.Way) (list []segments.Message) {
 			if err = records.Next(&rec); err == nil && len(rec.Messages) > 0 {
 				list = append(list, rec.Messages[0].Clone())
 			}
+			if needs, isSkipped := errors.AsType[limits.NeedsMemory](err); isSkipped {
+				skipped = needs
+			}
 		}
+	}
+	if len(list) == 0 {
+		p.unread = cmp.Or(p.unread, skipped)
 	}
 	if err != io.EOF && !errors.Is(err, format.ErrBadInput) || errors.Is(err, textfile.ErrMayBeUTF8) {
 		p.err = err
 	}
 	return list
+}
+
+// check refuses new paths if the probes could not tell a column that the rows lack from rows that they did not read.
+func (p *prober) check(choice reading.Choice) error {
+	if p.unread == nil || !choice.HasNewPaths {
+		return nil
+	}
+	return fmt.Errorf("compare the options with those of earlier imports into this topic: %w", p.unread)
 }
 
 // rewound returns the input from its beginning.
