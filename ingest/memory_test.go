@@ -165,6 +165,17 @@ func TestAnInputStaysTheSameUnderAnyLimit(t *testing.T) {
 	}
 }
 
+func TestABlankLineIsNoRecordHoweverLongItIs(t *testing.T) {
+	t.Parallel()
+	text := "{\"id\":1}\n" + strings.Repeat(" ", len(largeText)) + "\n{\"id\":3}\n"
+	topic := newLimitedTopic(t)
+	for _, limit := range []int64{skippingLimit, tightLimit} {
+		_, err := topic.run(limit, text, ingest.Settings{Format: format.Settings{Key: "id"}, Source: "s"})
+		topic.Must(err)
+		topic.wantKeys("1 3")
+	}
+}
+
 func TestARejectWithoutItsValueReplacesNoRow(t *testing.T) {
 	t.Parallel()
 	topic := newLimitedTopic(t)

@@ -141,7 +141,7 @@ func (s *Settings) skipBytes() int64 {
 	case memory == 0, name == Parquet && mayShrink: // the page is in memory by then
 		return 0
 	case name == NDJSON && keepsPart: // only what stays of the line is copied
-		return memory.HoldBytes()
+		return memory.GatherBytes()
 	case name == NDJSON, mayShrink: // white space and escapes shrink, too
 		return memory.ReadBytes()
 	}

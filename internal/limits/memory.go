@@ -65,6 +65,12 @@ func (m Memory) ReadBytes() int64 {
 	return max(AlwaysFits*leastCopies/readCopies, m.share(leastBaseBytes, readCopies))
 }
 
+// GatherBytes returns the size above which a row that arrives in pieces cannot be joined, even if little of it is then copied.
+func (m Memory) GatherBytes() int64 {
+	const besideBytes = 48 << 20 // the program, and the pieces that have not been given back yet
+	return max(m.ReadBytes(), m.share(min(int64(m)/3, besideBytes), 1))
+}
+
 // HoldBytes returns the size above which not even one copy of something fits.
 func (m Memory) HoldBytes() int64 { return max(m.ReadBytes(), m.share(leastBaseBytes, 1)) }
 

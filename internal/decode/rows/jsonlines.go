@@ -27,7 +27,7 @@ func OpenJSON(t Text, textOnly bool) File {
 			return &jsonLines{buffer: b, textOnly: textOnly}
 		default:
 			if b.SkipBytes > 0 { // an indented object can be mostly white space
-				b.SkipBytes = b.Memory.HoldBytes()
+				b.SkipBytes = b.Memory.GatherBytes()
 			}
 			return &jsonStream{buffer: b, scanner: newScanner()}
 		}
@@ -93,7 +93,8 @@ func (f *jsonLines) Next(done Chunk) (Chunk, error) {
 		case f.err != nil:
 			return nil, f.err
 		case len(f.rest) >= longRowBytes:
-			if skipped, err := f.readLongRow(lineScanner{}, nil); skipped != nil || err != nil {
+			line := new(lineScanner)
+			if skipped, err := f.readLongRow(line, nil); (skipped != nil && line.hasText) || err != nil {
 				return skipped, err
 			}
 		}

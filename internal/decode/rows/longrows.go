@@ -103,14 +103,18 @@ func (c *skippedChunk) Next(row *Row, _ *[]byte) bool {
 }
 
 // lineScanner is the rowScanner of JSON lines.
-type lineScanner struct{}
+type lineScanner struct {
+	hasText bool // a blank line is no row, however long it is
+}
 
-func (lineScanner) lines() int   { return 1 }
-func (lineScanner) mayEnd() bool { return true }
+func (*lineScanner) lines() int   { return 1 }
+func (*lineScanner) mayEnd() bool { return true }
 
-func (lineScanner) scan(piece []byte) (int, bool) {
-	if i := bytes.IndexByte(piece, '\n'); i >= 0 {
-		return i + 1, true
+func (s *lineScanner) scan(piece []byte) (int, bool) {
+	line, _, isEnded := bytes.Cut(piece, newline)
+	s.hasText = s.hasText || len(bytes.Trim(line, " \t\r")) > 0
+	if isEnded {
+		return len(line) + 1, true
 	}
 	return len(piece), false
 }
