@@ -151,7 +151,11 @@ func (h *memoryHistory) cycle(limit int64, env pipeline.Env) {
 	for _, r := range report.Results {
 		h.checkError(limit, r.Err)
 		if r.Topic == h.topic {
-			h.checkRows(r.Err == nil && r.Health == "ok" && r.State != pipeline.Behind)
+			isCurrent := r.Err == nil && r.Health == "ok" && r.State != pipeline.Behind
+			h.checkRows(isCurrent)
+			if isCurrent {
+				h.checkTable()
+			}
 		}
 	}
 }
@@ -209,7 +213,9 @@ func (h *memoryHistory) checkRows(mustBeCurrent bool) {
 		h.must(err)
 		var r sizedRow
 		h.must(json.Unmarshal(m.Value, &r))
-		r.Junk = ""
+		if !h.hasJunk {
+			r.Junk = "" // the first row has some
+		}
 		if !slices.Contains(h.sent, r) || r.N < h.stored[r.ID].N {
 			h.Fatalf("the topic has %v, after %v", r, h.stored[r.ID])
 		}
@@ -225,6 +231,16 @@ func (h *memoryHistory) checkRows(mustBeCurrent bool) {
 	if mustBeCurrent && !maps.Equal(rows, h.source) {
 		h.Fatalf("the topic has %v, want %v", rows, h.source)
 	}
+}
+
+// checkTable compares the published table with the topic. Without the sync file, an audit imports nothing.
+func (h *memoryHistory) checkTable() {
+	h.Helper()
+	h.must(pipeline.Empty().Audit(h.Context(), h.env, h.topic, func(a pipeline.Audited) {
+		if a.Err != nil || a.Rows != int64(len(h.source)) {
+			h.Fatalf("the table has %d rows, want %v: %v", a.Rows, h.source, a.Err)
+		}
+	}))
 }
 
 var namedLimit = regexp.MustCompile(`max-memory:? (\d+)MiB`)

@@ -150,6 +150,22 @@ func TestARepairWithMoreMemoryAddsTheRejectedRowOfAnExport(t *testing.T) {
 	s.wantRows("t", "1 2* 3")
 }
 
+func TestAResyncWithLessMemoryKeepsARowThatItCannotRead(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := newLimitedSync(t, "t", "from: %q, topic: t, key: id, rejects: aside", folder)
+	writeSettled(t, filepath.Join(folder, "1.csv"), "id,v\n1,a\n2,b\n")
+	writeSettled(t, filepath.Join(folder, "2.csv"), "id,v\n2,"+largeText+"\n")
+	s.must(s.sync(tightLimit).Err)
+	for _, missing := range []resync.Missing{resync.Keep, resync.Delete} {
+		s.env.Resync, s.env.Missing = "t", missing
+		if r := s.sync(lowLimit); !errors.As(r.Err, new(limits.NeedsMemory)) {
+			t.Errorf("with --missing %s, the resync ends with %v", missing, r.Err)
+		}
+		s.wantRows("t", "1 2*")
+	}
+}
+
 func TestAnAuditThatCannotReadARowDoesNotCallItWrong(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "log.csv")

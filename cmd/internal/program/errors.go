@@ -107,7 +107,7 @@ var outcomes = []struct {
 	{resync.ErrRefused, Corrupt, "the resync has changed no row"},
 	{ingest.ErrDeletes, Corrupt, "nothing was added or deleted"},
 	// It wraps the error of the line, which may have another code.
-	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how. If a record did not fit into the memory, copy it from its source instead and raise the limit; with a sync file, raise the limit and run `compact repair`"},
+	{ingest.ErrRejected, Corrupt, "the other records were added. Copy the rejected records to a new file, correct them there, and ingest it; docs/reference/inputs.md shows how. If a record did not fit into the memory, copy it from its source instead and raise the limit; with a sync file, raise the limit, and `compact repair` adds the record unless the topic has fold=all"},
 	{source.ErrKeyChanged, Corrupt, "the events before this one were added, and no row is there twice; see docs/reference/primary-keys.md"},
 	{ingest.ErrBadRecord, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again, or add {rejects FILE} to set bad records aside and continue"},
 	{ingest.ErrBadInput, Corrupt, "the import stopped here, and earlier commits are kept. Fix the input or the options and run again"},
