@@ -19,6 +19,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/ingest"
 	"github.com/ledgerfold/ledgerfold/internal/test/testtopic"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 	"github.com/ledgerfold/ledgerfold/segments"
 )
@@ -87,7 +88,8 @@ func TestATopicHasWhatAConsumerHas(t *testing.T) {
 	p := c.produce(from, rand.New(rand.NewPCG(5, 6)))
 	records := 5000
 	if c.fake == nil {
-		records, p.keys = 100_000, 5000
+		records = tier.Depth(t, 20_000, 100_000)
+		p.keys = records / 20
 	}
 	for partition := range int32(2) { // a log of kfake begins with the first record that is left of it
 		c.must(p.plain[0].ProduceSync(t.Context(), &kgo.Record{Topic: from.Topic, Partition: partition, Key: []byte("first"), Value: []byte("v")}).FirstErr())

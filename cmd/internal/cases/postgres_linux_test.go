@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/localstack/s3server"
 )
 
@@ -233,19 +234,19 @@ func TestPostgresToAQuery(t *testing.T) {
 	p.run("", "compact", "sync", file, "--dry-run")
 
 	random, patience := rand.New(rand.NewPCG(27, 1)), 500*time.Millisecond
-	answered := 0
-	for round := range 50 {
+	answered, step := 0, tier.Depth(t, 5, 1)
+	for round := 0; round < 50; round += step {
 		s.alter(round, tables)
 		// The kills spread over a cycle on any machine: they come later while no topic gets through one.
 		r := s.changeUntilKilled(random, time.Duration((0.1+random.Float64())*float64(patience)), server.Env(), file)
 		if r.code != -1 || strings.Contains(r.err, "ERROR") {
 			t.Fatalf("round %d: %v", round, r)
 		}
-		if patience = min(patience*5/4, 10*time.Second); r.out != "" {
+		if patience = min(patience*time.Duration(4+step)/4, 10*time.Second); r.out != "" {
 			answered, patience = answered+1, patience/2
 		}
 	}
-	if t.Logf("sync was killed 50 times, %d of them before it had printed anything", 50-answered); answered == 0 {
+	if t.Logf("sync was killed %d times, %d of them before it had printed anything", 50/step, 50/step-answered); answered == 0 {
 		t.Error("no run got far")
 	}
 	s.drain(ended)

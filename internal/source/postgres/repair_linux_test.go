@@ -8,6 +8,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/compactor"
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/readerlib"
 )
 
@@ -20,7 +21,7 @@ func repairInBatches(t *testing.T, server *peers.Database, method string) {
 		"add c%d int default 1, add d%[1]d int", "add c%d float8 default random()",
 		"alter n type bigint using n + (id %% (2 + %d) = 0)::int", "alter n type numeric using n + %d + 1",
 	}
-	for seed := range uint64(3) {
+	for seed := range tier.Depth[uint64](t, 1, 3) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		h := startHurried(t, server.Create(t))
 		h.env.Stop, h.method = nil, method

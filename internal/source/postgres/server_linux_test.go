@@ -14,6 +14,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source"
 	"github.com/ledgerfold/ledgerfold/internal/source/sourcetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 	"github.com/ledgerfold/ledgerfold/manifest"
 	"github.com/ledgerfold/ledgerfold/objstore/mem"
 	"github.com/ledgerfold/ledgerfold/readerlib"
@@ -155,6 +156,9 @@ func copyContinues(t *testing.T, server *peers.Database, method string) {
 			"create table t0 partition of t for values with (modulus 2, remainder 0); create table t1 partition of t for values with (modulus 2, remainder 1)",
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "with a key" { // the partitioned table has one, too
+				tier.Third(t)
+			}
 			h := startHurried(t, server.Create(t))
 			h.method = method
 			h.db.Query(create + "; alter table t alter big set storage external; create publication lake for table t;" +

@@ -7,6 +7,7 @@ import (
 	"github.com/ledgerfold/ledgerfold/internal/source/drivers"
 	"github.com/ledgerfold/ledgerfold/internal/source/sourcetest"
 	"github.com/ledgerfold/ledgerfold/internal/test/peers"
+	"github.com/ledgerfold/ledgerfold/internal/test/tier"
 )
 
 func TestRealTopicsKeepTheContract(t *testing.T) {
@@ -20,6 +21,9 @@ func TestRealTopicsKeepTheContract(t *testing.T) {
 		"merged partitions":  {2, "merge-partitions"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.option == "partition=1" { // a partition is read like a topic without any
+				tier.Third(t)
+			}
 			sourcetest.Run(t, func(t *testing.T) sourcetest.System {
 				return realSystem(newMirror(t, c.partitions), c.option)
 			})
