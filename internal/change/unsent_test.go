@@ -87,6 +87,19 @@ func TestTheDoubtAboutMarkedRowsLastsUntilAllAreReplaced(t *testing.T) {
 	to.wantDoubt(manifest.DoubtLostValue, false)
 }
 
+// A connector stops its stream for a blocking snapshot, so changes from just before the snapshot follow its rows.
+func TestAKeyUpdateFromBeforeASnapshotPassesItsMarkOnUntilTheNextSnapshot(t *testing.T) {
+	to := newTopic(t)
+	to.send(update(1, 1, unsent))
+	to.send(snapshot(3, 2, "A"), remove(2, 1), null(1), insert(2, 2, unsent))
+	to.wantRows("2 inexact")
+	to.wantDoubt(manifest.DoubtLostValue, true)
+
+	to.send(snapshot(4, 2, "A"))
+	to.wantRows("2=A")
+	to.wantDoubt(manifest.DoubtLostValue, false)
+}
+
 func TestAMarkedRowOfAnEventTableIsAGapInItsLog(t *testing.T) {
 	to := newTopic(t, "fold=all")
 	to.send(update(1, 1, unsent), update(2, 1, "A"))

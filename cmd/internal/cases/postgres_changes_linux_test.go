@@ -118,12 +118,24 @@ func TestPostgresWhileItsTablesChange(t *testing.T) {
 		}
 		return isNew
 	}
+	snapshots := make(map[string]int) // by table
 	askForSnapshot := func(table string, r result) {
-		if strings.Contains(r.out+r.err, "snapshot") && note(table, "snapshot") {
-			s.db.Query(fmt.Sprintf(`insert into test.signals values ('%s', 'execute-snapshot', '{"type": "blocking", "data-collections": ["public.%[1]s"]}')`, table))
-			s.load(random)
-			s.drain(ended)
+		if !strings.Contains(r.out+r.err, "snapshot") {
+			return
 		}
+		// The load can update the key of a marked row just before the snapshot. Only that may need a second one.
+		isFirst := note(table, "snapshot")
+		needsSecond := snapshots[table] == 1 && strings.Contains(r.out, string(manifest.DoubtLostValue))
+		if !isFirst && !needsSecond {
+			return
+		}
+		snapshots[table]++
+		s.db.Query(fmt.Sprintf(`insert into test.signals values ('%s %d', 'execute-snapshot', '{"type": "blocking", "data-collections": ["public.%[1]s"]}')`,
+			table, snapshots[table]))
+		if isFirst {
+			s.load(random)
+		}
+		s.drain(ended)
 	}
 	// cycle syncs, follows the advice, and reports whether there was none.
 	cycle := func(run func(words ...string) result) bool {
