@@ -6,6 +6,7 @@ import (
 	"math/big"
 	"math/bits"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
@@ -15,7 +16,7 @@ import (
 // BoundBytes is the length at which the texts of a Summary are cut.
 const BoundBytes = 4 << 10
 
-// pageBoundBytes is the length of a bound in the page index.
+// pageBoundBytes is the length at which a bound in the page index is cut, if that leaves a bound.
 const pageBoundBytes = 32
 
 // Summary describes the values of a column.
@@ -218,4 +219,47 @@ func (c *chunk) setBounds() {
 	lower, upper := s.stored()
 	c.Statistics.MinValue, c.Statistics.MaxValue = lower.AppendBytes([]byte{}), upper.AppendBytes([]byte{})
 	c.bounds = new(c.indexer.ColumnIndex())
+}
+
+// pageBounds returns short bounds for values between two others. A text stays valid UTF-8, as the format demands. A value of a fixed
+// length keeps it.
+func pageBounds(lower, upper parquet.Value) (_, _ parquet.Value) {
+	if lower.Kind() != parquet.ByteArray || upper.Kind() != parquet.ByteArray {
+		return lower, upper
+	}
+	return parquet.ByteArrayValue(shortPrefix(lower.ByteArray())), parquet.ByteArrayValue(shortAbove(upper.ByteArray()))
+}
+
+// shortPrefix cuts a value, and a text between two characters.
+func shortPrefix(value []byte) []byte {
+	if len(value) <= pageBoundBytes {
+		return value
+	}
+	end := pageBoundBytes
+	for isText := utf8.Valid(value); isText && !utf8.RuneStart(value[end]); {
+		end--
+	}
+	return value[:end]
+}
+
+// shortAbove returns a prefix of a long value whose last character or byte is raised. If none can be, it returns the value.
+func shortAbove(value []byte) []byte {
+	if len(value) <= pageBoundBytes {
+		return value
+	}
+	isText := utf8.Valid(value)
+	for prefix := shortPrefix(value); len(prefix) > 0; {
+		last, size := rune(prefix[len(prefix)-1]), 1
+		if isText {
+			last, size = utf8.DecodeLastRune(prefix)
+		}
+		prefix = slices.Clip(prefix[:len(prefix)-size])
+		if isText && utf8.ValidRune(last+1) {
+			return utf8.AppendRune(prefix, last+1)
+		}
+		if !isText && last < 0xff {
+			return append(prefix, byte(last+1))
+		}
+	}
+	return value
 }

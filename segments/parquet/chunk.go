@@ -43,7 +43,7 @@ func newChunk(column parquet.LeafColumn, codec format.CompressionCodec) *chunk {
 	t := column.Node.Type()
 	return &chunk{
 		ColumnMetaData: format.ColumnMetaData{Type: *t.PhysicalType(), Codec: codec, Encoding: []format.Encoding{format.Plain, format.RLE}},
-		column:         column, physical: physicals[t.Kind()], indexer: t.NewColumnIndexer(pageBoundBytes),
+		column:         column, physical: physicals[t.Kind()], indexer: t.NewColumnIndexer(0),
 	}
 }
 
@@ -233,7 +233,7 @@ func (e *encoder) addDataPage(c *chunk, encoding format.Encoding, from, to cut, 
 	c.pages = append(c.pages, format.PageLocation{Offset: offset, CompressedPageSize: int32(c.TotalCompressedSize - offset), FirstRowIndex: c.rows})
 	c.rows += int64(to.row - from.row)
 	c.NumValues += count
-	lower, upper := s.stored()
+	lower, upper := pageBounds(s.stored())
 	c.indexer.IndexPage(count, s.nulls, lower, upper)
 	c.summary.add(s, c.column.Node.Type())
 	return nil
