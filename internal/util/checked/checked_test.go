@@ -27,9 +27,9 @@ func (c careless) Put(ctx context.Context, key string, body objstore.Body) error
 
 // tested is store with the test of Open.
 func tested(store objstore.Store) objstore.Store {
-	return &testedStore{store, func(ctx context.Context) error {
+	return &testedStore{store, func(ctx context.Context, results objstore.Store) error {
 		connect := func(context.Context) ([]objstore.Store, error) { return []objstore.Store{store}, nil }
-		return doctor.Examination{}.Admit(ctx, store, connect)
+		return doctor.Examination{}.Admit(ctx, results, connect)
 	}}
 }
 
@@ -46,6 +46,21 @@ func TestNoTopicIsBegunInAStoreThatIsUnfit(t *testing.T) {
 	}
 	for e := range store.List(t.Context(), "", "") {
 		t.Errorf("%s is left", e.Key)
+	}
+}
+
+func TestNoTableIsBegunInABucketThatIsUnfit(t *testing.T) {
+	for _, key := range []string{"_delta_log/00000000000000000000.json", "metadata/v1.metadata.json"} {
+		for store, want := range map[objstore.Store]error{careless{new(mem.Store)}: doctor.ErrUnfit, new(mem.Store): nil} {
+			if err := tested(store).Put(t.Context(), key, strings.NewReader("{}")); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", key, err, want)
+			}
+			for e := range store.List(t.Context(), "", "") {
+				if e.Key != key || want != nil {
+					t.Errorf("%s is left", e.Key)
+				}
+			}
+		}
 	}
 }
 
