@@ -101,10 +101,10 @@ func TestASnapshotStoresARowWhoseNamesAreSpelledOtherwise(t *testing.T) {
 	s.wantTable("k=1,q=1,Q_2=2 k=2,Q_2=3")
 }
 
-func TestAPartialValueLosesNoSpelling(t *testing.T) {
+func TestAPartialValueHasTwoSpellingsOnlyIfOneMessageHadBoth(t *testing.T) {
 	s := spelledTopic{newAgingTopic(t, "publish=true", "fold=partial")}
 	s.ingest(`{"k":1,"q":1}`+"\n"+`{"k":1,"Q":5}`+"\n", "key=k")
-	s.wantTable("k=1,Q=5,q_2=1")
+	s.wantTable("k=1,Q=5") // no message has had both, so they are one field
 
 	s = spelledTopic{newAgingTopic(t, "publish=true", "fold=partial")}
 	s.ingest(`{"k":1,"userId":5,"user_id":6}`+"\n", "key=k")

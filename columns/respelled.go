@@ -47,23 +47,26 @@ func (s *Schema) respelled(name []byte) int {
 // manifest.Manifest.TableColumns calls this.
 func (s *Schema) WithMerged(row declared.Type) Schema {
 	all := s.Clone()
-	all.isMerged, all.isOneField = true, make(map[string]bool)
+	all.isMerged, all.isTwoFields = true, make(map[uint32]bool)
 	for _, f := range row.Fields {
-		key := colname.Key(f.Name)
-		_, isSecond := all.isOneField[key]
-		all.isOneField[key] = !isSecond && !slices.Contains(row.Distinct, declared.SpellingID([]byte(key)))
+		id := declared.SpellingID([]byte(colname.Key(f.Name)))
+		_, isSecond := all.isTwoFields[id]
+		all.isTwoFields[id] = isSecond
+	}
+	for _, id := range row.Distinct {
+		all.isTwoFields[id] = true
 	}
 	return all
 }
 
-// takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. It does if the inputs have
-// declared its field, and no header or message has had two spellings of it.
+// takesNewest reports whether column i takes the first spelling of a merged value, even if that is null. It does unless a header or
+// a message has had two spellings of its field.
 func (s *Schema) takesNewest(i int) bool {
 	if !s.isMerged {
 		return false
 	}
 	var room [longestSpelling]byte
-	return s.isOneField[string(colname.AppendKey(room[:0], s.origins[i].member))]
+	return !s.isTwoFields[declared.SpellingID(colname.AppendKey(room[:0], s.origins[i].member))]
 }
 
 // takesFirstSpelling reports whether column i takes the first of the spellings that a row has, so that the others are in _rest.

@@ -52,7 +52,7 @@ type Schema struct {
 	isMerged   bool // see WithMerged
 	isTyped    bool // see WithDeclared
 
-	isOneField map[string]bool // by colname.Key; see takesNewest
+	isTwoFields map[uint32]bool // by declared.SpellingID; see takesNewest
 
 	hasOnlyDeclared bool // see OnlyDeclared
 	detects         bool // see WithDetection
@@ -94,7 +94,7 @@ func (s *Schema) Clone() Schema { return s.only(func(Column) bool { return true 
 // only returns a copy of s with some of its columns.
 func (s *Schema) only(keeps func(Column) bool) Schema {
 	c := Schema{isClosed: s.isClosed, hasOffsets: s.hasOffsets, hasOp: s.hasOp, isTyped: s.isTyped, hasOnlyDeclared: s.hasOnlyDeclared, detects: s.detects}
-	c.copiesKey, c.isMerged, c.isOneField = s.copiesKey, s.isMerged, s.isOneField
+	c.copiesKey, c.isMerged, c.isTwoFields = s.copiesKey, s.isMerged, s.isTwoFields
 	for i, column := range s.columns {
 		if keeps(column) {
 			c.insert(column, s.origins[i])
